@@ -33,6 +33,7 @@ func (c *cluster) watch() {
 		c.conns = slices.DeleteFunc(c.conns, func(k *conn) bool { return k.over })
 		for _, id := range sortedKeys(c.ledgers) { // also those of which no client knows yet
 			l := c.ledgers[id]
+			l.deposed()
 			switch {
 			case l.deleted:
 			case c.leader(id) != nil || !c.quorumWell(id):

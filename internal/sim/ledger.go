@@ -26,6 +26,8 @@ type ledger struct {
 	deleted bool              // somebody asked for that
 	undead  bool              // nodes that have not heard of it since they started have begun it anew
 	led     time.Duration     // when it was last seen with a leader
+	leader  *node             // the newest one
+	term    uint64            // its term
 }
 
 // era is what lies between two purges. Offsets begin at 0 in each.
@@ -119,16 +121,26 @@ func (m *watched) Apply(e segment.Entry, rs []replica.Request) error {
 	return nil
 }
 
-// Lead implements replica.Machine. From the moment that a node leads no other one may be able to prove that it does.
+// Lead implements replica.Machine.
 func (m *watched) Lead(term uint64, leading bool) error {
-	if l := m.n.c.ledger(m.id); leading && !l.deleted && !m.n.disk.dead {
-		for _, o := range m.n.c.nodes {
-			if g := o.group(m.id); o != m.n && g != nil && g.ReadBarrier(doNotWait) == nil {
-				l.fail("group %s: %v leads in term %d, and %v can still prove that it does", m.id, m.n, term, o)
-			}
+	if l := m.n.c.ledger(m.id); leading && !m.n.disk.dead && term >= l.term {
+		if term == l.term && l.leader != m.n && !l.deleted {
+			l.fail("group %s: %v and %v lead in term %d", l.id, l.leader, m.n, term)
 		}
+		l.term, l.leader = term, m.n
+		l.deposed()
 	}
 	return m.Machine.Lead(term, leading)
+}
+
+// deposed: from the moment that a node leads, no leader of an older term may be able to prove that it does. It may well believe it, and
+// even begin to: one that stood still finds the acknowledgements of its first entry when it goes on.
+func (l *ledger) deposed() {
+	for _, n := range l.c.nodes {
+		if g := n.group(l.id); !l.deleted && g != nil && g.Status().Term < l.term && g.ReadBarrier(doNotWait) == nil {
+			l.fail("group %s: %v leads in term %d, and %v can still prove that it does", l.id, l.leader, l.term, n)
+		}
+	}
 }
 
 func (l *ledger) applied(n *node, e segment.Entry) {
