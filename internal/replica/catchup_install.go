@@ -84,6 +84,9 @@ func finishInstall(fs vfs.FS, dir string) error {
 			return err
 		}
 	}
+	if err := segment.MarkStart(fs, dir, man.pieces[0].Generation, man.pieces[0].BaseOffset); err != nil {
+		return err
+	}
 	// This is one step too: what a crash brought back of a copy that was half removed would replace what is written from now on.
 	if err := fs.Rename(from, filepath.Join(dir, incomingPrefix+"done")); err != nil {
 		return err
@@ -240,9 +243,7 @@ func (g *Group) install(c *copyJob) (loaded, error) {
 	if err != nil {
 		return loaded{}, fmt.Errorf("install a copy: %w", err)
 	}
-	l, err := g.open()
-	l.copied = true
-	return l, err
+	return g.open()
 }
 
 // installed brings the group back to its shard.

@@ -203,7 +203,6 @@ type loaded struct {
 	conf        *raftpb.ConfState
 	state       []byte // nil = there is no checkpoint
 	lastTerm    uint64 // of the last entry
-	copied      bool   // from another replica, just now
 
 	passed
 }
@@ -331,9 +330,6 @@ func (g *Group) adopt(l loaded) error {
 	g.sealed = l.log.LastSealed()
 	g.appended, g.flushed = 0, 0
 	g.opened = l.log.LastIndex()
-	if l.copied {
-		g.opened = 0 // a copy may begin behind a trim that only follows as an entry
-	}
 	return nil
 }
 

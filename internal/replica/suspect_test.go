@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -700,4 +701,42 @@ func TestForgetProgress(t *testing.T) {
 			c.waitEqual(upTo(f.next))
 		})
 	}
+}
+
+// TestPowerLossAfterATrim: the deletion of old segments has reached the disks, and the entries that asked for it have not. Nobody has
+// those segments, so a replica that waited for them would do so for ever.
+func TestPowerLossAfterATrim(t *testing.T) {
+	const kept = 30
+	d := newDoubtCluster(t, 3, withData(16<<10, kept))
+	f := &filler{t: t, c: d.cluster}
+	for len(d.leader().g.Log().Segments()) < 4 {
+		f.send(1, 4000)
+	}
+	for _, n := range d.nodes {
+		waitFor(t, "a checkpoint of the sealed segments", func() bool {
+			index, _, _ := segment.LoadCheckpoint(n.fs, n.g.cfg.Dir, uint64(n.g.cfg.ID))
+			return index == d.leader().g.Status().LastIndex
+		})
+	}
+	before, segs := f.next, d.leader().g.Log().Segments()
+	f.send(kept-int(before)+5, 0) // they stay in the last segment, and make the first one go
+	for _, n := range d.nodes {
+		waitFor(t, "a deletion", func() bool { _, err := n.fs.Stat(segs[0].File); return vfs.IsNotExist(err) })
+	}
+	for _, n := range d.nodes {
+		d.powerOff(n, 0)
+		last, err := n.fs.OpenFile(segs[3].File, os.O_RDWR)
+		if err == nil {
+			err = errors.Join(last.Truncate(segs[3].FileBytes), last.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range d.nodes {
+		d.boot(n)
+	}
+	f.next = before
+	f.send(1, 0)
+	d.waitEqual(upTo(f.next))
 }

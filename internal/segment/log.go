@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"fmt"
 	"sort"
 	"sync"
 
@@ -176,6 +175,7 @@ type Log struct {
 	dirtyPath bool
 	pins      map[*pin]struct{}
 	trim      trim
+	marked    trim // the start mark when the log was opened
 	cursors   *[cursorCount]cursor
 	cursor    int // the next one to replace
 
@@ -314,28 +314,6 @@ func (l *Log) FirstOffset() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.visible()[0].start.offset
-}
-
-// CheckStart tells whether the oldest messages are gone although nobody trimmed
-// them: files were deleted. The error is a *DamageError. While entries of an
-// earlier run are applied again the trim may still be to come.
-func (l *Log) CheckStart() error {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return l.checkStart(l.visible()[0])
-}
-
-// checkStart looks at the first visible segment; l.mu is held.
-func (l *Log) checkStart(first *seg) error {
-	var keep uint64
-	if first.start.gen == l.trim.generation {
-		keep = l.trim.offset
-	}
-	if first.start.offset <= keep {
-		return nil
-	}
-	return &DamageError{File: first.path + logSuffix, Index: first.firstIndex(),
-		Reason: fmt.Sprintf("the files before it are missing, with the messages from offset %d to %d", keep, first.start.offset-1)}
 }
 
 // visible returns the segments that readers see; l.mu is held. It is never

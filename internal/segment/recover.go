@@ -167,7 +167,10 @@ func (r *recovery) run() error {
 			return err
 		}
 	}
-	return r.build()
+	if err := r.build(); err != nil {
+		return err
+	}
+	return r.l.readStart()
 }
 
 // readHints reads what the index files tell: the end of sealed segments, the

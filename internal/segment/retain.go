@@ -143,6 +143,23 @@ func (r *Removal) Do() error {
 			return err
 		}
 	}
+	mark := func() error { return MarkStart(l.fs, l.dir, r.next.start.gen, r.next.start.offset) }
+	err := mark()
+	switch {
+	case err == nil:
+		return r.remove()
+	case !vfs.IsDiskFull(err):
+		return err
+	}
+	// Not even a name has room, and this is what makes some.
+	if err := r.remove(); err != nil {
+		return err
+	}
+	return mark()
+}
+
+func (r *Removal) remove() error {
+	l := r.l
 	for len(r.segs) > 0 {
 		s := r.segs[0]
 		if err := l.removeSegment(s); err != nil {

@@ -78,6 +78,7 @@ var mutations = []mutation{
 	{"take a refused replay for a refused write", "../client/lane.go", "	case w.ambiguous && (w.reply.Status != 0 || !w.reply.Operation.Metadata()):\n", "	case w.ambiguous && !w.reply.Operation.Partition():\n"},
 	{"call a stop clean although a flush failed", "replica/host.go", "h.dir.Close(len(errs) == 0 && !h.unflushed())", "h.dir.Close(len(errs) == 0)"},
 	{"keep the lease during a transfer", "replica/handover.go", "		g.presence.TransferBegun()\n", ""},
+	{"take what was trimmed for lost files", "segment/start.go", "{l.trim, l.marked}", "{l.trim}"},
 	{"hold a worker until a partition has a leader", "broker/partitions.go", "		return err\n	})\n	if part.err == nil && len(",
 		"		if err == nil {\n			err = part.group.WaitReady(p.ctx)\n		}\n		return err\n	})\n	if part.err == nil && len("},
 	{"go on behind a send that came back", "broker/lane.go", "	l.findFirst()\n	l.watch()\n", "	l.watch()\n"},

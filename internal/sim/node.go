@@ -529,6 +529,9 @@ func (l *logger) Handle(_ context.Context, r slog.Record) error {
 	})
 	l.n.say("%s: %s%s", strings.ToLower(r.Level.String()), r.Message, text)
 	l.n.voteless = l.n.voteless || !l.n.replaced && strings.HasPrefix(r.Message, "the votes of a group are lost")
+	if strings.Contains(text, "the files before it are missing") {
+		l.n.w.fail("node %d misses files that nobody else has deleted:%s", l.n.id, text)
+	}
 	if stack != "" {
 		l.n.w.lines = append(l.n.w.lines, stack)
 		l.n.w.fail("node %d: %s%s", l.n.id, r.Message, text)
