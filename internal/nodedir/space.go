@@ -27,11 +27,12 @@ const (
 // by a single node: its write must be repeated until it succeeds, and its request waits. So refusals come first, at a
 // reserve, and the ballast is given back when a write fails all the same.
 //
-//	free ≥ reserve:  requests are admitted
-//	free < reserve:  requests are refused; what is replicated already, and vital requests, are written
-//	a write failed:  the ballast is removed, the write is repeated; requests are refused until the ballast is back
+//	free ≥ reserve:    requests are admitted
+//	free < reserve:    requests are refused; what is replicated already, and vital requests, are written
+//	free < reserve/2:  messages that other nodes have taken wait: they have room, and would go on until nothing is left here
+//	a write failed:    the ballast is removed, the write is repeated; requests are refused until the ballast is back
 //
-// Vital requests have the ballast and the upper half of the reserve; the lower half is left to what cannot be refused.
+// Vital requests have the ballast and the upper half of the reserve; the lower half is left to what can neither be refused nor wait.
 type Space struct {
 	fs      vfs.FS
 	dir     string
@@ -123,12 +124,15 @@ func (s *Space) Admit(n int64) bool {
 // AdmitVital reports whether a vital request may go into the log although Admit refused it.
 func (s *Space) AdmitVital() bool {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.have > 0 {
-		return true // its write succeeds, with the ballast's room if need be
-	}
+	ballast := s.have > 0
+	s.mu.Unlock()
+	return ballast || s.Spares(0) // with the ballast's room the write succeeds
+}
+
+// Spares reports whether a write of n bytes leaves half of the reserve.
+func (s *Space) Spares(n int64) bool {
 	free, _, err := s.fs.Free(s.dir)
-	return err == nil && int64(free) >= s.reserve/2
+	return err == nil && int64(free)-n >= s.reserve/2
 }
 
 // Tick looks at the free space now and then. now is a monotonic time.

@@ -217,6 +217,34 @@ func (g *Group) tickFilling() {
 	}
 }
 
+// stuckEvery is how often a leader looks for replicas that are stuck.
+const stuckEvery = 5 * time.Second
+
+// tickStuck finds replicas that do not get on with what they were sent while the leader has removed entries that they lack, and has raft
+// begin with them anew: they get a copy. One with a full disk does not write messages that have been purged since, and would wait for ever.
+func (g *Group) tickStuck() {
+	now := g.shard.lastTick
+	if g.state != raft.StateLeader || g.rn == nil || now-g.stuckAt < stuckEvery {
+		return
+	}
+	g.stuckAt = now
+	first, before := g.log.FirstIndex(), g.stuck
+	g.stuck = nil
+	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if pr.State == tracker.StateReplicate && pr.Match+1 < first {
+			if g.stuck == nil {
+				g.stuck = map[uint64]uint64{}
+			}
+			g.stuck[id] = pr.Match
+		}
+	})
+	for node, match := range g.stuck {
+		if was, found := before[node]; found && was == match {
+			g.rn.ReportUnreachable(node)
+		}
+	}
+}
+
 // withdraw ends the offer.
 func (g *Group) withdraw() {
 	if o := g.offer; o != nil {

@@ -92,8 +92,11 @@ func (g *Group) snapArrived(m *raftpb.Message) {
 }
 
 // settled reports whether nothing of the group is under way between raft, its log and the keeper.
-func (g *Group) settled() bool {
-	return !g.gone() && g.rn != nil && !g.keeping && !g.reaping && !g.offering && g.jobs.len() == 0 && !g.rn.HasReady() &&
+func (g *Group) settled() bool { return g.jobs.len() == 0 && g.quiescent() }
+
+// quiescent is settled but for writes, which may wait for room.
+func (g *Group) quiescent() bool {
+	return !g.gone() && g.rn != nil && !g.keeping && !g.reaping && !g.offering && g.started == 0 && !g.voting() && !g.rn.HasReady() &&
 		!slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g })
 }
 
@@ -111,9 +114,10 @@ func (g *Group) tryFit() {
 	}
 }
 
-// has reports whether the log has the entry at the manifest's index, or had it: a snapshot can come late.
+// has reports whether the log has the entry at the manifest's index, or had it: a snapshot can come late. While writes wait for room
+// raft knows more than the log has.
 func (g *Group) has(man *manifest) bool {
-	if man.index <= g.commit.Load() {
+	if man.index <= g.commit.Load() && !g.stalled {
 		return true
 	}
 	term, err := g.store.Term(man.index)
@@ -453,7 +457,7 @@ func (c *copyJob) fill(ctx context.Context, from uint64, p *segment.Piece, f vfs
 		return nil
 	}
 	return c.fetch(ctx, from, pieceQuestion(c.g.cfg.ID, p, have), func(chunk []byte) error {
-		if !c.g.host.dir.Space.Admit(int64(len(chunk))) {
+		if n := int64(len(chunk)); !c.g.host.dir.Space.Admit(n) && !(c.shrinks() && c.g.host.dir.Space.Spares(n)) {
 			return &localError{ErrDiskFull} // the room that is left is for what is acknowledged
 		}
 		if _, err := f.WriteAt(chunk, have); err != nil {
@@ -463,6 +467,16 @@ func (c *copyJob) fill(ctx context.Context, from uint64, p *segment.Piece, f vfs
 		c.moved = time.Now()
 		return nil
 	})
+}
+
+// shrinks reports whether the copy takes less room than what it replaces. That is how a node with a full disk gets rid of what was purged
+// or deleted meanwhile.
+func (c *copyJob) shrinks() bool {
+	size := int64(0)
+	for i := range c.man.pieces {
+		size += int64(c.man.pieces[i].Length)
+	}
+	return size < c.g.Log().Extent().Bytes
 }
 
 // seal makes the directory durable and complete.

@@ -196,10 +196,11 @@ func (g *Group) setAside(cause error) (l loaded, err error) {
 }
 
 // tryInstall takes the group out of its shard when a copy is complete and nothing of the group is under way, and has the
-// files replaced on another goroutine.
+// files replaced on another goroutine. Writes that wait for room are given up: the copy is newer, or they come again.
 func (g *Group) tryInstall() {
 	c := g.copy
-	if c == nil || !c.complete || g.stopping != nil || g.shard.closing != nil || g.state != raft.StateFollower || !g.settled() {
+	if c == nil || !c.complete || g.stopping != nil || g.shard.closing != nil || g.state != raft.StateFollower || !g.quiescent() ||
+		g.jobs.len() > 0 && !g.stalled {
 		return
 	}
 	switch {
@@ -214,9 +215,10 @@ func (g *Group) tryInstall() {
 		g.copy, g.fits = nil, c.m
 		g.shard.touch(g)
 		return
-	case g.vote.Term < c.man.term:
+	case g.host.dir.Votes.Get(g.cfg.ID).Term < c.man.term:
 		return // its term is being stored
 	}
+	g.giveUpWrites()
 	g.withdraw()
 	g.drop(ErrOutcomeUnknown)
 	g.refill = c
@@ -228,6 +230,20 @@ func (g *Group) tryInstall() {
 		l, err := g.install(c)
 		g.shard.inbox.post(item{g: g, ctl: &installed{g, c, l, err}})
 	})
+}
+
+// giveUpWrites forgets writes that wait for room. Nobody has heard of them.
+func (g *Group) giveUpWrites() {
+	for g.jobs.len() > 0 {
+		j := g.jobs.pop()
+		if j.write != nil {
+			j.write.Release()
+		}
+		g.shard.freeJob(j)
+	}
+	g.stalled = false
+	g.full.Store(false)
+	g.writerFailed.Store(false)
 }
 
 // install replaces the files and opens them. Whatever fails, the next start finds them whole, the old or the new ones.

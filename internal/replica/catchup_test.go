@@ -489,6 +489,29 @@ func TestCopyFullDisk(t *testing.T) {
 	c.waitEqual(upTo(f.next))
 }
 
+// TestFullFollower: messages that a leader with room goes on to take do not use up what a full node keeps for sign-ins, commits and
+// deletions. It has them when there is room again.
+func TestFullFollower(t *testing.T) {
+	const reserve = 1 << 20
+	c, _ := tunedCopyCluster(t, 3, withData(256<<10, 1000), func(cfg *Config) { cfg.ReserveBytes = reserve })
+	f := &filler{t: t, c: c}
+	f.send(10, 1000)
+	c.waitEqual(upTo(f.next))
+	full := c.others(c.leader())[0]
+	full.fs.SetCapacity(full.fs.Used() + reserve)
+	waitFor(t, "a full disk", func() bool { return full.h.dir.Space.Full() })
+	for range 40 {
+		f.send(10, 10_000)
+	}
+	waitFor(t, "a write that waits", func() bool { return full.g.Status().DiskFull })
+	f.send(10, 10_000)
+	if free, _, err := full.fs.Free(""); err != nil || free < reserve/4 {
+		t.Errorf("%d bytes are free, %v", free, err)
+	}
+	full.fs.SetCapacity(0)
+	c.waitEqual(upTo(f.next))
+}
+
 // TestTwoCopiesAtOnce fills two followers together.
 func TestTwoCopiesAtOnce(t *testing.T) {
 	c, _ := copyCluster(t, 5, withData(16<<10, 100))

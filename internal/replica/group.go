@@ -113,6 +113,8 @@ type Group struct {
 	offer     *offer
 	offering  bool                     // the keeper makes one
 	filling   map[uint64]time.Duration // replicas that raft waits for after a snapshot, and when they were last heard of
+	stuck     map[uint64]uint64        // by node: what it has, see tickStuck
+	stuckAt   time.Duration            // when that was looked at
 	fits      *raftpb.Message          // a snapshot that the log has, not yet told to raft
 	copy      *copyJob                 // under way or complete
 	refill    *copyJob                 // being put in place: the group has no raft node and takes no part

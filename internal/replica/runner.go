@@ -537,6 +537,7 @@ func (g *Group) tickRaft() {
 		g.tickCopy()
 	}
 	g.tickFilling()
+	g.tickStuck()
 	g.checkTransfer()
 	g.yield()
 }

@@ -51,7 +51,7 @@ func (g *Group) storeNext() {
 		return e.GetType() == raftpb.EntryNormal && isControl(e.Data)
 	})
 	var w *segment.Write
-	if g.jobs.len() == 0 && !needVote && !flush {
+	if g.jobs.len() == 0 && !needVote && !flush && g.room(m) {
 		var err error
 		if w, err = g.place(m); err != nil {
 			g.fence(err)
@@ -84,6 +84,12 @@ func (g *Group) pump() {
 			j.voting = true
 			s.votes = append(s.votes, j)
 			return
+		}
+		if j.write == nil && j.solo == nil && !g.room(j.m) {
+			if g.started == 0 {
+				g.stall()
+			}
+			return // else when what is being flushed is done
 		}
 		if j.write == nil && (j.solo != nil || len(j.m.Entries) > 0) {
 			w, err := g.placeJob(j)
@@ -217,6 +223,23 @@ func (g *Group) do(w *segment.Write) error {
 		return fmt.Errorf("write entries from index %d: %w", w.First(), err)
 	}
 	return nil
+}
+
+// room reports whether entries of another node may be written now. Its disk has room, and it goes on to take messages; without a limit
+// they would take all that is kept here for sign-ins, commits and deletions, by which a full disk is emptied. The other replicas do
+// without this one meanwhile.
+func (g *Group) room(m *raftpb.Message) bool {
+	if g.leadTerm != 0 || g.cfg.ID == MetadataGroup {
+		return true // what this node takes is admitted, and the metadata is vital
+	}
+	n := int64(0)
+	for _, e := range m.Entries {
+		if e.GetType() == raftpb.EntryNormal && !isControl(e.Data) {
+			n += int64(len(e.Data))
+		}
+	}
+	space := g.shard.host.dir.Space
+	return n == 0 || space.Admit(n) || space.Spares(n)
 }
 
 // stall keeps the group's writes until there is room. Raft does not hear of them, so nothing of them is acknowledged, and
