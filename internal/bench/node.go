@@ -8,7 +8,6 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/units"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // NodeCost measures what a node costs while nobody asks anything of it, and how soon it answers after a start.
@@ -71,17 +70,19 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 	add("idle-cpu", "CPU, idle", 100*cpu, 0.2, "% of a core", "0.2 % of a core")
 
 	if c.Partitions > 0 {
-		say(c.Progress, "making %d partitions, and watching them for %v", c.Partitions, c.Idle)
-		if err := c.makePartitions(ctx, t); err != nil {
-			return rows, err
-		}
-		many, cpu, err := c.watch(ctx, t.PID)
+		m, err := c.manyPartitions(ctx, own, t)
 		if err != nil {
 			return rows, err
 		}
-		add("partitions-cpu", fmt.Sprintf("CPU, %d idle partitions", c.Partitions), 100*cpu, 1, "% of a core", "1 % of a core")
-		add("partitions-memory", fmt.Sprintf("memory of each of %d idle partitions", c.Partitions),
-			max(many-resident, 0)/float64(c.Partitions)/1000, 20, "KB", "20 KB")
+		// The targets are for 20,000 partitions, and grow in proportion.
+		n, scale := c.Partitions, max(1, float64(c.Partitions)/20_000)
+		add("partitions-create", fmt.Sprintf("creation of %d partitions until each has taken a message", n),
+			m.created.Seconds(), 5*scale, "s", fmt.Sprintf("%g s", 5*scale))
+		add("partitions-restart", "restart after kill -9 until each has taken another",
+			m.restarted.Seconds(), 3*scale, "s", fmt.Sprintf("%g s", 3*scale))
+		add("partitions-cpu", fmt.Sprintf("CPU, %d idle partitions", n), 100*m.cores, scale, "% of a core", fmt.Sprintf("%g %% of a core", scale))
+		add("partitions-memory", fmt.Sprintf("memory of each of %d idle partitions", n),
+			max(m.resident-resident, 0)/float64(n)/1000, 10, "KB", "10 KB")
 	}
 	if c.Segments > 0 {
 		d, err := c.timeRestart(ctx, c.fill)
@@ -168,25 +169,6 @@ func (c *NodeCost) watch(ctx context.Context, pid int) (resident, cores float64,
 		return 0, 0, err
 	}
 	return float64(after.Resident), (after.CPUSeconds - before.CPUSeconds) / time.Since(begin).Seconds(), nil
-}
-
-func (c *NodeCost) makePartitions(ctx context.Context, t Target) error {
-	conn, err := dialTarget(ctx, t)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }() // all answers are in
-	if _, err := conn.CreateStream(ctx, "idle"); err != nil {
-		return fmt.Errorf("create a stream: %w", err)
-	}
-	for left := c.Partitions; left > 0; {
-		n := min(left, wire.MaxPartitionsPerRequest)
-		left -= n
-		if _, err := conn.CreateTopic(ctx, "idle", fmt.Sprintf("t%d", left), client.TopicConfig{Partitions: n}); err != nil {
-			return fmt.Errorf("create %d partitions: %w", n, err)
-		}
-	}
-	return nil
 }
 
 // timeRestart fills a node, kills it without warning, and times its way back.
