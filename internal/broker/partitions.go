@@ -62,6 +62,9 @@ const (
 	partitionsDir = "partitions"
 	// retryStart is the pause before a partition that could not start is tried again.
 	retryStart = 5 * time.Second
+	// maxStarting is how many partitions of a node on its own are between their first file and their first entry, beside those that
+	// somebody waits for. Files are opened faster than shards take groups in, and every request would wait behind all of those.
+	maxStarting = 256
 )
 
 // Partitions runs the groups of the partitions that the catalog names: it starts
@@ -75,6 +78,7 @@ type Partitions struct {
 	wake       chan struct{}   // capacity 1
 	slots      chan struct{}   // one per worker
 	hurried    chan struct{}   // as many for starts that somebody waits for
+	starting   chan struct{}   // see maxStarting
 	failed     *loglimit.Limit // to start
 	crowded    *loglimit.Limit // by clients
 	unreadable *loglimit.Limit // without a key
@@ -140,7 +144,7 @@ func NewPartitions(cfg PartitionsConfig) *Partitions {
 		unreadable: loglimit.New(failureLines, failurePeriod),
 		retention:  retention{failed: loglimit.New(failureLines, failurePeriod), wake: make(chan struct{}, 1)},
 		wake:       make(chan struct{}, 1), slots: make(chan struct{}, cfg.Workers), hurried: make(chan struct{}, cfg.Workers),
-		parts: map[replica.GroupID]*Partition{},
+		starting: make(chan struct{}, maxStarting), parts: map[replica.GroupID]*Partition{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { p.nudge() })
@@ -360,6 +364,14 @@ func (part *Partition) dir() string {
 }
 
 func (p *Partitions) start(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
+	if len(mp.Members) == 1 {
+		select {
+		case p.starting <- struct{}{}:
+			defer func() { <-p.starting }()
+		case <-part.asked:
+		case <-p.ctx.Done():
+		}
+	}
 	part.machine = partition.New(partition.Config{
 		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: p.cfg.Clock, FirstOffset: mp.First,
 		Clients: p.cfg.Clients, OffsetKeys: p.cfg.OffsetKeys, Position: p.cfg.Metadata.Applied, Keys: p.cfg.Keys,
