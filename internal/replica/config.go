@@ -38,7 +38,7 @@ type Config struct {
 	CacheBytes    int64         // tail cache per shard; 0 = its part of memory.Cache
 
 	// MaxOpenFiles bounds the open segment files of the node. A file with bytes that were not flushed is open: with more
-	// such files at a time each one more costs a flush. 0 = 1024.
+	// such files at a time each one more costs a flush, unless the file system can be flushed as a whole. 0 = 1024.
 	MaxOpenFiles int
 	// IndexBytes bounds the sparse indexes of sealed segments in memory. 0 = memory.Indexes.
 	IndexBytes int64

@@ -93,6 +93,9 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.openOthers()
 	h.handles = segment.NewHandles(h.cfg.MaxOpenFiles, h.cfg.IndexBytes)
 	h.handles.Parallel = h.parallel(flushParallel)
+	if v, err := c.FS.OpenVolume(c.Dir); err == nil { // else files are flushed one by one
+		h.handles.UseVolume(v)
+	}
 	h.cfg.Memory[memory.Indexes].Counted(h.handles.IndexBytes)
 	h.votes = newVotesWriter(h.dir.Votes)
 	h.suspicions = newBacklog[suspicionNote]()

@@ -25,6 +25,7 @@ type Handles struct {
 
 	maxFiles   int
 	indexLimit int64
+	volume     volume
 
 	mu         sync.Mutex
 	files      map[*seg]*handle
@@ -56,7 +57,7 @@ type sealedIndex struct {
 
 // NewHandles returns an empty set. A file that has unflushed bytes stays open,
 // so that no write error is lost; when all that may be open have some, a log
-// that opens one more has others flushed first.
+// that opens one more has others flushed first, or left to the volume.
 func NewHandles(maxFiles int, indexBytes int64) *Handles {
 	return &Handles{
 		maxFiles: maxFiles, indexLimit: indexBytes,
@@ -220,7 +221,7 @@ func (h *Handles) excess() []vfs.File {
 	return idle
 }
 
-// closeAll closes files that were only read or are already flushed, so that an
+// closeAll closes files that were only read or are flushed, or left to the volume, so that an
 // error of close says nothing about data.
 func closeAll(files []vfs.File) {
 	for _, f := range files {
@@ -247,6 +248,9 @@ func (h *Handles) Close() error {
 	h.indexBytes = 0
 	h.mu.Unlock()
 	var err error
+	if h.volume.fs != nil {
+		err = h.volume.fs.Close()
+	}
 	for _, f := range idle {
 		if cerr := f.Close(); err == nil {
 			err = cerr

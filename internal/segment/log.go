@@ -173,11 +173,14 @@ type Log struct {
 	// dirtyPath tells that directories above the log may not have been flushed
 	// since an earlier process made them.
 	dirtyPath bool
-	pins      map[*pin]struct{}
-	trim      trim
-	marked    trim // the start mark when the log was opened
-	cursors   *[cursorCount]cursor
-	cursor    int // the next one to replace
+	// inRound is the first round of the volume that has all of the log, needsRound the one that has the files which were closed unflushed.
+	inRound, needsRound uint64
+
+	pins    map[*pin]struct{}
+	trim    trim
+	marked  trim // the start mark when the log was opened
+	cursors *[cursorCount]cursor
+	cursor  int // the next one to replace
 
 	// Owner only.
 	committed, applied uint64

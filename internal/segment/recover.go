@@ -124,6 +124,7 @@ type recovery struct {
 func Open(fs vfs.FS, dir string, o Options, verified uint64) (*Log, Recovery, error) {
 	l := &Log{fs: fs, dir: filepath.Clean(dir), o: o.withDefaults(), committed: verified, applied: verified}
 	l.checkpointed, l.dirtyPath = verified, true
+	l.inRound = l.o.Handles.volume.next()
 	r := &recovery{l: l, verified: verified, durable: verified}
 	if err := r.run(); err != nil {
 		return nil, r.out, fmt.Errorf("open log of group %d: %w", o.Group, err)

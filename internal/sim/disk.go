@@ -51,7 +51,7 @@ func (d *disk) inject(op vfs.Op) error {
 			return errDead
 		}
 	}
-	if op.Kind == vfs.OpSync && d.noFlush != "" && strings.HasPrefix(op.Name, d.noFlush) {
+	if d.noFlush != "" && (op.Kind == vfs.OpSync && strings.HasPrefix(op.Name, d.noFlush) || op.Kind == vfs.OpSyncVolume) {
 		d.w.say("disk", "the flush of %s fails", filepath.Base(op.Name))
 		d.noFlush = ""
 		return syscall.EIO

@@ -67,6 +67,7 @@ type node struct {
 type settings struct {
 	shards     int
 	offsetKeys int
+	files      int // that may be open
 	checkpoint int64
 	room       int64 // for the requests of a group
 }
@@ -142,7 +143,7 @@ func (n *node) open() error {
 	fs := n.disk.fs
 	host, err := replica.Open(context.Background(), replica.Config{
 		FS: fs, Dir: dataDir, NodeID: n.id, ClusterID: [16]byte{1}, BootID: fmt.Sprint(n.boot), Clock: n.clock, Logger: slog.New(&logger{n: n, run: n.run}),
-		Transport: port{n}, Shards: n.settings.shards, Tick: tick, CacheBytes: 256 << 10, MaxOpenFiles: 64, CheckpointBytes: n.settings.checkpoint,
+		Transport: port{n}, Shards: n.settings.shards, Tick: tick, CacheBytes: 256 << 10, MaxOpenFiles: n.settings.files, CheckpointBytes: n.settings.checkpoint,
 		MaxGroupBytes: n.settings.room, VotesBytes: votesBytes,
 		BallastBytes: 256 << 10, ReserveBytes: 64 << 10, Manual: true,
 	})

@@ -144,7 +144,7 @@ func newCluster(w *world) *cluster {
 func (n *node) draw() {
 	rng := n.w.rng
 	n.settings = settings{shards: 1 + rng.IntN(3), offsetKeys: 2 + rng.IntN(6), checkpoint: 8 << 10 << rng.IntN(5),
-		room: 2 << 10 << rng.IntN(8)}
+		room: 2 << 10 << rng.IntN(8), files: 4 << rng.IntN(8)}
 }
 
 // bootstrap has the first leader of the metadata make the root user.

@@ -39,12 +39,14 @@ const (
 	OpPreallocate
 	OpWriteback
 	OpClose
+	OpSyncVolume
 )
 
 var opNames = [...]string{
 	OpOpen: "open", OpCreate: "create", OpMkdir: "mkdir", OpRemove: "remove", OpRename: "rename", OpList: "list",
 	OpStat: "stat", OpSyncDir: "syncdir", OpLock: "lock", OpFree: "free", OpRead: "read", OpWrite: "write",
 	OpTruncate: "truncate", OpSync: "sync", OpPreallocate: "preallocate", OpWriteback: "writeback", OpClose: "close",
+	OpSyncVolume: "syncfs",
 }
 
 // String is the name of the kind.
@@ -59,7 +61,7 @@ func (k OpKind) String() string {
 // durable.
 func (k OpKind) Changes() bool {
 	switch k {
-	case OpCreate, OpMkdir, OpRemove, OpRename, OpSyncDir, OpWrite, OpTruncate, OpSync, OpPreallocate:
+	case OpCreate, OpMkdir, OpRemove, OpRename, OpSyncDir, OpWrite, OpTruncate, OpSync, OpPreallocate, OpSyncVolume:
 		return true
 	default:
 		return false
@@ -172,6 +174,27 @@ func (f *faultyFS) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	return f.fs.Lock(name)
+}
+
+func (f *faultyFS) OpenVolume(dir string) (Volume, error) {
+	v, err := f.fs.OpenVolume(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &faultyVolume{v, f, dir}, nil
+}
+
+type faultyVolume struct {
+	Volume
+	fs  *faultyFS
+	dir string
+}
+
+func (v *faultyVolume) Sync() error {
+	if err := v.fs.inject(Op{Kind: OpSyncVolume, Name: v.dir}); err != nil {
+		return err
+	}
+	return v.Volume.Sync()
 }
 
 func (f *faultyFS) Free(dir string) (free, total uint64, err error) {

@@ -40,6 +40,19 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 	// Free returns the free and the total bytes of the file system of dir.
 	Free(dir string) (free, total uint64, err error)
+	// OpenVolume gives the file system of dir as a whole; errors.ErrUnsupported
+	// where that cannot keep what Volume promises.
+	OpenVolume(dir string) (Volume, error)
+}
+
+// Volume is a mounted file system.
+type Volume interface {
+	// Has reports whether a directory is on it.
+	Has(dir string) bool
+	// Sync makes all files and names on it durable. It fails when anything on it could not be written since it was opened, also of a file
+	// that has been closed meanwhile; it may tell each failure only once.
+	Sync() error
+	io.Closer
 }
 
 // File is an open file. Positions and lengths are in bytes.

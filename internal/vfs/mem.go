@@ -484,6 +484,34 @@ func (m *Mem) SyncDir(dir string) error {
 	return nil
 }
 
+// OpenVolume implements FS.
+func (m *Mem) OpenVolume(string) (Volume, error) { return memVolume{m}, nil }
+
+type memVolume struct{ m *Mem }
+
+func (memVolume) Has(string) bool { return true }
+func (memVolume) Close() error    { return nil }
+
+func (v memVolume) Sync() error {
+	v.m.mu.Lock()
+	defer v.m.mu.Unlock()
+	v.m.root.syncAll()
+	return nil
+}
+
+func (n *node) syncAll() {
+	if !n.isDir() {
+		n.syncFile()
+		return
+	}
+	if len(n.dirOps) > 0 {
+		n.syncDir()
+	}
+	for _, child := range n.children {
+		child.syncAll()
+	}
+}
+
 // Lock implements FS.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	name = filepath.Clean(name)

@@ -2,6 +2,10 @@
 
 package vfs
 
+import "errors"
+
+func (osFS) OpenVolume(string) (Volume, error) { return nil, errors.ErrUnsupported }
+
 // The calls below are hints or have a slower equivalent on systems other than
 // Linux.
 
