@@ -475,10 +475,9 @@ func (g *Group) end() (err error) {
 		}
 		return nil // it was mended, flushed and closed, and could not be opened again yet
 	}
-	if g.log.Appended() != g.flushed {
-		if err := g.log.Sync(); err != nil {
-			return err
-		}
+	// Also when this process wrote nothing: one that was killed before it may not have flushed.
+	if err := g.log.Sync(); err != nil {
+		return err
 	}
 	// A few entries that only began a term are replayed faster than a checkpoint is written.
 	if index := g.applied.Load(); !g.halted && index != g.checkpoint && (g.news || index-g.checkpoint > maxTermsReplayed) {

@@ -740,3 +740,24 @@ func TestPowerLossAfterATrim(t *testing.T) {
 	f.send(1, 0)
 	d.waitEqual(upTo(f.next))
 }
+
+// TestOrderlyStopAfterAKill: a stop that counts as clean has flushed what the killed process wrote, too.
+func TestOrderlyStopAfterAKill(t *testing.T) {
+	d := newDoubtCluster(t, 3, nil)
+	f := &filler{t: t, c: d.cluster}
+	f.send(10, 100)
+	d.waitEqual(upTo(f.next))
+	for _, n := range d.nodes {
+		d.kill(n)
+	}
+	n := d.nodes[0]
+	d.boot(n) // alone: nothing is written
+	last := n.g.Log().LastIndex()
+	closeHost(t, n.h)
+	for seed := range uint64(8) {
+		log, _, err := segment.Open(n.fs.CrashClone(seed), n.g.cfg.Dir, segment.Options{Group: uint64(n.g.cfg.ID)}, 0)
+		if err != nil || log.LastIndex() != last {
+			t.Fatalf("the log does not reach index %d after a loss of power: %v", last, err)
+		}
+	}
+}
