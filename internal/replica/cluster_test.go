@@ -606,68 +606,6 @@ func chaos(t *testing.T, persisted bool, clone func(*vfs.Mem, uint64) *vfs.Mem) 
 	t.Logf("%d sent, %d acknowledged, %d there", sent, len(acked), len(want))
 }
 
-// TestGrowFromOneVoter takes a group from one voter to three and back, under load.
-func TestGrowFromOneVoter(t *testing.T) {
-	c := newCluster(t, 3, func(gc *GroupConfig) { gc.Voters = []uint64{1} })
-	l := c.leader()
-	if l.id != 1 {
-		t.Fatalf("node %d leads", l.id)
-	}
-	next := uint64(0)
-	send := func(g *Group) {
-		t.Helper()
-		for range 20 {
-			next++
-			for {
-				err := submit(t, g, next).wait(t)
-				if err == nil {
-					break
-				}
-				if !errors.Is(err, ErrNotAdmitted) {
-					t.Fatalf("%d: %v", next, err)
-				}
-				waitReady(t, g)
-			}
-		}
-	}
-	send(l.g)
-	for _, change := range []Change{{AddLearner, 2}, {AddVoter, 2}, {AddVoter, 3}} {
-		if err := l.g.Change(t.Context(), change); err != nil {
-			t.Fatalf("%+v: %v", change, err)
-		}
-		send(l.g)
-	}
-	c.waitEqual(upTo(next))
-	if err := c.nodes[1].g.Change(t.Context(), Change{Remove, 1}); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("change on a follower: %v", err)
-	}
-	if err := l.g.TransferLeader(t.Context(), 3); err != nil {
-		t.Fatalf("transfer: %v", err)
-	}
-	l = c.leader()
-	send(l.g)
-	c.waitEqual(upTo(next))
-	// A restart finds the configuration.
-	c.kill(c.nodes[1])
-	c.start(c.nodes[1])
-	c.waitEqual(upTo(next))
-	for _, n := range []uint64{1, 2} {
-		if err := l.g.Change(t.Context(), Change{Remove, n}); err != nil {
-			t.Fatalf("remove %d: %v", n, err)
-		}
-	}
-	send(l.g)
-	if st := l.g.Status(); st.Leader != 3 || !st.Ready {
-		t.Errorf("status of the last voter %+v", st)
-	}
-	if got := l.m.list(); !slices.Equal(got, upTo(next)) {
-		t.Errorf("values %v", got)
-	}
-	if err := l.g.ReadBarrier(t.Context()); err != nil {
-		t.Errorf("read barrier of the last voter: %v", err)
-	}
-}
-
 // TestPreferredLeadsNewGroupSoon starts a new group on the preferred node first: its first requests for votes are lost.
 func TestPreferredLeadsNewGroupSoon(t *testing.T) {
 	c := newTunedCluster(t, 3, func(gc *GroupConfig) { gc.Preferred = false }, func(cfg *Config) { cfg.Tick = 100 * time.Millisecond })

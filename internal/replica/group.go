@@ -105,7 +105,6 @@ type Group struct {
 	readSeq   uint64
 	readFresh bool // the newest read-index request was made in this turn
 
-	change   *changeWait
 	stopping *stopControl
 
 	// Filling by copying and suspicion, see catchup.go and suspect.go.

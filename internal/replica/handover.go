@@ -163,11 +163,11 @@ func (g *Group) holds() bool {
 	case g.stopping != nil || g.shard.closing != nil || g.halted:
 		return false
 	case g.admits:
-		return g.transfer.begun || g.change != nil && !g.change.stepped
+		return g.transfer.begun
 	case g.state == raft.StateLeader:
 		return true // until its first entry is applied, or it steps down
 	}
-	return g.holdUntil != 0 && g.leader.Load() == 0 || g.change != nil && !g.change.stepped
+	return g.holdUntil != 0 && g.leader.Load() == 0
 }
 
 // HandOver gives all leaderships of this node to other nodes that can take them at once, as far as there are such, then tells

@@ -49,7 +49,7 @@ func (p *participant) Idle() bool {
 	if g.leadTerm == 0 {
 		return g.log.LastIndex() == last && !g.dirty && g.suspicion == 0 && g.copy == nil
 	}
-	if !g.admits || g.active || g.stalled || g.host.leaving.Load() || g.transfer.done != nil || g.change != nil || len(g.reads) > 0 ||
+	if !g.admits || g.active || g.stalled || g.host.leaving.Load() || g.transfer.done != nil || len(g.reads) > 0 ||
 		g.waiters.len() > 0 || len(g.in) > 0 {
 		return false
 	}

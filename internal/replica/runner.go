@@ -50,9 +50,7 @@ func (g *Group) advance() {
 	}
 	if g.rn == nil {
 		g.advanceSolo()
-		if g.rn == nil || g.gone() {
-			return
-		}
+		return
 	}
 	if g.presence.Asleep() && (len(g.msgs) > 0 || len(g.in) > 0 && g.leadTerm != 0) {
 		g.presence.Wake()
@@ -70,10 +68,6 @@ func (g *Group) advance() {
 	}
 	g.collect()
 	g.stepTransfer()
-	if g.change != nil && !g.change.stepped {
-		g.proposeChange()
-		g.collect()
-	}
 	g.goSolo()
 	g.tryFit()
 	g.tryInstall()
@@ -311,7 +305,6 @@ func (g *Group) collect() {
 					g.raftLast = m.Entries[n-1].GetIndex()
 				}
 				g.bind(m.Entries)
-				g.bindChange(m.Entries)
 				g.shard.writes = append(g.shard.writes, storageWork{g: g, m: m})
 			default:
 				if t := m.GetType(); (t == raftpb.MsgHeartbeat || t == raftpb.MsgHeartbeatResp) && g.gathered(m) {
@@ -385,9 +378,6 @@ func (g *Group) lose() {
 	g.failWaiters(ErrOutcomeUnknown)
 	g.failReads(ErrNotLeader)
 	g.transferEnded(nil)
-	if g.change != nil && g.change.stepped {
-		g.changeEnded(ErrOutcomeUnknown)
-	}
 }
 
 func (g *Group) failWaiters(err error) {
@@ -499,6 +489,7 @@ func (g *Group) applyTerm(term uint64) bool {
 	return true
 }
 
+// applyConf applies a change of the members. The format of the log has them; this release proposes none.
 func (g *Group) applyConf(e *raftpb.Entry) {
 	cc := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
@@ -508,9 +499,6 @@ func (g *Group) applyConf(e *raftpb.Entry) {
 	g.confDirty = true
 	g.confChanged()
 	g.configured()
-	if g.change != nil && g.change.index == e.GetIndex() {
-		g.changeEnded(nil)
-	}
 }
 
 // confChanged notes what follows from the configuration.
@@ -611,7 +599,6 @@ func (g *Group) drop(outcome error) {
 	g.failWaiters(outcome)
 	g.failReads(ErrNotLeader)
 	g.transferEnded(ErrStopped)
-	g.changeEnded(ErrOutcomeUnknown)
 	if g.admits {
 		g.admits = false
 		_ = g.machine.Lead(term, false)

@@ -12,12 +12,12 @@ import (
 // A group whose only voter is this node needs raft to become leader, in order and in a term of its own, and for nothing
 // else: what is written is committed, nobody can take the leadership away, nobody has to be told. From its first own entry
 // on such a group does without: the shard numbers the entries, writes them, and applies them. That saves most of the small
-// objects of a raft turn and all of the raft node's memory. On disk there is no difference, so that a restart, or leaving
-// this state for a change of the configuration, is the ordinary recovery: a raft node is made from the log, and campaigns.
+// objects of a raft turn and all of the raft node's memory. On disk there is no difference, so that a restart
+// is the ordinary recovery: a raft node is made from the log, and campaigns.
 
 // goSolo lets a sole voter go on without its raft node when nothing is under way in it.
 func (g *Group) goSolo() {
-	if !g.admits || g.change != nil || g.state != raft.StateLeader || !g.solo.Load() || g.jobs.len() > 0 || g.waiters.len() > 0 || g.gone() {
+	if !g.admits || g.state != raft.StateLeader || !g.solo.Load() || g.jobs.len() > 0 || g.waiters.len() > 0 || g.gone() {
 		return
 	}
 	last := g.log.LastIndex()
@@ -29,34 +29,12 @@ func (g *Group) goSolo() {
 	g.soloLast = last
 }
 
-// leaveSolo makes a raft node again, which campaigns: what was written is committed by its first entry. The Machine sees a
-// loss of the leadership and a new term.
-func (g *Group) leaveSolo() error {
-	if g.rn != nil {
-		return nil
-	}
-	g.state = raft.StateFollower
-	g.leader.Store(0)
-	g.checkRole()
-	if err := g.newRaft(g.applied.Load()); err != nil {
-		return err
-	}
-	g.shard.touch(g)
-	return g.rn.Campaign()
-}
-
 // advanceSolo is advance without raft.
 func (g *Group) advanceSolo() {
 	// Nobody is left that could have anything to say.
 	clear(g.msgs)
 	g.msgs = g.msgs[:0]
-	if g.change != nil {
-		g.proposeChange() // held back until the requests before it are done
-		if g.rn != nil || g.gone() {
-			return
-		}
-	}
-	if len(g.in) > 0 && g.change == nil {
+	if len(g.in) > 0 {
 		g.propose(nil)
 	}
 	if g.stopping != nil && g.idle(false) {
