@@ -133,9 +133,6 @@ func (g *Group) lastIndex() uint64 { return max(g.raftLast, g.log.LastIndex()) }
 
 // outgoing reports whether a message may leave this node.
 func (g *Group) outgoing(m *raftpb.Message) bool {
-	if m.GetTo() == placeholder {
-		return false
-	}
 	switch {
 	case m.GetType() == raftpb.MsgSnap:
 		g.snapSent(m.GetTo())

@@ -288,11 +288,13 @@ type transfereeControl struct {
 	done chan uint64 // capacity 1; 0 = there is none
 }
 
-func (c *transfereeControl) run(s *shard) {
-	g := c.g
+func (c *transfereeControl) run(*shard) { c.done <- c.g.bestTransferee() }
+
+// bestTransferee is the voter with the most of the log among those that would take over at once, 0 = there is none.
+func (g *Group) bestTransferee() uint64 {
+	s := g.shard
 	if g.gone() || g.leadTerm == 0 || g.rn == nil {
-		c.done <- 0
-		return
+		return 0
 	}
 	var best uint64
 	var most tracker.Progress
@@ -315,7 +317,7 @@ func (c *transfereeControl) run(s *shard) {
 	for _, id := range doubted {
 		g.ask(id) // for the next time
 	}
-	c.done <- best
+	return best
 }
 
 // transferee is the replica that should lead next.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -75,9 +74,6 @@ func (g *Group) sideSend(to uint64, s side, term, index, logTerm uint64) {
 		Type: raftpb.MsgAppResp.Enum(), To: &to, From: &from, Term: &term, Index: &index, LogTerm: &logTerm, Context: c,
 	})
 }
-
-// placeholder is a node id that no node has: a voter for the moment in which another is taken out. Nothing is ever sent to it.
-const placeholder = math.MaxUint64 - 16
 
 // contact is what a suspect replica knows of the others.
 type contact struct {
@@ -450,7 +446,7 @@ func (g *Group) counted() {
 // stepSide takes a side message.
 func (g *Group) stepSide(s side, m *raftpb.Message) {
 	from, leads := m.GetFrom(), g.state == raft.StateLeader && g.leadTerm != 0
-	if !slices.Contains(g.conf.Voters, from) && !slices.Contains(g.conf.Learners, from) {
+	if !slices.Contains(*g.others.Load(), from) {
 		return
 	}
 	switch s.kind {
@@ -503,16 +499,16 @@ func (g *Group) stepSide(s side, m *raftpb.Message) {
 // meetSuspect is a leader's first contact with a suspect replica.
 func (g *Group) meetSuspect(from uint64, s side) {
 	if g.doubts.told == nil {
-		g.doubts.told = map[uint64]uint64{}
-	}
-	if g.doubts.told[from] != s.nonce {
-		g.doubts.told[from] = s.nonce
-		g.forgetProgress(from)
-	}
-	if g.doubts.unsound == nil {
-		g.doubts.unsound = map[uint64]struct{}{}
+		g.doubts.told, g.doubts.unsound = map[uint64]uint64{}, map[uint64]struct{}{}
 	}
 	g.doubts.unsound[from] = struct{}{}
+	if g.doubts.told[from] != s.nonce {
+		if !g.forgetProgress(from) {
+			g.makeWay()
+			return // it asks again, whoever leads then
+		}
+		g.doubts.told[from] = s.nonce
+	}
 	if nodedir.Suspicion(s.flags)&nodedir.VotesLost == 0 {
 		g.sideSend(from, side{sideGoal, 0, s.nonce}, g.leadTerm, g.lastIndex(), 0)
 		return
@@ -573,32 +569,43 @@ func (g *Group) tellGoal(to uint64, c *confirmation) {
 	}
 }
 
-// forgetProgress makes raft forget what it knew of a replica: its progress only goes up within a term. Raft has no call for
-// it, but makes a new progress for a member that is added. So the replica is taken out and put in again, locally and between
-// two messages. While it is out, a node that does not exist stands in for it, so that never fewer voters commit than before.
+// forgetProgress makes raft forget what it knew of a replica, and reports whether it could: progress only goes up within a term. Raft
+// makes a new one for a member that is added, so the replica is taken out and put in again, locally and between two messages.
 //
-// A new leader, or changes that go through the log, would do the same only with a majority that is whole without this replica.
-// There may be none for long: when another one is just being filled, this one, which lacks little, is what the group waits for.
-func (g *Group) forgetProgress(node uint64) {
-	if len(g.conf.VotersOutgoing) > 0 || g.rn == nil || node == g.host.cfg.NodeID {
-		return
-	}
-	change := func(kind raftpb.ConfChangeType, id uint64) {
-		g.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &id}}})
-	}
+// Raft commits by the voters that are left meanwhile. Of an odd number that takes as many as before: two of two or of three, three of
+// four or of five. Of an even number it would be one less, and what no majority has would be committed.
+//
+// A new leader, or changes that go through the log, need a majority that is whole without this replica. There may be none for long: when
+// another one is just being filled, this one, which lacks little, is what the group waits for.
+func (g *Group) forgetProgress(node uint64) bool {
+	again := raftpb.ConfChangeAddNode
 	switch {
+	case g.rn.Status().Progress[node].Match == 0:
+		return true // a new leader knows nothing yet
+	case len(g.conf.VotersOutgoing) > 0:
+		return false
 	case slices.Contains(g.conf.Learners, node):
-		change(raftpb.ConfChangeRemoveNode, node)
-		change(raftpb.ConfChangeAddLearnerNode, node)
-	case slices.Contains(g.conf.Voters, node):
-		change(raftpb.ConfChangeAddNode, placeholder)
-		change(raftpb.ConfChangeRemoveNode, node)
-		change(raftpb.ConfChangeAddNode, node)
-		change(raftpb.ConfChangeRemoveNode, placeholder)
-	default:
-		return
+		again = raftpb.ConfChangeAddLearnerNode
+	case len(g.conf.Voters)%2 == 0:
+		return false
+	}
+	for _, kind := range [...]raftpb.ConfChangeType{raftpb.ConfChangeRemoveNode, again} {
+		g.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &node}}})
 	}
 	g.logger().Info("a suspect replica is asked anew for what it has", "node", node)
+	return true
+}
+
+// makeWay ends this leadership, so that the next one begins with fresh progress: by a transfer where somebody can take it.
+func (g *Group) makeWay() {
+	if g.transfer.done != nil {
+		return
+	}
+	if to := g.bestTransferee(); to != 0 && g.admits {
+		(&transferControl{g: g, to: to, done: make(chan error, 1)}).run(g.shard)
+	} else {
+		g.stepDown()
+	}
 }
 
 // Suspect reports whether this node may have lost something of what it told others, and knows it: what it says in its

@@ -174,13 +174,9 @@ func TestPowerLossOfOne(t *testing.T) {
 				d.waitEqual(upTo(f.next))
 				waitFor(t, "the end of the suspicion", func() bool { return len(d.suspects()) == 0 && !victim.h.Suspect() })
 				// It counts again: with it and one other there is a quorum.
-				now := d.leader()
+				d.leader()
 				gone := d.others(victim)[0]
-				if gone == now {
-					d.kill(gone)
-				} else {
-					d.kill(gone)
-				}
+				d.kill(gone)
 				f.send(5, 10)
 				d.boot(gone)
 				d.waitEqual(upTo(f.next))
@@ -675,8 +671,8 @@ func TestForgetProgress(t *testing.T) {
 				g := l.g
 				before, commit := g.rn.Status().Config.String(), g.rn.BasicStatus().HardState.GetCommit()
 				for _, o := range c.others(l) {
-					g.forgetProgress(o.id)
-					if m := g.rn.Status().Progress[o.id].Match; m != 0 {
+					forgot := g.forgetProgress(o.id)
+					if m := g.rn.Status().Progress[o.id].Match; m != 0 && (forgot || nodes%2 == 1) {
 						done <- fmt.Sprintf("still knows of index %d", m)
 						return
 					}
@@ -759,5 +755,28 @@ func TestOrderlyStopAfterAKill(t *testing.T) {
 		if err != nil || log.LastIndex() != last {
 			t.Fatalf("the log does not reach index %d after a loss of power: %v", last, err)
 		}
+	}
+}
+
+// TestSuspectOfAnyNumber: a follower comes back with less than its leader knows of it.
+func TestSuspectOfAnyNumber(t *testing.T) {
+	for nodes := 2; nodes <= 5; nodes++ {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			d := newDoubtCluster(t, nodes, nil)
+			f := &filler{t: t, c: d.cluster}
+			f.send(10, 100)
+			d.waitEqual(upTo(f.next))
+			victim := d.others(d.leader())[0]
+			flushed := victim.fs.KillClone()
+			f.send(10, 100)
+			d.waitEqual(upTo(f.next))
+			d.powerOff(victim, 0)
+			victim.fs = flushed
+			d.boot(victim)
+			d.waitEqual(upTo(f.next))
+			waitFor(t, "the end of the suspicion", func() bool { return len(d.suspects()) == 0 })
+			f.send(10, 100)
+			d.waitEqual(upTo(f.next))
+		})
 	}
 }

@@ -117,10 +117,7 @@ func newCluster(w *world) *cluster {
 	c := &cluster{w: w, pipes: map[[2]uint64]*pipe{}, ledgers: map[replica.GroupID]*ledger{}, segment: 4 << 10 << w.rng.IntN(5),
 		persisted: w.chance(4)}
 	c.abandoned = w.between(2*clocksDiffer, 6*clocksDiffer)
-	size := 3
-	if w.chance(3) {
-		size = 5
-	}
+	size := [...]int{3, 3, 3, 3, 3, 4, 5, 5}[w.rng.IntN(8)]
 	for id := uint64(1); id <= uint64(size); id++ {
 		n := &node{w: w, c: c, id: id, slow: time.Millisecond, known: map[replica.GroupID]known{}}
 		n.disk = &disk{w: w, mem: vfs.NewMem(id), beside: n.beside}
