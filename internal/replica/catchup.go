@@ -156,16 +156,22 @@ func (g *Group) snapSent(to uint64) {
 	g.filling[to] = g.host.cfg.Clock.Mono()
 }
 
-// copyNews is what a replica says of its copy.
-func (g *Group) copyNews(from uint64, s side) {
+// copyNews is what a replica says of its copy. A segment that came wrong has rotted here, unnoticed since nobody read it: it is mended
+// with the help of the others, for one of the next tries.
+func (g *Group) copyNews(from uint64, s side, wrong uint64) {
 	if _, there := g.filling[from]; !there {
 		return
 	}
 	if s.kind == sideCopying {
 		g.filling[from] = g.host.cfg.Clock.Mono()
-	} else {
-		g.copyFailed(from)
+		return
 	}
+	for _, seg := range g.log.Segments() {
+		if seg.FirstIndex == wrong {
+			_, _ = g.attempt(seg.File) // which logs what comes of it
+		}
+	}
+	g.copyFailed(from)
 }
 
 // copyFailed lets raft ask the replica again for what it has, and send a snapshot again when that is needed.

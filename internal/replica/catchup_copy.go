@@ -22,7 +22,7 @@ import (
 
 // This file is the copying side: a replica that was sent a snapshot fetches what its manifest names into a directory of
 // its own, while the group goes on with what it has. What was fetched is good for any manifest that names the same
-// segment, so a copy that was broken off is continued, with another source and with another manifest too.
+// segment, so a copy that was broken off is continued, with another leader and with another manifest too.
 
 const (
 	incomingPrefix = "incoming-"
@@ -32,11 +32,10 @@ const (
 	copyPauseMax = time.Second
 )
 
-// copyJob fills a group from other replicas.
+// copyJob fills a group from its leader.
 type copyJob struct {
 	g      *Group
 	man    *manifest
-	conf   *raftpb.ConfState
 	leader uint64
 	cancel context.CancelFunc
 
@@ -47,8 +46,9 @@ type copyJob struct {
 	told     int // ticks since the leader heard of it
 
 	// Of the copy's goroutine.
-	sources
-	verified map[string]uint64 // chain behind the pieces that were checked, by name
+	source
+	moved time.Time // last progress
+	wrong uint64    // first index of a segment whose bytes were not what the manifest says, 0 = none
 }
 
 // snapArrived takes raft's snapshot message. When the log has what it stands for, raft is told at once; else it is copied
@@ -78,8 +78,8 @@ func (g *Group) snapArrived(m *raftpb.Message) {
 		return
 	}
 	if c := g.copy; c != nil {
-		if c.man.index == man.index && c.man.term == man.term {
-			c.m, c.leader = m, m.GetFrom()
+		if c.man.index == man.index && c.man.term == man.term && c.leader == m.GetFrom() {
+			c.m = m
 			return
 		}
 		c.next = m
@@ -129,18 +129,11 @@ func (g *Group) startCopy(m *raftpb.Message, man *manifest) {
 		return
 	}
 	ctx, cancel := context.WithCancel(g.host.life)
-	c := &copyJob{
-		g: g, man: man, conf: m.GetSnapshot().GetMetadata().GetConfState(), leader: m.GetFrom(), m: m, cancel: cancel,
-		verified: map[string]uint64{},
-	}
+	c := &copyJob{g: g, man: man, leader: m.GetFrom(), m: m, cancel: cancel, source: source{bulk: g.host.cfg.Bulk, node: m.GetFrom()}}
 	g.copy = c
 	g.logger().Info("a replica is filled by copying", "index", man.index, "segments", len(man.pieces), "leader", c.leader)
-	h := g.host
-	c.sources = newSources(h, append([]uint64{c.leader}, slices.DeleteFunc(slices.Clone(c.conf.Voters), func(v uint64) bool {
-		return v == c.leader || v == h.cfg.NodeID
-	})...))
 	unpin := g.log.Pin() // what is reused in place
-	h.background(func() {
+	g.host.background(func() {
 		defer cancel()
 		defer unpin()
 		err := c.run(ctx)
@@ -167,10 +160,10 @@ func (e *copyEnded) run(s *shard) {
 	case e.err != nil:
 		g.logger().Warn("a copy has failed", "index", c.man.index, "error", e.err)
 		g.copy = nil
-		if local := (*localError)(nil); errors.As(e.err, &local) {
+		if isLocal(e.err) {
 			return // it would fail again at once; the leader comes back to it when it has heard nothing for a while
 		}
-		g.sideSend(c.leader, side{sideCopyEnded, 0, c.man.index}, g.term.Load(), 0, 0)
+		g.sideSend(c.leader, side{sideCopyEnded, 0, c.man.index}, g.term.Load(), c.wrong, 0)
 	default:
 		c.complete = true
 	}
@@ -242,11 +235,26 @@ func (c *copyJob) run(ctx context.Context) error {
 		if reused {
 			continue
 		}
-		if err := c.retry(ctx, func(ctx context.Context, from uint64) error { return c.fetchPiece(ctx, from, p) }); err != nil {
+		if err := c.retry(ctx, func(ctx context.Context) error { return c.fetchPiece(ctx, p) }); err != nil {
 			return err
 		}
 	}
 	return c.seal(fs, dir)
+}
+
+// retry repeats a step as long as something moves. Wrong bytes would come again: the leader has to hear of them first.
+func (c *copyJob) retry(ctx context.Context, step func(context.Context) error) error {
+	for pause := copyPauseMin; ; pause = min(2*pause, copyPauseMax) {
+		err := step(ctx)
+		if err == nil || isLocal(err) || c.wrong != 0 || c.g.host.cfg.Manual || time.Since(c.moved) >= copyPatience {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func (c *copyJob) dir() string {
@@ -310,15 +318,15 @@ func (c *copyJob) prepare(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// fetchCheckpoint copies the checkpoint. Only who made the manifest has it.
-func (c *copyJob) fetchCheckpoint(ctx context.Context, from uint64) error {
+// fetchCheckpoint copies the checkpoint.
+func (c *copyJob) fetchCheckpoint(ctx context.Context) error {
 	fs, dir, id := c.g.host.cfg.FS, c.dir(), uint64(c.g.cfg.ID)
 	if body, err := segment.ReadCheckpoint(fs, dir, id, c.man.index); err == nil && xxh3.Hash(body) == c.man.sum {
 		return nil
 	}
 	var body []byte
 	q := question{what: bulkCheckpoint, group: c.g.cfg.ID, index: c.man.index, to: c.man.body}
-	err := c.fetch(ctx, from, q, func(chunk []byte) error {
+	err := c.fetch(ctx, q, func(chunk []byte) error {
 		c.moved = time.Now()
 		body = append(body, chunk...)
 		return nil
@@ -327,7 +335,6 @@ func (c *copyJob) fetchCheckpoint(ctx context.Context, from uint64) error {
 		return err
 	}
 	if xxh3.Hash(body) != c.man.sum {
-		c.distrust[from] = true
 		return errors.New("replica: the copied checkpoint is not the one of the manifest")
 	}
 	if _, _, _, err := decodeCheckpoint(body); err != nil {
@@ -386,11 +393,8 @@ func (c *copyJob) recall(ctx context.Context, p *segment.Piece) (bool, error) {
 }
 
 // fetchPiece copies one segment, or what is missing of it.
-func (c *copyJob) fetchPiece(ctx context.Context, from uint64, p *segment.Piece) error {
+func (c *copyJob) fetchPiece(ctx context.Context, p *segment.Piece) error {
 	fs, dir := c.g.host.cfg.FS, c.dir()
-	if c.verified[p.Name()] == p.Chain && p.Chain != 0 {
-		return nil
-	}
 	name := filepath.Join(dir, p.Name())
 	if _, err := vfs.MakeDirs(fs, filepath.Dir(name)); err != nil {
 		return &localError{err}
@@ -399,7 +403,7 @@ func (c *copyJob) fetchPiece(ctx context.Context, from uint64, p *segment.Piece)
 	if err != nil {
 		return &localError{err}
 	}
-	err = c.fill(ctx, from, p, f)
+	err = c.fill(ctx, p, f)
 	if err == nil {
 		if serr := f.Sync(); serr != nil {
 			err = &localError{serr}
@@ -415,8 +419,7 @@ func (c *copyJob) fetchPiece(ctx context.Context, from uint64, p *segment.Piece)
 	var bad *segment.PieceError
 	switch {
 	case errors.As(err, &bad):
-		c.distrust[from] = true
-		c.g.logger().Warn("a copied segment is wrong and is copied again", "node", from, "error", err)
+		c.wrong = p.First
 		if rerr := fs.Remove(name); rerr != nil {
 			return &localError{rerr}
 		}
@@ -426,13 +429,12 @@ func (c *copyJob) fetchPiece(ctx context.Context, from uint64, p *segment.Piece)
 	case err != nil:
 		return err
 	}
-	c.verified[p.Name()] = p.Chain
 	c.moved = time.Now()
 	return nil
 }
 
 // fill continues a file from where it ends.
-func (c *copyJob) fill(ctx context.Context, from uint64, p *segment.Piece, f vfs.File) error {
+func (c *copyJob) fill(ctx context.Context, p *segment.Piece, f vfs.File) error {
 	have, err := f.Size()
 	if err != nil {
 		return &localError{err}
@@ -456,7 +458,7 @@ func (c *copyJob) fill(ctx context.Context, from uint64, p *segment.Piece, f vfs
 	if have == p.Length {
 		return nil
 	}
-	return c.fetch(ctx, from, pieceQuestion(c.g.cfg.ID, p, have), func(chunk []byte) error {
+	return c.fetch(ctx, pieceQuestion(c.g.cfg.ID, p, have), func(chunk []byte) error {
 		if n := int64(len(chunk)); !c.g.host.dir.Space.Admit(n) && !(c.shrinks() && c.g.host.dir.Space.Spares(n)) {
 			return &localError{ErrDiskFull} // the room that is left is for what is acknowledged
 		}

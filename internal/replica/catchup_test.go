@@ -811,3 +811,23 @@ func (c *cluster) runUntil(n *member, fs *stepFS) bool {
 	closeHost(c.t, h)
 	return hit
 }
+
+// TestCopyOfARottenSegment: the leader's bytes are wrong where nobody has read them. It mends them, and the copy gets through.
+func TestCopyOfARottenSegment(t *testing.T) {
+	c, _ := copyCluster(t, 3, withData(16<<10, 200))
+	f := &filler{t: t, c: c}
+	down := c.others(c.leader())[0]
+	c.kill(down)
+	for range 10 {
+		f.send(30, 1000)
+	}
+	l := f.trimmed(2)
+	segs := l.g.Log().Segments()
+	rotten := segs[len(segs)-10]
+	hurtFile(t, l.fs, rotten.File, middle(rotten))
+	c.start(down)
+	c.waitEqual(upTo(f.next))
+	for _, n := range c.others(l) {
+		sameFiles(t, l, n)
+	}
+}

@@ -111,34 +111,20 @@ func (g *Group) mendFile(ctx context.Context, log *segment.Log, file string) (in
 	if err != nil {
 		return 0, fmt.Errorf("inspect a damaged segment: %w", err)
 	}
-	from := newSources(g.host, *g.others.Load())
-	from.moved = time.Time{} // each is asked once
-	defer from.close()
 	var errs []error
 	for i := range found {
 		d := &found[i]
 		logger := g.logger().With("file", d.File, "first_offset", d.Offset, "next_offset", d.NextOffset,
 			"first_index", d.Index, "next_index", d.NextIndex)
-		if len(from.order) == 0 {
+		if len(*g.others.Load()) == 0 {
 			logger.Error("a part of a log is damaged, and there is no other replica that has it")
 			errs = append(errs, ErrNoCopy)
 			continue
 		}
-		nowhere := 0
-		err := from.retry(ctx, func(ctx context.Context, node uint64) error {
-			err := g.fetchDamaged(ctx, &from, node, d)
-			var bad *segment.PieceError
-			if errors.Is(err, errNotHere) || errors.As(err, &bad) {
-				nowhere++
-			}
-			return err
-		})
+		err := g.mendPlace(ctx, d)
 		if err == nil {
 			logger.Warn("a damaged part of a log was mended with that of another replica")
 			continue
-		}
-		if nowhere == len(from.order) {
-			err = fmt.Errorf("%w: %w", ErrNoCopy, err)
 		}
 		logger.Error("a part of a log is damaged and cannot be mended yet", "error", err)
 		errs = append(errs, err)
@@ -146,8 +132,29 @@ func (g *Group) mendFile(ctx context.Context, log *segment.Log, file string) (in
 	return len(found), errors.Join(errs...)
 }
 
+// mendPlace asks each other replica once. ErrNoCopy only when all have answered: who did not may have what is damaged here.
+func (g *Group) mendPlace(ctx context.Context, d *segment.Damage) error {
+	var errs []error
+	nowhere := true
+	for _, node := range *g.others.Load() {
+		err := g.fetchDamaged(ctx, node, d)
+		if err == nil || isLocal(err) || ctx.Err() != nil {
+			return err
+		}
+		_, wrong := errors.AsType[*segment.PieceError](err)
+		nowhere = nowhere && (wrong || errors.Is(err, errNotHere))
+		errs = append(errs, err)
+	}
+	if nowhere {
+		return fmt.Errorf("%w: %w", ErrNoCopy, errors.Join(errs...))
+	}
+	return errors.Join(errs...)
+}
+
 // fetchDamaged copies what is damaged from a node and puts it in its place.
-func (g *Group) fetchDamaged(ctx context.Context, s *sources, node uint64, d *segment.Damage) error {
+func (g *Group) fetchDamaged(ctx context.Context, node uint64, d *segment.Damage) error {
+	s := source{bulk: g.host.cfg.Bulk, node: node}
+	defer s.close()
 	fs, name := g.host.cfg.FS, filepath.Join(g.cfg.Dir, repairName)
 	f, err := fs.Create(name)
 	if err != nil {
@@ -156,7 +163,7 @@ func (g *Group) fetchDamaged(ctx context.Context, s *sources, node uint64, d *se
 	defer fs.Remove(name) //nolint:errcheck // the next start removes it too
 	at := d.From
 	q := question{what: bulkSegment, group: g.cfg.ID, index: d.First, generation: d.Generation, from: d.From, to: d.To}
-	err = s.fetch(ctx, node, q, func(chunk []byte) error {
+	err = s.fetch(ctx, q, func(chunk []byte) error {
 		if !g.host.dir.Space.Admit(int64(len(chunk))) {
 			return &localError{ErrDiskFull} // the room that is left is for what is acknowledged
 		}

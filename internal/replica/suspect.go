@@ -39,7 +39,7 @@ const (
 	sideInquire                       // a suspect to all voters: what do you have?
 	sideCensus                        // the answer
 	sideCopying                       // to the leader: the copy goes on
-	sideCopyEnded                     // it has failed
+	sideCopyEnded                     // it has failed; with an index: the segment that begins there was wrong
 )
 
 const (
@@ -491,7 +491,7 @@ func (g *Group) stepSide(s side, m *raftpb.Message) {
 		}
 	case sideCopying, sideCopyEnded:
 		if leads {
-			g.copyNews(from, s)
+			g.copyNews(from, s, m.GetIndex())
 		}
 	}
 }
