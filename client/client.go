@@ -166,8 +166,11 @@ func (c *Client) Shutdown(ctx context.Context) error {
 type Capabilities struct {
 	// Whippet: the server answered the capability query; else it is a released
 	// 0.11.0 server and the rest is zero.
-	Whippet                               bool
-	Fence, Forwarding, SendRight, Tickets bool
+	Whippet bool
+	// Fence: it has the send barrier, so several sends to a partition may be in flight.
+	Fence bool
+	// Forwarding: it passes on what comes to the wrong node. SendRight: who may only send may ask for routes. Tickets: it issues them.
+	Forwarding, SendRight, Tickets bool
 	// Await: polls can wait for messages.
 	Await bool
 	// MaxInFlight is the most writes to one partition in flight on a connection,
@@ -188,7 +191,7 @@ func (c *Client) Capabilities(ctx context.Context) (Capabilities, error) {
 	}
 	k := &l.caps
 	return Capabilities{
-		Whippet: k.whippet, Fence: k.fence, Forwarding: k.forwarding, SendRight: k.sendRouting, Tickets: k.tickets, Await: k.await,
+		Whippet: k.whippet, Fence: k.barrier, Forwarding: k.forwarding, SendRight: k.sendRouting, Tickets: k.tickets, Await: k.await,
 		MaxInFlight: k.maxInFlight, RememberedIDs: k.remembered, MaxFrame: k.maxFrame,
 		ClusterID: k.cluster, NodeName: k.node,
 	}, nil

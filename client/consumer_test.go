@@ -671,7 +671,7 @@ func TestSlowPartition(t *testing.T) {
 	}
 }
 
-// TestConsumerGroup: join, assignment, rebalance, fence, lost membership.
+// TestConsumerGroup: join, assignment, rebalance, refused polls, lost membership.
 func TestConsumerGroup(t *testing.T) {
 	s := newFake(t, 4)
 	c := s.connect(t, With(func(o *Options) { o.HeartbeatInterval = 20 * time.Millisecond }))

@@ -20,7 +20,7 @@ import (
 // fakeCluster is a scripted cluster: several nodes with one stream (1, "s") and one
 // topic (2, "t"), whose partitions' state they share, as if replication took no
 // time. The test says who leads what, what a node knows, and what happens to each
-// request. Like a real one it executes each identity once, fences a connection
+// request. Like a real one it executes each identity once, bars a connection
 // after a refusal, and lets one connection at a time carry a client id.
 //
 // Its connections are pipes, so that it runs in a synctest bubble too.
@@ -127,7 +127,7 @@ func (s *fakeCluster) Dial(ctx context.Context, address string) (net.Conn, error
 				return nil, err
 			}
 		}
-		c := &clusterConn{n: n, c: far, fenced: map[uint32]bool{}, queue: make(chan func() bool, 4096)}
+		c := &clusterConn{n: n, c: far, barred: map[uint32]bool{}, queue: make(chan func() bool, 4096)}
 		c.near = &nearEnd{Conn: near, c: c}
 		n.ends[c] = struct{}{}
 		s.links[c] = struct{}{}
@@ -194,7 +194,7 @@ type clusterConn struct {
 	routing  bool
 	declared bool
 	attached *wire.Attachment
-	fenced   map[uint32]bool
+	barred   map[uint32]bool
 	mute     bool
 }
 
@@ -292,7 +292,7 @@ func (c *clusterConn) handle(req *clusterRequest) bool {
 		c.mute = true
 		return true
 	case refuse:
-		c.fence(req)
+		c.bar(req)
 		return c.send(wire.AppendStatus(nil, h, v.code))
 	case refuseBody:
 		return c.send(wire.AppendReply(nil, h, wire.AppendResultError(nil, v.code)))
@@ -320,20 +320,20 @@ func (c *clusterConn) handle(req *clusterRequest) bool {
 		if h.Decode(frame) != nil || h.Status != 0 {
 			return c.send(frame) // it was not executed
 		}
-		c.fence(req)
+		c.bar(req)
 		return c.send(wire.AppendStatus(nil, h, v.code))
 	}
 	return frame != nil && c.send(frame)
 }
 
-func (c *clusterConn) fence(req *clusterRequest) {
+func (c *clusterConn) bar(req *clusterRequest) {
 	if req.part < 0 {
 		return
 	}
 	c.n.s.mu.Lock()
 	defer c.n.s.mu.Unlock()
 	if c.declared {
-		c.fenced[uint32(req.part)] = true
+		c.barred[uint32(req.part)] = true
 	}
 }
 
@@ -490,7 +490,7 @@ func (c *clusterConn) register(req *clusterRequest, h wire.ReplyHeader) []byte {
 	s.session = s.commit
 	c.client, c.session = req.Client, s.session
 	c.declared, c.routing, c.attached = false, false, nil
-	clear(c.fenced)
+	clear(c.barred)
 	s.sessions[req.Client] = s.session
 	h.Commit = s.commit
 	return wire.AppendSuccess(nil, h, &wire.LoginReply{UserID: 0, Session: s.session, ProtocolVersion: wire.CurrentVersion,
@@ -508,14 +508,14 @@ func (c *clusterConn) append(req *clusterRequest, h wire.ReplyHeader) []byte {
 	id := m.Partitioning.ID
 	fail := func(code wire.ErrorCode) []byte {
 		if c.declared {
-			c.fenced[id] = true
+			c.barred[id] = true
 		}
 		return wire.AppendStatus(nil, h, code)
 	}
 	switch {
 	case s.created == 0 || s.created > c.n.knows() || int(id) >= len(s.parts):
 		return fail(wire.ErrResourceNotFound)
-	case c.fenced[id]:
+	case c.barred[id]:
 		return fail(wire.ErrTransientNotAccepted)
 	case s.parts[id].primary != c.n.id:
 		c.n.refused++
@@ -613,7 +613,7 @@ func (c *clusterConn) routeReply(req *clusterRequest, h wire.ReplyHeader) []byte
 	if primary < 0 {
 		return fail(wire.ErrTransientNotAccepted)
 	}
-	delete(c.fenced, id)
+	delete(c.barred, id)
 	return wire.AppendSuccess(nil, h, &wire.Route{Session: wire.Attachment{ClientID: c.client, Session: c.session},
 		Primary: s.nodes[primary].wire()})
 }

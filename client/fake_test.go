@@ -58,7 +58,7 @@ type fakeServer struct {
 
 	mu         sync.Mutex
 	whippet    bool
-	fence      bool
+	barrier    bool
 	window     uint16
 	frame      int // the largest that it takes
 	script     func(*fakeRequest) verdict
@@ -107,7 +107,7 @@ type fakeConn struct {
 	client   wire.U128
 	session  uint64
 	declared bool
-	fenced   map[uint32]bool
+	barred   map[uint32]bool
 }
 
 func newFake(t testing.TB, partitions int) *fakeServer {
@@ -117,7 +117,7 @@ func newFake(t testing.TB, partitions int) *fakeServer {
 		t.Fatal(err)
 	}
 	s := &fakeServer{
-		t: t, ln: ln, whippet: true, fence: true, window: 16, frame: wire.DefaultMaxFrame, cut: -1, readable: true,
+		t: t, ln: ln, whippet: true, barrier: true, window: 16, frame: wire.DefaultMaxFrame, cut: -1, readable: true,
 		conns: map[*fakeConn]struct{}{}, count: map[wire.Code]int{}, meta: map[wire.U128]fakeMeta{}, members: map[wire.U128]bool{},
 		commit: 1, bound: map[wire.U128]uint64{},
 	}
@@ -132,7 +132,7 @@ func newFake(t testing.TB, partitions int) *fakeServer {
 			if err != nil {
 				return
 			}
-			fc := &fakeConn{s: s, c: c, fenced: map[uint32]bool{}}
+			fc := &fakeConn{s: s, c: c, barred: map[uint32]bool{}}
 			s.mu.Lock()
 			if s.closed {
 				s.mu.Unlock()
@@ -365,7 +365,7 @@ func (c *fakeConn) handle(req *fakeRequest) bool {
 	return frame != nil && c.send(frame)
 }
 
-// note raises the fence after a send that was not answered with success.
+// note raises the barrier after a send that was not answered with success.
 func (c *fakeConn) note(req *fakeRequest, _ wire.ErrorCode) {
 	if req.Operation != wire.OpSendMessages {
 		return
@@ -376,8 +376,8 @@ func (c *fakeConn) note(req *fakeRequest, _ wire.ErrorCode) {
 	}
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
-	if c.declared && c.s.fence {
-		c.fenced[m.Partitioning.ID] = true
+	if c.declared && c.s.barrier {
+		c.barred[m.Partitioning.ID] = true
 	}
 }
 
@@ -440,7 +440,7 @@ func (c *fakeConn) execute(req *fakeRequest, h wire.ReplyHeader) []byte {
 		c.declared = q.Flags&wire.WantFence != 0
 		r := &wire.CapabilitiesReply{Version: 1, MaxInFlight: s.window, RememberedIDs: 64, MaxFrame: uint32(s.frame), ClusterID: wire.U128{Lo: 7},
 			NodeName: "n"}
-		if s.fence {
+		if s.barrier {
 			r.Flags |= wire.CanFence | wire.CanRouteBySendRight
 		}
 		return ok(r)
@@ -467,7 +467,7 @@ func (c *fakeConn) execute(req *fakeRequest, h wire.ReplyHeader) []byte {
 		if int(q.Partition.ID) >= len(s.parts) {
 			return fail(wire.ErrPartitionNotFound)
 		}
-		delete(c.fenced, q.Partition.ID)
+		delete(c.barred, q.Partition.ID)
 		return ok(&wire.Route{Session: wire.Attachment{ClientID: c.client, Session: c.session}, Primary: wire.Node{Name: "n", IP: "127.0.0.1"}})
 	case wire.CodePollMessages:
 		return c.pollReply(req, h)
@@ -506,7 +506,7 @@ func (c *fakeConn) append(req *fakeRequest, h wire.ReplyHeader) []byte {
 	if int(id) >= len(s.parts) {
 		return wire.AppendStatus(nil, h, wire.ErrResourceNotFound)
 	}
-	if c.fenced[id] {
+	if c.barred[id] {
 		return wire.AppendStatus(nil, h, wire.ErrTransientNotAccepted)
 	}
 	p := s.parts[id]

@@ -103,7 +103,7 @@ const (
 	stepIdle  stepKind = iota // nothing left
 	stepWait                  // for an answer, a link, a push, or until a time
 	stepSend                  // write step.write to the link
-	stepLift                  // ask 103, so that the server lifts the fence
+	stepLift                  // ask 103, so that the server lifts the barrier
 	stepCheck                 // find out whether the topic is still the one that was written to
 )
 
@@ -127,7 +127,7 @@ type step struct {
 //
 // Draining: after anything but a success nothing is sent until every write in
 // flight is answered or its link is gone. The server refuses the younger ones
-// meanwhile (its fence), so nothing overtakes. Then the fence is lifted and
+// meanwhile (its send barrier), so nothing overtakes. Then the barrier is lifted and
 // everything is sent again from the oldest: ambiguous writes under their own
 // identity, the others under new numbers.
 //
@@ -137,8 +137,8 @@ type step struct {
 // Hence, but while it drains, and but for the undecided and what is sent again for a
 // decision: the writes in flight are a prefix of the list.
 type laneCore struct {
-	fences bool // sends: the server fences the connection after a refusal
-	window int  // in flight on a server with the fence; else one
+	sends  bool // of messages: the server bars the connection after a refusal
+	window int  // in flight on a server with the barrier; else one
 
 	list       []*write
 	inFlight   int
@@ -146,7 +146,7 @@ type laneCore struct {
 	counted    bool // this drain has raised refusals already
 	refusals   int  // rounds refused in a row
 	pauseUntil time.Time
-	fenced     []*link // where writes are refused until 103 is asked, the newest last
+	barred     []*link // where writes are refused until 103 is asked, the newest last
 	on         *link   // what was written to last
 
 	// With several nodes:
@@ -208,7 +208,7 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 			return step{kind: stepWait, until: until}
 		case w.ambiguous && k.verify && !k.verified:
 			return step{kind: stepCheck, until: w.due}
-		case slices.Contains(k.fenced, l):
+		case slices.Contains(k.barred, l):
 			return step{kind: stepLift, until: w.due}
 		}
 		return step{kind: stepSend, write: w, until: w.due}
@@ -278,7 +278,7 @@ var errRecreated = errors.New("the topic was deleted or made anew")
 // limit is how many writes may be in flight on a link: more than one only where
 // the server keeps order after a refusal.
 func (k *laneCore) limit(l *link) int {
-	if !k.fences || !l.caps.fence {
+	if !k.sends || !l.caps.barrier {
 		return 1
 	}
 	n := min(k.window, maxInFlight)
@@ -341,17 +341,17 @@ func (k *laneCore) unsent(w *write) {
 	k.inFlight--
 }
 
-// maxFenced is how many fences a lane remembers. Forgetting one costs a refusal.
-const maxFenced = 8
+// maxBarred is how many barriers a lane remembers. Forgetting one costs a refusal.
+const maxBarred = 8
 
-// raise notes that the server fences a link. Those of links that are gone went
+// raise notes that the server bars a link. Those of links that are gone went
 // with them.
 func (k *laneCore) raise(l *link) {
-	k.fenced = slices.DeleteFunc(k.fenced, func(f *link) bool { return f == l || !f.usable() })
-	if len(k.fenced) >= maxFenced {
-		k.fenced = slices.Delete(k.fenced, 0, 1)
+	k.barred = slices.DeleteFunc(k.barred, func(f *link) bool { return f == l || !f.usable() })
+	if len(k.barred) >= maxBarred {
+		k.barred = slices.Delete(k.barred, 0, 1)
 	}
-	k.fenced = append(k.fenced, l)
+	k.barred = append(k.barred, l)
 }
 
 // notTaken is unsent for a link that could not take w. Nobody waits any more for
@@ -363,10 +363,10 @@ func (k *laneCore) notTaken(w *write, fx *effects) {
 	}
 }
 
-// lifted records that the fence on l is gone, or that it could not be lifted yet.
+// lifted records that the barrier on l is gone, or that it could not be lifted yet.
 func (k *laneCore) lifted(l *link, ok bool, now time.Time) {
 	if ok {
-		k.fenced = slices.DeleteFunc(k.fenced, func(f *link) bool { return f == l })
+		k.barred = slices.DeleteFunc(k.barred, func(f *link) bool { return f == l })
 		return
 	}
 	k.pauseUntil = now.Add(k.refusalPause())
@@ -429,7 +429,7 @@ func (k *laneCore) replied(w *write, now time.Time, fx *effects) {
 	}
 	k.drain = true
 	k.verified = false
-	if k.fences && w.on.caps.fence {
+	if k.sends && w.on.caps.barrier {
 		k.raise(w.on)
 	}
 	w.last = err
@@ -441,7 +441,7 @@ func (k *laneCore) replied(w *write, now time.Time, fx *effects) {
 		return
 	}
 	fx.refuser = w.on
-	if k.fences {
+	if k.sends {
 		fx.refusals = append(fx.refusals, code)
 	}
 	switch classify(code) {

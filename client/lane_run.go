@@ -112,7 +112,7 @@ type lane struct {
 
 func newLane(c *Client, key laneKey, stream, topic wire.Identifier) *lane {
 	ln := &lane{c: c, key: key, links: sessionLinks{c.session}, stream: stream, topic: topic, wake: make(chan struct{}, 1)}
-	ln.core.fences = key.kind == laneSend
+	ln.core.sends = key.kind == laneSend
 	ln.core.window = 1
 	if key.kind == laneSend && !key.anyPartition {
 		ln.core.window = c.o.InFlight
@@ -161,7 +161,7 @@ func (ln *lane) unpin() {
 }
 
 // dropIdleLanes removes lanes that hold nothing; c.mu is held. What an idle lane
-// remembers, a fence, costs one refusal to find out again.
+// remembers, a barrier, costs one refusal to find out again.
 func (c *Client) dropIdleLanes() {
 	for k, ln := range c.lanes {
 		ln.mu.Lock()
@@ -402,7 +402,7 @@ func (ln *lane) queue(s step, l *link, place *roomWaiter) {
 	ln.apply(&fx)
 }
 
-// lift asks 103 on the fenced link, which makes the server accept sends to the
+// lift asks 103 on the barred link, which makes the server accept sends to the
 // partition again.
 func (ln *lane) lift(until time.Time, l *link) {
 	ctx, cancel := context.WithDeadline(ln.c.ctx, until)
@@ -411,8 +411,8 @@ func (ln *lane) lift(until time.Time, l *link) {
 	defer stop()
 	ok := false
 	if ln.key.anyPartition {
-		// Which partition refused is not known: the fence goes with the connection.
-		ln.links.renew(l, errFenced)
+		// Which partition refused is not known: the barrier goes with the connection.
+		ln.links.renew(l, errBarred)
 		ok = true
 	} else {
 		req := routingQuery(ln.stream, ln.topic, ln.key.partition)
@@ -422,8 +422,8 @@ func (ln *lane) lift(until time.Time, l *link) {
 			payload, err = got.reply.Payload(got.body)
 			ok = liftDone(err)
 			if code := codeOf(err); code == wire.ErrUnauthorized || code == wire.ErrInvalidCommand || code == wire.ErrFeatureUnavailable {
-				// It does not let us ask, so the fence stays: it goes with the connection.
-				ln.links.renew(l, errFenced)
+				// It does not let us ask, so the barrier stays: it goes with the connection.
+				ln.links.renew(l, errBarred)
 			}
 			var route wire.Route
 			if err == nil && route.Decode(payload) == nil {
@@ -436,7 +436,7 @@ func (ln *lane) lift(until time.Time, l *link) {
 	ln.mu.Unlock()
 }
 
-var errFenced = errors.New("fenced")
+var errBarred = errors.New("send barrier cannot be lifted")
 
 // check finds out whether the lane's topic is still the one that was written to.
 func (ln *lane) check(until time.Time) {
@@ -453,7 +453,7 @@ func (ln *lane) check(until time.Time) {
 	ln.apply(&fx)
 }
 
-// liftDone reports whether the server lifted the fence, or never will, in which
+// liftDone reports whether the server lifted the barrier, or never will, in which
 // case the next send tells why.
 func liftDone(err error) bool {
 	switch classifyErr(err) {

@@ -14,7 +14,7 @@ import (
 // laneModel drives a laneCore against a model of a server, one random event at a
 // time and with a clock of its own: frames and replies travel, links break,
 // answers of every kind come, time passes, callers give up, producers decide about
-// writes of unknown outcome. The server remembers what it executed and fences a link
+// writes of unknown outcome. The server remembers what it executed and bars a link
 // after a refusal.
 type laneModel struct {
 	t    *testing.T
@@ -27,7 +27,7 @@ type laneModel struct {
 	inLine  *write   // waits for room on the link
 	frames  []*write // written, not executed; all of the current link
 	answers []*write // executed or refused; the reply is under way
-	fenced  bool
+	barred  bool
 
 	log  []int
 	done map[uint64]int // request id → what it appended
@@ -60,15 +60,15 @@ func newLaneModel(t *testing.T, seed uint64) *laneModel {
 	m := &laneModel{
 		t: t, rnd: rand.New(rand.NewPCG(seed, 7)), now: time.Unix(1000, 0), ident: newIdentity(), done: map[uint64]int{}, lossy: true,
 	}
-	m.core.fences, m.core.window = true, 1+m.rnd.IntN(16)
+	m.core.sends, m.core.window = true, 1+m.rnd.IntN(16)
 	m.producers = []*Producer{nil, {}, {}}[:1+seed%3]
 	m.connect()
 	return m
 }
 
 func (m *laneModel) connect() {
-	m.link = &link{ident: m.ident, caps: capabilities{whippet: true, fence: true, maxInFlight: 16}}
-	m.fenced = false
+	m.link = &link{ident: m.ident, caps: capabilities{whippet: true, barrier: true, maxInFlight: 16}}
+	m.barred = false
 }
 
 func (m *laneModel) say(format string, args ...any) {
@@ -161,7 +161,7 @@ func (m *laneModel) drive() {
 			return
 		case stepLift:
 			m.say("lift")
-			m.fenced = false
+			m.barred = false
 			m.core.lifted(m.link, true, m.now)
 		case stepSend:
 			m.inLine = s.write
@@ -236,7 +236,7 @@ func (m *laneModel) execute() {
 	}
 	code := wire.ErrorCode(0)
 	switch k := m.rnd.IntN(20); {
-	case m.fenced:
+	case m.barred:
 		code = wire.ErrTransientNotAccepted
 	case !m.lossy || k < 13:
 		run()
@@ -256,7 +256,7 @@ func (m *laneModel) execute() {
 		code = wire.ErrPartitionNotFound
 	}
 	if code != 0 {
-		m.fenced = true
+		m.barred = true
 	}
 	m.say("server answers %d with %d", n, code)
 	w.reply = wire.ReplyHeader{Operation: wire.OpSendMessages, Status: code}
@@ -413,18 +413,18 @@ func TestLaneWant(t *testing.T) {
 
 // TestLaneWindow: several in flight only where the server keeps the order.
 func TestLaneWindow(t *testing.T) {
-	fenced := &link{caps: capabilities{whippet: true, fence: true, maxInFlight: 4}}
+	pipelining := &link{caps: capabilities{whippet: true, barrier: true, maxInFlight: 4}}
 	for _, tt := range []struct {
 		name string
 		core laneCore
 		link *link
 		want int
 	}{
-		{"server's bound", laneCore{fences: true, window: 8}, fenced, 4},
-		{"own bound", laneCore{fences: true, window: 2}, fenced, 2},
-		{"never more than a quarter of what is remembered", laneCore{fences: true, window: 100}, &link{caps: capabilities{fence: true}}, 16},
-		{"no fence", laneCore{fences: true, window: 8}, &link{}, 1},
-		{"metadata and offsets", laneCore{window: 8}, fenced, 1},
+		{"server's bound", laneCore{sends: true, window: 8}, pipelining, 4},
+		{"own bound", laneCore{sends: true, window: 2}, pipelining, 2},
+		{"never more than a quarter of what is remembered", laneCore{sends: true, window: 100}, &link{caps: capabilities{barrier: true}}, 16},
+		{"no barrier", laneCore{sends: true, window: 8}, &link{}, 1},
+		{"metadata and offsets", laneCore{window: 8}, pipelining, 1},
 	} {
 		if got := tt.core.limit(tt.link); got != tt.want {
 			t.Errorf("%s: %d, want %d", tt.name, got, tt.want)

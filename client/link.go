@@ -48,7 +48,7 @@ func (i *identity) next() uint64 { return i.last.Load() + 1 }
 // released 0.11.0 server.
 type capabilities struct {
 	whippet     bool
-	fence       bool
+	barrier     bool
 	forwarding  bool
 	sendRouting bool
 	tickets     bool

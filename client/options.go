@@ -77,7 +77,7 @@ type Options struct {
 	// the connection.
 	MaxReply int
 	// InFlight is how many writes to one partition may be unanswered at a time,
-	// at most 16. It applies to servers that declared the fence; others get one.
+	// at most 16. It applies to servers that have the send barrier; others get one.
 	InFlight int
 
 	// NoRouting sends everything over the session, also in a cluster: a node that

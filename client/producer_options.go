@@ -38,7 +38,7 @@ func WithBatchMessages(n int) ProducerOption {
 func WithBatchBytes(n int) ProducerOption { return func(o *producerConfig) { o.batchBytes = n } }
 
 // WithMaxInFlight sets how many batches per partition may be unanswered, at most 16.
-// Default: Options.InFlight. Servers without the fence get one.
+// Default: Options.InFlight. Servers without the send barrier get one.
 func WithMaxInFlight(n int) ProducerOption { return func(o *producerConfig) { o.maxInFlight = n } }
 
 // WithMaxBufferedBytes bounds what the producer holds, sent and unsent. At the bound

@@ -234,11 +234,11 @@ func (rt *route) lookup(attempt int) {
 	if !doubt {
 		return
 	}
-	// The node that refused knows best. Its write link may have a fence that must
+	// The node that refused knows best. Its write link may have a barrier that must
 	// not be lifted behind the lane's back; there the lane itself asks.
 	l = n.slots[classRead].peek()
 	if l == nil {
-		if l = n.slots[classWrite].peek(); l == nil || l.caps.fence {
+		if l = n.slots[classWrite].peek(); l == nil || l.caps.barrier {
 			return
 		}
 	}
@@ -248,7 +248,7 @@ func (rt *route) lookup(attempt int) {
 }
 
 // other is a link to ask instead of the coordinator's: of a node in turn, and none
-// that may carry writes of this partition behind a fence.
+// that may carry writes of this partition behind a barrier.
 func (rt *route) other(turn int) *link {
 	rt.mu.Lock()
 	avoid := [2]*node{rt.core.node, rt.core.refusedBy}

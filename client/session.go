@@ -44,7 +44,7 @@ type session struct {
 	h *hooks
 
 	watermark atomic.Uint64        // metadata position
-	pipelined atomic.Bool          // the server has the fence: several writes per partition in flight
+	pipelined atomic.Bool          // the server has the barrier: several writes per partition in flight
 	now       atomic.Pointer[link] // the published link, which may have ended
 	credsNow  atomic.Int64         // wanted
 	nobody    atomic.Bool          // there are no credentials
@@ -259,7 +259,7 @@ func (s *session) serve(l *link) {
 	s.now.Store(l)
 	close(s.changed)
 	s.changed = make(chan struct{})
-	s.pipelined.Store(l.caps.fence)
+	s.pipelined.Store(l.caps.barrier)
 	s.mu.Unlock()
 	tick := time.NewTicker(s.o.HeartbeatInterval)
 	defer tick.Stop()
@@ -594,7 +594,7 @@ func (s *session) refused(l *link) {
 func capabilitiesOf(r *wire.CapabilitiesReply) capabilities {
 	return capabilities{
 		whippet:     true,
-		fence:       r.Flags&wire.CanFence != 0,
+		barrier:     r.Flags&wire.CanFence != 0,
 		forwarding:  r.Flags&wire.CanForward != 0,
 		sendRouting: r.Flags&wire.CanRouteBySendRight != 0,
 		tickets:     r.Flags&wire.CanTicket != 0,

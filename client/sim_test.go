@@ -26,7 +26,7 @@ type simLane struct {
 	slots   []*simSlot // by node, the first one is no node
 	patient time.Duration
 	waits   time.Time // a turn is planned for then
-	busy    bool      // lifts a fence, or looks at the topic
+	busy    bool      // lifts a barrier, or looks at the topic
 	looks   bool      // a lookup is under way
 	lookups int
 }
@@ -38,7 +38,7 @@ type simSlot struct {
 	ident   *identity
 	link    *link // nil = there is none, or it has ended
 	conn    *sim.Conn
-	ask     *sim.Conn // for questions that lift no fence of conn
+	ask     *sim.Conn // for questions that lift no barrier of conn
 	leaving *sim.Conn // had another identity, or this one elsewhere
 }
 
@@ -51,9 +51,9 @@ func newSimLane(port *sim.Port) sim.Sender {
 	random = func() float64 { return float64(port.Between(0, 1<<50)) / (1 << 50) }
 	ln := &simLane{port: port, patient: port.Between(2*time.Second, 20*time.Second)}
 	if port.Between(0, 3) > 0 { // else they are released ones, which know nothing of a connection before
-		ln.caps = capabilities{whippet: true, fence: true, maxInFlight: maxInFlight}
+		ln.caps = capabilities{whippet: true, barrier: true, maxInFlight: maxInFlight}
 	}
-	ln.core = laneCore{fences: true, window: min(int(port.Between(1, 3*maxInFlight)), maxInFlight), patience: suspectAfter, verify: true}
+	ln.core = laneCore{sends: true, window: min(int(port.Between(1, 3*maxInFlight)), maxInFlight), patience: suspectAfter, verify: true}
 	for i := range port.Nodes() + 1 {
 		ln.slots = append(ln.slots, &simSlot{number: i, node: new(node), ident: newIdentity()})
 	}
@@ -254,7 +254,7 @@ func (ln *simLane) current(w want) *simSlot {
 			ln.wake(ln.now().Add(50 * time.Millisecond))
 			return nil
 		}
-		if !ln.caps.fence {
+		if !ln.caps.barrier {
 			s.conn.Free()
 		}
 		s.link = &link{ident: s.ident, node: s.node, caps: ln.caps}

@@ -327,7 +327,7 @@ func TestResolveRecreated(t *testing.T) {
 			switch r.command {
 			case wire.CodeSendMessages:
 				return verdict{kind: refuse, code: wire.ErrTransientNotCommitted}
-			case wire.CodeGetPollRouting: // so the fence stays, and it is not sent again
+			case wire.CodeGetPollRouting: // so the barrier stays, and it is not sent again
 				return verdict{kind: refuse, code: wire.ErrTransientNotAccepted}
 			}
 			return verdict{}

@@ -323,10 +323,10 @@ func TestOrderUnderRefusals(t *testing.T) {
 	}
 }
 
-// TestOnlyOneInFlightWithoutFence: without the fence a refusal could reorder.
-func TestOnlyOneInFlightWithoutFence(t *testing.T) {
+// TestOnlyOneInFlightWithoutBarrier: without the barrier a refusal could reorder.
+func TestOnlyOneInFlightWithoutBarrier(t *testing.T) {
 	s := newFake(t, 1)
-	s.set(func() { s.fence = false })
+	s.set(func() { s.barrier = false })
 	c := s.connect(t)
 	release := make(chan struct{})
 	s.on(func(r *fakeRequest) verdict {
@@ -531,17 +531,17 @@ func waitFor(t testing.TB, what string, ok func() bool) {
 }
 
 // TestRefusedForGood: each of many sends is refused for good, one per round,
-// because the fence refuses those behind it. Every round gets one of them over
+// because the barrier refuses those behind it. Every round gets one of them over
 // with, so the pause between rounds does not grow.
 func TestRefusedForGood(t *testing.T) {
 	s := newFake(t, 1)
 	c := s.connect(t)
 	ctx := within(t, 30*time.Second)
 	s.on(func(r *fakeRequest) verdict {
-		fenced := false
-		s.set(func() { fenced = r.conn.fenced[0] })
-		if r.command != wire.CodeSendMessages || fenced {
-			return verdict{} // of a send: the fence refuses it
+		barred := false
+		s.set(func() { barred = r.conn.barred[0] })
+		if r.command != wire.CodeSendMessages || barred {
+			return verdict{} // of a send: the barrier refuses it
 		}
 		return verdict{kind: refuse, code: wire.ErrCannotAppendMessage}
 	})

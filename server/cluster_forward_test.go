@@ -134,7 +134,7 @@ func TestClusterRoutingLinkIsRefused(t *testing.T) {
 		q.capabilities(wire.WantRoutingLink | wire.WantFence)
 		q.send(stream, topic, wire.PartitionID(0), "x")
 	})
-	t.Run("fence", func(t *testing.T) {
+	t.Run("send barrier", func(t *testing.T) {
 		q := n.login(0)
 		q.capabilities(wire.WantRoutingLink | wire.WantFence)
 		q.want(sendTo(t, stream, topic, 0, "refused"), wire.ErrTransientNotAccepted)

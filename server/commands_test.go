@@ -309,9 +309,9 @@ func TestPipelinedSendsKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// On a connection that declared the fence nothing overtakes a refused send,
+// On a connection that declared the send barrier nothing overtakes a refused send,
 // until the route is asked for again.
-func TestFence(t *testing.T) {
+func TestSendBarrier(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	r := login(t, s)

@@ -8,7 +8,7 @@ const (
 	// WantRoutingLink declares a routing link: sends for partitions led elsewhere
 	// are refused with ErrTransientNotAccepted instead of forwarded.
 	WantRoutingLink uint64 = 1
-	// WantFence asks for the fence and allows several writes in flight per
+	// WantFence asks for the send barrier and allows several writes in flight per
 	// partition.
 	WantFence uint64 = 2
 )

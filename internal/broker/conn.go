@@ -69,15 +69,15 @@ type Conn struct {
 	polled    *atomic.Int64           // bytes of poll results that are not released yet
 	parked    parkedSet               // under parking.mu
 
-	epoch    uint64 // session epoch at which the binding was last found to stand
-	attached *wire.Attachment
-	link     atomic.Bool // a routing link: it declared that, or attached a session
-	hop      *Partition  // stands for a client of another node, whose request is for this one
-	fenced   bool        // declared the fence
-	lanes    map[replicaGroupID]*lane
-	numbers  *numbers // of the binding's client; nil with hop
-	quiet    quiet
-	held     *parked // the newest answer that was held back for quiet; it may have gone
+	epoch     uint64 // session epoch at which the binding was last found to stand
+	attached  *wire.Attachment
+	link      atomic.Bool // a routing link: it declared that, or attached a session
+	hop       *Partition  // stands for a client of another node, whose request is for this one
+	pipelined bool        // asked for the send barrier
+	lanes     map[replicaGroupID]*lane
+	numbers   *numbers // of the binding's client; nil with hop
+	quiet     quiet
+	held      *parked // the newest answer that was held back for quiet; it may have gone
 }
 
 // ID of the connection, as the client list has it.
@@ -153,7 +153,7 @@ func (b *Broker) lookUp(bound *binding) (metadata.Session, wire.EvictionReason) 
 func (c *Conn) bind(n *binding) {
 	c.attached = nil
 	c.link.Store(false)
-	c.fenced = false
+	c.pipelined = false
 	c.lanes = nil
 	if c.numbers.client != n.client { // one that signs in again may repeat numbers that it has used here
 		c.numbers = &numbers{client: n.client}
@@ -172,7 +172,7 @@ func (c *Conn) unbind(bound *binding) bool {
 // not signed in, or has declared an extension and learns all from the connection's end.
 func (c *Conn) Dismissed() (client wire.U128, tell bool) {
 	bound := c.bound.Load()
-	if bound == nil || c.fenced || c.link.Load() {
+	if bound == nil || c.pipelined || c.link.Load() {
 		return wire.U128{}, false
 	}
 	return bound.client, true

@@ -23,7 +23,7 @@ func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error
 	if m.Flags&wire.WantRoutingLink != 0 {
 		c.link.Store(true)
 	}
-	c.fenced = c.fenced || m.Flags&wire.WantFence != 0
+	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
 	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait
 	if c.b.clustered() && c.b.cfg.Forwarding {
 		flags |= wire.CanForward

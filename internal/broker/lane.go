@@ -36,10 +36,10 @@ type lane struct {
 	c       *Conn
 	part    *Partition
 	numbers *numbers // of the client whose sends these are
-	// fence is set when a send was answered with anything but success; what
-	// declared the fence gets 58 from then on.
-	fence atomic.Bool
-	// gate is asked at admission. It is up while fence is, for who declared that,
+	// barrier is set when a send was answered with anything but success; what
+	// asked for the send barrier gets 58 from then on.
+	barrier atomic.Bool
+	// gate is asked at admission. It is up while barrier is, for who asked for that,
 	// and while sends are coming back.
 	gate atomic.Bool
 
@@ -68,21 +68,21 @@ const (
 type sendOp struct {
 	partition.Send
 
-	lane    *lane
-	next    *sendOp
-	to      Answer
-	number  uint64         // that the client gave it
-	memory  segment.Memory // nil = it was given back, or away
-	batch   wire.Batch     // in memory
-	count   uint32         // messages in it
-	session uint64
-	code    wire.ErrorCode // of a refusal
-	place   place
-	fenced  bool          // its connection declared the fence
-	holds   bool          // it waits for a primary, and goes to other nodes
-	used    bool          // it was admitted once: the batch is stamped
-	held    bool          // it counts in the broker's books
-	until   time.Duration // since the broker's start: when it has waited enough
+	lane      *lane
+	next      *sendOp
+	to        Answer
+	number    uint64         // that the client gave it
+	memory    segment.Memory // nil = it was given back, or away
+	batch     wire.Batch     // in memory
+	count     uint32         // messages in it
+	session   uint64
+	code      wire.ErrorCode // of a refusal
+	place     place
+	pipelined bool          // its connection asked for the send barrier
+	holds     bool          // it waits for a primary, and goes to other nodes
+	used      bool          // it was admitted once: the batch is stamped
+	held      bool          // it counts in the broker's books
+	until     time.Duration // since the broker's start: when it has waited enough
 }
 
 // call is a send on its way to another node. The bytes belong to it until the
@@ -136,7 +136,7 @@ func (b *Broker) putSend(op *sendOp) {
 	op.Reset()
 	op.lane, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil
 	op.code, op.place = 0, waiting
-	op.fenced, op.holds, op.used, op.held, op.until = false, false, false, false, 0
+	op.pipelined, op.holds, op.used, op.held, op.until = false, false, false, false, 0
 	b.sends.Put(op)
 }
 
@@ -157,9 +157,9 @@ func (c *Conn) lane(part *Partition) *lane {
 	}
 	l := &lane{c: c, part: part, numbers: c.numbers}
 	if old := c.lanes[part.Group]; old != nil {
-		// The partition was started anew: what the fence says still holds.
-		l.fence.Store(old.fence.Load())
-		l.gate.Store(old.fence.Load())
+		// The partition was started anew: the barrier stays as it was.
+		l.barrier.Store(old.barrier.Load())
+		l.gate.Store(old.barrier.Load())
 	}
 	c.lanes[part.Group] = l
 	return l
@@ -172,14 +172,14 @@ const maxLanes = 256
 func (l *lane) idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.head == nil && !l.fence.Load()
+	return l.head == nil && !l.barrier.Load()
 }
 
-// lift ends the fence: the client has asked for the route again.
+// lift ends the barrier: the client has asked for the route again.
 func (l *lane) lift() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.fence.Store(false)
+	l.barrier.Store(false)
 	l.gate.Store(l.back)
 }
 
@@ -187,8 +187,8 @@ func (l *lane) lift() {
 // room in the partition's queue.
 func (l *lane) enter(op *sendOp) {
 	op.lane, op.batch, op.count = l, op.Batch, op.Batch.Count()
-	if op.fenced || op.holds {
-		op.Fence = &l.gate
+	if op.pipelined || op.holds {
+		op.Barrier = &l.gate
 	}
 	l.mu.Lock()
 	if l.tail == nil {
@@ -224,7 +224,7 @@ func (l *lane) submit(op *sendOp, wait bool) wire.ErrorCode {
 	switch {
 	case op.code != 0:
 		return op.code
-	case op.fenced && l.fence.Load():
+	case op.pipelined && l.barrier.Load():
 		return wire.ErrTransientNotAccepted
 	case wait:
 		if err := l.c.submitHere(l.c.b.ctx, l.part.group, &op.Send); err != nil {
@@ -247,7 +247,7 @@ func (l *lane) pump(wait bool) {
 	l.pumping = true
 	defer func() { l.pumping = false }()
 	for op := l.first; op != nil; op = l.first {
-		if op.code == 0 && op.fenced && l.fence.Load() {
+		if op.code == 0 && op.pipelined && l.barrier.Load() {
 			op.code = wire.ErrTransientNotAccepted
 		}
 		switch {
@@ -255,7 +255,7 @@ func (l *lane) pump(wait bool) {
 			return // until all have come back
 		case l.back:
 			l.back = false
-			l.gate.Store(l.fence.Load() && op.fenced)
+			l.gate.Store(l.barrier.Load() && op.pipelined)
 		case l.call != nil:
 			return // one at a time
 		}
@@ -324,7 +324,7 @@ func (op *sendOp) renew(l *lane) {
 	client, user, request := op.Client, op.User, op.Request
 	op.Reset()
 	op.Client, op.User, op.Request, op.Batch, op.Memory = client, user, request, op.batch, op.memory
-	op.Fence = &l.gate
+	op.Barrier = &l.gate
 }
 
 // target says which node a send goes to now; 0 = it waits.
@@ -420,10 +420,10 @@ func (l *lane) settleLocked(op *sendOp, code wire.ErrorCode) {
 	l.flush()
 }
 
-// raise puts the fence up behind a send that failed.
+// raise puts the barrier up behind a send that failed.
 func (l *lane) raise(op *sendOp) {
-	l.fence.Store(true)
-	if op.fenced {
+	l.barrier.Store(true)
+	if op.pipelined {
 		l.gate.Store(true)
 	}
 }

@@ -258,7 +258,7 @@ func (p *Replica) Admit(r replica.Request) []byte {
 }
 
 func (p *Replica) admitSend(s *Send) []byte {
-	if !p.leading || s.Fence != nil && s.Fence.Load() {
+	if !p.leading || s.Barrier != nil && s.Barrier.Load() {
 		s.Fail(replica.ErrNotAdmitted)
 		return nil
 	}

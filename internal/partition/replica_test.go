@@ -146,17 +146,17 @@ func TestSendRefused(t *testing.T) {
 			t.Error(s.Err)
 		}
 	})
-	t.Run("fence", func(t *testing.T) {
+	t.Run("barrier", func(t *testing.T) {
 		r := newRig(t, Config{})
-		var fence atomic.Bool
+		var barrier atomic.Bool
 		s := one()
-		s.Fence = &fence
+		s.Barrier = &barrier
 		if data := r.p.Admit(s); data == nil {
-			t.Error("a lowered fence refuses")
+			t.Error("a lowered barrier refuses")
 		}
-		fence.Store(true)
+		barrier.Store(true)
 		second := one()
-		second.Request, second.Fence = 2, &fence
+		second.Request, second.Barrier = 2, &barrier
 		if run(r.p, second); StatusOf(second.Err) != 58 {
 			t.Error(second.Err)
 		}

@@ -24,9 +24,9 @@ type Send struct {
 	// Restored says that Batch comes from a backup: it keeps its offset, which must be the next one, and its time.
 	Restored bool
 
-	// Fence, when set, is asked at admission: true refuses the send as not admitted. The submitter raises it in Done after
-	// a refusal, so that no younger send of its connection overtakes the refused one. nil = no fence.
-	Fence *atomic.Bool
+	// Barrier, when set, is asked at admission: true refuses the send as not admitted. The submitter raises it in Done after
+	// a refusal, so that no younger send of its connection overtakes the refused one. nil = no barrier.
+	Barrier *atomic.Bool
 
 	// Memory is what Batch is in. When it is set the log may take it over instead of making a copy, see Given.
 	Memory segment.Memory

@@ -146,11 +146,11 @@ func (c *cluster) settle() {
 	}
 	w.run(w.now + 5*time.Second)
 	if slices.ContainsFunc(c.groups(), func(id replica.GroupID) bool { return !c.quorumWell(id) }) {
-		c.unfence() // one replica less can be one too few
+		c.restartFenced() // one replica less can be one too few
 	}
 	c.within("every group has a leader", c.leaderless)
 	c.within("the clients' requests are answered", c.unanswered)
-	c.unfence()
+	c.restartFenced()
 	c.within("what was purged is gone", c.unpurged)
 	c.within("the replicas are equal", c.unequal)
 	if w.failure == "" {
@@ -199,8 +199,8 @@ func (c *cluster) leftover() string {
 	return ""
 }
 
-// unfence starts the nodes anew on which groups have stopped themselves.
-func (c *cluster) unfence() {
+// restartFenced starts the nodes anew on which groups have stopped themselves.
+func (c *cluster) restartFenced() {
 	for _, n := range c.nodes {
 		if n.up() && n.fenced() {
 			n.died("since a group is fenced there")

@@ -27,10 +27,10 @@ type conn struct {
 	calls  []*exchange   // unanswered, oldest first
 
 	// What the node keeps for the connection.
-	fences map[replica.GroupID]*atomic.Bool
-	taken  map[uint64]bool // request numbers of partition operations, see number
-	reused bool
-	free   bool // nothing is refused for what was refused before
+	barriers map[replica.GroupID]*atomic.Bool
+	taken    map[uint64]bool // request numbers of partition operations, see number
+	reused   bool
+	free     bool // nothing is refused for what was refused before
 }
 
 // exchange is a request and its answer.
@@ -79,7 +79,7 @@ func (c *cluster) dial(n *node, client wire.U128) *conn {
 	if !n.up() {
 		return nil
 	}
-	k := &conn{w: c.w, n: n, client: client, run: n.run, since: c.w.now, fences: map[replica.GroupID]*atomic.Bool{}, taken: map[uint64]bool{}}
+	k := &conn{w: c.w, n: n, client: client, run: n.run, since: c.w.now, barriers: map[replica.GroupID]*atomic.Bool{}, taken: map[uint64]bool{}}
 	c.conns = append(c.conns, k)
 	return k
 }
@@ -172,11 +172,11 @@ func (k *conn) settle(request uint64, code wire.ErrorCode) {
 	}
 }
 
-func (k *conn) fence(id replica.GroupID) *atomic.Bool {
-	f := k.fences[id]
+func (k *conn) barrier(id replica.GroupID) *atomic.Bool {
+	f := k.barriers[id]
 	if f == nil || k.free {
 		f = new(atomic.Bool)
-		k.fences[id] = f
+		k.barriers[id] = f
 	}
 	return f
 }
@@ -195,10 +195,10 @@ func (n *node) find(id replica.GroupID) (*part, answer) {
 	return nil, answer{code: wire.ErrTransientNotAccepted}
 }
 
-// route asks who leads, and lifts the fence of the connection.
+// route asks who leads, and lifts the barrier of the connection.
 func (k *conn) route(id replica.GroupID, done func(answer)) {
 	k.call(func(answered func(answer)) {
-		k.fence(id).Store(false)
+		k.barrier(id).Store(false)
 		g := k.n.metaRaft
 		if id != replica.MetadataGroup {
 			p, refusal := k.n.find(id)
@@ -215,10 +215,10 @@ func (k *conn) route(id replica.GroupID, done func(answer)) {
 // send appends a batch, which it owns from now on.
 func (k *conn) send(id replica.GroupID, request uint64, batch wire.Batch, done func(answer)) {
 	k.call(func(answered func(answer)) {
-		fence := k.fence(id)
+		barrier := k.barrier(id)
 		number := k.number(request)
 		refuse := func(a answer) {
-			fence.Store(true)
+			barrier.Store(true)
 			k.settle(request, a.code)
 			answered(a)
 		}
@@ -233,7 +233,7 @@ func (k *conn) send(id replica.GroupID, request uint64, batch wire.Batch, done f
 			refuse(refusal)
 			return
 		}
-		s := &partition.Send{Client: k.client, Request: number, Batch: batch, Fence: fence, Done: func(s *partition.Send) {
+		s := &partition.Send{Client: k.client, Request: number, Batch: batch, Barrier: barrier, Done: func(s *partition.Send) {
 			if code := partition.StatusOf(s.Err); code != 0 {
 				refuse(answer{code: code})
 				return

@@ -46,7 +46,7 @@ var mutations = []mutation{
 		"	if err := error(nil); err != nil {\n		// Also when"},
 	{"go on with votes that were replaced", "vfs/fs.go",
 		"		return fmt.Errorf(\"%w: %w\", ErrUnflushed, err)\n", "		return fmt.Errorf(\"flush: %w\", err)\n"},
-	{"lose the fence", "partition/replica.go", "	if !p.leading || s.Fence != nil && s.Fence.Load() {", "	if !p.leading {"},
+	{"lose the send barrier", "partition/replica.go", "	if !p.leading || s.Barrier != nil && s.Barrier.Load() {", "	if !p.leading {"},
 	{"trust a stale lease", "replica/presence/lease.go", "	if now < time.Duration(g.leased.Load()) {", "	if g.leased.Load() != 0 {"},
 	{"vote after losing the log", "replica/suspect.go", "	g.suspicion |= g.host.dir.Suspects.Of(g.cfg.ID)\n", "	g.suspicion = 0\n"},
 	{"trim on one replica only", "partition/cut.go", "	if keep > p.state.keep {", "	if keep > p.state.keep && len(rs) > 0 {"},

@@ -179,7 +179,7 @@ func (l *lane) ask() {
 			l.leader = 0
 			again()
 		case a.leader != first:
-			// That node's fence has to be lifted too.
+			// That node's barrier has to be lifted too.
 			l.leader = a.leader
 			again()
 		default:

@@ -91,7 +91,7 @@ func (k *Conn) Send(request uint64, batch wire.Batch, done func(Reply)) {
 	k.k.send(k.l.id, request, batch, k.hear(done))
 }
 
-// Route asks who leads the partition, which lifts the fence of the connection.
+// Route asks who leads the partition, which lifts the barrier of the connection.
 func (k *Conn) Route(done func(Reply)) { k.k.route(k.l.id, k.hear(done)) }
 
 // Close ends the connection. What is under way is lost a little later.

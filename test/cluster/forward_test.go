@@ -183,13 +183,13 @@ func TestRoutingLinkIsRefused(t *testing.T) {
 	if s := checker.Summarise(nil); s.Refused != 10 || s.Max > harness.Slack(250*time.Millisecond) {
 		t.Errorf("sends on a routing link to a node that is not the primary: %s\n%s", s, checker.Failures(10))
 	}
-	// The other partition is not fenced.
+	// The other partition is not barred.
 	pipeline(t, checker, r, producer, stream, tp, 1, 5)
 	c.MustPlace(t, stream, tp, 1)
 	from := checker.Now()
 	pipeline(t, checker, r, producer, stream, tp, 0, 5)
 	if s := checker.Summarise(func(r *harness.Record) bool { return r.Start >= from }); s.Refused != 5 {
-		t.Errorf("behind a fence: %s", s)
+		t.Errorf("behind a send barrier: %s", s)
 	}
 	name, err := harness.Route(patient(t), r, p)
 	must(t, err)
@@ -199,7 +199,7 @@ func TestRoutingLinkIsRefused(t *testing.T) {
 	from = checker.Now()
 	pipeline(t, checker, r, producer, stream, tp, 0, 5)
 	if s := checker.Summarise(func(r *harness.Record) bool { return r.Start >= from }); s.Acknowledged != 5 {
-		t.Errorf("after the fence was lifted: %s\n%s", s, checker.Failures(5))
+		t.Errorf("after the send barrier was lifted: %s\n%s", s, checker.Failures(5))
 	}
 	checker.MustVerify(t, c, stream, tp)
 }
