@@ -105,7 +105,7 @@ type Broker struct {
 
 	ctx    context.Context // ends with Close; parent of every wait
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // lanes that wait, and the heartbeat watch
+	wg     sync.WaitGroup // send queues that wait, and the heartbeat watch
 
 	sends, offsets sync.Pool // free lists
 
@@ -143,7 +143,7 @@ func New(cfg Config) *Broker {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.held = held{Account: &cfg.Memory[memory.Forwards], full: &b.counters.HoldFull}
 	b.serving.Account = &cfg.Memory[memory.Served]
-	b.pacer = pacer{lanes: map[*lane]struct{}{}, wake: make(chan struct{}, 1)}
+	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.leaving = newLeaving()
 	b.polls = pollRoom{&cfg.Memory[memory.Polls], pollRoomWait}
 	b.parking = newParking()

@@ -74,7 +74,7 @@ type Conn struct {
 	link      atomic.Bool // a routing link: it declared that, or attached a session
 	hop       *Partition  // stands for a client of another node, whose request is for this one
 	pipelined bool        // asked for the send barrier
-	lanes     map[replicaGroupID]*lane
+	queues    map[replicaGroupID]*sendQueue
 	numbers   *numbers // of the binding's client; nil with hop
 	quiet     quiet
 	held      *parked // the newest answer that was held back for quiet; it may have gone
@@ -154,7 +154,7 @@ func (c *Conn) bind(n *binding) {
 	c.attached = nil
 	c.link.Store(false)
 	c.pipelined = false
-	c.lanes = nil
+	c.queues = nil
 	if c.numbers.client != n.client { // one that signs in again may repeat numbers that it has used here
 		c.numbers = &numbers{client: n.client}
 	}

@@ -17,7 +17,7 @@
 //   - The memory of a batch has one owner: Send takes it over and releases it
 //     when the log has its own copy, or the log keeps it.
 //   - Nothing that runs on a group's goroutine (Copied, Done) waits: it takes a
-//     lane's mutex, then what an Answer takes, and neither is held over anything
+//     send queue's mutex, then what an Answer takes, and neither is held over anything
 //     that waits.
 //   - The answers to the sends of one connection to one partition come in the
 //     order of the requests, refusals included.

@@ -32,29 +32,29 @@ func (b *Broker) count(code wire.ErrorCode) {
 
 // forward sends a send to the node that leads. The mutex is held, and not while
 // the call is made.
-func (l *lane) forward(op *sendOp, node uint64) {
-	b := l.c.b
+func (q *sendQueue) forward(op *sendOp, node uint64) {
+	b := q.c.b
 	if op.used {
 		// A stamp of this node's admission is not part of what the client sent.
 		op.batch.ClearReserved()
 	}
-	c := &call{lane: l, op: op, memory: op.memory, node: node, at: b.since()}
-	l.call = c
-	l.watch()
-	m := wire.SendMessages{Stream: wire.ID(l.part.Stream), Topic: wire.ID(l.part.Topic), Partitioning: wire.PartitionID(l.part.ID), Batch: op.batch}
+	c := &call{queue: q, op: op, memory: op.memory, node: node, at: b.since()}
+	q.call = c
+	q.watch()
+	m := wire.SendMessages{Stream: wire.ID(q.part.Stream), Topic: wire.ID(q.part.Topic), Partitioning: wire.PartitionID(q.part.ID), Batch: op.batch}
 	r := &cluster.Request{
 		Wait: op.until - c.at, Operation: wire.OpSendMessages, Client: op.Client, User: op.User, Session: op.session, Request: op.Request,
-		Position: l.part.created, Stream: l.part.Stream, Topic: l.part.Topic, Partition: l.part.ID, Group: l.part.Group,
+		Position: q.part.created, Stream: q.part.Stream, Topic: q.part.Topic, Partition: q.part.ID, Group: q.part.Group,
 		Body: m.AppendPrefix(nil), Batch: m.Batch,
 	}
-	l.mu.Unlock()
+	q.mu.Unlock()
 	b.cfg.Peers.Call(node, r, c.done)
-	l.mu.Lock()
+	q.mu.Lock()
 }
 
 // detach leaves a call to itself: its send is answered without it. The mutex is held.
-func (l *lane) detach(c *call) {
-	l.call = nil
+func (q *sendQueue) detach(c *call) {
+	q.call = nil
 	c.op.memory = nil // the call gives it back
 	c.op = nil
 }
@@ -62,24 +62,24 @@ func (l *lane) detach(c *call) {
 // done takes the outcome of a call. It runs on the goroutine that reads from the
 // other node, or on the one that made the call.
 func (c *call) done(reply *cluster.Reply, err error) {
-	l := c.lane
+	q := c.queue
 	code := callCode(reply, err)
-	l.c.b.count(code)
-	l.mu.Lock()
+	q.c.b.count(code)
+	q.mu.Lock()
 	op := c.op
 	if op == nil {
-		l.mu.Unlock()
+		q.mu.Unlock()
 		c.memory.Release()
 		return
 	}
 	// In one step: a send that follows may be admitted on this node as soon as there is no call, and would overtake one that comes back.
-	l.call = nil
+	q.call = nil
 	if code == wire.ErrTransientNotAccepted {
 		var hint cluster.Hint
 		if err == nil {
 			hint = reply.Hint()
 		}
-		l.comeBackLocked(op, hint, c.node)
+		q.comeBackLocked(op, hint, c.node)
 	} else {
 		var sent wire.SendConfirmations
 		switch {
@@ -89,10 +89,10 @@ func (c *call) done(reply *cluster.Reply, err error) {
 		default:
 			op.Term, op.Index, op.Timestamp, op.BaseOffset = uint64(reply.View), reply.Op, reply.Timestamp, sent.Confirmations[0].BaseOffset
 		}
-		l.settleLocked(op, code)
+		q.settleLocked(op, code)
 	}
-	l.mu.Unlock()
-	l.pump(false)
+	q.mu.Unlock()
+	q.pump(false)
 }
 
 // toPrimary takes a request to the partition's primary elsewhere and waits for

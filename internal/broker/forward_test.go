@@ -92,11 +92,11 @@ func forwardRig(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 }
 
 // leads says that a node leads the partition, as a refusal's hint would.
-func (p *peer) leads(node, term uint64) *lane {
+func (p *peer) leads(node, term uint64) *sendQueue {
 	c := p.conn
 	cat := c.b.cfg.Metadata.Catalog()
 	_, top := cat.Topic(wire.ID(0), wire.ID(0))
-	l := c.lane(c.b.cfg.Partitions.get(top, top.Partitions[0]))
+	l := c.sendQueue(c.b.cfg.Partitions.get(top, top.Partitions[0]))
 	l.mu.Lock()
 	l.way.hint, l.refused = cluster.Hint{Leader: node, Term: term}, 0
 	l.mu.Unlock()
@@ -222,7 +222,7 @@ func TestUnknownIsNotRefusedLater(t *testing.T) {
 	p.wantAnswer(unknown, wire.ErrTransientNotAccepted)
 }
 
-// One of a lane at a time goes to another node, and the answers come in order,
+// One of a send queue at a time goes to another node, and the answers come in order,
 // refusals included.
 func TestForwardKeepsOrder(t *testing.T) {
 	_, o, p := forwardRig(t, 10*time.Second)

@@ -111,19 +111,19 @@ func (h *held) give(bytes int) {
 	h.Give(int64(bytes))
 }
 
-// pacer looks after lanes in which something waits: one goroutine for all of
+// pacer looks after send queues in which something waits: one goroutine for all of
 // them, asleep while there are none.
 type pacer struct {
-	mu    sync.Mutex
-	lanes map[*lane]struct{}
-	wake  chan struct{} // capacity 1
+	mu     sync.Mutex
+	queues map[*sendQueue]struct{}
+	wake   chan struct{} // capacity 1
 }
 
-// add is called with the lane's mutex held.
-func (p *pacer) add(l *lane) {
+// add is called with the send queue's mutex held.
+func (p *pacer) add(q *sendQueue) {
 	p.mu.Lock()
-	p.lanes[l] = struct{}{}
-	first := len(p.lanes) == 1
+	p.queues[q] = struct{}{}
+	first := len(p.queues) == 1
 	p.mu.Unlock()
 	if first {
 		select {
@@ -146,15 +146,15 @@ func (p *pacer) run(b *Broker) {
 		case <-timer.C:
 		}
 		p.mu.Lock()
-		lanes := p.lanes
-		p.lanes = make(map[*lane]struct{}, len(lanes))
+		queues := p.queues
+		p.queues = make(map[*sendQueue]struct{}, len(queues))
 		p.mu.Unlock()
 		again := false
 		now := b.since()
-		for l := range lanes {
-			if l.tick(now) {
+		for q := range queues {
+			if q.tick(now) {
 				p.mu.Lock()
-				p.lanes[l] = struct{}{}
+				p.queues[q] = struct{}{}
 				p.mu.Unlock()
 				again = true
 			}

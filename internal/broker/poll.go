@@ -603,8 +603,8 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 		return nil, wire.ErrConsumerGroupPartitionNotOwned
 	}
 	route, err := c.route(bound, t.part)
-	if l := c.lanes[t.part.Group]; l != nil && err == nil {
-		l.lift()
+	if sends := c.queues[t.part.Group]; sends != nil && err == nil {
+		sends.lift()
 	}
 	return route, err
 }

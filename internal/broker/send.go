@@ -37,7 +37,7 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	op.Memory = memory
 	op.memory, op.session, op.number, op.to, op.code = memory, bound.session, number, to, code
 	op.pipelined, op.holds = c.pipelined, c.holds()
-	c.lane(part).enter(op)
+	c.sendQueue(part).enter(op)
 	return nil
 }
 

@@ -108,7 +108,7 @@ func refusal(g *replica.Group, code wire.ErrorCode) *cluster.Reply {
 }
 
 // serveSend appends a batch that another node forwards. Its sender has one of a
-// lane on its way at a time, so there is no order to keep here.
+// send queue on its way at a time, so there is no order to keep here.
 func (b *Broker) serveSend(ctx context.Context, r *cluster.Request, answer func(*cluster.Reply)) {
 	part, refused := b.led(ctx, r)
 	if refused != nil {

@@ -81,8 +81,8 @@ var mutations = []mutation{
 	{"take what was trimmed for lost files", "segment/start.go", "{l.trim, l.marked}", "{l.trim}"},
 	{"hold a worker until a partition has a leader", "broker/partitions.go", "		return err\n	})\n	if part.err == nil && len(",
 		"		if err == nil {\n			err = part.group.WaitReady(p.ctx)\n		}\n		return err\n	})\n	if part.err == nil && len("},
-	{"go on behind a send that came back", "broker/lane.go", "	l.findFirst()\n	l.watch()\n", "	l.watch()\n"},
-	{"keep the room of what was forwarded", "broker/lane.go", "		if first.held {\n			l.c.b.held.give(len(first.batch))\n		}\n", ""},
+	{"go on behind a send that came back", "broker/send_queue.go", "	q.findFirst()\n	q.watch()\n", "	q.watch()\n"},
+	{"keep the room of what was forwarded", "broker/send_queue.go", "		if first.held {\n			q.c.b.held.give(len(first.batch))\n		}\n", ""},
 	{"let a poll wait although something came", "broker/park.go", "return e.passed(cat) }) {\n		k.remove(w)", "return e.passed(cat) }) && false {\n		k.remove(w)"},
 	{"run what an old catalog names", "broker/partitions.go", "; !ok || now.Group() != id {\n", "; false && ok && now.Group() != id {\n"},
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// lane keeps the sends of one connection to one partition in order: they are
+// sendQueue keeps the sends of one connection to one partition in order: they are
 // admitted in order, and answered in order whoever decided them (the state
 // machine, the log, another node, or a refusal before all of them).
 //
@@ -25,14 +25,14 @@ import (
 //     it, for Config.Hold at most;
 //   - a send of a routing link is refused then, so that its client re-routes.
 //
-// One send of a lane is on its way to another node at a time, any number in the
+// One of its sends is on its way to another node at a time, any number in the
 // partition's queue here. What comes back unadmitted raises gate, so that what
-// follows it in the queue comes back too; when all have, they go on from the
+// follows it there comes back too; when all have, they go on from the
 // oldest. So nothing overtakes, whatever moves meanwhile.
 //
 // The mutex is held by the connection's goroutine, the partition's, the one that
 // reads replies of a node, and the pacer's, and never over anything that waits.
-type lane struct {
+type sendQueue struct {
 	c       *Conn
 	part    *Partition
 	numbers *numbers // of the client whose sends these are
@@ -49,7 +49,7 @@ type lane struct {
 	away       int     // on their way
 	back       bool    // some are coming back
 	pumping    bool    // somebody sends what waits
-	watched    bool    // the pacer looks after the lane
+	watched    bool    // the pacer looks after the send queue
 	call       *call   // what is on its way to another node
 	way        way
 	refused    uint64 // the node that refused last; asked again by the pacer only
@@ -68,7 +68,7 @@ const (
 type sendOp struct {
 	partition.Send
 
-	lane      *lane
+	queue     *sendQueue
 	next      *sendOp
 	to        Answer
 	number    uint64         // that the client gave it
@@ -88,8 +88,8 @@ type sendOp struct {
 // call is a send on its way to another node. The bytes belong to it until the
 // call has ended, also when the client was answered before.
 type call struct {
-	lane   *lane
-	op     *sendOp // nil = answered already; guarded by lane.mu
+	queue  *sendQueue
+	op     *sendOp // nil = answered already; guarded by queue.mu
 	memory segment.Memory
 	node   uint64
 	at     time.Duration
@@ -120,10 +120,10 @@ func sendCopied(s *partition.Send) {
 func sendDone(s *partition.Send) {
 	op := s.Owner.(*sendOp)
 	if op.notAdmitted() {
-		op.lane.comeBack(op)
+		op.queue.comeBack(op)
 		return
 	}
-	op.lane.settle(op, partition.StatusOf(s.Err))
+	op.queue.settle(op, partition.StatusOf(s.Err))
 }
 
 // notAdmitted reports whether a send was not admitted here and is to be tried again.
@@ -134,212 +134,212 @@ func (op *sendOp) notAdmitted() bool {
 // putSend gives a send back that was answered.
 func (b *Broker) putSend(op *sendOp) {
 	op.Reset()
-	op.lane, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil
+	op.queue, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil
 	op.code, op.place = 0, waiting
 	op.pipelined, op.holds, op.used, op.held, op.until = false, false, false, false, 0
 	b.sends.Put(op)
 }
 
-// lane of a connection to a partition.
-func (c *Conn) lane(part *Partition) *lane {
-	if l := c.lanes[part.Group]; l != nil && l.part == part {
-		return l
+// sendQueue of a connection to a partition.
+func (c *Conn) sendQueue(part *Partition) *sendQueue {
+	if q := c.queues[part.Group]; q != nil && q.part == part {
+		return q
 	}
-	if c.lanes == nil {
-		c.lanes = map[replicaGroupID]*lane{}
+	if c.queues == nil {
+		c.queues = map[replicaGroupID]*sendQueue{}
 	}
-	if len(c.lanes) >= maxLanes {
-		for id, l := range c.lanes {
-			if l.idle() {
-				delete(c.lanes, id)
+	if len(c.queues) >= maxSendQueues {
+		for id, q := range c.queues {
+			if q.idle() {
+				delete(c.queues, id)
 			}
 		}
 	}
-	l := &lane{c: c, part: part, numbers: c.numbers}
-	if old := c.lanes[part.Group]; old != nil {
+	q := &sendQueue{c: c, part: part, numbers: c.numbers}
+	if old := c.queues[part.Group]; old != nil {
 		// The partition was started anew: the barrier stays as it was.
-		l.barrier.Store(old.barrier.Load())
-		l.gate.Store(old.barrier.Load())
+		q.barrier.Store(old.barrier.Load())
+		q.gate.Store(old.barrier.Load())
 	}
-	c.lanes[part.Group] = l
-	return l
+	c.queues[part.Group] = q
+	return q
 }
 
-// maxLanes is where lanes without work begin to be forgotten.
-const maxLanes = 256
+// maxSendQueues is where send queues without work begin to be forgotten.
+const maxSendQueues = 256
 
-// idle reports whether nothing would be lost with the lane.
-func (l *lane) idle() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.head == nil && !l.barrier.Load()
+// idle reports whether nothing would be lost with the send queue.
+func (q *sendQueue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.head == nil && !q.barrier.Load()
 }
 
 // lift ends the barrier: the client has asked for the route again.
-func (l *lane) lift() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.barrier.Store(false)
-	l.gate.Store(l.back)
+func (q *sendQueue) lift() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.barrier.Store(false)
+	q.gate.Store(q.back)
 }
 
 // enter takes a send in. It runs on the connection's goroutine and may wait for
 // room in the partition's queue.
-func (l *lane) enter(op *sendOp) {
-	op.lane, op.batch, op.count = l, op.Batch, op.Batch.Count()
+func (q *sendQueue) enter(op *sendOp) {
+	op.queue, op.batch, op.count = q, op.Batch, op.Batch.Count()
 	if op.pipelined || op.holds {
-		op.Barrier = &l.gate
+		op.Barrier = &q.gate
 	}
-	l.mu.Lock()
-	if l.tail == nil {
-		l.head = op
+	q.mu.Lock()
+	if q.tail == nil {
+		q.head = op
 	} else {
-		l.tail.next = op
+		q.tail.next = op
 	}
-	l.tail = op
-	if l.first == nil && !l.pumping && (!l.c.b.clustered() || op.code != 0) && (op.code != 0 || l.part.running()) {
+	q.tail = op
+	if q.first == nil && !q.pumping && (!q.c.b.clustered() || op.code != 0) && (op.code != 0 || q.part.running()) {
 		// Nothing is before it, and nobody but this goroutine submits.
 		op.place = onItsWay
-		l.away++
-		l.mu.Unlock()
-		if code := l.submit(op, true); code != 0 {
-			l.settle(op, code)
+		q.away++
+		q.mu.Unlock()
+		if code := q.submit(op, true); code != 0 {
+			q.settle(op, code)
 		}
 		return
 	}
-	if l.first == nil {
-		l.first = op
+	if q.first == nil {
+		q.first = op
 	}
-	op.until = l.c.b.since() + partitionWait
+	op.until = q.c.b.since() + partitionWait
 	if op.holds {
-		op.until = l.c.b.since() + l.c.b.cfg.Hold
+		op.until = q.c.b.since() + q.c.b.cfg.Hold
 	}
-	l.mu.Unlock()
-	l.pump(true)
+	q.mu.Unlock()
+	q.pump(true)
 }
 
 // submit hands a send to the partition. A code means that it was not taken.
 // Without one the send may be answered and reused when submit returns.
-func (l *lane) submit(op *sendOp, wait bool) wire.ErrorCode {
+func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
 	switch {
 	case op.code != 0:
 		return op.code
-	case op.pipelined && l.barrier.Load():
+	case op.pipelined && q.barrier.Load():
 		return wire.ErrTransientNotAccepted
 	case wait:
-		if err := l.c.submitHere(l.c.b.ctx, l.part.group, &op.Send); err != nil {
+		if err := q.c.submitHere(q.c.b.ctx, q.part.group, &op.Send); err != nil {
 			return wire.StatusOf(err)
 		}
 		return 0
 	}
-	return statusOfSubmit(l.part.group.TrySubmit(&op.Send))
+	return statusOfSubmit(q.part.group.TrySubmit(&op.Send))
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine
 // does it at a time; others leave it to that one, which looks again under the
 // mutex before it ends.
-func (l *lane) pump(wait bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.pumping {
+func (q *sendQueue) pump(wait bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.pumping {
 		return
 	}
-	l.pumping = true
-	defer func() { l.pumping = false }()
-	for op := l.first; op != nil; op = l.first {
-		if op.code == 0 && op.pipelined && l.barrier.Load() {
+	q.pumping = true
+	defer func() { q.pumping = false }()
+	for op := q.first; op != nil; op = q.first {
+		if op.code == 0 && op.pipelined && q.barrier.Load() {
 			op.code = wire.ErrTransientNotAccepted
 		}
 		switch {
-		case l.back && l.away > 0:
+		case q.back && q.away > 0:
 			return // until all have come back
-		case l.back:
-			l.back = false
-			l.gate.Store(l.barrier.Load() && op.pipelined)
-		case l.call != nil:
+		case q.back:
+			q.back = false
+			q.gate.Store(q.barrier.Load() && op.pipelined)
+		case q.call != nil:
 			return // one at a time
 		}
-		node := l.target(op)
+		node := q.target(op)
 		switch {
 		case node == 0 && op.code == 0:
-			l.watch()
+			q.watch()
 			return
-		case node == l.c.b.self() || op.code != 0:
-			l.take(op)
+		case node == q.c.b.self() || op.code != 0:
+			q.take(op)
 			if op.used {
-				op.renew(l)
+				op.renew(q)
 			}
 			op.used = true
-			l.mu.Unlock()
-			code := l.submit(op, wait)
-			l.mu.Lock()
+			q.mu.Unlock()
+			code := q.submit(op, wait)
+			q.mu.Lock()
 			switch {
 			case code == 0:
 			case code == wire.ErrTransientNotAccepted && op.holds && op.code == 0:
 				// No room, or the group stops.
-				l.untake(op)
-				l.watch()
+				q.untake(op)
+				q.watch()
 				return
 			default:
-				l.settleLocked(op, code)
+				q.settleLocked(op, code)
 			}
-		case l.away > 0:
-			return // what is in the queue here has to be decided first
-		case !l.hold(op):
-			l.take(op)
-			l.settleLocked(op, wire.ErrTransientNotAccepted)
+		case q.away > 0:
+			return // what is in the partition's queue here has to be decided first
+		case !q.hold(op):
+			q.take(op)
+			q.settleLocked(op, wire.ErrTransientNotAccepted)
 		default:
-			l.take(op)
-			l.forward(op, node)
+			q.take(op)
+			q.forward(op, node)
 		}
 	}
 }
 
 // take sends the first of those that wait on its way.
-func (l *lane) take(op *sendOp) {
+func (q *sendQueue) take(op *sendOp) {
 	op.place = onItsWay
-	l.away++
-	l.first = op.next
-	for l.first != nil && l.first.place != waiting {
-		l.first = l.first.next
+	q.away++
+	q.first = op.next
+	for q.first != nil && q.first.place != waiting {
+		q.first = q.first.next
 	}
 }
 
 // untake puts one back that was not sent after all.
-func (l *lane) untake(op *sendOp) {
+func (q *sendQueue) untake(op *sendOp) {
 	op.place = waiting
-	l.away--
-	l.findFirst()
+	q.away--
+	q.findFirst()
 }
 
-func (l *lane) findFirst() {
-	l.first = l.head
-	for l.first != nil && l.first.place != waiting {
-		l.first = l.first.next
+func (q *sendQueue) findFirst() {
+	q.first = q.head
+	for q.first != nil && q.first.place != waiting {
+		q.first = q.first.next
 	}
 }
 
 // renew makes a send ready to be submitted again.
-func (op *sendOp) renew(l *lane) {
+func (op *sendOp) renew(q *sendQueue) {
 	client, user, request := op.Client, op.User, op.Request
 	op.Reset()
 	op.Client, op.User, op.Request, op.Batch, op.Memory = client, user, request, op.batch, op.memory
-	op.Barrier = &l.gate
+	op.Barrier = &q.gate
 }
 
 // target says which node a send goes to now; 0 = it waits.
-func (l *lane) target(op *sendOp) uint64 {
-	if !l.part.running() {
-		l.part.hurry()
+func (q *sendQueue) target(op *sendOp) uint64 {
+	if !q.part.running() {
+		q.part.hurry()
 		return 0
 	}
-	b := l.c.b
+	b := q.c.b
 	if !op.holds {
 		return b.self()
 	}
-	to := l.way.next(l.part.group)
+	to := q.way.next(q.part.group)
 	switch leader := to.Leader; {
-	case leader == b.self() && !to.here, leader == l.refused: // a leader that may not admit yet holds it
+	case leader == b.self() && !to.here, leader == q.refused: // a leader that may not admit yet holds it
 		return 0
 	case leader != 0 && leader != b.self() && !b.cfg.Peers.Up(leader):
 		return 0
@@ -347,112 +347,112 @@ func (l *lane) target(op *sendOp) uint64 {
 	return to.Leader
 }
 
-// watch has the pacer look at the lane soon and until nothing is left to do.
-func (l *lane) watch() {
-	if !l.watched {
-		l.watched = true
-		l.c.b.pacer.add(l)
+// watch has the pacer look at the send queue soon and until nothing is left to do.
+func (q *sendQueue) watch() {
+	if !q.watched {
+		q.watched = true
+		q.c.b.pacer.add(q)
 	}
 }
 
 // hold counts a send in the broker's books; false = there is no room.
-func (l *lane) hold(op *sendOp) bool {
+func (q *sendQueue) hold(op *sendOp) bool {
 	if !op.held {
-		op.held = l.c.b.held.take(len(op.batch))
+		op.held = q.c.b.held.take(len(op.batch))
 	}
 	return op.held
 }
 
 // comeBack takes a send that was not admitted here, and goes on.
-func (l *lane) comeBack(op *sendOp) {
-	l.mu.Lock()
-	l.comeBackLocked(op, cluster.Hint{}, l.c.b.self())
-	l.mu.Unlock()
-	l.pump(false)
+func (q *sendQueue) comeBack(op *sendOp) {
+	q.mu.Lock()
+	q.comeBackLocked(op, cluster.Hint{}, q.c.b.self())
+	q.mu.Unlock()
+	q.pump(false)
 }
 
 // comeBackLocked takes a send that was not admitted where it was; by is the node that said so.
-func (l *lane) comeBackLocked(op *sendOp, hint cluster.Hint, by uint64) {
-	l.c.b.counters.CameBack.Add(1)
-	l.away--
+func (q *sendQueue) comeBackLocked(op *sendOp, hint cluster.Hint, by uint64) {
+	q.c.b.counters.CameBack.Add(1)
+	q.away--
 	op.place = waiting
-	l.back = true
-	l.gate.Store(true)
-	l.refused = by
-	if hint.Leader != 0 && hint.Leader != by && hint.Term >= l.way.hint.Term {
-		l.way.hint = hint
-		l.refused = 0
+	q.back = true
+	q.gate.Store(true)
+	q.refused = by
+	if hint.Leader != 0 && hint.Leader != by && hint.Term >= q.way.hint.Term {
+		q.way.hint = hint
+		q.refused = 0
 	}
-	l.findFirst()
-	l.watch()
-	switch now := l.c.b.since(); {
+	q.findFirst()
+	q.watch()
+	switch now := q.c.b.since(); {
 	case now >= op.until && op.until != 0:
-		l.away++
-		l.settleLocked(op, wire.ErrTransientNotAccepted)
-	case !l.hold(op):
-		l.away++
-		l.settleLocked(op, wire.ErrTransientNotAccepted)
+		q.away++
+		q.settleLocked(op, wire.ErrTransientNotAccepted)
+	case !q.hold(op):
+		q.away++
+		q.settleLocked(op, wire.ErrTransientNotAccepted)
 	}
 }
 
 // settle records the outcome of a send that was on its way, answers those that
 // are in turn and sends on what waited for it. Its caller may be the partition's
 // goroutine.
-func (l *lane) settle(op *sendOp, code wire.ErrorCode) {
-	l.mu.Lock()
-	l.settleLocked(op, code)
-	more := l.first != nil
-	l.mu.Unlock()
+func (q *sendQueue) settle(op *sendOp, code wire.ErrorCode) {
+	q.mu.Lock()
+	q.settleLocked(op, code)
+	more := q.first != nil
+	q.mu.Unlock()
 	if more {
-		l.pump(false)
+		q.pump(false)
 	}
 }
 
-func (l *lane) settleLocked(op *sendOp, code wire.ErrorCode) {
+func (q *sendQueue) settleLocked(op *sendOp, code wire.ErrorCode) {
 	if code != 0 {
-		l.raise(op)
+		q.raise(op)
 	}
-	l.away--
+	q.away--
 	op.code, op.place = code, answered
-	if l.first == op {
-		l.findFirst()
+	if q.first == op {
+		q.findFirst()
 	}
-	l.flush()
+	q.flush()
 }
 
 // raise puts the barrier up behind a send that failed.
-func (l *lane) raise(op *sendOp) {
-	l.barrier.Store(true)
+func (q *sendQueue) raise(op *sendOp) {
+	q.barrier.Store(true)
 	if op.pipelined {
-		l.gate.Store(true)
+		q.gate.Store(true)
 	}
 }
 
 // flush answers those that are in turn.
-func (l *lane) flush() {
-	for l.head != nil && l.head.place == answered {
-		first := l.head
-		if l.head = first.next; l.head == nil {
-			l.tail = nil
+func (q *sendQueue) flush() {
+	for q.head != nil && q.head.place == answered {
+		first := q.head
+		if q.head = first.next; q.head == nil {
+			q.tail = nil
 		}
 		if first.held {
-			l.c.b.held.give(len(first.batch))
+			q.c.b.held.give(len(first.batch))
 		}
 		if first.code == 0 {
-			l.c.b.meters.received.add(l.c.id, first.count, len(first.batch))
+			q.c.b.meters.received.add(q.c.id, first.count, len(first.batch))
 		}
-		to, outcome := first.to, l.outcome(first)
-		l.c.b.putSend(first)
+		to, outcome := first.to, q.outcome(first)
+		q.c.b.putSend(first)
 		to.Done(outcome)
 	}
 }
 
 // tick looks after what waits and what is on its way elsewhere; called by the
 // pacer. False = there is nothing to look after any more.
-func (l *lane) tick(now time.Duration) bool {
-	l.mu.Lock()
-	gone := l.c.ctx.Err() != nil
-	for op := l.head; op != nil; op = op.next {
+func (q *sendQueue) tick(now time.Duration) bool {
+	q.mu.Lock()
+	gone := q.c.ctx.Err() != nil
+	for op := q.head; op != nil; op = op.next {
 		if op.place != waiting || !gone && now < op.until {
 			continue
 		}
@@ -460,45 +460,45 @@ func (l *lane) tick(now time.Duration) bool {
 			op.code = wire.ErrTransientNotAccepted
 		}
 		op.place = answered
-		l.raise(op)
+		q.raise(op)
 	}
-	if c := l.call; c != nil && l.overdue(c, now) {
+	if c := q.call; c != nil && q.overdue(c, now) {
 		// What became of it is not known, and its client may find out sooner.
 		op := c.op
-		l.detach(c)
-		l.settleLocked(op, wire.ErrTransientNotCommitted)
+		q.detach(c)
+		q.settleLocked(op, wire.ErrTransientNotCommitted)
 	}
-	l.findFirst()
-	l.flush()
-	l.refused = 0
-	l.watched = l.first != nil || l.call != nil
-	watched := l.watched
-	l.mu.Unlock()
-	l.pump(false)
+	q.findFirst()
+	q.flush()
+	q.refused = 0
+	q.watched = q.first != nil || q.call != nil
+	watched := q.watched
+	q.mu.Unlock()
+	q.pump(false)
 	return watched
 }
 
 // overdue reports whether a call is not worth waiting for: the other node would
 // have answered, or does not lead any more and has had time to say so.
-func (l *lane) overdue(c *call, now time.Duration) bool {
+func (q *sendQueue) overdue(c *call, now time.Duration) bool {
 	if now >= c.op.until+callGrace {
 		return true
 	}
 	if now < c.at+movedGrace {
 		return false
 	}
-	return l.way.moved(l.part.group, c.node)
+	return q.way.moved(q.part.group, c.node)
 }
 
 // outcome is what the client is told of a send.
-func (l *lane) outcome(op *sendOp) Outcome {
+func (q *sendQueue) outcome(op *sendOp) Outcome {
 	if op.memory != nil { // it never reached the log
 		op.memory.Release()
 	}
-	if code := l.numbers.tell(op.number, op.code, l.c.link.Load()); code != 0 {
+	if code := q.numbers.tell(op.number, op.code, q.c.link.Load()); code != 0 {
 		return Outcome{Err: code}
 	}
-	return Outcome{Term: op.Term, Index: op.Index, Timestamp: op.Timestamp, Sent: l.part.confirm(op.BaseOffset)}
+	return Outcome{Term: op.Term, Index: op.Index, Timestamp: op.Timestamp, Sent: q.part.confirm(op.BaseOffset)}
 }
 
 // confirm says where a batch is.
