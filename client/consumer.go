@@ -362,7 +362,7 @@ func (it *iteration) take(ch *chunk, m *Received) (passed, ours bool) {
 	k, p := it.k, ch.pos
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.group != nil && !k.group.holds() && ch.life == p.life {
+	if k.group != nil && !k.group.valid() && ch.life == p.life {
 		p.life++ // if it is ours after all it is polled again from here
 	}
 	if !p.live || ch.life != p.life && k.cfg.commit.kind != commitOnPoll {
@@ -458,7 +458,7 @@ func (it *iteration) finish() {
 		k.letGo(k.current)
 	}
 	k.mu.Unlock()
-	if k.group != nil && !k.group.holds() {
+	if k.group != nil && !k.group.valid() {
 		return // others read on
 	}
 	list := k.dirty(true)

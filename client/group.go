@@ -126,8 +126,8 @@ func (m *membership) leave(ctx context.Context) error {
 	return err
 }
 
-// holds reports whether the session is still the one that joined: without it others get the partitions.
-func (m *membership) holds() bool {
+// valid reports whether the session is still the one that joined: without it others get the partitions.
+func (m *membership) valid() bool {
 	l := m.k.c.session.now.Load()
 	return l != nil && l.usable() && l.gen == m.joined.Load() && time.Now().UnixNano()-m.asked.Load() < int64(groupTrust)
 }
@@ -146,7 +146,7 @@ func (m *membership) assignment(ctx context.Context) ([]uint32, error) {
 		m.mu.Lock()
 		list, synced, err, changed := m.partitions, m.synced, m.err, m.changed
 		m.mu.Unlock()
-		if err != nil || synced && m.holds() {
+		if err != nil || synced && m.valid() {
 			return list, err
 		}
 		select {

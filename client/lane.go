@@ -238,8 +238,8 @@ func (k *laneCore) pending() *write {
 	if k.anyAmbiguous() == 0 {
 		return nil
 	}
-	for w, held := range k.writes {
-		if w.ambiguous && !held && !w.undecided() {
+	for w, blocked := range k.writes {
+		if w.ambiguous && !blocked && !w.undecided() {
 			return w
 		}
 	}
@@ -297,8 +297,8 @@ func replayable(w *write, l *link) bool {
 
 // firstUnsent is what is to be sent next, or nil.
 func (k *laneCore) firstUnsent() *write {
-	for w, held := range k.writes {
-		if !w.inFlight && !held && !w.undecided() {
+	for w, blocked := range k.writes {
+		if !w.inFlight && !blocked && !w.undecided() {
 			return w
 		}
 	}
@@ -576,7 +576,7 @@ func (k *laneCore) expire(now time.Time, withdraw func(*write) bool, fx *effects
 		return
 	}
 	before := k.anyAmbiguous()
-	for w, held := range k.writes {
+	for w, blocked := range k.writes {
 		if now.Before(w.due) || !w.expires() {
 			continue
 		}
@@ -593,7 +593,7 @@ func (k *laneCore) expire(now time.Time, withdraw func(*write) bool, fx *effects
 			k.giveUp(w, fx)
 		default:
 			cause := errTimeout
-			if held {
+			if blocked {
 				cause = ErrBlocked
 			}
 			k.tell(w, outcome{err: notAdmitted(w.name, joinCause(cause, w.last))}, fx)

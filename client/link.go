@@ -122,13 +122,13 @@ type call struct {
 	wrote wrote
 
 	state  callState
-	held   bool // answered while the writer still had it
+	early  bool // answered while the writer still had it
 	given  bool // its caller has gone; the reply is late
 	parked bool // it counts in link.parked
 	seq    uint64
 	sent   time.Time
 	header [wire.HeaderSize]byte
-	copied [64]byte // body of a held inline reply
+	copied [64]byte // body of an early inline reply
 }
 
 func (c *call) size() int { return wire.HeaderSize + len(c.meta) + len(c.bulk) }
@@ -318,7 +318,7 @@ func (l *link) pipeline() {
 
 func (c *call) reset() {
 	c.reply, c.body, c.buf, c.err = wire.ReplyHeader{}, nil, nil, nil
-	c.wrote, c.held, c.given = wroteNothing, false, false
+	c.wrote, c.early, c.given = wroteNothing, false, false
 }
 
 // offer is submit without waiting. While the link is full it puts c in line and
@@ -583,7 +583,7 @@ func (l *link) takeQueued(batch []*call) []*call {
 // written records how far the calls of one gather got and completes those that
 // were answered while they were being written.
 func (l *link) written(batch []*call, n int64, err error) {
-	var held []*call
+	var early []*call
 	l.mu.Lock()
 	l.replies++ // the other side reads
 	end := int64(0)
@@ -603,13 +603,13 @@ func (l *link) written(batch []*call, n int64, err error) {
 			c.wrote = wroteNothing
 		}
 		c.state = callWritten
-		if c.held {
+		if c.early {
 			c.wrote = wroteAll
-			held = append(held, c)
+			early = append(early, c)
 		}
 	}
 	l.mu.Unlock()
-	for _, c := range held {
+	for _, c := range early {
 		c.to.complete(c)
 	}
 }
@@ -634,7 +634,7 @@ func (l *link) checkSilence(now time.Time, quiet *silence) {
 		if !c.hard && !l.lockstep {
 			limit = later(limit.Add(c.deadline.Sub(c.sent)), c.sent.Add(2*l.o.AttemptTimeout))
 		}
-		if c.state == callWritten && !c.held && now.After(limit) {
+		if c.state == callWritten && !c.early && now.After(limit) {
 			silent = true
 			break
 		}
@@ -766,7 +766,7 @@ func (l *link) readReply(br *bufio.Reader, reply *wire.ReplyHeader, n int, scrat
 		if c.inline {
 			c.body = append(c.copied[:0], body...) // scratch is used again
 		}
-		c.held = true
+		c.early = true
 		l.mu.Unlock()
 		return nil
 	}

@@ -97,14 +97,14 @@ func (ln *lane) abandon(p *Producer) {
 func (w *write) undecided() bool { return !w.awaited() && w.decider != nil }
 
 // writes gives every write, which may be taken out meanwhile, and whether it is
-// held: an undecided one holds all that is behind it, but for what another producer
+// blocked: an undecided one blocks all that is behind it, but for what another producer
 // has written before and asks about. Nobody needs another's decision to find out.
-func (k *laneCore) writes(yield func(w *write, held bool) bool) {
+func (k *laneCore) writes(yield func(w *write, blocked bool) bool) {
 	var deciders []*Producer // of the undecided so far
 	for i := 0; i < len(k.list); {
 		w := k.list[i]
-		held := len(deciders) > 0 && (w.again == nil || w.on == nil || slices.Contains(deciders, w.decider))
-		if !yield(w, held) {
+		blocked := len(deciders) > 0 && (w.again == nil || w.on == nil || slices.Contains(deciders, w.decider))
+		if !yield(w, blocked) {
 			return
 		}
 		if i == len(k.list) || k.list[i] != w {
@@ -120,8 +120,8 @@ func (k *laneCore) writes(yield func(w *write, held bool) bool) {
 // resolve has what p has to decide about sent again until the deadline, and gives
 // who will be told the outcomes of all that p has here.
 func (k *laneCore) resolve(p *Producer, now, due time.Time) (list []*waiter) {
-	for w, held := range k.writes {
-		if w.decider != p || held && w.on == nil {
+	for w, blocked := range k.writes {
+		if w.decider != p || blocked && w.on == nil {
 			continue
 		}
 		if w.isTold {

@@ -90,18 +90,18 @@ func TestAwaitOnAConnection(t *testing.T) {
 	}
 }
 
-// A released client sees the same frame, whether the answer to its poll was held back or not.
+// A released client sees the same frame, whether the answer to its poll was delayed or not.
 func TestQuietFrames(t *testing.T) {
 	s := start(t, nil)
 	r := login(t, s)
 	stream, topic := r.topic(1)
 	first := r.do(pollRequest(stream, topic, 0, 0, 10))
-	began, held := time.Now(), 0
-	for held < 3 {
+	began, delayed := time.Now(), 0
+	for delayed < 3 {
 		from := time.Now()
 		a := r.do(pollRequest(stream, topic, 0, 0, 10))
 		if time.Since(from) > 20*time.Millisecond && time.Since(began) > time.Second {
-			held++
+			delayed++
 		}
 		if !bytes.Equal(a.head, first.head) || !bytes.Equal(a.body, first.body) {
 			t.Fatalf("%x %x, at first %x %x", a.head, a.body, first.head, first.body)

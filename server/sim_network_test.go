@@ -135,7 +135,7 @@ func (n *network) connect(from, to address) (near, far *conn) {
 	n.last += 2
 	near.number, far.number = n.last-1, n.last
 	n.conns[near], n.conns[far] = struct{}{}, struct{}{}
-	near.held, far.held = n.cuts[[2]string{to.host(), from.host()}], n.cuts[[2]string{from.host(), to.host()}]
+	near.stalled, far.stalled = n.cuts[[2]string{to.host(), from.host()}], n.cuts[[2]string{from.host(), to.host()}]
 	return near, far
 }
 
@@ -153,15 +153,15 @@ func (n *network) delay(from, to string) time.Duration {
 func (n *network) cut(from, to string, on bool) {
 	n.mu.Lock()
 	n.cuts[[2]string{from, to}] = on
-	var held []*conn
+	var stalled []*conn
 	for c := range n.conns {
 		if c.remote.host() == from && c.local.host() == to {
-			held = append(held, c)
+			stalled = append(stalled, c)
 		}
 	}
 	n.mu.Unlock()
-	for _, c := range held {
-		c.hold(on)
+	for _, c := range stalled {
+		c.stall(on)
 	}
 }
 
@@ -224,7 +224,7 @@ type conn struct {
 	mu       sync.Mutex
 	arrival  sync.Cond
 	packets  []packet // on their way here, or unread
-	held     bool     // nothing arrives
+	stalled  bool     // nothing arrives
 	ended    bool     // the other end closes behind the last packet
 	err      error    // it is broken or closed
 	latest   time.Time
@@ -251,7 +251,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		case !c.deadline.IsZero() && !time.Now().Before(c.deadline):
 			return 0, os.ErrDeadlineExceeded
 		}
-		if len(c.packets) > 0 && !c.held && !time.Now().Before(c.packets[0].at) {
+		if len(c.packets) > 0 && !c.stalled && !time.Now().Before(c.packets[0].at) {
 			p := &c.packets[0]
 			if p.bytes == nil {
 				return 0, io.EOF
@@ -297,16 +297,16 @@ func (c *conn) deliver(b []byte) {
 	c.latest, c.ended = at, b == nil
 	c.packets = append(c.packets, packet{at, b})
 	time.AfterFunc(time.Until(at), c.arrival.Broadcast)
-	if c.held {
+	if c.stalled {
 		c.doubt()
 	}
 }
 
-// doubt has the connection break when what is held is held for long; c.mu is held.
+// doubt has the connection break when it is stalled for long; c.mu is held.
 func (c *conn) doubt() {
 	time.AfterFunc(giveUp, func() {
 		c.mu.Lock()
-		lost := c.held && len(c.packets) > 0
+		lost := c.stalled && len(c.packets) > 0
 		c.mu.Unlock()
 		if lost {
 			c.peer.fail(syscall.ETIMEDOUT)
@@ -315,11 +315,11 @@ func (c *conn) doubt() {
 	})
 }
 
-// hold stops or lets through what comes to this end.
-func (c *conn) hold(on bool) {
+// stall stops or lets through what comes to this end.
+func (c *conn) stall(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.held = on; on {
+	if c.stalled = on; on {
 		c.doubt()
 	}
 	c.arrival.Broadcast()

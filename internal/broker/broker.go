@@ -238,10 +238,10 @@ func (b *Broker) submit(ctx context.Context, g *replica.Group, r replica.Request
 // submitHere is submit on a connection's goroutine that holds no lock and has
 // nothing else to do: the outcome may be there when it returns.
 func (c *Conn) submitHere(ctx context.Context, g *replica.Group, r replica.Request) error {
-	c.hold(true)
+	c.cork(true)
 	err := g.TrySubmitHere(r)
 	if errors.Is(err, replica.ErrBusy) {
-		c.hold(false)
+		c.cork(false)
 	}
 	return c.b.submitted(ctx, g, r, err)
 }

@@ -15,10 +15,10 @@ type Peer struct {
 	Transport wire.Transport
 	Address   netip.AddrPort
 
-	// Hold(true) says that the call under way will return without waiting for anything: until then answers may be held
-	// back, so that the goroutine that called writes them, which saves waking another one. Hold(false) takes it back. It is
-	// called during calls only. Nil = nothing is held back.
-	Hold func(on bool)
+	// Cork(true) says that the call under way will return without waiting for anything: until then answers may be
+	// buffered, so that the goroutine that called writes them, which saves waking another one. Cork(false) takes it back. It is
+	// called during calls only. Nil = nothing is buffered.
+	Cork func(on bool)
 	// Evicted says that the session is over without a request having asked for anything. It must not block. May be nil.
 	Evicted func(client wire.U128, reason wire.EvictionReason)
 }
@@ -77,7 +77,7 @@ type Conn struct {
 	queues    map[replicaGroupID]*sendQueue
 	numbers   *numbers // of the binding's client; nil with hop
 	quiet     quiet
-	held      *parked // the newest answer that was held back for quiet; it may have gone
+	delayed   *parked // the newest answer that was delayed for quiet; it may have gone
 }
 
 // ID of the connection, as the client list has it.
@@ -87,8 +87,8 @@ func (c *Conn) ID() uint32 { return c.id }
 func (c *Conn) Heard() time.Duration {
 	now := c.b.since()
 	c.seen.Store(int64(now))
-	if c.held != nil {
-		c.unhold()
+	if c.delayed != nil {
+		c.endDelay()
 	}
 	return now
 }
@@ -229,9 +229,9 @@ func (c *Conn) caughtUp(position uint64) bool {
 	return c.b.cfg.MetadataGroup.WaitApplied(ctx, position) == nil
 }
 
-// hold tells the gateway whether the call under way will wait.
-func (c *Conn) hold(on bool) {
-	if c.peer.Hold != nil {
-		c.peer.Hold(on)
+// cork tells the gateway whether the call under way will wait.
+func (c *Conn) cork(on bool) {
+	if c.peer.Cork != nil {
+		c.peer.Cork(on)
 	}
 }

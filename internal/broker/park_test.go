@@ -249,7 +249,7 @@ func (p *peer) becomeQuiet(partitions ...uint32) {
 	for range 10 {
 		for _, pause := range p.quietly(partitions...) {
 			if pause != 0 {
-				p.t.Fatalf("an answer was held back for %v", pause)
+				p.t.Fatalf("an answer was delayed for %v", pause)
 			}
 		}
 		time.Sleep(quietAfter / 10)
@@ -263,7 +263,7 @@ func TestQuiet(t *testing.T) {
 		const ms = time.Millisecond
 		want := []time.Duration{5 * ms, 10 * ms, 20 * ms, 40 * ms, 80 * ms, 160 * ms, 250 * ms, 250 * ms}
 		if got := reader.quietly(0, 0, 0, 0, 0, 0, 0, 0); !slices.Equal(got, want) {
-			t.Errorf("held back for %v", got)
+			t.Errorf("delayed for %v", got)
 		}
 		// What clients ask beside their polls, and do not count.
 		for _, q := range []wire.Request{
@@ -275,7 +275,7 @@ func TestQuiet(t *testing.T) {
 			}
 		}
 		if got := reader.quietly(0); got[0] != 250*ms {
-			t.Errorf("held back for %v", got)
+			t.Errorf("delayed for %v", got)
 		}
 		// Something arrives in the other partition that it polled: it gets an answer, and for a while every answer at once.
 		go func() {
@@ -283,7 +283,7 @@ func TestQuiet(t *testing.T) {
 			producer.say(1, "a")
 		}()
 		if got := reader.quietly(0, 0, 2, 0); !slices.Equal(got, []time.Duration{100 * ms, 0, 0, 0}) {
-			t.Errorf("held back for %v", got)
+			t.Errorf("delayed for %v", got)
 		}
 		reader.becomeQuiet(0)
 		// Another request comes.
@@ -303,7 +303,7 @@ func TestQuiet(t *testing.T) {
 	})
 }
 
-// The message itself comes in the answer that was held back.
+// The message itself comes in the answer that was delayed.
 func TestQuietGetsTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		producer, reader := parkRig(t, nil)
@@ -337,13 +337,13 @@ func TestQuietIsBounded(t *testing.T) {
 	parts := make([]Partition, quietEnds+1)
 	for _, n := range []int{quietEnds, quietEnds + 1} {
 		var s quiet
-		held := false
+		delayed := false
 		for i := range 3000 {
 			pause := s.next(time.Duration(i)*time.Millisecond, end{part: &parts[i%n]}, func(end) bool { return false })
-			held = held || pause > 0
+			delayed = delayed || pause > 0
 		}
-		if held != (n <= quietEnds) || len(s.ends) > quietEnds {
-			t.Errorf("%d partitions: held back %v, %d kept", n, held, len(s.ends))
+		if delayed != (n <= quietEnds) || len(s.ends) > quietEnds {
+			t.Errorf("%d partitions: delayed %v, %d kept", n, delayed, len(s.ends))
 		}
 	}
 }

@@ -81,9 +81,9 @@ func (b *Broker) self() uint64 {
 // since is the time since the broker's start.
 func (b *Broker) since() time.Duration { return time.Since(b.started) }
 
-// holds reports whether the connection's writes go to other nodes: it cannot
+// forwards reports whether the connection's writes go to other nodes: it cannot
 // route them itself.
-func (c *Conn) holds() bool { return c.b.cfg.Forwarding && c.stays() }
+func (c *Conn) forwards() bool { return c.b.cfg.Forwarding && c.stays() }
 
 // stays reports whether other nodes are reached through this one only.
 func (c *Conn) stays() bool { return c.b.clustered() && !c.link.Load() && c.hop == nil }

@@ -198,7 +198,7 @@ func (c *Conn) poll(bound *binding, member wire.U128, q *wire.PollMessages, leas
 		out.end = end{t.part, t.part.machine.NextOffset(), t.topic}
 	}
 	if !anywhere && !c.leads(t.part) {
-		if onPrimary || !c.holds() && !(mayBeEmpty && c.stays()) {
+		if onPrimary || !c.forwards() && !(mayBeEmpty && c.stays()) {
 			return false, wire.ErrTransientNotAccepted
 		}
 		if here, err := c.pollFar(bound, t.part, q, limit, out); !here {
@@ -483,11 +483,11 @@ func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Ans
 		w.Op, w.Offset = partition.StoreOffset, store.Offset
 	}
 	t, err := c.offsetTarget(bound, q.Target())
-	if err == nil && c.holds() && c.follows(t.part) {
+	if err == nil && c.forwards() && c.follows(t.part) {
 		var reply *cluster.Reply
 		if reply, _, err = c.forward(bound, q.Code(), w.Request, t.part, q.Append(nil)); reply != nil {
 			c.numbers.tell(number, 0, c.link.Load())
-			c.hold(true)
+			c.cork(true)
 			to.Done(Outcome{Term: uint64(reply.View), Index: reply.Op})
 			return nil
 		}

@@ -8,26 +8,26 @@ import (
 )
 
 // Clients that know no other way ask again and again for messages. On a connection that does nothing else the answer to a poll that
-// finds nothing is held back.
+// finds nothing is delayed.
 const (
 	// quietAfter is how long it must have done nothing else.
 	quietAfter = time.Second
-	// quietFirst and quietMost are how long the first answer is held back, and a later one at most: each twice as long as the last.
+	// quietFirst and quietMost are how long the first answer is delayed, and a later one at most: each twice as long as the last.
 	quietFirst = 5 * time.Millisecond
 	quietMost  = 250 * time.Millisecond
-	// quietEnds is how many partitions it may ask for; with more nothing is held back.
+	// quietEnds is how many partitions it may ask for; with more nothing is delayed.
 	quietEnds = 64
 )
 
 // quiet is what a connection has asked for while all that it got were empty polls.
 type quiet struct {
-	sends bool // it has sent a message: nothing is held back
+	sends bool // it has sent a message: nothing is delayed
 	since time.Duration
 	pause time.Duration // of the last answer
 	ends  []end         // where the partitions ended
 }
 
-// askQuietly polls, and holds an empty answer back on a connection that is quiet.
+// askQuietly polls, and delays an empty answer on a connection that is quiet.
 func (c *Conn) askQuietly(q *wire.PollMessages, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
 	later, err = c.ask(q, onPrimary, 0, out, to)
 	if later || err != nil || !out.nothing() {
@@ -41,14 +41,14 @@ func (c *Conn) askQuietly(q *wire.PollMessages, onPrimary bool, out *Polled, to 
 	}
 	w := c.newParked(q, onPrimary, out, to, pause)
 	w.quiet, w.ends = true, c.quiet.ends
-	c.held = w
+	c.delayed = w
 	return w.park(c)
 }
 
-// unhold answers the poll that is held back: its client goes on.
-func (c *Conn) unhold() {
-	w := c.held
-	c.held = nil
+// endDelay answers the poll that is delayed: its client goes on.
+func (c *Conn) endDelay() {
+	w := c.delayed
+	c.delayed = nil
 	if c.b.parking.takeOne(w) {
 		w.answer(nil)
 	}
@@ -56,7 +56,7 @@ func (c *Conn) unhold() {
 
 func (s *quiet) reset() { s.ends = s.ends[:0] }
 
-// next takes an empty poll in and says for how long its answer is held back.
+// next takes an empty poll in and says for how long its answer is delayed.
 func (s *quiet) next(now time.Duration, at end, passed func(end) bool) time.Duration {
 	if s.sends {
 		return 0

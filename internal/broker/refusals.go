@@ -35,7 +35,7 @@ func newRefusals() *refusals {
 	return &refusals{lines: loglimit.New(refusalLines, time.Minute), seed: maphash.MakeSeed()}
 }
 
-// refused notes that somebody could not prove who they are, and holds the answer back for a while.
+// refused notes that somebody could not prove who they are, and delays the answer for a while.
 func (c *Conn) refused(user, reason string) {
 	c.b.meters.refused.Add(1)
 	r, address := c.b.refusals, c.peer.Address
@@ -46,7 +46,7 @@ func (c *Conn) refused(user, reason string) {
 	}
 }
 
-// delay counts a failure and tells how long its answer is to be held back.
+// delay counts a failure and tells how long its answer is to be delayed.
 func (r *refusals) delay(from netip.Addr, now time.Duration) time.Duration {
 	from = from.Unmap()
 	network, _ := from.Prefix(min(64, from.BitLen())) // who has one IPv6 address has 2^64

@@ -216,8 +216,8 @@ func (c *Conn) holders(bound *binding, m *wire.GetHolders) (wire.Reply, error) {
 		if !ok {
 			continue
 		}
-		for _, held := range part.machine.Held(want) {
-			out.Holders = append(out.Holders, wire.Holder{PartitionID: mp.ID, Kind: held.Kind, ID: held.Key, Offset: held.Offset, Bytes: held.Bytes})
+		for _, h := range part.machine.Holders(want) {
+			out.Holders = append(out.Holders, wire.Holder{PartitionID: mp.ID, Kind: h.Kind, ID: h.Key, Offset: h.Offset, Bytes: h.Bytes})
 		}
 	}
 	return &out, nil

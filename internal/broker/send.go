@@ -36,7 +36,7 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	op.Client, op.User, op.Request = bound.client, bound.user, request
 	op.Memory = memory
 	op.memory, op.session, op.number, op.to, op.code = memory, bound.session, number, to, code
-	op.pipelined, op.holds = c.pipelined, c.holds()
+	op.pipelined, op.forwards = c.pipelined, c.forwards()
 	c.sendQueue(part).enter(op)
 	return nil
 }

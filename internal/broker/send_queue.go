@@ -79,7 +79,7 @@ type sendOp struct {
 	code      wire.ErrorCode // of a refusal
 	place     place
 	pipelined bool          // its connection asked for the send barrier
-	holds     bool          // it waits for a primary, and goes to other nodes
+	forwards  bool          // it waits for a primary, and goes to other nodes
 	used      bool          // it was admitted once: the batch is stamped
 	held      bool          // it counts in the broker's books
 	until     time.Duration // since the broker's start: when it has waited enough
@@ -128,7 +128,7 @@ func sendDone(s *partition.Send) {
 
 // notAdmitted reports whether a send was not admitted here and is to be tried again.
 func (op *sendOp) notAdmitted() bool {
-	return op.holds && op.Err != nil && errors.Is(op.Err, replica.ErrNotAdmitted)
+	return op.forwards && op.Err != nil && errors.Is(op.Err, replica.ErrNotAdmitted)
 }
 
 // putSend gives a send back that was answered.
@@ -136,7 +136,7 @@ func (b *Broker) putSend(op *sendOp) {
 	op.Reset()
 	op.queue, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil
 	op.code, op.place = 0, waiting
-	op.pipelined, op.holds, op.used, op.held, op.until = false, false, false, false, 0
+	op.pipelined, op.forwards, op.used, op.held, op.until = false, false, false, false, 0
 	b.sends.Put(op)
 }
 
@@ -187,7 +187,7 @@ func (q *sendQueue) lift() {
 // room in the partition's queue.
 func (q *sendQueue) enter(op *sendOp) {
 	op.queue, op.batch, op.count = q, op.Batch, op.Batch.Count()
-	if op.pipelined || op.holds {
+	if op.pipelined || op.forwards {
 		op.Barrier = &q.gate
 	}
 	q.mu.Lock()
@@ -211,7 +211,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		q.first = op
 	}
 	op.until = q.c.b.since() + partitionWait
-	if op.holds {
+	if op.forwards {
 		op.until = q.c.b.since() + q.c.b.cfg.Hold
 	}
 	q.mu.Unlock()
@@ -275,7 +275,7 @@ func (q *sendQueue) pump(wait bool) {
 			q.mu.Lock()
 			switch {
 			case code == 0:
-			case code == wire.ErrTransientNotAccepted && op.holds && op.code == 0:
+			case code == wire.ErrTransientNotAccepted && op.forwards && op.code == 0:
 				// No room, or the group stops.
 				q.untake(op)
 				q.watch()
@@ -334,7 +334,7 @@ func (q *sendQueue) target(op *sendOp) uint64 {
 		return 0
 	}
 	b := q.c.b
-	if !op.holds {
+	if !op.forwards {
 		return b.self()
 	}
 	to := q.way.next(q.part.group)

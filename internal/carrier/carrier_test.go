@@ -341,7 +341,7 @@ func TestGather(t *testing.T) {
 		err := server.Handshake()
 		below.writes = 0
 		for _, part := range [][]byte{want[:1], want[1:100], want[100:]} {
-			g.Hold()
+			g.Cork()
 			_, werr := server.Write(part)
 			err = errors.Join(err, werr, g.Flush())
 		}

@@ -10,7 +10,7 @@ const maxGathered = 256 << 10
 
 var gathered = sync.Pool{New: func() any { return new([maxGathered + 32<<10]byte) }} //nolint:gochecknoglobals // a free list
 
-// Gather has connections of a listener, below TLS, write several records of TLS with one call, between Hold and Flush. TLS alone writes
+// Gather has connections of a listener, below TLS, write several records of TLS with one call, between Cork and Flush. TLS alone writes
 // each record of 16 KiB by itself, and wakes the client for each.
 func Gather(ln net.Listener) net.Listener { return gatherListener{ln} }
 
@@ -28,21 +28,21 @@ func (l gatherListener) Accept() (net.Conn, error) {
 type Gatherer struct {
 	net.Conn
 	mu   sync.Mutex
-	room *[maxGathered + 32<<10]byte // nil = nothing is held back
+	room *[maxGathered + 32<<10]byte // nil = nothing is buffered
 	n    int                         // bytes in it
 }
 
 // NetConn is the connection below.
 func (g *Gatherer) NetConn() net.Conn { return g.Conn }
 
-// Hold lets what is written wait for Flush, as far as there is room.
-func (g *Gatherer) Hold() {
+// Cork lets what is written wait for Flush, as far as there is room.
+func (g *Gatherer) Cork() {
 	g.mu.Lock()
 	g.room = gathered.Get().(*[maxGathered + 32<<10]byte)
 	g.mu.Unlock()
 }
 
-// Flush ends Hold.
+// Flush ends Cork.
 func (g *Gatherer) Flush() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 // from any goroutine, must not block unless the frame is Patient, and takes the
 // frame over.
 //
-// Hold is called during Handle only. Hold(true) says that Handle will return without
-// waiting for anything: until then replies may be held back, so that the
+// Cork is called during Handle only. Cork(true) says that Handle will return without
+// waiting for anything: until then replies may be buffered, so that the
 // goroutine that called Handle writes them, which saves waking another one.
-// Hold(false) takes it back.
+// Cork(false) takes it back.
 type Sink interface {
 	Reply(r *Reply)
-	Hold(on bool)
+	Cork(on bool)
 }
 
 // Handler is what a transport hands connections to. Frames implements it.
@@ -72,7 +72,7 @@ type conn struct {
 // Connect implements Handler.
 func (f *Frames) Connect(p broker.Peer, s Sink) Conn {
 	c := &conn{f: f, sink: s}
-	p.Hold, p.Evicted = s.Hold, c.evicted
+	p.Cork, p.Evicted = s.Cork, c.evicted
 	c.client = f.Broker.Connect(p)
 	return c
 }

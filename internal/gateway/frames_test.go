@@ -71,7 +71,7 @@ type peer struct {
 }
 
 func (p *peer) Reply(r *Reply) { p.replies <- r }
-func (p *peer) Hold(bool)      {}
+func (p *peer) Cork(bool)      {}
 
 func connect(t testing.TB, f *Frames) *peer {
 	p := &peer{t: t, client: wire.NewID(), replies: make(chan *Reply, 1024)}

@@ -49,7 +49,7 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 		low = min(low, s.offset+1)
 	}
 	// The segment that has the lowest offset to keep stays whole.
-	if at := holding(segs, low); at > 0 {
+	if at := segmentOf(segs, low); at > 0 {
 		return &Cut{Kind: TrimBelow, Value: segs[at].BaseOffset, Generation: generation}, nil
 	}
 	active := segs[len(segs)-1]
@@ -67,8 +67,8 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 	return &Cut{Kind: SealSegment, Value: active.FirstIndex - 1}, nil
 }
 
-// Held lists the consumers that keep messages which r would have gone, the slowest first. It may be called from any goroutine.
-func (p *Replica) Held(r Retention) []Holder {
+// Holders lists the consumers that keep messages which r would have gone, the slowest first. It may be called from any goroutine.
+func (p *Replica) Holders(r Retention) []Holder {
 	log, generation := p.log.Load(), p.generation.Load()
 	if log == nil || r.Generation != generation {
 		return nil
@@ -82,7 +82,7 @@ func (p *Replica) Held(r Retention) []Holder {
 	var out []Holder
 	for k, s := range p.needs(segs, ago(now, r.Abandoned)) {
 		h := Holder{Kind: k.kind, Key: k.key, Offset: s.offset}
-		for _, seg := range segs[holding(segs, s.offset+1):] {
+		for _, seg := range segs[segmentOf(segs, s.offset+1):] {
 			if seg.NextOffset <= wanted {
 				h.Bytes += uint64(seg.DataBytes)
 			}
@@ -138,7 +138,7 @@ func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]sto
 	defer p.offsets.mu.RUnlock()
 	out := map[offsetKey]storedOffset{}
 	for k, s := range p.offsets.stored {
-		at := holding(segs, s.offset+1)
+		at := segmentOf(segs, s.offset+1)
 		if s.touched == 0 || s.touched > abandoned || s.offset+1 >= segs[0].BaseOffset && segs[at].LastTimestamp > abandoned {
 			out[k] = s
 		}
@@ -146,8 +146,8 @@ func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]sto
 	return out
 }
 
-// holding is the segment that has an offset; the last one for those behind the end.
-func holding(segs []segment.Info, offset uint64) int {
+// segmentOf is the segment that has an offset; the last one for those behind the end.
+func segmentOf(segs []segment.Info, offset uint64) int {
 	return sort.Search(len(segs)-1, func(i int) bool { return segs[i].NextOffset > offset })
 }
 

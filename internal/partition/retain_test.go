@@ -130,7 +130,7 @@ func TestRetentionWaitsForConsumers(t *testing.T) {
 	if st := s.p.Stats(); st.FirstOffset != first {
 		t.Errorf("first offset %d, want %d", st.FirstOffset, first)
 	}
-	held := s.p.Held(r)
+	held := s.p.Holders(r)
 	if len(held) != 1 || held[0].Kind != wire.ConsumerSingle || held[0].Key != 1 || held[0].Offset != boundary-2 || held[0].Bytes < 80_000 {
 		t.Errorf("held by %+v", held)
 	}
@@ -159,7 +159,7 @@ func TestRetentionWaitsForConsumers(t *testing.T) {
 		s.send(1, 1000)
 		s.due(r)
 	}
-	if held := s.p.Held(r); len(held) != 1 || held[0].Key != 2 {
+	if held := s.p.Holders(r); len(held) != 1 || held[0].Key != 2 {
 		t.Errorf("held by %+v", held)
 	}
 }

@@ -22,7 +22,7 @@ type pipe struct {
 	number   int           // of the connection
 	last     time.Duration // when the newest frame arrives
 	cut      bool          // nothing gets through
-	held     []func()      // what waits for that, until the connection is given up
+	stalled  []func()      // what waits for that, until the connection is given up
 	lossy    int           // one message of so many is lost, late, or comes twice; 0 = none
 }
 
@@ -55,7 +55,7 @@ func (p *pipe) dial() {
 	if !admit(p.to, p.from, from) || !admit(p.from, p.to, to) {
 		return
 	}
-	p.open, p.held = true, nil
+	p.open, p.stalled = true, nil
 	p.number++
 	p.to.host.Connected(from)
 	p.to.stir()
@@ -84,7 +84,7 @@ func (p *pipe) shut() {
 	if !p.open {
 		return
 	}
-	p.open, p.held = false, nil
+	p.open, p.stalled = false, nil
 	p.number++
 	if p.from.up() {
 		p.from.host.Lost(p.to.id)
@@ -102,15 +102,15 @@ func (p *pipe) shutSoon() {
 	})
 }
 
-// block lets nothing through any more, or lets it through again: then what was held back arrives late, unless the
+// block lets nothing through any more, or lets it through again: then what was stalled arrives late, unless the
 // connection was given up.
 func (p *pipe) block(cut bool) {
 	w := p.from.w
 	p.cut = cut
 	if !cut {
-		held := p.held
-		p.held = nil
-		for _, f := range held {
+		stalled := p.stalled
+		p.stalled = nil
+		for _, f := range stalled {
 			f()
 		}
 		return
@@ -139,7 +139,7 @@ func (p *pipe) arrive(number int, f func()) {
 	switch {
 	case p.number != number || !p.to.up():
 	case p.cut:
-		p.held = append(p.held, func() { p.arrive(number, f) })
+		p.stalled = append(p.stalled, func() { p.arrive(number, f) })
 	default:
 		f()
 		p.to.stir()

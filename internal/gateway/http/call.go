@@ -21,20 +21,20 @@ import (
 
 // call is one request under way. What decodes it keeps the first error in err, and gives zero values from then on.
 type call struct {
-	g      *Gateway
-	w      http.ResponseWriter
-	r      *http.Request
-	client *client
-	who    broker.Identity
-	values url.Values
-	held   int64 // bytes for the body
-	err    error
+	g        *Gateway
+	w        http.ResponseWriter
+	r        *http.Request
+	client   *client
+	who      broker.Identity
+	values   url.Values
+	reserved int64 // bytes for the body
+	err      error
 }
 
 // serve answers one request.
 func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 	c := &call{g: g, w: w, r: q, client: q.Context().Value(clientKey{}).(*client)}
-	defer func() { g.cfg.Memory[memory.HTTP].Give(c.held) }()
+	defer func() { g.cfg.Memory[memory.HTTP].Give(c.reserved) }()
 	if c.values, c.err = url.ParseQuery(q.URL.RawQuery); c.err != nil {
 		c.fail(&unreadable{http.StatusBadRequest, "the query cannot be read: " + c.err.Error()})
 		return
@@ -151,9 +151,9 @@ func (c *call) read() []byte {
 		c.refuse(&problem{http.StatusServiceUnavailable, "server_busy", all.Busy().Error()})
 		return nil
 	}
-	c.held = size
+	c.reserved = size
 	// Memory comes with what arrives, not with what is announced.
-	body := make([]byte, 0, min(c.held+1, 64<<10))
+	body := make([]byte, 0, min(c.reserved+1, 64<<10))
 	for r := http.MaxBytesReader(c.w, c.r.Body, limit); ; {
 		if len(body) == cap(body) {
 			body = slices.Grow(body, len(body))

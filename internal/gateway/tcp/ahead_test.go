@@ -57,19 +57,19 @@ func TestFramesOfAllSizesInPieces(t *testing.T) {
 	}
 }
 
-// holder answers a request through its sink before Handle returns, as a broker does that had the outcome at once.
-type holder struct{ fake }
+// corker answers a request through its sink before Handle returns, as a broker does that had the outcome at once.
+type corker struct{ fake }
 
-type holderConn struct {
+type corkerConn struct {
 	fakeConn
 	n int
 }
 
-func (f *holder) Connect(_ broker.Peer, s gateway.Sink) gateway.Conn {
-	return &holderConn{fakeConn: fakeConn{&f.fake, s}}
+func (f *corker) Connect(_ broker.Peer, s gateway.Sink) gateway.Conn {
+	return &corkerConn{fakeConn: fakeConn{&f.fake, s}}
 }
 
-func (c *holderConn) Handle(h *wire.RequestHeader, body *gateway.Buffer) *gateway.Reply {
+func (c *corkerConn) Handle(h *wire.RequestHeader, body *gateway.Buffer) *gateway.Reply {
 	r := gateway.Echo(h, body.Bytes())
 	body.Release()
 	c.n++
@@ -77,22 +77,22 @@ func (c *holderConn) Handle(h *wire.RequestHeader, body *gateway.Buffer) *gatewa
 	case 0:
 		return r
 	case 1:
-		c.s.Hold(true)
+		c.s.Cork(true)
 		c.s.Reply(r)
 	case 2:
-		c.s.Hold(true)
+		c.s.Cork(true)
 		c.s.Reply(r)
-		c.s.Hold(false)
+		c.s.Cork(false)
 	case 3:
-		c.s.Hold(true)
+		c.s.Cork(true)
 		c.f.wg.Go(func() { c.s.Reply(r) })
 	}
 	return nil
 }
 
-// TestHeldReplies: replies that were held back are written when Handle returns, those that come later all the same.
-func TestHeldReplies(t *testing.T) {
-	f := &holder{fake{bound: true}}
+// TestCorkedReplies: replies that were buffered are written when Handle returns, those that come later all the same.
+func TestCorkedReplies(t *testing.T) {
+	f := &corker{fake{bound: true}}
 	g := serve(t, &f.fake, Config{Handler: f})
 	c := dial(t, g)
 	for round := range uint64(100) {

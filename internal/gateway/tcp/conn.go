@@ -74,7 +74,7 @@ type conn struct {
 
 	share share // of the body being read
 
-	held      bool // replies wait for Handle to return
+	corked    bool // replies wait for Handle to return
 	dismissed bool // nothing is served any more
 }
 
@@ -87,15 +87,15 @@ func (c *conn) Reply(r *gateway.Reply) {
 	}
 }
 
-// Hold implements gateway.Sink.
-func (c *conn) Hold(on bool) {
-	if c.held == on {
+// Cork implements gateway.Sink.
+func (c *conn) Cork(on bool) {
+	if c.corked == on {
 		return
 	}
-	if c.held = on; on {
-		c.out.hold()
+	if c.corked = on; on {
+		c.out.cork()
 	} else {
-		c.out.release()
+		c.out.uncork()
 	}
 }
 
@@ -311,8 +311,8 @@ func (c *conn) next() error {
 		return err
 	}
 	r := c.h.Handle(h, body)
-	if c.held {
-		c.held = false
+	if c.corked {
+		c.corked = false
 		c.out.flush()
 	}
 	if r != nil {

@@ -33,7 +33,7 @@ type outbox struct {
 	used    bool // since the janitor's last look
 	retire  bool // the writer shall end when it is idle
 	broken  bool // a write failed or the connection is closed: replies are dropped
-	held    bool // the reader writes what is queued, soon
+	corked  bool // the reader writes what is queued, soon
 
 	wake chan struct{} // capacity 1, for the writer
 
@@ -54,7 +54,7 @@ func (o *outbox) put(r *gateway.Reply) {
 		return
 	}
 	o.queue = append(o.queue, r)
-	if o.held {
+	if o.corked {
 		o.mu.Unlock()
 		return
 	}
@@ -78,17 +78,17 @@ func (o *outbox) rouse(idle bool) (signal bool) {
 	return idle
 }
 
-// hold lets replies wait for flush.
-func (o *outbox) hold() {
+// cork lets replies wait for flush.
+func (o *outbox) cork() {
 	o.mu.Lock()
-	o.held = true
+	o.corked = true
 	o.mu.Unlock()
 }
 
-// release ends hold without writing.
-func (o *outbox) release() {
+// uncork ends cork without writing.
+func (o *outbox) uncork() {
 	o.mu.Lock()
-	o.held = false
+	o.corked = false
 	wake := len(o.queue) > 0 && o.rouse(true)
 	o.mu.Unlock()
 	if wake {
@@ -96,11 +96,11 @@ func (o *outbox) release() {
 	}
 }
 
-// flush ends hold and writes what is queued on the caller's goroutine, unless
+// flush ends cork and writes what is queued on the caller's goroutine, unless
 // somebody is writing, who goes on with it then.
 func (o *outbox) flush() {
 	o.mu.Lock()
-	o.held = false
+	o.corked = false
 	if o.broken || o.writing || len(o.queue) == 0 {
 		o.mu.Unlock()
 		return
@@ -210,7 +210,7 @@ func (o *outbox) write(rs ...*gateway.Reply) error {
 	}
 	var err error
 	if o.gather != nil {
-		o.gather.Hold()
+		o.gather.Cork()
 	}
 	for rest := o.segments; len(rest) > 0 && err == nil; {
 		n, bytes := 0, 0
