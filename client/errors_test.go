@@ -43,9 +43,9 @@ func TestErrorGroups(t *testing.T) {
 }
 
 // nobody is a dialer that reaches no server.
-type nobody struct{}
+type failingDialer struct{}
 
-func (nobody) Dial(context.Context, string) (net.Conn, error) {
+func (failingDialer) Dial(context.Context, string) (net.Conn, error) {
 	return nil, errors.New("no route to host")
 }
 
@@ -54,7 +54,7 @@ func (nobody) Dial(context.Context, string) (net.Conn, error) {
 func TestConnectEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		_, err := Connect(context.Background(), "iggy://a:b@10.1.2.3:8090", WithDialer(nobody{}))
+		_, err := Connect(context.Background(), "iggy://a:b@10.1.2.3:8090", WithDialer(failingDialer{}))
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "10.1.2.3:8090") || !strings.Contains(err.Error(), "no route") {
 			t.Errorf("got %v", err)
 		}
@@ -82,7 +82,7 @@ func TestConsumerBacksOff(t *testing.T) {
 	}
 	t.Run("no server", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			c, err := New(Options{Dialer: nobody{}, Reconnect: Reconnect{Disabled: true}})
+			c, err := New(Options{Dialer: failingDialer{}, Reconnect: Reconnect{Disabled: true}})
 			if err != nil {
 				t.Fatal(err)
 			}

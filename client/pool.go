@@ -285,7 +285,7 @@ func (s *slot) current(need uint64) (l *link, changed <-chan struct{}, fault err
 	if l := s.cur.Load(); l != nil && s.fit(l, need) {
 		return l, nil, nil
 	}
-	if s.r.c.session.nobody.Load() {
+	if s.r.c.session.anonymous.Load() {
 		return nil, nil, errNotSignedIn
 	}
 	s.mu.Lock()

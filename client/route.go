@@ -118,7 +118,7 @@ func (rt *route) updateLocked(f func(k *routeCore, now time.Time)) {
 // current gives the node, or nil, and when that changes. When there is none, or it
 // cannot be reached (down), the route is looked up until the given time.
 func (rt *route) current(down bool, w want) (*node, <-chan struct{}, error) {
-	if rt.r.c.session.nobody.Load() {
+	if rt.r.c.session.anonymous.Load() {
 		return nil, nil, errNotSignedIn // nobody would tell where it is
 	}
 	rt.mu.Lock()

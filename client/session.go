@@ -47,7 +47,7 @@ type session struct {
 	pipelined atomic.Bool          // the server has the barrier: several writes per partition in flight
 	now       atomic.Pointer[link] // the published link, which may have ended
 	credsNow  atomic.Int64         // wanted
-	nobody    atomic.Bool          // there are no credentials
+	anonymous atomic.Bool          // there are no credentials
 	router    *router
 	refusedAt atomic.Int64 // since when a released cluster refuses metadata operations, in ns; 0 = it does not
 
@@ -82,7 +82,7 @@ func newSession(o *Options, h *hooks) *session {
 		o: o, h: h, ident: newIdentity(), changed: make(chan struct{}), kick: make(chan struct{}, 1),
 		creds: credentials{o.Username, o.Password, o.Token}, done: make(chan struct{}),
 	}
-	s.nobody.Store(s.creds.empty())
+	s.anonymous.Store(s.creds.empty())
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -164,7 +164,7 @@ func (s *session) become(creds credentials) {
 	s.creds, s.ident = creds, newIdentity()
 	s.wanted++
 	s.credsNow.Store(int64(s.wanted))
-	s.nobody.Store(creds.empty())
+	s.anonymous.Store(creds.empty())
 	l := s.link
 	s.mu.Unlock()
 	if l != nil {

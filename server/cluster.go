@@ -116,7 +116,7 @@ func (s *Server) own() (config.Node, error) {
 
 // voters are the members of the metadata group.
 func (s *Server) voters() []uint64 {
-	if s.link == nil {
+	if s.mesh == nil {
 		return []uint64{s.self}
 	}
 	ids := make([]uint64, 0, len(s.cfg.Cluster.Nodes))
@@ -129,7 +129,7 @@ func (s *Server) voters() []uint64 {
 func (s *Server) metadataConfig() metadata.Config {
 	mc := metadata.Config{ClientsMax: int(s.cfg.Metadata.MaxClients), TokensMax: int(s.cfg.Tokens.MaxPerUser),
 		PartitionsMax: int(s.cfg.Metadata.MaxPartitions), SealedEnd: s.sealedEnd}
-	if s.link == nil {
+	if s.mesh == nil {
 		return mc
 	}
 	mc.Replica = uint8(s.cfg.ReplicaID)
@@ -151,9 +151,9 @@ func (s *Server) sealedEnd(t *metadata.Topic, p metadata.Partition, segments uin
 	return g.Log().SealedEnd(int(segments)), true
 }
 
-// openLink makes the link to the other nodes and listens for them; it carries
-// nothing before startLink.
-func (s *Server) openLink(rc *replica.Config, o options) (net.Listener, error) {
+// openMesh makes the links to the other nodes and listens for them; they carry
+// nothing before startMesh.
+func (s *Server) openMesh(rc *replica.Config, o options) (net.Listener, error) {
 	c := s.cfg
 	n, err := s.own()
 	if err != nil {
@@ -176,10 +176,10 @@ func (s *Server) openLink(rc *replica.Config, o options) (net.Listener, error) {
 		_ = ln.Close()
 		return nil, err
 	}
-	s.link = cluster.New(cluster.Config{
+	s.mesh = cluster.New(cluster.Config{
 		Name: c.Cluster.Name, Nodes: offered(c), Self: n.ReplicaID, Logger: s.log, MaxFrame: int(c.Bus.MaxMessage), Transport: tc,
 	})
-	rc.Transport = s.link
+	rc.Transport = s.mesh
 	rc.Tick = c.Cluster.HeartbeatTimeout / electionTicks
 	rc.ElectionTicks = electionTicks
 	s.warnOfAddresses(n)
@@ -198,16 +198,16 @@ func (s *Server) warnOfAddresses(n config.Node) {
 	}
 }
 
-// startLink lets the link work: the host is there, and so is who answers.
-func (s *Server) startLink(peers net.Listener) error {
+// startMesh lets the links work: the host is there, and so is who answers.
+func (s *Server) startMesh(peers net.Listener) error {
 	var id [16]byte
 	wire.PutU128(id[:], s.id)
-	return s.link.Start(s.host, id, peers)
+	return s.mesh.Start(s.host, id, peers)
 }
 
 // clusterRoster is what a client is told of the nodes.
 func (s *Server) clusterRoster(client netip.Addr) wire.Roster {
-	return s.link.Roster(client, s.metadata.Status().Leader)
+	return s.mesh.Roster(client, s.metadata.Status().Leader)
 }
 
 // duties are what a node does in the background after its start. In a cluster the first leader of the metadata makes the root
@@ -227,19 +227,19 @@ func (s *Server) startDuties(o options) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.duties = &duties{cancel: cancel}
 	s.duties.wg.Go(func() {
-		if s.link != nil {
+		if s.mesh != nil {
 			s.settleIn(ctx)
 		}
 		s.watchRoot(ctx)
 	})
 	s.duties.wg.Go(func() { s.watchVersion(ctx) })
-	if s.link == nil || !s.cfg.Cluster.Rebalance {
+	if s.mesh == nil || !s.cfg.Cluster.Rebalance {
 		return
 	}
 	bc := cluster.BalancerConfig{
 		Self: s.self, Nodes: s.voters(), Host: s.host, Metadata: s.machine,
 		Leads: func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
-		Up:    s.link.Alive, Transfer: s.broker.Transfer, Logger: s.log,
+		Up:    s.mesh.Alive, Transfer: s.broker.Transfer, Logger: s.log,
 	}
 	if o.balance != nil {
 		o.balance(&bc)
@@ -300,8 +300,8 @@ func (s *Server) watchVersion(ctx context.Context) {
 	said := false
 	for s.machine.Catalog().Version() < metadata.Newest {
 		common := uint16(metadata.Newest)
-		if s.link != nil {
-			common = s.link.Version()
+		if s.mesh != nil {
+			common = s.mesh.Version()
 		}
 		if st := s.metadata.Status(); st.Leader == s.self && st.Ready {
 			s.raiseVersion(ctx, common)
@@ -327,7 +327,7 @@ func (s *Server) raiseVersion(ctx context.Context, common uint16) {
 	}
 	if err := s.command(ctx, metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: common}).Append(nil)); err != nil {
 		s.log.Warn("the cluster's new version is not recorded yet", "version", common, "error", err)
-	} else if s.link != nil {
+	} else if s.mesh != nil {
 		s.log.Info("all nodes speak a newer version, which counts from now on", "version", common)
 	}
 }
@@ -336,7 +336,7 @@ func (s *Server) raiseVersion(ctx context.Context, common uint16) {
 // still served: what they send is forwarded from then on.
 func (s *Server) leave(ctx context.Context) {
 	s.duties.end()
-	if s.link == nil {
+	if s.mesh == nil {
 		return
 	}
 	s.gateway.StopAccepting()

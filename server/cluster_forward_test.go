@@ -208,7 +208,7 @@ func TestClusterLinkLost(t *testing.T) {
 			at = 1
 		}
 		n.net.set(0, at, true)
-		eventually(t, func() bool { return !n.s[0].link.Up(uint64(at + 1)) })
+		eventually(t, func() bool { return !n.s[0].mesh.Up(uint64(at + 1)) })
 		frame := r.frame(sendTo(t, stream, topic, 0, "third"))
 		began := time.Now()
 		r.write(frame)

@@ -86,7 +86,7 @@ func (s *Server) undecided() error {
 	if !s.cfg.Crypt.Enabled || s.machine.Catalog().Version() >= metadata.EncryptedBatches {
 		return nil
 	}
-	if common := s.link.Version(); common != 0 && common < metadata.EncryptedBatches {
+	if common := s.mesh.Version(); common != 0 && common < metadata.EncryptedBatches {
 		return nil // not before the old nodes are upgraded
 	}
 	return errUndecided

@@ -96,7 +96,7 @@ func (s *Server) logUsage() {
 		st.FreeDiskSpace,
 		"connections", gw.Active.Load(), "frames", gw.Frames.Load(), "bytes_in", gw.BytesIn.Load(), "bytes_out", gw.BytesOut.Load(),
 		"malformed", gw.Malformed.Load(), "refused", gw.Refused.Load(), "messages", st.MessagesCount)
-	if s.link != nil {
+	if s.mesh != nil {
 		s.log.Debug("forwarding", s.forwardCounters()...)
 	}
 }

@@ -19,8 +19,8 @@ func (s *Server) serveHTTP(ln net.Listener, release string) error {
 		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will refuse its own tokens")
 	}
 	name, roster := standaloneNode, s.roster
-	if s.link != nil {
-		name, roster = s.link.Name(s.self), s.clusterRoster
+	if s.mesh != nil {
+		name, roster = s.mesh.Name(s.self), s.clusterRoster
 	}
 	s.http, err = http.Serve(ln, http.Config{
 		HTTP: c.HTTP, Broker: s.broker, Logger: s.log, Memory: s.memory, TLS: tls, NodeName: name, Release: release, Roster: roster,

@@ -22,7 +22,7 @@ func (s *Server) passwordFile() string { return filepath.Join(s.cfg.Path, "root.
 
 // makeRoot makes the root user and the key of tickets.
 func (s *Server) makeRoot(ctx context.Context, commit committer) error {
-	user, hash, err := s.rootCredentials(ctx, s.link != nil)
+	user, hash, err := s.rootCredentials(ctx, s.mesh != nil)
 	if err != nil {
 		return err
 	}

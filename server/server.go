@@ -94,7 +94,7 @@ type Server struct {
 	ports    ports
 	id       wire.U128     // of the cluster
 	self     uint64        // node id
-	link     *cluster.Link // nil on a node of its own
+	mesh     *cluster.Mesh // nil on a node of its own
 	duties   *duties
 	logs     *logFiles // nil = the caller's logger
 	host     *replica.Host
@@ -171,7 +171,7 @@ func Start(ctx context.Context, cfg *Config, opts ...Option) (_ *Server, err err
 		MaxFrame: int(c.Bus.MaxMessage), MaxConnections: maxConnections(c.Bus.MaxConnections),
 		MaxRequests: int(c.Bus.ClientQueue), HeaderTimeout: c.Bus.HandshakeGrace, DrainTimeout: min(c.Sharding.DrainTimeout, closeLimit),
 	}, from...)
-	if s.link == nil {
+	if s.mesh == nil {
 		if err := s.bootstrap(ctx); err != nil {
 			return nil, err
 		}
@@ -240,7 +240,7 @@ func (s *Server) open(ctx context.Context, o options) error {
 	var peers net.Listener
 	var err error
 	if c.Cluster.Enabled {
-		if peers, err = s.openLink(&rc, o); err != nil {
+		if peers, err = s.openMesh(&rc, o); err != nil {
 			return err
 		}
 		defer func() {
@@ -267,7 +267,7 @@ func (s *Server) open(ctx context.Context, o options) error {
 	if err := s.orphaned(dir); err != nil {
 		return err
 	}
-	if s.link != nil {
+	if s.mesh != nil {
 		known, err := s.host.Members(dir)
 		if err == nil {
 			err = cluster.CheckMembers(known, cluster.Members(c.Cluster.Nodes))
@@ -286,7 +286,7 @@ func (s *Server) open(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("recover metadata in %s: %w", dir, err)
 	}
-	if s.link == nil {
+	if s.mesh == nil {
 		ready, cancel := context.WithTimeout(ctx, readyLimit)
 		defer cancel()
 		if err := s.metadata.WaitReady(ready); err != nil {
@@ -301,8 +301,8 @@ func (s *Server) open(ctx context.Context, o options) error {
 		Retention: broker.RetentionConfig{Off: !c.Cleaner.Enabled, Interval: c.Cleaner.Interval, KeepUnread: c.Cleaner.KeepUnread},
 		Workers:   o.workers,
 	}
-	if s.link != nil {
-		pc.Alive = s.link.Alive
+	if s.mesh != nil {
+		pc.Alive = s.mesh.Alive
 	}
 	s.parts = broker.NewPartitions(pc)
 	heartbeat := c.Heartbeat.Interval
@@ -316,16 +316,16 @@ func (s *Server) open(ctx context.Context, o options) error {
 		Diagnostics:      broker.Diagnostics{Config: s.render, Logs: s.logs.tail},
 		RebalanceTimeout: c.Groups.RebalancingTimeout, SessionTimeout: c.Groups.SessionTimeout, Requests: int(c.Bus.ClientQueue),
 	}
-	if s.link != nil {
-		bc.Peers, bc.Forwarding, bc.Replica = s.link, c.Cluster.Forwarding, uint8(c.ReplicaID)
-		bc.NodeName, bc.Roster, bc.Hold = s.link.Name(s.self), s.clusterRoster, o.hold
+	if s.mesh != nil {
+		bc.Peers, bc.Forwarding, bc.Replica = s.mesh, c.Cluster.Forwarding, uint8(c.ReplicaID)
+		bc.NodeName, bc.Roster, bc.Hold = s.mesh.Name(s.self), s.clusterRoster, o.hold
 	}
 	s.broker = broker.New(bc)
-	if s.link == nil {
+	if s.mesh == nil {
 		return nil
 	}
-	s.link.Serve(s.broker)
-	err = s.startLink(peers)
+	s.mesh.Serve(s.broker)
+	err = s.startMesh(peers)
 	if err == nil {
 		peers = nil
 	}
@@ -432,8 +432,8 @@ func (s *Server) Close(ctx context.Context) error {
 		if herr := s.host.Close(hctx); herr != nil {
 			err = errors.Join(err, fmt.Errorf("close the logs: %w", herr))
 		}
-		if s.link != nil {
-			s.link.Close()
+		if s.mesh != nil {
+			s.mesh.Close()
 		}
 		s.log.Info("node stopped", "error", err)
 		s.logs.close()
@@ -467,8 +467,8 @@ func (s *Server) abandon() {
 	if s.host != nil {
 		_ = s.host.Close(ctx)
 	}
-	if s.link != nil {
-		s.link.Close()
+	if s.mesh != nil {
+		s.mesh.Close()
 	}
 	s.logs.close()
 }

@@ -71,7 +71,7 @@ type Conn struct {
 
 	epoch     uint64 // session epoch at which the binding was last found to stand
 	attached  *wire.Attachment
-	link      atomic.Bool // a routing link: it declared that, or attached a session
+	routing   atomic.Bool // a routing link: it declared that, or attached a session
 	hop       *Partition  // stands for a client of another node, whose request is for this one
 	pipelined bool        // asked for the send barrier
 	queues    map[replicaGroupID]*sendQueue
@@ -152,7 +152,7 @@ func (b *Broker) lookUp(bound *binding) (metadata.Session, wire.EvictionReason) 
 // bind ties the connection to a session.
 func (c *Conn) bind(n *binding) {
 	c.attached = nil
-	c.link.Store(false)
+	c.routing.Store(false)
 	c.pipelined = false
 	c.queues = nil
 	if c.numbers.client != n.client { // one that signs in again may repeat numbers that it has used here
@@ -172,7 +172,7 @@ func (c *Conn) unbind(bound *binding) bool {
 // not signed in, or has declared an extension and learns all from the connection's end.
 func (c *Conn) Dismissed() (client wire.U128, tell bool) {
 	bound := c.bound.Load()
-	if bound == nil || c.pipelined || c.link.Load() {
+	if bound == nil || c.pipelined || c.routing.Load() {
 		return wire.U128{}, false
 	}
 	return bound.client, true

@@ -21,7 +21,7 @@ const (
 
 func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error) {
 	if m.Flags&wire.WantRoutingLink != 0 {
-		c.link.Store(true)
+		c.routing.Store(true)
 	}
 	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
 	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait

@@ -143,7 +143,7 @@ func (c *Conn) aside(attached *wire.Attachment) *Conn {
 	d := &Conn{b: c.b, id: c.id, ctx: c.ctx, polled: c.polled, attached: attached}
 	d.bound.Store(c.bound.Load())
 	d.watermark.Store(c.watermark.Load())
-	d.link.Store(c.link.Load())
+	d.routing.Store(c.routing.Load())
 	return d
 }
 

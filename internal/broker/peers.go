@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Peers are the other nodes of the cluster; cluster.Link implements it.
+// Peers are the other nodes of the cluster; cluster.Mesh implements it.
 type Peers interface {
 	// Self is this node's id.
 	Self() uint64
@@ -86,7 +86,7 @@ func (b *Broker) since() time.Duration { return time.Since(b.started) }
 func (c *Conn) forwards() bool { return c.b.cfg.Forwarding && c.stays() }
 
 // stays reports whether other nodes are reached through this one only.
-func (c *Conn) stays() bool { return c.b.clustered() && !c.link.Load() && c.hop == nil }
+func (c *Conn) stays() bool { return c.b.clustered() && !c.routing.Load() && c.hop == nil }
 
 // held are the books of what waits for a primary or is on its way to one.
 type held struct {

@@ -449,7 +449,7 @@ func offsetDone(w *partition.OffsetWrite) { w.Owner.(*offsetOp).finish(partition
 func (op *offsetOp) finish(code wire.ErrorCode) {
 	c, to := op.c, op.to
 	var o Outcome
-	if code = op.numbers.tell(op.number, code, c.link.Load()); code != 0 {
+	if code = op.numbers.tell(op.number, code, c.routing.Load()); code != 0 {
 		o.Err = code
 	} else if op.Op != partition.RaiseOffset { // a poll has no place in a log
 		o.Term, o.Index = op.Term, op.Index
@@ -486,7 +486,7 @@ func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Ans
 	if err == nil && c.forwards() && c.follows(t.part) {
 		var reply *cluster.Reply
 		if reply, _, err = c.forward(bound, q.Code(), w.Request, t.part, q.Append(nil)); reply != nil {
-			c.numbers.tell(number, 0, c.link.Load())
+			c.numbers.tell(number, 0, c.routing.Load())
 			c.cork(true)
 			to.Done(Outcome{Term: uint64(reply.View), Index: reply.Op})
 			return nil
@@ -496,7 +496,7 @@ func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Ans
 		err = c.storeOffset(bound, t, w, c.numbers, number, to)
 	}
 	if err != nil {
-		return c.numbers.tell(number, wire.StatusOf(err), c.link.Load())
+		return c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
 	}
 	return nil
 }
@@ -566,7 +566,7 @@ func (c *Conn) attach(bound *binding, m *wire.AttachConsumerSession) (wire.Reply
 		return nil, wire.ErrStaleClient
 	}
 	c.attached = &a
-	c.link.Store(true)
+	c.routing.Store(true)
 	return nil, nil
 }
 

@@ -42,7 +42,7 @@ func TestStoredOffsetWithoutPrimary(t *testing.T) {
 		want            error
 	}{{false, false, nil}, {false, true, nil}, {true, false, nil}, {true, true, wire.ErrTransientNotAccepted}} {
 		u.follows.Store(tt.follows)
-		p.conn.link.Store(tt.routes)
+		p.conn.routing.Store(tt.routes)
 		got, err := p.do(&wire.GetConsumerOffset{Consumer: as, Stream: stream, Topic: topic, Partition: at})
 		if !errors.Is(err, tt.want) || (len(got) > 0) != (err == nil) {
 			t.Errorf("%+v: %d bytes, %v", tt, len(got), err)

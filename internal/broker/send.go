@@ -31,7 +31,7 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	}
 	if part == nil {
 		c.b.putSend(op)
-		return c.numbers.tell(number, code, c.link.Load())
+		return c.numbers.tell(number, code, c.routing.Load())
 	}
 	op.Client, op.User, op.Request = bound.client, bound.user, request
 	op.Memory = memory

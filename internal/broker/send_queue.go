@@ -495,7 +495,7 @@ func (q *sendQueue) outcome(op *sendOp) Outcome {
 	if op.memory != nil { // it never reached the log
 		op.memory.Release()
 	}
-	if code := q.numbers.tell(op.number, op.code, q.c.link.Load()); code != 0 {
+	if code := q.numbers.tell(op.number, op.code, q.c.routing.Load()); code != 0 {
 		return Outcome{Err: code}
 	}
 	return Outcome{Term: op.Term, Index: op.Index, Timestamp: op.Timestamp, Sent: q.part.confirm(op.BaseOffset)}

@@ -25,7 +25,7 @@ type Server interface {
 	Serve(from uint64, r *Request, answer func(*Reply))
 }
 
-// Config of a Link. Everything without a word on zero must be set.
+// Config of a Mesh. Everything without a word on zero must be set.
 type Config struct {
 	Name   string // of the cluster
 	Nodes  []config.Node
@@ -39,10 +39,10 @@ type Config struct {
 	Transport transport.Config
 }
 
-// Link connects this node with the others. It exists before the host of the
+// Mesh connects this node with the others, by a link to each. It exists before the host of the
 // replicas, which needs it to send, and works from Start on. Its methods may be
 // called from any goroutine.
-type Link struct {
+type Mesh struct {
 	cfg   Config
 	nodes []config.Node // by replica id
 	self  uint64
@@ -53,23 +53,23 @@ type Link struct {
 }
 
 var (
-	_ replica.Transport = (*Link)(nil)
-	_ replica.Controls  = (*Link)(nil)
-	_ replica.Bulk      = (*Link)(nil)
+	_ replica.Transport = (*Mesh)(nil)
+	_ replica.Controls  = (*Mesh)(nil)
+	_ replica.Bulk      = (*Mesh)(nil)
 	_ transport.Handler = (*handler)(nil)
 )
 
 // NodeID is the id of a node in groups and on links: its replica id + 1.
 func NodeID(replicaID uint8) uint64 { return uint64(replicaID) + 1 }
 
-// New makes a link that neither listens nor dials yet.
-func New(cfg Config) *Link {
+// New makes a mesh that neither listens nor dials yet.
+func New(cfg Config) *Mesh {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	l := &Link{cfg: cfg, nodes: slices.Clone(cfg.Nodes), self: NodeID(cfg.Self)}
-	slices.SortFunc(l.nodes, func(a, b config.Node) int { return int(a.ReplicaID) - int(b.ReplicaID) })
-	return l
+	m := &Mesh{cfg: cfg, nodes: slices.Clone(cfg.Nodes), self: NodeID(cfg.Self)}
+	slices.SortFunc(m.nodes, func(a, b config.Node) int { return int(a.ReplicaID) - int(b.ReplicaID) })
+	return m
 }
 
 // frameExtra is what a frame of the peer link may have beside a client's frame.
@@ -78,19 +78,19 @@ const frameExtra = 64 << 10
 // Start accepts the other nodes on a listener, which it takes over, and dials
 // them. What this node says of itself and whom it takes for whom, the host
 // decides.
-func (l *Link) Start(host *replica.Host, id [16]byte, listener net.Listener) error {
-	c := l.cfg.Transport
-	c.Logger, c.Handler = l.cfg.Logger, &handler{l}
-	c.Hello = transport.Hello{NodeID: l.self, ClusterID: id, Shards: uint16(host.Shards()), Newest: metadata.Newest}
+func (m *Mesh) Start(host *replica.Host, id [16]byte, listener net.Listener) error {
+	c := m.cfg.Transport
+	c.Logger, c.Handler = m.cfg.Logger, &handler{m}
+	c.Hello = transport.Hello{NodeID: m.self, ClusterID: id, Shards: uint16(host.Shards()), Newest: metadata.Newest}
 	c.Current = func() transport.Hello {
 		own := host.Self()
 		return transport.Hello{Directory: own.Directory, StartCount: own.Starts, Run: own.Run, Suspect: own.Suspect}
 	}
 	c.Admit = func(h transport.Hello) error { return host.AdmitPeer(peerOf(&h)) }
 	c.Outdated, c.Alive = host.Outdated, host.Alive
-	c.MaxFrame = max(c.MaxFrame, l.cfg.MaxFrame+frameExtra)
-	for _, n := range l.nodes {
-		if NodeID(n.ReplicaID) != l.self {
+	c.MaxFrame = max(c.MaxFrame, m.cfg.MaxFrame+frameExtra)
+	for _, n := range m.nodes {
+		if NodeID(n.ReplicaID) != m.self {
 			c.Peers = append(c.Peers, transport.Peer{
 				NodeID: NodeID(n.ReplicaID), Name: n.Name, Address: n.PeerAddress(),
 			})
@@ -100,46 +100,46 @@ func (l *Link) Start(host *replica.Host, id [16]byte, listener net.Listener) err
 	if err != nil {
 		return fmt.Errorf("peer link: %w", err)
 	}
-	l.host.Store(host)
-	l.t.Store(t)
+	m.host.Store(host)
+	m.t.Store(t)
 	t.Start(listener)
 	return nil
 }
 
 // Serve has requests of other nodes answered; until then they are not taken.
-func (l *Link) Serve(s Server) { l.server.Store(&s) }
+func (m *Mesh) Serve(s Server) { m.server.Store(&s) }
 
 // Close cuts all links and waits for their goroutines.
-func (l *Link) Close() {
-	if t := l.t.Load(); t != nil {
+func (m *Mesh) Close() {
+	if t := m.t.Load(); t != nil {
 		t.Close()
 	}
 }
 
 // Send implements replica.Transport.
-func (l *Link) Send(to uint64, messages []replica.Message) {
-	if t := l.t.Load(); t != nil {
+func (m *Mesh) Send(to uint64, messages []replica.Message) {
+	if t := m.t.Load(); t != nil {
 		t.Send(to, messages)
 	}
 }
 
 // Control implements replica.Controls.
-func (l *Link) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
-	t := l.t.Load()
+func (m *Mesh) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
+	t := m.t.Load()
 	return t != nil && t.Control(to, kind, shard, body)
 }
 
 // Received implements replica.Controls.
-func (l *Link) Received(node uint64) uint64 {
-	if t := l.t.Load(); t != nil {
+func (m *Mesh) Received(node uint64) uint64 {
+	if t := m.t.Load(); t != nil {
 		return t.Received(node)
 	}
 	return 0
 }
 
 // DialBulk implements replica.Bulk.
-func (l *Link) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
-	t := l.t.Load()
+func (m *Mesh) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
+	t := m.t.Load()
 	if t == nil {
 		return nil, transport.ErrNotSent
 	}
@@ -147,13 +147,13 @@ func (l *Link) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 }
 
 // Self is the id of this node.
-func (l *Link) Self() uint64 { return l.self }
+func (m *Mesh) Self() uint64 { return m.self }
 
 // Others are the ids of the other nodes, ascending.
-func (l *Link) Others() []uint64 {
-	ids := make([]uint64, 0, len(l.nodes))
-	for _, n := range l.nodes {
-		if id := NodeID(n.ReplicaID); id != l.self {
+func (m *Mesh) Others() []uint64 {
+	ids := make([]uint64, 0, len(m.nodes))
+	for _, n := range m.nodes {
+		if id := NodeID(n.ReplicaID); id != m.self {
 			ids = append(ids, id)
 		}
 	}
@@ -161,32 +161,32 @@ func (l *Link) Others() []uint64 {
 }
 
 // Up reports whether a link to a node is up; it always is to this one.
-func (l *Link) Up(node uint64) bool {
-	if node == l.self {
+func (m *Mesh) Up(node uint64) bool {
+	if node == m.self {
 		return true
 	}
-	t := l.t.Load()
+	t := m.t.Load()
 	return t != nil && t.Up(node)
 }
 
 // Alive reports whether a node has answered within the last election timeout; this one always has.
-func (l *Link) Alive(node uint64) bool {
-	if node == l.self {
+func (m *Mesh) Alive(node uint64) bool {
+	if node == m.self {
 		return true
 	}
-	h := l.host.Load()
+	h := m.host.Load()
 	return h != nil && h.Alive(node)
 }
 
 // Version is the newest version that all nodes speak; 0 = one of them is not connected.
-func (l *Link) Version() uint16 {
-	t := l.t.Load()
+func (m *Mesh) Version() uint16 {
+	t := m.t.Load()
 	if t == nil {
 		return 0
 	}
 	common := uint16(metadata.Newest)
-	for _, n := range l.nodes {
-		if id := NodeID(n.ReplicaID); id != l.self {
+	for _, n := range m.nodes {
+		if id := NodeID(n.ReplicaID); id != m.self {
 			common = min(common, t.Newest(id))
 		}
 	}
@@ -194,8 +194,8 @@ func (l *Link) Version() uint16 {
 }
 
 // Starts is the start counter of a node as it said last; 0 = it never did.
-func (l *Link) Starts(node uint64) uint64 {
-	if t := l.t.Load(); t != nil {
+func (m *Mesh) Starts(node uint64) uint64 {
+	if t := m.t.Load(); t != nil {
 		if h, ok := t.Known(node); ok {
 			return h.StartCount
 		}
@@ -206,8 +206,8 @@ func (l *Link) Starts(node uint64) uint64 {
 // Call asks a node. done is called once, on another goroutine or before Call
 // returns, and must not block; the request's body must not change before. Calls
 // to one node arrive in the order in which they are made.
-func (l *Link) Call(to uint64, r *Request, done func(*Reply, error)) {
-	t := l.t.Load()
+func (m *Mesh) Call(to uint64, r *Request, done func(*Reply, error)) {
+	t := m.t.Load()
 	if t == nil {
 		done(nil, transport.ErrNotSent)
 		return
@@ -230,7 +230,7 @@ func (l *Link) Call(to uint64, r *Request, done func(*Reply, error)) {
 // Ask is Call that waits, at most as long as ctx allows; then the outcome is
 // unknown (transport.ErrLinkLost). The body must not change even after Ask
 // returned with that error.
-func (l *Link) Ask(ctx context.Context, to uint64, r *Request) (*Reply, error) {
+func (m *Mesh) Ask(ctx context.Context, to uint64, r *Request) (*Reply, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		r.Wait = time.Until(deadline)
 	}
@@ -239,7 +239,7 @@ func (l *Link) Ask(ctx context.Context, to uint64, r *Request) (*Reply, error) {
 		err   error
 	}
 	ended := make(chan outcome, 1)
-	l.Call(to, r, func(reply *Reply, err error) { ended <- outcome{reply, err} })
+	m.Call(to, r, func(reply *Reply, err error) { ended <- outcome{reply, err} })
 	select {
 	case o := <-ended:
 		return o.reply, o.err
@@ -249,7 +249,7 @@ func (l *Link) Ask(ctx context.Context, to uint64, r *Request) (*Reply, error) {
 }
 
 // handler is what the transport talks to.
-type handler struct{ *Link }
+type handler struct{ *Mesh }
 
 // Messages implements transport.Handler.
 func (h *handler) Messages(from uint64, messages []replica.Message) {
@@ -302,16 +302,16 @@ func peerOf(h *transport.Hello) replica.Peer {
 func (h *handler) Lost(node uint64) { h.host.Load().Lost(node) }
 
 // Name of a node; empty when there is no such node.
-func (l *Link) Name(node uint64) string {
-	if node == 0 || node > uint64(len(l.nodes)) {
+func (m *Mesh) Name(node uint64) string {
+	if node == 0 || node > uint64(len(m.nodes)) {
 		return ""
 	}
-	return l.nodes[node-1].Name
+	return m.nodes[node-1].Name
 }
 
 // Find is the id of a node by its name, 0 = there is none.
-func (l *Link) Find(name string) uint64 {
-	for _, n := range l.nodes {
+func (m *Mesh) Find(name string) uint64 {
+	for _, n := range m.nodes {
 		if n.Name == name {
 			return NodeID(n.ReplicaID)
 		}
@@ -323,9 +323,9 @@ func (l *Link) Find(name string) uint64 {
 // their replica ids. leader is the node that leads the metadata, 0 = none is
 // known. A node that cannot be reached from here is told so, except the leader:
 // released clients look for a leader that is healthy.
-func (l *Link) Roster(client netip.Addr, leader uint64) wire.Roster {
-	r := wire.Roster{Name: l.cfg.Name, Nodes: make([]wire.Node, 0, len(l.nodes))}
-	for _, n := range l.nodes {
+func (m *Mesh) Roster(client netip.Addr, leader uint64) wire.Roster {
+	r := wire.Roster{Name: m.cfg.Name, Nodes: make([]wire.Node, 0, len(m.nodes))}
+	for _, n := range m.nodes {
 		w := wire.Node{
 			Name: n.Name, IP: n.HostFor(client), TCP: n.Ports.TCP, QUIC: n.Ports.QUIC, HTTP: n.Ports.HTTP, WebSocket: n.Ports.WebSocket,
 			Role: wire.RoleFollower, Status: wire.StatusHealthy,
@@ -333,7 +333,7 @@ func (l *Link) Roster(client netip.Addr, leader uint64) wire.Roster {
 		switch id := NodeID(n.ReplicaID); {
 		case id == leader:
 			w.Role = wire.RoleLeader
-		case !l.Alive(id):
+		case !m.Alive(id):
 			w.Status = wire.StatusUnreachable
 		}
 		r.Nodes = append(r.Nodes, w)
