@@ -61,8 +61,8 @@ type copying struct {
 	noting atomic.Bool // who sets it may write what is unfinished
 	noteAt int64       // copied bytes; of who set noting
 
-	mu   sync.Mutex
-	held map[replica.GroupID]Partition // what the store has already, also of this backup
+	mu     sync.Mutex
+	stored map[replica.GroupID]Partition // what the store has already, also of this backup
 }
 
 // Create makes a backup of the cluster.
@@ -93,10 +93,10 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 		Cluster: caps.ClusterID.Hex(), Encrypted: v.Seal != nil,
 	}
 	r := &copying{Options: o, client: c, vault: v, cluster: path.Join("data", m.Cluster), pace: pace{rate: o.Rate},
-		manifest: m, held: map[replica.GroupID]Partition{}}
+		manifest: m, stored: map[replica.GroupID]Partition{}}
 	cat, b, err := export(ctx, c)
 	if err == nil {
-		err = r.hold(ctx, cat)
+		err = r.survey(ctx, cat)
 	}
 	for range passes {
 		if err != nil {
@@ -124,10 +124,10 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	return nil, err
 }
 
-// hold looks for segments that need not be copied: those of the newest backup of the same cluster, under the same key, that are still
+// survey looks for segments that need not be copied: those of the newest backup of the same cluster, under the same key, that are still
 // there. It may be one that was interrupted. Damage that leaves the size is found by [Verify] only: to read all segments each time would
 // take as long as to copy them.
-func (r *copying) hold(ctx context.Context, now *metadata.Catalog) error {
+func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
 	list, err := r.vault.List(ctx)
 	if err != nil {
 		return err
@@ -153,7 +153,7 @@ func (r *copying) hold(ctx context.Context, now *metadata.Catalog) error {
 		}
 		for _, p := range last.Partitions {
 			p.Segments = slices.DeleteFunc(p.Segments, func(s Segment) bool { return sizes[s.Name] != s.Size })
-			r.held[p.Group] = p
+			r.stored[p.Group] = p
 		}
 		r.lost(was, now) // an interrupted backup may have half of what was purged, and half of what came behind
 		return nil
@@ -173,7 +173,7 @@ func (r *copying) note(ctx context.Context) error {
 	}
 	m := *r.manifest
 	r.mu.Lock()
-	m.Partitions = slices.Collect(maps.Values(r.held))
+	m.Partitions = slices.Collect(maps.Values(r.stored))
 	r.mu.Unlock()
 	b, err := m.encode()
 	if err != nil {
@@ -202,7 +202,7 @@ func (r *copying) lost(was, now *metadata.Catalog) (lost bool) {
 		if q, ok := now.Partition(t.Stream, t.ID, p.ID); !ok || q.Group() != p.Group() ||
 			now.StreamByID(t.Stream).TopicByID(t.ID).Purged != t.Purged {
 			lost = true
-			delete(r.held, p.Group())
+			delete(r.stored, p.Group())
 		}
 	}
 	return lost
@@ -298,34 +298,34 @@ func (r *copying) partition(ctx context.Context, p *Partition, lags []wire.Lag) 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.held[p.Group] = *p
+	r.stored[p.Group] = *p
 	return nil
 }
 
 // reuse gives the segments that an earlier backup has, and the end of its last one, if that is still what the partition has there.
 func (r *copying) reuse(ctx context.Context, p *Partition) (kept []Segment, end Mark, err error) {
 	r.mu.Lock()
-	held := r.held[p.Group]
+	stored := r.stored[p.Group]
 	r.mu.Unlock()
-	kept = held.Segments
+	kept = stored.Segments
 	for len(kept) > 0 && kept[0].Next <= p.First {
 		kept = kept[1:]
 	}
-	if len(kept) == 0 || held.Next > p.Next {
+	if len(kept) == 0 || stored.Next > p.Next {
 		return nil, end, nil
 	}
-	last, _, err := r.read(ctx, p, held.Last.Offset, 1)
+	last, _, err := r.read(ctx, p, stored.Last.Offset, 1)
 	if err != nil {
 		return nil, end, err
 	}
 	defer last.Release()
-	if last.Count == 0 || markOf(last.Records) != held.Last {
+	if last.Count == 0 || markOf(last.Records) != stored.Last {
 		return nil, end, nil
 	}
-	if last := kept[len(kept)-1]; held.Next < p.Next && last.Size < int64(r.full) {
+	if last := kept[len(kept)-1]; stored.Next < p.Next && last.Size < int64(r.full) {
 		kept = kept[:len(kept)-1] // it is copied again, with what has come behind it
 	}
-	return kept, held.Last, nil
+	return kept, stored.Last, nil
 }
 
 // messages copies what is behind the segments of p, up to an offset.
@@ -345,8 +345,8 @@ func (r *copying) messages(ctx context.Context, p *Partition, end uint64) error 
 		done := *p
 		done.Next = next
 		r.mu.Lock()
-		if r.held[p.Group].Next <= next { // else it fills a gap of what is held
-			r.held[p.Group] = done
+		if r.stored[p.Group].Next <= next { // else it fills a gap of what is stored
+			r.stored[p.Group] = done
 		}
 		r.mu.Unlock()
 		return r.note(ctx)

@@ -97,9 +97,9 @@ func (d *directory) Lock() (io.Closer, error) {
 		return nil, err
 	}
 	lock, err := d.files.Lock(filepath.Join(d.root, "lock"))
-	var held *vfs.LockedError
+	var locked *vfs.LockedError
 	switch {
-	case errors.As(err, &held):
+	case errors.As(err, &locked):
 		return nil, fmt.Errorf("another backup is being made in %s: wait until it is through", d.root)
 	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK): // on Windows, and on some network file systems
 		return io.NopCloser(nil), nil
