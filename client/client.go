@@ -57,7 +57,8 @@ func New(o Options) (*Client, error) {
 	}
 	o.Dialer = o.dialer()
 	c := &Client{
-		o: o, h: sortHooks(o.Hooks), sealer: sealer, lanes: make(map[laneKey]*lane), producers: make(map[*Producer]struct{}), members: make(map[memberKey]*membership),
+		o: o, h: sortHooks(o.Hooks), sealer: sealer, lanes: make(map[laneKey]*lane),
+		producers: make(map[*Producer]struct{}), members: make(map[memberKey]*membership),
 	}
 	c.session = newSession(&c.o, c.h)
 	c.topics.c = c

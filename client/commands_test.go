@@ -29,15 +29,31 @@ func TestCommands(t *testing.T) {
 			&wire.Stats{Hostname: "h"}},
 		{"snapshot", func(ctx context.Context, c *Client) (any, error) {
 			return c.Snapshot(ctx, wire.SnapshotDeflated, wire.SnapshotAll)
-		}, &wire.GetSnapshot{Compression: wire.SnapshotDeflated, Types: []wire.SnapshotType{wire.SnapshotAll}}, &wire.Snapshot{ZIP: []byte("zip")}, []byte("zip")},
-		{"roster", func(ctx context.Context, c *Client) (any, error) { return c.ClusterMetadata(ctx) }, &wire.GetClusterMetadata{}, &wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n"}}}, &wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n"}}}},
-		{"cluster status", func(ctx context.Context, c *Client) (any, error) { return c.ClusterStatus(ctx, true) }, &wire.ClusterStatus{Flags: 1}, &wire.ClusterStatusReply{Nodes: []wire.NodeState{{Name: "n"}}}, nil},
-		{"nodes' activity", func(ctx context.Context, c *Client) (any, error) { return c.NodeActivity(ctx) }, &wire.GetNodeActivity{}, &wire.NodeActivities{Answering: 1}, &wire.NodeActivities{Answering: 1}},
-		{"topics' activity", func(ctx context.Context, c *Client) (any, error) { return c.TopicActivity(ctx) }, &wire.GetTopicActivity{}, &wire.TopicActivities{Streams: []wire.StreamActivity{{ID: 4}}}, []wire.StreamActivity{{ID: 4}}},
-		{"holders", func(ctx context.Context, c *Client) (any, error) { return c.Holders(ctx, stream, topic) }, &wire.GetHolders{Stream: ident(stream), Topic: ident(topic)}, &wire.Holders{Holders: []wire.Holder{{ID: 4}}}, []wire.Holder{{ID: 4}}},
-		{"lags", func(ctx context.Context, c *Client) (any, error) { return c.Lags(ctx, stream, topic) }, &wire.GetLags{Stream: ident(stream), Topic: ident(topic)}, &wire.Lags{Lags: []wire.Lag{{ID: 4}}}, []wire.Lag{{ID: 4}}},
+		}, &wire.GetSnapshot{Compression: wire.SnapshotDeflated, Types: []wire.SnapshotType{wire.SnapshotAll}},
+			&wire.Snapshot{ZIP: []byte("zip")}, []byte("zip")},
+		{"roster", func(ctx context.Context, c *Client) (any, error) {
+			return c.ClusterMetadata(ctx)
+		}, &wire.GetClusterMetadata{}, &wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n"}}},
+			&wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n"}}}},
+		{"cluster status", func(ctx context.Context, c *Client) (any, error) {
+			return c.ClusterStatus(ctx, true)
+		}, &wire.ClusterStatus{Flags: 1}, &wire.ClusterStatusReply{Nodes: []wire.NodeState{{Name: "n"}}}, nil},
+		{"nodes' activity", func(ctx context.Context, c *Client) (any, error) {
+			return c.NodeActivity(ctx)
+		}, &wire.GetNodeActivity{}, &wire.NodeActivities{Answering: 1}, &wire.NodeActivities{Answering: 1}},
+		{"topics' activity", func(ctx context.Context, c *Client) (any, error) {
+			return c.TopicActivity(ctx)
+		}, &wire.GetTopicActivity{}, &wire.TopicActivities{Streams: []wire.StreamActivity{{ID: 4}}}, []wire.StreamActivity{{ID: 4}}},
+		{"holders", func(ctx context.Context, c *Client) (any, error) {
+			return c.Holders(ctx, stream, topic)
+		}, &wire.GetHolders{Stream: ident(stream), Topic: ident(topic)}, &wire.Holders{Holders: []wire.Holder{{ID: 4}}}, []wire.Holder{{ID: 4}}},
+		{"lags", func(ctx context.Context, c *Client) (any, error) {
+			return c.Lags(ctx, stream, topic)
+		}, &wire.GetLags{Stream: ident(stream), Topic: ident(topic)}, &wire.Lags{Lags: []wire.Lag{{ID: 4}}}, []wire.Lag{{ID: 4}}},
 		{"transfer", func(ctx context.Context, c *Client) (any, error) {
-			return c.TransferLeader(ctx, wire.TransferLeader{Kind: wire.TransferPartition, Stream: ident(stream), Topic: ident(topic), Partition: 3, Target: "n2"})
+			return c.TransferLeader(ctx, wire.TransferLeader{
+				Kind: wire.TransferPartition, Stream: ident(stream), Topic: ident(topic), Partition: 3, Target: "n2",
+			})
 		}, &wire.TransferLeader{Kind: wire.TransferPartition, Stream: ident(stream), Topic: ident(topic), Partition: 3, Target: "n2"},
 			&wire.TransferLeaderReply{Term: 2, Node: "n2"}, &wire.TransferLeaderReply{Term: 2, Node: "n2"}},
 		{"options", func(ctx context.Context, c *Client) (any, error) { return c.DescribeOptions(ctx, wire.ScopeTopic) },

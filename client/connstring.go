@@ -106,7 +106,10 @@ var (
 	onlyQUIC      = []string{"validate_certificate", "reconnection_max_retries", "reconnection_reestablish_after"}
 	onlyHTTP      = []string{"retries"}
 	buffers       = map[Transport][]string{
-		WebSocket: {"read_buffer_size", "write_buffer_size", "max_write_buffer_size", "max_message_size", "max_frame_size", "accept_unmasked_frames"},
+		WebSocket: {
+			"read_buffer_size", "write_buffer_size", "max_write_buffer_size",
+			"max_message_size", "max_frame_size", "accept_unmasked_frames",
+		},
 		QUIC: {
 			"response_buffer_size", "max_concurrent_bidi_streams", "datagram_send_buffer_size", "initial_mtu", "send_window", "receive_window",
 			"keep_alive_interval", "max_idle_timeout",

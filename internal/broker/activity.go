@@ -41,7 +41,8 @@ func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply
 func (b *Broker) ownFigures() *wire.NodeFigures {
 	received, delivered := b.meters.received.sum(), b.meters.delivered.sum()
 	f := &wire.NodeFigures{
-		ReceivedMessages: received.Messages, ReceivedBytes: received.Bytes, DeliveredMessages: delivered.Messages, DeliveredBytes: delivered.Bytes,
+		ReceivedMessages: received.Messages, ReceivedBytes: received.Bytes,
+		DeliveredMessages: delivered.Messages, DeliveredBytes: delivered.Bytes,
 		CPU: uint64(ownCPU() * 1e6), Memory: kib(fields("/proc/self/status")["VmRSS"]), DiskFull: b.cfg.Partitions.cfg.Host.Figures().DiskFull,
 	}
 	f.DiskFree, f.Disk, _ = vfs.OS().Free(b.cfg.DataDir) // zero when it cannot be told

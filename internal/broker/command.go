@@ -56,7 +56,8 @@ func (b *Broker) Commit(ctx context.Context, cmd *metadata.Command) metadata.Res
 func (b *Broker) commitHere(ctx context.Context, cmd *metadata.Command) metadata.Result {
 	done := make(chan metadata.Result, 1)
 	own := &metadata.Command{
-		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request, Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Operation: cmd.Operation,
+		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request,
+		Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Operation: cmd.Operation,
 		Body: cmd.Body, Secret: cmd.Secret, Now: b.cfg.Clock.Now(), Done: func(res metadata.Result) { done <- res },
 	}
 	if err := b.submit(ctx, b.cfg.MetadataGroup, own); err != nil {
@@ -89,7 +90,8 @@ func commandRequest(cmd *metadata.Command) *cluster.Request {
 	body = le.AppendUint32(body, uint32(len(cmd.Secret.Hash)))
 	body = append(append(body, cmd.Secret.Hash...), cmd.Body...)
 	return &cluster.Request{
-		Operation: cmd.Operation, Client: cmd.Client, User: cmd.User, Session: cmd.Session, Request: cmd.Request, Group: replica.MetadataGroup, Body: body,
+		Operation: cmd.Operation, Client: cmd.Client, User: cmd.User, Session: cmd.Session,
+		Request: cmd.Request, Group: replica.MetadataGroup, Body: body,
 	}
 }
 
@@ -171,7 +173,8 @@ func decodeResult(r *cluster.Reply) (metadata.Result, error) {
 	}
 	code := le.Uint32(b[2:])
 	res := metadata.Result{
-		Index: r.Op, Timestamp: r.Timestamp, ReplyOperation: wire.Operation(b[1]), Session: le.Uint64(b[6:]), User: le.Uint32(b[14:]), Payload: b[resultHeader:],
+		Index: r.Op, Timestamp: r.Timestamp, ReplyOperation: wire.Operation(b[1]),
+		Session: le.Uint64(b[6:]), User: le.Uint32(b[14:]), Payload: b[resultHeader:],
 	}
 	switch b[0] {
 	case resultOK:

@@ -42,7 +42,9 @@ func (c *Conn) ticket(bound *binding, _ *wire.Ticket) (wire.Reply, error) {
 	if user == nil || !user.Active {
 		return nil, wire.ErrUnauthorized
 	}
-	t := credential.Ticket{User: user.ID, Revision: user.Revision, Expiry: c.b.cfg.Clock.Now() + uint64(credential.TicketValidity.Microseconds())}
+	t := credential.Ticket{
+		User: user.ID, Revision: user.Revision, Expiry: c.b.cfg.Clock.Now() + uint64(credential.TicketValidity.Microseconds()),
+	}
 	if _, err := rand.Read(t.Nonce[:]); err != nil {
 		c.b.cfg.Logger.Error("no randomness for a ticket", "error", err)
 		return nil, wire.ErrFeatureUnavailable

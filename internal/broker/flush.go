@@ -14,7 +14,8 @@ import (
 // flushPartition answers 102 when all that was acknowledged of a partition before is on the disks of a quorum. Messages are in the file
 // when they are acknowledged, so that a flush without fsync has nothing else to do, and does the same.
 func (c *Conn) flushPartition(bound *binding, m *wire.FlushUnsavedBuffer) (wire.Reply, error) {
-	t, err := c.resolve(bound.user, bound.client, metadata.RuleSend, wire.Consumer{Kind: wire.ConsumerSingle}, m.Stream, m.Topic, m.PartitionID)
+	single := wire.Consumer{Kind: wire.ConsumerSingle}
+	t, err := c.resolve(bound.user, bound.client, metadata.RuleSend, single, m.Stream, m.Topic, m.PartitionID)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,9 @@ func (f *readFold) ask(b *Broker, part *Partition) {
 		answered(0) // nobody can be asked; a node's own word would be no proof that it leads
 		return
 	}
-	r := &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Position: part.created, Group: part.Group}
+	r := &cluster.Request{
+		Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Position: part.created, Group: part.Group,
+	}
 	b.cfg.Peers.Call(leader, r, func(reply *cluster.Reply, err error) {
 		if err != nil || reply.Status != 0 {
 			answered(0)

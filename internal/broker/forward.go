@@ -41,7 +41,9 @@ func (q *sendQueue) forward(op *sendOp, node uint64) {
 	c := &call{queue: q, op: op, memory: op.memory, node: node, at: b.since()}
 	q.call = c
 	q.watch()
-	m := wire.SendMessages{Stream: wire.ID(q.part.Stream), Topic: wire.ID(q.part.Topic), Partitioning: wire.PartitionID(q.part.ID), Batch: op.batch}
+	m := wire.SendMessages{
+		Stream: wire.ID(q.part.Stream), Topic: wire.ID(q.part.Topic), Partitioning: wire.PartitionID(q.part.ID), Batch: op.batch,
+	}
 	r := &cluster.Request{
 		Wait: op.until - c.at, Operation: wire.OpSendMessages, Client: op.Client, User: op.User, Session: op.session, Request: op.Request,
 		Position: q.part.created, Stream: q.part.Stream, Topic: q.part.Topic, Partition: q.part.ID, Group: q.part.Group,
@@ -99,7 +101,9 @@ func (c *call) done(reply *cluster.Reply, err error) {
 // the answer, at most until deadline; while there is no primary it waits for
 // one. ready reports that this node is the primary: the request is to be served
 // here, and was admitted nowhere.
-func (b *Broker) toPrimary(ctx context.Context, part *Partition, r *cluster.Request) (reply *cluster.Reply, code wire.ErrorCode, here bool) {
+func (b *Broker) toPrimary(
+	ctx context.Context, part *Partition, r *cluster.Request,
+) (reply *cluster.Reply, code wire.ErrorCode, here bool) {
 	if !b.held.take(len(r.Body)) {
 		return nil, wire.ErrTransientNotAccepted, false
 	}
@@ -171,7 +175,9 @@ func (b *Broker) ask(ctx context.Context, node uint64, r *cluster.Request, moved
 // forward has a request of a partition served by its primary; here = that is this node after all. request is the number that
 // the partition is to remember it by, 0 = none. Its caller is the connection's goroutine, which waits. The link may read body
 // after that was given up.
-func (c *Conn) forward(bound *binding, code wire.Code, request uint64, part *Partition, body []byte) (reply *cluster.Reply, here bool, err error) {
+func (c *Conn) forward(
+	bound *binding, code wire.Code, request uint64, part *Partition, body []byte,
+) (reply *cluster.Reply, here bool, err error) {
 	r := &cluster.Request{
 		Operation: wire.OperationFor(code), Client: bound.client, User: bound.user, Session: bound.session, Request: request,
 		Position: max(part.created, c.b.cfg.Metadata.Catalog().Index()), Stream: part.Stream, Topic: part.Topic, Partition: part.ID,

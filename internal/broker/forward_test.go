@@ -145,18 +145,20 @@ func TestForwardOutcomes(t *testing.T) {
 		to     []uint64
 		code   wire.ErrorCode
 	}{
-		"done":                              {[]func(*otherCall){ok}, []uint64{2}, 0},
-		"refused, then done":                {[]func(*otherCall){status(58), ok}, []uint64{2, 2}, 0},
-		"refused, with a hint":              {[]func(*otherCall){refers(3, 4), ok}, []uint64{2, 3}, 0},
-		"sent in a circle":                  {[]func(*otherCall){refers(3, 4), refers(2, 4), refers(3, 4), ok}, []uint64{2, 3, 2, 3}, 0},
-		"a hint of older times":             {[]func(*otherCall){refers(3, 1), ok}, []uint64{2, 2}, 0},
-		"not sent":                          {[]func(*otherCall){fails(transport.ErrNotSent), ok}, []uint64{2, 2}, 0},
-		"not taken":                         {[]func(*otherCall){fails(transport.ErrNotTaken), ok}, []uint64{2, 2}, 0},
-		"link lost":                         {[]func(*otherCall){fails(transport.ErrLinkLost)}, []uint64{2}, wire.ErrTransientNotCommitted},
-		"not known there either":            {[]func(*otherCall){status(57)}, []uint64{2}, wire.ErrTransientNotCommitted},
-		"deleted":                           {[]func(*otherCall){status(wire.ErrResourceNotFound)}, []uint64{2}, wire.ErrResourceNotFound},
-		"disk full":                         {[]func(*otherCall){status(wire.ErrCannotAppendMessage)}, []uint64{2}, wire.ErrCannotAppendMessage},
-		"refused, not sent, then link lost": {[]func(*otherCall){status(58), fails(transport.ErrNotSent), fails(transport.ErrLinkLost)}, []uint64{2, 2, 2}, 57},
+		"done":                   {[]func(*otherCall){ok}, []uint64{2}, 0},
+		"refused, then done":     {[]func(*otherCall){status(58), ok}, []uint64{2, 2}, 0},
+		"refused, with a hint":   {[]func(*otherCall){refers(3, 4), ok}, []uint64{2, 3}, 0},
+		"sent in a circle":       {[]func(*otherCall){refers(3, 4), refers(2, 4), refers(3, 4), ok}, []uint64{2, 3, 2, 3}, 0},
+		"a hint of older times":  {[]func(*otherCall){refers(3, 1), ok}, []uint64{2, 2}, 0},
+		"not sent":               {[]func(*otherCall){fails(transport.ErrNotSent), ok}, []uint64{2, 2}, 0},
+		"not taken":              {[]func(*otherCall){fails(transport.ErrNotTaken), ok}, []uint64{2, 2}, 0},
+		"link lost":              {[]func(*otherCall){fails(transport.ErrLinkLost)}, []uint64{2}, wire.ErrTransientNotCommitted},
+		"not known there either": {[]func(*otherCall){status(57)}, []uint64{2}, wire.ErrTransientNotCommitted},
+		"deleted":                {[]func(*otherCall){status(wire.ErrResourceNotFound)}, []uint64{2}, wire.ErrResourceNotFound},
+		"disk full":              {[]func(*otherCall){status(wire.ErrCannotAppendMessage)}, []uint64{2}, wire.ErrCannotAppendMessage},
+		"refused, not sent, then link lost": {
+			[]func(*otherCall){status(58), fails(transport.ErrNotSent), fails(transport.ErrLinkLost)}, []uint64{2, 2, 2}, 57,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p.leads(2, 3)
@@ -164,7 +166,8 @@ func TestForwardOutcomes(t *testing.T) {
 			var first []byte
 			for i, step := range tt.script {
 				c := o.next(t)
-				if c.to != tt.to[i] || c.r.Client != p.client || c.r.Request != p.request || c.r.User != 0 || c.r.Wait <= 0 || c.r.Operation != wire.OpSendMessages {
+				if c.to != tt.to[i] || c.r.Client != p.client || c.r.Request != p.request || c.r.User != 0 ||
+					c.r.Wait <= 0 || c.r.Operation != wire.OpSendMessages {
 					t.Fatalf("call %d: to %d, %+v", i, c.to, c.r)
 				}
 				if first == nil {
@@ -336,8 +339,10 @@ func TestServeIsBounded(t *testing.T) {
 	}
 	r.b.serving.requests.Store(0)
 	for name, q := range map[string]*cluster.Request{
-		"unknown operation": {Operation: 200}, "unknown code": {Operation: wire.OpNonReplicated, Code: 9199}, "command without a prefix": {Operation: wire.OpCreateStream, Body: []byte{1}},
-		"transfer without a node": {Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer},
+		"unknown operation":        {Operation: 200},
+		"unknown code":             {Operation: wire.OpNonReplicated, Code: 9199},
+		"command without a prefix": {Operation: wire.OpCreateStream, Body: []byte{1}},
+		"transfer without a node":  {Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer},
 	} {
 		q.Wait = time.Second
 		r.b.Serve(2, q, func(reply *cluster.Reply) { taken <- reply })
@@ -349,7 +354,8 @@ func TestServeIsBounded(t *testing.T) {
 	if reply := <-taken; reply == nil || reply.Status != wire.ErrResourceNotFound {
 		t.Errorf("a send to a partition that is gone: %+v", reply)
 	}
-	r.b.Serve(2, &cluster.Request{Operation: wire.OpSendMessages, Position: 1 << 40, Wait: 20 * time.Millisecond}, func(reply *cluster.Reply) { taken <- reply })
+	ahead := &cluster.Request{Operation: wire.OpSendMessages, Position: 1 << 40, Wait: 20 * time.Millisecond}
+	r.b.Serve(2, ahead, func(reply *cluster.Reply) { taken <- reply })
 	if reply := <-taken; reply == nil || reply.Status != wire.ErrTransientNotAccepted {
 		t.Errorf("a send that is ahead of the metadata here: %+v", reply)
 	}

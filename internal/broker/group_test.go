@@ -26,8 +26,12 @@ func TestOffsetsGoWithTheirGroup(t *testing.T) {
 		g := wire.Name(name)
 		must(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: name})
 		must(&wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
-		must(&wire.StoreConsumerOffset{Consumer: wire.GroupConsumer(g), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Ack: wire.AckQuorum})
+		must(&wire.StoreConsumerOffset{
+			Consumer: wire.GroupConsumer(g), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Ack: wire.AckQuorum,
+		})
 	}
 	must(&wire.DeleteConsumerGroup{Stream: stream, Topic: topic, Group: wire.Name("goes")})
-	until(t, "the deleted group's offset goes, and no other", func() bool { return slices.Equal(part.machine.Consumers(wire.ConsumerGroup), []uint32{1}) })
+	until(t, "the deleted group's offset goes, and no other", func() bool {
+		return slices.Equal(part.machine.Consumers(wire.ConsumerGroup), []uint32{1})
+	})
 }

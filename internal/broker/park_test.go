@@ -80,10 +80,15 @@ func TestAwait(t *testing.T) {
 		count uint32
 		err   error
 	}{
-		"message":           {wait: minute, do: func(p, _ *peer) { p.say(0, "a") }, count: 1},
-		"time over":         {wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000}, do: func(_, _ *peer) {}, took: 2 * time.Second},
-		"other partition":   {wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000}, do: func(p, _ *peer) { p.say(1, "a") }, took: 2 * time.Second},
-		"least not reached": {wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000, Least: 10_000}, do: func(p, _ *peer) { p.say(0, "a") }, took: 2 * time.Second, count: 1},
+		"message":   {wait: minute, do: func(p, _ *peer) { p.say(0, "a") }, count: 1},
+		"time over": {wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000}, do: func(_, _ *peer) {}, took: 2 * time.Second},
+		"other partition": {
+			wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000}, do: func(p, _ *peer) { p.say(1, "a") }, took: 2 * time.Second,
+		},
+		"least not reached": {
+			wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000, Least: 10_000},
+			do:   func(p, _ *peer) { p.say(0, "a") }, took: 2 * time.Second, count: 1,
+		},
 		"least reached": {wait: wire.AwaitMessages{PollMessages: pollOf(0, 0), Wait: 2000, Least: 1000}, do: func(p, _ *peer) {
 			p.say(0, "a")
 			time.Sleep(time.Second)
@@ -267,7 +272,9 @@ func TestQuiet(t *testing.T) {
 		}
 		// What clients ask beside their polls, and do not count.
 		for _, q := range []wire.Request{
-			&wire.GetConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.Name("s"), Topic: wire.Name("t"), Partition: wire.SomePartition(0)},
+			&wire.GetConsumerOffset{
+				Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.Name("s"), Topic: wire.Name("t"), Partition: wire.SomePartition(0),
+			},
 			&wire.SyncConsumerGroup{Stream: wire.Name("s"), Topic: wire.Name("t"), Group: wire.ID(1)},
 		} {
 			if _, err := reader.do(q); err != nil {

@@ -200,7 +200,8 @@ func TestStartsOnASlowDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	flushed := wire.Options{}.Set(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))
-	if _, err := p.do(&wire.CreateTopic{Stream: wire.Name("s"), Name: "slow", PartitionsCount: uint32(r.parts.cfg.Workers), Options: flushed}); err != nil {
+	create := &wire.CreateTopic{Stream: wire.Name("s"), Name: "slow", PartitionsCount: uint32(r.parts.cfg.Workers), Options: flushed}
+	if _, err := p.do(create); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 10 {
@@ -285,7 +286,8 @@ func TestPartitionThatCannotLeadIsRead(t *testing.T) {
 		t.Errorf("send: %v", err)
 	}
 	body, err := p.do(&wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 10,
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 10,
 	})
 	var polled wire.PolledMessages
 	if err == nil {
@@ -294,7 +296,8 @@ func TestPartitionThatCannotLeadIsRead(t *testing.T) {
 	if err != nil || polled.Count != 1 {
 		t.Errorf("%d messages, %v", polled.Count, err)
 	}
-	if got := r.b.Readiness(); !got.Ready || got.Partitions != 2 || len(got.First) == 0 || got.First[0] != (Unfit{one.Stream, one.Topic, one.ID, Fenced}) {
+	if got := r.b.Readiness(); !got.Ready || got.Partitions != 2 ||
+		len(got.First) == 0 || got.First[0] != (Unfit{one.Stream, one.Topic, one.ID, Fenced}) {
 		t.Errorf("a node of its own with a broken partition: %+v", got)
 	}
 }
@@ -312,7 +315,9 @@ func TestCrowdedPartitionSaysSo(t *testing.T) {
 	}
 	second := r.connect()
 	second.login()
-	_, err := second.do(&wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0)})
+	_, err := second.do(&wire.StoreConsumerOffset{
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
+	})
 	if !errors.Is(err, wire.ErrTransientNotAccepted) || !strings.Contains(lines.String(), "dedup_clients_max") {
 		t.Errorf("%v, logged: %s", err, &lines)
 	}

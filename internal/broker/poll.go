@@ -36,7 +36,9 @@ var (
 // resolve finds the partition and the consumer of a poll or an offset command
 // and checks the right: a missing stream or topic shows before it, a missing
 // partition after it. group is whose membership counts.
-func (c *Conn) resolve(user uint32, member wire.U128, rule metadata.Rule, cons wire.Consumer, stream, topic wire.Identifier, id uint32) (t target, err error) {
+func (c *Conn) resolve(
+	user uint32, member wire.U128, rule metadata.Rule, cons wire.Consumer, stream, topic wire.Identifier, id uint32,
+) (t target, err error) {
 	cat := c.b.cfg.Metadata.Catalog()
 	if c.hop != nil {
 		return c.resolveHop(cat, member, cons)
@@ -173,7 +175,9 @@ func (c *Conn) ask(q *wire.PollMessages, onPrimary bool, least int, out *Polled,
 }
 
 // poll reads at most limit bytes. member is whose membership of a group counts.
-func (c *Conn) poll(bound *binding, member wire.U128, q *wire.PollMessages, least, limit int, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
+func (c *Conn) poll(
+	bound *binding, member wire.U128, q *wire.PollMessages, least, limit int, onPrimary bool, out *Polled, to Answer,
+) (later bool, err error) {
 	if q.Consumer.Kind == wire.ConsumerGroup && !q.Partition.Given {
 		return false, wire.ErrInvalidIdentifier
 	}

@@ -80,7 +80,8 @@ func TestPollOfAClosedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	q := wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1,
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1,
 	}
 	body, err := p.do(&q)
 	var polled wire.PolledMessages

@@ -232,7 +232,8 @@ func (b *Broker) topic(t *metadata.Topic, partitions bool) wire.TopicDetails {
 		d.MessagesCount += st.Messages
 		if partitions {
 			d.Partitions = append(d.Partitions, wire.Partition{
-				ID: mp.ID, CreatedAt: mp.CreatedAt, SegmentsCount: st.Segments, CurrentOffset: st.CurrentOffset, SizeBytes: st.Bytes, MessagesCount: st.Messages,
+				ID: mp.ID, CreatedAt: mp.CreatedAt, SegmentsCount: st.Segments,
+				CurrentOffset: st.CurrentOffset, SizeBytes: st.Bytes, MessagesCount: st.Messages,
 			})
 		}
 	}

@@ -74,7 +74,8 @@ func (p *Partitions) cutDue(part *Partition) {
 	}
 	cut, err := part.machine.Due(want)
 	if err != nil {
-		p.retention.failed.Log(p.cfg.Logger.Warn, "retention of a partition failed", "stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
+		p.retention.failed.Log(p.cfg.Logger.Warn, "retention of a partition failed",
+			"stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
 	}
 	if cut == nil {
 		return
@@ -127,7 +128,8 @@ func (p *Partitions) wanted(part *Partition) (partition.Retention, bool) {
 		return partition.Retention{}, false
 	}
 	r := partition.Retention{
-		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64, Bytes: math.MaxUint64, Abandoned: uint64(p.cfg.Retention.KeepUnread.Microseconds()),
+		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64,
+		Bytes: math.MaxUint64, Abandoned: uint64(p.cfg.Retention.KeepUnread.Microseconds()),
 	}
 	if !p.cfg.Retention.Off {
 		r.Expiry, r.Bytes = t.Config.MessageExpiry, t.Config.MaxTopicSize/uint64(len(t.Partitions))

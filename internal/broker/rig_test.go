@@ -49,11 +49,14 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	var err error
-	if r.host, err = replica.Open(ctx, replica.Config{FS: fs, Dir: "/node", NodeID: 1, BootID: bootID, Clock: clk, Shards: 1, BallastBytes: -1}); err != nil {
+	hostConfig := replica.Config{FS: fs, Dir: "/node", NodeID: 1, BootID: bootID, Clock: clk, Shards: 1, BallastBytes: -1}
+	if r.host, err = replica.Open(ctx, hostConfig); err != nil {
 		t.Fatal(err)
 	}
 	r.machine = metadata.New(mc)
-	g, err := r.host.StartGroup(ctx, replica.GroupConfig{ID: replica.MetadataGroup, Dir: "/node/metadata", Voters: []uint64{1}, Machine: r.machine})
+	g, err := r.host.StartGroup(ctx, replica.GroupConfig{
+		ID: replica.MetadataGroup, Dir: "/node/metadata", Voters: []uint64{1}, Machine: r.machine,
+	})
 	if err == nil {
 		err = g.WaitReady(ctx)
 	}
@@ -79,7 +82,10 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	r.b = New(cfg)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
-	if err := g.Submit(ctx, &metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil), Now: clk.Now(), Done: func(r metadata.Result) { done <- r }}); err != nil {
+	bootstrap := &metadata.Command{
+		Operation: metadata.OpBootstrap, Body: boot.Append(nil), Now: clk.Now(), Done: func(r metadata.Result) { done <- r },
+	}
+	if err := g.Submit(ctx, bootstrap); err != nil {
 		t.Fatal(err)
 	}
 	if res := <-done; res.Err != nil {

@@ -34,7 +34,8 @@ func (p *peer) topicOf(n int) (stream, topic wire.Identifier) {
 // pollAll asks for everything and leaves the result where a gateway would queue it.
 func (p *peer) pollAll(stream, topic wire.Identifier) (*Polled, error) {
 	return p.poll(&wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1<<32 - 1,
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1<<32 - 1,
 	})
 }
 
@@ -100,7 +101,8 @@ func TestPollsOfLargeMessagesAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	ask := &wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1,
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1,
 	}
 	room.Add(5 << 20)
 	one, err := first.poll(ask)
@@ -112,7 +114,8 @@ func TestPollsOfLargeMessagesAreBounded(t *testing.T) {
 	other.login()
 	two, err := other.poll(ask)
 	var busy *memory.BusyError
-	if !errors.Is(err, wire.ErrTransientNotAccepted) || !errors.As(err, &busy) || busy.Account != "polls" || two.Count != 0 || room.Used() != full {
+	if !errors.Is(err, wire.ErrTransientNotAccepted) || !errors.As(err, &busy) || busy.Account != "polls" ||
+		two.Count != 0 || room.Used() != full {
 		t.Fatalf("%d messages, %v, %d bytes held, were %d", two.Count, err, room.Used(), full)
 	}
 	one.Release()
@@ -164,7 +167,8 @@ func TestForwardedPollKeepsToTheRoomOfItsNode(t *testing.T) {
 		t.Fatal("no partition")
 	}
 	q := wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 100,
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 100,
 	}
 	for body, limit := range map[string]int{
 		string(q.Append(nil)):                               4 << 20,
@@ -175,7 +179,8 @@ func TestForwardedPollKeepsToTheRoomOfItsNode(t *testing.T) {
 	} {
 		answers := make(chan *cluster.Reply, 1)
 		r.b.serveClient(t.Context(), &cluster.Request{
-			Operation: wire.OpNonReplicated, Code: wire.CodePollMessages, Client: p.client, Session: 1, User: 1, Group: mp.Group(), Body: []byte(body),
+			Operation: wire.OpNonReplicated, Code: wire.CodePollMessages,
+			Client: p.client, Session: 1, User: 1, Group: mp.Group(), Body: []byte(body),
 		}, func(reply *cluster.Reply) { answers <- reply })
 		reply := <-answers
 		if n := len(reply.Payload); reply.Status != 0 || n < limit*9/10 || n > limit+8<<10 {

@@ -130,7 +130,10 @@ func (b *Broker) serveSend(ctx context.Context, r *cluster.Request, answer func(
 			answer(refusal(part.group, code))
 			return
 		}
-		answer(&cluster.Reply{Op: s.Index, Commit: s.Index, Timestamp: s.Timestamp, View: uint32(s.Term), Payload: wire.AppendConfirmation(nil, part.confirm(s.BaseOffset))})
+		answer(&cluster.Reply{
+			Op: s.Index, Commit: s.Index, Timestamp: s.Timestamp, View: uint32(s.Term),
+			Payload: wire.AppendConfirmation(nil, part.confirm(s.BaseOffset)),
+		})
 	}
 	if err := b.submit(ctx, part.group, s); err != nil {
 		answer(refusal(part.group, wire.StatusOf(err)))

@@ -35,7 +35,9 @@ func TestDeletedPartitionIsForgotten(t *testing.T) {
 			}
 			// The next start must not find it again, whether or not anything else changes meanwhile.
 			until(t, "that is on the disk", func() bool {
-				again, err := replica.Open(ctx, replica.Config{FS: fs.KillClone(), Dir: "/node", NodeID: 1, BootID: "after", Clock: clock.System(nil), Shards: 1, BallastBytes: -1})
+				again, err := replica.Open(ctx, replica.Config{
+					FS: fs.KillClone(), Dir: "/node", NodeID: 1, BootID: "after", Clock: clock.System(nil), Shards: 1, BallastBytes: -1,
+				})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -93,7 +95,9 @@ func (s *slowSweep) List(dir string) ([]vfs.DirEntry, error) {
 func killedWith(ctx context.Context, t *testing.T, group replica.GroupID, dir string) (withFiles, withoutFiles *vfs.Mem) {
 	t.Helper()
 	disk := vfs.NewMem(1)
-	host, err := replica.Open(ctx, replica.Config{FS: disk, Dir: "/node", NodeID: 1, BootID: "before", Clock: clock.System(nil), Shards: 1, BallastBytes: -1})
+	host, err := replica.Open(ctx, replica.Config{
+		FS: disk, Dir: "/node", NodeID: 1, BootID: "before", Clock: clock.System(nil), Shards: 1, BallastBytes: -1,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -266,7 +266,9 @@ func TestRightsAndWhatIsMissing(t *testing.T) {
 	root.must(&wire.CreateTopic{Stream: s, Name: "t", PartitionsCount: 1})
 	none := r.user(root, "none", nil)
 	for name, rights := range map[string]*wire.Permissions{ // maps that are there, and empty
-		"empty": {}, "stream": {Streams: []wire.StreamPermissions{{}}}, "topic": {Streams: []wire.StreamPermissions{{Topics: []wire.TopicPermissions{{}}}}},
+		"empty":  {},
+		"stream": {Streams: []wire.StreamPermissions{{}}},
+		"topic":  {Streams: []wire.StreamPermissions{{Topics: []wire.TopicPermissions{{}}}}},
 	} {
 		p := r.user(root, name, rights)
 		p.want(&wire.GetStreams{}, wire.ErrUnauthorized)
@@ -279,7 +281,8 @@ func TestRightsAndWhatIsMissing(t *testing.T) {
 	reader := r.user(root, "reader", &wire.Permissions{Global: wire.GlobalPermissions{ReadStreams: true}})
 	poll := func(topic wire.Identifier, partition uint32) *wire.PollMessages {
 		return &wire.PollMessages{
-			Consumer: wire.SingleConsumer(wire.ID(1)), Stream: s, Topic: topic, Partition: wire.SomePartition(partition), Strategy: wire.FromFirst(), Count: 1,
+			Consumer: wire.SingleConsumer(wire.ID(1)), Stream: s, Topic: topic,
+			Partition: wire.SomePartition(partition), Strategy: wire.FromFirst(), Count: 1,
 		}
 	}
 	for _, row := range []struct {

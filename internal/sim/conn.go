@@ -79,7 +79,10 @@ func (c *cluster) dial(n *node, client wire.U128) *conn {
 	if !n.up() {
 		return nil
 	}
-	k := &conn{w: c.w, n: n, client: client, run: n.run, since: c.w.now, barriers: map[replica.GroupID]*atomic.Bool{}, taken: map[uint64]bool{}}
+	k := &conn{
+		w: c.w, n: n, client: client, run: n.run, since: c.w.now,
+		barriers: map[replica.GroupID]*atomic.Bool{}, taken: map[uint64]bool{},
+	}
 	c.conns = append(c.conns, k)
 	return k
 }

@@ -15,7 +15,8 @@ import (
 	"testing"
 )
 
-var plant = flag.String("plant", "", "plant mutations, and write into docs/simulation.md how many seeds they live: all of them, or the new ones, which it lacks")
+var plant = flag.String("plant", "",
+	"plant mutations, and write into docs/simulation.md how many seeds they live: all of them, or the new ones, which it lacks")
 
 // mutationSeeds is within how many seeds a mutation has to be found.
 const mutationSeeds = 200
@@ -73,17 +74,22 @@ var mutations = []mutation{
 		"	w.replayed, w.id = w.ambiguous, 0\n"},
 	{"replay under another identity", "../client/lane.go", "	return w.on == l || l.ident == w.ident && l.caps.whippet",
 		"	return true || l.caps.whippet"},
-	{"do not wait for answers after a refusal", "../client/lane.go", "k.inFlight > 0 && (k.drain || k.on != l)", "k.inFlight > 0 && k.on != l"},
+	{"do not wait for answers after a refusal", "../client/lane.go",
+		"k.inFlight > 0 && (k.drain || k.on != l)", "k.inFlight > 0 && k.on != l"},
 	{"write to two nodes at a time", "../client/lane.go", "k.inFlight > 0 && (k.drain || k.on != l)", "k.inFlight > 0 && k.drain"},
-	{"take a refused replay for a refused write", "../client/lane.go", "	case w.ambiguous && (w.reply.Status != 0 || !w.reply.Operation.Metadata()):\n", "	case w.ambiguous && !w.reply.Operation.Partition():\n"},
-	{"call a stop clean although a flush failed", "replica/host.go", "h.dir.Close(len(errs) == 0 && !h.unflushed())", "h.dir.Close(len(errs) == 0)"},
+	{"take a refused replay for a refused write", "../client/lane.go",
+		"	case w.ambiguous && (w.reply.Status != 0 || !w.reply.Operation.Metadata()):\n",
+		"	case w.ambiguous && !w.reply.Operation.Partition():\n"},
+	{"call a stop clean although a flush failed", "replica/host.go",
+		"h.dir.Close(len(errs) == 0 && !h.unflushed())", "h.dir.Close(len(errs) == 0)"},
 	{"keep the lease during a transfer", "replica/handover.go", "		g.presence.TransferBegun()\n", ""},
 	{"take what was trimmed for lost files", "segment/start.go", "{l.trim, l.marked}", "{l.trim}"},
 	{"hold a worker until a partition has a leader", "broker/partitions.go", "		return err\n	})\n	if part.err == nil && len(",
 		"		if err == nil {\n			err = part.group.WaitReady(p.ctx)\n		}\n		return err\n	})\n	if part.err == nil && len("},
 	{"go on behind a send that came back", "broker/send_queue.go", "	q.findFirst()\n	q.watch()\n", "	q.watch()\n"},
 	{"keep the room of what was forwarded", "broker/send_queue.go", "		if first.held {\n			q.c.b.held.give(len(first.batch))\n		}\n", ""},
-	{"let a poll wait although something came", "broker/park.go", "return e.passed(cat) }) {\n		k.remove(w)", "return e.passed(cat) }) && false {\n		k.remove(w)"},
+	{"let a poll wait although something came", "broker/park.go",
+		"return e.passed(cat) }) {\n		k.remove(w)", "return e.passed(cat) }) && false {\n		k.remove(w)"},
 	{"run what an old catalog names", "broker/partitions.go", "; !ok || now.Group() != id {\n", "; false && ok && now.Group() != id {\n"},
 }
 
