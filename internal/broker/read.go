@@ -212,7 +212,7 @@ func (c *Conn) awaitFigures(topics iter.Seq[*metadata.Topic]) error {
 	return nil
 }
 
-// figures of a partition; a partition that is not running has one empty segment.
+// figures of this node's replica of a partition, which may lag behind the primary; one that is not running has one empty segment.
 func (b *Broker) figures(t *metadata.Topic, mp metadata.Partition) partition.Stats {
 	if m := b.cfg.Partitions.get(t, mp).Machine(); m != nil {
 		return m.Stats()
