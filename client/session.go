@@ -44,10 +44,10 @@ type session struct {
 	h *hooks
 
 	watermark atomic.Uint64        // metadata position
-	pipelined atomic.Bool          // the server has the fence: several writes per partition in flight
+	pipelined atomic.Bool          // the server has the barrier: several writes per partition in flight
 	now       atomic.Pointer[link] // the published link, which may have ended
 	credsNow  atomic.Int64         // wanted
-	nobody    atomic.Bool          // there are no credentials
+	anonymous atomic.Bool          // there are no credentials
 	router    *router
 	refusedAt atomic.Int64 // since when a released cluster refuses metadata operations, in ns; 0 = it does not
 
@@ -82,7 +82,7 @@ func newSession(o *Options, h *hooks) *session {
 		o: o, h: h, ident: newIdentity(), changed: make(chan struct{}), kick: make(chan struct{}, 1),
 		creds: credentials{o.Username, o.Password, o.Token}, done: make(chan struct{}),
 	}
-	s.nobody.Store(s.creds.empty())
+	s.anonymous.Store(s.creds.empty())
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -164,7 +164,7 @@ func (s *session) become(creds credentials) {
 	s.creds, s.ident = creds, newIdentity()
 	s.wanted++
 	s.credsNow.Store(int64(s.wanted))
-	s.nobody.Store(creds.empty())
+	s.anonymous.Store(creds.empty())
 	l := s.link
 	s.mu.Unlock()
 	if l != nil {
@@ -259,7 +259,7 @@ func (s *session) serve(l *link) {
 	s.now.Store(l)
 	close(s.changed)
 	s.changed = make(chan struct{})
-	s.pipelined.Store(l.caps.fence)
+	s.pipelined.Store(l.caps.barrier)
 	s.mu.Unlock()
 	tick := time.NewTicker(s.o.HeartbeatInterval)
 	defer tick.Stop()
@@ -594,7 +594,7 @@ func (s *session) refused(l *link) {
 func capabilitiesOf(r *wire.CapabilitiesReply) capabilities {
 	return capabilities{
 		whippet:     true,
-		fence:       r.Flags&wire.CanFence != 0,
+		barrier:     r.Flags&wire.CanFence != 0,
 		forwarding:  r.Flags&wire.CanForward != 0,
 		sendRouting: r.Flags&wire.CanRouteBySendRight != 0,
 		tickets:     r.Flags&wire.CanTicket != 0,

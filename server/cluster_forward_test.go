@@ -134,7 +134,7 @@ func TestClusterRoutingLinkIsRefused(t *testing.T) {
 		q.capabilities(wire.WantRoutingLink | wire.WantFence)
 		q.send(stream, topic, wire.PartitionID(0), "x")
 	})
-	t.Run("fence", func(t *testing.T) {
+	t.Run("send barrier", func(t *testing.T) {
 		q := n.login(0)
 		q.capabilities(wire.WantRoutingLink | wire.WantFence)
 		q.want(sendTo(t, stream, topic, 0, "refused"), wire.ErrTransientNotAccepted)
@@ -208,7 +208,7 @@ func TestClusterLinkLost(t *testing.T) {
 			at = 1
 		}
 		n.net.set(0, at, true)
-		eventually(t, func() bool { return !n.s[0].link.Up(uint64(at + 1)) })
+		eventually(t, func() bool { return !n.s[0].mesh.Up(uint64(at + 1)) })
 		frame := r.frame(sendTo(t, stream, topic, 0, "third"))
 		began := time.Now()
 		r.write(frame)

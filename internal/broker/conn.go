@@ -15,10 +15,10 @@ type Peer struct {
 	Transport wire.Transport
 	Address   netip.AddrPort
 
-	// Hold(true) says that the call under way will return without waiting for anything: until then answers may be held
-	// back, so that the goroutine that called writes them, which saves waking another one. Hold(false) takes it back. It is
-	// called during calls only. Nil = nothing is held back.
-	Hold func(on bool)
+	// Cork(true) says that the call under way will return without waiting for anything: until then answers may be
+	// buffered, so that the goroutine that called writes them, which saves waking another one. Cork(false) takes it back. It is
+	// called during calls only. Nil = nothing is buffered.
+	Cork func(on bool)
 	// Evicted says that the session is over without a request having asked for anything. It must not block. May be nil.
 	Evicted func(client wire.U128, reason wire.EvictionReason)
 }
@@ -69,15 +69,15 @@ type Conn struct {
 	polled    *atomic.Int64           // bytes of poll results that are not released yet
 	parked    parkedSet               // under parking.mu
 
-	epoch    uint64 // session epoch at which the binding was last found to stand
-	attached *wire.Attachment
-	link     atomic.Bool // a routing link: it declared that, or attached a session
-	hop      *Partition  // stands for a client of another node, whose request is for this one
-	fenced   bool        // declared the fence
-	lanes    map[replicaGroupID]*lane
-	numbers  *numbers // of the binding's client; nil with hop
-	quiet    quiet
-	held     *parked // the newest answer that was held back for quiet; it may have gone
+	epoch     uint64 // session epoch at which the binding was last found to stand
+	attached  *wire.Attachment
+	routing   atomic.Bool // a routing link: it declared that, or attached a session
+	hop       *Partition  // stands for a client of another node, whose request is for this one
+	pipelined bool        // asked for the send barrier
+	queues    map[replicaGroupID]*sendQueue
+	numbers   *numbers // of the binding's client; nil with hop
+	quiet     quiet
+	delayed   *parked // the newest answer that was delayed for quiet; it may have gone
 }
 
 // ID of the connection, as the client list has it.
@@ -87,8 +87,8 @@ func (c *Conn) ID() uint32 { return c.id }
 func (c *Conn) Heard() time.Duration {
 	now := c.b.since()
 	c.seen.Store(int64(now))
-	if c.held != nil {
-		c.unhold()
+	if c.delayed != nil {
+		c.endDelay()
 	}
 	return now
 }
@@ -152,9 +152,9 @@ func (b *Broker) lookUp(bound *binding) (metadata.Session, wire.EvictionReason) 
 // bind ties the connection to a session.
 func (c *Conn) bind(n *binding) {
 	c.attached = nil
-	c.link.Store(false)
-	c.fenced = false
-	c.lanes = nil
+	c.routing.Store(false)
+	c.pipelined = false
+	c.queues = nil
 	if c.numbers.client != n.client { // one that signs in again may repeat numbers that it has used here
 		c.numbers = &numbers{client: n.client}
 	}
@@ -172,7 +172,7 @@ func (c *Conn) unbind(bound *binding) bool {
 // not signed in, or has declared an extension and learns all from the connection's end.
 func (c *Conn) Dismissed() (client wire.U128, tell bool) {
 	bound := c.bound.Load()
-	if bound == nil || c.fenced || c.link.Load() {
+	if bound == nil || c.pipelined || c.routing.Load() {
 		return wire.U128{}, false
 	}
 	return bound.client, true
@@ -229,9 +229,9 @@ func (c *Conn) caughtUp(position uint64) bool {
 	return c.b.cfg.MetadataGroup.WaitApplied(ctx, position) == nil
 }
 
-// hold tells the gateway whether the call under way will wait.
-func (c *Conn) hold(on bool) {
-	if c.peer.Hold != nil {
-		c.peer.Hold(on)
+// cork tells the gateway whether the call under way will wait.
+func (c *Conn) cork(on bool) {
+	if c.peer.Cork != nil {
+		c.peer.Cork(on)
 	}
 }

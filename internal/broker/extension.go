@@ -21,9 +21,9 @@ const (
 
 func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error) {
 	if m.Flags&wire.WantRoutingLink != 0 {
-		c.link.Store(true)
+		c.routing.Store(true)
 	}
-	c.fenced = c.fenced || m.Flags&wire.WantFence != 0
+	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
 	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait
 	if c.b.clustered() && c.b.cfg.Forwarding {
 		flags |= wire.CanForward
@@ -42,7 +42,9 @@ func (c *Conn) ticket(bound *binding, _ *wire.Ticket) (wire.Reply, error) {
 	if user == nil || !user.Active {
 		return nil, wire.ErrUnauthorized
 	}
-	t := credential.Ticket{User: user.ID, Revision: user.Revision, Expiry: c.b.cfg.Clock.Now() + uint64(credential.TicketValidity.Microseconds())}
+	t := credential.Ticket{
+		User: user.ID, Revision: user.Revision, Expiry: c.b.cfg.Clock.Now() + uint64(credential.TicketValidity.Microseconds()),
+	}
 	if _, err := rand.Read(t.Nonce[:]); err != nil {
 		c.b.cfg.Logger.Error("no randomness for a ticket", "error", err)
 		return nil, wire.ErrFeatureUnavailable

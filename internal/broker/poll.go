@@ -36,7 +36,9 @@ var (
 // resolve finds the partition and the consumer of a poll or an offset command
 // and checks the right: a missing stream or topic shows before it, a missing
 // partition after it. group is whose membership counts.
-func (c *Conn) resolve(user uint32, member wire.U128, rule metadata.Rule, cons wire.Consumer, stream, topic wire.Identifier, id uint32) (t target, err error) {
+func (c *Conn) resolve(
+	user uint32, member wire.U128, rule metadata.Rule, cons wire.Consumer, stream, topic wire.Identifier, id uint32,
+) (t target, err error) {
 	cat := c.b.cfg.Metadata.Catalog()
 	if c.hop != nil {
 		return c.resolveHop(cat, member, cons)
@@ -173,7 +175,9 @@ func (c *Conn) ask(q *wire.PollMessages, onPrimary bool, least int, out *Polled,
 }
 
 // poll reads at most limit bytes. member is whose membership of a group counts.
-func (c *Conn) poll(bound *binding, member wire.U128, q *wire.PollMessages, least, limit int, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
+func (c *Conn) poll(
+	bound *binding, member wire.U128, q *wire.PollMessages, least, limit int, onPrimary bool, out *Polled, to Answer,
+) (later bool, err error) {
 	if q.Consumer.Kind == wire.ConsumerGroup && !q.Partition.Given {
 		return false, wire.ErrInvalidIdentifier
 	}
@@ -198,7 +202,7 @@ func (c *Conn) poll(bound *binding, member wire.U128, q *wire.PollMessages, leas
 		out.end = end{t.part, t.part.machine.NextOffset(), t.topic}
 	}
 	if !anywhere && !c.leads(t.part) {
-		if onPrimary || !c.holds() && !(mayBeEmpty && c.stays()) {
+		if onPrimary || !c.forwards() && !(mayBeEmpty && c.stays()) {
 			return false, wire.ErrTransientNotAccepted
 		}
 		if here, err := c.pollFar(bound, t.part, q, limit, out); !here {
@@ -449,7 +453,7 @@ func offsetDone(w *partition.OffsetWrite) { w.Owner.(*offsetOp).finish(partition
 func (op *offsetOp) finish(code wire.ErrorCode) {
 	c, to := op.c, op.to
 	var o Outcome
-	if code = op.numbers.tell(op.number, code, c.link.Load()); code != 0 {
+	if code = op.numbers.tell(op.number, code, c.routing.Load()); code != 0 {
 		o.Err = code
 	} else if op.Op != partition.RaiseOffset { // a poll has no place in a log
 		o.Term, o.Index = op.Term, op.Index
@@ -483,11 +487,11 @@ func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Ans
 		w.Op, w.Offset = partition.StoreOffset, store.Offset
 	}
 	t, err := c.offsetTarget(bound, q.Target())
-	if err == nil && c.holds() && c.follows(t.part) {
+	if err == nil && c.forwards() && c.follows(t.part) {
 		var reply *cluster.Reply
 		if reply, _, err = c.forward(bound, q.Code(), w.Request, t.part, q.Append(nil)); reply != nil {
-			c.numbers.tell(number, 0, c.link.Load())
-			c.hold(true)
+			c.numbers.tell(number, 0, c.routing.Load())
+			c.cork(true)
 			to.Done(Outcome{Term: uint64(reply.View), Index: reply.Op})
 			return nil
 		}
@@ -496,7 +500,7 @@ func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Ans
 		err = c.storeOffset(bound, t, w, c.numbers, number, to)
 	}
 	if err != nil {
-		return c.numbers.tell(number, wire.StatusOf(err), c.link.Load())
+		return c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
 	}
 	return nil
 }
@@ -566,7 +570,7 @@ func (c *Conn) attach(bound *binding, m *wire.AttachConsumerSession) (wire.Reply
 		return nil, wire.ErrStaleClient
 	}
 	c.attached = &a
-	c.link.Store(true)
+	c.routing.Store(true)
 	return nil, nil
 }
 
@@ -603,8 +607,8 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 		return nil, wire.ErrConsumerGroupPartitionNotOwned
 	}
 	route, err := c.route(bound, t.part)
-	if l := c.lanes[t.part.Group]; l != nil && err == nil {
-		l.lift()
+	if sends := c.queues[t.part.Group]; sends != nil && err == nil {
+		sends.lift()
 	}
 	return route, err
 }

@@ -42,7 +42,7 @@ func TestStoredOffsetWithoutPrimary(t *testing.T) {
 		want            error
 	}{{false, false, nil}, {false, true, nil}, {true, false, nil}, {true, true, wire.ErrTransientNotAccepted}} {
 		u.follows.Store(tt.follows)
-		p.conn.link.Store(tt.routes)
+		p.conn.routing.Store(tt.routes)
 		got, err := p.do(&wire.GetConsumerOffset{Consumer: as, Stream: stream, Topic: topic, Partition: at})
 		if !errors.Is(err, tt.want) || (len(got) > 0) != (err == nil) {
 			t.Errorf("%+v: %d bytes, %v", tt, len(got), err)
@@ -80,7 +80,8 @@ func TestPollOfAClosedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	q := wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1,
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Strategy: wire.FromOffset(0), Count: 1,
 	}
 	body, err := p.do(&q)
 	var polled wire.PolledMessages

@@ -212,7 +212,7 @@ func (c *Conn) awaitFigures(topics iter.Seq[*metadata.Topic]) error {
 	return nil
 }
 
-// figures of a partition; a partition that is not running has one empty segment.
+// figures of this node's replica of a partition, which may lag behind the primary; one that is not running has one empty segment.
 func (b *Broker) figures(t *metadata.Topic, mp metadata.Partition) partition.Stats {
 	if m := b.cfg.Partitions.get(t, mp).Machine(); m != nil {
 		return m.Stats()
@@ -232,7 +232,8 @@ func (b *Broker) topic(t *metadata.Topic, partitions bool) wire.TopicDetails {
 		d.MessagesCount += st.Messages
 		if partitions {
 			d.Partitions = append(d.Partitions, wire.Partition{
-				ID: mp.ID, CreatedAt: mp.CreatedAt, SegmentsCount: st.Segments, CurrentOffset: st.CurrentOffset, SizeBytes: st.Bytes, MessagesCount: st.Messages,
+				ID: mp.ID, CreatedAt: mp.CreatedAt, SegmentsCount: st.Segments,
+				CurrentOffset: st.CurrentOffset, SizeBytes: st.Bytes, MessagesCount: st.Messages,
 			})
 		}
 	}

@@ -74,7 +74,8 @@ func (p *Partitions) cutDue(part *Partition) {
 	}
 	cut, err := part.machine.Due(want)
 	if err != nil {
-		p.retention.failed.Log(p.cfg.Logger.Warn, "retention of a partition failed", "stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
+		p.retention.failed.Log(p.cfg.Logger.Warn, "retention of a partition failed",
+			"stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
 	}
 	if cut == nil {
 		return
@@ -127,7 +128,8 @@ func (p *Partitions) wanted(part *Partition) (partition.Retention, bool) {
 		return partition.Retention{}, false
 	}
 	r := partition.Retention{
-		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64, Bytes: math.MaxUint64, Abandoned: uint64(p.cfg.Retention.KeepUnread.Microseconds()),
+		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64,
+		Bytes: math.MaxUint64, Abandoned: uint64(p.cfg.Retention.KeepUnread.Microseconds()),
 	}
 	if !p.cfg.Retention.Off {
 		r.Expiry, r.Bytes = t.Config.MessageExpiry, t.Config.MaxTopicSize/uint64(len(t.Partitions))
@@ -216,8 +218,8 @@ func (c *Conn) holders(bound *binding, m *wire.GetHolders) (wire.Reply, error) {
 		if !ok {
 			continue
 		}
-		for _, held := range part.machine.Held(want) {
-			out.Holders = append(out.Holders, wire.Holder{PartitionID: mp.ID, Kind: held.Kind, ID: held.Key, Offset: held.Offset, Bytes: held.Bytes})
+		for _, h := range part.machine.Holders(want) {
+			out.Holders = append(out.Holders, wire.Holder{PartitionID: mp.ID, Kind: h.Kind, ID: h.Key, Offset: h.Offset, Bytes: h.Bytes})
 		}
 	}
 	return &out, nil

@@ -31,13 +31,13 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	}
 	if part == nil {
 		c.b.putSend(op)
-		return c.numbers.tell(number, code, c.link.Load())
+		return c.numbers.tell(number, code, c.routing.Load())
 	}
 	op.Client, op.User, op.Request = bound.client, bound.user, request
 	op.Memory = memory
 	op.memory, op.session, op.number, op.to, op.code = memory, bound.session, number, to, code
-	op.fenced, op.holds = c.fenced, c.holds()
-	c.lane(part).enter(op)
+	op.pipelined, op.forwards = c.pipelined, c.forwards()
+	c.sendQueue(part).enter(op)
 	return nil
 }
 

@@ -580,7 +580,7 @@ func TestCopyReusesSegments(t *testing.T) {
 	for _, p := range ps {
 		whole += p.Length
 	}
-	job := &copyJob{g: down.g, man: &manifest{group: 5, index: index, pieces: ps}, verified: map[string]uint64{}, sources: newSources(down.g.host, []uint64{l.id})}
+	job := &copyJob{g: down.g, man: &manifest{group: 5, index: index, pieces: ps}, source: source{bulk: down.g.host.cfg.Bulk, node: l.id}}
 	if err := job.prepare(down.fs, job.dir()); err != nil {
 		t.Fatal(err)
 	}
@@ -603,7 +603,7 @@ func TestCopyReusesSegments(t *testing.T) {
 			t.Errorf("segment %d of %d: reused %v", i, len(ps), reused)
 		}
 		if !reused {
-			if err := job.retry(t.Context(), func(ctx context.Context, from uint64) error { return job.fetchPiece(ctx, from, &ps[i]) }); err != nil {
+			if err := job.retry(t.Context(), func(ctx context.Context) error { return job.fetchPiece(ctx, &ps[i]) }); err != nil {
 				t.Fatal(err)
 			}
 		}

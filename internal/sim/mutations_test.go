@@ -15,7 +15,8 @@ import (
 	"testing"
 )
 
-var plant = flag.String("plant", "", "plant mutations, and write into docs/simulation.md how many seeds they live: all of them, or the new ones, which it lacks")
+var plant = flag.String("plant", "",
+	"plant mutations, and write into docs/simulation.md how many seeds they live: all of them, or the new ones, which it lacks")
 
 // mutationSeeds is within how many seeds a mutation has to be found.
 const mutationSeeds = 200
@@ -46,7 +47,7 @@ var mutations = []mutation{
 		"	if err := error(nil); err != nil {\n		// Also when"},
 	{"go on with votes that were replaced", "vfs/fs.go",
 		"		return fmt.Errorf(\"%w: %w\", ErrUnflushed, err)\n", "		return fmt.Errorf(\"flush: %w\", err)\n"},
-	{"lose the fence", "partition/replica.go", "	if !p.leading || s.Fence != nil && s.Fence.Load() {", "	if !p.leading {"},
+	{"lose the send barrier", "partition/replica.go", "	if !p.leading || s.Barrier != nil && s.Barrier.Load() {", "	if !p.leading {"},
 	{"trust a stale lease", "replica/presence/lease.go", "	if now < time.Duration(g.leased.Load()) {", "	if g.leased.Load() != 0 {"},
 	{"vote after losing the log", "replica/suspect.go", "	g.suspicion |= g.host.dir.Suspects.Of(g.cfg.ID)\n", "	g.suspicion = 0\n"},
 	{"trim on one replica only", "partition/cut.go", "	if keep > p.state.keep {", "	if keep > p.state.keep && len(rs) > 0 {"},
@@ -73,19 +74,24 @@ var mutations = []mutation{
 		"	w.replayed, w.id = w.ambiguous, 0\n"},
 	{"replay under another identity", "../client/lane.go", "	return w.on == l || l.ident == w.ident && l.caps.whippet",
 		"	return true || l.caps.whippet"},
-	{"do not wait for answers after a refusal", "../client/lane.go", "k.inFlight > 0 && (k.drain || k.on != l)", "k.inFlight > 0 && k.on != l"},
+	{"do not wait for answers after a refusal", "../client/lane.go",
+		"k.inFlight > 0 && (k.drain || k.on != l)", "k.inFlight > 0 && k.on != l"},
 	{"write to two nodes at a time", "../client/lane.go", "k.inFlight > 0 && (k.drain || k.on != l)", "k.inFlight > 0 && k.drain"},
-	{"take a refused replay for a refused write", "../client/lane.go", "	case w.ambiguous && (w.reply.Status != 0 || !w.reply.Operation.Metadata()):\n", "	case w.ambiguous && !w.reply.Operation.Partition():\n"},
-	{"call a stop clean although a flush failed", "replica/host.go", "h.dir.Close(len(errs) == 0 && !h.unflushed())", "h.dir.Close(len(errs) == 0)"},
+	{"take a refused replay for a refused write", "../client/lane.go",
+		"	case w.ambiguous && (w.reply.Status != 0 || !w.reply.Operation.Metadata()):\n",
+		"	case w.ambiguous && !w.reply.Operation.Partition():\n"},
+	{"call a stop clean although a flush failed", "replica/host.go",
+		"h.dir.Close(len(errs) == 0 && !h.unflushed())", "h.dir.Close(len(errs) == 0)"},
 	{"keep the lease during a transfer", "replica/handover.go", "		g.presence.TransferBegun()\n", ""},
 	{"count a flush of the volume for what came after it", "segment/write.go",
 		"	l.inRound = l.o.Handles.volume.next()\n	s.changes++\n", "	s.changes++\n"},
 	{"take what was trimmed for lost files", "segment/start.go", "{l.trim, l.marked}", "{l.trim}"},
 	{"hold a worker until a partition has a leader", "broker/partitions.go", "		return err\n	})\n	if part.err == nil && len(",
 		"		if err == nil {\n			err = part.group.WaitReady(p.ctx)\n		}\n		return err\n	})\n	if part.err == nil && len("},
-	{"go on behind a send that came back", "broker/lane.go", "	l.findFirst()\n	l.watch()\n", "	l.watch()\n"},
-	{"keep the room of what was forwarded", "broker/lane.go", "		if first.held {\n			l.c.b.held.give(len(first.batch))\n		}\n", ""},
-	{"let a poll wait although something came", "broker/park.go", "return e.passed(cat) }) {\n		k.remove(w)", "return e.passed(cat) }) && false {\n		k.remove(w)"},
+	{"go on behind a send that came back", "broker/send_queue.go", "	q.findFirst()\n	q.watch()\n", "	q.watch()\n"},
+	{"keep the room of what was forwarded", "broker/send_queue.go", "		if first.held {\n			q.c.b.held.give(len(first.batch))\n		}\n", ""},
+	{"let a poll wait although something came", "broker/park.go",
+		"return e.passed(cat) }) {\n		k.remove(w)", "return e.passed(cat) }) && false {\n		k.remove(w)"},
 	{"run what an old catalog names", "broker/partitions.go", "; !ok || now.Group() != id {\n", "; false && ok && now.Group() != id {\n"},
 }
 

@@ -1,0 +1,507 @@
+package broker
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// sendQueue keeps the sends of one connection to one partition in order: they are
+// admitted in order, and answered in order whoever decided them (the state
+// machine, the log, another node, or a refusal before all of them).
+//
+// On a node of its own every send goes to the partition at once. In a cluster
+// the primary may be elsewhere, or nowhere for a while:
+//
+//   - a send of a connection that cannot route goes to the primary's node and
+//     waits here while there is none, or while this node has lost the part of
+//     it, for Config.Hold at most;
+//   - a send of a routing link is refused then, so that its client re-routes.
+//
+// One of its sends is on its way to another node at a time, any number in the
+// partition's queue here. What comes back unadmitted raises gate, so that what
+// follows it there comes back too; when all have, they go on from the
+// oldest. So nothing overtakes, whatever moves meanwhile.
+//
+// The mutex is held by the connection's goroutine, the partition's, the one that
+// reads replies of a node, and the pacer's, and never over anything that waits.
+type sendQueue struct {
+	c       *Conn
+	part    *Partition
+	numbers *numbers // of the client whose sends these are
+	// barrier is set when a send was answered with anything but success; what
+	// asked for the send barrier gets 58 from then on.
+	barrier atomic.Bool
+	// gate is asked at admission. It is up while barrier is, for who asked for that,
+	// and while sends are coming back.
+	gate atomic.Bool
+
+	mu         sync.Mutex
+	head, tail *sendOp // not yet answered, oldest first
+	first      *sendOp // the oldest that is to be sent on its way
+	away       int     // on their way
+	back       bool    // some are coming back
+	pumping    bool    // somebody sends what waits
+	watched    bool    // the pacer looks after the send queue
+	call       *call   // what is on its way to another node
+	way        way
+	refused    uint64 // the node that refused last; asked again by the pacer only
+}
+
+// Where a send is.
+type place uint8
+
+const (
+	waiting place = iota
+	onItsWay
+	answered
+)
+
+// sendOp is one send from its arrival to its answer.
+type sendOp struct {
+	partition.Send
+
+	queue     *sendQueue
+	next      *sendOp
+	to        Answer
+	number    uint64         // that the client gave it
+	memory    segment.Memory // nil = it was given back, or away
+	batch     wire.Batch     // in memory
+	count     uint32         // messages in it
+	session   uint64
+	code      wire.ErrorCode // of a refusal
+	place     place
+	pipelined bool          // its connection asked for the send barrier
+	forwards  bool          // it waits for a primary, and goes to other nodes
+	used      bool          // it was admitted once: the batch is stamped
+	held      bool          // it counts in the broker's books
+	until     time.Duration // since the broker's start: when it has waited enough
+}
+
+// call is a send on its way to another node. The bytes belong to it until the
+// call has ended, also when the client was answered before.
+type call struct {
+	queue  *sendQueue
+	op     *sendOp // nil = answered already; guarded by queue.mu
+	memory segment.Memory
+	node   uint64
+	at     time.Duration
+}
+
+// newSend takes a send from the free list.
+func (b *Broker) newSend() *sendOp {
+	if op, ok := b.sends.Get().(*sendOp); ok {
+		return op
+	}
+	op := &sendOp{}
+	op.Owner, op.Copied, op.Done = op, sendCopied, sendDone
+	return op
+}
+
+// sendCopied gives the body back: the log has its own copy, or nobody will need it.
+func sendCopied(s *partition.Send) {
+	op := s.Owner.(*sendOp)
+	if op.notAdmitted() {
+		return
+	}
+	if !op.Given { // else it is the log's
+		op.memory.Release()
+	}
+	op.memory = nil
+}
+
+func sendDone(s *partition.Send) {
+	op := s.Owner.(*sendOp)
+	if op.notAdmitted() {
+		op.queue.comeBack(op)
+		return
+	}
+	op.queue.settle(op, partition.StatusOf(s.Err))
+}
+
+// notAdmitted reports whether a send was not admitted here and is to be tried again.
+func (op *sendOp) notAdmitted() bool {
+	return op.forwards && op.Err != nil && errors.Is(op.Err, replica.ErrNotAdmitted)
+}
+
+// putSend gives a send back that was answered.
+func (b *Broker) putSend(op *sendOp) {
+	op.Reset()
+	op.queue, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil
+	op.code, op.place = 0, waiting
+	op.pipelined, op.forwards, op.used, op.held, op.until = false, false, false, false, 0
+	b.sends.Put(op)
+}
+
+// sendQueue of a connection to a partition.
+func (c *Conn) sendQueue(part *Partition) *sendQueue {
+	if q := c.queues[part.Group]; q != nil && q.part == part {
+		return q
+	}
+	if c.queues == nil {
+		c.queues = map[replicaGroupID]*sendQueue{}
+	}
+	if len(c.queues) >= maxSendQueues {
+		for id, q := range c.queues {
+			if q.idle() {
+				delete(c.queues, id)
+			}
+		}
+	}
+	q := &sendQueue{c: c, part: part, numbers: c.numbers}
+	if old := c.queues[part.Group]; old != nil {
+		// The partition was started anew: the barrier stays as it was.
+		q.barrier.Store(old.barrier.Load())
+		q.gate.Store(old.barrier.Load())
+	}
+	c.queues[part.Group] = q
+	return q
+}
+
+// maxSendQueues is where send queues without work begin to be forgotten.
+const maxSendQueues = 256
+
+// idle reports whether nothing would be lost with the send queue.
+func (q *sendQueue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.head == nil && !q.barrier.Load()
+}
+
+// lift ends the barrier: the client has asked for the route again.
+func (q *sendQueue) lift() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.barrier.Store(false)
+	q.gate.Store(q.back)
+}
+
+// enter takes a send in. It runs on the connection's goroutine and may wait for
+// room in the partition's queue.
+func (q *sendQueue) enter(op *sendOp) {
+	op.queue, op.batch, op.count = q, op.Batch, op.Batch.Count()
+	if op.pipelined || op.forwards {
+		op.Barrier = &q.gate
+	}
+	q.mu.Lock()
+	if q.tail == nil {
+		q.head = op
+	} else {
+		q.tail.next = op
+	}
+	q.tail = op
+	if q.first == nil && !q.pumping && (!q.c.b.clustered() || op.code != 0) && (op.code != 0 || q.part.running()) {
+		// Nothing is before it, and nobody but this goroutine submits.
+		op.place = onItsWay
+		q.away++
+		q.mu.Unlock()
+		if code := q.submit(op, true); code != 0 {
+			q.settle(op, code)
+		}
+		return
+	}
+	if q.first == nil {
+		q.first = op
+	}
+	op.until = q.c.b.since() + partitionWait
+	if op.forwards {
+		op.until = q.c.b.since() + q.c.b.cfg.Hold
+	}
+	q.mu.Unlock()
+	q.pump(true)
+}
+
+// submit hands a send to the partition. A code means that it was not taken.
+// Without one the send may be answered and reused when submit returns.
+func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
+	switch {
+	case op.code != 0:
+		return op.code
+	case op.pipelined && q.barrier.Load():
+		return wire.ErrTransientNotAccepted
+	case wait:
+		if err := q.c.submitHere(q.c.b.ctx, q.part.group, &op.Send); err != nil {
+			return wire.StatusOf(err)
+		}
+		return 0
+	}
+	return statusOfSubmit(q.part.group.TrySubmit(&op.Send))
+}
+
+// pump sends what waits on its way, in order, as far as it can. One goroutine
+// does it at a time; others leave it to that one, which looks again under the
+// mutex before it ends.
+func (q *sendQueue) pump(wait bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.pumping {
+		return
+	}
+	q.pumping = true
+	defer func() { q.pumping = false }()
+	for op := q.first; op != nil; op = q.first {
+		if op.code == 0 && op.pipelined && q.barrier.Load() {
+			op.code = wire.ErrTransientNotAccepted
+		}
+		switch {
+		case q.back && q.away > 0:
+			return // until all have come back
+		case q.back:
+			q.back = false
+			q.gate.Store(q.barrier.Load() && op.pipelined)
+		case q.call != nil:
+			return // one at a time
+		}
+		node := q.target(op)
+		switch {
+		case node == 0 && op.code == 0:
+			q.watch()
+			return
+		case node == q.c.b.self() || op.code != 0:
+			q.take(op)
+			if op.used {
+				op.renew(q)
+			}
+			op.used = true
+			q.mu.Unlock()
+			code := q.submit(op, wait)
+			q.mu.Lock()
+			switch {
+			case code == 0:
+			case code == wire.ErrTransientNotAccepted && op.forwards && op.code == 0:
+				// No room, or the group stops.
+				q.untake(op)
+				q.watch()
+				return
+			default:
+				q.settleLocked(op, code)
+			}
+		case q.away > 0:
+			return // what is in the partition's queue here has to be decided first
+		case !q.hold(op):
+			q.take(op)
+			q.settleLocked(op, wire.ErrTransientNotAccepted)
+		default:
+			q.take(op)
+			q.forward(op, node)
+		}
+	}
+}
+
+// take sends the first of those that wait on its way.
+func (q *sendQueue) take(op *sendOp) {
+	op.place = onItsWay
+	q.away++
+	q.first = op.next
+	for q.first != nil && q.first.place != waiting {
+		q.first = q.first.next
+	}
+}
+
+// untake puts one back that was not sent after all.
+func (q *sendQueue) untake(op *sendOp) {
+	op.place = waiting
+	q.away--
+	q.findFirst()
+}
+
+func (q *sendQueue) findFirst() {
+	q.first = q.head
+	for q.first != nil && q.first.place != waiting {
+		q.first = q.first.next
+	}
+}
+
+// renew makes a send ready to be submitted again.
+func (op *sendOp) renew(q *sendQueue) {
+	client, user, request := op.Client, op.User, op.Request
+	op.Reset()
+	op.Client, op.User, op.Request, op.Batch, op.Memory = client, user, request, op.batch, op.memory
+	op.Barrier = &q.gate
+}
+
+// target says which node a send goes to now; 0 = it waits.
+func (q *sendQueue) target(op *sendOp) uint64 {
+	if !q.part.running() {
+		q.part.hurry()
+		return 0
+	}
+	b := q.c.b
+	if !op.forwards {
+		return b.self()
+	}
+	to := q.way.next(q.part.group)
+	switch leader := to.Leader; {
+	case leader == b.self() && !to.here, leader == q.refused: // a leader that may not admit yet holds it
+		return 0
+	case leader != 0 && leader != b.self() && !b.cfg.Peers.Up(leader):
+		return 0
+	}
+	return to.Leader
+}
+
+// watch has the pacer look at the send queue soon and until nothing is left to do.
+func (q *sendQueue) watch() {
+	if !q.watched {
+		q.watched = true
+		q.c.b.pacer.add(q)
+	}
+}
+
+// hold counts a send in the broker's books; false = there is no room.
+func (q *sendQueue) hold(op *sendOp) bool {
+	if !op.held {
+		op.held = q.c.b.held.take(len(op.batch))
+	}
+	return op.held
+}
+
+// comeBack takes a send that was not admitted here, and goes on.
+func (q *sendQueue) comeBack(op *sendOp) {
+	q.mu.Lock()
+	q.comeBackLocked(op, cluster.Hint{}, q.c.b.self())
+	q.mu.Unlock()
+	q.pump(false)
+}
+
+// comeBackLocked takes a send that was not admitted where it was; by is the node that said so.
+func (q *sendQueue) comeBackLocked(op *sendOp, hint cluster.Hint, by uint64) {
+	q.c.b.counters.CameBack.Add(1)
+	q.away--
+	op.place = waiting
+	q.back = true
+	q.gate.Store(true)
+	q.refused = by
+	if hint.Leader != 0 && hint.Leader != by && hint.Term >= q.way.hint.Term {
+		q.way.hint = hint
+		q.refused = 0
+	}
+	q.findFirst()
+	q.watch()
+	switch now := q.c.b.since(); {
+	case now >= op.until && op.until != 0:
+		q.away++
+		q.settleLocked(op, wire.ErrTransientNotAccepted)
+	case !q.hold(op):
+		q.away++
+		q.settleLocked(op, wire.ErrTransientNotAccepted)
+	}
+}
+
+// settle records the outcome of a send that was on its way, answers those that
+// are in turn and sends on what waited for it. Its caller may be the partition's
+// goroutine.
+func (q *sendQueue) settle(op *sendOp, code wire.ErrorCode) {
+	q.mu.Lock()
+	q.settleLocked(op, code)
+	more := q.first != nil
+	q.mu.Unlock()
+	if more {
+		q.pump(false)
+	}
+}
+
+func (q *sendQueue) settleLocked(op *sendOp, code wire.ErrorCode) {
+	if code != 0 {
+		q.raise(op)
+	}
+	q.away--
+	op.code, op.place = code, answered
+	if q.first == op {
+		q.findFirst()
+	}
+	q.flush()
+}
+
+// raise puts the barrier up behind a send that failed.
+func (q *sendQueue) raise(op *sendOp) {
+	q.barrier.Store(true)
+	if op.pipelined {
+		q.gate.Store(true)
+	}
+}
+
+// flush answers those that are in turn.
+func (q *sendQueue) flush() {
+	for q.head != nil && q.head.place == answered {
+		first := q.head
+		if q.head = first.next; q.head == nil {
+			q.tail = nil
+		}
+		if first.held {
+			q.c.b.held.give(len(first.batch))
+		}
+		if first.code == 0 {
+			q.c.b.meters.received.add(q.c.id, first.count, len(first.batch))
+		}
+		to, outcome := first.to, q.outcome(first)
+		q.c.b.putSend(first)
+		to.Done(outcome)
+	}
+}
+
+// tick looks after what waits and what is on its way elsewhere; called by the
+// pacer. False = there is nothing to look after any more.
+func (q *sendQueue) tick(now time.Duration) bool {
+	q.mu.Lock()
+	gone := q.c.ctx.Err() != nil
+	for op := q.head; op != nil; op = op.next {
+		if op.place != waiting || !gone && now < op.until {
+			continue
+		}
+		if op.code == 0 {
+			op.code = wire.ErrTransientNotAccepted
+		}
+		op.place = answered
+		q.raise(op)
+	}
+	if c := q.call; c != nil && q.overdue(c, now) {
+		// What became of it is not known, and its client may find out sooner.
+		op := c.op
+		q.detach(c)
+		q.settleLocked(op, wire.ErrTransientNotCommitted)
+	}
+	q.findFirst()
+	q.flush()
+	q.refused = 0
+	q.watched = q.first != nil || q.call != nil
+	watched := q.watched
+	q.mu.Unlock()
+	q.pump(false)
+	return watched
+}
+
+// overdue reports whether a call is not worth waiting for: the other node would
+// have answered, or does not lead any more and has had time to say so.
+func (q *sendQueue) overdue(c *call, now time.Duration) bool {
+	if now >= c.op.until+callGrace {
+		return true
+	}
+	if now < c.at+movedGrace {
+		return false
+	}
+	return q.way.moved(q.part.group, c.node)
+}
+
+// outcome is what the client is told of a send.
+func (q *sendQueue) outcome(op *sendOp) Outcome {
+	if op.memory != nil { // it never reached the log
+		op.memory.Release()
+	}
+	if code := q.numbers.tell(op.number, op.code, q.c.routing.Load()); code != 0 {
+		return Outcome{Err: code}
+	}
+	return Outcome{Term: op.Term, Index: op.Index, Timestamp: op.Timestamp, Sent: q.part.confirm(op.BaseOffset)}
+}
+
+// confirm says where a batch is.
+func (part *Partition) confirm(base uint64) wire.SendConfirmation {
+	return wire.SendConfirmation{StreamID: part.Stream, TopicID: part.Topic, PartitionID: part.ID, BaseOffset: base}
+}
