@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/cli/localnode"
+	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/whippetmq/whippet/internal/cli/units"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // TouchMemory writes to half of the free memory and gives it back. The host of a virtual machine provides a page when it is

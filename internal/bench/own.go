@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/cli/localnode"
+	"github.com/whippetmq/whippet/internal/localnode"
 )
 
 // Own starts a server, or the floor, as a process of its own in a directory of its own.

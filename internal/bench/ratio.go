@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
 

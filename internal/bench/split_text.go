@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/bench/report"
-	"github.com/whippetmq/whippet/internal/cli/localnode"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // Table lays the rows out for people.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/bench/report"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // Table is a result for people: header and rows.

@@ -2,7 +2,7 @@ package bench
 
 import (
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/cli/localnode"
+	"github.com/whippetmq/whippet/internal/localnode"
 )
 
 // Transports beside plain TCP.

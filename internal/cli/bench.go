@@ -15,9 +15,9 @@ import (
 	"github.com/whippetmq/whippet/internal/bench"
 	"github.com/whippetmq/whippet/internal/bench/floor"
 	"github.com/whippetmq/whippet/internal/bench/report"
-	"github.com/whippetmq/whippet/internal/cli/localnode"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // benchCmd groups the benchmarks.

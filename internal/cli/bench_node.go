@@ -7,7 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/bench"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // benchNodeCmd measures what a node costs by itself.

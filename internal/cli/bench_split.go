@@ -9,7 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/bench"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // benchSplitCmd measures what it costs that primaries stand on several nodes.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/bench"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // benchWaitCmd measures readers that wait for messages.

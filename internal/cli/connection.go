@@ -18,7 +18,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/contexts"
 	"github.com/whippetmq/whippet/internal/cli/secrets"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // How the options of a connection combine.

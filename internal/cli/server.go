@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/cli/localnode"
+	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/server"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cli/contexts"
 	"github.com/whippetmq/whippet/internal/cli/secrets"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // streamCmd groups the commands about streams.

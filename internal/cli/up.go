@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/cli/localnode"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/cli/localnode"
+	"github.com/whippetmq/whippet/internal/localnode"
 )
 
 // cluster starts several nodes and waits for Ctrl-C.

@@ -20,9 +20,9 @@ var floors = [][]string{
 		"internal/telemetry"},
 	{"internal/schema"},
 	{"internal/carrier", "internal/carrier/rest"},
-	{"internal/segment", "internal/credential", "client", "internal/cli/units", "internal/bench/report", "internal/bench/floor"},
+	{"internal/segment", "internal/credential", "client", "internal/units", "internal/bench/report", "internal/bench/floor"},
 	{"internal/nodedir", "internal/replica/presence",
-		"internal/cli/output", "internal/cli/contexts", "internal/cli/localnode", "internal/cli/secrets"},
+		"internal/cli/output", "internal/cli/contexts", "internal/localnode", "internal/cli/secrets"},
 	{"internal/replica"},
 	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/config"},
 	{"internal/cluster", "internal/backup"},
@@ -102,6 +102,21 @@ func TestImportsPointDown(t *testing.T) {
 			}
 			if below, known := floor[imported]; known && below >= own {
 				t.Errorf("%s (floor %d) imports %s (floor %d): imports point down only", name, own, imported, below)
+			}
+		}
+	}
+}
+
+// TestCommandLineKeepsItsParts: the packages below internal/cli stand on low floors, and are the command line's alone all the same.
+func TestCommandLineKeepsItsParts(t *testing.T) {
+	const parts = module + "internal/cli/"
+	for _, p := range packages(t) {
+		if strings.HasPrefix(p.ImportPath+"/", parts) {
+			continue
+		}
+		for _, path := range p.Imports {
+			if strings.HasPrefix(path, parts) {
+				t.Errorf("%s imports %s: what others need too belongs outside internal/cli", p.ImportPath, path)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/cli/localnode"
+	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/whippettest"
 )
 

@@ -176,7 +176,8 @@ tcp.address = "127.0.0.1:0" # the port is that of cluster.nodes
 	}
 	fmt.Fprintf(&b, "\nhttp.cors.allowed_origins = [%s]\ncluster.nodes = [\n", strings.Join(origins, ", "))
 	for i, n := range c.nodes {
-		fmt.Fprintf(&b, "  { name = %q, ip = \"127.0.0.1\", replica_id = %d, ports = { tcp = %d, tcp_replica = %d, http = %d, quic = %d, websocket = %d } },\n",
+		fmt.Fprintf(&b, "  { name = %q, ip = \"127.0.0.1\", replica_id = %d, "+
+			"ports = { tcp = %d, tcp_replica = %d, http = %d, quic = %d, websocket = %d } },\n",
 			n.cfg.Name, i, c.port(base, 0, i), c.port(base, 1, i), c.port(base, 2, i), c.port(base, 3, i), c.port(base, 4, i))
 	}
 	b.WriteString("]\n")
@@ -229,7 +230,8 @@ func (c *Cluster) portsFree(ctx context.Context, base int) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("port %d (%s) is used by another process: choose another --base-port, %d ports from it must be free", taken, who, kinds*len(c.nodes))
+			return fmt.Errorf("port %d (%s) is used by another process: choose another --base-port, %d ports from it must be free",
+				taken, who, kinds*len(c.nodes))
 		}
 		select {
 		case <-tick.C:

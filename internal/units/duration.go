@@ -79,7 +79,8 @@ func ParseExpiry(words []string) (uint64, error) {
 	}
 	us, err := wire.ParseExpiry(strings.Join(words, " "))
 	if err != nil {
-		return 0, fmt.Errorf("expiry %q is not a duration of less than 136 years: write numbers with units, such as 7days or 1h 30m, or unlimited or server_default",
+		return 0, fmt.Errorf("expiry %q is not a duration of less than 136 years: "+
+			"write numbers with units, such as 7days or 1h 30m, or unlimited or server_default",
 			strings.Join(words, " "))
 	}
 	return us, nil
@@ -111,7 +112,8 @@ func ParseTime(text string, now time.Time) (us uint64, err error) {
 	}
 	ago, err := wire.ParseDuration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), "ago"))
 	if err != nil {
-		return 0, fmt.Errorf("%q is not a time: write \"2026-01-31 08:00\", 08:00, 2026-01-31T08:00:00Z, or how long ago it was, such as 10m", text)
+		return 0, fmt.Errorf("%q is not a time: "+
+			"write \"2026-01-31 08:00\", 08:00, 2026-01-31T08:00:00Z, or how long ago it was, such as 10m", text)
 	}
 	return toMicros(now) - min(ago, toMicros(now)), nil
 }
