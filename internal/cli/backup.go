@@ -95,7 +95,8 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 		return failed(needsRights(err), "make a backup")
 	}
 	doc := viewBackup(m)
-	inv.out.Done(doc, "Backup %s is complete: %d messages, %s, of which %s are new", m.ID, m.Messages, units.Size(doc.Size), units.Size(doc.Copied))
+	inv.out.Done(doc, "Backup %s is complete: %d messages, %s, of which %s are new",
+		m.ID, m.Messages, units.Size(doc.Size), units.Size(doc.Copied))
 	return nil
 }
 
@@ -146,7 +147,8 @@ func (c *backupListCmd) Run(inv *invocation) error {
 		d := viewBackup(e.Manifest)
 		views = append(views, d)
 		rows = append(rows, []string{
-			d.ID, e.Began.Format(time.DateTime), strconv.FormatUint(d.Messages, 10), units.Size(d.Size), units.Size(d.Copied), strconv.FormatBool(d.Encrypted),
+			d.ID, e.Began.Format(time.DateTime), strconv.FormatUint(d.Messages, 10),
+			units.Size(d.Size), units.Size(d.Copied), strconv.FormatBool(d.Encrypted),
 		})
 	}
 	inv.out.Sheet(output.Sheet{

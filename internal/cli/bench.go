@@ -267,7 +267,8 @@ func (inv *invocation) tidyBench(f benchFlags, useFloor bool, p bench.Plan) (rem
 		}, nil
 	case f.Topic != "":
 		return func() error {
-			inv.out.Line("Topic %s is left with its messages: whippet topic delete %s %s", p.Topic, localnode.Quote(p.Stream), localnode.Quote(p.Topic))
+			inv.out.Line("Topic %s is left with its messages: whippet topic delete %s %s",
+				p.Topic, localnode.Quote(p.Stream), localnode.Quote(p.Topic))
 			return nil
 		}, nil
 	}
@@ -303,7 +304,8 @@ func (inv *invocation) benchPrograms(p bench.Plan, f benchFlags, useFloor bool, 
 	case useFloor:
 		return badUsage("--program: the floor is what builds are held against, and always that of this program")
 	case inv.serverIsThere(f):
-		return badUsage("--program starts servers, and the options of the connection name one that is there: add --start-server to leave it alone")
+		return badUsage("--program starts servers, and the options of the connection name one that is there: " +
+			"add --start-server to leave it alone")
 	case f.Profile != "":
 		return badUsage("--cpu-profile would mix what two programs do: leave out --program, or it")
 	}
@@ -452,7 +454,8 @@ func (c *floorServerCmd) Run(inv *invocation) error {
 	if err != nil {
 		return errors.Join(err, stopProfile())
 	}
-	if err := writeJSONFile(c.ReadyFile, nodeInfo{Name: "floor", PID: os.Getpid(), Addresses: localnode.Addresses{TCP: s.Address()}, Data: c.Data}); err != nil {
+	info := nodeInfo{Name: "floor", PID: os.Getpid(), Addresses: localnode.Addresses{TCP: s.Address()}, Data: c.Data}
+	if err := writeJSONFile(c.ReadyFile, info); err != nil {
 		return errors.Join(fmt.Errorf("write the ready file: %w", err), s.Close())
 	}
 	<-inv.ctx.Done()

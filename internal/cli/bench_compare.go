@@ -74,7 +74,9 @@ func (inv *invocation) touchMemory(f nodeFlags) error {
 }
 
 // compare measures nodes of --program and of this program in turns.
-func (inv *invocation) compare(command string, f nodeFlags, rounds int, file *reportFile, measure func(executable string) ([]bench.Figure, error)) error {
+func (inv *invocation) compare(
+	command string, f nodeFlags, rounds int, file *reportFile, measure func(executable string) ([]bench.Figure, error),
+) error {
 	exe, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find this program: %w", err)

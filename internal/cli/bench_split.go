@@ -49,7 +49,8 @@ func (c *benchSplitCmd) Run(inv *invocation) error {
 	}
 	s := &bench.Split{
 		Executable: exe, Dir: c.Data, Rounds: c.Rounds, Rate: c.Rate, Producers: c.Producers, Batch: c.Batch, MessageBytes: int(min(size, 1<<31)),
-		InFlight: c.InFlight, Length: time.Duration(length) * time.Microsecond, WarmUp: time.Duration(warm) * time.Microsecond, Progress: inv.progress(),
+		InFlight: c.InFlight, Length: time.Duration(length) * time.Microsecond, WarmUp: time.Duration(warm) * time.Microsecond,
+		Progress: inv.progress(),
 	}
 	if words := strings.Fields(c.Client); len(words) > 0 {
 		s.ForeignClient = &bench.Foreign{Command: words}

@@ -49,7 +49,8 @@ func TestBenchOfServerThatDies(t *testing.T) {
 				}
 				dies <- ctx.Err()
 			}()
-			args := []string{"--connect", node.ConnectionString() + "?reconnection_retries=1", "bench", "produce", "--topic", "t", "--warm-up", "0s", "--duration", "1s"}
+			args := []string{"--connect", node.ConnectionString() + "?reconnection_retries=1",
+				"bench", "produce", "--topic", "t", "--warm-up", "0s", "--duration", "1s"}
 			if form == "json" {
 				args = append([]string{"--json"}, args...)
 			}
@@ -78,7 +79,8 @@ func TestBenchReportThatCannotBeWritten(t *testing.T) {
 	gone := filepath.Join(t.TempDir(), "gone", "report.html")
 	for _, command := range []string{"produce", "consume", "mixed", "floor produce", "floor consume", "ratio", "split-primaries", "cluster"} {
 		stdout, stderr, code := run(t, append(append([]string{"bench"}, strings.Fields(command)...), "--report", gone)...)
-		if code != exitError || stdout != "" || !strings.Contains(stderr, "--report: nothing was measured, because the report cannot be written: open "+gone) {
+		if code != exitError || stdout != "" ||
+			!strings.Contains(stderr, "--report: nothing was measured, because the report cannot be written: open "+gone) {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q", command, code, stdout, stderr)
 		}
 	}
@@ -89,7 +91,8 @@ func TestBenchReportThatCannotBeWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "report.html")
-	if _, _, code := run(t, "--connect", connect, "bench", "produce", "--stream", strings.Repeat("s", 300), "--report", path); code != exitError {
+	long := strings.Repeat("s", 300)
+	if _, _, code := run(t, "--connect", connect, "bench", "produce", "--stream", long, "--report", path); code != exitError {
 		t.Error("a stream without a valid name is no error")
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -104,7 +107,8 @@ func TestBenchReportThatCannotBeWritten(t *testing.T) {
 		Stderr: &stderr,
 		Getenv: func(string) string { return "" },
 	})
-	if code != exitError || !strings.Contains(stdout.String(), "| produce | 1000 ") || !strings.Contains(stderr.String(), "write the report: open "+path) {
+	if code != exitError || !strings.Contains(stdout.String(), "| produce | 1000 ") ||
+		!strings.Contains(stderr.String(), "write the report: open "+path) {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, &stdout, &stderr)
 	}
 }

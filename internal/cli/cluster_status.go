@@ -301,7 +301,8 @@ func groupRows(v *clusterStatusView) [][]string {
 			lags = append(lags, lag)
 		}
 		rows = append(rows, []string{
-			fmt.Sprintf("%s/%s/%d", text(g.Stream, strconv.FormatUint(uint64(g.StreamID), 10)), text(g.Topic, strconv.FormatUint(uint64(g.TopicID), 10)), g.Partition),
+			fmt.Sprintf("%s/%s/%d",
+				text(g.Stream, strconv.FormatUint(uint64(g.StreamID), 10)), text(g.Topic, strconv.FormatUint(uint64(g.TopicID), 10)), g.Partition),
 			text(g.Primary, "none"), text(g.Preferred, "none"), whole(g.Messages), strconv.FormatUint(g.Term, 10), strings.Join(lags, ", "),
 		})
 	}

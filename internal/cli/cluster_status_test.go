@@ -22,7 +22,8 @@ func sampleStatus() *wire.ClusterStatusReply {
 		Groups: []wire.GroupState{
 			{Primary: 1, Preferred: 0, Term: 4, Commit: 120, Followers: []wire.FollowerState{{Node: 0, Match: 118}, {Node: 2, Match: 20}}},
 			{PartitionID: 1, Primary: wire.NoNode, Preferred: 2, Term: 9, Commit: 5},
-			{StreamID: 4, TopicID: 2, PartitionID: 7, Primary: 0, Preferred: 0, Term: 1, Commit: 1, Followers: []wire.FollowerState{{Node: 1, Match: 1}}},
+			{StreamID: 4, TopicID: 2, PartitionID: 7, Primary: 0, Preferred: 0, Term: 1, Commit: 1,
+				Followers: []wire.FollowerState{{Node: 1, Match: 1}}},
 		},
 		Messages: []uint64{1190, 40}, Conditions: []string{wire.NodeReady, "2 suspect", ""},
 	}
@@ -77,7 +78,9 @@ This server has no extension that tells the state of partitions.
 `},
 		"a released server, for programs": {rosterStatus(&wire.Roster{Nodes: []wire.Node{{Name: "a", Role: wire.RoleLeader}}}), true,
 			`{"nodes":[{"name":"a","role":"leader","reachable":true,"start_counter":null,"condition":null}],"groups":null}` + "\n"},
-		"nothing there yet": {statusView(&wire.ClusterStatusReply{Nodes: []wire.NodeState{{Name: "a", Role: wire.RoleLeader, Reachable: true, StartCounter: 1}}}), false,
+		"nothing there yet": {statusView(&wire.ClusterStatusReply{Nodes: []wire.NodeState{
+			{Name: "a", Role: wire.RoleLeader, Reachable: true, StartCounter: 1},
+		}}), false,
 			`+------+--------+-----------+----------+--------+-----------+
 | Node | Role   | Reachable | Replicas | Starts | Primaries |
 +------+--------+-----------+----------+--------+-----------+
@@ -103,9 +106,10 @@ func TestTransferErrors(t *testing.T) {
 		want   string
 	}{
 		"released server": {wire.ErrInvalidCommand, "n", "could not move it: this server has no such extension ("},
-		"did not take":    {fmt.Errorf("asked: %w", wire.ErrTransientNotAccepted), "n", "could not move it: n did not take over, it is down or behind"},
-		"nobody took":     {wire.ErrTransientNotAccepted, "", "could not move it: no other node took over, all are down or behind"},
-		"no right":        {wire.ErrUnauthorized, "", "could not move it: "},
+		"did not take": {fmt.Errorf("asked: %w", wire.ErrTransientNotAccepted), "n",
+			"could not move it: n did not take over, it is down or behind"},
+		"nobody took": {wire.ErrTransientNotAccepted, "", "could not move it: no other node took over, all are down or behind"},
+		"no right":    {wire.ErrUnauthorized, "", "could not move it: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := notMoved(c.err, "it", c.target)

@@ -82,7 +82,10 @@ func (inv *invocation) movePartition(t topicArgs, partition uint32, node string,
 		return err
 	}
 	stream, topic := t.Stream.String(), t.Topic.String()
-	doc := movedView{Moved: true, Kind: "partition", Stream: &stream, Topic: &topic, Partition: &partition, Node: reply.Node, Term: reply.Term, Preferred: keep}
+	doc := movedView{
+		Moved: true, Kind: "partition", Stream: &stream, Topic: &topic, Partition: &partition,
+		Node: reply.Node, Term: reply.Term, Preferred: keep,
+	}
 	text := fmt.Sprintf("%s is at %s now (term %d)", what, reply.Node, reply.Term)
 	if keep {
 		text += " and belongs there"

@@ -36,7 +36,8 @@ const connectVariable = "WHIPPET_CONNECT"
 // Options that say where the server is and who signs in. A connection string (connect) says both.
 var (
 	whereOptions = []string{
-		"transport", "tcp-server-address", "quic-server-address", "websocket-server-address", "http-api-url", "tcp-tls-enabled", "tcp-tls-domain", "quic-server-name",
+		"transport", "tcp-server-address", "quic-server-address", "websocket-server-address", "http-api-url",
+		"tcp-tls-enabled", "tcp-tls-domain", "quic-server-name",
 		"quic-validate-certificate",
 	}
 	whoOptions = []string{"username", "password", "token", "token-name"}
@@ -234,7 +235,8 @@ func (inv *invocation) place() (o client.Options, err error) {
 	}
 	told := g.Connect == "" || inv.given["transport"] // the options say which transport, not the string
 	if told {
-		o.Transport = map[string]client.Transport{"tcp": client.TCP, "quic": client.QUIC, "ws": client.WebSocket, "http": client.HTTP}[g.Transport]
+		transports := map[string]client.Transport{"tcp": client.TCP, "quic": client.QUIC, "ws": client.WebSocket, "http": client.HTTP}
+		o.Transport = transports[g.Transport]
 	}
 	w := g.waysOf(o.Transport)
 	for _, t := range []client.Transport{client.TCP, client.QUIC, client.WebSocket, client.HTTP} {
@@ -284,10 +286,12 @@ func (inv *invocation) place() (o client.Options, err error) {
 // fromURL gives host and port of the HTTP interface, and whether it speaks TLS.
 func fromURL(text string) (address string, secure bool, err error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
 		return "", false, badUsage("--http-api-url %q is not a URL such as http://localhost:3000", text)
 	}
-	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])), u.Scheme == "https", nil
+	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	return net.JoinHostPort(u.Hostname(), port), u.Scheme == "https", nil
 }
 
 // placeTLS lays the options of TLS over those of the connection string.
@@ -383,7 +387,8 @@ func (inv *invocation) credentials(o *client.Options) error {
 			o.Token, err = store.Get(tokenService(address), g.TokenName)
 		}
 		if errors.Is(err, secrets.ErrMissing) {
-			return fmt.Errorf("no token named %q is kept for %s: make one with \"whippet pat create --store-token %s\"", g.TokenName, address, g.TokenName)
+			return fmt.Errorf("no token named %q is kept for %s: make one with \"whippet pat create --store-token %s\"",
+				g.TokenName, address, g.TokenName)
 		}
 		return err
 	case g.Token != "":

@@ -127,7 +127,8 @@ func TestConnectionRefusals(t *testing.T) {
 	const full = "--connect iggy://a:b@c:1 me "
 	for _, line := range []string{
 		full + "-u x", full + "-p x", full + "-t x", full + "-n x", full + "--tcp-server-address x:1", full + "--tcp-tls-enabled",
-		full + "--tcp-tls-domain x", full + "--transport tcp", "--connect= me", "me -p y", "me -u x -t y", "me --transport http --http-api-url x:1", "me --http-api-url http://a/b", "me --quic-server-address x:1",
+		full + "--tcp-tls-domain x", full + "--transport tcp", "--connect= me", "me -p y", "me -u x -t y",
+		"me --transport http --http-api-url x:1", "me --http-api-url http://a/b", "me --quic-server-address x:1",
 	} {
 		_, err := optionsOf(t, line, "iggy://env:env@env:1", "")
 		if ue := (*usageError)(nil); !errors.As(err, &ue) {

@@ -94,10 +94,12 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 		v := viewReader(&all[i])
 		views = append(views, v)
 		rows = append(rows, []string{
-			v.Kind, strconv.FormatUint(uint64(v.ID), 10), v.Name, strconv.FormatUint(uint64(v.Members), 10), strconv.FormatUint(v.Messages, 10), waited(v.waiting),
+			v.Kind, strconv.FormatUint(uint64(v.ID), 10), v.Name, strconv.FormatUint(uint64(v.Members), 10),
+			strconv.FormatUint(v.Messages, 10), waited(v.waiting),
 		})
 	}
-	inv.out.Sheet(output.Sheet{Header: []string{"Kind", "ID", "Name", "Members Count", "Lag", "Lag Time"}, Rows: rows, Doc: views, List: c.list()})
+	header := []string{"Kind", "ID", "Name", "Members Count", "Lag", "Lag Time"}
+	inv.out.Sheet(output.Sheet{Header: header, Rows: rows, Doc: views, List: c.list()})
 	return nil
 }
 

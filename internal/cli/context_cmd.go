@@ -109,7 +109,8 @@ type contextCreateCmd struct {
 
 // Help says which options are kept.
 func (c *contextCreateCmd) Help() string {
-	return "Every connection option on the command line (--connect, --username, --tcp-server-address, ...) is kept; those left out keep their defaults."
+	return "Every connection option on the command line (--connect, --username, --tcp-server-address, ...) is kept; " +
+		"those left out keep their defaults."
 }
 
 // Run keeps the options that were given.

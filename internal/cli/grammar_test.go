@@ -91,7 +91,8 @@ func TestReferenceNames(t *testing.T) {
 		"partition create", "p c", "p d", "segment delete", "seg d", "message send", "m s", "m p", "m f",
 		"consumer-offset get", "o g", "o s", "offset get", "consumer-group create", "g c", "g d", "g g", "g l",
 		"user create", "u c", "u d", "u g", "u l", "u n", "u s", "u pwd", "u p", "pat create", "pat delete", "pat list",
-		"client get", "c g", "c l", "cluster metadata", "cl m", "ping", "me", "stats", "options", "snapshot", "login", "li", "logout", "lo", "session status", "sess s",
+		"client get", "c g", "c l", "cluster metadata", "cl m", "ping", "me", "stats", "options", "snapshot",
+		"login", "li", "logout", "lo", "session status", "sess s",
 		"context list", "ctx l", "ctx u", "ctx d", "ctx s", "ctx c",
 	} {
 		node := parser.Model.Node
@@ -198,7 +199,8 @@ func TestComplete(t *testing.T) {
 		words string // "_" is the empty word
 		want  string
 	}{
-		{"_", "up server bench debug version stream topic partition segment message consumer consumer-offset consumer-group ping me stats client top cluster snapshot backup options user pat login logout session context completion"},
+		{"_", "up server bench debug version stream topic partition segment message consumer consumer-offset consumer-group " +
+			"ping me stats client top cluster snapshot backup options user pat login logout session context completion"},
 		{"str", "stream"},
 		{"s _", "create delete update get list purge"},
 		{"-q -u name topic g", "get"},

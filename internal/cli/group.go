@@ -25,7 +25,8 @@ type groupCreateCmd struct {
 
 // Run creates the group.
 func (c *groupCreateCmd) Run(inv *invocation) error {
-	inv.out.Executing("create consumer group with name: %s and ID auto incremented for topic with ID: %s and stream with ID: %s", c.Name, c.Topic, c.Stream)
+	inv.out.Executing("create consumer group with name: %s and ID auto incremented for topic with ID: %s and stream with ID: %s",
+		c.Name, c.Topic, c.Stream)
 	conn, err := inv.connect()
 	if err != nil {
 		return err
@@ -34,7 +35,9 @@ func (c *groupCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "create consumer group %q for %s", c.Name, c.topicArgs)
 	}
-	inv.out.Done(viewGroupDetails(g), "Consumer group with name: %s and ID auto incremented created for topic with ID: %s and stream with ID: %s", c.Name, c.Topic, c.Stream)
+	inv.out.Done(viewGroupDetails(g),
+		"Consumer group with name: %s and ID auto incremented created for topic with ID: %s and stream with ID: %s",
+		c.Name, c.Topic, c.Stream)
 	return nil
 }
 

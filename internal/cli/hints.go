@@ -37,7 +37,8 @@ func advice(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrInvalidOptionValue), errors.Is(err, wire.ErrUnsupportedOptionKey):
 		return "\"whippet options topic\" lists the options of a topic and what they take."
 	case errors.Is(err, wire.ErrInvalidTopicSize):
-		return "A topic has room for one segment at least, which is 1GiB unless segment_size says otherwise: give --max-topic-size 1GiB or more,\n" +
+		return "A topic has room for one segment at least, which is 1GiB unless segment_size says otherwise: " +
+			"give --max-topic-size 1GiB or more,\n" +
 			"or make the topic with smaller segments: --set segment_size=128MiB"
 	case node != nil && node.Name == "up" && strings.Contains(err.Error(), "address already in use"): // what the node said
 		return "Another program has this port: give --base-port another one, or 0 for any that is free."
@@ -174,7 +175,8 @@ func instead(node *kong.Node, err error) string {
 var otherWords = map[string]string{
 	"produce": "send", "publish": "send", "pub": "send", "consume": "poll", "subscribe": "poll", "sub": "poll", "read": "poll",
 	"tail": "poll", "ls": "list", "rm": "delete", "remove": "delete", "drop": "delete", "show": "get", "describe": "get", "info": "get",
-	"add": "create", "new": "create", "start": "up", "groups": "consumer-group", "group": "consumer-group", "beginning": "first", "earliest": "first", "latest": "last",
+	"add": "create", "new": "create", "start": "up", "groups": "consumer-group", "group": "consumer-group",
+	"beginning": "first", "earliest": "first", "latest": "last",
 	"limit": "count", "max": "count", "since": "timestamp",
 }
 

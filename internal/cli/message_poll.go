@@ -183,7 +183,8 @@ func (c *messagePollCmd) show(inv *invocation, polled *client.Polled, took time.
 	for m := range polled.PolledMessages.Messages() {
 		messages = append(messages, m)
 	}
-	inv.out.Line("Polled messages from topic with ID: %s and stream with ID: %s (from partition with ID: %d)", c.Topic, c.Stream, polled.PartitionID)
+	inv.out.Line("Polled messages from topic with ID: %s and stream with ID: %s (from partition with ID: %d)",
+		c.Topic, c.Stream, polled.PartitionID)
 	c.polled(inv, messages, took)
 	switch {
 	case file != nil:
@@ -338,13 +339,17 @@ func (c *messagePollCmd) consumer(ctx context.Context, conn *client.Client, r cl
 }
 
 // position is the offset of the first message that a strategy finds in a partition, or where the partition ended when there is none.
-func position(ctx context.Context, conn *client.Client, t topicArgs, partition uint32, from wire.PollingStrategy, count uint32) (uint64, error) {
+func position(
+	ctx context.Context, conn *client.Client, t topicArgs, partition uint32, from wire.PollingStrategy, count uint32,
+) (uint64, error) {
 	// The end comes first: a message that arrives between the two is then read, not passed.
 	end, err := endOf(ctx, conn, t, partition)
 	if err != nil {
 		return 0, err
 	}
-	p, err := conn.Poll(ctx, client.PollRequest{Stream: t.Stream.name(), Topic: t.Topic.name(), Partition: partition, Strategy: from, Count: count})
+	p, err := conn.Poll(ctx, client.PollRequest{
+		Stream: t.Stream.name(), Topic: t.Topic.name(), Partition: partition, Strategy: from, Count: count,
+	})
 	if err != nil {
 		return 0, err
 	}

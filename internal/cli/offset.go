@@ -62,7 +62,8 @@ func (c *offsetGetCmd) Run(inv *invocation) error {
 	}
 	o, err := conn.ConsumerOffset(inv.ctx, c.consumer(), c.Stream.name(), c.Topic.name(), c.Partition)
 	if errors.Is(err, client.ErrNotFound) && !errors.Is(err, wire.ErrPartitionNotFound) {
-		inv.out.NotFound("Consumer offset for %s with ID: %s for stream with ID: %s and topic with ID: %s and partition with ID: %d was not found",
+		inv.out.NotFound(
+			"Consumer offset for %s with ID: %s for stream with ID: %s and topic with ID: %s and partition with ID: %d was not found",
 			c.kind(), c.Consumer, c.Stream, c.Topic, c.Partition)
 		return nil
 	}
@@ -131,7 +132,8 @@ func (c *offsetDeleteCmd) Run(inv *invocation) error {
 	}); err != nil {
 		return failed(err, "delete the offset of %s %s on partition %d, %s", c.kind(), c.Consumer, c.Partition, c.topicArgs)
 	}
-	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Name: c.Consumer.String(), Partition: &c.Partition},
+	inv.out.Done(
+		deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Name: c.Consumer.String(), Partition: &c.Partition},
 		"Consumer offset for %s with ID: %s for stream with ID: %s and topic with ID: %s and partition with ID: %d deleted",
 		c.kind(), c.Consumer, c.Stream, c.Topic, c.Partition)
 	return nil

@@ -25,7 +25,10 @@ func TestParseHeaders(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
-	for _, bad := range []string{"a", "a:string", ":string:x", "a:colour:x", "a:int8:128", "a:int8:-129", "a:uint8:-1", "a:int64:x", "a:bool:perhaps", "a:float32:x", "a:string:x,a:string:y"} {
+	for _, bad := range []string{
+		"a", "a:string", ":string:x", "a:colour:x", "a:int8:128", "a:int8:-129", "a:uint8:-1",
+		"a:int64:x", "a:bool:perhaps", "a:float32:x", "a:string:x,a:string:y",
+	} {
 		if _, err := parseHeaders([]string{bad}); err == nil {
 			t.Errorf("%q is taken", bad)
 		}
@@ -41,7 +44,8 @@ func TestParseBoolHeader(t *testing.T) {
 
 func TestParsePermissions(t *testing.T) {
 	there := func(stream, topic string) (uint32, error) {
-		return map[string]uint32{"1": 1, "shop": 1, "1/2": 2, "1/orders": 2, "1/3": 3, "shop/orders": 2, "4": 4}[strings.TrimSuffix(stream+"/"+topic, "/")], nil
+		known := map[string]uint32{"1": 1, "shop": 1, "1/2": 2, "1/orders": 2, "1/3": 3, "shop/orders": 2, "4": 4}
+		return known[strings.TrimSuffix(stream+"/"+topic, "/")], nil
 	}
 	got, err := parsePermissions("m_srv,read_streams", []string{"1:m_str,p_msg#orders:r_top#3", "4"}, there)
 	if err != nil {
@@ -89,7 +93,8 @@ func TestMessageFile(t *testing.T) {
 	r := bytes.NewReader(file)
 	for i, want := range in {
 		m, n, err := readMessageFile(r)
-		if err != nil || m.ID != want.ID || string(m.Payload) != string(want.Payload) || string(m.HeadersBytes) != string(want.HeadersBytes) || m.OriginTimestamp != want.OriginTimestamp {
+		if err != nil || m.ID != want.ID || string(m.Payload) != string(want.Payload) ||
+			string(m.HeadersBytes) != string(want.HeadersBytes) || m.OriginTimestamp != want.OriginTimestamp {
 			t.Errorf("message %d: %+v (%d bytes), %v", i, m, n, err)
 		}
 	}
@@ -97,7 +102,8 @@ func TestMessageFile(t *testing.T) {
 		t.Errorf("at the end: %v", err)
 	}
 	for cut := 1; cut < 70; cut++ {
-		if _, _, err := readMessageFile(bytes.NewReader(file[:cut])); err == nil || errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		_, _, err := readMessageFile(bytes.NewReader(file[:cut]))
+		if err == nil || errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("cut at %d: %v", cut, err)
 		}
 	}
@@ -107,7 +113,8 @@ func TestMessageFile(t *testing.T) {
 }
 
 func TestEncryptionKey(t *testing.T) {
-	if key, err := encryptionKey("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="); err != nil || string(key) != "0123456789abcdef0123456789abcdef" {
+	key, err := encryptionKey("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=")
+	if err != nil || string(key) != "0123456789abcdef0123456789abcdef" {
 		t.Errorf("%q, %v", key, err)
 	}
 	if key, err := encryptionKey(""); err != nil || key != nil {

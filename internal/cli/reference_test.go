@@ -25,12 +25,16 @@ func TestCommandsOfTheReference(t *testing.T) {
 	node := whippettest.Start(t)
 	tcp := "--tcp-server-address " + node.Addr()
 	dir := t.TempDir()
-	env := map[string]string{"IGGY_HOME": filepath.Join(dir, "home"), "IGGY_USERNAME": "iggy", "IGGY_PASSWORD": "iggy", "WHIPPET_KEYRING": "off"}
+	env := map[string]string{
+		"IGGY_HOME": filepath.Join(dir, "home"), "IGGY_USERNAME": "iggy", "IGGY_PASSWORD": "iggy", "WHIPPET_KEYRING": "off",
+	}
 	run := func(name, line string) (string, int) {
-		args := strings.Fields(strings.NewReplacer("FILE", filepath.Join(dir, "messages"), "TRACE", filepath.Join(dir, "trace"), "DIR", dir).Replace(line))
+		paths := strings.NewReplacer("FILE", filepath.Join(dir, "messages"), "TRACE", filepath.Join(dir, "trace"), "DIR", dir)
+		args := strings.Fields(paths.Replace(line))
 		var out bytes.Buffer
 		code := Run(t.Context(), Process{
-			Name: name, Args: args, Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Version: "test", Getenv: func(k string) string { return env[k] },
+			Name: name, Args: args, Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Version: "test",
+			Getenv: func(k string) string { return env[k] },
 		})
 		return out.String(), code
 	}
@@ -68,7 +72,9 @@ func TestCommandsOfTheReference(t *testing.T) {
 	} {
 		over := "--transport " + transport + " " + address + " "
 		for _, c := range []struct{ line, want string }{
-			{"stream create " + transport, "created"}, {"topic create " + transport + " t 1 none", "created"}, {"message send " + transport + " t hello", "offset 0"},
+			{"stream create " + transport, "created"},
+			{"topic create " + transport + " t 1 none", "created"},
+			{"message send " + transport + " t hello", "offset 0"},
 			{"message poll " + transport + " t 0 -f", "hello"}, {"login", "Successfully logged into"}, {"stream get " + transport, transport},
 			{"session status", "Yes"}, {"logout", "Successfully logged out"}, {"session status", "No"}, {"ping", "Ping sequence id: 1"},
 		} {
@@ -88,7 +94,8 @@ func TestCommandsOfTheReference(t *testing.T) {
 	} {
 		var b bytes.Buffer
 		Run(t.Context(), Process{
-			Args: append([]string{completeCommand, "--tcp-server-address", node.Addr()}, strings.Split(c.words, " ")...), Stdin: strings.NewReader(""), Stdout: &b, Stderr: &b,
+			Args:  append([]string{completeCommand, "--tcp-server-address", node.Addr()}, strings.Split(c.words, " ")...),
+			Stdin: strings.NewReader(""), Stdout: &b, Stderr: &b,
 			Getenv: func(k string) string { return env[k] },
 		})
 		var got []string

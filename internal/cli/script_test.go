@@ -41,7 +41,8 @@ func withPlainProgram(m *testing.M) int {
 		panic(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	build := exec.Command("go", "build", "-ldflags=-X main.version=test", "-o", filepath.Join(dir, "whippet"), "github.com/whippetmq/whippet/cmd/whippet")
+	build := exec.Command("go", "build", "-ldflags=-X main.version=test", "-o", filepath.Join(dir, "whippet"),
+		"github.com/whippetmq/whippet/cmd/whippet")
 	if out, err := build.CombinedOutput(); err != nil {
 		panic(fmt.Sprintf("build the program: %v\n%s", err, out))
 	}

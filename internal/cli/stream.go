@@ -72,7 +72,8 @@ func (c *streamUpdateCmd) Run(inv *invocation) error {
 	if err := conn.UpdateStream(inv.ctx, c.Stream.name(), string(c.Name)); err != nil {
 		return failed(err, "update stream %s", c.Stream)
 	}
-	inv.out.Done(updated{Updated: true, Stream: c.Stream.String(), Name: string(c.Name)}, "Stream with ID: %s updated name: %s", c.Stream, c.Name)
+	inv.out.Done(updated{Updated: true, Stream: c.Stream.String(), Name: string(c.Name)},
+		"Stream with ID: %s updated name: %s", c.Stream, c.Name)
 	return nil
 }
 

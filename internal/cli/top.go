@@ -175,7 +175,11 @@ func compare(before, now *look) *topView {
 	}
 	// What moves comes first.
 	slices.SortStableFunc(v.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(value(b.Appended), value(a.Appended)), cmp.Compare(value(b.Lag), value(a.Lag)))
+		return cmp.Or(
+			cmp.Compare(b.Leaderless, a.Leaderless),
+			cmp.Compare(value(b.Appended), value(a.Appended)),
+			cmp.Compare(value(b.Lag), value(a.Lag)),
+		)
 	})
 	return v
 }
@@ -430,7 +434,8 @@ func took(us *uint64) string {
 		return "-"
 	}
 	d := time.Duration(*us) * time.Microsecond
-	for _, unit := range []time.Duration{time.Second, 100 * time.Millisecond, 10 * time.Millisecond, time.Millisecond, 100 * time.Microsecond} {
+	steps := []time.Duration{time.Second, 100 * time.Millisecond, 10 * time.Millisecond, time.Millisecond, 100 * time.Microsecond}
+	for _, unit := range steps {
 		if d >= unit {
 			return d.Round(unit / 100).String()
 		}

@@ -13,7 +13,8 @@ func TestTop(t *testing.T) {
 	sends := func(fast, all uint64) []uint64 { return []uint64{0, fast, fast, all, all} }
 	looks := [2]look{{at: time.Unix(100, 0)}, {at: time.Unix(102, 0)}}
 	looks[0].nodes = &wire.NodeActivities{Nodes: []wire.NodeActivity{
-		{NodeState: wire.NodeState{Name: "a", Reachable: true, StartCounter: 1}, Figures: &wire.NodeFigures{ReceivedMessages: 1000, CPU: 5e6, Sends: sends(900, 1000)}},
+		{NodeState: wire.NodeState{Name: "a", Reachable: true, StartCounter: 1},
+			Figures: &wire.NodeFigures{ReceivedMessages: 1000, CPU: 5e6, Sends: sends(900, 1000)}},
 		{NodeState: wire.NodeState{Name: "b", Reachable: true, StartCounter: 1}, Figures: &wire.NodeFigures{ReceivedMessages: 500}},
 		{NodeState: wire.NodeState{Name: "c", Reachable: true, StartCounter: 1}, Figures: &wire.NodeFigures{}},
 	}}
@@ -21,13 +22,18 @@ func TestTop(t *testing.T) {
 		{NodeState: wire.NodeState{Name: "a", Role: wire.RoleLeader, Reachable: true, StartCounter: 1}, Figures: &wire.NodeFigures{
 			ReceivedMessages: 3000, DeliveredMessages: 9, CPU: 6e6, Memory: 2e6, Primaries: 3, Sends: sends(990, 1100),
 		}},
-		{NodeState: wire.NodeState{Name: "b", Role: wire.RoleFollower, Reachable: true, StartCounter: 2}, Figures: &wire.NodeFigures{ReceivedMessages: 100}},
+		{NodeState: wire.NodeState{Name: "b", Role: wire.RoleFollower, Reachable: true, StartCounter: 2},
+			Figures: &wire.NodeFigures{ReceivedMessages: 100}},
 		{NodeState: wire.NodeState{Name: "c", StartCounter: 1}},
 	}}
-	looks[0].streams = []wire.StreamActivity{{Name: "s", Topics: []wire.TopicActivity{{ID: 1, Name: "quiet", Readable: true}, {ID: 2, Name: "busy", Readable: true, Appended: 50}}}}
+	looks[0].streams = []wire.StreamActivity{{Name: "s", Topics: []wire.TopicActivity{
+		{ID: 1, Name: "quiet", Readable: true},
+		{ID: 2, Name: "busy", Readable: true, Appended: 50},
+	}}}
 	looks[1].streams = []wire.StreamActivity{{Name: "s", Topics: []wire.TopicActivity{
 		{ID: 1, Name: "quiet", Readable: true}, {ID: 3, Name: "hidden"},
-		{ID: 2, Name: "busy\x1b", Readable: true, Appended: 250, Messages: 40, Bytes: 1500, Groups: []wire.GroupActivity{{Name: "g", Behind: 7}, {Name: "h", Behind: 1}}},
+		{ID: 2, Name: "busy\x1b", Readable: true, Appended: 250, Messages: 40, Bytes: 1500,
+			Groups: []wire.GroupActivity{{Name: "g", Behind: 7}, {Name: "h", Behind: 1}}},
 		{ID: 4, Name: "headless", Readable: true, Primaries: []uint32{0, wire.NoNode}},
 	}}}
 	got := strings.Join(compare(&looks[0], &looks[1]).lines([]float64{0, 525, 1050}, 17), "\n")

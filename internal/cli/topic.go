@@ -71,7 +71,8 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("topic with name: %s, ID auto incremented, partitions count: %d, compression algorithm: %s, message expiry: %s, max topic size: %s in stream with ID: %s",
+	what := fmt.Sprintf("topic with name: %s, ID auto incremented, partitions count: %d, compression algorithm: %s, "+
+		"message expiry: %s, max topic size: %s in stream with ID: %s",
 		c.Name, c.Partitions, compression, units.Expiry(expiry), units.SizeLimit(size), c.Stream)
 	inv.out.Executing("create %s", what)
 	conn, err := inv.connect()
@@ -200,7 +201,8 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("topic with ID: %s with new name: %s, updated compression algorithm: %s, message expiry: %s, max topic size: %s in stream with ID: %s",
+	what := fmt.Sprintf("topic with ID: %s with new name: %s, updated compression algorithm: %s, "+
+		"message expiry: %s, max topic size: %s in stream with ID: %s",
 		c.Topic, c.Name, compression, units.Expiry(expiry), units.SizeLimit(size), c.Stream)
 	if !released {
 		what = c.topicArgs.String()
@@ -334,8 +336,10 @@ func (c *topicListCmd) Run(inv *invocation) error {
 		})
 	}
 	inv.out.Sheet(output.Sheet{
-		Header: []string{"ID", "Created", "Name", "Size (B)", "Max Topic Size (B)", "Compression", "Message Expiry (s)", "Messages Count", "Partitions Count"},
-		Rows:   rows, Doc: views, List: c.list(),
+		Header: []string{
+			"ID", "Created", "Name", "Size (B)", "Max Topic Size (B)", "Compression", "Message Expiry (s)", "Messages Count", "Partitions Count",
+		},
+		Rows: rows, Doc: views, List: c.list(),
 	})
 	return nil
 }

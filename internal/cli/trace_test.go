@@ -11,7 +11,8 @@ import (
 	"github.com/whippetmq/whippet/client"
 )
 
-// TestPatience: whoever dials the port of something else, which ends the connection without an answer, is told that the command tries again.
+// TestPatience: whoever dials the port of something else, which ends the connection without an answer, is told
+// that the command tries again.
 func TestPatience(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

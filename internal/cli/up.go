@@ -122,7 +122,8 @@ func (c *upCmd) check() error {
 		return badUsage("--base-port is %d: %d nodes need the ports up to %d, and %d is the last there is", c.BasePort, c.Nodes, last, maxPort)
 	}
 	if v := serverVariable(os.Environ()); v != "" {
-		return fmt.Errorf("%s is set, and the nodes of whippet up have a configuration of their own, so that a restart from another shell finds the same: unset it, or start a node with whippet server", v)
+		return fmt.Errorf("%s is set, and the nodes of whippet up have a configuration of their own, "+
+			"so that a restart from another shell finds the same: unset it, or start a node with whippet server", v)
 	}
 	if err := c.checkReadyFile(); err != nil {
 		return err
@@ -311,7 +312,8 @@ func (c *upCmd) wait(inv *invocation, nodes []*localnode.Node) error {
 		case <-inv.ctx.Done():
 			running = false
 		case e := <-ends:
-			_, _ = fmt.Fprintf(inv.Stderr, "%s ended (%v); its log is %s. Start it again with:\n\n    %s\n\nCtrl-C ends this command and the restarted node.\n",
+			_, _ = fmt.Fprintf(inv.Stderr,
+				"%s ended (%v); its log is %s. Start it again with:\n\n    %s\n\nCtrl-C ends this command and the restarted node.\n",
 				c.nodeTitle(e.node), e.err, e.node.Log(), e.node.Restart())
 		}
 	}

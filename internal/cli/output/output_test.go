@@ -67,7 +67,8 @@ func TestPrinterModes(t *testing.T) {
 		{"json wins over quiet", true, true, func(p *Printer) { p.Done(doc, "Created") }, "{\"name\":\"a<b\"}\n"},
 		{"not found", false, false, func(p *Printer) { p.NotFound("Stream %q was not found", "x") }, "Stream \"x\" was not found\n"},
 		{"not found as json", false, true, func(p *Printer) { p.NotFound("x") }, "null\n"},
-		{"empty with a line", false, false, func(p *Printer) { p.Sheet(Sheet{Header: []string{"ID"}, None: "No streams found!"}) }, "No streams found!\n"},
+		{"empty with a line", false, false, func(p *Printer) { p.Sheet(Sheet{Header: []string{"ID"}, None: "No streams found!"}) },
+			"No streams found!\n"},
 		{"empty list", false, false, func(p *Printer) { p.Sheet(Sheet{Header: []string{"ID"}, List: true}) }, ""},
 		{"always", true, true, func(p *Printer) { p.Always("token") }, "token\n"},
 	} {
