@@ -151,7 +151,10 @@ func (l *loader) nodes() []Node {
 func (l *loader) issuers() []TrustedIssuer {
 	var out []TrustedIssuer
 	for _, e := range l.elements("http.jwt.trusted_issuers") {
-		t := TrustedIssuer{Issuer: e.text("issuer"), JWKSURL: e.text("jwks_url"), Audience: e.text("audience"), UserID: uint32(e.number("user_id", 1, 1<<32-1, true))}
+		t := TrustedIssuer{
+			Issuer: e.text("issuer"), JWKSURL: e.text("jwks_url"), Audience: e.text("audience"),
+			UserID: uint32(e.number("user_id", 1, 1<<32-1, true)),
+		}
 		if t.Issuer == "" {
 			e.bad("issuer", "the issuer's URL")
 		}

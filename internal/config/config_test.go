@@ -137,7 +137,9 @@ func TestProblemsNameTheKey(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	text := "[tcp]\nadress = \"127.0.0.1:1\"\n[memory_pool]\nenabled = false\nsize = \"4 GiB\"\n[system]\npath = \"older\"\n[system.logging]\nlevel = \"warn\"\n[[cluster.nodes]]\nname = \"a\"\nip = \"127.0.0.1\"\nreplica_id = 0\nports = { tcp = 1, tcp_replica = 2 }\nnmae = 1\n"
+	text := "[tcp]\nadress = \"127.0.0.1:1\"\n[memory_pool]\nenabled = false\nsize = \"4 GiB\"\n" +
+		"[system]\npath = \"older\"\n[system.logging]\nlevel = \"warn\"\n" +
+		"[[cluster.nodes]]\nname = \"a\"\nip = \"127.0.0.1\"\nreplica_id = 0\nports = { tcp = 1, tcp_replica = 2 }\nnmae = 1\n"
 	c, rep, err := load(t, text, "IGGY_TCP_ADRESS=1", "IGGY_TEST_X=1", "IGGY_SYSTEM_SHARDING_PIN_CORES=false", "IGGY_METADATA_JOURNAL_SLOTS=1")
 	if err != nil {
 		t.Fatal(err)

@@ -25,7 +25,8 @@ func Configures(variable string) bool {
 		return ok && !slices.Contains(ofTools, rest)
 	}
 	name := theirs + rest
-	if slices.Contains([]string{"IGGY_CONFIG_PATH", "IGGY_ENV_PATH", "IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD", "IGGY_DISPLAY_CONFIG"}, name) {
+	direct := []string{"IGGY_CONFIG_PATH", "IGGY_ENV_PATH", "IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD", "IGGY_DISPLAY_CONFIG"}
+	if slices.Contains(direct, name) {
 		return true
 	}
 	for t := range tables {
@@ -122,7 +123,8 @@ func (l *loader) variables(env map[string]string) {
 	arrays := map[string][]any{}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		v, spelled := env[name], l.spelled[name]
-		if slices.Contains(notConfiguration, name) || slices.ContainsFunc(notConfigurationPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
+		if slices.Contains(notConfiguration, name) ||
+			slices.ContainsFunc(notConfigurationPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
 			continue
 		}
 		if path, ok := byName[name]; ok {

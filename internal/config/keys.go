@@ -248,21 +248,28 @@ func table() []key {
 		dur("personal_access_token.cleaner.interval", func(c *Config) *time.Duration { return &c.Tokens.CleanerInterval }).idly(),
 		num("metadata.clients_table_max", func(c *Config) *int64 { return &c.Metadata.MaxClients }, 2, 65536),
 		num("metadata.partitions_max", func(c *Config) *int64 { return &c.Metadata.MaxPartitions }, 0, 1<<30),
-		flag("partition.validate_checksum", func(c *Config) *bool { return &c.Partition.ValidateChecksum }).idly().formerly("system.partition.validate_checksum"),
+		flag("partition.validate_checksum", func(c *Config) *bool { return &c.Partition.ValidateChecksum }).idly().
+			formerly("system.partition.validate_checksum"),
 		num("partition.consumer_offsets_max", func(c *Config) *int64 { return &c.Partition.MaxConsumerOffsets }, 1, 262144),
 		num("partition.dedup_clients_max", func(c *Config) *int64 { return &c.Partition.MaxDedupClients }, 1, 65536),
 		cpuAllocation().formerly("system.sharding.cpu_allocation"),
-		dur("sharding.shutdown_drain_timeout", func(c *Config) *time.Duration { return &c.Sharding.DrainTimeout }, above()).formerly("system.sharding.shutdown_drain_timeout"),
+		dur("sharding.shutdown_drain_timeout", func(c *Config) *time.Duration { return &c.Sharding.DrainTimeout }, above()).
+			formerly("system.sharding.shutdown_drain_timeout"),
 
-		str("logging.path", "a directory, relative to path", func(c *Config) *string { return &c.Logging.Path }, notEmpty()).formerly("system.logging.path"),
+		str("logging.path", "a directory, relative to path", func(c *Config) *string { return &c.Logging.Path }, notEmpty()).
+			formerly("system.logging.path"),
 		logLevel().formerly("system.logging.level"),
 		str("logging.format", "", func(c *Config) *string { return &c.Logging.Format }, oneOf("text", "json")),
 		flag("logging.file_enabled", func(c *Config) *bool { return &c.Logging.FileEnabled }).formerly("system.logging.file_enabled"),
-		size("logging.max_file_size", func(c *Config) *ByteSize { return &c.Logging.MaxFileSize }, 0, unlimited).formerly("system.logging.max_file_size"),
-		size("logging.max_total_size", func(c *Config) *ByteSize { return &c.Logging.MaxTotalSize }, 0, unlimited).formerly("system.logging.max_total_size"),
-		dur("logging.rotation_check_interval", func(c *Config) *time.Duration { return &c.Logging.RotationCheck }, atLeast(time.Second)).idly().formerly("system.logging.rotation_check_interval"),
+		size("logging.max_file_size", func(c *Config) *ByteSize { return &c.Logging.MaxFileSize }, 0, unlimited).
+			formerly("system.logging.max_file_size"),
+		size("logging.max_total_size", func(c *Config) *ByteSize { return &c.Logging.MaxTotalSize }, 0, unlimited).
+			formerly("system.logging.max_total_size"),
+		dur("logging.rotation_check_interval", func(c *Config) *time.Duration { return &c.Logging.RotationCheck }, atLeast(time.Second)).idly().
+			formerly("system.logging.rotation_check_interval"),
 		dur("logging.retention", func(c *Config) *time.Duration { return &c.Logging.Retention }).formerly("system.logging.retention"),
-		dur("logging.sysinfo_print_interval", func(c *Config) *time.Duration { return &c.Logging.SysinfoInterval }).formerly("system.logging.sysinfo_print_interval"),
+		dur("logging.sysinfo_print_interval", func(c *Config) *time.Duration { return &c.Logging.SysinfoInterval }).
+			formerly("system.logging.sysinfo_print_interval"),
 		flag("encryption.enabled", func(c *Config) *bool { return &c.Crypt.Enabled }).formerly("system.encryption.enabled"),
 		str("encryption.key", "", func(c *Config) *string { return &c.Crypt.Key }, encryptionKey()).secretly().formerly("system.encryption.key"),
 		str("encryption.key_file", "a file", func(c *Config) *string { return &c.Crypt.KeyFile }),
@@ -404,7 +411,10 @@ var removed = map[string]string{
 }
 
 // notConfiguration are IGGY_* variables that are no keys.
-var notConfiguration = []string{"IGGY_CONFIG_PATH", "IGGY_ENV_PATH", "IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD", "IGGY_SHARD_RUNTIME_CAPACITY", "IGGY_DISPLAY_CONFIG", "IGGY_CI_BUILD"}
+var notConfiguration = []string{
+	"IGGY_CONFIG_PATH", "IGGY_ENV_PATH", "IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD",
+	"IGGY_SHARD_RUNTIME_CAPACITY", "IGGY_DISPLAY_CONFIG", "IGGY_CI_BUILD",
+}
 
 // ofTools are the rests of names of variables that a server leaves to the command line and the tests.
 var ofTools = []string{"HOME", "USERNAME", "PASSWORD", "CONNECT", "KEYRING", "FLAGS", "SLOW", "SEED"}

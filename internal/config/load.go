@@ -499,7 +499,8 @@ func (l *loader) build() *Config {
 	c.HTTP.JWT.TrustedIssuers = l.issuers()
 	if len(l.inert) > 0 {
 		slices.Sort(l.inert)
-		l.rep.note(slog.LevelWarn, "configuration keys have no effect: this server works in another way there", "keys", strings.Join(slices.Compact(l.inert), ", "))
+		l.rep.note(slog.LevelWarn, "configuration keys have no effect: this server works in another way there",
+			"keys", strings.Join(slices.Compact(l.inert), ", "))
 	}
 	return c
 }

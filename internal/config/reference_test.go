@@ -239,7 +239,8 @@ func TestKeysOfTheReference(t *testing.T) {
 			case err != nil:
 				t.Errorf("%s = %s (%s): %v", row.key, row.other, how, err)
 			case row.becomes == idle:
-				if log := notes(rep); warnings != 1 || !strings.Contains(log, "have no effect") || !strings.Contains(log, strings.TrimPrefix(row.key, "system.")) {
+				log := notes(rep)
+				if warnings != 1 || !strings.Contains(log, "have no effect") || !strings.Contains(log, strings.TrimPrefix(row.key, "system.")) {
 					t.Errorf("%s = %s (%s): it does not say that nothing comes of it:\n%s", row.key, row.other, how, log)
 				}
 			case warnings != 0:
@@ -272,7 +273,8 @@ func TestFilesOfTheReference(t *testing.T) {
 // Variables of the process win over those of .env, and this program's prefix over the reference's wherever it stands.
 func TestPrefixes(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, ".env"), []byte("WHIPPET_PATH=d\nIGGY_CLUSTER_NAME=e\nWHIPPET_TCP_ADDRESS=127.0.0.1:5\n"), 0o600); err != nil {
+	dotenv := []byte("WHIPPET_PATH=d\nIGGY_CLUSTER_NAME=e\nWHIPPET_TCP_ADDRESS=127.0.0.1:5\n")
+	if err := os.WriteFile(filepath.Join(dir, ".env"), dotenv, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c, rep, err := Load(Options{Dir: dir, Environ: []string{
