@@ -74,9 +74,11 @@ type groupActivity struct {
 func viewTopicActivity(a *wire.TopicActivities) any {
 	return each(a.Streams, func(s *wire.StreamActivity) streamActivity {
 		return streamActivity{s.ID, s.Name, each(s.Topics, func(t *wire.TopicActivity) topicActivity {
-			v := topicActivity{ID: t.ID, Name: t.Name, Primaries: each(t.Primaries, func(node *uint32) int { return int(int32(*node)) })} // NoNode is -1
+			primaries := each(t.Primaries, func(node *uint32) int { return int(int32(*node)) }) // NoNode is -1
+			v := topicActivity{ID: t.ID, Name: t.Name, Primaries: primaries}
 			if t.Readable {
-				v.Figures = &topicFigures{t.Messages, t.Bytes, t.Appended, each(t.Groups, func(g *wire.GroupActivity) groupActivity { return groupActivity(*g) })}
+				groups := each(t.Groups, func(g *wire.GroupActivity) groupActivity { return groupActivity(*g) })
+				v.Figures = &topicFigures{t.Messages, t.Bytes, t.Appended, groups}
 			}
 			return v
 		})}

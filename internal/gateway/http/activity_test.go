@@ -25,7 +25,8 @@ func TestActivity(t *testing.T) {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
-	if a.at("nodes", 0, "role") != "leader" || a.at("nodes", 0, "figures", "memory") == json.Number("0") || a.at("node") != a.at("nodes", 0, "name") {
+	if a.at("nodes", 0, "role") != "leader" || a.at("nodes", 0, "figures", "memory") == json.Number("0") ||
+		a.at("node") != a.at("nodes", 0, "name") {
 		t.Errorf("%s", a.body)
 	}
 	const rest = `,{"id":1,"name":"empty","topics":[]}]`

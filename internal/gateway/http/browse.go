@@ -55,7 +55,8 @@ func browse(c *call) error {
 	b := browser{
 		c: c, count: int(c.query("count", 31, 50)), preview: int(c.query("preview", 31, 1024)), deadline: time.Now().Add(browseTime),
 		q: wire.PollMessages{
-			Consumer: wire.SingleConsumer(wire.ID(0)), Stream: c.stream(), Topic: c.topic(), Partition: wire.SomePartition(uint32(c.query("partition_id", 32, 0))),
+			Consumer: wire.SingleConsumer(wire.ID(0)), Stream: c.stream(), Topic: c.topic(),
+			Partition: wire.SomePartition(uint32(c.query("partition_id", 32, 0))),
 		},
 	}
 	if b.count < 1 || b.count > browseMost {
@@ -134,7 +135,8 @@ func (b *browser) visit(from wire.PollingStrategy, count uint64, f func(*wire.Me
 
 // over reports whether it is enough for one answer.
 func (b *browser) over() bool {
-	return len(b.found) >= b.count || b.scanned >= browseScanned || b.read >= browseRead || time.Now().After(b.deadline) || b.c.r.Context().Err() != nil
+	return len(b.found) >= b.count || b.scanned >= browseScanned || b.read >= browseRead ||
+		time.Now().After(b.deadline) || b.c.r.Context().Err() != nil
 }
 
 // step is how many messages to read at once.

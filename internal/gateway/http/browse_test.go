@@ -76,7 +76,8 @@ func TestSearchOfMessages(t *testing.T) {
 			t.Errorf("%s: %q, next %d, more %v; want %q, %d, %v", c.query, offsets, next, more, c.offsets, c.next, c.more)
 		}
 	}
-	if a := root.want(200, search+"from=0&count=1&preview=3", ""); a.at("messages", 0, "payload") != "YSBu" || a.at("messages", 0, "payload_length") != json.Number("8") {
+	if a := root.want(200, search+"from=0&count=1&preview=3", ""); a.at("messages", 0, "payload") != "YSBu" ||
+		a.at("messages", 0, "payload_length") != json.Number("8") {
 		t.Errorf("%s", a.body)
 	}
 	for _, query := range []string{"count=0", "count=501", "hex=0", "from=1&before=2", "from=x"} {
@@ -84,7 +85,8 @@ func TestSearchOfMessages(t *testing.T) {
 	}
 	root.want(404, "GET /streams/s/topics/x/messages/search", "")
 	root.want(404, "GET /streams/s/topics/t/messages/search?partition_id=9", "")
-	if offset := root.do("GET /streams/s/topics/t/consumer-offsets?consumer_id=0&partition_id=1", ""); offset.status != 404 && string(offset.body) != "null" {
+	offset := root.do("GET /streams/s/topics/t/consumer-offsets?consumer_id=0&partition_id=1", "")
+	if offset.status != 404 && string(offset.body) != "null" {
 		t.Errorf("a search stored an offset: %s", offset.body)
 	}
 }

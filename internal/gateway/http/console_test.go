@@ -67,7 +67,8 @@ func TestConsoleIsOffered(t *testing.T) {
 	}
 }
 
-// The page is whole: each module that one imports is there, and loaded with the page. It asks no other host for anything, and makes no markup of text.
+// The page is whole: each module that one imports is there, and loaded with the page.
+// It asks no other host for anything, and makes no markup of text.
 func TestConsoleIsWhole(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("console/*")

@@ -188,7 +188,8 @@ type found struct {
 
 func (r *reset) position(partition uint32, from wire.PollingStrategy) (at found, err error) {
 	q := &wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: r.stream, Topic: r.topic, Partition: wire.SomePartition(partition), Strategy: from, Count: 1,
+		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: r.stream, Topic: r.topic, Partition: wire.SomePartition(partition),
+		Strategy: from, Count: 1,
 	}
 	var out broker.Polled
 	defer out.Release()

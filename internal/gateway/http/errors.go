@@ -27,10 +27,13 @@ type problem struct {
 func (e *problem) Error() string { return e.reason }
 
 var (
-	errAbsent         = &problem{http.StatusNotFound, "not_found", "Resource not found"}
-	errNotPrimary     = &problem{http.StatusServiceUnavailable, "not_primary", "this node does not lead the metadata, nor know the address of the one that does"}
-	errProduceTimeout = &problem{http.StatusGatewayTimeout, "produce_timeout", "the messages were not confirmed in time; they may be stored yet"}
-	errOffsetTimeout  = &problem{http.StatusGatewayTimeout, "offset_write_timeout", "the offset was not confirmed in time; it may be stored yet"}
+	errAbsent     = &problem{http.StatusNotFound, "not_found", "Resource not found"}
+	errNotPrimary = &problem{http.StatusServiceUnavailable, "not_primary",
+		"this node does not lead the metadata, nor know the address of the one that does"}
+	errProduceTimeout = &problem{http.StatusGatewayTimeout, "produce_timeout",
+		"the messages were not confirmed in time; they may be stored yet"}
+	errOffsetTimeout = &problem{http.StatusGatewayTimeout, "offset_write_timeout",
+		"the offset was not confirmed in time; it may be stored yet"}
 )
 
 // fail answers with an error.

@@ -55,7 +55,8 @@ func TestLimitOfAllBodies(t *testing.T) {
 			t.Fatal(err)
 		}
 		open = append(open, nc)
-		_, _ = fmt.Fprintf(nc, "POST /streams HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n{", root.token, 256<<20)
+		_, _ = fmt.Fprintf(nc, "POST /streams HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"+
+			"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n{", root.token, 256<<20)
 		if a := root.do("PUT /streams/s", `{"name":"s"}`); a.status == 503 {
 			if !strings.Contains(string(a.body), "account http") {
 				t.Errorf("the refusal does not say for want of what: %s", a.body)
@@ -80,7 +81,8 @@ func TestAmbiguousRequests(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	for _, head := range []string{
-		"Content-Length: 5\r\nContent-Length: 6\r\n", "Transfer-Encoding: chunked, identity\r\n", "Transfer-Encoding: xchunked\r\n", "Content-Length: +5\r\n",
+		"Content-Length: 5\r\nContent-Length: 6\r\n", "Transfer-Encoding: chunked, identity\r\n",
+		"Transfer-Encoding: xchunked\r\n", "Content-Length: +5\r\n",
 		"Content-Length : 5\r\n", "X: " + strings.Repeat("x", 1<<17) + "\r\n",
 	} {
 		nc, err := net.Dial("tcp", strings.TrimPrefix(c.url, "http://"))
@@ -111,17 +113,20 @@ func TestCORS(t *testing.T) {
 	}
 	c := start(t)
 	a := preflight(c, "https://a.example")
-	if a.status != 200 || a.header.Get("Access-Control-Allow-Origin") != "*" || a.header.Get("Access-Control-Allow-Methods") != "GET,POST,PUT,DELETE" ||
+	if a.status != 200 || a.header.Get("Access-Control-Allow-Origin") != "*" ||
+		a.header.Get("Access-Control-Allow-Methods") != "GET,POST,PUT,DELETE" ||
 		a.header.Get("Access-Control-Allow-Headers") != "content-type,authorization" {
 		t.Errorf("%d %v", a.status, a.header)
 	}
-	if a := c.do("GET /streams", ""); a.status != 401 || a.header.Get("Access-Control-Allow-Origin") != "*" || a.header.Get("Access-Control-Expose-Headers") != "iggy-view" {
+	if a := c.do("GET /streams", ""); a.status != 401 || a.header.Get("Access-Control-Allow-Origin") != "*" ||
+		a.header.Get("Access-Control-Expose-Headers") != "iggy-view" {
 		t.Errorf("%d %v", a.status, a.header)
 	}
 	c = start(t, func(c *server.Config) {
 		c.HTTP.CORS.AllowedOrigins, c.HTTP.CORS.AllowCredentials = []string{" https://a.example ", ""}, true
 	})
-	if a := preflight(c, "https://a.example"); a.header.Get("Access-Control-Allow-Origin") != "https://a.example" || a.header.Get("Access-Control-Allow-Credentials") != "true" {
+	if a := preflight(c, "https://a.example"); a.header.Get("Access-Control-Allow-Origin") != "https://a.example" ||
+		a.header.Get("Access-Control-Allow-Credentials") != "true" {
 		t.Errorf("%v", a.header)
 	}
 	for _, origin := range []string{"https://b.example", ""} {
@@ -153,7 +158,10 @@ func TestTLS(t *testing.T) {
 	c := start(t, func(c *server.Config) { c.HTTP.TLS.Enabled, c.HTTP.TLS.CertFile, c.HTTP.TLS.KeyFile = true, cert, key })
 	c.url = strings.Replace(c.url, "http:", "https:", 1)
 	for _, protocol := range []int{1, 2} {
-		tr := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: protocol == 2} //nolint:gosec // a certificate of this test
+		tr := &http.Transport{
+			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // a certificate of this test
+			ForceAttemptHTTP2: protocol == 2,
+		}
 		c.http = &http.Client{Transport: tr}
 		resp, err := c.http.Get(c.url + "/ping")
 		if err != nil {

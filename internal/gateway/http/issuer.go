@@ -36,7 +36,9 @@ const (
 )
 
 // keyPairMethods are those of foreign tokens. Ours are signed with a secret, so that neither can pass for the other.
-var keyPairMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"} //nolint:gochecknoglobals // a table
+//
+//nolint:gochecknoglobals // a table
+var keyPairMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"}
 
 // signedByKeyPair looks at what a token says of itself.
 func signedByKeyPair(token string) bool {

@@ -37,14 +37,16 @@ func TestMessages(t *testing.T) {
 	a.is(`{"partition_id":1,"current_offset":3,"count":2,"messages":[` + message("7", 0, 21, 5, "aGVsbG8=", headers) + `,` +
 		message("340282366920938463463374607431768211455", 1, 0, 1, "eA==", "[]") + `]}`)
 	a = root.want(200, "GET"+messages+"?consumer_id=me&partition_id=1&kind=last&count=2", "")
-	if a.at("messages", 0, "header", "id") != json.Number("2040782911132661522235942288014082135") || a.at("messages", 1, "header", "id") == json.Number("0") {
+	if a.at("messages", 0, "header", "id") != json.Number("2040782911132661522235942288014082135") ||
+		a.at("messages", 1, "header", "id") == json.Number("0") {
 		t.Errorf("%s", a.body)
 	}
 	for _, c := range []struct {
 		query string
 		count int
 	}{
-		{"kind=first", 4}, {"kind=o&value=3", 1}, {"value=9", 0}, {"kind=timestamp&value=1", 4}, {"kind=next&count=3", 3}, {"kind=n&count=3&auto_commit=true", 3}, {"kind=next", 1},
+		{"kind=first", 4}, {"kind=o&value=3", 1}, {"value=9", 0}, {"kind=timestamp&value=1", 4},
+		{"kind=next&count=3", 3}, {"kind=n&count=3&auto_commit=true", 3}, {"kind=next", 1},
 	} {
 		if a := root.want(200, "GET"+messages+"?consumer_id=c&partition_id=1&"+c.query, ""); fmt.Sprint(a.at("count")) != fmt.Sprint(c.count) {
 			t.Errorf("%s: %s, want %d", c.query, a.body, c.count)

@@ -77,13 +77,15 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_delivered_messages_total", "Messages that this node gave to consumers.", f.Delivered.Messages)
 	out.count("whippet_delivered_bytes_total", "Bytes of these.", f.Delivered.Bytes)
 	for _, x := range f.Commands {
-		out.durations("whippet_request_duration_seconds", "Time from a request to its answer, but for HTTP; polls may have waited for messages.", x.Took, "command", x.Name)
+		out.durations("whippet_request_duration_seconds",
+			"Time from a request to its answer, but for HTTP; polls may have waited for messages.", x.Took, "command", x.Name)
 	}
 	for i := range f.Memory {
 		a := &f.Memory[i]
 		out.gauge("whippet_memory_used_bytes", "What an account of memory holds.", float64(a.Used()), "account", a.Name())
 		out.gauge("whippet_memory_limit_bytes", "What it may hold.", float64(a.Size), "account", a.Name())
-		out.count("whippet_memory_full_total", "How often something had to wait or was refused as busy for want of room.", a.Full(), "account", a.Name())
+		out.count("whippet_memory_full_total", "How often something had to wait or was refused as busy for want of room.",
+			a.Full(), "account", a.Name())
 	}
 	out.gauge("whippet_held_requests", "Requests that wait for a primary or are on their way to one.", float64(f.Held))
 	out.gauge("whippet_waiting_polls", "Polls that wait for messages.", float64(f.Parked))
@@ -101,7 +103,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	r := b.Readiness()
 	out.gauge("whippet_ready", "1 when the node may take traffic, as /readyz says.", number(r.Ready))
 	for _, x := range broker.Conditions() {
-		out.gauge("whippet_replicas", "Replicas of partitions on this node, by their condition.", float64(r.Conditions[x]), "condition", string(x))
+		out.gauge("whippet_replicas", "Replicas of partitions on this node, by their condition.",
+			float64(r.Conditions[x]), "condition", string(x))
 	}
 	out.count("whippet_elections_total", "How often this node began to lead a partition or the metadata.", f.Elected)
 	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
@@ -109,13 +112,15 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 
 	partitions, groups := b.GroupLags()
 	for _, l := range groups {
-		out.gauge("whippet_group_lag_messages", "Messages that a group has not passed, in the partitions that this node leads.", float64(l.Messages),
+		out.gauge("whippet_group_lag_messages",
+			"Messages that a group has not passed, in the partitions that this node leads.", float64(l.Messages),
 			"stream", l.Stream, "topic", l.Topic, "group", l.Group)
 	}
 	for _, l := range partitions {
 		of := []string{"stream", l.Stream, "topic", l.Topic, "partition", strconv.Itoa(int(l.Partition)), "group", l.Group}
 		out.gauge("whippet_partition_lag_messages", "The same by partition, where it is most.", float64(l.Messages), of...)
-		out.gauge("whippet_partition_lag_seconds", "For how long the next message has been waiting for the group there.", l.Waiting.Seconds(), of...)
+		out.gauge("whippet_partition_lag_seconds", "For how long the next message has been waiting for the group there.",
+			l.Waiting.Seconds(), of...)
 	}
 }
 

@@ -89,7 +89,8 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	for _, name := range []string{
-		"http_requests_total", "clients", "whippet_received_bytes_total", "whippet_delivered_bytes_total", "whippet_disk_free_bytes", "whippet_disk_reserve_bytes",
+		"http_requests_total", "clients", "whippet_received_bytes_total", "whippet_delivered_bytes_total",
+		"whippet_disk_free_bytes", "whippet_disk_reserve_bytes",
 		`whippet_message_reads_total{from="cache"}`, `whippet_memory_limit_bytes{account="polls"}`, "process_resident_memory_bytes",
 		`whippet_partition_lag_seconds{group="g",partition="1",stream="s",topic="t"}`,
 	} {

@@ -17,7 +17,8 @@ func TestNames(t *testing.T) {
 		return string(b)
 	}
 	for _, name := range []string{
-		"x", "é", "a b", "a/b", "a%2Fb", "?#&=+", "..x", "\x00", "\n", "\"\\", "שלום", "👩‍👩‍👧", "e\u0301", strings.Repeat("x", 255), strings.Repeat("€", 85),
+		"x", "é", "a b", "a/b", "a%2Fb", "?#&=+", "..x", "\x00", "\n", "\"\\", "שלום", "👩‍👩‍👧", "e\u0301",
+		strings.Repeat("x", 255), strings.Repeat("€", 85),
 	} {
 		stream := "/streams/" + url.PathEscape(name)
 		topic := stream + "/topics/" + url.PathEscape(name)

@@ -73,13 +73,17 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	}, schema.TopicDetailsOf), false},
 	{"PUT " + ofTopic, change(updateTopic), false},
 	{"DELETE " + ofTopic, change(func(c *call) *wire.DeleteTopic { return &wire.DeleteTopic{Stream: c.stream(), Topic: c.topic()} }), false},
-	{"DELETE " + ofTopic + "/purge", change(func(c *call) *wire.PurgeTopic { return &wire.PurgeTopic{Stream: c.stream(), Topic: c.topic()} }), false},
+	{"DELETE " + ofTopic + "/purge", change(func(c *call) *wire.PurgeTopic {
+		return &wire.PurgeTopic{Stream: c.stream(), Topic: c.topic()}
+	}), false},
 	{"POST " + ofTopic + "/partitions", createPartitions, false},
 	{"DELETE " + ofTopic + "/partitions", change(func(c *call) *wire.DeletePartitions {
 		return &wire.DeletePartitions{Stream: c.stream(), Topic: c.topic(), PartitionsCount: uint32(c.query("partitions_count", 32))}
 	}), false},
 	{"DELETE " + ofTopic + "/partitions/{partition_id}", change(func(c *call) *wire.DeleteSegments {
-		return &wire.DeleteSegments{Stream: c.stream(), Topic: c.topic(), PartitionID: c.number("partition_id"), SegmentsCount: uint32(c.query("segments_count", 32))}
+		return &wire.DeleteSegments{
+			Stream: c.stream(), Topic: c.topic(), PartitionID: c.number("partition_id"), SegmentsCount: uint32(c.query("segments_count", 32)),
+		}
 	}), false},
 
 	{"PUT " + ofTopic + "/partitions/{partition_id}/primary", movePrimary, false},
@@ -194,7 +198,8 @@ func ready(c *call) error {
 }
 
 func describeOptions(c *call) *wire.DescribeOptions {
-	scope, ok := map[string]wire.OptionScope{"topic": wire.ScopeTopic, "stream": wire.ScopeStream, "user": wire.ScopeUser}[c.r.PathValue("scope")]
+	scopes := map[string]wire.OptionScope{"topic": wire.ScopeTopic, "stream": wire.ScopeStream, "user": wire.ScopeUser}
+	scope, ok := scopes[c.r.PathValue("scope")]
 	if !ok {
 		c.refuse(wire.ErrInvalidCommand)
 	}

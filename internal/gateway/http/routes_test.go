@@ -24,7 +24,8 @@ func TestSystem(t *testing.T) {
 	root.want(200, "GET /cluster/metadata", "").is(`{"name":"single-node","nodes":[{"name":"iggy-node","ip":"127.0.0.1",
 		"endpoints":{"tcp":"*","quic":"*","http":` + port + `,"websocket":"*"},"role":"leader","status":"healthy"}]}`)
 	a = root.want(200, "GET /options/topic", "")
-	if a.at(0, "key") != "compression_algorithm" || a.at(0, "kind") != "string" || fmt.Sprint(a.at(0, "default_value")) != "[110 111 110 101]" {
+	if a.at(0, "key") != "compression_algorithm" || a.at(0, "kind") != "string" ||
+		fmt.Sprint(a.at(0, "default_value")) != "[110 111 110 101]" {
 		t.Errorf("%s", a.body)
 	}
 	root.want(200, "GET /options/user", "").is(`[]`)
@@ -35,7 +36,8 @@ func TestSystem(t *testing.T) {
 	root.refused(404, 404, "not_found", "GET /clients/4000000000", "")
 	root.want(400, "GET /clients/me", "")
 	a = root.want(200, "POST /snapshot", `{"compression":"Stored","snapshot_types":["Test","ProcessList"]}`)
-	if !strings.Contains(string(a.body), "process_list.txt") || a.header.Get("Content-Type") != "application/zip" || !strings.Contains(a.header.Get("Content-Disposition"), "iggy_snapshot_") {
+	if !strings.Contains(string(a.body), "process_list.txt") || a.header.Get("Content-Type") != "application/zip" ||
+		!strings.Contains(a.header.Get("Content-Disposition"), "iggy_snapshot_") {
 		t.Errorf("%q %v", a.body, a.header)
 	}
 	root.refused(501, 501, "feature_unavailable", "POST /snapshot", `{"compression":"Xz","snapshot_types":["All"]}`)
@@ -67,7 +69,8 @@ func TestStreamsAndTopics(t *testing.T) {
 	const partition = `"created_at":"*","segments_count":1,"current_offset":0,"size":"0 B","messages_count":0`
 	a := root.want(200, "POST /streams/orders/topics", `{"name":"eu","partitions_count":2,"compression_algorithm":"gzip","message_expiry":0,"max_topic_size":1073741824}`)
 	a.is(`{"id":0,` + topic + `,"partitions":[{"id":0,` + partition + `},{"id":1,` + partition + `}]}`)
-	if fmt.Sprint(a.at("options", "compression_algorithm")) != "map[explicit:true value:gzip]" || fmt.Sprint(a.at("options", "durability")) != "map[explicit:false value:replicated]" {
+	if fmt.Sprint(a.at("options", "compression_algorithm")) != "map[explicit:true value:gzip]" ||
+		fmt.Sprint(a.at("options", "durability")) != "map[explicit:false value:replicated]" {
 		t.Errorf("%s", a.body)
 	}
 	root.want(200, "GET /streams/0/topics", "").is(`[{"id":0,` + topic + `}]`)
@@ -80,7 +83,8 @@ func TestStreamsAndTopics(t *testing.T) {
 	root.refused(400, 4041, "unsupported_option_key", "PUT /streams/orders", `{"name":"x","options":{"a":"b"}}`)
 	root.want(204, "PUT /streams/orders", `{"name":"sales"}`)
 	root.want(204, "PUT /streams/sales/topics/eu", `{"name":"us","compression_algorithm":"none"}`)
-	if a := root.want(200, "GET /streams/sales/topics/us", ""); a.at("compression_algorithm") != "none" || fmt.Sprint(a.at("max_topic_size")) != "1073741824" {
+	if a := root.want(200, "GET /streams/sales/topics/us", ""); a.at("compression_algorithm") != "none" ||
+		fmt.Sprint(a.at("max_topic_size")) != "1073741824" {
 		t.Errorf("%s", a.body)
 	}
 	if a := root.want(200, "POST /streams/sales/topics/us/partitions", `{"partitions_count":3}`); len(a.body) != 0 {

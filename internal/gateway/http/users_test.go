@@ -24,7 +24,8 @@ func TestSignIn(t *testing.T) {
 	nobody.refused(401, 53, "invalid_personal_access_token", "POST /personal-access-tokens/login", `{"token":"wrong"}`)
 	a := nobody.want(200, "POST /users/login", fmt.Sprintf(`{"username":%q,"password":%q,"version":"0.8","context":null}`, whippettest.Username, whippettest.Password))
 	a.is(`{"user_id":0,"access_token":{"token":"*","expiry":"*"}}`)
-	if expiry, _ := a.at("access_token", "expiry").(json.Number).Int64(); expiry < time.Now().Add(59*time.Minute).Unix() || expiry > time.Now().Add(61*time.Minute).Unix() {
+	expiry, _ := a.at("access_token", "expiry").(json.Number).Int64()
+	if expiry < time.Now().Add(59*time.Minute).Unix() || expiry > time.Now().Add(61*time.Minute).Unix() {
 		t.Errorf("expires at %d", expiry)
 	}
 	token := a.at("access_token", "token").(string)
