@@ -301,8 +301,8 @@ func (c *upCmd) wait(inv *invocation, nodes []*localnode.Node) error {
 	for _, n := range nodes {
 		watchers.Go(func() { // ends with the node, or with the command
 			select {
-			case err := <-n.Ended():
-				ends <- end{n, err}
+			case <-n.Process().Done():
+				ends <- end{n, n.Process().Died()}
 			case <-inv.ctx.Done():
 			}
 		})

@@ -1,5 +1,6 @@
 // Package localnode starts a server as a separate process on this machine, waits until it accepts requests, and stops
-// it. "whippet up" and the benchmarks use it.
+// it. "whippet up" and the benchmarks use it. Tests that configure their nodes themselves use only Process, on which the
+// rest is built.
 //
 // A node's directory holds four things beside each other: NAME (its data), NAME.toml (its configuration), NAME.log
 // (what it prints) and NAME.ready (its addresses and process id, written by the node itself at each start). The process

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -42,11 +41,9 @@ type Node struct {
 	cfg     Config
 	dir     string
 	args    []string
-	replica bool // of a cluster
-	pid     int
+	replica bool     // of a cluster
+	process *Process // the last that was started from here; nil = none
 	at      Addresses
-	ended   chan error // closed when the process that Start made has ended; its error comes first
-	done    chan struct{}
 }
 
 // Addresses are where a node listens for clients, "host:port"; empty = it does not offer the transport.
@@ -164,19 +161,21 @@ func (e *RunningError) Error() string {
 // StartAgain starts the process anew, on the same data and address, after it has ended; it returns when the node accepts
 // connections.
 func (n *Node) StartAgain(ctx context.Context) error {
-	if err := n.begin(); err != nil {
-		return err
-	}
-	return n.await(ctx)
-}
-
-// begin starts the process and does not wait.
-func (n *Node) begin() error {
 	if err := os.Remove(n.path(".ready")); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("start a node: %w", err)
 	}
-	n.ended, n.done = make(chan error, 1), make(chan struct{})
-	return n.spawn()
+	var env []string
+	for _, v := range os.Environ() {
+		if !strings.HasPrefix(v, "IGGY_") && !strings.HasPrefix(v, "WHIPPET_") {
+			env = append(env, v) // a restart from another shell must find the same configuration
+		}
+	}
+	p, err := Launch(Program{Executable: n.cfg.Executable, Args: n.args, Env: env, Log: n.Log(), Detached: true})
+	if err != nil {
+		return fmt.Errorf("start a node: %w", err)
+	}
+	n.process = p
+	return n.await(ctx)
 }
 
 // configure writes the configuration file.
@@ -193,56 +192,42 @@ func (n *Node) configure(address, http string) error {
 	return nil
 }
 
-func (n *Node) spawn() error {
-	log, err := os.OpenFile(n.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return fmt.Errorf("start a node: %w", err)
-	}
-	defer func() { _ = log.Close() }() // the process has its own
-	// Not bound to a context: the node outlives whoever started it, unless it is stopped.
-	cmd := exec.Command(n.cfg.Executable, n.args...) //nolint:gosec,noctx // this program itself
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = ownSession()
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "IGGY_") && !strings.HasPrefix(v, "WHIPPET_") {
-			cmd.Env = append(cmd.Env, v) // a restart from another shell must find the same configuration
-		}
-	}
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start a node: %w", err)
-	}
-	n.pid = cmd.Process.Pid
-	ended, done := n.ended, n.done
-	go func() { // ends with the process
-		err := cmd.Wait()
-		if err == nil {
-			err = errors.New("exit status 0")
-		}
-		ended <- err
-		close(done)
-	}()
-	return nil
-}
-
 // await looks for the ready file.
 func (n *Node) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
+	err := n.process.Await(ctx, func(ctx context.Context) error {
+		return until(ctx, func() bool {
+			r, err := n.ready()
+			if err != nil || r.PID != n.PID() {
+				return false
+			}
+			n.at = r.Addresses
+			return true
+		})
+	})
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return errors.Join(fmt.Errorf("wait for %s to start: %w", n.name(), ctx.Err()), n.Stop())
+	default:
+		return fmt.Errorf("%s did not start (%w):\n%s", n.name(), err, n.tail())
+	}
+}
+
+// until waits for a condition that nothing announces.
+func until(ctx context.Context, holds func() bool) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	for {
-		if r, err := n.ready(); err == nil && r.PID == n.pid {
-			n.at = r.Addresses
-			return nil
-		}
+	for !holds() {
 		select {
-		case err := <-n.ended:
-			return fmt.Errorf("%s did not start (%w):\n%s", n.name(), err, n.tail())
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("wait for %s to start: %w", n.name(), ctx.Err()), n.Stop())
+			return ctx.Err()
 		case <-tick.C:
 		}
 	}
+	return nil
 }
 
 func (n *Node) ready() (r ready, err error) {
@@ -273,7 +258,7 @@ func (n *Node) name() string {
 func (n *Node) Name() string { return n.cfg.Name }
 
 // PID is the process that Start made.
-func (n *Node) PID() int { return n.pid }
+func (n *Node) PID() int { return n.process.PID() }
 
 // Address is where the node listens, "host:port".
 func (n *Node) Address() string { return n.at.TCP }
@@ -281,8 +266,8 @@ func (n *Node) Address() string { return n.at.TCP }
 // Addresses are those of all transports.
 func (n *Node) Addresses() Addresses { return n.at }
 
-// Ended delivers how the process that Start made ended, once.
-func (n *Node) Ended() <-chan error { return n.ended }
+// Process is the one that Start made.
+func (n *Node) Process() *Process { return n.process }
 
 // Restart is one line for a shell that starts the node in the background, needs no environment, and prints the new
 // process id last.
@@ -297,42 +282,30 @@ func (n *Node) Restart() string {
 
 // Stop asks the node to end and waits for it, whether it is the process that Start made or one that was restarted since.
 func (n *Node) Stop() error {
-	pid := n.pid
-	if r, err := n.ready(); err == nil && r.PID > 0 {
-		pid = r.PID
+	if r, err := n.ready(); err == nil && r.PID > 0 && (n.process == nil || r.PID != n.PID()) {
+		return n.stopRestarted(r.PID)
 	}
-	if pid <= 0 {
+	if n.process == nil {
 		return nil // it was never started
 	}
-	own := pid == n.pid
-	if own {
-		select {
-		case <-n.done:
-			return nil // the number may belong to another process by now
-		default:
-		}
-	} else if !n.isOurs(pid) {
-		return nil
+	if err := n.process.Stop(context.Background(), stopLimit); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return fmt.Errorf("stop %s: %w", n.name(), err)
+	}
+	return nil
+}
+
+// stopRestarted stops a process that a shell has started: it is no child of this one, so its end can only be looked for.
+func (n *Node) stopRestarted(pid int) error {
+	if !n.isOurs(pid) {
+		return nil // the number may belong to another process by now
 	}
 	if err := signal(pid, syscall.SIGTERM); err != nil {
 		return err
 	}
-	deadline := time.Now().Add(stopLimit)
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for time.Now().Before(deadline) {
-		if own {
-			select {
-			case <-n.done:
-				return nil
-			case <-tick.C:
-			}
-			continue
-		}
-		if !n.isOurs(pid) {
-			return nil
-		}
-		<-tick.C
+	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+	defer cancel()
+	if until(ctx, func() bool { return !n.isOurs(pid) }) == nil {
+		return nil
 	}
 	_ = signal(pid, syscall.SIGKILL) // it may have ended just now
 	return fmt.Errorf("%s (process %d) did not stop within %v and was killed", n.name(), pid, stopLimit)
@@ -340,13 +313,7 @@ func (n *Node) Stop() error {
 
 // Kill ends the process that Start made at once, as a power cut of the process would.
 func (n *Node) Kill() {
-	select {
-	case <-n.done:
-		return
-	default:
-	}
-	_ = signal(n.pid, syscall.SIGKILL) // it may have ended just now
-	<-n.done
+	_ = n.process.Kill() // it may have ended already
 }
 
 // isOurs reports whether a process was started for this very node: its arguments name the ready file.
