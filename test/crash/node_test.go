@@ -2,17 +2,16 @@ package crash
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/localnode"
 )
 
 // binaryVariable names a program to test instead of one built from this tree.
@@ -29,9 +28,8 @@ type node struct {
 	binary  string
 	dir     string
 	address string
-	log     *os.File
-	command *exec.Cmd
-	exited  chan error
+	log     string             // path
+	process *localnode.Process // the last one; nil = none yet
 }
 
 func newNode(t testing.TB) *node {
@@ -53,15 +51,12 @@ func newNode(t testing.TB) *node {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if n.log, err = os.Create(filepath.Join(t.TempDir(), "node.log")); err != nil {
-		t.Fatal(err)
-	}
+	n.log = filepath.Join(t.TempDir(), "node.log")
 	t.Cleanup(func() {
 		n.kill()
 		if t.Failed() {
 			n.showLog()
 		}
-		_ = n.log.Close()
 	})
 	return n
 }
@@ -69,7 +64,7 @@ func newNode(t testing.TB) *node {
 // showLog prints the end of what the node wrote.
 func (n *node) showLog() {
 	const most = 8 << 10
-	b, err := os.ReadFile(n.log.Name())
+	b, err := os.ReadFile(n.log)
 	if err != nil {
 		n.t.Log(err)
 		return
@@ -84,15 +79,17 @@ func (n *node) connection() string {
 // launch runs the node without waiting for it.
 func (n *node) launch() {
 	n.t.Helper()
-	n.command = exec.Command(n.binary, "server", "--data", filepath.Join(n.dir, "data"))
-	n.command.Dir = n.dir // no configuration file of the caller's
-	n.command.Env = append(os.Environ(), "IGGY_TCP_ADDRESS="+n.address, "IGGY_ROOT_USERNAME="+user, "IGGY_ROOT_PASSWORD="+password)
-	n.command.Stdout, n.command.Stderr = n.log, n.log
-	if err := n.command.Start(); err != nil {
+	p, err := localnode.Launch(localnode.Program{
+		Executable: n.binary,
+		Args:       []string{"server", "--data", filepath.Join(n.dir, "data")},
+		Env:        append(os.Environ(), "IGGY_TCP_ADDRESS="+n.address, "IGGY_ROOT_USERNAME="+user, "IGGY_ROOT_PASSWORD="+password),
+		Dir:        n.dir, // no configuration file of the caller's
+		Log:        n.log,
+	})
+	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.exited = make(chan error, 1)
-	go func(c *exec.Cmd, exited chan error) { exited <- c.Wait() }(n.command, n.exited)
+	n.process = p
 }
 
 // start runs the node and returns when it answers, with the time that took.
@@ -102,42 +99,32 @@ func (n *node) start() time.Duration {
 	n.launch()
 	ctx, cancel := context.WithTimeout(n.t.Context(), 30*time.Second)
 	defer cancel()
-	c, err := client.Connect(ctx, n.connection())
+	err := n.process.Await(ctx, func(ctx context.Context) error {
+		c, err := client.Connect(ctx, n.connection())
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
 	if err != nil {
 		n.t.Fatalf("the node does not answer: %v", err)
-	}
-	if err := c.Close(); err != nil {
-		n.t.Error(err)
 	}
 	return time.Since(began)
 }
 
 // kill ends the process with SIGKILL and waits until it is gone.
 func (n *node) kill() {
-	if n.exited == nil {
-		return
+	if n.process != nil {
+		_ = n.process.Kill() // it may have ended already
 	}
-	_ = n.command.Process.Kill()
-	<-n.exited
-	n.exited = nil
 }
 
 // stop ends the process in an orderly way; anything but exit code 0 fails the test.
 func (n *node) stop() {
 	n.t.Helper()
-	if err := n.command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := n.process.Stop(n.t.Context(), 30*time.Second); err != nil {
 		n.t.Error(err)
-	}
-	timer := time.NewTimer(30 * time.Second)
-	defer timer.Stop()
-	select {
-	case err := <-n.exited:
-		n.exited = nil
-		if err != nil {
-			n.t.Errorf("orderly stop: %v", err)
-		}
-	case <-timer.C:
-		n.t.Error(errors.New("the node does not stop"))
-		n.kill()
+	} else if err := n.process.Wait(); err != nil {
+		n.t.Errorf("orderly stop: %v", err)
 	}
 }

@@ -174,13 +174,13 @@ func (c *Cluster) WaitReady(ctx context.Context, limit time.Duration) error {
 
 // WaitReady waits until the node signs in a client.
 func (n *Node) WaitReady(ctx context.Context, limit time.Duration) error {
-	return Until(ctx, limit, "a sign-in to "+n.Name, func(ctx context.Context) error {
-		n.mu.Lock()
-		died, runs := n.died, n.process != nil
-		n.mu.Unlock()
-		if !runs {
-			return fmt.Errorf("it does not run (%w)", orEnded(died))
-		}
+	n.mu.Lock()
+	p, died := n.process, n.died
+	n.mu.Unlock()
+	if p == nil {
+		return errors.Join(fmt.Errorf("%s does not run", n.Name), died)
+	}
+	signIn := func(ctx context.Context) error {
 		attempt, cancel := context.WithTimeout(ctx, Patience)
 		defer cancel()
 		r, err := LoginRaw(attempt, n.direct)
@@ -189,7 +189,11 @@ func (n *Node) WaitReady(ctx context.Context, limit time.Duration) error {
 		}
 		r.Close()
 		return nil
-	})
+	}
+	if err := p.Await(ctx, func(ctx context.Context) error { return Until(ctx, limit, "a sign-in", signIn) }); err != nil {
+		return fmt.Errorf("%s is not ready: %w", n.Name, err)
+	}
+	return nil
 }
 
 // Close ends all nodes, then the proxies, and tells what was wrong with any of them. A single node is stopped in an orderly

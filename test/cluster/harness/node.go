@@ -8,13 +8,13 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -51,11 +51,10 @@ type Node struct {
 
 // process is one life of a node.
 type process struct {
-	cmd    *exec.Cmd
-	ended  chan struct{} // closed behind err
-	err    error
-	told   bool // it was told to end; guarded by the node's mutex
-	paused bool // likewise
+	*localnode.Process
+	ended  chan struct{} // closed when the node has taken note of its end
+	told   bool          // it was told to end; guarded by the node's mutex
+	paused bool          // likewise
 }
 
 // Addr is what clients connect to: the node's proxy, or the node.
@@ -116,66 +115,49 @@ func (n *Node) Start() error {
 		args = append(args, "--replica-id", fmt.Sprint(n.Index))
 	}
 	o := &n.cluster.Options
-	cmd, log, err := command(cmp.Or(n.Build, o.build()), n.log, append(args, o.Args...), o.environment())
+	launched, err := launch(cmp.Or(n.Build, o.build()), n.log, append(args, o.Args...), o.environment())
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
-	if err := cmd.Start(); err != nil {
-		return errors.Join(fmt.Errorf("start %s: %w", n.Name, err), log.Close())
-	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
+	p := &process{Process: launched, ended: make(chan struct{})}
 	n.process = p
-	n.cluster.wg.Go(func() { n.watch(p, log) })
+	n.cluster.wg.Go(func() { n.watch(p) })
 	return nil
 }
 
-// command prepares a process of the binary with a build tag that appends its output to a log.
-func command(tag, path string, args, env []string) (*exec.Cmd, *os.File, error) {
+// launch starts a process of the binary with a build tag that appends its output to a log.
+func launch(tag, path string, args, env []string) (*localnode.Process, error) {
 	binary, err := Binary(tag)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if _, err := fmt.Fprintf(log, "--- whippet %s\n", strings.Join(args, " ")); err != nil {
-		return nil, nil, errors.Join(err, log.Close())
+	_, err = fmt.Fprintf(log, "--- whippet %s\n", strings.Join(args, " "))
+	if err := errors.Join(err, log.Close()); err != nil {
+		return nil, err
 	}
-	cmd := exec.Command(binary, args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append([]string{
+	env = append([]string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + os.TempDir(),
 		"IGGY_ROOT_USERNAME=" + Username, "IGGY_ROOT_PASSWORD=" + Password,
 	}, env...)
-	// A test process that is killed must not leave nodes behind.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return cmd, log, nil
+	return localnode.Launch(localnode.Program{Executable: binary, Args: args, Env: env, Log: path})
 }
 
 // watch waits for the end of a process.
-func (n *Node) watch(p *process, log *os.File) {
-	err := p.cmd.Wait()
+func (n *Node) watch(p *process) {
+	<-p.Done()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !p.told {
-		n.died = fmt.Errorf("%s ended although nobody told it to: %w", n.Name, orEnded(err))
+		n.died = fmt.Errorf("%s ended although nobody told it to: %w", n.Name, p.Died())
 	}
 	if n.process == p {
 		n.process = nil
 	}
-	p.err = err
-	_ = log.Close() // the process wrote through its own descriptor
 	close(p.ended)
-}
-
-var errEnded = errors.New("exit code 0")
-
-func orEnded(err error) error {
-	if err == nil {
-		return errEnded
-	}
-	return err
 }
 
 // Running reports whether the node's process lives, paused or not.
@@ -199,10 +181,10 @@ func (n *Node) PID() int {
 	if n.process == nil {
 		return 0
 	}
-	return n.process.cmd.Process.Pid
+	return n.process.PID()
 }
 
-// signal sends a signal to the process, and notes what it means.
+// signal sends SIGSTOP or SIGCONT to the process, and notes what it means.
 func (n *Node) signal(s syscall.Signal) (*process, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -210,70 +192,47 @@ func (n *Node) signal(s syscall.Signal) (*process, error) {
 	if p == nil {
 		return nil, fmt.Errorf("%s does not run", n.Name)
 	}
-	switch s {
-	case syscall.SIGKILL, syscall.SIGTERM:
-		p.told = true
-	case syscall.SIGSTOP:
-		p.paused = true
-	case syscall.SIGCONT:
-		p.paused = false
-	}
-	if err := p.cmd.Process.Signal(s); err != nil {
-		return nil, fmt.Errorf("signal %s: %w", n.Name, err)
+	p.paused = s == syscall.SIGSTOP
+	if err := p.Signal(s); err != nil {
+		return nil, fmt.Errorf("%s: %w", n.Name, err)
 	}
 	return p, nil
 }
 
-// Kill ends the process at once (SIGKILL) and waits until it is gone. A node that does not run stays so.
-func (n *Node) Kill() error {
-	if !n.Running() {
+// end ends the process, if there is one, in a given way: that it ends is then no fault.
+func (n *Node) end(how func(*localnode.Process) error) error {
+	n.mu.Lock()
+	p := n.process
+	if p == nil {
+		n.mu.Unlock()
 		return nil
 	}
-	p, err := n.signal(syscall.SIGKILL)
+	p.told = true
+	n.mu.Unlock()
+	err := how(p.Process)
+	<-p.ended
 	if err != nil {
-		return err
+		return fmt.Errorf("end %s: %w", n.Name, err)
 	}
-	<-p.ended // the kernel does not keep it waiting
 	return nil
 }
 
+// Kill ends the process at once (SIGKILL) and waits until it is gone. A node that does not run stays so.
+func (n *Node) Kill() error { return n.end((*localnode.Process).Kill) }
+
 // Stop ends the process in an orderly way (SIGTERM) and waits; it must exit with 0.
 func (n *Node) Stop(ctx context.Context) error {
-	if !n.Running() {
-		return nil
-	}
 	if n.Paused() {
 		if err := n.Resume(); err != nil {
 			return err
 		}
 	}
-	p, err := n.signal(syscall.SIGTERM)
-	if err != nil {
-		return err
-	}
-	timer := time.NewTimer(stopLimit)
-	defer timer.Stop()
-	select {
-	case <-p.ended:
-		if p.err != nil {
-			return fmt.Errorf("orderly stop of %s: %w", n.Name, p.err)
+	return n.end(func(p *localnode.Process) error {
+		if err := p.Stop(ctx, stopLimit); err != nil {
+			return err
 		}
-		return nil
-	case <-timer.C:
-		err = fmt.Errorf("%s did not stop within %v of SIGTERM", n.Name, stopLimit)
-	case <-ctx.Done():
-		err = fmt.Errorf("%s did not stop in time: %w", n.Name, context.Cause(ctx))
-	}
-	// SIGQUIT has the process write where its goroutines are.
-	_ = p.cmd.Process.Signal(syscall.SIGQUIT)
-	quit := time.NewTimer(time.Second)
-	defer quit.Stop()
-	select {
-	case <-p.ended:
-	case <-quit.C:
-		err = errors.Join(err, n.Kill())
-	}
-	return err
+		return p.Wait()
+	})
 }
 
 // Pause stops the process without ending it (SIGSTOP) and waits until each of its threads stands; Resume lets it go on.
@@ -282,7 +241,7 @@ func (n *Node) Pause() error {
 	if err != nil {
 		return err
 	}
-	tasks := fmt.Sprintf("/proc/%d/task", p.cmd.Process.Pid)
+	tasks := fmt.Sprintf("/proc/%d/task", p.PID())
 	return Until(context.Background(), Patience, n.Name+" to stand still", func(context.Context) error {
 		threads, err := os.ReadDir(tasks)
 		if err != nil {

@@ -181,7 +181,7 @@ func TestNodeThatEndsByItselfIsAFault(t *testing.T) {
 	n.mu.Lock()
 	process := n.process
 	n.mu.Unlock()
-	if err := process.cmd.Process.Kill(); err != nil { // not through the harness
+	if err := process.Kill(); err != nil { // not through the harness
 		t.Fatal(err)
 	}
 	Await(t, Patience, "the end of the process", process.ended)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/localnode"
 )
 
 // RequireCluster skips a test while the binary refuses to run as one of three nodes. It asks the binary itself, once per
@@ -94,7 +96,7 @@ func (n *Node) Refusal(ctx context.Context, limit time.Duration) (string, error)
 		return "", errors.Join(err, n.Kill())
 	}
 	text := n.Log()[from:]
-	if errors.Is(died, errEnded) {
+	if errors.Is(died, localnode.ErrExited) {
 		return text, fmt.Errorf("%s ended with exit code 0 in %s", n.Name, filepath.Base(n.log))
 	}
 	return text, nil
