@@ -255,9 +255,9 @@ func TestDisconnectLogsOut(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	r := login(t, s)
-	before := s.machine.SessionCount()
+	before := len(s.machine.Sessions())
 	_ = r.nc.Close()
-	eventually(t, func() bool { return s.machine.SessionCount() == before-1 })
+	eventually(t, func() bool { return len(s.machine.Sessions()) == before-1 })
 }
 
 func TestMetadataRequestsOnce(t *testing.T) {

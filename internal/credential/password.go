@@ -219,12 +219,6 @@ func (p phc) String() string {
 		enc.EncodeToString(p.salt), enc.EncodeToString(p.key))
 }
 
-// CheckHash reports whether a stored hash is one that [Hasher.Verify] can use; the error wraps [ErrMalformedHash].
-func CheckHash(hash string) error {
-	_, err := parsePHC(hash)
-	return err
-}
-
 func parsePHC(text string) (phc, error) {
 	if len(text) > maxHashText {
 		return phc{}, fmt.Errorf("%w: %d bytes long", ErrMalformedHash, len(text))

@@ -41,7 +41,7 @@ func TestHashRoundTrip(t *testing.T) {
 	if !strings.HasPrefix(hash, "$argon2id$v=19$m=19456,t=2,p=1$") {
 		t.Fatalf("hash %q has another cost", hash)
 	}
-	if err := CheckHash(hash); err != nil {
+	if _, err := parsePHC(hash); err != nil {
 		t.Fatal(err)
 	}
 	for password, want := range map[string]bool{"s3cret": true, "S3cret": false} {
@@ -62,7 +62,7 @@ func TestHashRoundTrip(t *testing.T) {
 
 func TestParseRefusesMalformed(t *testing.T) {
 	good := "$argon2id$v=19$m=64,t=1,p=1$c29tZXNhbHQ$CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc"
-	if err := CheckHash(good); err != nil {
+	if _, err := parsePHC(good); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
@@ -84,8 +84,8 @@ func TestParseRefusesMalformed(t *testing.T) {
 		"huge":             good + strings.Repeat("A", maxHashText),
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := CheckHash(text); !errors.Is(err, ErrMalformedHash) {
-				t.Fatalf("CheckHash(%q) = %v", text, err)
+			if _, err := parsePHC(text); !errors.Is(err, ErrMalformedHash) {
+				t.Fatalf("parsePHC(%q) = %v", text, err)
 			}
 		})
 	}

@@ -49,7 +49,7 @@ type Config struct {
 }
 
 // Machine is the state machine of the metadata group, a [replica.Machine]. The methods of that interface belong to the goroutine that
-// runs the group; Catalog, Session, SessionCount, Sessions, Memberships, Members, Applied and
+// runs the group; Catalog, Session, Sessions, Memberships, Members, Applied and
 // Subscribe may be called from any.
 type Machine struct {
 	cfg      Config
@@ -121,9 +121,6 @@ func (m *Machine) Session(client wire.U128) (Session, bool) { return m.sessions.
 // was full, because its user was deleted, or by a restore. It is raised after Session shows the change, so a caller that remembers
 // the epoch from before a look-up need not look again while it stays. It is not replicated and starts anywhere.
 func (m *Machine) SessionEpoch() uint64 { return m.sessions.epoch.Load() }
-
-// SessionCount is the number of sessions.
-func (m *Machine) SessionCount() int { return m.sessions.count() }
 
 // Sessions copies the client table, the longest silent one first.
 func (m *Machine) Sessions() []Session { return m.sessions.list() }

@@ -135,12 +135,6 @@ func (t *sessions) lookup(client wire.U128) (Session, bool) {
 	return s.Session, true
 }
 
-func (t *sessions) count() int {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return len(t.byClient)
-}
-
 // list copies the whole table, oldest latest reply first.
 func (t *sessions) list() []Session {
 	t.mu.RLock()

@@ -239,7 +239,7 @@ func TestLogout(t *testing.T) {
 		t.Fatal(err)
 	}
 	check(t, c.do(&wire.CreateStream{Name: "c"}), "evicted 1")
-	if r.m.SessionCount() != 0 {
+	if len(r.m.sessions.byClient) != 0 {
 		t.Error("sessions are left")
 	}
 }
@@ -263,8 +263,8 @@ func TestTableIsBounded(t *testing.T) {
 		t.Errorf("left in the table: %s", got)
 	}
 	check(t, clients[1].do(&wire.CreateStream{Name: "c"}), "evicted 1")
-	if r.m.SessionCount() != 4 {
-		t.Errorf("%d sessions", r.m.SessionCount())
+	if len(r.m.sessions.byClient) != 4 {
+		t.Errorf("%d sessions", len(r.m.sessions.byClient))
 	}
 }
 

@@ -79,7 +79,7 @@ func TestCheckpointRoundTrip(t *testing.T) {
 	// Back to nothing, with readers told of it.
 	told := 0
 	other.Subscribe(func(*Catalog) { told++ })
-	if err := other.Restore(nil, nil, 0); err != nil || other.Catalog().StreamCount() != 0 || other.SessionCount() != 0 ||
+	if err := other.Restore(nil, nil, 0); err != nil || other.Catalog().StreamCount() != 0 || len(other.sessions.byClient) != 0 ||
 		other.Catalog().Bootstrapped() || told != 1 {
 		t.Errorf("restored to nothing: %v", err)
 	}
