@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/cli/units"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // NodeCost measures what a node costs while nobody asks anything of it, and how soon it answers after a start.
