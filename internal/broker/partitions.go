@@ -195,7 +195,8 @@ func (p *Partitions) get(t *metadata.Topic, mp metadata.Partition) *Partition {
 
 // enter adds a partition and has it started. The mutex is held.
 func (p *Partitions) enter(t *metadata.Topic, mp metadata.Partition) *Partition {
-	part := &Partition{Stream: t.Stream, Topic: t.ID, ID: mp.ID, Group: mp.Group(), created: mp.Created, asked: make(chan struct{}), ready: make(chan struct{})}
+	part := &Partition{Stream: t.Stream, Topic: t.ID, ID: mp.ID, Group: mp.Group(), created: mp.Created,
+		asked: make(chan struct{}), ready: make(chan struct{})}
 	p.parts[part.Group] = part
 	cfg := t.Config
 	p.spawn(func() { p.start(part, cfg, mp) })
@@ -418,7 +419,8 @@ func (p *Partitions) start(part *Partition, cfg wire.TopicOptions, mp metadata.P
 
 // giveUp reports a start that failed, and stops what runs without a leader: the next attempt begins anew.
 func (p *Partitions) giveUp(part *Partition) {
-	p.failed.Log(p.cfg.Logger.Error, "partition could not be started", "stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", part.err)
+	p.failed.Log(p.cfg.Logger.Error, "partition could not be started",
+		"stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", part.err)
 	if part.group != nil {
 		if err := p.work(nil, func() error { return p.cfg.Host.StopGroup(p.ctx, part.Group, false) }); err != nil {
 			p.cfg.Logger.Warn("partition could not be stopped", "stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
@@ -475,7 +477,8 @@ func (p *Partitions) stop(part *Partition) {
 	})
 	if err != nil && p.ctx.Err() == nil {
 		// What is left goes at the next start.
-		p.cfg.Logger.Warn("files of a deleted partition could not be removed", "stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
+		p.cfg.Logger.Warn("files of a deleted partition could not be removed",
+			"stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3"
@@ -161,7 +160,7 @@ func (g *Group) clearDir() error {
 // and any failure that is not damage, stays as it is: that is the error.
 func (g *Group) setAside(cause error) (l loaded, err error) {
 	var damage *segment.DamageError
-	if !errors.As(cause, &damage) && !errors.Is(cause, errBadCheckpoint) || !slices.ContainsFunc(g.cfg.Voters, func(v uint64) bool { return v != g.host.cfg.NodeID }) {
+	if !errors.As(cause, &damage) && !errors.Is(cause, errBadCheckpoint) || g.alone(g.cfg.Voters) {
 		return l, cause
 	}
 	h := g.host

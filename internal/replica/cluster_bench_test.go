@@ -80,7 +80,8 @@ func BenchmarkCluster(b *testing.B) {
 		{10 << 10, 1, 1, 1, false}, {10 << 10, 1, 1, 8, false}, {10 << 10, 1, 12, 8, false}, {10 << 10, 6, 12, 8, false},
 		{10 << 10, 64, 12, 8, false}, {1 << 20, 1, 12, 2, false}, {1 << 20, 6, 12, 2, false}, {10 << 10, 6, 12, 8, true},
 	} {
-		b.Run(fmt.Sprintf("size=%d/groups=%d/producers=%dx%d/persisted=%v", tt.size, tt.groups, tt.producers, tt.flying, tt.persisted), func(b *testing.B) {
+		name := fmt.Sprintf("size=%d/groups=%d/producers=%dx%d/persisted=%v", tt.size, tt.groups, tt.producers, tt.flying, tt.persisted)
+		b.Run(name, func(b *testing.B) {
 			r := benchRig(b)
 			all := r.numbered(tt.groups, 0, tt.persisted)
 			leaders := make([]*replica.Group, len(all))

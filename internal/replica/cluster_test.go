@@ -437,7 +437,8 @@ func TestTransferUnderLoad(t *testing.T) {
 	for range 10 {
 		l := c.leader()
 		to := c.others(l)[rand.IntN(2)]
-		if err := l.g.TransferLeader(t.Context(), to.id); err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrBehind) && !errors.Is(err, ErrBusy) {
+		if err := l.g.TransferLeader(t.Context(), to.id); err != nil &&
+			!errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrBehind) && !errors.Is(err, ErrBusy) {
 			t.Errorf("transfer: %v", err)
 		}
 	}

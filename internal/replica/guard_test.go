@@ -136,7 +136,8 @@ func TestPanicsOfRaft(t *testing.T) {
 				return m
 			}(),
 		}},
-		{name: "term 0", send: []*raftpb.Message{appendOf(2, 3, 0, 0, 0, 3), {Type: raftpb.MsgApp.Enum(), From: two}, {Type: raftpb.MsgSnap.Enum(), From: two}}},
+		{name: "term 0", send: []*raftpb.Message{appendOf(2, 3, 0, 0, 0, 3),
+			{Type: raftpb.MsgApp.Enum(), From: two}, {Type: raftpb.MsgSnap.Enum(), From: two}}},
 		{name: "last term", send: []*raftpb.Message{{Type: raftpb.MsgHeartbeat.Enum(), From: two, Term: ptr(uint64(math.MaxUint64))}}},
 		{name: "acknowledged what is not there", leads: true, send: []*raftpb.Message{
 			{Type: raftpb.MsgAppResp.Enum(), From: two, Term: ptr(uint64(1)), Index: ptr(uint64(1) << 40)},
@@ -146,8 +147,9 @@ func TestPanicsOfRaft(t *testing.T) {
 		}},
 		{name: "snapshot without a manifest", send: []*raftpb.Message{
 			{Type: raftpb.MsgSnap.Enum(), From: two, Term: ptr(uint64(3)), Snapshot: &raftpb.Snapshot{
-				Data:     []byte("what"),
-				Metadata: &raftpb.SnapshotMetadata{Index: ptr(uint64(9)), Term: ptr(uint64(2)), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}},
+				Data: []byte("what"),
+				Metadata: &raftpb.SnapshotMetadata{Index: ptr(uint64(9)), Term: ptr(uint64(2)),
+					ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}},
 			}},
 		}},
 	} {
@@ -324,7 +326,8 @@ func (r *rig) fuzzMessage(next, number func() uint64) *raftpb.Message {
 	st := r.g.Status()
 	last, _ := r.g.log.Term(st.LastIndex)
 	m := &raftpb.Message{
-		Type: raftpb.MessageType(next() % 26).Enum(), From: ptr(2 + next()%3), Term: near(max(st.Term, 1)), LogTerm: near(last), Index: near(st.LastIndex),
+		Type: raftpb.MessageType(next() % 26).Enum(), From: ptr(2 + next()%3), Term: near(max(st.Term, 1)),
+		LogTerm: near(last), Index: near(st.LastIndex),
 		Commit: near(st.LastIndex), RejectHint: near(st.LastIndex), Vote: ptr(number()), Reject: ptr(next()%3 == 0),
 	}
 	if next()%2 == 0 {
@@ -347,7 +350,8 @@ func (r *rig) fuzzMessage(next, number func() uint64) *raftpb.Message {
 			e.Data = nil
 		case 5:
 			e.Type = raftpb.EntryConfChangeV2.Enum()
-			e.Data, _ = proto.Marshal(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeType(next() % 4).Enum(), NodeId: ptr(number())}}})
+			change := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeType(next() % 4).Enum(), NodeId: ptr(number())}
+			e.Data, _ = proto.Marshal(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{change}})
 		}
 		m.Entries = append(m.Entries, e)
 	}

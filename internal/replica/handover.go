@@ -94,7 +94,8 @@ func (g *Group) beginTransfer() {
 // stepTransfer lets raft begin when nothing is in flight any more.
 func (g *Group) stepTransfer() {
 	t := &g.transfer
-	if t.done == nil || !t.begun || t.stepped || g.state != raft.StateLeader || g.waiters.len() > 0 || g.applied.Load() != g.last.Load() || g.jobs.len() > 0 {
+	if t.done == nil || !t.begun || t.stepped || g.state != raft.StateLeader ||
+		g.waiters.len() > 0 || g.applied.Load() != g.last.Load() || g.jobs.len() > 0 {
 		return
 	}
 	t.stepped = true

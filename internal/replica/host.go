@@ -229,7 +229,7 @@ func (g *Group) open() (l loaded, err error) {
 		return l, err
 	}
 	end := damage.Last && damage.Index > l.index
-	if end && !g.alone(l.conf) {
+	if end && !g.alone(l.conf.Voters) {
 		// Only the end is lost, which a leader has. The suspicion comes first: without the end nothing tells that it was there.
 		g.logger().Error("the end of a log is damaged, it is cut off and filled from the others", "error", err)
 		if err := g.hasLost(nodedir.TailLost | nodedir.LogLost); err != nil {
@@ -251,8 +251,8 @@ func (g *Group) open() (l loaded, err error) {
 }
 
 // alone reports whether nobody else has a replica.
-func (g *Group) alone(conf *raftpb.ConfState) bool {
-	return !slices.ContainsFunc(conf.Voters, func(v uint64) bool { return v != g.host.cfg.NodeID })
+func (g *Group) alone(voters []uint64) bool {
+	return !slices.ContainsFunc(voters, func(v uint64) bool { return v != g.host.cfg.NodeID })
 }
 
 // load reads the newest checkpoint and opens the log, with what the options say of damage. It changes nothing in the group,

@@ -21,8 +21,8 @@ func (g *Group) halt(index uint64, cause error) {
 	if g.cfg.ID == MetadataGroup {
 		g.host.frozen.Store(true)
 	}
-	g.logger().Error("a newer release wrote what this one does not know: this replica stores and votes, but applies nothing any more; start the newer release here",
-		"index", index, "error", cause)
+	g.logger().Error("a newer release wrote what this one does not know: this replica stores and votes, but applies nothing any more; "+
+		"start the newer release here", "index", index, "error", cause)
 }
 
 // Frozen reports whether the metadata of the group's node applies nothing any more. Any goroutine.

@@ -361,7 +361,8 @@ func TestLostFiles(t *testing.T) {
 func TestForeignFiles(t *testing.T) {
 	e, all := damaged(t)
 	fs := e.fs.KillClone()
-	for _, name := range []string{"/0/notes.txt", "/0/123.log", "/0/0000000000000000000x.log", "/state-x.ckpt", "/0/00000000000000000000-0.log"} {
+	for _, name := range []string{"/0/notes.txt", "/0/123.log", "/0/0000000000000000000x.log", "/state-x.ckpt",
+		"/0/00000000000000000000-0.log"} {
 		if _, err := fs.Create(testDir + name); err != nil {
 			t.Fatal(err)
 		}
@@ -386,7 +387,8 @@ func TestDump(t *testing.T) {
 	}
 	s := dumpText(t, e.fs, testDir)
 	if strings.Contains(s, "DAMAGE") || strings.Count(s, "index=") != len(all) || strings.Count(s, "segment ") != 3 ||
-		!strings.Contains(s, "checkpoint state-3.ckpt") || !strings.Contains(s, "client=00000000000022220000000000001111 request=1 user=9 flags=4") {
+		!strings.Contains(s, "checkpoint state-3.ckpt") ||
+		!strings.Contains(s, "client=00000000000022220000000000001111 request=1 user=9 flags=4") {
 		t.Errorf("dump:\n%s", s)
 	}
 	for _, seg := range e.l.Segments() {

@@ -44,7 +44,8 @@ type VersionError struct {
 
 // Error implements error.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("%s has format version %d, this program reads version %d: start the version of Whippet that wrote it", e.File, e.Version, e.Known)
+	return fmt.Sprintf("%s has format version %d, this program reads version %d: start the version of Whippet that wrote it",
+		e.File, e.Version, e.Known)
 }
 
 // LargeError tells that the first batch to be read is larger than the reader wanted.

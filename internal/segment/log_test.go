@@ -336,7 +336,8 @@ func TestReplicasAreEqual(t *testing.T) {
 
 func TestPlaceRefuses(t *testing.T) {
 	e := newEnv(t, Options{})
-	e.put(Entry{Index: 1, Term: 2, Data: nil}, Entry{Index: 2, Term: 2, Data: makeBatch(0, 1, []byte("a"))}, Entry{Index: 3, Term: 2, Data: nil})
+	e.put(Entry{Index: 1, Term: 2, Data: nil}, Entry{Index: 2, Term: 2, Data: makeBatch(0, 1, []byte("a"))},
+		Entry{Index: 3, Term: 2, Data: nil})
 	e.l.Committed(2)
 	noStamp := makeBatch(1, 2, []byte("b"))
 	clear(noStamp[52:])

@@ -261,7 +261,8 @@ func (l *Log) plan(dst *ReadBuffer) (p readPlan, err error) {
 				}
 				return readPlan{}, err
 			}
-			for room := dst.room; at < len(rest) && p.items < gatherItems && rest[at].s.start.gen == s.start.gen && (room > 0 || p.items == 0); at++ {
+			for room := dst.room; at < len(rest) && p.items < gatherItems && rest[at].s.start.gen == s.start.gen &&
+				(room > 0 || p.items == 0); at++ {
 				it := &rest[at]
 				if it.mem != nil {
 					it.mem.Retain()

@@ -145,18 +145,10 @@ func identifiers(t *testing.T, dir string) string {
 // widest is how many characters a line of Go may have; a tab is one.
 const widest = 140
 
-// wide lists what still has longer lines. Nothing comes in anew, and what has none any more goes.
-var wide = []string{
-	"client/client.go", "client/commands_test.go", "client/connstring.go", "internal/broker/", "internal/cli/", "internal/config/",
-	"internal/gateway/http/", "internal/replica/", "internal/segment/", "internal/sim/",
-	"wire/command_table.go", "wire/vectors_payload_test.go",
-}
-
 var generated = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
 
 // TestLinesFitAScreen leaves out the texts between backquotes: a line of those cannot be broken.
 func TestLinesFitAScreen(t *testing.T) {
-	still := map[string]bool{}
 	for _, file := range files(t, ".go") {
 		src := read(t, file)
 		if generated.Match(src) {
@@ -172,18 +164,8 @@ func TestLinesFitAScreen(t *testing.T) {
 		})
 		for i, line := range strings.Split(string(src), "\n") {
 			if n := utf8.RuneCountInString(line); n > widest && !text[i+1] {
-				at := slices.IndexFunc(wide, func(name string) bool { return strings.HasPrefix(file, name) })
-				if at < 0 {
-					t.Errorf("%s:%d has %d characters; %d fit", file, i+1, n, widest)
-					continue
-				}
-				still[wide[at]] = true
+				t.Errorf("%s:%d has %d characters; %d fit", file, i+1, n, widest)
 			}
-		}
-	}
-	for _, name := range wide {
-		if !still[name] {
-			t.Errorf("%s has no long lines any more: take it off the list", name)
 		}
 	}
 }

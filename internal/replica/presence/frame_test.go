@@ -11,7 +11,8 @@ import (
 
 // TestFrames holds the frames against their bytes: nodes of two releases have to understand each other.
 func TestFrames(t *testing.T) {
-	hs := []heartbeat{{group: 5, term: 1, commit: 9, flags: flagSleep}, {group: group.Metadata, term: MaxTerm, commit: 1 << 60, flags: flagResigned}}
+	hs := []heartbeat{{group: 5, term: 1, commit: 9, flags: flagSleep},
+		{group: group.Metadata, term: MaxTerm, commit: 1 << 60, flags: flagResigned}}
 	beats := appendHeartbeatsHeader(nil, 3, 77)
 	for _, h := range hs {
 		beats = appendHeartbeat(beats, h)

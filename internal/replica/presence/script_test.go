@@ -232,7 +232,8 @@ func (s *scene) tick() {
 		s.settle()
 	}
 	for _, n := range s.nodes {
-		if n.leads && !n.dead && n.group.Leased(s.now) && slices.ContainsFunc(s.nodes, func(o *actor) bool { return o.leads && o.term > n.term }) {
+		if n.leads && !n.dead && n.group.Leased(s.now) &&
+			slices.ContainsFunc(s.nodes, func(o *actor) bool { return o.leads && o.term > n.term }) {
 			s.say("WRONG: node %d has a lease of term %d", n.id, n.term)
 		}
 		if asleep := n.group.Asleep(); asleep && !n.told {
@@ -302,7 +303,8 @@ func (l links) Received(uint64) uint64 { return 0 }
 // State implements Replica.
 func (n *actor) State() State {
 	return State{
-		Active: !n.fenced, Leads: n.leads, Serves: n.leads, Eligible: true, Pending: len(n.queue) > 0, Leader: n.leader, Term: n.term, Commit: n.last,
+		Active: !n.fenced, Leads: n.leads, Serves: n.leads, Eligible: true, Pending: len(n.queue) > 0,
+		Leader: n.leader, Term: n.term, Commit: n.last,
 	}
 }
 

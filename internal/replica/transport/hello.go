@@ -285,7 +285,8 @@ func (t *Transport) check(peer *Hello, want uint64) error {
 	case peer.NodeID == t.hello.NodeID:
 		return &RefusedError{Reason: ReasonIdentity, Text: "another process also runs with this node's --replica-id: give each its own"}
 	case t.peers[peer.NodeID] == nil:
-		return &RefusedError{Reason: ReasonNode, Text: fmt.Sprintf("a node with --replica-id %d is not in this node's cluster.nodes", peer.NodeID-1)}
+		return &RefusedError{Reason: ReasonNode,
+			Text: fmt.Sprintf("a node with --replica-id %d is not in this node's cluster.nodes", peer.NodeID-1)}
 	case peer.Purpose != Link && peer.Purpose != Bulk:
 		return &RefusedError{Reason: ReasonMalformed, Text: fmt.Sprintf("%s asks for an unknown purpose %d", t.name(peer.NodeID), peer.Purpose)}
 	}

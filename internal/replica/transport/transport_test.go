@@ -329,7 +329,8 @@ func TestRefusals(t *testing.T) {
 		{"wrong secret", func(c *Config) { c.Secret = []byte("another secret, also of thirty-two bytes") }, "has another secret than this node"},
 		{"no secret", func(c *Config) { c.Secret = nil }, "has another secret than this node"},
 		{"another cluster", func(c *Config) { c.Hello.ClusterID = [16]byte{9} }, "another cluster"},
-		{"wrong address in the roster", func(c *Config) { c.Hello.NodeID = 3; c.Peers = []Peer{{NodeID: 1, Address: c.Peers[0].Address}} }, "check cluster.nodes"},
+		{"wrong address in the roster", func(c *Config) { c.Hello.NodeID = 3; c.Peers = []Peer{{NodeID: 1, Address: c.Peers[0].Address}} },
+			"check cluster.nodes"},
 		{"same node id", func(c *Config) { c.Hello.NodeID = 1; c.Peers[0].NodeID = 2 }, "--replica-id"},
 	}
 	for _, c := range cases {
@@ -455,7 +456,8 @@ func TestFramesOfAPeerGoneWrongEndTheLink(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := listen(t)
 			a := start(t, 1, []string{l.Addr().String(), "127.0.0.1:1"}, l, nil)
-			b := &Transport{cfg: a.cfg, hello: Hello{Oldest: Oldest, Newest: Oldest, NodeID: 2, ClusterID: [16]byte{1}}, peers: map[uint64]*peer{1: {}}}
+			b := &Transport{cfg: a.cfg, hello: Hello{Oldest: Oldest, Newest: Oldest, NodeID: 2, ClusterID: [16]byte{1}},
+				peers: map[uint64]*peer{1: {}}}
 			conn, err := net.Dial("tcp", a.address)
 			if err != nil {
 				t.Fatal(err)
@@ -493,7 +495,8 @@ func TestAStuckPeerBoundsTheQueue(t *testing.T) {
 		c.QueueBytes = 1 << 20
 		c.SilentTimeout = time.Minute
 	})
-	b := &Transport{cfg: a.cfg, hello: Hello{Oldest: Oldest, Newest: Oldest, NodeID: 2, ClusterID: [16]byte{1}}, peers: map[uint64]*peer{1: {}}, known: map[uint64]Hello{}}
+	b := &Transport{cfg: a.cfg, hello: Hello{Oldest: Oldest, Newest: Oldest, NodeID: 2, ClusterID: [16]byte{1}},
+		peers: map[uint64]*peer{1: {}}, known: map[uint64]Hello{}}
 	conn, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
