@@ -9,22 +9,15 @@ import (
 // the first one, and its client waits for the answer.
 const maxRounds = 2
 
-// SubmitHere is Submit for a goroutine that has nothing better to do than to wait for the outcome: when nobody runs the
-// shard, it does, so that the outcome is there, if it needs neither a flush nor another node, when SubmitHere returns. That
+// TrySubmitHere is TrySubmit for a goroutine that has nothing better to do than to wait for the outcome: when nobody runs the
+// shard, it does, so that the outcome is there, if it needs neither a flush nor another node, when it returns. That
 // saves two switches between goroutines per request. The caller must hold no lock that an outcome takes.
-func (g *Group) SubmitHere(ctx context.Context, r Request) error { return g.submitHere(ctx, r) }
-
-// TrySubmitHere is SubmitHere that never waits for room: ErrBusy.
 func (g *Group) TrySubmitHere(r Request) error {
-	var never context.Context // nil = do not wait
-	return g.submitHere(never, r)
-}
-
-func (g *Group) submitHere(ctx context.Context, r Request) error {
 	if err := g.admissible(r); err != nil {
 		return err
 	}
-	run, err := g.shard.inbox.put(ctx, g, r)
+	var never context.Context // nil = do not wait
+	run, err := g.shard.inbox.put(never, g, r)
 	if run {
 		if !g.solo.Load() {
 			// Other connections that can run put their requests in first: the followers then get them in one message. A sole voter

@@ -9,7 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// TestSubmitHere: a request that finds its shard idle has its outcome when SubmitHere returns.
+// TestSubmitHere: a request that finds its shard idle has its outcome when TrySubmitHere returns.
 func TestSubmitHere(t *testing.T) {
 	h := openHost(t, testConfig(vfs.NewMem(1)))
 	m := &listMachine{t: t}
@@ -37,7 +37,7 @@ func TestSubmitHere(t *testing.T) {
 	if got := m.list(); !slices.Equal(got, upTo(n)) {
 		t.Errorf("values %v", got)
 	}
-	if err := g.SubmitHere(t.Context(), &command{pad: 1 << 30}); !errors.Is(err, ErrTooLarge) {
+	if err := g.TrySubmitHere(&command{pad: 1 << 30}); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("too large: %v", err)
 	}
 }
@@ -59,11 +59,11 @@ func TestSubmitHereSideBySide(t *testing.T) {
 				for i := range uint64(each) {
 					c := newCommand(s*each + i + 1)
 					cs = append(cs, c)
-					submit := g.SubmitHere
+					submit := g.TrySubmitHere
 					if i%3 == 0 {
-						submit = g.Submit
+						submit = g.TrySubmit
 					}
-					if err := submit(t.Context(), c); err != nil {
+					if err := submit(c); err != nil {
 						t.Error(err)
 						return
 					}

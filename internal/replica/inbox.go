@@ -25,7 +25,7 @@ type control interface{ run(s *shard) }
 // inbox is the only way into a shard: a slice under a mutex, taken as a whole, and a channel that wakes the loop.
 //
 // It also says who runs the shard, one goroutine at a time: whoever puts something in while nobody runs it makes it busy,
-// and either runs it (Group.SubmitHere) or hands it to the loop with a signal. Who runs it takes what is in the inbox until
+// and either runs it (Group.TrySubmitHere) or hands it to the loop with a signal. Who runs it takes what is in the inbox until
 // free finds nothing urgent left, or hands it on with a signal. So at most one signal is under way, and what was put in is
 // looked at by who runs the shard or by who runs it next.
 //

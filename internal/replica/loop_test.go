@@ -279,7 +279,7 @@ func TestAllocations(t *testing.T) {
 				bs = append(bs, newBatch(1024, 1, done))
 			}
 			allocs := testing.AllocsPerRun(200, func() {
-				hold := &holdControl{entered: make(chan struct{}), leave: make(chan struct{})}
+				hold := &blockControl{entered: make(chan struct{}), leave: make(chan struct{})}
 				g.shard.inbox.post(item{ctl: hold})
 				<-hold.entered
 				for _, b := range bs {
@@ -303,10 +303,10 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-// holdControl keeps a shard busy.
-type holdControl struct{ entered, leave chan struct{} }
+// blockControl keeps a shard busy.
+type blockControl struct{ entered, leave chan struct{} }
 
-func (c *holdControl) run(*shard) {
+func (c *blockControl) run(*shard) {
 	close(c.entered)
 	<-c.leave
 }

@@ -156,7 +156,7 @@ func VerifyPiece(fs vfs.FS, dir string, group uint64, p Piece, stop func() error
 	if !bytes.Equal(header, p.Header(group)) {
 		return bad(0, "another header")
 	}
-	sc := &scanner{f: f, st: p.start(), linked: true, end: p.Length}
+	sc := &scanner{f: f, st: p.start(), chained: true, end: p.Length}
 	var scratch []byte
 	next := int64(0)
 	for {

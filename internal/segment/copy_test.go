@@ -72,9 +72,9 @@ func TestPieces(t *testing.T) {
 		if rec.LastIndex != index {
 			t.Errorf("the copy up to %d ends with %d", index, rec.LastIndex)
 		}
-		want, _ := e.l.PositionAt(index)
-		got, err := l.PositionAt(index)
-		got.Timestamp = want.Timestamp // not known after a cut to an empty segment
+		want, _ := e.l.stateBehind(index)
+		got, err := l.stateBehind(index)
+		got.ts = want.ts // not known after a cut to an empty segment
 		if err != nil || got != want {
 			t.Errorf("position at %d: %+v (%v), want %+v", index, got, err, want)
 		}

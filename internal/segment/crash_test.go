@@ -33,12 +33,6 @@ func (m *model) place(es []Entry) {
 	m.killed = append(m.killed, m.entries)
 }
 
-func (m *model) undo(last uint64) {
-	m.entries = clip(m.entries[:last])
-	m.versions = append(m.versions, m.entries)
-	m.killed = append(m.killed, m.entries)
-}
-
 func (m *model) did(last uint64) {
 	m.written = last
 	m.killed = [][]Entry{m.entries}
@@ -340,21 +334,6 @@ func TestCrash(t *testing.T) {
 				}
 				if !errors.Is(err, ErrDiskFull) {
 					t.Fatalf("error %v", err)
-				}
-				if rapid.Bool().Draw(t, "undo") {
-					first := w.First()
-					if err := c.l.Undo(w); err != nil {
-						t.Fatal(err)
-					}
-					for _, p := range c.pending {
-						first = min(first, p.First())
-						if err := p.Do(); !errors.Is(err, ErrOrder) {
-							t.Fatalf("undone write: %v", err)
-						}
-						p.Release()
-					}
-					c.pending = nil
-					c.m.undo(first - 1)
 				}
 			},
 			"reopen": func(t *rapid.T) {

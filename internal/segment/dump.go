@@ -191,7 +191,7 @@ func dumpSegment(fs vfs.FS, dir string, f *found, before *state, visit func(Dump
 			}
 		}
 	}
-	sc := &scanner{f: file, st: f.start, linked: true, end: f.size}
+	sc := &scanner{f: file, st: f.start, chained: true, end: f.size}
 	var scratch []byte
 	for {
 		at := sc.st

@@ -174,7 +174,7 @@ func findKey(fs vfs.FS, name string, id KeyID) (file string, offset uint64, err 
 	if reason != "" {
 		return "", 0, nil
 	}
-	sc := &scanner{f: f, st: start, linked: true, end: size, headers: true}
+	sc := &scanner{f: f, st: start, chained: true, end: size, headers: true}
 	for {
 		before := sc.st
 		r, b, err := sc.next()

@@ -98,7 +98,7 @@ func TestReadEncrypted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.l.evictAll()
+	e.l.Evict()
 	checkReads(t, e.l, plain, rng)
 	e.reopen(0)
 	checkReads(t, e.l, plain, rng)

@@ -80,7 +80,7 @@ func (l *Log) readEntries(lo, hi uint64, maxBytes int) ([]Entry, error) {
 	}
 	// From here on everything is kept: fresh memory, at most a chunk at once.
 	budget := min(int64(maxBytes), sc.end-sc.st.pos)
-	sc = &scanner{f: sc.f, st: sc.st, linked: sc.linked, lost: sc.lost, end: sc.end, grow: func(need int) []byte {
+	sc = &scanner{f: sc.f, st: sc.st, chained: sc.chained, lost: sc.lost, end: sc.end, grow: func(need int) []byte {
 		return make([]byte, max(int64(need), min(budget+headerSize, readChunk)))
 	}}
 	// The first read needs not be a whole chunk when little is asked for.

@@ -8,7 +8,7 @@ import (
 // Errors of a log. Compare with errors.Is.
 var (
 	// ErrDiskFull: there is no room. Nothing of the write is in the log's
-	// files; it may be done again later, or undone.
+	// files; it may be done again later.
 	ErrDiskFull = errors.New("disk full")
 	// ErrSyncFailed: a flush failed, so what is on the disk is unknown. The
 	// log refuses everything from then on.
@@ -25,8 +25,7 @@ var (
 	ErrTrimmed = errors.New("entry is no longer in the log")
 	// ErrOutOfRange: the entry is behind the end of the log.
 	ErrOutOfRange = errors.New("entry is not in the log")
-	// ErrOrder: a write was done before an earlier one, or after it was
-	// undone.
+	// ErrOrder: a write was done before an earlier one, or twice.
 	ErrOrder = errors.New("write out of order")
 	// ErrNoCheckpoint: there is no valid checkpoint.
 	ErrNoCheckpoint = errors.New("no valid checkpoint")

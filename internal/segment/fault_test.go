@@ -58,7 +58,7 @@ func (f *faultEnv) mustHold(t *testing.T, want []Entry, rng *rand.Rand) {
 	}
 	check()
 	f.l.Applied(f.l.LastIndex())
-	f.l.evictAll()
+	f.l.Evict()
 	check()
 	if err := f.l.Close(); err != nil {
 		t.Fatal(err)
@@ -68,102 +68,82 @@ func (f *faultEnv) mustHold(t *testing.T, want []Entry, rng *rand.Rand) {
 }
 
 // TestFailNthWrite fails the n-th operation that changes something, with a full
-// disk and with an I/O error, whole and in part, and then either repeats or
-// undoes the write. Afterwards the log has exactly what was accepted, in memory
+// disk and with an I/O error, whole and in part, and then repeats
+// the write. Afterwards the log has exactly what was accepted, in memory
 // and after a restart.
 func TestFailNthWrite(t *testing.T) {
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
-		for _, undo := range []bool{false, true} {
-			for n := range 14 {
-				for i, part := range []int{0, 1, 100, 3000} {
-					if (n+i)%every(1) != 0 {
-						continue
-					}
-					t.Run(fmt.Sprint(errno, "/undo=", undo, "/", n, "/", part), func(t *testing.T) {
-						rng := rand.New(rand.NewPCG(uint64(n), 1))
-						f := newFaultEnv(t, Options{SegmentBytes: 3000})
-						all := f.append(rng, 1, 3, 2, 300)
-						left := n
-						f.fail = func(op vfs.Op) error {
-							if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir || !op.Kind.Changes() {
-								return nil
-							}
-							if left--; left < 0 {
-								return &vfs.PartialError{N: min(part, op.Len), Err: errno}
-							}
+		for n := range 14 {
+			for i, part := range []int{0, 1, 100, 3000} {
+				if (n+i)%every(1) != 0 {
+					continue
+				}
+				t.Run(fmt.Sprint(errno, "/", n, "/", part), func(t *testing.T) {
+					rng := rand.New(rand.NewPCG(uint64(n), 1))
+					f := newFaultEnv(t, Options{SegmentBytes: 3000})
+					all := f.append(rng, 1, 3, 2, 300)
+					left := n
+					f.fail = func(op vfs.Op) error {
+						if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir || !op.Kind.Changes() {
 							return nil
 						}
-						// The second write cuts into the first.
-						first := nextBatches(f.l, rng, 1, 6, 2, 300)
-						w1, err := f.l.Place(first)
-						if err != nil {
-							t.Fatal(err)
+						if left--; left < 0 {
+							return &vfs.PartialError{N: min(part, op.Len), Err: errno}
 						}
-						second := make([]Entry, 0, 8)
-						offset := BaseOffset(first[4].Data)
-						for i := range uint64(8) {
-							second = append(second, Entry{Index: first[4].Index + i, Term: 2, Data: batchOf(rng, offset, 100+i, 2, 300)})
-							offset += 2
+						return nil
+					}
+					// The second write cuts into the first.
+					first := nextBatches(f.l, rng, 1, 6, 2, 300)
+					w1, err := f.l.Place(first)
+					if err != nil {
+						t.Fatal(err)
+					}
+					second := make([]Entry, 0, 8)
+					offset := BaseOffset(first[4].Data)
+					for i := range uint64(8) {
+						second = append(second, Entry{Index: first[4].Index + i, Term: 2, Data: batchOf(rng, offset, 100+i, 2, 300)})
+						offset += 2
+					}
+					w2, err := f.l.Place(second)
+					if err != nil {
+						t.Fatal(err)
+					}
+					err1, err2 := w1.Do(), w2.Do()
+					failed := err1 != nil || err2 != nil
+					for _, err := range []error{err1, err2} {
+						if err != nil && (!errors.Is(err, errno) || errors.Is(err, ErrDiskFull) != (errno == syscall.ENOSPC)) {
+							t.Fatalf("error %v", err)
 						}
-						w2, err := f.l.Place(second)
-						if err != nil {
-							t.Fatal(err)
+					}
+					if err1 != nil && err2 == nil {
+						t.Fatal("the second write was done without the first")
+					}
+					if failed {
+						// Again, still failing: nothing gets worse.
+						if err1 != nil && w1.Do() == nil {
+							t.Fatal("done on a full disk")
 						}
-						err1, err2 := w1.Do(), w2.Do()
-						failed := err1 != nil || err2 != nil
-						for _, err := range []error{err1, err2} {
-							if err != nil && (!errors.Is(err, errno) || errors.Is(err, ErrDiskFull) != (errno == syscall.ENOSPC)) {
-								t.Fatalf("error %v", err)
-							}
-						}
-						if err1 != nil && err2 == nil {
-							t.Fatal("the second write was done without the first")
-						}
-						if failed {
-							// Again, still failing: nothing gets worse.
-							if err1 != nil && w1.Do() == nil {
-								t.Fatal("done on a full disk")
-							}
-							_ = w2.Do()
-						}
-						// The disk is fine again.
-						f.fail = nil
-						want := append(append(append([]Entry{}, all...), first[:4]...), second...)
-						if failed && undo {
-							w, last := w2, first[3].Index
-							if err1 != nil {
-								w, last = w1, all[2].Index
-							}
-							if err := f.l.Undo(w); err != nil {
-								t.Fatal(err)
-							}
-							if got := f.l.LastIndex(); got != last {
-								t.Fatalf("last index %d after undo, want %d", got, last)
-							}
-							if err := w2.Do(); !errors.Is(err, ErrOrder) {
-								t.Fatalf("undone write: %v", err)
-							}
-							if err1 != nil {
-								f.put(first[:4]...)
-							}
-							f.put(second...)
-						} else if failed {
-							if err1 != nil {
-								if err := w1.Do(); err != nil {
-									t.Fatal(err)
-								}
-							}
-							if err := w2.Do(); err != nil {
+						_ = w2.Do()
+					}
+					// The disk is fine again.
+					f.fail = nil
+					want := append(append(append([]Entry{}, all...), first[:4]...), second...)
+					if failed {
+						if err1 != nil {
+							if err := w1.Do(); err != nil {
 								t.Fatal(err)
 							}
 						}
-						w1.Release()
-						w2.Release()
-						want = append(want, f.append(rng, 3, 2, 2, 300)...)
-						f.o.SameBoot = n%2 == 0
-						f.mustHold(t, want, rng)
-					})
-				}
+						if err := w2.Do(); err != nil {
+							t.Fatal(err)
+						}
+					}
+					w1.Release()
+					w2.Release()
+					want = append(want, f.append(rng, 3, 2, 2, 300)...)
+					f.o.SameBoot = n%2 == 0
+					f.mustHold(t, want, rng)
+				})
 			}
 		}
 	}
@@ -174,7 +154,8 @@ func TestFullDisk(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	e := newEnv(t, Options{SegmentBytes: 10_000})
 	e.fs.SetCapacity(50_000)
-	var all []Entry
+	var all, unwritten []Entry
+	var waits *Write
 	for {
 		es := nextBatches(e.l, rng, 1, 1, 3, 500)
 		w, err := e.l.Place(es)
@@ -185,14 +166,7 @@ func TestFullDisk(t *testing.T) {
 			if !errors.Is(err, ErrDiskFull) {
 				t.Fatal(err)
 			}
-			used := e.fs.Used()
-			if err := e.l.Undo(w); err != nil {
-				t.Fatal(err)
-			}
-			w.Release()
-			if e.fs.Used() > used {
-				t.Error("undo takes space")
-			}
+			waits, unwritten = w, es
 			break
 		}
 		w.Release()
@@ -201,11 +175,15 @@ func TestFullDisk(t *testing.T) {
 	if len(all) < 10 {
 		t.Fatalf("only %d batches fit", len(all))
 	}
+	all = append(all, unwritten...) // they are read from memory meanwhile
 	checkReads(t, e.l, all, rng)
-	e.l.Applied(e.l.LastIndex())
-	e.l.Checkpointed(e.l.LastIndex())
+	e.l.Applied(waits.First() - 1)
+	e.l.Checkpointed(waits.First() - 1)
 	e.l.Trim(0, e.l.FirstOffset()+60)
 	if err := e.l.Reap().Do(); err != nil {
+		t.Fatal(err)
+	}
+	if err := waits.Do(); err != nil {
 		t.Fatal(err)
 	}
 	all = append(all, e.append(rng, 1, 2, 3, 500)...)
@@ -358,7 +336,7 @@ func TestReadError(t *testing.T) {
 	f := newFaultEnv(t, Options{})
 	f.append(rng, 1, 3, 2, 300)
 	f.l.Applied(3)
-	f.l.evictAll()
+	f.l.Evict()
 	f.fail = func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead {
 			return syscall.EIO

@@ -43,17 +43,6 @@ type state struct {
 // segment.
 func (s state) dataBytes() int64 { return s.pos - segmentHeaderSize - s.ctrl }
 
-func (s state) position() Position {
-	return Position{Index: s.index, Term: s.term, NextOffset: s.offset, Chain: s.chain, Timestamp: s.ts, Generation: s.gen}
-}
-
-func (p Position) state() state {
-	return state{
-		index: p.Index, term: p.Term, offset: p.NextOffset, chain: p.Chain, ts: p.Timestamp, gen: p.Generation,
-		pos: segmentHeaderSize,
-	}
-}
-
 // chainHash is the chain value after a record: over the value before it and
 // its header without the last field.
 func chainHash(before uint64, header []byte) uint64 {

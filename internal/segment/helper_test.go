@@ -178,9 +178,6 @@ func entriesFrom(l *Log, lo uint64, maxBytes int) ([]Entry, error) {
 	return out, nil
 }
 
-// evictAll takes everything applied out of memory.
-func (l *Log) evictAll() { l.evict(min(l.applied, l.written), 1<<60) }
-
 // message is one message as a consumer sees it.
 type message struct {
 	offset, ts uint64

@@ -47,7 +47,7 @@ func (l *Log) rebuildIndex(s *seg, end state) ([]indexEntry, error) {
 		return nil, err
 	}
 	defer l.o.Handles.release(hd)
-	sc := &scanner{f: hd.f, st: s.start, linked: true, end: end.pos, headers: true}
+	sc := &scanner{f: hd.f, st: s.start, chained: true, end: end.pos, headers: true}
 	entries, err := walkIndex(sc, s.start)
 	if err != nil {
 		return nil, err
@@ -99,9 +99,9 @@ func (l *Log) scanFrom(s *seg, index uint64) (sc *scanner, done func(), err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	st, linked := s.start, true
+	st, chained := s.start, true
 	if i := byIndex(entries, index-s.firstIndex()); i > 0 {
-		st, linked = entries[i].state(s.start), false
+		st, chained = entries[i].state(s.start), false
 	}
 	hd, err := l.o.Handles.acquire(l.fs, s, false)
 	if err != nil {
@@ -111,7 +111,7 @@ func (l *Log) scanFrom(s *seg, index uint64) (sc *scanner, done func(), err erro
 	end := s.end.pos
 	l.mu.RUnlock()
 	buf := headerBuffers.Get().(*[]byte)
-	sc = &scanner{f: hd.f, st: st, linked: linked, end: end, headers: true, buf: *buf}
+	sc = &scanner{f: hd.f, st: st, chained: chained, end: end, headers: true, buf: *buf}
 	return sc, func() {
 		l.o.Handles.release(hd)
 		headerBuffers.Put(buf)
@@ -179,9 +179,9 @@ func (l *Log) offsetAtTime(ts uint64) (uint64, bool, error) {
 			return 0, false, err
 		}
 	}
-	st, linked := start, true
+	st, chained := start, true
 	if i := byTime(entries, ts); i > 0 {
-		st, linked = entries[i].state(start), false
+		st, chained = entries[i].state(start), false
 	}
 	hd, err := l.o.Handles.acquire(l.fs, s, false)
 	if err != nil {
@@ -190,7 +190,7 @@ func (l *Log) offsetAtTime(ts uint64) (uint64, bool, error) {
 	defer l.o.Handles.release(hd)
 	buf := headerBuffers.Get().(*[]byte)
 	defer headerBuffers.Put(buf)
-	sc := &scanner{f: hd.f, st: st, linked: linked, end: end, headers: true, buf: *buf}
+	sc := &scanner{f: hd.f, st: st, chained: chained, end: end, headers: true, buf: *buf}
 	for {
 		r, _, err := sc.next()
 		if errors.Is(err, io.EOF) {

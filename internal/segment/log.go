@@ -70,21 +70,6 @@ type Recovery struct {
 	Walked int64
 }
 
-// Position is the state of the log between two entries. It is all that is
-// needed to continue a log behind an entry, and is equal on all replicas.
-type Position struct {
-	// Index and Term are of the last entry before.
-	Index, Term uint64
-	// NextOffset is the offset of the next message.
-	NextOffset uint64
-	// Chain is the chain value.
-	Chain uint64
-	// Timestamp is the base timestamp of the last data batch before.
-	Timestamp uint64
-	// Generation is the purge generation.
-	Generation uint64
-}
-
 // Info describes one segment.
 type Info struct {
 	// File is the path of the segment.
@@ -162,8 +147,6 @@ type Log struct {
 	readGen uint64
 	// outstanding are the writes that are placed and not done, oldest first.
 	outstanding []*Write
-	// cuts are cuts of writes that were undone, to be done by the next one.
-	cuts []*cut
 	// written is the last index whose entry, and all before, is in the file.
 	written  uint64
 	closed   bool
@@ -485,6 +468,9 @@ func (l *Log) evictTo(index uint64) {
 	}
 	l.o.Cache.reclaim()
 }
+
+// Evict takes everything that is applied out of memory: from then on its files are read, and inspected. Owner.
+func (l *Log) Evict() { l.evict(l.evictable, 1<<60) }
 
 // evict takes entries up to an index out of memory until enough bytes are free,
 // and tells whether more of them are left.

@@ -95,8 +95,8 @@ func TestFormat(t *testing.T) {
 	if o := GetOrigin(batch); o != want {
 		t.Errorf("origin %+v, want %+v", o, want)
 	}
-	pos, err := e.l.PositionAt(2)
-	if err != nil || pos != (Position{Index: 2, Term: 5, NextOffset: 2, Chain: chain2, Timestamp: 1000}) {
+	pos, err := e.l.stateBehind(2)
+	if err != nil || pos.index != 2 || pos.term != 5 || pos.offset != 2 || pos.chain != chain2 || pos.ts != 1000 || pos.gen != 0 {
 		t.Errorf("position %+v, %v", pos, err)
 	}
 }
@@ -161,7 +161,7 @@ func TestAppendReopenRead(t *testing.T) {
 			e.l.Applied(e.l.LastIndex())
 			e.l.evict(e.l.LastIndex()/2, 1<<60)
 			check("half in memory")
-			e.l.evictAll()
+			e.l.Evict()
 			check("file")
 			if e.l.Extent().Segments < 2 {
 				t.Fatalf("%d segments", e.l.Extent().Segments)
@@ -465,7 +465,7 @@ func TestOffsetAtTime(t *testing.T) {
 		e.l.evict(i, 1<<60)
 		check()
 	}
-	e.l.evictAll()
+	e.l.Evict()
 	check()
 	e.reopen(0)
 	check()
@@ -518,7 +518,7 @@ func TestPurge(t *testing.T) {
 		e.reopen(0)
 	}
 	e.l.Applied(13)
-	e.l.evictAll()
+	e.l.Evict()
 	e.l.Checkpointed(13)
 	if err := e.l.Reap().Do(); err != nil {
 		t.Fatal(err)
@@ -694,44 +694,6 @@ func TestTrimAndPin(t *testing.T) {
 		t.Errorf("next offset %d", e.l.NextOffset())
 	}
 	e.append(rng, 1, 3, 2, 300)
-}
-
-func TestResetAndCreate(t *testing.T) {
-	rng := rand.New(rand.NewPCG(7, 7))
-	e := newEnv(t, Options{SegmentBytes: 3000})
-	e.append(rng, 1, 10, 2, 300)
-	p := Position{Index: 500, Term: 7, NextOffset: 900, Chain: 0xabc, Timestamp: 77777, Generation: 3}
-	if err := e.l.Reset(p); err != nil {
-		t.Fatal(err)
-	}
-	check := func() {
-		t.Helper()
-		if e.l.FirstIndex() != 501 || e.l.LastIndex() != 500 || e.l.NextOffset() != 900 || e.l.FirstOffset() != 900 {
-			t.Errorf("reset to %d..%d, offset %d", e.l.FirstIndex(), e.l.LastIndex(), e.l.NextOffset())
-		}
-		if got, err := e.l.Term(500); err != nil || got != 7 {
-			t.Errorf("term %d, %v", got, err)
-		}
-	}
-	check()
-	e.fs = e.fs.CrashClone(3)
-	e.open(500)
-	check()
-	e.append(rng, 7, 10, 2, 300)
-	e.reopen(505)
-	if e.l.LastIndex() != 510 {
-		t.Errorf("last index %d", e.l.LastIndex())
-	}
-	e.fs = vfs.NewMem(1)
-	if err := Create(e.fs, testDir, e.o, p); err != nil {
-		t.Fatal(err)
-	}
-	if err := Create(e.fs, testDir, e.o, p); err == nil {
-		t.Error("created over an existing log")
-	}
-	e.fs = e.fs.CrashClone(9)
-	e.open(500)
-	check()
 }
 
 func TestCheckpoints(t *testing.T) {

@@ -83,7 +83,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	if err != nil || len(got) != 1 {
 		t.Fatal(got, err)
 	}
-	e.l.evictAll()
+	e.l.Evict()
 	wantUses(t, "all evicted", ms, 0, 0, 1, 0)
 
 	// What is cut may still be in a write.
@@ -93,10 +93,11 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := e.l.Undo(w); err != nil {
+	if err := w.Do(); err != nil {
 		t.Fatal(err)
 	}
 	w.Release()
+	e.put(Entry{Index: cut[0].Index, Term: 2})
 	wantUses(t, "cut", cs, 1)
 	e.reopen(0)
 	checkReads(t, e.l, func() []Entry {
@@ -131,7 +132,7 @@ func TestLargeBatch(t *testing.T) {
 			wantUses(t, "read", ms, 2, 1, 1)
 		}
 		r.Release()
-		e.l.evictAll()
+		e.l.Evict()
 		wantUses(t, "evicted", ms, 0)
 	}
 }

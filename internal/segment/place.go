@@ -51,12 +51,6 @@ func (l *Log) Place(entries []Entry) (*Write, error) {
 		return nil, err
 	}
 	w := newWrite(l, first, entries[len(entries)-1].Index, need)
-	if len(l.cuts) > 0 {
-		for _, old := range l.cuts {
-			w.ops = append(w.ops, op{kind: opCut, s: old.s, cut: old})
-		}
-		l.cuts = nil
-	}
 	if c != nil {
 		w.ops = append(w.ops, op{kind: opCut, s: c.s, cut: c})
 	}
@@ -316,68 +310,6 @@ func (l *Log) applyCut(c *cut) (freed int64) {
 	return freed
 }
 
-// Undo takes a write that failed, and all later ones, out of the log, which
-// then ends before the lowest of their indexes. Their entries may be placed
-// again. None of them may be in Do; Do of an undone
-// write is refused, and each still has to be released. Owner.
-func (l *Log) Undo(w *Write) error {
-	l.mu.RLock()
-	n := len(l.outstanding)
-	for n > 0 && l.outstanding[n-1] != w {
-		n--
-	}
-	undone := l.outstanding[max(0, n-1):]
-	l.mu.RUnlock()
-	if n == 0 {
-		return ErrOrder
-	}
-	// A later write may have cut below this one; what it replaced is gone, so
-	// the log ends below both.
-	first := w.first
-	for _, u := range undone {
-		first = min(first, u.first)
-	}
-	c, err := l.planCut(first - 1)
-	if err != nil {
-		return err
-	}
-	// Cuts that were not done must still be done, in their order. Those that
-	// were done must not be repeated: the files of what was written after them
-	// have to go first.
-	var cuts []*cut
-	for _, u := range undone {
-		for i, o := range u.ops {
-			switch {
-			case o.kind == opCut && i >= u.next:
-				cuts = append(cuts, o.cut)
-			case o.kind == opCut:
-			case o.create:
-				o.s.placed = false
-			}
-		}
-	}
-	l.mu.Lock()
-	freed := l.applyCut(c)
-	for _, u := range undone {
-		u.undone = true
-	}
-	clear(undone)
-	l.outstanding = l.outstanding[:n-1]
-	l.cuts = append(append(l.cuts, cuts...), c)
-	idle := len(l.outstanding) == 0
-	l.mu.Unlock()
-	l.o.Cache.used.Add(-freed)
-	// With no other write under way the files can be cut at once. What cannot
-	// be done now is done by the next write.
-	for idle && len(l.cuts) > 0 {
-		if err := l.cutFiles(l.cuts[0]); err != nil {
-			return l.Err()
-		}
-		l.cuts = l.cuts[1:]
-	}
-	return nil
-}
-
 // segmentOf returns the segment that has an index, or would have it as its
 // next, preferring the later one. -1 when the index was trimmed. Owner, or
 // with l.mu held.
@@ -434,14 +366,4 @@ func (l *Log) itemOf(index uint64) int {
 		return i
 	}
 	return -1
-}
-
-// PositionAt returns the state behind an entry, from FirstIndex-1 to
-// LastIndex. Owner.
-func (l *Log) PositionAt(index uint64) (Position, error) {
-	if err := l.Err(); err != nil {
-		return Position{}, err
-	}
-	st, err := l.stateBehind(index)
-	return st.position(), err
 }

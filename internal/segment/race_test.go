@@ -94,10 +94,10 @@ func TestConcurrent(t *testing.T) {
 				continue
 			}
 			logs[i].Applied(last - 1)
-			if p, err := logs[i].PositionAt(last - 1); err != nil {
+			if p, err := logs[i].stateBehind(last - 1); err != nil {
 				t.Error(err)
 			} else {
-				limits[i].Store(p.NextOffset)
+				limits[i].Store(p.offset)
 			}
 		}
 	}
@@ -111,11 +111,11 @@ func TestConcurrent(t *testing.T) {
 			index, term, offset := l.LastIndex()+1, uint64(round+1), l.NextOffset()
 			if rng.IntN(4) == 0 && l.LastIndex() > l.committed {
 				// Cut the last entry, which was not committed.
-				p, err := l.PositionAt(l.LastIndex() - 1)
+				p, err := l.stateBehind(l.LastIndex() - 1)
 				if err != nil {
 					t.Fatal(err)
 				}
-				index, offset = p.Index+1, p.NextOffset
+				index, offset = p.index+1, p.offset
 			}
 			var es []Entry
 			for range 1 + rng.IntN(4) {

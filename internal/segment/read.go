@@ -217,7 +217,7 @@ type readPlan struct {
 	items   int
 	s       *seg
 	st      state // where to begin, when known
-	linked  bool
+	chained bool
 	known   bool // st is the very record, from a cursor
 	sealed  bool
 	endPos  int64 // of the part
@@ -277,18 +277,18 @@ func (l *Log) plan(dst *ReadBuffer) (p readPlan, err error) {
 	}
 	p.s, p.end, p.sealed = s, s.end, s != l.active() && s.entries == nil
 	p.average = int(s.end.dataBytes()/int64(s.end.offset-s.start.offset)) + 1
-	p.st, p.linked = s.start, true
+	p.st, p.chained = s.start, true
 	if l.cursors != nil {
 		for i := range l.cursors {
 			if c := &l.cursors[i]; c.s == s && c.offset == dst.next {
-				p.st, p.known, p.linked = c.st, true, true
+				p.st, p.known, p.chained = c.st, true, true
 				return p, nil
 			}
 		}
 	}
 	if !p.sealed {
 		if i := byOffset(s.entries, dst.next-s.start.offset); i > 0 {
-			p.st, p.linked = s.entries[i].state(s.start), false
+			p.st, p.chained = s.entries[i].state(s.start), false
 		}
 	}
 	return p, nil
@@ -471,7 +471,7 @@ func (l *Log) readFile(dst *ReadBuffer, p *readPlan) (more bool, err error) {
 			return false, err
 		}
 		if i := byOffset(entries, dst.next-s.start.offset); i > 0 {
-			p.st, p.linked = entries[i].state(s.start), false
+			p.st, p.chained = entries[i].state(s.start), false
 		}
 	}
 	hd, err := l.o.Handles.acquire(l.fs, s, false)
@@ -491,15 +491,15 @@ func (l *Log) readFile(dst *ReadBuffer, p *readPlan) (more bool, err error) {
 func (l *Log) readAgain(dst *ReadBuffer, p *readPlan, f vfs.File, err error) (more bool, _ error) {
 	s := p.s
 	var broken *breakError
-	if errors.As(err, &broken) && !p.linked && broken.pos == p.st.pos && p.sealed {
+	if errors.As(err, &broken) && !p.chained && broken.pos == p.st.pos && p.sealed {
 		entries, ierr := l.rebuildIndex(s, p.end)
 		if ierr != nil {
 			return false, ierr
 		}
 		l.o.Handles.putIndex(s, entries)
-		p.st, p.linked = s.start, true
+		p.st, p.chained = s.start, true
 		if i := byOffset(entries, dst.next-s.start.offset); i > 0 {
-			p.st, p.linked = entries[i].state(s.start), false
+			p.st, p.chained = entries[i].state(s.start), false
 		}
 		more, err = l.scanPart(dst, p, f)
 	}
@@ -518,12 +518,12 @@ func (l *Log) scanPart(dst *ReadBuffer, p *readPlan, f vfs.File) (more bool, err
 	}
 	left := p.endPos - p.st.pos
 	sc := &dst.sc
-	*sc = scanner{f: f, st: p.st, linked: p.linked, end: p.endPos, most: int64(dst.MaxBatch)}
+	*sc = scanner{f: f, st: p.st, chained: p.chained, end: p.endPos, most: int64(dst.MaxBatch)}
 	sc.grow = dst.grow
 	// One read when that is all: a batch that did not fit would be copied to a larger buffer.
 	sc.buf = dst.buffer(int(min(int64(want), left, 4*readChunk)))
 	for {
-		before, linked := sc.st, sc.linked
+		before, chained := sc.st, sc.chained
 		r, b, err := sc.next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -551,9 +551,9 @@ func (l *Log) scanPart(dst *ReadBuffer, p *readPlan, f vfs.File) (more bool, err
 		}
 		if !more {
 			if dst.next >= r.offset+uint64(r.count) {
-				before, linked = sc.st, sc.linked
+				before, chained = sc.st, sc.chained
 			}
-			l.remember(dst.next, p, before, linked, f)
+			l.remember(dst.next, p, before, chained, f)
 			return false, nil
 		}
 	}
@@ -562,8 +562,8 @@ func (l *Log) scanPart(dst *ReadBuffer, p *readPlan, f vfs.File) (more bool, err
 
 // remember keeps a reader's place and asks the system to read on from there,
 // when the reader has come from such a place itself.
-func (l *Log) remember(offset uint64, p *readPlan, st state, linked bool, f vfs.File) {
-	if !linked || st.pos >= p.endPos {
+func (l *Log) remember(offset uint64, p *readPlan, st state, chained bool, f vfs.File) {
+	if !chained || st.pos >= p.endPos {
 		return
 	}
 	l.mu.Lock()

@@ -290,7 +290,7 @@ func (r *recovery) walkFile(at int) (*breakError, error) {
 // is broken: then chain and term before it are not known.
 func (r *recovery) walkFrom(at int, file vfs.File, entries []indexEntry, n *int, bound uint64) (b *breakError, again bool, err error) {
 	f := r.files[at]
-	st, linked := f.start, true
+	st, chained := f.start, true
 	for ; *n > 0; *n-- {
 		e := entries[*n-1]
 		if f.start.index+uint64(e.index) > bound {
@@ -298,7 +298,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries []indexEntry, n *int,
 		}
 		if r.entryFits(file, f, e) {
 			if e.index > 0 {
-				st, linked = e.state(f.start), false
+				st, chained = e.state(f.start), false
 			}
 			break
 		}
@@ -314,14 +314,14 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries []indexEntry, n *int,
 	if at < len(r.files)-1 && f.trailer.chain == r.files[at+1].start.chain {
 		end = max(end, f.trailer.pos) // the file may be cut short
 	}
-	sc := &scanner{f: file, st: st, linked: linked, end: end}
+	sc := &scanner{f: file, st: st, chained: chained, end: end}
 	sc.headers = st.index < bound
 	for {
 		before := sc.st
 		if sc.headers && before.index >= bound {
-			sc = &scanner{f: file, st: before, linked: sc.linked, lost: sc.lost, end: sc.end}
+			sc = &scanner{f: file, st: before, chained: sc.chained, lost: sc.lost, end: sc.end}
 		}
-		linked, lost := sc.linked, sc.lost
+		chained, lost := sc.chained, sc.lost
 		rec, body, err := sc.next()
 		if err == nil && !sc.headers {
 			if reason := verifyBody(body, &rec, &r.scratch); reason != "" {
@@ -338,7 +338,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries []indexEntry, n *int,
 		case errors.As(err, &broken):
 			f.end = before
 			r.out.Walked += f.end.pos - from
-			if !linked {
+			if !chained {
 				return broken, true, nil
 			}
 			next, err := r.pass(at, sc, broken)
@@ -394,7 +394,7 @@ func (r *recovery) pass(at int, sc *scanner, b *breakError) (*scanner, error) {
 	// The next segment says how this one ended.
 	end := r.files[at+1].start
 	end.pos, end.ctrl, end.ts = sc.end, sc.st.ctrl, sc.st.ts
-	return &scanner{f: sc.f, st: end, linked: true, end: sc.end}, nil
+	return &scanner{f: sc.f, st: end, chained: true, end: sc.end}, nil
 }
 
 // passes tells whether a break is damage, and to be passed over.

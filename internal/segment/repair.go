@@ -92,7 +92,7 @@ func (in *inspection) run() ([]Damage, error) {
 		before.pos = 0
 		in.add(before, in.start)
 	}
-	sc := &scanner{f: in.f, st: in.start, linked: true, end: in.end.pos}
+	sc := &scanner{f: in.f, st: in.start, chained: true, end: in.end.pos}
 	var scratch []byte
 	next, lost := int64(0), false
 	for {
@@ -163,7 +163,7 @@ func resume(sc *scanner, before state) (*scanner, bool, error) {
 		}
 		st.offset = r.offset
 	}
-	return &scanner{f: sc.f, st: st, linked: true, lost: !r.data(), headers: sc.headers, end: sc.end, grow: sc.grow}, true, nil
+	return &scanner{f: sc.f, st: st, chained: true, lost: !r.data(), headers: sc.headers, end: sc.end, grow: sc.grow}, true, nil
 }
 
 // behind returns a scanner behind damage that a reader comes across on its way
@@ -171,7 +171,7 @@ func resume(sc *scanner, before state) (*scanner, bool, error) {
 // sent to a wrong place.
 func behind(err error, sc *scanner, before state) *scanner {
 	var broken *breakError
-	if !errors.As(err, &broken) || !sc.linked {
+	if !errors.As(err, &broken) || !sc.chained {
 		return nil
 	}
 	next, ok, err := resume(sc, before)
@@ -235,7 +235,7 @@ func (d *Damage) verify(f vfs.File, name string) error {
 		}
 		st = start
 	}
-	sc := &scanner{f: f, st: st, linked: true, end: d.To}
+	sc := &scanner{f: f, st: st, chained: true, end: d.To}
 	var scratch []byte
 	for {
 		r, body, err := sc.next()

@@ -45,9 +45,9 @@ type scanner struct {
 	f   vfs.File
 	end int64 // nothing at or behind it is read
 	// st is the state before the next record. Its chain and term are only
-	// known when linked is set; the first record sets them otherwise.
-	st     state
-	linked bool
+	// known when chained is set; the first record sets them otherwise.
+	st      state
+	chained bool
 	// lost tells that the offset of the next message is not known either.
 	lost bool
 	// headers reads no bodies: next returns the header's bytes only.
@@ -113,7 +113,7 @@ func (s *scanner) next() (record, []byte, error) {
 		r.generation = le.Uint64(b[controlHeaderSize:])
 	}
 	s.st = s.st.after(&r)
-	s.linked, s.lost = true, s.lost && !r.data()
+	s.chained, s.lost = true, s.lost && !r.data()
 	s.jump = r.length
 	return r, b, nil
 }
@@ -127,9 +127,9 @@ func (s *scanner) follows(r *record) string {
 		return fmt.Sprintf("batch has base offset %d instead of %d", r.offset, s.st.offset)
 	case r.data() && r.count == 0:
 		return "batch without messages"
-	case s.linked && r.before != s.st.chain:
+	case s.chained && r.before != s.st.chain:
 		return "record does not continue the chain"
-	case s.linked && r.term < s.st.term:
+	case s.chained && r.term < s.st.term:
 		return "term goes back"
 	}
 	return ""

@@ -54,7 +54,6 @@ type Write struct {
 
 	next    int // first operation not done
 	nextIdx int // its index entries
-	undone  bool
 	err     error
 }
 
@@ -112,8 +111,8 @@ func (w *Write) Bytes() int64 { return w.bytes }
 // Err is the outcome of the last Do, Sync or Flush.
 func (w *Write) Err() error { return w.err }
 
-// Release gives the write's memory back for reuse. The write must be done or
-// undone, or its log closed, and must not be used afterwards.
+// Release gives the write's memory back for reuse. The write must be done,
+// or its log closed, and must not be used afterwards.
 func (w *Write) Release() {
 	clear(w.vecs)
 	clear(w.ops)
@@ -132,8 +131,8 @@ func (w *Write) Release() {
 	writes.Put(w)
 }
 
-// Do cuts and writes the files. After an error the write may be done again or
-// undone with Log.Undo; later writes of the log are refused until then.
+// Do cuts and writes the files. After an error the write may be done again;
+// later writes of the log are refused until then.
 func (w *Write) Do() error {
 	w.err = w.do()
 	return w.err
@@ -177,7 +176,7 @@ func (l *Log) turn(ws ...*Write) error {
 		return err
 	}
 	for i, w := range ws {
-		if w.undone || len(l.outstanding) <= i {
+		if len(l.outstanding) <= i {
 			return ErrOrder
 		}
 		if l.outstanding[i] != w {
