@@ -168,6 +168,7 @@ func (g *Group) copyNews(from uint64, s side, wrong uint64) {
 	}
 	for _, seg := range g.log.Segments() {
 		if seg.FirstIndex == wrong {
+			g.log.Evict()              // a copy reads the file also where readers have the cache
 			_, _ = g.attempt(seg.File) // which logs what comes of it
 		}
 	}
