@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3"
@@ -133,10 +134,13 @@ func removeOthers(fs vfs.FS, dir string, stays map[string]bool) error {
 // others goes.
 func (g *Group) clearDir() error {
 	fs, dir := g.host.cfg.FS, g.cfg.Dir
-	if err := finishInstall(fs, dir); err != nil {
-		return fmt.Errorf("put a copy in place: %w", err)
-	}
 	names, err := fs.List(dir)
+	if slices.Contains(names, vfs.DirEntry{Name: completeName, Dir: true}) {
+		if err := finishInstall(fs, dir); err != nil {
+			return fmt.Errorf("put a copy in place: %w", err)
+		}
+		names, err = fs.List(dir)
+	}
 	if err != nil && !vfs.IsNotExist(err) {
 		return fmt.Errorf("look for copies that were not finished: %w", err)
 	}

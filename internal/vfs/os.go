@@ -20,7 +20,7 @@ type osFS struct{}
 func OS() FS { return osFS{} }
 
 func (osFS) OpenFile(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag, filePerm)
+	f, err := open(name, flag)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (osFS) Stat(name string) (FileInfo, error) {
 }
 
 func (osFS) SyncDir(dir string) error {
-	f, err := os.Open(dir)
+	f, err := open(dir, os.O_RDONLY)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,19 @@ import (
 // maxIovecs is UIO_MAXIOV, the most buffers that one pwritev takes.
 const maxIovecs = 1024
 
+// open is os.OpenFile without the five system calls by which that finds out that a file cannot be polled.
+func open(name string, flag int) (*os.File, error) {
+	for {
+		fd, err := unix.Open(name, flag|unix.O_CLOEXEC, filePerm)
+		switch {
+		case err == nil:
+			return os.NewFile(uintptr(fd), name), nil
+		case !errors.Is(err, unix.EINTR):
+			return nil, &os.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
+}
+
 func (f *osFile) WritevAt(bufs [][]byte, off int64) (int, error) {
 	n, err := writevLoop(bufs, off, maxIovecs, func(b [][]byte, off int64) (int, error) {
 		if len(b) == 1 {

@@ -2,7 +2,12 @@
 
 package vfs
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
+
+func open(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, filePerm) }
 
 func (osFS) OpenVolume(string) (Volume, error) { return nil, errors.ErrUnsupported }
 
