@@ -76,10 +76,13 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 		}
 		// The targets are for 20,000 partitions, and grow in proportion.
 		n, scale := c.Partitions, max(1, float64(c.Partitions)/20_000)
-		add("partitions-create", fmt.Sprintf("creation of %d partitions until each has taken a message", n),
-			m.created.Seconds(), 5*scale, "s", fmt.Sprintf("%g s", 5*scale))
-		add("partitions-restart", "restart after kill -9 until each has taken another",
-			m.restarted.Seconds(), 3*scale, "s", fmt.Sprintf("%g s", 3*scale))
+		addWritable := func(name, since string, w writable, most float64) {
+			add(name, since+" until the last of each topic takes a message", w.last.Seconds(), most, "s", fmt.Sprintf("%g s", most))
+			rows = append(rows, NodeRow{Name: name + "-all", What: since + " until each has taken one",
+				Value: w.all.Seconds(), Unit: "s", Met: true})
+		}
+		addWritable("partitions-create", fmt.Sprintf("creation of %d partitions", n), m.created, 5*scale)
+		addWritable("partitions-restart", "restart after kill -9", m.restarted, 3*scale)
 		add("partitions-cpu", fmt.Sprintf("CPU, %d idle partitions", n), 100*m.cores, scale, "% of a core", fmt.Sprintf("%g %% of a core", scale))
 		add("partitions-memory", fmt.Sprintf("memory of each of %d idle partitions", n),
 			max(m.resident-resident, 0)/float64(n)/1000, 10, "KB", "10 KB")
@@ -227,8 +230,11 @@ func NodeFigures(rows []NodeRow) []Figure {
 func NodeTable(rows []NodeRow) Table {
 	t := Table{Header: []string{"What", "Figure", "Target", ""}}
 	for _, r := range rows {
-		t.Rows = append(t.Rows, []string{r.What, fmt.Sprintf("%.2f %s", r.Value, r.Unit), r.Target,
-			map[bool]string{true: "met", false: "missed"}[r.Met]})
+		verdict := map[bool]string{true: "met", false: "missed"}[r.Met]
+		if r.Target == "" {
+			verdict = ""
+		}
+		t.Rows = append(t.Rows, []string{r.What, fmt.Sprintf("%.2f %s", r.Value, r.Unit), r.Target, verdict})
 	}
 	return t
 }

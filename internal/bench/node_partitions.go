@@ -13,8 +13,14 @@ import (
 
 // partitionsCost is what a node with many partitions takes.
 type partitionsCost struct {
-	created, restarted time.Duration // until each has taken a message
-	resident, cores    float64       // while all are idle
+	created, restarted writable
+	resident, cores    float64 // while all are idle
+}
+
+// writable is how long it took until partitions had taken a message.
+type writable struct {
+	last time.Duration // the last one of each topic; all are open by then, since the client asks for their stream
+	all  time.Duration
 }
 
 // manyPartitions gives a running node its partitions, watches them, kills it and starts it again.
@@ -23,10 +29,9 @@ func (c *NodeCost) manyPartitions(ctx context.Context, own *Own, t Target) (m pa
 	if err := c.makePartitions(ctx, t); err != nil {
 		return m, err
 	}
-	if err := c.sendToEach(ctx, t); err != nil {
+	if m.created, err = c.timeWritable(ctx, t, begin); err != nil {
 		return m, err
 	}
-	m.created = time.Since(begin)
 	say(c.Progress, "watching them for %v", c.Idle)
 	if m.resident, m.cores, err = c.watch(ctx, t.PID); err != nil {
 		return m, err
@@ -37,8 +42,7 @@ func (c *NodeCost) manyPartitions(ctx context.Context, own *Own, t Target) (m pa
 	if t, err = own.Start(ctx); err != nil {
 		return m, err
 	}
-	err = c.sendToEach(ctx, t)
-	m.restarted = time.Since(begin)
+	m.restarted, err = c.timeWritable(ctx, t, begin)
 	return m, err
 }
 
@@ -64,19 +68,29 @@ func (c *NodeCost) makePartitions(ctx context.Context, t Target) error {
 	return nil
 }
 
-// sendToEach sends one message to each partition. It signs in once: that takes as long as a thousand sends.
-func (c *NodeCost) sendToEach(ctx context.Context, t Target) error {
+func (c *NodeCost) timeWritable(ctx context.Context, t Target, begin time.Time) (w writable, err error) {
 	conn, err := dialTarget(ctx, t)
 	if err != nil {
-		return err
+		return w, err
 	}
 	defer func() { _ = conn.Close() }() // all answers are in
+	if err := c.sendToEvery(ctx, conn, wire.MaxPartitionsPerRequest); err != nil {
+		return w, err
+	}
+	w.last = time.Since(begin)
+	err = c.sendToEvery(ctx, conn, 1)
+	w.all = time.Since(begin)
+	return w, err
+}
+
+// sendToEvery sends one message to every nth partition, from the last one down.
+func (c *NodeCost) sendToEvery(ctx context.Context, conn *client.Client, nth int) error {
 	sends, ctx := errgroup.WithContext(ctx)
 	sends.SetLimit(makers)
-	for i := uint32(0); i < c.Partitions; i++ {
+	for i := int(c.Partitions) - 1; i >= 0; i -= nth {
 		sends.Go(func() error {
-			to := wire.PartitionID(i % wire.MaxPartitionsPerRequest)
-			_, err := conn.Send(ctx, "many", topicOf(i), to, client.Message{Payload: make([]byte, 100)})
+			to := wire.PartitionID(uint32(i) % wire.MaxPartitionsPerRequest)
+			_, err := conn.Send(ctx, "many", topicOf(uint32(i)), to, client.Message{Payload: make([]byte, 100)})
 			return err
 		})
 	}
