@@ -691,6 +691,7 @@ func (h *Host) endGroups() []error {
 	}
 	h.mu.Unlock()
 	slices.SortFunc(groups, func(a, b *Group) int { return compareGroup(a, b.cfg.ID) })
+	h.handles.ExpectFlushes(len(groups))
 	var (
 		wg   sync.WaitGroup
 		mu   sync.Mutex

@@ -127,6 +127,9 @@ func Open(fs vfs.FS, dir string, o Options, verified uint64) (*Log, Recovery, er
 	l.inRound = l.o.Handles.volume.next()
 	r := &recovery{l: l, verified: verified, durable: verified}
 	if err := r.run(); err != nil {
+		for _, s := range l.segs {
+			l.o.Handles.drop(s)
+		}
 		return nil, r.out, fmt.Errorf("open log of group %d: %w", o.Group, err)
 	}
 	l.written, l.evictable = l.active().end.index, l.active().end.index
@@ -727,7 +730,9 @@ func (l *Log) findTermsIn(s *seg) error {
 	if err != nil {
 		return err
 	}
-	defer l.o.Handles.drop(s)
+	if s != l.active() { // which is read and written next
+		defer l.o.Handles.drop(s)
+	}
 	defer l.o.Handles.release(hd)
 	if len(entries) == 0 {
 		entries = []indexEntry{entryOf(s.start, s.start, 0)}

@@ -13,7 +13,7 @@ import (
 //
 // The file system as a whole does not forget. Where it can be flushed as one (vfs.Volume) files are closed as they are, and the next
 // flush of their log is one of the volume. These rounds are numbered, and each counts for all logs that were last changed before it
-// began. A node whose files all fit never has a round, so it never waits for what other programs have written.
+// began. A round also waits for what other programs have written, so there is none for a few logs whose files are open.
 
 // volume is the file system of a node's logs.
 type volume struct {
@@ -52,6 +52,16 @@ func (v *volume) sync(round uint64) error {
 
 // UseVolume lets files on v be closed before they are flushed. Call it before any log is opened; Close closes v.
 func (h *Handles) UseVolume(v vfs.Volume) { h.volume.fs = v }
+
+// manyLogs is from how many logs on one round is less work than a flush of each file and its directories.
+const manyLogs = 128
+
+// ExpectFlushes says that so many logs are about to be flushed, for which no request waits.
+func (h *Handles) ExpectFlushes(logs int) {
+	if v := &h.volume; logs >= manyLogs && v.fs != nil {
+		_ = v.sync(v.next()) // the logs that it concerns hear of a failure when they are flushed
+	}
+}
 
 // makeRoom is called before l has unflushed bytes in one more file.
 func (h *Handles) makeRoom(l *Log) {

@@ -132,3 +132,14 @@ func TestRoundFails(t *testing.T) {
 	n.flush(unused...)
 	n.expect(1, len(open)+len(unused))
 }
+
+func TestManyFlushesAreOneRound(t *testing.T) {
+	n := newCrowdedNode(t)
+	open := n.logs[1:3]
+	for _, expected := range []int{manyLogs - 1, manyLogs} {
+		n.write(open...)
+		open[0].o.Handles.ExpectFlushes(expected)
+		n.flush(open...)
+	}
+	n.expect(1, len(open))
+}
