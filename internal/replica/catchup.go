@@ -17,6 +17,22 @@ import (
 // part: it offers a checkpoint and the log up to it. The offer is raft's snapshot; it holds no data, only a manifest. As
 // long as it stands the segments are pinned, and the checkpoint is in memory for those who copy.
 
+// catchupState is a group's part in copying.
+type catchupState struct {
+	// As the leader. After a snapshot raft sends a replica nothing until it hears how that ended: each one in filling has to
+	// acknowledge it, or be given up (copyFailed).
+	offer    *offer
+	offering bool                     // the keeper makes one
+	filling  map[uint64]time.Duration // by node: when it was last heard of
+	stuck    map[uint64]uint64        // by node: what it has, see tickStuck
+	stuckAt  time.Duration            // when that was looked at
+
+	// As a follower. Raft acknowledges a snapshot that it is given, so it is given none before the files are in place.
+	fits   *raftpb.Message // a snapshot that the log has, not yet told to raft
+	copy   *copyJob        // under way or complete
+	refill *copyJob        // being put in place: the group has no raft node and takes no part
+}
+
 // offer is what a leader offers to be copied.
 type offer struct {
 	man        *manifest

@@ -80,25 +80,9 @@ type Group struct {
 
 	soloLast uint64 // newest index given by proposeSolo
 
-	jobs    queue[*job] // storage work in order
-	storing storageWork // argument of storeNext
-	tickBy  int         // argument of tickRaft
-	started int         // how many of them, from the first on, are with the log writer
-	stalled bool        // the first failed for want of room; tried again by the tick
-
-	conf       *raftpb.ConfState
-	confDirty  bool             // changed since the last checkpoint
-	keeping    bool             // the keeper works for this group
-	reaping    bool             // its segments are being deleted
-	unreaped   *segment.Removal // what could not be deleted; nothing newer may go before it
-	checkpoint uint64
-	sealed     uint64 // LastSealed at the last checkpoint
-	opened     uint64 // newest index when the log was opened; 0 once all of it is applied
-	appended   uint64 // Appended at the last checkpoint
-	flushed    uint64 // Appended at the last background flush
-	flushedAt  time.Duration
-	news       bool // entries other than a term's first were applied since the last checkpoint
-	unflushed  bool // and since the last background flush
+	conf     *raftpb.ConfState
+	raftLast uint64 // newest index in raft's hands
+	tickBy   int    // argument of tickRaft
 
 	transfer  transfer
 	reads     []*readWait
@@ -107,33 +91,17 @@ type Group struct {
 
 	stopping *stopControl
 
-	// Filling by copying and suspicion, see catchup.go and suspect.go.
-	raftLast  uint64 // newest index in raft's hands
-	offer     *offer
-	offering  bool                     // the keeper makes one
-	filling   map[uint64]time.Duration // replicas that raft waits for after a snapshot, and when they were last heard of
-	stuck     map[uint64]uint64        // by node: what it has, see tickStuck
-	stuckAt   time.Duration            // when that was looked at
-	fits      *raftpb.Message          // a snapshot that the log has, not yet told to raft
-	copy      *copyJob                 // under way or complete
-	refill    *copyJob                 // being put in place: the group has no raft node and takes no part
-	passed    passed                   // damage that the start found, until the group has joined its shard
-	damaged   *damaged                 // waits until its log is mended, and takes no part
-	suspicion nodedir.Suspicion
-	contact   contact
-	contacts  uint64       // counts them
-	embargo   int          // ticks until a replica that has matched may vote
-	granted   nodedir.Vote // the last vote that it gave as a suspect
-	told      told         // its newest acknowledgement
-	doubts    doubts
-
 	holdUntil time.Duration // requests are held until there is a leader, but no longer; 0 = they are not
+
+	// What one subject needs stands with its code.
+	storeState   // store.go
+	keeperState  // keeper.go
+	catchupState // catchup.go
+	repairState  // repair.go
+	suspectState // suspect.go
 
 	presence presence.Group
 }
-
-// told is up to where a replica said that its log is that of a term's leader.
-type told struct{ term, index uint64 }
 
 // queued is a request in the turn in which it is proposed.
 type queued struct {

@@ -26,6 +26,25 @@ type keeper struct {
 	failures *loglimit.Limit // they are tried again soon, and the device is every group's
 }
 
+// keeperState is what a group knows of its checkpoints, flushes and deletions. While keeping or reaping another goroutine uses the
+// group's log, which must be neither closed nor replaced.
+type keeperState struct {
+	keeping, reaping bool
+	unreaped         *segment.Removal // what could not be deleted; nothing newer may go before it
+
+	// Of the last checkpoint. The log is flushed before one is written: a start takes a log that ends before it for damaged.
+	checkpoint uint64 // its index
+	sealed     uint64 // LastSealed then
+	appended   uint64 // Appended then
+	confDirty  bool   // the configuration has changed since
+	news       bool   // entries other than a term's first were applied since
+
+	// Of the last background flush.
+	unflushed bool   // such entries were applied since
+	flushed   uint64 // Appended then
+	flushedAt time.Duration
+}
+
 // keeperTask is a deletion when removal is not nil, else, in this order: a flush, a checkpoint when state is not nil, the reading of a
 // checkpoint to be copied when offer is not nil.
 type keeperTask struct {
@@ -43,6 +62,9 @@ func newKeeper(h *Host) *keeper {
 }
 
 func (k *keeper) run(tasks []keeperTask) {
+	if k == k.host.keeper {
+		k.host.handles.ExpectFlushes(len(tasks))
+	}
 	if k.host.cfg.Manual {
 		for _, t := range tasks {
 			t.run()

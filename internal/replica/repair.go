@@ -33,6 +33,13 @@ const (
 	repairPauseMax = 30 * time.Second
 )
 
+// repairState is the damage that a group has met itself.
+type repairState struct {
+	passed  passed   // what the start found, until the group has joined its shard
+	damaged *damaged // it waits until its log is mended, and takes no part
+	opened  uint64   // newest index when the log was opened; 0 once all of it is applied, see checkStart
+}
+
 // repairs are those that readers have asked for.
 type repairs struct {
 	mu    sync.Mutex

@@ -12,6 +12,17 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
+// storeState is what a group has on its way to the disk.
+//
+// Raft takes the responses of a job as the word that everything up to it is stored. So jobs end in their order, and none is dropped
+// while the raft node lives: one that finds no room keeps all later ones waiting.
+type storeState struct {
+	jobs    queue[*job]
+	started int         // how many of them, from the first on, are with the log writer
+	stalled bool        // the first failed for want of room; tried again by the tick
+	storing storageWork // argument of storeNext
+}
+
 // job is one MsgStorageAppend that could not be done at once. A group's jobs are done in order: the vote first (votes
 // writer), then the entries (written here, or written and flushed by the log writer), then the responses are delivered.
 type job struct {

@@ -75,6 +75,20 @@ func (g *Group) sideSend(to uint64, s side, term, index, logTerm uint64) {
 	})
 }
 
+// suspectState is what a replica knows of its own suspicion and, as the leader, of that of others.
+type suspectState struct {
+	suspicion nodedir.Suspicion // ends here only after it has on the disk
+	contact   contact
+	contacts  uint64       // counts them, for their nonces: a late answer to an earlier one must not end the suspicion
+	embargo   int          // ticks until a replica that has matched may vote
+	granted   nodedir.Vote // the last vote that it gave as a suspect
+	told      told         // its newest acknowledgement
+	doubts    doubts
+}
+
+// told is up to where a replica said that its log is that of a term's leader.
+type told struct{ term, index uint64 }
+
 // contact is what a suspect replica knows of the others.
 type contact struct {
 	nonce        uint64 // of this contact
