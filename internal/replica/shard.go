@@ -21,8 +21,10 @@ const (
 	machineTick = 100 * time.Millisecond
 	// activeFor is how long a group counts as active after its last entry.
 	activeFor = 2 * time.Second
-	// idleRound is the number of machine ticks in which every idle group is ticked once.
+	// idleRound is the number of machine ticks in which every idle group is ticked once, as long as that is no more than maxIdle at
+	// a time: what they have to do can wait, and many of them must not keep an idle node busy.
 	idleRound = 100
+	maxIdle   = 20
 	// restEvery is the tick of a shard that has nothing to do.
 	restEvery = time.Second
 	// maxTicks is how many raft ticks a turn makes up for when the shard was late: more would only cause elections.
@@ -363,7 +365,7 @@ func (s *shard) tick() bool {
 	return true
 }
 
-// tickMachines ticks the active groups, and a hundredth of the others in turn.
+// tickMachines ticks the active groups, and some of the others in turn.
 func (s *shard) tickMachines(now time.Duration, rounds int) {
 	kept := s.active[:0]
 	for _, g := range s.active {
@@ -378,7 +380,7 @@ func (s *shard) tickMachines(now time.Duration, rounds int) {
 	}
 	clear(s.active[len(kept):])
 	s.active = kept
-	for range min(len(s.groups), rounds*((len(s.groups)+idleRound-1)/idleRound)) {
+	for range min(len(s.groups), rounds*min(maxIdle, (len(s.groups)+idleRound-1)/idleRound)) {
 		if s.idleNext >= len(s.groups) {
 			s.idleNext = 0
 		}
