@@ -289,13 +289,14 @@ func (n *node) stop(then func()) {
 		for _, g := range led {
 			transfer(g, n.c.other(n))
 		}
-		if len(led) > 0 && n.w.now < until {
+		busy := len(led) > 0 || n.leadsDeleted()
+		if busy && n.w.now < until {
 			n.stir()
 			n.later(50*time.Millisecond, try)
 			return
 		}
 		h := n.host
-		if len(led) == 0 {
+		if !busy {
 			_, _ = h.HandOver(context.Background()) // only says goodbye
 			for n.up() && h.Turn() {                //nolint:revive // says it
 			}
@@ -311,6 +312,17 @@ func (n *node) stop(then func()) {
 		then()
 	}
 	try()
+}
+
+// leadsDeleted reports whether the node leads a partition that is about to be stopped. A hand-over of it would wait for a turn of its
+// shard, and nobody would be left to give one.
+func (n *node) leadsDeleted() bool {
+	for _, p := range n.parts {
+		if p.gone && p.group != nil && p.group.Status().Role == replica.Leader {
+			return true
+		}
+	}
+	return false
 }
 
 // led are the groups that this node leads, in order.

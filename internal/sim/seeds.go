@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/cryptotest"
+	"time"
 
 	"github.com/zeebo/xxh3"
 )
@@ -61,6 +63,11 @@ func Each(t *testing.T, from uint64, n int, run func(t *testing.T, seed uint64, 
 
 func run(t *testing.T, seed uint64, detail bool, senders func(*Port) Sender) *Result {
 	cryptotest.SetGlobalRandom(t, seed)
+	// A run has one goroutine: when that waits, it does for ever, and the rest of a night would be lost without a word.
+	defer time.AfterFunc(10*time.Minute, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d does not end", seed))
+	}).Stop()
 	return Run(seed, detail, senders)
 }
 
