@@ -433,3 +433,26 @@ func TestFlushTogether(t *testing.T) {
 		})
 	}
 }
+
+// TestFlushBeforeANewFile: a flush in the background comes just before the file of a new segment is made. The writer's own flush must not
+// leave out the directory for that.
+func TestFlushBeforeANewFile(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	f := newFaultEnv(t, Options{SegmentBytes: 4096})
+	f.fail = func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate {
+			return f.l.Sync()
+		}
+		return nil
+	}
+	f.append(rng, 1, 30, 2, 100)
+	if err := f.l.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(8) {
+		after, _, err := Open(f.fs.CrashClone(seed), testDir, Options{Group: f.o.Group, SegmentBytes: 4096}, 0)
+		if err != nil || after.LastIndex() != f.l.LastIndex() {
+			t.Fatalf("what was flushed is lost: %v", err)
+		}
+	}
+}

@@ -153,6 +153,8 @@ type Log struct {
 	fatal    error
 	dirty    []*seg
 	dirtyDir []string
+	// dirChanges counts new names. A flush that began before one does not count for it.
+	dirChanges uint64
 	// dirtyPath tells that directories above the log may not have been flushed
 	// since an earlier process made them.
 	dirtyPath bool

@@ -48,6 +48,7 @@ func (l *Log) SyncFiles(parallel int) error {
 type logSync struct {
 	l          *Log
 	dirs       []string
+	dirChanges uint64
 	from, upTo int // of the jobs
 	err        error
 }
@@ -59,7 +60,7 @@ func syncLogs(logs []logSync, parallel int) {
 	for i := range logs {
 		g := &logs[i]
 		g.from = len(jobs)
-		jobs, g.dirs, g.err = g.l.beginSync(jobs)
+		jobs, g.err = g.begin(jobs)
 		g.upTo = len(jobs)
 		// Only now: a file that was closed before it became a job needs the volume.
 		if done, err := g.l.syncByVolume(); done {
@@ -89,7 +90,7 @@ func syncLogs(logs []logSync, parallel int) {
 	}
 	for i := range logs {
 		if g := &logs[i]; g.err == nil {
-			g.err = g.l.endSync(jobs[g.from:g.upTo], g.dirs, failed)
+			g.err = g.end(jobs[g.from:g.upTo], failed)
 		}
 	}
 }
@@ -122,13 +123,14 @@ func (j *syncJob) run() {
 	j.err = j.hd.f.Datasync()
 }
 
-// beginSync collects what has to be flushed. Two flushes of one log at the same
+// begin collects what has to be flushed. Two flushes of one log at the same
 // time do the same work twice; each vouches for what it flushed itself.
-func (l *Log) beginSync(jobs []syncJob) ([]syncJob, []string, error) {
+func (g *logSync) begin(jobs []syncJob) ([]syncJob, error) {
+	l := g.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
-		return jobs, nil, err
+		return jobs, err
 	}
 	for _, s := range l.dirty {
 		if s.pin != nil {
@@ -146,11 +148,13 @@ func (l *Log) beginSync(jobs []syncJob) ([]syncJob, []string, error) {
 			}
 		}
 	}
-	return jobs, dirs, nil
+	g.dirs, g.dirChanges = dirs, l.dirChanges
+	return jobs, nil
 }
 
-// endSync notes what is durable now, unless a file or one of the directories could not be flushed.
-func (l *Log) endSync(jobs []syncJob, dirs []string, failed map[string]error) error {
+// end notes what is durable now, unless a file or one of the directories could not be flushed.
+func (g *logSync) end(jobs []syncJob, failed map[string]error) error {
+	l, dirs := g.l, g.dirs
 	var err error
 	for i := range jobs {
 		if jobs[i].err != nil && err == nil {
@@ -196,9 +200,8 @@ func (l *Log) endSync(jobs []syncJob, dirs []string, failed map[string]error) er
 			}
 		}
 	}
-	if err == nil && len(dirs) > 0 {
-		l.dirtyPath = false
-		l.dirtyDir = slices.DeleteFunc(slices.Clone(l.dirtyDir), func(d string) bool { return slices.Contains(dirs, d) })
+	if err == nil && len(dirs) > 0 && l.dirChanges == g.dirChanges {
+		l.dirtyPath, l.dirtyDir = false, nil
 	}
 	l.mu.Unlock()
 	for _, hd := range used {

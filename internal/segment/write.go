@@ -314,13 +314,19 @@ func (l *Log) makeDir(dir string) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.dirsChanged(append(dirs, dir)...)
+	return nil
+}
+
+// dirsChanged notes directories that have a new name; l.mu is held.
+func (l *Log) dirsChanged(dirs ...string) {
 	l.inRound = l.o.Handles.volume.next()
-	for _, d := range append(dirs, dir) {
+	l.dirChanges++
+	for _, d := range dirs {
 		if !slices.Contains(l.dirtyDir, d) {
 			l.dirtyDir = append(l.dirtyDir, d)
 		}
 	}
-	return nil
 }
 
 // changed notes that a file was written to. It is called after the I/O, so
@@ -330,6 +336,10 @@ func (l *Log) changed(s *seg, hd *handle, end int64, created bool) {
 	defer l.mu.Unlock()
 	l.inRound = l.o.Handles.volume.next()
 	s.changes++
+	if created {
+		// Also when makeDir has just said so: a flush on another goroutine may have come between it and the file.
+		l.dirsChanged(filepath.Dir(s.path))
+	}
 	s.written = end
 	s.created = s.created || created
 	if s.pin != hd {
