@@ -151,7 +151,10 @@ func (r *Removal) Do() error {
 	case !vfs.IsDiskFull(err):
 		return err
 	}
-	// Not even a name has room, and this is what makes some.
+	// Not even a name has room, and this is what makes some. Until the mark is there, the entry of the trim has to be.
+	if err := l.Sync(); err != nil {
+		return err
+	}
 	if err := r.remove(); err != nil {
 		return err
 	}

@@ -193,12 +193,7 @@ func (g *logSync) end(jobs []syncJob, failed map[string]error) error {
 		}
 	}
 	if err != nil { // nothing is flushed any more, nor written
-		for _, s := range l.dirty {
-			if s.pin != nil {
-				unpin = append(unpin, s.pin)
-				s.pin = nil
-			}
-		}
+		unpin = l.takePins()
 	}
 	if err == nil && len(dirs) > 0 && l.dirChanges == g.dirChanges {
 		l.dirtyPath, l.dirtyDir = false, nil
@@ -211,6 +206,17 @@ func (g *logSync) end(jobs []syncJob, failed map[string]error) error {
 		l.o.Handles.unpin(hd)
 	}
 	return err
+}
+
+// takePins gives what keeps the log's files open; l.mu is held. The caller unpins them without it, since that may close files.
+func (l *Log) takePins() (pins []*handle) {
+	for _, s := range l.dirty {
+		if s.pin != nil {
+			pins = append(pins, s.pin)
+			s.pin = nil
+		}
+	}
+	return pins
 }
 
 // Flush is one flush round: it does all writes, in order, then flushes every

@@ -76,13 +76,11 @@ func (l *Log) leaveToVolume() bool {
 		return false
 	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.needsRound = l.inRound
-	for _, s := range l.dirty {
-		if s.pin != nil {
-			l.o.Handles.unpin(s.pin)
-			s.pin = nil
-		}
+	pins := l.takePins()
+	l.mu.Unlock()
+	for _, hd := range pins {
+		l.o.Handles.unpin(hd)
 	}
 	return true
 }
