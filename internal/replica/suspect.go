@@ -11,15 +11,15 @@ import (
 
 // A replica is suspect when it may have lost what it told others: its machine lost power, its log was found
 // damaged, its directory was emptied or replaced by an old copy. One that flushes before it acknowledges has lost nothing with the power,
-// and one without others cannot do better than go on (weigh).
+// and one without others cannot do better than go on (weigh). A torn end of the log was cut off when that was opened.
 //
 // A suspect replica neither votes nor campaigns until it has matched the log of a leader up to the leader's last index at their first
 // contact: everything that it ever helped to commit is in there. What it acknowledges meanwhile it really has, so it counts. When its votes
 // may be lost too, it does not even answer a leader before a number of other voters have confirmed that they know of no newer term, and
 // waits for two election timeouts after it has matched: until no election can be under way in which a forgotten vote counts.
 //
-// The leader is told at first contact. It then forgets what it knew of the replica, since raft's progress never goes back,
-// and says where its log ends.
+// The leader is told at first contact. It then forgets what it knew of the replica, since raft's progress never goes back
+// (forgetProgress), and says where its log ends.
 //
 // When there are not enough sound voters for a quorum the suspects ask each other: only when all voters answer, and none knows a leader,
 // the one with the longest log is elected. What was not on any disk is lost then, which is what the durability `replicated` allows. Until
@@ -518,7 +518,7 @@ func (g *Group) meetSuspect(from uint64, s side) {
 	g.doubts.unsound[from] = struct{}{}
 	if g.doubts.told[from] != s.nonce {
 		if !g.forgetProgress(from) {
-			g.makeWay()
+			g.stepDown()
 			return // it asks again, whoever leads then
 		}
 		g.doubts.told[from] = s.nonce
@@ -586,40 +586,36 @@ func (g *Group) tellGoal(to uint64, c *confirmation) {
 // forgetProgress makes raft forget what it knew of a replica, and reports whether it could: progress only goes up within a term. Raft
 // makes a new one for a member that is added, so the replica is taken out and put in again, locally and between two messages.
 //
-// Raft commits by the voters that are left meanwhile. Of an odd number that takes as many as before: two of two or of three, three of
-// four or of five. Of an even number it would be one less, and what no majority has would be committed.
+// Raft commits by the voters that are left meanwhile, which must commit nothing that all would not. An odd number needs as many without
+// one of them: two of three or of two. An even number needs one less, so the follower that is furthest goes first: whatever two of the
+// other three have, it has too. Of two voters the leader would be left alone; it has to make way for a new one.
 //
 // A new leader, or changes that go through the log, need a majority that is whole without this replica. There may be none for long: when
 // another one is just being filled, this one, which lacks little, is what the group waits for.
 func (g *Group) forgetProgress(node uint64) bool {
-	again := raftpb.ConfChangeAddNode
+	progress, voters := g.rn.Status().Progress, g.conf.Voters
+	out, again := []uint64{node}, raftpb.ConfChangeAddNode
 	switch {
-	case g.rn.Status().Progress[node].Match == 0:
+	case progress[node].Match == 0:
 		return true // a new leader knows nothing yet
-	case len(g.conf.VotersOutgoing) > 0:
+	case len(g.conf.VotersOutgoing) > 0 || len(voters) == 2:
 		return false
 	case slices.Contains(g.conf.Learners, node):
 		again = raftpb.ConfChangeAddLearnerNode
-	case len(g.conf.Voters)%2 == 0:
-		return false
+	case len(voters)%2 == 0:
+		for _, v := range voters {
+			if v != g.host.cfg.NodeID && progress[v].Match > progress[out[0]].Match {
+				out = []uint64{v, node}
+			}
+		}
 	}
 	for _, kind := range [...]raftpb.ConfChangeType{raftpb.ConfChangeRemoveNode, again} {
-		g.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &node}}})
+		for _, id := range out {
+			g.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: kind.Enum(), NodeId: &id}}})
+		}
 	}
 	g.logger().Info("a suspect replica is asked anew for what it has", "node", node)
 	return true
-}
-
-// makeWay ends this leadership, so that the next one begins with fresh progress: by a transfer where somebody can take it.
-func (g *Group) makeWay() {
-	if g.transfer.done != nil {
-		return
-	}
-	if to := g.bestTransferee(); to != 0 && g.admits {
-		(&transferControl{g: g, to: to, done: make(chan error, 1)}).run(g.shard)
-	} else {
-		g.stepDown()
-	}
 }
 
 // Suspect reports whether this node may have lost something of what it told others, and knows it: what it says in its

@@ -655,7 +655,7 @@ func hurtFile(t testing.TB, fs vfs.FS, name string, at int64) {
 
 // TestForgetProgress checks that a leader's configuration is as before, and that nothing is committed by it.
 func TestForgetProgress(t *testing.T) {
-	for nodes := 2; nodes <= 5; nodes++ {
+	for nodes := 2; nodes <= 6; nodes++ {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			c, _ := copyCluster(t, nodes, nil)
 			f := &filler{t: t, c: c}
@@ -663,16 +663,23 @@ func TestForgetProgress(t *testing.T) {
 			f.send(10, 10)
 			c.waitEqual(upTo(f.next))
 			c.net.mu.Lock()
-			c.net.drop = func(_, _ uint64, m *raftpb.Message) bool { return m.GetType() == raftpb.MsgAppResp }
+			unheard := c.others(l)[:nodes-nodes/2]
+			c.net.drop = func(from, _ uint64, m *raftpb.Message) bool {
+				return m.GetType() == raftpb.MsgAppResp && slices.Contains(unheard, c.nodes[from-1])
+			}
 			c.net.mu.Unlock()
-			x := submit(t, l.g, f.next+1) // cannot commit
+			x := submit(t, l.g, f.next+1)
+			waitFor(t, "one acknowledgement less than commits it", func() bool {
+				ps, _ := l.g.Progress(t.Context())
+				return len(slices.DeleteFunc(ps, func(p Progress) bool { return p.Match <= l.g.Status().Commit })) == nodes/2
+			})
 			done := make(chan string, 1)
 			l.g.shard.inbox.post(item{g: l.g, ctl: controlFunc(func(*shard) {
 				g := l.g
 				before, commit := g.rn.Status().Config.String(), g.rn.BasicStatus().HardState.GetCommit()
 				for _, o := range c.others(l) {
 					forgot := g.forgetProgress(o.id)
-					if m := g.rn.Status().Progress[o.id].Match; m != 0 && (forgot || nodes%2 == 1) {
+					if m := g.rn.Status().Progress[o.id].Match; m != 0 && (forgot || nodes > 2) {
 						done <- fmt.Sprintf("still knows of index %d", m)
 						return
 					}
