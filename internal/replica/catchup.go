@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ type catchupState struct {
 	filling  map[uint64]time.Duration // by node: when it was last heard of
 	stuck    map[uint64]uint64        // by node: what it has, see tickStuck
 	stuckAt  time.Duration            // when that was looked at
+	rotten   uint64                   // first index of the segment that a replica last could not get
 
 	// As a follower. Raft acknowledges a snapshot that it is given, so it is given none before the files are in place.
 	fits   *raftpb.Message // a snapshot that the log has, not yet told to raft
@@ -172,23 +174,34 @@ func (g *Group) snapSent(to uint64) {
 	g.filling[to] = g.host.cfg.Clock.Mono()
 }
 
-// copyNews is what a replica says of its copy. A segment that came wrong has rotted here, unnoticed since nobody read it: it is mended
-// with the help of the others, for one of the next tries.
+// copyNews is what a replica says of its copy. When it could not get a segment, the next try is made after copySilence, not at once.
 func (g *Group) copyNews(from uint64, s side, wrong uint64) {
 	if _, there := g.filling[from]; !there {
 		return
 	}
-	if s.kind == sideCopying {
+	if s.kind == sideCopying || g.mendOffered(wrong) {
 		g.filling[from] = g.host.cfg.Clock.Mono()
-		return
+	} else {
+		g.copyFailed(from)
 	}
-	for _, seg := range g.log.Segments() {
-		if seg.FirstIndex == wrong {
-			g.log.Evict()              // a copy reads the file also where readers have the cache
-			_, _ = g.attempt(seg.File) // which logs what comes of it
-		}
+}
+
+// mendOffered deals with the segment that begins at an index, and reports whether there is one. It is damaged here, unnoticed since
+// nobody read it. It is mended with the help of the others; when that has not helped, one of them has to lead and to serve the copy.
+func (g *Group) mendOffered(first uint64) bool {
+	segs := g.log.Segments()
+	at := slices.IndexFunc(segs, func(s segment.Info) bool { return s.FirstIndex == first })
+	if at < 0 {
+		return false
 	}
-	g.copyFailed(from)
+	g.log.Evict()                   // a copy reads the file also where readers have the cache
+	_, _ = g.attempt(segs[at].File) // which logs what comes of it
+	if to := g.bestTransferee(); to != 0 && g.rotten == first {
+		g.logger().Error("a segment cannot be copied from here, another node is to lead: check this node's disk", "file", segs[at].File)
+		(&transferControl{g: g, to: to, done: make(chan error, 1)}).run(g.shard) // else with the next try
+	}
+	g.rotten = first
+	return true
 }
 
 // copyFailed lets raft ask the replica again for what it has, and send a snapshot again when that is needed.

@@ -48,7 +48,7 @@ type copyJob struct {
 	// Of the copy's goroutine.
 	source
 	moved time.Time // last progress
-	wrong uint64    // first index of a segment whose bytes were not what the manifest says, 0 = none
+	wrong uint64    // first index of a segment that did not come as the manifest has it, 0 = none
 }
 
 // snapArrived takes raft's snapshot message. When the log has what it stands for, raft is told at once; else it is copied
@@ -214,7 +214,7 @@ func (c *copyJob) run(ctx context.Context) error {
 	defer c.close()
 	fs, dir := h.cfg.FS, c.dir()
 	if err := c.prepare(fs, dir); err != nil {
-		return fmt.Errorf("prepare %s: %w", dir, err)
+		return &localError{fmt.Errorf("prepare %s: %w", dir, err)}
 	}
 	c.moved = time.Now()
 	if err := c.retry(ctx, c.fetchCheckpoint); err != nil {
@@ -236,17 +236,21 @@ func (c *copyJob) run(ctx context.Context) error {
 			continue
 		}
 		if err := c.retry(ctx, func(ctx context.Context) error { return c.fetchPiece(ctx, p) }); err != nil {
+			c.wrong = p.First
 			return err
 		}
 	}
-	return c.seal(fs, dir)
+	if err := c.seal(fs, dir); err != nil {
+		return &localError{err}
+	}
+	return nil
 }
 
-// retry repeats a step as long as something moves. Wrong bytes would come again: the leader has to hear of them first.
+// retry repeats a step as long as something moves. What is wrong or missing would be so again: the leader has to hear of it first.
 func (c *copyJob) retry(ctx context.Context, step func(context.Context) error) error {
 	for pause := copyPauseMin; ; pause = min(2*pause, copyPauseMax) {
 		err := step(ctx)
-		if err == nil || isLocal(err) || c.wrong != 0 || c.g.host.cfg.Manual || time.Since(c.moved) >= copyPatience {
+		if err == nil || isLocal(err) || isLacking(err) || c.g.host.cfg.Manual || time.Since(c.moved) >= copyPatience {
 			return err
 		}
 		select {
@@ -419,7 +423,6 @@ func (c *copyJob) fetchPiece(ctx context.Context, p *segment.Piece) error {
 	var bad *segment.PieceError
 	switch {
 	case errors.As(err, &bad):
-		c.wrong = p.First
 		if rerr := fs.Remove(name); rerr != nil {
 			return &localError{rerr}
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -812,22 +813,42 @@ func (c *cluster) runUntil(n *member, fs *stepFS) bool {
 	return hit
 }
 
-// TestCopyOfARottenSegment: the leader's bytes are wrong where nobody has read them. It mends them, and the copy gets through.
-func TestCopyOfARottenSegment(t *testing.T) {
-	c, _ := copyCluster(t, 3, withData(16<<10, 200))
-	f := &filler{t: t, c: c}
-	down := c.others(c.leader())[0]
-	c.kill(down)
-	for range 10 {
-		f.send(30, 1000)
+// TestCopyOfADamagedSegment: the leader's file is damaged where nobody has read it. The copy gets through in a few tries.
+func TestCopyOfADamagedSegment(t *testing.T) {
+	for name, damage := range map[string]func(*vfs.Mem, segment.Info) error{
+		"rotten":  func(fs *vfs.Mem, s segment.Info) error { fs.Corrupt(s.File, middle(s), 1); return nil },
+		"missing": func(fs *vfs.Mem, s segment.Info) error { return fs.Remove(s.File) },
+		"short":   func(fs *vfs.Mem, s segment.Info) error { return truncate(fs, s.File, middle(s)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, b := copyCluster(t, 3, withData(16<<10, 200))
+			f := &filler{t: t, c: c}
+			down := c.others(c.leader())[0]
+			c.kill(down)
+			for range 10 {
+				f.send(30, 1000)
+			}
+			l := f.trimmed(2)
+			segs := l.g.Log().Segments()
+			if err := damage(l.fs, segs[len(segs)-10]); err != nil {
+				t.Fatal(err)
+			}
+			c.start(down)
+			c.waitEqual(upTo(f.next))
+			sameFiles(t, c.leader(), down)
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			if b.from[l.id] > 5 {
+				t.Errorf("%d tries", b.from[l.id])
+			}
+		})
 	}
-	l := f.trimmed(2)
-	segs := l.g.Log().Segments()
-	rotten := segs[len(segs)-10]
-	hurtFile(t, l.fs, rotten.File, middle(rotten))
-	c.start(down)
-	c.waitEqual(upTo(f.next))
-	for _, n := range c.others(l) {
-		sameFiles(t, l, n)
+}
+
+func truncate(fs vfs.FS, name string, size int64) error {
+	f, err := fs.OpenFile(name, os.O_RDWR)
+	if err != nil {
+		return err
 	}
+	return errors.Join(f.Truncate(size), f.Close())
 }

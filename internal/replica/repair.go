@@ -148,8 +148,7 @@ func (g *Group) mendPlace(ctx context.Context, d *segment.Damage) error {
 		if err == nil || isLocal(err) || ctx.Err() != nil {
 			return err
 		}
-		_, wrong := errors.AsType[*segment.PieceError](err)
-		nowhere = nowhere && (wrong || errors.Is(err, errNotHere))
+		nowhere = nowhere && isLacking(err)
 		errs = append(errs, err)
 	}
 	if nowhere {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/segment"
 )
 
 // source is a node from which files of a group are fetched. It belongs to one goroutine.
@@ -51,4 +53,10 @@ func (e *localError) Unwrap() error { return e.error }
 func isLocal(err error) bool {
 	_, local := errors.AsType[*localError](err)
 	return local
+}
+
+// isLacking reports whether a source has answered, and does not have the right bytes.
+func isLacking(err error) bool {
+	_, wrong := errors.AsType[*segment.PieceError](err)
+	return wrong || errors.Is(err, errNotHere)
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -728,11 +727,7 @@ func TestPowerLossAfterATrim(t *testing.T) {
 	}
 	for _, n := range d.nodes {
 		d.powerOff(n, 0)
-		last, err := n.fs.OpenFile(segs[3].File, os.O_RDWR)
-		if err == nil {
-			err = errors.Join(last.Truncate(segs[3].FileBytes), last.Close())
-		}
-		if err != nil {
+		if err := truncate(n.fs, segs[3].File, segs[3].FileBytes); err != nil {
 			t.Fatal(err)
 		}
 	}
