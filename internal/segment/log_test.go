@@ -615,7 +615,8 @@ func TestReapDuringFlush(t *testing.T) {
 	e.reopen(0) // nothing tells that its files were flushed
 	e.l.Applied(e.l.LastIndex())
 	e.l.Checkpointed(e.l.LastIndex())
-	jobs, dirs, err := e.l.beginSync(nil)
+	flush := logSync{l: e.l}
+	jobs, err := flush.begin(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -630,7 +631,7 @@ func TestReapDuringFlush(t *testing.T) {
 	for i := range jobs {
 		jobs[i].run()
 	}
-	if err := e.l.endSync(jobs, dirs, nil); err != nil {
+	if err := flush.end(jobs, nil); err != nil {
 		t.Errorf("the flush of what was deleted: %v", err)
 	}
 	if err := e.l.Sync(); err != nil {
