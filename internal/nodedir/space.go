@@ -135,6 +135,10 @@ func (s *Space) Spares(n int64) bool {
 	return err == nil && int64(free)-n >= s.reserve/2
 }
 
+// Lends reports whether n bytes may be written by which more become free. They may take a quarter of the reserve more than those that
+// wait, which have left nothing of what is spared.
+func (s *Space) Lends(n int64) bool { return s.Spares(n - s.reserve/4) }
+
 // Tick looks at the free space now and then. now is a monotonic time.
 func (s *Space) Tick(now time.Duration) {
 	next := s.next.Load()

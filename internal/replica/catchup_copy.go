@@ -117,7 +117,7 @@ func (g *Group) tryFit() {
 // has reports whether the log has the entry at the manifest's index, or had it: a snapshot can come late. While writes wait for room
 // raft knows more than the log has.
 func (g *Group) has(man *manifest) bool {
-	if man.index <= g.commit.Load() && !g.stalled {
+	if man.index <= g.applied.Load() || man.index <= g.commit.Load() && !g.stalled {
 		return true
 	}
 	term, err := g.store.Term(man.index)
@@ -132,6 +132,11 @@ func (g *Group) startCopy(m *raftpb.Message, man *manifest) {
 	c := &copyJob{g: g, man: man, leader: m.GetFrom(), m: m, cancel: cancel, source: source{bulk: g.host.cfg.Bulk, node: m.GetFrom()}}
 	g.copy = c
 	g.logger().Info("a replica is filled by copying", "index", man.index, "segments", len(man.pieces), "leader", c.leader)
+	if first := &man.pieces[0]; g.host.dir.Space.Full() {
+		// The entry that has these segments go stands behind messages for which there is no room, and the copy needs some too.
+		g.log.TrimBefore(first.Generation, first.BaseOffset)
+		g.reap()
+	}
 	unpin := g.log.Pin() // what is reused in place
 	g.host.background(func() {
 		defer cancel()
@@ -462,7 +467,7 @@ func (c *copyJob) fill(ctx context.Context, p *segment.Piece, f vfs.File) error 
 		return nil
 	}
 	return c.fetch(ctx, pieceQuestion(c.g.cfg.ID, p, have), func(chunk []byte) error {
-		if n := int64(len(chunk)); !c.g.host.dir.Space.Admit(n) && !(c.shrinks() && c.g.host.dir.Space.Spares(n)) {
+		if n, space := int64(len(chunk)), c.g.host.dir.Space; !space.Admit(n) && !(c.shrinks() && space.Lends(n)) {
 			return &localError{ErrDiskFull} // the room that is left is for what is acknowledged
 		}
 		if _, err := f.WriteAt(chunk, have); err != nil {

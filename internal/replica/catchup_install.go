@@ -219,6 +219,7 @@ func (g *Group) tryInstall() {
 		g.shard.touch(g)
 		return
 	case g.host.dir.Votes.Get(g.cfg.ID).Term < c.man.term:
+		g.voteFirst()
 		return // its term is being stored
 	}
 	g.giveUpWrites()
@@ -233,6 +234,14 @@ func (g *Group) tryInstall() {
 		l, err := g.install(c)
 		g.shard.inbox.post(item{g: g, ctl: &installed{g, c, l, err}})
 	})
+}
+
+// voteFirst has the newest term and vote stored before the writes that wait for room, and not behind them. An older one must not follow.
+func (g *Group) voteFirst() {
+	for i := range g.jobs.len() {
+		j := *g.jobs.at(i)
+		j.vote, j.needVote = g.vote, i == 0
+	}
 }
 
 // giveUpWrites forgets writes that wait for room. Nobody has heard of them.

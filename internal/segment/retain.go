@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -22,6 +23,17 @@ func (l *Log) Trim(generation, offset uint64) {
 		l.trim = trim{generation: generation}
 	}
 	l.trim.offset = max(l.trim.offset, offset)
+}
+
+// TrimBefore is Trim for a place that the log may not have reached, in a later
+// generation too. Owner.
+func (l *Log) TrimBefore(generation, offset uint64) {
+	switch {
+	case generation == l.readGen:
+		l.Trim(generation, offset)
+	case generation > l.readGen:
+		l.Trim(l.readGen, math.MaxUint64)
+	}
 }
 
 // TrimToFirst makes do with the messages that are there, when those before them
