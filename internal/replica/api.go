@@ -83,7 +83,7 @@ type Machine interface {
 	// lead: the group is fenced, so that another node does.
 	Lead(term uint64, leading bool) error
 
-	// Tick is for housekeeping: about every 100 ms while the group is active, every few seconds while it is idle; only
+	// Tick is for housekeeping: about every 100 ms while the group is active, every 10 s or rarer while it is idle; only
 	// while leading. now is the node time in µs. What it returns is proposed, one entry each; the slices stay unchanged
 	// until the next call of Tick.
 	Tick(now uint64) (data [][]byte)

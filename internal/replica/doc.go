@@ -30,14 +30,15 @@
 // Messages of groups go through Config.Transport, and what arrives is given to Host.Step. A Transport that is also a
 // Controls carries frames between shards: all heartbeats of a tick in one, which is a ping too. Package presence makes of them
 // who is alive, which groups sleep, who may answer reads without asking, and who asks for votes when a leader is gone; presence.go
-// joins the groups to it. How leadership is handed on is in handover.go.
+// joins the groups to it. Rules for campaigning are in presence/campaign.go; how leadership is handed on is in handover.go.
 //
 // A replica that needs more of the log than is kept is filled by copying a checkpoint and segments (catchup.go: the offer,
 // catchup_copy.go: the copy, catchup_install.go: how it takes the place of the files). Damage in a log is mended in place
 // with the bytes of others (repair.go). One that may have lost what it acknowledged is suspect and has no vote until it has
 // everything again (suspect.go); package nodedir finds out at the start whether that may be, for instance because the
-// machine has been started anew without an orderly stop before. What raft's library must not be given by a peer is kept away
-// from it in guard.go.
+// machine lost power: it has been started anew without an orderly stop before.
+//
+// What raft's library must not be given by a peer is kept away from it in guard.go.
 //
 // # Invariants
 //
@@ -47,15 +48,17 @@
 //   - A waiter is bound to (index, term) of the entry that carries its request. An entry of another term at that index
 //     never completes it.
 //   - Nothing is acknowledged before the write (and for persisted groups the flush) that raft waits for is done; a write
-//     that failed for want of space is repeated, never skipped, so the log on disk is always a prefix of raft's.
-//   - After a failed flush nothing is known of the file: the group is fenced, other groups go on.
+//     that failed for want of space is repeated, never skipped, so the log on disk is always a prefix of raft's. Only a copy
+//     takes the place of such writes, and raft begins anew with it.
+//   - After a failed flush nothing is known of the file: the group is fenced, other groups go on. A flush of the whole
+//     volume is one of all groups that depend on it.
 //   - Terms and votes are flushed before anything that depends on them leaves the node.
 //   - While a replica is bound by a promise to its leader it grants no vote to anybody else, and asks for none, unless the
 //     leader tells it to. A leader that may have told it to has no lease.
 //   - A leader sleeps only when every replica has answered that it sleeps. One that has woken since says so with its next answer.
 //   - Who sleeps hears of whatever ends what it relies on: followers that their leader does not lead any more, a leader that a
 //     follower does not follow.
-//   - A group without work is touched by nobody: no tick, no timer, no goroutine of its own.
+//   - A group without work has no heartbeat, no timer and no goroutine; its Machine is ticked now and then, in turn with the others.
 //   - A suspect replica gives no vote, except when all voters have answered, none knows a leader, and the longest log is
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only
 //     when its files are in place.

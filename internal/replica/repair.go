@@ -375,8 +375,8 @@ func (g *Group) dealWith(p passed) (suspended bool) {
 	return false
 }
 
-// checkStart deals with a log whose oldest files are missing: somebody else has deleted them. That can be told only when everything
-// is applied again that was in the log: the checkpoint may be older than the newest trim.
+// checkStart deals with a log whose oldest files are missing: somebody else has deleted them. It waits until everything
+// is applied again that was in the log: an older release made no start marks, and the checkpoint may be older than the newest trim.
 func (g *Group) checkStart(applied uint64) (suspended bool) {
 	if g.opened == 0 || applied < min(g.opened, g.log.LastIndex()) {
 		return false

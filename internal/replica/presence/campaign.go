@@ -14,7 +14,8 @@ import (
 // What other replicas do when somebody asks is in Candidate. To test it, write a scene into testdata, see TestScripts, and have
 // `go test ./internal/replica/presence -rewrite` write down what the nodes do.
 //
-// Two things ask without this: raft's election timeout, and suspect replicas that choose the longest log among them.
+// Four things ask without this, all in package replica: raft's election timeout (mayTick there keeps it from that), suspect replicas that
+// choose the longest log among them (mayCampaign), the receiver of a transfer, and a sole voter when it starts.
 
 const (
 	// A preferred leader of a new group asks this often before it leaves it to raft's clock: the others may not have the new
