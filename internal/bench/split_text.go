@@ -51,7 +51,8 @@ func (r *SplitResult) Measured() []Figure {
 	var out []Figure
 	for _, row := range r.Rows {
 		name := fmt.Sprintf("%s, %s, %s", row.Client, row.Layout, offered(row.Offered))
-		out = append(out, Figure{What: name, Value: row.MessagesPerSec, Unit: "msg/s"}, Figure{What: name + ": p99", Value: row.P99, Unit: "us"})
+		out = append(out, Figure{What: name, Value: row.MessagesPerSec, Unit: "msg/s"},
+			Figure{What: name + ": p99", Value: row.P99, Unit: "us"}, Figure{What: name + ": p99.9", Value: row.P999, Unit: "us"})
 	}
 	return out
 }
