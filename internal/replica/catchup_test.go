@@ -852,3 +852,30 @@ func truncate(fs vfs.FS, name string, size int64) error {
 	}
 	return errors.Join(f.Truncate(size), f.Close())
 }
+
+// TestCheckpointBeforeTheSealedEnd: a checkpoint is written while segments are sealed and not applied yet. They need another one to be
+// deleted, although nothing more is written.
+func TestCheckpointBeforeTheSealedEnd(t *testing.T) {
+	c, _ := tunedCopyCluster(t, 3, withData(16<<10, 1), func(cfg *Config) { cfg.ElectionTicks = 100 })
+	f := &filler{t: t, c: c}
+	f.send(1, 10)
+	l := c.leader()
+	var heard atomic.Bool
+	c.net.mu.Lock()
+	c.net.drop = func(_, _ uint64, m *raftpb.Message) bool { return m.GetType() == raftpb.MsgAppResp && !heard.Load() }
+	c.net.mu.Unlock()
+	last := l.g.Status().LastIndex + 5
+	for i := range uint64(5) {
+		x := newCommand(2 + i)
+		x.pad = 10_000
+		if err := l.g.Submit(t.Context(), x); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitFor(t, "the entries", func() bool { return l.g.Status().LastIndex == last })
+	l.g.shard.inbox.post(item{g: l.g, ctl: controlFunc(func(*shard) {
+		l.g.keep(true)
+		heard.Store(true)
+	})})
+	f.trimmed(2)
+}

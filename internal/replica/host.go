@@ -330,7 +330,7 @@ func (g *Group) adopt(l loaded) error {
 	g.applied.Store(commit)
 	g.last.Store(l.log.LastIndex())
 	g.checkpoint = l.index
-	g.sealed = l.log.LastSealed()
+	g.sealed = min(l.log.LastSealed(), l.index) // what is sealed behind the checkpoint needs another one
 	g.appended, g.flushed = 0, 0
 	g.opened = l.log.LastIndex()
 	return nil

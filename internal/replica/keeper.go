@@ -34,7 +34,7 @@ type keeperState struct {
 
 	// Of the last checkpoint. The log is flushed before one is written: a start takes a log that ends before it for damaged.
 	checkpoint uint64 // its index
-	sealed     uint64 // LastSealed then
+	sealed     uint64 // end of the newest sealed segment that it covers
 	appended   uint64 // Appended then
 	confDirty  bool   // the configuration has changed since
 	news       bool   // entries other than a term's first were applied since
@@ -163,7 +163,10 @@ func (g *Group) keep(force bool) {
 		return
 	}
 	g.confDirty, g.news, g.unflushed = false, false, false
-	g.appended, g.sealed = appended, sealed
+	g.appended = appended
+	if sealed <= applied { // else that segment needs another one before it can go
+		g.sealed = sealed
+	}
 	g.toKeeper(keeperTask{g: g, index: applied, state: state, flush: true, appended: appended})
 }
 
