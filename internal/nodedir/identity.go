@@ -30,6 +30,8 @@ type Identity struct {
 	// Unclean says that the machine went down since the last orderly stop, or that this cannot be ruled out: what
 	// `replicated` groups had not flushed may be missing.
 	Unclean bool
+	// Unflushed says that the last run left no mark of an orderly stop: what it wrote may be in the memory of the system only.
+	Unflushed bool
 }
 
 // bootID tells one run of the kernel from another. Where it is not known every stop without the mark counts as unclean.
@@ -51,7 +53,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	boot := bootID(cfg)
 	b, err := vfs.ReadFile(cfg.FS, path, 4096)
 	var m nodeMeta
-	var unclean bool
+	var unflushed, unclean bool
 	switch {
 	case vfs.IsNotExist(err):
 		if _, err := cfg.FS.Stat(filepath.Join(cfg.Path, votesName)); err == nil {
@@ -75,7 +77,8 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 		if m.node != cfg.Node {
 			return m, Identity{}, &IdentityError{"node", cfg.Path, strconv.FormatUint(m.node, 10), strconv.FormatUint(cfg.Node, 10)}
 		}
-		unclean = !m.clean && (m.boot != boot || boot == "")
+		unflushed = !m.clean
+		unclean = unflushed && (m.boot != boot || boot == "")
 	}
 	m.starts++
 	m.clean = false
@@ -89,7 +92,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	if _, err := io.ReadFull(cfg.Rand, run[:]); err != nil {
 		return m, Identity{}, fmt.Errorf("nodedir: mint the id of this run: %w", err)
 	}
-	return m, Identity{Directory: m.directory, Starts: m.starts, Run: le.Uint64(run[:]) | 1, Unclean: unclean}, nil
+	return m, Identity{Directory: m.directory, Starts: m.starts, Run: le.Uint64(run[:]) | 1, Unclean: unclean, Unflushed: unflushed}, nil
 }
 
 func (m *nodeMeta) save(cfg *Config) error {

@@ -650,7 +650,8 @@ func (h *Host) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// unflushed reports whether a group is fenced: nobody knows what of its log is on the disk.
+// unflushed reports whether there is a log of which nobody knows what is on the disk: that of a fenced group, or one that a killed
+// process wrote and this one never opened. A node that does not reach the others does not hear of its newest partitions.
 func (h *Host) unflushed() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -659,7 +660,7 @@ func (h *Host) unflushed() bool {
 			return true
 		}
 	}
-	return false
+	return h.dir.Identity().Unflushed && slices.ContainsFunc(h.dir.Groups(), func(id GroupID) bool { return h.groups[id] == nil })
 }
 
 func (h *Host) closeManual() {

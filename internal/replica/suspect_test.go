@@ -782,3 +782,23 @@ func TestSuspectOfAnyNumber(t *testing.T) {
 		})
 	}
 }
+
+// TestOrderlyStopWithoutAGroup: the process between a kill and a loss of power never started the group, and cannot speak for its log.
+func TestOrderlyStopWithoutAGroup(t *testing.T) {
+	d := newDoubtCluster(t, 3, nil)
+	f := &filler{t: t, c: d.cluster}
+	f.send(10, 100)
+	d.waitEqual(upTo(f.next))
+	for _, n := range d.nodes {
+		d.kill(n)
+	}
+	n := d.nodes[0]
+	cfg := testConfig(n.fs)
+	d.tune(&cfg)
+	closeHost(t, openHost(t, cfg))
+	d.boots[n.id] += "+"
+	d.boot(n)
+	if !n.g.Suspect() {
+		t.Error("it is not suspect")
+	}
+}
