@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -28,10 +29,11 @@ var (
 // lastLines is how much of the trace a failure shows.
 const lastLines = 40
 
-// Seeds runs clusters: n of them when no flag says how many, and one with -short, on one goroutine, where the race detector finds
-// nothing. For senders see Run.
+// Seeds runs clusters: n of them when no flag says how many, and one with -short or under the race detector, which finds
+// nothing on one goroutine. For senders see Run.
 func Seeds(t *testing.T, n int, senders func(*Port) Sender) {
-	if testing.Short() {
+	build, _ := debug.ReadBuildInfo()
+	if testing.Short() || build != nil && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		n = 1
 	}
 	root, _ := module(t)
