@@ -525,6 +525,7 @@ type logger struct {
 	n     *node
 	run   int
 	attrs string
+	group replica.GroupID // that the lines are about
 }
 
 func (l *logger) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
@@ -544,7 +545,8 @@ func (l *logger) Handle(_ context.Context, r slog.Record) error {
 	})
 	l.n.say("%s: %s%s", strings.ToLower(r.Level.String()), r.Message, text)
 	l.n.voteless = l.n.voteless || !l.n.replaced && strings.HasPrefix(r.Message, "the votes of a group are lost")
-	if strings.Contains(text, "the files before it are missing") {
+	// Of a deleted partition a loss of power can bring back any part.
+	if strings.Contains(text, "the files before it are missing") && !l.n.c.ledger(l.group).deleted {
 		l.n.w.fail("node %d misses files that nobody else has deleted:%s", l.n.id, text)
 	}
 	if stack != "" {
@@ -558,6 +560,9 @@ func (l *logger) WithAttrs(as []slog.Attr) slog.Handler {
 	c := *l
 	for _, a := range as {
 		c.attrs += " " + a.String()
+		if id, ok := a.Value.Any().(replica.GroupID); ok {
+			c.group = id
+		}
 	}
 	return &c
 }
