@@ -117,6 +117,48 @@ func (b *Broker) tendGroups() {
 	}
 }
 
+// knowsOwners reports whether this node has all metadata that an earlier primary of the partition can have acted on; it waits for that,
+// once in a term. A node that has just started can be elected before its metadata has caught up. It would serve a member that has given
+// the partition away, and let it store an offset over that of the new owner.
+func (b *Broker) knowsOwners(ctx context.Context, part *Partition) bool {
+	if !b.clustered() || part.ownersTerm.Load() == leadOf(part.group).Term {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	l := b.settled(ctx, part.group) // first: until this node serves, the primary before it may go on
+	for !b.metadataCommitted(ctx) { // often the node that led the partition led the metadata too
+		select {
+		case <-time.After(handOverPace):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	if l.serves {
+		part.ownersTerm.Store(l.Term)
+	}
+	return true
+}
+
+// metadataCommitted waits until all is applied here that the leader of the metadata has committed by now.
+func (b *Broker) metadataCommitted(ctx context.Context) bool {
+	g := b.cfg.MetadataGroup
+	if g.WaitReady(ctx) != nil {
+		return false
+	}
+	leader := leadOf(g).Leader
+	if leader == b.self() || leader == 0 {
+		return g.ReadBarrier(ctx) == nil
+	}
+	r := &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Group: g.ID()}
+	reply, err := b.cfg.Peers.Ask(ctx, leader, r)
+	if err != nil {
+		return false
+	}
+	// An older release looks for a partition. Its groups go on during an upgrade as they did before.
+	return reply.Status == wire.ErrResourceNotFound || reply.Status == 0 && g.WaitApplied(ctx, reply.Commit) == nil
+}
+
 // handOver completes the revocations of partitions that this node leads, where the owner is done or has had its time. True = there are
 // others.
 func (b *Broker) handOver() (more bool) {
@@ -124,6 +166,8 @@ func (b *Broker) handOver() (more bool) {
 	if cat.GroupCount() == 0 {
 		return false // an idle node does not walk its topics every second
 	}
+	proof, done := context.WithTimeout(b.ctx, followWait)
+	defer done()
 	var ready metadata.HandedOver
 	now := b.cfg.Clock.Now()
 	for s := range cat.Streams() {
@@ -136,7 +180,8 @@ func (b *Broker) handOver() (more bool) {
 					for _, v := range m.Revocations {
 						more = true
 						part := b.cfg.Partitions.get(t, t.Partitions[v.Partition])
-						if !part.running() || !leadOf(part.group).serves {
+						// One that only believes that it leads does not know what the owner has been served since.
+						if !part.running() || !leadOf(part.group).serves || part.group.ReadBarrier(proof) != nil {
 							continue
 						}
 						if part.machine.Drained(g.ID, m.Client, m.Joined) || now >= v.CreatedAt+uint64(b.cfg.RebalanceTimeout.Microseconds()) {

@@ -1,9 +1,12 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -34,4 +37,37 @@ func TestOffsetsGoWithTheirGroup(t *testing.T) {
 	until(t, "the deleted group's offset goes, and no other", func() bool {
 		return slices.Equal(part.machine.Consumers(wire.ConsumerGroup), []uint32{1})
 	})
+}
+
+// A primary that cannot tell whether its metadata is current serves no member: the partition may be another one's by now. Once it could,
+// it does not depend on the metadata for the rest of its term.
+func TestPrimaryWithOldMetadata(t *testing.T) {
+	r := newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = new(others) })
+	p := r.connect()
+	p.login()
+	stream, topic := p.topicOf(1)
+	g := wire.Name("g")
+	expect := func(want error, q wire.Request) {
+		t.Helper()
+		if _, err := p.do(q); !errors.Is(err, want) {
+			t.Fatalf("%v: %v, want %v", q.Code(), err, want)
+		}
+	}
+	use := func(partition uint32, want error) {
+		t.Helper()
+		who, where := wire.GroupConsumer(g), wire.SomePartition(partition)
+		expect(want, &wire.PollMessages{
+			Consumer: who, Stream: stream, Topic: topic, Partition: where, Strategy: wire.FromOffset(1000), Count: 1, AutoCommit: true,
+		})
+		expect(want, &wire.StoreConsumerOffset{Consumer: who, Stream: stream, Topic: topic, Partition: where, Ack: wire.AckQuorum})
+	}
+	expect(nil, &wire.CreatePartitions{Stream: stream, Topic: topic, PartitionsCount: 1})
+	expect(nil, &wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
+	expect(nil, &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
+	use(0, nil)
+	if err := r.host.StopGroup(t.Context(), replica.MetadataGroup, false); err != nil {
+		t.Fatal(err)
+	}
+	use(0, nil)
+	use(1, wire.ErrTransientNotAccepted)
 }

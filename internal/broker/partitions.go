@@ -111,6 +111,8 @@ type Partition struct {
 	topic    *metadata.Topic // as retention last knew it; under Partitions.mu
 	tidied   uint64          // Disbanded of the catalog whose groups' offsets are all that is left here; used by tendGroups
 
+	ownersTerm atomic.Uint64 // in which this node leads and knows who owns it, see knowsOwners
+
 	awaited atomic.Pointer[Broker] // whom to tell of what arrives; nil = nobody waits
 	parked  parkedSet              // under parking.mu
 

@@ -215,6 +215,10 @@ func (c *Conn) poll(
 			return false, wire.ErrTransientNotAccepted
 		}
 	}
+	if t.kind == wire.ConsumerGroup && !c.b.knowsOwners(c.ctx, t.part) {
+		out.end = end{} // it is not a message that the poll waits for
+		return false, c.unreadable(t.part, mayBeEmpty)
+	}
 	if leaves {
 		if c.begin(t, false).Leave() {
 			out.PartitionID = wire.PollResync
@@ -426,6 +430,9 @@ func (b *Broker) namesConsumers() bool {
 func (c *Conn) storeOffset(bound *binding, t target, w partition.OffsetWrite, numbers *numbers, number uint64, to Answer) error {
 	var turn *partition.Turn
 	if t.kind == wire.ConsumerGroup {
+		if !c.b.knowsOwners(c.ctx, t.part) {
+			return wire.ErrTransientNotAccepted
+		}
 		if turn = c.begin(t, false); turn == nil {
 			return wire.ErrConsumerGroupPartitionNotOwned
 		}

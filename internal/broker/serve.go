@@ -204,14 +204,18 @@ func (a *hopAnswer) Done(o Outcome) {
 
 // serveCommitted tells a follower what is committed here.
 func (b *Broker) serveCommitted(ctx context.Context, r *cluster.Request) *cluster.Reply {
-	part, refused := b.led(ctx, r)
-	if refused != nil {
-		return refused
+	g := b.cfg.MetadataGroup
+	if r.Group != replica.MetadataGroup {
+		part, refused := b.led(ctx, r)
+		if refused != nil {
+			return refused
+		}
+		g = part.group
 	}
-	if err := part.group.ReadBarrier(ctx); err != nil {
-		return refusal(part.group, wire.ErrTransientNotAccepted)
+	if !b.settled(ctx, g).serves || g.ReadBarrier(ctx) != nil {
+		return refusal(g, wire.ErrTransientNotAccepted)
 	}
-	return &cluster.Reply{Commit: part.group.Status().Commit}
+	return &cluster.Reply{Commit: g.Status().Commit}
 }
 
 // committed waits until all is applied here that the primary of a partition

@@ -264,7 +264,7 @@ func (k *conn) begin(p *part, r reader, poll bool) (t *partition.Turn, refusal a
 	if r.kind != wire.ConsumerGroup {
 		return nil, answer{}
 	}
-	if k.n.meta.Applied() < r.position {
+	if k.n.meta.Applied() < r.position || !k.n.knowsOwners(p) {
 		return nil, answer{code: wire.ErrTransientNotAccepted}
 	}
 	t = p.machine.Begin(r.key, k.client, func() bool {

@@ -268,6 +268,27 @@ func (c *cluster) membership(id replica.GroupID, group uint32, client wire.U128)
 	return nil
 }
 
+// knowsOwners reports whether the node has had, in its term as the primary, all that the leader of the metadata had committed, as the
+// broker does.
+func (n *node) knowsOwners(p *part) bool {
+	st := p.group.Status()
+	if p.ownersTerm == st.Term {
+		return true
+	}
+	leader := n.metaRaft.Status().Leader
+	if leader == 0 {
+		return false
+	}
+	g := n.c.nodes[leader-1].group(replica.MetadataGroup)
+	if g == nil || g.ReadBarrier(doNotWait) != nil || n.metaRaft.Status().Applied < g.Status().Commit {
+		return false
+	}
+	if st.Ready {
+		p.ownersTerm = st.Term
+	}
+	return true
+}
+
 // rebalancing is how long the owner of a partition may take to store what it was served, before that goes to another member.
 const rebalancing = 3 * time.Second
 
@@ -291,7 +312,7 @@ func (n *node) handOver() {
 				}
 				for _, v := range m.Revocations {
 					late := n.clock.Now() >= v.CreatedAt+uint64(rebalancing.Microseconds())
-					if v.Partition != mp.ID || !late && !p.machine.Drained(g.ID, m.Client, m.Joined) {
+					if v.Partition != mp.ID || !late && !p.machine.Drained(g.ID, m.Client, m.Joined) || p.group.ReadBarrier(doNotWait) != nil {
 						continue
 					}
 					if late {

@@ -78,11 +78,12 @@ type known struct{ term, applied uint64 }
 
 // part is a partition on a node.
 type part struct {
-	id      replica.GroupID
-	machine *partition.Replica
-	group   *replica.Group // nil = it is being started
-	gone    bool
-	cutting bool
+	id         replica.GroupID
+	machine    *partition.Replica
+	group      *replica.Group // nil = it is being started
+	gone       bool
+	cutting    bool
+	ownersTerm uint64 // see knowsOwners
 }
 
 // nodeClock runs a little too fast or too slow.
