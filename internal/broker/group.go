@@ -97,12 +97,16 @@ func (b *Broker) tendGroups() {
 	defer timer.Stop()
 	silent := map[uint64]time.Time{}
 	var looked time.Time
+	var elected uint64 // leaderships that learnNewOwners is through with
 	for {
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-b.regrouped:
 		case <-timer.C:
+		}
+		if n := b.cfg.Partitions.cfg.Host.Figures().Elected; b.clustered() && n != elected && !b.learnNewOwners() {
+			elected = n
 		}
 		if time.Since(looked) >= lostPace {
 			looked = time.Now()
@@ -126,17 +130,47 @@ func (b *Broker) knowsOwners(ctx context.Context, part *Partition) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, followWait)
 	defer cancel()
-	l := b.settled(ctx, part.group) // first: until this node serves, the primary before it may go on
-	for !b.metadataCommitted(ctx) { // often the node that led the partition led the metadata too
+	b.settled(ctx, part.group)
+	return b.learnOwners(ctx, part)
+}
+
+// learnOwners lets the metadata catch up, which counts for those of the partitions that this node serves.
+func (b *Broker) learnOwners(ctx context.Context, parts ...*Partition) bool {
+	leads := make([]lead, len(parts)) // first: until this node serves, the primary before it may go on
+	for i, part := range parts {
+		leads[i] = leadOf(part.group)
+	}
+	for !b.metadataCommitted(ctx) { // often the node that led a partition led the metadata too
 		select {
 		case <-time.After(handOverPace):
 		case <-ctx.Done():
 			return false
 		}
 	}
-	if l.serves {
-		part.ownersTerm.Store(l.Term)
+	for i, part := range parts {
+		if leads[i].serves {
+			part.machine.CaughtUp()
+			part.ownersTerm.Store(leads[i].Term)
+		}
 	}
+	return true
+}
+
+// learnNewOwners does so for the partitions that this node has begun to lead, and reports whether there were any. It is not left to the
+// first poll: whoever has joined until then may have been served by the primary before, and a hand-over waits for its commit.
+func (b *Broker) learnNewOwners() bool {
+	var parts []*Partition
+	b.cfg.Partitions.each(func(part *Partition) {
+		if l := leadOf(part.group); l.Leader == b.self() && part.ownersTerm.Load() != l.Term {
+			parts = append(parts, part)
+		}
+	})
+	if len(parts) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(b.ctx, followWait)
+	defer cancel()
+	b.learnOwners(ctx, parts...)
 	return true
 }
 
@@ -181,7 +215,7 @@ func (b *Broker) handOver() (more bool) {
 						more = true
 						part := b.cfg.Partitions.get(t, t.Partitions[v.Partition])
 						// One that only believes that it leads does not know what the owner has been served since.
-						if !part.running() || !leadOf(part.group).serves || part.group.ReadBarrier(proof) != nil {
+						if !part.running() || !leadOf(part.group).serves || part.group.ReadBarrier(proof) != nil || !b.knowsOwners(proof, part) {
 							continue
 						}
 						if part.machine.Drained(g.ID, m.Client, m.Joined) || now >= v.CreatedAt+uint64(b.cfg.RebalanceTimeout.Microseconds()) {

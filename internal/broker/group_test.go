@@ -53,21 +53,21 @@ func TestPrimaryWithOldMetadata(t *testing.T) {
 			t.Fatalf("%v: %v, want %v", q.Code(), err, want)
 		}
 	}
-	use := func(partition uint32, want error) {
+	use := func(want error) {
 		t.Helper()
-		who, where := wire.GroupConsumer(g), wire.SomePartition(partition)
+		who, where := wire.GroupConsumer(g), wire.SomePartition(0)
 		expect(want, &wire.PollMessages{
 			Consumer: who, Stream: stream, Topic: topic, Partition: where, Strategy: wire.FromOffset(1000), Count: 1, AutoCommit: true,
 		})
 		expect(want, &wire.StoreConsumerOffset{Consumer: who, Stream: stream, Topic: topic, Partition: where, Ack: wire.AckQuorum})
 	}
-	expect(nil, &wire.CreatePartitions{Stream: stream, Topic: topic, PartitionsCount: 1})
 	expect(nil, &wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
 	expect(nil, &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
-	use(0, nil)
+	use(nil)
 	if err := r.host.StopGroup(t.Context(), replica.MetadataGroup, false); err != nil {
 		t.Fatal(err)
 	}
-	use(0, nil)
-	use(1, wire.ErrTransientNotAccepted)
+	use(nil)
+	r.parts.each(func(part *Partition) { part.ownersTerm.Store(0) }) // as in a new term
+	use(wire.ErrTransientNotAccepted)
 }

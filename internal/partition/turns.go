@@ -13,7 +13,7 @@ import (
 // They are not replicated. Whoever begins to lead knows nothing of what the primary before it served.
 type turns struct {
 	mu     sync.Mutex
-	since  uint64           // metadata position when this node began to lead
+	since  uint64           // metadata position when this node began to lead, see CaughtUp
 	before uint64           // offset up to which another may have served until then
 	last   map[uint32]*Turn // by group
 }
@@ -31,6 +31,14 @@ func (t *turns) reset(position, next uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since, t.before, t.last = position, next, nil
+}
+
+// CaughtUp says that the metadata here has all that was committed when this node began to lead. It may have lacked members then, whom
+// the primary before has served; Drained must not be asked before.
+func (p *Replica) CaughtUp() {
+	p.turns.mu.Lock()
+	defer p.turns.mu.Unlock()
+	p.turns.since = p.cfg.Position()
 }
 
 // Begin begins an operation of a group's member. allowed asks whether the partition is the member's: what it says holds until the

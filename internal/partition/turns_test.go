@@ -75,6 +75,9 @@ func TestDrained(t *testing.T) {
 	r.send(identity{}, 0, 10)
 	want("led anew", a, 60, false)
 	want("joined since", a, 71, true)
+	position = 75
+	r.p.CaughtUp()
+	want("joined before, and this node had not heard of it", a, 71, false)
 	r.p.Begin(7, a, yes).End(0)
 	want("heard of here, but served by the primary before", a, 60, false)
 	r.p.Begin(7, a, yes).End(5)

@@ -284,6 +284,7 @@ func (n *node) knowsOwners(p *part) bool {
 		return false
 	}
 	if st.Ready {
+		p.machine.CaughtUp()
 		p.ownersTerm = st.Term
 	}
 	return true
@@ -302,7 +303,7 @@ func (n *node) handOver() {
 	var ready metadata.HandedOver
 	for t, mp := range cat.Partitions() {
 		p := n.parts[mp.Group()]
-		if p == nil || p.gone || p.group == nil || !p.group.Status().Ready {
+		if p == nil || p.gone || p.group == nil || !p.group.Status().Ready || !n.knowsOwners(p) {
 			continue
 		}
 		for _, g := range t.Groups() {
