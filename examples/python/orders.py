@@ -41,3 +41,5 @@ async def main():
 
 
 asyncio.run(main())
+# This client has no close, and its threads may abort the process while the interpreter takes itself apart.
+os._exit(0)

@@ -7,6 +7,7 @@ starts two nodes of the program WHIPPET on free ports, one of them with a certif
 
 import asyncio
 import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -97,3 +98,6 @@ async def main(program):
 
 
 asyncio.run(main(pathlib.Path(sys.argv[1]).resolve()))
+# See walk.py: this client's threads may crash while the interpreter takes itself apart.
+sys.stdout.flush()
+os._exit(0)

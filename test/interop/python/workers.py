@@ -78,3 +78,6 @@ async def main(address):
 
 
 asyncio.run(main(sys.argv[1]))
+# See walk.py: this client's threads may crash while the interpreter takes itself apart.
+sys.stdout.flush()
+os._exit(0)
