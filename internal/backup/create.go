@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -329,27 +330,29 @@ func (r *copying) reuse(ctx context.Context, p *Partition) (kept []Segment, end 
 }
 
 // messages copies what is behind the segments of p, up to an offset.
-func (r *copying) messages(ctx context.Context, p *Partition, end uint64) error {
-	var segment bytes.Buffer
+func (r *copying) messages(ctx context.Context, p *Partition, end uint64) (err error) {
+	var segment, spare bytes.Buffer
+	// One segment is stored while the next one is read. Until it is, p.Segments and spare are not this goroutine's.
+	var storing errgroup.Group
+	defer func() { err = cmp.Or(err, storing.Wait()) }()
 	first := p.copied()
 	next := first
 	store := func() error {
-		o, err := r.vault.put(ctx, path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-", first)), segment.Bytes())
-		if err != nil {
+		if err := storing.Wait(); err != nil {
 			return err
 		}
-		r.copied.Add(o.Size)
-		p.Segments = append(p.Segments, Segment{o, first, next})
-		first = next
+		done, from, content := *p, first, segment.Bytes()
+		done.Next, first = next, next
+		storing.Go(func() (err error) {
+			p.Segments, err = r.store(ctx, done, from, content)
+			return err
+		})
 		segment.Reset()
-		done := *p
-		done.Next = next
-		r.mu.Lock()
-		if r.stored[p.Group].Next <= next { // else it fills a gap of what is stored
-			r.stored[p.Group] = done
+		if r.Rate > 0 {
+			return storing.Wait() // in no hurry: one buffer does
 		}
-		r.mu.Unlock()
-		return r.note(ctx)
+		segment, spare = spare, segment
+		return nil
 	}
 	for next < end {
 		got, _, err := r.read(ctx, p, next, step)
@@ -366,6 +369,9 @@ func (r *copying) messages(ctx context.Context, p *Partition, end uint64) error 
 			}
 			if b.BaseOffset() > next {
 				// What was between is removed, and with it all that is older.
+				if err := storing.Wait(); err != nil {
+					return err
+				}
 				segment.Reset()
 				p.Segments, p.First, first = nil, b.BaseOffset(), b.BaseOffset()
 			}
@@ -384,6 +390,22 @@ func (r *copying) messages(ctx context.Context, p *Partition, end uint64) error 
 		return nil
 	}
 	return store()
+}
+
+// store stores the messages of p from an offset to its end, and gives its segments with that one.
+func (r *copying) store(ctx context.Context, p Partition, first uint64, content []byte) ([]Segment, error) {
+	o, err := r.vault.put(ctx, path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-", first)), content)
+	if err != nil {
+		return p.Segments, err
+	}
+	r.copied.Add(o.Size)
+	p.Segments = append(p.Segments, Segment{o, first, p.Next})
+	r.mu.Lock()
+	if r.stored[p.Group].Next <= p.Next { // else it fills a gap of what is stored
+		r.stored[p.Group] = p
+	}
+	r.mu.Unlock()
+	return p.Segments, r.note(ctx)
 }
 
 // read gives whole batches of a partition from an offset on, at least one if there is any, and the offset behind its last message.
