@@ -221,3 +221,33 @@ func TestClusterRoute(t *testing.T) {
 	eventually(t, func() bool { return n.group(0, stream, topic, 0).Status().Leader == 0 })
 	r.want(routeRequest(stream, topic, 0), wire.ErrTransientNotAccepted)
 }
+
+// Whoever is told of a change finds it, over any connection to any node.
+func TestClusterAnsweredIsSeen(t *testing.T) {
+	n := startNodes(t, 3, nil)
+	others := []*raw{n.login(0), n.login(1), n.login(2)}
+	for node := range n.s {
+		admin := n.login(node)
+		change := func(q wire.Request) {
+			t.Helper()
+			index := admin.must(q, nil).h.Op
+			for i, s := range n.s {
+				if has := s.machine.Catalog().Index(); has < index || index == 0 {
+					t.Fatalf("node %d has answered %T, entry %d, while node %d is at %d", node, q, index, i, has)
+				}
+			}
+		}
+		stream, topic := wire.Name("s"), wire.Name("t")
+		for range 5 {
+			change(&wire.CreateStream{Name: "s"})
+			change(&wire.CreateTopic{Stream: stream, Name: "t", PartitionsCount: 1})
+			for i, r := range others {
+				if got := r.replay(stream, topic, wire.PartitionID(0), "a").BaseOffset; got != uint64(i) {
+					t.Fatalf("message %d of a new topic has offset %d", i, got)
+				}
+			}
+			change(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
+			change(&wire.DeleteStream{Stream: stream})
+		}
+	}
+}

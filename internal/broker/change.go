@@ -3,7 +3,9 @@ package broker
 import (
 	"context"
 	"errors"
+	"sync"
 
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
@@ -56,7 +58,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 			o.Term = leadOf(c.b.cfg.MetadataGroup).Term
 			c.raise(res.Index)
 		}
-		if o.Err == nil && c.b.clustered() && metadata.Everywhere(cmd.Operation) && c.b.spawn(func() {
+		if o.Err == nil && c.b.clustered() && c.b.spawn(func() {
 			c.b.everywhere(res.Index)
 			to.Done(o)
 		}) {
@@ -96,4 +98,29 @@ func (b *Broker) commitLater(cmd *metadata.Command, done func(metadata.Result)) 
 		defer cancel()
 		done(b.Commit(ctx, cmd))
 	})
+}
+
+// everywhere waits until all nodes that are up have applied the metadata up to an index. Each of them judges by its own copy: a client
+// that has heard of the change from another one would not find a new topic there, send to a deleted one, or keep a right that it has lost.
+// A node that does not manage in followWait is cut off, or will catch up soon.
+func (b *Broker) everywhere(index uint64) {
+	ctx, cancel := context.WithTimeout(b.ctx, followWait)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, node := range b.cfg.Peers.Others() {
+		if b.cfg.Peers.Alive(node) {
+			r := &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeApplied, Position: index}
+			wg.Go(func() { _, _ = b.cfg.Peers.Ask(ctx, node, r) })
+		}
+	}
+	_ = b.cfg.MetadataGroup.WaitApplied(ctx, index)
+	wg.Wait()
+}
+
+// serveApplied tells another node when the metadata is applied here up to the request's position.
+func (b *Broker) serveApplied(ctx context.Context, r *cluster.Request) *cluster.Reply {
+	if b.cfg.MetadataGroup.WaitApplied(ctx, r.Position) != nil {
+		return cluster.Refusal(cluster.Hint{})
+	}
+	return &cluster.Reply{}
 }

@@ -3,9 +3,7 @@ package broker
 import (
 	"context"
 	"crypto/rand"
-	"sync"
 
-	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -113,28 +111,4 @@ func reveal(res *metadata.Result, token string) {
 	default:
 		res.Err, res.Payload = wire.ErrRequestAlreadyApplied, nil
 	}
-}
-
-// everywhere waits until all nodes that are up have applied the metadata up to an index: each of them judges by its own copy. One
-// that does not manage in followWait is cut off, or will catch up soon.
-func (b *Broker) everywhere(index uint64) {
-	ctx, cancel := context.WithTimeout(b.ctx, followWait)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, node := range b.cfg.Peers.Others() {
-		if b.cfg.Peers.Alive(node) {
-			r := &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeApplied, Position: index}
-			wg.Go(func() { _, _ = b.cfg.Peers.Ask(ctx, node, r) })
-		}
-	}
-	_ = b.cfg.MetadataGroup.WaitApplied(ctx, index)
-	wg.Wait()
-}
-
-// serveApplied tells another node when the metadata is applied here up to the request's position.
-func (b *Broker) serveApplied(ctx context.Context, r *cluster.Request) *cluster.Reply {
-	if b.cfg.MetadataGroup.WaitApplied(ctx, r.Position) != nil {
-		return cluster.Refusal(cluster.Hint{})
-	}
-	return &cluster.Reply{}
 }

@@ -49,14 +49,14 @@ var operations = [256]row{
 	wire.OpDeletePartitions:                {new: func() operation { return new(deletePartitions) }, rule: RuleManageTopic, vital: true},
 	wire.OpTruncatePartition:               {new: func() operation { return new(truncatePartition) }, rule: RuleManageTopic, vital: true},
 
-	wire.OpCreateUser:        {new: func() operation { return new(createUser) }, rule: RuleManageUsers, everywhere: true},
-	wire.OpUpdateUser:        {new: func() operation { return new(updateUser) }, rule: RuleManageUsers, everywhere: true},
-	wire.OpDeleteUser:        {new: func() operation { return new(deleteUser) }, rule: RuleManageUsers, vital: true, everywhere: true},
-	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, rule: RuleManageUsers, everywhere: true},
-	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, rule: RuleManageUsers, everywhere: true},
+	wire.OpCreateUser:        {new: func() operation { return new(createUser) }, rule: RuleManageUsers},
+	wire.OpUpdateUser:        {new: func() operation { return new(updateUser) }, rule: RuleManageUsers},
+	wire.OpDeleteUser:        {new: func() operation { return new(deleteUser) }, rule: RuleManageUsers, vital: true},
+	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, rule: RuleManageUsers},
+	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, rule: RuleManageUsers},
 
-	wire.OpCreatePersonalAccessToken: {new: func() operation { return new(createToken) }, everywhere: true},
-	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, vital: true, everywhere: true},
+	wire.OpCreatePersonalAccessToken: {new: func() operation { return new(createToken) }},
+	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, vital: true},
 
 	wire.OpCreateConsumerGroup: {new: func() operation { return new(createGroup) }, rule: RuleReadTopic},
 	wire.OpDeleteConsumerGroup: {new: func() operation { return new(deleteGroup) }, rule: RuleReadTopic, vital: true},
@@ -76,8 +76,6 @@ type row struct {
 	// vital: taken while the disk is full, because it begins or ends a session, so that messages can be polled, makes room or takes
 	// something away.
 	vital bool
-	// everywhere: each node judges by it on its own, so that clients are told of it when all nodes that are up have applied it.
-	everywhere bool
 	// since is the version of the cluster from which on it is proposed; before, it is refused with 5.
 	since uint16
 }
@@ -121,9 +119,6 @@ type proposer struct {
 func Accepts(op wire.Operation) bool {
 	return op.Metadata() || op == wire.OpDeleteSegments || operations[op].new != nil
 }
-
-// Everywhere reports whether an operation is done only when all nodes that are up have applied it.
-func Everywhere(op wire.Operation) bool { return operations[op].everywhere }
 
 // newOperation makes the empty body of an operation of the log; nil for a value that no entry has.
 func newOperation(op wire.Operation) operation {
