@@ -258,13 +258,9 @@ func (b *Broker) serveTransfer(ctx context.Context, r *cluster.Request) *cluster
 	if len(r.Body) != 8 {
 		return &cluster.Reply{Status: wire.ErrInvalidCommand}
 	}
-	g := b.cfg.MetadataGroup
-	if r.Group != replica.MetadataGroup {
-		part, refused := b.led(ctx, r)
-		if refused != nil {
-			return refused
-		}
-		g = part.group
+	g, refused := b.ledGroup(ctx, r)
+	if refused != nil {
+		return refused
 	}
 	node, term, err := b.transfer(ctx, g, le.Uint64(r.Body))
 	if err != nil {

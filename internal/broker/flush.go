@@ -37,9 +37,7 @@ func (c *Conn) flushPartition(bound *binding, m *wire.FlushUnsavedBuffer) (wire.
 
 // acknowledged is the index up to which a partition's log is committed, as its primary knows it.
 func (b *Broker) acknowledged(ctx context.Context, part *Partition) (uint64, wire.ErrorCode) {
-	reply, code, here := b.toPrimary(ctx, part, &cluster.Request{
-		Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Position: part.created, Group: part.Group,
-	})
+	reply, code, here := b.toPrimary(ctx, part, committedRequest(part.Group))
 	switch {
 	case code != 0:
 		return 0, code

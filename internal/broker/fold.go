@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // readFold has the reads of a partition that want its primary's commit index
@@ -58,10 +57,7 @@ func (f *readFold) ask(b *Broker, part *Partition) {
 		answered(0) // nobody can be asked; a node's own word would be no proof that it leads
 		return
 	}
-	r := &cluster.Request{
-		Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Position: part.created, Group: part.Group,
-	}
-	b.cfg.Peers.Call(leader, r, func(reply *cluster.Reply, err error) {
+	b.cfg.Peers.Call(leader, committedRequest(part.Group), func(reply *cluster.Reply, err error) {
 		if err != nil || reply.Status != 0 {
 			answered(0)
 			return

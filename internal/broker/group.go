@@ -184,8 +184,7 @@ func (b *Broker) metadataCommitted(ctx context.Context) bool {
 	if leader == b.self() || leader == 0 {
 		return g.ReadBarrier(ctx) == nil
 	}
-	r := &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Group: g.ID()}
-	reply, err := b.cfg.Peers.Ask(ctx, leader, r)
+	reply, err := b.cfg.Peers.Ask(ctx, leader, committedRequest(g.ID()))
 	if err != nil {
 		return false
 	}

@@ -99,6 +99,21 @@ func (b *Broker) led(ctx context.Context, r *cluster.Request) (*Partition, *clus
 	return part, nil
 }
 
+// ledGroup is led for a request that may be about the metadata, too.
+func (b *Broker) ledGroup(ctx context.Context, r *cluster.Request) (*replica.Group, *cluster.Reply) {
+	if r.Group == replica.MetadataGroup {
+		if l := b.settled(ctx, b.cfg.MetadataGroup); !l.serves {
+			return nil, cluster.Refusal(l.Hint)
+		}
+		return b.cfg.MetadataGroup, nil
+	}
+	part, refused := b.led(ctx, r)
+	if refused != nil {
+		return nil, refused
+	}
+	return part.group, nil
+}
+
 // refusal is the reply with a code of a partition: with the hint when it is 58.
 func refusal(g *replica.Group, code wire.ErrorCode) *cluster.Reply {
 	if code != wire.ErrTransientNotAccepted {
@@ -202,17 +217,18 @@ func (a *hopAnswer) Done(o Outcome) {
 	}
 }
 
+// committedRequest asks the leader of a group how far it is.
+func committedRequest(g replica.GroupID) *cluster.Request {
+	return &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeCommitted, Position: g.Created(), Group: g}
+}
+
 // serveCommitted tells a follower what is committed here.
 func (b *Broker) serveCommitted(ctx context.Context, r *cluster.Request) *cluster.Reply {
-	g := b.cfg.MetadataGroup
-	if r.Group != replica.MetadataGroup {
-		part, refused := b.led(ctx, r)
-		if refused != nil {
-			return refused
-		}
-		g = part.group
+	g, refused := b.ledGroup(ctx, r)
+	if refused != nil {
+		return refused
 	}
-	if !b.settled(ctx, g).serves || g.ReadBarrier(ctx) != nil {
+	if g.ReadBarrier(ctx) != nil {
 		return refusal(g, wire.ErrTransientNotAccepted)
 	}
 	return &cluster.Reply{Commit: g.Status().Commit}

@@ -17,8 +17,8 @@ func Partition(createdIndex uint64, partition uint32) ID {
 	return ID(createdIndex<<partitionBits | uint64(partition)&(1<<partitionBits-1))
 }
 
-// Created is the metadata index of the entry that made the partition of the group.
-func (id ID) Created() uint64 { return uint64(id) >> partitionBits }
+// Created is the metadata index of the entry that made the partition of the group; 0 for the metadata itself.
+func (id ID) Created() uint64 { return uint64(id&^Metadata) >> partitionBits }
 
 func (id ID) String() string {
 	if id == Metadata {
