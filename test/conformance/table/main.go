@@ -58,7 +58,7 @@ func run(events io.Reader, dir, file string) error {
 	fmt.Printf("%d passed, %d failed, %d skipped\n", t.passed, len(t.failed), t.skipped)
 	switch {
 	case len(t.failed) > 0:
-		return errors.New("failed: " + strings.Join(t.failed, ", "))
+		return errors.New("failed:\n" + strings.Join(t.failed, "\n"))
 	case results[""].action != "pass":
 		return errors.New("the tests did not end well")
 	}
@@ -195,7 +195,7 @@ func (t *table) cell(name string, r result) string {
 		}
 		return fmt.Sprintf("– (%d)", i+1)
 	case "fail":
-		t.failed = append(t.failed, name)
+		t.failed = append(t.failed, name+": "+r.said)
 		return "**no**"
 	}
 	t.failed = append(t.failed, name+" (did not run)")
