@@ -36,7 +36,6 @@ const (
 type copyJob struct {
 	g      *Group
 	man    *manifest
-	leader uint64
 	cancel context.CancelFunc
 
 	// Of the shard.
@@ -78,7 +77,7 @@ func (g *Group) snapArrived(m *raftpb.Message) {
 		return
 	}
 	if c := g.copy; c != nil {
-		if c.man.index == man.index && c.man.term == man.term && c.leader == m.GetFrom() {
+		if c.man.index == man.index && c.man.term == man.term && c.source.node == m.GetFrom() {
 			c.m = m
 			return
 		}
@@ -129,9 +128,9 @@ func (g *Group) startCopy(m *raftpb.Message, man *manifest) {
 		return
 	}
 	ctx, cancel := context.WithCancel(g.host.life)
-	c := &copyJob{g: g, man: man, leader: m.GetFrom(), m: m, cancel: cancel, source: source{bulk: g.host.cfg.Bulk, node: m.GetFrom()}}
+	c := &copyJob{g: g, man: man, m: m, cancel: cancel, source: source{bulk: g.host.cfg.Bulk, node: m.GetFrom()}}
 	g.copy = c
-	g.logger().Info("a replica is filled by copying", "index", man.index, "segments", len(man.pieces), "leader", c.leader)
+	g.logger().Info("a replica is filled by copying", "index", man.index, "segments", len(man.pieces), "leader", c.source.node)
 	if first := &man.pieces[0]; g.host.dir.Space.Full() {
 		// The entry that has these segments go stands behind messages for which there is no room, and the copy needs some too.
 		g.log.TrimBefore(first.Generation, first.BaseOffset)
@@ -168,7 +167,7 @@ func (e *copyEnded) run(s *shard) {
 		if isLocal(e.err) {
 			return // it would fail again at once; the leader comes back to it when it has heard nothing for a while
 		}
-		g.sideSend(c.leader, side{sideCopyEnded, 0, c.man.index}, g.term.Load(), c.wrong, 0)
+		g.sideSend(c.source.node, side{sideCopyEnded, 0, c.man.index}, g.term.Load(), c.wrong, 0)
 	default:
 		c.complete = true
 	}
@@ -204,7 +203,7 @@ func (g *Group) tickCopy() {
 	c.told++
 	if c.told >= max(1, g.host.cfg.ElectionTicks/2) {
 		c.told = 0
-		g.sideSend(c.leader, side{sideCopying, 0, c.man.index}, g.term.Load(), 0, 0)
+		g.sideSend(c.source.node, side{sideCopying, 0, c.man.index}, g.term.Load(), 0, 0)
 	}
 	g.shard.touch(g) // it may be time to install it
 }
