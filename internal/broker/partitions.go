@@ -62,9 +62,6 @@ const (
 	partitionsDir = "partitions"
 	// retryStart is the pause before a partition that could not start is tried again.
 	retryStart = 5 * time.Second
-	// maxStarting is how many partitions of a node on its own are between their first file and their first entry, beside those that
-	// somebody waits for. Files are opened faster than shards take groups in, and every request would wait behind all of those.
-	maxStarting = 256
 )
 
 // Partitions runs the groups of the partitions that the catalog names: it starts
@@ -78,7 +75,6 @@ type Partitions struct {
 	wake       chan struct{}   // capacity 1
 	slots      chan struct{}   // one per worker
 	hurried    chan struct{}   // as many for starts that somebody waits for
-	starting   chan struct{}   // see maxStarting
 	failed     *loglimit.Limit // to start
 	crowded    *loglimit.Limit // by clients
 	unreadable *loglimit.Limit // without a key
@@ -89,6 +85,9 @@ type Partitions struct {
 	mu    sync.RWMutex
 	parts map[replica.GroupID]*Partition
 	swept bool // leftovers of earlier runs were deleted
+
+	// A partition that somebody waits for is in both, and is started from the one that comes to it first.
+	unasked, asked startQueue
 }
 
 // Partition is one partition on this node.
@@ -97,6 +96,8 @@ type Partition struct {
 	Group             replica.GroupID
 	created           uint64
 
+	owner *Partitions
+	start func()        // nil once a goroutine has taken it; under Partitions.mu
 	asked chan struct{} // closed by hurry
 	ask   sync.Once
 	ready chan struct{} // closed when started or given up
@@ -146,7 +147,7 @@ func NewPartitions(cfg PartitionsConfig) *Partitions {
 		unreadable: loglimit.New(failureLines, failurePeriod),
 		retention:  retention{failed: loglimit.New(failureLines, failurePeriod), wake: make(chan struct{}, 1)},
 		wake:       make(chan struct{}, 1), slots: make(chan struct{}, cfg.Workers), hurried: make(chan struct{}, cfg.Workers),
-		starting: make(chan struct{}, maxStarting), parts: map[replica.GroupID]*Partition{},
+		parts: map[replica.GroupID]*Partition{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { p.nudge() })
@@ -198,10 +199,10 @@ func (p *Partitions) get(t *metadata.Topic, mp metadata.Partition) *Partition {
 // enter adds a partition and has it started. The mutex is held.
 func (p *Partitions) enter(t *metadata.Topic, mp metadata.Partition) *Partition {
 	part := &Partition{Stream: t.Stream, Topic: t.ID, ID: mp.ID, Group: mp.Group(), created: mp.Created,
-		asked: make(chan struct{}), ready: make(chan struct{})}
+		owner: p, asked: make(chan struct{}), ready: make(chan struct{})}
 	p.parts[part.Group] = part
-	cfg := t.Config
-	p.spawn(func() { p.start(part, cfg, mp) })
+	part.start = func() { p.start(part, t.Config, mp) }
+	p.enqueue(&p.unasked, part)
 	return part
 }
 
@@ -332,9 +333,6 @@ func (part *Partition) running() bool {
 	}
 }
 
-// hurry says that somebody waits for the partition.
-func (part *Partition) hurry() { part.ask.Do(func() { close(part.asked) }) }
-
 // wait waits until the partition is running.
 func (part *Partition) wait(ctx context.Context, limit time.Duration) bool {
 	if part.running() {
@@ -367,14 +365,6 @@ func (part *Partition) dir() string {
 }
 
 func (p *Partitions) start(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
-	if len(mp.Members) == 1 {
-		select {
-		case p.starting <- struct{}{}:
-			defer func() { <-p.starting }()
-		case <-part.asked:
-		case <-p.ctx.Done():
-		}
-	}
 	part.machine = partition.New(partition.Config{
 		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: p.cfg.Clock, FirstOffset: mp.First,
 		Clients: p.cfg.Clients, OffsetKeys: p.cfg.OffsetKeys, Position: p.cfg.Metadata.Applied, Keys: p.cfg.Keys,

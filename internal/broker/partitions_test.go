@@ -108,6 +108,15 @@ func TestWantedPartitionStartsFirst(t *testing.T) {
 			<-r.parts.slots
 		}
 	}()
+	p.startsSoon("with-a-starter")
+	if _, err := p.do(&wire.CreateTopic{Stream: wire.Name("s"), Name: "others", PartitionsCount: maxStarting + 1}); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "all starters wait for a worker", func() bool {
+		r.parts.mu.RLock()
+		defer r.parts.mu.RUnlock()
+		return r.parts.unasked.starters == maxStarting && len(r.parts.unasked.waiting) == 1
+	})
 	p.startsSoon("polled")
 	if _, err := p.do(&wire.CreateTopic{Stream: wire.Name("s"), Name: "sent", PartitionsCount: 1}); err != nil {
 		t.Fatal(err)
@@ -271,7 +280,7 @@ func TestPartitionThatCannotLeadIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	index, state, err := segment.LoadCheckpoint(fs, "/node/"+two.dir(), uint64(two.Group))
+	index, state, err := segment.List(fs, "/node/"+two.dir()).LoadCheckpoint(uint64(two.Group))
 	if err == nil {
 		err = segment.WriteCheckpoint(fs, "/node/"+one.dir(), uint64(one.Group), index, state)
 	}

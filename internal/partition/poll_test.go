@@ -47,7 +47,7 @@ func newShelfWith(t testing.TB, o segment.Options) *shelf {
 // open recovers the log and the partition, as StartGroup does, and replays what a checkpoint does not hold.
 func (s *shelf) open(checkpoint []byte, index uint64) {
 	s.t.Helper()
-	log, _, err := segment.Open(s.fs, "part", s.opts, index)
+	log, _, err := segment.List(s.fs, "part").Open(s.opts, index)
 	if err != nil {
 		s.t.Fatal(err)
 	}

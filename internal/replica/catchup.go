@@ -119,7 +119,7 @@ func (g *Group) prepare() {
 
 // read loads the newest checkpoint. It runs on the keeper, which also writes them.
 func (o *offer) read(g *Group) error {
-	index, body, err := segment.LoadCheckpoint(g.host.cfg.FS, g.cfg.Dir, uint64(g.cfg.ID))
+	index, body, err := g.list().LoadCheckpoint(uint64(g.cfg.ID))
 	if err != nil {
 		return fmt.Errorf("read the checkpoint to be copied: %w", err)
 	}

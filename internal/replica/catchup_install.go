@@ -131,32 +131,32 @@ func removeOthers(fs vfs.FS, dir string, stays map[string]bool) error {
 }
 
 // clearDir brings the group's directory into order before it is opened: a complete copy is put in place, and what is left of
-// others goes.
-func (g *Group) clearDir() error {
+// others goes. The listing may still name that.
+func (g *Group) clearDir() (segment.Dir, error) {
 	fs, dir := g.host.cfg.FS, g.cfg.Dir
-	names, err := fs.List(dir)
-	if slices.Contains(names, vfs.DirEntry{Name: completeName, Dir: true}) {
+	listed := g.list()
+	if slices.Contains(listed.Entries, vfs.DirEntry{Name: completeName, Dir: true}) {
 		if err := finishInstall(fs, dir); err != nil {
-			return fmt.Errorf("put a copy in place: %w", err)
+			return listed, fmt.Errorf("put a copy in place: %w", err)
 		}
-		names, err = fs.List(dir)
+		listed = g.list()
 	}
-	if err != nil && !vfs.IsNotExist(err) {
-		return fmt.Errorf("look for copies that were not finished: %w", err)
+	if err := listed.Err; err != nil {
+		return listed, fmt.Errorf("look for copies that were not finished: %w", err)
 	}
-	for _, n := range names {
+	for _, n := range listed.Entries {
 		path := filepath.Join(dir, n.Name)
 		switch {
 		case n.Name == "install" || n.Name == "installed":
 			// An earlier release was interrupted while it replaced the files: they are neither the old nor the new ones.
-			return fmt.Errorf("%w: %s holds a copy that was not put in place", errBadCheckpoint, path)
+			return listed, fmt.Errorf("%w: %s holds a copy that was not put in place", errBadCheckpoint, path)
 		case strings.HasPrefix(n.Name, incomingPrefix) || n.Name == repairName:
 			if err := fs.RemoveAll(path); err != nil {
-				return fmt.Errorf("remove a copy that was not finished: %w", err)
+				return listed, fmt.Errorf("remove a copy that was not finished: %w", err)
 			}
 		}
 	}
-	return nil
+	return listed, nil
 }
 
 // setAside makes room for a new copy when the group's files are damaged and nobody can mend them: they are moved to
@@ -195,7 +195,7 @@ func (g *Group) setAside(cause error) (l loaded, err error) {
 	if err != nil {
 		return l, errors.Join(cause, err)
 	}
-	return g.load(segment.Options{})
+	return g.load(g.list(), segment.Options{})
 }
 
 // tryInstall takes the group out of its shard when a copy is complete and nothing of the group is under way, and has the

@@ -52,11 +52,11 @@ func (tt *installTest) grow(t *testing.T, fs *vfs.Mem, values []uint64, pad int)
 // manifestOf describes the log that a node has left, with the body of its checkpoint.
 func (tt *installTest) manifest(t *testing.T, fs vfs.FS, dir string) (*manifest, []byte) {
 	t.Helper()
-	index, body, err := segment.LoadCheckpoint(fs, dir, 5)
+	index, body, err := segment.List(fs, dir).LoadCheckpoint(5)
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, _, err := segment.Open(fs, dir, segment.Options{Group: 5, SegmentBytes: tt.segmentBytes, SameBoot: true}, index)
+	log, _, err := segment.List(fs, dir).Open(segment.Options{Group: 5, SegmentBytes: tt.segmentBytes, SameBoot: true}, index)
 	if err != nil {
 		t.Fatal(err)
 	}

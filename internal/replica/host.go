@@ -218,8 +218,9 @@ type passed struct {
 
 // open loads the group's files. Damage does not keep it from that, as long as something is left to go on with.
 func (g *Group) open() (l loaded, err error) {
-	if err = g.clearDir(); err == nil {
-		l, err = g.load(segment.Options{})
+	dir, err := g.clearDir()
+	if err == nil {
+		l, err = g.load(dir, segment.Options{})
 	}
 	var damage *segment.DamageError
 	if err == nil || !errors.As(err, &damage) {
@@ -235,9 +236,9 @@ func (g *Group) open() (l loaded, err error) {
 		if err := g.hasLost(nodedir.TailLost | nodedir.LogLost); err != nil {
 			return l, errors.Join(damage, err)
 		}
-		return g.load(segment.Options{CutDamage: true})
+		return g.load(g.list(), segment.Options{CutDamage: true})
 	}
-	whole, perr := g.load(segment.Options{PassDamage: true})
+	whole, perr := g.load(g.list(), segment.Options{PassDamage: true})
 	switch {
 	case perr == nil:
 		whole.damage = damage
@@ -245,7 +246,7 @@ func (g *Group) open() (l loaded, err error) {
 	case end && g.cfg.ID != MetadataGroup:
 		// Nothing tells how many messages there were. The metadata must not forget partitions, whose files would be taken for others'.
 		g.logger().Error("the end of a log is damaged, and there is no other replica that has it: it is cut off", "error", err)
-		return g.load(segment.Options{CutDamage: true})
+		return g.load(g.list(), segment.Options{CutDamage: true})
 	}
 	return g.setAside(err)
 }
@@ -255,12 +256,14 @@ func (g *Group) alone(voters []uint64) bool {
 	return !slices.ContainsFunc(voters, func(v uint64) bool { return v != g.host.cfg.NodeID })
 }
 
+func (g *Group) list() segment.Dir { return segment.List(g.host.cfg.FS, g.cfg.Dir) }
+
 // load reads the newest checkpoint and opens the log, with what the options say of damage. It changes nothing in the group,
 // and may run on any goroutine.
-func (g *Group) load(o segment.Options) (l loaded, err error) {
+func (g *Group) load(dir segment.Dir, o segment.Options) (l loaded, err error) {
 	h, cfg := g.host, &g.cfg
 	l.conf = &raftpb.ConfState{Voters: cfg.Voters}
-	index, body, err := segment.LoadCheckpoint(h.cfg.FS, cfg.Dir, uint64(cfg.ID))
+	index, body, err := dir.LoadCheckpoint(uint64(cfg.ID))
 	if err != nil && !errors.Is(err, segment.ErrNoCheckpoint) {
 		return l, fmt.Errorf("load checkpoint: %w", err)
 	}
@@ -275,7 +278,7 @@ func (g *Group) load(o segment.Options) (l loaded, err error) {
 	o.Cache, o.Handles, o.Writeback, o.Keys = g.shard.cache, h.handles, h.writeback, h.cfg.Keys
 	o.SameBoot = !h.dir.Identity().Unclean && h.dir.Suspects.Of(cfg.ID) == 0 // else an earlier start may not have come to this log
 	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl
-	log, found, err := segment.Open(h.cfg.FS, cfg.Dir, o, l.index)
+	log, found, err := dir.Open(o, l.index)
 	if err != nil {
 		return l, fmt.Errorf("open log: %w", err)
 	}
@@ -440,7 +443,7 @@ func (h *Host) Members(metadata string) ([]nodedir.Member, error) {
 	if ms != nil || err != nil {
 		return ms, err
 	}
-	if _, state, err := segment.LoadCheckpoint(h.cfg.FS, metadata, uint64(MetadataGroup)); err == nil {
+	if _, state, err := segment.List(h.cfg.FS, metadata).LoadCheckpoint(uint64(MetadataGroup)); err == nil {
 		if _, conf, _, err := decodeCheckpoint(state); err == nil { // else StartGroup says what is wrong
 			for _, v := range slices.Sorted(slices.Values(conf.Voters)) {
 				ms = append(ms, nodedir.Member{Node: v})

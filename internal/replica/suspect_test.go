@@ -716,7 +716,7 @@ func TestPowerLossAfterATrim(t *testing.T) {
 	}
 	for _, n := range d.nodes {
 		waitFor(t, "a checkpoint of the sealed segments", func() bool {
-			index, _, _ := segment.LoadCheckpoint(n.fs, n.g.cfg.Dir, uint64(n.g.cfg.ID))
+			index, _, _ := segment.List(n.fs, n.g.cfg.Dir).LoadCheckpoint(uint64(n.g.cfg.ID))
 			return index == d.leader().g.Status().LastIndex
 		})
 	}
@@ -753,7 +753,7 @@ func TestOrderlyStopAfterAKill(t *testing.T) {
 	last := n.g.Log().LastIndex()
 	closeHost(t, n.h)
 	for seed := range uint64(8) {
-		log, _, err := segment.Open(n.fs.CrashClone(seed), n.g.cfg.Dir, segment.Options{Group: uint64(n.g.cfg.ID)}, 0)
+		log, _, err := segment.List(n.fs.CrashClone(seed), n.g.cfg.Dir).Open(segment.Options{Group: uint64(n.g.cfg.ID)}, 0)
 		if err != nil || log.LastIndex() != last {
 			t.Fatalf("the log does not reach index %d after a loss of power: %v", last, err)
 		}

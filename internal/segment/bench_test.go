@@ -22,7 +22,7 @@ func stampBatch(b []byte, base, ts uint64, scratch *[]byte) {
 func openOS(tb testing.TB, o Options) (*Log, string) {
 	tb.Helper()
 	dir := filepath.Join(tb.TempDir(), "p")
-	l, _, err := Open(vfs.OS(), dir, o, 0)
+	l, _, err := List(vfs.OS(), dir).Open(o, 0)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestIdleMemory(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		logs := make([]*Log, n)
 		for i := range logs {
-			l, _, err := Open(fs, filepath.Join(dir, fmt.Sprint(i)), Options{Group: uint64(i), Handles: h, Cache: c, SameBoot: true}, 0)
+			l, _, err := List(fs, filepath.Join(dir, fmt.Sprint(i))).Open(Options{Group: uint64(i), Handles: h, Cache: c, SameBoot: true}, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -158,7 +158,7 @@ func TestWriteAmplification(t *testing.T) {
 		}
 		return nil
 	})
-	l, _, err := Open(fs, testDir, Options{SegmentBytes: 4 << 20}, 0)
+	l, _, err := List(fs, testDir).Open(Options{SegmentBytes: 4 << 20}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -342,7 +342,7 @@ func BenchmarkOpen(b *testing.B) {
 		b.Run(fmt.Sprint("sameboot=", boot), func(b *testing.B) {
 			var walked int64
 			for b.Loop() {
-				l, rec, err := Open(vfs.OS(), dir, Options{SegmentBytes: 256 << 20, SameBoot: boot}, verified)
+				l, rec, err := List(vfs.OS(), dir).Open(Options{SegmentBytes: 256 << 20, SameBoot: boot}, verified)
 				if err != nil || rec.LastIndex != last {
 					b.Fatal(rec, err)
 				}

@@ -12,7 +12,7 @@ func TestCacheForgetsClosedLogs(t *testing.T) {
 	c, h := NewCache(1<<20), NewHandles(8, 1<<20)
 	rng := rand.New(rand.NewPCG(1, 1))
 	open := func() *Log {
-		l, _, err := Open(vfs.NewMem(1), testDir, Options{Group: testGroup, Cache: c, Handles: h}, 0)
+		l, _, err := List(vfs.NewMem(1), testDir).Open(Options{Group: testGroup, Cache: c, Handles: h}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -68,7 +68,7 @@ func writeCheckpoint(fs vfs.FS, dir string, group, index uint64, body []byte) er
 	}
 	// The old ones go only now, when the new one is certain to stay. A
 	// leftover costs space, nothing else.
-	list, err := listCheckpoints(fs, dir)
+	list, err := List(fs, dir).checkpoints()
 	if err != nil {
 		return err
 	}
@@ -84,17 +84,10 @@ func writeCheckpoint(fs vfs.FS, dir string, group, index uint64, body []byte) er
 	return nil
 }
 
-// listCheckpoints returns the indexes of the checkpoints in dir, newest first.
-func listCheckpoints(fs vfs.FS, dir string) ([]uint64, error) {
-	files, err := fs.List(dir)
-	if vfs.IsNotExist(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
+// checkpoints returns the indexes of the checkpoints, newest first.
+func (d Dir) checkpoints() ([]uint64, error) {
 	var out []uint64
-	for _, f := range files {
+	for _, f := range d.Entries {
 		n, ok := strings.CutPrefix(f.Name, checkpointPrefix)
 		if !ok || f.Dir {
 			continue
@@ -107,19 +100,19 @@ func listCheckpoints(fs vfs.FS, dir string) ([]uint64, error) {
 	}
 	slices.Sort(out)
 	slices.Reverse(out)
-	return out, nil
+	return out, d.Err
 }
 
-// LoadCheckpoint returns the newest valid checkpoint in dir, or
+// LoadCheckpoint returns the newest valid checkpoint, or
 // ErrNoCheckpoint. Invalid newer ones are passed over, but not one of another
 // format version, which is a *VersionError.
-func LoadCheckpoint(fs vfs.FS, dir string, group uint64) (index uint64, body []byte, err error) {
-	list, err := listCheckpoints(fs, dir)
+func (d Dir) LoadCheckpoint(group uint64) (index uint64, body []byte, err error) {
+	list, err := d.checkpoints()
 	if err != nil {
 		return 0, nil, err
 	}
 	for _, index := range list {
-		body, ok, err := readCheckpoint(fs, filepath.Join(dir, CheckpointName(index)), group, index)
+		body, ok, err := readCheckpoint(d.fs, filepath.Join(d.path, CheckpointName(index)), group, index)
 		if err != nil {
 			return 0, nil, err
 		}

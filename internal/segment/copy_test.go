@@ -65,7 +65,7 @@ func TestPieces(t *testing.T) {
 				t.Fatalf("up to %d: %v", index, err)
 			}
 		}
-		l, rec, err := Open(e.fs, dir, Options{Group: testGroup, SegmentBytes: 2000, ControlBytes: 1000, SameBoot: true}, index)
+		l, rec, err := List(e.fs, dir).Open(Options{Group: testGroup, SegmentBytes: 2000, ControlBytes: 1000, SameBoot: true}, index)
 		if err != nil {
 			t.Fatalf("open the copy up to %d: %v", index, err)
 		}

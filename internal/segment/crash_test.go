@@ -122,7 +122,7 @@ func (c *crashMachine) probe(when string) {
 		fatal := func(format string, args ...any) {
 			c.t.Fatalf("%s, crash %v (seed %d): %s", when, crash, c.seed, fmt.Sprintf(format, args...))
 		}
-		l, rec, err := Open(fs, testDir, o, c.verified)
+		l, rec, err := List(fs, testDir).Open(o, c.verified)
 		if err != nil {
 			var damage *DamageError
 			if errors.As(err, &damage) && crash && c.m.flushed == 0 && c.verified == 0 {
@@ -146,7 +146,7 @@ func (c *crashMachine) probe(when string) {
 			fatal("flush: %v", err)
 		}
 		w.Release()
-		l, rec, err = Open(fs.CrashClone(c.seed+1000), testDir, o, c.verified)
+		l, rec, err = List(fs.CrashClone(c.seed+1000), testDir).Open(o, c.verified)
 		if err != nil {
 			fatal("open after append: %v", err)
 		}
@@ -229,7 +229,7 @@ func TestCrash(t *testing.T) {
 		c.m.versions, c.m.killed = [][]Entry{nil}, [][]Entry{nil}
 		c.o = Options{Group: testGroup, SegmentBytes: 4000, ControlBytes: 2000, Handles: NewHandles(3, 4096), Cache: NewCache(8000)}
 		open := func() {
-			l, _, err := Open(vfs.NewFaulty(c.fs, c.hook), testDir, c.o, c.verified)
+			l, _, err := List(vfs.NewFaulty(c.fs, c.hook), testDir).Open(c.o, c.verified)
 			if err != nil {
 				t.Fatal(err)
 			}

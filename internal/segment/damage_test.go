@@ -37,7 +37,7 @@ func damaged(t *testing.T) (*env, []Entry) {
 func outcome(t *testing.T, fs vfs.FS, o Options, verified uint64, all []Entry) (last uint64, damage *DamageError) {
 	t.Helper()
 	o.Handles, o.Cache = nil, nil
-	l, _, err := Open(fs, testDir, o, verified)
+	l, _, err := List(fs, testDir).Open(o, verified)
 	if errors.As(err, &damage) {
 		return 0, damage
 	}
@@ -329,7 +329,7 @@ func TestLostFiles(t *testing.T) {
 			o := e.o
 			o.SameBoot, o.Handles, o.Cache = c.boot, nil, nil
 			before, _ := fs.List(testDir + "/0")
-			l, _, err := Open(fs, testDir, o, c.verified)
+			l, _, err := List(fs, testDir).Open(o, c.verified)
 			var damage *DamageError
 			switch {
 			case c.name == "all":
@@ -350,7 +350,7 @@ func TestLostFiles(t *testing.T) {
 			}
 		})
 	}
-	if _, _, err := Open(vfs.NewMem(1), testDir, e.o, 5); err == nil {
+	if _, _, err := List(vfs.NewMem(1), testDir).Open(e.o, 5); err == nil {
 		t.Error("nothing there, although a checkpoint covers entries")
 	}
 	_ = all
@@ -453,7 +453,7 @@ func FuzzOpen(f *testing.F) {
 			}
 		}
 		_ = dumpText(t, fs, testDir)
-		l, _, err := Open(fs, testDir, Options{Group: testGroup, SameBoot: boot}, 0)
+		l, _, err := List(fs, testDir).Open(Options{Group: testGroup, SameBoot: boot}, 0)
 		if err != nil {
 			return
 		}

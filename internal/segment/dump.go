@@ -126,7 +126,8 @@ func (d *DumpDamage) String() string { return fmt.Sprintf("  %d DAMAGE: %s", d.P
 // goes on there. It only reads, and works beside a running server (whose last
 // record may then show as cut short). It ends with the first error of visit.
 func Dump(fs vfs.FS, dir string, visit func(DumpItem) error) error {
-	checkpoints, err := listCheckpoints(fs, dir)
+	listed := List(fs, dir)
+	checkpoints, err := listed.checkpoints()
 	if err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func Dump(fs vfs.FS, dir string, visit func(DumpItem) error) error {
 			return err
 		}
 	}
-	files, err := listSegments(fs, dir)
+	files, err := listed.segments()
 	if err != nil {
 		return err
 	}

@@ -169,7 +169,7 @@ func TestRepairEncrypted(t *testing.T) {
 		fs := e.fs.KillClone()
 		fs.Corrupt(s.File, off, 1<<(off%8))
 		o.Handles, o.Cache = nil, nil
-		l, _, err := Open(fs, testDir, o, e.l.LastIndex())
+		l, _, err := List(fs, testDir).Open(o, e.l.LastIndex())
 		if err != nil {
 			t.Fatalf("byte %d: %v", off-from, err)
 		}

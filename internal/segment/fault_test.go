@@ -35,7 +35,7 @@ func (f *faultEnv) openFaulty(t *testing.T) {
 		return nil
 	})
 	f.o.Handles = NewHandles(8, 1<<20)
-	l, _, err := Open(fs, testDir, f.o, 0)
+	l, _, err := List(fs, testDir).Open(f.o, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -280,7 +280,7 @@ func TestFlushRound(t *testing.T) {
 	h, c := NewHandles(20, 1<<20), NewCache(1<<20)
 	var logs []*Log
 	for i := range 20 {
-		l, _, err := Open(fs, fmt.Sprint("node/", i), Options{Group: uint64(i), Handles: h, Cache: c}, 0)
+		l, _, err := List(fs, fmt.Sprint("node/", i)).Open(Options{Group: uint64(i), Handles: h, Cache: c}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -320,7 +320,7 @@ func TestFlushRound(t *testing.T) {
 	}
 	after := m.CrashClone(1)
 	for i := range logs {
-		l, _, err := Open(after, fmt.Sprint("node/", i), Options{Group: uint64(i)}, 0)
+		l, _, err := List(after, fmt.Sprint("node/", i)).Open(Options{Group: uint64(i)}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -450,7 +450,7 @@ func TestFlushBeforeANewFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seed := range uint64(8) {
-		after, _, err := Open(f.fs.CrashClone(seed), testDir, Options{Group: f.o.Group, SegmentBytes: 4096}, 0)
+		after, _, err := List(f.fs.CrashClone(seed), testDir).Open(Options{Group: f.o.Group, SegmentBytes: 4096}, 0)
 		if err != nil || after.LastIndex() != f.l.LastIndex() {
 			t.Fatalf("what was flushed is lost: %v", err)
 		}

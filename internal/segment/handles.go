@@ -88,20 +88,25 @@ func (h *Handles) acquire(fs vfs.FS, s *seg, create bool) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
+	return h.add(s, f), nil
+}
+
+// add is acquire for a caller that has opened the file, and gives it away.
+func (h *Handles) add(s *seg, f vfs.File) *handle {
 	h.mu.Lock()
 	if hd := h.files[s]; hd != nil {
 		// Another reader was faster.
 		h.use(hd)
 		h.mu.Unlock()
 		_ = f.Close()
-		return hd, nil
+		return hd
 	}
 	hd := &handle{f: f, s: s, refs: 1}
 	h.files[s] = hd
 	idle := h.excess()
 	h.mu.Unlock()
 	closeAll(idle)
-	return hd, nil
+	return hd
 }
 
 func (h *Handles) lookup(s *seg) *handle {

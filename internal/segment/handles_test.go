@@ -27,7 +27,7 @@ func TestUnflushedFilesAreBounded(t *testing.T) {
 	h := NewHandles(files, 1<<20)
 	var all []*Log
 	for i := range logs {
-		l, _, err := Open(fs, fmt.Sprint("node/", i), Options{Group: uint64(i), Handles: h}, 0)
+		l, _, err := List(fs, fmt.Sprint("node/", i)).Open(Options{Group: uint64(i), Handles: h}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +55,7 @@ func TestUnflushedFilesAreBounded(t *testing.T) {
 	after := m.CrashClone(1)
 	durable := 0
 	for i := range all {
-		l, _, err := Open(after, fmt.Sprint("node/", i), Options{Group: uint64(i)}, 0)
+		l, _, err := List(after, fmt.Sprint("node/", i)).Open(Options{Group: uint64(i)}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +103,7 @@ func TestUnflushedFilesAtTheSameTime(t *testing.T) {
 	fs := vfs.NewMem(1)
 	var wg sync.WaitGroup
 	for i := range 8 {
-		l, _, err := Open(fs, fmt.Sprint("node/", i), Options{Group: uint64(i), Handles: h}, 0)
+		l, _, err := List(fs, fmt.Sprint("node/", i)).Open(Options{Group: uint64(i), Handles: h}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

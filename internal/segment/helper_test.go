@@ -92,7 +92,7 @@ func (e *env) open(verified uint64) Recovery {
 	if e.o.Handles == nil {
 		e.o.Handles = NewHandles(8, 1<<20)
 	}
-	l, rec, err := Open(e.fs, testDir, e.o, verified)
+	l, rec, err := List(e.fs, testDir).Open(e.o, verified)
 	if err != nil {
 		e.t.Fatalf("open: %v", err)
 	}

@@ -699,7 +699,7 @@ func TestTrimAndPin(t *testing.T) {
 
 func TestCheckpoints(t *testing.T) {
 	fs := vfs.NewMem(1)
-	if _, _, err := LoadCheckpoint(fs, testDir, 5); !errors.Is(err, ErrNoCheckpoint) {
+	if _, _, err := List(fs, testDir).LoadCheckpoint(5); !errors.Is(err, ErrNoCheckpoint) {
 		t.Fatal(err)
 	}
 	for _, i := range []uint64{7, 80, 900} {
@@ -713,7 +713,7 @@ func TestCheckpoints(t *testing.T) {
 	}
 	load := func(fs vfs.FS, group, want uint64) {
 		t.Helper()
-		i, body, err := LoadCheckpoint(fs, testDir, group)
+		i, body, err := List(fs, testDir).LoadCheckpoint(group)
 		if want == 0 {
 			if !errors.Is(err, ErrNoCheckpoint) {
 				t.Errorf("group %d: %v", group, err)
@@ -754,7 +754,7 @@ func TestCheckpoints(t *testing.T) {
 			load(crashed, 5, 1000)
 			continue
 		}
-		if i, _, err := LoadCheckpoint(crashed, testDir, 5); err != nil || i != 900 && i != 1000 {
+		if i, _, err := List(crashed, testDir).LoadCheckpoint(5); err != nil || i != 900 && i != 1000 {
 			t.Fatalf("after a crash at step %d: %d, %v", at, i, err)
 		}
 	}

@@ -19,7 +19,9 @@ type found struct {
 	path    string // without suffix
 	gen     uint64
 	offset  uint64
-	first   uint64 // from the name, 0 without
+	first   uint64   // from the name, 0 without
+	marked  uint64   // the start mark of its generation
+	file    vfs.File // of the newest segment, which stays open for the log; else nil
 	size    int64
 	reason  string // why the header is not valid
 	broken  bool   // it is not whole
@@ -34,49 +36,52 @@ type found struct {
 	saved int
 }
 
-// listSegments returns the segment files of a log directory in their order.
-func listSegments(fs vfs.FS, dir string) ([]*found, error) {
-	gens, err := fs.List(dir)
-	if vfs.IsNotExist(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
+// segments returns the segment files in their order.
+func (d Dir) segments() ([]*found, error) {
 	var out []*found
-	for _, g := range gens {
+	for _, g := range d.Entries {
 		gen, err := strconv.ParseUint(g.Name, 10, 64)
 		if err != nil || !g.Dir || strconv.FormatUint(gen, 10) != g.Name {
 			continue
 		}
-		files, err := fs.List(filepath.Join(dir, g.Name))
+		files, err := d.fs.List(filepath.Join(d.path, g.Name))
 		if err != nil {
 			return nil, err
 		}
+		marked := markedStart(files)
 		for _, f := range files {
 			offset, first, ok := parseSegmentName(f.Name)
 			if !ok || f.Dir {
 				continue
 			}
 			out = append(out, &found{
-				path: filepath.Join(dir, g.Name, strings.TrimSuffix(f.Name, logSuffix)),
-				gen:  gen, offset: offset, first: first,
+				path: filepath.Join(d.path, g.Name, strings.TrimSuffix(f.Name, logSuffix)),
+				gen:  gen, offset: offset, first: first, marked: marked,
 			})
 		}
 	}
 	slices.SortFunc(out, func(a, b *found) int {
 		return cmp.Or(cmp.Compare(a.gen, b.gen), cmp.Compare(a.offset, b.offset), cmp.Compare(a.first, b.first))
 	})
-	return out, nil
+	return out, d.Err
+}
+
+// open gives the file for reading, until done is called.
+func (f *found) open(fs vfs.FS) (file vfs.File, done func(), err error) {
+	if f.file != nil {
+		return f.file, func() {}, nil
+	}
+	file, err = fs.OpenFile(f.path+logSuffix, os.O_RDONLY)
+	return file, func() { _ = file.Close() }, err // nothing was written
 }
 
 // readHeader reads the header of a segment file.
 func (f *found) readHeader(fs vfs.FS, group uint64) error {
-	file, err := fs.OpenFile(f.path+logSuffix, os.O_RDONLY)
+	file, done, err := f.open(fs)
 	if err != nil {
 		return err
 	}
-	defer file.Close() //nolint:errcheck // nothing was written
+	defer done()
 	if f.size, err = file.Size(); err != nil {
 		return err
 	}
@@ -116,17 +121,17 @@ type recovery struct {
 	scratch []byte
 }
 
-// Open opens the log in dir, which is made by the first write when it is
+// Open opens the log, whose directory is made by the first write when it is
 // missing. The index verified is the highest one that a durable checkpoint
 // covers (0 without one): entries up to it must be there and whole, and count
 // as committed and applied. Damage is a *DamageError, and changes nothing on
 // the disk; so is a *VersionError. The caller holds the lock of the node's directory.
-func Open(fs vfs.FS, dir string, o Options, verified uint64) (*Log, Recovery, error) {
-	l := &Log{fs: fs, dir: filepath.Clean(dir), o: o.withDefaults(), committed: verified, applied: verified}
+func (d Dir) Open(o Options, verified uint64) (*Log, Recovery, error) {
+	l := &Log{fs: d.fs, dir: d.path, o: o.withDefaults(), committed: verified, applied: verified}
 	l.checkpointed, l.dirtyPath = verified, true
 	l.inRound = l.o.Handles.volume.next()
 	r := &recovery{l: l, verified: verified, durable: verified}
-	if err := r.run(); err != nil {
+	if err := r.run(d); err != nil {
 		for _, s := range l.segs {
 			l.o.Handles.drop(s)
 		}
@@ -138,10 +143,21 @@ func Open(fs vfs.FS, dir string, o Options, verified uint64) (*Log, Recovery, er
 	return l, r.out, nil
 }
 
-func (r *recovery) run() error {
+func (r *recovery) run(d Dir) error {
 	var err error
-	if r.files, err = listSegments(r.l.fs, r.l.dir); err != nil {
+	if r.files, err = d.segments(); err != nil {
 		return err
+	}
+	if len(r.files) > 0 {
+		newest := r.files[len(r.files)-1]
+		if newest.file, err = d.fs.OpenFile(newest.path+logSuffix, os.O_RDWR); err != nil {
+			return err
+		}
+		defer func() {
+			if newest.file != nil { // the log has not taken it
+				_ = newest.file.Close()
+			}
+		}()
 	}
 	for i, f := range r.files {
 		if err := f.readHeader(r.l.fs, r.l.o.Group); err != nil {
@@ -171,10 +187,7 @@ func (r *recovery) run() error {
 			return err
 		}
 	}
-	if err := r.build(); err != nil {
-		return err
-	}
-	return r.l.readStart()
+	return r.build()
 }
 
 // readHints reads what the index files tell: the end of sealed segments, the
@@ -264,11 +277,11 @@ func (r *recovery) walkFile(at int) (*breakError, error) {
 	if err := r.loadIndex(f); err != nil {
 		return nil, err
 	}
-	file, err := r.l.fs.OpenFile(f.path+logSuffix, os.O_RDONLY)
+	file, done, err := f.open(r.l.fs)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // nothing was written
+	defer done()
 	// Bodies are checked behind the bound; before it only headers, from the
 	// last index entry that is not behind it.
 	bound := r.durable
@@ -426,11 +439,11 @@ func (r *recovery) passHeader(at int, b *breakError) (bool, error) {
 	if at > 0 {
 		st, _ = r.l.ended(r.files[at-1].start, r.files[at-1].end)
 	} else {
-		file, err := r.l.fs.OpenFile(f.path+logSuffix, os.O_RDONLY)
+		file, done, err := f.open(r.l.fs)
 		if err != nil {
 			return false, err
 		}
-		defer file.Close() //nolint:errcheck // nothing was written
+		defer done()
 		pos, first, ok, err := findRecord(file, segmentHeaderSize, f.size, 1)
 		if err != nil || !ok || pos != segmentHeaderSize {
 			return false, err
@@ -512,11 +525,11 @@ func (r *recovery) wholeBehind(at int, b *breakError) (bool, error) {
 		return true, nil
 	}
 	f := r.files[at]
-	file, err := r.l.fs.OpenFile(f.path+logSuffix, os.O_RDONLY)
+	file, done, err := f.open(r.l.fs)
 	if err != nil {
 		return false, err
 	}
-	defer file.Close() //nolint:errcheck // nothing was written
+	defer done()
 	_, _, ok, err := findRecord(file, b.pos+1, f.size, b.index)
 	return ok, err
 }
@@ -642,7 +655,12 @@ func (r *recovery) build() error {
 		s.entries, s.saved = f.idx.entries, f.saved
 		s.unsaved = slices.Clone(s.entries[s.saved:])
 		s.x.resume(s.entries, s.start, s.end)
+		if f.file != nil {
+			defer l.o.Handles.release(l.o.Handles.add(s, f.file))
+			f.file = nil
+		}
 	}
+	l.marked.generation, l.marked.offset = r.files[0].gen, r.files[0].marked
 	l.readGen = l.segs[0].start.gen
 	if err := l.findTerms(); err != nil {
 		return err

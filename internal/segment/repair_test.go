@@ -74,7 +74,7 @@ func TestRepairFlippedBits(t *testing.T) {
 					fs := e.fs.KillClone()
 					fs.Corrupt(s.File, off, 1<<(off%8))
 					o.Handles, o.Cache, o.PassDamage = nil, nil, true
-					l, rec, err := Open(fs, testDir, o, verified)
+					l, rec, err := List(fs, testDir).Open(o, verified)
 					if err != nil {
 						t.Fatalf("%s: %v", at, err)
 					}
@@ -127,7 +127,7 @@ func TestRepairCutFile(t *testing.T) {
 		}
 		o := e.o
 		o.SameBoot, o.PassDamage, o.Handles, o.Cache = true, true, nil, nil
-		l, _, err := Open(fs, testDir, o, 0)
+		l, _, err := List(fs, testDir).Open(o, 0)
 		if err != nil {
 			t.Fatalf("cut at %d: %v", size, err)
 		}
@@ -187,7 +187,7 @@ func TestRepairTakesOnlyWhatWasThere(t *testing.T) {
 	fs.Corrupt(s.File, s.FileBytes/2, 4)
 	o := e.o
 	o.Handles, o.Cache = nil, nil
-	l, _, err := Open(fs, testDir, o, 0)
+	l, _, err := List(fs, testDir).Open(o, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

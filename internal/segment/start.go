@@ -21,8 +21,8 @@ func MarkStart(fs vfs.FS, dir string, generation, offset uint64) error {
 	}
 	dir = generationDir(dir, generation)
 	name := func(offset uint64) string { return filepath.Join(dir, segmentName(offset, 0, false)+startSuffix) }
-	old, err := markedStart(fs, dir)
-	switch {
+	files, err := fs.List(dir)
+	switch old := markedStart(files); {
 	case err != nil:
 	case old == 0:
 		var f vfs.File
@@ -42,8 +42,7 @@ func MarkStart(fs vfs.FS, dir string, generation, offset uint64) error {
 }
 
 // markedStart is the offset of the mark in the directory of a generation, 0 without one.
-func markedStart(fs vfs.FS, dir string) (start uint64, err error) {
-	files, err := fs.List(dir)
+func markedStart(files []vfs.DirEntry) (start uint64) {
 	for _, f := range files {
 		if digits, ok := strings.CutSuffix(f.Name, startSuffix); ok {
 			if offset, err := strconv.ParseUint(digits, 10, 64); err == nil {
@@ -51,19 +50,7 @@ func markedStart(fs vfs.FS, dir string) (start uint64, err error) {
 			}
 		}
 	}
-	return start, err
-}
-
-// readStart reads the mark of a log that is being opened.
-func (l *Log) readStart() (err error) {
-	if first := &l.segs[0].start; first.offset > 0 {
-		l.marked.generation = first.gen
-		l.marked.offset, err = markedStart(l.fs, generationDir(l.dir, first.gen))
-	}
-	if vfs.IsNotExist(err) {
-		return nil // nothing is written yet
-	}
-	return err
+	return start
 }
 
 // CheckStart tells whether the oldest messages are gone although nobody trimmed them: files were deleted. The error is a *DamageError.

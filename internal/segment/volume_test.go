@@ -30,7 +30,7 @@ func newCrowdedNode(t *testing.T) *crowdedNode {
 	h := NewHandles(crowdedFiles, 1<<20)
 	h.UseVolume(n)
 	for i := range 30 {
-		l, _, err := Open(fs, fmt.Sprint("node/", i), Options{Group: uint64(i), Handles: h}, 0)
+		l, _, err := List(fs, fmt.Sprint("node/", i)).Open(Options{Group: uint64(i), Handles: h}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +71,7 @@ func (n *crowdedNode) flush(logs ...*Log) {
 			n.t.Fatal(err)
 		}
 		for seed := range uint64(8) {
-			after, _, err := Open(n.mem.CrashClone(seed), l.dir, Options{Group: l.o.Group}, 0)
+			after, _, err := List(n.mem.CrashClone(seed), l.dir).Open(Options{Group: l.o.Group}, 0)
 			if err != nil || after.LastIndex() != l.LastIndex() {
 				n.t.Fatalf("%s has lost what was flushed: %v", l.dir, err)
 			}

@@ -56,7 +56,7 @@ func TestWriteback(t *testing.T) {
 				o.Writeback = NewWriteback()
 				wg.Go(func() { o.Writeback.Run(stop) })
 			}
-			l, _, err := Open(fs, testDir, o, 0)
+			l, _, err := List(fs, testDir).Open(o, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
