@@ -53,6 +53,7 @@ type capabilities struct {
 	sendRouting bool
 	tickets     bool
 	await       bool
+	identify    bool
 	maxInFlight int
 	remembered  int
 	maxFrame    int

@@ -200,7 +200,8 @@ func (t *topicCache) renew(e *topicEntry, stream, topic wire.Identifier) {
 
 // same reports whether a lane's topic is still the one that the lane was made for.
 func (t *topicCache) same(ctx context.Context, stream, topic wire.Identifier, key *laneKey) (bool, error) {
-	details, err := find(ctx, t.c, &wire.GetTopic{Stream: stream, Topic: topic}, new(wire.TopicDetails))
+	info := &topicInfo{stream: stream, topic: topic}
+	err := t.identify(ctx, info)
 	switch {
 	case errors.Is(err, wire.ErrUnauthorized):
 		return true, nil
@@ -209,7 +210,7 @@ func (t *topicCache) same(ctx context.Context, stream, topic wire.Identifier, ke
 		return false, nil
 	case err != nil:
 		return false, err
-	case details.CreatedAt != key.created:
+	case info.created != key.created:
 		t.invalidate(stream, topic)
 		return false, nil
 	}
@@ -227,32 +228,13 @@ func (t *topicCache) readAt(ctx context.Context, stream, topic wire.Identifier, 
 	defer cancel()
 	info := &topicInfo{stream: stream, topic: topic, version: t.c.session.watermark.Load(), position: position, at: time.Now()}
 	info.asOf.Store(info.at.UnixNano())
-	req := &wire.GetTopic{Stream: stream, Topic: topic}
-	got, err := t.c.readCall(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)}, needSession, true)
-	for err == nil && got.position < position {
-		if err := sleep(ctx, replayPause); err != nil {
-			return nil, readError(req.Code(), err, errBehind)
-		}
-		got, err = t.c.readCall(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)}, needSession, true)
-	}
-	details := new(wire.TopicDetails)
-	if err == nil {
-		details, err = found(req, got.payload, details)
-	}
-	switch {
+	switch err := t.identify(ctx, info); {
 	case errors.Is(err, wire.ErrUnauthorized):
 		return info, t.probe(ctx, info) // may send only
 	case err != nil:
 		return nil, err
 	}
-	info.topic, info.partitions, info.readable, info.created = wire.ID(details.ID), details.PartitionsCount, true, details.CreatedAt
-	if info.created != 0 {
-		info.born = make([]uint64, len(details.Partitions))
-		for i := range details.Partitions {
-			info.born[i] = details.Partitions[i].CreatedAt
-		}
-	}
-	if stream.IsName() {
+	if info.stream.IsName() {
 		s, err := find(ctx, t.c, &wire.GetStream{Stream: stream}, new(wire.StreamDetails))
 		switch {
 		case err == nil:
@@ -263,6 +245,56 @@ func (t *topicCache) readAt(ctx context.Context, stream, topic wire.Identifier, 
 		}
 	}
 	return info, nil
+}
+
+// identify fills in what the server says of a topic. Not every server tells the id of the stream with it.
+func (t *topicCache) identify(ctx context.Context, info *topicInfo) error {
+	ctx, cancel := t.c.bound(ctx)
+	defer cancel()
+	l, err := t.c.session.ready(ctx)
+	if err != nil {
+		return readError(wire.CodeGetTopic, err, nil)
+	}
+	if l.caps.identify {
+		var r wire.TopicIdentity
+		err := t.findAt(ctx, &wire.IdentifyTopic{Stream: info.stream, Topic: info.topic}, info.position, &r)
+		if err == nil {
+			info.stream, info.topic = wire.ID(r.StreamID), wire.ID(r.TopicID)
+			info.partitions, info.readable, info.created, info.born = uint32(len(r.Partitions)), true, r.CreatedAt, r.Partitions
+		}
+		if !errors.Is(err, wire.ErrInvalidCommand) { // else the session has just moved to a node of an older release
+			return err
+		}
+	}
+	var details wire.TopicDetails
+	if err := t.findAt(ctx, &wire.GetTopic{Stream: info.stream, Topic: info.topic}, info.position, &details); err != nil {
+		return err
+	}
+	info.topic, info.partitions, info.readable, info.created = wire.ID(details.ID), details.PartitionsCount, true, details.CreatedAt
+	if info.created != 0 {
+		info.born = make([]uint64, len(details.Partitions))
+		for i := range details.Partitions {
+			info.born[i] = details.Partitions[i].CreatedAt
+		}
+	}
+	return nil
+}
+
+// findAt is find, repeated until the node has come to a metadata position.
+func (t *topicCache) findAt(ctx context.Context, req wire.Request, position uint64, into wire.Reply) error {
+	for {
+		got, err := t.c.readCall(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)}, needSession, true)
+		if err != nil {
+			return err
+		}
+		if got.position >= position {
+			_, err := found(req, got.payload, into)
+			return err
+		}
+		if err := sleep(ctx, replayPause); err != nil {
+			return readError(req.Code(), err, errBehind)
+		}
+	}
 }
 
 // probe counts the partitions of a topic that the user may send to but not read:

@@ -21,6 +21,8 @@ const (
 	CanTicket           uint64 = 8
 	// CanAwait: AwaitMessages and AwaitMessagesOnPrimary.
 	CanAwait uint64 = 16
+	// CanIdentify: IdentifyTopic.
+	CanIdentify uint64 = 32
 )
 
 // Capabilities asks what the server can do beyond the released protocol (9000).
@@ -528,3 +530,43 @@ type AwaitMessagesOnPrimary struct {
 
 // Code is CodeAwaitMessagesOnPrimary.
 func (*AwaitMessagesOnPrimary) Code() Code { return CodeAwaitMessagesOnPrimary }
+
+// IdentifyTopic asks for what a client needs to route (9015). Unlike GetTopic and GetStream it counts no messages, so it waits for no
+// partition. Answer: TopicIdentity, or nothing when there is no such topic.
+type IdentifyTopic GetTopic
+
+// Code is CodeIdentifyTopic.
+func (*IdentifyTopic) Code() Code { return CodeIdentifyTopic }
+
+// Append encodes the body.
+func (c *IdentifyTopic) Append(dst []byte) []byte { return (*GetTopic)(c).Append(dst) }
+
+// Decode reads the body.
+func (c *IdentifyTopic) Decode(src []byte) error { return (*GetTopic)(c).Decode(src) }
+
+// TopicIdentity answers IdentifyTopic. Ids are used again; the times, in microseconds, tell the new from the old.
+type TopicIdentity struct {
+	StreamID, TopicID uint32
+	CreatedAt         uint64
+	Partitions        []uint64 // when each was created
+}
+
+// Append encodes the payload.
+func (t *TopicIdentity) Append(dst []byte) []byte {
+	dst = le.AppendUint32(le.AppendUint32(dst, t.StreamID), t.TopicID)
+	dst = le.AppendUint32(le.AppendUint64(dst, t.CreatedAt), uint32(len(t.Partitions)))
+	for _, created := range t.Partitions {
+		dst = le.AppendUint64(dst, created)
+	}
+	return dst
+}
+
+// Decode reads the payload.
+func (t *TopicIdentity) Decode(src []byte) error {
+	r := reader{b: src}
+	*t = TopicIdentity{StreamID: r.u32(), TopicID: r.u32(), CreatedAt: r.u64()}
+	for range r.count("partitions", 8) {
+		t.Partitions = append(t.Partitions, r.u64())
+	}
+	return r.err()
+}

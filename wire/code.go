@@ -77,6 +77,7 @@ const (
 	CodeRestoreMessages        Code = 9012
 	CodeGetNodeActivity        Code = 9013
 	CodeGetTopicActivity       Code = 9014
+	CodeIdentifyTopic          Code = 9015
 )
 
 // String names the command as the protocol's table does.

@@ -290,6 +290,9 @@ var v0_11 = protocol{version: CurrentVersion, commands: []CommandInfo{
 	{Code: CodeGetTopicActivity, Name: "GetTopicActivity", Registry: "whippet.topic.activity",
 		Operation: OpNonReplicated, Auth: AuthSession, Replication: ReplicationNone,
 		New: func() Request { return new(GetTopicActivity) }},
+	{Code: CodeIdentifyTopic, Name: "IdentifyTopic", Registry: "whippet.topic.identify",
+		Operation: OpNonReplicated, Auth: AuthPermission, Replication: ReplicationNone,
+		New: func() Request { return new(IdentifyTopic) }},
 }, codes: [256]Code{
 	OpCreateUser:                CodeCreateUser,
 	OpDeleteUser:                CodeDeleteUser,

@@ -283,6 +283,7 @@ func TestExtensionCommands(t *testing.T) {
 		&ExportMessages{1, 2, 3, 4, 5},
 		&GetNodeActivity{},
 		&GetTopicActivity{},
+		&IdentifyTopic{ID(1), Name("t")},
 	} {
 		got, _ := NewRequest(req.Code())
 		// Fields may be appended later: trailing bytes are ignored.
@@ -313,6 +314,7 @@ func TestExtensionCommands(t *testing.T) {
 				[]uint64{11, 12}}},
 			{NodeState{Name: "n1"}, nil},
 		}},
+		&TopicIdentity{1, 2, 3, []uint64{4, 5}},
 		&TopicActivities{[]StreamActivity{
 			{1, "s", []TopicActivity{{2, "t", []uint32{0, NoNode}, true, 3, 4, 5, []GroupActivity{{"g", 6}}}, {ID: 3}}}, {ID: 4, Name: "empty"},
 		}},

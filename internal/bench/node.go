@@ -78,6 +78,7 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 		n, scale := c.Partitions, max(1, float64(c.Partitions)/20_000)
 		addWritable := func(name, since string, w writable, most float64) {
 			add(name, since+" until the last of each topic takes a message", w.last.Seconds(), most, "s", fmt.Sprintf("%g s", most))
+			add(name+"-open", since+" until all are open", w.open.Seconds(), most, "s", fmt.Sprintf("%g s", most))
 			rows = append(rows, NodeRow{Name: name + "-all", What: since + " until each has taken one",
 				Value: w.all.Seconds(), Unit: "s", Met: true})
 		}

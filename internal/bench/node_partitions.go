@@ -19,7 +19,8 @@ type partitionsCost struct {
 
 // writable is how long it took until partitions had taken a message.
 type writable struct {
-	last time.Duration // the last one of each topic; all are open by then, since the client asks for their stream
+	last time.Duration // the last one of each topic
+	open time.Duration // all could have: their stream has told its figures
 	all  time.Duration
 }
 
@@ -78,6 +79,10 @@ func (c *NodeCost) timeWritable(ctx context.Context, t Target, begin time.Time) 
 		return w, err
 	}
 	w.last = time.Since(begin)
+	if _, err := conn.Stream(ctx, "many"); err != nil {
+		return w, err
+	}
+	w.open = time.Since(begin)
 	err = c.sendToEvery(ctx, conn, 1)
 	w.all = time.Since(begin)
 	return w, err

@@ -24,7 +24,7 @@ func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error
 		c.routing.Store(true)
 	}
 	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
-	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait
+	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait | wire.CanIdentify
 	if c.b.clustered() && c.b.cfg.Forwarding {
 		flags |= wire.CanForward
 	}

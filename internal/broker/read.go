@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -77,6 +78,8 @@ func lookup(code wire.Code) read {
 		return row((*Conn).getStreams, false)
 	case wire.CodeGetTopic:
 		return row((*Conn).getTopic, false)
+	case wire.CodeIdentifyTopic:
+		return row((*Conn).identifyTopic, false)
 	case wire.CodeGetTopics:
 		return row((*Conn).getTopics, false)
 	case wire.CodeGetUser:
@@ -285,14 +288,31 @@ func (c *Conn) getStreams(bound *binding, _ *wire.GetStreams) (wire.Reply, error
 	return &list, nil
 }
 
-func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	_, t := cat.Topic(m.Stream, m.Topic)
-	switch {
-	case t == nil:
+// topicOrNone is readableTopic for commands that answer nothing when there is none.
+func (c *Conn) topicOrNone(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	t, err := c.readableTopic(bound, stream, topic)
+	if errors.Is(err, errNoStream) || errors.Is(err, errNoTopic) {
 		return nil, nil
-	case !cat.Allows(bound.user, metadata.RuleReadTopic, t.Stream, t.ID):
-		return nil, wire.ErrUnauthorized
+	}
+	return t, err
+}
+
+func (c *Conn) identifyTopic(bound *binding, m *wire.IdentifyTopic) (wire.Reply, error) {
+	t, err := c.topicOrNone(bound, m.Stream, m.Topic)
+	if t == nil {
+		return nil, err
+	}
+	r := &wire.TopicIdentity{StreamID: t.Stream, TopicID: t.ID, CreatedAt: t.CreatedAt, Partitions: make([]uint64, len(t.Partitions))}
+	for i := range t.Partitions {
+		r.Partitions[i] = t.Partitions[i].CreatedAt
+	}
+	return r, nil
+}
+
+func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
+	t, err := c.topicOrNone(bound, m.Stream, m.Topic)
+	if t == nil {
+		return nil, err
 	}
 	for _, mp := range t.Partitions {
 		if part := c.b.cfg.Partitions.get(t, mp); part != nil {

@@ -118,6 +118,7 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{stream, &wire.DeleteStream{Stream: s}},
 		{readAll, &wire.GetTopics{Stream: s}},
 		{read, &wire.GetTopic{Stream: s, Topic: tp}},
+		{read, &wire.IdentifyTopic{Stream: s, Topic: tp}},
 		{read, &wire.GetHolders{Stream: s, Topic: tp}},
 		{send, &wire.FlushUnsavedBuffer{Stream: s, Topic: tp}},
 		{read, &wire.GetLags{Stream: s, Topic: tp}},
@@ -292,6 +293,7 @@ func TestRightsAndWhatIsMissing(t *testing.T) {
 		{&wire.GetStream{Stream: s}, 0, wire.ErrUnauthorized},
 		{&wire.GetStream{Stream: missing}, 0, 0}, // an empty answer
 		{&wire.GetTopic{Stream: s, Topic: missing}, 0, 0},
+		{&wire.IdentifyTopic{Stream: s, Topic: missing}, 0, 0},
 		{poll(tp, 0), 0, wire.ErrUnauthorized},
 		{poll(tp, 7), wire.ErrPartitionNotFound, wire.ErrUnauthorized},
 		{poll(missing, 0), wire.ErrTopicIdNotFound, wire.ErrTopicIdNotFound},
