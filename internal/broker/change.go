@@ -113,14 +113,21 @@ func (b *Broker) everywhere(index uint64) {
 			wg.Go(func() { _, _ = b.cfg.Peers.Ask(ctx, node, r) })
 		}
 	}
-	_ = b.cfg.MetadataGroup.WaitApplied(ctx, index)
+	b.applied(ctx, index)
 	wg.Wait()
 }
 
 // serveApplied tells another node when the metadata is applied here up to the request's position.
 func (b *Broker) serveApplied(ctx context.Context, r *cluster.Request) *cluster.Reply {
-	if b.cfg.MetadataGroup.WaitApplied(ctx, r.Position) != nil {
+	if !b.applied(ctx, r.Position) {
 		return cluster.Refusal(cluster.Hint{})
 	}
 	return &cluster.Reply{}
+}
+
+// applied waits until the metadata is applied here up to an index. A node that stands until somebody upgrades it or makes room says so
+// at once: each change in the cluster would wait for it in vain.
+func (b *Broker) applied(ctx context.Context, index uint64) bool {
+	g := b.cfg.MetadataGroup
+	return !g.Frozen() && !g.Status().DiskFull && g.WaitApplied(ctx, index) == nil
 }

@@ -75,6 +75,11 @@ func TestRollingUpgrade(t *testing.T) {
 	must(t, err)
 	must(t, c.Node(2).Kill())
 	harness.Eventually(t, harness.Patience, "a change with the old node's vote", func(context.Context) error { return purge(0) })
+	harness.Eventually(t, harness.Patience, "a change that does not wait until the old node applies it", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+		defer cancel()
+		return c.Node(0).Call(ctx, &wire.PurgeStream{Stream: wire.Name("empty")}, nil)
+	})
 	must(t, c.Node(2).Start())
 	must(t, n.Kill())
 	n.Build = nextVersion
