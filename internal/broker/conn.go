@@ -73,6 +73,7 @@ type Conn struct {
 	attached  *wire.Attachment
 	routing   atomic.Bool // a routing link: it declared that, or attached a session
 	hop       *Partition  // stands for a client of another node, whose request is for this one
+	extended  atomic.Bool // asked what the server can do: no released client
 	pipelined bool        // asked for the send barrier
 	queues    map[replicaGroupID]*sendQueue
 	numbers   *numbers // of the binding's client; nil with hop

@@ -20,6 +20,7 @@ const (
 )
 
 func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error) {
+	c.extended.Store(true)
 	if m.Flags&wire.WantRoutingLink != 0 {
 		c.routing.Store(true)
 	}

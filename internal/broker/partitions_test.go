@@ -387,3 +387,30 @@ func TestCloseWaitsForStarts(t *testing.T) {
 		t.Error("closed while a start was under way")
 	}
 }
+
+// Who asks for the last messages and gets none goes on from the first offset. Released clients are told so all the same.
+func TestLastOfAPartitionThatStarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		goOn := make(chan struct{})
+		defer close(goOn)
+		r := newRigOn(t, vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+			if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/0-") {
+				<-goOn
+			}
+			return nil
+		}), "", metadata.Config{}, nil)
+		p := r.connect()
+		t.Cleanup(p.conn.Close)
+		p.login()
+		p.want(&wire.CreateStream{Name: "s"}, 0)
+		p.want(&wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 1}, 0)
+		last := &wire.PollMessages{
+			Consumer: wire.Consumer{Kind: wire.ConsumerSingle, ID: wire.ID(1)}, Stream: wire.ID(0), Topic: wire.ID(0),
+			Partition: wire.SomePartition(0), Count: 1,
+		}
+		last.Strategy.Kind = wire.StrategyLast
+		p.want(last, 0)
+		p.want(&wire.Capabilities{Version: wire.ExtensionVersion}, 0)
+		p.want(last, wire.ErrTransientNotAccepted)
+	})
+}

@@ -193,8 +193,11 @@ func (c *Conn) poll(
 		return false, nil
 	}
 	out.PartitionID = t.part.ID
-	mayBeEmpty := !onPrimary && !q.AutoCommit
-	anywhere := mayBeEmpty && t.kind != wire.ConsumerGroup // the members of a group take turns on the primary
+	plain := !onPrimary && !q.AutoCommit
+	anywhere := plain && t.kind != wire.ConsumerGroup // the members of a group take turns on the primary
+	// A refusal has a released client leave this node, so it gets nothing when there is no answer yet. To others "no last message" must
+	// be true: they go on from the first offset. For a client of another node that one decides.
+	mayBeEmpty := plain && !(q.Strategy.Kind == wire.StrategyLast && (c.extended.Load() || c.hop != nil))
 	if !t.part.wait(c.ctx, pollWait) {
 		return false, c.unreadable(t.part, mayBeEmpty)
 	}
@@ -202,7 +205,7 @@ func (c *Conn) poll(
 		out.end = end{t.part, t.part.machine.NextOffset(), t.topic}
 	}
 	if !anywhere && !c.leads(t.part) {
-		if onPrimary || !c.forwards() && !(mayBeEmpty && c.stays()) {
+		if onPrimary || !c.forwards() && !(plain && c.stays()) {
 			return false, wire.ErrTransientNotAccepted
 		}
 		if here, err := c.pollFar(bound, t.part, q, limit, out); !here {
