@@ -225,6 +225,28 @@ func TestUnknownIsNotRefusedLater(t *testing.T) {
 	p.wantAnswer(unknown, wire.ErrTransientNotAccepted)
 }
 
+// A full disk that refuses a replay says nothing of the first attempt, and the client asks again. Its numbers must still count then.
+func TestReplayAfterAnError(t *testing.T) {
+	_, o, p := forwardRig(t, time.Minute)
+	p.want(&wire.Capabilities{Version: wire.ExtensionVersion}, 0)
+	p.leads(2, 3)
+	for _, step := range []struct {
+		number uint64
+		code   wire.ErrorCode
+	}{
+		{100, wire.ErrTransientNotCommitted}, {100, wire.ErrCannotAppendMessage}, {100, wire.ErrCannotAppendMessage},
+		{101, wire.ErrTransientNotCommitted},
+	} {
+		p.postUnder(step.number, "x")
+		c := o.next(t)
+		if c.r.Request != step.number {
+			t.Errorf("request %d went on under number %d", step.number, c.r.Request)
+		}
+		c.done(&cluster.Reply{Status: step.code}, nil)
+		p.wantAnswer(step.number, step.code)
+	}
+}
+
 // One of a send queue at a time goes to another node, and the answers come in order,
 // refusals included.
 func TestForwardKeepsOrder(t *testing.T) {

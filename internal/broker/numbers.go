@@ -44,6 +44,15 @@ const (
 	repeatTime = 30 * time.Second
 )
 
+// takeNumber is take for the connection's client. One that knows the extension uses a number once, and may repeat after any answer: an
+// error that its replay meets, a full disk for instance, says nothing of the first attempt.
+func (c *Conn) takeNumber(request uint64) uint64 {
+	if c.extended.Load() {
+		return request
+	}
+	return c.numbers.take(request)
+}
+
 // take enters an operation that has arrived and gives the number under which a partition remembers it; 0 = under none.
 func (n *numbers) take(request uint64) uint64 {
 	if n == nil {

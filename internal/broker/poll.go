@@ -492,7 +492,7 @@ type offsetChange interface {
 
 // writeOffset answers 121 and 122.
 func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Answer) error {
-	w := partition.OffsetWrite{Request: c.numbers.take(number), Op: partition.DeleteOffset}
+	w := partition.OffsetWrite{Request: c.takeNumber(number), Op: partition.DeleteOffset}
 	if store, ok := q.(*wire.StoreConsumerOffset); ok {
 		w.Op, w.Offset = partition.StoreOffset, store.Offset
 	}

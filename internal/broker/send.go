@@ -17,7 +17,7 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 		return err
 	}
 	c.quiet.sends = true
-	request := c.numbers.take(number)
+	request := c.takeNumber(number)
 	op := c.b.newSend()
 	op.Batch = m.Batch
 	code := wire.StatusOf(op.Verify())
