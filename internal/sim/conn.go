@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -306,12 +307,15 @@ func (k *conn) write(id replica.GroupID, request uint64, op partition.WriteOp, r
 			if w.Err == nil && !w.Duplicate && r.kind == wire.ConsumerGroup {
 				k.n.c.ledger(id).stores(k.n, generation, r.key, w.Index, offset)
 			}
+			p.storing = slices.DeleteFunc(p.storing, func(o *partition.OffsetWrite) bool { return o == w })
 			turn.End(0)
 			tell(answer{code: partition.StatusOf(w.Err), generation: generation})
 		}
 		if err := p.group.TrySubmit(w); err != nil {
 			turn.End(0)
 			tell(answer{code: wire.ErrTransientNotAccepted})
+		} else if r.kind == wire.ConsumerGroup && p.group.Status().Ready { // the broker takes none before
+			p.storing = append(p.storing, w)
 		}
 	}, done)
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -158,10 +159,21 @@ func (m *member) store(id replica.GroupID, s *share, offset uint64) {
 		m.vanish()
 		return
 	}
+	if k := m.data.conn(m.data.leader); k != nil && m.c.w.chance(4) {
+		m.storeImpatiently(k, write)
+		return
+	}
 	m.data.ask(write, func(answer) {
 		m.c.acks++
 		m.rest()
 	})
+}
+
+// storeImpatiently has the member vanish when its commit takes long. Only then is it still under way when the next owner polls.
+func (m *member) storeImpatiently(k *conn, write func(*conn, func(answer))) {
+	var first sync.Once
+	m.c.w.after(50*time.Millisecond, func() { first.Do(m.vanish) })
+	write(k, func(answer) { first.Do(m.rest) })
 }
 
 func (m *member) reader() reader { return reader{wire.ConsumerGroup, m.group, m.seen} }
@@ -197,6 +209,11 @@ func (l *ledger) serves(n *node, generation uint64, group uint32, client wire.U1
 	s := l.share(generation, group)
 	l.w.tell(n.String(), "group %s: serves offsets %d to %d to member %v of consumer group %d", l.id, r.First, r.Last, client, group)
 	p := n.parts[l.id]
+	for _, w := range p.storing {
+		if w.Key == group && w.Client != client {
+			l.fail("group %s: %v serves a member of consumer group %d while another one stores offset %d", l.id, n, group, w.Offset)
+		}
+	}
 	if offset, there := p.machine.Offset(wire.ConsumerGroup, group); there {
 		l.stores(n, generation, group, p.group.Status().Applied, offset)
 	}

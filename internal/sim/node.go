@@ -49,18 +49,19 @@ type node struct {
 	since  time.Duration // when it was last disturbed
 	lost   bool          // it lost something of its disk, and may not have it back yet
 
-	settings settings
-	meta     *metadata.Machine
-	metaRaft *replica.Group
-	parts    map[replica.GroupID]*part
-	swept    bool
-	handing  bool                                          // partitions of consumer groups are being handed over
-	due      []bool                                        // by worker: its next turn is planned
-	waiting  []func()                                      // what clients asked while it stood still
-	closed   map[replica.GroupID]weak.Pointer[segment.Log] // logs of deleted partitions
-	known    map[replica.GroupID]known                     // what its replicas must not forget
-	replaced bool                                          // it came back with an old directory once
-	voteless bool                                          // a group has found its votes gone
+	settings  settings
+	meta      *metadata.Machine
+	metaRaft  *replica.Group
+	parts     map[replica.GroupID]*part
+	swept     bool
+	handing   bool                                          // partitions of consumer groups are being handed over
+	due       []bool                                        // by worker: its next turn is planned
+	waiting   []func()                                      // what clients asked while it stood still
+	closed    map[replica.GroupID]weak.Pointer[segment.Log] // logs of deleted partitions
+	known     map[replica.GroupID]known                     // what its replicas must not forget
+	replaced  bool                                          // it came back with an old directory once
+	unflushed bool                                          // it has stopped with a fenced group, of whose log nobody knows what is on the disk
+	voteless  bool                                          // a group has found its votes gone
 }
 
 // settings are what may change between two starts.
@@ -83,7 +84,8 @@ type part struct {
 	group      *replica.Group // nil = it is being started
 	gone       bool
 	cutting    bool
-	ownersTerm uint64 // see knowsOwners
+	ownersTerm uint64                   // see knowsOwners
+	storing    []*partition.OffsetWrite // of members of groups, taken and not yet answered
 }
 
 // nodeClock runs a little too fast or too slow.
@@ -153,6 +155,10 @@ func (n *node) open() error {
 	if err != nil {
 		return err
 	}
+	if n.unflushed && !host.Identity().Unflushed {
+		n.w.fail("%v takes its last stop for clean, although a group was fenced", n)
+	}
+	n.unflushed = false
 	n.host, n.due, n.parts = host, make([]bool, len(host.Workers())), map[replica.GroupID]*part{}
 	n.swept, n.handing, n.voteless = false, false, false
 	n.closed = map[replica.GroupID]weak.Pointer[segment.Log]{}
@@ -309,6 +315,7 @@ func (n *node) stop(then func()) {
 			return // it died meanwhile
 		}
 		n.say("has stopped")
+		n.unflushed = n.fenced()
 		n.ended()
 		then()
 	}

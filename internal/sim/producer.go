@@ -232,7 +232,26 @@ func (l *lane) answered(x *write, a answer) {
 		l.end(x, x.unknown)
 	default:
 		l.stored(x, a.offset)
+		if w := l.p.c.w; !l.p.repeats && w.chance(20) {
+			w.after(w.between(0, 20*time.Second), func() { l.replayLate(x, a.offset) })
+		}
 	}
+}
+
+// replayLate sends a write again long after it was stored: by then the primary may know of it from a checkpoint only.
+func (l *lane) replayLate(x *write, offset uint64) {
+	c := l.p.c
+	primary := c.leader(l.id)
+	if primary == nil || l.p.stopped || c.w.now < c.rest {
+		return
+	}
+	k := c.dial(primary, l.p.id)
+	k.send(l.id, x.request, slices.Clone(x.batch), func(a answer) {
+		if !a.lost && a.code == 0 && a.offset != offset {
+			c.w.fail("group %s: write %d of producer %d has offset %d, and its replay %d", l.id, x.mark.write, l.p.number, offset, a.offset)
+		}
+		k.lose()
+	})
 }
 
 func (l *lane) stored(x *write, offset uint64) {
