@@ -142,6 +142,9 @@ func (w *world) produce(who string, rng *rand.Rand) {
 			for _, m := range list {
 				err := p.Enqueue(ctx, client.Message{Payload: m.payload(), Key: m.key()}, func(conf client.Confirmation, err error) {
 					m.told(conf.Partition, conf.Offset, conf.Known, err)
+					if err != nil {
+						w.tell(who, "message %d: %v", m.seq, err)
+					}
 				})
 				if err != nil {
 					m.told(0, 0, false, err)
