@@ -60,7 +60,7 @@ type node struct {
 	closed    map[replica.GroupID]weak.Pointer[segment.Log] // logs of deleted partitions
 	known     map[replica.GroupID]known                     // what its replicas must not forget
 	replaced  bool                                          // it came back with an old directory once
-	unflushed bool                                          // it has stopped with a fenced group, of whose log nobody knows what is on the disk
+	unflushed bool                                          // it has stopped with a fenced group
 	voteless  bool                                          // a group has found its votes gone
 }
 
