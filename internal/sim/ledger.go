@@ -194,7 +194,7 @@ func (l *ledger) commit(m mark) {
 	case ended && !unknown:
 		l.fail("group %s: %v was refused and is stored", l.id, m)
 	case ended:
-		lane.ended[m.write] = false // once
+		lane.ended[m.write] = p.repeats // once, unless each attempt was a request of its own
 	case m.write <= last && !p.repeats:
 		l.fail("group %s: %v is stored twice", l.id, m)
 	}
