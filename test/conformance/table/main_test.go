@@ -57,13 +57,14 @@ func TestOther(t *testing.T) {}
 {"Action":"skip","Test":"TestA01First/python"}
 {"Action":"output","Test":"TestA01First/rust","Output":"    session_test.go:95: it cannot\n"}
 {"Action":"skip","Test":"TestA01First/rust"}
+{"Action":"output","Test":"TestA01First/http","Output":"    a_test.go:7: got 7, want 8\n"}
 {"Action":"fail","Test":"TestA01First/http"}
 {"Action":"fail","Test":"TestA01First"}
 {"Action":"pass","Test":"TestA02Second"}
 `
 	file := filepath.Join(dir, "table.md")
 	err := run(strings.NewReader(events), dir, file)
-	if err == nil || err.Error() != "failed: A01 HTTP, A03 (did not run)" {
+	if err == nil || err.Error() != "failed:\nA01 HTTP: got 7, want 8\nA03 (did not run)" {
 		t.Errorf("got %v", err)
 	}
 	b, err := os.ReadFile(file)
