@@ -26,6 +26,21 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// A released client writes header and body one after the other. A stop between them is told like any other: then it repeats the send.
+func TestStopInTheMiddleOfABody(t *testing.T) {
+	t.Parallel()
+	s := startIn(t, t.TempDir())
+	r := login(t, s)
+	stream, topic := r.topic(1)
+	frame := r.frame(sendTo(t, stream, topic, 0, strings.Repeat("x", 10_000)))
+	frames := &s.gateway.Stats().Frames
+	before := frames.Load()
+	r.write(frame[:1000])
+	eventually(t, func() bool { return frames.Load() > before })
+	stop(t, s)
+	r.dismissed()
+}
+
 func TestRestartKeepsEverything(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

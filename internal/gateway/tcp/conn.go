@@ -76,6 +76,7 @@ type conn struct {
 
 	corked    bool // replies wait for Handle to return
 	dismissed bool // nothing is served any more
+	cutOff    int  // bytes of a body that had not come when the node began to stop
 }
 
 // Reply implements gateway.Sink.
@@ -230,8 +231,10 @@ func (c *conn) dismiss() {
 	}
 	c.out.direct(r)
 	c.dismissed = true
+	<-c.g.stop // until then Close may still set its own deadline
 	_ = c.nc.SetReadDeadline(time.Now().Add(lastWords))
-	for c.next() == nil {
+	for err := c.discard(c.cutOff); err == nil; {
+		err = c.next()
 	}
 }
 
@@ -451,6 +454,10 @@ func (c *conn) readBody(n int) (*gateway.Buffer, error) {
 	}
 	c.g.budget.release(s)
 	b.Release()
+	if c.draining.Load() {
+		c.cutOff = n - have
+		return nil, errStopping
+	}
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: ends inside a body", errMalformed)
 	}
