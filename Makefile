@@ -36,7 +36,7 @@ image: $(IMAGE:%=dist/programs/%) ## dist/image: a container image as an OCI lay
 $(PLATFORMS:%=dist/programs/%): dist/programs/%:
 	CGO_ENABLED=0 GOOS=$(*D) GOARCH=$(*F) $(GO) build $(BUILD_FLAGS) -o $@/ ./cmd/whippet
 
-# Packages beside the tests on real processes.
+# Packages beside the tests on real processes. Those need -count=1: Go does not see that the program which they build has changed.
 UNITS = $(shell $(GO) list ./... | grep -v /test/)
 
 # Packages with so many cases that the race detector, and -short, see samples of them only.
@@ -49,13 +49,13 @@ test: lint ## what must hold: lint, every case of the log and the state machines
 	$(GO) test -run TestSimulatedNodes ./server
 	$(GO) test -run Alloc ./server ./internal/replica # the race detector allocates
 	$(GO) test -race -short -timeout 15m $(UNITS)
-	$(GO) test -timeout 15m ./test/...
+	$(GO) test -count=1 -timeout 15m ./test/...
 
 .PHONY: test-full
 test-full: ## the same with all of it under the race detector, and the long cases on real processes (an hour)
 	$(GO) test -timeout 15m $(UNITS)
 	$(GO) test -race -timeout 60m $(UNITS)
-	WHIPPET_SLOW=1 $(GO) test -timeout 90m ./test/...
+	WHIPPET_SLOW=1 $(GO) test -count=1 -timeout 90m ./test/...
 
 .PHONY: test-short
 test-short: ## the tests that take seconds, without the race detector
