@@ -265,6 +265,28 @@ func TestCatchUpByCopying(t *testing.T) {
 	}
 }
 
+// Ticks end an offer, and a sleeping group has none: it would keep its segments, and one of the node's few places for offers.
+func TestNoSleepWithAnOffer(t *testing.T) {
+	c, _ := copyCluster(t, 3, nil)
+	(&filler{t: t, c: c}).send(5, 100)
+	g := c.leader().g
+	idle := (*participant)(g).Idle
+	until := func(what string, ok func() bool) {
+		waitFor(t, what, func() bool {
+			done := make(chan bool, 1)
+			return g.shard.inbox.post(item{g: g, ctl: controlFunc(func(*shard) { done <- ok() })}) && <-done
+		})
+	}
+	until("an idle group", idle)
+	until("an offer", func() bool {
+		_, err := g.snapshot()
+		if (err == nil || g.offering) && idle() {
+			t.Error("a group with an offer may sleep")
+		}
+		return err == nil
+	})
+}
+
 func (t *transfers) checkpointCount() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -41,6 +41,9 @@ func (p *participant) State() presence.State {
 // Idle implements presence.Replica.
 func (p *participant) Idle() bool {
 	g := (*Group)(p)
+	if g.offering || g.offer != nil {
+		return false // a tick has to end it: the node has few, and other groups wait for theirs
+	}
 	last := g.last.Load()
 	if g.gone() || g.rn == nil || g.stopping != nil || g.shard.closing != nil || g.jobs.len() > 0 || len(g.msgs) > 0 ||
 		g.applied.Load() != last || g.commit.Load() != last {
