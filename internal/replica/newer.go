@@ -20,9 +20,23 @@ func (g *Group) halt(index uint64, cause error) {
 	g.halted = true
 	if g.cfg.ID == MetadataGroup {
 		g.host.frozen.Store(true)
+		for _, s := range g.host.shards {
+			s.inbox.post(item{ctl: frozenControl{}})
+		}
 	}
 	g.logger().Error("a newer release wrote what this one does not know: this replica stores and votes, but applies nothing any more; "+
 		"start the newer release here", "index", index, "error", cause)
+}
+
+// frozenControl wakes the leaders of a shard, so that they yield. One that sleeps would go on to answer reads by its lease.
+type frozenControl struct{}
+
+func (frozenControl) run(s *shard) {
+	for _, g := range s.groups {
+		if g.leadTerm != 0 {
+			g.presence.Wake()
+		}
+	}
 }
 
 // Frozen reports whether the metadata of the group's node applies nothing any more. Any goroutine.

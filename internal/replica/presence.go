@@ -41,8 +41,8 @@ func (p *participant) State() presence.State {
 // Idle implements presence.Replica.
 func (p *participant) Idle() bool {
 	g := (*Group)(p)
-	if g.offering || g.offer != nil {
-		return false // a tick has to end it: the node has few, and other groups wait for theirs
+	if g.awaitsTick() {
+		return false
 	}
 	last := g.last.Load()
 	if g.gone() || g.rn == nil || g.stopping != nil || g.shard.closing != nil || g.jobs.len() > 0 || len(g.msgs) > 0 ||
@@ -50,10 +50,9 @@ func (p *participant) Idle() bool {
 		return false
 	}
 	if g.leadTerm == 0 {
-		return g.log.LastIndex() == last && !g.dirty && g.suspicion == 0 && g.copy == nil
+		return g.log.LastIndex() == last && !g.dirty
 	}
-	if !g.admits || g.active || g.stalled || g.host.leaving.Load() || g.transfer.done != nil || len(g.reads) > 0 ||
-		g.waiters.len() > 0 || len(g.in) > 0 {
+	if !g.admits || g.active || g.stalled || g.host.leaving.Load() || len(g.reads) > 0 || g.waiters.len() > 0 || len(g.in) > 0 {
 		return false
 	}
 	all := true

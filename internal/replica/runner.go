@@ -530,6 +530,14 @@ func (g *Group) tickRaft() {
 	g.yield()
 }
 
+// awaitsTick reports whether the group has something that only tickRaft ends. A sleeping group has no ticks, so what is added there
+// belongs here, and whoever begins it has to wake the group. An offer, for instance, would keep one of the node's few places for ever.
+func (g *Group) awaitsTick() bool {
+	return g.suspicion != 0 || g.copy != nil ||
+		g.offering || g.offer != nil ||
+		g.leadTerm != 0 && (g.transfer.done != nil || g.onlyFollows())
+}
+
 func (g *Group) tickMachine() {
 	if !g.admits || g.gone() || g.stopping != nil || g.full.Load() || g.transfer.done != nil {
 		return

@@ -111,6 +111,15 @@ func TestNewsForSleepers(t *testing.T) {
 		l.h.Lost(f.id) // as the transport says of messages that it dropped
 		s.until("the entry on all nodes", 3*time.Second, func() bool { return len(f.ms[id].list()) == 2 })
 	})
+	t.Run("the leader's node meets metadata of a newer release", func(t *testing.T) {
+		s := newStage(t, 3, MetadataGroup, id)
+		l, metadata := s.leader(id), s.leader(MetadataGroup)
+		s.until("sleep", 10*time.Second, func() bool { return s.asleep(id) })
+		l.ms[MetadataGroup].newer = 1
+		submit(t, metadata.groups[MetadataGroup], 1)
+		s.until("new leader", 10*stageTick, func() bool { s.checkLeases(id); return s.leads(id, l) })
+		s.until("sleep again", 10*time.Second, func() bool { return s.asleep(id) })
+	})
 	t.Run("a follower is fenced", func(t *testing.T) {
 		s, l, f := asleep(t)
 		f.groups[id].fence(errors.New("a flush failed"))
