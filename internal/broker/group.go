@@ -105,7 +105,7 @@ func (b *Broker) tendGroups() {
 		case <-b.regrouped:
 		case <-timer.C:
 		}
-		if n := b.cfg.Partitions.cfg.Host.Figures().Elected; b.clustered() && n != elected && !b.learnNewOwners() {
+		if n := b.cfg.Partitions.cfg.Host.Elected(); b.clustered() && n != elected && !b.learnNewOwners() {
 			elected = n
 		}
 		if time.Since(looked) >= lostPace {

@@ -67,6 +67,12 @@ func (t *transfers) release() {
 	t.free++
 }
 
+func (t *transfers) left() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.free
+}
+
 func (t *transfers) publish(id GroupID, o *offer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -5,6 +5,7 @@ import "github.com/whippetmq/whippet/internal/metrics"
 // Figures are what a host has done since its start, and the room that it keeps.
 type Figures struct {
 	Elected uint64            // how often a group began to be led here
+	Offers  int               // groups that are offered for copying now, of Config.Transfers
 	Flushes metrics.Durations // of what must be durable before it is acknowledged
 	// Reads of messages from memory, and from files.
 	Cached, FromDisk uint64
@@ -14,7 +15,8 @@ type Figures struct {
 
 // Figures may be called from any goroutine.
 func (h *Host) Figures() Figures {
-	f := Figures{Elected: h.elected.Load(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Reserve(), DiskFull: h.dir.Space.Full()}
+	f := Figures{Elected: h.Elected(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Reserve(), DiskFull: h.dir.Space.Full()}
+	f.Offers = h.cfg.Transfers - h.transfers.left()
 	for _, s := range h.shards {
 		st := s.cache.Stats()
 		f.Cached += st.Hits
@@ -22,3 +24,6 @@ func (h *Host) Figures() Figures {
 	}
 	return f
 }
+
+// Elected is Figures.Elected alone, which takes no lock.
+func (h *Host) Elected() uint64 { return h.elected.Load() }

@@ -153,6 +153,7 @@ func (c *cluster) settle() {
 	c.restartFenced()
 	c.within("what was purged is gone", c.unpurged)
 	c.within("the replicas are equal", c.unequal)
+	c.within("nothing is offered for copying", c.offering)
 	if w.failure == "" {
 		c.compareAll()
 	}
@@ -269,6 +270,16 @@ func (c *cluster) unequal() string {
 			if want := uint64(len(c.ledger(id).entries)); g.Status().Applied+1 < want {
 				return n.String() + " lacks entries of group " + id.String()
 			}
+		}
+	}
+	return ""
+}
+
+// offering names a node that still uses one of its places for offers.
+func (c *cluster) offering() string {
+	for _, n := range c.nodes {
+		if offers := n.host.Figures().Offers; offers != 0 {
+			return fmt.Sprintf("%v has %d offers", n, offers)
 		}
 	}
 	return ""

@@ -108,6 +108,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 	out.count("whippet_elections_total", "How often this node began to lead a partition or the metadata.", f.Elected)
 	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
+	out.gauge("whippet_copy_offers", "Logs that this node keeps ready for other nodes to copy.", float64(f.Offers))
 	out.gauge("whippet_metadata_leader", "1 on the node that leads the metadata.", number(f.LeadsMetadata))
 
 	partitions, groups := b.GroupLags()
