@@ -200,6 +200,8 @@ func (t *topicCache) renew(e *topicEntry, stream, topic wire.Identifier) {
 
 // same reports whether a lane's topic is still the one that the lane was made for.
 func (t *topicCache) same(ctx context.Context, stream, topic wire.Identifier, key *laneKey) (bool, error) {
+	ctx, cancel := t.c.bound(ctx)
+	defer cancel()
 	info := &topicInfo{stream: stream, topic: topic}
 	err := t.identify(ctx, info)
 	switch {
@@ -249,8 +251,6 @@ func (t *topicCache) readAt(ctx context.Context, stream, topic wire.Identifier, 
 
 // identify fills in what the server says of a topic. Not every server tells the id of the stream with it.
 func (t *topicCache) identify(ctx context.Context, info *topicInfo) error {
-	ctx, cancel := t.c.bound(ctx)
-	defer cancel()
 	l, err := t.c.session.ready(ctx)
 	if err != nil {
 		return readError(wire.CodeGetTopic, err, nil)

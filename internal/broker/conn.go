@@ -170,10 +170,10 @@ func (c *Conn) unbind(bound *binding) bool {
 }
 
 // Dismissed gives the client that is to be told, after its last answer, that its session ends here because the node stops. False: it is
-// not signed in, or has declared an extension and learns all from the connection's end.
+// not signed in, or knows the extension and learns all from the connection's end.
 func (c *Conn) Dismissed() (client wire.U128, tell bool) {
 	bound := c.bound.Load()
-	if bound == nil || c.pipelined || c.routing.Load() {
+	if bound == nil || c.extended.Load() {
 		return wire.U128{}, false
 	}
 	return bound.client, true

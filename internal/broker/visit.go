@@ -55,7 +55,7 @@ func (c *Conn) Depart() {
 }
 
 // Settle waits until this node has applied what was changed over the connection, so that whoever is told of the change finds it
-// here over any other connection, too.
+// here over any other connection, too. That matters when this node is slow: everywhere waits for it only as long as for the others.
 func (c *Conn) Settle() { c.caughtUp(c.watermark.Load()) }
 
 // enrol makes the session of a visitor.

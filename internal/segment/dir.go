@@ -6,7 +6,7 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// Dir is the directory of a log as it was when it was listed. A listing costs more than the recovery of a short log, so all that
+// Dir is the directory of a log as it was when it was listed. Listing is about half the work of opening a short log, so all that
 // looks at a directory at the start shares one.
 type Dir struct {
 	Entries []vfs.DirEntry // none when the directory does not exist
