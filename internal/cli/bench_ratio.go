@@ -16,7 +16,7 @@ type benchRatioCmd struct {
 	Duration string   `name:"duration" default:"4s" placeholder:"TIME" help:"Length of one run (${default})."`
 	WarmUp   string   `name:"warm-up" default:"1s" placeholder:"TIME" help:"How long each runs before measuring (${default})."`
 	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"Unanswered requests per connection of the throughput rows (${default})."`
-	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: produce-10k, produce-1m, poll-warm, poll-cold, written, persisted, single-send, limit, limit-disk, http-single, and tls-, websocket- or quic- with produce or poll."`
+	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: ${ratio_rows}."`
 	Data     string   `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
 	Report   string   `name:"report" placeholder:"FILE" help:"Write an HTML report to FILE."`
 

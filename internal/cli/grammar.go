@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/whippetmq/whippet/internal/bench"
 )
 
 // grammar is the whole command line. Every flag has an explicit name, so that renaming a field changes nothing for
@@ -121,6 +123,7 @@ func newParser(g *grammar, p Process) (*kong.Kong, error) {
 		kong.Description("A partitioned, replicated log server, and the tools to work with it."),
 		kong.Writers(p.Stdout, p.Stderr),
 		kong.NoDefaultHelp(),
+		kong.Vars{"ratio_rows": strings.Join(new(bench.Ratio).Names(), ", ")},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 120, FlagsLast: true}),
 		kong.ExplicitGroups([]kong.Group{
 			{Key: "node", Title: "Servers and tools:"},
