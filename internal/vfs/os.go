@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -37,7 +39,12 @@ func (osFS) RemoveAll(name string) error          { return os.RemoveAll(name) }
 func (osFS) Rename(oldname, newname string) error { return os.Rename(oldname, newname) }
 
 func (osFS) List(dir string) ([]DirEntry, error) {
-	list, err := os.ReadDir(dir)
+	f, err := open(dir, dirFlags)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // nothing was written
+	list, err := f.ReadDir(-1)
 	if err != nil {
 		return nil, err
 	}
@@ -45,6 +52,7 @@ func (osFS) List(dir string) ([]DirEntry, error) {
 	for i, e := range list {
 		out[i] = DirEntry{Name: e.Name(), Dir: e.IsDir()}
 	}
+	slices.SortFunc(out, func(a, b DirEntry) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 

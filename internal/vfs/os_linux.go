@@ -11,13 +11,20 @@ import (
 // maxIovecs is UIO_MAXIOV, the most buffers that one pwritev takes.
 const maxIovecs = 1024
 
-// open is os.OpenFile without the five system calls by which that finds out that a file cannot be polled.
+// dirFlags open a directory, and nothing else.
+const dirFlags = os.O_RDONLY | unix.O_DIRECTORY
+
+// open is os.OpenFile without the five system calls by which that finds out that a file cannot be polled, and without access times:
+// the first read after each write would be a write to the file system's journal.
 func open(name string, flag int) (*os.File, error) {
+	flag |= unix.O_CLOEXEC | unix.O_NOATIME
 	for {
-		fd, err := unix.Open(name, flag|unix.O_CLOEXEC, filePerm)
+		fd, err := unix.Open(name, flag, filePerm)
 		switch {
 		case err == nil:
 			return os.NewFile(uintptr(fd), name), nil
+		case errors.Is(err, unix.EPERM) && flag&unix.O_NOATIME != 0:
+			flag &^= unix.O_NOATIME // only a file's owner may ask for that
 		case !errors.Is(err, unix.EINTR):
 			return nil, &os.PathError{Op: "open", Path: name, Err: err}
 		}

@@ -7,6 +7,8 @@ import (
 	"os"
 )
 
+const dirFlags = os.O_RDONLY
+
 func open(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, filePerm) }
 
 func (osFS) OpenVolume(string) (Volume, error) { return nil, errors.ErrUnsupported }
