@@ -411,8 +411,8 @@ func (s *Server) Failed() <-chan error { return s.failed }
 
 // Close stops the node in an orderly way: no new connections, replies of what was
 // read, checkpoints, the mark of a clean stop. It takes at most ten seconds, less
-// when ctx ends before; what is open then is cut off. Every call returns when the
-// node has stopped.
+// when ctx ends before; what is open then is cut off. Logs are flushed and checkpointed
+// however long that takes. Every call returns when the node has stopped.
 func (s *Server) Close(ctx context.Context) error {
 	s.closing.Do(func() {
 		ctx, cancel := context.WithTimeout(ctx, closeLimit)

@@ -84,6 +84,7 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 		}
 		addWritable("partitions-create", fmt.Sprintf("creation of %d partitions", n), m.created, 5*scale)
 		addWritable("partitions-restart", "restart after kill -9", m.restarted, 3*scale)
+		add("partitions-stop", "their orderly stop", m.stopped.Seconds(), 10*scale, "s", fmt.Sprintf("%g s", 10*scale))
 		add("partitions-cpu", fmt.Sprintf("CPU, %d idle partitions", n), 100*m.cores, scale, "% of a core", fmt.Sprintf("%g %% of a core", scale))
 		add("partitions-memory", fmt.Sprintf("memory of each of %d idle partitions", n),
 			max(m.resident-resident, 0)/float64(n)/1000, 10, "KB", "10 KB")

@@ -14,7 +14,8 @@ import (
 // partitionsCost is what a node with many partitions takes.
 type partitionsCost struct {
 	created, restarted writable
-	resident, cores    float64 // while all are idle
+	stopped            time.Duration // in an orderly way, after each has taken a message
+	resident, cores    float64       // while all are idle
 }
 
 // writable is how long it took until partitions had taken a message.
@@ -24,7 +25,7 @@ type writable struct {
 	all  time.Duration
 }
 
-// manyPartitions gives a running node its partitions, watches them, kills it and starts it again.
+// manyPartitions gives a running node its partitions, watches them, kills it, starts it again and stops it.
 func (c *NodeCost) manyPartitions(ctx context.Context, own *Own, t Target) (m partitionsCost, err error) {
 	begin := time.Now()
 	if err := c.makePartitions(ctx, t); err != nil {
@@ -43,7 +44,12 @@ func (c *NodeCost) manyPartitions(ctx context.Context, own *Own, t Target) (m pa
 	if t, err = own.Start(ctx); err != nil {
 		return m, err
 	}
-	m.restarted, err = c.timeWritable(ctx, t, begin)
+	if m.restarted, err = c.timeWritable(ctx, t, begin); err != nil {
+		return m, err
+	}
+	begin = time.Now()
+	err = own.node.Stop()
+	m.stopped = time.Since(begin)
 	return m, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metrics"
@@ -28,6 +29,9 @@ const (
 
 // closeParallel is how many groups are checkpointed at a time by Close.
 const closeParallel = 16
+
+// closeTogether is of how many groups a stop has the checkpoints in memory, to write them together.
+const closeTogether = 4096
 
 // maxTermsReplayed is how many entries without content may stand behind the checkpoint of an orderly stop.
 const maxTermsReplayed = 64
@@ -415,7 +419,7 @@ func (h *Host) StopGroup(ctx context.Context, id GroupID, deleteFiles bool) erro
 		h.mu.Unlock()
 	}()
 	if !deleteFiles {
-		return g.end()
+		return h.end([]*Group{g})
 	}
 	err := g.log.Close()
 	if rerr := h.cfg.FS.RemoveAll(g.cfg.Dir); rerr != nil {
@@ -459,8 +463,21 @@ func (h *Host) KeepMembers(ms []nodedir.Member) error { return h.dir.KeepMembers
 // Remembered lists the groups of which the node keeps a vote or a suspicion, whether they run or not. Any goroutine.
 func (h *Host) Remembered() []GroupID { return h.dir.Groups() }
 
-// end checkpoints and closes a group that has left its shard.
-func (g *Group) end() (err error) {
+// end closes and checkpoints groups that have left their shards, several at a time.
+func (h *Host) end(groups []*Group) error {
+	due, errs := make([]segment.Checkpoint, len(groups)), make([]error, len(groups))
+	var closing errgroup.Group
+	closing.SetLimit(h.parallel(closeParallel))
+	for i, g := range groups {
+		closing.Go(func() error { due[i], errs[i] = g.end(); return nil })
+	}
+	_ = closing.Wait() // each group has its own outcome
+	due = slices.DeleteFunc(due, func(c segment.Checkpoint) bool { return c.Body == nil })
+	return errors.Join(append(errs, h.handles.WriteCheckpoints(h.cfg.FS, due, h.parallel(closeParallel)))...)
+}
+
+// end flushes and closes the log of a group that has left its shard, and gives the checkpoint that is due; without a body none is.
+func (g *Group) end() (due segment.Checkpoint, err error) {
 	defer func() {
 		if cerr := g.log.Close(); err == nil && g.fenced.Load() == nil {
 			err = cerr
@@ -470,29 +487,24 @@ func (g *Group) end() (err error) {
 		}
 	}()
 	if g.fenced.Load() != nil {
-		return nil
+		return due, nil
 	}
 	if g.damaged != nil {
 		if err := g.log.Sync(); !errors.Is(err, segment.ErrClosed) {
-			return err
+			return due, err
 		}
-		return nil // it was mended, flushed and closed, and could not be opened again yet
+		return due, nil // it was mended, flushed and closed, and could not be opened again yet
 	}
 	// Also when this process wrote nothing: one that was killed before it may not have flushed.
 	if err := g.log.Sync(); err != nil {
-		return err
+		return due, err
 	}
 	// A few entries that only began a term are replayed faster than a checkpoint is written.
 	if index := g.applied.Load(); !g.halted && index != g.checkpoint && (g.news || index-g.checkpoint > maxTermsReplayed) {
-		state, err := g.checkpointState()
-		if err != nil {
-			return err
-		}
-		if err := segment.WriteCheckpoint(g.host.cfg.FS, g.cfg.Dir, uint64(g.cfg.ID), index, state); err != nil {
-			return err
-		}
+		due = segment.Checkpoint{Dir: g.cfg.Dir, Group: uint64(g.cfg.ID), Index: index}
+		due.Body, err = g.checkpointState()
 	}
-	return nil
+	return due, err
 }
 
 // background runs f on a goroutine that Close waits for, in a manual host with the next turn. Shards call it, and others
@@ -684,7 +696,7 @@ func (h *Host) closeManual() {
 	}
 }
 
-// endGroups checkpoints and closes what is left, several at a time.
+// endGroups checkpoints and closes what is left.
 func (h *Host) endGroups() []error {
 	h.mu.Lock()
 	groups := make([]*Group, 0, len(h.groups))
@@ -696,30 +708,11 @@ func (h *Host) endGroups() []error {
 	h.mu.Unlock()
 	slices.SortFunc(groups, func(a, b *Group) int { return compareGroup(a, b.cfg.ID) })
 	h.handles.ExpectFlushes(len(groups))
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		errs []error
-		next int
-	)
-	for range min(h.parallel(closeParallel), len(groups)) {
-		wg.Go(func() {
-			for {
-				mu.Lock()
-				i := next
-				next++
-				mu.Unlock()
-				if i >= len(groups) {
-					return
-				}
-				if err := groups[i].end(); err != nil {
-					mu.Lock()
-					errs = append(errs, err)
-					mu.Unlock()
-				}
-			}
-		})
+	var errs []error
+	for some := range slices.Chunk(groups, closeTogether) {
+		if err := h.end(some); err != nil {
+			errs = append(errs, err)
+		}
 	}
-	wg.Wait()
 	return errs
 }

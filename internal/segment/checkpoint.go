@@ -31,57 +31,114 @@ func CheckpointName(index uint64) string {
 	return checkpointPrefix + strconv.FormatUint(index, 10) + checkpointSuffix
 }
 
-// WriteCheckpoint stores the applied state of a group at an index durably in
-// dir and deletes all but the newest two. The log must be durable up to index
-// before (Log.Sync), since recovery relies on it. It may run on any goroutine,
-// one at a time for a directory.
-func WriteCheckpoint(fs vfs.FS, dir string, group, index uint64, body []byte) error {
-	if err := writeCheckpoint(fs, dir, group, index, body); err != nil {
-		if vfs.IsDiskFull(err) {
-			err = fmt.Errorf("%w: %w", ErrDiskFull, err)
-		}
-		return fmt.Errorf("write checkpoint %d of group %d: %w", index, group, err)
-	}
-	return nil
+// Checkpoint is the applied state of a group at an index, for the directory of its log.
+type Checkpoint struct {
+	Dir          string
+	Group, Index uint64
+	Body         []byte
 }
 
-func writeCheckpoint(fs vfs.FS, dir string, group, index uint64, body []byte) error {
-	dirs, err := vfs.MakeDirs(fs, dir)
+// WriteCheckpoint stores a checkpoint durably and deletes all but the newest two. The log must be durable up to index before (Log.Sync),
+// since recovery relies on it. It may run on any goroutine, one at a time for a directory.
+func WriteCheckpoint(fs vfs.FS, dir string, group, index uint64, body []byte) error {
+	c := Checkpoint{dir, group, index, body}
+	return c.failure(c.write(fs))
+}
+
+func (c Checkpoint) write(fs vfs.FS) error {
+	dirs, err := vfs.MakeDirs(fs, c.Dir)
 	if err != nil {
 		return err
 	}
-	h := make([]byte, checkpointHeaderSize)
-	copy(h, checkpointMagic)
-	h[7] = checkpointVersion
-	le.PutUint64(h[8:], group)
-	le.PutUint64(h[16:], index)
-	le.PutUint64(h[24:], uint64(len(body)))
-	le.PutUint64(h[32:], xxh3.Hash(body))
-	le.PutUint64(h[56:], xxh3.Hash(h[:56]))
 	for _, d := range dirs {
 		if err := fs.SyncDir(d); err != nil {
 			return err
 		}
 	}
-	if err := vfs.ReplaceFile(fs, filepath.Join(dir, CheckpointName(index)), h, body); err != nil {
+	if err := vfs.ReplaceFile(fs, c.path(), c.header(), c.Body); err != nil {
 		return err
 	}
-	// The old ones go only now, when the new one is certain to stay. A
-	// leftover costs space, nothing else.
-	list, err := List(fs, dir).checkpoints()
+	return c.prune(fs)
+}
+
+// WriteCheckpoints is WriteCheckpoint for different groups, so many at a time. Many of them share two rounds of the volume in place
+// of two flushes each. One that fails does not keep the others from being written.
+func (h *Handles) WriteCheckpoints(fs vfs.FS, cs []Checkpoint, parallel int) error {
+	errs, staged := make([]error, len(cs)), make([]bool, len(cs))
+	atOnce(len(cs), parallel, func(i int) {
+		if staged[i] = len(cs) >= manyLogs && h.volume.covers(cs[i].Dir); staged[i] {
+			errs[i] = cs[i].stage(fs)
+		} else {
+			errs[i] = cs[i].write(fs)
+		}
+	})
+	afterRound := func(step func(Checkpoint) error) {
+		round := h.volume.next()
+		atOnce(len(cs), parallel, func(i int) {
+			if staged[i] && errs[i] == nil {
+				if errs[i] = h.volume.sync(round); errs[i] == nil {
+					errs[i] = step(cs[i])
+				}
+			}
+		})
+	}
+	// A file gets its name only when it is durable: a start after a kill would find it, and delete the segments that it covers.
+	afterRound(func(c Checkpoint) error { return fs.Rename(c.stagedPath(), c.path()) })
+	afterRound(func(c Checkpoint) error { return c.prune(fs) })
+	for i, c := range cs {
+		errs[i] = c.failure(errs[i])
+	}
+	return errors.Join(errs...)
+}
+
+func (c Checkpoint) path() string { return filepath.Join(c.Dir, CheckpointName(c.Index)) }
+
+// stagedPath is the same for every index, so that stops that are cut short do not leave more and more behind.
+func (c Checkpoint) stagedPath() string { return filepath.Join(c.Dir, "state.tmp") }
+
+func (c Checkpoint) header() []byte {
+	h := make([]byte, checkpointHeaderSize)
+	copy(h, checkpointMagic)
+	h[7] = checkpointVersion
+	le.PutUint64(h[8:], c.Group)
+	le.PutUint64(h[16:], c.Index)
+	le.PutUint64(h[24:], uint64(len(c.Body)))
+	le.PutUint64(h[32:], xxh3.Hash(c.Body))
+	le.PutUint64(h[56:], xxh3.Hash(h[:56]))
+	return h
+}
+
+// stage writes the file where nobody looks for it, and does not flush it.
+func (c Checkpoint) stage(fs vfs.FS) error {
+	f, err := fs.Create(c.stagedPath())
 	if err != nil {
 		return err
 	}
-	kept := 0
-	for _, old := range list {
-		if old <= index {
-			kept++
-		}
-		if old <= index && kept > checkpointsKept {
-			_ = fs.Remove(filepath.Join(dir, CheckpointName(old)))
-		}
+	_, err = f.WritevAt([][]byte{c.header(), c.Body}, 0)
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = fs.Remove(c.stagedPath())
 	}
-	return nil
+	return err
+}
+
+// prune deletes old checkpoints; this one must be certain to stay. A leftover costs space, nothing else.
+func (c Checkpoint) prune(fs vfs.FS) error {
+	list, err := List(fs, c.Dir).checkpoints()
+	list = slices.DeleteFunc(list, func(index uint64) bool { return index > c.Index })
+	for _, old := range list[min(checkpointsKept, len(list)):] {
+		_ = fs.Remove(filepath.Join(c.Dir, CheckpointName(old)))
+	}
+	return err
+}
+
+func (c Checkpoint) failure(err error) error {
+	if err == nil {
+		return nil
+	}
+	if vfs.IsDiskFull(err) {
+		err = fmt.Errorf("%w: %w", ErrDiskFull, err)
+	}
+	return fmt.Errorf("write checkpoint %d of group %d: %w", c.Index, c.Group, err)
 }
 
 // checkpoints returns the indexes of the checkpoints, newest first.

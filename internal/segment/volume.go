@@ -32,6 +32,9 @@ func (v *volume) next() uint64 { return v.begun.Load() + 1 }
 // past reports whether a round has succeeded.
 func (v *volume) past(round uint64) bool { return v.done.Load() >= round }
 
+// covers reports whether a round can make the files of a directory durable.
+func (v *volume) covers(dir string) bool { return v.fs != nil && !v.failed.Load() && v.fs.Has(dir) }
+
 // sync returns when a round that next has named is done.
 func (v *volume) sync(round uint64) error {
 	v.mu.Lock()
@@ -71,8 +74,7 @@ func (h *Handles) makeRoom(l *Log) {
 
 // leaveToVolume lets the log's files be closed unflushed, and reports whether that can be.
 func (l *Log) leaveToVolume() bool {
-	v := &l.o.Handles.volume
-	if v.fs == nil || v.failed.Load() || !v.fs.Has(l.dir) {
+	if !l.o.Handles.volume.covers(l.dir) {
 		return false
 	}
 	l.mu.Lock()

@@ -143,3 +143,73 @@ func TestManyFlushesAreOneRound(t *testing.T) {
 	}
 	n.expect(1, len(open))
 }
+
+// manyCheckpoints are enough to share rounds, for directories that exist.
+func (n *crowdedNode) manyCheckpoints(index uint64) []Checkpoint {
+	cs := make([]Checkpoint, manyLogs)
+	for i := range cs {
+		cs[i] = Checkpoint{Dir: fmt.Sprint("node/", i), Group: uint64(i), Index: index, Body: fmt.Append(nil, i, index)}
+		if err := n.mem.MkdirAll(cs[i].Dir); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	return cs
+}
+
+func (n *crowdedNode) checkpoint(cs []Checkpoint) error {
+	return n.logs[0].o.Handles.WriteCheckpoints(n.logs[0].fs, cs, 1)
+}
+
+// finds looks whether these are the newest checkpoints on a disk.
+func (n *crowdedNode) finds(fs vfs.FS, cs []Checkpoint) {
+	n.t.Helper()
+	for _, c := range cs {
+		if index, body, err := List(fs, c.Dir).LoadCheckpoint(c.Group); err != nil || string(body) != string(c.Body) {
+			n.t.Fatalf("%s has checkpoint %d, want %d: %v", c.Dir, index, c.Index, err)
+		}
+	}
+}
+
+func TestCheckpointsShareRounds(t *testing.T) {
+	n := newCrowdedNode(t)
+	for i := 1; i <= checkpointsKept+1; i++ {
+		cs := n.manyCheckpoints(uint64(i))
+		if err := n.checkpoint(cs); err != nil {
+			t.Fatal(err)
+		}
+		n.expect(2*i, i) // one is on another volume
+		n.finds(n.mem.CrashClone(uint64(i)), cs)
+	}
+	if left := List(n.mem, "node/1").Entries; len(left) != checkpointsKept {
+		t.Errorf("%v is left", left)
+	}
+}
+
+func TestNoCheckpointWithoutItsRound(t *testing.T) {
+	n := newCrowdedNode(t)
+	old, cs := n.manyCheckpoints(1), n.manyCheckpoints(2)
+	if err := n.checkpoint(old); err != nil {
+		t.Fatal(err)
+	}
+	n.meanwhile = func() error { return syscall.EIO }
+	if err := n.checkpoint(cs); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("after a round that failed: %v", err)
+	}
+	n.finds(n.mem, old[1:])
+	// From then on each is flushed by itself.
+	if err := n.checkpoint(cs); err != nil {
+		t.Fatal(err)
+	}
+	n.finds(n.mem.CrashClone(1), cs)
+}
+
+func TestCheckpointThatDoesNotFit(t *testing.T) {
+	n := newCrowdedNode(t)
+	cs := n.manyCheckpoints(1)
+	cs[1].Body = make([]byte, 8<<20)
+	n.mem.SetCapacity(4 << 20)
+	if err := n.checkpoint(cs); !errors.Is(err, ErrDiskFull) {
+		t.Fatalf("on a full disk: %v", err)
+	}
+	n.finds(n.mem.CrashClone(1), cs[2:])
+}
