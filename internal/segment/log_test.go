@@ -557,6 +557,34 @@ func TestTrimBeforePurge(t *testing.T) {
 	}
 }
 
+// A process can be killed when its checkpoint has a name that is not durable yet. The next one deletes what that checkpoint covers.
+func TestReapAfterAKilledCheckpoint(t *testing.T) {
+	e := newEnv(t, Options{SegmentBytes: 3000})
+	e.append(rand.New(rand.NewPCG(8, 8)), 1, 40, 2, 300)
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	killed := vfs.NewFaulty(e.fs, func(op vfs.Op) error {
+		if op.Kind == vfs.OpSyncDir {
+			return errors.New("killed")
+		}
+		return nil
+	})
+	if err := WriteCheckpoint(killed, testDir, testGroup, 40, nil); !errors.Is(err, vfs.ErrUnflushed) {
+		t.Fatal(err)
+	}
+	e.open(40)
+	e.l.Trim(0, 40)
+	if r := e.l.Reap(); r == nil || r.Do() != nil {
+		t.Fatal("nothing is deleted")
+	}
+	for seed := range uint64(16) {
+		if _, _, err := List(e.fs.CrashClone(seed), testDir).LoadCheckpoint(testGroup); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // A seal ends a segment that is not full, on a replica that recovers as on one that goes on.
 func TestSeal(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
