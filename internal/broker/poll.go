@@ -228,8 +228,10 @@ func (c *Conn) poll(
 		}
 		return false, nil
 	}
-	if c.follows(t.part) && q.Strategy.Kind == wire.StrategyLast {
-		c.b.committed(c.ctx, t.part)
+	if q.Strategy.Kind == wire.StrategyLast && c.b.clustered() {
+		if current := c.leads(t.part) || c.b.committed(c.ctx, t.part); !current && !mayBeEmpty {
+			return false, wire.ErrTransientNotAccepted
+		}
 	}
 	room := c.reserve(limit)
 	if room == 0 {
@@ -418,9 +420,8 @@ type offsetOp struct {
 	partition.OffsetWrite
 
 	c       *Conn
-	turn    *partition.Turn // of a group's member
-	numbers *numbers        // nil for a poll
-	number  uint64          // that the client gave it
+	numbers *numbers // nil for a poll
+	number  uint64   // that the client gave it
 	to      Answer
 }
 
@@ -445,7 +446,7 @@ func (c *Conn) storeOffset(bound *binding, t target, w partition.OffsetWrite, nu
 		op = &offsetOp{}
 		op.Owner, op.Done = op, offsetDone
 	}
-	op.c, op.turn, op.numbers, op.number, op.to = c, turn, numbers, number, to
+	op.c, op.Turn, op.numbers, op.number, op.to = c, turn, numbers, number, to
 	op.Client, op.User, op.Request = bound.client, bound.user, w.Request
 	op.Op, op.Kind, op.Key, op.Offset = w.Op, t.kind, t.key, w.Offset
 	if t.name != "" && t.name != t.part.machine.ConsumerName(t.key) && c.b.namesConsumers() {
@@ -468,9 +469,9 @@ func (op *offsetOp) finish(code wire.ErrorCode) {
 	} else if op.Op != partition.RaiseOffset { // a poll has no place in a log
 		o.Term, o.Index = op.Term, op.Index
 	}
-	op.turn.End(0)
+	op.Turn.End(0)
 	op.Reset()
-	op.c, op.turn, op.numbers, op.to = nil, nil, nil, nil
+	op.c, op.numbers, op.to = nil, nil, nil
 	c.b.offsets.Put(op)
 	to.Done(o)
 }

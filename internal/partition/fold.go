@@ -95,7 +95,7 @@ func (c *command) absorb(later command) bool {
 // admitWrite answers an offset write or keeps it for Fold.
 func (p *Replica) admitWrite(w *OffsetWrite) {
 	switch {
-	case !p.leading, len(p.fold.kept) >= p.cfg.Folded:
+	case !p.leading, w.Turn.forgotten(w.Key), len(p.fold.kept) >= p.cfg.Folded:
 		w.Fail(replica.ErrNotAdmitted)
 		return
 	case !validKind(w.Kind), w.Op > RaiseOffset, len(w.Name) > math.MaxUint8:

@@ -128,6 +128,7 @@ type OffsetWrite struct {
 	Key     uint32 // consumer id, XXH32 of its name, or the group's internal id
 	Offset  uint64 // not used by DeleteOffset
 	Name    string // to be remembered with the offset: see metadata.NamedConsumers; "" = what is known stays
+	Turn    *Turn  // of a group's member, nil = none
 	Owner   any
 
 	// Done is called exactly once, on the shard's goroutine, with Err, Term and Index set. It must not block.

@@ -62,6 +62,17 @@ func (p *Replica) Begin(group uint32, member wire.U128, allowed func() bool) *Tu
 	return last
 }
 
+// forgotten reports whether an operation began before this node began to lead, and has waited since. Nobody waits for it any more, and
+// the partition may have had another owner meanwhile.
+func (t *Turn) forgotten(group uint32) bool {
+	if t == nil {
+		return false
+	}
+	t.of.mu.Lock()
+	defer t.of.mu.Unlock()
+	return t.of.last[group] != t
+}
+
 // End ends an operation, which may be of nobody's (nil). next is the offset behind the last message that it served, 0 = it served none.
 func (t *Turn) End(next uint64) {
 	if t == nil {

@@ -301,7 +301,7 @@ func (k *conn) write(id replica.GroupID, request uint64, op partition.WriteOp, r
 			tell(refusal)
 			return
 		}
-		w := &partition.OffsetWrite{Client: k.client, Request: number, Op: op, Kind: r.kind, Key: r.key, Offset: offset}
+		w := &partition.OffsetWrite{Client: k.client, Request: number, Op: op, Kind: r.kind, Key: r.key, Offset: offset, Turn: turn}
 		w.Done = func(w *partition.OffsetWrite) {
 			generation := p.machine.Stats().Generation
 			if w.Err == nil && !w.Duplicate && r.kind == wire.ConsumerGroup {
@@ -314,7 +314,7 @@ func (k *conn) write(id replica.GroupID, request uint64, op partition.WriteOp, r
 		if err := p.group.TrySubmit(w); err != nil {
 			turn.End(0)
 			tell(answer{code: wire.ErrTransientNotAccepted})
-		} else if r.kind == wire.ConsumerGroup && p.group.Status().Ready { // the broker takes none before
+		} else if r.kind == wire.ConsumerGroup && p.group.Status().Ready { // one from before is refused
 			p.storing = append(p.storing, w)
 		}
 	}, done)

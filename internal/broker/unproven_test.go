@@ -1,0 +1,120 @@
+package broker
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// elector plays node 2, which elects this node and takes its entries but answers no heartbeat: it leads and cannot prove it.
+type elector struct {
+	r      *rig
+	part   *Partition
+	stalls atomic.Bool // it takes no entries
+}
+
+// elect returns when this node serves a partition of the stream of forwardRig.
+func (r *rig) elect(t *testing.T, topic wire.Identifier, partition uint32) *elector {
+	_, top := r.machine.Catalog().Topic(wire.Name("s"), topic)
+	e := &elector{r: r, part: r.parts.get(top, top.Partitions[partition])}
+	until(t, "the partition runs", e.part.running)
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() {
+		for pause(t.Context()) {
+			st := e.part.group.Status()
+			e.say(raftpb.MsgPreVoteResp, st.Term+1, 0)
+			e.say(raftpb.MsgVoteResp, st.Term, 0)
+			if e.stalls.Load() {
+				st.LastIndex = st.Applied
+			}
+			e.say(raftpb.MsgAppResp, st.Term, st.LastIndex)
+		}
+	})
+	until(t, "this node serves", func() bool { return leadOf(e.part.group).serves && r.b.knowsOwners(t.Context(), e.part) })
+	return e
+}
+
+func (e *elector) say(kind raftpb.MessageType, term, index uint64) {
+	m := &raftpb.Message{Type: &kind, From: new(uint64(2)), To: new(uint64(1)), Term: &term, Index: &index}
+	e.r.host.Step(2, []replica.Message{{Group: e.part.Group, Raft: m}})
+}
+
+func mustDo(t *testing.T, p *peer, q wire.Request) {
+	t.Helper()
+	if _, err := p.do(q); err != nil {
+		t.Fatalf("%v: %v", q.Code(), err)
+	}
+}
+
+// A node that only believes that it leads hands no partition over: another primary may have served the owner since.
+func TestNoHandOverWithoutProof(t *testing.T) {
+	r, _, owner := forwardRig(t, time.Second)
+	stream, topic, g := wire.Name("s"), wire.Name("two"), wire.Name("g")
+	mustDo(t, owner, &wire.CreateTopic{Stream: stream, Name: "two", PartitionsCount: 2})
+	mustDo(t, owner, &wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
+	next := r.connect()
+	defer next.conn.Close()
+	next.login()
+	for _, p := range []*peer{owner, next} {
+		mustDo(t, p, &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
+	}
+	_, top := r.machine.Catalog().Topic(stream, topic)
+	r.elect(t, topic, top.Group(g).Member(owner.client).Revocations[0].Partition)
+	r.b.handOver()
+	if !r.b.expects(next.client) {
+		t.Error("the partition was handed over")
+	}
+}
+
+// Who is told that there is no last message goes on from the first offset.
+func TestNoLastMessageWithoutProof(t *testing.T) {
+	r, _, p := forwardRig(t, time.Second)
+	q := &wire.PollMessages{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.Name("s"), Topic: wire.Name("t"),
+		Partition: wire.SomePartition(0), Strategy: wire.FromLast(), Count: 1}
+	ask := func(when string, want error) {
+		t.Helper()
+		out, err := p.poll(q)
+		defer out.Release()
+		if !errors.Is(err, want) {
+			t.Errorf("%s: %d messages, %v", when, out.Count, err)
+		}
+	}
+	ask("a released client, which would leave the node", nil)
+	p.conn.extended.Store(true)
+	ask("without a primary", wire.ErrTransientNotAccepted)
+	r.elect(t, q.Topic, 0)
+	ask("at a primary without proof", wire.ErrTransientNotAccepted)
+}
+
+// A commit waits until its node leads again. The new term knows nothing of its turn, and lets the next owner read the offset before it.
+func TestNoCommitFromAnEarlierTerm(t *testing.T) {
+	r, _, p := forwardRig(t, 5*time.Second)
+	stream, topic, g := wire.Name("s"), wire.Name("t"), wire.Name("g")
+	e := r.elect(t, topic, 0)
+	p.post("x")
+	p.next()
+	mustDo(t, p, &wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
+	mustDo(t, p, &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
+	e.stalls.Store(true)
+	other := leadOf(e.part.group).Term + 1
+	e.say(raftpb.MsgHeartbeatResp, other, 0)
+	until(t, "it is elected again", func() bool { l := leadOf(e.part.group); return l.here && l.Term > other })
+	commit := &wire.StoreConsumerOffset{Consumer: wire.GroupConsumer(g), Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
+		Ack: wire.AckQuorum}
+	if err := p.conn.Change(commit, 99, wire.U128{}, asked{p, 99}); err != nil {
+		t.Fatal(err)
+	}
+	e.stalls.Store(false)
+	if err := p.next().Err; !errors.Is(err, wire.ErrTransientNotAccepted) {
+		t.Errorf("the commit that waited: %v", err)
+	}
+	mustDo(t, p, commit)
+}
