@@ -63,6 +63,9 @@ func (g *Group) yield() {
 	})
 	switch {
 	case next == self:
+		for _, id := range g.conf.Voters {
+			g.ask(id) // it may be sound by now
+		}
 	case g.admits:
 		(&transferControl{g: g, to: next, done: make(chan error, 1)}).run(g.shard) // tried again with the next tick
 	default:

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 // TestUnknownEntryStopsApplyingOnly: one of three replicas meets an entry that its build does not know. It applies nothing from there
@@ -46,4 +47,23 @@ func TestUnknownEntryStopsApplyingOnly(t *testing.T) {
 	c.start(l)
 	c.start(old) // of a newer build
 	c.waitEqual(upTo(50))
+}
+
+// A leader doubts a follower that was suspect until it has asked again.
+func TestYieldToWhoWasSuspect(t *testing.T) {
+	const id = 5
+	s := newStage(t, 3, MetadataGroup, id)
+	l := s.leader(id)
+	s.leader(MetadataGroup)
+	s.write(l, id, 1)
+	for _, f := range []*actor{s.nodes[l.id%3], s.nodes[(l.id+1)%3]} {
+		if err := f.h.Outdated(f.h.Identity().Directory); err != nil {
+			t.Fatal(err)
+		}
+		s.until("vote again", 20*time.Second, func() bool { return !f.groups[id].Suspect() && !f.groups[MetadataGroup].Suspect() })
+	}
+	s.until("sleep", 10*time.Second, func() bool { return s.asleep(id) })
+	l.ms[MetadataGroup].newer = 1
+	submit(t, s.leader(MetadataGroup).groups[MetadataGroup], 1)
+	s.until("new leader", 10*stageTick, func() bool { return s.leads(id, l) })
 }
