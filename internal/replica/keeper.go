@@ -14,6 +14,10 @@ import (
 // it becomes idle it is flushed at once.
 const flushEvery = 30 * time.Second
 
+// checkpointRetry is the pause after a checkpoint that failed. It cannot wait for the next entry: a full disk takes none, and the segments
+// that would make room stay until a checkpoint covers them.
+const checkpointRetry = 2 * time.Second
+
 // keeperParallel is for how many groups a keeper works at a time: mostly it waits for the device.
 const keeperParallel = 8
 
@@ -30,14 +34,15 @@ type keeper struct {
 // group's log, which must be neither closed nor replaced.
 type keeperState struct {
 	keeping, reaping bool
+	failedAt         time.Duration    // of the last task that failed
 	unreaped         *segment.Removal // what could not be deleted; nothing newer may go before it
 
 	// Of the last checkpoint. The log is flushed before one is written: a start takes a log that ends before it for damaged.
-	checkpoint uint64 // its index
-	sealed     uint64 // end of the newest sealed segment that it covers
-	appended   uint64 // Appended then
-	confDirty  bool   // the configuration has changed since
-	news       bool   // entries other than a term's first were applied since
+	checkpoint    uint64 // its index
+	sealed        uint64 // end of the newest sealed segment that it covers
+	appended      uint64 // Appended then
+	checkpointDue bool   // the configuration has changed since, or a newer one failed
+	news          bool   // entries other than a term's first were applied since
 
 	// Of the last background flush.
 	unflushed bool   // such entries were applied since
@@ -132,8 +137,8 @@ func (c *keeperDone) run(s *shard) {
 			g.unreaped = t.removal
 		}
 		g.host.keeper.failures.Log(g.logger().Warn, "housekeeping of a group failed", "error", c.err)
-		g.confDirty = g.confDirty || t.state != nil
-		g.news, g.unflushed = true, true
+		g.checkpointDue = g.checkpointDue || t.state != nil
+		g.news, g.unflushed, g.failedAt = true, true, s.lastTick
 	default:
 		if t.flush {
 			g.flushed = t.appended
@@ -154,7 +159,7 @@ func (g *Group) keep(force bool) {
 		return
 	}
 	appended, sealed := g.log.Appended(), g.log.LastSealed()
-	if !force && !g.confDirty && appended-g.appended < uint64(g.host.cfg.CheckpointBytes) && (sealed == g.sealed || sealed > applied) {
+	if !force && !g.checkpointDue && appended-g.appended < uint64(g.host.cfg.CheckpointBytes) && (sealed == g.sealed || sealed > applied) {
 		return
 	}
 	state, err := g.checkpointState()
@@ -162,7 +167,7 @@ func (g *Group) keep(force bool) {
 		g.fence(err)
 		return
 	}
-	g.confDirty, g.news, g.unflushed = false, false, false
+	g.checkpointDue, g.news, g.unflushed = false, false, false
 	g.appended = appended
 	if sealed <= applied { // else that segment needs another one before it can go
 		g.sealed = sealed
@@ -204,10 +209,13 @@ func (g *Group) housekeep(idle bool) {
 		return
 	}
 	g.reap()
-	if g.cfg.Persisted || g.keeping {
+	now := g.shard.lastTick
+	if g.checkpointDue && now-g.failedAt >= checkpointRetry {
+		g.guard(func(g *Group) { g.keep(false) })
+	}
+	if g.gone() || g.cfg.Persisted || g.keeping {
 		return
 	}
-	now := g.shard.lastTick
 	if appended := g.log.Appended(); g.unflushed && appended != g.flushed && (idle || now-g.flushedAt >= flushEvery) {
 		g.flushedAt, g.unflushed = now, false
 		g.toKeeper(keeperTask{g: g, flush: true, appended: appended})

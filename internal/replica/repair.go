@@ -350,7 +350,7 @@ func (g *Group) goOn(l loaded) {
 		return
 	}
 	g.configured()
-	g.news, g.unflushed, g.confDirty = false, false, false
+	g.news, g.unflushed, g.checkpointDue = false, false, false
 	if g.dealWith(l.passed) {
 		return
 	}

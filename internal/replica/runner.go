@@ -370,7 +370,7 @@ func (g *Group) lose() {
 	g.leadTerm = 0
 	g.doubts = doubts{}
 	g.ready.Store(false)
-	g.presence.Deposed()
+	g.presence.SteppedDown()
 	if g.admits {
 		g.admits = false
 		_ = g.machine.Lead(term, false)
@@ -496,7 +496,7 @@ func (g *Group) applyConf(e *raftpb.Entry) {
 		panic(fmt.Sprintf("configuration change at index %d: %v", e.GetIndex(), err))
 	}
 	g.conf = g.rn.ApplyConfChange(cc)
-	g.confDirty = true
+	g.checkpointDue = true
 	g.confChanged()
 	g.configured()
 }

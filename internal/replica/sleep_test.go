@@ -135,6 +135,29 @@ func TestNewsForSleepers(t *testing.T) {
 	})
 }
 
+// The followers fall asleep, their answers are lost, and the leader steps down for want of a quorum. Its node's pings must not keep them
+// asleep: it may never ask for votes.
+func TestDeposedWhileFollowersSleep(t *testing.T) {
+	const id = 5
+	for phase := range time.Duration(12) { // of raft's check of the quorum
+		s := newStage(t, 3, id)
+		l := s.leader(id)
+		g := l.groups[id]
+		s.pass(phase * stageTick)
+		s.write(l, id, 1)
+		s.until("rest", 10*time.Second, func() bool { return !g.active })
+		for _, o := range s.nodes {
+			s.pipes[[2]uint64{o.id, l.id}].cut = true
+		}
+		s.pass(7 * stageTick)
+		s.isolate(l, true)
+		s.until("step down", 10*time.Second, func() bool { return g.leadTerm == 0 })
+		s.isolate(l, false)
+		g.fence(errors.New("a flush failed"))
+		s.until("new leader", 10*time.Second, func() bool { return s.leads(id, l) })
+	}
+}
+
 // leads reports whether a node other than one leads and admits requests.
 func (s *stage) leads(id GroupID, not *actor) bool {
 	for _, n := range s.nodes {

@@ -10,7 +10,7 @@ import (
 // leader has and says otherwise in its answer, and when all have answered the leader sleeps too. Anything that arrives for
 // the group wakes it: a request, a message, a change. A replica that is awake while its leader's frames do not name the
 // group says so in every answer. A node that turns silent wakes what it has a part in. One that goes on and cannot lead a group any
-// more (its disk failed) says so in its pings, until they are answered.
+// more (its disk failed, or it has stepped down) says so in its pings, until they are answered.
 
 // Asleep reports whether the group needs neither heartbeats nor raft's clock.
 func (g *Group) Asleep() bool { return g.asleep }
@@ -28,7 +28,7 @@ func (g *Group) wantsSleep() bool {
 func (g *Group) Drowse(now time.Duration) {
 	wants := g.wantsSleep()
 	if wants && !g.sleepy {
-		g.sleepSince = now
+		g.sleepSince, g.sleepTerm = now, g.replica.State().Term
 	}
 	g.sleepy = wants
 }
@@ -92,13 +92,28 @@ func (g *Group) Resign() {
 		g.Wake() // its answers tell the leader
 		return
 	}
-	if st.Term > MaxTerm {
+	g.resign(st.Term)
+}
+
+// SteppedDown is Deposed for a replica that stays in its group. Although it was awake a follower may sleep, and count on this node's
+// pings: when the follower's answer was lost, or the heartbeat that was to wake it.
+func (g *Group) SteppedDown() {
+	g.Deposed()
+	if g.sleepTerm != 0 {
+		g.resign(g.sleepTerm)
+	}
+}
+
+// resign tells the others, with each ping until one is answered, that this replica does not lead in a term any more.
+func (g *Group) resign(term uint64) {
+	g.sleepTerm = 0
+	if term > MaxTerm {
 		return // such a group never sleeps
 	}
 	for _, id := range g.others {
 		if n := g.table.node(id); n.shards != 0 {
 			to := n.toShardOf(g.id)
-			to.resigned = append(to.resigned, resigned{group: g.id, term: st.Term})
+			to.resigned = append(to.resigned, resigned{group: g.id, term: term})
 		}
 	}
 }
