@@ -142,7 +142,8 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 // the stored offsets are about to change, and only apply can tell.
 func (p *Replica) precheck(w *OffsetWrite, target offsetKey) (code wire.ErrorCode, done bool) {
 	if w.Op != DeleteOffset && w.Offset >= p.state.next {
-		return wire.ErrInvalidOffset, true
+		// A message that is admitted and not applied here yet may have been read on a follower with a faster disk.
+		return wire.ErrInvalidOffset, w.Offset >= p.admitNext
 	}
 	if p.writing > 0 {
 		return 0, false

@@ -463,6 +463,7 @@ func (w *world) turn(t *rapid.T) {
 		r := a.make()
 		byRequest[r] = a
 		data := p.Admit(r)
+		underWay := a.offset >= w.oracle.next && a.offset < p.admitNext // its message: only apply can tell
 		// Expectations of what is answered at once.
 		switch {
 		case want == duplicate:
@@ -502,7 +503,7 @@ func (w *world) turn(t *rapid.T) {
 		case a.send:
 			t.Fatalf("attempt %+v was not admitted", *a)
 		case a.answers == 0: // kept for Fold
-			if code := w.oracle.write(a, true); writes == 0 && code != 0 {
+			if code := w.oracle.write(a, true); writes == 0 && code != 0 && (code != 4100 || !underWay) {
 				t.Fatalf("attempt %+v is proposed although code %d is known", *a, code)
 			}
 			writes++
@@ -514,7 +515,7 @@ func (w *world) turn(t *rapid.T) {
 			if StatusOf(a.err) == 58 {
 				continue // the turn's bound
 			}
-			if StatusOf(a.err) != code || (writes > 0 && code != 4100) || (code == 0 && a.op != RaiseOffset) {
+			if StatusOf(a.err) != code || (writes > 0 && code != 4100) || (underWay && code == 4100) || (code == 0 && a.op != RaiseOffset) {
 				t.Fatalf("attempt %+v answered at once with %d others in flight, want code %d", *a, writes, code)
 			}
 			continue

@@ -324,6 +324,27 @@ func TestPollServesCommittedOnly(t *testing.T) {
 	}
 }
 
+// A follower with a faster disk has served a message that the primary has not applied yet, and its reader stores the offset.
+func TestOffsetOfAMessageNotAppliedYet(t *testing.T) {
+	s := newShelf(t, 1<<20)
+	send := &Send{Batch: offsetBatch(0, 5, 16)}
+	batch := s.place(s.p.Admit(send), send)
+	read := &OffsetWrite{Op: StoreOffset, Kind: wire.ConsumerSingle, Key: 1, Offset: 4}
+	beyond := &OffsetWrite{Op: StoreOffset, Kind: wire.ConsumerSingle, Key: 2, Offset: 5}
+	s.p.Admit(read)
+	s.p.Admit(beyond)
+	if read.Err != nil || !errors.Is(beyond.Err, wire.ErrInvalidOffset) {
+		t.Fatalf("its offset: %v; the one behind it: %v", read.Err, beyond.Err)
+	}
+	data, _ := s.p.Fold()
+	write := s.place(data, nil)
+	s.applyEntry(batch, send)
+	s.applyEntry(write, read)
+	if stored, _ := s.p.Offset(read.Kind, read.Key); stored != 4 || read.Err != nil {
+		t.Errorf("%d is stored: %v", stored, read.Err)
+	}
+}
+
 func TestPollBytes(t *testing.T) {
 	s := newShelf(t, 1<<20)
 	for range 4 {
