@@ -43,7 +43,7 @@ func (b *Broker) acknowledged(ctx context.Context, part *Partition) (uint64, wir
 		return 0, code
 	case !here:
 		return reply.Commit, 0
-	case part.group.ReadBarrier(ctx) != nil:
+	case part.group.VerifyLeader(ctx) != nil:
 		return 0, wire.ErrTransientNotAccepted
 	}
 	return part.group.Status().Commit, 0

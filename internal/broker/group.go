@@ -214,7 +214,7 @@ func (b *Broker) handOver() (more bool) {
 						more = true
 						part := b.cfg.Partitions.get(t, t.Partitions[v.Partition])
 						// One that only believes that it leads does not know what the owner has been served since.
-						if !part.running() || !leadOf(part.group).serves || part.group.ReadBarrier(proof) != nil || !b.knowsOwners(proof, part) {
+						if !part.running() || !leadOf(part.group).serves || part.group.VerifyLeader(proof) != nil || !b.knowsOwners(proof, part) {
 							continue
 						}
 						if part.machine.Drained(g.ID, m.Client, m.Joined) || now >= v.CreatedAt+uint64(b.cfg.RebalanceTimeout.Microseconds()) {

@@ -229,7 +229,7 @@ func (c *Conn) poll(
 		return false, nil
 	}
 	if q.Strategy.Kind == wire.StrategyLast && c.b.clustered() {
-		if current := c.leads(t.part) || c.b.committed(c.ctx, t.part); !current && !mayBeEmpty {
+		if current := c.b.committed(c.ctx, t.part); !current && !mayBeEmpty {
 			return false, wire.ErrTransientNotAccepted
 		}
 	}
@@ -396,14 +396,14 @@ func hopLimit(q *wire.PollMessages, body []byte) int {
 // leads reports whether this node leads a partition, with proof.
 func (c *Conn) leads(part *Partition) bool {
 	if !c.b.clustered() {
-		return part.group.ReadBarrier(c.ctx) == nil
+		return part.group.VerifyLeader(c.ctx) == nil
 	}
 	if leadOf(part.group).Leader != c.b.self() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, readWait)
 	defer cancel()
-	return part.group.ReadBarrier(ctx) == nil
+	return part.group.VerifyLeader(ctx) == nil
 }
 
 // follows reports whether another node leads a partition, or nobody does.
@@ -561,7 +561,7 @@ func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply
 	if !t.part.wait(c.ctx, partitionWait) {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	if c.b.clustered() && !c.leads(t.part) && !c.b.committed(c.ctx, t.part) && !c.stays() {
+	if c.b.clustered() && !c.b.committed(c.ctx, t.part) && !c.stays() {
 		return nil, wire.ErrTransientNotAccepted // the offset here may be an older one, and its client can ask another node
 	}
 	stored, ok := t.part.machine.Offset(t.kind, t.key)

@@ -228,7 +228,7 @@ func (b *Broker) serveCommitted(ctx context.Context, r *cluster.Request) *cluste
 	if refused != nil {
 		return refused
 	}
-	if g.ReadBarrier(ctx) != nil {
+	if g.VerifyLeader(ctx) != nil {
 		return refusal(g, wire.ErrTransientNotAccepted)
 	}
 	return &cluster.Reply{Commit: g.Status().Commit}
@@ -246,7 +246,7 @@ func (b *Broker) committed(ctx context.Context, part *Partition) bool {
 	if index, ok := part.fold.join(ctx, b, part); ok {
 		return part.group.WaitApplied(ctx, index) == nil
 	}
-	// It may be this node since a moment ago. What it has to prove then is more than that it was elected: others can have
+	// It may be this node, perhaps since a moment ago. What it has to prove then is more than that it was elected: others can have
 	// shown what it does not know to be committed yet.
 	return b.settled(ctx, part.group).serves && part.group.ReadBarrier(ctx) == nil
 }

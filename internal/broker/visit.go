@@ -105,4 +105,8 @@ func (b *Broker) TokenKey(purpose string) []byte {
 func (b *Broker) View() uint64 { return leadOf(b.cfg.MetadataGroup).Term }
 
 // Leads reports whether this node leads the metadata, with proof.
-func (b *Broker) Leads(ctx context.Context) bool { return b.cfg.MetadataGroup.ReadBarrier(ctx) == nil }
+func (b *Broker) Leads(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
+	return b.cfg.MetadataGroup.ReadBarrier(ctx) == nil
+}

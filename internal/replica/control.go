@@ -110,7 +110,7 @@ func (c *unreachableControl) run(s *shard) {
 	}
 }
 
-// readWait is a caller of ReadBarrier.
+// readWait is a caller of VerifyLeader.
 type readWait struct {
 	g     *Group
 	done  chan error // capacity 1

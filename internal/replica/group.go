@@ -252,10 +252,18 @@ func (g *Group) tell() {
 	}
 }
 
-// ReadBarrier returns nil when this node leads the group, has proof of it from the time of the call or later, and has
-// applied what was committed then. Otherwise ErrNotLeader. A lease is such a proof and costs nothing; a group of one voter
-// needs none.
+// ReadBarrier is VerifyLeader, and waits until what was committed then is applied here: no replica can have shown more before the call.
+// The followers commit without a leader whose disk is slower than theirs, and apply before it.
 func (g *Group) ReadBarrier(ctx context.Context) error {
+	if err := g.VerifyLeader(ctx); err != nil {
+		return err
+	}
+	return g.WaitApplied(ctx, g.commit.Load())
+}
+
+// VerifyLeader returns nil when this node leads the group and has proof of it from the time of the call or later; it has applied what was
+// acknowledged then. Otherwise ErrNotLeader. A lease is such a proof and costs nothing; a group of one voter needs none.
+func (g *Group) VerifyLeader(ctx context.Context) error {
 	if !g.ready.Load() {
 		if err := g.Err(); err != nil {
 			return err

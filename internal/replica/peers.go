@@ -21,7 +21,7 @@ type Peer struct {
 
 // Controls is what a Transport implements besides Send when it carries control frames: heartbeats of many groups in one
 // frame, pings, their answers, and the goodbye of a node that stops. Without it groups work, but every group beats for
-// itself, none ever sleeps, and every ReadBarrier costs a round trip.
+// itself, none ever sleeps, and every VerifyLeader costs a round trip.
 type Controls = presence.Links
 
 // others is the part of a Host that concerns the other nodes.

@@ -327,7 +327,7 @@ func (k *conn) proven(id replica.GroupID, answered func(answer), read func(p *pa
 		answered(refusal)
 		return
 	}
-	if err := p.group.ReadBarrier(doNotWait); err != nil {
+	if err := p.group.VerifyLeader(doNotWait); err != nil {
 		answered(answer{code: wire.ErrTransientNotAccepted})
 		return
 	}

@@ -137,13 +137,24 @@ func (m *watched) Lead(term uint64, leading bool) error {
 // even begin to: one that stood still finds the acknowledgements of its first entry when it goes on.
 func (l *ledger) deposed() {
 	for _, n := range l.c.nodes {
-		if g := n.group(l.id); !l.deleted && g != nil && g.Status().Term < l.term && g.ReadBarrier(doNotWait) == nil {
+		if g := n.group(l.id); !l.deleted && g != nil && g.Status().Term < l.term && g.VerifyLeader(doNotWait) == nil {
 			l.fail("group %s: %v leads in term %d, and %v can still prove that it does", l.id, l.leader, l.term, n)
 		}
 	}
 }
 
+// overtaken: once a replica has applied an index, a leader that has not must not let a reader pass, who may have seen it there.
+func (l *ledger) overtaken(by *node, index uint64) {
+	if l.leader == nil || l.leader == by {
+		return
+	}
+	if g := l.leader.group(l.id); g != nil && g.Status().Applied < index && g.ReadBarrier(doNotWait) == nil {
+		l.fail("group %s: %v has applied index %d, and %v lets readers pass without it", l.id, by, index, l.leader)
+	}
+}
+
 func (l *ledger) applied(n *node, e segment.Entry) {
+	l.overtaken(n, e.Index)
 	hash := xxh3.HashSeed(e.Data, e.Term)
 	for uint64(len(l.entries)) <= e.Index {
 		l.entries = append(l.entries, 0)

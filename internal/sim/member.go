@@ -297,7 +297,7 @@ func (n *node) knowsOwners(p *part) bool {
 		return false
 	}
 	g := n.c.nodes[leader-1].group(replica.MetadataGroup)
-	if g == nil || g.ReadBarrier(doNotWait) != nil || n.metaRaft.Status().Applied < g.Status().Commit {
+	if g == nil || g.VerifyLeader(doNotWait) != nil || n.metaRaft.Status().Applied < g.Status().Commit {
 		return false
 	}
 	if st.Ready {
@@ -330,7 +330,7 @@ func (n *node) handOver() {
 				}
 				for _, v := range m.Revocations {
 					late := n.clock.Now() >= v.CreatedAt+uint64(rebalancing.Microseconds())
-					if v.Partition != mp.ID || !late && !p.machine.Drained(g.ID, m.Client, m.Joined) || p.group.ReadBarrier(doNotWait) != nil {
+					if v.Partition != mp.ID || !late && !p.machine.Drained(g.ID, m.Client, m.Joined) || p.group.VerifyLeader(doNotWait) != nil {
 						continue
 					}
 					if late {
