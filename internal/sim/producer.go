@@ -248,7 +248,8 @@ func (l *lane) replayLate(x *write, offset uint64) {
 	k := c.dial(primary, l.p.id)
 	k.send(l.id, x.request, slices.Clone(x.batch), func(a answer) {
 		if !a.lost && a.code == 0 && a.offset != offset {
-			c.w.fail("group %s: write %d of producer %d has offset %d, and its replay %d", l.id, x.mark.write, l.p.number, offset, a.offset)
+			c.ledger(l.id).fail("group %s: write %d of producer %d has offset %d, and its replay %d",
+				l.id, x.mark.write, l.p.number, offset, a.offset)
 		}
 		k.lose()
 	})
