@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -248,7 +249,11 @@ func (b *Broker) committed(ctx context.Context, part *Partition) bool {
 	}
 	// It may be this node, perhaps since a moment ago. What it has to prove then is more than that it was elected: others can have
 	// shown what it does not know to be committed yet.
-	return b.settled(ctx, part.group).serves && part.group.ReadBarrier(ctx) == nil
+	if !b.settled(ctx, part.group).serves {
+		return false
+	}
+	err := part.group.ReadBarrier(ctx)
+	return err == nil || errors.Is(err, replica.ErrDiskFull) // consumers must be able to begin, and all that was acknowledged is here
 }
 
 // followWait bounds the wait of a read for the primary.

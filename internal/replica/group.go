@@ -253,12 +253,21 @@ func (g *Group) tell() {
 }
 
 // ReadBarrier is VerifyLeader, and waits until what was committed then is applied here: no replica can have shown more before the call.
-// The followers commit without a leader whose disk is slower than theirs, and apply before it.
+// The followers commit without a leader whose disk is slower than theirs, and apply before it. ErrDiskFull = it leads, with proof, and
+// gets no further until there is room.
 func (g *Group) ReadBarrier(ctx context.Context) error {
 	if err := g.VerifyLeader(ctx); err != nil {
 		return err
 	}
-	return g.WaitApplied(ctx, g.commit.Load())
+	commit, behind := g.commit.Load(), false
+	err := g.wait(ctx, func() bool {
+		behind = g.applied.Load() < commit
+		return !behind || g.full.Load()
+	})
+	if err == nil && behind {
+		return ErrDiskFull
+	}
+	return err
 }
 
 // VerifyLeader returns nil when this node leads the group and has proof of it from the time of the call or later; it has applied what was

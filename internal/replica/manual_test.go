@@ -243,6 +243,24 @@ func (s *stage) asleep(id GroupID) bool {
 	return true
 }
 
+// The followers commit what their leader has no room for. Its readers are told so, and do not wait for room.
+func TestReadBarrierOnAFullDisk(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	g := l.groups[5]
+	s.until("lease", time.Second, g.leased)
+	l.fs.SetCapacity(1)
+	submit(t, g, 1)
+	s.until("commit without the leader", time.Second, func() bool { return g.Status().Commit > g.Status().Applied })
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	if verified, err := g.VerifyLeader(ctx), g.ReadBarrier(ctx); verified != nil || !errors.Is(err, ErrDiskFull) {
+		t.Errorf("the proof: %v; the barrier: %v", verified, err)
+	}
+	l.fs.SetCapacity(0)
+	s.until("reads", 5*time.Second, func() bool { return g.ReadBarrier(ctx) == nil })
+}
+
 // TestPausedLeaderServesNoStaleRead: a leader whose process stood still for two election timeouts has no lease
 // when it goes on, before it has taken a single turn; asleep or not.
 func TestPausedLeaderServesNoStaleRead(t *testing.T) {

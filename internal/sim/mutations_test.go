@@ -87,7 +87,7 @@ var mutations = []mutation{
 		"	l.inRound = l.o.Handles.volume.next()\n	s.changes++\n", "	s.changes++\n"},
 	{"take what was trimmed for lost files", "segment/start.go", "{l.trim, l.marked}", "{l.trim}"},
 	{"sleep with an offer", "replica/runner.go", "		g.offering || g.offer != nil ||\n", ""},
-	{"read at a leader that its followers have overtaken", "replica/group.go", "return g.WaitApplied(ctx, g.commit.Load())", "return nil"},
+	{"read at a leader that its followers have overtaken", "replica/group.go", ":= g.commit.Load(), false", ":= uint64(0), false"},
 	{"hold a worker until a partition has a leader", "broker/partitions.go", "		return err\n	})\n	if part.err == nil && len(",
 		"		if err == nil {\n			err = part.group.WaitReady(p.ctx)\n		}\n		return err\n	})\n	if part.err == nil && len("},
 	{"go on behind a send that came back", "broker/send_queue.go", "	q.findFirst()\n	q.watch()\n", "	q.watch()\n"},
