@@ -246,14 +246,14 @@ func TestReplication(t *testing.T) {
 					t.Errorf("status of a follower %+v", st)
 				}
 			}
-			ps, err := l.g.Progress(t.Context())
-			if err != nil || len(ps) != 3 {
-				t.Fatalf("progress %v: %v", ps, err)
-			}
-			for i, p := range ps {
-				if p.Node != uint64(i+1) || p.Match != l.g.Status().LastIndex || !p.Active {
-					t.Errorf("progress %+v", p)
-				}
+			for i := range c.nodes { // a follower has applied before its acknowledgement arrives
+				waitFor(t, fmt.Sprintf("the leader to know that node %d has everything", i+1), func() bool {
+					ps, err := l.g.Progress(t.Context())
+					if err != nil || len(ps) != 3 || ps[i].Node != uint64(i+1) {
+						t.Fatalf("progress %+v: %v", ps, err)
+					}
+					return ps[i].Match == l.g.Status().LastIndex && ps[i].Active
+				})
 			}
 			if n := l.g.shard.cache.Stats().EntryMisses; n != 0 { // a follower that keeps up is served from memory
 				t.Errorf("%d reads of the log in a steady run", n)
