@@ -34,7 +34,7 @@ type ledger struct {
 type era struct {
 	generation uint64          // of the purge that it began with, 0 = none
 	marks      []mark          // of the message at each offset
-	times      []time.Duration // when it was committed
+	times      []time.Duration // its timestamp, by which it ages: it may be committed many seconds later
 	acked      uint64          // offset behind the newest acknowledged write
 	trimmed    uint64          // messages below may be gone
 	shares     map[uint32]*share
@@ -178,17 +178,17 @@ func (l *ledger) applied(n *node, e segment.Entry) {
 		l.fail("group %s: the entry at index %d has offset %d, the next one is %d", l.id, e.Index, base, next)
 	}
 	for m := range b.Messages() {
-		l.commit(markOf(m.Payload))
+		l.commit(markOf(m.Payload), time.Duration(b.BaseTimestamp()-epoch)*time.Microsecond)
 	}
 }
 
 // commit takes the next message.
-func (l *ledger) commit(m mark) {
+func (l *ledger) commit(m mark, stamp time.Duration) {
 	e := l.now()
 	if n := len(e.marks); m.position > 0 && (n == 0 || e.marks[n-1] != mark{m.producer, m.write, m.position - 1}) {
 		l.fail("group %s: %v does not follow the one before it", l.id, m)
 	}
-	e.marks, e.times = append(e.marks, m), append(e.times, l.w.now)
+	e.marks, e.times = append(e.marks, m), append(e.times, stamp)
 	if m.position > 0 {
 		return
 	}

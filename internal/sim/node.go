@@ -508,6 +508,9 @@ func (n *node) sweep(cat *metadata.Catalog) {
 			n.host.Forget(group)
 		}
 	}
+	if !n.up() {
+		return // it died while it deleted
+	}
 	for _, group := range n.host.Remembered() {
 		switch {
 		case group == replica.MetadataGroup || n.parts[group] != nil:

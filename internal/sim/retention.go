@@ -41,10 +41,10 @@ func (n *node) retain() {
 // wanted is what a partition is to keep. Its segments are smaller than any that the metadata knows, and so is the room for them.
 func (c *cluster) wanted(t *metadata.Topic, mp metadata.Partition) partition.Retention {
 	r := partition.Retention{
-		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64, Bytes: math.MaxUint64,
-		Abandoned: uint64(c.abandoned.Microseconds()),
+		Generation: t.Generation(mp), Expiry: math.MaxUint64, Bytes: math.MaxUint64, Abandoned: uint64(c.abandoned.Microseconds()),
 	}
-	if !c.calm { // then replicas are compared
+	if !c.calm { // then replicas are compared, and nothing may go because time passes
+		r.Below = mp.Frontier // waits until a consumer is abandoned
 		r.Expiry, r.Bytes = t.Config.MessageExpiry, t.Config.MaxTopicSize/uint64(len(t.Partitions))/uint64(wire.MinSegmentSize/c.segment)
 	}
 	return r
