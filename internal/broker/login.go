@@ -46,9 +46,25 @@ func (c *Conn) turnedAway(pw *wire.LoginRegister, token *wire.LoginRegisterWithP
 
 func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{Reason: reason} }
 
-// authenticate finds the user that a login proves, in the order that clients can tell from outside. An error that is no eviction
-// means that nothing was decided.
+// authenticate finds the user that a login proves. An error that is no eviction means that nothing was decided.
+//
+// A refusal is final for a client, and the credentials may be newer than what this node has applied: so it catches up first, if it can.
 func (c *Conn) authenticate(cat *metadata.Catalog, pw *wire.LoginRegister, pat *wire.LoginRegisterWithPat) (*metadata.User, error) {
+	user, err := c.identify(cat, pw, pat)
+	if _, refused := errors.AsType[*metadata.EvictionError](err); !refused || !c.b.clustered() {
+		return user, err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, readWait)
+	defer cancel()
+	c.b.metadataCommitted(ctx)
+	if newer := c.b.cfg.Metadata.Catalog(); newer != cat {
+		return c.identify(newer, pw, pat)
+	}
+	return nil, err
+}
+
+// identify checks a login against one catalog, in the order that clients can tell from outside.
+func (c *Conn) identify(cat *metadata.Catalog, pw *wire.LoginRegister, pat *wire.LoginRegisterWithPat) (*metadata.User, error) {
 	if pw != nil {
 		switch user, err := c.verify(cat, pw.Username, pw.Password); {
 		case err != nil:
