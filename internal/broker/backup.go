@@ -34,7 +34,7 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	if !t.part.wait(c.ctx, partitionWait) {
+	if !t.part.wait(c.ctx, partitionWait) || !t.purged(c.ctx) {
 		return wire.ErrTransientNotAccepted
 	}
 	if c.follows(t.part) {

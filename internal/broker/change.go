@@ -83,7 +83,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 			return nil
 		}
 	}
-	err = c.b.submit(c.ctx, c.b.cfg.MetadataGroup, cmd)
+	err = c.b.propose(c.ctx, cmd)
 	if errors.Is(err, wire.ErrCannotAppendMessage) {
 		return wire.ErrCannotWriteToFile
 	}

@@ -52,6 +52,14 @@ func (b *Broker) Commit(ctx context.Context, cmd *metadata.Command) metadata.Res
 	}
 }
 
+// propose submits a command to this node's replica of the metadata.
+func (b *Broker) propose(ctx context.Context, cmd *metadata.Command) error {
+	if cmd.Operation == wire.OpDeleteSegments && b.clustered() && !b.knowsSegments(ctx, cmd.Body) {
+		return wire.ErrTransientNotAccepted
+	}
+	return b.submit(ctx, b.cfg.MetadataGroup, cmd)
+}
+
 // commitHere commits on this node.
 func (b *Broker) commitHere(ctx context.Context, cmd *metadata.Command) metadata.Result {
 	done := make(chan metadata.Result, 1)
@@ -60,7 +68,7 @@ func (b *Broker) commitHere(ctx context.Context, cmd *metadata.Command) metadata
 		Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Operation: cmd.Operation,
 		Body: cmd.Body, Secret: cmd.Secret, Now: b.cfg.Clock.Now(), Done: func(res metadata.Result) { done <- res },
 	}
-	if err := b.submit(ctx, b.cfg.MetadataGroup, own); err != nil {
+	if err := b.propose(ctx, own); err != nil {
 		if errors.Is(err, wire.ErrTransientNotAccepted) {
 			err = replica.ErrNotAdmitted
 		}
@@ -129,7 +137,7 @@ func (b *Broker) serveCommand(ctx context.Context, r *cluster.Request, answer fu
 		}
 		answer(encodeResult(&res, leadOf(g).Term))
 	}
-	if err := b.submit(ctx, g, cmd); err != nil {
+	if err := b.propose(ctx, cmd); err != nil {
 		answer(refusal(g, wire.StatusOf(err)))
 	}
 }
@@ -224,7 +232,7 @@ func (b *Broker) logoutLater(bound *binding) {
 				failed(res.Err)
 			}
 		}
-		if err := b.submit(b.ctx, b.cfg.MetadataGroup, cmd); err != nil {
+		if err := b.propose(b.ctx, cmd); err != nil {
 			failed(err)
 		}
 		return

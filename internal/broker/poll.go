@@ -218,7 +218,7 @@ func (c *Conn) poll(
 			return false, wire.ErrTransientNotAccepted
 		}
 	}
-	if t.kind == wire.ConsumerGroup && !c.b.knowsOwners(c.ctx, t.part) {
+	if !t.purged(c.ctx) || t.kind == wire.ConsumerGroup && !c.b.knowsOwners(c.ctx, t.part) {
 		out.end = end{} // it is not a message that the poll waits for
 		return false, c.unreadable(t.part, mayBeEmpty)
 	}

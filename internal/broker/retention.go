@@ -160,14 +160,9 @@ func (b *Broker) cutAway(ctx context.Context, op wire.Operation, body []byte, in
 		return false
 	}
 	cat := b.cfg.Metadata.Catalog()
-	var q wire.DeleteSegments
-	if op == wire.OpDeleteSegments && q.Decode(body) == nil {
-		_, t := cat.Topic(q.Stream, q.Topic)
-		if t == nil {
-			return true // deleted since
-		}
-		mp, ok := t.Partition(q.PartitionID)
-		return !ok || b.cfg.Partitions.cutDone(ctx, t, mp)
+	if op == wire.OpDeleteSegments {
+		t, mp, ok := truncated(cat, body)
+		return !ok || b.cfg.Partitions.cutDone(ctx, t, mp) // it may have been deleted since
 	}
 	for t, mp := range cat.Partitions() {
 		if t.Purged == index && !b.cfg.Partitions.cutDone(ctx, t, mp) {
@@ -200,6 +195,45 @@ func (p *Partitions) cutDone(ctx context.Context, t *metadata.Topic, mp metadata
 			return false
 		}
 	}
+}
+
+// purged waits until the replica has applied the purge that the catalog asks of it, which another node may have answered already.
+// Offsets begin anew with it: a consumer that is served what it takes away would skip as many of the messages after it.
+func (t *target) purged(ctx context.Context) bool {
+	want := t.topic.Generation(metadata.Partition{Created: t.part.created})
+	if t.part.machine.Generation() >= want {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	for next := t.part.group.Status().Applied + 1; t.part.machine.Generation() < want; next++ {
+		if t.part.group.WaitApplied(ctx, next) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// knowsSegments reports whether the replica in which a deletion of segments counts them has all that are committed; it waits for that.
+func (b *Broker) knowsSegments(ctx context.Context, body []byte) bool {
+	t, mp, ok := truncated(b.cfg.Metadata.Catalog(), body)
+	if !ok {
+		return true // the metadata says what is wrong
+	}
+	part := b.cfg.Partitions.get(t, mp)
+	return part == nil || part.wait(ctx, followWait) && b.committed(ctx, part)
+}
+
+// truncated is the partition that a deletion of segments names.
+func truncated(cat *metadata.Catalog, body []byte) (t *metadata.Topic, mp metadata.Partition, ok bool) {
+	var q wire.DeleteSegments
+	if q.Decode(body) != nil {
+		return nil, mp, false
+	}
+	if _, t = cat.Topic(q.Stream, q.Topic); t != nil {
+		mp, ok = t.Partition(q.PartitionID)
+	}
+	return t, mp, ok
 }
 
 // holders answers 9004.

@@ -148,6 +148,9 @@ func (p *Replica) CurrentOffset() uint64 {
 	return next - min(next, 1)
 }
 
+// Generation is that of the newest purge that was applied, from any goroutine.
+func (p *Replica) Generation() uint64 { return p.generation.Load() }
+
 // NextOffset is the offset of the next message to be committed, from any goroutine.
 func (p *Replica) NextOffset() uint64 { return p.next.Load() }
 
