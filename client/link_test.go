@@ -185,7 +185,7 @@ func TestLinkBackpressure(t *testing.T) {
 			h, _ := readRequest(t, far)
 			answer(t, far, h, "")
 		}
-		l.await(ctx, place)
+		l.await(t.Context(), place)
 		if err := l.leave(&big.call, place); err != nil {
 			t.Fatalf("a large request is never let in: %v", err)
 		}

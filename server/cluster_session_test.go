@@ -87,7 +87,9 @@ func TestClusterMetadataLeaderStops(t *testing.T) {
 	if took := time.Since(began); took > 5*time.Second {
 		t.Errorf("took %v", took)
 	}
-	q := n.login(n.follower())
+	next := lead
+	eventually(t, func() bool { next = n.leader(); return next != lead })
+	q := n.login(3 - lead - next) // the third one
 	var list wire.Streams
 	q.must(&wire.GetStreams{}, &list)
 	if len(list.Streams) != 1 {

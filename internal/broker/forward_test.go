@@ -88,6 +88,8 @@ func forwardRig(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 			t.Fatal(err)
 		}
 	}
+	_, top := r.machine.Catalog().Topic(wire.ID(0), wire.ID(0))
+	until(t, "the partition runs", r.parts.get(top, top.Partitions[0]).running)
 	return r, o, p
 }
 
@@ -286,7 +288,7 @@ func TestForwardDeadline(t *testing.T) {
 		}
 	})
 	t.Run("refused all the time", func(t *testing.T) {
-		_, o, p := forwardRig(t, 100*time.Millisecond)
+		_, o, p := forwardRig(t, time.Second)
 		p.leads(2, 3)
 		p.post("x")
 		for range 3 {

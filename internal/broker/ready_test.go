@@ -32,6 +32,7 @@ func TestConditionOfAFollower(t *testing.T) {
 	here := &Broker{cfg: Config{Peers: second{}}}
 	past, cancel := context.WithCancel(t.Context())
 	cancel()
+	until(t, "its first entry is applied", func() bool { return part.group.Status().Applied > 0 })
 	has := part.group.Status().Applied
 	for _, step := range []struct {
 		told   bool

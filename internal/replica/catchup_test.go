@@ -100,9 +100,6 @@ func tunedCopyCluster(t testing.TB, nodes int, mode func(*GroupConfig), tune fun
 	c.tune = func(cfg *Config) {
 		cfg.Bulk = &bulkOf{b, cfg.NodeID}
 		cfg.CheckpointBytes = 64 << 10
-		if raceEnabled {
-			cfg.ElectionTicks = 40 // a pause of the machine is no election
-		}
 		if tune != nil {
 			tune(cfg)
 		}

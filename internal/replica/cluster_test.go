@@ -133,6 +133,9 @@ func (c *cluster) start(n *member) {
 	cfg := testConfig(n.fs)
 	cfg.NodeID = n.id
 	cfg.Transport = &wire{c.net, n.id}
+	if raceEnabled {
+		cfg.ElectionTicks = 40 // a pause of the machine is no election
+	}
 	if c.tune != nil {
 		c.tune(&cfg)
 	}
@@ -276,6 +279,12 @@ func TestMachineThatCannotLead(t *testing.T) {
 		}
 		first = false
 	})
+	waitFor(t, "the unfit one to be elected", func() bool {
+		if l := c.leader(); c.nodes[0].g.Err() == nil { // another one was faster
+			_ = l.g.TransferLeader(t.Context(), 1)
+		}
+		return c.nodes[0].g.Status().Role == Fenced
+	})
 	l := c.leader()
 	if err := submit(t, l.g, 1).wait(t); err != nil {
 		t.Fatal(err)
@@ -392,6 +401,7 @@ func TestTransferLeader(t *testing.T) {
 	if err := l.g.TransferLeader(t.Context(), l.id); err != nil {
 		t.Errorf("transfer to itself: %v", err)
 	}
+	waitFor(t, "the target to follow", func() bool { return l.g.Replicates(t, to.id) })
 	if err := l.g.TransferLeader(t.Context(), to.id); err != nil {
 		t.Fatalf("transfer: %v", err)
 	}

@@ -17,6 +17,11 @@ func TestSubmitHere(t *testing.T) {
 	here := 0
 	const n = 100
 	for i := range uint64(n) {
+		waitFor(t, "an idle shard", func() bool { // an outcome is told before that
+			g.shard.inbox.mu.Lock()
+			defer g.shard.inbox.mu.Unlock()
+			return !g.shard.inbox.busy
+		})
 		c := newCommand(i + 1)
 		if err := g.TrySubmitHere(c); err != nil {
 			t.Fatal(err)

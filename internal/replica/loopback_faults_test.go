@@ -62,9 +62,11 @@ func TestTransferRefusesNobody(t *testing.T) {
 	var took []time.Duration
 	for i := range 20 {
 		l := r.leader(5)
+		to := r.others(l)[i%2].id
+		replica.WaitFor(t, "the target to follow", func() bool { return l.group(5).Replicates(t, to) })
 		from := time.Now()
 		transfers.Add(1)
-		if err := l.group(5).TransferLeader(t.Context(), r.others(l)[i%2].id); err != nil {
+		if err := l.group(5).TransferLeader(t.Context(), to); err != nil {
 			t.Errorf("transfer %d: %v", i, err)
 		}
 		took = append(took, time.Since(from))

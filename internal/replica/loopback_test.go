@@ -433,9 +433,7 @@ func TestLoopbackSleep(t *testing.T) {
 		l := r.leader(id)
 		g := l.group(id)
 		term := g.Status().Term
-		if !g.Asleep() || !g.Leased() {
-			t.Errorf("group %v: asleep %v, leased %v", id, g.Asleep(), g.Leased())
-		}
+		replica.WaitFor(t, "a lease in its sleep", func() bool { return g.Asleep() && g.Leased() })
 		if err := g.send(t, 2).Wait(t); err != nil {
 			t.Errorf("request to a sleeping group: %v", err)
 		}
@@ -526,9 +524,8 @@ func TestShardsDiffer(t *testing.T) {
 		replica.WaitFor(t, "all to sleep", func() bool { return n.h.Awake() == 0 })
 	}
 	for _, id := range ids {
-		if l := r.leader(id); !l.group(id).Leased() {
-			t.Errorf("group %v sleeps without a lease", id)
-		}
+		g := r.leader(id).group(id)
+		replica.WaitFor(t, "a lease in its sleep", func() bool { return g.Asleep() && g.Leased() })
 	}
 	r.nodes[1].kill()
 	for _, id := range ids {

@@ -389,9 +389,7 @@ func TestPowerLossPersisted(t *testing.T) {
 		d.boot(n)
 	}
 	f.send(5, 10) // two of three are enough
-	if got := d.suspects(); len(got) > 0 {
-		t.Errorf("suspects %v", got)
-	}
+	waitFor(t, "no suspects", func() bool { return len(d.suspects()) == 0 })
 	d.boot(d.nodes[2])
 	d.waitEqual(upTo(f.next))
 }
