@@ -112,6 +112,8 @@ type member struct {
 	h  *Host
 	g  *Group
 	m  *listMachine
+
+	deaths atomic.Int32 // its host runs on for a moment after each: nobody would hear what it answers then
 }
 
 func newCluster(t testing.TB, nodes int, mode func(*GroupConfig)) *cluster {
@@ -170,6 +172,7 @@ func (c *cluster) down(n *member, clone func(*vfs.Mem) *vfs.Mem) {
 	c.net.mu.Lock()
 	delete(c.net.hosts, n.id)
 	c.net.mu.Unlock()
+	n.deaths.Add(1)
 	left := clone(n.fs)
 	closeHost(c.t, n.h)
 	n.fs = left
@@ -564,10 +567,12 @@ func chaos(t *testing.T, persisted bool, clone func(*vfs.Mem, uint64) *vfs.Mem) 
 				if n.g.Submit(context.Background(), x) != nil {
 					continue
 				}
+				deaths := n.deaths.Load()
 				mu.RUnlock()
 				err := x.wait(t)
+				heard := n.deaths.Load() == deaths
 				mu.RLock()
-				if err == nil {
+				if err == nil && heard {
 					acked[x.value] = true
 				}
 			}
