@@ -177,8 +177,9 @@ func (l *ledger) applied(n *node, e segment.Entry) {
 		l.undead = l.undead || l.deleted // the entry that was there before may have been one without messages
 		l.fail("group %s: the entry at index %d has offset %d, the next one is %d", l.id, e.Index, base, next)
 	}
+	stamp := max(b.BaseTimestamp(), b.OriginTimestamp()) // whatever the node says, it is no older than its send
 	for m := range b.Messages() {
-		l.commit(markOf(m.Payload), time.Duration(b.BaseTimestamp()-epoch)*time.Microsecond)
+		l.commit(markOf(m.Payload), time.Duration(stamp-epoch)*time.Microsecond)
 	}
 }
 

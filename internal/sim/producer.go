@@ -114,7 +114,7 @@ func (p *producer) batch(write uint64) wire.Batch {
 	padding := make([]byte, w.rng.IntN(200))
 	for i := range messages {
 		payload := mark{p.number, write, uint32(i)}.append(make([]byte, 0, markBytes+len(padding)))
-		messages[i] = wire.Message{ID: wire.U128{Lo: write, Hi: uint64(p.number) + 1}, OriginTimestamp: epoch,
+		messages[i] = wire.Message{ID: wire.U128{Lo: write, Hi: uint64(p.number) + 1}, OriginTimestamp: epoch + uint64(w.now.Microseconds()),
 			Payload: append(payload, padding...)}
 	}
 	b, err := wire.BuildBatch(nil, messages)
