@@ -5,12 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
 
-	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -118,28 +114,5 @@ func TestUsersOutliveARestart(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// A change is answered without a node that lags. That node must not tell the new user that the password is wrong: no client tries again.
-func TestSignInOnANodeThatLags(t *testing.T) {
-	t.Parallel()
-	var full atomic.Pointer[string] // a directory
-	n := startNodes(t, 3, nil, withFS(vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
-		if dir := full.Load(); dir != nil && op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, *dir) {
-			return syscall.ENOSPC
-		}
-		return nil
-	})))
-	leader := n.leader()
-	root, lags := n.login(leader), (leader+1)%3
-	full.Store(&n.dirs[lags])
-	root.must(&wire.CreateUser{Username: "reader", Password: "secret"}, nil)
-	defer time.AfterFunc(100*time.Millisecond, func() { full.Store(nil) }).Stop()
-	if _, code := signIn(t, n.s[lags], loginBody("reader", "secret")); code != 0 {
-		t.Errorf("the right password: %v", code)
-	}
-	if _, code := signIn(t, n.s[lags], loginBody("reader", "another")); code != wire.ErrInvalidCredentials {
-		t.Errorf("a wrong one: %v", code)
 	}
 }

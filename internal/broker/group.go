@@ -140,12 +140,8 @@ func (b *Broker) learnOwners(ctx context.Context, parts ...*Partition) bool {
 	for i, part := range parts {
 		leads[i] = leadOf(part.group)
 	}
-	for !b.metadataCommitted(ctx) { // often the node that led a partition led the metadata too
-		select {
-		case <-time.After(handOverPace):
-		case <-ctx.Done():
-			return false
-		}
+	if !b.catchUp(ctx) { // often the node that led a partition led the metadata too
+		return false
 	}
 	for i, part := range parts {
 		if leads[i].serves {
@@ -171,6 +167,18 @@ func (b *Broker) learnNewOwners() bool {
 	ctx, cancel := context.WithTimeout(b.ctx, followWait)
 	defer cancel()
 	b.learnOwners(ctx, parts...)
+	return true
+}
+
+// catchUp is metadataCommitted that outlasts a change of the leader.
+func (b *Broker) catchUp(ctx context.Context) bool {
+	for !b.metadataCommitted(ctx) {
+		select {
+		case <-time.After(handOverPace):
+		case <-ctx.Done():
+			return false
+		}
+	}
 	return true
 }
 

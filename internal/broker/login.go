@@ -48,15 +48,23 @@ func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{
 
 // authenticate finds the user that a login proves. An error that is no eviction means that nothing was decided.
 //
-// A refusal is final for a client, and the credentials may be newer than what this node has applied: so it catches up first, if it can.
+// A refusal is final for a client, and the credentials may be newer than what this node has applied: so it catches up first.
 func (c *Conn) authenticate(cat *metadata.Catalog, pw *wire.LoginRegister, pat *wire.LoginRegisterWithPat) (*metadata.User, error) {
 	user, err := c.identify(cat, pw, pat)
 	if _, refused := errors.AsType[*metadata.EvictionError](err); !refused || !c.b.clustered() {
 		return user, err
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, readWait)
+	if pw == nil && credential.IsTicket(pat.Token) {
+		if _, invalid := credential.VerifyTicket(cat.TicketKey(), pat.Token, c.b.cfg.Clock.Now()); invalid != nil {
+			return nil, err // no catalog makes it good, and nothing slows down who sends more of them
+		}
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, followWait)
 	defer cancel()
-	c.b.metadataCommitted(ctx)
+	if !c.b.catchUp(ctx) {
+		c.turnedAway(pw, pat, err) // it was a guess all the same: the right password would have passed
+		return nil, wire.ErrTransientNotAccepted
+	}
 	if newer := c.b.cfg.Metadata.Catalog(); newer != cat {
 		return c.identify(newer, pw, pat)
 	}

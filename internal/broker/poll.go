@@ -564,6 +564,9 @@ func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply
 	if c.b.clustered() && !c.b.committed(c.ctx, t.part) && !c.stays() {
 		return nil, wire.ErrTransientNotAccepted // the offset here may be an older one, and its client can ask another node
 	}
+	if !t.purged(c.ctx) {
+		return nil, nil // the purge takes all offsets away
+	}
 	stored, ok := t.part.machine.Offset(t.kind, t.key)
 	if !ok {
 		return nil, nil

@@ -221,7 +221,8 @@ func (b *Broker) knowsSegments(ctx context.Context, body []byte) bool {
 		return true // the metadata says what is wrong
 	}
 	part := b.cfg.Partitions.get(t, mp)
-	return part == nil || part.wait(ctx, followWait) && b.committed(ctx, part)
+	// On a full disk those that it has will have to do: it gets no more until some go.
+	return part == nil || part.wait(ctx, followWait) && (part.group.Status().DiskFull || b.committed(ctx, part))
 }
 
 // truncated is the partition that a deletion of segments names.

@@ -127,6 +127,9 @@ func TestNothingIsReadBeforeItsPurge(t *testing.T) {
 	e := r.elect(t, topic, 0)
 	p.post("old")
 	p.next()
+	stored := &wire.StoreConsumerOffset{Consumer: everyone, Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
+		Ack: wire.AckQuorum}
+	mustDo(t, p, stored)
 	e.stalls.Store(true)
 	if err := p.conn.Change(&wire.PurgeTopic{Stream: stream, Topic: topic}, 99, wire.U128{}, asked{p, 99}); err != nil {
 		t.Fatal(err)
@@ -146,6 +149,9 @@ func TestNothingIsReadBeforeItsPurge(t *testing.T) {
 		out.Release()
 	}
 	reads(0, wire.ErrTransientNotAccepted)
+	if reply, err := p.conn.readOffset(p.conn.bound.Load(), new(stored.Target())); reply != nil || err != nil {
+		t.Errorf("the stored offset: %+v, %v", reply, err)
+	}
 	e.stalls.Store(false)
 	p.next()
 	p.post("new")
