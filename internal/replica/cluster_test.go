@@ -544,41 +544,7 @@ func chaos(t *testing.T, persisted bool, clone func(*vfs.Mem, uint64) *vfs.Mem) 
 			cfg.BootID = fmt.Sprint("boot-", boots.Add(1))
 		}
 	})
-	var mu sync.RWMutex // held for writing while nodes come and go
-	stop := make(chan struct{})
-	acked := map[uint64]bool{}
-	sent := uint64(0)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-			}
-			mu.RLock()
-			for _, n := range c.nodes {
-				if !n.g.Status().Ready {
-					continue
-				}
-				sent++
-				x := newCommand(sent)
-				x.pad = int(sent % 400)
-				if n.g.Submit(context.Background(), x) != nil {
-					continue
-				}
-				deaths := n.deaths.Load()
-				mu.RUnlock()
-				err := x.wait(t)
-				heard := n.deaths.Load() == deaths
-				mu.RLock()
-				if err == nil && heard {
-					acked[x.value] = true
-				}
-			}
-			mu.RUnlock()
-		}
-	})
+	mu, check := c.load(t)
 	rounds := 12
 	if testing.Short() {
 		rounds = 4
@@ -597,29 +563,75 @@ func chaos(t *testing.T, persisted bool, clone func(*vfs.Mem, uint64) *vfs.Mem) 
 		}
 		c.leader()
 	}
-	close(stop)
-	wg.Wait()
-	waitFor(t, "the last request", func() bool { return submit(t, c.leader().g, 1<<40).wait(t) == nil })
-	var want []uint64
-	waitFor(t, "equal values", func() bool {
-		want = c.leader().m.list()
-		for _, n := range c.nodes {
-			if !slices.Equal(n.m.list(), want) {
-				return false
+	check()
+}
+
+// load submits values to whoever leads. mu is to be held while nodes come and go. check ends it, and looks whether all nodes have what was
+// acknowledged, once.
+func (c *cluster) load(t *testing.T) (mu *sync.RWMutex, check func()) {
+	mu = &sync.RWMutex{}
+	stop := make(chan struct{})
+	acked := map[uint64]bool{}
+	sent := uint64(0)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for {
+			select {
+			case <-stop:
+				return
+			default:
+			}
+			mu.RLock()
+			for _, n := range c.nodes {
+				if !n.g.Status().Ready {
+					continue
+				}
+				sent++
+				x := newCommand(sent)
+				x.pad = int(sent % 700)
+				if n.g.Submit(context.Background(), x) != nil {
+					continue
+				}
+				deaths := n.deaths.Load()
+				mu.RUnlock()
+				err := x.wait(t)
+				heard := n.deaths.Load() == deaths
+				mu.RLock()
+				if err == nil && heard {
+					acked[x.value] = true
+				}
+			}
+			mu.RUnlock()
+		}
+	})
+	return mu, func() {
+		close(stop)
+		wg.Wait()
+		waitFor(t, "the last request", func() bool { sent++; return submit(t, c.leader().g, sent).wait(t) == nil })
+		var want []uint64
+		waitFor(t, "equal values", func() bool {
+			want = c.leader().m.list()
+			for _, n := range c.nodes {
+				if !slices.Equal(n.m.list(), want) {
+					return false
+				}
+			}
+			return true
+		})
+		have := map[uint64]bool{}
+		for _, v := range want {
+			if have[v] {
+				t.Errorf("%d twice", v)
+			}
+			have[v] = true
+		}
+		for v := range acked {
+			if !have[v] {
+				t.Errorf("acknowledged %d is gone", v)
 			}
 		}
-		return true
-	})
-	have := map[uint64]bool{}
-	for _, v := range want {
-		have[v] = true
+		t.Logf("%d sent, %d acknowledged, %d there", sent, len(acked), len(want))
 	}
-	for v := range acked {
-		if !have[v] {
-			t.Errorf("acknowledged %d is gone", v)
-		}
-	}
-	t.Logf("%d sent, %d acknowledged, %d there", sent, len(acked), len(want))
 }
 
 // TestPreferredLeadsNewGroupSoon starts a new group on the preferred node first: its first requests for votes are lost.

@@ -1,10 +1,7 @@
 package replica
 
 import (
-	"context"
 	"math/rand/v2"
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,39 +21,7 @@ func doubtChaos(t *testing.T, keep uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	d := newDoubtCluster(t, 3, withData(8<<10, keep))
 	old := map[uint64]*vfs.Mem{}
-	var mu sync.RWMutex // held for writing while nodes come and go
-	stop := make(chan struct{})
-	acked := map[uint64]bool{}
-	sent := uint64(0)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-			}
-			mu.RLock()
-			for _, n := range d.nodes {
-				if !n.g.Status().Ready {
-					continue
-				}
-				sent++
-				x := newCommand(sent)
-				x.pad = int(sent % 700)
-				if n.g.Submit(context.Background(), x) != nil {
-					continue
-				}
-				mu.RUnlock()
-				err := x.wait(t)
-				mu.RLock()
-				if err == nil {
-					acked[x.value] = true
-				}
-			}
-			mu.RUnlock()
-		}
-	})
+	mu, check := d.load(t)
 	rounds := 14
 	if testing.Short() {
 		rounds = 5
@@ -95,34 +60,9 @@ func doubtChaos(t *testing.T, keep uint64) {
 		waitFor(t, "all to be sound", func() bool { return len(d.suspects()) == 0 })
 		d.leader()
 	}
-	close(stop)
-	wg.Wait()
 	t.Log(did)
-	waitFor(t, "the last request", func() bool { return submit(t, d.leader().g, 1<<40).wait(t) == nil })
-	var want []uint64
-	waitFor(t, "equal values", func() bool {
-		want = d.leader().m.list()
-		for _, n := range d.nodes {
-			if !slices.Equal(n.m.list(), want) {
-				return false
-			}
-		}
-		return true
-	})
-	have := map[uint64]bool{}
-	for _, v := range want {
-		if have[v] {
-			t.Errorf("%d twice", v)
-		}
-		have[v] = true
-	}
-	for v := range acked {
-		if !have[v] {
-			t.Errorf("acknowledged %d is gone", v)
-		}
-	}
+	check()
 	for _, n := range d.nodes[1:] {
 		sameFiles(t, d.nodes[0], n)
 	}
-	t.Logf("%d sent, %d acknowledged, %d there", sent, len(acked), len(want))
 }
