@@ -339,6 +339,7 @@ func TestRouterReads(t *testing.T) {
 		defer s.close(c, w)
 		ctx := context.Background()
 		sendTo(t, c, 0, "a")
+		synctest.Wait() // until its lane rests it may follow the primary, with another link
 		me := wire.SingleConsumer(wire.Name("me"))
 		poll := func(part uint32, commit bool) (int, error) {
 			p, err := c.Poll(ctx, PollRequest{Stream: stream, Topic: topic, Partition: part, Consumer: me, AutoCommit: commit})
