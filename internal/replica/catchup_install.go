@@ -203,7 +203,7 @@ func (g *Group) setAside(cause error) (l loaded, err error) {
 func (g *Group) tryInstall() {
 	c := g.copy
 	if c == nil || !c.complete || g.stopping != nil || g.shard.closing != nil || g.state != raft.StateFollower || !g.quiescent() ||
-		g.jobs.len() > 0 && !g.stalled {
+		g.contact.clearing || g.jobs.len() > 0 && !g.stalled {
 		return
 	}
 	switch {

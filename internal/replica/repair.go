@@ -256,7 +256,8 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 // mendDue begins what is to be tried now.
 func (s *shard) mendDue(now time.Duration) {
 	for _, g := range s.damaged {
-		if h := g.damaged; h.stop == nil && now >= h.at && !g.copying() && !g.keeping && !g.reaping && g.started == 0 && !g.voting() {
+		busy := g.copying() || g.keeping || g.reaping || g.started != 0 || g.voting() || g.contact.clearing
+		if h := g.damaged; h.stop == nil && now >= h.at && !busy {
 			g.mend()
 		}
 	}
@@ -350,6 +351,7 @@ func (g *Group) goOn(l loaded) {
 		return
 	}
 	g.configured()
+	g.loadSuspicion()
 	g.news, g.unflushed, g.checkpointDue = false, false, false
 	if g.dealWith(l.passed) {
 		return

@@ -156,11 +156,16 @@ func (g *Group) stepDown() {
 	}
 }
 
-// weigh decides what of a suspicion matters to the group, when it joins its shard: what came up while its files were being
-// opened is in the table by now, and of what comes up later outdatedControl tells it.
-func (g *Group) weigh() {
+// loadSuspicion follows each opening of the group's files: what came up meanwhile is in the table by now, and of what comes up later
+// outdatedControl tells. That the files before these have matched a leader's counts no more.
+func (g *Group) loadSuspicion() {
 	g.suspicion |= g.host.dir.Suspects.Of(g.cfg.ID)
 	g.newContact(0, 0)
+}
+
+// weigh decides what of a suspicion matters to the group, when it joins its shard.
+func (g *Group) weigh() {
+	g.loadSuspicion()
 	switch {
 	case g.suspicion == 0:
 		return
@@ -298,10 +303,10 @@ func (g *Group) lostVotes(term uint64) error {
 	return g.hasLost(nodedir.TailLost | nodedir.VotesLost | nodedir.LogLost)
 }
 
-// hasLost makes the replica suspect before it joins its shard. Durable when it returns nil.
+// hasLost makes the replica suspect while its files are opened, on any goroutine; loadSuspicion follows. Durable when it returns nil.
+// The end of an earlier suspicion must not be on its way to the disk (contact.clearing), or it would end this one too.
 func (g *Group) hasLost(what nodedir.Suspicion) error {
-	g.suspicion |= what
-	g.host.dir.Suspects.Add(g.cfg.ID, g.suspicion)
+	g.host.dir.Suspects.Add(g.cfg.ID, what)
 	return g.host.dir.Suspects.Save()
 }
 
@@ -334,6 +339,7 @@ type soundControl struct {
 func (c *soundControl) run(s *shard) {
 	g := c.g
 	g.contact.clearing = false
+	s.touch(g) // a copy may have waited for this
 	switch {
 	case c.err != nil:
 		g.logger().Warn("the end of a suspicion cannot be stored", "error", c.err)
