@@ -173,17 +173,20 @@ func (e *copyEnded) run(s *shard) {
 	}
 }
 
-// copying reports whether something of the group runs outside its shard; when the group is to end, it is broken off.
-func (g *Group) copying() bool {
+// busy reports whether something of the group runs outside its shard.
+func (g *Group) busy() bool {
+	return g.copy != nil && !g.copy.complete || g.damaged != nil && g.damaged.stop != nil || g.refill != nil ||
+		g.keeping || g.reaping || g.started > 0 || g.voting()
+}
+
+// breakOff has a copy or a mending end early.
+func (g *Group) breakOff() {
 	if c := g.copy; c != nil && !c.complete {
 		c.cancel()
-		return true
 	}
 	if h := g.damaged; h != nil && h.stop != nil {
 		h.stop()
-		return true
 	}
-	return g.refill != nil
 }
 
 // endCatchup ends the group's part in copying, on either side.

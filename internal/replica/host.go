@@ -336,9 +336,9 @@ func (g *Group) adopt(l loaded) error {
 	g.commit.Store(commit)
 	g.applied.Store(commit)
 	g.last.Store(l.log.LastIndex())
-	g.checkpoint = l.index
-	g.sealed = min(l.log.LastSealed(), l.index) // what is sealed behind the checkpoint needs another one
-	g.appended, g.flushed = 0, 0
+	// Nothing that was known of the files before these may stay. What is sealed behind the checkpoint needs another one.
+	g.keeperState = keeperState{checkpoint: l.index, sealed: min(l.log.LastSealed(), l.index)}
+	g.told, g.fits = told{}, nil
 	g.opened = l.log.LastIndex()
 	return nil
 }

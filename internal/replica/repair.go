@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/segment"
@@ -243,6 +244,7 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 	g.logger().Error("a group waits until its log is mended", "error", cause)
 	g.presence.Resign()
 	g.damaged = &damaged{cause: cause, files: append(files, cause.File)}
+	g.state = raft.StateFollower // as the next raft node begins, which does not say so
 	g.role.Store(uint32(Follower))
 	g.full.Store(false)
 	g.stalled = false
@@ -256,8 +258,7 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 // mendDue begins what is to be tried now.
 func (s *shard) mendDue(now time.Duration) {
 	for _, g := range s.damaged {
-		busy := g.copying() || g.keeping || g.reaping || g.started != 0 || g.voting() || g.contact.clearing
-		if h := g.damaged; h.stop == nil && now >= h.at && !busy {
+		if now >= g.damaged.at && !g.busy() && !g.contact.clearing {
 			g.mend()
 		}
 	}
@@ -352,7 +353,6 @@ func (g *Group) goOn(l loaded) {
 	}
 	g.configured()
 	g.loadSuspicion()
-	g.news, g.unflushed, g.checkpointDue = false, false, false
 	if g.dealWith(l.passed) {
 		return
 	}

@@ -616,7 +616,8 @@ func (g *Group) drop(outcome error) {
 // idle reports whether nothing of the group is under way on another goroutine or in the log; what waits for room, and with
 // forced everything in the log, is given up.
 func (g *Group) idle(forced bool) bool {
-	if g.copying() || g.keeping || g.reaping || g.started > 0 || g.voting() {
+	g.breakOff()
+	if g.busy() {
 		return false
 	}
 	return g.jobs.len() == 0 || g.fenced.Load() != nil || forced || g.stalled

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -800,25 +799,4 @@ func TestOrderlyStopWithoutAGroup(t *testing.T) {
 	if !n.g.Suspect() {
 		t.Error("it is not suspect")
 	}
-}
-
-// A suspect has matched its leader's log, and then has to set its files aside. That it had matched says nothing of the empty log.
-func TestLossAfterMatching(t *testing.T) {
-	s := newStage(t, 3, 5)
-	l := s.leader(5)
-	s.write(l, 5, 1)
-	n := s.nodes[l.id%3]
-	g := n.groups[5]
-	g.doubt(nodedir.TailLost|nodedir.VotesLost|nodedir.LogLost, "the test says so")
-	s.until("its suspicion to be nearly over", 5*time.Second, func() bool { return g.contact.matched && g.embargo <= 3 })
-	s.isolate(n, true)
-	g.suspend(&segment.DamageError{})
-	g.damaged.aside = true
-	s.until("an empty log", 5*time.Second, func() bool { return g.Status().LastIndex == 0 })
-	s.pass(10 * time.Second)
-	if !g.Suspect() {
-		t.Fatal("it may vote with an empty log")
-	}
-	s.isolate(n, false)
-	s.until("its log to match again", 10*time.Second, func() bool { return !g.Suspect() && len(n.ms[5].list()) == 1 })
 }

@@ -1,0 +1,87 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// setAside has a running replica go on with an empty log, as after damage that nobody can mend. Nothing reaches it meanwhile.
+func (n *actor) setAside(id GroupID) {
+	g := n.groups[id]
+	g.suspend(&segment.DamageError{})
+	g.damaged.aside = true
+	n.clock.Advance(stageTick)
+	for n.h.Turn() {
+	}
+	if g.damaged != nil || g.Status().LastIndex != 0 {
+		n.stage.t.Fatalf("the files were not set aside: %+v", g.Status())
+	}
+}
+
+// refilled waits until it has its one value again, and its vote.
+func (n *actor) refilled(id GroupID) {
+	n.stage.t.Helper()
+	n.stage.until("whole replica", 10*time.Second, func() bool { return !n.groups[id].Suspect() && len(n.ms[id].list()) == 1 })
+}
+
+// A suspect has matched its leader's log, and then has to set its files aside. That it had matched says nothing of the empty log.
+func TestLossAfterMatching(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	s.write(l, 5, 1)
+	n := s.nodes[l.id%3]
+	g := n.groups[5]
+	g.doubt(nodedir.TailLost|nodedir.VotesLost|nodedir.LogLost, "the test says so")
+	s.until("its suspicion to be nearly over", 5*time.Second, func() bool { return g.contact.matched && g.embargo <= 3 })
+	s.isolate(n, true)
+	n.setAside(5)
+	s.pass(10 * time.Second)
+	if !g.Suspect() {
+		t.Fatal("it may vote with an empty log")
+	}
+	s.isolate(n, false)
+	n.refilled(5)
+}
+
+// A suspect that leads was chosen for the longest log, and is sound. One that only led before it lost its log is not.
+func TestLossAfterLeading(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	s.write(l, 5, 1)
+	l.setAside(5)
+	if g := l.groups[5]; !g.Suspect() || g.Status().Role != Follower {
+		t.Fatalf("with an empty log: suspect %t, %+v", g.Suspect(), g.Status())
+	}
+	l.refilled(5)
+}
+
+// The leader's next heartbeat commits what the replica had acknowledged, and has no more.
+func TestLossAfterAcknowledging(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	s.write(l, 5, 1)
+	n := s.nodes[l.id%3]
+	n.setAside(5)
+	n.refilled(5)
+}
+
+func TestMendingOutlastsTicks(t *testing.T) {
+	s := newStage(t, 3, 5)
+	n := s.leader(5)
+	g := n.groups[5]
+	tick := func() {
+		n.clock.Advance(stageTick)
+		g.shard.turn() // and not what runs in the background
+	}
+	g.suspend(&segment.DamageError{})
+	tick()
+	if g.damaged.stop == nil {
+		t.Fatal("it has not begun")
+	}
+	g.damaged.stop = func() { t.Error("it was broken off") }
+	tick()
+	s.settle()
+}
