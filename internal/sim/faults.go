@@ -153,6 +153,21 @@ var faults = []fault{
 		at := n.w.rng.IntN(len(segments) - 1)
 		return n.c.everywhere(g.ID(), segments[at].LastIndex) && n.disk.rot(segments[at].File)
 	}},
+	{"lost file", 4, func(n *node) bool {
+		groups := n.groups()
+		g := groups[n.w.rng.IntN(len(groups))]
+		segments := g.Log().Segments()
+		if len(segments) < 2 || !n.mayLose() || !n.c.everywhere(g.ID(), segments[0].LastIndex) {
+			return false
+		}
+		n.lost = true
+		l := n.c.ledger(g.ID())
+		l.lostOn = append(l.lostOn, n)
+		n.died("and is to come back without " + segments[0].File)
+		_ = n.disk.mem.Remove(segments[0].File) // it may have been deleted in order
+		n.w.after(n.w.between(0, 2*time.Second), n.restart)
+		return true
+	}},
 	{"old directory", 1, func(n *node) bool {
 		// The others know an old directory by the number of its starts, so they must have seen the newest one.
 		if !n.mayLose() || !n.whole() {
@@ -331,6 +346,9 @@ func (n *node) whole() bool {
 		if p.group == nil {
 			return false
 		}
+	}
+	if slices.ContainsFunc(n.groups(), func(g *replica.Group) bool { return g.Log().CheckStart() != nil }) {
+		return false // it has yet to notice
 	}
 	n.lost = false
 	return true

@@ -25,6 +25,7 @@ type ledger struct {
 	last    map[uint32]uint64 // newest write of each producer
 	deleted bool              // somebody asked for that
 	undead  bool              // nodes that have not heard of it since they started have begun it anew
+	lostOn  []*node           // where a fault has deleted one of its files
 	led     time.Duration     // when it was last seen with a leader
 	leader  *node             // the newest one
 	term    uint64            // its term

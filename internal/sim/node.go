@@ -557,7 +557,8 @@ func (l *logger) Handle(_ context.Context, r slog.Record) error {
 	l.n.say("%s: %s%s", strings.ToLower(r.Level.String()), r.Message, text)
 	l.n.voteless = l.n.voteless || !l.n.replaced && strings.HasPrefix(r.Message, "the votes of a group are lost")
 	// Of a deleted partition a loss of power can bring back any part.
-	if strings.Contains(text, "the files before it are missing") && !l.n.c.ledger(l.group).deleted {
+	if strings.Contains(text, "the files before it are missing") && !l.n.c.ledger(l.group).deleted &&
+		!slices.Contains(l.n.c.ledger(l.group).lostOn, l.n) {
 		l.n.w.fail("node %d misses files that nobody else has deleted:%s", l.n.id, text)
 	}
 	if stack != "" {
