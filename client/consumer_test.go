@@ -833,11 +833,18 @@ func TestComesBackWhileGivenUp(t *testing.T) {
 				return verdict{kind: after, wait: answer}
 			})
 			change(0)
+			// Until then what was fetched ahead is handed out.
+			waitFor(t, "the partition to go", func() bool {
+				k.mu.Lock()
+				defer k.mu.Unlock()
+				return k.leaving[1] != nil
+			})
 		}
 		if next == 10 {
-			break
+			return
 		}
 	}
+	t.Errorf("got %d messages, want 10", next)
 }
 
 // TestSeekInGroup: a member goes on where it was told to, not behind what is stored.

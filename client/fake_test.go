@@ -342,7 +342,10 @@ func (c *fakeConn) handle(req *fakeRequest) bool {
 		s.wg.Add(1)
 		go func() {
 			defer s.wg.Done()
-			<-v.wait
+			select {
+			case <-v.wait:
+			case <-s.t.Context().Done(): // a test that ends early must not hang in its cleanup
+			}
 			c.send(c.execute(req, h))
 		}()
 		return true
