@@ -17,7 +17,7 @@ const module = "github.com/whippetmq/whippet/"
 // share a floor, none of that floor), so that a change is never felt below.
 var floors = [][]string{
 	{"wire", "internal/group", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
-		"internal/telemetry"},
+		"internal/socket", "internal/telemetry"},
 	{"internal/schema"},
 	{"internal/carrier", "internal/carrier/rest"},
 	{"internal/segment", "internal/credential", "client", "internal/units", "internal/bench/report", "internal/bench/floor"},

@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/socket"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -145,7 +146,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 	}
 	c := &conn{g: g, nc: nc, room: make(chan struct{}, 1), gone: make(chan struct{})}
 	c.in.init(nc)
-	c.out.c = c
+	c.out.c, c.out.socket = c, socket.NewWriter(nc)
 	for under := nc; c.out.gather == nil; {
 		t, ok := under.(interface{ NetConn() net.Conn })
 		if !ok {

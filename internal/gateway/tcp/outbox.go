@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/socket"
 )
 
 const (
@@ -23,7 +24,8 @@ const (
 // the writer, which is started when needed and ends when it had nothing to do
 // between two looks of the janitor.
 type outbox struct {
-	c *conn
+	c      *conn
+	socket *socket.Writer
 
 	mu      sync.Mutex
 	queue   []*gateway.Reply
@@ -219,11 +221,11 @@ func (o *outbox) write(rs ...*gateway.Reply) error {
 			n++
 		}
 		o.writeUntil.Store(o.c.g.now() + int64(writePatience))
-		// WriteTo consumes the slice it is called on; the segments stay.
+		// Write consumes the slice that it gets; the segments stay.
 		o.buffers = append(o.buffers[:0], rest[:n]...)
 		all := o.buffers
 		var sent int64
-		sent, err = o.buffers.WriteTo(o.c.nc)
+		sent, err = o.socket.Write(&o.buffers)
 		o.c.g.stats.BytesOut.Add(uint64(sent))
 		clear(all)
 		o.buffers = all[:0]

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/socket"
 )
 
 // receiver reads frames. Released clients leave
@@ -65,7 +66,7 @@ func (r *receiver) init(nc net.Conn) {
 			parts[1], parts[2] = r.ahead.B, parts[1]
 		}
 		for {
-			r.n, r.err = unix.Readv(int(fd), parts)
+			r.n, r.err = socket.Readv(fd, parts)
 			if !errors.Is(r.err, unix.EINTR) {
 				break
 			}

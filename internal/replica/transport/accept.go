@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/socket"
 )
 
 // maxGathered bounds the messages that are handed over at once.
@@ -152,7 +153,7 @@ func readBody(r io.Reader, body []byte, received *atomic.Uint64) error {
 
 // readFrames hands over what a peer sends until the link ends.
 func (t *Transport) readFrames(conn net.Conn, from uint64, out *answers) error {
-	r := bufio.NewReaderSize(conn, 64<<10)
+	r := bufio.NewReaderSize(socket.NewReader(conn), 64<<10)
 	var gathered []replica.Message
 	var scratch []byte
 	flush := func() {
@@ -289,7 +290,8 @@ func (a *answers) close() {
 // run writes until the link is closed or breaks. A peer that does not read its answers breaks the link by the kernel's
 // timeout, so what is queued stays bounded by the calls that it made meanwhile.
 func (a *answers) run() {
-	spare := &replies{queue: queue{open: -1}}
+	out, spare := socket.NewWriter(a.conn), &replies{queue: queue{open: -1}}
+	var buffers net.Buffers // escapes: once, not for each write
 	for range a.wake {
 		a.mu.Lock()
 		full, closed := a.filling, a.closed
@@ -299,8 +301,8 @@ func (a *answers) run() {
 			full.end()
 			return
 		}
-		buffers := full.buffers
-		_, err := buffers.WriteTo(a.conn)
+		buffers = full.buffers
+		_, err := out.Write(&buffers)
 		full.end()
 		if err != nil {
 			_ = a.conn.Close() // the reader ends on it and closes this side too

@@ -18,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/socket"
 )
 
 // lostEvery bounds how often the host is told that messages to a peer are lost.
@@ -260,7 +261,8 @@ func (p *peer) serve(ctx context.Context, conn net.Conn) error {
 
 // write sends what is queued until the link breaks. nil = the reader noticed it first, and its error is still in broken.
 func (p *peer) write(conn net.Conn, broken chan error) error {
-	spare := &queue{open: -1}
+	out, spare := socket.NewWriter(conn), &queue{open: -1}
+	var buffers net.Buffers // escapes: once, not for each write
 	for {
 		select {
 		case <-p.wake:
@@ -276,8 +278,8 @@ func (p *peer) write(conn net.Conn, broken chan error) error {
 		p.filling = spare
 		p.written = p.lastCall
 		p.mu.Unlock()
-		buffers := full.buffers
-		if _, err := buffers.WriteTo(conn); err != nil {
+		buffers = full.buffers
+		if _, err := out.Write(&buffers); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
 		full.reset()
@@ -286,7 +288,7 @@ func (p *peer) write(conn net.Conn, broken chan error) error {
 }
 
 func (p *peer) readAnswers(conn net.Conn) error {
-	r := bufio.NewReaderSize(conn, 16<<10)
+	r := bufio.NewReaderSize(socket.NewReader(conn), 16<<10)
 	var head [frameHeader]byte
 	for {
 		if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -1,0 +1,14 @@
+// Package socket reads and writes a node's connections. On Linux, small amounts on plain TCP go to the kernel without a word to Go's
+// scheduler; everything else takes the way of package net, and the caller cannot tell which it was.
+//
+// The scheduler takes every system call for one that may block. When the process has been idle, if only since the last request, the call
+// wakes the runtime's monitor thread, which then looks every 20 µs whether it has. With single messages in a cluster that thread made
+// four of ten context switches. A call on a non-blocking socket never blocks.
+//
+// Two things keep this safe:
+//
+//   - Such a call cannot be interrupted, and a garbage collection that stops the world waits for it. So it moves maxBytes at most, and is
+//     never made on a file, which can block whatever its flags say.
+//   - The monitor also preempts goroutines. Left asleep, it wakes with the next timer, which in a node is the next tick of a shard. Nothing
+//     is known of the timers of other people's programs, so the client does not use this package.
+package socket

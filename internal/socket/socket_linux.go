@@ -1,0 +1,157 @@
+package socket
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// The most that is moved without the scheduler: some microseconds of copying. Beside more, a wake-up does not count.
+const (
+	maxBytes   = 128 << 10
+	maxBuffers = 16
+)
+
+func small(buffers [][]byte) bool {
+	if len(buffers) > maxBuffers {
+		return false
+	}
+	size := 0
+	for _, b := range buffers {
+		size += len(b)
+	}
+	return size > 0 && size <= maxBytes
+}
+
+// transfer is readv or writev of buffers that are small.
+func transfer(call, fd uintptr, buffers [][]byte) (int, error) {
+	var vectors [maxBuffers]unix.Iovec
+	for i, b := range buffers {
+		vectors[i].Base = unsafe.SliceData(b)
+		vectors[i].SetLen(len(b))
+	}
+	n, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(&vectors[0])), uintptr(len(buffers)))
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}
+
+// Readv is unix.Readv for the descriptor of a non-blocking socket, and no other.
+func Readv(fd uintptr, buffers [][]byte) (int, error) {
+	if !small(buffers) {
+		return unix.Readv(int(fd), buffers)
+	}
+	return transfer(unix.SYS_READV, fd, buffers)
+}
+
+// half is one direction of a connection.
+type half struct {
+	conn net.Conn
+	raw  syscall.RawConn // nil = it is not plain TCP
+
+	// Of the call under way; fields, and a function made once, so that a call allocates nothing.
+	buffers [][]byte
+	n       int
+	err     error
+	attempt func(fd uintptr) (done bool)
+}
+
+func (h *half) init(conn net.Conn, call uintptr) {
+	h.conn = conn
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		h.raw, _ = tcp.SyscallConn() // without it package net does everything
+	}
+	h.attempt = func(fd uintptr) bool {
+		for h.err = unix.EINTR; errors.Is(h.err, unix.EINTR); {
+			h.n, h.err = transfer(call, fd, h.buffers)
+		}
+		return !errors.Is(h.err, unix.EAGAIN)
+	}
+}
+
+// outcome is that of the call, in the words of package net; interrupted is the deadline, or that the connection was closed.
+func (h *half) outcome(op string, interrupted error) (int, error) {
+	h.buffers = nil
+	cause := errors.Unwrap(interrupted)
+	switch {
+	case interrupted == nil && h.err == nil:
+		return h.n, nil
+	case interrupted == nil:
+		cause = os.NewSyscallError(op, h.err)
+	case cause == nil:
+		cause = interrupted
+	}
+	return 0, &net.OpError{Op: op, Net: "tcp", Source: h.conn.LocalAddr(), Addr: h.conn.RemoteAddr(), Err: cause}
+}
+
+type reader struct {
+	half
+	one [1][]byte
+}
+
+// NewReader reads from a connection, for one goroutine at a time.
+func NewReader(conn net.Conn) io.Reader {
+	r := &reader{}
+	r.init(conn, unix.SYS_READV)
+	return r
+}
+
+func (r *reader) Read(b []byte) (int, error) {
+	r.one[0] = b
+	defer clear(r.one[:])
+	if r.raw == nil || !small(r.one[:]) {
+		return r.conn.Read(b)
+	}
+	r.buffers = r.one[:]
+	n, err := r.outcome("read", r.raw.Read(r.attempt))
+	if n == 0 && err == nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Writer writes to a connection.
+type Writer struct{ half }
+
+// NewWriter is for one goroutine at a time, beside which nobody writes to the connection.
+func NewWriter(conn net.Conn) *Writer {
+	w := &Writer{}
+	w.init(conn, unix.SYS_WRITEV)
+	return w
+}
+
+// Write is buffers.WriteTo: it writes all of them or fails, and takes off what it has written.
+func (w *Writer) Write(buffers *net.Buffers) (written int64, err error) {
+	for w.raw != nil && small(*buffers) {
+		w.buffers = *buffers
+		n, err := w.outcome("write", w.raw.Write(w.attempt))
+		if err != nil {
+			return written, err
+		}
+		written += int64(n)
+		if consume(buffers, n); len(*buffers) == 0 {
+			return written, nil
+		}
+	}
+	n, err := buffers.WriteTo(w.conn)
+	return written + n, err
+}
+
+// consume takes n bytes off the front.
+func consume(buffers *net.Buffers, n int) {
+	rest := *buffers
+	for len(rest) > 0 && len(rest[0]) <= n {
+		n -= len(rest[0])
+		rest = rest[1:]
+	}
+	if len(rest) > 0 {
+		rest[0] = rest[0][n:]
+	}
+	*buffers = rest
+}

@@ -1,0 +1,20 @@
+//go:build !linux
+
+package socket
+
+import (
+	"io"
+	"net"
+)
+
+// NewReader reads from a connection.
+func NewReader(conn net.Conn) io.Reader { return conn }
+
+// Writer writes to a connection.
+type Writer struct{ conn net.Conn }
+
+// NewWriter is for one goroutine at a time.
+func NewWriter(conn net.Conn) *Writer { return &Writer{conn} }
+
+// Write is buffers.WriteTo.
+func (w *Writer) Write(buffers *net.Buffers) (int64, error) { return buffers.WriteTo(w.conn) }
