@@ -231,9 +231,11 @@ type damaged struct {
 	stop  context.CancelFunc // of the try under way
 }
 
-// heard notes that there is a leader elsewhere: its log has all that was ever committed.
+// heard notes that there is a leader elsewhere: its log has all that was ever committed. That is worth a try at once.
 func (h *damaged) heard(kind raftpb.MessageType, current bool) {
-	h.led = h.led || current && (kind == raftpb.MsgHeartbeat || kind == raftpb.MsgApp || kind == raftpb.MsgSnap)
+	if !h.led && current && (kind == raftpb.MsgHeartbeat || kind == raftpb.MsgApp || kind == raftpb.MsgSnap) {
+		h.led, h.at = true, 0
+	}
 }
 
 // suspend takes a group out of work until its log is mended. The files stay as they are.
@@ -334,9 +336,11 @@ func (c *mendControl) run(s *shard) {
 			g.log = c.l.log // to be closed with the group
 		}
 	case c.l.log == nil:
-		h.pause = min(max(2*h.pause, repairPauseMin), repairPauseMax)
-		h.at = s.host.cfg.Clock.Mono() + h.pause
-		h.aside = errors.Is(c.err, ErrNoCopy) && h.led
+		// Setting the files aside is the next step, not another try: it has no pause before it, only after it when it has failed.
+		if h.aside = errors.Is(c.err, ErrNoCopy) && h.led; !h.aside {
+			h.pause = min(max(2*h.pause, repairPauseMin), repairPauseMax)
+			h.at = s.host.cfg.Clock.Mono() + h.pause
+		}
 	default:
 		s.damaged = slices.DeleteFunc(s.damaged, func(o *Group) bool { return o == g })
 		g.damaged = nil

@@ -270,6 +270,9 @@ func (c *cluster) unequal() string {
 			if want := uint64(len(c.ledger(id).entries)); g.Status().Applied+1 < want {
 				return n.String() + " lacks entries of group " + id.String()
 			}
+			if g.Log().CheckStart() != nil {
+				return n.String() + " lacks the oldest files of group " + id.String()
+			}
 		}
 	}
 	return ""
