@@ -135,7 +135,7 @@ func (t *Table) Answer(now time.Duration) {
 		}
 		kept := n.awake[:0]
 		for _, g := range n.awake {
-			if g.untold&(1<<n.number) == 0 {
+			if !slices.Contains(g.untold, n) {
 				continue
 			}
 			kept = append(kept, g)
@@ -155,7 +155,7 @@ func (t *Table) Answer(now time.Duration) {
 func (t *Table) answer(now time.Duration, n *node, h *heartbeat) {
 	g := t.groups[h.group]
 	if g != nil {
-		g.untold &^= 1 << n.number // the leader is awake, or this answer says why it should be
+		g.told(n) // the leader is awake, or this answer says why it should be
 	}
 	if h.flags&flagResigned != 0 {
 		return

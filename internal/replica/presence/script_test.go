@@ -369,3 +369,23 @@ func (n *actor) Campaign() bool {
 	n.group.Elected()
 	return true
 }
+
+// A cluster may have 255 nodes. The leader is the last that its follower has heard of.
+func TestFollowerWakesItsLeaderAmongManyNodes(t *testing.T) {
+	s := newScene(t)
+	for id := range uint64(70) {
+		s.nodes = append(s.nodes, &actor{s: s, id: id + 1})
+	}
+	for _, n := range s.nodes {
+		n.start()
+	}
+	leader := s.nodes[69]
+	leader.lead(1)
+	if s.do([]string{"tick", "5"}); !leader.group.Asleep() {
+		t.Fatal("the leader does not sleep")
+	}
+	s.do([]string{"fence", "1"})
+	if s.do([]string{"tick", "2"}); leader.group.Asleep() {
+		t.Error("the leader sleeps on, and counts on the promise of a follower that has stopped")
+	}
+}

@@ -76,12 +76,17 @@ func (g *Group) Wake() {
 		if n.shards != 0 && g.promisedTo == n.id {
 			g.promised = max(g.promised, n.fromShardOf(g.id).heard)
 		}
-		if n.number < 64 && g.untold&(1<<n.number) == 0 {
-			g.untold |= 1 << n.number
+		if !slices.Contains(g.untold, n) {
+			g.untold = append(g.untold, n)
 			n.awake = append(n.awake, g)
 		}
 	}
 	g.replica.Woken()
+}
+
+// told says that a node need not hear any more that the group is awake. The next answer takes it out of node.awake.
+func (g *Group) told(n *node) {
+	g.untold = slices.DeleteFunc(g.untold, func(o *node) bool { return o == n })
 }
 
 // Resign tells the other replicas that this one takes no part any more. While the group sleeps they would not notice: they count

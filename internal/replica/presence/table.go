@@ -69,7 +69,6 @@ func New(now time.Duration, cfg Config) *Table {
 // node is what is known of another node.
 type node struct {
 	id        uint64
-	number    int // in Table.nodes
 	directory [16]byte
 	starts    uint64
 	shards    int  // for partitions; 0 = it was never heard of
@@ -114,7 +113,7 @@ func (t *Table) node(id uint64) *node {
 			return n
 		}
 	}
-	n := &node{id: id, number: len(t.nodes)}
+	n := &node{id: id}
 	t.nodes = append(t.nodes, n)
 	n.setShards(t, 0)
 	return n
@@ -171,7 +170,7 @@ func (t *Table) Connected(now time.Duration, p Peer) {
 	// What it promised and what it was told went with the process. Nobody leads with it any more, and where this node
 	// leads, it has to learn what is committed.
 	for _, g := range n.awake {
-		g.untold &^= 1 << n.number
+		g.told(n)
 	}
 	n.awake = nil
 	for _, g := range t.sharedWith(n) {
