@@ -131,13 +131,12 @@ type Status struct {
 
 // Progress is what a leader knows of one replica of its group.
 type Progress struct {
-	Node    uint64
-	Match   uint64 // newest index known to be in that replica's log
-	Next    uint64 // next index to send
-	Active  bool   // heard of within the last election timeout
-	Learner bool
-	Suspect bool   // it has no vote, so it cannot lead
-	State   string // probe, replicate, snapshot
+	Node        uint64
+	Match       uint64 // newest index known to be in that replica's log
+	Active      bool   // heard of within the last election timeout
+	Learner     bool
+	Suspect     bool // it has no vote, so it cannot lead
+	Replicating bool // it is sent entries as they come: neither probed for the end of its log, nor filled by copying
 }
 
 // Message is one raft message of a group between two nodes. It is shared with raft's own memory: nobody may change it.

@@ -204,7 +204,7 @@ func (g *Group) mendOffered(first uint64) bool {
 	_, _ = g.attempt(segs[at].File) // which logs what comes of it
 	if to := g.bestTransferee(); to != 0 && g.rotten == first {
 		g.logger().Error("a segment cannot be copied from here, another node is to lead: check this node's disk", "file", segs[at].File)
-		(&transferControl{g: g, to: to, done: make(chan error, 1)}).run(g.shard) // else with the next try
+		g.planTransfer(to, make(chan error, 1)) // else with the next try
 	}
 	g.rotten = first
 	return true

@@ -285,10 +285,10 @@ type installed struct {
 func (i *installed) run(s *shard) {
 	i.g.refill = nil
 	s.touch(i.g)
-	i.g.guard(i.adopt)
+	i.g.guard(func(g *Group) { g.goOnFromCopy(i) })
 }
 
-func (i *installed) adopt(g *Group) {
+func (g *Group) goOnFromCopy(i *installed) {
 	if i.err != nil {
 		g.fence(i.err)
 		return

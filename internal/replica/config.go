@@ -15,6 +15,15 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
+const (
+	// maxEntryBytes bounds the data of one entry: the largest body of a frame, and its header.
+	maxEntryBytes = 64<<20 + 256
+	// maxShardRequests bounds the requests of a shard that are submitted and have no outcome yet.
+	maxShardRequests = 1 << 16
+	// maxCopies bounds the groups that a node offers for copying at a time, the ones that it fills, and the questions that it answers.
+	maxCopies = 8
+)
+
 // Config is the configuration of a Host. Fields without a word on zero must be set.
 type Config struct {
 	FS        vfs.FS
@@ -29,7 +38,7 @@ type Config struct {
 	Bulk      Bulk          // nil = the Transport, if it is one; else replicas cannot be filled by copying
 	Keys      *segment.Keys // of encrypted batches, for who reads the logs; nil = none
 
-	// Memory has the accounts from which the bounds below come that are not given. nil = those of a node of its own.
+	// Memory has the accounts from which the bounds in bytes come that are not given below. nil = those of a node of its own.
 	Memory *memory.Accounts
 
 	Shards        int           // of partitions, besides the one of the metadata; 0 = GOMAXPROCS
@@ -40,24 +49,13 @@ type Config struct {
 	// MaxOpenFiles bounds the open segment files of the node. A file with bytes that were not flushed is open: with more
 	// such files at a time each one more costs a flush, unless the file system can be flushed as a whole. 0 = 1024.
 	MaxOpenFiles int
-	// IndexBytes bounds the sparse indexes of sealed segments in memory. 0 = memory.Indexes.
-	IndexBytes int64
 
-	// MaxEntryBytes bounds the data of one entry. 0 = 64 MiB + 256.
-	MaxEntryBytes int
 	// MaxGroupBytes bounds the requests of one group that are submitted and have no outcome yet. Above it Submit waits; a
-	// larger request is let in while half of it is free. 0 = an eighth of MaxShardBytes.
+	// larger request is let in while half of it is free. 0 = an eighth of the shard's part of memory.Queues.
 	MaxGroupBytes int64
-	// MaxShardBytes bounds the same for all groups of a shard. 0 = its part of memory.Queues.
-	MaxShardBytes int64
-	// MaxShardRequests bounds their number. 0 = 65536.
-	MaxShardRequests int
 	// MaxUncommittedBytes is raft's bound of a leader's entries that are not committed, above which it refuses proposals;
 	// with MaxGroupBytes below it, only entries that nobody waits for any more can reach it. 0 = MaxGroupBytes and one entry.
 	MaxUncommittedBytes int64
-	// MaxPeerBytes bounds the messages of other nodes that wait in a shard's inbox; more are dropped, which raft allows.
-	// 0 = its part of memory.Inbox.
-	MaxPeerBytes int64
 
 	// BallastBytes is what a file in Dir keeps occupied, to be given back when the disk is full, so that what is in
 	// raft's hands and what keeps a group alive can still be written. 0 = 64 MiB, but never more than an eighth of the
@@ -73,9 +71,6 @@ type Config struct {
 	// VotesBytes is the size from which the log of votes is rewritten, provided that at least half of it is dead. 0 = 1 MiB.
 	VotesBytes int64
 
-	// Transfers bounds the groups that this node offers for copying at a time, the ones that it fills, and the questions
-	// that it answers. 0 = 8.
-	Transfers int
 	// TransferDeadline is how long an offer keeps the log from being deleted; a copy that is not done then goes on with a
 	// new offer. 0 = 10 min.
 	TransferDeadline time.Duration
@@ -106,15 +101,9 @@ func (c *Config) setDefaults() error {
 	}
 	setDefault(&c.CacheBytes, c.Memory[memory.Cache].Part)
 	setDefault(&c.MaxOpenFiles, 1024)
-	setDefault(&c.IndexBytes, c.Memory[memory.Indexes].Part)
-	setDefault(&c.MaxEntryBytes, 64<<20+256)
-	setDefault(&c.MaxShardBytes, c.Memory[memory.Queues].Part)
-	setDefault(&c.MaxGroupBytes, c.MaxShardBytes/8)
-	setDefault(&c.MaxShardRequests, 1<<16)
-	setDefault(&c.MaxUncommittedBytes, c.MaxGroupBytes+int64(c.MaxEntryBytes))
-	setDefault(&c.MaxPeerBytes, c.Memory[memory.Inbox].Part)
+	setDefault(&c.MaxGroupBytes, c.Memory[memory.Queues].Part/8)
+	setDefault(&c.MaxUncommittedBytes, c.MaxGroupBytes+maxEntryBytes)
 	setDefault(&c.CheckpointBytes, 64<<20)
-	setDefault(&c.Transfers, 8)
 	setDefault(&c.TransferDeadline, 10*time.Minute)
 	if c.Bulk == nil {
 		c.Bulk, _ = c.Transport.(Bulk)

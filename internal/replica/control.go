@@ -102,12 +102,16 @@ type unreachableControl struct{ node uint64 }
 
 func (c *unreachableControl) run(s *shard) {
 	for _, g := range s.groups {
-		if g.gone() || g.rn == nil || g.state != raft.StateLeader || g.presence.Asleep() {
-			continue // what sleeps has nothing under way
-		}
-		g.rn.ReportUnreachable(c.node)
-		s.touch(g)
+		g.unreachable(c.node)
 	}
+}
+
+func (g *Group) unreachable(node uint64) {
+	if g.gone() || g.rn == nil || g.state != raft.StateLeader || g.presence.Asleep() {
+		return // what sleeps has nothing under way
+	}
+	g.rn.ReportUnreachable(node)
+	g.shard.touch(g)
 }
 
 // readWait is a caller of VerifyLeader.
@@ -118,23 +122,26 @@ type readWait struct {
 	index uint64     // that has to be applied; 0 = not known yet
 }
 
-func (w *readWait) run(s *shard) {
-	g := w.g
-	if g.gone() || !g.admits || s.host.leaving.Load() {
+func (w *readWait) run(*shard) { w.g.askQuorum(w) }
+
+// askQuorum has raft prove the leadership by a round of heartbeats, where there is no lease.
+func (g *Group) askQuorum(w *readWait) {
+	if g.gone() || !g.admits || g.host.leaving.Load() {
 		w.done <- ErrNotLeader
 		return
 	}
-	// All that arrive in one turn share one request: the first of them makes it.
 	if g.rn == nil {
 		w.done <- nil
 		return
 	}
 	g.presence.Wake()
+	// All that arrive before it leaves share one request. One that has left proves nothing to a later caller: another node may have been
+	// elected between its answers and the call.
 	if !g.readFresh {
 		g.readSeq++
 		g.readFresh = true
 		g.rn.ReadIndex(le.AppendUint64(nil, g.readSeq))
-		s.touch(g)
+		g.shard.touch(g)
 	}
 	w.seq = g.readSeq
 	g.reads = append(g.reads, w)
@@ -181,24 +188,23 @@ type progressControl struct {
 	done chan []Progress // capacity 1
 }
 
-func (c *progressControl) run(*shard) {
-	g := c.g
+func (c *progressControl) run(*shard) { c.done <- c.g.progress() }
+
+// progress is nil when this node does not lead.
+func (g *Group) progress() []Progress {
 	if g.gone() || g.state != raft.StateLeader {
-		c.done <- nil
-		return
+		return nil
 	}
-	ps := []Progress{}
 	if g.rn == nil {
-		last := g.last.Load()
-		c.done <- append(ps, Progress{Node: g.host.cfg.NodeID, Match: last, Next: last + 1, Active: true, State: tracker.StateReplicate.String()})
-		return
+		return []Progress{{Node: g.host.cfg.NodeID, Match: g.last.Load(), Active: true, Replicating: true}}
 	}
+	var ps []Progress
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
 		ps = append(ps, Progress{
-			Node: id, Match: pr.Match, Next: pr.Next, Active: pr.RecentActive,
-			Learner: typ == raft.ProgressTypeLearner, Suspect: g.doubted(id), State: pr.State.String(),
+			Node: id, Match: pr.Match, Active: pr.RecentActive, Replicating: pr.State == tracker.StateReplicate,
+			Learner: typ == raft.ProgressTypeLearner, Suspect: g.doubted(id),
 		})
 	})
 	slices.SortFunc(ps, func(a, b Progress) int { return int(a.Node) - int(b.Node) })
-	c.done <- ps
+	return ps
 }

@@ -23,7 +23,7 @@ var (
 	// ErrStopped says that the group or the host was stopped.
 	ErrStopped = errors.New("replica: stopped")
 
-	// ErrTooLarge says that a request is larger than Config.MaxEntryBytes.
+	// ErrTooLarge says that a request is larger than an entry can be.
 	ErrTooLarge = errors.New("replica: request too large")
 
 	// ErrBusy says that there is no room for the request at the moment; it was not taken (Group.TrySubmit).

@@ -116,5 +116,5 @@ func (c *command) Value() uint64 { return c.value }
 // Replicates reports whether a leader knows where the log of a node ends. It is ready when it knows that of a quorum.
 func (g *Group) Replicates(t testing.TB, node uint64) bool {
 	ps, err := g.Progress(t.Context())
-	return err == nil && ps[node-1].State == "StateReplicate"
+	return err == nil && ps[node-1].Replicating
 }

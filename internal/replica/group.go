@@ -152,8 +152,8 @@ func (g *Group) admissible(r Request) error {
 	if err := g.fenced.Load(); err != nil {
 		return err
 	}
-	if r.Size() > g.host.cfg.MaxEntryBytes {
-		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, r.Size(), g.host.cfg.MaxEntryBytes)
+	if r.Size() > maxEntryBytes {
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, r.Size(), maxEntryBytes)
 	}
 	return nil
 }

@@ -47,31 +47,25 @@ const (
 	leaderlessTicks = 2
 )
 
-func (c *transferControl) run(s *shard) {
-	g := c.g
+func (c *transferControl) run(*shard) { c.g.planTransfer(c.to, c.done) }
+
+// planTransfer wants another replica to lead; done gets the outcome, and must have room for it. Requests go on until beginTransfer.
+func (g *Group) planTransfer(to uint64, done chan error) {
 	switch {
 	case g.gone() || !g.admits:
-		c.done <- ErrNotLeader
-		return
-	case c.to == s.host.cfg.NodeID:
-		c.done <- nil
-		return
+		done <- ErrNotLeader
+	case to == g.host.cfg.NodeID:
+		done <- nil
 	case g.transfer.done != nil:
-		c.done <- fmt.Errorf("%w: a transfer to node %d is under way", ErrBusy, g.transfer.to)
-		return
+		done <- fmt.Errorf("%w: a transfer to node %d is under way", ErrBusy, g.transfer.to)
+	case g.rn == nil || !slices.Contains(g.conf.Voters, to):
+		done <- fmt.Errorf("replica: group %s: node %d is no voter", g.cfg.ID, to)
+	default:
+		g.presence.Wake()
+		g.transfer = transfer{to: to, done: done, since: g.host.cfg.Clock.Mono()}
+		g.ask(to)
+		g.shard.touch(g)
 	}
-	if g.rn == nil {
-		c.done <- fmt.Errorf("replica: group %s: node %d is no voter", g.cfg.ID, c.to)
-		return
-	}
-	if !slices.Contains(g.conf.Voters, c.to) {
-		c.done <- fmt.Errorf("replica: group %s: node %d is no voter", g.cfg.ID, c.to)
-		return
-	}
-	g.presence.Wake()
-	g.transfer = transfer{to: c.to, done: c.done, since: s.host.cfg.Clock.Mono()}
-	g.ask(c.to)
-	s.touch(g)
 }
 
 // beginTransfer begins when the other replica has nearly everything, and may lead.

@@ -90,12 +90,12 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 		return nil, err
 	}
 	h.run = h.dir.Identity().Run
-	h.transfers = transfers{free: h.cfg.Transfers, offers: map[GroupID]*offer{}}
-	h.copySlots, h.bulkSlots = make(slots, h.cfg.Transfers), make(slots, h.cfg.Transfers)
+	h.transfers = transfers{free: maxCopies, offers: map[GroupID]*offer{}}
+	h.copySlots, h.bulkSlots = make(slots, maxCopies), make(slots, maxCopies)
 	h.life, h.die = context.WithCancel(context.WithoutCancel(ctx))
 	h.manual = newBacklog[func()]()
 	h.openOthers()
-	h.handles = segment.NewHandles(h.cfg.MaxOpenFiles, h.cfg.IndexBytes)
+	h.handles = segment.NewHandles(h.cfg.MaxOpenFiles, h.cfg.Memory[memory.Indexes].Part)
 	h.handles.Parallel = h.parallel(flushParallel)
 	if v, err := c.FS.OpenVolume(c.Dir); err == nil { // else files are flushed one by one
 		h.handles.UseVolume(v)

@@ -36,7 +36,6 @@ type inbox struct {
 	memory *memory.Accounts
 
 	maxGroup, maxShard, maxPeer int64
-	maxRequests                 int
 
 	wake chan struct{} // capacity 1: the shard was handed to the loop
 
@@ -54,12 +53,11 @@ type inbox struct {
 
 func newInbox(cfg *Config) *inbox {
 	return &inbox{
-		memory:      cfg.Memory,
-		maxGroup:    cfg.MaxGroupBytes,
-		maxShard:    cfg.MaxShardBytes,
-		maxRequests: cfg.MaxShardRequests,
-		maxPeer:     cfg.MaxPeerBytes,
-		wake:        make(chan struct{}, 1),
+		memory:   cfg.Memory,
+		maxGroup: cfg.MaxGroupBytes,
+		maxShard: cfg.Memory[memory.Queues].Part,
+		maxPeer:  cfg.Memory[memory.Inbox].Part,
+		wake:     make(chan struct{}, 1),
 	}
 }
 
@@ -93,7 +91,7 @@ func (b *inbox) put(ctx context.Context, g *Group, r Request) (run bool, err err
 			}
 			return false, ErrStopped
 		}
-		if memory.Fits(g.pending, size, b.maxGroup) && memory.Fits(b.bytes, size, b.maxShard) && b.requests < b.maxRequests {
+		if memory.Fits(g.pending, size, b.maxGroup) && memory.Fits(b.bytes, size, b.maxShard) && b.requests < maxShardRequests {
 			g.pending += size
 			b.bytes += size
 			b.requests++

@@ -67,7 +67,7 @@ func (g *Group) yield() {
 			g.ask(id) // it may be sound by now
 		}
 	case g.admits:
-		(&transferControl{g: g, to: next, done: make(chan error, 1)}).run(g.shard) // tried again with the next tick
+		g.planTransfer(next, make(chan error, 1)) // tried again with the next tick
 	default:
 		g.rn.TransferLeader(next)
 		g.shard.touch(g)

@@ -293,7 +293,7 @@ func TestNoTransferToSuspect(t *testing.T) {
 	}
 	waitFor(t, "a suspect that has the whole log", func() bool {
 		p := of(victim.id)
-		return p.Suspect && p.State == "StateReplicate" && p.Match == l.g.Status().LastIndex
+		return p.Suspect && p.Replicating && p.Match == l.g.Status().LastIndex
 	})
 	if of(sound.id).Suspect {
 		t.Error("a sound replica is taken for suspect")
