@@ -13,13 +13,14 @@ type Machine struct {
 	FS             vfs.FS
 	Clients, Peers net.Listener
 	Dial           func(ctx context.Context, address string) (net.Conn, error)
-	Workers        int // that start and stop partitions
+	BootID         string // another one after a loss of power
+	Workers        int    // that start and stop partitions
 }
 
 // On has a node run on a machine that is simulated.
 func On(m Machine) Option {
 	return func(o *options) {
-		o.fs, o.clients, o.peers, o.dial, o.workers = m.FS, m.Clients, m.Peers, m.Dial, m.Workers
+		o.fs, o.clients, o.peers, o.dial, o.workers, o.bootID = m.FS, m.Clients, m.Peers, m.Dial, m.Workers, m.BootID
 	}
 }
 

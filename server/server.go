@@ -59,13 +59,14 @@ type options struct {
 	clock clock.Clock
 
 	// For tests: listeners that are there already, so that ports can be free ones, how nodes dial each other, how long requests wait for a
-	// primary, how many partitions start at a time, and the balancer's pace.
+	// primary, how many partitions start at a time, which start of the machine this is, and the balancer's pace.
 	clients, peers, json net.Listener
 	webSocket            net.Listener
 	quic                 net.PacketConn
 	dial                 func(ctx context.Context, address string) (net.Conn, error)
 	hold                 time.Duration
 	workers              int
+	bootID               string
 	hasher               credential.Config
 	release              string
 	balance              func(*cluster.BalancerConfig)
@@ -233,7 +234,8 @@ func (s *Server) open(ctx context.Context, o options) error {
 	process := processMemory()
 	s.memory = memory.New(process, shards+1, len(c.Cluster.Nodes)-1) // the metadata has a shard of its own
 	rc := replica.Config{
-		FS: s.fs, Dir: c.Path, NodeID: s.self, Clock: s.clock, Shards: shards, Logger: s.log, Memory: s.memory, MaxOpenFiles: maxOpenFiles(),
+		BootID: o.bootID,
+		FS:     s.fs, Dir: c.Path, NodeID: s.self, Clock: s.clock, Shards: shards, Logger: s.log, Memory: s.memory, MaxOpenFiles: maxOpenFiles(),
 		Keys: s.keys,
 	}
 	wire.PutU128(rc.ClusterID[:], s.id)

@@ -22,10 +22,11 @@ type ledger struct {
 	messages map[string]*message // by payload
 	seen     map[place]string    // payloads that somebody read
 	next     map[string]uint64   // by consumer and partition: one behind the last message that it got
+	large    map[uint64]int      // by offset: numbers of the messages that the topic trimmed has acknowledged
 }
 
 func newLedger() *ledger {
-	return &ledger{messages: map[string]*message{}, seen: map[place]string{}, next: map[string]uint64{}}
+	return &ledger{messages: map[string]*message{}, seen: map[place]string{}, next: map[string]uint64{}, large: map[uint64]int{}}
 }
 
 type place struct {
@@ -198,6 +199,7 @@ func (w *world) compare() {
 				w.readAll(c, n, t.name, p, logs[i])
 			}
 		}
+		w.compareTrimmed(c, n)
 		w.disconnect(c, "reader")
 	}
 	if w.failed() != "" {

@@ -88,7 +88,14 @@ func (w *world) prepare() bool {
 			return false
 		}
 	}
-	return true
+	err := w.ask("prepare", "to make a topic", func(ctx context.Context) error {
+		_, err := c.EnsureTopic(ctx, stream, trimmed, trimmedConfig)
+		return err
+	})
+	if err != nil {
+		w.fail("the cluster does not begin to work: %v", err)
+	}
+	return err == nil
 }
 
 // addClients starts all that work on the cluster until the run ends them.
@@ -108,6 +115,7 @@ func (w *world) addClients(seed uint64) {
 	add("watcher", 1, (*world).watch)
 	add("maker", 2, (*world).churn)
 	add("visitor", 2, (*world).visit)
+	add("filler", 1, (*world).fill)
 }
 
 // pause waits for a random time. It is false when the clients are to end.

@@ -7,30 +7,49 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// fault is something that goes wrong with a node, for a while. The node is the only one that is hurt meanwhile, unless the fault is the
-// network's.
+// fault is something that goes wrong with a node, for a while.
 type fault struct {
-	name    string
-	weight  int  // how often it comes beside the others
-	network bool // it may strike while a node is hurt
-	strike  func(w *world, rng *rand.Rand, n *node, lasts time.Duration)
+	name   string
+	weight int // how often it comes beside the others
+	hits   target
+	strike func(w *world, rng *rand.Rand, n *node, lasts time.Duration)
 }
 
+// target is what a fault hits.
+type target int
+
+const (
+	machine target = iota // the only one that is hurt meanwhile
+	frail                 // the same, and always that of world.frail
+	links                 // of a node, also while one is hurt
+)
+
 var faults = []fault{
-	{"kill", 3, false, func(w *world, _ *rand.Rand, n *node, lasts time.Duration) {
+	{"kill", 3, machine, func(w *world, _ *rand.Rand, n *node, lasts time.Duration) {
 		n.kill()
 		w.rest(lasts)
 		n.restart()
 	}},
-	{"restart", 2, false, func(w *world, _ *rand.Rand, n *node, lasts time.Duration) {
+	{"power", 2, frail, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+		n.lose(func(disk *vfs.Mem) *vfs.Mem { return disk.CrashClone(rng.Uint64()) })
+		w.rest(lasts)
+		n.restart()
+	}},
+	{"empty directory", 2, frail, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+		n.lose(func(*vfs.Mem) *vfs.Mem { return vfs.NewMem(rng.Uint64()) })
+		w.rest(lasts)
+		n.restart()
+	}},
+	{"restart", 2, machine, func(w *world, _ *rand.Rand, n *node, lasts time.Duration) {
 		n.stop()
 		w.rest(lasts / 4)
 		n.restart()
 	}},
-	{"failed flush", 2, false, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+	{"failed flush", 2, machine, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
 		n.mu.Lock()
 		n.noFlush = dataDir + [...]string{"/streams/", "/metadata/", "/"}[rng.IntN(3)]
 		n.mu.Unlock()
@@ -38,7 +57,7 @@ var faults = []fault{
 		n.kill() // it may be in a bad way, and somebody starts it anew
 		n.restart()
 	}},
-	{"full disk", 2, false, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+	{"full disk", 2, machine, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
 		n.mu.Lock()
 		disk := n.disk
 		n.mu.Unlock()
@@ -46,7 +65,7 @@ var faults = []fault{
 		w.rest(lasts)
 		disk.SetCapacity(0)
 	}},
-	{"slow disk", 2, false, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+	{"slow disk", 2, machine, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
 		n.mu.Lock()
 		n.slow = time.Duration(1 + rng.Int64N(int64(300*time.Millisecond)))
 		n.mu.Unlock()
@@ -55,7 +74,7 @@ var faults = []fault{
 		n.slow = 0
 		n.mu.Unlock()
 	}},
-	{"isolation", 3, true, func(w *world, _ *rand.Rand, n *node, lasts time.Duration) {
+	{"isolation", 3, links, func(w *world, _ *rand.Rand, n *node, lasts time.Duration) {
 		for _, o := range w.nodes {
 			w.cut(n, o, true)
 			w.cut(o, n, true)
@@ -66,13 +85,13 @@ var faults = []fault{
 			w.cut(o, n, false)
 		}
 	}},
-	{"cut", 3, true, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+	{"cut", 3, links, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
 		o := w.nodes[(n.number+1+rng.IntN(len(w.nodes)-1))%len(w.nodes)]
 		w.cut(n, o, true)
 		w.rest(lasts)
 		w.cut(n, o, false)
 	}},
-	{"slow network", 3, true, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
+	{"slow network", 3, links, func(w *world, rng *rand.Rand, n *node, lasts time.Duration) {
 		most := time.Duration(1 + rng.Int64N(int64(200*time.Millisecond)))
 		for _, o := range w.nodes {
 			w.network.slowDown(n.host, o.host, most)
@@ -82,8 +101,8 @@ var faults = []fault{
 			w.network.slowDown(n.host, o.host, 0)
 		}
 	}},
-	{"hang up", 3, true, func(w *world, rng *rand.Rand, n *node, _ time.Duration) { w.network.hangUp(n.host, rng) }},
-	{"transfers", 3, true, func(w *world, rng *rand.Rand, n *node, _ time.Duration) {
+	{"hang up", 3, links, func(w *world, rng *rand.Rand, n *node, _ time.Duration) { w.network.hangUp(n.host, rng) }},
+	{"transfers", 3, links, func(w *world, rng *rand.Rand, n *node, _ time.Duration) {
 		c := w.connect("transfers", client.WithAddresses(n.host+":8090"))
 		defer w.disconnect(c, "transfers")
 		for range 5 {
@@ -140,14 +159,17 @@ func (w *world) trouble(rng *rand.Rand) {
 		}
 		n, lasts := w.nodes[rng.IntN(len(w.nodes))], time.Duration(rng.Int64N(int64(6*time.Second)))
 		own := rand.New(rand.NewPCG(rng.Uint64(), 0))
-		if !f.network && w.hurt.Swap(true) {
+		if f.hits == frail {
+			n = w.frail
+		}
+		if f.hits != links && w.hurt.Swap(true) {
 			continue
 		}
 		w.faults++
 		w.say("fault", "%s of %s, for up to %v", f.name, n.name, lasts.Round(time.Millisecond))
 		under.Go(func() {
 			f.strike(w, own, n, lasts)
-			if !f.network {
+			if f.hits != links {
 				w.hurt.Store(false)
 			}
 			w.tell("fault", "%s of %s is over", f.name, n.name)

@@ -36,6 +36,7 @@ type node struct {
 	mu       sync.Mutex
 	rng      *rand.Rand
 	disk     *vfs.Mem
+	boots    int
 	process  *process // nil = none runs
 	noFlush  string   // the next flush of a file below fails
 	slow     time.Duration
@@ -79,7 +80,7 @@ func (n *node) start() {
 	p := &process{n: n}
 	n.mu.Lock()
 	n.process, n.noFlush, n.slow = p, "", 0
-	set, disk := n.settings, n.disk
+	set, disk, boot := n.settings, n.disk, n.boots
 	n.mu.Unlock()
 	cfg := server.DefaultConfig()
 	cfg.Path, cfg.Root.Default = dataDir, true
@@ -93,7 +94,7 @@ func (n *node) start() {
 	s, err := server.Start(ctx, cfg, server.WithLogger(slog.New(&logger{p: p})), server.WithHasher(credential.Config{Cheap: true}),
 		server.On(server.Machine{
 			FS: vfs.NewFaulty(disk, p.inject), Clients: n.w.network.listen(n.host + ":8090"), Peers: n.w.network.listen(n.host + ":8091"),
-			Workers: set.workers,
+			Workers: set.workers, BootID: fmt.Sprint(boot),
 			Dial: func(ctx context.Context, address string) (net.Conn, error) {
 				if p.dead.Load() {
 					return nil, syscall.ENETDOWN
@@ -151,6 +152,15 @@ func (n *node) kill() {
 	n.mu.Unlock()
 	n.w.network.vanish(n.host)
 	n.w.ghosts.Go(func() { _ = p.server.Close(context.Background()) })
+}
+
+// lose kills the process, and has the machine come up with what is left of its disk.
+func (n *node) lose(left func(*vfs.Mem) *vfs.Mem) {
+	n.kill()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.disk = left(n.disk)
+	n.boots++
 }
 
 // inject is called before everything that the process does to its disk.

@@ -57,6 +57,7 @@ type world struct {
 	ghosts  sync.WaitGroup // of what killed processes leave behind
 	hurt    atomic.Bool    // one node at a time is
 	calm    chan struct{}  // closed when nothing goes wrong any more
+	frail   *node          // the only one that loses what is on its disk: replicated promises no more
 	faults  int
 	acks    atomic.Int64
 	passed  atomic.Int64 // virtual time
@@ -138,6 +139,7 @@ func (w *world) run(seed uint64) {
 	defer end()
 	go w.count(over)
 	w.addNodes(seed)
+	w.frail = w.nodes[seed%uint64(len(w.nodes))]
 	for _, n := range w.nodes {
 		n.start()
 	}

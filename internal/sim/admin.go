@@ -78,13 +78,13 @@ func (a *admin) administer() {
 		a.govern()
 	case w.chance(3) && len(t.groups) < manyPartitions:
 		a.do(&wire.CreatePartitions{Stream: wire.Name(a.stream), Topic: wire.Name(t.name), PartitionsCount: 1},
-			func(r answer) { a.changed(t, r) })
+			func(r answer) { a.changed(t, len(t.groups)+1, r) })
 	case w.chance(2) && len(t.groups) > 1:
 		last := len(t.groups) - 1
 		a.c.ledger(t.groups[last]).deleted = true
 		t.groups = t.groups[:last]
 		a.do(&wire.DeletePartitions{Stream: wire.Name(a.stream), Topic: wire.Name(t.name), PartitionsCount: 1},
-			func(r answer) { a.changed(t, r) })
+			func(r answer) { a.changed(t, last, r) })
 	default:
 		a.remove(t, a.rest)
 	}
@@ -140,16 +140,19 @@ func (a *admin) create() {
 	}
 	a.do(c, func(answer) {
 		a.do(&wire.CreateConsumerGroup{Stream: wire.Name(a.stream), Topic: wire.Name(t.name), Name: groupName},
-			func(r answer) { a.changed(t, r) })
+			func(r answer) { a.changed(t, int(c.PartitionsCount), r) })
 	})
 }
 
-// changed notes the partitions of a topic, as the node that answered has them.
-func (a *admin) changed(t *topic, r answer) {
+// changed notes the partitions of a topic, as the node that answered has them: as many as were asked for, however often that was.
+func (a *admin) changed(t *topic, partitions int, r answer) {
 	_, now := r.as.Topic(wire.Name(a.stream), wire.Name(t.name))
 	if now == nil {
 		a.c.w.fail("topic %s of %s is not there after it was changed", t.name, a.stream)
 		return
+	}
+	if len(now.Partitions) != partitions {
+		a.c.w.fail("topic %s of %s has %d partitions in place of %d", t.name, a.stream, len(now.Partitions), partitions)
 	}
 	t.stream, t.id, t.groups = now.Stream, now.ID, t.groups[:0]
 	for _, p := range now.Partitions {

@@ -126,7 +126,7 @@ func (c *cluster) settle() {
 		end()
 	}
 	for _, n := range c.nodes {
-		n.disk.changes, n.disk.noFlush = 0, ""
+		n.disk.changes, n.disk.noFlush, n.disk.fails = 0, "", 0
 	}
 	for _, n := range c.nodes {
 		n.restart()

@@ -146,8 +146,8 @@ func (q *consumer) store(op partition.WriteOp, offset uint64) {
 			done(a)
 		})
 	}, func(a answer) {
-		q.c.acks++
 		if a.code == 0 {
+			q.c.acks++
 			q.stored[group] = position{op == partition.StoreOffset, offset, a.generation, a.generation != generation, since}
 		}
 		q.writes = 0

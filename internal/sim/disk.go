@@ -19,8 +19,9 @@ type disk struct {
 
 	changes int // operations until the node dies in the middle of one, 0 = it does not
 	dies    func()
-	dead    bool   // the process has ended: nothing reaches the disk any more
-	noFlush string // a flush of a file below fails, once
+	dead    bool       // the process has ended: nothing reaches the disk any more
+	noFlush string     // a flush of a file below fails, once
+	fails   vfs.OpKind // the next operation of this kind does, 0 = none
 	full    bool
 	// crowded is a full disk that has no room for another name in the directory of the node either. That shows when the first one is
 	// flushed; from then on (shut) nothing new can be made there.
@@ -33,7 +34,7 @@ var errDead = syscall.ESHUTDOWN
 
 // mount is for a new process.
 func (d *disk) mount() {
-	d.dead, d.changes, d.noFlush = false, 0, ""
+	d.dead, d.changes, d.noFlush, d.fails = false, 0, "", 0
 	d.old = d.mem.KillClone()
 	d.fs = vfs.NewFaulty(d.mem, d.inject)
 }
@@ -41,6 +42,11 @@ func (d *disk) mount() {
 func (d *disk) inject(op vfs.Op) error {
 	if d.dead {
 		return errDead
+	}
+	if op.Kind == d.fails {
+		d.w.say("disk", "%s of %s fails", op.Kind, op.Name)
+		d.fails = 0
+		return syscall.EIO
 	}
 	if !op.Kind.Changes() {
 		return nil

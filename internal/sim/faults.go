@@ -8,7 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// fault is something that goes wrong with a node, and is over after a while. It reports false when it cannot be at the moment.
+// fault is something that goes wrong with a node that runs, and is over after a while. strike reports false when it cannot be at the moment.
 type fault struct {
 	name   string
 	weight int
@@ -73,6 +73,11 @@ var faults = []fault{
 		}
 		return true
 	}},
+	{"disk error", 3, func(n *node) bool {
+		kinds := []vfs.OpKind{vfs.OpRead, vfs.OpWrite, vfs.OpOpen, vfs.OpCreate, vfs.OpRename, vfs.OpRemove, vfs.OpList}
+		n.disk.fails = kinds[n.w.rng.IntN(len(kinds))]
+		return true
+	}},
 	{"full disk", 3, func(n *node) bool {
 		n.say("its disk is full")
 		n.disk.fill(n.w.rng.IntN(100 << 10))
@@ -98,10 +103,51 @@ var faults = []fault{
 		}
 		n.say("is cut off")
 		n.isolate(true)
+		if n.w.chance(2) {
+			// The others write less than it does alone, so that its log is the longer one.
+			n.w.after(n.w.between(300*time.Millisecond, time.Second), func() { n.c.rest = n.w.now + 6*time.Second })
+		}
 		n.lasts(8*time.Second, func() {
 			n.disk.writeBack(dataDir)
 			n.isolate(false)
 			n.w.after(n.w.between(200*time.Millisecond, 800*time.Millisecond), n.relapse)
+		})
+		return true
+	}},
+	{"outage", 2, func(n *node) bool {
+		// For longer than a group may be without a leader: the others cannot wait for it.
+		over := n.w.between(leaderWithin+2*time.Second, 2*leaderWithin)
+		if n.w.chance(2) {
+			n.died("and stays away")
+			n.w.after(over, n.restart)
+			return true
+		}
+		n.pause(true)
+		n.until(over, func() { n.pause(false) })
+		return true
+	}},
+	{"last witness", 2, func(n *node) bool {
+		// A leader commits with just enough followers. One of them loses its power, and the leader goes: those who were left out are a
+		// majority with the one who may have forgotten.
+		if len(n.led()) == 0 {
+			return false
+		}
+		others := slices.DeleteFunc(slices.Clone(n.c.nodes), func(o *node) bool { return o == n })
+		n.w.rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+		witness, out := others[0], others[1:1+len(others)/2]
+		for _, o := range out {
+			o.isolate(true)
+		}
+		n.until(n.w.between(200*time.Millisecond, 800*time.Millisecond), func() {
+			for _, o := range out {
+				o.isolate(false)
+			}
+			if !n.c.calm && witness.up() && (n.c.persisted || witness.mayLose()) {
+				witness.cutPower()
+				n.died("at the same moment")
+				n.w.after(n.w.between(0, time.Second), witness.restart)
+				n.w.after(n.w.between(3*time.Second, 6*time.Second), n.restart)
+			}
 		})
 		return true
 	}},
@@ -136,12 +182,14 @@ var faults = []fault{
 		return true
 	}},
 	{"hang up", 3, func(n *node) bool {
+		hit := false
 		for _, k := range n.c.conns {
-			if k.n == n && n.w.chance(2) {
+			if k.n == n && !k.over && n.w.chance(2) {
 				k.lose()
+				hit = true
 			}
 		}
-		return true
+		return hit
 	}},
 	{"bit rot", 2, func(n *node) bool {
 		groups := n.groups()

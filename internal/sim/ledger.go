@@ -107,7 +107,7 @@ func (m *watched) Apply(e segment.Entry, rs []replica.Request) error {
 	err := m.Machine.Apply(e, rs)
 	if p, ok := m.Machine.(*partition.Replica); ok && !segment.IsData(e.Data) {
 		if generation := p.Stats().Generation; generation > l.now().generation {
-			l.w.tell(m.n.String(), "group %s: applies the first to a purge, index %d of term %d", l.id, e.Index, e.Term)
+			l.w.tell(m.n.String(), "group %s: is the first to apply a purge, index %d of term %d", l.id, e.Index, e.Term)
 			l.eras = append(l.eras, &era{generation: generation})
 		}
 	}
@@ -173,7 +173,7 @@ func (l *ledger) applied(n *node, e segment.Entry) {
 		return
 	}
 	b := wire.Batch(e.Data)
-	l.w.tell(n.String(), "group %s: applies the first to, index %d of term %d, offset %d", l.id, e.Index, e.Term, b.BaseOffset())
+	l.w.tell(n.String(), "group %s: is the first to apply index %d of term %d, offset %d", l.id, e.Index, e.Term, b.BaseOffset())
 	if base, next := b.BaseOffset(), len(l.now().marks); base != uint64(next) {
 		l.undead = l.undead || l.deleted // the entry that was there before may have been one without messages
 		l.fail("group %s: the entry at index %d has offset %d, the next one is %d", l.id, e.Index, base, next)

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"math"
 	"net"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -193,10 +195,14 @@ func (p *pipe) lose() {
 	})
 }
 
-// straggles reports whether a message may come late, out of order, or twice: those of raft that copy the log. Control frames
-// and what the replicas tell each other beside raft rely on their order.
+// straggles reports whether a message may come late, out of order, or twice: those of raft that copy the log, and those of
+// elections. Control frames, transfers and what the replicas tell each other beside raft rely on the order of their link.
 func straggles(m *raftpb.Message) bool {
-	return (m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgAppResp) && m.Context == nil
+	switch m.GetType() {
+	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgVote, raftpb.MsgVoteResp:
+		return m.Context == nil
+	}
+	return false
 }
 
 // copied is the message that the other side decodes. It shares what neither changes.
@@ -226,7 +232,10 @@ func (t port) DialBulk(_ context.Context, to uint64) (net.Conn, error) {
 	if p == nil || p.cut || p.back().cut || !p.to.up() || p.to.paused {
 		return nil, errors.New("no connection")
 	}
-	c := &bulkConn{}
+	c := &bulkConn{left: math.MaxInt}
+	if w := t.n.w; !t.n.c.calm && w.chance(8) {
+		c.left = w.rng.IntN(2 * int(t.n.c.segment))
+	}
 	host, from := p.to.host, t.n.id
 	c.serve, c.stop = iter.Pull(func(yield func(struct{}) bool) {
 		host.ServeBulk(context.Background(), from, &bulkServer{c: c, yield: yield})
@@ -237,15 +246,21 @@ func (t port) DialBulk(_ context.Context, to uint64) (net.Conn, error) {
 // bulkConn is the dialler's end of a connection for copying.
 type bulkConn struct {
 	there, back []byte
+	left        int // bytes that arrive before it breaks
 	serve       func() (struct{}, bool)
 	stop        func()
 }
 
 func (c *bulkConn) Read(b []byte) (int, error) {
+	if c.left == 0 {
+		return 0, syscall.ECONNRESET
+	}
 	if len(c.back) == 0 {
 		c.serve()
 	}
-	return take(b, &c.back)
+	n, err := take(b[:min(len(b), c.left)], &c.back)
+	c.left -= n
+	return n, err
 }
 
 func (c *bulkConn) Write(b []byte) (int, error) {

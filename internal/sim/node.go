@@ -364,16 +364,17 @@ func (n *node) beside(file string) {
 	}
 }
 
-// giveAway hands over some of the groups that this node leads.
+// giveAway hands over some of the groups that this node leads, and reports whether that was any.
 func (n *node) giveAway() bool {
-	led := n.led()
-	for _, g := range led {
+	tried := false
+	for _, g := range n.led() {
 		if n.w.chance(2) {
 			transfer(g, n.c.other(n))
+			tried = true
 		}
 	}
 	n.stir()
-	return len(led) > 0
+	return tried
 }
 
 // transfer asks for a leadership to be handed over, and does not wait.

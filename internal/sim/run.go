@@ -61,7 +61,7 @@ const (
 	trouble  = 60 * time.Second
 	troubles = 5
 	requests = 5000
-	// endless is when it ends all the same: what keeps the clients from their work is found then.
+	// endless is when it fails instead: something keeps the clients from their work.
 	endless = 10 * trouble
 	// recovery is how long a cluster may take, once nothing goes wrong any more, until everything is answered.
 	recovery = 30 * time.Second
@@ -107,7 +107,10 @@ func (c *cluster) run() {
 	c.trouble()
 	c.watch()
 	w.run(trouble)
-	for w.failure == "" && (c.faults < troubles || c.acks < requests) && w.now < endless {
+	for w.failure == "" && (c.faults < troubles || c.acks < requests) {
+		if w.now >= endless {
+			w.fail("after %v there were only %d faults and %d answered requests", endless, c.faults, c.acks)
+		}
 		w.run(w.now + time.Second)
 	}
 	c.settle()

@@ -96,7 +96,9 @@ func (w *world) run(until time.Duration) {
 		w.now = e.at
 		e.do()
 	}
-	w.now = max(w.now, until)
+	if w.failure == "" {
+		w.now = max(w.now, until)
+	}
 }
 
 // between is a random time.
@@ -109,6 +111,9 @@ func (w *world) chance(n int) bool { return w.rng.IntN(n) == 0 }
 
 // say adds a line to the trace.
 func (w *world) say(who, format string, args ...any) {
+	if w.failure != "" {
+		return // which stays the last line
+	}
 	line := fmt.Sprintf("%10.6f  %-9s %s", w.now.Seconds(), who, fmt.Sprintf(format, args...))
 	w.note(xxh3.HashString(line))
 	w.lines = append(w.lines, line)
@@ -116,7 +121,7 @@ func (w *world) say(who, format string, args ...any) {
 
 // tell adds a line that a trace has only with detail.
 func (w *world) tell(who, format string, args ...any) {
-	if w.detail {
+	if w.detail && w.failure == "" {
 		w.lines = append(w.lines, fmt.Sprintf("%10.6f  %-9s %s", w.now.Seconds(), who, fmt.Sprintf(format, args...)))
 	}
 }
@@ -126,9 +131,9 @@ func (w *world) note(x uint64) { w.sum = (w.sum^x)*0x9e3779b97f4a7c15 + uint64(w
 
 // fail ends the run with what must not be.
 func (w *world) fail(format string, args ...any) {
-	if w.failure != "" {
-		return
+	if w.failure == "" {
+		failure := fmt.Sprintf(format, args...)
+		w.say("FAILURE", "%s", failure)
+		w.failure = failure
 	}
-	w.failure = fmt.Sprintf(format, args...)
-	w.say("FAILURE", "%s", w.failure)
 }
