@@ -96,6 +96,7 @@ func (t *transfers) checkpoint(id GroupID, index uint64) []byte {
 // snapshot is raft's Storage.Snapshot.
 func (g *Group) snapshot() (*raftpb.Snapshot, error) {
 	if o := g.offer; o != nil {
+		// An offer is of use only while the log has what follows it.
 		if o.man.index+1 >= g.log.FirstIndex() {
 			return o.snap, nil
 		}
@@ -120,6 +121,7 @@ func (g *Group) prepare() {
 		return
 	}
 	g.offering = true
+	// Pinned before the checkpoint is read, or the segments that it needs could go in between.
 	g.toKeeper(keeperTask{g: g, offer: &offer{unpin: g.log.Pin()}})
 }
 

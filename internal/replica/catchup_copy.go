@@ -81,6 +81,7 @@ func (g *Group) snapArrived(m *raftpb.Message) {
 			c.m = m
 			return
 		}
+		// Two copies would share a directory: this one begins when the other has ended.
 		c.next = m
 		if !c.complete {
 			c.cancel()
@@ -247,6 +248,7 @@ func (c *copyJob) run(ctx context.Context) error {
 			return err
 		}
 	}
+	// Everything is durable before the shard hears of it: the rename that installs it is the commit point.
 	if err := c.seal(fs, dir); err != nil {
 		return &localError{err}
 	}

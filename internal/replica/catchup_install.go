@@ -84,6 +84,7 @@ func finishInstall(fs vfs.FS, dir string) error {
 			return err
 		}
 	}
+	// Else the next start takes what the leader had trimmed for files that were lost here.
 	if err := segment.MarkStart(fs, dir, man.pieces[0].Generation, man.pieces[0].BaseOffset); err != nil {
 		return err
 	}
@@ -195,6 +196,7 @@ func (g *Group) setAside(cause error) (l loaded, err error) {
 	if err != nil {
 		return l, errors.Join(cause, err)
 	}
+	// The votes are the node's, not in this directory, and stay.
 	return g.load(g.list(), segment.Options{})
 }
 
@@ -202,6 +204,7 @@ func (g *Group) setAside(cause error) (l loaded, err error) {
 // files replaced on another goroutine. Writes that wait for room are given up: the copy is newer, or they come again.
 func (g *Group) tryInstall() {
 	c := g.copy
+	// Opening the files may raise a suspicion, which the end of the old one, on its way to the disk, would end too (see hasLost).
 	if c == nil || !c.complete || g.stopping != nil || g.shard.closing != nil || g.state != raft.StateFollower || !g.quiescent() ||
 		g.contact.clearing || g.jobs.len() > 0 && !g.stalled {
 		return

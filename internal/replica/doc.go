@@ -1,6 +1,6 @@
 // Package replica runs replicated groups: every partition and the metadata are one group each. A group is a raft group on
 // go.etcd.io/raft/v3 whose log is the partition's own segment log; this package knows nothing of what an entry means, the
-// group's Machine does. Raft's words stay inside this package.
+// group's Machine does. Outside of it only those who carry its messages know of raft.
 //
 // # Threads
 //
@@ -10,15 +10,16 @@
 // shard's loop, or a submitter that found the shard idle (Group.TrySubmitHere). Everything a group owns (its raft node, its
 // waiters, its Machine's admission state) belongs to whoever runs the shard; other goroutines post to the inbox or read
 // the atomics behind Group.Status. Besides the shards there are a log writer per shard (for groups that
-// flush before they acknowledge), one writer of terms and votes, a keeper (checkpoints, background flushes) and a reaper
-// (deletion of segments). All of them are started by Open and have ended when Close returns.
+// flush before they acknowledge), one writer of terms and votes, one of suspicions, one that has the system begin to write to the device,
+// a keeper (checkpoints, background flushes) and a reaper (deletion of segments). Open starts these; a copy or a repair has a goroutine
+// while it lasts. All have ended when Close returns.
 //
 // # A turn
 //
-// A turn takes the inbox, and then alternates between two halves until nothing is left: every group that has work steps
-// its messages, admits its requests, makes one proposal of them and collects what raft wants done; then the messages to
-// other nodes leave, and the writes are done, while the followers do theirs. The end of a write is stepped into raft and
-// makes the next round. Votes of all groups of a turn go to the votes writer together.
+// A turn is rounds until the inbox is empty. A round takes it, and alternates between two halves until nothing is left: every group
+// that has work steps its messages, admits its requests, makes one proposal of them and collects what raft wants done; then the messages
+// to other nodes leave, and the writes are done, while the followers do theirs. The end of a write is stepped into raft, which is work for
+// the first half again. Votes of all groups of a round go to the votes writer together.
 //
 // A group whose only voter is this node uses raft to become leader and for nothing else, see solo.go.
 //
@@ -30,13 +31,15 @@
 // Messages of groups go through Config.Transport, and what arrives is given to Host.Step. A Transport that is also a
 // Controls carries frames between shards: all heartbeats of a tick in one, which is a ping too. Package presence makes of them
 // who is alive, which groups sleep, who may answer reads without asking, and who asks for votes when a leader is gone; presence.go
-// joins the groups to it. Rules for campaigning are in presence/campaign.go; how leadership is handed on is in handover.go.
+// joins the groups to it. Who answers a ping promises to stay out of elections for a while, and the promises of a quorum are the leader's
+// lease; presence/doc.go tells why that makes a sleeping group safe. Rules for campaigning are in presence/campaign.go; how leadership is
+// handed on is in handover.go.
 //
 // A replica that needs more of the log than is kept is filled by copying a checkpoint and segments (catchup.go: the offer,
 // catchup_copy.go: the copy, catchup_install.go: how it takes the place of the files). Damage in a log is mended in place
 // with the bytes of others (repair.go). One that may have lost what it acknowledged is suspect and has no vote until it has
 // everything again (suspect.go); package nodedir finds out at the start whether that may be, for instance because the
-// machine lost power: it has been started anew without an orderly stop before.
+// machine lost power: the system has booted anew, and the node had not stopped in order. A process that is killed loses nothing.
 //
 // What raft's library must not be given by a peer is kept away from it in guard.go.
 //
@@ -58,7 +61,8 @@
 //   - A leader sleeps only when every replica has answered that it sleeps. One that has woken since says so with its next answer.
 //   - Who sleeps hears of whatever ends what it relies on: followers that their leader does not lead any more, a leader that a
 //     follower does not follow.
-//   - A group without work has no heartbeat, no timer and no goroutine; its Machine is ticked now and then, in turn with the others.
+//   - A group without work has no timer and no goroutine, and no heartbeat while all its nodes are up; its Machine is ticked now and
+//     then, in turn with the others.
 //   - A suspect replica gives no vote, except when all voters have answered, none knows a leader, and the longest log is
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only
 //     when its files are in place.

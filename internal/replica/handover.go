@@ -81,6 +81,7 @@ func (g *Group) beginTransfer() {
 	})
 	if t.begun {
 		t.since = g.host.cfg.Clock.Mono()
+		// The other replica will ask for votes whatever was promised, and may lead before this one hears of it.
 		g.presence.TransferBegun()
 	}
 }
@@ -132,6 +133,7 @@ func (g *Group) cancelTransfer(to uint64) {
 		return
 	}
 	if g.transfer.stepped {
+		// A transfer to itself is how raft gives one up.
 		g.rn.TransferLeader(g.host.cfg.NodeID)
 		g.presence.TransferFailed(g.host.cfg.Clock.Mono(), to)
 	}
@@ -355,6 +357,7 @@ func (leaveControl) run(s *shard) {
 			s.touch(g)
 		}
 	}
+	// The goodbye frees the others of their promises, so every shard has to have ended its leases before.
 	if s.host.left.Add(1) < int64(len(s.host.shards)) {
 		return
 	}

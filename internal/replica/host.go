@@ -327,6 +327,7 @@ func (g *Group) adopt(l loaded) error {
 		}
 		g.vote = nodedir.Vote{Term: max(l.lastTerm, l.term)}
 	}
+	// The commit index is not stored. What is behind the checkpoint is applied again when a leader has said how far that goes.
 	commit := max(l.index, l.log.FirstIndex()-1)
 	start := g.vote
 	if err := g.newRaft(commit); err != nil {
@@ -350,20 +351,23 @@ func (g *Group) newRaft(commit uint64) (err error) {
 	g.store.start = &raftpb.HardState{Term: &start.Term, Vote: &start.For, Commit: &commit}
 	cfg := &g.host.cfg
 	g.rn, err = raft.NewRawNode(&raft.Config{
-		ID:                        cfg.NodeID,
-		ElectionTick:              cfg.ElectionTicks,
-		HeartbeatTick:             1,
-		Storage:                   &g.store,
-		Applied:                   commit,
+		ID:            cfg.NodeID,
+		ElectionTick:  cfg.ElectionTicks,
+		HeartbeatTick: 1,
+		Storage:       &g.store,
+		Applied:       commit,
+		// A leader sends while it writes, and raft counts a write only when it is told that it is done (store.go).
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxSizePerMsg,
 		MaxCommittedSizePerReady:  maxApplyBytes,
 		MaxUncommittedEntriesSize: uint64(cfg.MaxUncommittedBytes),
 		MaxInflightMsgs:           maxInflightMsgs,
 		MaxInflightBytes:          maxInflightBytes,
-		CheckQuorum:               true,
-		PreVote:                   true,
-		Logger:                    &raftLogger{g.shard.log, g.cfg.ID},
+		// A leader that is cut off steps down, and a follower that was does not depose the leader when it is back.
+		CheckQuorum: true,
+		PreVote:     true,
+		Logger:      &raftLogger{g.shard.log, g.cfg.ID},
+		// An entry is made by the leader's Machine, which numbers it and knows duplicates; the broker forwards requests instead.
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
 	})
@@ -619,6 +623,8 @@ func drain[T any](b *backlog[T], round func([]T)) bool {
 // still being written and returns the context's error; the mark is left out then, and when a group is
 // fenced, and the next start recovers.
 func (h *Host) Close(ctx context.Context) error {
+	// The order matters: handing over needs running shards, the shards need the writers to finish, checkpoints need logs that nobody
+	// uses, and the mark says that all of it was done.
 	h.leave(ctx)
 	h.mu.Lock()
 	if h.closed {

@@ -194,6 +194,7 @@ func (b *inbox) enter() bool {
 func (b *inbox) free() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// Who put it in saw the shard busy, and has woken nobody.
 	if b.urgent {
 		return false
 	}

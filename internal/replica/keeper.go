@@ -90,6 +90,7 @@ func (t keeperTask) run() {
 }
 
 func (t *keeperTask) do() error {
+	// The log first: a checkpoint must never be ahead of what is on the disk.
 	if t.flush {
 		if err := t.g.log.SyncFiles(t.g.host.parallel(flushParallel)); err != nil {
 			return err
@@ -129,6 +130,7 @@ func (c *keeperDone) run(s *shard) {
 		err := c.err
 		g.guard(func(g *Group) { g.offered(t.offer, err) })
 	case g.gone():
+	// A flush is not tried again: the system may have dropped what it could not write, and would report success.
 	case errors.Is(c.err, segment.ErrSyncFailed):
 		g.fence(c.err)
 	case c.err != nil:

@@ -55,6 +55,7 @@ func (p *participant) Idle() bool {
 	if !g.admits || g.active || g.stalled || g.host.leaving.Load() || len(g.reads) > 0 || g.waiters.len() > 0 || len(g.in) > 0 {
 		return false
 	}
+	// A follower that lacks something would never get it: raft sends again on the answers to heartbeats only.
 	all := true
 	g.rn.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
 		all = all && pr.Match == last && pr.State == tracker.StateReplicate
@@ -156,6 +157,7 @@ var campaignTransfer = []byte("CampaignTransfer")
 
 // mayVote reports whether a request for a vote may be stepped.
 func (g *Group) mayVote(m *raftpb.Message) bool {
+	// In a transfer the leader itself has sent the candidate, and has given up its lease before.
 	return bytes.Equal(m.GetContext(), campaignTransfer) || !g.presence.Bound(g.host.cfg.Clock.Mono())
 }
 
@@ -166,6 +168,8 @@ func (g *Group) mayCampaign() bool {
 
 // mayTick reports whether raft's election clock may run: it would ask for votes by itself.
 func (g *Group) mayTick() bool {
+	// Promises need no look: the heartbeat that one answers sets raft's timeout back, which is a tick longer. One that only follows keeps
+	// the clock, since it may be the only one alive with the end of the log (newer.go).
 	return (g.solo.Load() || !g.host.leaving.Load()) && !g.presence.LeaderSilent()
 }
 

@@ -260,6 +260,7 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 // mendDue begins what is to be tried now.
 func (s *shard) mendDue(now time.Duration) {
 	for _, g := range s.damaged {
+		// The log is closed and opened again, so nobody else may be using it; for clearing see hasLost.
 		if now >= g.damaged.at && !g.busy() && !g.contact.clearing {
 			g.mend()
 		}

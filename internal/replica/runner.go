@@ -52,6 +52,7 @@ func (g *Group) advance() {
 		g.advanceSolo()
 		return
 	}
+	// A follower sleeps on when it only has requests to refuse.
 	if g.presence.Asleep() && (len(g.msgs) > 0 || len(g.in) > 0 && g.leadTerm != 0) {
 		g.presence.Wake()
 	}
@@ -191,6 +192,7 @@ func (g *Group) propose(more [][]byte) {
 	case g.rn == nil:
 		g.proposeSolo(props)
 	default:
+		// One proposal for all: one write, and one message to each follower. Raft copies the entries, so the slab can be used again.
 		s.proposal.Entries = s.entries
 		err := g.rn.Step(&s.proposal)
 		if err != nil {
@@ -304,6 +306,7 @@ func (g *Group) collect() {
 				if n := len(m.Entries); n > 0 {
 					g.raftLast = m.Entries[n-1].GetIndex()
 				}
+				// Here raft says for the first time which indexes a proposal got.
 				g.bind(m.Entries)
 				g.shard.writes = append(g.shard.writes, storageWork{g: g, m: m})
 			default:
@@ -375,6 +378,7 @@ func (g *Group) lose() {
 		g.admits = false
 		_ = g.machine.Lead(term, false)
 	}
+	// Not ErrNotAdmitted: the next leader may have these entries and commit them, and a client that was refused would send them anew.
 	g.failWaiters(ErrOutcomeUnknown)
 	g.failReads(ErrNotLeader)
 	g.transferEnded(nil)
@@ -480,6 +484,7 @@ func (g *Group) applyTerm(term uint64) bool {
 	if g.leadTerm == 0 || term != g.leadTerm || g.admits {
 		return true
 	}
+	// Not at the election: the Machine would number requests, and look for duplicates, without what earlier leaders have committed.
 	if err := g.machine.Lead(term, true); err != nil {
 		g.fence(fmt.Errorf("lead in term %d: %w", term, err))
 		return false
@@ -559,7 +564,8 @@ func (g *Group) touched() {
 	}
 }
 
-// fence stops the group for good, because what it would do next could be wrong. Its files stay as they are.
+// fence stops the group for good, because what it would do next could be wrong. Its files stay as they are. Damage that other replicas
+// can mend stops it only until then (suspend).
 func (g *Group) fence(cause error) {
 	if g.fenced.Load() != nil || g.damaged != nil {
 		return
@@ -580,6 +586,7 @@ func (g *Group) fence(cause error) {
 	g.logger().Error("a group is fenced", about...)
 	g.fenced.Store(fenced)
 	if g.listed {
+		// Before the role changes, by which Resign tells a leader. Sleeping followers would else count on this node's pings for ever.
 		g.presence.Resign()
 	}
 	g.role.Store(uint32(Fenced))

@@ -205,6 +205,7 @@ func (s *shard) round() bool {
 		s.presence.Tick(s.tickedAt, s.tickedBy)
 	}
 	s.work()
+	// After the work: an answer is a promise, and must not be given by a replica that a message of this round has made follow another.
 	if s.presence.Unanswered() {
 		s.presence.Answer(s.host.cfg.Clock.Mono())
 	}
@@ -284,6 +285,7 @@ func (s *shard) post(g *Group, m *raftpb.Message) {
 		if o.node != to {
 			continue
 		}
+		// Only the last one: what a group says must keep its order.
 		if n := len(o.messages); n > 0 && o.messages[n-1].Group == g.cfg.ID && covers(m, o.messages[n-1].Raft) {
 			o.messages[n-1].Raft = m
 		} else {
@@ -332,6 +334,7 @@ func (s *shard) tick() bool {
 	}
 	n := int(elapsed / s.host.cfg.Tick)
 	if n > maxTicks {
+		// The ticks that were missed are dropped. This node was away, which says nothing of the others.
 		n = maxTicks
 		s.lastTick = now - now%s.host.cfg.Tick
 	} else {

@@ -53,6 +53,7 @@ func (g *Group) proposeSolo(props []waiter) {
 		if giver, ok := props[i].one.(Giver); ok {
 			e.Mem = giver.Give()
 		}
+		// Raft would have copied it: the request gets its memory back below.
 		if e.Mem == nil {
 			e.Data = bytes.Clone(e.Data)
 		}

@@ -62,6 +62,8 @@ func (g *Group) storeNext() {
 		return e.GetType() == raftpb.EntryNormal && isControl(e.Data)
 	})
 	var w *segment.Write
+	// The usual case needs no job. With one before it, this write would overtake it; with a vote, entries would be acknowledged in a term
+	// that a restart does not know.
 	if g.jobs.len() == 0 && !needVote && !flush && g.room(m) {
 		var err error
 		if w, err = g.place(m); err != nil {
@@ -88,6 +90,7 @@ func (g *Group) pump() {
 	s := g.shard
 	for g.started < g.jobs.len() && !g.stalled && !g.gone() {
 		j := *g.jobs.at(g.started)
+		// A vote holds up all behind it: they may be of its term.
 		if j.voting {
 			return
 		}

@@ -14,9 +14,10 @@ import (
 // and one without others cannot do better than go on (weigh). A torn end of the log was cut off when that was opened.
 //
 // A suspect replica neither votes nor campaigns until it has matched the log of a leader up to the leader's last index at their first
-// contact: everything that it ever helped to commit is in there. What it acknowledges meanwhile it really has, so it counts. When its votes
-// may be lost too, it does not even answer a leader before a number of other voters have confirmed that they know of no newer term, and
-// waits for two election timeouts after it has matched: until no election can be under way in which a forgotten vote counts.
+// contact: everything that it ever helped to commit is in there. What it acknowledges meanwhile it really has, so it counts. Votes are
+// flushed, and outlive the power. When they may be lost too, with the directory, it does not even answer a leader before a number of other
+// voters have confirmed that they know of no newer term, and waits for two election timeouts after it has matched: until no election can be
+// under way in which a forgotten vote counts.
 //
 // The leader is told at first contact. It then forgets what it knew of the replica, since raft's progress never goes back
 // (forgetProgress), and says where its log ends.
@@ -144,7 +145,7 @@ func (g *Group) doubt(more nodedir.Suspicion, why string) {
 	}
 }
 
-// stepDown ends the leadership by a newer term.
+// stepDown ends the leadership. Raft has no call for that, but any message of a newer term makes it a follower without a leader.
 func (g *Group) stepDown() {
 	for _, v := range g.conf.Voters {
 		if v != g.host.cfg.NodeID {
@@ -198,6 +199,7 @@ func (g *Group) suspectStep(m *raftpb.Message) bool {
 		return c.winner == g.host.cfg.NodeID
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if m.GetTerm() < g.term.Load() {
+			// Raft would tell the sender of the newer term. One that has lost its votes says nothing before a leader was confirmed.
 			return g.suspicion&nodedir.VotesLost == 0
 		}
 		if c.leader != m.GetFrom() || c.term != m.GetTerm() {
@@ -244,6 +246,7 @@ func (g *Group) suspectSends(m *raftpb.Message) bool {
 			g.granted = nodedir.Vote{Term: m.GetTerm(), For: c.winner}
 		}
 	case raftpb.MsgAppResp:
+		// Raft lets an acknowledgement go only when the entries are written, so this is what the log has, not what has arrived.
 		if _, ok := sideOf(m); !ok && !m.GetReject() && m.GetTo() == c.leader && m.GetTerm() == c.term {
 			c.acked = max(c.acked, m.GetIndex())
 			if c.known && c.acked >= c.goal {
@@ -277,6 +280,8 @@ func (g *Group) trySound() {
 	case !c.matched || g.embargo > 0:
 		return
 	}
+	// adopt took this term from the log. Unless it is stored first, the next start finds the log ahead of the votes, and the replica is
+	// suspect again.
 	if stored := g.host.dir.Votes.Get(g.cfg.ID); stored.Term < g.vote.Term {
 		g.storeVote()
 		return
@@ -376,6 +381,7 @@ func (g *Group) suspectTick() {
 			c.winner = 0
 		}
 	}
+	// A goal counts with the leader that gave it. That one is gone, and the next one may have more.
 	if c.leader != 0 && c.silent >= ticks {
 		c.leader, c.term, c.known, c.matched, c.acked = 0, 0, false, false, 0
 		_ = g.rn.ForgetLeader()
@@ -444,12 +450,14 @@ func (g *Group) counted() {
 			continue
 		}
 		x, there := c.heard[v]
+		// Who is missing may have the only copy of what was acknowledged; who has a leader will get it from there.
 		if !there || x.hasLeader {
 			return
 		}
 		if x.suspicion == 0 {
 			sound++
 		}
+		// Raft's order of logs, and the lower id between equal ones: all who count the same answers choose the same winner.
 		if x.term > best.term || x.term == best.term && (x.index > best.index || x.index == best.index && v < winner) {
 			best, winner = x, v
 		}
@@ -475,6 +483,7 @@ func (g *Group) stepSide(s side, m *raftpb.Message) {
 			g.meetSuspect(from, s)
 		}
 	case sideConfirm:
+		// One that has lost its own votes cannot know whether there was a newer term.
 		if g.suspicion&nodedir.VotesLost == 0 && max(g.term.Load(), g.vote.Term) <= m.GetTerm() {
 			g.sideSend(from, side{sideConfirmed, 0, s.nonce}, m.GetTerm(), 0, 0)
 		}
@@ -522,6 +531,7 @@ func (g *Group) meetSuspect(from uint64, s side) {
 		g.doubts.told, g.doubts.unsound = map[uint64]uint64{}, map[uint64]struct{}{}
 	}
 	g.doubts.unsound[from] = struct{}{}
+	// Once for each contact: the replica asks until it has the goal, and raft would begin anew with it each time.
 	if g.doubts.told[from] != s.nonce {
 		if !g.forgetProgress(from) {
 			g.stepDown()

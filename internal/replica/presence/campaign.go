@@ -10,12 +10,13 @@ import (
 // node (group.ID.Rank), so that the groups of a dead node spread over the others, and so that only one asks. The next in that
 // order asks campaignStep later, in case that the first cannot.
 //
-// A new rule that has a replica ask is a call of campaignSoon; the newest call counts. One that keeps it from asking belongs into Campaign.
-// What other replicas do when somebody asks is in Candidate. To test it, write a scene into testdata, see TestScripts, and have
-// `go test ./internal/replica/presence -rewrite` write down what the nodes do.
+// A new rule that has a replica ask is a call of campaignSoon; the newest call counts. One that has it ask later, or leave it to
+// others, belongs into Campaign. What other replicas do when somebody asks is in Candidate. To test it, write a scene
+// into testdata, see TestScripts, and have `go test ./internal/replica/presence -rewrite` write down what the nodes do.
 //
-// Four things ask without this, all in package replica: raft's election timeout (mayTick there keeps it from that), suspect replicas that
-// choose the longest log among them (mayCampaign), the receiver of a transfer, and a sole voter when it starts.
+// Campaign decides who asks first, and cannot forbid it: four things ask without it, all in package replica. They are raft's election
+// timeout (mayTick), suspect replicas that choose the longest log among them (mayCampaign), the receiver of a transfer, and a sole voter
+// when it starts. A replica that must not lead has its requests for votes dropped where they leave, in outgoing there, as a suspect has.
 
 const (
 	// A preferred leader of a new group asks this often before it leaves it to raft's clock: the others may not have the new

@@ -10,7 +10,7 @@ import (
 // leader has and says otherwise in its answer, and when all have answered the leader sleeps too. Anything that arrives for
 // the group wakes it: a request, a message, a change. A replica that is awake while its leader's frames do not name the
 // group says so in every answer. A node that turns silent wakes what it has a part in. One that goes on and cannot lead a group any
-// more (its disk failed, or it has stepped down) says so in its pings, until they are answered.
+// more (its disk failed, or it has stepped down) says so in its pings, until they are answered. Why all this is safe: doc.go.
 
 // Asleep reports whether the group needs neither heartbeats nor raft's clock.
 func (g *Group) Asleep() bool { return g.asleep }
