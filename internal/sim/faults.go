@@ -8,7 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// fault is something that goes wrong with a node that runs, and is over after a while. strike reports false when it cannot be at the moment.
+// fault is something that goes wrong with a node that runs, and is over after a while. strike reports whether it could be at the moment.
 type fault struct {
 	name   string
 	weight int
