@@ -172,6 +172,28 @@ func TestFlushErrorMetByRaft(t *testing.T) {
 	}
 }
 
+// TestReadErrorMetByRaft: the disk fails when raft reads what a peer lacks. The operator is told of the disk, not of a bug.
+func TestReadErrorMetByRaft(t *testing.T) {
+	var broken atomic.Bool
+	r := newRig(t, vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+		if broken.Load() && op.Kind == vfs.OpRead && inLog(op) {
+			return &os.PathError{Op: "read", Path: op.Name, Err: syscall.EIO}
+		}
+		return nil
+	}))
+	r.lead()
+	submit(t, r.g, 1)
+	turns(r.h)
+	st := r.g.Status()
+	r.step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: ptr(uint64(2)), Term: &st.Term, Index: &st.LastIndex})
+	r.g.Log().Evict()
+	broken.Store(true)
+	r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: ptr(uint64(3)), Term: &st.Term})
+	if err := r.g.Err(); !errors.Is(err, syscall.EIO) || strings.Contains(err.Error(), "invariant") {
+		t.Errorf("fenced: %v", err)
+	}
+}
+
 func TestWriteErrorFences(t *testing.T) {
 	var broken atomic.Bool
 	fs := vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"syscall"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -25,8 +26,9 @@ func (g *Group) guard(step func(*Group)) {
 			if !ok {
 				err = fmt.Errorf("%v", p)
 			}
-			// Raft must have what it reads.
-			if damage := (*segment.DamageError)(nil); errors.As(err, &damage) || errors.Is(err, segment.ErrSyncFailed) {
+			// Raft must have what it reads, and panics when the disk does not give it. That is for the operator, and no bug.
+			_, damaged := errors.AsType[*segment.DamageError](err)
+			if _, refused := errors.AsType[syscall.Errno](err); damaged || refused || errors.Is(err, segment.ErrSyncFailed) {
 				g.fence(err)
 				return
 			}

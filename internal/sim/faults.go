@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -140,6 +141,7 @@ var faults = []fault{
 		}
 		n.until(n.w.between(200*time.Millisecond, 800*time.Millisecond), func() {
 			for _, o := range out {
+				n.c.pipes[[2]uint64{n.id, o.id}].shut() // else it would all arrive now
 				o.isolate(false)
 			}
 			if !n.c.calm && witness.up() && (n.c.persisted || witness.mayLose()) {
@@ -191,21 +193,17 @@ var faults = []fault{
 		}
 		return hit
 	}},
-	{"bit rot", 2, func(n *node) bool {
-		groups := n.groups()
-		g := groups[n.w.rng.IntN(len(groups))]
-		segments := g.Log().Segments()
-		if len(segments) < 2 {
+	{"bit rot", 3, func(n *node) bool {
+		g, segments := n.withSealed()
+		if g == nil {
 			return false
 		}
 		at := n.w.rng.IntN(len(segments) - 1)
 		return n.c.everywhere(g.ID(), segments[at].LastIndex) && n.disk.rot(segments[at].File)
 	}},
-	{"lost file", 4, func(n *node) bool {
-		groups := n.groups()
-		g := groups[n.w.rng.IntN(len(groups))]
-		segments := g.Log().Segments()
-		if len(segments) < 2 || !n.mayLose() || !n.c.everywhere(g.ID(), segments[0].LastIndex) {
+	{"lost file", 6, func(n *node) bool {
+		g, segments := n.withSealed()
+		if g == nil || !n.mayLose() || !n.c.everywhere(g.ID(), segments[0].LastIndex) {
 			return false
 		}
 		n.lost = true
@@ -216,7 +214,7 @@ var faults = []fault{
 		n.w.after(n.w.between(0, 2*time.Second), n.restart)
 		return true
 	}},
-	{"old directory", 1, func(n *node) bool {
+	{"old directory", 2, func(n *node) bool {
 		// The others know an old directory by the number of its starts, so they must have seen the newest one.
 		if !n.mayLose() || !n.whole() {
 			return false
@@ -336,6 +334,16 @@ func (n *node) votes() {
 			o.giveAway()
 		}
 	}
+}
+
+// withSealed is any group that has a sealed segment on the node, and all its segments; nil = there is none.
+func (n *node) withSealed() (*replica.Group, []segment.Info) {
+	groups := slices.DeleteFunc(n.groups(), func(g *replica.Group) bool { return len(g.Log().Segments()) < 2 })
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	g := groups[n.w.rng.IntN(len(groups))]
+	return g, g.Log().Segments()
 }
 
 // flushed reports whether all messages of a group are.
