@@ -199,7 +199,11 @@ var faults = []fault{
 			return false
 		}
 		at := n.w.rng.IntN(len(segments) - 1)
-		return n.c.everywhere(g.ID(), segments[at].LastIndex) && n.disk.rot(segments[at].File)
+		if !n.c.everywhere(g.ID(), segments[at].LastIndex) || !n.disk.rot(segments[at].File) {
+			return false
+		}
+		n.c.ledger(g.ID()).damaged = true
+		return true
 	}},
 	{"lost file", 6, func(n *node) bool {
 		g, segments := n.withSealed()
@@ -208,7 +212,7 @@ var faults = []fault{
 		}
 		n.lost = true
 		l := n.c.ledger(g.ID())
-		l.lostOn = append(l.lostOn, n)
+		l.lostOn, l.damaged = append(l.lostOn, n), true
 		n.died("and is to come back without " + segments[0].File)
 		_ = n.disk.mem.Remove(segments[0].File) // it may have been deleted in order
 		n.w.after(n.w.between(0, 2*time.Second), n.restart)

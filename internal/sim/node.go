@@ -178,7 +178,7 @@ func (n *node) open() error {
 	if err != nil {
 		return err
 	}
-	n.remembers(n.metaRaft)
+	n.remembers(n.metaRaft, true)
 	n.compare()
 	return nil
 }
@@ -443,7 +443,7 @@ func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 		return
 	}
 	p.group = g
-	n.remembers(g)
+	n.remembers(g, t.Config.Durability != 0)
 }
 
 // promises notes what a replica says in a term. One that is suspect promises nothing.
@@ -455,8 +455,9 @@ func (n *node) promises(id replica.GroupID, m *raftpb.Message) {
 	}
 }
 
-// remembers looks whether a group that was started still knows what it has to.
-func (n *node) remembers(g *replica.Group) {
+// remembers looks whether a group that was started still knows what it has to. One that is persisted is suspect for a moment after a loss
+// of power, as all are, but that is no excuse for it.
+func (n *node) remembers(g *replica.Group, persisted bool) {
 	id, st, k := g.ID(), g.Status(), n.known[g.ID()]
 	voteless := n.voteless
 	n.voteless = false
@@ -464,7 +465,7 @@ func (n *node) remembers(g *replica.Group) {
 	case n.c.ledger(id).deleted:
 	case voteless:
 		n.w.fail("%v does not find the votes of group %s, which it has stored", n, id)
-	case g.Suspect():
+	case g.Suspect() && (!persisted || n.c.ledger(id).damaged):
 	case st.Term < k.term:
 		n.w.fail("%v knows term %d of group %s, and has voted or stored something in term %d", n, st.Term, id, k.term)
 	case st.LastIndex < k.applied:
