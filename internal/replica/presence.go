@@ -77,7 +77,7 @@ func (p *participant) Heartbeat(from, term, commit uint64) {
 	g := (*Group)(p)
 	if g.gone() || g.rn == nil {
 		if g.damaged != nil {
-			g.damaged.heard(raftpb.MsgHeartbeat, term >= g.term.Load())
+			g.heardWhileDamaged(raftpb.MsgHeartbeat, term)
 		}
 		return
 	}

@@ -226,16 +226,22 @@ type damaged struct {
 	at    time.Duration      // of the next try, Clock.Mono
 	pause time.Duration      // before the one after it
 	led   bool               // another node leads meanwhile
+	ledAt time.Duration      // when it was last heard
+	news  bool               // a leader is back since the last try began
 	aside bool               // nobody has what is damaged here: to be filled anew
 	whole bool               // everything is mended, and to be opened
 	stop  context.CancelFunc // of the try under way
 }
 
-// heard notes that there is a leader elsewhere: its log has all that was ever committed. That is worth a try at once.
-func (h *damaged) heard(kind raftpb.MessageType, current bool) {
-	if !h.led && current && (kind == raftpb.MsgHeartbeat || kind == raftpb.MsgApp || kind == raftpb.MsgSnap) {
-		h.led, h.at = true, 0
+// heardWhileDamaged notes that there is a leader elsewhere: its log has all that was ever committed. The first word of one after a silence
+// is worth a try at once, also when one is under way, which may have found nobody.
+func (g *Group) heardWhileDamaged(kind raftpb.MessageType, term uint64) {
+	if term < g.term.Load() || kind != raftpb.MsgHeartbeat && kind != raftpb.MsgApp && kind != raftpb.MsgSnap {
+		return
 	}
+	h, now := g.damaged, g.shard.lastTick
+	h.news = h.news || !h.led || now-h.ledAt >= time.Duration(g.host.cfg.ElectionTicks)*g.host.cfg.Tick
+	h.led, h.ledAt = true, now
 }
 
 // suspend takes a group out of work until its log is mended. The files stay as they are.
@@ -261,7 +267,7 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 func (s *shard) mendDue(now time.Duration) {
 	for _, g := range s.damaged {
 		// The log is closed and opened again, so nobody else may be using it; for clearing see hasLost.
-		if now >= g.damaged.at && !g.busy() && !g.contact.clearing {
+		if (now >= g.damaged.at || g.damaged.news) && !g.busy() && !g.contact.clearing {
 			g.mend()
 		}
 	}
@@ -273,7 +279,7 @@ func (g *Group) mend() {
 	g.writerFailed.Store(false)
 	ctx, cancel := context.WithCancel(g.host.life)
 	h := g.damaged
-	h.stop = cancel
+	h.stop, h.news = cancel, false
 	g.host.background(func() {
 		defer cancel()
 		l, err := g.mended(ctx, h)
@@ -338,7 +344,9 @@ func (c *mendControl) run(s *shard) {
 		}
 	case c.l.log == nil:
 		// Setting the files aside is the next step, not another try: it has no pause before it, only after it when it has failed.
-		if h.aside = errors.Is(c.err, ErrNoCopy) && h.led; !h.aside {
+		if h.aside = errors.Is(c.err, ErrNoCopy) && h.led; h.aside {
+			h.at = 0
+		} else {
 			h.pause = min(max(2*h.pause, repairPauseMin), repairPauseMax)
 			h.at = s.host.cfg.Clock.Mono() + h.pause
 		}

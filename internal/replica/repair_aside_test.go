@@ -88,15 +88,18 @@ func TestMendingOutlastsTicks(t *testing.T) {
 
 // While there was no leader its pauses have grown to half a minute. It has no vote until it is filled, so it must not sit them out.
 func TestFilledSoonAfterALeaderIsBack(t *testing.T) {
-	s := newStage(t, 3, 5)
-	l := s.leader(5)
-	s.write(l, 5, 1)
-	n := s.nodes[l.id%3]
-	g := n.groups[5]
-	s.isolate(n, true)
-	g.suspend(&segment.DamageError{})
-	s.until("the longest pause", time.Minute, func() bool { return g.damaged.pause == repairPauseMax })
-	s.isolate(n, false)
-	s.until("its files to be set aside", time.Second, func() bool { return g.damaged == nil })
-	n.refilled(5)
+	for _, heardBefore := range []bool{false, true} {
+		s := newStage(t, 3, 5)
+		l := s.leader(5)
+		s.write(l, 5, 1)
+		n := s.nodes[l.id%3]
+		g := n.groups[5]
+		s.isolate(n, true)
+		g.suspend(&segment.DamageError{})
+		s.until("longest pause", time.Minute, func() bool { return g.damaged.pause == repairPauseMax })
+		g.damaged.led = heardBefore
+		s.isolate(n, false)
+		s.until("files set aside", time.Second, func() bool { return g.damaged == nil })
+		n.refilled(5)
+	}
 }

@@ -83,7 +83,7 @@ func (g *Group) advance() {
 func (g *Group) refuse() {
 	if g.damaged != nil {
 		for _, m := range g.msgs {
-			g.damaged.heard(m.GetType(), m.GetTerm() >= g.term.Load())
+			g.heardWhileDamaged(m.GetType(), m.GetTerm())
 		}
 	}
 	clear(g.msgs)
@@ -588,7 +588,7 @@ func (g *Group) fence(cause error) {
 	g.logger().Error("a group is fenced", about...)
 	g.fenced.Store(fenced)
 	if g.listed {
-		// Before the role changes, by which Resign tells a leader. Sleeping followers would else count on this node's pings for ever.
+		// Before drop, after which it has not led. Sleeping followers would else count on this node's pings for ever.
 		g.presence.Resign()
 	}
 	g.role.Store(uint32(Fenced))

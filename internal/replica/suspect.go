@@ -145,7 +145,7 @@ func (g *Group) doubt(more nodedir.Suspicion, why string) {
 	}
 }
 
-// stepDown ends the leadership. Raft has no call for that, but any message of a newer term makes it a follower without a leader.
+// stepDown ends the leadership. Raft has no call for that, but an answer from a newer term makes it a follower without a leader.
 func (g *Group) stepDown() {
 	for _, v := range g.conf.Voters {
 		if v != g.host.cfg.NodeID {

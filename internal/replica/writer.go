@@ -86,7 +86,7 @@ func (w *writer) run(jobs []*job) {
 	w.writes, w.round = w.writes[:0], w.round[:0]
 	for _, j := range jobs {
 		j.err = nil
-		// Behind a write that failed it would leave a hole in the log. The shard has both done again, in their order.
+		// Behind a write that failed it would leave a hole in the log. For want of room both are done again, in their order.
 		if j.g.writerFailed.Load() {
 			j.err = errSkipped
 			continue

@@ -9,6 +9,7 @@
 //
 //   - Such a call cannot be interrupted, and a garbage collection that stops the world waits for it. So it moves maxBytes at most, and is
 //     never made on a file, which can block whatever its flags say.
-//   - The monitor also preempts goroutines. Left asleep, it wakes with the next timer, which in a node is the next tick of a shard. Nothing
-//     is known of the timers of other people's programs, so the client does not use this package.
+//   - The monitor also preempts goroutines. Left asleep, it wakes with the next timer or any other system call. In a node that
+//     is the next tick of a shard at the latest: 100 ms, and a second on an idle node of its own. Nothing is known of the timers of other
+//     people's programs, so the client does not use this package.
 package socket

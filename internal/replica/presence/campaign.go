@@ -16,7 +16,7 @@ import (
 //
 // Campaign decides who asks first, and cannot forbid it: four things ask without it, all in package replica. They are raft's election
 // timeout (mayTick), suspect replicas that choose the longest log among them (mayCampaign), the receiver of a transfer, and a sole voter
-// when it starts. A replica that must not lead has its requests for votes dropped where they leave, in outgoing there, as a suspect has.
+// when it starts. A rule that must hold against all of them drops the requests for votes in outgoing there, as that for suspects does.
 
 const (
 	// A preferred leader of a new group asks this often before it leaves it to raft's clock: the others may not have the new
