@@ -199,10 +199,9 @@ func (w *world) compare() {
 				w.readAll(c, n, t.name, p, logs[i])
 			}
 		}
-		w.compareTrimmed(c, n)
 		w.disconnect(c, "reader")
 	}
-	if w.failed() != "" {
+	if w.compareTrimmed(); w.failed() != "" {
 		return
 	}
 	for _, t := range topics {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -43,8 +44,26 @@ func (w *world) fill(who string, rng *rand.Rand) {
 	}
 }
 
-// compareTrimmed looks whether a node has the end of that topic without a gap, and as it was acknowledged.
-func (w *world) compareTrimmed(c *client.Client, n *node) {
+// compareTrimmed looks whether all nodes have the same of that topic. A trim may be on its way to some of them.
+func (w *world) compareTrimmed() {
+	var firsts []uint64
+	for range 10 {
+		firsts = nil
+		for _, n := range w.nodes {
+			firsts = append(firsts, w.readTrimmed(n))
+		}
+		if slices.Min(firsts) == slices.Max(firsts) {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	w.fail("on the nodes %s begins at the offsets %v", trimmed, firsts)
+}
+
+// readTrimmed looks whether a node has the end of it without a gap, and as it was acknowledged, and says where that begins.
+func (w *world) readTrimmed(n *node) (first uint64) {
+	c := w.connect("reader", client.WithAddresses(n.host+":8090"), client.WithRouting(false))
+	defer w.disconnect(c, "reader")
 	log := map[place]string{}
 	w.readAll(c, n, trimmed, 0, log)
 	first, last := ^uint64(0), uint64(0)
@@ -60,4 +79,5 @@ func (w *world) compareTrimmed(c *client.Client, n *node) {
 			w.fail("%v %s has %.8q, message %d was acknowledged", at, n.name, log[at], number)
 		}
 	}
+	return first
 }

@@ -128,8 +128,8 @@ var faults = []fault{
 		return true
 	}},
 	{"last witness", 2, func(n *node) bool {
-		// A leader commits with just enough followers. One of them loses its power, and the leader goes: those who were left out are a
-		// majority with the one who may have forgotten.
+		// A leader commits with just enough followers. One of them loses its power, and the leader goes: in an odd cluster those who were
+		// left out are a majority with the one who may have forgotten.
 		if len(n.led()) == 0 {
 			return false
 		}
@@ -139,7 +139,7 @@ var faults = []fault{
 		for _, o := range out {
 			o.isolate(true)
 		}
-		n.until(n.w.between(200*time.Millisecond, 800*time.Millisecond), func() {
+		n.w.after(n.w.between(200*time.Millisecond, 800*time.Millisecond), func() {
 			for _, o := range out {
 				n.c.pipes[[2]uint64{n.id, o.id}].shut() // else it would all arrive now
 				o.isolate(false)
@@ -202,7 +202,8 @@ var faults = []fault{
 		if !n.c.everywhere(g.ID(), segments[at].LastIndex) || !n.disk.rot(segments[at].File) {
 			return false
 		}
-		n.c.ledger(g.ID()).damaged = true
+		l := n.c.ledger(g.ID())
+		l.hurtOn = append(l.hurtOn, n)
 		return true
 	}},
 	{"lost file", 6, func(n *node) bool {
@@ -212,7 +213,7 @@ var faults = []fault{
 		}
 		n.lost = true
 		l := n.c.ledger(g.ID())
-		l.lostOn, l.damaged = append(l.lostOn, n), true
+		l.lostOn, l.hurtOn = append(l.lostOn, n), append(l.hurtOn, n)
 		n.died("and is to come back without " + segments[0].File)
 		_ = n.disk.mem.Remove(segments[0].File) // it may have been deleted in order
 		n.w.after(n.w.between(0, 2*time.Second), n.restart)

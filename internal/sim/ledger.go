@@ -26,7 +26,7 @@ type ledger struct {
 	deleted bool              // somebody asked for that
 	undead  bool              // nodes that have not heard of it since they started have begun it anew
 	lostOn  []*node           // where a fault has deleted one of its files
-	damaged bool              // a fault has changed or deleted one, somewhere
+	hurtOn  []*node           // where one has deleted or changed one
 	led     time.Duration     // when it was last seen with a leader
 	leader  *node             // the newest one
 	term    uint64            // its term

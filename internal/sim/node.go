@@ -465,7 +465,7 @@ func (n *node) remembers(g *replica.Group, persisted bool) {
 	case n.c.ledger(id).deleted:
 	case voteless:
 		n.w.fail("%v does not find the votes of group %s, which it has stored", n, id)
-	case g.Suspect() && (!persisted || n.c.ledger(id).damaged):
+	case g.Suspect() && (!persisted || slices.Contains(n.c.ledger(id).hurtOn, n)):
 	case st.Term < k.term:
 		n.w.fail("%v knows term %d of group %s, and has voted or stored something in term %d", n, st.Term, id, k.term)
 	case st.LastIndex < k.applied:
@@ -480,10 +480,23 @@ func (n *node) stopPart(p *part) {
 			n.say("partition %s does not stop: %v", p.id, err)
 		}
 	}
-	if n.up() && n.disk.fs.RemoveAll(partDir(p.id)) == nil { // also of one that was never started
-		n.host.Forget(p.id)
-		delete(n.parts, p.id)
+	if !n.up() {
+		return
 	}
+	delete(n.parts, p.id)
+	if n.disk.fs.RemoveAll(partDir(p.id)) == nil { // also of one that was never started
+		n.host.Forget(p.id)
+	} else {
+		n.sweepAgain()
+	}
+}
+
+// sweepAgain is for what the disk did not let go. The broker leaves that to its next start, which a run may not have.
+func (n *node) sweepAgain() {
+	n.later(time.Second, func() {
+		n.swept = false
+		n.compare()
+	})
 }
 
 func partDir(id replica.GroupID) string {
@@ -496,7 +509,11 @@ func (n *node) sweep(cat *metadata.Catalog) {
 		return
 	}
 	n.swept = true
-	dirs, _ := n.disk.fs.List(partsDir)
+	dirs, err := n.disk.fs.List(partsDir)
+	if err != nil && !vfs.IsNotExist(err) {
+		n.sweepAgain()
+		return
+	}
 	for _, d := range dirs {
 		created, id, _ := strings.Cut(d.Name, "-")
 		at, err1 := strconv.ParseUint(created, 10, 64)
@@ -508,6 +525,9 @@ func (n *node) sweep(cat *metadata.Catalog) {
 			n.swept = false // a newer catalog may name it
 		case n.disk.fs.RemoveAll(path.Join(partsDir, d.Name)) == nil:
 			n.host.Forget(group)
+		default:
+			n.sweepAgain()
+			return
 		}
 	}
 	if !n.up() {
