@@ -183,7 +183,7 @@ func (h *Host) StartGroup(ctx context.Context, cfg GroupConfig) (*Group, error) 
 func (h *Host) recover(cfg GroupConfig) (g *Group, err error) {
 	cfg.Voters = slices.Clone(cfg.Voters)
 	g = &Group{host: h, shard: h.shardOf(cfg.ID), cfg: cfg, machine: cfg.Machine}
-	g.suspicion = h.dir.Suspects.Of(cfg.ID)
+	g.setSuspicion(h.dir.Suspects.Of(cfg.ID))
 	l, err := g.open()
 	if err != nil {
 		return nil, &FencedError{cfg.ID, err}

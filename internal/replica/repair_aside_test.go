@@ -103,3 +103,26 @@ func TestFilledSoonAfterALeaderIsBack(t *testing.T) {
 		n.refilled(5)
 	}
 }
+
+// A replica starts on a node whose directory was replaced. The node then learns that the group is newer than what it has lost, and takes
+// it off its list. The replica has no vote all the same until it has matched a leader, so the node must not call itself ready.
+func TestSuspectAsLongAsItHasNoVote(t *testing.T) {
+	id := PartitionGroup(9, 0)
+	s := newStage(t, 3, id)
+	l := s.leader(id)
+	s.write(l, id, 1)
+	n := s.nodes[l.id%3]
+	s.isolate(n, true)
+	if err := n.h.Outdated(n.h.Identity().Directory); err != nil {
+		t.Fatal(err)
+	}
+	n.kill()
+	n.start()
+	n.h.dir.Suspects.Bound(8)
+	s.pass(5 * time.Second)
+	if g := n.groups[id]; g.suspicion == 0 || !g.Suspect() {
+		t.Fatalf("suspicion %d, and says %t", g.suspicion, g.Suspect())
+	}
+	s.isolate(n, false)
+	n.refilled(id)
+}

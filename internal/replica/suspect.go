@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -79,6 +80,7 @@ func (g *Group) sideSend(to uint64, s side, term, index, logTerm uint64) {
 // suspectState is what a replica knows of its own suspicion and, as the leader, of that of others.
 type suspectState struct {
 	suspicion nodedir.Suspicion // ends here only after it has on the disk
+	suspect   atomic.Bool       // suspicion != 0, for other goroutines
 	contact   contact
 	contacts  uint64       // counts them, for their nonces: a late answer to an earlier one must not end the suspicion
 	embargo   int          // ticks until a replica that has matched may vote
@@ -128,6 +130,11 @@ type confirmation struct {
 	have        map[uint64]bool
 }
 
+func (g *Group) setSuspicion(s nodedir.Suspicion) {
+	g.suspicion = s
+	g.suspect.Store(s != 0)
+}
+
 // doubt makes the replica suspect, durably in the background: if the process ends before that, it finds the same reason
 // again.
 func (g *Group) doubt(more nodedir.Suspicion, why string) {
@@ -135,7 +142,7 @@ func (g *Group) doubt(more nodedir.Suspicion, why string) {
 		return
 	}
 	g.logger().Warn("a replica is suspect", "reason", why)
-	g.suspicion |= more
+	g.setSuspicion(g.suspicion | more)
 	g.newContact(0, 0)
 	g.host.dir.Suspects.Add(g.cfg.ID, g.suspicion)
 	g.host.suspicions.put(suspicionNote{})
@@ -160,7 +167,7 @@ func (g *Group) stepDown() {
 // loadSuspicion follows each opening of the group's files: what came up meanwhile is in the table by now, and of what comes up later
 // outdatedControl tells. That the files before these have matched a leader's counts no more.
 func (g *Group) loadSuspicion() {
-	g.suspicion |= g.host.dir.Suspects.Of(g.cfg.ID)
+	g.setSuspicion(g.suspicion | g.host.dir.Suspects.Of(g.cfg.ID))
 	g.newContact(0, 0)
 }
 
@@ -178,7 +185,7 @@ func (g *Group) weigh() {
 		return
 	}
 	known := g.suspicion
-	g.suspicion = 0
+	g.setSuspicion(0)
 	g.host.suspicions.put(suspicionNote{g, known})
 }
 
@@ -350,7 +357,8 @@ func (c *soundControl) run(s *shard) {
 		g.logger().Warn("the end of a suspicion cannot be stored", "error", c.err)
 	case g.suspicion == 0:
 	case g.contact.matched || g.state == raft.StateLeader:
-		g.suspicion, g.embargo = 0, 0
+		g.setSuspicion(0)
+		g.embargo = 0
 		g.contact = contact{}
 		g.logger().Info("a replica is not suspect any more")
 		g.tell()
@@ -638,8 +646,9 @@ func (g *Group) forgetProgress(node uint64) bool {
 // hello.
 func (h *Host) Suspect() bool { return h.dir.Suspects.Any() }
 
-// Suspect reports whether the replica is suspect: it follows, but has no vote yet.
-func (g *Group) Suspect() bool { return g.host.dir.Suspects.Of(g.cfg.ID) != 0 }
+// Suspect reports whether the replica is suspect: it follows, but has no vote yet. The node's table has a new suspicion before the
+// replica, and may drop one that the replica keeps until it has matched: when the group turns out to be newer than what was lost.
+func (g *Group) Suspect() bool { return g.suspect.Load() || g.host.dir.Suspects.Of(g.cfg.ID) != 0 }
 
 // AdmitPeer decides whether a node that presents itself (either side may have dialled) is the one that is known under its
 // id, and remembers it durably. It is called in every hello, before any message of that node is looked at; any error
