@@ -89,6 +89,9 @@ func (c *cluster) allWell(id replica.GroupID, set uint) bool {
 		if g == nil || g.Err() != nil || n.paused || n.slow > time.Millisecond || g.Suspect() || g.Status().DiskFull {
 			return false
 		}
+		if g.Log().CheckStart() != nil {
+			return false // it takes no part until a leader has filled it
+		}
 	}
 	for _, p := range c.links {
 		if set&(1<<(p.from.id-1)) != 0 && set&(1<<(p.to.id-1)) != 0 && (!p.open || p.cut || p.lossy > 0) {
