@@ -254,13 +254,22 @@ func TestDeletedPartitionsLeaveNoFiles(t *testing.T) {
 	// A leftover of a partition that nobody knows, and a directory that is not ours.
 	leftover := filepath.Join(dir, "streams", "5", "topics", "5", "partitions", "0-2")
 	foreign := filepath.Join(dir, "streams", "5", "topics", "5", "partitions", "notes")
-	for _, d := range []string{leftover, foreign} {
+	// A loss of power can bring back, empty, any directory that was above a deleted partition.
+	empty := []string{"6", "7/topics", "8/topics/0", "9/topics/0/partitions"}
+	made := []string{leftover, foreign}
+	for _, d := range empty {
+		made = append(made, filepath.Join(dir, "streams", d))
+	}
+	for _, d := range made {
 		if err := os.MkdirAll(d, 0o750); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s = startIn(t, dir)
 	eventually(t, func() bool { _, err := os.Stat(leftover); return os.IsNotExist(err) })
+	for _, d := range empty {
+		eventually(t, func() bool { _, err := os.Stat(filepath.Join(dir, "streams", d[:1])); return os.IsNotExist(err) })
+	}
 	if _, err := os.Stat(foreign); err != nil {
 		t.Error("a foreign directory was removed")
 	}

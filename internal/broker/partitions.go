@@ -479,16 +479,21 @@ func (p *Partitions) remove(dir string) error {
 	if err := p.cfg.FS.RemoveAll(dir); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
+	p.prune(path.Dir(dir))
+	return nil
+}
+
+// prune deletes a directory and those above it as far as they are empty. That is not flushed: a loss of power can bring any of them back.
+func (p *Partitions) prune(dir string) {
 	p.dirs.Lock()
 	defer p.dirs.Unlock()
 	top := path.Join(p.cfg.Dir, StreamsDir)
-	for up := path.Dir(dir); up != top && strings.HasPrefix(up, top); up = path.Dir(up) {
+	for up := dir; up != top && strings.HasPrefix(up, top); up = path.Dir(up) {
 		entries, err := p.cfg.FS.List(up)
-		if err != nil || len(entries) > 0 || p.cfg.FS.Remove(up) != nil {
+		if !vfs.IsNotExist(err) && (err != nil || len(entries) > 0 || p.cfg.FS.Remove(up) != nil) {
 			break
 		}
 	}
-	return nil
 }
 
 // makeDir makes the directory of a partition. Ids of streams and topics are used
@@ -533,9 +538,17 @@ func (p *Partitions) sweep(wanted map[replica.GroupID]struct{}, known uint64) {
 	failed := map[replica.GroupID]struct{}{}
 	root := path.Join(p.cfg.Dir, StreamsDir)
 	for _, s := range p.list(root) {
-		for _, t := range p.list(path.Join(root, s, topicsDir)) {
+		topics := p.list(path.Join(root, s, topicsDir))
+		if len(topics) == 0 {
+			p.prune(path.Join(root, s, topicsDir))
+		}
+		for _, t := range topics {
 			parts := path.Join(root, s, topicsDir, t, partitionsDir)
-			for _, name := range p.list(parts) {
+			names := p.list(parts)
+			if len(names) == 0 {
+				p.prune(parts)
+			}
+			for _, name := range names {
 				id, created, ok := strings.Cut(name, "-")
 				n, err1 := strconv.ParseUint(id, 10, 32)
 				at, err2 := strconv.ParseUint(created, 10, 64)
