@@ -61,7 +61,7 @@ type position struct {
 	stores    chan struct{} // held by who stores: a later offset is not overtaken by an earlier one
 	due       time.Time     // of the next poll
 	attempts  int           // that failed to handle the message at next
-	term      uint64        // of a membership, in which a message was handed out last
+	tenure    tenure        // of a member, in which a message was handed out last
 }
 
 // Consumer makes a consumer of a topic. Its place is kept under the name: it goes on
@@ -165,6 +165,8 @@ func (k *Consumer) Messages(ctx context.Context) iter.Seq2[Received, error] {
 // Commit stores the offset of a handled message: reading with FromNext goes on
 // behind it.
 //
+// In a group that was rebalanced since the message came, an offset that is further on stays: another member may have stored it.
+//
 // A message of a topic, or a partition, that was deleted since is ErrNotFound.
 func (k *Consumer) Commit(ctx context.Context, m Received) error {
 	ctx, cancel := k.c.bound(ctx)
@@ -184,7 +186,7 @@ func (k *Consumer) Commit(ctx context.Context, m Received) error {
 			return fmt.Errorf("message %d of partition %d: %w: %w", m.Offset, m.Partition, ErrNotFound, errRecreated)
 		}
 	}
-	err := k.storeOffset(ctx, m.Partition, m.Offset, m.term)
+	err := k.storeOffset(ctx, m.Partition, m.Offset, m.tenure)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	leaving := k.leaving[m.Partition]
@@ -206,12 +208,12 @@ func (k *Consumer) Commit(ctx context.Context, m Received) error {
 	return err
 }
 
-// storeOffset stores an offset; in a group it was read in a term of the membership.
-func (k *Consumer) storeOffset(ctx context.Context, partition uint32, offset, term uint64) error {
+// storeOffset stores an offset; in a group it was read in a tenure of the member.
+func (k *Consumer) storeOffset(ctx context.Context, partition uint32, offset uint64, in tenure) error {
 	if k.group != nil {
-		return k.group.storeOffset(ctx, partition, offset, term)
+		return k.group.storeOffset(ctx, partition, offset, in)
 	}
-	return k.c.storeOffset(ctx, k.as, k.stream, k.topic, partition, offset)
+	return k.c.storeOffset(ctx, k.as, k.stream, k.topic, partition, offset, 0)
 }
 
 // Seek sets where the next iteration starts in a partition.
@@ -373,9 +375,9 @@ func (it *iteration) take(ch *chunk, m *Received) (passed, ours bool) {
 	}
 	p.next, p.known, p.sought = m.Offset, true, false
 	if k.group != nil {
-		p.term = k.group.present()
+		p.tenure = tenure{k.group.present(), k.group.followed.Load()}
 	}
-	m.born, m.term = p.born, p.term
+	m.born, m.tenure = p.born, p.tenure
 	k.current, k.failed = p, nil
 	return false, true
 }
@@ -527,16 +529,16 @@ func (k *Consumer) store(ctx context.Context, p *position, since time.Time) erro
 		return context.Cause(ctx)
 	}
 	k.mu.Lock()
-	offset, born, term := p.handled, p.born, p.term
+	offset, born, in := p.handled, p.born, p.tenure
 	if p.unsure {
-		term = 0
+		in.term = 0
 	}
 	k.mu.Unlock()
 	same, err := k.same(ctx, p.partition, born, since)
 	if err != nil || !same {
 		return err
 	}
-	err = k.storeOffset(ctx, p.partition, offset, term)
+	err = k.storeOffset(ctx, p.partition, offset, in)
 	if err != nil && (k.group == nil || !errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned)) {
 		if errors.Is(err, wire.ErrInvalidOffset) || errors.Is(err, ErrNotFound) {
 			k.c.topics.invalidate(k.stream, k.topic) // perhaps it is another one by now

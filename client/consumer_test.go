@@ -902,6 +902,41 @@ func TestPartitionCameBack(t *testing.T) {
 	}
 }
 
+// TestCommitNamesItsGeneration: a commit says in which generation its message came, whatever the member has heard since; a released server
+// is not told.
+func TestCommitNamesItsGeneration(t *testing.T) {
+	for whippet, want := range map[bool][]uint64{true: {7, 8}, false: {0, 0}} {
+		s := newFake(t, 1)
+		s.set(func() { s.whippet, s.assigned, s.generation = whippet, []uint32{0}, 7 })
+		c := s.connect(t)
+		fill(t, c, 0, 0, 2)
+		k := c.Consumer(stream, topic, "g", InGroup(), CommitManually(), WithPollInterval(time.Millisecond))
+		named := make(chan uint64, 2)
+		s.on(func(r *fakeRequest) verdict {
+			if q := new(wire.StoreConsumerOffset); r.command == q.Code() && q.Decode(r.body) == nil {
+				named <- q.Generation
+			}
+			return verdict{}
+		})
+		for m, err := range k.Messages(within(t, 10*time.Second)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.set(func() { s.generation = 8 })
+			waitFor(t, "the member has heard of it", func() bool { return k.group.followed.Load() == 8 })
+			if err := k.Commit(t.Context(), m); err != nil {
+				t.Fatal(err)
+			}
+			if got := <-named; got != want[m.Offset] {
+				t.Errorf("Whippet: %t; the commit of %d names generation %d, want %d", whippet, m.Offset, got, want[m.Offset])
+			}
+			if m.Offset == 1 {
+				break
+			}
+		}
+	}
+}
+
 // TestStoppedMember: a process that was stopped for a while hands out nothing that it had polled before it knows that the
 // partitions are still its own, and then leaves nothing out.
 func TestStoppedMember(t *testing.T) {

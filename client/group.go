@@ -27,12 +27,13 @@ type membership struct {
 	id    wire.Identifier
 	again chan struct{} // wakes run; capacity 1
 
-	joined atomic.Uint64 // generation of the link it was joined on, 0 = not a member
-	sought atomic.Bool   // a join was sent and not refused: it may be a member without having heard of it
-	asked  atomic.Int64  // when the last question for the partitions was sent that was answered, in ns since 1970
-	known  uint64        // generation of the group for which going was answered; run's
-	latest uint64        // generation of the group at the last answer, 0 = none since it joined; run's
-	told   uint64        // metadata position of that answer; run's
+	joined   atomic.Uint64 // generation of the link it was joined on, 0 = not a member
+	sought   atomic.Bool   // a join was sent and not refused: it may be a member without having heard of it
+	asked    atomic.Int64  // when the last question for the partitions was sent that was answered, in ns since 1970
+	followed atomic.Uint64 // generation of the group whose assignment the consumer follows
+	known    uint64        // generation of the group for which going was answered; run's
+	latest   uint64        // generation of the group at the last answer, 0 = none since it joined; run's
+	told     uint64        // metadata position of that answer; run's
 
 	// A term ends with the membership, or when the member may have lost partitions for a moment. writes is held by the offset writes of
 	// a term, and changes hands between two.
@@ -50,6 +51,10 @@ type membership struct {
 	position   uint64        // metadata position as of which the consumer follows the assignment
 	changed    chan struct{} // closed at every change of the above
 }
+
+// tenure is when a member was given a message. By the term the member sees that it may have lost the partition since; by the generation
+// the server does, also when the member has not heard of it yet or the commit is long under way.
+type tenure struct{ term, generation uint64 }
 
 func newMembership(k *Consumer, id wire.Identifier) *membership {
 	m := &membership{k: k, id: id, again: make(chan struct{}, 1), changed: make(chan struct{})}
@@ -188,6 +193,7 @@ func (m *membership) follow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.position = m.told
+	m.followed.Store(m.latest)
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
@@ -340,40 +346,40 @@ func (m *membership) present() uint64 {
 	return m.terms.Load()
 }
 
-// storeOffset stores an offset that was read in a term. When that is over another member may have come further, which is
-// looked at first.
-func (m *membership) storeOffset(ctx context.Context, partition uint32, offset, term uint64) error {
+// storeOffset stores an offset that was read in a tenure. When its term is over another member may have come further, which is
+// looked at first: a released server does not.
+func (m *membership) storeOffset(ctx context.Context, partition uint32, offset uint64, in tenure) error {
 	k := m.k
 	for {
-		if term == 0 || term != m.present() {
+		if in.term == 0 || in.term != m.present() {
 			if _, err := m.assignment(ctx); err != nil {
 				return fmt.Errorf("commit: %w", err)
 			}
-			term = m.present()
+			in.term = m.present()
 			r, err := k.c.storedOffset(ctx, k.as, k.stream, k.topic, partition)
 			if err != nil && !errors.Is(err, ErrNotFound) || err == nil && r.StoredOffset >= offset {
 				return err
 			}
 		}
-		err := m.write(ctx, partition, offset, term)
+		err := m.write(ctx, partition, offset, in)
 		if !errors.Is(err, errNoMember) {
 			return err
 		}
-		term = 0
+		in.term = 0
 	}
 }
 
 // write stores an offset unless the term ends before it is.
-func (m *membership) write(ctx context.Context, partition uint32, offset, term uint64) error {
+func (m *membership) write(ctx context.Context, partition uint32, offset uint64, in tenure) error {
 	m.writes.RLock()
 	defer m.writes.RUnlock()
-	if term == 0 || term != m.present() {
+	if in.term == 0 || in.term != m.present() {
 		return errNoMember
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(m.term, func() { cancel(errNoMember) })()
-	return m.k.c.storeOffset(ctx, m.k.as, m.k.stream, m.k.topic, partition, offset)
+	return m.k.c.storeOffset(ctx, m.k.as, m.k.stream, m.k.topic, partition, offset, in.generation)
 }
 
 func (m *membership) join(ctx context.Context) error {

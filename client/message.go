@@ -61,8 +61,8 @@ type Received struct {
 	// the reply was made.
 	CurrentOffset uint64
 
-	born incarnation // of the partition that a Consumer read it from
-	term uint64      // of a membership in a group, in which it did
+	born   incarnation // of the partition that a Consumer read it from
+	tenure tenure      // of a member of a group, in which it did
 }
 
 // Clone copies the message out of the buffer it points into.

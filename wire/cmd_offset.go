@@ -67,6 +67,9 @@ type StoreConsumerOffset struct {
 	Partition     OptionalPartition
 	Offset        uint64
 	Ack           Ack
+	// Generation is that of the consumer group in which the member polled the message, 0 = it does not say. It is Whippet's extension:
+	// when the partition may have been another member's since, the stored offset does not go back.
+	Generation uint64
 }
 
 // Code is CodeStoreConsumerOffset.
@@ -80,7 +83,11 @@ func (s *StoreConsumerOffset) Target() GetConsumerOffset {
 // Append encodes the body.
 func (s *StoreConsumerOffset) Append(dst []byte) []byte {
 	t := s.Target()
-	return append(le.AppendUint64(t.Append(dst), s.Offset), byte(s.Ack))
+	dst = append(le.AppendUint64(t.Append(dst), s.Offset), byte(s.Ack))
+	if s.Generation != 0 {
+		dst = le.AppendUint64(dst, s.Generation)
+	}
+	return dst
 }
 
 // Decode reads the body.
@@ -88,7 +95,10 @@ func (s *StoreConsumerOffset) Decode(src []byte) error {
 	r := reader{b: src}
 	var t GetConsumerOffset
 	t.decode(&r)
-	*s = StoreConsumerOffset{t.Consumer, t.Stream, t.Topic, t.Partition, r.u64(), r.ack()}
+	*s = StoreConsumerOffset{t.Consumer, t.Stream, t.Topic, t.Partition, r.u64(), r.ack(), 0}
+	if r.left() == 8 {
+		s.Generation = r.u64()
+	}
 	return r.err()
 }
 

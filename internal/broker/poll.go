@@ -289,17 +289,22 @@ func (c *Conn) poll(
 // begin has a member of a group begin an operation on a partition that this node leads; nil = it may not.
 func (c *Conn) begin(t target, poll bool) *partition.Turn {
 	return t.part.machine.Begin(t.key, t.member, func() bool {
-		cat := c.b.cfg.Metadata.Catalog()
-		if mp, ok := cat.Partition(t.part.Stream, t.part.Topic, t.part.ID); !ok || mp.Group() != t.part.Group {
-			return false
-		}
-		g := cat.Group(wire.ID(t.part.Stream), wire.ID(t.part.Topic), wire.ID(t.key))
+		g := c.groupOf(t)
 		if g == nil {
 			return false
 		}
 		owns, polls := g.Member(t.member).Owns(t.part.ID)
 		return polls || owns && !poll
 	})
+}
+
+// groupOf finds the consumer group of a target as it is now; nil = it has gone, or the partition has.
+func (c *Conn) groupOf(t target) *metadata.Group {
+	cat := c.b.cfg.Metadata.Catalog()
+	if mp, ok := cat.Partition(t.part.Stream, t.part.Topic, t.part.ID); !ok || mp.Group() != t.part.Group {
+		return nil
+	}
+	return cat.Group(wire.ID(t.part.Stream), wire.ID(t.part.Topic), wire.ID(t.key))
 }
 
 // pollFar has a partition's primary elsewhere read, and store the offset; here = that is this node after all.
@@ -430,8 +435,16 @@ func (b *Broker) namesConsumers() bool {
 	return b.cfg.Metadata.Catalog().Version() >= metadata.NamedConsumers
 }
 
-// storeOffset submits an offset write: Request, Op and Offset are given. An error means that it was not taken.
-func (c *Conn) storeOffset(bound *binding, t target, w partition.OffsetWrite, numbers *numbers, number uint64, to Answer) error {
+// offsetWish is what a client wants done to an offset.
+type offsetWish struct {
+	op         partition.WriteOp
+	offset     uint64
+	request    uint64 // by which a repetition is recognised, 0 = it is not
+	generation uint64 // of a group, in which the message was polled; 0 = not said
+}
+
+// storeOffset submits an offset write. An error means that it was not taken.
+func (c *Conn) storeOffset(bound *binding, t target, w offsetWish, numbers *numbers, number uint64, to Answer) error {
 	var turn *partition.Turn
 	if t.kind == wire.ConsumerGroup {
 		if !c.b.knowsOwners(c.ctx, t.part) {
@@ -440,6 +453,11 @@ func (c *Conn) storeOffset(bound *binding, t target, w partition.OffsetWrite, nu
 		if turn = c.begin(t, false); turn == nil {
 			return wire.ErrConsumerGroupPartitionNotOwned
 		}
+		// That the partition is the member's does not say that it has been ever since the poll. Asked within the turn: from now on
+		// nobody else stores.
+		if c.groupOf(t).Rebalanced(w.generation) {
+			w.op = partition.RaiseOffset
+		}
 	}
 	op, ok := c.b.offsets.Get().(*offsetOp)
 	if !ok {
@@ -447,8 +465,8 @@ func (c *Conn) storeOffset(bound *binding, t target, w partition.OffsetWrite, nu
 		op.Owner, op.Done = op, offsetDone
 	}
 	op.c, op.Turn, op.numbers, op.number, op.to = c, turn, numbers, number, to
-	op.Client, op.User, op.Request = bound.client, bound.user, w.Request
-	op.Op, op.Kind, op.Key, op.Offset = w.Op, t.kind, t.key, w.Offset
+	op.Client, op.User, op.Request = bound.client, bound.user, w.request
+	op.Op, op.Kind, op.Key, op.Offset = w.op, t.kind, t.key, w.offset
 	if t.name != "" && t.name != t.part.machine.ConsumerName(t.key) && c.b.namesConsumers() {
 		op.Name = strings.Clone(t.name)
 	}
@@ -466,7 +484,7 @@ func (op *offsetOp) finish(code wire.ErrorCode) {
 	var o Outcome
 	if code = op.numbers.tell(op.number, code, c.routing.Load()); code != 0 {
 		o.Err = code
-	} else if op.Op != partition.RaiseOffset { // a poll has no place in a log
+	} else if op.numbers != nil { // a poll has no place in a log
 		o.Term, o.Index = op.Term, op.Index
 	}
 	op.Turn.End(0)
@@ -481,7 +499,7 @@ func (c *Conn) autoCommit(bound *binding, t target, last uint64, to Answer) (lat
 	if stored, ok := t.part.machine.Offset(t.kind, t.key); ok && stored >= last {
 		return false, nil
 	}
-	err = c.storeOffset(bound, t, partition.OffsetWrite{Op: partition.RaiseOffset, Offset: last}, nil, 0, to)
+	err = c.storeOffset(bound, t, offsetWish{op: partition.RaiseOffset, offset: last}, nil, 0, to)
 	return err == nil, err
 }
 
@@ -493,14 +511,14 @@ type offsetChange interface {
 
 // writeOffset answers 121 and 122.
 func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Answer) error {
-	w := partition.OffsetWrite{Request: c.takeNumber(number), Op: partition.DeleteOffset}
+	w := offsetWish{op: partition.DeleteOffset, request: c.takeNumber(number)}
 	if store, ok := q.(*wire.StoreConsumerOffset); ok {
-		w.Op, w.Offset = partition.StoreOffset, store.Offset
+		w.op, w.offset, w.generation = partition.StoreOffset, store.Offset, store.Generation
 	}
 	t, err := c.offsetTarget(bound, q.Target())
 	if err == nil && c.forwards() && c.follows(t.part) {
 		var reply *cluster.Reply
-		if reply, _, err = c.forward(bound, q.Code(), w.Request, t.part, q.Append(nil)); reply != nil {
+		if reply, _, err = c.forward(bound, q.Code(), w.request, t.part, q.Append(nil)); reply != nil {
 			c.numbers.tell(number, 0, c.routing.Load())
 			c.cork(true)
 			to.Done(Outcome{Term: uint64(reply.View), Index: reply.Op})

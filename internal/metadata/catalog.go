@@ -375,7 +375,7 @@ func (t *Token) Expired(now uint64) bool { return t.ExpiryAt != 0 && t.ExpiryAt 
 type Group struct {
 	ID   uint32 // never used again within the topic
 	Name string
-	// Generation rises with every change of members or of the topic's partitions.
+	// Generation rises by one with every change of members, of owners or of the topic's partitions.
 	Generation uint64
 	// Members by member id, which is the position; nil = a free id.
 	Members []*Member
@@ -406,6 +406,12 @@ func (g *Group) Expects(client wire.U128) bool {
 	return id >= 0 && slices.ContainsFunc(g.Members, func(m *Member) bool {
 		return m != nil && slices.ContainsFunc(m.Revocations, func(v Revocation) bool { return int(v.Target) == id })
 	})
+}
+
+// Rebalanced reports whether a partition that a member had in a generation may have been another one's and come back, which takes two
+// changes at least. Of generation 0 nothing is known, and nothing is suspected.
+func (g *Group) Rebalanced(generation uint64) bool {
+	return g != nil && generation != 0 && g.Generation > generation+1
 }
 
 // find is the member id of a client, -1 = it is no member.

@@ -255,9 +255,10 @@ func (k *conn) send(id replica.GroupID, request uint64, batch wire.Batch, done f
 
 // reader is who reads, by its kind.
 type reader struct {
-	kind     wire.ConsumerKind
-	key      uint32
-	position uint64 // of the metadata, which the node has to know
+	kind       wire.ConsumerKind
+	key        uint32
+	position   uint64 // of the metadata, which the node has to know
+	generation uint64 // of the group, in which the member polls
 }
 
 // begin has a reader begin an operation on a partition, which a member of a group may only on its own.
@@ -269,18 +270,27 @@ func (k *conn) begin(p *part, r reader, poll bool) (t *partition.Turn, refusal a
 		return nil, answer{code: wire.ErrTransientNotAccepted}
 	}
 	t = p.machine.Begin(r.key, k.client, func() bool {
-		for t, mp := range k.n.meta.Catalog().Partitions() {
-			if mp.Group() == p.id {
-				owns, polls := t.Group(wire.ID(r.key)).Member(k.client).Owns(mp.ID)
-				return polls || owns && !poll
-			}
+		g, id := k.n.consumerGroup(p, r.key)
+		if g == nil {
+			return false
 		}
-		return false
+		owns, polls := g.Member(k.client).Owns(id)
+		return polls || owns && !poll
 	})
 	if t == nil {
 		return nil, answer{code: wire.ErrConsumerGroupPartitionNotOwned}
 	}
 	return t, answer{}
+}
+
+// consumerGroup finds a group of a partition's topic as the node knows it, and the partition's number in the topic.
+func (n *node) consumerGroup(p *part, group uint32) (*metadata.Group, uint32) {
+	for t, mp := range n.meta.Catalog().Partitions() {
+		if mp.Group() == p.id {
+			return t.Group(wire.ID(group)), mp.ID
+		}
+	}
+	return nil, 0
 }
 
 // write stores or deletes an offset.
@@ -302,9 +312,13 @@ func (k *conn) write(id replica.GroupID, request uint64, op partition.WriteOp, r
 			return
 		}
 		w := &partition.OffsetWrite{Client: k.client, Request: number, Op: op, Kind: r.kind, Key: r.key, Offset: offset, Turn: turn}
+		if g, _ := k.n.consumerGroup(p, r.key); g.Rebalanced(r.generation) {
+			w.Op = partition.RaiseOffset
+		}
 		w.Done = func(w *partition.OffsetWrite) {
 			generation := p.machine.Stats().Generation
-			if w.Err == nil && !w.Duplicate && r.kind == wire.ConsumerGroup {
+			// What a raise has left is not known here; the next poll shows it.
+			if w.Err == nil && !w.Duplicate && r.kind == wire.ConsumerGroup && w.Op == partition.StoreOffset {
 				k.n.c.ledger(id).stores(k.n, generation, r.key, w.Index, offset)
 			}
 			p.storing = slices.DeleteFunc(p.storing, func(o *partition.OffsetWrite) bool { return o == w })

@@ -16,16 +16,17 @@ const groupName = "readers"
 // member is a client that reads as one of a consumer group. It joins, reads and commits what it is given, and leaves or vanishes.
 type member struct {
 	session
-	data    caller // to the primaries
-	number  int
-	writes  uint64 // offset writes
-	seen    uint64 // how far it knows the metadata
-	stream  string
-	topic   string // empty = it is in no group
-	group   uint32
-	given   []replica.GroupID
-	stopped bool
-	idle    bool
+	data       caller // to the primaries
+	number     int
+	writes     uint64 // offset writes
+	seen       uint64 // how far it knows the metadata
+	stream     string
+	topic      string // empty = it is in no group
+	group      uint32
+	generation uint64 // of the group, in which it was given its partitions
+	given      []replica.GroupID
+	stopped    bool
+	idle       bool
 }
 
 func (c *cluster) addMember() {
@@ -115,7 +116,7 @@ func (m *member) sync() {
 			if t == nil {
 				m.topic = "" // deleted, and the membership with it
 			} else if g := t.Group(wire.Name(groupName)); g.Member(m.id) != nil {
-				m.group = g.ID
+				m.group, m.generation = g.ID, g.Generation
 				for _, p := range g.Member(m.id).Pollable() {
 					m.given = append(m.given, t.Partitions[p].Group())
 				}
@@ -176,7 +177,7 @@ func (m *member) storeImpatiently(k *conn, write func(*conn, func(answer))) {
 	write(k, func(answer) { first.Do(m.rest) })
 }
 
-func (m *member) reader() reader { return reader{wire.ConsumerGroup, m.group, m.seen} }
+func (m *member) reader() reader { return reader{wire.ConsumerGroup, m.group, m.seen, m.generation} }
 
 // share is what a consumer group has done of a partition since a purge. Each offset is the one behind the last message.
 type share struct {
