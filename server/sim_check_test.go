@@ -114,7 +114,7 @@ func (w *world) settle() {
 	}
 	for _, n := range w.nodes {
 		who := "at " + n.name
-		c := w.connect(who, client.WithAddresses(n.host+":8090"), client.WithRouting(false))
+		c := w.connectTo(who, n)
 		fresh := fmt.Sprint("fresh", n.number)
 		const partitions = 10
 		err := w.ask(who, "to make a topic", func(ctx context.Context) error {
@@ -193,7 +193,7 @@ func (w *world) compare() {
 	logs := make([]map[place]string, len(w.nodes))
 	for i, n := range w.nodes {
 		logs[i] = map[place]string{}
-		c := w.connect("reader", client.WithAddresses(n.host+":8090"), client.WithRouting(false))
+		c := w.connectTo("reader", n)
 		for _, t := range topics {
 			for p := range uint32(t.partitions) {
 				w.readAll(c, n, t.name, p, logs[i])
@@ -302,20 +302,25 @@ func (w *world) clear() {
 	})
 	w.disconnect(c, "clear")
 	asked()
-	left := ""
-	for range 100 {
-		if left = w.left(); left == "" {
+	w.eventually(100, w.left)
+}
+
+// eventually looks so often, a tenth of a second apart, until nothing is wrong any more. Else what is wrong is a finding.
+func (w *world) eventually(looks int, look func() (wrong string)) {
+	wrong := ""
+	for range looks {
+		if wrong = look(); wrong == "" {
 			return
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	w.fail("%s", left)
+	w.fail("%s", wrong)
 }
 
 // late makes a topic that goes while its partitions start, and has somebody ask a node for each of them. The result waits for him.
 func (w *world) late() (wait func()) {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
-	c := w.connect("late", client.WithAddresses(n.host+":8090"), client.WithRouting(false))
+	c := w.connectTo("late", n)
 	_ = w.ask("late", "to make a topic", func(ctx context.Context) error {
 		_, err := c.EnsureTopic(ctx, stream, "late", client.TopicConfig{Partitions: 12})
 		return err

@@ -72,30 +72,35 @@ func (w *world) ask(who, what string, f func(context.Context) error) error {
 func (w *world) prepare() bool {
 	c := w.connect("prepare")
 	defer w.disconnect(c, "prepare")
-	for _, t := range topics {
-		err := w.ask("prepare", "to make a topic", func(ctx context.Context) error {
-			_, err := c.EnsureTopic(ctx, stream, t.name, client.TopicConfig{Partitions: uint32(t.partitions), Persisted: t.persisted})
-			return err
-		})
-		if err == nil {
-			err = w.ask("prepare", "to make a group", func(ctx context.Context) error {
-				_, err := c.CreateConsumerGroup(ctx, stream, t.name, group)
-				return err
-			})
-		}
+	must := func(what string, do func(context.Context) error) bool {
+		err := w.ask("prepare", what, do)
 		if err != nil {
 			w.fail("the cluster does not begin to work: %v", err)
+		}
+		return err == nil
+	}
+	makeTopic := func(name string, cfg client.TopicConfig) bool {
+		return must("to make a topic", func(ctx context.Context) error {
+			_, err := c.EnsureTopic(ctx, stream, name, cfg)
+			return err
+		})
+	}
+	for _, t := range topics {
+		makeGroup := func(ctx context.Context) error {
+			_, err := c.CreateConsumerGroup(ctx, stream, t.name, group)
+			return err
+		}
+		cfg := client.TopicConfig{Partitions: uint32(t.partitions), Persisted: t.persisted}
+		if !makeTopic(t.name, cfg) || !must("to make a group", makeGroup) {
 			return false
 		}
 	}
-	err := w.ask("prepare", "to make a topic", func(ctx context.Context) error {
-		_, err := c.EnsureTopic(ctx, stream, trimmed, trimmedConfig)
-		return err
-	})
-	if err != nil {
-		w.fail("the cluster does not begin to work: %v", err)
-	}
-	return err == nil
+	return makeTopic(trimmed, trimmedConfig)
+}
+
+// connectTo makes a client that talks to one node only.
+func (w *world) connectTo(who string, n *node) *client.Client {
+	return w.connect(who, client.WithAddresses(n.host+":8090"), client.WithRouting(false))
 }
 
 // addClients starts all that work on the cluster until the run ends them.
@@ -254,7 +259,7 @@ func (w *world) churn(who string, rng *rand.Rand) {
 // visit asks one node for what it knows, also of what is just going.
 func (w *world) visit(who string, rng *rand.Rand) {
 	n := w.nodes[rng.IntN(len(w.nodes))]
-	c := w.connect(who, client.WithAddresses(n.host+":8090"), client.WithRouting(false))
+	c := w.connectTo(who, n)
 	defer w.disconnect(c, who)
 	for w.pause(rng, 50*time.Millisecond) {
 		in, name := fmt.Sprint("maker", rng.IntN(2), rng.IntN(3)), fmt.Sprint("short", rng.IntN(3))

@@ -46,23 +46,21 @@ func (w *world) fill(who string, rng *rand.Rand) {
 
 // compareTrimmed looks whether all nodes have the same of that topic. A trim may be on its way to some of them.
 func (w *world) compareTrimmed() {
-	var firsts []uint64
-	for range 10 {
-		firsts = nil
+	w.eventually(10, func() string {
+		var firsts []uint64
 		for _, n := range w.nodes {
 			firsts = append(firsts, w.readTrimmed(n))
 		}
 		if slices.Min(firsts) == slices.Max(firsts) {
-			return
+			return ""
 		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	w.fail("on the nodes %s begins at the offsets %v", trimmed, firsts)
+		return fmt.Sprintf("on the nodes %s begins at the offsets %v", trimmed, firsts)
+	})
 }
 
 // readTrimmed looks whether a node has the end of it without a gap, and as it was acknowledged, and says where that begins.
 func (w *world) readTrimmed(n *node) (first uint64) {
-	c := w.connect("reader", client.WithAddresses(n.host+":8090"), client.WithRouting(false))
+	c := w.connectTo("reader", n)
 	defer w.disconnect(c, "reader")
 	log := map[place]string{}
 	w.readAll(c, n, trimmed, 0, log)
