@@ -71,6 +71,16 @@ func TestStartsAfterPowerLoss(t *testing.T) {
 // inLog tells the files of groups' logs from the node's own.
 func inLog(op vfs.Op) bool { return strings.HasPrefix(op.Name, "/data/groups/") }
 
+// logFails is a disk on which one kind of operation on the logs fails while it is broken.
+func logFails(kind vfs.OpKind, broken *atomic.Bool) vfs.FS {
+	return vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+		if broken.Load() && op.Kind == kind && inLog(op) {
+			return &os.PathError{Op: "disk", Path: op.Name, Err: syscall.EIO}
+		}
+		return nil
+	})
+}
+
 func TestFlushErrorFencesOnlyItsGroup(t *testing.T) {
 	mem := vfs.NewMem(1)
 	var broken atomic.Bool
@@ -143,12 +153,7 @@ func TestFlushErrorMetByRaft(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var broken atomic.Bool
-			r := newRig(t, vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
-				if broken.Load() && op.Kind == vfs.OpSync && inLog(op) {
-					return &os.PathError{Op: "sync", Path: op.Name, Err: syscall.EIO}
-				}
-				return nil
-			}))
+			r := newRig(t, logFails(vfs.OpSync, &broken))
 			r.lead()
 			c := submit(t, r.g, 1)
 			turns(r.h)
@@ -175,12 +180,7 @@ func TestFlushErrorMetByRaft(t *testing.T) {
 // TestReadErrorMetByRaft: the disk fails when raft reads what a peer lacks. The operator is told of the disk, not of a bug.
 func TestReadErrorMetByRaft(t *testing.T) {
 	var broken atomic.Bool
-	r := newRig(t, vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
-		if broken.Load() && op.Kind == vfs.OpRead && inLog(op) {
-			return &os.PathError{Op: "read", Path: op.Name, Err: syscall.EIO}
-		}
-		return nil
-	}))
+	r := newRig(t, logFails(vfs.OpRead, &broken))
 	r.lead()
 	submit(t, r.g, 1)
 	turns(r.h)
@@ -196,12 +196,7 @@ func TestReadErrorMetByRaft(t *testing.T) {
 
 func TestWriteErrorFences(t *testing.T) {
 	var broken atomic.Bool
-	fs := vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
-		if broken.Load() && op.Kind == vfs.OpWrite && inLog(op) {
-			return &os.PathError{Op: "write", Path: op.Name, Err: syscall.EIO}
-		}
-		return nil
-	})
+	fs := logFails(vfs.OpWrite, &broken)
 	h := openHost(t, testConfig(fs))
 	g := startGroup(t, h, groupConfig(5, &listMachine{t: t}))
 	broken.Store(true)
