@@ -414,9 +414,6 @@ func (c *Client) StoreConsumerOffset(ctx context.Context, consumer wire.Consumer
 // storeOffset stores an offset; generation is that of a group, in which its message was polled, or 0.
 func (c *Client) storeOffset(ctx context.Context, as wire.Consumer, stream, topic wire.Identifier, partition uint32,
 	offset, generation uint64) error {
-	if l := c.session.now.Load(); l == nil || !l.caps.whippet {
-		generation = 0
-	}
 	return c.progress(ctx, as, stream, topic, partition, &wire.StoreConsumerOffset{
 		Consumer: as, Stream: stream, Topic: topic, Partition: wire.SomePartition(partition), Offset: offset, Ack: wire.AckQuorum,
 		Generation: generation,

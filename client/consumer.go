@@ -216,7 +216,8 @@ func (k *Consumer) storeOffset(ctx context.Context, partition uint32, offset uin
 	return k.c.storeOffset(ctx, k.as, k.stream, k.topic, partition, offset, 0)
 }
 
-// Seek sets where the next iteration starts in a partition.
+// Seek sets where the next iteration starts in a partition. The stored offset follows as messages are handled; in a group, it goes back
+// only for a message since which the group was not rebalanced, as with [Consumer.Commit].
 func (k *Consumer) Seek(partition uint32, offset uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

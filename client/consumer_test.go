@@ -902,6 +902,42 @@ func TestPartitionCameBack(t *testing.T) {
 	}
 }
 
+// TestLastCommitOfTheOwnerBefore: it is stored after this member has read the offset, and before its first poll is let in.
+func TestLastCommitOfTheOwnerBefore(t *testing.T) {
+	for _, before := range []map[string]uint64{{}, {"g": 3}} {
+		s := newFake(t, 1)
+		c := s.connect(t)
+		fill(t, c, 0, 0, 20)
+		s.set(func() { s.assigned, s.generation, s.parts[0].offsets = []uint32{0}, 1, before })
+		polls, stored := make(chan struct{}), make(chan struct{})
+		polling := sync.OnceFunc(func() { close(polls) })
+		s.on(func(r *fakeRequest) verdict {
+			if r.command != wire.CodePollMessages {
+				return verdict{}
+			}
+			polling()
+			return verdict{kind: after, wait: stored}
+		})
+		go func() {
+			<-polls
+			s.set(func() { s.parts[0].offsets["g"] = 15 })
+			close(stored)
+		}()
+		var got []uint64
+		for m, err := range c.Consumer(stream, topic, "g", InGroup()).Messages(within(t, 10*time.Second)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got = append(got, m.Offset); m.Offset == 19 {
+				break
+			}
+		}
+		if want := []uint64{16, 17, 18, 19}; !slices.Equal(got, want) {
+			t.Errorf("got %d, want %d", got, want)
+		}
+	}
+}
+
 // TestCommitNamesItsGeneration: a commit says in which generation its message came, whatever the member has heard since; a released server
 // is not told.
 func TestCommitNamesItsGeneration(t *testing.T) {

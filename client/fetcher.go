@@ -55,6 +55,7 @@ type cursor struct {
 	next   uint64
 	known  bool
 	anew   bool // whatever is stored does not count, or was read
+	hasty  bool // a group's stored offset was read before the primary let this member in
 	beyond bool // the partition ends before next, and the topic was read anew for it
 	due    time.Time
 	busy   bool // a poll is under way
@@ -282,7 +283,7 @@ func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy
 			c.next, c.known = max(c.next, r.StoredOffset+1), true
 		}
 		f.k.resume(c)
-		c.anew = true
+		c.anew, c.hasty = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
 	}
 	if start := f.k.cfg.start; !c.known && start.Kind != wire.StrategyFirst {
 		return start, nil
@@ -368,11 +369,34 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		c.waits = false
 		return chunk{}
 	}
+	if overtaken, err := f.overtaken(ctx, c); err != nil {
+		p.Release()
+		return f.failed(c, err)
+	} else if overtaken {
+		p.Release()
+		k.doubt(c)
+		return chunk{}
+	}
 	for b := range p.Batches() {
 		c.next, c.known = max(c.next, b.LastOffset()+1), true
 	}
 	c.waits = c.next > p.CurrentOffset && k.c.awaits()
 	return chunk{pos: c.pos, life: c.life, polled: p}
+}
+
+// overtaken reports whether a group's stored offset has moved on between being read and the first poll that brought messages. The last
+// commit of the owner before may have been under way: the primary has a poll wait for it, and not a read. This member would hand out
+// again what that one has handled, and store its place over the newer one.
+func (f *fetcher) overtaken(ctx context.Context, c *cursor) (bool, error) {
+	if !c.hasty {
+		return false, nil
+	}
+	r, err := f.k.c.storedOffset(ctx, f.k.as, f.k.stream, f.k.topic, c.pos.partition)
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return false, err
+	}
+	c.hasty = false
+	return err == nil && (!c.known || r.StoredOffset >= c.next), nil
 }
 
 // failed has a partition wait after an error, and the others go on. What was not found

@@ -28,6 +28,7 @@ type membership struct {
 	again chan struct{} // wakes run; capacity 1
 
 	joined   atomic.Uint64 // generation of the link it was joined on, 0 = not a member
+	whippet  atomic.Bool   // that link is to a Whippet server
 	sought   atomic.Bool   // a join was sent and not refused: it may be a member without having heard of it
 	asked    atomic.Int64  // when the last question for the partitions was sent that was answered, in ns since 1970
 	followed atomic.Uint64 // generation of the group whose assignment the consumer follows
@@ -269,6 +270,7 @@ func (m *membership) sync(ctx context.Context) (a wire.GroupAssignment, lost <-c
 				continue // who joined is gone
 			}
 			k.renew() // also what was begun meanwhile
+			m.whippet.Store(l.caps.whippet)
 			m.joined.Store(l.gen)
 			m.latest = 0
 		}
@@ -379,6 +381,9 @@ func (m *membership) write(ctx context.Context, partition uint32, offset uint64,
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(m.term, func() { cancel(errNoMember) })()
+	if !m.whippet.Load() {
+		in.generation = 0
+	}
 	return m.k.c.storeOffset(ctx, m.k.as, m.k.stream, m.k.topic, partition, offset, in.generation)
 }
 
