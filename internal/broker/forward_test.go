@@ -352,6 +352,22 @@ func TestHoldIsBounded(t *testing.T) {
 	p.wantAnswer(p.request, 0)
 }
 
+// An offset write that another node has passed on is answered with its place in the log, as one that came directly.
+func TestServedOffsetWriteHasItsPlace(t *testing.T) {
+	r := newRig(t)
+	p := r.root()
+	stream, topic := p.topicOf(1)
+	_, top := r.machine.Catalog().Topic(stream, topic)
+	q := &wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0)}
+	taken := make(chan *cluster.Reply, 1)
+	r.b.Serve(2, &cluster.Request{
+		Operation: wire.OpStoreConsumerOffset, Group: top.Partitions[0].Group(), Wait: time.Minute, Request: 1, Body: q.Append(nil),
+	}, func(reply *cluster.Reply) { taken <- reply })
+	if reply := <-taken; reply == nil || reply.Status != 0 || reply.Op == 0 {
+		t.Errorf("%+v", reply)
+	}
+}
+
 // Requests of other nodes are bounded too, and not taken above that.
 func TestServeIsBounded(t *testing.T) {
 	r, _, _ := forwardRig(t, time.Second)

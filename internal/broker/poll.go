@@ -425,7 +425,8 @@ type offsetOp struct {
 	partition.OffsetWrite
 
 	c       *Conn
-	numbers *numbers // nil for a poll
+	poll    bool     // it is an auto-commit
+	numbers *numbers // nil for a poll, and for what another node has passed on
 	number  uint64   // that the client gave it
 	to      Answer
 }
@@ -445,6 +446,7 @@ type offsetWish struct {
 
 // storeOffset submits an offset write. An error means that it was not taken.
 func (c *Conn) storeOffset(bound *binding, t target, w offsetWish, numbers *numbers, number uint64, to Answer) error {
+	poll := w.op == partition.RaiseOffset
 	var turn *partition.Turn
 	if t.kind == wire.ConsumerGroup {
 		if !c.b.knowsOwners(c.ctx, t.part) {
@@ -465,6 +467,7 @@ func (c *Conn) storeOffset(bound *binding, t target, w offsetWish, numbers *numb
 		op.Owner, op.Done = op, offsetDone
 	}
 	op.c, op.Turn, op.numbers, op.number, op.to = c, turn, numbers, number, to
+	op.poll = poll
 	op.Client, op.User, op.Request = bound.client, bound.user, w.request
 	op.Op, op.Kind, op.Key, op.Offset = w.op, t.kind, t.key, w.offset
 	if t.name != "" && t.name != t.part.machine.ConsumerName(t.key) && c.b.namesConsumers() {
@@ -484,7 +487,7 @@ func (op *offsetOp) finish(code wire.ErrorCode) {
 	var o Outcome
 	if code = op.numbers.tell(op.number, code, c.routing.Load()); code != 0 {
 		o.Err = code
-	} else if op.numbers != nil { // a poll has no place in a log
+	} else if !op.poll { // a poll has no place in a log
 		o.Term, o.Index = op.Term, op.Index
 	}
 	op.Turn.End(0)

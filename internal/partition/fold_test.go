@@ -248,6 +248,20 @@ func TestRaiseToWhatIsStoredCostsNoEntry(t *testing.T) {
 	}
 }
 
+// The broker makes a raise of a store that comes after a rebalance. Run anew after a purge it would skip the new messages.
+func TestStoreRepeatedAsRaise(t *testing.T) {
+	r := newRig(t, Config{})
+	r.send(client(1), 1, 10)
+	r.write(by(store(1, 5), 4, 1))
+	purge := &Cut{Kind: PurgeAll, Value: 1}
+	r.apply(r.p.Admit(purge), purge)
+	r.send(client(1), 2, 10)
+	again := by(raise(1, 5), 4, 1)
+	if r.write(again); !again.Duplicate || again.Err != nil || r.stored(1) != -1 {
+		t.Errorf("duplicate: %t, %v; %d is stored", again.Duplicate, again.Err, r.stored(1))
+	}
+}
+
 func TestFoldIsBounded(t *testing.T) {
 	r := newRig(t, Config{Folded: 2})
 	r.send(client(1), 1, 10)

@@ -50,7 +50,7 @@ type commandOp uint8
 const (
 	opStore  commandOp = 1
 	opDelete commandOp = 2
-	opRaise  commandOp = 3 // auto-commit: never backwards
+	opRaise  commandOp = 3 // never backwards
 )
 
 // command is one offset write as it stands in the log.
@@ -66,8 +66,11 @@ type command struct {
 // nameable reports whether the command may have a name: it stores the offset of a single consumer.
 func (c command) nameable() bool { return c.op != opDelete && c.target.kind == wire.ConsumerSingle }
 
-// content tells it from another one under the same number.
+// content tells it from another one under the same number. A store that is repeated after a rebalance comes as a raise, and is the same.
 func (c command) content() content {
+	if c.op == opRaise {
+		c.op = opStore
+	}
 	return content{sum: c.offset, mark: uint64(offsetWriteMark) | uint64(c.op)<<40 | uint64(c.target.kind)<<32 | uint64(c.target.key)}
 }
 

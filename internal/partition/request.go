@@ -113,7 +113,7 @@ type WriteOp uint8
 const (
 	StoreOffset  WriteOp = iota // set, forward or back (command 121)
 	DeleteOffset                // remove (command 122)
-	RaiseOffset                 // set unless the stored one is higher: auto-commit of a poll
+	RaiseOffset                 // set unless the stored one is higher: auto-commit of a poll, or a group's commit from before a rebalance
 )
 
 // OffsetWrite stores or deletes the offset of a consumer: a replica.Request, reusable like Send. Ownership of a group's
