@@ -122,7 +122,7 @@ func (a *attempt) body() string {
 	case a.op == DeleteOffset:
 		return fmt.Sprint("delete ", a.target)
 	}
-	return fmt.Sprint(a.op, a.target, a.offset)
+	return fmt.Sprint(a.target, a.offset) // a store may be repeated as a raise
 }
 
 // keysOf counts stored keys of a kind.
