@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -159,6 +160,9 @@ func (g *Group) offered(o *offer, err error) {
 
 // finishOffer fills in what only the shard may read.
 func (g *Group) finishOffer(o *offer) error {
+	if g.standsIn {
+		return errors.New("its oldest files are missing, and the copy would take that for a trim")
+	}
 	term, conf, _, err := decodeCheckpoint(o.body)
 	if err != nil {
 		return err

@@ -118,3 +118,10 @@ func (g *Group) Replicates(t testing.TB, node uint64) bool {
 	ps, err := g.Progress(t.Context())
 	return err == nil && ps[node-1].Replicating
 }
+
+// Damaged reports whether the group waits until its log is mended.
+func (g *Group) Damaged() bool {
+	got := make(chan bool, 1)
+	g.shard.inbox.post(item{g: g, ctl: controlFunc(func(*shard) { got <- g.damaged != nil })})
+	return <-got
+}

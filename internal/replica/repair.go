@@ -24,6 +24,10 @@ import (
 //     what is whole to readers and to replicas with damage of their own, and comes back when everything is mended.
 //   - A replica that nobody can help, while another one leads, is filled anew by copying (setAside).
 //
+// A census (suspect.go) needs the word of every voter, so a replica that waits for a leader would wait for ever if it kept silent. It says
+// where its log ends. One that lacks only its oldest files may have the longest log, and nobody can mend it: it stands in, as an ordinary
+// voter, until another one leads or has its whole log.
+//
 // A sole voter has nobody to ask. It passes the damage over and says which messages are lost.
 
 const (
@@ -36,9 +40,10 @@ const (
 
 // repairState is the damage that a group has met itself.
 type repairState struct {
-	passed  passed   // what the start found, until the group has joined its shard
-	damaged *damaged // it waits until its log is mended, and takes no part
-	opened  uint64   // newest index when the log was opened; 0 once all of it is applied, see checkStart
+	passed   passed   // what the start found, until the group has joined its shard
+	damaged  *damaged // it waits until its log is mended, and takes no part
+	opened   uint64   // newest index when the log was opened; 0 once all of it is applied, see checkStart
+	standsIn bool     // its oldest files are missing, and it takes part since there is no leader without it
 }
 
 // repairs are those that readers have asked for.
@@ -221,16 +226,18 @@ func (g *Group) lostEntries(lo, hi uint64, cause *segment.DamageError) ([]segmen
 
 // damaged is a group that cannot go on before damage is mended.
 type damaged struct {
-	cause *segment.DamageError
-	files []string           // where there is damage
-	at    time.Duration      // of the next try, Clock.Mono
-	pause time.Duration      // before the one after it
-	led   bool               // another node leads meanwhile
-	ledAt time.Duration      // when it was last heard
-	news  bool               // a leader is back since the last try began
-	aside bool               // nobody has what is damaged here: to be filled anew
-	whole bool               // everything is mended, and to be opened
-	stop  context.CancelFunc // of the try under way
+	cause  *segment.DamageError
+	files  []string           // where there is damage
+	at     time.Duration      // of the next try, Clock.Mono
+	pause  time.Duration      // before the one after it
+	led    bool               // another node leads meanwhile
+	ledAt  time.Duration      // when it was last heard
+	news   bool               // a leader is back since the last try began
+	oldest bool               // nothing is wrong but that the oldest files are missing
+	needed bool               // and a census waits for it: to stand in
+	aside  bool               // nobody has what is damaged here: to be filled anew
+	whole  bool               // everything is mended, and to be opened
+	stop   context.CancelFunc // of the try under way
 }
 
 // heardWhileDamaged notes that there is a leader elsewhere: its log has all that was ever committed. The first word of one after a silence
@@ -244,6 +251,17 @@ func (g *Group) heardWhileDamaged(kind raftpb.MessageType, term uint64) {
 	h.led, h.ledAt = true, now
 }
 
+// askedWhileDamaged answers a census. A try that is under way has the log; the question comes again.
+func (g *Group) askedWhileDamaged(from uint64, s side) {
+	switch h := g.damaged; {
+	case s.kind != sideInquire || s.flags == 0, h.stop != nil || h.whole || h.aside:
+	case h.oldest && !h.led && !h.needed:
+		h.needed, h.news = true, true
+	default:
+		g.answerCensus(from, s.nonce)
+	}
+}
+
 // suspend takes a group out of work until its log is mended. The files stay as they are.
 func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 	if g.damaged != nil {
@@ -252,6 +270,7 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 	g.logger().Error("a group waits until its log is mended", "error", cause)
 	g.presence.Resign()
 	g.damaged = &damaged{cause: cause, files: append(files, cause.File)}
+	g.standsIn = false
 	g.state = raft.StateFollower // as the next raft node begins, which does not say so
 	g.role.Store(uint32(Follower))
 	g.full.Store(false)
@@ -318,7 +337,7 @@ func (g *Group) mendFiles(ctx context.Context, h *damaged) error {
 		}
 		places += n
 	}
-	if places == 0 {
+	if places == 0 && !h.needed {
 		// Nothing is wrong with the bytes, and yet the log cannot be read.
 		return fmt.Errorf("%w: %w", ErrNoCopy, h.cause)
 	}
@@ -352,7 +371,7 @@ func (c *mendControl) run(s *shard) {
 		}
 	default:
 		s.damaged = slices.DeleteFunc(s.damaged, func(o *Group) bool { return o == g })
-		g.damaged = nil
+		g.damaged, g.standsIn = nil, h.needed
 		g.guard(func(g *Group) { g.goOn(c.l) })
 	}
 }
@@ -396,13 +415,18 @@ func (g *Group) checkStart(applied uint64) (suspended bool) {
 	if g.opened == 0 || applied < min(g.opened, g.log.LastIndex()) {
 		return false
 	}
-	g.opened = 0
+	// One that stands in and leads has done its part when it is ready: its first entry is committed, and a quorum has all before.
+	if leader := g.leader.Load(); g.standsIn && !g.admits && (leader == 0 || leader == g.host.cfg.NodeID) {
+		return false
+	}
+	g.opened, g.standsIn = 0, false
 	var damage *segment.DamageError
 	if !errors.As(g.log.CheckStart(), &damage) {
 		return false
 	}
 	if !g.solo.Load() {
 		g.suspend(damage)
+		g.damaged.oldest = true
 		return true
 	}
 	g.logger().Error("the oldest part of a log is gone, and there is no other replica that has it", "error", damage)

@@ -104,6 +104,22 @@ func TestFilledSoonAfterALeaderIsBack(t *testing.T) {
 	}
 }
 
+// The other two lose power while a replica waits for a leader to fill it. They wait for its word; and it must not be chosen, although its
+// log is as long as theirs and its id the lowest.
+func TestDamagedReplicaAnswersTheCensus(t *testing.T) {
+	s := newStage(t, 3, 5)
+	s.write(s.leader(5), 5, 1)
+	s.until("equal logs", 5*time.Second, func() bool { return s.asleep(5) })
+	for _, n := range s.nodes[1:] {
+		n.groups[5].doubt(nodedir.TailLost, "the test says so")
+	}
+	n := s.nodes[0]
+	n.groups[5].suspend(&segment.DamageError{})
+	s.leader(5, n)
+	s.until("files set aside", 5*time.Second, func() bool { return n.groups[5].damaged == nil })
+	n.refilled(5)
+}
+
 // A replica starts on a node whose directory was replaced. The node then learns that the group is newer than what it has lost, and takes
 // it off its list. The replica has no vote all the same until it has matched a leader, so the node must not call itself ready.
 func TestSuspectAsLongAsItHasNoVote(t *testing.T) {

@@ -188,6 +188,49 @@ func TestNobodyHasIt(t *testing.T) {
 	d.waitEqual(upTo(f.next))
 }
 
+// TestStandIn deletes the oldest file of a replica, and the other two lose power. No leader would fill it, and none is elected without its
+// word. Where they have lost the end of the log, it has the only copy of that.
+func TestStandIn(t *testing.T) {
+	for name, more := range map[string]int{"equal logs": 0, "the longest log": 5} {
+		t.Run(name, func(t *testing.T) {
+			d := newDoubtCluster(t, 3, withData(16<<10, 1000))
+			f := &filler{t: t, c: d.cluster}
+			victim, others := d.nodes[0], d.nodes[1:]
+			f.send(50, 1000)
+			d.waitEqual(upTo(f.next))
+			var left []*vfs.Mem // after the loss of power
+			for _, n := range others {
+				left = append(left, n.fs.KillClone())
+			}
+			f.send(more, 10)
+			d.waitEqual(upTo(f.next))
+			oldest := victim.g.Log().Segments()[0].File
+			for i, n := range others {
+				d.powerOff(n, 0)
+				n.fs = left[i]
+			}
+			closeHost(t, victim.h) // in order: it knows at its start that all it has is committed
+			if err := victim.fs.Remove(oldest); err != nil {
+				t.Fatal(err)
+			}
+			d.boot(victim)
+			if !victim.g.Damaged() {
+				t.Fatal("it has not missed the file")
+			}
+			for _, n := range others {
+				d.boot(n)
+			}
+			waitFor(t, "the file", func() bool { return victim.g.Log().CheckStart() == nil })
+			d.waitEqual(upTo(f.next))
+			for _, n := range d.nodes {
+				if first := n.g.Log().Segments()[0].BaseOffset; first != 0 {
+					t.Errorf("node %d begins at offset %d", n.id, first)
+				}
+			}
+		})
+	}
+}
+
 // TestDamageMetByTheLeader damages entries that a leader has to send to a follower. The log says which partition is damaged, and
 // does not call it a fault of the program.
 func TestDamageMetByTheLeader(t *testing.T) {

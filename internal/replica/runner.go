@@ -70,6 +70,9 @@ func (g *Group) advance() {
 		g.propose(nil)
 	}
 	g.collect()
+	if g.standsIn && !g.gone() && g.checkStart(g.applied.Load()) { // a leader whose log it has already gives it nothing to apply
+		return
+	}
 	g.stepTransfer()
 	g.goSolo()
 	g.tryFit()
@@ -84,6 +87,9 @@ func (g *Group) refuse() {
 	if g.damaged != nil {
 		for _, m := range g.msgs {
 			g.heardWhileDamaged(m.GetType(), m.GetTerm())
+			if s, ok := sideOf(m); ok {
+				g.askedWhileDamaged(m.GetFrom(), s)
+			}
 		}
 	}
 	clear(g.msgs)

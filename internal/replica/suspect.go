@@ -48,7 +48,9 @@ const (
 	sideMagic  = "WPS1"
 	sideLength = 16
 
-	sideHasLeader = 1 << 7 // flag of a census
+	// Flags of a census, beside the suspicion.
+	sideDamaged   = 1 << 6
+	sideHasLeader = 1 << 7
 )
 
 type side struct {
@@ -115,6 +117,16 @@ type census struct {
 	term, index uint64 // of its last entry
 	suspicion   nodedir.Suspicion
 	hasLeader   bool
+	damaged     bool // it cannot lead, or only stand in
+}
+
+// before reports whether a voter is to be elected rather than another: by raft's order of logs, then the one that is not damaged. It is
+// false both ways for equal ones.
+func (c census) before(o census) bool {
+	if c.term != o.term {
+		return c.term > o.term
+	}
+	return c.index > o.index || c.index == o.index && o.damaged && !c.damaged
 }
 
 // doubts is what a leader knows of suspect replicas.
@@ -431,6 +443,9 @@ func (g *Group) answerCensus(to uint64, nonce uint64) {
 	if own.hasLeader {
 		flags |= sideHasLeader
 	}
+	if own.damaged {
+		flags |= sideDamaged
+	}
 	g.sideSend(to, side{sideCensus, flags, nonce}, g.term.Load(), own.index, own.term)
 }
 
@@ -441,7 +456,8 @@ func (g *Group) ownCensus() (census, error) {
 	if g.suspicion != 0 && g.state != raft.StateLeader {
 		has = g.contact.leader != 0
 	}
-	return census{term: term, index: index, suspicion: g.suspicion, hasLeader: has}, err
+	damaged := g.damaged != nil
+	return census{term: term, index: index, suspicion: g.suspicion, hasLeader: has && !damaged, damaged: damaged || g.standsIn}, err
 }
 
 // counted decides when all voters have answered: without a leader and without enough sound voters the longest log wins.
@@ -462,11 +478,11 @@ func (g *Group) counted() {
 		if !there || x.hasLeader {
 			return
 		}
-		if x.suspicion == 0 {
+		if x.suspicion == 0 && !x.damaged {
 			sound++
 		}
-		// Raft's order of logs, and the lower id between equal ones: all who count the same answers choose the same winner.
-		if x.term > best.term || x.term == best.term && (x.index > best.index || x.index == best.index && v < winner) {
+		// The lower id between equal ones: all who count the same answers choose the same winner.
+		if x.before(best) || !best.before(x) && v < winner {
 			best, winner = x, v
 		}
 	}
@@ -521,7 +537,8 @@ func (g *Group) stepSide(s side, m *raftpb.Message) {
 			return
 		}
 		c.heard[from] = census{
-			term: m.GetLogTerm(), index: m.GetIndex(), suspicion: nodedir.Suspicion(s.flags &^ sideHasLeader), hasLeader: s.flags&sideHasLeader != 0,
+			term: m.GetLogTerm(), index: m.GetIndex(), suspicion: nodedir.Suspicion(s.flags &^ (sideHasLeader | sideDamaged)),
+			hasLeader: s.flags&sideHasLeader != 0, damaged: s.flags&sideDamaged != 0,
 		}
 		if len(c.heard) == len(g.conf.Voters)-1 {
 			g.counted()
