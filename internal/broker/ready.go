@@ -164,6 +164,9 @@ func (b *Broker) condition(ctx context.Context, part *Partition, reports map[rep
 	case leadOf(part.group).Leader == 0:
 		return Leaderless
 	case leadOf(part.group).Leader == b.self():
+		if part.group.Log().CheckStart() != nil {
+			return Suspect // it stands in without its oldest files, and serves nothing
+		}
 		return Fit
 	}
 	// A primary that did not answer in time says nothing against a replica that was there already.

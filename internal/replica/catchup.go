@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -160,8 +159,8 @@ func (g *Group) offered(o *offer, err error) {
 
 // finishOffer fills in what only the shard may read.
 func (g *Group) finishOffer(o *offer) error {
-	if g.standsIn {
-		return errors.New("its oldest files are missing, and the copy would take that for a trim")
+	if err := g.lacksOldest(); err != nil {
+		return err // the copy would take it for a trim, and replace files that may be the last ones with those messages
 	}
 	term, conf, _, err := decodeCheckpoint(o.body)
 	if err != nil {

@@ -371,7 +371,7 @@ func (c *mendControl) run(s *shard) {
 		}
 	default:
 		s.damaged = slices.DeleteFunc(s.damaged, func(o *Group) bool { return o == g })
-		g.damaged, g.standsIn = nil, h.needed
+		g.damaged, g.standsIn = nil, h.needed && c.l.log.CheckStart() != nil // else it was set aside after all
 		g.guard(func(g *Group) { g.goOn(c.l) })
 	}
 }
@@ -407,6 +407,14 @@ func (g *Group) dealWith(p passed) (suspended bool) {
 		_, _ = g.attempt(file) // says what is lost
 	}
 	return false
+}
+
+// lacksOldest says what is missing of a log that takes part without its oldest files: it stands in, or checkStart is still to come.
+func (g *Group) lacksOldest() error {
+	if g.opened == 0 {
+		return nil
+	}
+	return g.log.CheckStart()
 }
 
 // checkStart deals with a log whose oldest files are missing: somebody else has deleted them. It waits until everything

@@ -188,38 +188,54 @@ func TestNobodyHasIt(t *testing.T) {
 	d.waitEqual(upTo(f.next))
 }
 
-// TestStandIn deletes the oldest file of a replica, and the other two lose power. No leader would fill it, and none is elected without its
-// word. Where they have lost the end of the log, it has the only copy of that.
+// loseOldest deletes the oldest file of the first node, and the others lose power, with the last values that were sent.
+func (d *doubtCluster) loseOldest(f *filler, kept, lost int) {
+	t := d.t
+	t.Helper()
+	victim, others := d.nodes[0], d.nodes[1:]
+	f.send(kept, 1000)
+	d.waitEqual(upTo(f.next))
+	var left []*vfs.Mem // after the loss of power
+	for _, n := range others {
+		left = append(left, n.fs.KillClone())
+	}
+	f.send(lost, 1000)
+	d.waitEqual(upTo(f.next))
+	oldest := victim.g.Log().Segments()[0].File
+	for i, n := range others {
+		d.powerOff(n, 0)
+		n.fs = left[i]
+	}
+	closeHost(t, victim.h) // in order: it knows at its start that all it has is committed
+	if err := victim.fs.Remove(oldest); err != nil {
+		t.Fatal(err)
+	}
+	d.boot(victim)
+	if !victim.g.Damaged() {
+		t.Fatal("it has not missed the file")
+	}
+	var buf segment.ReadBuffer
+	defer buf.Release()
+	_, _, byTime := victim.g.Log().OffsetAtTime(0)
+	for _, err := range []error{byTime, victim.g.Log().Read(&buf, 0, 1, 1<<20, 1)} {
+		if !errors.As(err, new(*segment.DamageError)) {
+			t.Errorf("a reader of what is missing is told %v", err)
+		}
+	}
+	for _, n := range others {
+		d.boot(n)
+	}
+}
+
+// TestStandIn: no leader would fill the replica, and none is elected without its word. Where the others have lost the end of the log, it
+// has the only copy of that.
 func TestStandIn(t *testing.T) {
 	for name, more := range map[string]int{"equal logs": 0, "the longest log": 5} {
 		t.Run(name, func(t *testing.T) {
 			d := newDoubtCluster(t, 3, withData(16<<10, 1000))
 			f := &filler{t: t, c: d.cluster}
-			victim, others := d.nodes[0], d.nodes[1:]
-			f.send(50, 1000)
-			d.waitEqual(upTo(f.next))
-			var left []*vfs.Mem // after the loss of power
-			for _, n := range others {
-				left = append(left, n.fs.KillClone())
-			}
-			f.send(more, 10)
-			d.waitEqual(upTo(f.next))
-			oldest := victim.g.Log().Segments()[0].File
-			for i, n := range others {
-				d.powerOff(n, 0)
-				n.fs = left[i]
-			}
-			closeHost(t, victim.h) // in order: it knows at its start that all it has is committed
-			if err := victim.fs.Remove(oldest); err != nil {
-				t.Fatal(err)
-			}
-			d.boot(victim)
-			if !victim.g.Damaged() {
-				t.Fatal("it has not missed the file")
-			}
-			for _, n := range others {
-				d.boot(n)
-			}
+			victim := d.nodes[0]
+			d.loseOldest(f, 50, more)
 			waitFor(t, "the file", func() bool { return victim.g.Log().CheckStart() == nil })
 			d.waitEqual(upTo(f.next))
 			for _, n := range d.nodes {
@@ -228,6 +244,31 @@ func TestStandIn(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestStandInIsNotCopied: the others have nothing but the first messages, which it lacks. A copy of it would delete those, also after a
+// restart, when it does not know yet that it only stands in.
+func TestStandInIsNotCopied(t *testing.T) {
+	d := newDoubtCluster(t, 3, withData(16<<10, 1000))
+	f := &filler{t: t, c: d.cluster}
+	victim, others := d.nodes[0], d.nodes[1:]
+	d.loseOldest(f, 5, 50)
+	var lines countedLines
+	tune := d.tune
+	d.tune = func(cfg *Config) {
+		tune(cfg)
+		cfg.Logger = slog.New(slog.NewTextHandler(&lines, nil))
+	}
+	waitFor(t, "it to lead", func() bool { return victim.g.Status().Role == Leader })
+	waitFor(t, "its first entry", func() bool { return victim.g.Log().LastIndex() > victim.g.Status().Applied })
+	closeHost(t, victim.h)
+	d.boot(victim)
+	waitFor(t, "copies to be refused", func() bool { return lines.with("cannot be offered for copying") > 2 })
+	for _, n := range others {
+		if first := n.g.Log().Segments()[0].BaseOffset; first != 0 {
+			t.Errorf("node %d begins at offset %d", n.id, first)
+		}
 	}
 }
 

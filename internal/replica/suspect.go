@@ -456,8 +456,8 @@ func (g *Group) ownCensus() (census, error) {
 	if g.suspicion != 0 && g.state != raft.StateLeader {
 		has = g.contact.leader != 0
 	}
-	damaged := g.damaged != nil
-	return census{term: term, index: index, suspicion: g.suspicion, hasLeader: has && !damaged, damaged: damaged || g.standsIn}, err
+	damaged := g.damaged != nil || g.lacksOldest() != nil
+	return census{term: term, index: index, suspicion: g.suspicion, hasLeader: has && g.damaged == nil, damaged: damaged}, err
 }
 
 // counted decides when all voters have answered: without a leader and without enough sound voters the longest log wins.

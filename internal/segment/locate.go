@@ -155,6 +155,12 @@ func (l *Log) offsetAtTime(ts uint64) (uint64, bool, error) {
 		l.mu.RUnlock()
 		return 0, false, nil
 	}
+	if s == l.visible()[0] && s.start.ts >= ts { // the batch was in an older segment
+		if err := l.checkStart(s); err != nil {
+			l.mu.RUnlock()
+			return 0, false, err
+		}
+	}
 	active := s == l.active()
 	entries, start, end := s.entries, s.start, s.end.pos
 	first := sort.Search(len(l.items), func(i int) bool { return l.items[i].st.index > start.index })
