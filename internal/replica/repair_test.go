@@ -214,14 +214,6 @@ func (d *doubtCluster) loseOldest(f *filler, kept, lost int) {
 	if !victim.g.Damaged() {
 		t.Fatal("it has not missed the file")
 	}
-	var buf segment.ReadBuffer
-	defer buf.Release()
-	_, _, byTime := victim.g.Log().OffsetAtTime(0)
-	for _, err := range []error{byTime, victim.g.Log().Read(&buf, 0, 1, 1<<20, 1)} {
-		if !errors.As(err, new(*segment.DamageError)) {
-			t.Errorf("a reader of what is missing is told %v", err)
-		}
-	}
 	for _, n := range others {
 		d.boot(n)
 	}

@@ -131,6 +131,11 @@ func unexpectedEnd(sc *scanner, err error) error {
 func (l *Log) OffsetAtTime(ts uint64) (uint64, bool, error) {
 	for try := 0; ; try++ {
 		offset, ok, err := l.offsetAtTime(ts)
+		if ok && offset == l.FirstOffset() { // the batch may have been in a file that is missing
+			if err := l.CheckStart(); err != nil {
+				return 0, false, err
+			}
+		}
 		// A segment that was deleted meanwhile is no longer part of the answer.
 		if !vfs.IsNotExist(err) || try == 3 {
 			return offset, ok, err
@@ -154,12 +159,6 @@ func (l *Log) offsetAtTime(ts uint64) (uint64, bool, error) {
 	if s == nil {
 		l.mu.RUnlock()
 		return 0, false, nil
-	}
-	if s == l.visible()[0] && s.start.ts >= ts { // the batch was in an older segment
-		if err := l.checkStart(s); err != nil {
-			l.mu.RUnlock()
-			return 0, false, err
-		}
 	}
 	active := s == l.active()
 	entries, start, end := s.entries, s.start, s.end.pos

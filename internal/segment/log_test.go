@@ -428,6 +428,28 @@ func TestTerms(t *testing.T) {
 	}
 }
 
+// Who reads from a time whose messages are in a file that somebody has deleted is told so, and is not given the ones behind them.
+func TestOffsetAtTimeOfAMissingFile(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 3))
+	e := newEnv(t, Options{SegmentBytes: 20_000})
+	for range 50 {
+		offset := e.l.NextOffset()
+		e.put(Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: batchOf(rng, offset, 1000+offset, 1, 4000)})
+	}
+	segs := e.l.Segments()
+	if err := errors.Join(e.l.Sync(), e.fs.Remove(segs[0].File)); err != nil {
+		t.Fatal(err)
+	}
+	e.reopen(50)
+	if offset, _, err := e.l.OffsetAtTime(1001); !errors.As(err, new(*DamageError)) {
+		t.Errorf("offset %d, %v", offset, err)
+	}
+	there := segs[1].BaseOffset + 1
+	if offset, _, err := e.l.OffsetAtTime(1000 + there); offset != there || err != nil {
+		t.Errorf("offset %d, %v; want %d", offset, err, there)
+	}
+}
+
 func TestOffsetAtTime(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	e := newEnv(t, Options{SegmentBytes: 300_000})
