@@ -122,6 +122,9 @@ func (g *Group) attempt(file string) (*attempt, error) {
 func (g *Group) mendFile(ctx context.Context, log *segment.Log, file string) (int, error) {
 	found, err := log.Inspect(file, ctx.Err)
 	if err != nil {
+		if ctx.Err() == nil {
+			g.logger().Error("a damaged segment cannot be inspected yet", "file", file, "error", err)
+		}
 		return 0, fmt.Errorf("inspect a damaged segment: %w", err)
 	}
 	var errs []error

@@ -39,6 +39,11 @@ type state struct {
 	sealed      bool   // the record before ends the segment
 }
 
+// joint is what of a state cannot be told from the entry behind it. Every log keeps one, so it is small.
+type joint struct{ offset, chain uint64 }
+
+func (s state) joint() joint { return joint{s.offset, s.chain} }
+
 // dataBytes is the number of bytes of data records before the state in its
 // segment.
 func (s state) dataBytes() int64 { return s.pos - segmentHeaderSize - s.ctrl }

@@ -141,6 +141,8 @@ type Log struct {
 	// items are the entries in memory, oldest first: always the last ones of
 	// the log.
 	items []item
+	// beforeItems is where the entry before them ends. When that record is damaged, nothing else says what it has to be.
+	beforeItems joint
 	// terms are the indexes at which a term begins.
 	terms []termRun
 	// readGen is the purge generation that readers see.
@@ -149,15 +151,11 @@ type Log struct {
 	outstanding []*Write
 	// written is the last index whose entry, and all before, is in the file.
 	written  uint64
-	closed   bool
 	fatal    error
 	dirty    []*seg
 	dirtyDir []string
 	// dirChanges counts new names. A flush that began before one does not count for it.
 	dirChanges uint64
-	// dirtyPath tells that directories above the log may not have been flushed
-	// since an earlier process made them.
-	dirtyPath bool
 	// inRound is the first round of the volume that has all of the log, needsRound the one that has the files which were closed unflushed.
 	inRound, needsRound uint64
 
@@ -165,7 +163,12 @@ type Log struct {
 	trim    trim
 	marked  trim // the start mark when the log was opened
 	cursors *[cursorCount]cursor
-	cursor  int // the next one to replace
+	cursor  uint8 // the next one to replace
+
+	closed bool
+	// dirtyPath tells that directories above the log may not have been flushed
+	// since an earlier process made them.
+	dirtyPath bool
 
 	// Owner only.
 	committed, applied uint64
@@ -496,6 +499,9 @@ func (l *Log) evict(index uint64, enough int64) (more bool) {
 // dropItems forgets the oldest n entries in memory; l.mu is held. An empty list
 // gives its memory back.
 func (l *Log) dropItems(n int) {
+	if n > 0 {
+		l.beforeItems = l.items[n-1].st.joint()
+	}
 	if n == len(l.items) {
 		l.items = nil
 		return

@@ -237,7 +237,10 @@ func (l *Log) publish(w *Write, c *cut) {
 		s := w.idx[i].s
 		s.entries = append(s.entries, w.idx[i].e)
 	}
-	if len(l.items) == 0 && cap(l.items) == 0 {
+	if len(l.items) == 0 && len(w.items) > 0 {
+		l.beforeItems = w.items[0].s.end.joint()
+	}
+	if cap(l.items) == 0 {
 		l.items = make([]item, 0, max(4, len(w.items)))
 	}
 	for i := range w.items {

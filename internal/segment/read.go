@@ -578,7 +578,7 @@ func (l *Log) remember(offset uint64, p *readPlan, st state, chained bool, f vfs
 		}
 	}
 	if at < 0 {
-		at = l.cursor
+		at = int(l.cursor)
 		l.cursor = (l.cursor + 1) % cursorCount
 	}
 	l.cursors[at] = cursor{offset, p.s, st}

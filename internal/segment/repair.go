@@ -32,7 +32,7 @@ type Damage struct {
 }
 
 // Inspect reads a segment whole and returns what is damaged of it. A segment
-// that is not there any more has no damage. What was not applied yet is left
+// that is not there any more has no damage. Entries in memory are left
 // out. stop is asked now and then and ends the work with its error. Any
 // goroutine.
 func (l *Log) Inspect(file string, stop func() error) ([]Damage, error) {
@@ -47,13 +47,14 @@ func (l *Log) Inspect(file string, stop func() error) ([]Damage, error) {
 		l.mu.RUnlock()
 		return nil, nil
 	}
-	in := inspection{group: l.o.Group, file: file, start: s.start, end: s.end, closed: true, stop: stop}
-	for i := range l.items {
-		// Entries in memory are read from there, and may not be written yet.
-		if it := &l.items[i]; it.s == s {
-			in.end = state{index: it.st.index - 1, pos: it.pos(), offset: it.st.offset}
-			in.closed = false
-			break
+	in := inspection{group: l.o.Group, file: file, start: s.start, end: s.end, stop: stop}
+	// Entries in memory are read from there, and may not be written yet.
+	if len(l.items) > 0 {
+		switch it := &l.items[0]; {
+		case it.st.index <= s.firstIndex():
+			in.end = s.start
+		case it.s == s:
+			in.end = state{index: it.st.index - 1, pos: it.pos(), offset: l.beforeItems.offset, chain: l.beforeItems.chain}
 		}
 	}
 	l.mu.RUnlock()
@@ -75,7 +76,6 @@ type inspection struct {
 	group      uint64
 	file       string
 	start, end state
-	closed     bool // the whole end is known, not only its place
 	stop       func() error
 	found      []Damage
 }
@@ -125,9 +125,6 @@ func (in *inspection) run() ([]Damage, error) {
 				return nil, err
 			}
 			if !ok {
-				if !in.closed {
-					return in.found, &DamageError{File: in.file, Position: before.pos, Index: before.index + 1, Reason: broken.reason}
-				}
 				in.add(before, in.end)
 				return in.found, nil
 			}

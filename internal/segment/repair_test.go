@@ -239,3 +239,36 @@ func fileOf(t *testing.T, fs vfs.FS, name string) []byte {
 	}
 	return b
 }
+
+// TestRepairBeforeMemory damages the last record that is read from its file, for every place at which the entries in memory can begin. No
+// record behind it says what it was: those may be damaged too, or not written yet.
+func TestRepairBeforeMemory(t *testing.T) {
+	_, all := damaged(t)
+	for _, how := range []string{"evicted", "appended since", "cut back"} {
+		for n := 1; n < len(all); n++ {
+			e := newEnv(t, Options{SegmentBytes: 3000})
+			e.put(all[:n]...)
+			last, offset := e.l.items[n-1], e.l.NextOffset()
+			if how != "appended since" {
+				e.put(all[n:]...)
+			}
+			e.l.Applied(uint64(n))
+			e.l.Evict()
+			if how == "cut back" {
+				e.reopen(0)
+			}
+			if how != "evicted" {
+				e.put(all[n:]...)
+			}
+			other := e.fs.KillClone()
+			e.fs.Corrupt(last.s.path+logSuffix, last.pos()+offControlIndex, 1)
+			found := repairFrom(t, e.l, e.fs, other)
+			if len(found) != 1 || found[0].Index != uint64(n) || found[0].NextIndex != uint64(n+1) || found[0].NextOffset != offset {
+				t.Fatalf("%s, entry %d before offset %d is damaged, and found is %+v", how, n, offset, found)
+			}
+			if lost := unreadable(t, e.l, all); len(lost) > 0 {
+				t.Fatalf("%s, entry %d: offsets %v cannot be read after the repair", how, n, lost)
+			}
+		}
+	}
+}
