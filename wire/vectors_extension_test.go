@@ -24,6 +24,8 @@ func extensionRequests() map[string]Request {
 		"get_lags":                  &GetLags{demo, topic, 7},
 		"await_messages":            &await,
 		"await_messages_on_primary": &AwaitMessagesOnPrimary{await},
+
+		"store_consumer_offset_generation": &StoreConsumerOffset{GroupConsumer(ID(7)), ID(1), topic, SomePartition(3), 123, AckQuorum, 5},
 	}
 }
 
