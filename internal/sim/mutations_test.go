@@ -21,6 +21,9 @@ var plant = flag.String("plant", "",
 // mutationSeeds is within how many seeds a mutation has to be found.
 const mutationSeeds = 200
 
+// seedTests run seeds: one of them in each package of finders.
+const seedTests = "TestSeeds|TestSimulated"
+
 // finders has the packages whose simulation has to find a mistake in a folder. That of this package finds all others.
 var finders = map[string]string{"../client": "../../client", "broker": "../../server", "cluster": "../../server", "gateway": "../../server"}
 
@@ -147,16 +150,20 @@ func (m *mutation) survive(t *testing.T, path, text string) {
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-overlay", overlay, "-o", binary, pkg).CombinedOutput(); err != nil {
 		t.Fatalf("it does not compile: %v\n%s", err, out)
 	}
-	run := exec.CommandContext(t.Context(), binary, "-test.run", "TestSeeds|TestSimulated", "-test.v", "-test.failfast", "-test.timeout", "1h",
+	run := exec.CommandContext(t.Context(), binary, "-test.run", seedTests, "-test.v", "-test.failfast", "-test.timeout", "1h",
 		"-first", "1", "-seeds", strconv.Itoa(mutationSeeds))
 	out, err := run.CombinedOutput()
 	found := failure.FindSubmatch(out)
 	all := readTable(t)
+	lived := len(seedLine.FindAll(out, -1))
 	if err == nil || found == nil {
 		t.Errorf("not found within %d seeds: %v", mutationSeeds, err)
 		delete(all.rows, m.name)
+	} else if out, err := exec.CommandContext(t.Context(), "go", "test", pkg, "-run", seedTests, "-seed", strconv.Itoa(lived)).
+		CombinedOutput(); err != nil {
+		t.Errorf("seed %d fails without the mutation too: %v\n%s", lived, err, out)
+		delete(all.rows, m.name)
 	} else {
-		lived := len(seedLine.FindAll(out, -1))
 		t.Logf("found after %d seeds: %s", lived, found[1])
 		all.rows[m.name] = fmt.Sprintf("| %s | %d | %s |\n", m.name, lived, found[1])
 	}
