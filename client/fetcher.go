@@ -55,7 +55,7 @@ type cursor struct {
 	next   uint64
 	known  bool
 	anew   bool // whatever is stored does not count, or was read
-	hasty  bool // a group's stored offset was read before the primary let this member in
+	reread bool // the group's stored offset: it was read before the primary let this member in
 	beyond bool // the partition ends before next, and the topic was read anew for it
 	due    time.Time
 	busy   bool // a poll is under way
@@ -283,7 +283,7 @@ func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy
 			c.next, c.known = max(c.next, r.StoredOffset+1), true
 		}
 		f.k.resume(c)
-		c.anew, c.hasty = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
+		c.anew, c.reread = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
 	}
 	if start := f.k.cfg.start; !c.known && start.Kind != wire.StrategyFirst {
 		return start, nil
@@ -388,14 +388,14 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 // commit of the owner before may have been under way: the primary has a poll wait for it, and not a read. This member would hand out
 // again what that one has handled, and store its place over the newer one.
 func (f *fetcher) overtaken(ctx context.Context, c *cursor) (bool, error) {
-	if !c.hasty {
+	if !c.reread {
 		return false, nil
 	}
 	r, err := f.k.c.storedOffset(ctx, f.k.as, f.k.stream, f.k.topic, c.pos.partition)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return false, err
 	}
-	c.hasty = false
+	c.reread = false
 	return err == nil && (!c.known || r.StoredOffset >= c.next), nil
 }
 

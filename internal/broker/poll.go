@@ -436,8 +436,8 @@ func (b *Broker) namesConsumers() bool {
 	return b.cfg.Metadata.Catalog().Version() >= metadata.NamedConsumers
 }
 
-// offsetWish is what a client wants done to an offset.
-type offsetWish struct {
+// offsetUpdate is what a client wants done to an offset.
+type offsetUpdate struct {
 	op         partition.WriteOp
 	offset     uint64
 	request    uint64 // by which a repetition is recognised, 0 = it is not
@@ -445,7 +445,7 @@ type offsetWish struct {
 }
 
 // storeOffset submits an offset write. An error means that it was not taken.
-func (c *Conn) storeOffset(bound *binding, t target, w offsetWish, numbers *numbers, number uint64, to Answer) error {
+func (c *Conn) storeOffset(bound *binding, t target, w offsetUpdate, numbers *numbers, number uint64, to Answer) error {
 	poll := w.op == partition.RaiseOffset
 	var turn *partition.Turn
 	if t.kind == wire.ConsumerGroup {
@@ -457,7 +457,7 @@ func (c *Conn) storeOffset(bound *binding, t target, w offsetWish, numbers *numb
 		}
 		// That the partition is the member's does not say that it has been ever since the poll. Asked within the turn: from now on
 		// nobody else stores.
-		if c.groupOf(t).Rebalanced(w.generation) {
+		if w.generation != 0 && c.groupOf(t).Rebalanced(w.generation) {
 			w.op = partition.RaiseOffset
 		}
 	}
@@ -502,7 +502,7 @@ func (c *Conn) autoCommit(bound *binding, t target, last uint64, to Answer) (lat
 	if stored, ok := t.part.machine.Offset(t.kind, t.key); ok && stored >= last {
 		return false, nil
 	}
-	err = c.storeOffset(bound, t, offsetWish{op: partition.RaiseOffset, offset: last}, nil, 0, to)
+	err = c.storeOffset(bound, t, offsetUpdate{op: partition.RaiseOffset, offset: last}, nil, 0, to)
 	return err == nil, err
 }
 
@@ -514,7 +514,7 @@ type offsetChange interface {
 
 // writeOffset answers 121 and 122.
 func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Answer) error {
-	w := offsetWish{op: partition.DeleteOffset, request: c.takeNumber(number)}
+	w := offsetUpdate{op: partition.DeleteOffset, request: c.takeNumber(number)}
 	if store, ok := q.(*wire.StoreConsumerOffset); ok {
 		w.op, w.offset, w.generation = partition.StoreOffset, store.Offset, store.Generation
 	}

@@ -83,9 +83,12 @@ func (h *Host) Awake() int {
 }
 
 // Asleep reports whether the group sleeps here.
-func (g *Group) Asleep() bool {
+func (g *Group) Asleep() bool { return g.is(func() bool { return g.presence.Asleep() }) }
+
+// is asks something on the group's shard.
+func (g *Group) is(f func() bool) bool {
 	return g.host.count(func(s *shard) int {
-		if s == g.shard && g.presence.Asleep() {
+		if s == g.shard && f() {
 			return 1
 		}
 		return 0
@@ -121,7 +124,5 @@ func (g *Group) Replicates(t testing.TB, node uint64) bool {
 
 // Damaged reports whether the group waits until its log is mended.
 func (g *Group) Damaged() bool {
-	got := make(chan bool, 1)
-	g.shard.inbox.post(item{g: g, ctl: controlFunc(func(*shard) { got <- g.damaged != nil })})
-	return <-got
+	return g.is(func() bool { return g.damaged != nil })
 }

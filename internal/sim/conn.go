@@ -270,7 +270,7 @@ func (k *conn) begin(p *part, r reader, poll bool) (t *partition.Turn, refusal a
 		return nil, answer{code: wire.ErrTransientNotAccepted}
 	}
 	t = p.machine.Begin(r.key, k.client, func() bool {
-		g, id := k.n.consumerGroup(p, r.key)
+		g, id := consumerGroup(k.n.meta.Catalog(), p.id, r.key)
 		if g == nil {
 			return false
 		}
@@ -283,10 +283,10 @@ func (k *conn) begin(p *part, r reader, poll bool) (t *partition.Turn, refusal a
 	return t, answer{}
 }
 
-// consumerGroup finds a group of a partition's topic as the node knows it, and the partition's number in the topic.
-func (n *node) consumerGroup(p *part, group uint32) (*metadata.Group, uint32) {
-	for t, mp := range n.meta.Catalog().Partitions() {
-		if mp.Group() == p.id {
+// consumerGroup finds a group of a partition's topic in a catalog, and the partition's number in the topic.
+func consumerGroup(cat *metadata.Catalog, id replica.GroupID, group uint32) (*metadata.Group, uint32) {
+	for t, mp := range cat.Partitions() {
+		if mp.Group() == id {
 			return t.Group(wire.ID(group)), mp.ID
 		}
 	}
@@ -312,8 +312,10 @@ func (k *conn) write(id replica.GroupID, request uint64, op partition.WriteOp, r
 			return
 		}
 		w := &partition.OffsetWrite{Client: k.client, Request: number, Op: op, Kind: r.kind, Key: r.key, Offset: offset, Turn: turn}
-		if g, _ := k.n.consumerGroup(p, r.key); g.Rebalanced(r.generation) {
-			w.Op = partition.RaiseOffset
+		if r.kind == wire.ConsumerGroup {
+			if g, _ := consumerGroup(k.n.meta.Catalog(), id, r.key); g.Rebalanced(r.generation) {
+				w.Op = partition.RaiseOffset
+			}
 		}
 		w.Done = func(w *partition.OffsetWrite) {
 			generation := p.machine.Stats().Generation

@@ -278,10 +278,8 @@ func (c *cluster) newest() *metadata.Catalog {
 
 // membership is that of a client in a group, nil when it has none.
 func (c *cluster) membership(id replica.GroupID, group uint32, client wire.U128) *metadata.Member {
-	for t, mp := range c.newest().Partitions() {
-		if mp.Group() == id && t.Group(wire.ID(group)) != nil {
-			return t.Group(wire.ID(group)).Member(client)
-		}
+	if g, _ := consumerGroup(c.newest(), id, group); g != nil {
+		return g.Member(client)
 	}
 	return nil
 }
