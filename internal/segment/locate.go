@@ -13,8 +13,8 @@ import (
 var headerBuffers = sync.Pool{New: func() any { b := make([]byte, headerChunk); return &b }}
 
 // indexOf returns the sparse index of a segment, from memory, from its file, or
-// made again from the log. It may be shorter than the segment. The caller is
-// the owner or has a sealed segment.
+// made again from the log. It may be shorter than the segment. Its entries are
+// never changed in place.
 func (l *Log) indexOf(s *seg) ([]indexEntry, error) {
 	l.mu.RLock()
 	active, entries, end := s == l.active(), s.entries, s.end
@@ -99,10 +99,6 @@ func (l *Log) scanFrom(s *seg, index uint64) (sc *scanner, done func(), err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	st, chained := s.start, true
-	if i := byIndex(entries, index-s.firstIndex()); i > 0 {
-		st, chained = entries[i].state(s.start), false
-	}
 	hd, err := l.o.Handles.acquire(l.fs, s, false)
 	if err != nil {
 		return nil, nil, err
@@ -110,12 +106,31 @@ func (l *Log) scanFrom(s *seg, index uint64) (sc *scanner, done func(), err erro
 	l.mu.RLock()
 	end := s.end.pos
 	l.mu.RUnlock()
+	st, chained := wholeAt(hd.f, s.start, entries, byIndex(entries, index-s.firstIndex()), end)
 	buf := headerBuffers.Get().(*[]byte)
 	sc = &scanner{f: hd.f, st: st, chained: chained, end: end, headers: true, buf: *buf}
 	return sc, func() {
 		l.o.Handles.release(hd)
 		headerBuffers.Put(buf)
 	}, nil
+}
+
+// wholeAt is the state at the last index entry up to the i-th whose record has a whole header, else the start. Only who comes from a whole
+// record can pass over damage: see behind.
+func wholeAt(f vfs.File, start state, entries []indexEntry, i int, end int64) (st state, chained bool) {
+	for ; i > 0; i-- {
+		if st := entries[i].state(start); hasRecord(f, st, end) {
+			return st, false
+		}
+	}
+	return start, true
+}
+
+// hasRecord tells whether the header of the record behind a state is there and whole.
+func hasRecord(f vfs.File, st state, end int64) bool {
+	sc := &scanner{f: f, st: st, end: end, headers: true, buf: make([]byte, headerSize)}
+	_, _, err := sc.next()
+	return err == nil
 }
 
 // unexpectedEnd turns the end of a file that should go on into a break.

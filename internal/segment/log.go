@@ -134,6 +134,8 @@ type Log struct {
 	dir string
 	o   Options
 
+	repairing sync.Mutex // held by a repair from its look at cuts and closed to its last write
+
 	mu sync.RWMutex // guards what follows, except where the owner is alone
 	// segs is never empty. The last one is active. Segments of an older purge
 	// generation may stand before.
@@ -165,6 +167,7 @@ type Log struct {
 	cursors *[cursorCount]cursor
 	cursor  uint8 // the next one to replace
 
+	cuts   uint32 // how many were placed
 	closed bool
 	// dirtyPath tells that directories above the log may not have been flushed
 	// since an earlier process made them.
@@ -527,6 +530,7 @@ func (l *Log) Close() error {
 	l.items = nil
 	fatal := l.fatal
 	l.mu.Unlock()
+	l.awaitRepair()
 	l.o.Cache.used.Add(-freed)
 	l.o.Cache.forget(l)
 	var err error

@@ -294,6 +294,8 @@ func (l *Log) applyCut(c *cut) (freed int64) {
 	for _, old := range l.segs[c.at+1:] {
 		l.o.Handles.dropIndex(old)
 	}
+	l.cuts++
+	l.written = min(l.written, c.st.index)
 	l.cursors = nil
 	clear(l.segs[c.at+1:])
 	l.segs = l.segs[:c.at+1]

@@ -486,23 +486,25 @@ func (l *Log) readFile(dst *ReadBuffer, p *readPlan) (more bool, err error) {
 }
 
 // readAgain looks at the error of a read. When the index pointed to where no
-// record is, the index is made again and the part is read with it: the index is
-// a hint, the log decides. Everything else is reported.
+// record is, that of a sealed segment is made again, and the part is read from a
+// whole record: the index is a hint, the log decides. Everything else is reported.
 func (l *Log) readAgain(dst *ReadBuffer, p *readPlan, f vfs.File, err error) (more bool, _ error) {
 	s := p.s
 	var broken *breakError
-	if errors.As(err, &broken) && !p.chained && broken.pos == p.st.pos && p.sealed {
-		entries, ierr := l.rebuildIndex(s, p.end)
-		if ierr != nil {
-			return false, ierr
-		}
-		l.o.Handles.putIndex(s, entries)
-		p.st, p.chained = s.start, true
-		if i := byOffset(entries, dst.next-s.start.offset); i > 0 {
-			p.st, p.chained = entries[i].state(s.start), false
-		}
-		more, err = l.scanPart(dst, p, f)
+	if !errors.As(err, &broken) || p.chained || broken.pos != p.st.pos {
+		return false, asDamage(s.path+logSuffix, err)
 	}
+	var entries []indexEntry
+	if !p.sealed {
+		entries, err = l.indexOf(s)
+	} else if entries, err = l.rebuildIndex(s, p.end); err == nil {
+		l.o.Handles.putIndex(s, entries)
+	}
+	if err != nil {
+		return false, err
+	}
+	p.st, p.chained = wholeAt(f, s.start, entries, byOffset(entries, dst.next-s.start.offset), p.endPos)
+	more, err = l.scanPart(dst, p, f)
 	return more, asDamage(s.path+logSuffix, err)
 }
 

@@ -312,7 +312,8 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries []indexEntry, n *int,
 		if f.start.index+uint64(e.index) > bound {
 			continue
 		}
-		if r.entryFits(file, f, e) {
+		// An entry can be older than a cut of the log, or garbage that passed for one.
+		if hasRecord(file, e.state(f.start), f.size) {
 			if e.index > 0 {
 				st, chained = e.state(f.start), false
 			}
@@ -459,18 +460,6 @@ func (r *recovery) passHeader(at int, b *breakError) (bool, error) {
 	st.pos, st.ctrl = segmentHeaderSize, 0
 	f.reason, f.start, f.end, f.key = "", st, st, indexKey(r.l.o.Group, st)
 	return true, r.readHints(f, at == len(r.files)-1)
-}
-
-// entryFits tells whether the record that an index entry points to is there.
-// An entry can be older than a cut of the log, or garbage that passed for one.
-func (r *recovery) entryFits(file vfs.File, f *found, e indexEntry) bool {
-	st := e.state(f.start)
-	if st.pos == f.size {
-		return false
-	}
-	sc := &scanner{f: file, st: st, end: f.size, headers: true, buf: make([]byte, headerSize)}
-	_, _, err := sc.next()
-	return err == nil
 }
 
 // judge decides whether a break is the torn end that a crash leaves, or damage.
@@ -765,8 +754,12 @@ func (l *Log) findTermsIn(s *seg) error {
 			return rec, err
 		}
 		behind, ok, rerr := resume(*sc, before)
-		if rerr != nil || !ok {
+		if rerr != nil {
 			return rec, errors.Join(rerr, err)
+		}
+		if !ok { // the damage reaches to the end, whose term is known
+			(*sc).st = s.end
+			return record{index: s.end.index, term: s.end.term}, nil
 		}
 		*sc = behind
 		rec, _, err = behind.next()

@@ -25,16 +25,35 @@ type Damage struct {
 	Index, NextIndex   uint64
 	Offset, NextOffset uint64
 
-	group uint64
+	log  *Log
+	cuts uint32 // of the log, when this was found
 	// before and after are the states on both sides. They tie what is between
 	// them: the chain covers the headers, and those cover the bodies.
 	before, after state
 }
 
-// Inspect reads a segment whole and returns what is damaged of it. A segment
-// that is not there any more has no damage. Entries in memory are left
-// out. stop is asked now and then and ends the work with its error. Any
-// goroutine.
+// errChanged ends an inspection or a repair: what was not committed may be other bytes now, and a closed log's files may be another's.
+var errChanged = errors.New("the log was cut or closed meanwhile")
+
+// unchanged checks that the log is open, and has had so many cuts.
+func (l *Log) unchanged(cuts uint32) error {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.closed || l.cuts != cuts {
+		return errChanged
+	}
+	return nil
+}
+
+// awaitRepair comes between a change that unchanged sees and that of the files. A repair that has not seen it would write the old bytes
+// over the new ones, and they would pass every check.
+func (l *Log) awaitRepair() {
+	l.repairing.Lock()
+	defer l.repairing.Unlock()
+}
+
+// Inspect reads a segment whole and returns what is damaged of it. A segment that is not there, or of a closed log, has no damage. Entries
+// in memory are left out. stop is asked now and then and ends the work with its error. Any goroutine.
 func (l *Log) Inspect(file string, stop func() error) ([]Damage, error) {
 	l.mu.RLock()
 	var s *seg
@@ -43,11 +62,11 @@ func (l *Log) Inspect(file string, stop func() error) ([]Damage, error) {
 			s = o
 		}
 	}
-	if s == nil {
+	if s == nil || !s.created || l.closed {
 		l.mu.RUnlock()
 		return nil, nil
 	}
-	in := inspection{group: l.o.Group, file: file, start: s.start, end: s.end, stop: stop}
+	in := inspection{log: l, cuts: l.cuts, file: file, start: s.start, end: s.end, stop: stop}
 	// Entries in memory are read from there, and may not be written yet.
 	if len(l.items) > 0 {
 		switch it := &l.items[0]; {
@@ -67,13 +86,18 @@ func (l *Log) Inspect(file string, stop func() error) ([]Damage, error) {
 	}
 	defer f.Close() //nolint:errcheck // nothing was written
 	in.f = f
-	return in.run()
+	found, err := in.run()
+	if err := l.unchanged(in.cuts); err != nil {
+		return nil, err
+	}
+	return found, err
 }
 
 // inspection is one run of Inspect.
 type inspection struct {
 	f          vfs.File
-	group      uint64
+	log        *Log
+	cuts       uint32
 	file       string
 	start, end state
 	stop       func() error
@@ -86,7 +110,7 @@ func (in *inspection) run() ([]Damage, error) {
 		return nil, err
 	}
 	want := make([]byte, segmentHeaderSize)
-	putSegmentHeader(want, in.group, in.start)
+	putSegmentHeader(want, in.log.o.Group, in.start)
 	if !bytes.Equal(header, want) {
 		before := in.start
 		before.pos = 0
@@ -114,7 +138,7 @@ func (in *inspection) run() ([]Damage, error) {
 		case err == nil:
 			if r.data() && lost {
 				// Behind a damaged header the next batch tells the offset.
-				in.found[len(in.found)-1].NextOffset, lost = r.offset, false
+				in.found[len(in.found)-1].NextOffset, before.offset, lost = r.offset, r.offset, false
 			}
 			if verifyBody(body, &r, &scratch) != "" {
 				in.add(before, sc.st)
@@ -141,7 +165,7 @@ func (in *inspection) add(before, after state) {
 		File: in.file, Generation: in.start.gen, First: in.start.index + 1,
 		From: before.pos, To: after.pos, Index: before.index + 1, NextIndex: after.index + 1,
 		Offset: before.offset, NextOffset: after.offset,
-		group: in.group, before: before, after: after,
+		log: in.log, cuts: in.cuts, before: before, after: after,
 	})
 }
 
@@ -180,7 +204,7 @@ func behind(err error, sc *scanner, before state) *scanner {
 
 // Repair writes what is in a file, at the same positions, in the damaged place,
 // after it has checked that this is what was there; otherwise it returns a
-// *PieceError. Nobody may cut the log below NextIndex meanwhile. Other bytes
+// *PieceError. It fails when the log was cut or closed since Inspect. Other bytes
 // are not touched, so a crash at any moment leaves at most the damage. Any
 // goroutine.
 func (d *Damage) Repair(fs vfs.FS, source string) error {
@@ -196,22 +220,33 @@ func (d *Damage) Repair(fs vfs.FS, source string) error {
 	if err != nil {
 		return err
 	}
-	buf := make([]byte, min(d.To-d.From, readChunk))
-	for at := d.From; at < d.To && err == nil; at += int64(len(buf)) {
-		buf = buf[:min(int64(len(buf)), d.To-at)]
-		if n, rerr := from.ReadAt(buf, at); n < len(buf) {
-			err = rerr
-			break
-		}
-		_, err = to.WriteAt(buf, at)
-	}
-	if err == nil {
+	if err = d.overwrite(to, from); err == nil {
 		err = to.Sync()
 	}
 	if cerr := to.Close(); err == nil {
 		err = cerr
 	}
 	return err
+}
+
+// overwrite copies the damaged place from one file to the other.
+func (d *Damage) overwrite(to, from vfs.File) error {
+	d.log.repairing.Lock()
+	defer d.log.repairing.Unlock()
+	if err := d.log.unchanged(d.cuts); err != nil {
+		return err
+	}
+	buf := make([]byte, min(d.To-d.From, readChunk))
+	for at := d.From; at < d.To; at += int64(len(buf)) {
+		buf = buf[:min(int64(len(buf)), d.To-at)]
+		if n, err := from.ReadAt(buf, at); n < len(buf) {
+			return err
+		}
+		if _, err := to.WriteAt(buf, at); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // verify checks that a file has, between From and To, what links both sides.
@@ -227,12 +262,13 @@ func (d *Damage) verify(f vfs.File, name string) error {
 		switch {
 		case reason != "":
 			return bad(0, reason)
-		case group != d.group || start.index != st.index || start.gen != st.gen || start.offset != st.offset:
+		case group != d.log.o.Group || start.index != st.index || start.gen != st.gen || start.offset != st.offset:
 			return bad(0, "header of another segment")
 		}
 		st = start
 	}
-	sc := &scanner{f: f, st: st, chained: true, end: d.To}
+	// Behind other damage the offset may not be known. The chain covers it.
+	sc := &scanner{f: f, st: st, chained: true, lost: true, end: d.To}
 	var scratch []byte
 	for {
 		r, body, err := sc.next()

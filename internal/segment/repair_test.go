@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -269,6 +271,139 @@ func TestRepairBeforeMemory(t *testing.T) {
 			if lost := unreadable(t, e.l, all); len(lost) > 0 {
 				t.Fatalf("%s, entry %d: offsets %v cannot be read after the repair", how, n, lost)
 			}
+		}
+	}
+}
+
+// TestRepairOfChangedLog has a new leader replace the damaged entry while the old bytes are on their way, or the log closed for another.
+func TestRepairOfChangedLog(t *testing.T) {
+	for name, change := range map[string]func(e *env, rng *rand.Rand){
+		"cut":    func(e *env, rng *rand.Rand) { e.put(Entry{Index: 4, Term: 2, Data: batchOf(rng, 3, 50, 1, 100)}) },
+		"closed": func(e *env, _ *rand.Rand) { e.reopen(0) },
+	} {
+		for _, when := range []string{"inspection", "repair"} {
+			rng := rand.New(rand.NewPCG(1, 1))
+			e := newEnv(t, Options{})
+			e.append(rng, 1, 5, 1, 100)
+			file, at := e.l.Segments()[0].File, e.l.items[3].pos()
+			e.reopen(0)
+			other := e.fs.KillClone()
+			e.fs.Corrupt(file, at+headerSize+frameHeaderSize, 1)
+			var want []byte
+			meanwhile := func(now string) {
+				if now == when {
+					if name == "closed" {
+						e.fs.Corrupt(file, at+headerSize+frameHeaderSize, 1) // whole again, to be opened
+					}
+					change(e, rng)
+					want = fileOf(t, e.fs, file)
+				}
+			}
+			found, err := e.l.Inspect(file, func() error { meanwhile("inspection"); return nil })
+			if err == nil && len(found) == 1 {
+				meanwhile("repair")
+				err = found[0].Repair(e.fs, copyStretch(t, e.fs, other, found[0]))
+			}
+			if same := slices.Equal(fileOf(t, e.fs, file), want); !errors.Is(err, errChanged) || !same {
+				t.Errorf("%s during the %s: %v; the file is as it was: %v", name, when, err, same)
+			}
+		}
+	}
+}
+
+// TestCutWaitsForRepair: a cut that is placed while the old bytes are being written must not reach the file before them.
+func TestCutWaitsForRepair(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	e := newEnv(t, Options{})
+	want := e.append(rng, 1, 4, 1, 100)
+	file, at := e.l.Segments()[0].File, e.l.items[3].pos()
+	e.reopen(0)
+	other := e.fs.KillClone()
+	e.fs.Corrupt(file, at+offIndex, 1)
+	found, err := e.l.Inspect(file, nil)
+	if err != nil || len(found) != 1 {
+		t.Fatal(found, err)
+	}
+	want[3] = Entry{Index: 4, Term: 2, Data: batchOf(rng, 3, 50, 1, 100)}
+	written := make(chan struct{})
+	fs := vfs.NewFaulty(e.fs, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite {
+			go func() {
+				defer close(written)
+				e.put(want[3])
+			}()
+			select {
+			case <-written:
+			case <-time.After(100 * time.Millisecond): // it waits, as it has to
+			}
+		}
+		return nil
+	})
+	if err := found[0].Repair(fs, copyStretch(t, e.fs, other, found[0])); err != nil {
+		t.Fatal(err)
+	}
+	<-written
+	e.reopen(0)
+	got, err := allEntries(e.l, 1)
+	if err := errors.Join(err, sameEntries(got, want)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestRepairTwoPlaces damages any two headers, or a header and a body behind it. Behind the first the offsets may not be known. The log opens
+// all the same, whichever terms begin in the damage.
+func TestRepairTwoPlaces(t *testing.T) {
+	rng := rand.New(rand.NewPCG(2, 2))
+	e := newEnv(t, Options{SegmentBytes: 1500})
+	var all []Entry
+	for term := uint64(1); len(e.l.Segments()) < 2 || e.l.Segments()[1].FileBytes < 500; term++ {
+		c := Entry{Index: e.l.LastIndex() + 1, Term: term, Data: AppendControl(nil, KindCommands, payload(rng, 48))}
+		e.put(c)
+		all = append(append(all, c), e.append(rng, term, 1, 1, 100)...)
+	}
+	s, items := e.l.Segments()[0], slices.Clone(e.l.items)
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for i, first := range items[:s.LastIndex] {
+		for _, second := range items[i+1 : s.LastIndex] {
+			for _, at := range []int64{second.pos() + offControlIndex, second.st.pos - 1} {
+				fs, o := e.fs.KillClone(), e.o
+				fs.Corrupt(s.File, first.pos()+offControlIndex, 1)
+				fs.Corrupt(s.File, at, 1)
+				o.Handles, o.Cache, o.PassDamage, o.SameBoot = nil, nil, true, true
+				l, _, err := List(fs, testDir).Open(o, s.LastIndex)
+				if err != nil {
+					t.Fatalf("entries %d and %d: %v", first.st.index, second.st.index, err)
+				}
+				repairFrom(t, l, fs, e.fs)
+				if lost := unreadable(t, l, all); len(lost) > 0 {
+					t.Fatalf("entries %d and %d: offsets %v cannot be read after the repair", first.st.index, second.st.index, lost)
+				}
+			}
+		}
+	}
+}
+
+// TestDamageAtIndexEntry damages the record at which readers of those behind it begin.
+func TestDamageAtIndexEntry(t *testing.T) {
+	for _, segmentBytes := range []int64{200 << 10, 1 << 20} { // sealed, active
+		e := newEnv(t, Options{SegmentBytes: segmentBytes})
+		all := e.append(rand.New(rand.NewPCG(1, 1)), 1, 200, 1, 1000)
+		e.l.Applied(200)
+		e.l.Evict()
+		entries, err := e.l.indexOf(e.l.segs[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := entries[1]
+		e.fs.Corrupt(e.l.Segments()[0].File, int64(at.pos)+offIndex, 1)
+		behind := all[at.index+1:][:1]
+		if got, err := e.l.Entries(behind[0].Index, behind[0].Index+1, 1); err != nil || sameEntries(got, behind) != nil {
+			t.Errorf("segments of %d bytes: the entry behind the damage: %v", segmentBytes, err)
+		}
+		if lost := unreadable(t, e.l, all); !slices.Equal(lost, []uint64{uint64(at.offset)}) {
+			t.Errorf("segments of %d bytes: offset %d is damaged, and %v cannot be read", segmentBytes, at.offset, lost)
 		}
 	}
 }

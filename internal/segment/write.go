@@ -154,6 +154,7 @@ func (w *Write) do() error {
 		case opSeal:
 			l.sealIndex(o.s, o.end)
 		case opCut:
+			l.awaitRepair()
 			err = l.cutFiles(o.cut)
 		}
 		if err != nil {
