@@ -106,30 +106,31 @@ func (l *Log) scanFrom(s *seg, index uint64) (sc *scanner, done func(), err erro
 	l.mu.RLock()
 	end := s.end.pos
 	l.mu.RUnlock()
-	st, chained := wholeAt(hd.f, s.start, entries, byIndex(entries, index-s.firstIndex()), end)
 	buf := headerBuffers.Get().(*[]byte)
-	sc = &scanner{f: hd.f, st: st, chained: chained, end: end, headers: true, buf: *buf}
+	sc = &scanner{f: hd.f, end: end, headers: true, buf: *buf}
+	sc.seek(s.start, entries, byIndex(entries, index-s.firstIndex()))
 	return sc, func() {
 		l.o.Handles.release(hd)
 		headerBuffers.Put(buf)
 	}, nil
 }
 
-// wholeAt is the state at the last index entry up to the i-th whose record has a whole header, else the start. Only who comes from a whole
-// record can pass over damage: see behind.
-func wholeAt(f vfs.File, start state, entries []indexEntry, i int, end int64) (st state, chained bool) {
+// seek goes to the last index entry up to the i-th whose record has a whole header, else to the start. Only who comes from a whole record
+// can pass over damage: see behind.
+func (s *scanner) seek(start state, entries []indexEntry, i int) {
 	for ; i > 0; i-- {
-		if st := entries[i].state(start); hasRecord(f, st, end) {
-			return st, false
+		if s.standsAt(entries[i].state(start)) {
+			return
 		}
 	}
-	return start, true
+	s.st, s.chained = start, true
 }
 
-// hasRecord tells whether the header of the record behind a state is there and whole.
-func hasRecord(f vfs.File, st state, end int64) bool {
-	sc := &scanner{f: f, st: st, end: end, headers: true, buf: make([]byte, headerSize)}
-	_, _, err := sc.next()
+// standsAt goes to a place that the index names, and tells whether a record begins there. What it has read is not read again.
+func (s *scanner) standsAt(st state) bool {
+	s.st, s.chained = st, false
+	_, _, err := s.next()
+	s.st, s.chained, s.jump = st, false, 0
 	return err == nil
 }
 

@@ -503,7 +503,9 @@ func (l *Log) readAgain(dst *ReadBuffer, p *readPlan, f vfs.File, err error) (mo
 	if err != nil {
 		return false, err
 	}
-	p.st, p.chained = wholeAt(f, s.start, entries, byOffset(entries, dst.next-s.start.offset), p.endPos)
+	sc := headerScanner(f, p.endPos)
+	sc.seek(s.start, entries, byOffset(entries, dst.next-s.start.offset))
+	p.st, p.chained = sc.st, sc.chained
 	more, err = l.scanPart(dst, p, f)
 	return more, asDamage(s.path+logSuffix, err)
 }

@@ -313,7 +313,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries []indexEntry, n *int,
 			continue
 		}
 		// An entry can be older than a cut of the log, or garbage that passed for one.
-		if hasRecord(file, e.state(f.start), f.size) {
+		if headerScanner(file, f.size).standsAt(e.state(f.start)) {
 			if e.index > 0 {
 				st, chained = e.state(f.start), false
 			}
@@ -766,7 +766,8 @@ func (l *Log) findTermsIn(s *seg) error {
 		return rec, err
 	}
 	termAt := func(i int) (uint64, error) {
-		sc := &scanner{f: hd.f, st: entries[i].state(s.start), end: s.end.pos, headers: true, buf: make([]byte, headerSize)}
+		sc := headerScanner(hd.f, s.end.pos)
+		sc.st = entries[i].state(s.start)
 		rec, err := next(&sc)
 		return rec.term, err
 	}

@@ -350,8 +350,8 @@ func TestCutWaitsForRepair(t *testing.T) {
 	}
 }
 
-// TestRepairTwoPlaces damages any two headers, or a header and a body behind it. Behind the first the offsets may not be known. The log opens
-// all the same, whichever terms begin in the damage.
+// TestRepairTwoPlaces damages any two headers, or a header and a body behind it. Behind the first the offsets may not be known. The log
+// opens all the same, whichever terms begin in the damage.
 func TestRepairTwoPlaces(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	e := newEnv(t, Options{SegmentBytes: 1500})

@@ -65,6 +65,11 @@ type scanner struct {
 	jump int64 // length of the last record
 }
 
+// headerScanner is for a look at a few headers.
+func headerScanner(f vfs.File, end int64) *scanner {
+	return &scanner{f: f, end: end, headers: true, buf: make([]byte, headerSize)}
+}
+
 // next returns the next record with its bytes (header and body, or the header
 // alone). At the end it returns io.EOF, before an invalid record a
 // *breakError; both leave st where it is.
