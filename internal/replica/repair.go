@@ -55,6 +55,7 @@ type repairs struct {
 
 // attempt is one repair of a segment.
 type attempt struct {
+	log   *segment.Log // its outcome says nothing of the one that takes its place
 	done  chan struct{}
 	ended time.Duration // Clock.Mono; valid when done is closed, like err
 	err   error
@@ -88,7 +89,8 @@ func (g *Group) attempt(file string) (*attempt, error) {
 	r, h := &g.repairs, g.host
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.files[file]; a != nil {
+	log := g.readable.Load()
+	if a := r.files[file]; a != nil && a.log == log {
 		select {
 		case <-a.done:
 			if g.solo.Load() || h.cfg.Clock.Mono()-a.ended < repairPause {
@@ -103,12 +105,14 @@ func (g *Group) attempt(file string) (*attempt, error) {
 	if h.closed {
 		return nil, fmt.Errorf("%w: %w", ErrRepair, ErrStopped)
 	}
-	a := &attempt{done: make(chan struct{})}
+	a := &attempt{log: log, done: make(chan struct{})}
 	h.background(func() {
 		defer close(a.done)
 		r.one.Lock()
 		defer r.one.Unlock()
-		_, a.err = g.mendFile(h.life, g.readable.Load(), file)
+		if _, a.err = g.mendFile(h.life, log, file); errors.Is(log.Err(), segment.ErrClosed) {
+			a.err = segment.ErrClosed // nothing was looked at, or not all
+		}
 		a.ended = h.cfg.Clock.Mono()
 	})
 	if r.files == nil {

@@ -481,3 +481,49 @@ func TestLostBeginningOfASoleVoter(t *testing.T) {
 	}
 	closeHost(t, h)
 }
+
+// A reader's repair waits behind that of the group, which closes the log. It has mended nothing, and the next reader gets one of his own.
+func TestRepairForReaderBehindThatOfTheGroup(t *testing.T) {
+	d := newDoubtCluster(t, 3, withData(16<<10, 1000))
+	f := &filler{t: t, c: d.cluster}
+	l := d.leader()
+	f.send(200, 500)
+	d.waitEqual(upTo(f.next))
+	victim := d.others(l)[0]
+	segs := victim.g.Log().Segments()
+	closeHost(t, victim.h)
+	hurtFile(t, victim.fs, segs[2].File, 40)        // found by the start
+	hurtFile(t, victim.fs, segs[1].File, 64+256+60) // found by a reader only
+	fetching, goOn := make(chan struct{}), make(chan struct{})
+	var once atomic.Bool
+	tune := d.tune
+	d.tune = func(cfg *Config) {
+		tune(cfg)
+		cfg.FS = vfs.NewFaulty(cfg.FS, func(op vfs.Op) error {
+			if filepath.Base(op.Name) == repairName && op.Kind == vfs.OpWrite && once.CompareAndSwap(false, true) {
+				close(fetching)
+				<-goOn
+			}
+			return nil
+		})
+	}
+	d.boot(victim)
+	<-fetching
+	a, err := victim.g.attempt(segs[1].File)
+	close(goOn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if <-a.done; a.err == nil {
+		t.Error("the repair of a closed log has succeeded")
+	}
+	waitFor(t, "the group to go on", func() bool { return !victim.g.Damaged() })
+	read := func() error {
+		var buf segment.ReadBuffer
+		defer buf.Release()
+		return victim.g.Log().Read(&buf, segs[1].BaseOffset, 1, 1<<20, f.next)
+	}
+	if err := errors.Join(victim.g.Repair(t.Context(), read()), read()); err != nil {
+		t.Fatal(err)
+	}
+}
