@@ -607,6 +607,51 @@ func TestReapAfterAKilledCheckpoint(t *testing.T) {
 	}
 }
 
+// A process is killed at any step of deleting old generations. The next one deletes the rest, and the power goes at any step of that: what
+// the first has deleted must not come back with a gap behind it.
+func TestReapAfterAKilledReap(t *testing.T) {
+	rng := rand.New(rand.NewPCG(8, 8))
+	e := newEnv(t, Options{SegmentBytes: 1000})
+	for gen := range uint64(2) {
+		e.append(rng, 1, 3, 2, 300)
+		e.put(Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: AppendControl(nil, KindPurge, le.AppendUint64(nil, gen+1))})
+	}
+	last := e.l.LastIndex()
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	e.o.Handles = nil
+	reap := func(fs *vfs.Mem, step func()) {
+		l, _, err := List(vfs.NewFaulty(fs, func(op vfs.Op) error {
+			if op.Kind == vfs.OpSyncDir {
+				step()
+			}
+			return nil
+		}), testDir).Open(e.o, last)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := l.Reap(); r != nil && r.Do() != nil {
+			t.Fatal("nothing is deleted")
+		}
+	}
+	crashes := 0
+	reap(e.fs, func() {
+		killed := e.fs.KillClone()
+		reap(killed, func() {
+			for seed := range uint64(8) {
+				crashes++
+				if l, _, err := List(killed.CrashClone(seed), testDir).Open(e.o, last); err != nil || l.LastIndex() != last {
+					t.Fatalf("crash %d: %v", crashes, err)
+				}
+			}
+		})
+	})
+	if crashes < 100 {
+		t.Errorf("only %d crashes", crashes)
+	}
+}
+
 // A seal ends a segment that is not full, on a replica that recovers as on one that goes on.
 func TestSeal(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))

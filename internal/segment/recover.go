@@ -36,15 +36,21 @@ type found struct {
 	saved int
 }
 
+// generations gives the directories of the purge generations, also those without a file.
+func (d Dir) generations(yield func(gen uint64, path string) bool) {
+	for _, g := range d.Entries {
+		gen, err := strconv.ParseUint(g.Name, 10, 64)
+		if err == nil && g.Dir && strconv.FormatUint(gen, 10) == g.Name && !yield(gen, filepath.Join(d.path, g.Name)) {
+			return
+		}
+	}
+}
+
 // segments returns the segment files in their order.
 func (d Dir) segments() ([]*found, error) {
 	var out []*found
-	for _, g := range d.Entries {
-		gen, err := strconv.ParseUint(g.Name, 10, 64)
-		if err != nil || !g.Dir || strconv.FormatUint(gen, 10) != g.Name {
-			continue
-		}
-		files, err := d.fs.List(filepath.Join(d.path, g.Name))
+	for gen, path := range d.generations {
+		files, err := d.fs.List(path)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +61,7 @@ func (d Dir) segments() ([]*found, error) {
 				continue
 			}
 			out = append(out, &found{
-				path: filepath.Join(d.path, g.Name, strings.TrimSuffix(f.Name, logSuffix)),
+				path: filepath.Join(path, strings.TrimSuffix(f.Name, logSuffix)),
 				gen:  gen, offset: offset, first: first, marked: marked,
 			})
 		}
@@ -187,7 +193,7 @@ func (r *recovery) run(d Dir) error {
 			return err
 		}
 	}
-	return r.build()
+	return r.build(d)
 }
 
 // readHints reads what the index files tell: the end of sealed segments, the
@@ -620,7 +626,7 @@ func truncateDurably(fs vfs.FS, name string, size int64) error {
 }
 
 // build fills in the log from what was found.
-func (r *recovery) build() error {
+func (r *recovery) build(d Dir) error {
 	l := r.l
 	if len(r.files) == 0 {
 		l.segs = []*seg{l.newSegment(state{gen: l.o.PurgeGeneration, offset: l.o.FirstOffset}, nil)}
@@ -673,10 +679,9 @@ func (r *recovery) build() error {
 			l.dirty = append(l.dirty, s)
 		}
 	}
-	for _, s := range l.dirty {
-		if d := filepath.Dir(s.path); !slices.Contains(l.dirtyDir, d) {
-			l.dirtyDir = append(l.dirtyDir, d)
-		}
+	// Nor what it deleted, of which an empty directory may be the only sign.
+	for _, path := range d.generations {
+		l.dirtyDir = append(l.dirtyDir, path)
 	}
 	if l.o.SyncOnOpen {
 		return l.Sync()

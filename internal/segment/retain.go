@@ -148,12 +148,10 @@ func (r *Removal) Segments() int { return len(r.segs) }
 func (r *Removal) Do() error {
 	l := r.l
 	l.mu.RLock()
-	unflushed, inherited := slices.Contains(l.dirty, r.next), l.dirtyPath
+	unflushed := slices.Contains(l.dirty, r.next)
 	l.mu.RUnlock()
-	if inherited { // the checkpoint that stands for these files may be of a process that was killed before it had flushed the name
-		if err := l.fs.SyncDir(l.dir); err != nil {
-			return fmt.Errorf("flush the checkpoint of group %d: %w", l.o.Group, err)
-		}
+	if err := l.syncInherited(); err != nil {
+		return fmt.Errorf("flush the directories of group %d: %w", l.o.Group, err)
 	}
 	if unflushed {
 		if err := l.Sync(); err != nil {

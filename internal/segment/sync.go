@@ -44,6 +44,23 @@ func (l *Log) SyncFiles(parallel int) error {
 	return logs[0].err
 }
 
+// syncInherited comes before a segment is deleted. A process that was killed may have left names unflushed: that of the checkpoint that
+// stands for the segment, or one that it has deleted, which would come back after a loss of power with a gap beside it.
+func (l *Log) syncInherited() error {
+	var dirs []string
+	l.mu.RLock()
+	if l.dirtyPath {
+		dirs = append(slices.Clone(l.dirtyDir), l.dir)
+	}
+	l.mu.RUnlock()
+	for _, d := range dirs {
+		if err := l.fs.SyncDir(d); err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+	}
+	return nil
+}
+
 // logSync is the flush of one log.
 type logSync struct {
 	l          *Log

@@ -360,6 +360,11 @@ func (l *Log) changed(s *seg, hd *handle, end int64, created bool) {
 // the records that they vouch for, since recovery takes a record that a
 // durable entry vouches for and that is not there as damage.
 func (l *Log) cutFiles(c *cut) error {
+	if len(c.remove) > 0 {
+		if err := l.syncInherited(); err != nil {
+			return l.fail(err)
+		}
+	}
 	for _, s := range c.remove {
 		if err := l.removeSegment(s); err != nil {
 			return err
