@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -222,7 +223,7 @@ func TestDamageBehindTheCheckpoint(t *testing.T) {
 }
 
 // TestLostFirstSegment removes the oldest file of a follower's log while it is stopped: who reads there from the beginning gets
-// everything, not the rest as if there had never been more.
+// everything, not the rest as if there had never been more. While no primary is to be had he is told to try again.
 func TestLostFirstSegment(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 3, nil)
@@ -247,12 +248,39 @@ func TestLostFirstSegment(t *testing.T) {
 	if err := os.Remove(files[0]); err != nil {
 		t.Fatal(err)
 	}
+	for i := range 2 {
+		if err := n.s[i].host.StopGroup(t.Context(), n.group(i, stream, topic, 0).ID(), false); err != nil {
+			t.Fatal(err)
+		}
+	}
 	n.restart(2)
 	f := n.login(2)
+	var code wire.ErrorCode
+	eventually(t, func() bool { // a partition that is still starting has nothing to show
+		code = f.do(pollRequest(stream, topic, 0, 0, 100)).code()
+		return code != 0
+	})
+	if code != wire.ErrTransientNotAccepted {
+		t.Errorf("without a primary: %v", code)
+	}
+	for i := range 2 {
+		n.halt(i)
+		n.restart(i)
+	}
+	f = n.login(2)
 	var got []string
 	eventually(t, func() bool {
-		more, _ := f.poll(pollRequest(stream, topic, 0, uint64(len(got)), 100))
-		got = append(got, more...)
+		payload, err := f.do(pollRequest(stream, topic, 0, uint64(len(got)), 100)).payload()
+		if errors.Is(err, wire.ErrTransientNotAccepted) {
+			return false
+		}
+		var polled wire.PolledMessages
+		if err != nil || polled.Decode(payload) != nil {
+			t.Fatalf("%d bytes, %v", len(payload), err)
+		}
+		for m := range polled.Messages() {
+			got = append(got, string(m.Payload))
+		}
 		return len(got) >= len(sent) || len(got) > 0 && got[0] != sent[0]
 	})
 	if !slices.Equal(got, sent) {

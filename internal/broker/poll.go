@@ -356,6 +356,8 @@ func (c *Conn) unread(part *Partition, err error) wire.ErrorCode {
 		return wire.ErrCannotReadMessage // the log says which
 	case errors.Is(err, replica.ErrRepair):
 		return wire.ErrTransientNotAccepted // it goes on
+	case errors.As(err, new(*segment.DamageError)) && c.follows(part):
+		return wire.ErrTransientNotAccepted // files are missing here, and the primary, which has them, could not be asked
 	}
 	c.b.cfg.Logger.Error("poll failed", "stream", part.Stream, "topic", part.Topic, "partition", part.ID, "error", err)
 	if _, encrypted := errors.AsType[*segment.DecryptError](err); encrypted {
