@@ -244,7 +244,10 @@ func (c *copyJob) run(ctx context.Context) error {
 			continue
 		}
 		if err := c.retry(ctx, func(ctx context.Context) error { return c.fetchPiece(ctx, p) }); err != nil {
-			c.wrong = p.First
+			// Connections that break at one place until the patience ends speak against the leader's disk. In manual mode it was one.
+			if isLacking(err) || !h.cfg.Manual {
+				c.wrong = p.First
+			}
 			return err
 		}
 	}
