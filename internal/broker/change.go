@@ -19,7 +19,7 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 		return err
 	}
 	c.quiet.reset()
-	if q, ok := q.(offsetChange); ok {
+	if q, ok := q.(offsetRequest); ok {
 		return c.writeOffset(bound, q, number, to)
 	}
 	return c.change(bound, q, number, stamp, to)

@@ -508,14 +508,14 @@ func (c *Conn) autoCommit(bound *binding, t target, last uint64, to Answer) (lat
 	return err == nil, err
 }
 
-// offsetChange is a request to write a consumer's offset.
-type offsetChange interface {
+// offsetRequest is a request to write a consumer's offset.
+type offsetRequest interface {
 	wire.Request
 	Target() wire.GetConsumerOffset
 }
 
 // writeOffset answers 121 and 122.
-func (c *Conn) writeOffset(bound *binding, q offsetChange, number uint64, to Answer) error {
+func (c *Conn) writeOffset(bound *binding, q offsetRequest, number uint64, to Answer) error {
 	w := offsetUpdate{op: partition.DeleteOffset, request: c.takeNumber(number)}
 	if store, ok := q.(*wire.StoreConsumerOffset); ok {
 		w.op, w.offset, w.generation = partition.StoreOffset, store.Offset, store.Generation

@@ -182,7 +182,7 @@ func (b *Broker) serveClient(ctx context.Context, r *cluster.Request, answer fun
 	case *wire.PollMessages:
 		to.polled = new(Polled)
 		later, err = c.poll(bound, bound.client, q, 0, min(c.maxPoll(), hopLimit(q, r.Body)), false, to.polled, to)
-	case offsetChange:
+	case offsetRequest:
 		err = c.writeOffset(bound, q, r.Request, to)
 	}
 	if err != nil || !later {
