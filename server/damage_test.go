@@ -270,17 +270,11 @@ func TestLostFirstSegment(t *testing.T) {
 	f = n.login(2)
 	var got []string
 	eventually(t, func() bool {
-		payload, err := f.do(pollRequest(stream, topic, 0, uint64(len(got)), 100)).payload()
-		if errors.Is(err, wire.ErrTransientNotAccepted) {
-			return false
+		more, _, err := f.tryPoll(pollRequest(stream, topic, 0, uint64(len(got)), 100))
+		if err != nil && !errors.Is(err, wire.ErrTransientNotAccepted) {
+			t.Fatal(err)
 		}
-		var polled wire.PolledMessages
-		if err != nil || polled.Decode(payload) != nil {
-			t.Fatalf("%d bytes, %v", len(payload), err)
-		}
-		for m := range polled.Messages() {
-			got = append(got, string(m.Payload))
-		}
+		got = append(got, more...)
 		return len(got) >= len(sent) || len(got) > 0 && got[0] != sent[0]
 	})
 	if !slices.Equal(got, sent) {

@@ -361,13 +361,26 @@ func pollRequest(stream, topic wire.Identifier, partition uint32, from uint64, c
 
 func (r *raw) poll(req wire.Request) ([]string, wire.PolledMessages) {
 	r.t.Helper()
-	var pm wire.PolledMessages
-	r.must(req, &pm)
-	var out []string
+	out, pm, err := r.tryPoll(req)
+	if err != nil {
+		r.t.Fatalf("%s: %v", req.Code(), err)
+	}
+	return out, pm
+}
+
+func (r *raw) tryPoll(req wire.Request) (out []string, pm wire.PolledMessages, err error) {
+	r.t.Helper()
+	payload, err := r.do(req).payload()
+	if err == nil {
+		err = pm.Decode(payload)
+	}
+	if err != nil {
+		return nil, pm, err
+	}
 	for m := range pm.Messages() {
 		out = append(out, string(m.Payload))
 	}
-	return out, pm
+	return out, pm, nil
 }
 
 // eventually waits for a condition that another goroutine brings about.

@@ -173,12 +173,7 @@ func (tt *installTest) run(t *testing.T) {
 func TestInstallOfEarlierRelease(t *testing.T) {
 	for _, name := range []string{"install", "installed"} {
 		t.Run(name, func(t *testing.T) {
-			d := newDoubtCluster(t, 3, withData(16<<10, 500))
-			f := &filler{t: t, c: d.cluster}
-			l := d.leader()
-			f.send(100, 500)
-			d.waitEqual(upTo(f.next))
-			victim := d.others(l)[0]
+			d, f, victim := filledCluster(t, 100, 500)
 			d.kill(victim)
 			dir := victim.g.cfg.Dir
 			if err := victim.fs.MkdirAll(filepath.Join(dir, name)); err != nil {

@@ -172,12 +172,7 @@ func TestDamagedEnd(t *testing.T) {
 
 // TestNobodyHasIt damages what the others have deleted meanwhile: the replica is filled anew, and what is whole of it is used.
 func TestNobodyHasIt(t *testing.T) {
-	d := newDoubtCluster(t, 3, withData(16<<10, 100))
-	f := &filler{t: t, c: d.cluster}
-	l := d.leader()
-	f.send(50, 500)
-	d.waitEqual(upTo(f.next))
-	victim := d.others(l)[0]
+	d, f, victim := filledCluster(t, 50, 100)
 	s := victim.g.Log().Segments()[0]
 	d.kill(victim)
 	hurtFile(t, victim.fs, s.File, 64+20)
@@ -484,12 +479,7 @@ func TestLostBeginningOfASoleVoter(t *testing.T) {
 
 // A reader's repair waits behind that of the group, which closes the log. It has mended nothing, and the next reader gets one of his own.
 func TestRepairForReaderBehindThatOfTheGroup(t *testing.T) {
-	d := newDoubtCluster(t, 3, withData(16<<10, 1000))
-	f := &filler{t: t, c: d.cluster}
-	l := d.leader()
-	f.send(200, 500)
-	d.waitEqual(upTo(f.next))
-	victim := d.others(l)[0]
+	d, f, victim := filledCluster(t, 200, 1000)
 	segs := victim.g.Log().Segments()
 	closeHost(t, victim.h)
 	hurtFile(t, victim.fs, segs[2].File, 40)        // found by the start

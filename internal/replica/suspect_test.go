@@ -53,6 +53,16 @@ func newDoubtCluster(t testing.TB, nodes int, mode func(*GroupConfig)) *doubtClu
 	return d
 }
 
+// filledCluster is three nodes with small segments that all have the same commands, and one of its followers; keep is that of withData.
+func filledCluster(t testing.TB, commands int, keep uint64) (*doubtCluster, *filler, *member) {
+	d := newDoubtCluster(t, 3, withData(16<<10, keep))
+	f := &filler{t: t, c: d.cluster}
+	l := d.leader()
+	f.send(commands, 500)
+	d.waitEqual(upTo(f.next))
+	return d, f, d.others(l)[0]
+}
+
 // boot starts a node and links it with those that admit it, and that it admits.
 func (d *doubtCluster) boot(n *member) {
 	d.t.Helper()
