@@ -103,6 +103,7 @@ func (g *Group) snapshot() (*raftpb.Snapshot, error) {
 		g.withdraw()
 	}
 	g.prepare()
+	// The only error on which raft does not panic. It asks again.
 	return nil, raft.ErrSnapshotTemporarilyUnavailable
 }
 
@@ -146,6 +147,7 @@ func (g *Group) offered(o *offer, err error) {
 		err = g.finishOffer(o)
 	}
 	if err != nil {
+		// The pin and the place go back here or in withdraw: one that is lost keeps segments for ever.
 		o.unpin()
 		g.host.transfers.release()
 		g.logger().Warn("a replica cannot be offered for copying", "error", err)
@@ -187,6 +189,7 @@ func (g *Group) snapSent(to uint64) {
 
 // copyNews is what a replica says of its copy. When it could not get a segment, the next try is made after copySilence, not at once.
 func (g *Group) copyNews(from uint64, s side, wrong uint64) {
+	// Of a copy that was given up already.
 	if _, there := g.filling[from]; !there {
 		return
 	}
@@ -286,6 +289,7 @@ func (g *Group) tickStuck() {
 		}
 	})
 	for node, match := range g.stuck {
+		// The same at two looks: it is not merely slow.
 		if was, found := before[node]; found && was == match {
 			g.rn.ReportUnreachable(node)
 		}

@@ -96,6 +96,7 @@ func decodeQuestion(b []byte) (question, error) {
 // ServeBulk answers what a node asks over a connection for copying, until that node closes it, is silent for long, or ctx
 // ends. The connection stays the caller's.
 func (h *Host) ServeBulk(ctx context.Context, from uint64, conn net.Conn) {
+	// Under the lock: Close either is seen here, or waits for this.
 	h.mu.RLock()
 	closed := h.closed
 	if !closed {
@@ -108,6 +109,7 @@ func (h *Host) ServeBulk(ctx context.Context, from uint64, conn net.Conn) {
 	defer h.serving.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	// A deadline in the past ends a read or a write that is under way.
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	defer context.AfterFunc(h.life, cancel)()
 	b := make([]byte, bulkChunk+bulkBytes)
@@ -137,6 +139,7 @@ func (h *Host) serveQuestion(ctx context.Context, conn net.Conn, b []byte) error
 		_, err := conn.Write(le.AppendUint64(a, uint64(bytes)))
 		return err
 	}
+	// Refused, not queued: the other side has a deadline, and asks again.
 	if !h.bulkSlots.tryAcquire() {
 		return answer(bulkBusy, 0)
 	}
@@ -153,6 +156,7 @@ func (h *Host) serveQuestion(ctx context.Context, conn net.Conn, b []byte) error
 	for at := q.from; at < q.to; {
 		n := min(q.to-at, bulkBytes)
 		chunk := b[bulkChunk : bulkChunk+n]
+		// The answer has gone out, so only the end of the connection can say that this failed.
 		if got, err := source.ReadAt(chunk, at); int64(got) < n {
 			return fmt.Errorf("replica: read what is copied: %w", err)
 		}
@@ -195,6 +199,7 @@ func (h *Host) find(q question) (source io.ReaderAt, done func(), err error) {
 	if log == nil {
 		return nil, nil, errNotHere
 	}
+	// Pinned before the list is read, or a segment could go in between.
 	unpin := log.Pin()
 	for _, s := range log.Segments() {
 		if s.FirstIndex != q.index || s.Generation != q.generation {
@@ -251,6 +256,7 @@ func fetch(ctx context.Context, conn net.Conn, q question, take func(chunk []byt
 			return fmt.Errorf("replica: read a copy: %w", err)
 		}
 		n := int64(le.Uint32(head[:]))
+		// The length is the word of another node.
 		if n == 0 || n > min(left, bulkBytes) {
 			return errBulk
 		}

@@ -53,6 +53,7 @@ type copyJob struct {
 // snapArrived takes raft's snapshot message. When the log has what it stands for, raft is told at once; else it is copied
 // first.
 func (g *Group) snapArrived(m *raftpb.Message) {
+	// Of a leader that was deposed. Raft would ignore it too, but only after the copy.
 	if m.GetTerm() < g.term.Load() {
 		return
 	}
@@ -67,6 +68,7 @@ func (g *Group) snapArrived(m *raftpb.Message) {
 		return
 	}
 	conf := meta.GetConfState()
+	// Raft would refuse it too, but only after the files were replaced.
 	if !slices.Contains(conf.Voters, g.host.cfg.NodeID) && !slices.Contains(conf.Learners, g.host.cfg.NodeID) {
 		return
 	}
@@ -77,6 +79,7 @@ func (g *Group) snapArrived(m *raftpb.Message) {
 		return
 	}
 	if c := g.copy; c != nil {
+		// The same offer again. The newest message is kept, for its term.
 		if c.man.index == man.index && c.man.term == man.term && c.source.node == m.GetFrom() {
 			c.m = m
 			return
@@ -108,6 +111,7 @@ func (g *Group) tryFit() {
 		return
 	}
 	g.fits = nil
+	// Asked again: entries may have been replaced since it came.
 	if man, err := decodeManifest(m.GetSnapshot().GetData()); err == nil && g.has(man) {
 		_ = g.rn.Step(m)
 		g.shard.touch(g)
@@ -153,6 +157,7 @@ type copyEnded struct {
 }
 
 func (e *copyEnded) run(s *shard) {
+	// Only now its directory is free for the next one.
 	g, c := e.c.g, e.c
 	s.touch(g)
 	switch {
@@ -174,7 +179,8 @@ func (e *copyEnded) run(s *shard) {
 	}
 }
 
-// busy reports whether something of the group runs outside its shard.
+// busy reports whether something of the group runs outside its shard. Whatever uses the log on another goroutine belongs here: when this
+// says no, the log may be closed or replaced.
 func (g *Group) busy() bool {
 	return g.copy != nil && !g.copy.complete || g.damaged != nil && g.damaged.stop != nil || g.refill != nil ||
 		g.keeping || g.reaping || g.started > 0 || g.voting()
@@ -198,7 +204,8 @@ func (g *Group) endCatchup() {
 	}
 }
 
-// tickCopy tells the leader that the copy goes on.
+// tickCopy tells the leader that the copy goes on. A copy takes longer than the leader waits for a silent replica (copySilence), and so
+// may the wait for a slot.
 func (g *Group) tickCopy() {
 	c := g.copy
 	if c == nil {
@@ -230,6 +237,7 @@ func (c *copyJob) run(ctx context.Context) error {
 	}
 	for i := range c.man.pieces {
 		p := &c.man.pieces[i]
+		// The cheapest source first: the log itself, what was set aside, the leader.
 		reused, err := c.reuse(ctx, p)
 		if err != nil {
 			return err
@@ -337,6 +345,7 @@ func (c *copyJob) prepare(fs vfs.FS, dir string) error {
 // fetchCheckpoint copies the checkpoint.
 func (c *copyJob) fetchCheckpoint(ctx context.Context) error {
 	fs, dir, id := c.g.host.cfg.FS, c.dir(), uint64(c.g.cfg.ID)
+	// An earlier try may have brought it. Its index does not say that it is the same, since each leader writes its own.
 	if body, err := segment.ReadCheckpoint(fs, dir, id, c.man.index); err == nil && xxh3.Hash(body) == c.man.sum {
 		return nil
 	}
@@ -353,6 +362,7 @@ func (c *copyJob) fetchCheckpoint(ctx context.Context) error {
 	if xxh3.Hash(body) != c.man.sum {
 		return errors.New("replica: the copied checkpoint is not the one of the manifest")
 	}
+	// Before it is stored: at the installation it would be found unreadable when the old files are gone.
 	if _, _, _, err := decodeCheckpoint(body); err != nil {
 		return err
 	}
@@ -373,11 +383,12 @@ func (c *copyJob) reuse(ctx context.Context, p *segment.Piece) (bool, error) {
 	if err := segment.VerifyPiece(fs, dir, uint64(c.g.cfg.ID), *p, ctx.Err); err != nil {
 		return false, ctx.Err()
 	}
+	// It counts as copied from now on, and may be in the page cache only.
 	if err := syncFile(fs, name); err != nil {
 		return false, &localError{err}
 	}
 	c.moved = time.Now()
-	// A copy of it from an earlier try is not needed.
+	// What an earlier try has fetched of it has to go: finishInstall would move it over this one, whole or not.
 	if err := fs.Remove(filepath.Join(c.dir(), p.Name())); err != nil && !vfs.IsNotExist(err) {
 		return false, &localError{err}
 	}
@@ -395,6 +406,7 @@ func (c *copyJob) recall(ctx context.Context, p *segment.Piece) (bool, error) {
 	if err := segment.VerifyPiece(fs, aside, uint64(c.g.cfg.ID), *p, ctx.Err); err != nil {
 		return false, ctx.Err()
 	}
+	// Flushed before it has the name of a copied file. That name is flushed by seal.
 	if err := syncFile(fs, old); err != nil {
 		return false, &localError{err}
 	}
@@ -431,10 +443,12 @@ func (c *copyJob) fetchPiece(ctx context.Context, p *segment.Piece) error {
 	if err != nil {
 		return err
 	}
+	// All of the file, not what has just come: its beginning may be of an earlier try, or of another leader.
 	err = segment.VerifyPiece(fs, dir, uint64(c.g.cfg.ID), *p, ctx.Err)
 	var bad *segment.PieceError
 	switch {
 	case errors.As(err, &bad):
+		// Else the next try would take it for complete, and fail in the same way.
 		if rerr := fs.Remove(name); rerr != nil {
 			return &localError{rerr}
 		}
@@ -464,6 +478,7 @@ func (c *copyJob) fill(ctx context.Context, p *segment.Piece, f vfs.File) error 
 			have = 0 // of another history
 		}
 	}
+	// An earlier manifest may have named more of it.
 	if size, _ := f.Size(); size != min(have, p.Length) {
 		have = min(have, p.Length)
 		if err := f.Truncate(have); err != nil {

@@ -55,6 +55,7 @@ func finishInstall(fs vfs.FS, dir string) error {
 	stays := map[string]bool{names[0]: true, completeName: true, damagedName: true}
 	for i := range man.pieces {
 		p := &man.pieces[i]
+		// A piece that is not in the copy is in its place: it was reused, or moved by a run that was interrupted.
 		_, err := fs.Stat(filepath.Join(from, p.Name()))
 		if err != nil && !vfs.IsNotExist(err) {
 			return err
@@ -63,6 +64,7 @@ func finishInstall(fs vfs.FS, dir string) error {
 		stays[p.Name()] = true
 		stays[p.IndexName()] = err != nil // that of a segment which is replaced would vouch for what is not there
 	}
+	// Durably before the first file is moved: a second run could not tell any more whose index it has to remove.
 	if err := removeOthers(fs, dir, stays); err != nil {
 		return err
 	}
@@ -79,6 +81,7 @@ func finishInstall(fs vfs.FS, dir string) error {
 			return err // one that is not there is in its place
 		}
 	}
+	// Before the directory loses its name, after which nobody would move them again.
 	for _, d := range changed {
 		if err := fs.SyncDir(d); err != nil {
 			return err
@@ -136,6 +139,7 @@ func removeOthers(fs vfs.FS, dir string, stays map[string]bool) error {
 func (g *Group) clearDir() (segment.Dir, error) {
 	fs, dir := g.host.cfg.FS, g.cfg.Dir
 	listed := g.list()
+	// First, since its name begins like those of the leftovers.
 	if slices.Contains(listed.Entries, vfs.DirEntry{Name: completeName, Dir: true}) {
 		if err := finishInstall(fs, dir); err != nil {
 			return listed, fmt.Errorf("put a copy in place: %w", err)
@@ -183,6 +187,7 @@ func (g *Group) setAside(cause error) (l loaded, err error) {
 	if err == nil {
 		err = fs.MkdirAll(to)
 	}
+	// A crash in between leaves some of the files, to a replica that is suspect by then.
 	for _, n := range names {
 		if err == nil && n.Name != damagedName {
 			err = fs.Rename(filepath.Join(g.cfg.Dir, n.Name), filepath.Join(to, n.Name))
@@ -210,6 +215,7 @@ func (g *Group) tryInstall() {
 		return
 	}
 	switch {
+	// Another offer has come meanwhile. Its copy takes over what this one has fetched.
 	case c.next != nil:
 		m := c.next
 		g.copy = nil
@@ -221,6 +227,7 @@ func (g *Group) tryInstall() {
 		g.copy, g.fits = nil, c.m
 		g.shard.touch(g)
 		return
+	// A log with a term above the stored one is taken for the sign of lost votes, see adopt.
 	case g.host.dir.Votes.Get(g.cfg.ID).Term < c.man.term:
 		g.voteFirst()
 		return // its term is being stored
@@ -228,6 +235,7 @@ func (g *Group) tryInstall() {
 	g.giveUpWrites()
 	g.withdraw()
 	g.drop(ErrOutcomeUnknown)
+	// From here until installed has run the group is gone(), and the shard leaves its log alone.
 	g.refill = c
 	g.copy = nil
 	g.rn = nil
@@ -267,6 +275,7 @@ func (g *Group) install(c *copyJob) (loaded, error) {
 	if err := g.log.Close(); err != nil {
 		g.logger().Warn("closing the log that is replaced failed", "error", err)
 	}
+	// The commit point. The rest is done by open, as at a start.
 	err := fs.Rename(c.dir(), filepath.Join(dir, completeName))
 	if err == nil {
 		err = fs.SyncDir(dir)

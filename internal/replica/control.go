@@ -161,7 +161,8 @@ func (g *Group) readReady(rs raft.ReadState) {
 	g.readsApplied(g.applied.Load())
 }
 
-// readsApplied answers who waits for an index up to the applied one.
+// readsApplied answers who waits for an index up to the applied one. To lead is not enough: the Machine has to have what was committed
+// when the quorum was asked.
 func (g *Group) readsApplied(applied uint64) {
 	if len(g.reads) == 0 {
 		return

@@ -108,6 +108,7 @@ func (g *Group) step(m *raftpb.Message) {
 			m = &raftpb.Message{Type: m.Type, To: m.To, From: m.From, Term: m.Term, Commit: &matched, Context: m.Context}
 		}
 	case raftpb.MsgAppResp:
+		// Raft would believe it, and might count the other one for entries that it has never been sent.
 		if g.state == raft.StateLeader && !m.GetReject() && m.GetTerm() == g.term.Load() && m.GetIndex() > g.lastIndex() {
 			return
 		}

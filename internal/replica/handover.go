@@ -105,6 +105,7 @@ func (g *Group) checkTransfer() {
 	timeout := time.Duration(g.host.cfg.ElectionTicks) * g.host.cfg.Tick
 	if t.done != nil && g.state == raft.StateLeader {
 		switch {
+		// Raft gives a transfer up after an election timeout, and tells nobody.
 		case t.stepped && g.rn.BasicStatus().LeadTransferee != t.to:
 			g.presence.TransferFailed(now, t.to)
 		case t.begun && !t.stepped && now-t.since > timeout:

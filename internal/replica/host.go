@@ -158,6 +158,7 @@ func (h *Host) StartGroup(ctx context.Context, cfg GroupConfig) (*Group, error) 
 		h.mu.Unlock()
 		return nil, fmt.Errorf("%w: %s", ErrGroupExists, cfg.ID)
 	}
+	// The id is taken before the files are opened, which is slow and done without the lock: two starts would share a directory.
 	h.groups[cfg.ID] = nil
 	h.mu.Unlock()
 
@@ -527,6 +528,7 @@ func (h *Host) Step(from uint64, messages []Message) {
 	defer h.mu.RUnlock()
 	for _, m := range messages {
 		g := h.groups[m.Group]
+		// from is who the link has proven to be. A message cannot speak for another node.
 		if g == nil || m.Raft.GetFrom() != from || m.Raft.GetTo() != h.cfg.NodeID || !admissible(m.Raft) {
 			continue
 		}
@@ -633,6 +635,7 @@ func (h *Host) Close(ctx context.Context) error {
 	}
 	h.closed = true
 	h.mu.Unlock()
+	// This ends copies and repairs, for which the shards wait.
 	h.die()
 
 	var errs []error

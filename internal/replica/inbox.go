@@ -108,6 +108,7 @@ func (b *inbox) put(ctx context.Context, g *Group, r Request) (run bool, err err
 		if b.waiting == nil {
 			b.waiting = make(chan struct{})
 		}
+		// Taken under the lock: room that comes right after it closes this very channel.
 		room := b.waiting
 		b.mu.Unlock()
 		select {

@@ -74,6 +74,7 @@ func (g *Group) advance() {
 		return
 	}
 	g.stepTransfer()
+	// From here on the raft node may be nil, and the group gone: a step that is added behind goSolo has to look.
 	g.goSolo()
 	g.tryFit()
 	g.tryInstall()
@@ -84,6 +85,7 @@ func (g *Group) advance() {
 
 // refuse answers what arrived for a group that takes no part any more.
 func (g *Group) refuse() {
+	// One that waits for a repair still listens: a leader is worth another try, and a census needs its word.
 	if g.damaged != nil {
 		for _, m := range g.msgs {
 			g.heardWhileDamaged(m.GetType(), m.GetTerm())
@@ -100,7 +102,7 @@ func (g *Group) refuse() {
 	}
 }
 
-// outOfUse is the outcome of requests that came too late.
+// outOfUse is the outcome of requests that came too late. None of them has entered the log, so a client may send it to another node.
 func (g *Group) outOfUse() error {
 	if err := g.fenced.Load(); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotAdmitted, err)
@@ -146,6 +148,7 @@ func (g *Group) propose(more [][]byte) {
 			g.failIncoming(ErrNotAdmitted)
 		case g.full.Load(): // not stalled: that ends while the writer tries again
 			full = true
+		// Asked once for all requests of the turn, before any has a number.
 		case !s.host.dir.Space.Admit(g.incoming()):
 			full, vital = true, s.host.dir.Space.AdmitVital()
 		}
@@ -154,6 +157,7 @@ func (g *Group) propose(more [][]byte) {
 		return
 	}
 	props := s.props[:0]
+	// The slab must not move while entries point into it: room for each request, a folded entry, and those of the Machine.
 	if room := len(g.in) + 1 + len(more); room > len(s.slab) {
 		s.slab = make([]raftpb.Entry, max(16, room, 2*len(s.slab)))
 	}
@@ -163,6 +167,8 @@ func (g *Group) propose(more [][]byte) {
 		s.entries = append(s.entries, e)
 		props = append(props, w)
 	}
+	// Admit numbers a request as if it were in the log. So each one either becomes an entry, in this order, or is undone (rejected): else
+	// the offsets of the next ones would have a gap.
 	in := g.in
 	g.in = nil
 	for _, q := range in {
@@ -204,15 +210,18 @@ func (g *Group) propose(more [][]byte) {
 		s.proposal.Entries = s.entries
 		err := g.rn.Step(&s.proposal)
 		if err != nil {
+			// Raft drops a proposal as a whole: during a transfer, or above its bound of uncommitted bytes.
 			g.rejected(props, ErrNotAdmitted)
 		} else {
 			for i := range props {
 				g.proposed(&props[i])
 			}
+			// Their indexes come with the next Ready, see bind.
 			g.unbound += len(props)
 			g.touched()
 		}
 	}
+	// The scratch is the shard's. It must not keep the memory of a request, which its connection uses again.
 	for i := range s.entries {
 		s.entries[i].Data = nil
 	}
@@ -237,6 +246,7 @@ func (g *Group) proposed(w *waiter) {
 func (g *Group) rejected(props []waiter, why error) {
 	s := g.shard
 	s.undo = s.undo[:0]
+	// Newest first: each admission has built on the one before.
 	for i := len(props) - 1; i >= 0; i-- {
 		if props[i].one != nil {
 			s.undo = append(s.undo, props[i].one)
@@ -273,7 +283,8 @@ func (g *Group) failWaiter(w *waiter, err error) {
 	g.shard.owe(g, w.bytes, w.count)
 }
 
-// collect takes what raft has ready until there is nothing more.
+// collect takes what raft has ready until there is nothing more. It waits for nothing and there is no Advance: raft goes on when the
+// responses of a message are stepped, by apply at once, by deliver when the write is done.
 func (g *Group) collect() {
 	g.readFresh = false
 	for g.rn.HasReady() {
@@ -303,6 +314,7 @@ func (g *Group) collect() {
 				g.leaderless(leaderlessTicks)
 			}
 		}
+		// Behind term and state, which it compares with leadTerm; before bind, so that the waiters of a term that is lost get no index.
 		g.checkRole()
 		for _, rs := range rd.ReadStates {
 			g.readReady(rs)
@@ -321,6 +333,7 @@ func (g *Group) collect() {
 				if t := m.GetType(); (t == raftpb.MsgHeartbeat || t == raftpb.MsgHeartbeatResp) && g.gathered(m) {
 					continue
 				}
+				// These leave before anything is written. What vouches for the disk is not among them, but in the responses of the append.
 				g.shard.post(g, m)
 			}
 		}
@@ -380,6 +393,7 @@ func (g *Group) lose() {
 	term := g.leadTerm
 	g.leadTerm = 0
 	g.doubts = doubts{}
+	// Before anybody is answered: who hears of the loss must find neither a ready group nor a lease.
 	g.ready.Store(false)
 	g.presence.SteppedDown()
 	if g.admits {
@@ -422,10 +436,12 @@ func (g *Group) apply(m *raftpb.Message) {
 // the group was fenced by it.
 func (g *Group) applyEntry(e segment.Entry) bool {
 	w, local := g.waiterOf(e.Index, e.Term)
+	// A halted group stores and acknowledges entries like any other. It only does not apply them.
 	if g.halted {
 		g.failWaiter(&w, ErrOutcomeUnknown)
 		return true
 	}
+	// Only the first entry of a term has no data: see propose.
 	if len(e.Data) == 0 {
 		return g.applyTerm(e.Term)
 	}
@@ -438,11 +454,13 @@ func (g *Group) applyEntry(e segment.Entry) bool {
 	err := g.machine.Apply(e, rs)
 	g.shard.one[0] = nil
 	if err != nil {
+		// Not refused: the entry is committed, and other replicas may apply what this one cannot.
 		g.failWaiter(&w, ErrOutcomeUnknown)
 		if errors.Is(err, ErrUnknownEntry) {
 			g.halt(e.Index, err)
 			return true
 		}
+		// To go on behind it would make this replica differ from the others, unnoticed.
 		g.fence(fmt.Errorf("apply index %d: %w", e.Index, err))
 		return false
 	}
@@ -472,6 +490,7 @@ func (g *Group) appliedTo(index uint64) {
 // waiterOf takes the waiter of the entry out of the queue. One of an older index, or of another term, belonged to an
 // entry that is not in the log any more.
 func (g *Group) waiterOf(index, term uint64) (waiter, bool) {
+	// The unbound ones are of later entries, and their index 0 would look like that of an old one.
 	for g.waiters.len()-g.unbound > 0 {
 		first := g.waiters.at(0)
 		if first.index > index {
@@ -530,6 +549,7 @@ func (g *Group) needsTicks() bool {
 func (g *Group) tickRaft() {
 	for range g.tickBy {
 		switch {
+		// Raft's clock would have it ask for votes. It has rules of its own for that, see suspect.go.
 		case g.suspicion != 0:
 			g.suspectTick()
 		case g.state == raft.StateLeader || g.mayTick():
@@ -551,6 +571,7 @@ func (g *Group) awaitsTick() bool {
 		g.leadTerm != 0 && (g.transfer.done != nil || g.onlyFollows())
 }
 
+// tickMachine lets the leader's Machine make entries by the clock. Not during a transfer, which waits until nothing is in flight.
 func (g *Group) tickMachine() {
 	if !g.admits || g.gone() || g.stopping != nil || g.full.Load() || g.transfer.done != nil {
 		return
@@ -592,6 +613,7 @@ func (g *Group) fence(cause error) {
 		about = append(about, "first_offset", from, "next_offset", next) // may be lost here
 	}
 	g.logger().Error("a group is fenced", about...)
+	// Before drop: whoever it answers, and submits again, is refused.
 	g.fenced.Store(fenced)
 	if g.listed {
 		// Before drop, after which it has not led. Sleeping followers would else count on this node's pings for ever.
@@ -635,6 +657,7 @@ func (g *Group) idle(forced bool) bool {
 	if g.busy() {
 		return false
 	}
+	// Writes that wait for room were not acknowledged, and might never end.
 	return g.jobs.len() == 0 || g.fenced.Load() != nil || forced || g.stalled
 }
 

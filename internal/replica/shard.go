@@ -143,9 +143,11 @@ func (s *shard) loop() {
 				continue // who runs it looks at the clock too
 			}
 		}
+		// Of a submitter that ran the shard, see runHere.
 		if p := s.panicked; p != nil {
 			panic(p)
 		}
+		// The loop has the shard now, and nobody else runs it until free has succeeded.
 		for left := false; !left; left = s.inbox.free() {
 			s.turn()
 			if s.ended() {
@@ -189,6 +191,7 @@ func (s *shard) turn() bool {
 
 // round does what is there now; it reports whether that was anything.
 func (s *shard) round() bool {
+	// What had its outcome in the last round gives its room back under the same lock that takes the new items.
 	s.settle()
 	s.items = s.inbox.take(s.items[:0], s.settled)
 	clear(s.settled)
@@ -215,7 +218,8 @@ func (s *shard) round() bool {
 	return true
 }
 
-// handle sorts the items out to their groups.
+// handle sorts the items out to their groups. Requests and messages wait there for advance, but a control runs at once: it overtakes those
+// of its round that came before it.
 func (s *shard) handle(items []item) {
 	for i := range items {
 		it := &items[i]
@@ -242,6 +246,7 @@ func (s *shard) handle(items []item) {
 // then the messages leave, so that the followers write while this node does; then it writes.
 func (s *shard) work() {
 	for len(s.dirty) > 0 {
+		// By index: a group that is advanced may touch itself or another one.
 		for i := 0; i < len(s.dirty); i++ {
 			g := s.dirty[i]
 			g.dirty = false
@@ -252,6 +257,7 @@ func (s *shard) work() {
 		s.send()
 		for i := 0; i < len(s.writes); i++ {
 			w := s.writes[i]
+			// The argument goes in a field, since a closure for guard would be an allocation for each write.
 			w.g.storing = w
 			w.g.guard((*Group).storeNext)
 		}
@@ -260,6 +266,7 @@ func (s *shard) work() {
 	}
 	s.send()
 	if len(s.votes) > 0 {
+		// A clone, since the votes writer keeps it.
 		s.host.votes.turns.put(votesTurn{shard: s, jobs: slices.Clone(s.votes)})
 		clear(s.votes)
 		s.votes = s.votes[:0]
@@ -276,6 +283,7 @@ func (s *shard) touch(g *Group) {
 // post queues a message for another node until the end of the step. One that says all that the group's message before it
 // says takes its place.
 func (s *shard) post(g *Group, m *raftpb.Message) {
+	// Every message of a group passes here, which is what keeps a suspect replica from voting.
 	if !g.outgoing(m) {
 		return
 	}
@@ -338,9 +346,11 @@ func (s *shard) tick() bool {
 		n = maxTicks
 		s.lastTick = now - now%s.host.cfg.Tick
 	} else {
+		// Not to now: ticks stay on the multiples of Tick, however late each of them is.
 		s.lastTick += time.Duration(n) * s.host.cfg.Tick
 	}
 	s.tickedBy, s.tickedAt = n, now
+	// A group that needs no clock leaves the list here. Whatever makes it need one again has to call needTicks.
 	kept := s.ticking[:0]
 	for _, g := range s.ticking {
 		if g.needsTicks() {
@@ -398,6 +408,7 @@ func (s *shard) tickMachines(now time.Duration, rounds int) {
 
 // retry tries the writes again that found no room.
 func (s *shard) retry() {
+	// A new list, on which pump puts those that still find no room.
 	waiting := s.stalled
 	s.stalled = nil
 	for _, g := range waiting {
@@ -455,9 +466,11 @@ func (s *shard) ended() bool {
 		g.guard((*Group).leave)
 	}
 	s.settle()
+	// Something that came meanwhile may have a caller who waits for it: then there is another turn.
 	return s.inbox.end()
 }
 
+// list keeps the groups sorted: they are gone through in the same order in every run of a simulation.
 func (s *shard) list(g *Group) {
 	at, _ := slices.BinarySearchFunc(s.groups, g.cfg.ID, compareGroup)
 	s.groups = slices.Insert(s.groups, at, g)
@@ -471,6 +484,7 @@ func (s *shard) unlist(g *Group) {
 		s.presence.Remove(&g.presence)
 	}
 	g.listed = false
+	// Not dirty and owing: the shard may be going through them, and empties them itself.
 	drop := func(gs []*Group) []*Group {
 		return slices.DeleteFunc(gs, func(o *Group) bool { return o == g })
 	}
@@ -509,6 +523,7 @@ func (s *shard) takeQueue() []queued {
 
 func (s *shard) giveQueue(q []queued) {
 	clear(q)
+	// Bounded, so that one burst does not cost memory for good.
 	if cap(q) <= 1024 && len(s.queues) < 64 {
 		s.queues = append(s.queues, q[:0])
 	}

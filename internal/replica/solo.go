@@ -21,6 +21,7 @@ func (g *Group) goSolo() {
 		return
 	}
 	last := g.log.LastIndex()
+	// The raft node goes with all that it holds, so no response may still be on its way to it.
 	if g.applied.Load() != last || g.rn.HasReady() || slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g }) {
 		return
 	}

@@ -42,6 +42,7 @@ func (s *storage) LastIndex() (uint64, error) { return s.g.log.LastIndex(), nil 
 // Term implements raft.Storage.
 func (s *storage) Term(i uint64) (uint64, error) {
 	term, err := s.g.log.Term(i)
+	// Raft compares its errors with ==, here and in Entries: they must not be wrapped.
 	switch {
 	case errors.Is(err, segment.ErrTrimmed):
 		return 0, raft.ErrCompacted
@@ -61,6 +62,7 @@ func (s *storage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	}
 	limit := int(min(maxBytes, 1<<30))
 	found, err := s.g.log.Entries(lo, hi, limit)
+	// With other replicas damage is an error, on which raft panics: guard then has the group wait until it is mended.
 	if damage := (*segment.DamageError)(nil); errors.As(err, &damage) && s.g.solo.Load() {
 		found, err = s.g.lostEntries(lo, hi, damage)
 	}
@@ -104,6 +106,7 @@ func (s *storage) fromRecent(lo, hi uint64) []*raftpb.Entry {
 		}
 		part := c.entries[lo-c.first : min(hi, end)-c.first]
 		if joined == nil && hi <= end {
+			// Without spare capacity: who appends to it must not write into the chunk.
 			return part[:len(part):len(part)]
 		}
 		if joined == nil {
@@ -133,6 +136,7 @@ func limitBytes(es []*raftpb.Entry, maxBytes uint64) []*raftpb.Entry {
 // appended says that the entries were placed in the log.
 func (s *storage) appended(es []*raftpb.Entry) {
 	first := es[0].GetIndex()
+	// They may replace entries of another leader, which must not be applied from here.
 	for n := len(s.recent); n > 0; n-- {
 		c := &s.recent[n-1]
 		if c.first+uint64(len(c.entries)) <= first {

@@ -49,10 +49,12 @@ func (g *Group) storeNext() {
 		return
 	}
 	v := nodedir.Vote{Term: m.GetTerm(), For: m.GetVote()}
+	// Raft repeats term and vote with every change of the commit index. Only a new one costs a flush.
 	needVote := m.Term != nil && v != g.vote
 	if needVote {
 		g.vote = v
 	}
+	// Responses without entries wait behind earlier jobs all the same: they vouch for what those write.
 	if len(m.Entries) == 0 && !needVote && (g.jobs.len() == 0 || len(m.Responses) == 0) {
 		// Only the commit index moved, which is not stored: it is found again.
 		g.deliver(m)
@@ -81,6 +83,7 @@ func (g *Group) storeNext() {
 		}
 		g.stall()
 	}
+	// A write that found no room goes with the job: its entries have their place, and must not be given a second one.
 	g.jobs.push(g.shard.newJob(job{g: g, m: m, vote: v, needVote: needVote, flush: flush, write: w}))
 	g.pump()
 }
@@ -113,6 +116,7 @@ func (g *Group) pump() {
 			}
 			j.write = w
 		}
+		// Several of a group may be with the writer at a time, which is what makes one flush of many.
 		if j.flush {
 			g.started++
 			s.writer.jobs.put(j)
@@ -161,6 +165,7 @@ func (s *shard) storageDone(j *job) {
 	ofVote := j.voting
 	if ofVote {
 		j.voting = false
+		// A vote that was not stored is still needed, and holds up what is behind it.
 		j.needVote = err != nil
 	} else {
 		g.started--
@@ -295,6 +300,7 @@ func (g *Group) voting() bool {
 	return false
 }
 
+// isDiskFull reports whether a write can be done again when there is room. A flush that failed cannot, whatever its reason.
 func isDiskFull(err error) bool {
 	return err != nil && (errors.Is(err, segment.ErrDiskFull) || vfs.IsDiskFull(err)) && !errors.Is(err, segment.ErrSyncFailed)
 }

@@ -32,12 +32,14 @@ func (b *backlog[T]) put(items ...T) {
 	b.mu.Lock()
 	b.items = append(b.items, items...)
 	b.mu.Unlock()
+	// One signal stands for all that is put until the next take.
 	select {
 	case b.wake <- struct{}{}:
 	default:
 	}
 }
 
+// take exchanges the queue for an empty slice of the caller, so that neither side allocates.
 func (b *backlog[T]) take(empty []T) []T {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -53,6 +55,7 @@ func (b *backlog[T]) work(stop <-chan struct{}, round func([]T)) {
 		items := b.take(spare[:0])
 		if len(items) > 0 {
 			round(items)
+			// The slice is used again, and must not keep a deleted group in memory.
 			clear(items)
 			spare = items
 			continue
@@ -82,6 +85,8 @@ type writer struct {
 
 func newWriter(s *shard) *writer { return &writer{shard: s, jobs: newBacklog[*job]()} }
 
+// run is one round. Every job goes back to the shard, also one that was skipped, and in the order in which it came: the shard counts them
+// (started), and takes the next one of a group for its first.
 func (w *writer) run(jobs []*job) {
 	w.writes, w.round = w.writes[:0], w.round[:0]
 	for _, j := range jobs {
@@ -102,6 +107,8 @@ func (w *writer) run(jobs []*job) {
 		w.withBallast()
 		for _, j := range w.round {
 			if j.err = j.write.Err(); j.err != nil {
+				// Here, not on the shard: the group's next jobs may be in the backlog before the shard hears of this one. The shard takes
+				// it back when it has all of them again.
 				j.g.writerFailed.Store(true)
 			}
 		}
@@ -113,6 +120,7 @@ func (w *writer) run(jobs []*job) {
 
 // withBallast does the writes that found no room once more, with the room of the ballast.
 func (w *writer) withBallast() {
+	// It takes the others out of w.writes, so run reads the outcomes from the jobs.
 	short := slices.DeleteFunc(w.writes, func(x *segment.Write) bool { return !isDiskFull(x.Err()) })
 	if len(short) > 0 && w.shard.host.dir.Space.MakeRoom() {
 		_ = segment.Flush(short, w.shard.host.parallel(flushParallel))
@@ -144,6 +152,7 @@ func (w *votesWriter) run(turns []votesTurn) {
 			w.changes = append(w.changes, nodedir.VoteChange{Group: j.g.cfg.ID, Vote: j.vote})
 		}
 	}
+	// One outcome for all. Raft's answers wait in the jobs, so no vote leaves the node before this has returned.
 	err := w.votes.Save(w.changes)
 	for _, t := range turns {
 		for _, j := range t.jobs {
