@@ -41,7 +41,8 @@
 // everything again (suspect.go); package nodedir finds out at the start whether that may be, for instance because the
 // machine lost power: the system has booted anew, and the node had not stopped in order. A process that is killed loses nothing.
 //
-// What raft's library must not be given by a peer is kept away from it in guard.go.
+// How a group comes from its files to a raft node is in open.go. What raft's library must not be given by a peer is kept away from it in
+// guard.go.
 //
 // # Invariants
 //

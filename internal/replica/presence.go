@@ -161,11 +161,6 @@ func (g *Group) mayVote(m *raftpb.Message) bool {
 	return bytes.Equal(m.GetContext(), campaignTransfer) || !g.presence.Bound(g.host.cfg.Clock.Mono())
 }
 
-// mayCampaign reports whether this replica may ask for votes.
-func (g *Group) mayCampaign() bool {
-	return !g.host.leaving.Load() && !g.onlyFollows() && !g.presence.Bound(g.host.cfg.Clock.Mono())
-}
-
 // mayTick reports whether raft's election clock may run: it would ask for votes by itself.
 func (g *Group) mayTick() bool {
 	// Promises need no look: the heartbeat that one answers sets raft's timeout back, which is a tick longer. One that only follows keeps

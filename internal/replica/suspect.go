@@ -490,9 +490,14 @@ func (g *Group) counted() {
 		return // they need no help
 	}
 	c.winner, c.window = winner, 3*g.host.cfg.ElectionTicks
-	if winner == g.host.cfg.NodeID && g.state != raft.StateCandidate && g.jobs.len() == 0 && g.mayCampaign() {
+	if winner == g.host.cfg.NodeID && g.state != raft.StateCandidate && g.jobs.len() == 0 && g.winnerMayCampaign() {
 		_ = g.rn.Campaign()
 	}
+}
+
+// winnerMayCampaign reports whether the winner of a census may ask for votes. For other elections see presence/campaign.go.
+func (g *Group) winnerMayCampaign() bool {
+	return !g.host.leaving.Load() && !g.onlyFollows() && !g.presence.Bound(g.host.cfg.Clock.Mono())
 }
 
 // stepSide takes a side message.

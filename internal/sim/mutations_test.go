@@ -61,7 +61,7 @@ var mutations = []mutation{
 	{"let a sleeping group without its leader", "replica/runner.go", "		g.presence.Resign()\n", ""},
 	{"decide by local settings when applying", "partition/apply.go", "p.run(c, r.bound)", "p.run(c, p.cfg.OffsetKeys)"},
 	{"keep deleted logs in memory", "segment/log.go", "	l.o.Cache.forget(l)\n", ""},
-	{"stand by what files had that were set aside", "replica/host.go", "g.told, g.fits = told{}, nil", "g.fits = nil"},
+	{"stand by what files had that were set aside", "replica/open.go", "g.told, g.fits = told{}, nil", "g.fits = nil"},
 	{"take a heartbeat's word for old entries", "replica/guard.go", "	case g.suspicion == 0:\n		return g.raftLast",
 		"	case true:\n		return g.raftLast"},
 	{"take a log that is being replaced for a damaged one", "partition/poll.go",

@@ -15,8 +15,9 @@ import (
 // into testdata, see TestScripts, and have `go test ./internal/replica/presence -rewrite` write down what the nodes do.
 //
 // Campaign decides who asks first, and cannot forbid it: four things ask without it, all in package replica. They are raft's election
-// timeout (mayTick), suspect replicas that choose the longest log among them (mayCampaign), the receiver of a transfer, and a sole voter
-// when it starts. A rule that must hold against all of them drops the requests for votes in outgoing there, as that for suspects does.
+// timeout (mayTick), suspect replicas that choose the longest log among them (winnerMayCampaign), the receiver of a transfer, and a sole
+// voter when it starts. A rule that must hold against all of them drops the requests for votes in outgoing (guard.go there), as that for
+// suspects does.
 
 const (
 	// A preferred leader of a new group asks this often before it leaves it to raft's clock: the others may not have the new
