@@ -137,7 +137,9 @@ func TestKillUnderLoad(t *testing.T) {
 		}
 		timer := time.NewTimer(time.Until(stopAt))
 		<-timer.C
-		p.kill()
+		if err := p.Kill(); err != nil {
+			t.Error(err)
+		}
 		wg.Wait()
 	}
 	p = startProcess(t, dir)

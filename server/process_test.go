@@ -1,20 +1,20 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"os/signal"
-	"strings"
+	"path/filepath"
+	"regexp"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/whippetmq/whippet/internal/localnode"
 )
 
 // The test binary is a node of its own when this variable names a data directory:
@@ -30,14 +30,10 @@ func TestMain(m *testing.M) {
 
 // runNode serves until a signal. It prints its address on one line.
 func runNode(dir string) int {
-	began := time.Now()
 	TuneRuntime()
 	cfg := DefaultConfig()
 	cfg.Path = dir
 	cfg.TCP.Address = "127.0.0.1:0"
-	if a := os.Getenv(nodeVariable + "_ADDRESS"); a != "" {
-		cfg.TCP.Address = a
-	}
 	cfg.Root.Default = true
 	cfg.HTTP.Enabled = false
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -47,7 +43,7 @@ func runNode(dir string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	fmt.Println("listening", s.Addr(), time.Since(began).Microseconds())
+	fmt.Println("listening", s.Addr())
 	<-ctx.Done()
 	if err := s.Close(context.Background()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -58,42 +54,36 @@ func runNode(dir string) int {
 
 // process is a node in a process of its own.
 type process struct {
-	cmd  *exec.Cmd
+	*localnode.Process
 	addr net.Addr
 }
 
 // Addr of the listener.
 func (p *process) Addr() net.Addr { return p.addr }
 
+var listening = regexp.MustCompile(`(?m)^listening (\S+)\n`)
+
 func startProcess(t testing.TB, dir string) *process {
 	t.Helper()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), nodeVariable+"="+dir)
-	out, err := cmd.StdoutPipe()
+	log := filepath.Join(t.TempDir(), "log")
+	launched, err := localnode.Launch(localnode.Program{Executable: os.Args[0], Env: append(os.Environ(), nodeVariable+"="+dir), Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	p := &process{cmd: cmd}
-	t.Cleanup(func() { p.kill() })
-	line, err := bufio.NewReader(out).ReadString('\n')
+	t.Cleanup(func() {
+		_ = launched.Kill() // it may have been killed before
+		text, _ := os.ReadFile(log)
+		t.Logf("%s", text)
+	})
+	var found [][]byte
+	eventually(t, func() bool {
+		text, _ := os.ReadFile(log)
+		found = listening.FindSubmatch(text)
+		return found != nil
+	})
+	addr, err := net.ResolveTCPAddr("tcp", string(found[1]))
 	if err != nil {
-		t.Fatalf("node did not start: %v", err)
-	}
-	f := strings.Fields(line)
-	if p.addr, err = net.ResolveTCPAddr("tcp", f[1]); err != nil {
 		t.Fatal(err)
 	}
-	return p
-}
-
-// kill ends the process without a chance to write anything.
-func (p *process) kill() {
-	if p.cmd.ProcessState == nil {
-		_ = p.cmd.Process.Kill()
-		_ = p.cmd.Wait()
-	}
+	return &process{launched, addr}
 }
