@@ -40,14 +40,14 @@ type Handles struct {
 // open until it is the least recently used one above the limit. Guarded by
 // Handles.mu.
 type handle struct {
-	f    vfs.File
-	s    *seg
-	refs int
-	dead bool          // close with the last user
-	idle *list.Element // in Handles.idle, nil = it has a user
-	held int           // calls of pin without their unpin: a write may pin the file again before the flush before it has let go
-	pin  *Log          // whose unflushed bytes are in the file, nil = none
-	pins *list.Element // in Handles.pinned, nil = there is no such log
+	f        vfs.File
+	s        *seg
+	refs     int
+	dead     bool          // close with the last user
+	idle     *list.Element // in Handles.idle, nil = it has a user
+	pinCount int           // calls of pin without their unpin: a write may pin the file again before the last flush has let go
+	pin      *Log          // whose unflushed bytes are in the file, nil = none
+	pins     *list.Element // in Handles.pinned, nil = there is no such log
 }
 
 type sealedIndex struct {
@@ -160,14 +160,14 @@ func (h *Handles) pin(hd *handle, l *Log) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	hd.refs++
-	if hd.held++; hd.held == 1 {
+	if hd.pinCount++; hd.pinCount == 1 {
 		hd.pin, hd.pins = l, h.pinned.PushFront(hd)
 	}
 }
 
 func (h *Handles) unpin(hd *handle) {
 	h.mu.Lock()
-	if hd.held--; hd.held == 0 {
+	if hd.pinCount--; hd.pinCount == 0 {
 		h.pinned.Remove(hd.pins)
 		hd.pin, hd.pins = nil, nil
 	}
