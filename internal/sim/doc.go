@@ -1,14 +1,16 @@
-// Package sim runs a whole cluster under a seed: three or five nodes and their clients, in one process and on one
+// Package sim runs a whole cluster under a seed: three to five nodes and their clients, in one process and on one
 // goroutine. Time, the network and the disks are simulated; what the nodes run is the production code of segment, replica,
 // partition and metadata. One seed decides everything that happens, so the same seed gives the same run, to the last line of
 // its trace. docs/simulation.md tells how to read one, and how to add a workload, a fault or a checker.
 //
 //   - world.go: time, chance, and the trace
 //   - disk.go, network.go, node.go: what a node stands on, and the node
-//   - conn.go, producer.go, consumer.go, admin.go: clients and what they do
+//   - conn.go, session.go, sender.go: how clients reach the nodes
+//   - producer.go, consumer.go, member.go, admin.go, clerk.go: clients and what they do
+//   - retention.go: what the nodes trim
 //   - faults.go: what goes wrong
 //   - ledger.go, check.go: what must hold
-//   - run.go: the course of a run
+//   - run.go: the course of a run; seeds.go: which are run
 //
 // Raft draws election timeouts from crypto/rand: whoever runs a simulation has to set a seed there too, with
 // cryptotest.SetGlobalRandom, and run one at a time.
