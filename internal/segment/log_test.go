@@ -652,6 +652,57 @@ func TestReapAfterAKilledReap(t *testing.T) {
 	}
 }
 
+// The power goes while the newest segment is removed, and its index may stay without it. The next segment gets the same name and header:
+// that index must not vouch for what the new one has never had.
+func TestIndexOfARemovedSegment(t *testing.T) {
+	for _, by := range []string{"a cut", "the start"} {
+		t.Run(by, func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(8, 8))
+			e := newEnv(t, Options{SegmentBytes: 1 << 20})
+			e.append(rng, 1, 1, 1, 100)
+			e.put(Entry{Index: 2, Term: 1, Data: AppendControl(nil, KindSeal, nil)})
+			for e.l.active().saved == 0 {
+				e.append(rng, 1, 1, 10, 2000)
+				if err := e.l.Sync(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			newest := e.l.active().path
+			if err := errors.Join(e.l.Close(), truncateDurably(e.fs, newest+indexSuffix, 1<<20), e.fs.SyncDir(filepath.Dir(newest))); err != nil {
+				t.Fatal(err)
+			}
+			if by == "the start" {
+				if err := truncateDurably(e.fs, newest+logSuffix, 10); err != nil {
+					t.Fatal(err)
+				}
+			}
+			e.o.Handles = nil
+			alone := 0
+			l, _, err := List(vfs.NewFaulty(e.fs, func(op vfs.Op) error {
+				for seed := uint64(0); op.Kind == vfs.OpSyncDir && seed < 64; seed++ {
+					after := &env{t: t, fs: e.fs.CrashClone(seed), o: e.o}
+					_, noIndex := after.fs.Stat(newest + indexSuffix)
+					if _, noLog := after.fs.Stat(newest + logSuffix); noIndex == nil && noLog != nil {
+						alone++
+						after.open(0)
+						after.reopen(0)
+					}
+				}
+				return nil
+			}), testDir).Open(e.o, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if by == "a cut" {
+				putIn(t, l, Entry{Index: 2, Term: 2})
+			}
+			if alone == 0 {
+				t.Error("no crash left the index alone")
+			}
+		})
+	}
+}
+
 // A seal ends a segment that is not full, on a replica that recovers as on one that goes on.
 func TestSeal(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))

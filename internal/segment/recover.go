@@ -572,6 +572,9 @@ func (r *recovery) cut(at int, b *breakError) error {
 	}
 	for i := len(r.files) - 1; i >= from; i-- {
 		f := r.files[i]
+		if err := truncateDurably(fs, f.path+indexSuffix, 0); err != nil { // it may outlive its log, see cutFiles
+			return err
+		}
 		for _, suffix := range [...]string{indexSuffix, logSuffix} {
 			if err := fs.Remove(f.path + suffix); err != nil && !vfs.IsNotExist(err) {
 				return err

@@ -366,6 +366,10 @@ func (l *Log) cutFiles(c *cut) error {
 		}
 	}
 	for _, s := range c.remove {
+		// A crash may keep the index and not the log, and the next segment of that name would be held to it.
+		if err := l.cutIndex(s, 0); err != nil {
+			return err
+		}
 		if err := l.removeSegment(s); err != nil {
 			return err
 		}
@@ -426,10 +430,12 @@ func (l *Log) cutIndex(s *seg, entries int) error {
 	}
 	size, err := f.Size()
 	if n := int64(entries) * indexEntrySize; err == nil && size > n {
-		if err = f.Truncate(n); err == nil {
-			if serr := f.Datasync(); serr != nil {
-				err = l.fail(serr)
-			}
+		err = f.Truncate(n)
+	}
+	// Also when it is short already: a process that was killed may have cut it.
+	if err == nil {
+		if serr := f.Datasync(); serr != nil {
+			err = l.fail(serr)
 		}
 	}
 	if cerr := f.Close(); err == nil {
@@ -450,7 +456,7 @@ func (l *Log) removeSegment(s *seg) error {
 		l.o.Handles.unpin(hd)
 	}
 	l.o.Handles.drop(s)
-	// The index first: without it the log is whole, alone it is nothing.
+	// The index first: without it the log is whole.
 	for _, suffix := range [...]string{indexSuffix, logSuffix} {
 		if err := l.fs.Remove(s.path + suffix); err != nil && !vfs.IsNotExist(err) {
 			return err
