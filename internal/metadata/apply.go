@@ -85,6 +85,9 @@ func (m *Machine) apply(index uint64, h *header, body operation) Result {
 	c.user = s.User
 	code := o.apply(c)
 	res = m.finish(c, code)
+	if m.sessions.find(h.client) != s {
+		return res // the operation ended its own session
+	}
 	r := reply{request: h.request, stamp: h.stamp, operation: h.op, code: code, index: index, time: c.time}
 	if code == 0 {
 		r.payload, r.partitions = c.payload, c.partitions

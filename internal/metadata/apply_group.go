@@ -88,7 +88,9 @@ func (c *change) group(target *groupTarget) (*Stream, *Topic, *Group, wire.Error
 func (c *change) putGroup(s *Stream, t *Topic, g *Group) {
 	next := *t
 	next.groups = slices.Clone(t.groups)
-	next.groups[slices.IndexFunc(t.groups, func(x *Group) bool { return x.ID == g.ID })] = g
+	at := slices.IndexFunc(t.groups, func(x *Group) bool { return x.ID == g.ID })
+	c.recordOwners(g, t.groups[at], len(t.Partitions))
+	next.groups[at] = g
 	next.groupNames = t.groupNames.set(g.Name, g)
 	c.putStream(s.with(&next))
 }
@@ -162,6 +164,7 @@ func (c *change) resizeGroups(t *Topic, before int) {
 	t.groups = slices.Clone(t.groups)
 	for i, g := range t.groups {
 		t.groups[i] = g.resize(before, len(t.Partitions), c.index, c.time)
+		c.recordOwners(t.groups[i], g, len(t.Partitions))
 		t.groupNames = t.groupNames.set(g.Name, t.groups[i])
 	}
 }

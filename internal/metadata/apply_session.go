@@ -5,10 +5,15 @@ import "github.com/whippetmq/whippet/wire"
 type register struct {
 	revision uint64 // of the credentials that were checked
 	limit    uint32 // of the client table, as the proposer is configured
+	lease    Lease  // in the entry only if there is one
 }
 
 func (o *register) append(dst []byte) []byte {
-	return le.AppendUint32(le.AppendUint64(dst, o.revision), o.limit)
+	dst = le.AppendUint32(le.AppendUint64(dst, o.revision), o.limit)
+	if o.lease != (Lease{}) {
+		dst = o.lease.Append(dst)
+	}
+	return dst
 }
 
 func (o *register) decode(r *reader) {
@@ -17,6 +22,21 @@ func (o *register) decode(r *reader) {
 	if o.limit == 0 || o.limit > MaxClientsMax {
 		r.fail("client table of %d", o.limit)
 	}
+	if r.off < len(r.b) {
+		o.lease.decode(r)
+	}
+}
+
+// newRegister translates a Register, whose body is empty or a [Lease].
+func (m *Machine) newRegister(cmd *Command) (operation, error) {
+	o := &register{revision: cmd.Secret.Revision, limit: uint32(m.cfg.ClientsMax)}
+	if len(cmd.Body) == 0 {
+		return o, nil
+	}
+	if m.current.version < LeasedSessions {
+		return nil, &StatusError{Code: wire.ErrFeatureUnavailable}
+	}
+	return o, decodeBody(cmd.Body, o.lease.decode)
 }
 
 func (m *Machine) register(c *change, o *register) Result {
@@ -28,15 +48,24 @@ func (m *Machine) register(c *change, o *register) Result {
 		// Deleted, renamed, switched off or given another password since the credentials were checked.
 		return evict(wire.EvictInvalidCredentials)
 	}
-	if s := m.sessions.find(c.client); s != nil && s.User != c.user {
-		return evict(wire.EvictSessionError)
+	if o.lease.Token != "" && c.catalog.tokens.get(o.lease.Token) == nil {
+		return evict(wire.EvictInvalidToken) // deleted since it was checked
 	}
-	c.quit(c.client) // memberships are the former session's
-	for _, gone := range m.sessions.register(c.client, c.user, c.node, c.index, int(o.limit)) {
-		c.quit(gone.Client)
+	s := m.sessions.find(c.client)
+	switch {
+	case s != nil && (s.User != c.user || !s.Lease.matches(o.lease.Verifier)):
+		return evict(wire.EvictSessionError)
+	case s != nil && s.Leased():
+		m.sessions.renew(s, o.lease, c.index) // a repeated login keeps the number and the memberships
+	default:
+		c.quit(c.client) // memberships are the former session's
+		opened := Session{Client: c.client, User: c.user, ID: c.index, Node: c.node, Lease: o.lease}
+		for _, gone := range m.sessions.register(opened, int(o.limit)) {
+			c.quit(gone.Client)
+		}
 	}
 	res := m.finish(c, 0)
-	res.Session, res.User = c.index, c.user
+	res.Session, res.User = m.sessions.find(c.client).ID, c.user
 	return res
 }
 
@@ -56,7 +85,12 @@ func (m *Machine) logout(c *change) Result {
 		refused.ReplyOperation = c.op
 		return refused
 	}
-	c.quit(c.client)
-	m.sessions.remove(c.client)
+	c.endSession(c.client)
 	return m.finish(c, 0)
+}
+
+// endSession removes a session and its memberships.
+func (c *change) endSession(client wire.U128) {
+	c.quit(client)
+	c.sessions.remove(client)
 }

@@ -204,6 +204,9 @@ func (o *updateUser) apply(c *change) wire.ErrorCode {
 	}
 	c.putUser(&next)
 	c.leaveForbiddenGroups(u.ID)
+	if !next.Active {
+		c.endLeases(u.ID, anySession)
+	}
 	return 0
 }
 
@@ -231,6 +234,7 @@ func (o *deleteUser) apply(c *change) wire.ErrorCode {
 	c.catalog.users = c.catalog.users.set(u.ID, nil)
 	c.catalog.userNames = c.catalog.userNames.remove(u.Name)
 	c.changed = true
+	c.endLeases(u.ID, anySession)
 	for _, client := range c.sessions.orphan(u.ID) {
 		c.quit(client) // it could not poll what is assigned to it
 	}
@@ -426,5 +430,7 @@ func (o *deleteToken) apply(c *change) wire.ErrorCode {
 	next.tokens = slices.DeleteFunc(slices.Clone(u.tokens), func(x *Token) bool { return x == t })
 	c.putUser(&next)
 	c.catalog.tokens = c.catalog.tokens.remove(t.Hash)
+	// The session that deletes its own token has a grace period, after which the broker ends it.
+	c.endLeases(u.ID, func(s *Session) bool { return s.Lease.Token == t.Hash && s.Client != c.client })
 	return 0
 }

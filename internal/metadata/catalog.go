@@ -380,6 +380,8 @@ type Group struct {
 	Generation uint64
 	// Members by member id, which is the position; nil = a free id.
 	Members []*Member
+
+	assigned []uint64 // by partition; see OwnerGeneration
 }
 
 // MemberCount is the number of members.

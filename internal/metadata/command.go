@@ -102,8 +102,8 @@ type Secret struct {
 
 // Command is one operation for the metadata log: a [replica.Request]. Its fields are set before it is submitted and not changed after.
 //
-// A client's command is in Operation's own encoding, as it came, and must have passed [Validate]. A Register has no body: the
-// credentials were checked before, User is the user they belong to and Secret.Revision their revision.
+// A client's command is in Operation's own encoding, as it came, and must have passed [Validate]. The body of a Register is empty or
+// a [Lease]: the credentials were checked before, User is the user they belong to and Secret.Revision their revision.
 type Command struct {
 	// Client, Session and Request are the identity as bound to the connection. Client is zero for commands of the server itself
 	// ([OpBootstrap], [OpNodeStarted], [OpSetPreferred]), which are not remembered.

@@ -67,6 +67,7 @@ type Machine struct {
 	// Admission, on the leader only. inFlight has the clients whose request is proposed and not applied: another of theirs could be
 	// committed while the first is lost, and the watermark would then hide that it never was executed.
 	leading  bool
+	term     uint64
 	inFlight map[wire.U128]struct{}
 
 	catalog atomic.Pointer[Catalog]
@@ -227,8 +228,8 @@ func (m *Machine) settled(r replica.Request) {
 }
 
 // Lead begins and ends admission.
-func (m *Machine) Lead(_ uint64, leading bool) error {
-	m.leading = leading
+func (m *Machine) Lead(term uint64, leading bool) error {
+	m.term, m.leading = term, leading
 	clear(m.inFlight)
 	return nil
 }

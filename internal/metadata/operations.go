@@ -19,6 +19,8 @@ const (
 	OpRestoreTopic wire.Operation = 197
 	// OpRestoreUser puts a user in place that a backup has; body: [RestoreUser.Append].
 	OpRestoreUser wire.Operation = 198
+	// OpExpireSessions ends leased sessions; body: [ExpireSessions.Append].
+	OpExpireSessions wire.Operation = 199
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -31,6 +33,8 @@ var operations = [256]row{
 	OpRaiseVersion: {new: func() operation { return new(RaiseVersion) }, server: true},
 	OpRestoreTopic: {new: func() operation { return new(RestoreTopic) }, server: true, since: Restorable},
 	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true, since: Restorable},
+
+	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, vital: true, since: LeasedSessions},
 
 	wire.OpRegister: {new: func() operation { return new(register) }, vital: true},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, vital: true},

@@ -25,12 +25,14 @@ type Session struct {
 	Client wire.U128
 	// User is the owner, [NoUser] after the user was deleted.
 	User uint32
-	// ID is the session number: the log index of the latest register.
+	// ID is the session number: the log index of the register that opened the session.
 	ID uint64
 	// Watermark is the highest request number that was committed.
 	Watermark uint64
 	// Node is the replica id of the node that took the register.
 	Node uint8
+	// Lease is set if the session outlives its connections.
+	Lease Lease
 }
 
 // reply is a kept outcome. What the payload would repeat for each partition is only counted.
@@ -148,7 +150,7 @@ func (t *sessions) list() []Session {
 
 // register binds a client id anew. Its watermark and replies stay. It gives the sessions that had to go
 // for the table to stay within its limit.
-func (t *sessions) register(client wire.U128, user uint32, node uint8, index uint64, limit int) (gone []Session) {
+func (t *sessions) register(opened Session, limit int) (gone []Session) {
 	ended := false
 	defer func() { // runs after the lock is gone
 		if ended {
@@ -157,22 +159,32 @@ func (t *sessions) register(client wire.U128, user uint32, node uint8, index uin
 	}()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.byClient[client]
+	s := t.byClient[opened.Client]
 	if s == nil {
 		for len(t.byClient) >= limit {
 			gone = append(gone, t.oldest.Session)
 			t.drop(t.oldest)
 			ended = true
 		}
-		s = &session{Session: Session{Client: client}}
-		t.byClient[client] = s
+		s = new(session)
+		t.byClient[opened.Client] = s
 	} else {
 		t.unlink(s)
 		ended = true
 	}
-	s.User, s.ID, s.Node, s.latest = user, index, node, index
+	opened.Watermark = s.Watermark
+	s.Session, s.latest = opened, opened.ID
 	t.link(s)
 	return gone
+}
+
+// renew records a repeated login of a leased session.
+func (t *sessions) renew(s *session, lease Lease, index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.Lease, s.latest = lease, index
+	t.unlink(s)
+	t.link(s)
 }
 
 // remove takes a client id out.

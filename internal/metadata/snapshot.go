@@ -21,9 +21,10 @@ import (
 //	         partitions, groups                                             by id
 //	    partition: created at u64, created u64, frontier u64, first offset u64 (from version 6), preferred u8, members
 //	               the id is the position
-//	    group: id u32, name, generation u64, members                        by id
+//	    group: id u32, name, generation u64, members, owner generations u64 each (from version 9)    by id
 //	      member slot: flag; client 16, joined u64, partitions u32 each, revocations (partition u32, target u32, created at u64, created u64)
-//	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, replies    oldest latest reply first
+//	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
+//	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
 const (
 	snapshotMagic = "WPMETA"
@@ -35,7 +36,7 @@ func (m *Machine) Checkpoint(dst []byte) []byte {
 	dst = m.current.append(dst, m.time)
 	dst = le.AppendUint32(dst, uint32(len(m.sessions.byClient)))
 	for s := m.sessions.oldest; s != nil; s = s.next {
-		dst = appendSession(dst, s)
+		dst = appendSession(dst, s, m.current.version)
 	}
 	return dst
 }
@@ -139,6 +140,12 @@ func appendTopic(dst []byte, t *Topic, version uint16) []byte {
 		for _, member := range g.Members {
 			dst = appendMember(dst, member)
 		}
+		if version >= OwnerGenerations {
+			dst = le.AppendUint32(dst, uint32(len(g.assigned)))
+			for _, index := range g.assigned {
+				dst = le.AppendUint64(dst, index)
+			}
+		}
 	}
 	return dst
 }
@@ -162,13 +169,18 @@ func appendMember(dst []byte, member *Member) []byte {
 	return dst
 }
 
-func appendSession(dst []byte, s *session) []byte {
+func appendSession(dst []byte, s *session, version uint16) []byte {
 	dst = wire.AppendU128(dst, s.Client)
 	dst = le.AppendUint32(dst, s.User)
 	dst = le.AppendUint64(dst, s.ID)
 	dst = le.AppendUint64(dst, s.Watermark)
 	dst = append(dst, s.Node)
 	dst = le.AppendUint64(dst, s.latest)
+	if version >= LeasedSessions {
+		if dst = appendFlag(dst, s.Leased()); s.Leased() {
+			dst = s.Lease.Append(dst)
+		}
+	}
 	dst = le.AppendUint32(dst, uint32(len(s.replies)))
 	for i := range s.replies {
 		r := &s.replies[i]
@@ -347,6 +359,11 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 		for k, m := 0, r.count(1); k < m && r.ok(); k++ {
 			g.Members = append(g.Members, d.member(r))
 		}
+		if d.catalog.version >= OwnerGenerations {
+			for k, m := 0, r.count(8); k < m && r.ok(); k++ {
+				g.assigned = append(g.assigned, d.entry(r, r.u64()))
+			}
+		}
 		if fault := g.fault(len(t.Partitions)); r.ok() && fault != "" {
 			r.fail("group %d: %s", g.ID, fault)
 		}
@@ -380,6 +397,9 @@ func (d *restored) table(r *reader) {
 	for i, n := 0, r.count(49); i < n && r.ok(); i++ {
 		s := &session{Session: Session{Client: r.u128(), User: r.u32(), ID: d.entry(r, r.u64()), Watermark: r.u64(), Node: r.u8()},
 			latest: d.entry(r, r.u64())}
+		if d.catalog.version >= LeasedSessions && r.flag() {
+			s.Lease.decode(r)
+		}
 		if s.Client.IsZero() || s.ID == 0 || t.byClient[s.Client] != nil || t.newest != nil && s.latest <= t.newest.latest || s.latest < s.ID {
 			r.fail("session of client %s", s.Client.Hex())
 			return

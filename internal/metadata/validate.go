@@ -81,20 +81,25 @@ func refuse(err error) error {
 	return &StatusError{Code: wire.StatusOf(err), Cause: err}
 }
 
+// decodeBody reads the whole body of a command that is in the log's own encoding.
+func decodeBody(body []byte, decode func(*reader)) error {
+	r := &reader{b: body}
+	decode(r)
+	r.end()
+	if !r.ok() {
+		return &StatusError{Code: wire.ErrInvalidCommand, Cause: r.err(0)}
+	}
+	return nil
+}
+
 // translate makes the body of the entry from a command that passed Validate.
 func (m *Machine) translate(cmd *Command) (operation, error) {
 	switch {
 	case serverOperation(cmd.Operation):
 		body := newOperation(cmd.Operation)
-		r := &reader{b: cmd.Body}
-		body.decode(r)
-		r.end()
-		if !r.ok() {
-			return nil, &StatusError{Code: wire.ErrInvalidCommand, Cause: r.err(0)}
-		}
-		return body, nil
+		return body, decodeBody(cmd.Body, body.decode)
 	case cmd.Operation == wire.OpRegister:
-		return &register{revision: cmd.Secret.Revision, limit: uint32(m.cfg.ClientsMax)}, nil
+		return m.newRegister(cmd)
 	case cmd.Operation == wire.OpLogout:
 		return new(logout), nil
 	}
