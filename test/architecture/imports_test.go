@@ -18,7 +18,7 @@ const module = "github.com/whippetmq/whippet/"
 var floors = [][]string{
 	{"wire", "internal/group", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
 		"internal/socket", "internal/telemetry", "internal/textfile"},
-	{"internal/schema", "internal/units"},
+	{"internal/schema", "internal/units", "internal/recordbatch"},
 	{"internal/carrier", "internal/carrier/rest"},
 	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor"},
 	{"internal/nodedir", "internal/replica/presence",

@@ -1,0 +1,211 @@
+package recordbatch
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// The message headers that carry the parts of a record.
+const (
+	headerVersion   = "kafka.v"
+	headerKey       = "kafka.key"
+	headerValue     = "kafka.value"
+	headerTimestamp = "kafka.ts"
+	headerEnvelope  = "kafka.envelope"
+	headerPrefix    = "kafka.h."
+
+	mappingVersion = "\x01"
+	valueNull      = "null"
+	valueEmpty     = "empty"
+	// placeholder is the payload for a null or empty value, since a message must have one.
+	placeholder = "\x00"
+)
+
+const (
+	maxFieldSize        = 255 // of the name or value of a message header
+	headerOverhead      = 10  // kind and length of both
+	versionHeaderSize   = int64(headerOverhead + len(headerVersion) + 1)
+	envelopeHeaderSize  = int64(headerOverhead + len(headerEnvelope) + 1)
+	timestampHeaderSize = int64(headerOverhead + len(headerTimestamp) + 8)
+)
+
+// Flags of an envelope.
+const (
+	envelopeHasKey   = 1
+	envelopeHasValue = 2
+)
+
+var le = binary.LittleEndian
+
+// AppendMessages appends b to dst as one Iggy batch with valid checksums. b must have passed [Check] and been stamped with its offset.
+// appendTime is in microseconds. On an error dst is returned unchanged.
+func AppendMessages(dst []byte, b Batch, partition uint32, appendTime uint64) ([]byte, error) {
+	d := acquireDecompressor()
+	defer d.release()
+	data, err := d.decompress(b, MaxUnpackedSize)
+	if err != nil {
+		return dst, err
+	}
+	c := messageConverter{window: windowOf(b, data)}
+	id := wire.U128{Hi: uint64(partition) + 1, Lo: uint64(b.BaseOffset())}
+	var builder wire.BatchBuilder
+	builder.ResetInto(dst)
+	err = eachRecord(b, data, func(r *record) error {
+		m := c.convert(r)
+		m.ID = id
+		id.Lo++
+		return builder.Add(&m)
+	})
+	if err != nil {
+		return dst, err
+	}
+	batch, err := builder.Finish()
+	if err != nil {
+		return dst, err
+	}
+	batch.Stamp(partition, uint64(b.BaseOffset()), appendTime)
+	return builder.Buffer(), nil
+}
+
+// window is the range of timestamps, in milliseconds, that one Iggy batch can hold: it stores microseconds as 32-bit deltas.
+type window struct{ first, last int64 }
+
+// windowOf returns the window that starts at the lowest timestamp in data, ignoring negative ones and malformed records.
+func windowOf(b Batch, data []byte) window {
+	lowest := int64(-1)
+	_ = eachRecord(b, data, func(r *record) error {
+		if r.timestamp >= 0 && (lowest < 0 || r.timestamp < lowest) {
+			lowest = r.timestamp
+		}
+		return nil
+	})
+	return windowFrom(lowest)
+}
+
+func windowFrom(lowest int64) window {
+	const span = math.MaxUint32 / 1000
+	first := min(max(lowest, 0), math.MaxInt64/1000-span)
+	return window{first, first + span}
+}
+
+func (w window) clamp(timestamp int64) int64 { return min(max(timestamp, w.first), w.last) }
+
+// measureMessage returns the size of r's message without a timestamp header, and whether r needs an envelope because message headers
+// cannot represent its key or headers.
+func measureMessage(r *record, names *nameSet) (size int64, envelope bool) {
+	headers := versionHeaderSize
+	if r.key != nil {
+		headers += int64(headerOverhead + len(headerKey) + len(r.key))
+		envelope = !fitsField(r.key)
+	}
+	if r.value == nil {
+		headers += int64(headerOverhead + len(headerValue) + len(valueNull))
+	} else if len(r.value) == 0 {
+		headers += int64(headerOverhead + len(headerValue) + len(valueEmpty))
+	}
+	enveloped := int64(1 + 4 + len(r.key) + 4 + len(r.value) + 4)
+	*names = (*names)[:0]
+	for name, value := range r.headers() {
+		headers += int64(headerOverhead + len(headerPrefix) + len(name) + len(value))
+		enveloped += int64(4 + len(name) + 1 + 4 + len(value))
+		envelope = envelope || !fitsField(value) || len(headerPrefix)+len(name) > maxFieldSize || !utf8.Valid(name) ||
+			headers+timestampHeaderSize > wire.MaxHeadersSize
+		if !envelope {
+			*names = append(*names, name)
+		}
+	}
+	if envelope || names.hasDuplicate() {
+		return wire.MessageHeaderSize + versionHeaderSize + envelopeHeaderSize + enveloped, true
+	}
+	return wire.MessageHeaderSize + headers + int64(max(len(r.value), len(placeholder))), false
+}
+
+func fitsField(b []byte) bool { return len(b) > 0 && len(b) <= maxFieldSize }
+
+// nameSet is reusable space for the header names of one record.
+type nameSet [][]byte
+
+func (s nameSet) hasDuplicate() bool {
+	if len(s) < 2 {
+		return false
+	}
+	slices.SortFunc(s, slices.Compare)
+	return len(slices.CompactFunc(s, slices.Equal)) < len(s)
+}
+
+// messageConverter converts the records of one batch.
+type messageConverter struct {
+	window           window
+	names            nameSet
+	headers, payload []byte
+}
+
+// convert returns r's message, which is valid until the next call.
+func (c *messageConverter) convert(r *record) wire.Message {
+	c.headers = c.headers[:0]
+	c.addHeader(headerVersion, nil, wire.KindUint8, []byte(mappingVersion))
+	timestamp := c.window.clamp(r.timestamp)
+	if timestamp != r.timestamp {
+		c.addHeader(headerTimestamp, nil, wire.KindInt64, le.AppendUint64(nil, uint64(r.timestamp)))
+	}
+	var payload []byte
+	if _, envelope := measureMessage(r, &c.names); envelope {
+		c.addHeader(headerEnvelope, nil, wire.KindUint8, []byte(mappingVersion))
+		c.payload = appendEnvelope(c.payload[:0], r)
+		payload = c.payload
+	} else {
+		payload = c.mapFields(r)
+	}
+	// Opaque skips the validation of headers that are valid by construction.
+	return wire.Message{OriginTimestamp: uint64(timestamp) * 1000, Payload: payload, HeadersBytes: c.headers, Opaque: true}
+}
+
+// mapFields adds the headers for a record that needs no envelope, and returns the payload.
+func (c *messageConverter) mapFields(r *record) []byte {
+	if r.key != nil {
+		c.addHeader(headerKey, nil, wire.KindRaw, r.key)
+	}
+	for name, value := range r.headers() {
+		c.addHeader(headerPrefix, name, wire.KindRaw, value)
+	}
+	switch {
+	case len(r.value) > 0:
+		return r.value
+	case r.value == nil:
+		c.addHeader(headerValue, nil, wire.KindString, []byte(valueNull))
+	default:
+		c.addHeader(headerValue, nil, wire.KindString, []byte(valueEmpty))
+	}
+	c.payload = append(c.payload[:0], placeholder...)
+	return c.payload
+}
+
+// addHeader adds a header whose name is name followed by suffix.
+func (c *messageConverter) addHeader(name string, suffix []byte, kind wire.Kind, value []byte) {
+	h := le.AppendUint32(append(c.headers, byte(wire.KindString)), uint32(len(name)+len(suffix)))
+	h = append(append(h, name...), suffix...)
+	c.headers = appendSized(append(h, byte(kind)), value)
+}
+
+func appendEnvelope(dst []byte, r *record) []byte {
+	flags := flagIfPresent(r.key, envelopeHasKey) | flagIfPresent(r.value, envelopeHasValue)
+	dst = appendSized(appendSized(append(dst, flags), r.key), r.value)
+	dst = le.AppendUint32(dst, uint32(r.headerCount))
+	for name, value := range r.headers() {
+		dst = appendSized(append(appendSized(dst, name), flagIfPresent(value, 1)), value)
+	}
+	return dst
+}
+
+func flagIfPresent(b []byte, flag byte) byte {
+	if b == nil {
+		return 0
+	}
+	return flag
+}
+
+func appendSized(dst, b []byte) []byte { return append(le.AppendUint32(dst, uint32(len(b))), b...) }
