@@ -1,0 +1,20 @@
+package command
+
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestCoarseYieldsOnlyCodesOfPackageWire(t *testing.T) {
+	for _, code := range []wire.ErrorCode{85, 87, 89, 90, 92, 93, 94, 95, 2023, 4103, 4104, 4105, 4106, 4108} {
+		if code.Known() || !Coarse(code).Known() {
+			t.Errorf("code %d becomes %d", code, Coarse(code))
+		}
+	}
+	for code := range wire.ErrorCode(15000) {
+		if (code == 0 || code.Known()) && Coarse(code) != code {
+			t.Errorf("code %d of package wire becomes %d", code, Coarse(code))
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package command
+
+import (
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Wait says how long a read waits for messages and how much it may return.
+type Wait struct {
+	// MaxWait is the longest time to wait for MinCount messages; 0 = the read does not wait.
+	MaxWait time.Duration
+	// Timeout is when the client stops waiting for the reply.
+	Timeout  time.Duration
+	MinCount uint32
+	// MaxBytes limits the records of the reply. A first message that is larger is returned alone.
+	MaxBytes uint32
+}
+
+// DeferredPoll is a poll that may wait for messages.
+type DeferredPoll struct {
+	wire.PollMessages
+	Wait
+}
+
+// Fetch reads several partitions of one topic, and may wait for messages. The result is at most one [Section] per target.
+type Fetch struct {
+	Wait
+
+	Consumer      wire.Consumer
+	Stream, Topic wire.Identifier
+	Count         uint32 // limit for all targets together
+	AutoCommit    bool
+	Targets       []FetchTarget
+}
+
+// FetchTarget is one partition of a [Fetch].
+type FetchTarget struct {
+	Partition       uint32
+	Strategy        wire.PollingStrategy // an offset, or next
+	MaxBytes        uint32
+	Incarnation     uint64
+	OwnerGeneration uint64
+}
+
+// Section describes what a [Fetch] read from one partition.
+type Section struct {
+	Context
+
+	Partition     uint32
+	Status        wire.ErrorCode // if not 0, the section has no records
+	CurrentOffset uint64
+	Count         uint32
+	NextOffset    uint64 // where the next fetch begins
+	Bytes         uint32 // of the records
+}

@@ -1,0 +1,117 @@
+package v012
+
+import (
+	"time"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// PollPrefixSize is the size of the fields that precede the records in the reply to a poll.
+const PollPrefixSize = 40
+
+// Limits of waiting reads.
+const (
+	maxWait    = 600 * time.Second
+	maxTimeout = maxWait + 30*time.Second
+	// replyMargin is the least time between the end of a wait and the client's timeout.
+	replyMargin = time.Second
+	// minBytes is the size of a reply with one empty message.
+	minBytes   = PollPrefixSize + wire.BatchHeaderSize + wire.MessageHeaderSize
+	maxTargets = 1000
+
+	waitSize   = 24 // of the fields that a deferred poll appends to a poll
+	targetSize = 33
+)
+
+// duration reads microseconds.
+func (r *reader) duration(limit time.Duration) time.Duration {
+	us := r.u64()
+	r.require(us <= uint64(limit.Microseconds()), "the wait or the timeout is too long")
+	return time.Duration(us) * time.Microsecond
+}
+
+func (r *reader) checkLimits(w command.Wait, count uint32) {
+	r.require(w.MinCount >= 1 && w.MinCount <= count, "min_count must be between 1 and count")
+	r.require(w.MaxBytes >= minBytes, "max_bytes is too small for a message")
+}
+
+// DecodeDeferredPoll decodes the body of CodePollMessagesDeferred without allocating. The names in q alias the body.
+func DecodeDeferredPoll(q *command.DeferredPoll, body []byte) error {
+	poll := max(0, len(body)-waitSize)
+	if err := q.PollMessages.Decode(body[:poll]); err != nil {
+		return err
+	}
+	r := reader{rest: body[poll:]}
+	r.require(poll == pollSize(&q.PollMessages), "the body is longer than a deferred poll")
+	q.Wait = command.Wait{MaxWait: r.duration(maxWait), MinCount: r.u32(), MaxBytes: r.u32(), Timeout: r.duration(maxTimeout)}
+	r.checkLimits(q.Wait, q.Count)
+	r.require(q.Timeout > 0 && (q.MaxWait == 0 || q.Timeout >= q.MaxWait+replyMargin), "the timeout does not cover the wait")
+	q.MaxBytes -= PollPrefixSize // on the wire it limits the whole body
+	return r.err
+}
+
+// pollSize is the length of the encoding of a poll.
+func pollSize(q *wire.PollMessages) int {
+	size := 20 // consumer kind, partition, strategy, count and auto-commit
+	for _, id := range [...]wire.Identifier{q.Consumer.ID, q.Stream, q.Topic} {
+		if name, ok := id.Text(); ok {
+			size += 2 + len(name)
+		} else {
+			size += 2 + 4
+		}
+	}
+	return size
+}
+
+// AppendPollPrefix encodes the fields that precede the records in the reply to a poll, deferred or not.
+func AppendPollPrefix(dst []byte, partition uint32, currentOffset uint64, count uint32, c command.Context) []byte {
+	return appendContext(wire.AppendPollPrefix(dst, partition, currentOffset, count), c)
+}
+
+// DecodeFetch decodes the body of CodeFetchMessages. The result does not alias the body.
+func DecodeFetch(body []byte) (*command.Fetch, error) {
+	r := reader{rest: body}
+	q := &command.Fetch{
+		Consumer: wire.Consumer{Kind: wire.ConsumerKind(r.u8()), ID: r.identifier()}, Stream: r.identifier(), Topic: r.identifier(),
+	}
+	r.require(q.Consumer.Kind >= wire.ConsumerSingle && q.Consumer.Kind <= command.ConsumerExternal, "unknown consumer kind")
+	q.MaxWait, q.Timeout = r.duration(maxWait), r.duration(maxTimeout)
+	q.MinCount, q.Count, q.MaxBytes, q.AutoCommit = r.u32(), r.u32(), r.u32(), r.u8() != 0
+	r.checkLimits(q.Wait, q.Count)
+	r.require(q.Timeout >= q.MaxWait+replyMargin, "the timeout does not cover the wait")
+	targets := r.u32()
+	r.require(targets >= 1 && targets <= maxTargets, "a fetch must have 1 to 1000 targets")
+	r.require(uint64(len(r.rest)) == uint64(targets)*targetSize, "the targets do not fill the body")
+	if r.err != nil {
+		return nil, r.err
+	}
+	q.Targets = make([]command.FetchTarget, targets)
+	seen := make(map[uint32]bool, targets)
+	for i := range q.Targets {
+		t := command.FetchTarget{
+			Partition: r.u32(), Strategy: wire.PollingStrategy{Kind: wire.StrategyKind(r.u8()), Value: r.u64()},
+			MaxBytes: r.u32(), Incarnation: r.u64(), OwnerGeneration: r.u64(),
+		}
+		r.require(t.Strategy.Kind == wire.StrategyOffset || t.Strategy.Kind == wire.StrategyNext, "a target must start at an offset or next")
+		r.require(t.MaxBytes >= minBytes && t.MaxBytes <= q.MaxBytes, "max_bytes of a target is out of range")
+		r.require(!seen[t.Partition], "a partition is fetched twice")
+		q.Targets[i], seen[t.Partition] = t, true
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return q, nil
+}
+
+// AppendSections encodes the table that precedes the records in the reply to CodeFetchMessages.
+func AppendSections(dst []byte, sections []command.Section) []byte {
+	dst = le.AppendUint32(dst, uint32(len(sections)))
+	for i := range sections {
+		s := &sections[i]
+		dst = le.AppendUint32(le.AppendUint32(dst, s.Partition), uint32(s.Status))
+		dst = le.AppendUint32(le.AppendUint64(dst, s.CurrentOffset), s.Count)
+		dst = le.AppendUint32(le.AppendUint64(appendContext(dst, s.Context), s.NextOffset), s.Bytes)
+	}
+	return dst
+}

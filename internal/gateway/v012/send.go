@@ -1,0 +1,78 @@
+package v012
+
+import (
+	"math"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Offsets in a batch header.
+const (
+	offBatchChecksum = 40
+	offBatchCount    = 48
+	offProducerFlags = 52
+	offProducerEnd   = 72
+)
+
+// Offsets of the two lengths in a message header.
+const (
+	offMessageHeaders = 32
+	offMessagePayload = 36
+)
+
+// DecodeSend decodes the body of a send into q, which aliases it. If the batch has producer fields, they are returned with idempotent
+// set, and the batch is rewritten in place as protocol 0.11 would have it: without them, and with a checksum that does not cover them.
+func DecodeSend(q *wire.SendMessages, body []byte) (p command.Producer, idempotent bool, err error) {
+	header := batchHeader(body)
+	if header == nil || header[offProducerFlags] == 0 {
+		return p, false, q.Decode(body)
+	}
+	r := reader{rest: header[offProducerFlags:offProducerEnd]}
+	r.require(r.u32() == 1, "unknown flags in the batch header")
+	id, epoch, sequence := r.u64(), r.u32(), r.u32() // the upper half of the epoch is reserved
+	r.require(id <= math.MaxInt64 && epoch <= math.MaxInt16 && sequence <= math.MaxInt32, "a producer field is out of range")
+	if r.err != nil {
+		return p, false, r.err
+	}
+	p = command.Producer{ID: id, Epoch: uint16(epoch), Sequence: sequence}
+	clear(header[offProducerFlags:offProducerEnd])
+	if err := q.Decode(body); err != nil {
+		return p, true, err
+	}
+	b := q.Batch
+	if err := b.CheckFrames(); err != nil {
+		return p, true, err
+	}
+	if producerChecksum(b, p) != b.Checksum() {
+		return p, true, wire.ErrInvalidBatchChecksum
+	}
+	b.Stamp(uint32(b.PartitionID()), b.BaseOffset(), b.BaseTimestamp())
+	return p, true, nil
+}
+
+// batchHeader finds the batch header in the body of a send; nil = the body is too short.
+func batchHeader(body []byte) []byte {
+	if len(body) < 4 {
+		return nil
+	}
+	start := 4 + uint64(le.Uint32(body))
+	if start+wire.BatchHeaderSize > uint64(len(body)) {
+		return nil
+	}
+	return body[start : start+wire.BatchHeaderSize]
+}
+
+// producerChecksum computes the checksum of a batch with producer fields. The batch must have passed CheckFrames.
+func producerChecksum(b wire.Batch, p command.Producer) uint64 {
+	sums := make([]byte, 0, offProducerEnd+8*int(b.Count()))
+	sums = append(append(sums, b[:offBatchChecksum]...), b[offBatchCount:offProducerFlags]...)
+	sums = le.AppendUint32(le.AppendUint16(le.AppendUint64(append(sums, 1), p.ID), p.Epoch), p.Sequence)
+	for frames := b.Frames(); len(frames) > 0; {
+		sums = append(sums, frames[:8]...)
+		frames = frames[wire.MessageHeaderSize+int(le.Uint32(frames[offMessageHeaders:]))+int(le.Uint32(frames[offMessagePayload:])):]
+	}
+	return xxh3.Hash(sums)
+}
