@@ -16,6 +16,7 @@ func (p *Replica) Apply(e segment.Entry, rs []replica.Request) error {
 	if p.failed {
 		return p.broken(e, "applied after a broken invariant", nil)
 	}
+	p.applied = e.Index
 	kind, body, control := segment.ParseControl(e.Data)
 	if !control {
 		return p.applyData(e, rs)
@@ -29,6 +30,8 @@ func (p *Replica) Apply(e segment.Entry, rs []replica.Request) error {
 		return p.applyPurge(e, body, rs)
 	case segment.KindForget:
 		return p.applyForget(e, body)
+	case segment.KindForgetProducers:
+		return p.applyForgetProducers(e, body)
 	case segment.KindSeal:
 		completeCuts(e, rs) // the log has ended the segment
 		return nil
@@ -60,6 +63,9 @@ func (p *Replica) applyData(e segment.Entry, rs []replica.Request) error {
 	if !segment.IsData(e.Data) {
 		return p.broken(e, "neither a batch nor a control record", nil)
 	}
+	if segment.IsNewerKind(e.Data) {
+		return fmt.Errorf("data record of kind %d: %w", segment.RecordKind(e.Data), replica.ErrUnknownEntry)
+	}
 	base, count := segment.BaseOffset(e.Data), uint64(segment.MessageCount(e.Data))
 	switch {
 	case base != p.state.next:
@@ -73,13 +79,16 @@ func (p *Replica) applyData(e segment.Entry, rs []replica.Request) error {
 		from := identity{wire.U128{Lo: o.ClientLo, Hi: o.ClientHi}, o.User}
 		p.dedup.record(from, remembered{o.Request, sendOutcome(base), contentOfBatch(e.Data)}, p.state.stamp)
 	}
+	if b, ok := sequencedOf(e.Data); ok {
+		p.state.table(b.protocol).record(b, p.state.stamp)
+	}
 	if key, encrypted := segment.KeyOf(e.Data); encrypted && !p.cfg.Keys.Has(key) && p.cfg.Unreadable != nil {
 		p.cfg.Unreadable(key)
 	}
 	p.publish()
 	for _, r := range rs {
 		if s, ok := r.(*Send); ok {
-			s.Term, s.Index = e.Term, e.Index
+			s.Term, s.Index, s.Receipt = e.Term, e.Index, e.Index
 			s.finish()
 		}
 	}
@@ -124,10 +133,10 @@ func (p *Replica) applyCommands(e segment.Entry, body []byte, rs []replica.Reque
 		w.Term, w.Index = e.Term, e.Index
 		if int(w.folded) >= len(results) {
 			w.Err = wire.ErrTransientNotCommitted // not reachable: the entry is the one that Fold built
-		} else if code := results[w.folded]; code != 0 {
-			w.Err = code
+			w.finish()
+			continue
 		}
-		w.finish()
+		p.completeWrite(w, results[w.folded])
 	}
 	if cap(results) <= foldedKept {
 		p.fold.results = results
@@ -158,7 +167,7 @@ func (p *Replica) change(c command, bound int) wire.ErrorCode {
 	}
 	if c.op == opRewind {
 		c.offset = wire.OffsetBeforeFirst
-	} else if c.offset >= p.state.next {
+	} else if c.offset >= p.state.next && c.target.kind != external {
 		return wire.ErrInvalidOffset
 	}
 	stored, ok := p.offsets.stored[c.target]

@@ -20,10 +20,14 @@ import (
 //	            [request:8][outcome:8][sum:8][mark:8]    outcome = base offset, or 2^63 | error code of an offset write;
 //	                                                     sum and mark: see content, zero = not known
 //
+// Format 5 is written only when there are idempotent producers or external groups, which need cluster version 9. Its names, of which
+// there may be none, begin with [kind:1] and are ascending by (kind, key). The producer tables follow them (see appendProducers).
+//
 // Format 3 has no names, and is written while there are none: so older releases can read it until all nodes keep names
 // (metadata.NamedConsumers). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
 // never written.
 const (
+	checkpointWide   = 5 // with producers and external groups
 	checkpointFormat = 4
 	checkpointPlain  = 3 // without names
 	checkpointFixed  = 40
@@ -40,6 +44,8 @@ type state struct {
 	stamp      uint64 // newest entry time, µs: of a batch or of offset writes
 	keep       uint64 // lowest offset kept: the newest trim
 	generation uint64 // of the newest purge
+
+	producers *producers // nil until the first idempotent producer
 }
 
 func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTable) []byte {
@@ -52,7 +58,9 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 		}
 	}
 	format := uint64(checkpointFormat)
-	if named == 0 {
+	if s.producers.applied() || offsets.count(external) > 0 {
+		format = checkpointWide
+	} else if named == 0 {
 		format = checkpointPlain
 	}
 	dst = binary.LittleEndian.AppendUint64(dst, format)
@@ -68,13 +76,19 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 		dst = binary.LittleEndian.AppendUint64(dst, offsets.stored[k].offset)
 		dst = binary.LittleEndian.AppendUint64(dst, offsets.stored[k].touched)
 	}
-	if named > 0 {
+	if format != checkpointPlain {
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(named))
 		for _, k := range keys {
 			if name := offsets.stored[k].name; name != "" {
+				if format == checkpointWide {
+					dst = append(dst, byte(k.kind))
+				}
 				dst = appendName(binary.LittleEndian.AppendUint32(dst, k.key), name)
 			}
 		}
+	}
+	if format == checkpointWide {
+		dst = appendProducers(dst, s.producers)
 	}
 
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(dedup.kept))
@@ -103,7 +117,7 @@ func decodeCheckpoint(b []byte, dedup *dedupTable) (state, map[offsetKey]storedO
 	key, seen := checkpointKey, checkpointSeen
 	format := binary.LittleEndian.Uint64(b)
 	switch format {
-	case checkpointFormat, checkpointPlain:
+	case checkpointWide, checkpointFormat, checkpointPlain:
 	case 2:
 		key = checkpointKey2
 	case 1:
@@ -125,10 +139,18 @@ func decodeCheckpoint(b []byte, dedup *dedupTable) (state, map[offsetKey]storedO
 	if err != nil {
 		return state{}, nil, err
 	}
-	if format == checkpointFormat {
-		if b, err = decodeNames(b, offsets); err != nil {
+	if format >= checkpointFormat {
+		if b, err = decodeNames(b, offsets, format); err != nil {
 			return state{}, nil, err
 		}
+	}
+	if format == checkpointWide {
+		if b, err = decodeProducers(b, &s); err != nil {
+			return state{}, nil, err
+		}
+	}
+	if wide := s.producers.applied() || hasExternal(offsets); wide != (format == checkpointWide) {
+		return state{}, nil, corrupt("checkpoint of format %d with the content of another", format)
 	}
 	if err := decodeRows(b, s, seen, dedup); err != nil {
 		return state{}, nil, err
@@ -159,7 +181,7 @@ func decodeKeys(b []byte, s state, size int) (map[offsetKey]storedOffset, []byte
 			return nil, nil, corrupt("offset kind % x", b[:4])
 		case len(stored) > 0 && last.compare(k) >= 0:
 			return nil, nil, corrupt("offset keys out of order")
-		case o.next() > s.next || o.touched > s.stamp:
+		case o.next() > s.next && k.kind != external || o.touched > s.stamp:
 			return nil, nil, corrupt("offset %d stored at %d, next offset %d at %d", o.offset, o.touched, s.next, s.stamp)
 		}
 		stored[k] = o
@@ -169,30 +191,43 @@ func decodeKeys(b []byte, s state, size int) (map[offsetKey]storedOffset, []byte
 	return stored, b, nil
 }
 
+func hasExternal(stored map[offsetKey]storedOffset) bool {
+	for k := range stored {
+		if k.kind == external {
+			return true
+		}
+	}
+	return false
+}
+
 // decodeNames adds the names of consumers to their offsets.
-func decodeNames(b []byte, stored map[offsetKey]storedOffset) ([]byte, error) {
+func decodeNames(b []byte, stored map[offsetKey]storedOffset, format uint64) ([]byte, error) {
 	if len(b) < 4 {
 		return nil, corrupt("checkpoint ends before its names")
 	}
 	n := binary.LittleEndian.Uint32(b)
 	b = b[4:]
-	if n == 0 {
+	if n == 0 && format == checkpointFormat {
 		return nil, corrupt("checkpoint of format %d without names", checkpointFormat)
 	}
-	last := int64(-1)
+	var last offsetKey
 	for range n {
+		kind := wire.ConsumerSingle
+		if format == checkpointWide && len(b) > 0 {
+			kind, b = wire.ConsumerKind(b[0]), b[1:]
+		}
 		if len(b) < 4 {
 			return nil, corrupt("checkpoint ends in its names")
 		}
-		k := offsetKey{wire.ConsumerSingle, binary.LittleEndian.Uint32(b)}
+		k := offsetKey{kind, binary.LittleEndian.Uint32(b)}
 		o, known := stored[k]
 		name, rest, ok := cutName(b[4:])
-		if !ok || !known || int64(k.key) <= last {
+		if !ok || !known || kind == wire.ConsumerGroup || last.compare(k) >= 0 {
 			return nil, corrupt("name of consumer %d", k.key)
 		}
 		o.name = name
 		stored[k] = o
-		last, b = int64(k.key), rest
+		last, b = k, rest
 	}
 	return b, nil
 }

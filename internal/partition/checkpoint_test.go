@@ -44,7 +44,7 @@ func TestCheckpointLayout(t *testing.T) {
 		if !maps.Equal(stored, want) {
 			t.Errorf("offsets %v", stored)
 		}
-		wantVerdict(t, &d, id, 3, 9, unknown)
+		wantVerdict(t, &d, id, 3, 9, tooOld)
 		wantVerdict(t, &d, id, 6, 9, admit)
 		var offsets offsetTable
 		offsets.reset(stored)
@@ -104,7 +104,7 @@ func TestCheckpointRefused(t *testing.T) {
 	}
 	for name, b := range map[string][]byte{
 		"empty":                nil,
-		"format":               mutate(0, 5),
+		"format":               mutate(0, 6),
 		"older format":         mutate(0, 2),
 		"cut in keys":          ok[:keys+20],
 		"cut before rows":      ok[:keys+49],

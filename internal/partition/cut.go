@@ -138,6 +138,10 @@ func (p *Replica) applyPurge(e segment.Entry, body []byte, rs []replica.Request)
 		return p.broken(e, fmt.Sprintf("purge generation %d after %d", generation, p.state.generation), nil)
 	}
 	p.state.next, p.state.keep, p.state.generation = 0, 0, generation
+	if p.state.producers != nil {
+		// To Kafka's clients a purged topic is a new one. A sequence that starts again must not be taken for a repetition.
+		p.state.table(segment.Kafka).expire(p.state.stamp)
+	}
 	p.purging = false
 	p.offsets.reset(nil)
 	p.publish()

@@ -132,7 +132,8 @@ type verdict uint8
 const (
 	admit     verdict = iota // new
 	duplicate                // done before: answer with its outcome
-	unknown                  // in flight, or too old to tell: 57, never executed
+	unknown                  // in flight: 57, never executed
+	tooOld                   // below what is remembered: ErrTooOld, never executed
 	refuse                   // the table has no room for this client: 58
 )
 
@@ -177,7 +178,7 @@ func (t *dedupTable) judge(id identity, request, now uint64, same func(remembere
 	}
 	switch {
 	case request <= r.floor && !used:
-		return unknown, 0
+		return tooOld, 0
 	case len(r.inflight) >= MaxInFlight:
 		return refuse, 0
 	}

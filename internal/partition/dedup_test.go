@@ -90,7 +90,7 @@ func TestDedupNumberUsedAgain(t *testing.T) {
 	}
 	wantVerdictOf(t, &d, a, other(7, 0, 200), 1, duplicate)
 	wantVerdictOf(t, &d, a, other(7, 0, 201), 1, admit)
-	wantVerdictOf(t, &d, a, other(6, 0, 1), 1, unknown)
+	wantVerdictOf(t, &d, a, other(6, 0, 1), 1, tooOld)
 }
 
 func TestDedupVerdicts(t *testing.T) {
@@ -108,7 +108,7 @@ func TestDedupVerdicts(t *testing.T) {
 	})
 	t.Run("ids up to the floor are never executed", func(t *testing.T) {
 		for _, id := range []uint64{1, 2, 35, 36} {
-			wantVerdict(t, &d, a, id, 1, unknown)
+			wantVerdict(t, &d, a, id, 1, tooOld)
 		}
 	})
 	t.Run("the next id is new", func(t *testing.T) { wantVerdict(t, &d, a, 101, 1, admit) })
@@ -134,7 +134,7 @@ func TestDedupOutOfOrder(t *testing.T) {
 		commit(t, &d, a, op(id, id), 1)
 	}
 	for _, id := range []uint64{5, 10, 20, 25, 30} {
-		wantVerdict(t, &d, a, id, 1, unknown)
+		wantVerdict(t, &d, a, id, 1, tooOld)
 	}
 	wantVerdict(t, &d, a, 31, 1, admit)
 	wantVerdict(t, &d, a, 100, 1, duplicate)

@@ -116,13 +116,13 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 		case admit:
 		case duplicate:
 			w.Duplicate = true
-			if code := o.code(); code != 0 {
-				w.Err = code
-			}
-			w.finish()
+			p.completeWrite(w, o.code())
 			return
 		case unknown:
 			w.Fail(wire.ErrTransientNotCommitted)
+			return
+		case tooOld:
+			w.Fail(ErrTooOld)
 			return
 		case refuse:
 			p.refuse(w, c.from)
@@ -130,10 +130,7 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 		}
 	}
 	if code, done := p.precheck(w, c.target); done {
-		if code != 0 {
-			w.Err = code
-		}
-		w.finish()
+		p.completeWrite(w, code)
 		return
 	}
 	if c.request != 0 {
@@ -143,10 +140,19 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 	p.writing++
 }
 
+// completeWrite gives an offset write its final result.
+func (p *Replica) completeWrite(w *OffsetWrite, code wire.ErrorCode) {
+	if code != 0 {
+		w.Err = code
+	}
+	w.Receipt = p.receipt()
+	w.finish()
+}
+
 // precheck answers what the applied state already decides, so that it costs no entry. While other writes are on their way
 // the stored offsets are about to change, and only apply can tell.
 func (p *Replica) precheck(w *OffsetWrite, target offsetKey) (code wire.ErrorCode, done bool) {
-	if w.Op.hasOffset() && w.Offset >= p.state.next {
+	if w.Op.hasOffset() && w.Kind != external && w.Offset >= p.state.next {
 		// A message that is admitted and not applied here yet may have been read on a follower with a faster disk.
 		return wire.ErrInvalidOffset, w.Offset >= p.admitNext
 	}

@@ -53,7 +53,7 @@ func TestOffsetWrites(t *testing.T) {
 		{"replayed delete", false, []step{{store(1, 5), 0, 5}, {by(remove(1), 4, 1), 0, none}, {by(remove(1), 4, 1), 0, none}}},
 		{"another kind is another key", false,
 			[]step{{store(1, 5), 0, 5}, {&OffsetWrite{Op: DeleteOffset, Kind: wire.ConsumerGroup, Key: 1}, 3021, 5}}},
-		{"no such kind", false, []step{{&OffsetWrite{Kind: 3, Key: 1}, 3, none}}},
+		{"no such kind", false, []step{{&OffsetWrite{Kind: 4, Key: 1}, 3, none}}},
 		{"no such operation", false, []step{{&OffsetWrite{Op: RewindOffset + 1, Kind: wire.ConsumerSingle, Key: 1}, 3, none}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

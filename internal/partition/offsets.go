@@ -5,10 +5,14 @@ import (
 	"slices"
 	"sync"
 
+	cmd "github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func validKind(k wire.ConsumerKind) bool { return k == wire.ConsumerSingle || k == wire.ConsumerGroup }
+// external is the kind of a group that is managed elsewhere. Its offset may be any number, and does not hold back retention.
+const external = cmd.ConsumerExternal
+
+func validKind(k wire.ConsumerKind) bool { return k >= wire.ConsumerSingle && k <= external }
 
 // DefaultOffsetKeys is how many keys of one kind a partition stores by default (partition.consumer_offsets_max).
 const DefaultOffsetKeys = 4096
@@ -28,7 +32,7 @@ func (a offsetKey) compare(b offsetKey) int {
 // storedOffset is the committed offset of a consumer, and when it was written last: an entry time, 0 = not known yet.
 type storedOffset struct {
 	offset, touched uint64
-	name            string // of a single consumer that has one: its key is a hash of it
+	name            string // of a single consumer or external group that has one: its key is a hash of it
 }
 
 // next is the offset that the consumer reads next: 0 for wire.OffsetBeforeFirst.
@@ -41,8 +45,8 @@ type offsetTable struct {
 	stored map[offsetKey]storedOffset // guarded by mu for readers of other goroutines; nil until the first store
 
 	// Shard goroutine only.
-	groups  int  // keys of kind wire.ConsumerGroup
-	undated bool // some come from a checkpoint that did not say when they were written
+	counts  [external + 1]int32 // keys by kind
+	undated bool                // some come from a checkpoint that did not say when they were written
 }
 
 // get may be called from any goroutine.
@@ -73,12 +77,7 @@ func (t *offsetTable) keysOf(kind wire.ConsumerKind) (keys []uint32) {
 }
 
 // count is the number of keys of a kind; shard goroutine only.
-func (t *offsetTable) count(kind wire.ConsumerKind) int {
-	if kind == wire.ConsumerGroup {
-		return t.groups
-	}
-	return len(t.stored) - t.groups
-}
+func (t *offsetTable) count(kind wire.ConsumerKind) int { return int(t.counts[kind]) }
 
 // store keeps the name that is known when none is given.
 func (t *offsetTable) store(k offsetKey, offset, at uint64, name string) {
@@ -88,8 +87,8 @@ func (t *offsetTable) store(k offsetKey, offset, at uint64, name string) {
 		t.stored = make(map[offsetKey]storedOffset)
 	}
 	old, ok := t.stored[k]
-	if !ok && k.kind == wire.ConsumerGroup {
-		t.groups++
+	if !ok {
+		t.counts[k.kind]++
 	}
 	t.stored[k] = storedOffset{offset, at, cmp.Or(name, old.name)}
 }
@@ -101,19 +100,16 @@ func (t *offsetTable) remove(k offsetKey) bool {
 		return false
 	}
 	delete(t.stored, k)
-	if k.kind == wire.ConsumerGroup {
-		t.groups--
-	}
+	t.counts[k.kind]--
 	return true
 }
 
 // reset replaces the content.
 func (t *offsetTable) reset(stored map[offsetKey]storedOffset) {
-	t.groups, t.undated = 0, false
+	clear(t.counts[:])
+	t.undated = false
 	for k, s := range stored {
-		if k.kind == wire.ConsumerGroup {
-			t.groups++
-		}
+		t.counts[k.kind]++
 		t.undated = t.undated || s.touched == 0
 	}
 	t.mu.Lock()

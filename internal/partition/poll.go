@@ -31,6 +31,9 @@ type PollQuery struct {
 	// WholeBatches asks for a *segment.LargeError also when a slice of the first batch could be served without reading all of it.
 	WholeBatches bool
 
+	// Form is how records are returned: in PollResult.Records, or with segment.AsStored in PollResult.Stored.
+	Form segment.Form
+
 	// Kind and Key name the consumer whose stored offset StrategyNext continues.
 	Kind wire.ConsumerKind
 	Key  uint32
@@ -39,6 +42,7 @@ type PollQuery struct {
 // PollResult is the answer to a query, made to be reused: Release, then the next Poll.
 type PollResult struct {
 	CurrentOffset uint64 // newest committed offset, 0 in an empty partition
+	NextOffset    uint64 // of the next message to be committed
 	Count         uint32 // messages
 	First, Last   uint64 // offsets of the first and last message, when Count > 0; Last is what auto-commit stores
 	Bytes         int    // length of all records
@@ -55,10 +59,13 @@ func (r *PollResult) Records() [][]byte {
 	return r.buffer.Records()
 }
 
+// Stored are the whole records of a query in the form segment.AsStored: valid until Release, not to be changed.
+func (r *PollResult) Stored() []segment.Record { return r.buffer.Stored() }
+
 // Release gives the memory of the records back. The result is empty then.
 func (r *PollResult) Release() {
 	r.buffer.Release()
-	r.CurrentOffset, r.Count, r.First, r.Last, r.Bytes = 0, 0, 0, 0, 0
+	r.CurrentOffset, r.NextOffset, r.Count, r.First, r.Last, r.Bytes = 0, 0, 0, 0, 0, 0
 }
 
 // Poll reads committed messages into out, from any goroutine. Nothing to read is an empty result with the current offset.
@@ -82,7 +89,7 @@ func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 		generation := p.generation.Load()
 		next := p.next.Load()
 		if next > 0 {
-			out.CurrentOffset = next - 1
+			out.CurrentOffset, out.NextOffset = next-1, next
 		}
 		if err := p.poll(log, q, next, out); errors.Is(err, segment.ErrClosed) {
 			return ErrClosed
@@ -123,6 +130,7 @@ func (p *Replica) poll(log *segment.Log, q PollQuery, next uint64, out *PollResu
 		return nil
 	}
 	out.buffer.MaxBatch, out.buffer.WholeBatches = q.MaxBatch, q.WholeBatches
+	out.buffer.Form, out.buffer.Unpacker = q.Form, p.cfg.Unpacker
 	if err := log.Read(&out.buffer, from, q.Count, q.MaxBytes, next); err != nil {
 		return err
 	}
@@ -133,7 +141,7 @@ func (p *Replica) poll(log *segment.Log, q PollQuery, next uint64, out *PollResu
 
 // Offset is the committed offset of a consumer or group, from any goroutine; false when it has processed no message.
 func (p *Replica) Offset(kind wire.ConsumerKind, key uint32) (uint64, bool) {
-	if offset, ok := p.StoredOffset(kind, key); ok && offset != wire.OffsetBeforeFirst {
+	if offset, ok := p.StoredOffset(kind, key); ok && (offset != wire.OffsetBeforeFirst || kind == external) {
 		return offset, true
 	}
 	return 0, false
@@ -148,6 +156,11 @@ func (p *Replica) StoredOffset(kind wire.ConsumerKind, key uint32) (uint64, bool
 // was not recorded.
 func (p *Replica) ConsumerName(key uint32) string {
 	return p.offsets.nameOf(offsetKey{wire.ConsumerSingle, key})
+}
+
+// ExternalGroupName is ConsumerName for an external group.
+func (p *Replica) ExternalGroupName(key uint32) string {
+	return p.offsets.nameOf(offsetKey{external, key})
 }
 
 // Consumers are those of a kind that have a stored offset, in no order, from any goroutine.

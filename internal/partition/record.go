@@ -18,6 +18,7 @@ import (
 //	trim:     [lowest offset to keep:8]
 //	purge:    [generation:8]
 //	forget:   [cutoff µs:8][count:4] then count times [client:16][user:4]
+//	forget producers: [cutoff µs:8]
 //
 // An entry without commands only says that offsets of which nobody knows when they were written count as written then.
 //
@@ -64,8 +65,8 @@ type command struct {
 	name    string // of the consumer; "" = not told
 }
 
-// nameable reports whether the command may have a name: it stores the offset of a single consumer.
-func (c command) nameable() bool { return c.op != opDelete && c.target.kind == wire.ConsumerSingle }
+// nameable reports whether the command may have a name: it stores the offset of a single consumer or an external group.
+func (c command) nameable() bool { return c.op != opDelete && c.target.kind != wire.ConsumerGroup }
 
 // content tells it from another one under the same number. A store that is repeated after a rebalance comes as a raise, and is the same.
 func (c command) content() content {

@@ -93,7 +93,7 @@ func TestCommandsRefused(t *testing.T) {
 		"operation 0":        mutate(first, 0),
 		"operation 5":        mutate(first, 5),
 		"kind 0":             mutate(first+1, 0),
-		"kind 3":             mutate(first+1, 3),
+		"kind 4":             mutate(first+1, 4),
 		"flags 4":            mutate(first+2, 4),
 		"no name":            nameless,
 		"name beyond":        endless,

@@ -45,6 +45,9 @@ type Config struct {
 	// Keys encrypt what is admitted. Nil = none.
 	Keys *segment.Keys
 
+	// Unpacker converts packed records for polls. Nil = such polls fail.
+	Unpacker *segment.Unpacker
+
 	// Unreadable is told of a committed batch whose key is not among Keys: this replica has it, and cannot serve it. On the shard's
 	// goroutine; it must not block. May be nil.
 	Unreadable func(key segment.KeyID)
@@ -83,6 +86,10 @@ func (e *InvariantError) Error() string {
 
 func (e *InvariantError) Unwrap() error { return e.Err }
 
+// ErrTooOld is the result of a request whose number is below those that the partition remembers. Its outcome is unknown for good; its
+// status is 57.
+var ErrTooOld = fmt.Errorf("the request is too old to tell whether it was executed: %w", wire.ErrTransientNotCommitted)
+
 // StatusOf is the protocol's status of a request's Err: 0 for nil, the code itself where Err is one, 58 where the request
 // never entered the log, 4010 where the disk is full, else 57.
 func StatusOf(err error) wire.ErrorCode {
@@ -119,16 +126,19 @@ type Replica struct {
 
 	// Everything below belongs to the shard's goroutine.
 
-	state state // applied
-	dedup dedupTable
+	state   state  // applied
+	applied uint64 // index of state
+	dedup   dedupTable
 
 	leading   bool
 	failed    bool   // an invariant broke: nothing is applied any more
+	term      uint64 // in which this node leads
 	admitNext uint64 // offset that the next batch gets
 	admitTime uint64 // newest entry time given
 	writing   int    // offset writes in flight or kept for Fold: while there are any, the applied offsets do not decide
 	purging   bool   // a purge is in flight
 	forgotAt  uint64 // entry time of the last forget record that this primary proposed
+	expiredAt uint64 // the same for producers
 	crowded   bool   // a client was admitted on credit of rows that are to be forgotten
 	dating    bool   // a record that dates offsets is proposed
 	told      uint64 // last index of the newest sealed segment that Retain was told of, notTold = of none in this term
@@ -136,7 +146,6 @@ type Replica struct {
 	unreported uint64 // bytes, see ReportGrowth
 
 	fold folder
-	tick ticker
 }
 
 var _ replica.Machine = (*Replica)(nil)
@@ -190,7 +199,7 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 	if log != nil {
 		log.Trim(s.generation, s.keep)
 	}
-	p.state, p.dedup = s, dedup
+	p.state, p.applied, p.dedup = s, index, dedup
 	p.offsets.reset(stored)
 	p.stopLeading()
 	p.failed = false
@@ -231,7 +240,7 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 		return p.broken(segment.Entry{Index: log.LastIndex(), Term: term}, what, nil)
 	}
 	p.turns.reset(p.cfg.Position(), p.state.next)
-	p.leading = true
+	p.leading, p.term = true, term
 	p.admitNext, p.admitTime = p.state.next, p.state.stamp
 	return nil
 }
@@ -240,10 +249,13 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 func (p *Replica) stopLeading() {
 	p.leading = false
 	p.dedup.ground()
+	for t := range p.state.producers.all {
+		t.clearInFlight()
+	}
 	p.writing = 0
 	p.purging = false
 	p.crowded, p.dating = false, false
-	p.forgotAt, p.told = 0, notTold
+	p.forgotAt, p.expiredAt, p.told = 0, 0, notTold
 	for _, w := range p.fold.drop() {
 		w.Fail(replica.ErrNotAdmitted) // was never proposed
 	}
@@ -292,25 +304,31 @@ func (p *Replica) admitSend(s *Send) []byte {
 		switch v {
 		case admit:
 		case duplicate:
-			s.Duplicate = true
-			s.BaseOffset = o.base()
-			s.finish()
+			p.completeDuplicate(s, o.base())
 			return nil
 		case unknown:
 			s.Fail(wire.ErrTransientNotCommitted)
+			return nil
+		case tooOld:
+			s.Fail(ErrTooOld)
 			return nil
 		case refuse:
 			p.refuse(s, id)
 			return nil
 		}
 	}
+	if !p.admitSequence(s) {
+		return nil
+	}
 	// Nothing may come between stamp and proposal, so that offsets have no holes.
 	s.BaseOffset = p.admitNext
 	s.Timestamp = now
-	p.stamp(s, s.BaseOffset, now)
-	segment.PutOrigin(s.Batch, segment.Origin{
-		ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, Request: s.Request, User: s.User,
-	})
+	if segment.IsPacked(s.Batch) {
+		p.stampPacked(s)
+	} else {
+		p.stamp(s, s.BaseOffset, now)
+		segment.PutOrigin(s.Batch, segment.Origin{ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, Request: s.Request, User: s.User})
+	}
 	if s.Request != 0 {
 		s.content = contentOfBatch(s.Batch)
 		p.begin(id, remembered{s.Request, sendOutcome(s.BaseOffset), s.content})
@@ -321,8 +339,23 @@ func (p *Replica) admitSend(s *Send) []byte {
 	return s.Batch
 }
 
+// completeDuplicate answers a send that was committed before.
+func (p *Replica) completeDuplicate(s *Send, offset uint64) {
+	s.Duplicate, s.BaseOffset, s.Receipt = true, offset, p.receipt()
+	s.finish()
+}
+
+// receipt is the index that a final result names. It is never 0, which stands for none.
+func (p *Replica) receipt() uint64 { return max(p.applied, 1) }
+
+// stampPacked writes the position of a send into its packed record.
+func (p *Replica) stampPacked(s *Send) {
+	at := segment.Position{Partition: p.cfg.Partition, Offset: s.BaseOffset, Timestamp: s.Timestamp, Term: p.term}
+	segment.StampPacked(s.Batch, s.digest, at, s.User)
+}
+
 // admitRestored takes a batch that has its offset and time, if it continues the log. That it was once a request of somebody's counts no
-// more: whoever would repeat it has no session here.
+// more: whoever would repeat it has no session here. Nor is its producer remembered, whose id this cluster may give to another.
 func (p *Replica) admitRestored(s *Send) []byte {
 	s.count = segment.MessageCount(s.Batch)
 	base := s.Batch.BaseOffset()
@@ -335,7 +368,12 @@ func (p *Replica) admitRestored(s *Send) []byte {
 		return nil
 	}
 	s.Request, s.BaseOffset, s.Timestamp = 0, base, s.Batch.BaseTimestamp()
-	segment.PutOrigin(s.Batch, segment.Origin{ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, User: s.User})
+	segment.ClearSequence(s.Batch)
+	if segment.IsPacked(s.Batch) {
+		p.stampPacked(s) // with this cluster's leader epoch: a higher one would stall Kafka's consumers
+	} else {
+		segment.PutOrigin(s.Batch, segment.Origin{ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, User: s.User})
+	}
 	p.cfg.Keys.Encrypt(s.Batch)
 	p.admitNext += uint64(s.count)
 	p.admitTime = max(p.admitTime, s.Timestamp)
@@ -393,6 +431,9 @@ func (p *Replica) Rejected(rs []replica.Request) {
 		switch r := r.(type) {
 		case *Send:
 			p.admitNext -= uint64(r.count)
+			if b, ok := sequencedOf(r.Batch); ok {
+				p.state.table(b.protocol).undo(b.producer)
+			}
 			if r.Request != 0 {
 				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.content)
 			}

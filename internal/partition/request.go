@@ -18,7 +18,7 @@ type Send struct {
 	Client  wire.U128  // header field client, of the identity the request was made under
 	User    uint32     // authenticated user
 	Request uint64     // header field request; 0 = no identity, no deduplication (HTTP)
-	Batch   wire.Batch // verified, see Verify; stamped in place at admission; not touched after Copied
+	Batch   wire.Batch // verified, see Verify and Pack; stamped in place at admission; not touched after Copied
 	Owner   any        // the submitter's own
 
 	// Restored says that Batch comes from a backup: it keeps its offset, which must be the next one, and its time.
@@ -44,6 +44,7 @@ type Send struct {
 	Timestamp  uint64 // base timestamp, µs; 0 for a duplicate
 	Term       uint64 // of the entry, 0 when none was applied
 	Index      uint64 // of the entry, 0 when none was applied
+	Receipt    uint64 // an applied index at which the result holds, also for a duplicate; 0 when Err is set
 	Given      bool   // the submitter's use of Memory is the log's
 
 	count   uint32
@@ -52,6 +53,7 @@ type Send struct {
 	copied  bool
 	summed  bool // sums belongs to Batch
 	sums    wire.FrameSums
+	digest  segment.Digest // of a packed record
 }
 
 // Reset clears input and result but keeps Owner and the two functions. It must be called before an object is used again.
@@ -61,10 +63,25 @@ func (s *Send) Reset() {
 
 // Verify checks Batch as a server does before it admits one (wire.Batch.Verify) and keeps the frame checksums, so that
 // stamping on the shard's goroutine need not walk the batch again. Whoever has verified it already may leave it out.
+//
+// A packed record, which only a restore submits ready-made, must be verified.
 func (s *Send) Verify() error {
+	if s.Restored && segment.IsData(s.Batch) && segment.IsPacked(s.Batch) {
+		var ok bool
+		if s.digest, ok = segment.VerifyPacked(s.Batch); !ok {
+			return wire.ErrInvalidBatchChecksum
+		}
+		return nil
+	}
 	err := s.Batch.VerifyInto(&s.sums)
 	s.summed = err == nil
 	return err
+}
+
+// Pack makes a Kafka batch the Batch of the send. record is segment.HeaderSize spare bytes and then the batch, which the caller has
+// checked; unpacked is its length as an Iggy batch. Such a send has no Client and no Request.
+func (s *Send) Pack(record []byte, unpacked uint32) {
+	s.Batch, s.digest = record, segment.Pack(record, unpacked)
 }
 
 // Size is the number of bytes the request holds; it stays the same after Proposed (replica.Request).
@@ -140,6 +157,7 @@ type OffsetWrite struct {
 	Duplicate bool  // the request was done before; Err is its result then
 	Term      uint64
 	Index     uint64
+	Receipt   uint64 // an applied index at which the result holds, also for a refusal or a duplicate; 0 when the result is not final
 
 	folded int32 // position in the folded entry
 }

@@ -138,6 +138,9 @@ func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]sto
 	defer p.offsets.mu.RUnlock()
 	out := map[offsetKey]storedOffset{}
 	for k, s := range p.offsets.stored {
+		if k.kind == external {
+			continue
+		}
 		at := segmentOf(segs, s.offset+1)
 		if s.touched == 0 || s.touched > abandoned || s.offset+1 >= segs[0].BaseOffset && segs[at].LastTimestamp > abandoned {
 			out[k] = s

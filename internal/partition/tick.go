@@ -16,26 +16,23 @@ const (
 // notTold is no index of an entry.
 const notTold = math.MaxUint64
 
-// ticker holds what Tick returned until its next call: its records are rare and may be large.
-type ticker struct {
-	out [2][]byte
-}
-
-// Tick returns control entries to propose: rows that may be forgotten, and a date for offsets that have none. Only the primary
-// decides; replicas follow the records. now is ignored in favour of the partition's own clock, which also stamps entries.
+// Tick returns control entries to propose: rows and producers that may be forgotten, and a date for offsets that have none.
+// Only the primary decides; replicas follow the records. now is ignored in favour of the partition's own clock, which also stamps entries.
 func (p *Replica) Tick(uint64) [][]byte {
-	p.tick = ticker{} // what the last call returned is not used any more
 	if !p.leading {
 		return nil
 	}
 	p.tellRetain()
-	out := p.tick.out[:0]
+	var out [][]byte
 	now := p.entryTime()
 	if p.offsets.undated && !p.dating {
 		p.dating = true
 		out = append(out, segment.AppendControl(nil, segment.KindCommands, appendCommands(nil, now, p.cfg.OffsetKeys, nil)))
 	}
 	if record := p.forgetIdle(now); record != nil {
+		out = append(out, record)
+	}
+	if record := p.expireProducers(now); record != nil {
 		out = append(out, record)
 	}
 	return out

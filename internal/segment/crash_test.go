@@ -210,6 +210,9 @@ func (c *crashMachine) newEntries(t *rapid.T, at state) []Entry {
 		default:
 			n := 1 + c.rng.IntN(4)
 			e.Data = batchOf(c.rng, at.offset, at.ts+1, n, 600)
+			if c.rng.IntN(3) == 0 {
+				e.Data = packedOf(e.Data)
+			}
 			at.offset += uint64(n)
 			at.ts++
 		}

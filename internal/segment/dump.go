@@ -69,6 +69,16 @@ type DumpData struct {
 	User      uint32 `json:"user_id"`
 	Flags     uint32 `json:"flags"`
 	Key       string `json:"key_id,omitempty"` // of an encrypted batch, hexadecimal
+	// RecordKind is the kind in the stamp, unless that is 1, an Iggy batch.
+	RecordKind uint16        `json:"record_kind,omitempty"`
+	Producer   *DumpProducer `json:"producer,omitempty"`
+}
+
+// DumpProducer identifies a batch of an idempotent producer.
+type DumpProducer struct {
+	ID       uint64 `json:"id,string"`
+	Epoch    uint16 `json:"epoch"`
+	Sequence uint32 `json:"sequence"`
 }
 
 // DumpDamage is a place in the segment before it where no valid record is.
@@ -105,6 +115,12 @@ func (r *DumpRecord) String() string {
 	if d := r.DumpData; d != nil {
 		b = fmt.Appendf(b, " offset=%d count=%d time=%d client=%s request=%d user=%d flags=%d",
 			d.Offset, d.Count, d.Timestamp, d.Client, d.Request, d.User, d.Flags)
+		if d.RecordKind != 0 {
+			b = fmt.Appendf(b, " record-kind=%d", d.RecordKind)
+		}
+		if p := d.Producer; p != nil {
+			b = fmt.Appendf(b, " producer=%d epoch=%d sequence=%d", p.ID, p.Epoch, p.Sequence)
+		}
 		if d.Key != "" {
 			b = fmt.Appendf(b, " encrypted key=%s", d.Key)
 		}
@@ -239,12 +255,21 @@ func dumpRecord(r *record, b []byte, damage string) *DumpRecord {
 	}
 	if r.data() {
 		o := GetOrigin(b)
+		if r.packed {
+			o.ClientLo, o.ClientHi = 0, 0 // these bytes hold the producer
+		}
 		out.DumpData = &DumpData{
 			Offset: r.offset, Count: r.count, Timestamp: r.ts, Client: hex64(o.ClientHi) + hex64(o.ClientLo),
 			Request: o.Request, User: o.User, Flags: o.Flags,
 		}
 		if id, encrypted := KeyOf(b); encrypted {
 			out.Key = id.String()
+		}
+		if kind := RecordKind(b); kind != recordBatch {
+			out.RecordKind = kind
+		}
+		if s, _, ok := SequenceOf(b); ok {
+			out.Producer = &DumpProducer{s.Producer, s.Epoch, s.First}
 		}
 	}
 	if r.kind == KindPurge {

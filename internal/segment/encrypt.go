@@ -25,6 +25,10 @@ const (
 	offNonce   = 120
 	offTag     = 136
 	offBodySum = 152 // of the encrypted body
+	// offExtension is where the fields of the encryption end, and those of the record's kind begin.
+	offExtension = 160
+	// additionalSize is the largest length of the additional authenticated data.
+	additionalSize = offTerm + offChainAfter - offExtension
 
 	nonceSize = 12
 	tagSize   = 16
@@ -44,7 +48,7 @@ func (id KeyID) String() string { return hex.EncodeToString(id[:]) }
 
 // KeyOf returns the id of the key that a data batch is encrypted with, and false for one that is not.
 func KeyOf(batch []byte) (KeyID, bool) {
-	if le.Uint32(batch[offStampKind:]) != stampEncrypted {
+	if le.Uint16(batch[offStampVersion:]) != versionEncrypted {
 		return KeyID{}, false
 	}
 	return KeyID(batch[offKey:]), true
@@ -110,14 +114,15 @@ func (k *Keys) Encrypt(batch []byte) {
 		return
 	}
 	n := k.count.Add(1)
-	le.PutUint32(batch[offStampKind:], stampEncrypted)
+	le.PutUint16(batch[offStampVersion:], versionEncrypted)
 	copy(batch[offKey:], k.ids[0][:])
 	le.PutUint64(batch[offNonce:], k.start+n>>32)
 	le.PutUint32(batch[offNonce+8:], uint32(n))
 	body := batch[headerSize:]
-	buf := newBuffer(len(body) + tagSize)
+	buf := newBuffer(len(body) + tagSize + additionalSize)
 	defer buf.free()
-	sealed := k.ring[k.ids[0]].Seal(buf.b[:0], batch[offNonce:offNonce+nonceSize], body, batch[:offTerm])
+	additional := additionalData(batch, buf.b[len(body)+tagSize:])
+	sealed := k.ring[k.ids[0]].Seal(buf.b[:0], batch[offNonce:offNonce+nonceSize], body, additional)
 	copy(batch[offTag:offTag+tagSize], sealed[copy(body, sealed):])
 	le.PutUint64(batch[offBodySum:], xxh3.Hash(body))
 }
@@ -132,15 +137,26 @@ func (k *Keys) Decrypt(batch []byte) error {
 		return &DecryptError{Key: id, Offset: BaseOffset(batch), Missing: true}
 	}
 	body := batch[headerSize:]
-	buf := newBuffer(len(body) + tagSize)
+	buf := newBuffer(len(body) + tagSize + additionalSize)
 	defer buf.free()
+	additional := additionalData(batch, buf.b[len(body)+tagSize:])
 	sealed := append(append(buf.b[:0], body...), batch[offTag:offTag+tagSize]...)
-	if _, err := k.ring[id].Open(body[:0], batch[offNonce:offNonce+nonceSize], sealed, batch[:offTerm]); err != nil {
+	if _, err := k.ring[id].Open(body[:0], batch[offNonce:offNonce+nonceSize], sealed, additional); err != nil {
 		return &DecryptError{Key: id, Offset: BaseOffset(batch)}
 	}
-	le.PutUint32(batch[offStampKind:], stampData)
-	clear(batch[offKey:offChainAfter])
+	le.PutUint16(batch[offStampVersion:], versionPlain)
+	clear(batch[offKey:offExtension])
 	return nil
+}
+
+// additionalData returns the header bytes that the encryption authenticates, built in scratch if necessary. The fields of the record's
+// kind are included only if any is set, so records from before they existed still decrypt.
+func additionalData(header, scratch []byte) []byte {
+	extension := [offChainAfter - offExtension]byte(header[offExtension:])
+	if extension == [len(extension)]byte{} {
+		return header[:offTerm]
+	}
+	return append(append(scratch[:0], header[:offTerm]...), extension[:]...)
 }
 
 // decryptPart decrypts the bytes from a position of a body, if the header is that of an encrypted batch, for which Decrypt has succeeded.

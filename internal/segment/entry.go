@@ -31,6 +31,8 @@ const (
 	KindLost Kind = 7
 	// KindSeal ends its segment, whatever its size.
 	KindSeal Kind = 8
+	// KindForgetProducers expires idempotent producers.
+	KindForgetProducers Kind = 9
 	// KindMetadata is a command of the metadata group.
 	KindMetadata Kind = 16
 )
@@ -56,6 +58,8 @@ func (k Kind) String() string {
 		return "lost"
 	case KindSeal:
 		return "seal"
+	case KindForgetProducers:
+		return "forget-producers"
 	case KindMetadata:
 		return "metadata"
 	default:
@@ -113,9 +117,18 @@ const (
 	offChainBefore = 104
 	offChainAfter  = 248
 
-	// stampData is the kind 1 (data batch) with version 1 in the high half; version 2 has an encrypted body.
-	stampData      = 1 | 1<<16
-	stampEncrypted = 1 | 2<<16
+	// The stamp has the kind of a data record in its low half and the version in its high half.
+	offStampVersion = 54
+
+	recordBatch  = 1 // an Iggy batch
+	recordPacked = 2 // a Kafka batch
+	recordKinds  = 16
+
+	versionPlain     = 1
+	versionEncrypted = 2
+
+	stampData   = recordBatch | versionPlain<<16
+	stampPacked = recordPacked | versionPlain<<16
 )
 
 // Layout of a frame header.
@@ -167,11 +180,17 @@ func ParseControl(data []byte) (Kind, []byte, bool) {
 	return Kind(le.Uint16(data[4:])), data[controlMarkerSize:], true
 }
 
-// stamped tells whether a header of a batch has the stamp of a record.
+// stamped reports whether a header has the stamp of a data record. The kind may be one of a newer release, which the log stores too.
 func stamped(header []byte) bool {
-	stamp := le.Uint32(header[offStampKind:])
-	return stamp == stampData || stamp == stampEncrypted
+	kind, version := RecordKind(header), le.Uint16(header[offStampVersion:])
+	return kind != 0 && kind < recordKinds && (version == versionPlain || version == versionEncrypted)
 }
+
+// RecordKind returns the kind in the stamp of a data record.
+func RecordKind(header []byte) uint16 { return le.Uint16(header[offStampKind:]) }
+
+// IsNewerKind reports whether a data record has a kind that this release does not know.
+func IsNewerKind(header []byte) bool { return RecordKind(header) > recordPacked }
 
 // IsData tells whether an entry is a data batch: a whole header, not the mark
 // of a control entry, and a length that is its own.
@@ -209,7 +228,8 @@ type Origin struct {
 }
 
 // PutOrigin writes the origin stamp, with kind and version, into the reserved
-// area of a batch header and zeroes the rest of that area.
+// area of an Iggy batch's header and zeroes the rest of that area, except for
+// the producer fields.
 func PutOrigin(header []byte, o Origin) {
 	header = header[:headerSize]
 	le.PutUint32(header[offStampKind:], stampData)
@@ -218,7 +238,8 @@ func PutOrigin(header []byte, o Origin) {
 	le.PutUint64(header[offRequest:], o.Request)
 	le.PutUint32(header[offUser:], o.User)
 	le.PutUint32(header[offFlags:], o.Flags)
-	clear(header[offTerm:])
+	clear(header[offTerm:offProducer])
+	clear(header[offProducer+producerSize:])
 }
 
 // GetOrigin reads the origin stamp of a batch header.

@@ -110,6 +110,8 @@ type record struct {
 	before, after uint64 // chain
 	offset, ts    uint64 // data only
 	count         uint32 // data only
+	unpacked      uint32 // packed only
+	packed        bool   // data only
 	bodyLength    int64  // control only
 	generation    uint64 // purge only
 }
@@ -146,17 +148,7 @@ func parseRecord(b []byte) (r record, reason string) {
 	if !stamped(b) {
 		return r, "not a record header"
 	}
-	r = record{
-		kind:   KindData,
-		length: int64(le.Uint64(b[offBatchLength:])),
-		term:   le.Uint64(b[offTerm:]),
-		index:  le.Uint64(b[offIndex:]),
-		before: le.Uint64(b[offChainBefore:]),
-		after:  le.Uint64(b[offChainAfter:]),
-		offset: le.Uint64(b[offBaseOffset:]),
-		ts:     le.Uint64(b[offBaseTimestamp:]),
-		count:  le.Uint32(b[offCount:]),
-	}
+	r = dataRecord(b)
 	switch {
 	case chainHash(r.before, b[:offChainAfter]) != r.after:
 		return r, "batch header does not match its checksum"
@@ -164,6 +156,23 @@ func parseRecord(b []byte) (r record, reason string) {
 		return r, "batch has an impossible length"
 	}
 	return r, ""
+}
+
+// dataRecord decodes the header of a data record. That of an entry has zeros for term, index and chain.
+func dataRecord(b []byte) record {
+	return record{
+		kind:     KindData,
+		length:   int64(le.Uint64(b[offBatchLength:])),
+		term:     le.Uint64(b[offTerm:]),
+		index:    le.Uint64(b[offIndex:]),
+		before:   le.Uint64(b[offChainBefore:]),
+		after:    le.Uint64(b[offChainAfter:]),
+		offset:   le.Uint64(b[offBaseOffset:]),
+		ts:       le.Uint64(b[offBaseTimestamp:]),
+		count:    le.Uint32(b[offCount:]),
+		unpacked: UnpackedLength(b),
+		packed:   IsPacked(b),
+	}
 }
 
 func controlLength(body int64) int64 { return controlHeaderSize + (body+7)&^7 }
@@ -193,6 +202,15 @@ func verifyBody(b []byte, r *record, scratch *[]byte) string {
 	if _, encrypted := KeyOf(b); encrypted {
 		if xxh3.Hash(b[headerSize:]) != le.Uint64(b[offBodySum:]) {
 			return "encrypted body does not match its checksum"
+		}
+		return ""
+	}
+	if IsNewerKind(b) {
+		return "" // its checksum is unknown; it is never applied or served
+	}
+	if r.packed {
+		if _, ok := VerifyPacked(b); !ok {
+			return "packed batch does not match its checksum"
 		}
 		return ""
 	}

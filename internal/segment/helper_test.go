@@ -185,6 +185,9 @@ type message struct {
 }
 
 func messagesOf(batch []byte) []message {
+	if IsPacked(batch) {
+		batch, _ = unpackFrames(batch)
+	}
 	var out []message
 	for f := batch[256:]; len(f) > 0; {
 		n := 48 + int(le.Uint32(f[36:])) + int(le.Uint32(f[32:]))

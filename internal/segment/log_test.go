@@ -195,7 +195,7 @@ func checkReads(t *testing.T, l *Log, entries []Entry, rng *rand.Rand) {
 }
 
 func tryReads(l *Log, all []message, rng *rand.Rand) error {
-	var buf ReadBuffer
+	buf := ReadBuffer{Unpacker: NewUnpacker(4000, unpackFrames)}
 	if len(all) == 0 {
 		return nil
 	}

@@ -107,7 +107,7 @@ func (c *outlines) put(key outlineKey, o *outline) {
 
 // wantsSlice reports whether the next messages of a read are a part of a batch, but not all of it.
 func (b *ReadBuffer) wantsSlice(r *record) bool {
-	if b.WholeBatches || r.count < 2 || b.next < r.offset {
+	if b.WholeBatches || b.keepsWhole(r) || r.count < 2 || b.next < r.offset {
 		return false
 	}
 	skip, want := b.wanted(r.offset, uint64(r.count))

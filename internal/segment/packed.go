@@ -1,0 +1,110 @@
+package segment
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/zeebo/xxh3"
+)
+
+// A packed record is a header followed by one Kafka record batch, as its producer sent it except for the base offset and the leader
+// epoch. The body may be encrypted, so the header repeats everything that the state machine needs.
+
+// HeaderSize is the length of the header of a data record.
+const HeaderSize = headerSize
+
+// Header fields of a packed record.
+const (
+	offMaxTimestamp = 160
+	offUnpacked     = 176
+	packedFieldsEnd = 180
+)
+
+// Layout of a Kafka record batch (magic 2), which is big-endian.
+const (
+	kafkaLeaderEpoch    = 12
+	kafkaCRCEnd         = 21 // the batch's own CRC covers the bytes from here on
+	kafkaFirstTimestamp = 27
+	kafkaMaxTimestamp   = 35
+	kafkaProducer       = 43
+	kafkaEpoch          = 51
+	kafkaSequence       = 53
+	kafkaCount          = 57
+	kafkaHeaderSize     = 61
+)
+
+var be = binary.BigEndian
+
+// Digest is the hash of the part of a packed record that stamping does not change. It lets the shard renew the checksum without reading
+// the body.
+type Digest uint64
+
+// IsPacked reports whether the header of a data batch is that of a packed record.
+func IsPacked(header []byte) bool { return le.Uint16(header[offStampKind:]) == recordPacked }
+
+// Pack writes the header of a packed record. The first HeaderSize bytes of record are overwritten, and the rest must be a valid Kafka
+// batch. unpacked is the length of the equivalent Iggy batch.
+func Pack(record []byte, unpacked uint32) Digest {
+	header, batch := record[:headerSize], record[headerSize:]
+	clear(header)
+	le.PutUint64(header[offOriginTime:], uint64(min(max(int64(be.Uint64(batch[kafkaFirstTimestamp:])), 0), math.MaxInt64/1000))*1000)
+	le.PutUint64(header[offBatchLength:], uint64(len(record)))
+	le.PutUint32(header[offCount:], be.Uint32(batch[kafkaCount:]))
+	le.PutUint32(header[offStampKind:], stampPacked)
+	if id := be.Uint64(batch[kafkaProducer:]); int64(id) >= 0 {
+		PutSequence(header, Sequence{Producer: id, Epoch: be.Uint16(batch[kafkaEpoch:]), First: be.Uint32(batch[kafkaSequence:])})
+	}
+	le.PutUint64(header[offMaxTimestamp:], be.Uint64(batch[kafkaMaxTimestamp:]))
+	le.PutUint32(header[offUnpacked:], unpacked)
+	digest := digestOf(record)
+	le.PutUint64(header[offChecksum:], packedChecksum(record, digest))
+	return digest
+}
+
+// VerifyPacked reports whether an unencrypted packed record matches its checksum.
+func VerifyPacked(record []byte) (Digest, bool) {
+	if len(record) < headerSize+kafkaHeaderSize {
+		return 0, false
+	}
+	digest := digestOf(record)
+	return digest, packedChecksum(record, digest) == le.Uint64(record[offChecksum:])
+}
+
+// Position is where and when a batch enters a log.
+type Position struct {
+	Partition uint32
+	Offset    uint64
+	Timestamp uint64 // microseconds
+	Term      uint64
+}
+
+// StampPacked writes the position and the user into a packed record, and renews its checksum. The term becomes the leader epoch.
+func StampPacked(record []byte, digest Digest, at Position, user uint32) {
+	le.PutUint64(record[offPartition:], uint64(at.Partition))
+	le.PutUint64(record[offBaseOffset:], at.Offset)
+	le.PutUint64(record[offBaseTimestamp:], at.Timestamp)
+	le.PutUint64(record[offRequest:], 0)
+	le.PutUint32(record[offUser:], user)
+	clear(record[offFlags:offMaxTimestamp])
+	clear(record[packedFieldsEnd:headerSize])
+	be.PutUint64(record[headerSize:], at.Offset)
+	be.PutUint32(record[headerSize+kafkaLeaderEpoch:], uint32(LeaderEpoch(at.Term)))
+	le.PutUint64(record[offChecksum:], packedChecksum(record, digest))
+}
+
+// LeaderEpoch is a Raft term as a Kafka leader epoch.
+func LeaderEpoch(term uint64) int32 { return int32(min(term, math.MaxInt32)) }
+
+// UnpackedLength returns the length of a packed record as an Iggy batch.
+func UnpackedLength(header []byte) uint32 { return le.Uint32(header[offUnpacked:]) }
+
+// MaxTimestamp returns the highest record timestamp of a packed record, in milliseconds.
+func MaxTimestamp(header []byte) int64 { return int64(le.Uint64(header[offMaxTimestamp:])) }
+
+func digestOf(record []byte) Digest { return Digest(xxh3.Hash(record[headerSize+kafkaCRCEnd:])) }
+
+func packedChecksum(record []byte, digest Digest) uint64 {
+	var buf [wireHeaderEnd + kafkaCRCEnd]byte
+	b := append(batchSummed(buf[:0], record), record[headerSize:headerSize+kafkaCRCEnd]...)
+	return xxh3.Hash(le.AppendUint64(b, uint64(digest)))
+}

@@ -1,0 +1,68 @@
+package segment
+
+// Form selects how Read returns what it finds.
+type Form uint8
+
+// The forms of a read. In all of them bodies are decrypted.
+const (
+	// AsMessages returns Iggy batches, sliced to the request, in Records. Packed records are unpacked.
+	AsMessages Form = iota
+	// AsExport is AsMessages, except that packed records stay packed and whole. Their headers omit who produced them.
+	AsExport
+	// AsStored returns whole records of any kind in Stored, beginning with the one that contains the first offset.
+	AsStored
+)
+
+// Record is a decrypted data record.
+type Record struct {
+	// Data is the header and the body. It must not be changed.
+	Data []byte
+	// Term is the Raft term of its entry.
+	Term uint64
+}
+
+// Stored returns the records of a read in the form AsStored. They are valid until Release.
+func (b *ReadBuffer) Stored() []Record { return b.stored }
+
+// keepsWhole reports whether a record is returned as a whole, whichever of its messages were asked for.
+func (b *ReadBuffer) keepsWhole(r *record) bool {
+	return b.Form == AsStored || b.Form == AsExport && r.packed
+}
+
+// takeWhole is take for a verified record of which keepsWhole is true. shared says that its memory is not the result's.
+func (b *ReadBuffer) takeWhole(data []byte, r *record, shared bool) (more bool, err error) {
+	end := r.offset + uint64(r.count)
+	switch {
+	case end <= b.next:
+		return true, nil
+	case r.offset > b.next:
+		return false, errMissing
+	case end > b.limit, b.Count > 0 && len(data) > b.room:
+		return false, nil
+	}
+	if err := b.admit(len(data)); err != nil {
+		return false, err
+	}
+	if _, encrypted := KeyOf(data); encrypted {
+		if shared {
+			data = append(b.buffer(len(data))[:0], data...)
+		}
+		if err := b.keys.Decrypt(data); err != nil {
+			return false, err
+		}
+	}
+	if b.Form == AsStored {
+		b.stored = append(b.stored, Record{data, r.term})
+		b.Bytes += len(data)
+	} else {
+		at := b.alloc(headerSize)
+		header := b.arena[at : at+headerSize]
+		clear(header[copy(header, data[:offPackedProducer]):])
+		copy(header[offMaxTimestamp:packedFieldsEnd], data[offMaxTimestamp:])
+		b.addOwn(b.arena, at, at+headerSize)
+		b.add(data[headerSize:])
+	}
+	b.room -= len(data)
+	b.next, b.left = r.offset, max(b.left, r.count)
+	return b.took(uint64(r.count), end), nil
+}

@@ -1,0 +1,110 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// Unpacker converts packed records to Iggy batches for reads, and caches the newest results: consumers poll a batch in slices, and
+// several of them poll the same batch. It may be shared by all logs and used from any goroutine.
+type Unpacker struct {
+	convert func(record []byte) ([]byte, error)
+	limit   int64
+
+	mu      sync.Mutex
+	batches map[outlineKey][]byte // immutable
+	order   []outlineKey          // oldest first
+	bytes   int64
+}
+
+// NewUnpacker returns an Unpacker whose cache holds up to limit bytes, or a single larger batch. convert returns the stamped Iggy batch
+// of a decrypted packed record, in newly allocated memory.
+func NewUnpacker(limit int64, convert func(record []byte) ([]byte, error)) *Unpacker {
+	return &Unpacker{convert: convert, limit: limit, batches: map[outlineKey][]byte{}}
+}
+
+// Bytes is the size of the cache.
+func (u *Unpacker) Bytes() int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.bytes
+}
+
+var errNoUnpacker = errors.New("the reader cannot unpack Kafka batches")
+
+func (u *Unpacker) cached(key outlineKey) []byte {
+	if u == nil {
+		return nil
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.batches[key]
+}
+
+func (u *Unpacker) unpack(key outlineKey, record []byte) ([]byte, error) {
+	if u == nil {
+		return nil, errNoUnpacker
+	}
+	batch, err := u.convert(record)
+	if err != nil {
+		return nil, fmt.Errorf("unpack the Kafka batch at offset %d: %w", BaseOffset(record), err)
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.batches[key] != nil {
+		return batch, nil // another reader was faster
+	}
+	u.batches[key], u.order, u.bytes = batch, append(u.order, key), u.bytes+int64(cap(batch))
+	for u.bytes > u.limit && len(u.order) > 1 {
+		u.bytes -= int64(cap(u.batches[u.order[0]]))
+		delete(u.batches, u.order[0])
+		u.order = u.order[1:]
+	}
+	return batch, nil
+}
+
+// takePacked is take for a packed record that is read as messages. load returns the verified record, and is not called if the cache has
+// its batch.
+func (b *ReadBuffer) takePacked(key outlineKey, r *record, load func() ([]byte, error)) (more bool, err error) {
+	if r.offset+uint64(r.count) <= b.next {
+		return true, nil
+	}
+	if _, want := b.wanted(r.offset, uint64(r.count)); b.Count > 0 && want == uint64(r.count) && int(r.unpacked) > b.room {
+		return false, nil // it is left for the next read
+	}
+	batch := b.Unpacker.cached(key)
+	if batch == nil {
+		if batch, err = b.unpack(key, r, load); err != nil {
+			return false, err
+		}
+	}
+	had := b.Count
+	more, err = b.take(batch, nil, 0)
+	if took := b.Count - had; took > 0 && took < r.count {
+		// The slice is copied, so that a small reply does not keep a large batch in memory after its eviction.
+		frames := &b.vecs[len(b.vecs)-1]
+		at := b.alloc(len(*frames))
+		*frames = b.arena[at : at+copy(b.arena[at:], *frames)]
+	}
+	return more, err
+}
+
+func (b *ReadBuffer) unpack(key outlineKey, r *record, load func() ([]byte, error)) ([]byte, error) {
+	if err := b.admit(max(int(r.length), int(r.unpacked))); err != nil {
+		return nil, err
+	}
+	stored, err := load()
+	if err != nil {
+		return nil, err
+	}
+	if _, encrypted := KeyOf(stored); encrypted {
+		buf := newBuffer(len(stored))
+		defer buf.free()
+		stored = buf.b[:copy(buf.b, stored)]
+		if err := b.keys.Decrypt(stored); err != nil {
+			return nil, err
+		}
+	}
+	return b.Unpacker.unpack(key, stored)
+}
