@@ -48,7 +48,7 @@ func TestFramesThatEndTheConnection(t *testing.T) {
 		{"client 0", change(128, zeros...)},
 		{"operation 0", change(176, 0)},
 		{"operation 4", change(176, 4)},
-		{"operation 150", change(176, 150)},
+		{"operation 151", change(176, 151)},
 		{"operation 163", change(176, 163)},
 		{"operation 255", change(176, 255)},
 		{"session 0", change(184, zeros[:8]...)},

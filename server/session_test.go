@@ -93,7 +93,7 @@ func TestSignInRefusals(t *testing.T) {
 		{"no version", []byte{1, 2, 3}, wire.EvictMalformedLogin},
 		{"version alone", ok.Append(nil), wire.EvictMalformedLogin},
 		{"empty sdk name", []byte{0, 0x2c, 0, 0, 0}, wire.EvictMalformedLogin},
-		{"newer minor", (&wire.LoginRegister{Version: version(wire.PackVersion(0, 12, 0)), Username: "iggy", Password: "iggy"}).Append(nil),
+		{"unknown patch", (&wire.LoginRegister{Version: version(wire.PackVersion(0, 11, 1)), Username: "iggy", Password: "iggy"}).Append(nil),
 			wire.EvictIncompatibleProtocol},
 		{"older minor", (&wire.LoginRegister{Version: version(wire.PackVersion(0, 10, 9)), Username: "iggy", Password: "iggy"}).Append(nil),
 			wire.EvictIncompatibleProtocol},
@@ -121,7 +121,7 @@ func TestSignInRefusals(t *testing.T) {
 	t.Run("a stamp that is no checksum", func(t *testing.T) {
 		// Clients of the next generation put a random id there. They can tell their users what is served, so they have to
 		// hear it; a damaged login of this generation is a damaged frame.
-		for v, want := range map[wire.Version]wire.EvictionReason{wire.PackVersion(0, 12, 2): wire.EvictIncompatibleProtocol,
+		for v, want := range map[wire.Version]wire.EvictionReason{wire.PackVersion(0, 12, 3): wire.EvictIncompatibleProtocol,
 			wire.CurrentVersion: 0} {
 			body := (&wire.LoginRegister{Version: version(v), Username: "iggy", Password: "iggy"}).Append(nil)
 			a := r.bare(wire.RequestHeader{Client: r.client, Operation: wire.OpRegister, RequestChecksum: wire.NewID()}, body)
@@ -130,9 +130,8 @@ func TestSignInRefusals(t *testing.T) {
 			}
 		}
 	})
-	// A failed sign-in leaves the connection open, and a patch release is let in.
+	// A failed sign-in leaves the connection open.
 	body := loginBody("iggy", "iggy")
-	body.Version.Protocol = wire.PackVersion(0, 11, 7)
 	var lr wire.LoginReply
 	a := r.must(body, &lr)
 	if lr.UserID != 0 || lr.Session == 0 || lr.ProtocolVersion != wire.CurrentVersion || lr.ServerVersion == "" {

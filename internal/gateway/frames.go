@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"log/slog"
+
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -27,19 +30,19 @@ type Handler interface {
 // Conn is one client connection as seen by its transport. Handle and Close are
 // called from one goroutine at a time.
 type Conn interface {
-	// Handle takes one request. h was decoded and is well-formed, or is an
-	// internal operation; it is only read during the call. The body is taken
+	// Handle takes one request. h was decoded without an error; it is only read
+	// during the call. The body is taken
 	// over; nil stands for an empty one. A reply that is ready at once is
 	// returned; nil means that it comes through the Sink, exactly once.
 	//
 	// Handle may wait, as the methods of broker.Conn do.
-	Handle(h *wire.RequestHeader, body *Buffer) *Reply
+	Handle(h *Header, body *Buffer) *Reply
 	// Bound tells whether the connection is signed in. Before that only a
 	// register needs its body.
 	Bound() bool
 	// Refuse makes the answer to a request whose body was not read, because the
 	// connection is not bound or the register is too large.
-	Refuse(h *wire.RequestHeader) *Reply
+	Refuse(h *Header) *Reply
 	// Drain says that no more requests come: the ones that wait for messages are
 	// answered.
 	Drain()
@@ -51,17 +54,22 @@ type Conn interface {
 	Close()
 }
 
-// Frames serves the frames of protocol 0.11: it decodes requests for the broker and encodes what comes of them.
+// Frames serves the frames of protocols 0.11 and 0.12: it decodes requests for the broker and encodes their results.
 type Frames struct {
 	Broker  *broker.Broker
 	Cluster wire.U128
 	Replica uint8
+	Logger  *slog.Logger // may be nil
+
+	refused refusedVersions
 }
 
 type conn struct {
 	f      *Frames
 	client *broker.Conn
 	sink   Sink
+	// version is that of the last login or bind. Until then, the few requests that are served are the same in all versions.
+	version wire.Version
 
 	// Room to decode into without allocating.
 	send  wire.SendMessages
@@ -71,7 +79,7 @@ type conn struct {
 
 // Connect implements Handler.
 func (f *Frames) Connect(p broker.Peer, s Sink) Conn {
-	c := &conn{f: f, sink: s}
+	c := &conn{f: f, sink: s, version: wire.CurrentVersion}
 	p.Cork, p.Evicted = s.Cork, c.evicted
 	c.client = f.Broker.Connect(p)
 	return c
@@ -79,8 +87,7 @@ func (f *Frames) Connect(p broker.Peer, s Sink) Conn {
 
 // evicted tells the client that its session is over.
 func (c *conn) evicted(client wire.U128, reason wire.EvictionReason) {
-	r := newReply(c, &wire.RequestHeader{Client: client})
-	r.unasked = true
+	r := newUnasked(c, client)
 	r.evict(reason)
 	c.sink.Reply(r)
 }
@@ -98,8 +105,7 @@ func (c *conn) Dismiss() *Reply {
 	if !tell {
 		return nil
 	}
-	r := newReply(c, &wire.RequestHeader{Client: client})
-	r.unasked = true
+	r := newUnasked(c, client)
 	r.evict(wire.EvictNoSession)
 	return r
 }
@@ -108,7 +114,7 @@ func (c *conn) Dismiss() *Reply {
 func (c *conn) Close() { c.client.Close() }
 
 // Refuse implements Conn.
-func (c *conn) Refuse(h *wire.RequestHeader) *Reply {
+func (c *conn) Refuse(h *Header) *Reply {
 	c.client.Heard()
 	err := unbound(h)
 	switch {
@@ -121,13 +127,10 @@ func (c *conn) Refuse(h *wire.RequestHeader) *Reply {
 }
 
 // Handle implements Conn.
-func (c *conn) Handle(h *wire.RequestHeader, body *Buffer) *Reply {
+func (c *conn) Handle(h *Header, body *Buffer) *Reply {
 	began := c.client.Heard()
 	r := newReply(c, h)
-	r.code, r.began = h.Code, began
-	if h.Operation != wire.OpNonReplicated {
-		r.code, _ = wire.CodeFor(h.Operation)
-	}
+	r.code, r.began = h.command(), began
 	later, err := c.serve(h, body, r)
 	if !later || h.Operation != wire.OpSendMessages { // else the broker has it
 		body.Release()
@@ -139,20 +142,26 @@ func (c *conn) Handle(h *wire.RequestHeader, body *Buffer) *Reply {
 }
 
 // serve has a request served. Unless it is answered later, what it appended to r is the answer, or the error.
-func (c *conn) serve(h *wire.RequestHeader, body *Buffer, r *Reply) (later bool, err error) {
-	b := body.Bytes()
+func (c *conn) serve(h *Header, body *Buffer, r *Reply) (later bool, err error) {
 	switch {
 	case h.Operation.Internal():
 		return false, evict(wire.EvictInvalidRequestOperation)
+	case h.opensSession():
+		return false, c.openSession(h, body.Bytes(), r)
+	case is012(c.version):
+		return c.serve012(h, body, r)
+	}
+	return c.serve011(h, body, r)
+}
+
+// serve011 serves a request of protocol 0.11 other than a login.
+func (c *conn) serve011(h *Header, body *Buffer, r *Reply) (later bool, err error) {
+	b := body.Bytes()
+	switch {
+	case h.Operation == v012.OpUpdateResource && c.client.Bound():
+		return false, c.invalid(wire.ErrInvalidCommand)
 	case h.VerifyBody(b) != nil:
-		if h.Operation == wire.OpRegister && versionOf(b) == wire.EvictIncompatibleProtocol {
-			// The stamp of the next protocol generation is an id, not a checksum; its clients can tell their users which
-			// versions are served.
-			return false, evict(wire.EvictIncompatibleProtocol)
-		}
 		return false, status(wire.ErrInvalidFormat)
-	case h.Operation == wire.OpRegister:
-		return false, c.login(h, b, r)
 	case !c.client.Bound():
 		return false, unbound(h)
 	}
@@ -165,8 +174,7 @@ func (c *conn) serve(h *wire.RequestHeader, body *Buffer, r *Reply) (later bool,
 		}
 		err = c.client.Send(&c.send, body, h.Request, r)
 	case wire.OpLogout:
-		r.head.Op, r.head.Commit, err = c.client.Logout(h.Request, h.RequestChecksum)
-		return false, err
+		return false, c.logout(h, r)
 	default:
 		var q wire.Request = &c.store
 		if h.Operation != wire.OpStoreConsumerOffset {
@@ -184,7 +192,7 @@ func (c *conn) serve(h *wire.RequestHeader, body *Buffer, r *Reply) (later bool,
 }
 
 // read serves a NonReplicated request.
-func (c *conn) read(h *wire.RequestHeader, body []byte, r *Reply) (later bool, err error) {
+func (c *conn) read(h *Header, body []byte, r *Reply) (later bool, err error) {
 	switch h.Code {
 	case wire.CodePing:
 		return false, nil
@@ -212,32 +220,46 @@ func (c *conn) read(h *wire.RequestHeader, body []byte, r *Reply) (later bool, e
 		r.polled = true
 		return false, c.client.Export(&q, &r.poll)
 	}
-	info, known := h.Code.Info()
+	q, err := c.decodeRead(h.Code, body)
+	if err != nil {
+		return false, err
+	}
+	return false, c.get(q, r)
+}
+
+// decodeRead decodes a request for broker.Conn.Get.
+func (c *conn) decodeRead(code wire.Code, body []byte) (wire.Request, error) {
+	info, known := code.Info()
 	switch {
 	case !known:
-		return false, c.invalid(wire.ErrInvalidCommand)
+		return nil, c.invalid(wire.ErrInvalidCommand)
 	case info.Legacy:
-		return false, evict(wire.EvictMalformedLogin)
-	case !broker.Offers(h.Code):
+		return nil, evict(wire.EvictMalformedLogin)
+	case !broker.Offers(code):
 		// Or a replicated command that came as a read.
-		return false, c.invalid(wire.ErrFeatureUnavailable)
+		return nil, c.invalid(wire.ErrFeatureUnavailable)
 	}
 	q := info.New()
 	if q.Decode(body) != nil {
-		return false, c.invalid(wire.ErrInvalidCommand)
+		return nil, c.invalid(wire.ErrInvalidCommand)
 	}
+	return q, nil
+}
+
+// get answers a read in the encoding of package wire.
+func (c *conn) get(q wire.Request, r *Reply) error {
 	payload, err := c.client.Get(q)
 	if payload != nil {
 		r.frame = payload.Append(r.frame)
 	}
-	return false, err
+	return err
 }
 
-// login signs the client in: the two kinds of login share an operation, and a body may decode as both.
-func (c *conn) login(h *wire.RequestHeader, body []byte, r *Reply) error {
-	if reason := versionOf(body); reason != 0 {
-		return evict(reason)
-	}
+// login decodes a login in the layout of protocol 0.11 and passes it to authenticate. The two kinds of login share an operation, and a
+// body may decode as both.
+func (c *conn) login(
+	body []byte, r *Reply, authenticate func(*wire.LoginRegister, *wire.LoginRegisterWithPat) (*wire.LoginReply, error),
+) error {
 	pw, token := new(wire.LoginRegister), new(wire.LoginRegisterWithPat)
 	if pw.Decode(body) != nil {
 		pw = nil
@@ -248,27 +270,21 @@ func (c *conn) login(h *wire.RequestHeader, body []byte, r *Reply) error {
 	if pw == nil && token == nil {
 		return evict(wire.EvictMalformedLogin)
 	}
-	reply, err := c.client.Login(h.Client, pw, token)
+	reply, err := authenticate(pw, token)
 	if err == nil {
+		reply.ProtocolVersion = r.version
 		r.frame = reply.Append(wire.AppendResultOK(r.frame))
 	}
 	return err
 }
 
-// versionOf judges the version block at the beginning of a login; 0 = it is served.
-func versionOf(body []byte) wire.EvictionReason {
-	var v wire.ClientVersion
-	switch {
-	case v.Decode(body) != nil:
-		return wire.EvictMalformedLogin
-	case !wire.CurrentVersion.Accepts(v.Protocol):
-		return wire.EvictIncompatibleProtocol
-	}
-	return 0
+func (c *conn) logout(h *Header, r *Reply) (err error) {
+	r.head.Op, r.head.Commit, err = c.client.Logout(h.Request, h.RequestChecksum)
+	return err
 }
 
 // unbound answers requests before sign-in.
-func unbound(h *wire.RequestHeader) error {
+func unbound(h *Header) error {
 	switch {
 	case h.Operation == wire.OpLogout, h.Operation == wire.OpNonReplicated && h.Code == wire.CodePing:
 		return nil

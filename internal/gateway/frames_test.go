@@ -88,7 +88,7 @@ func (p *peer) handle(h *wire.RequestHeader, body []byte) (wire.ReplyHeader, wir
 		copy(b.B, body)
 	}
 	h.Size = uint32(wire.HeaderSize + len(body))
-	rep := p.conn.Handle(h, b)
+	rep := p.conn.Handle(&Header{RequestHeader: *h}, b)
 	if rep == nil {
 		select {
 		case rep = <-p.replies:

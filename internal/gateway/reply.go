@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -15,7 +17,7 @@ import (
 const replyInline = wire.HeaderSize + 128
 
 // Reply is one frame to be written: the answer to a request, from its arrival on, or an eviction. Whoever writes it calls
-// Release afterwards, also when the write failed.
+// Release afterwards, also when the write failed. A request that gets no answer has a Reply of size 0.
 type Reply struct {
 	c       *conn // nil = of an Echo
 	head    wire.ReplyHeader
@@ -27,14 +29,37 @@ type Reply struct {
 	patient bool
 	code    wire.Code     // of the request, when it began to be served
 	began   time.Duration // 0 = nobody wants to know how long it took
-	inline  [replyInline]byte
+
+	version     wire.Version // of the client
+	silent      bool         // the request gets no answer
+	committed   bool         // protocol 0.12: this is the final result of a committed operation
+	incarnation uint64       // protocol 0.12: that of the request
+
+	inline [replyInline]byte
 }
 
 var replies = sync.Pool{New: func() any { return new(Reply) }} //nolint:gochecknoglobals // a free list
 
-func newReply(c *conn, h *wire.RequestHeader) *Reply {
+func newReply(c *conn, h *Header) *Reply {
+	r := takeReply(c, h.Reply())
+	r.cost, r.incarnation = int(h.Size), h.Context.Incarnation
+	if c != nil {
+		r.version = c.version
+	}
+	return r
+}
+
+// newUnasked starts an eviction that answers no request. It may be called from any goroutine.
+func newUnasked(c *conn, client wire.U128) *Reply {
+	r := takeReply(c, wire.ReplyHeader{Client: client})
+	r.unasked = true
+	return r
+}
+
+func takeReply(c *conn, head wire.ReplyHeader) *Reply {
 	r := replies.Get().(*Reply)
-	r.c, r.head, r.cost, r.unasked, r.patient, r.began = c, h.Reply(), int(h.Size), false, false, 0
+	r.c, r.head, r.cost, r.unasked, r.patient, r.began = c, head, 0, false, false, 0
+	r.version, r.silent, r.committed = wire.CurrentVersion, false, false
 	r.frame = r.inline[:wire.HeaderSize]
 	return r
 }
@@ -44,6 +69,9 @@ func (r *Reply) Size() int { return len(r.frame) + r.poll.Bytes }
 
 // Segments appends the frame's parts, in order, to dst. They are valid until Release.
 func (r *Reply) Segments(dst [][]byte) [][]byte {
+	if r.silent {
+		return dst
+	}
 	dst = append(dst, r.frame)
 	if r.polled {
 		dst = r.poll.AppendRecords(dst)
@@ -93,17 +121,33 @@ func (r *Reply) Done(o broker.Outcome) {
 	if o.Timestamp != 0 {
 		h.Timestamp = o.Timestamp
 	}
+	if is012(r.version) {
+		r.markCommitted012(&o)
+	}
 	if o.Err == nil {
-		if h.Operation.Framed() {
-			r.frame = wire.AppendResultOK(r.frame)
-		}
-		if h.Operation == wire.OpSendMessages {
-			r.frame = wire.AppendConfirmation(r.frame, o.Sent)
-		}
-		r.frame = append(r.frame, o.Reply...)
+		o.Err = r.appendOutcome(&o)
 	}
 	c.sink.Reply(r.finish(o.Err))
 }
+
+// appendOutcome appends the body of a request that succeeded.
+func (r *Reply) appendOutcome(o *broker.Outcome) error {
+	if framed(r.head.Operation) {
+		r.frame = wire.AppendResultOK(r.frame)
+	}
+	switch {
+	case r.head.Operation == wire.OpSendMessages:
+		r.frame = wire.AppendConfirmation(r.frame, o.Sent)
+	case is012(r.version):
+		return r.appendOutcome012(o)
+	default:
+		r.frame = append(r.frame, o.Reply...)
+	}
+	return nil
+}
+
+// framed reports whether the reply to an operation starts with a result section.
+func framed(op wire.Operation) bool { return op.Framed() || op == v012.OpUpdateResource }
 
 // finish completes the frame. The body was appended before, or there is an error to tell.
 func (r *Reply) finish(err error) *Reply {
@@ -111,11 +155,18 @@ func (r *Reply) finish(err error) *Reply {
 		r.c.client.Answered(r.code, r.began)
 	}
 	switch {
+	case r.silent:
+		r.lend()
+		r.frame = r.frame[:0]
+		return r
 	case err != nil:
 		r.lend()
+		r.frame = r.frame[:wire.HeaderSize]
 		if r.refuse(err) {
 			return r
 		}
+	case r.polled && is012(r.version):
+		r.frame = v012.AppendPollPrefix(r.frame, r.poll.PartitionID, r.poll.CurrentOffset, r.poll.Count, command.Context{})
 	case r.polled:
 		r.frame = wire.AppendPollPrefix(r.frame, r.poll.PartitionID, r.poll.CurrentOffset, r.poll.Count)
 	}
@@ -124,6 +175,9 @@ func (r *Reply) finish(err error) *Reply {
 	}
 	r.head.Size = uint32(r.Size())
 	r.head.Put(r.frame)
+	if is012(r.version) {
+		v012.CompleteReplyHeader(r.frame, r.committed && r.head.Status == 0, r.incarnation)
+	}
 	return r
 }
 
@@ -137,10 +191,10 @@ func (r *Reply) refuse(err error) (complete bool) {
 	case errors.As(err, &eviction):
 		r.evict(eviction.Reason)
 		return true
-	case errors.As(err, &status), op.Partition(), !op.Framed():
-		r.head.Status = wire.StatusOf(err)
+	case errors.As(err, &status), op.Partition() && !r.committed, !framed(op):
+		r.head.Status = r.errorCode(err)
 	default:
-		r.frame = wire.AppendResultError(r.frame, wire.StatusOf(err))
+		r.frame = wire.AppendResultError(r.frame, r.errorCode(err))
 	}
 	return false
 }
@@ -152,13 +206,13 @@ func (r *Reply) evict(reason wire.EvictionReason) {
 		h.Client.Lo = uint64(r.c.client.ID())
 	}
 	if reason == wire.EvictIncompatibleProtocol {
-		h.VersionMax, h.VersionMin = wire.CurrentVersion, wire.MinVersion
+		h.VersionMin, h.VersionMax = nearestRange(r.version)
 	}
 	h.Put(r.frame)
 }
 
 // Echo is the answer to a request with the given body, for stand-ins of Frames in tests.
-func Echo(h *wire.RequestHeader, body []byte) *Reply {
+func Echo(h *Header, body []byte) *Reply {
 	r := newReply(nil, h)
 	r.frame = append(r.frame, body...)
 	return r.finish(nil)

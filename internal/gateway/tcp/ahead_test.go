@@ -9,7 +9,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // TestFramesOfAllSizesInPieces: whatever the sizes of bodies that follow each other, and wherever the stream of bytes is
@@ -69,7 +68,7 @@ func (f *corker) Connect(_ broker.Peer, s gateway.Sink) gateway.Conn {
 	return &corkerConn{fakeConn: fakeConn{&f.fake, s}}
 }
 
-func (c *corkerConn) Handle(h *wire.RequestHeader, body *gateway.Buffer) *gateway.Reply {
+func (c *corkerConn) Handle(h *gateway.Header, body *gateway.Buffer) *gateway.Reply {
 	r := gateway.Echo(h, body.Bytes())
 	body.Release()
 	c.n++

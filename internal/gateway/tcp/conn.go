@@ -61,7 +61,7 @@ type conn struct {
 	readUntil atomic.Int64 // when the frame being read has to be complete; 0 = none is
 
 	in     receiver
-	header wire.RequestHeader
+	header gateway.Header
 	head   [wire.HeaderSize]byte
 	have   int // of head, when the reader was interrupted
 	// Unread bytes: those of ahead first, then those of buf.
@@ -286,8 +286,7 @@ func (c *conn) next() error {
 	if uint64(size) > uint64(c.g.cfg.MaxFrame) {
 		return fmt.Errorf("%w: %d bytes", errTooLarge, size)
 	}
-	// Operations 64 to 127 get an answer of their own from the broker.
-	if err := h.Decode(head); err != nil && !errors.Is(err, wire.ErrInternalOperation) {
+	if err := h.Decode(head); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	n := int(size) - wire.HeaderSize

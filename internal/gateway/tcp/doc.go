@@ -21,8 +21,8 @@
 //
 // # Invariants
 //
-//   - Every request that was read whole is answered by one frame, unless the
-//     connection broke.
+//   - Every request that was read whole is answered by one gateway.Reply, unless
+//     the connection broke.
 //   - Sink.Reply never blocks: shard goroutines call it.
 //   - A frame that cannot be cut out of the stream (size below 256 or above the
 //     limit) or is not well-formed ends the connection, and is counted.

@@ -44,7 +44,7 @@ func (f *fake) Connect(_ broker.Peer, s gateway.Sink) gateway.Conn { return &fak
 
 func (c *fakeConn) Bound() bool { return c.f.bound }
 
-func (c *fakeConn) Handle(h *wire.RequestHeader, body *gateway.Buffer) *gateway.Reply {
+func (c *fakeConn) Handle(h *gateway.Header, body *gateway.Buffer) *gateway.Reply {
 	if h.Request == c.f.crash && c.f.crash != 0 {
 		panic("as the test wanted")
 	}
@@ -60,7 +60,7 @@ func (c *fakeConn) Handle(h *wire.RequestHeader, body *gateway.Buffer) *gateway.
 	return nil
 }
 
-func (c *fakeConn) Refuse(h *wire.RequestHeader) *gateway.Reply { return gateway.Echo(h, nil) }
+func (c *fakeConn) Refuse(h *gateway.Header) *gateway.Reply { return gateway.Echo(h, nil) }
 
 func (c *fakeConn) Drain() {}
 

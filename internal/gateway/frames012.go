@@ -1,0 +1,67 @@
+package gateway
+
+import (
+	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// serve012 is serve011 for a connection of protocol 0.12. There the stamp of a request is an id, so it is not compared with the body.
+func (c *conn) serve012(h *Header, body *Buffer, r *Reply) (later bool, err error) {
+	if !c.client.Bound() {
+		return false, unbound(h)
+	}
+	b := body.Bytes()
+	switch code := h.command(); {
+	case v012.Retired(code):
+		return false, c.invalid(wire.ErrInvalidCommand)
+	case h.Operation == wire.OpNonReplicated:
+		return c.read012(h, b, r)
+	case h.Operation == wire.OpLogout:
+		return false, c.logout(h, r)
+	case h.Operation == wire.OpSendMessages:
+		err = c.send012(h, body, r)
+	case h.Operation.Partition():
+		err = c.writeOffset012(h, b, r)
+	default:
+		err = c.change012(h, b, r)
+	}
+	return err == nil, err
+}
+
+// read012 serves a NonReplicated request.
+func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error) {
+	switch h.Code {
+	case wire.CodePing:
+		return false, nil
+	case wire.CodePollMessages, v012.CodePollMessagesDeferred, v012.CodeFetchMessages:
+		if v012.External(body) { // such a group only stores offsets
+			return false, c.invalid(wire.ErrFeatureUnavailable)
+		}
+		return c.poll012(h, body, r)
+	case v012.CodeCancelDeferredRequest:
+		return false, c.cancel012(h, r)
+	case v012.CodeGetPartitionRoute:
+		return false, c.route012(body, r)
+	case wire.CodeGetConsumerOffset:
+		return false, c.readOffset012(body, r)
+	case v012.CodeGetMetadataChanges, v012.CodeUpdateResource: // not offered; a replicated command that came as a read
+		return false, c.invalid(wire.ErrFeatureUnavailable)
+	}
+	q, err := c.decodeRead(h.Code, body)
+	if err != nil {
+		return false, err
+	}
+	payload, err := c.client.Get(q)
+	if payload != nil {
+		r.appendPayload012(payload, 0)
+	}
+	return false, err
+}
+
+// route012 tells the client where to send the requests for a partition.
+func (c *conn) route012(body []byte, _ *Reply) error {
+	if _, err := v012.DecodeGetRoute(body); err != nil {
+		return c.invalid(wire.ErrInvalidCommand)
+	}
+	return c.invalid(wire.ErrFeatureUnavailable)
+}

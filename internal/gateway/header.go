@@ -1,0 +1,52 @@
+package gateway
+
+import (
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Header is a request header of any protocol generation.
+type Header struct {
+	wire.RequestHeader
+
+	// Context comes from bytes that protocol 0.11 reserves, so it only has a meaning on a connection of protocol 0.12.
+	Context command.Context
+}
+
+// Decode reads a header. An error means that it is well-formed in no generation, and that the connection must be closed. An internal
+// operation is no error, because it has an answer.
+func (h *Header) Decode(src []byte) error {
+	if err := h.DecodeLoose(src); err != nil {
+		return err
+	}
+	h.Context = v012.RequestContext(src)
+	var err error
+	if h.Operation == v012.OpUpdateResource {
+		replaced := h.RequestHeader // the same rules apply as to the updates that it replaces
+		replaced.Operation = wire.OpUpdateTopic
+		err = replaced.Validate()
+	} else {
+		err = h.Validate()
+	}
+	if err != nil && errors.Is(err, wire.ErrInternalOperation) {
+		return nil
+	}
+	return err
+}
+
+// command returns the code of the request's command; 0 for an internal operation.
+func (h *Header) command() wire.Code {
+	if h.Operation == v012.OpUpdateResource {
+		return v012.CodeUpdateResource
+	}
+	code, _ := h.Command()
+	return code
+}
+
+// opensSession reports whether the request is a login or a bind. The body of both starts with the client's protocol version.
+func (h *Header) opensSession() bool {
+	return h.Operation == wire.OpRegister || h.Code == v012.CodeBindSession
+}

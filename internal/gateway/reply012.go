@@ -1,0 +1,88 @@
+package gateway
+
+import (
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// appendPayload012 appends the result of a request in the layout of protocol 0.12. created is the position of the entry that created the
+// resource, if that is what the request did.
+func (r *Reply) appendPayload012(payload wire.Reply, created uint64) {
+	switch p := payload.(type) {
+	case *wire.Roster:
+		r.frame = v012.AppendRoster(r.frame, p)
+	case *wire.OptionCatalog:
+		specs := make([]command.OptionSpec, len(p.Entries))
+		for i, e := range p.Entries {
+			specs[i].OptionSpec = e
+		}
+		r.frame = v012.AppendOptionCatalog(r.frame, specs)
+	case *wire.Streams:
+		for i := range p.Streams {
+			r.frame = v012.AppendStream(r.frame, &p.Streams[i], nil)
+		}
+	case *wire.StreamDetails:
+		r.frame = v012.AppendStreamDetails(r.frame, p, nil)
+	case *wire.Topics:
+		r.frame = v012.AppendTopics(r.frame, p.Topics)
+	case *wire.TopicDetails:
+		placements := make([]command.Placement, len(p.Partitions))
+		for i := range placements {
+			placements[i].Incarnation = created
+		}
+		r.frame = v012.AppendTopicDetails(r.frame, r.version, p, placements)
+	case *wire.Users:
+		for i := range p.Users {
+			r.frame = v012.AppendUser(r.frame, &p.Users[i])
+		}
+	case *wire.UserDetails:
+		r.frame = v012.AppendUserDetails(r.frame, p)
+	default:
+		r.frame = p.Append(r.frame)
+	}
+}
+
+// appendOutcome012 appends the result of a change of the metadata, which the broker has in the encoding of package wire.
+func (r *Reply) appendOutcome012(o *broker.Outcome) error {
+	var payload wire.Reply
+	switch r.code {
+	case wire.CodeCreateStream:
+		payload = new(wire.StreamDetails)
+	case wire.CodeCreateTopic:
+		payload = new(wire.TopicDetails)
+	case wire.CodeCreateUser:
+		payload = new(wire.UserDetails)
+	default:
+		r.frame = append(r.frame, o.Reply...)
+		return nil
+	}
+	if err := payload.Decode(o.Reply); err != nil {
+		return status(wire.ErrCannotSerializeResource)
+	}
+	r.appendPayload012(payload, o.Index)
+	return nil
+}
+
+// markCommitted012 decides whether the outcome is the final result of a committed operation. A client that has repeated a request trusts
+// only such a reply, which must also name a log position.
+func (r *Reply) markCommitted012(o *broker.Outcome) {
+	h := &r.head
+	if h.Operation.Partition() && o.Err == nil && o.Index == 0 { // a repeated write whose position was not kept
+		h.Op, h.Commit = 1, 1
+	}
+	r.committed = h.Operation != wire.OpNonReplicated && h.Op != 0
+}
+
+// errorCode returns the code that a client of the reply's protocol version gets for an error.
+func (r *Reply) errorCode(err error) wire.ErrorCode {
+	switch code := wire.StatusOf(err); {
+	case !is012(r.version):
+		return command.Coarse(code)
+	case code == wire.ErrRequestAlreadyApplied:
+		return command.ErrRequestTooOld
+	default:
+		return code
+	}
+}
