@@ -15,9 +15,9 @@ import (
 var tables = map[string][]string{
 	"cluster.nodes": {
 		"name", "ip", "replica_id", "ports.tcp", "ports.quic", "ports.http", "ports.websocket", "ports.tcp_replica",
-		"advertised_address", "advertised_addresses.client_cidr", "advertised_addresses.address",
+		"advertised_address", "advertised_addresses.client_cidr", "advertised_addresses.address", "rack",
 	},
-	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id"},
+	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id", "username"},
 }
 
 // nestedField splits a field of an inner array of tables.
@@ -111,6 +111,7 @@ func (l *loader) nodes() []Node {
 				WebSocket: uint16(e.number("ports.websocket", 1, 65535, false)),
 			},
 			Advertised: e.text("advertised_address"),
+			Rack:       e.text("rack"),
 		}
 		if n.Host = e.text("ip"); !advertisable(n.Host) {
 			e.bad("ip", "an IP address or a DNS name of this node without a port, not 0.0.0.0 or ::")
@@ -153,7 +154,14 @@ func (l *loader) issuers() []TrustedIssuer {
 	for _, e := range l.elements("http.jwt.trusted_issuers") {
 		t := TrustedIssuer{
 			Issuer: e.text("issuer"), JWKSURL: e.text("jwks_url"), Audience: e.text("audience"),
-			UserID: uint32(e.number("user_id", 1, 1<<32-1, true)),
+			UserID: uint32(e.number("user_id", 1, 1<<32-1, e.get("username") == nil)), Username: e.text("username"),
+		}
+		switch {
+		case e.get("username") == nil:
+		case e.get("user_id") != nil:
+			e.bad("username", "nothing while user_id is set: give one of the two")
+		case len(t.Username) < minUsername || len(t.Username) > maxUsername:
+			e.bad("username", fmt.Sprintf("a user name of %d to %d bytes", minUsername, maxUsername))
 		}
 		if t.Issuer == "" {
 			e.bad("issuer", "the issuer's URL")
@@ -167,6 +175,19 @@ func (l *loader) issuers() []TrustedIssuer {
 		out = append(out, t)
 	}
 	return out
+}
+
+// unusableReplicationFactor refuses a factor other than the number of nodes.
+func (c Cluster) unusableReplicationFactor() []*Problem {
+	nodes := strconv.Itoa(max(1, len(c.Nodes)))
+	factor := strings.ToLower(strings.TrimSpace(c.ReplicationFactor))
+	if factor == "" || factor == "all" || factor == nodes || factor == "1" && !c.Enabled {
+		return nil
+	}
+	return []*Problem{{
+		Key: "cluster.default_replication_factor", Given: strconv.Quote(c.ReplicationFactor), from: []string{"cluster.nodes"},
+		Takes: `takes "all" or the number of nodes (` + nodes + "): every node holds every partition",
+	}}
 }
 
 // checkCluster holds the rules over the whole roster.

@@ -129,7 +129,9 @@ type TrustedIssuer struct {
 	Issuer   string
 	JWKSURL  string
 	Audience string
+	// UserID or Username names the user that the tokens authenticate as.
 	UserID   uint32
+	Username string
 }
 
 // QUIC is the binary protocol over QUIC.
@@ -248,10 +250,30 @@ type Encryption struct {
 	// Key and KeyFile hold keys, the file as text.
 	Key     string
 	KeyFile string
+	// PreviousKeys only decrypt. They are separated by commas.
+	PreviousKeys string
 }
 
 // Keys are all keys that are given. The first one encrypts.
 func (e Encryption) Keys() ([][]byte, error) {
+	keys, err := e.currentKeys()
+	if err != nil {
+		return nil, err
+	}
+	previous, err := parseKeys(e.PreviousKeys)
+	switch {
+	case err != nil:
+		return nil, &Problem{Key: "encryption.previous_keys", Given: mask, Takes: "takes " + err.Error()}
+	case len(keys) == 0 && len(previous) > 0:
+		return nil, &Problem{
+			Key: "encryption.previous_keys", Given: mask, from: []string{"encryption.key"},
+			Takes: "needs a current key in encryption.key or encryption.key_file",
+		}
+	}
+	return append(keys, previous...), nil
+}
+
+func (e Encryption) currentKeys() ([][]byte, error) {
 	keys, err := parseKeys(e.Key)
 	if err != nil {
 		return nil, &Problem{Key: "encryption.key", Given: mask, Takes: "takes " + err.Error()}
@@ -302,6 +324,8 @@ type Cluster struct {
 	Secret           string
 	PreviousSecret   string
 	TLS              ClusterTLS
+	// ReplicationFactor is "all" or the number of nodes, which mean the same.
+	ReplicationFactor string
 }
 
 // ClusterTLS of the link between nodes.
@@ -323,6 +347,8 @@ type Node struct {
 	Advertised string
 	// PerNetwork overrides Advertised for clients of a network; longest prefix wins.
 	PerNetwork []Advertised
+	// Rack is the node's failure domain. Since every node holds every partition, each partition is in every rack.
+	Rack string
 }
 
 // Ports of a node; 0 = not offered.

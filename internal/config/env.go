@@ -29,10 +29,7 @@ func Configures(variable string) bool {
 		return ok && !slices.Contains(ofTools, rest)
 	}
 	name := theirs + rest
-	direct := []string{
-		"IGGY_CONFIG_PATH", defaultsVariable, "IGGY_ENV_PATH", "IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD", "IGGY_DISPLAY_CONFIG",
-	}
-	if slices.Contains(direct, name) {
+	if slices.Contains(nodeVariables, name) {
 		return true
 	}
 	for t := range tables {

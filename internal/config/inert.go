@@ -36,6 +36,21 @@ var inert = map[string][]string{ //nolint:gochecknoglobals // a table
 	"tcp.socket.keepalive": {"false"}, "tcp.socket.nodelay": {"false"}, "tcp.socket.linger": {"0 s"},
 	"tcp.socket_migration": {"true"}, "tcp.ipv6": {"false"},
 	"telemetry.traces.transport": {"grpc"}, "telemetry.traces.endpoint": {"http://localhost:7281/v1/traces"},
+
+	"external_auth.enabled": {"false"}, "external_auth.url": {""}, "external_auth.timeout": {"5 s"},
+	"external_auth.max_concurrent_callouts": {"64"},
+	"metadata.change_log_resource_capacity": {"65536"}, "metadata.change_log_activity_capacity": {"16384"},
+	"encryption.retired_kek_fingerprints": {"[]", ""},
+
+	// Their defaults are not known, so every value is reported.
+	"cluster.coordinator.replica_connections_per_peer": {}, "partition.repair_memory_bytes_max": {}, "sharding.partition_io_capacity": {},
+}
+
+// unsupported are inert keys that are refused unless they have their default, with the reason.
+var unsupported = map[string]string{
+	"external_auth.enabled": "takes false: the external authentication callout is not implemented",
+	"encryption.retired_kek_fingerprints": "takes an empty list: there are no wrapped stream keys, " +
+		"so keep an old key in encryption.previous_keys until its messages have expired",
 }
 
 // mustBeFalse are inert keys whose true would promise what does not happen.
@@ -68,9 +83,14 @@ func (l *loader) useless(path string, v any, where string, usual ...string) {
 			return
 		}
 	}
-	if !slices.ContainsFunc(usual, func(u string) bool { return equal(v, u) }) {
-		l.inert = append(l.inert, path)
+	if slices.ContainsFunc(usual, func(u string) bool { return equal(v, u) }) {
+		return
 	}
+	if reason, refused := unsupported[strings.TrimPrefix(path, "system.")]; refused {
+		l.problem(&Problem{Key: path, Given: show(v), Takes: reason, Where: where})
+		return
+	}
+	l.inert = append(l.inert, path)
 }
 
 // equal reports whether two values mean the same, however they are written: "60 s" is "1 m".

@@ -152,6 +152,12 @@ func parseKeys(s string) (keys [][]byte, err error) {
 	return keys, nil
 }
 
+// toKeyList reads one key or a list of them into the form that parseKeys takes.
+func toKeyList(v any) (string, error) {
+	keys, err := toList(v)
+	return strings.Join(keys, ","), err
+}
+
 func sharedSecret() rule[string] {
 	return rule[string]{"at least 32 bytes", func(s string) bool { return s == "" || len(s) >= 32 }}
 }
@@ -277,6 +283,7 @@ func table() []key {
 		flag("encryption.enabled", func(c *Config) *bool { return &c.Crypt.Enabled }).formerly("system.encryption.enabled"),
 		str("encryption.key", "", func(c *Config) *string { return &c.Crypt.Key }, encryptionKey()).secretly().formerly("system.encryption.key"),
 		str("encryption.key_file", "a file", func(c *Config) *string { return &c.Crypt.KeyFile }),
+		row("encryption.previous_keys", "", toKeyList, same, func(c *Config) *string { return &c.Crypt.PreviousKeys }, encryptionKey()).secretly(),
 
 		flag("cluster.enabled", func(c *Config) *bool { return &c.Cluster.Enabled }),
 		str("cluster.name", "", func(c *Config) *string { return &c.Cluster.Name }, notEmpty()),
@@ -284,6 +291,7 @@ func table() []key {
 		flag("cluster.forwarding", func(c *Config) *bool { return &c.Cluster.Forwarding }),
 		str("cluster.placement", "", func(c *Config) *string { return &c.Cluster.Placement }, oneOf("spread", "leader")),
 		flag("cluster.rebalance", func(c *Config) *bool { return &c.Cluster.Rebalance }),
+		str("cluster.default_replication_factor", "all, or the number of nodes", func(c *Config) *string { return &c.Cluster.ReplicationFactor }),
 		flag("cluster.auth.enabled", func(c *Config) *bool { return &c.Cluster.AuthEnabled }),
 		str("cluster.auth.shared_secret", "", func(c *Config) *string { return &c.Cluster.Secret }, sharedSecret()).secretly(),
 		str("cluster.auth.previous_shared_secret", "", func(c *Config) *string { return &c.Cluster.PreviousSecret }, sharedSecret()).secretly(),

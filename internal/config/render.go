@@ -42,6 +42,9 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 		if n.Advertised != "" {
 			m["advertised_address"] = n.Advertised
 		}
+		if n.Rack != "" {
+			m["rack"] = n.Rack
+		}
 		var per []map[string]any
 		for _, a := range n.PerNetwork {
 			per = append(per, map[string]any{"client_cidr": a.Network.String(), "address": a.Address})
@@ -56,9 +59,13 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 	}
 	var issuers []map[string]any
 	for _, t := range eff.HTTP.JWT.TrustedIssuers {
-		issuers = append(issuers, map[string]any{
-			"issuer": t.Issuer, "jwks_url": telemetry.RedactURL(t.JWKSURL), "audience": t.Audience, "user_id": t.UserID,
-		})
+		m := map[string]any{"issuer": t.Issuer, "jwks_url": telemetry.RedactURL(t.JWKSURL), "audience": t.Audience}
+		if t.Username != "" {
+			m["username"] = t.Username
+		} else {
+			m["user_id"] = t.UserID
+		}
+		issuers = append(issuers, m)
 	}
 	if issuers != nil {
 		put(root, "http.jwt.trusted_issuers", issuers)
