@@ -25,7 +25,7 @@ var floors = [][]string{
 		"internal/cli/output", "internal/cli/contexts", "internal/localnode", "internal/cli/secrets"},
 	{"internal/replica"},
 	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/config"},
-	{"internal/cluster", "internal/backup"},
+	{"internal/cluster", "internal/backup", "internal/lease"},
 	{"internal/broker"},
 	{"internal/gateway"},
 	{"internal/gateway/tcp", "internal/gateway/http"},
