@@ -31,7 +31,7 @@ func (i *ident) Decode(ctx *kong.DecodeContext) error {
 func (i *ident) parse(text string) error {
 	id, err := wire.ParseIdentifier(text)
 	if err != nil {
-		return fmt.Errorf("%q is neither an id nor a name of 1 to 255 bytes", text)
+		return fmt.Errorf("invalid ID or name %q: a name must be 1 to 255 bytes", text)
 	}
 	i.Identifier, i.text = id, text
 	return nil
@@ -59,7 +59,7 @@ func (n *newName) Decode(ctx *kong.DecodeContext) error {
 		return err
 	}
 	if err := wire.ValidateName(text); err != nil {
-		return fmt.Errorf("%q is not a name: a name is UTF-8 of 1 to 255 bytes, this has %d", text, len(text))
+		return fmt.Errorf("invalid name %q: must be 1 to 255 bytes of UTF-8, got %d", text, len(text))
 	}
 	*n = newName(text)
 	return nil
@@ -111,18 +111,21 @@ func popText(scan *kong.Scanner) (text string, err error) {
 
 // streamArg is the first argument of commands about a stream.
 type streamArg struct {
-	Stream ident `arg:"" name:"stream" help:"Id or name of the stream."`
+	Stream ident `arg:"" name:"stream" help:"Stream ID or name."`
 }
 
 // topicArgs are the first arguments of commands about a topic.
 type topicArgs struct {
 	streamArg `embed:""`
-	Topic     ident `arg:"" name:"topic" help:"Id or name of the topic."`
+	Topic     ident `arg:"" name:"topic" help:"Topic ID or name."`
 }
 
 func (t topicArgs) String() string {
 	return fmt.Sprintf("topic %s of stream %s", t.Topic, t.Stream)
 }
+
+// path returns "stream/topic".
+func (t topicArgs) path() string { return t.Stream.String() + "/" + t.Topic.String() }
 
 // plural writes "1 partition" or "3 partitions".
 func plural[N uint32 | uint64](n N, thing string) string {
@@ -143,9 +146,9 @@ func (p optionPairs) options() (wire.Options, error) {
 		case !ok:
 			return nil, badUsage("--set %q is not KEY=VALUE", pair)
 		case key == "" || len(key) > 255:
-			return nil, badUsage("--set %q: a key has 1 to 255 bytes", pair)
+			return nil, badUsage("--set %q: the key must be 1 to 255 bytes", pair)
 		case value == "" || len(value) > 255:
-			return nil, badUsage("--set %q: a value has 1 to 255 bytes", pair)
+			return nil, badUsage("--set %q: the value must be 1 to 255 bytes", pair)
 		}
 		o = o.Set(key, units.OptionValue(key, value))
 	}

@@ -14,14 +14,14 @@ import (
 
 // backupCmd groups the commands about backups of the whole cluster.
 type backupCmd struct {
-	Create  backupCreateCmd  `cmd:"" name:"create" help:"Copy messages, offsets, streams and users into a directory or a bucket, while the servers work."`
-	List    backupListCmd    `cmd:"" name:"list" help:"List the backups in a directory or a bucket."`
-	Verify  backupVerifyCmd  `cmd:"" name:"verify" help:"Read a whole backup and check it."`
-	Restore backupRestoreCmd `cmd:"" name:"restore" help:"Put a backup into an empty cluster, of any number of nodes."`
+	Create  backupCreateCmd  `cmd:"" name:"create" help:"Back up messages, offsets, streams and users of a running cluster to a directory or S3 bucket."`
+	List    backupListCmd    `cmd:"" name:"list" help:"List the backups in a directory or S3 bucket."`
+	Verify  backupVerifyCmd  `cmd:"" name:"verify" help:"Read a backup and verify its checksums."`
+	Restore backupRestoreCmd `cmd:"" name:"restore" help:"Restore a backup into an empty cluster of any size."`
 }
 
 type backupPlace struct {
-	Place string `arg:"" name:"place" help:"A directory, or s3://BUCKET/PREFIX, configured like the AWS CLI: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION, AWS_ENDPOINT_URL."`
+	Place string `arg:"" name:"place" help:"Backup location: a directory, or s3://BUCKET/PREFIX. S3 is configured like the AWS CLI: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION, AWS_ENDPOINT_URL."`
 }
 
 // vault opens the place, with the key of --encryption-key.
@@ -43,7 +43,7 @@ func (p *backupPlace) vault(inv *invocation) (*backup.Vault, error) {
 
 type chosenBackup struct {
 	backupPlace `embed:""`
-	Backup      string `arg:"" optional:"" name:"backup" help:"Id of the backup. Default: the newest one."`
+	Backup      string `arg:"" optional:"" name:"backup" help:"Backup ID. Default: the latest backup."`
 }
 
 // find reads what the backup consists of.
@@ -62,21 +62,21 @@ func (c *chosenBackup) find(inv *invocation) (*backup.Vault, *backup.Manifest, e
 // needsRights says what a user must be allowed to, when it is not.
 func needsRights(err error) error {
 	if errors.Is(err, wire.ErrUnauthorized) {
-		return fmt.Errorf("backups need a user with the global permissions manage_users and manage_streams: %w", err)
+		return fmt.Errorf("backups require the global permissions manage_users and manage_streams: %w", err)
 	}
 	return err
 }
 
 type backupCreateCmd struct {
 	backupPlace `embed:""`
-	Rate        string `name:"rate" placeholder:"SIZE" default:"64MiB" help:"How much is read from the servers in a second at most, or unlimited (${default})."`
+	Rate        string `name:"rate" placeholder:"SIZE" default:"64MiB" help:"Maximum bytes per second to read from the cluster, or unlimited (${default})."`
 }
 
 // Run makes a backup.
 func (c *backupCreateCmd) Run(inv *invocation) error {
 	rate, err := units.ParseSizeLimit(c.Rate)
 	if err != nil || rate == 0 {
-		return badUsage("--rate %q is neither a size above zero, such as 64MiB, nor unlimited", c.Rate)
+		return badUsage("--rate %q must be a positive size, such as 64MiB, or unlimited", c.Rate)
 	}
 	if rate == units.Unlimited {
 		rate = 0
@@ -95,10 +95,12 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 		return fmt.Errorf("backup %s is incomplete: %w", m.ID, err)
 	}
 	if err != nil {
-		return failed(needsRights(err), "make a backup")
+		return failed(needsRights(err), "create a backup")
 	}
 	doc := viewBackup(m)
-	inv.out.Done(doc, "Backup %s is complete: %d messages, %s, of which %s are new",
+	inv.out.Result(doc,
+		fmt.Sprintf("Created backup %s (%s, %s, %s new)", m.ID, plural(m.Messages, "message"), units.Size(doc.Size), units.Size(doc.Copied)),
+		"Backup %s is complete: %d messages, %s, of which %s are new",
 		m.ID, m.Messages, units.Size(doc.Size), units.Size(doc.Copied))
 	return nil
 }
@@ -181,8 +183,9 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 	err = backup.Verify(inv.ctx, v, m)
 	var damage *backup.DamageError
 	if errors.As(err, &damage) {
-		return fmt.Errorf("backup %s is damaged:\n%w\nIf the servers still have the messages, delete these files in %s and make a backup: "+
-			"it copies them anew", m.ID, err, v.Store)
+		return fmt.Errorf("backup %s is corrupt:\n"+
+			"%w\n"+
+			"If the cluster still has the messages, delete these files in %s and create a backup to copy them again", m.ID, err, v.Store)
 	}
 	if errors.As(err, new(*backup.IncompleteError)) {
 		return fmt.Errorf("backup %s is incomplete: %w", m.ID, err)
@@ -190,13 +193,15 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "verify backup %s", m.ID)
 	}
-	inv.out.Done(viewBackup(m), "Backup %s is sound: %d messages", m.ID, m.Messages)
+	inv.out.Result(viewBackup(m),
+		fmt.Sprintf("Verified backup %s (%s)", m.ID, plural(m.Messages, "message")),
+		"Backup %s is sound: %d messages", m.ID, m.Messages)
 	return nil
 }
 
 type backupRestoreCmd struct {
 	chosenBackup `embed:""`
-	BehindDamage bool `name:"behind-damage" help:"Of damaged partitions restore what is behind the damage, not what is before it. Reads the backup twice."`
+	BehindDamage bool `name:"behind-damage" help:"For corrupt partitions, restore the messages after the corruption instead of those before it. Reads the backup twice."`
 }
 
 // explainLoss says why a restore has left out intact messages too, and lists the remedies that fit the causes.
@@ -247,6 +252,8 @@ func (c *backupRestoreCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(needsRights(err), "restore backup %s", m.ID)
 	}
-	inv.out.Done(viewBackup(m), "Backup %s is restored: %d messages", m.ID, m.Messages)
+	inv.out.Result(viewBackup(m),
+		fmt.Sprintf("Restored backup %s (%s)", m.ID, plural(m.Messages, "message")),
+		"Backup %s is restored: %d messages", m.ID, m.Messages)
 	return nil
 }

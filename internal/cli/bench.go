@@ -22,43 +22,43 @@ import (
 
 // benchCmd groups the benchmarks.
 type benchCmd struct {
-	Produce     benchProduceCmd `cmd:"" name:"produce" help:"Measure sends."`
-	Consume     benchConsumeCmd `cmd:"" name:"consume" help:"Measure polls of messages that are there already."`
-	Mixed       benchMixedCmd   `cmd:"" name:"mixed" help:"Measure sends, and polls of what is being sent, at the same time."`
-	Floor       benchFloorCmd   `cmd:"" name:"floor" help:"Measure what the same client reaches against a handler that only checks and writes."`
-	Ratio       benchRatioCmd   `cmd:"" name:"ratio" help:"Measure server and floor in turns, and print the ratios."`
-	Node        benchNodeCmd    `cmd:"" name:"node" help:"Measure a node's start, its idle cost, and its restart after kill -9."`
-	Wait        benchWaitCmd    `cmd:"" name:"wait" help:"Measure how soon a consumer that waits gets a message, and what clients cost that only ask."`
-	Group       benchGroupCmd   `cmd:"" name:"group" help:"Measure a consumer group beside single consumers, and how long partitions rest when a member dies."`
-	Split       benchSplitCmd   `cmd:"" name:"split-primaries" help:"Measure what it costs that a topic's primaries stand on several nodes, on a cluster of its own."`
-	Cluster     benchClusterCmd `cmd:"" name:"cluster" help:"Measure what a cluster of its own does when primaries move, a node dies, and with many partitions."`
-	FloorServer floorServerCmd  `cmd:"" name:"floor-server" hidden:"" help:"Be the floor."`
+	Produce     benchProduceCmd `cmd:"" name:"produce" help:"Benchmark producers."`
+	Consume     benchConsumeCmd `cmd:"" name:"consume" help:"Benchmark consumers that read existing messages."`
+	Mixed       benchMixedCmd   `cmd:"" name:"mixed" help:"Benchmark producers and consumers at the same time."`
+	Floor       benchFloorCmd   `cmd:"" name:"floor" help:"Benchmark the floor: a minimal baseline server that only validates and writes."`
+	Ratio       benchRatioCmd   `cmd:"" name:"ratio" help:"Benchmark the server and the floor alternately, and print the ratios."`
+	Node        benchNodeCmd    `cmd:"" name:"node" help:"Measure startup time, idle resource use, and recovery time after kill -9."`
+	Wait        benchWaitCmd    `cmd:"" name:"wait" help:"Measure delivery latency to a waiting consumer, and the cost of idle polling."`
+	Group       benchGroupCmd   `cmd:"" name:"group" help:"Compare a consumer group with standalone consumers, and measure rebalance time when a member dies."`
+	Split       benchSplitCmd   `cmd:"" name:"split-primaries" help:"Measure the cost of spreading a topic's primaries over several nodes, on a temporary cluster."`
+	Cluster     benchClusterCmd `cmd:"" name:"cluster" help:"Measure leadership transfer, failover and many partitions, on a temporary cluster."`
+	FloorServer floorServerCmd  `cmd:"" name:"floor-server" hidden:"" help:"Run the baseline server."`
 }
 
 // benchFlags are common to all runs.
 type benchFlags struct {
-	Partitions uint32 `name:"partitions" default:"1" placeholder:"N" help:"Partitions of the topic (${default})."`
-	Size       string `name:"message-size" default:"1000B" placeholder:"SIZE" help:"Payload of a message (${default})."`
-	InFlight   int    `name:"in-flight" default:"1" placeholder:"N" help:"Unanswered requests per connection, at most 16 (${default})."`
+	Partitions uint32 `name:"partitions" default:"1" placeholder:"N" help:"Number of partitions (${default})."`
+	Size       string `name:"message-size" default:"1000B" placeholder:"SIZE" help:"Payload size (${default})."`
+	InFlight   int    `name:"in-flight" default:"1" placeholder:"N" help:"Maximum in-flight requests per connection, up to 16 (${default})."`
 	Duration   string `name:"duration" default:"10s" placeholder:"TIME" help:"How long to measure (${default})."`
-	Messages   uint64 `name:"messages" placeholder:"N" help:"Measure N messages instead of a time."`
-	WarmUp     string `name:"warm-up" default:"1s" placeholder:"TIME" help:"How long to run before measuring (${default})."`
-	Durability string `name:"durability" enum:"replicated,persisted" default:"replicated" help:"Of the topic: replicated or persisted (${default})."`
-	Stream     string `name:"stream" default:"bench" placeholder:"NAME" help:"Stream to use; made when it is not there (${default})."`
-	Topic      string `name:"topic" placeholder:"NAME" help:"Topic to use; made when it is not there, and left. Default: a new one, which is removed."`
-	Start      bool   `name:"start-server" help:"Start a server of its own, as a separate process (the default when nothing says where one is)."`
-	Data       string `name:"data" placeholder:"DIR" help:"Directory for the files of that server; with --program they are removed at the end. Default: a temporary one."`
+	Messages   uint64 `name:"messages" placeholder:"N" help:"Stop after N messages instead of after --duration."`
+	WarmUp     string `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
+	Durability string `name:"durability" enum:"replicated,persisted" default:"replicated" help:"Topic durability: replicated or persisted (${default})."`
+	Stream     string `name:"stream" default:"bench" placeholder:"NAME" help:"Stream to use; created if missing (${default})."`
+	Topic      string `name:"topic" placeholder:"NAME" help:"Topic to use; created if missing, and kept afterwards. Default: a temporary topic."`
+	Start      bool   `name:"start-server" help:"Start a temporary server in a separate process. This is the default if no server is specified."`
+	Data       string `name:"data" placeholder:"DIR" help:"Data directory of the temporary server; cleaned up afterwards with --program. Default: a temporary directory."`
 	Report     string `name:"report" placeholder:"FILE" help:"Write an HTML report with plots to FILE."`
-	Profile    string `name:"cpu-profile" placeholder:"FILE" help:"Write a CPU profile of the client to FILE, and of a server of its own to FILE.server (go tool pprof)."`
+	Profile    string `name:"cpu-profile" placeholder:"FILE" help:"Write a CPU profile of the client to FILE, and of the temporary server to FILE.server (go tool pprof)."`
 
 	turnFlags `embed:""`
 }
 
 type produceFlags struct {
-	Producers int     `name:"producers" aliases:"connections" default:"1" placeholder:"N" help:"Producers, each with a connection of its own (${default})."`
+	Producers int     `name:"producers" aliases:"connections" default:"1" placeholder:"N" help:"Number of producers, each with its own connection (${default})."`
 	Batch     int     `name:"batch-messages" aliases:"batch" default:"1000" placeholder:"N" help:"Messages per request (${default})."`
-	Rate      float64 `name:"rate" placeholder:"N" help:"Offer N messages per second over all producers and measure latency from the time each was due; 0 sends as fast as it goes."`
-	API       string  `name:"api" enum:"send,producer" default:"producer" help:"How the client sends: producer (messages through the batching producer) or send (one call per request)."`
+	Rate      float64 `name:"rate" placeholder:"N" help:"Target rate in messages per second over all producers; latency is measured from each scheduled send time. 0 is unlimited."`
+	API       string  `name:"api" enum:"send,producer" default:"producer" help:"Client API to use: producer (the batching producer) or send (one call per request)."`
 }
 
 func (f produceFlags) into(p *bench.Plan) {
@@ -66,15 +66,15 @@ func (f produceFlags) into(p *bench.Plan) {
 }
 
 type consumeFlags struct {
-	Consumers int    `name:"consumers" default:"1" placeholder:"N" help:"Consumers, each with a connection of its own (${default})."`
-	Poll      uint32 `name:"poll-messages" default:"1000" placeholder:"N" help:"Messages asked for by one poll (${default})."`
+	Consumers int    `name:"consumers" default:"1" placeholder:"N" help:"Number of consumers, each with its own connection (${default})."`
+	Poll      uint32 `name:"poll-messages" default:"1000" placeholder:"N" help:"Maximum messages per poll (${default})."`
 }
 
 // fillFlags say what a consume run reads.
 type fillFlags struct {
-	Fill  uint64 `name:"fill" placeholder:"N" help:"Messages to put into the topic first. Default: 2,000,000, or as many as --messages; 0 with an existing --topic."`
-	Batch int    `name:"batch-messages" aliases:"batch" default:"1000" placeholder:"N" help:"Messages per batch of what is put in (${default})."`
-	Cold  bool   `name:"cold" help:"Restart the server and drop the files of messages from the page cache before reading."`
+	Fill  uint64 `name:"fill" placeholder:"N" help:"Messages to preload into the topic. Default: 2,000,000, or --messages if set; 0 with an existing --topic."`
+	Batch int    `name:"batch-messages" aliases:"batch" default:"1000" placeholder:"N" help:"Messages per preloaded batch (${default})."`
+	Cold  bool   `name:"cold" help:"Restart the server and evict the segments from the page cache before reading."`
 }
 
 func (f benchFlags) plan(kind string) (bench.Plan, error) {
@@ -171,8 +171,8 @@ func (c *benchMixedCmd) Run(inv *invocation) error {
 
 // benchFloorCmd runs the same against the floor.
 type benchFloorCmd struct {
-	Produce floorProduceCmd `cmd:"" name:"produce" help:"Sends, each batch checked and written with one pwrite."`
-	Consume floorConsumeCmd `cmd:"" name:"consume" help:"Polls, each answered with one pread."`
+	Produce floorProduceCmd `cmd:"" name:"produce" help:"Benchmark sends; each batch is validated and written with one pwrite."`
+	Consume floorConsumeCmd `cmd:"" name:"consume" help:"Benchmark polls; each is served with one pread."`
 }
 
 type floorProduceCmd struct {
@@ -261,13 +261,13 @@ func (inv *invocation) tidyBench(f benchFlags, useFloor bool, p bench.Plan) (rem
 	case useFloor || !inv.serverIsThere(f):
 		return func() error {
 			if f.Data != "" {
-				inv.out.Line("The files of the server are left in %s.", f.Data)
+				inv.out.Line("The server's files were kept in %s.", f.Data)
 			}
 			return nil
 		}, nil
 	case f.Topic != "":
 		return func() error {
-			inv.out.Line("Topic %s is left with its messages: whippet topic delete %s %s",
+			inv.out.Line("Topic %s was kept; to delete it: whippet topic delete %s %s",
 				p.Topic, localnode.Quote(p.Stream), localnode.Quote(p.Topic))
 			return nil
 		}, nil
@@ -279,7 +279,7 @@ func (inv *invocation) tidyBench(f benchFlags, useFloor bool, p bench.Plan) (rem
 	_, err = conn.Stream(inv.ctx, p.Stream)
 	made := errors.Is(err, client.ErrNotFound)
 	if err != nil && !made {
-		return nil, failed(err, "look for stream %s", p.Stream)
+		return nil, failed(err, "look up stream %s", p.Stream)
 	}
 	return func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), removeTimeout) // Ctrl-C ends a run, not its tidying up
@@ -289,7 +289,7 @@ func (inv *invocation) tidyBench(f benchFlags, useFloor bool, p bench.Plan) (rem
 			err = conn.DeleteStream(ctx, p.Stream)
 		}
 		if err != nil && !errors.Is(err, client.ErrNotFound) { // the run may have ended before it made them
-			return failed(err, "remove topic %s of stream %s, which the benchmark made", p.Topic, p.Stream)
+			return failed(err, "delete the benchmark's topic %s of stream %s", p.Topic, p.Stream)
 		}
 		return nil
 	}, nil
@@ -302,12 +302,11 @@ const removeTimeout = 10 * time.Second
 func (inv *invocation) benchPrograms(p bench.Plan, f benchFlags, useFloor bool, rounds int, file *reportFile) error {
 	switch {
 	case useFloor:
-		return badUsage("--program: the floor is what builds are held against, and always that of this program")
+		return badUsage("--program cannot be used with the floor, which is the fixed baseline for all builds")
 	case inv.serverIsThere(f):
-		return badUsage("--program starts servers, and the options of the connection name one that is there: " +
-			"add --start-server to leave it alone")
+		return badUsage("--program starts its own servers, but the connection options specify a running one; add --start-server to ignore them")
 	case f.Profile != "":
-		return badUsage("--cpu-profile would mix what two programs do: leave out --program, or it")
+		return badUsage("--cpu-profile and --program are mutually exclusive")
 	}
 	return inv.compare("bench "+p.Kind, f.nodeFlags, rounds, file, func(executable string) ([]bench.Figure, error) {
 		res, err := (&bench.Own{Executable: executable, Parent: f.Data}).Run(inv.ctx, p, inv.progress())
@@ -335,7 +334,7 @@ func (inv *invocation) benchTarget(f benchFlags, useFloor bool) (t bench.Target,
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return t, stop, fmt.Errorf("find this program: %w", err)
+		return t, stop, fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	own := &bench.Own{Executable: exe, Floor: useFloor, Dir: f.Data}
 	if f.Profile != "" {
@@ -375,7 +374,7 @@ func openReport(path string) (*reportFile, error) {
 		err = f.Close()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--report: nothing was measured, because the report cannot be written: %w", err)
+		return nil, fmt.Errorf("--report: cannot write the report: %w", err)
 	}
 	return r, nil
 }
@@ -438,10 +437,10 @@ func commandLine(args []string) string {
 
 // floorServerCmd is the floor's process.
 type floorServerCmd struct {
-	Data      string `name:"data" required:"" placeholder:"DIR" help:"Directory of its files."`
-	Address   string `name:"address" default:"127.0.0.1:0" placeholder:"HOST:PORT" help:"Where to listen."`
-	ReadyFile string `name:"ready-file" required:"" placeholder:"FILE" help:"Write the address to FILE once it accepts requests."`
-	Profile   string `name:"cpu-profile" placeholder:"FILE" help:"Write a CPU profile to FILE at the end."`
+	Data      string `name:"data" required:"" placeholder:"DIR" help:"Data directory."`
+	Address   string `name:"address" default:"127.0.0.1:0" placeholder:"HOST:PORT" help:"Listen address."`
+	ReadyFile string `name:"ready-file" required:"" placeholder:"FILE" help:"Write the address to FILE when the server is ready."`
+	Profile   string `name:"cpu-profile" placeholder:"FILE" help:"Write a CPU profile to FILE on exit."`
 }
 
 // Run serves until the process is told to stop.

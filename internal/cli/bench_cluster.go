@@ -12,13 +12,13 @@ import (
 
 // benchClusterCmd measures what a cluster does when things move and fail, and with many partitions.
 type benchClusterCmd struct {
-	Rounds   int      `name:"rounds" default:"3" placeholder:"N" help:"Runs of each comparison, in turns; medians are compared (${default})."`
-	Duration string   `name:"duration" default:"4s" placeholder:"TIME" help:"Length of one run (${default})."`
-	WarmUp   string   `name:"warm-up" default:"1s" placeholder:"TIME" help:"How long each runs before measuring (${default})."`
-	Rate     float64  `name:"rate" default:"45000" placeholder:"N" help:"Messages per second offered while primaries move or a node dies (${default})."`
-	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"Unanswered requests per producer of the throughput rows (${default})."`
+	Rounds   int      `name:"rounds" default:"3" placeholder:"N" help:"Number of alternating runs; their medians are compared (${default})."`
+	Duration string   `name:"duration" default:"4s" placeholder:"TIME" help:"Duration of one run (${default})."`
+	WarmUp   string   `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
+	Rate     float64  `name:"rate" default:"45000" placeholder:"N" help:"Target rate in messages per second during transfers and failovers (${default})."`
+	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"In-flight requests per producer in the throughput rows (${default})."`
 	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: transfer, kill, kill-1000, dead-node, in-flight, cpu, partitions, persisted, idle."`
-	Data     string   `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
+	Data     string   `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 	Report   string   `name:"report" placeholder:"FILE" help:"Write an HTML report to FILE."`
 
 	nodeFlags `embed:""`
@@ -28,7 +28,7 @@ type benchClusterCmd struct {
 func (c *benchClusterCmd) Run(inv *invocation) error {
 	length, err := units.ParseDuration(c.Duration)
 	if err != nil || length == 0 {
-		return badUsage("--duration %q is not a duration above zero, such as 4s", c.Duration)
+		return badUsage("--duration %q must be a positive duration, such as 4s", c.Duration)
 	}
 	warm, err := units.ParseDuration(c.WarmUp)
 	if err != nil {
@@ -36,7 +36,7 @@ func (c *benchClusterCmd) Run(inv *invocation) error {
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	f := &bench.ClusterFigures{
 		Executable: exe, Dir: c.Data, Rounds: c.Rounds, Rate: c.Rate, InFlight: c.InFlight, Only: c.Only, Progress: inv.progress(),

@@ -12,14 +12,14 @@ import (
 
 // nodeFlags are common to all benchmarks that start nodes themselves.
 type nodeFlags struct {
-	Program   string `name:"program" type:"existingfile" placeholder:"FILE" help:"Measure nodes of FILE, the whippet program of another build, and of this one in turns, and compare the medians."`
-	Untouched bool   `name:"no-touch" help:"Do not touch half of the free memory first, which has the host of a virtual machine provide it before anything is measured."`
+	Program   string `name:"program" type:"existingfile" placeholder:"FILE" help:"Compare this build with the whippet executable FILE: run both alternately and compare the medians."`
+	Untouched bool   `name:"no-touch" help:"Do not pre-fault half of the free memory. Pre-faulting makes a VM's host allocate it before the measurement."`
 }
 
 // turnFlags are for benchmarks that need no rounds unless they compare.
 type turnFlags struct {
 	nodeFlags `embed:""`
-	Rounds    uint `name:"rounds" placeholder:"N" help:"Runs of each program with --program. Default: 3."`
+	Rounds    uint `name:"rounds" placeholder:"N" help:"Number of runs per build with --program. Default: 3."`
 }
 
 // turns is how often each program is measured.
@@ -28,7 +28,7 @@ func (f turnFlags) turns() (int, error) {
 	case f.Rounds == 0:
 		return 3, nil
 	case f.Program == "":
-		return 0, badUsage("--rounds counts the turns of two programs: it goes with --program")
+		return 0, badUsage("--rounds requires --program")
 	}
 	return int(f.Rounds), nil
 }
@@ -44,7 +44,7 @@ func (f turnFlags) run(inv *invocation, command string, measure func(executable 
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	inv.out.Executing("%s", command)
 	if err := inv.touchMemory(f.nodeFlags); err != nil {
@@ -79,9 +79,9 @@ func (inv *invocation) compare(
 ) error {
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the whippet executable: %w", err)
 	}
-	inv.out.Executing("%s: nodes of %s and of this program in turns, %d rounds", command, f.Program, rounds)
+	inv.out.Executing("%s: alternating between %s and this build, %d rounds", command, f.Program, rounds)
 	cs, runErr := bench.Compare(inv.ctx, rounds, f.Program, exe, func(executable string) ([]bench.Figure, error) {
 		if err := inv.touchMemory(f); err != nil {
 			return nil, err
@@ -94,5 +94,5 @@ func (inv *invocation) compare(
 	if len(cs) == 0 {
 		return runErr
 	}
-	return errors.Join(runErr, file.figures(inv, command, "This program against "+f.Program, bench.Comparison(cs), cs))
+	return errors.Join(runErr, file.figures(inv, command, "This build compared with "+f.Program, bench.Comparison(cs), cs))
 }

@@ -6,10 +6,10 @@ import (
 
 // benchGroupCmd measures consumer groups.
 type benchGroupCmd struct {
-	Members    int    `name:"members" default:"50" placeholder:"N" help:"Members of the group that loses one (${default})."`
-	Partitions uint32 `name:"partitions" default:"500" placeholder:"N" help:"Partitions that it reads (${default})."`
-	Messages   int    `name:"messages" default:"2000000" placeholder:"N" help:"Messages of 100 bytes that four members read, in turns with as many single consumers (${default})."`
-	Data       string `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
+	Members    int    `name:"members" default:"50" placeholder:"N" help:"Group size in the rebalance measurement (${default})."`
+	Partitions uint32 `name:"partitions" default:"500" placeholder:"N" help:"Number of partitions (${default})."`
+	Messages   int    `name:"messages" default:"2000000" placeholder:"N" help:"Number of 100-byte messages read by four group members, and by four standalone consumers (${default})."`
+	Data       string `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 
 	turnFlags `embed:""`
 }

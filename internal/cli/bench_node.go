@@ -12,13 +12,13 @@ import (
 
 // benchNodeCmd measures what a node costs by itself.
 type benchNodeCmd struct {
-	Starts     int    `name:"starts" default:"5" placeholder:"N" help:"How often an empty node is started (${default})."`
-	Idle       string `name:"idle" default:"10s" placeholder:"TIME" help:"How long an idle node is watched (${default})."`
-	Partitions uint32 `name:"partitions" default:"1000" placeholder:"N" help:"Idle partitions to watch; 0 leaves the rows out (${default})."`
-	Segments   string `name:"segments" default:"10GB" placeholder:"SIZE" help:"Messages in the node that is killed and restarted; 0 leaves the row out (${default})."`
-	Topics     int    `name:"topics" default:"10000" placeholder:"N" help:"Topics, with a tenth as many users, in another one that is killed and restarted; 0 leaves the row out (${default})."`
-	Groups     int    `name:"groups" default:"10000" placeholder:"N" help:"Consumer groups in a third one; 0 leaves the row out (${default})."`
-	Data       string `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
+	Starts     int    `name:"starts" default:"5" placeholder:"N" help:"Number of times to start an empty node (${default})."`
+	Idle       string `name:"idle" default:"10s" placeholder:"TIME" help:"How long to observe an idle node (${default})."`
+	Partitions uint32 `name:"partitions" default:"1000" placeholder:"N" help:"Number of idle partitions; 0 skips the measurement (${default})."`
+	Segments   string `name:"segments" default:"10GB" placeholder:"SIZE" help:"Number of messages in the crash recovery measurement; 0 skips it (${default})."`
+	Topics     int    `name:"topics" default:"10000" placeholder:"N" help:"Number of topics, with a tenth as many users, in the metadata recovery measurement; 0 skips it (${default})."`
+	Groups     int    `name:"groups" default:"10000" placeholder:"N" help:"Number of consumer groups in the group recovery measurement; 0 skips it (${default})."`
+	Data       string `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 
 	turnFlags `embed:""`
 }
@@ -27,7 +27,7 @@ type benchNodeCmd struct {
 func (c *benchNodeCmd) Run(inv *invocation) error {
 	idle, err := units.ParseDuration(c.Idle)
 	if err != nil || idle == 0 {
-		return badUsage("--idle %q is not a duration above zero, such as 10s", c.Idle)
+		return badUsage("--idle %q must be a positive duration, such as 10s", c.Idle)
 	}
 	segments, err := units.ParseSize(c.Segments)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c *benchNodeCmd) Run(inv *invocation) error {
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	n := &bench.NodeCost{
 		Executable: exe, Dir: c.Data, Starts: c.Starts, Idle: time.Duration(idle) * time.Microsecond, Partitions: c.Partitions,

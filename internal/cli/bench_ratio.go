@@ -12,12 +12,12 @@ import (
 
 // benchRatioCmd compares a server with the floor within one run.
 type benchRatioCmd struct {
-	Rounds   int      `name:"rounds" default:"3" placeholder:"N" help:"Runs of each, in turns; medians are compared (${default})."`
-	Duration string   `name:"duration" default:"4s" placeholder:"TIME" help:"Length of one run (${default})."`
-	WarmUp   string   `name:"warm-up" default:"1s" placeholder:"TIME" help:"How long each runs before measuring (${default})."`
-	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"Unanswered requests per connection of the throughput rows (${default})."`
+	Rounds   int      `name:"rounds" default:"3" placeholder:"N" help:"Number of alternating runs; their medians are compared (${default})."`
+	Duration string   `name:"duration" default:"4s" placeholder:"TIME" help:"Duration of one run (${default})."`
+	WarmUp   string   `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
+	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"In-flight requests per connection in the throughput rows (${default})."`
 	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: ${ratio_rows}."`
-	Data     string   `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
+	Data     string   `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 	Report   string   `name:"report" placeholder:"FILE" help:"Write an HTML report to FILE."`
 
 	nodeFlags `embed:""`
@@ -27,7 +27,7 @@ type benchRatioCmd struct {
 func (c *benchRatioCmd) Run(inv *invocation) error {
 	length, err := units.ParseDuration(c.Duration)
 	if err != nil || length == 0 {
-		return badUsage("--duration %q is not a duration above zero, such as 4s", c.Duration)
+		return badUsage("--duration %q must be a positive duration, such as 4s", c.Duration)
 	}
 	warm, err := units.ParseDuration(c.WarmUp)
 	if err != nil {
@@ -38,7 +38,7 @@ func (c *benchRatioCmd) Run(inv *invocation) error {
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	r := &bench.Ratio{
 		Executable: exe, Dir: c.Data, Rounds: c.Rounds, InFlight: c.InFlight, Only: c.Only, Progress: inv.progress(),
@@ -58,7 +58,7 @@ func (c *benchRatioCmd) Run(inv *invocation) error {
 			return r.Measured(inv.ctx)
 		})
 	}
-	inv.out.Executing("bench ratio: server and floor in turns, %d rounds of %s", c.Rounds, units.Duration(length))
+	inv.out.Executing("bench ratio: alternating between server and floor, %d rounds of %s", c.Rounds, units.Duration(length))
 	if err := inv.touchMemory(c.nodeFlags); err != nil {
 		return err
 	}
@@ -66,5 +66,5 @@ func (c *benchRatioCmd) Run(inv *invocation) error {
 	if len(rows) == 0 {
 		return runErr
 	}
-	return errors.Join(runErr, file.figures(inv, "bench ratio", "Server against the floor", bench.Ratios(rows), rows))
+	return errors.Join(runErr, file.figures(inv, "bench ratio", "Server compared with the floor", bench.Ratios(rows), rows))
 }

@@ -14,16 +14,16 @@ import (
 
 // benchSplitCmd measures what it costs that primaries stand on several nodes.
 type benchSplitCmd struct {
-	Rounds    int     `name:"rounds" default:"3" placeholder:"N" help:"Runs of each row, in turns; medians are compared (${default})."`
-	Duration  string  `name:"duration" default:"5s" placeholder:"TIME" help:"Length of one run (${default})."`
-	WarmUp    string  `name:"warm-up" default:"1s" placeholder:"TIME" help:"How long each runs before measuring (${default})."`
-	Rate      float64 `name:"rate" default:"45000" placeholder:"N" help:"Messages per second offered; every row is also measured as fast as it goes (${default})."`
-	Producers int     `name:"producers" default:"12" placeholder:"N" help:"Producers, each with a client of its own (${default})."`
+	Rounds    int     `name:"rounds" default:"3" placeholder:"N" help:"Number of alternating runs; their medians are compared (${default})."`
+	Duration  string  `name:"duration" default:"5s" placeholder:"TIME" help:"Duration of one run (${default})."`
+	WarmUp    string  `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
+	Rate      float64 `name:"rate" default:"45000" placeholder:"N" help:"Target rate in messages per second; each row is also measured without a limit (${default})."`
+	Producers int     `name:"producers" default:"12" placeholder:"N" help:"Number of producers, each with its own client (${default})."`
 	Batch     int     `name:"batch-messages" aliases:"batch" default:"100" placeholder:"N" help:"Messages per request (${default})."`
-	Size      string  `name:"message-size" default:"100B" placeholder:"SIZE" help:"Payload of a message (${default})."`
-	InFlight  int     `name:"in-flight" default:"1" placeholder:"N" help:"Unanswered requests per producer, at most 16; released clients have one (${default})."`
-	Client    string  `name:"client" placeholder:"CMD" help:"Load generator of a released client, measured with forwarding on and off: a program that takes --address, --topic STREAM/TOPIC, --producers, --batch, --size, --rate and --seconds, and prints one line of JSON (test/interop/rust: whippet-interop bench)."`
-	Data      string  `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
+	Size      string  `name:"message-size" default:"100B" placeholder:"SIZE" help:"Payload size (${default})."`
+	InFlight  int     `name:"in-flight" default:"1" placeholder:"N" help:"In-flight requests per producer, up to 16; Iggy's clients use 1 (${default})."`
+	Client    string  `name:"client" placeholder:"CMD" help:"Load generator built on an Iggy client, measured with forwarding on and off. It must accept --address, --topic STREAM/TOPIC, --producers, --batch, --size, --rate and --seconds, and print one line of JSON (test/interop/rust: whippet-interop bench)."`
+	Data      string  `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 	Report    string  `name:"report" placeholder:"FILE" help:"Write an HTML report to FILE."`
 
 	nodeFlags `embed:""`
@@ -33,7 +33,7 @@ type benchSplitCmd struct {
 func (c *benchSplitCmd) Run(inv *invocation) error {
 	length, err := units.ParseDuration(c.Duration)
 	if err != nil || length == 0 {
-		return badUsage("--duration %q is not a duration above zero, such as 5s", c.Duration)
+		return badUsage("--duration %q must be a positive duration, such as 5s", c.Duration)
 	}
 	warm, err := units.ParseDuration(c.WarmUp)
 	if err != nil {
@@ -45,7 +45,7 @@ func (c *benchSplitCmd) Run(inv *invocation) error {
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	s := &bench.Split{
 		Executable: exe, Dir: c.Data, Rounds: c.Rounds, Rate: c.Rate, Producers: c.Producers, Batch: c.Batch, MessageBytes: int(min(size, 1<<31)),

@@ -80,7 +80,7 @@ func TestBenchReportThatCannotBeWritten(t *testing.T) {
 	for _, command := range []string{"produce", "consume", "mixed", "floor produce", "floor consume", "ratio", "split-primaries", "cluster"} {
 		stdout, stderr, code := run(t, append(append([]string{"bench"}, strings.Fields(command)...), "--report", gone)...)
 		if code != exitError || stdout != "" ||
-			!strings.Contains(stderr, "--report: nothing was measured, because the report cannot be written: open "+gone) {
+			!strings.Contains(stderr, "--report: cannot write the report: open "+gone) {
 			t.Errorf("%s: exit code %d, stdout %q, stderr %q", command, code, stdout, stderr)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 
 // benchWaitCmd measures readers that wait for messages.
 type benchWaitCmd struct {
-	Readers  int    `name:"readers" default:"1000" placeholder:"N" help:"Clients that ask again and again, each with a connection of its own (${default})."`
-	Duration string `name:"duration" default:"10s" placeholder:"TIME" help:"How long each part is measured (${default})."`
-	Data     string `name:"data" placeholder:"DIR" help:"Directory for the files, which are removed at the end. Default: a temporary one."`
+	Readers  int    `name:"readers" default:"1000" placeholder:"N" help:"Number of polling clients, each with its own connection (${default})."`
+	Duration string `name:"duration" default:"10s" placeholder:"TIME" help:"Duration of each measurement (${default})."`
+	Data     string `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 
 	turnFlags `embed:""`
 }
@@ -20,7 +20,7 @@ type benchWaitCmd struct {
 func (c *benchWaitCmd) Run(inv *invocation) error {
 	length, err := units.ParseDuration(c.Duration)
 	if err != nil || length == 0 {
-		return badUsage("--duration %q is not a duration above zero, such as 10s", c.Duration)
+		return badUsage("--duration %q must be a positive duration, such as 10s", c.Duration)
 	}
 	if c.Readers < 1 {
 		return badUsage("--readers must be 1 or more")

@@ -83,7 +83,7 @@ func Run(ctx context.Context, p Process) int {
 		ctx:     ctx,
 		globals: &g.Globals,
 		model:   parser.Model,
-		out:     &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON},
+		out:     &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON, Terse: interactive(p.Stdout) && p.Name != referenceName},
 	}
 	defer inv.close()
 	if err := inv.start(kctx); err != nil {
@@ -150,7 +150,7 @@ func usage(stderr io.Writer, node *kong.Node, err error) int {
 		}
 		_, _ = fmt.Fprintln(stderr, " [flags]")
 	}
-	_, _ = fmt.Fprintf(stderr, "Run \"%s --help\" for the arguments and flags.\n", pathOf(node))
+	_, _ = fmt.Fprintf(stderr, "Run \"%s --help\" for usage.\n", pathOf(node))
 	return exitUsage
 }
 
@@ -159,7 +159,7 @@ func aboutNumbers(err error) error {
 	const about = "unknown flag -"
 	if text := err.Error(); len(text) > len(about) && strings.HasPrefix(text, about) && '0' <= text[len(about)] && text[len(about)] <= '9' {
 		value, _, _ := strings.Cut(text[len(about)-1:], ",")
-		return badUsage("%s looks like a flag: put \"--\" before arguments that begin with a minus", value)
+		return badUsage("%s looks like a flag: put \"--\" before arguments that start with a dash", value)
 	}
 	return err
 }

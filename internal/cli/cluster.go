@@ -9,10 +9,10 @@ import (
 
 // clusterCmd groups the commands about the cluster.
 type clusterCmd struct {
-	Metadata clusterMetadataCmd `cmd:"" name:"metadata" aliases:"m" help:"List the nodes as clients see them."`
-	Status   clusterStatusCmd   `cmd:"" name:"status" aliases:"s" help:"Show nodes, and the primary and lag of every partition."`
-	Wait     clusterWaitCmd     `cmd:"" name:"wait" help:"Wait until all nodes are ready, so that one of them can be restarted."`
-	Transfer clusterTransferCmd `cmd:"" name:"transfer" help:"Hand the lead of the metadata, or a partition's primary, to another node for now."`
+	Metadata clusterMetadataCmd `cmd:"" name:"metadata" aliases:"m" help:"List the nodes advertised to clients."`
+	Status   clusterStatusCmd   `cmd:"" name:"status" aliases:"s" help:"Show node health, and the primary (leader) and replica lag of every partition."`
+	Wait     clusterWaitCmd     `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
+	Transfer clusterTransferCmd `cmd:"" name:"transfer" help:"Temporarily transfer leadership of the metadata or of a partition to another node."`
 }
 
 type clusterMetadataCmd struct {

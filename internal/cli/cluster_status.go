@@ -15,7 +15,7 @@ import (
 )
 
 type clusterStatusCmd struct {
-	Watch bool `name:"watch" short:"w" help:"Show it again every second, until Ctrl-C."`
+	Watch bool `name:"watch" short:"w" help:"Refresh every second until Ctrl-C."`
 }
 
 type nodeStateView struct {
@@ -89,7 +89,7 @@ func (c *clusterStatusCmd) Run(inv *invocation) error {
 			}
 			return failed(err, "get the cluster's status")
 		default: // the next look may find another node
-			_, _ = fmt.Fprintf(inv.Stderr, "No status at the moment: %s\n", output.Escape(err.Error()))
+			_, _ = fmt.Fprintf(inv.Stderr, "Status unavailable: %s\n", output.Escape(err.Error()))
 		}
 		if !c.Watch || inv.out.Err() != nil {
 			return nil
@@ -257,10 +257,10 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 	}
 	p.Sheet(output.Sheet{Header: []string{"Node", "Role", "Reachable", "Replicas", "Starts", "Primaries"}, Rows: nodes, None: "No nodes."})
 	if !leader {
-		p.Line("The metadata has no leader at the moment: streams, topics and sessions cannot be made.")
+		p.Line("The metadata has no leader: logins and changes to streams and topics are unavailable.")
 	}
 	if v.Groups == nil {
-		p.Line("This server has no extension that tells the state of partitions.")
+		p.Line("This server does not report partition status.")
 		return
 	}
 	p.Sheet(output.Sheet{
@@ -279,9 +279,9 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 }
 
 // statusLegend explains the columns that do not explain themselves.
-const statusLegend = `Replicas: ready, or how many the node has that are not, and why.
-Preferred: the node that is the primary again when it can. Term: how often one was elected.
-Followers behind: writes that each has yet to store; all messages of one send are one write.`
+const statusLegend = `Replicas: ready, or the number of replicas on the node that are not ready, and why.
+Preferred: the node that becomes the primary whenever it can. Term: the election term.
+Followers behind: replica lag in writes; one send is one write.`
 
 func groupRows(v *clusterStatusView) [][]string {
 	text := func(s *string, otherwise string) string {

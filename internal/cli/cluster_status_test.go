@@ -73,8 +73,8 @@ func TestStatusOutput(t *testing.T) {
 | a    | follower | yes       | -        | -      | -         |
 | b    | follower | no        | -        | -      | -         |
 +------+----------+-----------+----------+--------+-----------+
-The metadata has no leader at the moment: streams, topics and sessions cannot be made.
-This server has no extension that tells the state of partitions.
+The metadata has no leader: logins and changes to streams and topics are unavailable.
+This server does not report partition status.
 `},
 		"a released server, for programs": {rosterStatus(&wire.Roster{Nodes: []wire.Node{{Name: "a", Role: wire.RoleLeader}}}), true,
 			`{"nodes":[{"name":"a","role":"leader","reachable":true,"start_counter":null,"condition":null}],"groups":null}` + "\n"},
@@ -105,10 +105,10 @@ func TestTransferErrors(t *testing.T) {
 		target string
 		want   string
 	}{
-		"released server": {wire.ErrInvalidCommand, "n", "could not move it: this server has no such extension ("},
+		"released server": {wire.ErrInvalidCommand, "n", "could not move it: the server does not support leadership transfer ("},
 		"did not take": {fmt.Errorf("asked: %w", wire.ErrTransientNotAccepted), "n",
-			"could not move it: n did not take over, it is down or behind"},
-		"nobody took": {wire.ErrTransientNotAccepted, "", "could not move it: no other node took over, all are down or behind"},
+			"could not move it: n did not take over, it is down or lagging"},
+		"nobody took": {wire.ErrTransientNotAccepted, "", "could not move it: no other node took over, all are down or lagging"},
 		"no right":    {wire.ErrUnauthorized, "", "could not move it: "},
 	} {
 		t.Run(name, func(t *testing.T) {

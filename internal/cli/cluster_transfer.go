@@ -29,30 +29,31 @@ type movedView struct {
 }
 
 type clusterTransferCmd struct {
-	Metadata  bool    `name:"metadata" help:"Hand over the lead of the metadata instead of a partition."`
-	To        string  `name:"to" placeholder:"NODE" help:"Name of the node that is to lead. Default: the follower that has most of the log."`
-	Stream    string  `arg:"" optional:"" name:"stream" help:"Id or name of the stream."`
-	Topic     string  `arg:"" optional:"" name:"topic" help:"Id or name of the topic."`
-	Partition *uint32 `arg:"" optional:"" name:"partition" help:"Id of the partition."`
+	Metadata  bool    `name:"metadata" help:"Transfer metadata leadership instead of a partition's."`
+	To        string  `name:"to" placeholder:"NODE" help:"Name of the target node. Default: the most up-to-date follower."`
+	Stream    string  `arg:"" optional:"" name:"stream" help:"Stream ID or name."`
+	Topic     string  `arg:"" optional:"" name:"topic" help:"Topic ID or name."`
+	Partition *uint32 `arg:"" optional:"" name:"partition" help:"Partition ID."`
 }
 
 // Run hands over and leaves the preference as it is: the balancer may bring a primary back later.
 func (c *clusterTransferCmd) Run(inv *invocation) error {
 	if c.Metadata {
 		if c.Stream != "" {
-			return badUsage("--metadata and a partition exclude each other")
+			return badUsage("--metadata and a partition are mutually exclusive")
 		}
 		inv.out.Executing("transfer the lead of the metadata%s", toNode(c.To))
-		reply, err := inv.transfer(wire.TransferLeader{Kind: wire.TransferMetadata, Target: c.To}, "the lead of the metadata")
+		reply, err := inv.transfer(wire.TransferLeader{Kind: wire.TransferMetadata, Target: c.To}, "metadata leadership")
 		if err != nil {
 			return err
 		}
-		inv.out.Done(movedView{Moved: true, Kind: "metadata", Node: reply.Node, Term: reply.Term},
+		inv.out.Result(movedView{Moved: true, Kind: "metadata", Node: reply.Node, Term: reply.Term},
+			fmt.Sprintf("Transferred metadata leadership to %s (term %d)", reply.Node, reply.Term),
 			"%s leads the metadata now (term %d)", reply.Node, reply.Term)
 		return nil
 	}
 	if c.Partition == nil {
-		return badUsage("give a stream, a topic and a partition, or --metadata")
+		return badUsage("specify a stream, a topic and a partition, or --metadata")
 	}
 	var args topicArgs
 	if err := errors.Join(args.Stream.parse(c.Stream), args.Topic.parse(c.Topic)); err != nil {
@@ -70,8 +71,8 @@ func (c *clusterTransferCmd) Run(inv *invocation) error {
 
 type movePrimaryCmd struct {
 	topicArgs `embed:""`
-	Partition uint32 `arg:"" name:"partition" help:"Id of the partition."`
-	Node      string `arg:"" optional:"" name:"node" help:"Name of the node. Default: the follower that has most of the log."`
+	Partition uint32 `arg:"" name:"partition" help:"Partition ID."`
+	Node      string `arg:"" optional:"" name:"node" help:"Name of the target node. Default: the most up-to-date follower."`
 }
 
 // Run moves the primary and makes the node the partition's preferred one.
@@ -97,10 +98,12 @@ func (inv *invocation) movePartition(t topicArgs, partition uint32, node string,
 		Node: reply.Node, Term: reply.Term, Preferred: keep,
 	}
 	text := fmt.Sprintf("%s is at %s now (term %d)", what, reply.Node, reply.Term)
+	short := fmt.Sprintf("Moved the primary of %s, partition %d, to %s (term %d)", t.path(), partition, reply.Node, reply.Term)
 	if keep {
 		text += " and belongs there"
+		short += ", which is now its preferred node"
 	}
-	inv.out.Done(doc, "%s", strings.ToUpper(text[:1])+text[1:])
+	inv.out.Result(doc, short, "%s", strings.ToUpper(text[:1])+text[1:])
 	return nil
 }
 
@@ -135,13 +138,13 @@ func (inv *invocation) transfer(req wire.TransferLeader, what string) (*wire.Tra
 func notMoved(err error, what, target string) error {
 	switch {
 	case noExtension(err):
-		err = fmt.Errorf("this server has no such extension (%w)", err)
+		err = fmt.Errorf("the server does not support leadership transfer (%w)", err)
 	case errors.Is(err, wire.ErrTransientNotAccepted):
 		taker := "no other node took over, all are"
 		if target != "" {
 			taker = target + " did not take over, it is"
 		}
-		err = fmt.Errorf("%s down or behind (%w)", taker, err)
+		err = fmt.Errorf("%s down or lagging (%w)", taker, err)
 	}
 	return failed(err, "move %s", what)
 }
@@ -157,12 +160,12 @@ func canLead(ctx context.Context, conn *client.Client, name string) error {
 		names = append(names, n.Name)
 	}
 	if !slices.Contains(names, name) {
-		return fmt.Errorf("there is no node %q: the cluster has %s", name, strings.Join(names, ", "))
+		return fmt.Errorf("node %q not found: the cluster has %s", name, strings.Join(names, ", "))
 	}
 	if status, err := conn.ClusterStatus(ctx, false); err == nil {
 		for _, n := range status.Nodes {
 			if n.Name == name && !n.Reachable {
-				return fmt.Errorf("%s cannot be reached at the moment, so it cannot lead", name)
+				return fmt.Errorf("%s is unreachable and cannot become the leader", name)
 			}
 		}
 	}

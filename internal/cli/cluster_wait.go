@@ -59,7 +59,7 @@ func checkNodesReady(nodes []nodeStateView) error {
 		case !n.Reachable:
 			problems = append(problems, n.Name+" is unreachable")
 		case n.Condition == nil:
-			problems = append(problems, n.Name+" did not report its condition")
+			problems = append(problems, n.Name+" did not report its status")
 		case *n.Condition != wire.NodeReady:
 			problems = append(problems, n.Name+": "+*n.Condition)
 		}

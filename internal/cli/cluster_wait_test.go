@@ -14,7 +14,7 @@ func TestCheckNodesReady(t *testing.T) {
 		{Name: "a", Reachable: true, Condition: new(wire.NodeReady)}, {Name: "b"}, {Name: "c", Reachable: true},
 		{Name: "d", Reachable: true, Condition: new("2 lagging")},
 	})
-	if want := "b is unreachable; c did not report its condition; d: 2 lagging"; err == nil || err.Error() != want {
+	if want := "b is unreachable; c did not report its status; d: 2 lagging"; err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }

@@ -41,7 +41,7 @@ func (shellsFlag) BeforeReset(ctx *kong.Context, trace *kong.Path, p *Process) e
 	shell := fmt.Sprint(ctx.FlagValue(trace.Flag))
 	script := p.completionScript(shell)
 	if script == "" {
-		return fmt.Errorf("there is no completion script for %q: choose bash, elvish, fish, powershell or zsh", shell)
+		return fmt.Errorf("unsupported shell %q: choose bash, elvish, fish, powershell or zsh", shell)
 	}
 	if _, err := io.WriteString(p.Stdout, script); err != nil {
 		return err

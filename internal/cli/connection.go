@@ -78,7 +78,7 @@ func (g given) check() error {
 	if other == "token" {
 		who = "TOKEN"
 	}
-	return badUsage("--%s is given beside --connect: put it into the connection string, iggy://%s@host:port?tls=true", other, who)
+	return badUsage("--%s cannot be combined with --connect: put it in the connection string, iggy://%s@host:port?tls=true", other, who)
 }
 
 // baseResolver gives the parser the base: what WHIPPET_CONNECT or else the active context says about options that are not
@@ -109,7 +109,7 @@ func (r *baseResolver) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag)
 	if !r.loaded {
 		r.loaded = true
 		if r.values, r.err = r.load(); r.err != nil && decided {
-			_, _ = fmt.Fprintf(r.stderr, "Note: no context is used: %v\n", r.err)
+			_, _ = fmt.Fprintf(r.stderr, "Note: ignoring the active context: %v\n", r.err)
 			r.err = nil
 		}
 	}
@@ -202,7 +202,7 @@ func (inv *invocation) optionsWith(credentials func(*client.Options) error) (cli
 	g := inv.globals
 	timeout, err := units.ParseDuration(g.Timeout)
 	if err != nil || timeout == 0 || timeout > math.MaxInt64/1000 {
-		return client.Options{}, badUsage("--timeout %q is not a duration above zero, such as 30s", g.Timeout)
+		return client.Options{}, badUsage("--timeout %q must be a positive duration, such as 30s", g.Timeout)
 	}
 	// A wrong key is an error of every command, not only of those that use it: contexts keep keys.
 	key, err := encryptionKey(g.EncryptionKey)
@@ -244,7 +244,7 @@ func (inv *invocation) place() (o client.Options, err error) {
 	for _, t := range []client.Transport{client.TCP, client.QUIC, client.WebSocket, client.HTTP} {
 		if other := g.waysOf(t).address; !told && t != o.Transport && inv.given[other.flag] {
 			// To go on with the string's address might change what is on another server than was meant.
-			return o, badUsage("--%s is given, but the connection string is of another transport: add --transport", other.flag)
+			return o, badUsage("--%s does not match the transport of the connection string: add --transport", other.flag)
 		}
 	}
 	secure := false
@@ -278,7 +278,7 @@ func (inv *invocation) place() (o client.Options, err error) {
 	if o.Reconnect.Interval == 0 || inv.given[w.interval.flag] {
 		interval, err := units.ParseDuration(w.interval.value)
 		if err != nil || interval == 0 {
-			return o, badUsage("--%s %q is not a duration above zero, such as 1s", w.interval.flag, w.interval.value)
+			return o, badUsage("--%s %q must be a positive duration, such as 1s", w.interval.flag, w.interval.value)
 		}
 		o.Reconnect.Interval = time.Duration(interval) * time.Microsecond
 	}
@@ -347,7 +347,7 @@ func parseConnect(connect string) (client.Options, error) {
 	}
 	o, err := client.ParseConnectionString(connect)
 	if err != nil {
-		return o, badUsage("%v: write iggy://user:password@host:port", err)
+		return o, badUsage("%v; expected iggy://user:password@host:port", err)
 	}
 	return o, nil
 }
@@ -359,7 +359,7 @@ func retries(o option) (int, error) {
 	case o.value == "unlimited":
 		return math.MaxInt, nil
 	case err != nil:
-		return 0, badUsage("--%s %q is neither a number nor unlimited", o.flag, o.value)
+		return 0, badUsage("--%s %q must be a number or unlimited", o.flag, o.value)
 	case n == 0:
 		return -1, nil
 	}
@@ -380,13 +380,13 @@ func (inv *invocation) credentials(o *client.Options) error {
 		}
 	}
 	if kinds > 1 {
-		return badUsage("--username, --token and --token-name exclude each other")
+		return badUsage("--username, --token and --token-name are mutually exclusive")
 	}
 	if g.Password != "" && g.Username == "" {
 		if _, err := strconv.ParseUint(g.Password, 10, 32); err == nil && inv.Name != referenceName && takesPartition(inv.command) {
-			return badUsage("-p is short for --password, which needs --username; the partition is an argument here")
+			return badUsage("-p is short for --password, which requires --username; this command takes the partition as an argument")
 		}
-		return badUsage("--password needs --username")
+		return badUsage("--password requires --username")
 	}
 	switch {
 	case g.TokenName != "":
@@ -396,7 +396,7 @@ func (inv *invocation) credentials(o *client.Options) error {
 			o.Token, err = store.Get(tokenService(address), g.TokenName)
 		}
 		if errors.Is(err, secrets.ErrMissing) {
-			return fmt.Errorf("no token named %q is kept for %s: make one with \"whippet pat create --store-token %s\"",
+			return fmt.Errorf("no token named %q is stored for %s: create one with \"whippet pat create --store-token %s\"",
 				g.TokenName, address, localnode.Quote(g.TokenName))
 		}
 		return err

@@ -134,7 +134,7 @@ func TestConnectionRefusals(t *testing.T) {
 		if ue := (*usageError)(nil); !errors.As(err, &ue) {
 			t.Errorf("%q: %v", line, err)
 		}
-		if strings.HasPrefix(line, full) && !strings.Contains(err.Error(), "into the connection string") {
+		if strings.HasPrefix(line, full) && !strings.Contains(err.Error(), "put it in the connection string") {
 			t.Errorf("%q: %v", line, err)
 		}
 	}

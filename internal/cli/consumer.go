@@ -16,9 +16,10 @@ import (
 
 // consumerCmd groups the commands about how far consumers are, single ones and groups alike.
 type consumerCmd struct {
-	List  consumerListCmd  `cmd:"" name:"list" aliases:"l" help:"List the consumers and groups of a topic, and how far behind they are."`
-	Get   consumerGetCmd   `cmd:"" name:"get" aliases:"g" help:"Show who reads which partition, and how far behind."`
-	Reset consumerResetCmd `cmd:"" name:"reset" aliases:"r" help:"Have a consumer, or a group that nobody reads for, go on somewhere else."`
+	List  consumerListCmd  `cmd:"" name:"list" aliases:"l" help:"List the consumers and groups of a topic with their lag."`
+	Get   consumerGetCmd   `cmd:"" name:"get" aliases:"g" help:"Show the assignment and lag of a consumer or group per partition."`
+	Lag   consumerLagCmd   `cmd:"" name:"lag" help:"Show the lag of all groups and consumers, largest first."`
+	Reset consumerResetCmd `cmd:"" name:"reset" aliases:"r" help:"Reset the offsets of a consumer, or of a group without active members."`
 }
 
 // reader is a consumer or a group, and how far it is in the partitions.
@@ -105,8 +106,8 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 // readerArgs name a consumer or a group that there is.
 type readerArgs struct {
 	topicArgs `embed:""`
-	Consumer  ident  `arg:"" name:"consumer" help:"Id or name of the consumer or group."`
-	Kind      string `name:"kind" short:"k" enum:"any,consumer,c,consumer-group,cg" default:"any" help:"consumer (c) or consumer-group (cg), where a topic has both of that name."`
+	Consumer  ident  `arg:"" name:"consumer" help:"ID or name of the consumer or group."`
+	Kind      string `name:"kind" short:"k" enum:"any,consumer,c,consumer-group,cg" default:"any" help:"consumer (c) or consumer-group (cg); required only if both have this name."`
 }
 
 var consumerKinds = map[string]wire.ConsumerKind{
@@ -127,7 +128,7 @@ func (r *reader) is(id wire.Identifier) bool {
 func (a *readerArgs) find(ctx context.Context, conn *client.Client) (*reader, error) {
 	all, err := readers(ctx, conn, a.topicArgs)
 	if err != nil {
-		return nil, failed(err, "look for consumer %s of %s", a.Consumer, a.topicArgs)
+		return nil, failed(err, "look up consumer %s of %s", a.Consumer, a.topicArgs)
 	}
 	all = slices.DeleteFunc(all, func(r reader) bool {
 		kind := consumerKinds[a.Kind]
@@ -139,7 +140,7 @@ func (a *readerArgs) find(ctx context.Context, conn *client.Client) (*reader, er
 	case 1:
 		return &all[0], nil
 	}
-	return nil, badUsage("%s has both a group and a consumer %s: say which with --kind", a.topicArgs, a.Consumer)
+	return nil, badUsage("%s has both a group and a consumer %s: choose one with --kind", a.topicArgs, a.Consumer)
 }
 
 type consumerGetCmd struct {
@@ -158,7 +159,7 @@ func (c *consumerGetCmd) Run(inv *invocation) error {
 		return err
 	}
 	if r == nil {
-		inv.out.NotFound("Consumer with ID: %s was not found", c.Consumer)
+		inv.out.NotFound("Consumer "+c.Consumer.String(), "Consumer with ID: %s was not found", c.Consumer)
 		return nil
 	}
 	owners := map[uint32]uint32{}
@@ -200,11 +201,11 @@ func (c *consumerGetCmd) Run(inv *invocation) error {
 
 type consumerResetCmd struct {
 	readerArgs `embed:""`
-	First      bool    `name:"first" short:"f" xor:"to" required:"" help:"Go on with the first message that there is."`
-	Last       bool    `name:"last" short:"l" xor:"to" required:"" help:"Go on behind the last message: with what comes from now on."`
-	Offset     *uint64 `name:"offset" short:"o" xor:"to" required:"" placeholder:"N" help:"Go on with this offset."`
-	Time       *moment `name:"time" xor:"to" required:"" placeholder:"TIME" help:"Go on with what was appended since then: \"2026-01-31 08:00\", or 2h for two hours ago."`
-	Partition  *uint32 `name:"partition" placeholder:"ID" help:"In this partition only."`
+	First      bool    `name:"first" short:"f" xor:"to" required:"" help:"Reset to the earliest message."`
+	Last       bool    `name:"last" short:"l" xor:"to" required:"" help:"Reset to the end, so that only new messages are read."`
+	Offset     *uint64 `name:"offset" short:"o" xor:"to" required:"" placeholder:"N" help:"Reset so that the message at offset N is read next."`
+	Time       *moment `name:"time" xor:"to" required:"" placeholder:"TIME" help:"Reset to the first message at or after TIME: \"2026-01-31 08:00\", or 2h for two hours ago."`
+	Partition  *uint32 `name:"partition" placeholder:"ID" help:"Reset only this partition."`
 }
 
 // Run stores the offsets.
@@ -256,7 +257,9 @@ func (c *consumerResetCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	inv.out.Done(v, "Consumer with ID: %s for topic with ID: %s and stream with ID: %s reset in %s", c.Consumer, c.Topic, c.Stream,
+	inv.out.Result(v,
+		fmt.Sprintf("Reset %s %s on %s (%s)", kindText(r.Kind), c.Consumer, c.path(), plural(uint64(len(v.Partitions)), "partition")),
+		"Consumer with ID: %s for topic with ID: %s and stream with ID: %s reset in %s", c.Consumer, c.Topic, c.Stream,
 		plural(uint64(len(v.Partitions)), "partition"))
 	return nil
 }
@@ -274,7 +277,7 @@ func (c *consumerResetCmd) next(ctx context.Context, conn *client.Client, partit
 	case err != nil || c.Last:
 		return end, err
 	case *c.Offset > end:
-		return 0, fmt.Errorf("offset %d: the next message gets %d: %w", *c.Offset, end, wire.ErrInvalidOffset)
+		return 0, fmt.Errorf("offset %d is past the end offset %d: %w", *c.Offset, end, wire.ErrInvalidOffset)
 	}
 	return *c.Offset, nil
 }
@@ -320,6 +323,6 @@ func only(ctx context.Context, conn *client.Client, t topicArgs, group ident, me
 	for _, m := range g.Members {
 		names = append(names, fmt.Sprintf("member %d with partitions %v", m.ID, m.Partitions))
 	}
-	return fmt.Errorf("consumer group %s of %s is being read, by %s: stop them first (\"whippet client list\" shows who is in a group)",
+	return fmt.Errorf("consumer group %s of %s has active members (%s): stop them first; \"whippet client list\" shows their connections",
 		group, t, strings.Join(names, ", "))
 }

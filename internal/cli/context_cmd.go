@@ -14,16 +14,16 @@ import (
 
 // contextCmd keeps connection options under names.
 type contextCmd struct {
-	List   contextListCmd   `cmd:"" name:"list" aliases:"l" help:"List the contexts; the active one has a star."`
-	Use    contextUseCmd    `cmd:"" name:"use" aliases:"u" help:"Make a context the active one."`
-	Create contextCreateCmd `cmd:"" name:"create" aliases:"c" help:"Keep the connection options given with this command under a name."`
-	Show   contextShowCmd   `cmd:"" name:"show" aliases:"s" help:"Show what a context sets."`
+	List   contextListCmd   `cmd:"" name:"list" aliases:"l" help:"List contexts; * marks the active one."`
+	Use    contextUseCmd    `cmd:"" name:"use" aliases:"u" help:"Switch to a context."`
+	Create contextCreateCmd `cmd:"" name:"create" aliases:"c" help:"Save this command's connection options as a named context."`
+	Show   contextShowCmd   `cmd:"" name:"show" aliases:"s" help:"Show the options of a context."`
 	Delete contextDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a context."`
 }
 
 // listMode is the flag of every list.
 type listMode struct {
-	Mode string `name:"list-mode" short:"l" enum:"table,list" default:"table" help:"table, or list: one record a line, fields separated by |."`
+	Mode string `name:"list-mode" short:"l" enum:"table,list" default:"table" help:"Output format: table, or list (one record per line, fields separated by |)."`
 }
 
 func (l listMode) list() bool { return l.Mode == "list" }
@@ -76,7 +76,7 @@ func starred(name, active string) string {
 }
 
 type contextUseCmd struct {
-	Name string `arg:"" name:"name" help:"Name of the context."`
+	Name string `arg:"" name:"name" help:"Context name."`
 }
 
 // Run makes the context active.
@@ -91,26 +91,26 @@ func (c *contextUseCmd) Run(inv *invocation) error {
 	}
 	inv.out.Done(contextView{Name: c.Name, Active: true}, "Active context set to %s", c.Name)
 	if inv.Getenv(connectVariable) != "" {
-		_, _ = fmt.Fprintf(inv.Stderr, "Note: %s is set and wins over the context: unset it to connect as the context says.\n", connectVariable)
+		_, _ = fmt.Fprintf(inv.Stderr, "Note: %s is set and overrides the context; unset it to use the context.\n", connectVariable)
 	}
 	return nil
 }
 
 func missingContext(err error) error {
 	if errors.Is(err, contexts.ErrMissing) {
-		return fmt.Errorf("%w; \"whippet context list\" shows those that do", err)
+		return fmt.Errorf("%w; run \"whippet context list\" to see all contexts", err)
 	}
 	return err
 }
 
 type contextCreateCmd struct {
-	Name string `arg:"" name:"name" help:"Name of the context: letters, digits, - and _."`
+	Name string `arg:"" name:"name" help:"Context name: letters, digits, - and _."`
 }
 
 // Help says which options are kept.
 func (c *contextCreateCmd) Help() string {
-	return "Every connection option on the command line (--connect, --username, --tcp-server-address, ...) is kept; " +
-		"those left out keep their defaults."
+	return "Saves every connection option on the command line (--connect, --username, --tcp-server-address, ...). The others keep their " +
+		"defaults."
 }
 
 // Run keeps the options that were given.
@@ -134,12 +134,14 @@ func (c *contextCreateCmd) Run(inv *invocation, kctx *kong.Context) error {
 	if err := store.Create(c.Name, o); err != nil {
 		return err
 	}
-	inv.out.Done(contextView{Name: c.Name}, "Context %s created", c.Name)
+	inv.out.Result(contextView{Name: c.Name},
+		"Created context "+c.Name,
+		"Context %s created", c.Name)
 	return nil
 }
 
 type contextShowCmd struct {
-	Name string `arg:"" name:"name" help:"Name of the context."`
+	Name string `arg:"" name:"name" help:"Context name."`
 }
 
 // Run shows the context, secrets hidden.
@@ -196,7 +198,8 @@ func hideSecret(connect string) string {
 }
 
 type contextDeleteCmd struct {
-	Name string `arg:"" name:"name" help:"Name of the context."`
+	Name        string `arg:"" name:"name" help:"Context name."`
+	confirmFlag `embed:""`
 }
 
 // Run deletes the context.
@@ -206,9 +209,14 @@ func (c *contextDeleteCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.out.Executing("delete context %s", c.Name)
+	if err := c.confirm(inv, "Delete context %s?", c.Name); err != nil {
+		return err
+	}
 	if err := store.Delete(c.Name); err != nil {
 		return missingContext(err)
 	}
-	inv.out.Done(map[string]any{"deleted": true, "name": c.Name}, "Context %s deleted", c.Name)
+	inv.out.Result(map[string]any{"deleted": true, "name": c.Name},
+		"Deleted context "+c.Name,
+		"Context %s deleted", c.Name)
 	return nil
 }

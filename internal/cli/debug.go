@@ -18,7 +18,7 @@ type debugCmd struct {
 }
 
 type debugDumpCmd struct {
-	Dir string `arg:"" name:"directory" type:"path" help:"Directory of the log, such as DATA/streams/0/topics/0/partitions/0-7."`
+	Dir string `arg:"" name:"directory" type:"path" help:"Log directory, such as DATA/streams/0/topics/0/partitions/0-7."`
 }
 
 // Run prints the log; it only reads, and may run beside the server. Damage is an error, after all is printed.
@@ -29,7 +29,7 @@ func (c *debugDumpCmd) Run(inv *invocation) error {
 		return fmt.Errorf("dump the log: %s is not a directory", c.Dir)
 	}
 	if _, err := os.Stat(filepath.Join(c.Dir, nodedir.MetaName)); err == nil {
-		return fmt.Errorf("%s is the data directory of a node: name one of its logs, %s or such as %s", c.Dir,
+		return fmt.Errorf("%s is a node's data directory: specify one of its logs, such as %s or %s", c.Dir,
 			filepath.Join(c.Dir, "metadata"), filepath.Join(c.Dir, "streams/0/topics/0/partitions/0-7"))
 	}
 	// A log can be long: it is written as it is read, with --json a document a line.
@@ -48,10 +48,10 @@ func (c *debugDumpCmd) Run(inv *invocation) error {
 		return fmt.Errorf("dump %s: %w", c.Dir, err)
 	}
 	if damaged > 0 {
-		return fmt.Errorf("%s is damaged in %s", c.Dir, plural(damaged, "place"))
+		return fmt.Errorf("%s is corrupt in %s", c.Dir, plural(damaged, "place"))
 	}
 	if items == 0 {
-		return fmt.Errorf("%s has no segments: it is not the directory of a log", c.Dir)
+		return fmt.Errorf("%s is not a log directory: it has no segments", c.Dir)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ func encryptionKey(text string) ([]byte, error) {
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(key) != 32 {
-		return nil, fmt.Errorf("invalid encryption key: it must be the base64 of 32 bytes (\"openssl rand -base64 32\" makes one): %w",
+		return nil, fmt.Errorf("invalid encryption key: expected 32 bytes in base64 (generate one with \"openssl rand -base64 32\"): %w",
 			wire.ErrInvalidEncryptionKey)
 	}
 	return key, nil

@@ -17,37 +17,37 @@ import (
 type grammar struct {
 	Globals
 
-	Up      upCmd      `cmd:"" name:"up" group:"node" help:"Start a working server on embedded storage and say how to use it."`
-	Server  serverCmd  `cmd:"" name:"server" group:"node" help:"Run a node from a configuration file, variables and flags."`
+	Up      upCmd      `cmd:"" name:"up" group:"node" help:"Start a local development server or cluster."`
+	Server  serverCmd  `cmd:"" name:"server" group:"node" help:"Run a node, configured by a file, environment variables and flags."`
 	Bench   benchCmd   `cmd:"" name:"bench" group:"node" help:"Measure throughput and latency."`
-	Debug   debugCmd   `cmd:"" name:"debug" group:"node" help:"Look into the files of a node."`
+	Debug   debugCmd   `cmd:"" name:"debug" group:"node" help:"Inspect a node's data files."`
 	Version versionCmd `cmd:"" name:"version" group:"node" help:"Print the version."`
 
-	Stream         streamCmd         `cmd:"" name:"stream" aliases:"s" group:"data" help:"Create, list, change and delete streams."`
-	Topic          topicCmd          `cmd:"" name:"topic" aliases:"t" group:"data" help:"Create, list, change and delete topics."`
-	Partition      partitionCmd      `cmd:"" name:"partition" aliases:"p" group:"data" help:"Add partitions to a topic, or remove some."`
+	Stream         streamCmd         `cmd:"" name:"stream" aliases:"s" group:"data" help:"Create, list, update and delete streams."`
+	Topic          topicCmd          `cmd:"" name:"topic" aliases:"t" group:"data" help:"Create, list, update and delete topics."`
+	Partition      partitionCmd      `cmd:"" name:"partition" aliases:"p" group:"data" help:"Add and delete partitions, and move their primaries."`
 	Segment        segmentCmd        `cmd:"" name:"segment" aliases:"seg" group:"data" help:"Delete the oldest segments of a partition."`
-	Message        messageCmd        `cmd:"" name:"message" aliases:"m" group:"data" help:"Send and poll messages."`
-	Consumer       consumerCmd       `cmd:"" name:"consumer" group:"data" help:"Show who reads a topic and how far behind, and have them go on somewhere else."`
-	ConsumerOffset consumerOffsetCmd `cmd:"" name:"consumer-offset" aliases:"o,offset" group:"data" help:"Read and set what consumers have processed."`
+	Message        messageCmd        `cmd:"" name:"message" aliases:"m" group:"data" help:"Send, poll and replay messages."`
+	Consumer       consumerCmd       `cmd:"" name:"consumer" group:"data" help:"Show consumer lag and reset offsets."`
+	ConsumerOffset consumerOffsetCmd `cmd:"" name:"consumer-offset" aliases:"o,offset" group:"data" help:"Get, set and delete committed offsets."`
 	ConsumerGroup  consumerGroupCmd  `cmd:"" name:"consumer-group" aliases:"g" group:"data" help:"Create, list and delete consumer groups."`
 
-	Ping     pingCmd     `cmd:"" name:"ping" group:"system" help:"Measure the time to the server and back."`
-	Me       meCmd       `cmd:"" name:"me" group:"system" help:"Show this connection as the server sees it."`
-	Stats    statsCmd    `cmd:"" name:"stats" group:"system" help:"Show the server's statistics."`
-	Client   clientCmd   `cmd:"" name:"client" aliases:"c" group:"system" help:"Show the server's connections."`
-	Top      topCmd      `cmd:"" name:"top" group:"system" help:"Show what moves: nodes, topics, throughput and lag, every second."`
-	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show the nodes of the cluster."`
-	Snapshot snapshotCmd `cmd:"" name:"snapshot" group:"system" help:"Fetch an archive of the server's diagnostic files."`
-	Backup   backupCmd   `cmd:"" name:"backup" group:"system" help:"Back up all that is in the cluster, and restore it."`
-	Options  optionsCmd  `cmd:"" name:"options" group:"system" help:"List the options that topics, streams and users take."`
+	Ping     pingCmd     `cmd:"" name:"ping" group:"system" help:"Measure the round-trip time to the server."`
+	Me       meCmd       `cmd:"" name:"me" group:"system" help:"Show the current connection and user."`
+	Stats    statsCmd    `cmd:"" name:"stats" group:"system" help:"Show server statistics."`
+	Client   clientCmd   `cmd:"" name:"client" aliases:"c" group:"system" help:"List client connections."`
+	Top      topCmd      `cmd:"" name:"top" group:"system" help:"Show a live view of nodes, topics, throughput and lag."`
+	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show cluster status and transfer leadership."`
+	Snapshot snapshotCmd `cmd:"" name:"snapshot" group:"system" help:"Download an archive of server diagnostics."`
+	Backup   backupCmd   `cmd:"" name:"backup" group:"system" help:"Back up and restore a cluster."`
+	Options  optionsCmd  `cmd:"" name:"options" group:"system" help:"List the available options of topics, streams and users."`
 
-	User    userCmd    `cmd:"" name:"user" aliases:"u" group:"access" help:"Create, list, change and delete users."`
+	User    userCmd    `cmd:"" name:"user" aliases:"u" group:"access" help:"Create, list, update and delete users."`
 	Pat     patCmd     `cmd:"" name:"pat" group:"access" help:"Create, list and delete personal access tokens."`
-	Login   loginCmd   `cmd:"" name:"login" aliases:"li" group:"access" help:"Sign in once for the next commands."`
-	Logout  logoutCmd  `cmd:"" name:"logout" aliases:"lo" group:"access" help:"End the session that login made."`
-	Session sessionCmd `cmd:"" name:"session" aliases:"sess" group:"access" help:"Tell about the session that login made."`
-	Context contextCmd `cmd:"" name:"context" aliases:"ctx" group:"access" help:"Keep connection options under a name."`
+	Login   loginCmd   `cmd:"" name:"login" aliases:"li" group:"access" help:"Log in and save the session for later commands."`
+	Logout  logoutCmd  `cmd:"" name:"logout" aliases:"lo" group:"access" help:"End the login session."`
+	Session sessionCmd `cmd:"" name:"session" aliases:"sess" group:"access" help:"Show the status of the login session."`
+	Context contextCmd `cmd:"" name:"context" aliases:"ctx" group:"access" help:"Manage named connection settings."`
 
 	Completion completionCmd `cmd:"" name:"completion" group:"node" help:"Print a shell completion script."`
 }
@@ -55,29 +55,29 @@ type grammar struct {
 // Globals are the options of every command; the short forms are added by expandShorts, since the reference uses
 // the same letters again in its commands.
 type Globals struct {
-	Help        helpFlag    `name:"help" short:"h" help:"Show help; --help also lists the options of the connection."`
+	Help        helpFlag    `name:"help" short:"h" help:"Show help; --help also lists the connection options."`
 	ShowVersion versionFlag `name:"version" short:"V" help:"Print the version."`
 
 	JSON     bool       `name:"json" help:"Print one JSON document per result."`
-	Quiet    bool       `name:"quiet" help:"Print no results."`
-	Debug    string     `name:"debug" placeholder:"FILE" help:"Write a trace to FILE, replacing it."`
-	By       string     `name:"by" enum:"auto,id,name" default:"auto" placeholder:"id|name" help:"Read arguments of digits as ids, or as names. Default: whichever exists."`
+	Quiet    bool       `name:"quiet" help:"Do not print results."`
+	Debug    string     `name:"debug" placeholder:"FILE" help:"Write a debug trace to FILE, overwriting it."`
+	By       string     `name:"by" enum:"auto,id,name" default:"auto" placeholder:"id|name" help:"Interpret numeric arguments as IDs or as names. Default: whichever exists."`
 	Generate shellsFlag `name:"generate" placeholder:"SHELL" help:"Print a completion script for bash, elvish, fish, powershell or zsh."`
 
-	Connect   string `name:"connect" group:"connection" placeholder:"URL" help:"Connection string, iggy://user:password@host:port. Without it that of $$WHIPPET_CONNECT counts, else the active context; the options below replace their part of either."`
-	Username  string `name:"username" group:"connection" placeholder:"NAME" help:"Sign in as NAME; the password is asked for when it is not given."`
-	Password  string `name:"password" group:"connection" placeholder:"TEXT" help:"The password of --username."`
-	Token     string `name:"token" group:"connection" placeholder:"TOKEN" help:"Sign in with a personal access token."`
-	TokenName string `name:"token-name" group:"connection" placeholder:"NAME" help:"Sign in with a token that was stored under NAME."`
+	Connect   string `name:"connect" group:"connection" placeholder:"URL" help:"Connection string, iggy://user:password@host:port. Default: $$WHIPPET_CONNECT, then the active context. The options below override parts of those two."`
+	Username  string `name:"username" group:"connection" placeholder:"NAME" help:"Log in as NAME. Prompts for the password unless --password is set."`
+	Password  string `name:"password" group:"connection" placeholder:"TEXT" help:"Password for --username."`
+	Token     string `name:"token" group:"connection" placeholder:"TOKEN" help:"Log in with a personal access token."`
+	TokenName string `name:"token-name" group:"connection" placeholder:"NAME" help:"Log in with the token stored under NAME."`
 
 	Transport            string `name:"transport" group:"connection" enum:"tcp,quic,http,ws" default:"tcp" help:"tcp, quic, ws or http (${default})."`
-	TCPServerAddress     string `name:"tcp-server-address" group:"connection" default:"127.0.0.1:8090" placeholder:"HOST:PORT" help:"Where the server is (${default})."`
-	TCPReconnectRetries  string `name:"tcp-reconnection-max-retries" group:"connection" default:"10" placeholder:"N" help:"How often to dial again, or unlimited (${default})."`
-	TCPReconnectInterval string `name:"tcp-reconnection-interval" group:"connection" default:"1s" placeholder:"TIME" help:"Pause between dials (${default})."`
+	TCPServerAddress     string `name:"tcp-server-address" group:"connection" default:"127.0.0.1:8090" placeholder:"HOST:PORT" help:"Server address (${default})."`
+	TCPReconnectRetries  string `name:"tcp-reconnection-max-retries" group:"connection" default:"10" placeholder:"N" help:"Maximum number of reconnection attempts, or unlimited (${default})."`
+	TCPReconnectInterval string `name:"tcp-reconnection-interval" group:"connection" default:"1s" placeholder:"TIME" help:"Delay between reconnection attempts (${default})."`
 	TCPTLSEnabled        bool   `name:"tcp-tls-enabled" group:"connection" help:"Use TLS."`
-	TCPTLSDomain         string `name:"tcp-tls-domain" group:"connection" default:"localhost" placeholder:"NAME" help:"Name in the server's certificate (${default})."`
-	EncryptionKey        string `name:"encryption-key" group:"connection" placeholder:"BASE64" help:"Encrypt and decrypt payloads with AES-256-GCM under this key."`
-	Timeout              string `name:"timeout" group:"connection" default:"30s" placeholder:"TIME" help:"How long one request may take (${default})."`
+	TCPTLSDomain         string `name:"tcp-tls-domain" group:"connection" default:"localhost" placeholder:"NAME" help:"Expected name in the server's certificate (${default})."`
+	EncryptionKey        string `name:"encryption-key" group:"connection" placeholder:"BASE64" help:"Encrypt and decrypt payloads with this AES-256-GCM key."`
+	Timeout              string `name:"timeout" group:"connection" default:"30s" placeholder:"TIME" help:"Request timeout (${default})."`
 
 	Other otherTransports `embed:""`
 }
@@ -88,11 +88,11 @@ type otherTransports struct {
 	CredentialsUsername string `name:"credentials-username" hidden:""`
 	CredentialsPassword string `name:"credentials-password" hidden:""`
 
-	HTTPAPIURL  string `name:"http-api-url" group:"connection" default:"http://localhost:3000" placeholder:"URL" help:"Where it is with --transport http (${default})."`
+	HTTPAPIURL  string `name:"http-api-url" group:"connection" default:"http://localhost:3000" placeholder:"URL" help:"Server URL for --transport http (${default})."`
 	HTTPRetries string `name:"http-retries" hidden:"" default:"3"`
 
 	QUICClientAddress    string `name:"quic-client-address" hidden:"" default:"127.0.0.1:0"`
-	QUICServerAddress    string `name:"quic-server-address" group:"connection" default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Where it is with --transport quic (${default})."`
+	QUICServerAddress    string `name:"quic-server-address" group:"connection" default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Server address for --transport quic (${default})."`
 	QUICServerName       string `name:"quic-server-name" hidden:"" default:"localhost"`
 	QUICRetries          string `name:"quic-reconnection-max-retries" hidden:"" default:"10"`
 	QUICInterval         string `name:"quic-reconnection-interval" hidden:"" default:"1s"`
@@ -105,7 +105,7 @@ type otherTransports struct {
 	QUICKeepAlive        uint64 `name:"quic-keep-alive-interval" hidden:"" default:"5000"`
 	QUICMaxIdle          uint64 `name:"quic-max-idle-timeout" hidden:"" default:"100000"`
 	QUICValidate         bool   `name:"quic-validate-certificate" hidden:""`
-	WebSocketAddress     string `name:"websocket-server-address" group:"connection" default:"127.0.0.1:8092" placeholder:"HOST:PORT" help:"Where it is with --transport ws (${default})."`
+	WebSocketAddress     string `name:"websocket-server-address" group:"connection" default:"127.0.0.1:8092" placeholder:"HOST:PORT" help:"Server address for --transport ws (${default})."`
 	WebSocketMaxRetries  string `name:"websocket-reconnection-max-retries" hidden:"" default:"10"`
 	WebSocketReconnectIn string `name:"websocket-reconnection-interval" hidden:"" default:"1s"`
 }
@@ -122,7 +122,7 @@ var errShown = errors.New("shown")
 func newParser(g *grammar, p Process) (*kong.Kong, error) {
 	return kong.New(g,
 		kong.Name("whippet"),
-		kong.Description("A partitioned, replicated log server, and the tools to work with it."),
+		kong.Description("A partitioned, replicated log server and its command-line client."),
 		kong.Writers(p.Stdout, p.Stderr),
 		kong.NoDefaultHelp(),
 		kong.Vars{"ratio_rows": strings.Join(new(bench.Ratio).Names(), ", ")},
@@ -130,7 +130,7 @@ func newParser(g *grammar, p Process) (*kong.Kong, error) {
 		kong.ExplicitGroups([]kong.Group{
 			{Key: "node", Title: "Servers and tools:"},
 			{Key: "data", Title: "Streams and messages:"},
-			{Key: "system", Title: "A server's state:"},
+			{Key: "system", Title: "Monitoring and administration:"},
 			{Key: "access", Title: "Users and access:"},
 			{Key: "connection", Title: "Connection:"},
 		}),

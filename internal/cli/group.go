@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -19,8 +20,8 @@ type consumerGroupCmd struct {
 
 type groupCreateCmd struct {
 	topicArgs `embed:""`
-	ID        *uint32 `name:"group-id" short:"g" hidden:"" help:"Ignored: the server assigns ids."`
-	Name      newName `arg:"" name:"name" help:"Name of the group."`
+	ID        *uint32 `name:"group-id" short:"g" hidden:"" help:"Ignored: the server assigns IDs."`
+	Name      newName `arg:"" name:"name" help:"Group name."`
 }
 
 // Run creates the group.
@@ -35,15 +36,17 @@ func (c *groupCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "create consumer group %q for %s", c.Name, c.topicArgs)
 	}
-	inv.out.Done(viewGroupDetails(g),
+	inv.out.Result(viewGroupDetails(g),
+		fmt.Sprintf("Created consumer group %s on %s", c.Name, c.path()),
 		"Consumer group with name: %s and ID auto incremented created for topic with ID: %s and stream with ID: %s",
 		c.Name, c.Topic, c.Stream)
 	return nil
 }
 
 type groupDeleteCmd struct {
-	topicArgs `embed:""`
-	Group     ident `arg:"" name:"group" help:"Id or name of the group."`
+	topicArgs   `embed:""`
+	Group       ident `arg:"" name:"group" help:"Group ID or name."`
+	confirmFlag `embed:""`
 }
 
 // Run deletes the group.
@@ -53,17 +56,21 @@ func (c *groupDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirm(inv, "Delete consumer group %s on %s and its offsets?", c.Group, c.path()); err != nil {
+		return err
+	}
 	if err := conn.DeleteConsumerGroup(inv.ctx, c.Stream.name(), c.Topic.name(), c.Group.name()); err != nil {
 		return failed(err, "delete consumer group %s of %s", c.Group, c.topicArgs)
 	}
-	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Group: c.Group.String()},
+	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Group: c.Group.String()},
+		fmt.Sprintf("Deleted consumer group %s on %s", c.Group, c.path()),
 		"Consumer group with ID: %s deleted for topic with ID: %s and stream with ID: %s", c.Group, c.Topic, c.Stream)
 	return nil
 }
 
 type groupGetCmd struct {
 	topicArgs `embed:""`
-	Group     ident `arg:"" name:"group" help:"Id or name of the group."`
+	Group     ident `arg:"" name:"group" help:"Group ID or name."`
 }
 
 // Run shows the group.
@@ -75,7 +82,7 @@ func (c *groupGetCmd) Run(inv *invocation) error {
 	}
 	g, err := conn.ConsumerGroup(inv.ctx, c.Stream.name(), c.Topic.name(), c.Group.name())
 	if errors.Is(err, client.ErrNotFound) {
-		inv.out.NotFound("Consumer group with ID: %s was not found", c.Group)
+		inv.out.NotFound("Consumer group "+c.Group.String(), "Consumer group with ID: %s was not found", c.Group)
 		return nil
 	}
 	if err != nil {

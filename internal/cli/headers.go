@@ -27,7 +27,7 @@ func parseHeaders(specs []string) (wire.Headers, error) {
 			}
 			for _, h := range out {
 				if string(h.Key.Data) == key {
-					return nil, badUsage("header %q is given twice", key)
+					return nil, badUsage("duplicate header %q", key)
 				}
 			}
 			out = append(out, wire.Header(key, v))
@@ -43,7 +43,8 @@ func parseHeaders(specs []string) (wire.Headers, error) {
 func parseValue(kindName, s string) (wire.Value, error) {
 	kind, ok := wire.ParseKind(kindName)
 	if !ok || !kind.Known() {
-		return wire.Value{}, fmt.Errorf("unknown kind %q: take raw, string, bool, int8 to int128, uint8 to uint128, float32 or float64", kindName)
+		return wire.Value{}, fmt.Errorf("unknown kind %q: expected raw, string, bool, int8 to int128, uint8 to uint128, float32 or float64",
+			kindName)
 	}
 	bits := kind.Size() * 8
 	switch kind {
@@ -74,7 +75,7 @@ func parseValue(kindName, s string) (wire.Value, error) {
 func integer(s string, bits int, signed bool) ([]byte, error) {
 	n, ok := new(big.Int).SetString(s, 10)
 	if !ok {
-		return nil, fmt.Errorf("%q is not a whole number", s)
+		return nil, fmt.Errorf("%q is not an integer", s)
 	}
 	low, high := new(big.Int), new(big.Int).Lsh(big.NewInt(1), uint(bits))
 	if signed {
@@ -82,7 +83,7 @@ func integer(s string, bits int, signed bool) ([]byte, error) {
 		low.Neg(high)
 	}
 	if n.Cmp(low) < 0 || n.Cmp(high) >= 0 {
-		return nil, fmt.Errorf("%s does not fit %d bits", s, bits)
+		return nil, fmt.Errorf("%s does not fit in %d bits", s, bits)
 	}
 	if n.Sign() < 0 {
 		n.Add(n, new(big.Int).Lsh(big.NewInt(1), uint(bits)))

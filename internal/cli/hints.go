@@ -24,67 +24,82 @@ func advice(node *kong.Node, err error) string {
 	var le *client.LinkError
 	switch {
 	case errors.Is(err, errMissingCredentials):
-		return "Give a connection string (--connect iggy://user:password@host:port, or WHIPPET_CONNECT), --username and --password, --token,\n" +
-			"or set IGGY_USERNAME and IGGY_PASSWORD. A server started by \"whippet up\" takes: --connect iggy://iggy:iggy@127.0.0.1:8090"
-	case errors.Is(err, errNoSignIn):
-		return "Is a server running there? One of a cluster signs nobody in while most of the others are down."
+		return "Pass a connection string (--connect iggy://user:password@host:port, or WHIPPET_CONNECT), --username and --password, or " +
+			"--token,\n" +
+			"or set IGGY_USERNAME and IGGY_PASSWORD. For a server started by \"whippet up\", use: --connect iggy://iggy:iggy@127.0.0.1:8090"
+	case errors.Is(err, errNoSignIn) && !errors.Is(err, io.EOF):
+		return "Is a server running at that address? If so, the cluster may have lost quorum: logins require a majority of the nodes."
 	case errors.Is(err, wire.ErrInvalidCredentials):
-		return "The server does not know this user name and password.\n" +
-			"The first password of a server that was given none is in the file root.password of its data directory;\n" +
-			"\"whippet server --reset-root-password\" makes another one."
+		return "Check the username and password.\n" +
+			"If no root password was configured, the generated one is in the file root.password in the data directory.\n" +
+			"To reset it, run \"whippet server --reset-root-password\"."
 	case errors.Is(err, wire.ErrUnauthorized):
-		return "The user lacks a permission for this; \"whippet user get NAME\" shows what it may do."
+		return "The user lacks a required permission. Run \"whippet user get NAME\" to see its permissions."
 	case errors.Is(err, wire.ErrInvalidOptionValue), errors.Is(err, wire.ErrUnsupportedOptionKey):
-		return "\"whippet options topic\" lists the options of a topic and what they take."
+		return "Run \"whippet options topic\" to see the topic options and their values."
 	case errors.Is(err, wire.ErrInvalidTopicSize):
-		return "Give --max-topic-size 1MiB or more. A topic that was created with --set segment_size=SIZE needs at least that size."
+		return "Set --max-topic-size to at least 1MiB, or to at least the segment size if the topic was created with --set segment_size=SIZE."
 	case node != nil && node.Name == "up" && strings.Contains(err.Error(), "address already in use"): // what the node said
-		return "Another program has this port: give --base-port another one, or 0 for any that is free."
+		return "The port is in use. Choose another with --base-port, or use --base-port 0 for any free port."
 	case errors.As(err, new(x509.HostnameError)):
-		return "Connect by a name that the certificate has, or add one to the connection string: tls_domain=NAME"
+		return "Connect with a host name that is in the certificate, or set the expected name in the connection string: tls_domain=NAME"
 	case errors.As(err, new(x509.CertificateInvalidError)): // it says itself what is wrong, such as that it has expired
 		return ""
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "If the certificate is from an authority of your own, name its file in the connection string:\n" +
+		return "If the certificate is from a private CA, add the CA file to the connection string:\n" +
 			"iggy://user:password@host:port?tls=true&tls_ca_file=ca.crt"
-	case errors.Is(err, wire.ErrCannotEstablishConnection) && errors.Is(err, io.EOF): // all that a port with TLS says to plain text
-		return "The server ended the connection at once. If it takes TLS, say so: iggy://user:password@host:port?tls=true"
+	case errors.Is(err, io.EOF) && (errors.Is(err, wire.ErrCannotEstablishConnection) || errors.Is(err, errNoSignIn)): // plaintext to TLS
+		return "The server closed the connection immediately. If it requires TLS, use iggy://user:password@host:port?tls=true"
 	case errors.As(err, &le) && le.Op == "dial":
-		return "Is a server running there? Start one with \"whippet up\", or give its address with --connect or --tcp-server-address."
+		return "Is a server running at that address? Start one with \"whippet up\", or set the address with --connect or --tcp-server-address."
 	case errors.Is(err, client.ErrNotFound) && node != nil:
 		return whatThereIs(node, err)
 	}
 	return ""
 }
 
+// notFoundError names a missing object. It replaces the error of the request, which may repeat "not found" at each layer.
+type notFoundError struct {
+	object string
+	code   wire.ErrorCode
+	terse  bool // omit the code, which only scripts need
+}
+
+func (e *notFoundError) Error() string {
+	if e.terse {
+		return e.object + " not found"
+	}
+	return fmt.Sprintf("%s not found (%s, code %d)", e.object, e.code.Name(), uint32(e.code))
+}
+
+func (e *notFoundError) Unwrap() error { return e.code }
+
 // missing finds out what it is that a command did not find: of some things servers say only that they are not there.
 func (inv *invocation) missing(node *kong.Node, err error) error {
 	stream, topic := identOf(node, "stream"), identOf(node, "topic")
-	if inv.conn == nil || stream == nil || !errors.Is(err, client.ErrNotFound) {
+	if inv.conn == nil || stream == nil || stream.text == "" || !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
-	because := func(codes ...wire.ErrorCode) error {
-		for _, code := range codes {
-			if errors.Is(err, code) {
-				return err
-			}
-		}
-		return fmt.Errorf("%w: %w", err, codes[0])
+	notFound := func(object string, codes ...wire.ErrorCode) error {
+		i := slices.IndexFunc(codes, func(code wire.ErrorCode) bool { return errors.Is(err, code) })
+		return &notFoundError{object, codes[max(i, 0)], inv.out.Terse}
 	}
 	if _, e := inv.conn.Stream(inv.ctx, stream.name()); errors.Is(e, client.ErrNotFound) {
-		return because(wire.ErrStreamIdNotFound, wire.ErrStreamNameNotFound)
+		return notFound("stream "+stream.String(), wire.ErrStreamIdNotFound, wire.ErrStreamNameNotFound)
 	}
-	if topic == nil {
+	if topic == nil || topic.text == "" {
 		return err
 	}
+	path := topicArgs{streamArg{*stream}, *topic}.path()
 	t, e := inv.conn.Topic(inv.ctx, stream.name(), topic.name())
 	switch {
 	case errors.Is(e, client.ErrNotFound):
-		return because(wire.ErrTopicIdNotFound, wire.ErrTopicNameNotFound)
+		return notFound("topic "+path, wire.ErrTopicIdNotFound, wire.ErrTopicNameNotFound)
 	case e == nil && errors.Is(err, wire.ErrPartitionNotFound):
 		return fmt.Errorf("%w: the topic has %s", err, plural(t.PartitionsCount, "partition"))
-	case e == nil && identOf(node, "group") != nil:
-		return because(wire.ErrConsumerGroupIdNotFound, wire.ErrConsumerGroupNameNotFound, wire.ErrConsumerGroupMemberNotFound)
+	case e == nil && identOf(node, "group") != nil && !errors.Is(err, wire.ErrConsumerGroupMemberNotFound):
+		return notFound(fmt.Sprintf("consumer group %s on %s", identOf(node, "group"), path),
+			wire.ErrConsumerGroupIdNotFound, wire.ErrConsumerGroupNameNotFound)
 	}
 	return err
 }
@@ -114,7 +129,7 @@ func whatThereIs(node *kong.Node, err error) string {
 		}
 		return ""
 	case errors.Is(err, wire.ErrPartitionNotFound):
-		return fmt.Sprintf("The first partition is 0; \"whippet topic get %s %s\" shows them all.", stream, topic)
+		return fmt.Sprintf("Partition IDs start at 0. Run \"whippet topic get %s %s\" to see the partition count.", stream, topic)
 	case errors.Is(err, wire.ErrConsumerGroupIdNotFound), errors.Is(err, wire.ErrConsumerGroupNameNotFound):
 		list = fmt.Sprintf("whippet consumer-group list %s %s", stream, topic)
 		create = fmt.Sprintf("whippet consumer-group create %s %s NAME", stream, topic)
@@ -127,15 +142,15 @@ func whatThereIs(node *kong.Node, err error) string {
 		return ""
 	}
 	if node.Name == "delete" {
-		return fmt.Sprintf("\"%s\" shows what there is.", list)
+		return fmt.Sprintf("Run \"%s\" to see what exists.", list)
 	}
-	return fmt.Sprintf("\"%s\" shows what there is; \"%s\" makes it.", list, create)
+	return fmt.Sprintf("Run \"%s\" to see what exists, or \"%s\" to create it.", list, create)
 }
 
 // apart tells how to write two arguments that are written as one, in the way in which "cluster status" shows them.
 func apart(what, argument string) string {
 	if first, second, ok := strings.Cut(argument, "/"); ok {
-		return fmt.Sprintf("%s are two arguments: %s %s", what, first, second)
+		return fmt.Sprintf("%s are separate arguments: %s %s", what, first, second)
 	}
 	return ""
 }
@@ -215,7 +230,7 @@ func commandsLike(node *kong.Node, word string) string {
 			all = append(all, c.Name)
 		}
 	}
-	return fmt.Sprintf("Behind \"%s\" comes one of %s.", pathOf(node), strings.Join(all, ", "))
+	return fmt.Sprintf("The subcommands of \"%s\" are: %s.", pathOf(node), strings.Join(all, ", "))
 }
 
 // there lists what there is, and not more than a few.
@@ -225,11 +240,11 @@ func there(found []string) string {
 	case last < 0:
 		return ""
 	case last == 0:
-		return "There is " + found[0] + "."
+		return "Did you mean " + found[0] + "?"
 	case last >= mostFound:
-		return "There is " + strings.Join(found[:mostFound], ", ") + " and more."
+		return "Did you mean " + strings.Join(found[:mostFound], ", ") + " or a similar one?"
 	}
-	return "There is " + strings.Join(found[:last], ", ") + " and " + found[last] + "."
+	return "Did you mean " + strings.Join(found[:last], ", ") + " or " + found[last] + "?"
 }
 
 // flagsLike finds what else a command takes whose name has a word in common with a flag that it does not have.
@@ -246,7 +261,7 @@ func flagsLike(node *kong.Node, flag string) string {
 	var found []string
 	for _, p := range node.Positional {
 		if like(p.Name) {
-			found = append(found, p.Summary()+" without dashes")
+			found = append(found, p.Summary()+" (an argument, without dashes)")
 		}
 	}
 	for _, f := range node.Flags {

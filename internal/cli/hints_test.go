@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"encoding/pem"
+	"fmt"
 	"io"
 	"log"
 	"net/http/httptest"
@@ -10,6 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // TestHintsAboutTLS: what does not fit between a client and a port with TLS is told as that, and not as a server that is missing.
@@ -38,6 +42,17 @@ func TestHintsAboutTLS(t *testing.T) {
 		lines := strings.Split(strings.TrimSpace(told.String()), "\n")
 		if code == 0 || !strings.Contains(lines[len(lines)-1], want) || strings.Contains(told.String(), "Is a server running") {
 			t.Errorf("%s: code %d\n%s", query, code, told.String())
+		}
+	}
+}
+
+// A login that times out because a TLS port keeps closing the connection is not a sign of lost quorum.
+func TestHintAfterLoginTimeout(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]string{io.EOF: "?tls=true", wire.ErrTransientNotAccepted: "lost quorum"} {
+		err := fmt.Errorf("%w: last seen: %w", errNoSignIn, &client.LinkError{Op: "read", Err: cause})
+		if got := advice(nil, err); !strings.Contains(got, want) {
+			t.Errorf("%v: hint %q, want %q", cause, got, want)
 		}
 	}
 }

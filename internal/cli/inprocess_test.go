@@ -212,7 +212,7 @@ func TestInterruptedSend(t *testing.T) {
 				t.Fatal("the command goes on")
 			}
 			now := count()
-			if want := fmt.Sprintf("interrupted (%d messages before were acknowledged)", now-sent); !strings.Contains(errs.String(), want) {
+			if want := fmt.Sprintf("interrupted (%d messages were already acknowledged)", now-sent); !strings.Contains(errs.String(), want) {
 				t.Errorf("no %q in %q", want, errs.String())
 			}
 			sent = now

@@ -129,7 +129,7 @@ func (inv *invocation) dial(o client.Options) (*client.Client, error) {
 
 var (
 	errMissingCredentials = errors.New("missing credentials")
-	errNoSignIn           = errors.New("nobody was signed in before --timeout was over")
+	errNoSignIn           = errors.New("login timed out")
 )
 
 // secret asks for a secret on a terminal without showing it, else takes the next line of standard input.

@@ -17,7 +17,7 @@ func ManPage(w io.Writer, version string) error {
 	}
 	b := bufio.NewWriter(w)
 	_, _ = fmt.Fprintf(b, ".TH WHIPPET 1 \"\" \"whippet %s\"\n.SH NAME\nwhippet \\- %s\n", roff(version), roff(parser.Model.Help))
-	_, _ = fmt.Fprint(b, ".SH SYNOPSIS\n.B whippet\ncommand [arguments] [options]\n.SH OPTIONS\nThose of every command.\n")
+	_, _ = fmt.Fprint(b, ".SH SYNOPSIS\n.B whippet\ncommand [arguments] [options]\n.SH OPTIONS\nThese options apply to every command.\n")
 	manFlags(b, parser.Model.Flags)
 	_, _ = fmt.Fprint(b, ".SH COMMANDS\n")
 	for _, leaf := range parser.Model.Leaves(true) {

@@ -22,19 +22,19 @@ import (
 // messagePollCmd reads messages of one partition, of those that a member of a group gets, or of a whole topic.
 type messagePollCmd struct {
 	topicArgs  `embed:""`
-	Partition  *uint32 `arg:"" name:"partition" optional:"" help:"Id of the partition. Without one all are read."`
+	Partition  *uint32 `arg:"" name:"partition" optional:"" help:"Partition ID. Default: all partitions."`
 	Offset     *uint64 `name:"offset" short:"o" xor:"from" placeholder:"N" help:"Start at this offset."`
 	First      bool    `name:"first" short:"f" xor:"from" help:"Start at the first message."`
-	Last       bool    `name:"last" short:"l" xor:"from" help:"The last messages; so it is when no start is given."`
-	Next       bool    `name:"next" short:"n" xor:"from" help:"Start behind the stored offset of the consumer."`
-	Timestamp  *moment `name:"timestamp" xor:"from" placeholder:"TIME" help:"Start at the first batch that was appended at or after this time: \"2026-01-31 08:00\", or 10m for ten minutes ago."`
-	Count      *uint32 `name:"message-count" short:"m" placeholder:"N" help:"How many messages at most. Default: 1, 10 of a whole topic, without a limit with --follow."`
-	AutoCommit bool    `name:"auto-commit" short:"a" help:"Store the offset of the last message for the consumer."`
-	Consumer   ident   `name:"consumer" short:"c" default:"0" placeholder:"CONSUMER" help:"Id or name of the consumer (0)."`
-	Group      string  `name:"group" xor:"from" placeholder:"GROUP" help:"Join this consumer group, read what it has not, store its offsets and leave."`
-	Headers    bool    `name:"show-headers" short:"s" help:"Show the headers of messages."`
+	Last       bool    `name:"last" short:"l" xor:"from" help:"Read the latest messages. This is the default."`
+	Next       bool    `name:"next" short:"n" xor:"from" help:"Start after the consumer's committed offset."`
+	Timestamp  *moment `name:"timestamp" xor:"from" placeholder:"TIME" help:"Start at the first batch appended at or after TIME: \"2026-01-31 08:00\", or 10m for ten minutes ago."`
+	Count      *uint32 `name:"message-count" short:"m" placeholder:"N" help:"Maximum number of messages. Default: 1 for a partition, 10 for a topic, unlimited with --follow."`
+	AutoCommit bool    `name:"auto-commit" short:"a" help:"Commit the offset of the last message for the consumer."`
+	Consumer   ident   `name:"consumer" short:"c" default:"0" placeholder:"CONSUMER" help:"Consumer ID or name (0)."`
+	Group      string  `name:"group" xor:"from" placeholder:"GROUP" help:"Join this consumer group, read its next messages, commit their offsets and leave."`
+	Headers    bool    `name:"show-headers" short:"s" help:"Show message headers."`
 	Output     string  `name:"output-file" placeholder:"FILE" help:"Append the messages to FILE in binary form, for \"message send --input-file\"."`
-	Follow     bool    `name:"follow" help:"Go on with new messages until Ctrl-C, one a line, behind its partition when none is given (implies --next when no start is given)."`
+	Follow     bool    `name:"follow" help:"Print new messages until Ctrl-C, one per line, prefixed with the partition ID when reading all partitions. Starts at --next by default."`
 }
 
 // topicCount is how many messages of a whole topic are read when no number is given.
@@ -71,9 +71,9 @@ func (c *messagePollCmd) request() (r client.PollRequest, err error) {
 	}
 	switch {
 	case r.Count == 0:
-		return r, badUsage("--message-count is 0: it must be 1 or more")
+		return r, badUsage("--message-count must be at least 1")
 	case c.Group != "" && (c.Partition != nil || c.Consumer.Identifier != wire.ID(0)):
-		return r, badUsage("--group is who reads, and the server says which partitions: leave out --consumer and the partition")
+		return r, badUsage("--group cannot be combined with --consumer or a partition: the server assigns the partitions")
 	case c.Partition != nil:
 		r.Partition = *c.Partition
 	}
@@ -155,7 +155,7 @@ func (c *messagePollCmd) member(inv *invocation, conn *client.Client, r client.P
 	}()
 	assigned, err := conn.SyncConsumerGroup(inv.ctx, r.Stream, r.Topic, group)
 	if err != nil {
-		return failed(err, "read the partitions of a member of consumer group %s of %s", c.Group, c.topicArgs)
+		return failed(err, "get the partition assignment in consumer group %s of %s", c.Group, c.topicArgs)
 	}
 	most := r.Count
 	for _, r.Partition = range assigned.Partitions {
@@ -167,7 +167,8 @@ func (c *messagePollCmd) member(inv *invocation, conn *client.Client, r client.P
 		}
 	}
 	if r.Count == most {
-		inv.out.None("Nothing to read for consumer group %s in the partitions of this member: %v", c.Group, assigned.Partitions)
+		inv.out.None("%s", inv.out.Text(fmt.Sprintf("No new messages for group %s in the assigned partitions %v", c.Group, assigned.Partitions),
+			"Nothing to read for consumer group %s in the partitions of this member: %v", c.Group, assigned.Partitions))
 	}
 	return nil
 }
@@ -200,9 +201,13 @@ func (c *messagePollCmd) show(inv *invocation, polled *client.Polled, took time.
 	for m := range polled.PolledMessages.Messages() {
 		messages = append(messages, m)
 	}
-	inv.out.Line("Polled messages from topic with ID: %s and stream with ID: %s (from partition with ID: %d)",
-		c.Topic, c.Stream, polled.PartitionID)
-	c.polled(inv, messages, took)
+	if inv.out.Terse {
+		inv.out.Line("Polled %s from %s, partition %d", plural(uint64(len(messages)), "message"), c.path(), polled.PartitionID)
+	} else {
+		inv.out.Line("Polled messages from topic with ID: %s and stream with ID: %s (from partition with ID: %d)",
+			c.Topic, c.Stream, polled.PartitionID)
+		c.polled(inv, messages, took)
+	}
 	switch {
 	case file != nil:
 		return c.keep(inv, messages, file)
@@ -216,8 +221,9 @@ func (c *messagePollCmd) show(inv *invocation, polled *client.Polled, took time.
 }
 
 func (c *messagePollCmd) polled(inv *invocation, messages []wire.MessageView, took time.Duration) {
-	inv.out.Line("Polled %s of total size %s, it took %s", plural(uint64(len(messages)), "message"), units.Size(sizeInFile(messages)),
-		took.Round(time.Microsecond))
+	n := plural(uint64(len(messages)), "message")
+	inv.out.Line("%s", inv.out.Text(fmt.Sprintf("Polled %s from %s", n, c.path()),
+		"Polled %s of total size %s, it took %s", n, units.Size(sizeInFile(messages)), took.Round(time.Microsecond)))
 }
 
 // keep appends messages to the file.
@@ -226,7 +232,8 @@ func (c *messagePollCmd) keep(inv *invocation, messages []wire.MessageView, file
 		return err
 	}
 	size := sizeInFile(messages)
-	inv.out.Done(map[string]any{"messages": len(messages), "bytes": size, "file": c.Output},
+	inv.out.Result(map[string]any{"messages": len(messages), "bytes": size, "file": c.Output},
+		fmt.Sprintf("Wrote %s (%s) to %s", plural(uint64(len(messages)), "message"), units.Size(size), c.Output),
 		"Stored %s of total size %s to %s binary file", plural(uint64(len(messages)), "message"), units.Size(size), c.Output)
 	return nil
 }
@@ -266,7 +273,7 @@ func (c *messagePollCmd) follow(inv *invocation, conn *client.Client, r client.P
 	}
 	consumer, err := c.consumer(inv.ctx, conn, r)
 	if err != nil {
-		return failed(err, "find out where to start in %s", c.topicArgs)
+		return failed(err, "find the start offset in %s", c.topicArgs)
 	}
 	buffered := bufio.NewWriterSize(inv.out.W, 64<<10)
 	inv.out.W = buffered
@@ -280,7 +287,7 @@ func (c *messagePollCmd) follow(inv *invocation, conn *client.Client, r client.P
 	var last error
 	for m, err := range consumer.Messages(inv.ctx) {
 		if last != nil { // the iteration went on, so it has passed or may pass
-			_, _ = fmt.Fprintf(inv.Stderr, "%s; trying again.\n", output.Escape(last.Error()))
+			_, _ = fmt.Fprintf(inv.Stderr, "%s; retrying.\n", output.Escape(last.Error()))
 		}
 		if last = err; err != nil {
 			continue
@@ -316,7 +323,7 @@ func (c *messagePollCmd) consumer(ctx context.Context, conn *client.Client, r cl
 		group := clientName(r.Consumer.ID)
 		_, err := conn.ConsumerGroup(ctx, r.Stream, r.Topic, group) // the client would make one of a wrong name
 		if errors.Is(err, client.ErrNotFound) {
-			err = fmt.Errorf("%w: %w", wire.ErrConsumerGroupIdNotFound, err)
+			err = wire.ErrConsumerGroupIdNotFound
 		}
 		return conn.Consumer(r.Stream, r.Topic, group, client.InGroup()), err
 	}

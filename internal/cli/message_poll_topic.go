@@ -49,7 +49,7 @@ func (c *messagePollCmd) all(inv *invocation, conn *client.Client, r client.Poll
 	}
 	for partition, offset := range passed {
 		if err := conn.StoreConsumerOffset(inv.ctx, r.Consumer, r.Stream, r.Topic, partition, offset); err != nil {
-			return failed(err, "store the offset of consumer %s in partition %d of %s", c.Consumer, partition, c.topicArgs)
+			return failed(err, "commit the offset of consumer %s in partition %d of %s", c.Consumer, partition, c.topicArgs)
 		}
 	}
 	return nil

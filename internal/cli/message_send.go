@@ -22,11 +22,11 @@ import (
 // messageSendCmd sends messages. Those of one call keep their order within a partition.
 type messageSendCmd struct {
 	topicArgs `embed:""`
-	Messages  []string `arg:"" optional:"" name:"message" help:"Messages; without any, each line of standard input is one."`
+	Messages  []string `arg:"" optional:"" name:"message" help:"Messages to send. Default: one message per line of standard input."`
 	Partition *uint32  `name:"partition-id" short:"p" xor:"where" placeholder:"ID" help:"Send to this partition."`
-	Key       *string  `name:"message-key" short:"m" xor:"where" placeholder:"KEY" help:"Send to the partition that this key belongs to. Without -p and -m partitions take turns with batches of messages, beginning at any."`
-	Headers   []string `name:"headers" short:"H" sep:"none" placeholder:"KEY:KIND:VALUE" help:"Headers of every message, separated by commas (a backslash keeps a comma); kinds are raw, string, bool, int8 to int128, uint8 to uint128, float32, float64."`
-	Input     string   `name:"input-file" xor:"source" placeholder:"FILE" help:"Send the messages of a file that \"message poll --output-file\" wrote."`
+	Key       *string  `name:"message-key" short:"m" xor:"where" placeholder:"KEY" help:"Choose the partition by this key; the key is not stored. Without -p or -m, batches are distributed round-robin."`
+	Headers   []string `name:"headers" short:"H" sep:"none" placeholder:"KEY:KIND:VALUE" help:"Comma-separated headers for every message (escape a comma with a backslash). Kinds: raw, string, bool, int8 to int128, uint8 to uint128, float32, float64."`
+	Input     string   `name:"input-file" xor:"source" placeholder:"FILE" help:"Send the messages in a dump written by \"message poll --output-file\"."`
 	Lines     string   `name:"lines" xor:"source" placeholder:"FILE" help:"Send each line of FILE as a message (- is standard input)."`
 }
 
@@ -68,10 +68,10 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 		return err
 	}
 	if c.Key != nil && (*c.Key == "" || len(*c.Key) > 255) {
-		return badUsage("--message-key has %d bytes: 1 to 255 are allowed", len(*c.Key))
+		return badUsage("--message-key must be 1 to 255 bytes, got %d", len(*c.Key))
 	}
 	if len(c.Messages) > 0 && (c.Input != "" || c.Lines != "") {
-		return badUsage("give messages, --lines or --input-file, not several of them")
+		return badUsage("message arguments, --lines and --input-file are mutually exclusive")
 	}
 	if c.Input != "" && len(headers) > 0 {
 		return badUsage("--headers cannot be combined with --input-file: its messages have their own headers")
@@ -190,16 +190,19 @@ func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, e
 	sort.Slice(view.Partitions, func(i, j int) bool { return view.Partitions[i].Partition < view.Partitions[j].Partition })
 	if err != nil {
 		if res.messages > 0 {
+			if errors.Is(err, client.ErrNotFound) { // a bare "topic not found" would replace the count
+				err = errors.New(err.Error())
+			}
 			were := "were"
 			if res.messages == 1 {
 				were = "was"
 			}
-			err = fmt.Errorf("%w (%s before %s acknowledged)", err, plural(res.messages, "message"), were)
+			err = fmt.Errorf("%w (%s %s already acknowledged)", err, plural(res.messages, "message"), were)
 		}
 		return failed(err, "send to %s", c.topicArgs)
 	}
 	if res.messages == 0 {
-		return errors.New("there was no message to send")
+		return errors.New("no messages to send")
 	}
 	if c.Input != "" {
 		inv.out.Line("Read %s and built %s", units.Size(src.read), plural(res.messages, "message"))
@@ -219,7 +222,9 @@ func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, e
 	if src.empty > 0 {
 		text += fmt.Sprintf(" (empty lines left out: %d)", src.empty)
 	}
-	inv.out.Done(view, "Sent %s to topic with ID: %s and stream with ID: %s%s", plural(res.messages, "message"), c.Topic, c.Stream, text)
+	inv.out.Result(view,
+		fmt.Sprintf("Sent %s to %s%s", plural(res.messages, "message"), c.path(), text),
+		"Sent %s to topic with ID: %s and stream with ID: %s%s", plural(res.messages, "message"), c.Topic, c.Stream, text)
 	return nil
 }
 
@@ -277,7 +282,7 @@ func arguments(rest []string) func() (client.Message, error) {
 		m := rest[0]
 		rest = rest[1:]
 		if m == "" {
-			return client.Message{}, badUsage("a message is empty: a payload has at least one byte")
+			return client.Message{}, badUsage("empty message: a payload must have at least one byte")
 		}
 		return client.Message{Payload: []byte(m)}, nil
 	}
@@ -312,7 +317,7 @@ func (s *source) lines(r io.Reader) {
 		}
 		if err := sc.Err(); err != nil {
 			if errors.Is(err, bufio.ErrTooLong) {
-				return client.Message{}, fmt.Errorf("a line is longer than %d bytes, the largest payload", longestLine)
+				return client.Message{}, fmt.Errorf("a line exceeds the maximum payload size of %d bytes", longestLine)
 			}
 			return client.Message{}, fmt.Errorf("read lines: %w", err)
 		}

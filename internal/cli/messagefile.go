@@ -39,24 +39,24 @@ func readMessageFile(r io.Reader) (m wire.Message, size int, err error) {
 		if errors.Is(err, io.EOF) {
 			return m, 0, io.EOF
 		}
-		return m, 0, fmt.Errorf("a message header is cut short: %w", err)
+		return m, 0, fmt.Errorf("truncated message header: %w", err)
 	}
 	le := binary.LittleEndian
 	headers, payload := le.Uint32(h[48:]), le.Uint32(h[52:])
 	switch {
 	case le.Uint64(h[56:]) != 0:
-		return m, 0, errors.New("this is no file of messages: reserved bytes are not zero")
+		return m, 0, errors.New("not a message dump (reserved bytes are not zero); use --lines for text")
 	case payload == 0 || payload > wire.MaxPayloadSize:
-		return m, 0, fmt.Errorf("this is no file of messages: a payload of %d bytes", payload)
+		return m, 0, fmt.Errorf("not a message dump (invalid payload length %d); use --lines for text", payload)
 	case headers > wire.MaxHeadersSize:
-		return m, 0, fmt.Errorf("this is no file of messages: headers of %d bytes", headers)
+		return m, 0, fmt.Errorf("not a message dump (invalid header length %d); use --lines for text", headers)
 	}
 	body := make([]byte, payload+headers)
 	if _, err := io.ReadFull(r, body); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF // the end of the file is no end of the messages here
 		}
-		return m, 0, fmt.Errorf("a message is cut short: %w", err)
+		return m, 0, fmt.Errorf("truncated message: %w", err)
 	}
 	m.ID = wire.GetU128(h[8:])
 	m.OriginTimestamp = le.Uint64(h[40:])
@@ -64,7 +64,7 @@ func readMessageFile(r io.Reader) (m wire.Message, size int, err error) {
 	if headers > 0 {
 		m.HeadersBytes = body[payload:]
 		if err := wire.CheckHeaders(m.HeadersBytes); err != nil {
-			return m, 0, fmt.Errorf("the headers of a message: %w", err)
+			return m, 0, fmt.Errorf("invalid message headers: %w", err)
 		}
 	}
 	return m, fileHeaderSize + len(body), nil

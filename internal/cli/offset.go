@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/whippetmq/whippet/client"
@@ -11,16 +12,16 @@ import (
 
 // consumerOffsetCmd groups the commands about stored offsets.
 type consumerOffsetCmd struct {
-	Get    offsetGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show the stored offset of a consumer."`
-	Set    offsetSetCmd    `cmd:"" name:"set" aliases:"s" help:"Store an offset for a consumer."`
-	Delete offsetDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Forget the stored offset of a consumer."`
+	Get    offsetGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show a consumer's committed offset."`
+	Set    offsetSetCmd    `cmd:"" name:"set" aliases:"s" help:"Set a consumer's committed offset."`
+	Delete offsetDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a consumer's committed offset."`
 }
 
 // offsetArgs name a consumer and a partition.
 type offsetArgs struct {
-	Consumer  ident `arg:"" name:"consumer" help:"Id or name of the consumer or group."`
+	Consumer  ident `arg:"" name:"consumer" help:"ID or name of the consumer or group."`
 	topicArgs `embed:""`
-	Partition uint32 `arg:"" name:"partition" help:"Id of the partition."`
+	Partition uint32 `arg:"" name:"partition" help:"Partition ID."`
 	Kind      string `name:"kind" short:"k" enum:"consumer,c,consumer-group,cg" default:"consumer" help:"consumer (c) or consumer-group (cg)."`
 }
 
@@ -38,6 +39,11 @@ func (a offsetArgs) kind() string {
 		return "consumer group"
 	}
 	return "consumer"
+}
+
+// subject names the consumer and the partition.
+func (a offsetArgs) subject() string {
+	return fmt.Sprintf("%s %s on %s, partition %d", a.kind(), a.Consumer, a.path(), a.Partition)
 }
 
 // write does a change of the stored offset. That of a group is its members', so it is refused while there are any.
@@ -62,7 +68,7 @@ func (c *offsetGetCmd) Run(inv *invocation) error {
 	}
 	o, err := conn.ConsumerOffset(inv.ctx, c.consumer(), c.Stream.name(), c.Topic.name(), c.Partition)
 	if errors.Is(err, client.ErrNotFound) && !errors.Is(err, wire.ErrPartitionNotFound) {
-		inv.out.NotFound(
+		inv.out.NotFound("Offset of "+c.subject(),
 			"Consumer offset for %s with ID: %s for stream with ID: %s and topic with ID: %s and partition with ID: %d was not found",
 			c.kind(), c.Consumer, c.Stream, c.Topic, c.Partition)
 		return nil
@@ -93,7 +99,7 @@ type storedOffsetView struct {
 
 type offsetSetCmd struct {
 	offsetArgs `embed:""`
-	Offset     uint64 `arg:"" name:"offset" help:"Offset of the last message that was processed."`
+	Offset     uint64 `arg:"" name:"offset" help:"Offset of the last processed message."`
 }
 
 // Run stores an offset.
@@ -109,14 +115,16 @@ func (c *offsetSetCmd) Run(inv *invocation) error {
 	}); err != nil {
 		return failed(err, "set the offset of %s %s on partition %d, %s", c.kind(), c.Consumer, c.Partition, c.topicArgs)
 	}
-	inv.out.Done(storedOffsetView{true, c.Consumer.String(), c.kind(), c.Stream.String(), c.Topic.String(), c.Partition, c.Offset},
+	inv.out.Result(storedOffsetView{true, c.Consumer.String(), c.kind(), c.Stream.String(), c.Topic.String(), c.Partition, c.Offset},
+		fmt.Sprintf("Set the offset of %s to %d", c.subject(), c.Offset),
 		"Consumer offset for %s with ID: %s for stream with ID: %s and topic with ID: %s and partition with ID: %d set to %d",
 		c.kind(), c.Consumer, c.Stream, c.Topic, c.Partition, c.Offset)
 	return nil
 }
 
 type offsetDeleteCmd struct {
-	offsetArgs `embed:""`
+	offsetArgs  `embed:""`
+	confirmFlag `embed:""`
 }
 
 // Run forgets the offset.
@@ -127,13 +135,17 @@ func (c *offsetDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirm(inv, "Delete the offset of %s?", c.subject()); err != nil {
+		return err
+	}
 	if err := c.write(inv.ctx, conn, func() error {
 		return conn.DeleteConsumerOffset(inv.ctx, c.consumer(), c.Stream.name(), c.Topic.name(), c.Partition)
 	}); err != nil {
 		return failed(err, "delete the offset of %s %s on partition %d, %s", c.kind(), c.Consumer, c.Partition, c.topicArgs)
 	}
-	inv.out.Done(
+	inv.out.Result(
 		deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Name: c.Consumer.String(), Partition: &c.Partition},
+		"Deleted the offset of "+c.subject(),
 		"Consumer offset for %s with ID: %s for stream with ID: %s and topic with ID: %s and partition with ID: %d deleted",
 		c.kind(), c.Consumer, c.Stream, c.Topic, c.Partition)
 	return nil

@@ -67,7 +67,7 @@ func TestParsePermissions(t *testing.T) {
 	for _, c := range []struct {
 		global, stream, want string
 	}{
-		{"m_srv,xx,yy", "", `"xx", "yy"`}, {"", ":p_msg", "stream's name or id"}, {"", "1:m_srv", `"m_srv"`}, {"", "1#:p_msg", "topic's name or id"},
+		{"m_srv,xx,yy", "", `"xx", "yy"`}, {"", ":p_msg", "stream's name or ID"}, {"", "1:m_srv", `"m_srv"`}, {"", "1#:p_msg", "topic's name or ID"},
 		{"", "1#2#orders", "two rules"}, {"", "1,shop", "two rules"},
 	} {
 		var streams []string

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
@@ -14,14 +15,14 @@ const maxSegments = 100_000
 // partitionCmd groups the commands about partitions.
 type partitionCmd struct {
 	Create partitionCreateCmd `cmd:"" name:"create" aliases:"c" help:"Add partitions to a topic."`
-	Delete partitionDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete the partitions with the highest ids."`
+	Delete partitionDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete the partitions with the highest IDs."`
 
-	MovePrimary movePrimaryCmd `cmd:"" name:"move-primary" help:"Move a partition's primary to another node, for good."`
+	MovePrimary movePrimaryCmd `cmd:"" name:"move-primary" help:"Move a partition's primary to another node, and make that its preferred node."`
 }
 
 type partitionCreateCmd struct {
 	topicArgs `embed:""`
-	Count     uint32 `arg:"" name:"count" help:"How many, 1 to 1000 at once."`
+	Count     uint32 `arg:"" name:"count" help:"Number of partitions, 1 to 1000."`
 }
 
 type partitionsView struct {
@@ -45,14 +46,16 @@ func (c *partitionCreateCmd) Run(inv *invocation) error {
 	if err := conn.CreatePartitions(inv.ctx, c.Stream.name(), c.Topic.name(), c.Count); err != nil {
 		return failed(err, "create %s for %s", n, c.topicArgs)
 	}
-	inv.out.Done(partitionsView{true, c.Stream.String(), c.Topic.String(), c.Count},
+	inv.out.Result(partitionsView{true, c.Stream.String(), c.Topic.String(), c.Count},
+		fmt.Sprintf("Added %s to %s", n, c.path()),
 		"Created %s for topic with ID: %s and stream with ID: %s", n, c.Topic, c.Stream)
 	return nil
 }
 
 type partitionDeleteCmd struct {
-	topicArgs `embed:""`
-	Count     uint32 `arg:"" name:"count" help:"How many, 1 to 1000 at once."`
+	topicArgs   `embed:""`
+	Count       uint32 `arg:"" name:"count" help:"Number of partitions, 1 to 1000."`
+	confirmFlag `embed:""`
 }
 
 // Run deletes partitions.
@@ -66,10 +69,14 @@ func (c *partitionDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirm(inv, "Delete the last %s of %s, including the messages?", n, c.path()); err != nil {
+		return err
+	}
 	if err := conn.DeletePartitions(inv.ctx, c.Stream.name(), c.Topic.name(), c.Count); err != nil {
 		return failed(err, "delete %s of %s", n, c.topicArgs)
 	}
-	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Partitions: c.Count},
+	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Partitions: c.Count},
+		fmt.Sprintf("Deleted %s from %s", n, c.path()),
 		"Deleted %s for topic with ID: %s and stream with ID: %s", n, c.Topic, c.Stream)
 	return nil
 }
@@ -80,9 +87,10 @@ type segmentCmd struct {
 }
 
 type segmentDeleteCmd struct {
-	topicArgs `embed:""`
-	Partition uint32 `arg:"" name:"partition" help:"Id of the partition."`
-	Count     uint32 `arg:"" name:"count" help:"How many segments at most, 1 to 100000."`
+	topicArgs   `embed:""`
+	Partition   uint32 `arg:"" name:"partition" help:"Partition ID."`
+	Count       uint32 `arg:"" name:"count" help:"Maximum number of segments, 1 to 100000."`
+	confirmFlag `embed:""`
 }
 
 type segmentsView struct {
@@ -109,6 +117,9 @@ func (c *segmentDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "delete %s of partition %d, %s", n, c.Partition, c.topicArgs)
 	}
+	if err := c.confirm(inv, "Delete the oldest %s of %s, partition %d?", n, c.path(), c.Partition); err != nil {
+		return err
+	}
 	if err := conn.DeleteSegments(inv.ctx, c.Stream.name(), c.Topic.name(), c.Partition, c.Count); err != nil {
 		return failed(err, "delete %s of partition %d, %s", n, c.Partition, c.topicArgs)
 	}
@@ -116,7 +127,7 @@ func (c *segmentDeleteCmd) Run(inv *invocation) error {
 	if inv.Name != referenceName { // which says what it was asked for
 		left, err := c.segments(inv.ctx, conn)
 		if err != nil {
-			return failed(err, "see which segments of partition %d, %s, are left", c.Partition, c.topicArgs)
+			return failed(err, "count the remaining segments of partition %d, %s", c.Partition, c.topicArgs)
 		}
 		v.Segments = before - min(before, left) // one less for each that was begun meanwhile
 		if v.Held, err = heldBack(inv.ctx, conn, c.topicArgs); err != nil {
@@ -125,16 +136,19 @@ func (c *segmentDeleteCmd) Run(inv *invocation) error {
 		v.Held = slices.DeleteFunc(v.Held, func(h holderView) bool { return h.Partition != c.Partition })
 	}
 	v.Deleted = v.Segments > 0
-	inv.out.Done(v, "Deleted %s for topic with ID: %s, stream with ID: %s and partition with ID: %d",
+	inv.out.Result(v,
+		fmt.Sprintf("Deleted %s from %s, partition %d", plural(v.Segments, "segment"), c.path(), c.Partition),
+		"Deleted %s for topic with ID: %s, stream with ID: %s and partition with ID: %d",
 		plural(v.Segments, "segment"), c.Topic, c.Stream, c.Partition)
 	for _, h := range v.Held {
 		inv.out.Line("Held back: %s", h)
 	}
 	switch {
 	case len(v.Held) > 0:
-		inv.out.Line("It goes when it has been read, or when \"whippet consumer-offset delete\" has made the server forget the consumer.")
+		inv.out.Line("These segments are deleted once they are consumed, or after \"whippet consumer-offset delete\" removes the consumer's " +
+			"offset.")
 	case v.Segments < c.Count:
-		inv.out.Line("The newest segment stays, since messages are written to it: \"whippet topic purge\" deletes all messages.")
+		inv.out.Line("The active segment cannot be deleted. To delete all messages, run \"whippet topic purge\".")
 	}
 	return nil
 }
@@ -155,7 +169,7 @@ func (c *segmentDeleteCmd) segments(ctx context.Context, conn *client.Client) (u
 
 func checkCount(n, most uint32) error {
 	if n < 1 || n > most {
-		return badUsage("COUNT is %d: it must be 1 to %d", n, most)
+		return badUsage("COUNT is %d, but must be 1 to %d", n, most)
 	}
 	return nil
 }

@@ -12,15 +12,15 @@ import (
 
 // patCmd groups the commands about personal access tokens.
 type patCmd struct {
-	Create patCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a token; its secret is shown once."`
+	Create patCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a token. Its secret is shown only once."`
 	Delete patDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a token."`
 	List   patListCmd   `cmd:"" name:"list" aliases:"l" help:"List your tokens."`
 }
 
 type patCreateCmd struct {
-	Name   string   `arg:"" name:"name" help:"Name of the token, 3 to 30 bytes."`
-	Expiry []string `arg:"" optional:"" name:"expiry" help:"How long it is valid; words are added up (1day 2h). Default: unlimited."`
-	Store  bool     `name:"store-token" short:"s" help:"Keep the token here for --token-name instead of printing it."`
+	Name   string   `arg:"" name:"name" help:"Token name, 3 to 30 bytes."`
+	Expiry []string `arg:"" optional:"" name:"expiry" help:"Token lifetime, such as 30d or 1day 2h. Default: unlimited."`
+	Store  bool     `name:"store-token" short:"s" help:"Store the token locally for --token-name instead of printing it."`
 }
 
 // tokenPlace is where tokens of this server are kept.
@@ -46,7 +46,7 @@ type tokenView struct {
 // Run creates the token; in quiet mode it prints the secret and nothing else.
 func (c *patCreateCmd) Run(inv *invocation) error {
 	if c.Store && len(c.Expiry) > 0 {
-		return badUsage("--store-token and an expiry exclude each other: a token that is kept does not expire")
+		return badUsage("--store-token and an expiry are mutually exclusive: stored tokens do not expire")
 	}
 	expiry, err := units.ParseExpiry(c.Expiry)
 	if err != nil {
@@ -76,19 +76,24 @@ func (c *patCreateCmd) Run(inv *invocation) error {
 		if err != nil {
 			return errors.Join(err, conn.DeleteToken(inv.ctx, c.Name))
 		}
-		inv.out.Done(newTokenView{Name: c.Name}, "P%s created and kept for --token-name", what[1:])
+		inv.out.Result(newTokenView{Name: c.Name},
+			fmt.Sprintf("Created and stored token %s; use it with --token-name", c.Name),
+			"P%s created and kept for --token-name", what[1:])
 		return nil
 	}
 	if inv.out.Quiet && !inv.out.JSON {
 		inv.out.Always(token)
 		return nil
 	}
-	inv.out.Done(newTokenView{Name: c.Name, Token: token}, "P%s created\nToken: %s", what[1:], token)
+	inv.out.Result(newTokenView{Name: c.Name, Token: token},
+		fmt.Sprintf("Created token %s\nToken: %s", c.Name, token),
+		"P%s created\nToken: %s", what[1:], token)
 	return nil
 }
 
 type patDeleteCmd struct {
-	Name string `arg:"" name:"name" help:"Name of the token."`
+	Name        string `arg:"" name:"name" help:"Token name."`
+	confirmFlag `embed:""`
 }
 
 // Run deletes the token.
@@ -96,6 +101,9 @@ func (c *patDeleteCmd) Run(inv *invocation) error {
 	inv.out.Executing("delete personal access tokens with name: %s", c.Name)
 	conn, err := inv.connect()
 	if err != nil {
+		return err
+	}
+	if err := c.confirm(inv, "Delete token %s?", c.Name); err != nil {
 		return err
 	}
 	if err := conn.DeleteToken(inv.ctx, c.Name); err != nil {
@@ -108,7 +116,9 @@ func (c *patDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	inv.out.Done(deleted{Deleted: true, Name: c.Name}, "Personal access token with name: %s deleted", c.Name)
+	inv.out.Result(deleted{Deleted: true, Name: c.Name},
+		"Deleted token "+c.Name,
+		"Personal access token with name: %s deleted", c.Name)
 	return nil
 }
 

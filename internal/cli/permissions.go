@@ -80,7 +80,7 @@ func setGrants[T any](into *T, grants []grant[T], list string) error {
 	for i, g := range grants {
 		known[i] = g.name + " (" + g.short + ")"
 	}
-	return badUsage("unknown permission %s; known are %s", strings.Join(unknown, ", "), strings.Join(known, ", "))
+	return badUsage("unknown permission %s; expected one of %s", strings.Join(unknown, ", "), strings.Join(known, ", "))
 }
 
 // idOf gives the id of a topic, or of a stream when topic is empty, by name or id.
@@ -91,7 +91,7 @@ func (inv *invocation) unasked() idOf {
 	ids := map[[2]string]uint32{}
 	return func(stream, topic string) (uint32, error) {
 		if last := cmp.Or(topic, stream); inv.Name == referenceName && strings.Trim(last, "0123456789") != "" {
-			return 0, badUsage("%q is not an id", last) // its scripts may count on that
+			return 0, badUsage("%q is not an ID", last) // its scripts may count on that
 		}
 		key := [2]string{stream, topic}
 		if _, ok := ids[key]; !ok {
@@ -139,9 +139,9 @@ func (inv *invocation) idOf(conn *client.Client) idOf {
 		case numeric && errors.Is(err, wire.ErrUnauthorized):
 			return number, nil // who manages users need not see streams
 		case errors.Is(err, client.ErrNotFound) && topic == "":
-			return 0, fmt.Errorf("there is no stream %s: \"whippet stream list\" shows what there is", stream)
+			return 0, fmt.Errorf("stream %s not found: run \"whippet stream list\" to see what exists", stream)
 		case errors.Is(err, client.ErrNotFound):
-			return 0, fmt.Errorf("there is no topic %s in stream %s: \"whippet topic list %s\" shows what there is",
+			return 0, fmt.Errorf("topic %s not found in stream %s: run \"whippet topic list %s\" to see what exists",
 				topic, stream, localnode.Quote(stream))
 		}
 		return id, err
@@ -171,7 +171,7 @@ func parsePermissions(global string, streams []string, id idOf) (*wire.Permissio
 			return nil, err
 		}
 		if p.Stream(s.StreamID) != nil {
-			return nil, badUsage("stream %s has two rules: put its topics into one", stream)
+			return nil, badUsage("stream %s has two rules: combine them into one", stream)
 		}
 		for _, part := range parts[1:] {
 			var t wire.TopicPermissions
@@ -196,7 +196,7 @@ func parsePermissions(global string, streams []string, id idOf) (*wire.Permissio
 func ruleHead(text, what string, set func(string) error) (string, error) {
 	head, list, given := strings.Cut(text, ":")
 	if head == "" {
-		return "", badUsage("%s rule %q does not start with the %s's name or id", what, text, what)
+		return "", badUsage("%s rule %q must start with the %s's name or ID", what, text, what)
 	}
 	if given {
 		return head, set(list)

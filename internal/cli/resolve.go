@@ -41,7 +41,7 @@ func (inv *invocation) resolve(arg *ident, kind string, find finder) error {
 	case err != nil && !concealed(err):
 		return failed(err, "look up %s %s", kind, arg.text)
 	case nameErr == nil:
-		return badUsage("%s %s is ambiguous: one has the id %d, and another is named %q (its id is %d). Choose with --by id or --by name",
+		return badUsage("%s %s is ambiguous: one has the ID %d, and another is named %q (its ID is %d). Choose with --by id or --by name",
 			kind, arg.text, id, arg.text, named)
 	}
 	return nil

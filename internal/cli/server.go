@@ -25,14 +25,14 @@ const (
 
 // serverCmd runs a node in this process.
 type serverCmd struct {
-	Config      string  `name:"config" placeholder:"FILE" help:"Configuration file; wins over IGGY_CONFIG_PATH. Default: whippet.toml in the working directory, when it is there."`
-	Data        *string `name:"data" placeholder:"DIR" help:"Data directory; wins over the key path (local_data)."`
-	ReplicaID   *int    `name:"replica-id" placeholder:"N" help:"Which entry of cluster.nodes this process is."`
-	Fresh       bool    `name:"fresh" short:"f" help:"Delete the data of the node first; a directory that is not that of a node is refused."`
-	DefaultRoot bool    `name:"with-default-root-credentials" help:"Make the root user iggy with the password iggy on an empty data directory, unless IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD say otherwise."`
-	ResetRoot   bool    `name:"reset-root-password" help:"Give the root user another password at this start: that of IGGY_ROOT_PASSWORD, else a random one in the file root.password of the data directory. In a cluster one node is enough."`
-	ReadyFile   string  `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE once it accepts requests."`
-	Profile     string  `name:"cpu-profile" hidden:"" placeholder:"FILE" help:"Write a CPU profile to FILE at the end."`
+	Config      string  `name:"config" placeholder:"FILE" help:"Configuration file; overrides IGGY_CONFIG_PATH. Default: whippet.toml in the working directory, if it exists."`
+	Data        *string `name:"data" placeholder:"DIR" help:"Data directory; overrides the configuration key path (local_data)."`
+	ReplicaID   *int    `name:"replica-id" placeholder:"N" help:"Replica ID of this node in cluster.nodes."`
+	Fresh       bool    `name:"fresh" short:"f" help:"Delete the node's data before starting. Fails if the directory is not a node's data directory."`
+	DefaultRoot bool    `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are set."`
+	ResetRoot   bool    `name:"reset-root-password" help:"Reset the root password at startup to IGGY_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
+	ReadyFile   string  `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE when it is ready."`
+	Profile     string  `name:"cpu-profile" hidden:"" placeholder:"FILE" help:"Write a CPU profile to FILE on exit."`
 }
 
 // nodeInfo is a running node, as ready files describe it.
@@ -49,7 +49,7 @@ type nodeInfo struct {
 func (c *serverCmd) Run(inv *invocation) (err error) {
 	if c.Data != nil && *c.Data == "" {
 		// A variable of a script that is not set; the default directory is not what was meant, least of all with --fresh.
-		return badUsage("--data is empty: it takes a directory")
+		return badUsage("--data must not be empty")
 	}
 	stopProfile, err := startProfile(c.Profile)
 	if err != nil {
@@ -66,8 +66,8 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 		return fmt.Errorf("configuration: %w", err)
 	}
 	if localnode.Holds(cfg.Path) {
-		return fmt.Errorf("%s is the directory of a \"whippet up\", with all its nodes: start it with \"whippet up --data %s\", "+
-			"or give another one with --data", cfg.Path, localnode.Quote(cfg.Path))
+		return fmt.Errorf("%s was created by \"whippet up\": start it with \"whippet up --data %s\", or choose another directory with --data",
+			cfg.Path, localnode.Quote(cfg.Path))
 	}
 	report.Log(slog.New(server.LogHandler(cfg, inv.Stdout)))
 	if v := inv.Getenv("IGGY_DISPLAY_CONFIG"); v == "1" || v == "true" {
@@ -95,7 +95,7 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 	case <-inv.ctx.Done():
 		return stop(srv)
 	case err := <-srv.Failed():
-		return errors.Join(fmt.Errorf("the node has to be started anew: %w", err), stop(srv))
+		return errors.Join(fmt.Errorf("the node must be restarted: %w", err), stop(srv))
 	}
 }
 

@@ -51,7 +51,7 @@ func (inv *invocation) expiredSession(address string) error {
 
 // loginCmd keeps a session on the server for the next commands.
 type loginCmd struct {
-	Expiry []string `arg:"" optional:"" name:"expiry" help:"How long the session is valid (15 minutes); words are added up. none: it never ends."`
+	Expiry []string `arg:"" optional:"" name:"expiry" help:"Session lifetime, such as 8h or 1day 2h, or none for no expiry. Default: 15 minutes."`
 }
 
 type sessionView struct {
@@ -144,7 +144,7 @@ func (c *logoutCmd) Run(inv *invocation) error {
 
 // sessionCmd groups the commands about the login session.
 type sessionCmd struct {
-	Status sessionStatusCmd `cmd:"" name:"status" aliases:"s" help:"Tell whether a login session is kept for the server."`
+	Status sessionStatusCmd `cmd:"" name:"status" aliases:"s" help:"Show whether a login session is stored for the server."`
 }
 
 type sessionStatusCmd struct{}

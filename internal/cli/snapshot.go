@@ -13,10 +13,10 @@ import (
 
 // snapshotCmd fetches an archive of diagnostic files.
 type snapshotCmd struct {
-	Compression string   `name:"compression" short:"c" enum:"stored,deflated,bzip2,zstd,lzma,xz" default:"deflated" help:"How files are packed: stored, deflated, bzip2, zstd, lzma or xz (${default})."`
-	Types       []string `name:"snapshot-types" short:"s" placeholder:"TYPE,..." enum:"filesystem_overview,process_list,resource_usage,test,server_logs,server_config,all" default:"all" help:"What to fetch: filesystem_overview, process_list, resource_usage, test, server_logs, server_config or all (${default})."`
-	More        []string `arg:"" optional:"" name:"types" help:"More of --snapshot-types."`
-	Dir         string   `name:"out-dir" short:"o" default:"." placeholder:"DIR" help:"Where to write the archive (${default})."`
+	Compression string   `name:"compression" short:"c" enum:"stored,deflated,bzip2,zstd,lzma,xz" default:"deflated" help:"Compression method: stored, deflated, bzip2, zstd, lzma or xz (${default})."`
+	Types       []string `name:"snapshot-types" short:"s" placeholder:"TYPE,..." enum:"filesystem_overview,process_list,resource_usage,test,server_logs,server_config,all" default:"all" help:"What to include: filesystem_overview, process_list, resource_usage, test, server_logs, server_config or all (${default})."`
+	More        []string `arg:"" optional:"" name:"types" help:"Additional values for --snapshot-types."`
+	Dir         string   `name:"out-dir" short:"o" default:"." placeholder:"DIR" help:"Output directory (${default})."`
 }
 
 // Run writes the archive.
@@ -37,7 +37,7 @@ func (c *snapshotCmd) Run(inv *invocation) error {
 	for _, name := range append(c.Types, c.More...) {
 		t := byName[name]
 		if t == 0 {
-			return badUsage("there is no snapshot type %q", name)
+			return badUsage("unknown snapshot type %q", name)
 		}
 		types = append(types, t)
 	}
@@ -48,7 +48,7 @@ func (c *snapshotCmd) Run(inv *invocation) error {
 	}
 	zip, err := conn.Snapshot(inv.ctx, compression, types...)
 	if errors.Is(err, wire.ErrFeatureUnavailable) {
-		return fmt.Errorf("the server does not pack archives with --compression %s: take deflated or stored", c.Compression)
+		return fmt.Errorf("the server does not support --compression %s: use deflated or stored", c.Compression)
 	}
 	if err != nil {
 		return failed(err, "fetch a snapshot")

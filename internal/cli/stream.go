@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/whippetmq/whippet/client"
@@ -12,16 +13,16 @@ import (
 // streamCmd groups the commands about streams.
 type streamCmd struct {
 	Create streamCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a stream."`
-	Delete streamDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a stream with all it holds."`
+	Delete streamDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a stream with all its topics and messages."`
 	Update streamUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Rename a stream."`
 	Get    streamGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show a stream."`
 	List   streamListCmd   `cmd:"" name:"list" aliases:"l" help:"List all streams."`
-	Purge  streamPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages of a stream."`
+	Purge  streamPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages and committed offsets of a stream."`
 }
 
 type streamCreateCmd struct {
-	ID   *uint32 `name:"stream-id" short:"s" hidden:"" help:"Ignored: the server assigns ids."`
-	Name newName `arg:"" name:"name" help:"Name of the stream."`
+	ID   *uint32 `name:"stream-id" short:"s" hidden:"" help:"Ignored: the server assigns IDs."`
+	Name newName `arg:"" name:"name" help:"Stream name."`
 }
 
 // Run creates the stream.
@@ -35,12 +36,15 @@ func (c *streamCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "create stream %q", c.Name)
 	}
-	inv.out.Done(viewStreamDetails(s), "Stream with name: %s and ID auto incremented created", c.Name)
+	inv.out.Result(viewStreamDetails(s),
+		"Created stream "+s.Name,
+		"Stream with name: %s and ID auto incremented created", c.Name)
 	return nil
 }
 
 type streamDeleteCmd struct {
-	streamArg `embed:""`
+	streamArg   `embed:""`
+	confirmFlag `embed:""`
 }
 
 // Run deletes the stream.
@@ -50,10 +54,15 @@ func (c *streamDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirmStream(inv, "Delete", c.Stream); err != nil {
+		return err
+	}
 	if err := conn.DeleteStream(inv.ctx, c.Stream.name()); err != nil {
 		return failed(err, "delete stream %s", c.Stream)
 	}
-	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String()}, "Stream with ID: %s deleted", c.Stream)
+	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String()},
+		"Deleted stream "+c.Stream.String(),
+		"Stream with ID: %s deleted", c.Stream)
 	return nil
 }
 
@@ -72,7 +81,8 @@ func (c *streamUpdateCmd) Run(inv *invocation) error {
 	if err := conn.UpdateStream(inv.ctx, c.Stream.name(), string(c.Name)); err != nil {
 		return failed(err, "update stream %s", c.Stream)
 	}
-	inv.out.Done(updated{Updated: true, Stream: c.Stream.String(), Name: string(c.Name)},
+	inv.out.Result(updated{Updated: true, Stream: c.Stream.String(), Name: string(c.Name)},
+		fmt.Sprintf("Renamed stream %s to %s", c.Stream, c.Name),
 		"Stream with ID: %s updated name: %s", c.Stream, c.Name)
 	return nil
 }
@@ -90,7 +100,7 @@ func (c *streamGetCmd) Run(inv *invocation) error {
 	}
 	s, err := conn.Stream(inv.ctx, c.Stream.name())
 	if errors.Is(err, client.ErrNotFound) {
-		inv.out.NotFound("Stream with ID: %s was not found", c.Stream)
+		inv.out.NotFound("Stream "+c.Stream.String(), "Stream with ID: %s was not found", c.Stream)
 		return nil
 	}
 	if err != nil {
@@ -139,7 +149,8 @@ func (c *streamListCmd) Run(inv *invocation) error {
 }
 
 type streamPurgeCmd struct {
-	streamArg `embed:""`
+	streamArg   `embed:""`
+	confirmFlag `embed:""`
 }
 
 // Run empties the stream.
@@ -149,9 +160,14 @@ func (c *streamPurgeCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirmStream(inv, "Purge", c.Stream); err != nil {
+		return err
+	}
 	if err := conn.PurgeStream(inv.ctx, c.Stream.name()); err != nil {
 		return failed(err, "purge stream %s", c.Stream)
 	}
-	inv.out.Done(purged{Purged: true, Stream: c.Stream.String()}, "Stream with ID: %s purged", c.Stream)
+	inv.out.Result(purged{Purged: true, Stream: c.Stream.String()},
+		"Purged stream "+c.Stream.String(),
+		"Stream with ID: %s purged", c.Stream)
 	return nil
 }

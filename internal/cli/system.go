@@ -32,7 +32,7 @@ func versionDocument(version string) map[string]string {
 
 // pingCmd measures round trips.
 type pingCmd struct {
-	Count uint32 `name:"count" short:"c" default:"1" placeholder:"N" help:"How many pings, one second apart."`
+	Count uint32 `name:"count" short:"c" default:"1" placeholder:"N" help:"Number of pings, one second apart."`
 }
 
 type pingView struct {
@@ -51,7 +51,7 @@ type pingSummary struct {
 // Run pings the server; it needs no credentials. Ctrl-C ends it early, with the statistics so far.
 func (c *pingCmd) Run(inv *invocation) error {
 	if c.Count == 0 {
-		return badUsage("--count is 0: it must be 1 or more")
+		return badUsage("--count must be at least 1")
 	}
 	inv.out.Executing("ping command")
 	conn, err := inv.connectAnonymous()
@@ -112,7 +112,7 @@ func (c *meCmd) Run(inv *invocation) error {
 	}
 	me, err := conn.Me(inv.ctx)
 	if err != nil {
-		return failed(err, "get this client")
+		return failed(err, "get the current connection")
 	}
 	inv.out.Details("Property", "Value", clientRows(me)[:4], viewClientDetails(me))
 	return nil
@@ -147,12 +147,12 @@ func userText(id uint32) string {
 
 // clientCmd groups the commands about connections.
 type clientCmd struct {
-	Get  clientGetCmd  `cmd:"" name:"get" aliases:"g" help:"Show a connection."`
-	List clientListCmd `cmd:"" name:"list" aliases:"l" help:"List the connections of the node."`
+	Get  clientGetCmd  `cmd:"" name:"get" aliases:"g" help:"Show a client connection."`
+	List clientListCmd `cmd:"" name:"list" aliases:"l" help:"List the node's client connections."`
 }
 
 type clientGetCmd struct {
-	ID uint32 `arg:"" name:"id" help:"Id of the connection, as in the list."`
+	ID uint32 `arg:"" name:"id" help:"Client ID, as shown by \"client list\"."`
 }
 
 // Run shows a connection.
@@ -164,7 +164,7 @@ func (c *clientGetCmd) Run(inv *invocation) error {
 	}
 	cl, err := conn.Client(inv.ctx, c.ID)
 	if errors.Is(err, client.ErrNotFound) {
-		inv.out.NotFound("Client with ID: %d was not found", c.ID)
+		inv.out.NotFound(fmt.Sprintf("Client %d", c.ID), "Client with ID: %d was not found", c.ID)
 		return nil
 	}
 	if err != nil {
@@ -211,7 +211,7 @@ func (c *clientListCmd) Run(inv *invocation) error {
 
 // statsCmd shows the server's statistics.
 type statsCmd struct {
-	Output string `name:"output" short:"o" enum:"table,list,json,toml" default:"table" help:"table, list, json or toml."`
+	Output string `name:"output" short:"o" enum:"table,list,json,toml" default:"table" help:"Output format: table, list, json or toml."`
 }
 
 // Run shows the statistics, also in quiet mode.

@@ -24,7 +24,7 @@ import (
 
 // topCmd shows what moves in the cluster.
 type topCmd struct {
-	Count int `name:"count" placeholder:"N" help:"End after N pictures; without it Ctrl-C does."`
+	Count int `name:"count" placeholder:"N" help:"Exit after N refreshes. Default: run until Ctrl-C."`
 }
 
 // look is what the cluster told at a time.
@@ -72,7 +72,7 @@ type topicRate struct {
 // Run shows pictures until somebody ends it.
 func (c *topCmd) Run(inv *invocation) error {
 	if c.Count < 0 {
-		return badUsage("--count is %d: it takes a number of pictures", c.Count)
+		return badUsage("--count must not be negative, got %d", c.Count)
 	}
 	conn, err := inv.connect()
 	if err != nil {
@@ -88,9 +88,9 @@ func (c *topCmd) Run(inv *invocation) error {
 		case inv.ctx.Err() != nil:
 			return nil
 		case noExtension(err):
-			return errors.New("this server does not tell what moves in it: only Whippet does")
+			return errors.New("this server does not report activity; top requires a Whippet server")
 		case err != nil && before == nil:
-			return failed(err, "see what moves in the cluster")
+			return failed(err, "get the cluster's activity")
 		case err != nil: // the next look may find another node
 			screen.sorry(err)
 		case before != nil || screen.redraws() && c.Count == 0: // the first look has no rates
@@ -287,7 +287,7 @@ func newScreen(inv *invocation) *screen {
 func (s *screen) redraws() bool { return s.file != nil }
 
 func (s *screen) sorry(err error) {
-	_, _ = fmt.Fprintf(s.inv.Stderr, "No picture at the moment: %s\n", output.Escape(err.Error()))
+	_, _ = fmt.Fprintf(s.inv.Stderr, "Activity unavailable: %s\n", output.Escape(err.Error()))
 }
 
 // pastRates is how many pictures the line of blocks remembers.
@@ -324,16 +324,16 @@ func (s *screen) show(v *topView) {
 
 // lines are the picture for people, in a height.
 func (v *topView) lines(history []float64, height int) []string {
-	stored := fmt.Sprintf("Stored in  %9s", took(v.Median))
+	stored := fmt.Sprintf("Commit p50 %9s", took(v.Median))
 	if v.Slow != nil {
-		stored += "     99 of 100 sends within " + took(v.Slow)
+		stored += "     p99 " + took(v.Slow)
 	}
 	out := []string{v.headline(), ""}
 	out = append(out,
 		fmt.Sprintf("Received   %9s/s   %s", amount(v.Received), blocks(history)),
 		fmt.Sprintf("Delivered  %9s/s", amount(v.Delivered)),
 		stored,
-		fmt.Sprintf("Lag        %9d     messages that consumer groups have not read yet", v.Lag),
+		fmt.Sprintf("Lag        %9d     messages not yet read by consumer groups", v.Lag),
 	)
 	table := func(header []string, rows [][]string, from, to int) {
 		out = append(append(out, ""), strings.Split(output.Columns(header, rows, from, to), "\n")...)
@@ -344,7 +344,7 @@ func (v *topView) lines(history []float64, height int) []string {
 			state := "up"
 			switch {
 			case !n.Reachable:
-				state = "no answer"
+				state = "unreachable"
 			case n.DiskFull:
 				state = "disk full"
 			case n.Role == wire.RoleLeader.String():
@@ -374,7 +374,7 @@ func (v *topView) lines(history []float64, height int) []string {
 	}
 	table([]string{"MESSAGES/S", "MESSAGES", "SIZE", "LAG", "TOPIC"}, rows, 0, 4)
 	if more := len(v.Topics) - len(rows); more > 0 {
-		out = append(out, fmt.Sprintf("%d more, in which less moves", more))
+		out = append(out, fmt.Sprintf("%d more with less activity", more))
 	}
 	return out
 }
@@ -390,16 +390,16 @@ func (v *topView) headline() string {
 	state := "Whippet"
 	switch {
 	case len(away) == 1:
-		state += ": " + away[0] + " does not answer"
+		state += ": " + away[0] + " is unreachable"
 	case len(away) > 1:
-		state += ": " + strings.Join(away, ", ") + " do not answer"
+		state += ": " + strings.Join(away, ", ") + " are unreachable"
 	case len(v.Nodes) == 1:
 		state += ": the node is up"
 	case len(v.Nodes) > 1:
 		state += fmt.Sprintf(": all %d nodes are up", len(v.Nodes))
 	}
 	if v.Node != nil && len(v.Nodes) > 1 {
-		state += " (told by " + output.Escape(*v.Node) + ")"
+		state += " (reported by " + output.Escape(*v.Node) + ")"
 	}
 	return state
 }

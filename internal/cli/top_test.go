@@ -37,23 +37,23 @@ func TestTop(t *testing.T) {
 		{ID: 4, Name: "headless", Readable: true, Primaries: []uint32{0, wire.NoNode}},
 	}}}
 	got := strings.Join(compare(&looks[0], &looks[1]).lines([]float64{0, 525, 1050}, 17), "\n")
-	want := `Whippet: c does not answer (told by a)
+	want := `Whippet: c is unreachable (reported by a)
 
 Received        1050/s   ▁▅█
 Delivered        4.5/s
-Stored in       49µs     99 of 100 sends within 243µs
-Lag                8     messages that consumer groups have not read yet
+Commit p50      49µs     p99 243µs
+Lag                8     messages not yet read by consumer groups
 
-NODE  STATE       PRIMARIES  RECEIVED  DELIVERED   CPU   MEMORY  DISK FREE
-a     up, leader          3      1000        4.5  50 %  2.00 MB          -
-b     up                  0        50          0   0 %      0 B          -
-c     no answer           -         -          -     -        -          -
+NODE  STATE        PRIMARIES  RECEIVED  DELIVERED   CPU   MEMORY  DISK FREE
+a     up, leader           3      1000        4.5  50 %  2.00 MB          -
+b     up                   0        50          0   0 %      0 B          -
+c     unreachable          -         -          -     -        -          -
 
 MESSAGES/S  MESSAGES     SIZE  LAG  TOPIC
          0         0      0 B    -  s/headless (1 partition without a primary)
        100        40  1.50 KB    8  s/busy\x1b
          0         0      0 B    -  s/quiet
-1 more, in which less moves`
+1 more with less activity`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -18,18 +18,19 @@ import (
 // topicCmd groups the commands about topics.
 type topicCmd struct {
 	Create topicCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a topic."`
-	Delete topicDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a topic with all it holds."`
-	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Rename a topic and change its limits."`
+	Delete topicDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a topic and all its messages."`
+	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Change a topic's name, retention or size limit."`
 	Get    topicGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show a topic."`
 	List   topicListCmd   `cmd:"" name:"list" aliases:"l" help:"List the topics of a stream."`
-	Purge  topicPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages of a topic."`
+	Purge  topicPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages and committed offsets of a topic."`
 }
 
 // topicLimits are what create and update both take.
 type topicLimits struct {
-	Compression string   `arg:"" optional:"" name:"compression" default:"none" help:"none or gzip: a hint to clients, the server does not compress."`
-	Expiry      []string `arg:"" optional:"" name:"expiry" help:"How long messages are kept; words are added up (1day 2h). unlimited, or server_default. What a consumer has yet to read is kept longer (data_maintenance.messages.keep_unread_for in the server's configuration)."`
-	MaxSize     string   `name:"max-topic-size" short:"m" default:"server_default" placeholder:"SIZE" help:"Largest size, such as 15GB; unlimited, or server_default. What a consumer has yet to read is kept beyond it."`
+	Compression string   `arg:"" optional:"" name:"compression" default:"none" help:"none or gzip. This is a hint for clients; the server does not compress."`
+	Expiry      []string `arg:"" optional:"" name:"expiry" help:"Retention time, such as 7d or 1day 2h; unlimited; or server_default. Unread messages are kept longer (see the server setting data_maintenance.messages.keep_unread_for)."`
+	Retention   *string  `name:"retention" placeholder:"DURATION" help:"How long messages are kept, such as 7d or 12h, or unlimited. Same as the expiry argument."`
+	MaxSize     string   `name:"max-topic-size" short:"m" default:"server_default" placeholder:"SIZE" help:"Retention size, such as 15GB; unlimited; or server_default. Unread messages are kept beyond this limit."`
 }
 
 func (l topicLimits) parse() (c wire.CompressionAlgorithm, expiry, size uint64, err error) {
@@ -39,10 +40,10 @@ func (l topicLimits) parse() (c wire.CompressionAlgorithm, expiry, size uint64, 
 	case "gzip":
 		c = wire.CompressionGzip
 	default:
-		return 0, 0, 0, badUsage("compression %q is neither none nor gzip; it stands before the expiry, as in \"none 7days\"", l.Compression)
+		return 0, 0, 0, badUsage("invalid compression %q: expected none or gzip. To set the retention time, use --retention 7days", l.Compression)
 	}
-	if expiry, err = units.ParseExpiry(l.Expiry); err != nil {
-		return 0, 0, 0, badUsage("%v", err)
+	if expiry, err = l.expiry(); err != nil {
+		return 0, 0, 0, err
 	}
 	if size, err = units.ParseSizeLimit(l.MaxSize); err != nil {
 		return 0, 0, 0, badUsage("--max-topic-size: %v", err)
@@ -50,15 +51,31 @@ func (l topicLimits) parse() (c wire.CompressionAlgorithm, expiry, size uint64, 
 	return c, expiry, size, nil
 }
 
+// expiry parses --retention or the expiry argument.
+func (l topicLimits) expiry() (uint64, error) {
+	words, flag := l.Expiry, ""
+	if l.Retention != nil {
+		if len(words) > 0 {
+			return 0, badUsage("--retention and the expiry argument are mutually exclusive")
+		}
+		words, flag = []string{*l.Retention}, "--retention: "
+	}
+	expiry, err := units.ParseExpiry(words)
+	if err != nil {
+		return 0, badUsage("%s%v", flag, err)
+	}
+	return expiry, nil
+}
+
 type topicCreateCmd struct {
 	streamArg        `embed:""`
-	ID               *uint32 `name:"topic-id" short:"t" hidden:"" help:"Ignored: the server assigns ids."`
-	Name             newName `arg:"" name:"name" help:"Name of the topic."`
+	ID               *uint32 `name:"topic-id" short:"t" hidden:"" help:"Ignored: the server assigns IDs."`
+	Name             newName `arg:"" name:"name" help:"Topic name."`
 	Partitions       uint32  `arg:"" name:"partitions" help:"Number of partitions, 0 to 1000."`
 	topicLimits      `embed:""`
-	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a send is acknowledged: replicated (a majority has it) or persisted (flushed to disk)."`
-	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"The same for stored offsets."`
-	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Any other option of the topic (\"whippet options topic\" lists them); may be repeated."`
+	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a send is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
+	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
+	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\"). Repeatable."`
 }
 
 // Run creates the topic.
@@ -90,7 +107,9 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "create topic %q in stream %s", c.Name, c.Stream)
 	}
-	inv.out.Done(viewTopicDetails(t), "T%s created", what[1:])
+	inv.out.Result(viewTopicDetails(t),
+		fmt.Sprintf("Created topic %s/%s (%s)", c.Stream, c.Name, plural(c.Partitions, "partition")),
+		"T%s created", what[1:])
 	return nil
 }
 
@@ -136,7 +155,8 @@ func limitOptions(o wire.Options, compression wire.CompressionAlgorithm, expiry,
 }
 
 type topicDeleteCmd struct {
-	topicArgs `embed:""`
+	topicArgs   `embed:""`
+	confirmFlag `embed:""`
 }
 
 // Run deletes the topic.
@@ -146,17 +166,21 @@ func (c *topicDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirmTopic(inv, "Delete", c.topicArgs); err != nil {
+		return err
+	}
 	if err := conn.DeleteTopic(inv.ctx, c.Stream.name(), c.Topic.name()); err != nil {
 		return failed(err, "delete %s", c.topicArgs)
 	}
-	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String()},
+	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String()},
+		"Deleted topic "+c.path(),
 		"Topic with ID: %s in stream with ID: %s deleted", c.Topic, c.Stream)
 	return nil
 }
 
 type topicUpdateCmd struct {
 	topicArgs   `embed:""`
-	Name        newName `arg:"" name:"name" help:"New name."`
+	Name        newName `arg:"" optional:"" name:"name" help:"New name. Default: the current name."`
 	topicLimits `embed:""`
 }
 
@@ -183,19 +207,19 @@ func (c *topicUpdateCmd) checkName() error {
 	if _, numeric := c.Topic.Number(); numeric {
 		same = "NAME"
 	}
-	return badUsage("%q would be the topic's new name, which stands before the limits. To keep its name: whippet topic update %s %s %s %s",
+	return badUsage("%q would become the topic's new name. To keep the name, run: whippet topic update %s %s %s %s",
 		name, localnode.Quote(c.Stream.String()), topic, same, limit)
 }
 
 // changes tells people what an update has changed.
-func changes(was, is *wire.TopicDetails) string {
+func (inv *invocation) changes(was, is *wire.TopicDetails) string {
 	var list []string
 	if was.Name != is.Name {
 		list = append(list, "renamed to "+is.Name)
 	}
 	for _, limit := range [][3]string{
 		{"compression algorithm", was.Compression.String(), is.Compression.String()},
-		{"message expiry", expiryText(was.MessageExpiry), expiryText(is.MessageExpiry)},
+		{"message expiry", inv.expiryText(was.MessageExpiry), inv.expiryText(is.MessageExpiry)},
 		{"max topic size", units.SizeLimit(was.MaxTopicSize), units.SizeLimit(is.MaxTopicSize)},
 	} {
 		if limit[1] != limit[2] {
@@ -211,6 +235,9 @@ func changes(was, is *wire.TopicDetails) string {
 // Run changes the topic; server_default keeps what is set.
 func (c *topicUpdateCmd) Run(inv *invocation) error {
 	released := inv.Name == referenceName
+	if c.Name == "" && c.Retention == nil && !inv.given["max-topic-size"] {
+		return badUsage("nothing to update: specify a new name, --retention or --max-topic-size")
+	}
 	if err := c.checkName(); err != nil && !released {
 		return err
 	}
@@ -230,15 +257,23 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 		return err
 	}
 	was, wasErr := conn.Topic(inv.ctx, c.Stream.name(), c.Topic.name())
+	if c.Name == "" { // only the flags change anything
+		if wasErr != nil {
+			return failed(wasErr, "update %s", c.topicArgs)
+		}
+		c.Name, compression = newName(was.Name), was.Compression
+	}
 	err = conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), limitOptions(nil, compression, expiry, size))
 	if err != nil {
 		return failed(err, "update %s", c.topicArgs)
 	}
-	text := "updated"
+	changed := ""
 	if is, err := conn.Topic(inv.ctx, c.Stream.name(), string(c.Name)); !released && errors.Join(wasErr, err) == nil {
-		text += ": " + changes(was, is)
+		changed = ": " + inv.changes(was, is)
 	}
-	inv.out.Done(updated{Updated: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Name: string(c.Name)}, "T%s %s", what[1:], text)
+	inv.out.Result(updated{Updated: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Name: string(c.Name)},
+		"Updated topic "+c.path()+changed,
+		"T%s updated%s", what[1:], changed)
 	return nil
 }
 
@@ -255,7 +290,7 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	}
 	t, err := conn.Topic(inv.ctx, c.Stream.name(), c.Topic.name())
 	if errors.Is(err, client.ErrNotFound) {
-		inv.out.NotFound("Topic with ID: %s in stream %s was not found", c.Topic, c.Stream)
+		inv.out.NotFound("Topic "+c.path(), "Topic with ID: %s in stream %s was not found", c.Topic, c.Stream)
 		return nil
 	}
 	if err != nil {
@@ -271,10 +306,13 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		{"Topic name", t.Name},
 		{"Topic size", units.Size(t.SizeBytes)},
 		{"Compression", t.Compression.String()},
-		{"Message expiry", expiryText(t.MessageExpiry)},
+		{"Message expiry", inv.expiryText(t.MessageExpiry)},
 		{"Max topic size", units.SizeLimit(t.MaxTopicSize)},
 		{"Topic message count", strconv.FormatUint(t.MessagesCount, 10)},
 		{"Partitions count", strconv.FormatUint(uint64(t.PartitionsCount), 10)},
+	}
+	if inv.out.Terse { // scripts get the rows of Iggy's CLI, and the options with --json
+		rows = append(rows, durabilityRows(slices.Concat(t.Options, t.Derived))...)
 	}
 	view := viewTopicDetails(t)
 	view.Held = held
@@ -283,10 +321,20 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	}
 	inv.out.Details("Property", "Value", rows, view)
 	if len(held) > 0 {
-		inv.out.Line("What a consumer has yet to read is kept beyond expiry and size, for %s of the configuration.",
+		inv.out.Line("Unread messages are kept beyond the retention limits; see the server setting %s.",
 			"data_maintenance.messages.keep_unread_for")
 	}
 	return nil
+}
+
+// durabilityRows returns the durability options that the server reports for a topic.
+func durabilityRows(o wire.Options) (rows [][]string) {
+	for _, row := range [][2]string{{"Durability", wire.OptDurability}, {"Offset durability", wire.OptConsumerOffsetDurability}} {
+		if v, ok := o.Get(row[1]); ok {
+			rows = append(rows, []string{row[0], v.String()})
+		}
+	}
+	return rows
 }
 
 // heldBack are the consumers for which messages are kept that would be gone otherwise.
@@ -296,7 +344,7 @@ func heldBack(ctx context.Context, conn *client.Client, t topicArgs) ([]holderVi
 		return nil, nil
 	}
 	if err != nil {
-		return nil, failed(err, "ask who holds messages of %s back", t)
+		return nil, failed(err, "list the consumers that delay retention in %s", t)
 	}
 	all, err := readers(ctx, conn, t)
 	if err != nil {
@@ -314,9 +362,12 @@ func heldBack(ctx context.Context, conn *client.Client, t topicArgs) ([]holderVi
 }
 
 // expiryText writes a topic's expiry, where a reply's 0 means never.
-func expiryText(us uint64) string {
+func (inv *invocation) expiryText(us uint64) string {
 	if us == 0 {
 		us = units.Unlimited
+	}
+	if inv.out.Terse && us != units.Unlimited {
+		return units.DurationInDays(us)
 	}
 	return units.Expiry(us)
 }
@@ -339,7 +390,8 @@ func (c *topicListCmd) Run(inv *invocation) error {
 	}
 	if len(topics) == 0 && !inv.out.JSON && !inv.out.Quiet {
 		if _, err := conn.Stream(inv.ctx, c.Stream.name()); errors.Is(err, client.ErrNotFound) { // the protocol lists none of such a stream
-			_, _ = fmt.Fprintf(inv.Stderr, "There is no stream %s: \"whippet stream list\" shows what there is.\n", output.Escape(c.Stream.String()))
+			_, _ = fmt.Fprintf(inv.Stderr, "Stream %s not found. Run \"whippet stream list\" to see what exists.\n",
+				output.Escape(c.Stream.String()))
 		}
 	}
 	views := make([]topicView, 0, len(topics))
@@ -348,7 +400,7 @@ func (c *topicListCmd) Run(inv *invocation) error {
 		views = append(views, viewTopic(t))
 		rows = append(rows, []string{
 			strconv.FormatUint(uint64(t.ID), 10), inv.times.utc(t.CreatedAt), t.Name, units.Size(t.SizeBytes),
-			units.SizeLimit(t.MaxTopicSize), t.Compression.String(), expiryText(t.MessageExpiry),
+			units.SizeLimit(t.MaxTopicSize), t.Compression.String(), inv.expiryText(t.MessageExpiry),
 			strconv.FormatUint(t.MessagesCount, 10), strconv.FormatUint(uint64(t.PartitionsCount), 10),
 		})
 	}
@@ -362,7 +414,8 @@ func (c *topicListCmd) Run(inv *invocation) error {
 }
 
 type topicPurgeCmd struct {
-	topicArgs `embed:""`
+	topicArgs   `embed:""`
+	confirmFlag `embed:""`
 }
 
 // Run empties the topic.
@@ -372,10 +425,14 @@ func (c *topicPurgeCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirmTopic(inv, "Purge", c.topicArgs); err != nil {
+		return err
+	}
 	if err := conn.PurgeTopic(inv.ctx, c.Stream.name(), c.Topic.name()); err != nil {
 		return failed(err, "purge %s", c.topicArgs)
 	}
-	inv.out.Done(purged{Purged: true, Stream: c.Stream.String(), Topic: c.Topic.String()},
+	inv.out.Result(purged{Purged: true, Stream: c.Stream.String(), Topic: c.Topic.String()},
+		"Purged topic "+c.path(),
 		"Topic with ID: %s in stream with ID: %s purged", c.Topic, c.Stream)
 	return nil
 }

@@ -73,6 +73,6 @@ func (p *patience) OnLinkDial(address, role string, _ time.Duration, err error) 
 	}
 	if len(p.silent) >= p.all && !p.told {
 		p.told = true
-		_, _ = fmt.Fprintf(p.w, "No server answers at %s yet (%v); trying again.\n", strings.Join(p.silent, ", "), err)
+		_, _ = fmt.Fprintf(p.w, "Cannot connect to %s (%v); retrying.\n", strings.Join(p.silent, ", "), err)
 	}
 }

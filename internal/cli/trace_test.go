@@ -39,7 +39,7 @@ func TestPatience(t *testing.T) {
 	}
 	err = c.Connect(context.Background())
 	_ = c.Close()
-	if err == nil || strings.Count(said.String(), "trying again") != 1 {
+	if err == nil || strings.Count(said.String(), "retrying") != 1 {
 		t.Errorf("it said %q, and then %v", said.String(), err)
 	}
 }
@@ -67,7 +67,7 @@ func TestPatienceOfSeveral(t *testing.T) {
 		t.Errorf("it said %q", said.String())
 	}
 	p.OnLinkDial("two:1", "coordinator", 0, &client.LinkError{Op: "dial", Err: syscall.ECONNREFUSED})
-	if !strings.HasPrefix(said.String(), "No server answers at one:1, two:1 yet") {
+	if !strings.HasPrefix(said.String(), "Cannot connect to one:1, two:1 (") {
 		t.Errorf("it said %q", said.String())
 	}
 }

@@ -22,10 +22,10 @@ import (
 // upCmd starts a working server, or a cluster of them, and says how to use it. Each node is a process of its own, which
 // does not depend on this one living: when it dies, its nodes go on.
 type upCmd struct {
-	Asked     *int   `name:"nodes" placeholder:"N" help:"How many nodes, each a process of its own. Default: as many as there is data of, else 1."`
-	Data      string `name:"data" default:"local_data" placeholder:"DIR" help:"Where the nodes keep their data (${default})."`
-	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port of the first node (${default}); 0 takes any that is free. Node i of N uses P+i for clients and P+N+i for the other nodes."`
-	ReadyFile string `name:"ready-file" placeholder:"F" help:"Write the nodes' addresses to F as JSON once all accept requests."`
+	Asked     *int   `name:"nodes" placeholder:"N" help:"Number of nodes, each in its own process. Default: the number in the data directory, or 1."`
+	Data      string `name:"data" default:"local_data" placeholder:"DIR" help:"Data directory (${default})."`
+	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port P of the first node (${default}); 0 picks free ports. Node i of N uses P+i for clients and P+N+i for replication."`
+	ReadyFile string `name:"ready-file" placeholder:"F" help:"Write the nodes' addresses to F as JSON when all are ready."`
 
 	Nodes int `kong:"-"` // how many there will be
 }
@@ -47,7 +47,7 @@ func httpAddress() string {
 // console says where it is.
 func console(n *nodeInfo) string {
 	if n.HTTP == "" {
-		return "There is no console: another process has just taken the port of HTTP."
+		return "The console is unavailable: another process is using the HTTP port."
 	}
 	return fmt.Sprintf("Console: http://%s/ui (user %s, password %s)", n.HTTP, upUser, upPassword)
 }
@@ -103,10 +103,10 @@ func (c *upCmd) Run(inv *invocation) error {
 // check looks at what can be known before anything is started.
 func (c *upCmd) check() error {
 	if c.Asked != nil && (*c.Asked < 1 || *c.Asked > localnode.MaxNodes) {
-		return badUsage("--nodes is %d: it must be 1 to %d", *c.Asked, localnode.MaxNodes)
+		return badUsage("--nodes is %d, but must be 1 to %d", *c.Asked, localnode.MaxNodes)
 	}
 	if c.Data == "" {
-		return badUsage("--data is empty: it takes a directory")
+		return badUsage("--data must not be empty")
 	}
 	if fi, err := os.Stat(c.Data); err == nil && !fi.IsDir() {
 		return fmt.Errorf("--data: %s is not a directory", c.Data)
@@ -119,21 +119,20 @@ func (c *upCmd) check() error {
 		c.Nodes = *c.Asked
 	}
 	if last := localnode.LastPort(c.BasePort, c.Nodes); last > maxPort {
-		return badUsage("--base-port is %d: %d nodes need the ports up to %d, and %d is the last there is", c.BasePort, c.Nodes, last, maxPort)
+		return badUsage("--base-port %d is too high: %d nodes need ports up to %d, and the maximum is %d", c.BasePort, c.Nodes, last, maxPort)
 	}
 	if v := serverVariable(os.Environ()); v != "" {
-		return fmt.Errorf("%s is set, and the nodes of whippet up have a configuration of their own, "+
-			"so that a restart from another shell finds the same: unset it, or start a node with whippet server", v)
+		return fmt.Errorf("%s is set, but whippet up manages the configuration of its nodes itself: unset it, or use whippet server", v)
 	}
 	if err := c.checkReadyFile(); err != nil {
 		return err
 	}
 	if held != 0 && held != c.Nodes {
-		what := "that of a node on its own"
+		what := "a single node"
 		if held > 1 {
-			what = fmt.Sprintf("that of a cluster of %d nodes", held)
+			what = fmt.Sprintf("a cluster of %d nodes", held)
 		}
-		return fmt.Errorf("the data in %s is %s: start it without --nodes, or give another directory with --data", c.Data, what)
+		return fmt.Errorf("the data in %s belongs to %s: omit --nodes, or choose another directory with --data", c.Data, what)
 	}
 	return localnode.Running(c.Data, held)
 }
@@ -171,7 +170,7 @@ func (c *upCmd) checkReadyFile() error {
 func (c *upCmd) executable() (string, error) {
 	exe, err := os.Executable()
 	if err != nil {
-		return "", fmt.Errorf("find this program: %w", err)
+		return "", fmt.Errorf("locate the whippet executable: %w", err)
 	}
 	if !builtByGoRun(exe) {
 		return exe, nil
@@ -181,7 +180,7 @@ func (c *upCmd) executable() (string, error) {
 		err = copyProgram(exe, kept)
 	}
 	if err != nil {
-		return "", fmt.Errorf("keep a copy of this program for the nodes: %w", err)
+		return "", fmt.Errorf("copy the whippet executable for the nodes: %w", err)
 	}
 	return kept, nil
 }
@@ -232,15 +231,16 @@ func (c *upCmd) describe(inv *invocation, node *localnode.Node) (nodeInfo, error
 		err = conn.Connect(ctx)
 	}
 	if errors.Is(err, wire.ErrInvalidCredentials) {
-		_, _ = fmt.Fprintf(inv.Stderr, "Note: %s was made with another root password than %s; sign in with that one.\n", info.Data, upPassword)
+		_, _ = fmt.Fprintf(inv.Stderr, "Note: the root password of %s is not %s; log in with the password that it was created with.\n",
+			info.Data, upPassword)
 		return info, nil
 	}
 	if err != nil {
-		return info, fmt.Errorf("the node does not accept requests: %w", err)
+		return info, fmt.Errorf("the node is not ready: %w", err)
 	}
 	roster, err := conn.ClusterMetadata(ctx)
 	if err != nil {
-		return info, fmt.Errorf("the node does not accept requests: %w", err)
+		return info, fmt.Errorf("the node is not ready: %w", err)
 	}
 	if len(roster.Nodes) > 0 && roster.Nodes[0].Name != "" {
 		info.Name = roster.Nodes[0].Name
@@ -313,7 +313,7 @@ func (c *upCmd) wait(inv *invocation, nodes []*localnode.Node) error {
 			running = false
 		case e := <-ends:
 			_, _ = fmt.Fprintf(inv.Stderr,
-				"%s ended (%v); its log is %s. Start it again with:\n\n    %s\n\nCtrl-C ends this command and the restarted node.\n",
+				"%s exited (%v); its log is %s. Restart it with:\n\n    %s\n\nCtrl-C stops this command and the restarted node.\n",
 				c.nodeTitle(e.node), e.err, e.node.Log(), e.node.Restart())
 		}
 	}

@@ -28,7 +28,8 @@ func (c *upCmd) cluster(inv *invocation, exe string) error {
 		}
 	}
 	if started.OtherPassword() {
-		_, _ = fmt.Fprintf(inv.Stderr, "Note: %s was made with another root password than %s; sign in with that one.\n", c.Data, upPassword)
+		_, _ = fmt.Fprintf(inv.Stderr, "Note: the root password of %s is not %s; log in with the password that it was created with.\n",
+			c.Data, upPassword)
 	}
 	c.tellCluster(inv, doc)
 	return c.wait(inv, started.Nodes())
@@ -54,7 +55,7 @@ func (c *upCmd) tellCluster(inv *invocation, doc readyDocument) {
 	inv.out.Line(`Whippet is running, a cluster of %[1]d nodes:
 
 %[2]s
-Connection string (released clients take one of the addresses, any; they find the others):
+Connection string (Iggy's clients accept only one address, and discover the others):
 
     %[3]s
 
@@ -69,7 +70,7 @@ Send a first message, read it back, and see where the partitions' primaries are:
     %[4]s message poll demo greetings 0 --first
     %[4]s cluster status
 
-Take a node away, send and look again, and bring it back:
+To try a failover, kill a node, repeat those commands, and restart it:
 
     kill -9 %[5]d
     %[6]s

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/whippetmq/whippet/client"
@@ -16,15 +17,15 @@ type userCmd struct {
 	Get         userGetCmd         `cmd:"" name:"get" aliases:"g" help:"Show a user and its permissions."`
 	List        userListCmd        `cmd:"" name:"list" aliases:"l" help:"List the users."`
 	Name        userNameCmd        `cmd:"" name:"name" aliases:"n" help:"Rename a user."`
-	Status      userStatusCmd      `cmd:"" name:"status" aliases:"s" help:"Let a user sign in, or not."`
+	Status      userStatusCmd      `cmd:"" name:"status" aliases:"s" help:"Activate or deactivate a user."`
 	Password    userPasswordCmd    `cmd:"" name:"password" aliases:"pwd" help:"Change a user's password."`
 	Permissions userPermissionsCmd `cmd:"" name:"permissions" aliases:"p" help:"Replace a user's permissions."`
 }
 
 // permissionFlags are the two ways to name permissions.
 type permissionFlags struct {
-	Global string   `name:"global-permissions" short:"g" placeholder:"LIST" help:"Permissions on everything, separated by commas: manage_servers (m_srv), read_servers (r_srv), manage_users (m_usr), read_users (r_usr), manage_streams (m_str), read_streams (r_str), manage_topics (m_top), read_topics (r_top), poll_messages (p_msg), send_messages (s_msg)."`
-	Stream []string `name:"stream-permissions" short:"s" sep:"none" placeholder:"RULE" help:"Permissions on one stream and its topics by name or id, STREAM[:LIST][#TOPIC[:LIST]]..., as in shop#orders:poll_messages; may be repeated."`
+	Global string   `name:"global-permissions" short:"g" placeholder:"LIST" help:"Comma-separated global permissions: manage_servers (m_srv), read_servers (r_srv), manage_users (m_usr), read_users (r_usr), manage_streams (m_str), read_streams (r_str), manage_topics (m_top), read_topics (r_top), poll_messages (p_msg), send_messages (s_msg)."`
+	Stream []string `name:"stream-permissions" short:"s" sep:"none" placeholder:"RULE" help:"Permissions on one stream and its topics, by name or ID: STREAM[:LIST][#TOPIC[:LIST]]..., such as shop#orders:poll_messages. Repeatable."`
 }
 
 func (f permissionFlags) parse(id idOf) (*wire.Permissions, error) {
@@ -55,7 +56,7 @@ func parseStatus(s string) wire.UserStatus {
 }
 
 type userCreateCmd struct {
-	Username        string `arg:"" name:"username" help:"Name, 3 to 50 bytes."`
+	Username        string `arg:"" name:"username" help:"Username, 3 to 50 bytes."`
 	Password        string `arg:"" name:"password" help:"Password, 3 to 100 bytes."`
 	Status          string `name:"user-status" short:"u" enum:"active,inactive" default:"active" help:"active or inactive."`
 	permissionFlags `embed:""`
@@ -82,17 +83,20 @@ func (c *userCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "create user %q", c.Username)
 	}
-	inv.out.Done(userDetailsView{viewUser(u.User), viewPermissions(u.Permissions)}, "User with username: %s created", c.Username)
+	inv.out.Result(userDetailsView{viewUser(u.User), viewPermissions(u.Permissions)},
+		"Created user "+c.Username,
+		"User with username: %s created", c.Username)
 	return nil
 }
 
 // userArg is the first argument of commands about a user.
 type userArg struct {
-	User ident `arg:"" name:"user" help:"Id or name of the user."`
+	User ident `arg:"" name:"user" help:"User ID or name."`
 }
 
 type userDeleteCmd struct {
-	userArg `embed:""`
+	userArg     `embed:""`
+	confirmFlag `embed:""`
 }
 
 // Run deletes the user.
@@ -102,10 +106,15 @@ func (c *userDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.confirm(inv, "Delete user %s and its tokens?", c.User); err != nil {
+		return err
+	}
 	if err := conn.DeleteUser(inv.ctx, c.User.name()); err != nil {
 		return failed(err, "delete user %s", c.User)
 	}
-	inv.out.Done(deleted{Deleted: true, User: c.User.String()}, "User with ID: %s deleted", c.User)
+	inv.out.Result(deleted{Deleted: true, User: c.User.String()},
+		"Deleted user "+c.User.String(),
+		"User with ID: %s deleted", c.User)
 	return nil
 }
 
@@ -122,7 +131,7 @@ func (c *userGetCmd) Run(inv *invocation) error {
 	}
 	u, err := conn.User(inv.ctx, c.User.name())
 	if errors.Is(err, client.ErrNotFound) {
-		inv.out.NotFound("User with ID: %s was not found", c.User)
+		inv.out.NotFound("User "+c.User.String(), "User with ID: %s was not found", c.User)
 		return nil
 	}
 	if err != nil {
@@ -181,7 +190,9 @@ func (c *userNameCmd) Run(inv *invocation) error {
 	if err := conn.UpdateUser(inv.ctx, c.User.name(), &c.Name, nil); err != nil {
 		return failed(err, "rename user %s", c.User)
 	}
-	inv.out.Done(updated{Updated: true, User: c.User.String(), Name: c.Name}, "User with ID: %s updated with username: %s", c.User, c.Name)
+	inv.out.Result(updated{Updated: true, User: c.User.String(), Name: c.Name},
+		fmt.Sprintf("Renamed user %s to %s", c.User, c.Name),
+		"User with ID: %s updated with username: %s", c.User, c.Name)
 	return nil
 }
 
@@ -201,14 +212,16 @@ func (c *userStatusCmd) Run(inv *invocation) error {
 	if err := conn.UpdateUser(inv.ctx, c.User.name(), nil, &status); err != nil {
 		return failed(err, "change the status of user %s", c.User)
 	}
-	inv.out.Done(updated{Updated: true, User: c.User.String(), Status: c.Status}, "User with ID: %s updated with status: %s", c.User, c.Status)
+	inv.out.Result(updated{Updated: true, User: c.User.String(), Status: c.Status},
+		fmt.Sprintf("User %s is now %s", c.User, c.Status),
+		"User with ID: %s updated with status: %s", c.User, c.Status)
 	return nil
 }
 
 type userPasswordCmd struct {
 	userArg `embed:""`
-	Current string `arg:"" optional:"" name:"current" help:"Current password; asked for when left out."`
-	New     string `arg:"" optional:"" name:"new" help:"New password; asked for when left out."`
+	Current string `arg:"" optional:"" name:"current" help:"Current password. Prompted for if omitted."`
+	New     string `arg:"" optional:"" name:"new" help:"New password. Prompted for if omitted."`
 }
 
 // Run changes the password.
@@ -237,7 +250,9 @@ func (c *userPasswordCmd) Run(inv *invocation) error {
 	if asked {
 		inv.out.Quiet = false // who typed a password wants to know that it counts now
 	}
-	inv.out.Done(updated{Updated: true, User: c.User.String()}, "Password for user with ID: %s changed", c.User)
+	inv.out.Result(updated{Updated: true, User: c.User.String()},
+		"Changed the password of user "+c.User.String(),
+		"Password for user with ID: %s changed", c.User)
 	return nil
 }
 
@@ -263,6 +278,8 @@ func (c *userPermissionsCmd) Run(inv *invocation) error {
 	if err := conn.UpdatePermissions(inv.ctx, c.User.name(), p); err != nil {
 		return failed(err, "update the permissions of user %s", c.User)
 	}
-	inv.out.Done(updated{Updated: true, User: c.User.String()}, "Permissions for user with ID: %s updated", c.User)
+	inv.out.Result(updated{Updated: true, User: c.User.String()},
+		"Updated the permissions of user "+c.User.String(),
+		"Permissions for user with ID: %s updated", c.User)
 	return nil
 }

@@ -18,7 +18,14 @@ const (
 )
 
 // Duration writes a number of microseconds in words, largest unit first: "1day 2h", "1h 30m", "5s 20ms", "0s".
-func Duration(us uint64) string {
+func Duration(us uint64) string { return duration(us, true) }
+
+// DurationInDays is like Duration, but keeps 90days as it was typed: it uses months and years only if they leave no remainder.
+func DurationInDays(us uint64) string {
+	return duration(us, us%(secondsPerYear*1e6)%(secondsPerMonth*1e6) == 0)
+}
+
+func duration(us uint64, calendar bool) string {
 	if us == 0 {
 		return "0s"
 	}
@@ -37,10 +44,12 @@ func Duration(us uint64) string {
 		}
 	}
 	seconds, rest := us/1e6, us%1e6
-	add(seconds/secondsPerYear, "year", true)
-	seconds %= secondsPerYear
-	add(seconds/secondsPerMonth, "month", true)
-	seconds %= secondsPerMonth
+	if calendar {
+		add(seconds/secondsPerYear, "year", true)
+		seconds %= secondsPerYear
+		add(seconds/secondsPerMonth, "month", true)
+		seconds %= secondsPerMonth
+	}
 	add(seconds/secondsPerDay, "day", true)
 	seconds %= secondsPerDay
 	add(seconds/3600, "h", false)

@@ -27,11 +27,11 @@ var (
 	// ErrMissing: no context of that name.
 	ErrMissing = errors.New("context does not exist")
 	// ErrExists: the name is taken.
-	ErrExists = errors.New("context exists already")
+	ErrExists = errors.New("context already exists")
 	// ErrReserved: the default context can be neither created nor deleted.
 	ErrReserved = errors.New("the context \"" + Default + "\" always exists and cannot be created or deleted")
 	// ErrName: a name with other characters than letters, digits, "-" and "_".
-	ErrName = errors.New("a context name consists of letters, digits, - and _")
+	ErrName = errors.New("a context name may contain only letters, digits, - and _")
 )
 
 // Options are the values of one context: option names with underscores, as in the file.
@@ -51,7 +51,7 @@ func Dir(getenv func(string) string) (string, error) {
 	if home := getenv("HOME"); home != "" {
 		return filepath.Join(home, ".iggy"), nil
 	}
-	return "", errors.New("there is no home directory for contexts: set IGGY_HOME")
+	return "", errors.New("no home directory to store contexts in: set IGGY_HOME")
 }
 
 // Names lists all contexts in order, the default one first.
@@ -186,7 +186,7 @@ func (s Store) save(all map[string]Options) error {
 
 func (s Store) write(name string, b []byte) error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
-		return fmt.Errorf("make the directory of contexts: %w", err)
+		return fmt.Errorf("create the context directory: %w", err)
 	}
 	f, err := os.CreateTemp(s.Dir, name+".*") // mode 0600
 	if err != nil {

@@ -14,6 +14,7 @@ type Printer struct {
 	W     io.Writer // where results go
 	Quiet bool      // print no result, unless a method says otherwise
 	JSON  bool      // one JSON document per result, nothing else; wins over Quiet
+	Terse bool      // a person reads the output: no announcements, and short results
 
 	err     error
 	missing bool
@@ -22,9 +23,9 @@ type Printer struct {
 // Err is the first error of writing, nil when every result reached the writer.
 func (p *Printer) Err() error { return p.err }
 
-// Executing announces what a command is about to do; only in the forms for people.
+// Executing announces what a command is about to do; only in the long text form, which is that of Iggy's CLI.
 func (p *Printer) Executing(format string, args ...any) {
-	if p.JSON {
+	if p.JSON || p.Terse {
 		return
 	}
 	p.Line("Executing "+format, args...)
@@ -50,6 +51,19 @@ func (p *Printer) Done(doc any, format string, args ...any) {
 	p.Line(format, args...)
 }
 
+// Text returns short in terse mode, and otherwise the long form that scripts may match.
+func (p *Printer) Text(short, format string, args ...any) string {
+	if p.Terse {
+		return short
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+// Result is like Done, but prints short in terse mode.
+func (p *Printer) Result(doc any, short, format string, args ...any) {
+	p.Done(doc, "%s", p.Text(short, format, args...))
+}
+
 // Document prints v as one line of JSON, in JSON mode only.
 func (p *Printer) Document(v any) {
 	if !p.JSON {
@@ -72,9 +86,10 @@ func (p *Printer) Document(v any) {
 func (p *Printer) Missing() bool { return p.missing }
 
 // NotFound prints that what a command was to show does not exist: a line for people, null for programs.
-func (p *Printer) NotFound(format string, args ...any) {
+// Terse mode prints "<subject> not found".
+func (p *Printer) NotFound(subject, format string, args ...any) {
 	p.missing = true
-	p.None(format, args...)
+	p.None("%s", p.Text(subject+" not found", format, args...))
 }
 
 // None prints that there is nothing: a line for people, null for programs.

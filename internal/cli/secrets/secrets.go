@@ -20,7 +20,7 @@ import (
 const file = ".tokens.toml"
 
 // ErrMissing says that nothing is kept under a name.
-var ErrMissing = errors.New("no token is kept under this name")
+var ErrMissing = errors.New("no token is stored under this name")
 
 // Store reads and writes the tokens of one directory.
 type Store struct {
@@ -64,7 +64,7 @@ func (s Store) Set(service, account, token string) error {
 // Delete forgets a token. It is no error when there is none.
 func (s Store) Delete(service, account string) error {
 	if err := s.outOfKeyring(service, account); err != nil {
-		return fmt.Errorf("forget a token in the keyring: %w", err)
+		return fmt.Errorf("delete a token from the keyring: %w", err)
 	}
 	return s.forget(service, account)
 }
@@ -93,10 +93,10 @@ func (s Store) load() (map[string]map[string]string, error) {
 		return all, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read kept tokens: %w", err)
+		return nil, fmt.Errorf("read stored tokens: %w", err)
 	}
 	if toml.Unmarshal(b, &all) != nil { // its error would quote the file
-		return nil, fmt.Errorf("read kept tokens: %s is not as this program writes it; delete it and log in again", path)
+		return nil, fmt.Errorf("read stored tokens: %s is malformed; delete it and log in again", path)
 	}
 	return all, nil
 }
@@ -104,14 +104,14 @@ func (s Store) load() (map[string]map[string]string, error) {
 func (s Store) save(all map[string]map[string]string) error {
 	b, err := toml.Marshal(all)
 	if err != nil {
-		return fmt.Errorf("keep a token: %w", err)
+		return fmt.Errorf("store the token: %w", err)
 	}
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
-		return fmt.Errorf("keep a token: %w", err)
+		return fmt.Errorf("store the token: %w", err)
 	}
 	f, err := os.CreateTemp(s.Dir, file+".*") // mode 0600
 	if err != nil {
-		return fmt.Errorf("keep a token: %w", err)
+		return fmt.Errorf("store the token: %w", err)
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // gone already after the rename
 	_, err = f.Write(b)
@@ -125,7 +125,7 @@ func (s Store) save(all map[string]map[string]string) error {
 		err = os.Rename(f.Name(), filepath.Join(s.Dir, file))
 	}
 	if err != nil {
-		return fmt.Errorf("keep a token: %w", err)
+		return fmt.Errorf("store the token: %w", err)
 	}
 	return nil
 }

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// lagConcurrency is the number of topics that are queried at once.
+const lagConcurrency = 8
+
+// consumerLagCmd lists the lag of every group and consumer in the cluster, in a stream or in a topic.
+type consumerLagCmd struct {
+	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name. Default: all streams."`
+	Topic    ident `arg:"" optional:"" name:"topic" help:"Topic ID or name. Default: all topics."`
+	listMode `embed:""`
+}
+
+// topicLagView is the lag of one group or consumer on one topic.
+type topicLagView struct {
+	Stream string `json:"stream"`
+	Topic  string `json:"topic"`
+	readerView
+}
+
+// Run prints one row per group or consumer, largest lag first. If a topic cannot be queried, it prints the other rows and fails.
+func (c *consumerLagCmd) Run(inv *invocation) error {
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	topics, err := c.topics(inv.ctx, conn)
+	if err != nil {
+		return failed(err, "list topics")
+	}
+	views, err := lagOf(inv.ctx, conn, topics)
+	if err != nil && len(views) == 0 {
+		return err
+	}
+	var rows [][]string
+	for _, v := range views {
+		rows = append(rows, []string{
+			v.Stream, v.Topic, v.Kind, cmp.Or(v.Name, strconv.FormatUint(uint64(v.ID), 10)), strconv.FormatUint(uint64(v.Members), 10),
+			strconv.FormatUint(v.Messages, 10), waited(v.waiting),
+		})
+	}
+	inv.out.Sheet(output.Sheet{
+		Header: []string{"Stream", "Topic", "Kind", "Name", "Members", "Lag", "Lag Time"}, Rows: rows, Doc: views, List: c.list(),
+	})
+	return err
+}
+
+// topics returns the topics that the arguments select.
+func (c *consumerLagCmd) topics(ctx context.Context, conn *client.Client) ([]topicArgs, error) {
+	if c.Topic.text != "" {
+		t, err := conn.Topic(ctx, c.Stream.name(), c.Topic.name())
+		if err != nil {
+			return nil, err
+		}
+		return []topicArgs{{streamArg{c.Stream}, named(t.Name)}}, nil
+	}
+	streams := []ident{c.Stream}
+	if c.Stream.text == "" {
+		all, err := conn.Streams(ctx)
+		if err != nil {
+			return nil, err
+		}
+		streams = nil
+		for _, s := range all {
+			streams = append(streams, named(s.Name))
+		}
+	}
+	var topics []topicArgs
+	for _, stream := range streams {
+		s, err := conn.Stream(ctx, stream.name())
+		if errors.Is(err, client.ErrNotFound) && c.Stream.text == "" {
+			continue // deleted since it was listed
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range s.Topics {
+			topics = append(topics, topicArgs{streamArg{named(s.Name)}, named(t.Name)})
+		}
+	}
+	return topics, nil
+}
+
+// named returns the identifier of a name, which may consist of digits.
+func named(name string) ident { return ident{wire.Name(name), name} }
+
+// lagOf returns the lag on those topics that could be queried, and the errors of the others.
+func lagOf(ctx context.Context, conn *client.Client, topics []topicArgs) ([]topicLagView, error) {
+	found, errs := make([][]reader, len(topics)), make([]error, len(topics))
+	var g errgroup.Group
+	g.SetLimit(lagConcurrency)
+	for i, t := range topics {
+		g.Go(func() error {
+			var err error
+			if found[i], err = readers(ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
+				errs[i] = failed(err, "get the lag on topic %s", t.path())
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // the errors are in errs
+	views := []topicLagView{}
+	for i, t := range topics {
+		for j := range found[i] {
+			views = append(views, topicLagView{t.Stream.String(), t.Topic.String(), viewReader(&found[i][j])})
+		}
+	}
+	slices.SortStableFunc(views, func(a, b topicLagView) int { return cmp.Compare(b.Messages, a.Messages) })
+	return views, errors.Join(errs...)
+}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/cli/output"
+)
+
+// errDeclined ends a command that the user did not confirm.
+var errDeclined = errors.New("canceled; nothing was deleted")
+
+// confirmFlag is the flag of every command that deletes something.
+type confirmFlag struct {
+	Yes bool `name:"yes" short:"y" help:"Do not ask for confirmation. Scripts are never asked."`
+}
+
+// confirm asks a yes-or-no question if a person typed the command, and returns errDeclined unless the answer is yes.
+func (f confirmFlag) confirm(inv *invocation, format string, args ...any) error {
+	if f.Yes || !inv.attended() {
+		return nil
+	}
+	_, _ = fmt.Fprintf(inv.Stderr, "%s [y/N] ", output.Escape(fmt.Sprintf(format, args...)))
+	answer, err := inv.stdin.ReadString('\n')
+	if err != nil {
+		_, _ = fmt.Fprintln(inv.Stderr) // Ctrl-C and Ctrl-D leave the cursor after the question
+		if !errors.Is(err, io.EOF) {
+			return err
+		}
+	}
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
+	}
+	return errDeclined
+}
+
+// confirmStream asks before an action on a stream. The question has the stream's name even if the argument is an ID.
+func (f confirmFlag) confirmStream(inv *invocation, verb string, stream ident) error {
+	if f.Yes || !inv.attended() {
+		return nil
+	}
+	s, err := inv.conn.Stream(inv.ctx, stream.name())
+	if err != nil { // the action itself reports what is wrong, and may need other permissions
+		return f.confirm(inv, "%s stream %s?", verb, stream)
+	}
+	return f.confirm(inv, "%s stream %s (%s, %s)?", verb, s.Name, plural(s.TopicsCount, "topic"), plural(s.MessagesCount, "message"))
+}
+
+// confirmTopic is like confirmStream for a topic.
+func (f confirmFlag) confirmTopic(inv *invocation, verb string, topic topicArgs) error {
+	if f.Yes || !inv.attended() {
+		return nil
+	}
+	t, err := inv.conn.Topic(inv.ctx, topic.Stream.name(), topic.Topic.name())
+	if err != nil {
+		return f.confirm(inv, "%s topic %s?", verb, topic.path())
+	}
+	return f.confirm(inv, "%s topic %s/%s (%s)?", verb, topic.Stream, t.Name, plural(t.MessagesCount, "message"))
+}
+
+// attended reports whether a person typed the command and can answer a question.
+func (inv *invocation) attended() bool {
+	return inv.out.Terse && !inv.out.JSON && !inv.out.Quiet && interactive(inv.Stdin) && interactive(inv.Stderr) && startedAsJob()
+}

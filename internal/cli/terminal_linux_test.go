@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/whippetmq/whippet/whippettest"
+)
+
+// openTerminal returns the two sides of a new pseudo-terminal that does not echo input.
+func openTerminal(t *testing.T) (user, program *os.File) {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	check(err)
+	user = os.NewFile(uintptr(fd), "ptmx")
+	t.Cleanup(func() { _ = user.Close() })
+	check(user.SetDeadline(time.Now().Add(time.Minute)))
+	check(unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	check(err)
+	mode, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	check(err)
+	mode.Lflag &^= unix.ECHO
+	check(unix.IoctlSetTermios(fd, unix.TCSETS, mode))
+	program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	return user, program
+}
+
+// readTerminal returns what was written to a terminal whose program side is closed.
+func readTerminal(user *os.File) string {
+	out, _ := io.ReadAll(user) // ends with EIO
+	return strings.ReplaceAll(string(out), "\r\n", "\n")
+}
+
+func TestTerminalOutput(t *testing.T) {
+	t.Parallel()
+	env := map[string]string{"WHIPPET_CONNECT": whippettest.Start(t).ConnectionString(), "WHIPPET_HOME": t.TempDir()}
+	run := func(name, line string) string {
+		user, program := openTerminal(t)
+		Run(t.Context(), Process{
+			Name: name, Args: strings.Fields(line), Stdin: strings.NewReader(""), Stdout: program, Stderr: program,
+			Getenv: func(k string) string { return env[k] },
+		})
+		_ = program.Close()
+		return readTerminal(user)
+	}
+	for _, c := range [][2]string{
+		{"stream create demo", "Created stream demo"},
+		{"topic create demo orders 3 --retention 7d --durability persisted", "Created topic demo/orders (3 partitions)"},
+		{"topic update demo orders --retention 90days", "Updated topic demo/orders: message expiry is 90days now, was 7days"},
+		{"message send demo orders -p 1 a b", "Sent 2 messages to demo/orders: partition 1 at offsets 0 to 1"},
+		{"consumer-group create demo orders billing", "Created consumer group billing on demo/orders"},
+		{"consumer reset demo orders billing --last", "Reset group billing on demo/orders (3 partitions)"},
+		{"message send demo nope a", "Error: topic demo/nope not found\n" +
+			`Run "whippet topic list demo" to see what exists, or "whippet topic create demo nope 1" to create it.`},
+		{"--json topic purge demo orders", `{"purged":true,"stream":"demo","topic":"orders"}`},
+	} {
+		if got := run("whippet", c[0]); got != c[1]+"\n" {
+			t.Errorf("%s:\n%swant\n%s", c[0], got, c[1])
+		}
+	}
+	details := strings.Join(strings.Fields(run("whippet", "topic get demo orders")), " ")
+	for _, want := range []string{"| Message expiry | 90days |", "| Durability | persisted |", "| Offset durability | "} {
+		if !strings.Contains(details, want) {
+			t.Errorf("topic get: no %q in %s", want, details)
+		}
+	}
+	if got, want := run("iggy", "stream delete demo"), "Executing delete stream with ID: demo\nStream with ID: demo deleted\n"; got != want {
+		t.Errorf("as iggy:\n%swant\n%s", got, want)
+	}
+}
+
+func TestTerminalConfirmation(t *testing.T) {
+	t.Parallel()
+	connect, home := whippettest.Start(t).ConnectionString(), t.TempDir()
+	mustRun(t, connect, "stream create s", "topic create s t 2", "message send s t a b", "consumer-group create s t g")
+	const declined = " [y/N] Error: canceled; nothing was deleted\n"
+	for _, c := range []struct{ command, answer, want string }{
+		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 messages)?" + declined},
+		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 messages)?" + declined},
+		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 messages)? [y/N] \nError: canceled; nothing was deleted\n"},
+		{"exec whippet topic purge s t", "y\n", "Purge topic s/t (2 messages)? [y/N] Purged topic s/t\n"},
+		{"exec whippet partition delete s t 1 --yes", "", "Deleted 1 partition from s/t\n"},
+		{"whippet consumer-group delete s t g; exit", "", "Deleted consumer group g on s/t\n"}, // a script that inherits the terminal
+		{"exec whippet topic delete s t </dev/null", "", "Deleted topic s/t\n"},
+	} {
+		user, program := openTerminal(t)
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", c.command)
+		cmd.Env = append(os.Environ(), "WHIPPET_CONNECT="+connect, "WHIPPET_HOME="+filepath.Join(home, "contexts"))
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = program, program, program
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		_ = program.Close()
+		if _, err := user.WriteString(c.answer); err != nil {
+			t.Fatal(err)
+		}
+		got := readTerminal(user)
+		_ = user.Close() // hangs up on a command that still waits for an answer
+		if err := cmd.Wait(); got != c.want || (err != nil) != strings.Contains(c.want, "canceled") {
+			t.Errorf("%s: %v\n%s\nwant\n%s", c.command, err, got, c.want)
+		}
+	}
+}

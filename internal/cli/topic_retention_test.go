@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/whippettest"
+)
+
+func TestRetentionFlag(t *testing.T) {
+	t.Parallel()
+	connect := whippettest.Start(t).ConnectionString()
+	mustRun(t, connect, "stream create s")
+	for _, step := range [][2]string{
+		{"topic create s t 1 gzip --retention 1h", `"message_expiry":3600000000,"compression_algorithm":"gzip"`},
+		{"topic update s 0 --retention 2h", `"name":"t","size":0,"message_expiry":7200000000,"compression_algorithm":"gzip"`},
+		{"topic update s t --max-topic-size 2GiB", `"message_expiry":7200000000,"compression_algorithm":"gzip","max_topic_size":2147483648`},
+		{"topic update s t --retention unlimited", `"message_expiry":"never","compression_algorithm":"gzip","max_topic_size":2147483648`},
+	} {
+		if got := mustRun(t, connect, step[0], "--json topic get s t"); !strings.Contains(got, step[1]) {
+			t.Errorf("%s: no %s in %s", step[0], step[1], got)
+		}
+	}
+	for line, want := range map[string]string{
+		"topic create s u 1 none 1h --retention 2h": "mutually exclusive",
+		"topic create s u 1 --retention soon":       "--retention: ",
+		"topic create s u 1 --retention=":           "--retention: ",
+		"topic update s t":                          "nothing to update",
+	} {
+		if code, out := runLine(t.Context(), connect, line); code != exitUsage || !strings.Contains(out, want) {
+			t.Errorf("%s: exit code %d\n%s", line, code, out)
+		}
+	}
+}
