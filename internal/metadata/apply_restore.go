@@ -107,7 +107,17 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 	if o.Topic != nil {
 		dst = appendTopic(dst, o.Topic, Restorable)
 	}
-	return appendBytes(appendBytes(dst, o.candidates), o.members)
+	dst = appendBytes(appendBytes(dst, o.candidates), o.members)
+	if o.hasKafkaPart() {
+		dst = o.Topic.Kafka.append(dst)
+	}
+	return dst
+}
+
+// hasKafkaPart reports whether the topic has Kafka state that its name does not imply. Without it, older releases can read the body.
+func (o *RestoreTopic) hasKafkaPart() bool {
+	t := o.Topic
+	return t != nil && t.Kafka.Name != "" && (len(t.Kafka.Settings) > 0 || t.Kafka.Name != naturalKafkaName(o.Stream.Name, t.Name))
 }
 
 func (o *RestoreTopic) decode(r *reader) {
@@ -127,12 +137,18 @@ func (o *RestoreTopic) decode(r *reader) {
 		}
 	}
 	o.candidates, o.members = r.replicas("candidates"), r.replicas("members")
+	if o.Topic != nil && r.ok() && r.off < len(r.b) {
+		o.Topic.Kafka.decode(r)
+	}
 }
 
 func (o *RestoreTopic) precheck(m *Machine, _ *Command) error {
 	o.candidates, o.members = m.proposer.candidates, m.proposer.members
 	if o.Topic == nil {
 		return nil
+	}
+	if o.hasKafkaPart() && m.current.version < KafkaTopics {
+		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	if _, t := m.current.Topic(wire.ID(o.Stream.ID), wire.ID(o.Topic.ID)); t != nil {
 		return nil // it gets no new partitions
@@ -159,6 +175,8 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 	case t == nil && other == nil:
 		next = *o.Topic
 		next.Created, next.Purged = c.index, 0
+		next.Kafka = KafkaTopic{Settings: o.Topic.Kafka.Settings}
+		c.assignKafkaName(&next, cmp.Or(o.Topic.Kafka.Name, naturalKafkaName(s.Name, next.Name)))
 		next.Partitions = place(nil, uint32(len(o.Topic.Partitions)), o.candidates, o.members, c.preferred, c.index, 0)
 		for i, p := range o.Topic.Partitions {
 			next.Partitions[i].CreatedAt, next.Partitions[i].First = p.CreatedAt, p.First

@@ -83,7 +83,7 @@ func TestServerOperations(t *testing.T) {
 	for _, op := range []wire.Operation{64, 65, 66, 67, 68, 69, 127, OpBootstrap, OpNodeStarted, OpSetPreferred} {
 		check(t, Result{Err: Validate(op, nil)}, "evicted 4")
 	}
-	for _, op := range []wire.Operation{0, 2, 160, 161, 163, 200, 255} {
+	for _, op := range []wire.Operation{0, 2, 160, 161, 163, 255, 255} {
 		check(t, Result{Err: Validate(op, nil)}, "status 3")
 	}
 }

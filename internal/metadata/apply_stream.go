@@ -1,6 +1,10 @@
 package metadata
 
-import "github.com/whippetmq/whippet/wire"
+import (
+	"slices"
+
+	"github.com/whippetmq/whippet/wire"
+)
 
 // putStream adds or changes a stream.
 func (c *change) putStream(s *Stream) {
@@ -10,6 +14,14 @@ func (c *change) putStream(s *Stream) {
 	c.catalog.streams = c.catalog.streams.set(s.ID, s)
 	c.catalog.streamNames = c.catalog.streamNames.set(s.Name, s)
 	c.changed = true
+}
+
+// addStream creates an empty stream.
+func (c *change) addStream(name string) *Stream {
+	s := &Stream{ID: c.catalog.streams.free(), Name: name, CreatedAt: c.time, Created: c.index,
+		topicNames: newIndex[Topic](c.catalog.streamNames.seed)}
+	c.putStream(s)
+	return s
 }
 
 // streamTarget is a body that only names a stream.
@@ -38,9 +50,7 @@ func (o *createStream) apply(c *change) wire.ErrorCode {
 	case c.catalog.streams.len() >= maxStreams:
 		return wire.ErrTooManyStreams
 	}
-	s := &Stream{ID: c.catalog.streams.free(), Name: o.name, CreatedAt: c.time, Created: c.index,
-		topicNames: newIndex[Topic](c.catalog.streamNames.seed)}
-	c.putStream(s)
+	s := c.addStream(o.name)
 	details := wire.StreamDetails{Stream: s.Entry()}
 	c.payload = details.Append(nil)
 	return 0
@@ -80,6 +90,9 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	next := *s
 	next.Name = o.name
 	c.putStream(&next)
+	if next.Name != s.Name {
+		c.renameKafkaTopics(slices.Collect(s.Topics()))
+	}
 	return 0
 }
 

@@ -53,6 +53,8 @@ type createTopic struct {
 	options    topicOptions
 	candidates []uint8 // replica ids to choose preferred primaries from
 	members    []uint8 // replica ids of the nodes that hold the partitions
+
+	kafkaSettings wire.Options // see CreateKafkaTopic; not part of this body
 }
 
 func (o *createTopic) append(dst []byte) []byte {
@@ -109,6 +111,8 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	t := &Topic{Stream: s.ID, ID: s.topics.free(), Name: o.name, CreatedAt: c.time, Created: c.index,
 		Config: wire.TopicOptionsOf(o.options.explicit, o.options.derived), Explicit: o.options.explicit, Derived: o.options.derived,
 		groupNames: newIndex[Group](c.catalog.streamNames.seed)}
+	t.Kafka.Settings = o.kafkaSettings
+	c.assignKafkaName(t, naturalKafkaName(s.Name, t.Name))
 	t.Partitions = place(nil, o.partitions, o.candidates, o.members, c.preferred, c.index, c.time)
 	c.putStream(s.with(t))
 	c.catalog.topicCount++
@@ -164,6 +168,9 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	next := *t
 	next.Name = o.name
 	o.patch.apply(&next)
+	if next.Name != t.Name {
+		c.assignKafkaName(&next, naturalKafkaName(s.Name, next.Name))
+	}
 	c.putStream(s.with(&next))
 	return 0
 }
@@ -195,6 +202,7 @@ func (c *change) forgetTopic(t *Topic) {
 	for i := range t.Partitions {
 		c.preferred[t.Partitions[i].Preferred]--
 	}
+	c.releaseKafkaName(t)
 	c.catalog.topicCount--
 	c.catalog.partitionCount -= len(t.Partitions)
 	c.catalog.groupCount -= len(t.groups)
@@ -316,6 +324,9 @@ func (o *deletePartitions) apply(c *change) wire.ErrorCode {
 	next := *t
 	// The capacity is cut with the length: the next append must not write where older catalogs still look.
 	next.Partitions = t.Partitions[:keep:keep]
+	if c.catalog.version >= KafkaTopics {
+		next.Kafka.shrunk = c.index
+	}
 	c.resizeGroups(&next, len(t.Partitions))
 	c.putStream(s.with(&next))
 	c.catalog.partitionCount -= int(o.count)

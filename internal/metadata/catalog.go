@@ -37,6 +37,9 @@ type Catalog struct {
 	tokens      index[Token] // by hash
 	nodes       []NodeStart  // by replica id
 
+	kafkaNames     index[topicRef]
+	nextProducerID uint64
+
 	topicCount     int
 	partitionCount int
 	groupCount     int
@@ -45,7 +48,8 @@ type Catalog struct {
 
 func newCatalog() *Catalog {
 	seed := maphash.MakeSeed()
-	return &Catalog{version: firstVersion, streamNames: newIndex[Stream](seed), userNames: newIndex[User](seed), tokens: newIndex[Token](seed)}
+	return &Catalog{version: firstVersion, streamNames: newIndex[Stream](seed), userNames: newIndex[User](seed), tokens: newIndex[Token](seed),
+		kafkaNames: newIndex[topicRef](seed)}
 }
 
 // Index is the log index of the latest change.
@@ -255,6 +259,8 @@ type Topic struct {
 	Purged uint64
 	// Partitions by id: the id is the position.
 	Partitions []Partition
+	// Kafka is the topic's name and settings for Kafka clients.
+	Kafka KafkaTopic
 
 	groups     []*Group // by id
 	groupNames index[Group]

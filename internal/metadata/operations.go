@@ -21,6 +21,14 @@ const (
 	OpRestoreUser wire.Operation = 198
 	// OpExpireSessions ends leased sessions; body: [ExpireSessions.Append].
 	OpExpireSessions wire.Operation = 199
+	// OpCreateKafkaTopic creates a topic by its Kafka name; body: [CreateKafkaTopic.Append].
+	OpCreateKafkaTopic wire.Operation = 200
+	// OpDeleteKafkaTopic deletes a topic by its Kafka name; body: [DeleteKafkaTopic.Append].
+	OpDeleteKafkaTopic wire.Operation = 201
+	// OpGrowKafkaTopic adds partitions to a topic by its Kafka name; body: [GrowKafkaTopic.Append].
+	OpGrowKafkaTopic wire.Operation = 202
+	// OpReserveProducerIDs reserves [ProducerIDBlock] ids for Kafka producers. It has no body; the reply is the first id, a u64.
+	OpReserveProducerIDs wire.Operation = 203
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -35,6 +43,13 @@ var operations = [256]row{
 	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true, since: Restorable},
 
 	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, vital: true, since: LeasedSessions},
+
+	OpCreateKafkaTopic:   {new: func() operation { return new(CreateKafkaTopic) }, server: true, rule: RuleCreateTopic, since: KafkaTopics},
+	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, rule: RuleManageTopic, since: KafkaTopics},
+	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, vital: true, since: KafkaTopics},
+	OpDeleteKafkaTopic: {
+		new: func() operation { return new(DeleteKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaTopics,
+	},
 
 	wire.OpRegister: {new: func() operation { return new(register) }, vital: true},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, vital: true},

@@ -23,6 +23,8 @@ import (
 //	               the id is the position
 //	    group: id u32, name, generation u64, members, owner generations u64 each (from version 9)    by id
 //	      member slot: flag; client 16, joined u64, partitions u32 each, revocations (partition u32, target u32, created at u64, created u64)
+//	    after each topic's groups (from version 9): Kafka name, Kafka settings as options, last deletion of partitions u64
+//	next Kafka producer id u64 (from version 9)
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -71,7 +73,13 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 		dst = le.AppendUint32(dst, uint32(s.topics.len()))
 		for t := range s.topics.all() {
 			dst = appendTopic(dst, t, c.version)
+			if c.version >= KafkaTopics {
+				dst = t.Kafka.append(dst)
+			}
 		}
+	}
+	if c.version >= KafkaTopics {
+		dst = le.AppendUint64(dst, c.nextProducerID)
 	}
 	return dst
 }
@@ -238,6 +246,9 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	d.users(r)
 	d.streams(r)
+	if c.version >= KafkaTopics {
+		c.nextProducerID = r.u64()
+	}
 	d.table(r)
 	r.end()
 	return r.err(0)
@@ -301,6 +312,9 @@ func (d *restored) streams(r *reader) {
 		lastTopic := int64(-1)
 		for k, m := 0, r.count(4); k < m && r.ok(); k++ {
 			t := d.topic(r, s.ID)
+			if c.version >= KafkaTopics {
+				d.kafkaTopic(r, t)
+			}
 			d.ascending(r, "topic", t.ID, &lastTopic, maxTopicsPerStream)
 			if s.topicNames.get(t.Name) != nil {
 				r.fail("topic name %q twice", t.Name)

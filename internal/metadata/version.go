@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
@@ -38,8 +39,11 @@ func (o *RaiseVersion) decode(r *reader)         { o.Version = r.u16() }
 
 // apply never lowers it: two leaders can record one after the other.
 func (o *RaiseVersion) apply(c *change) wire.ErrorCode {
-	if o.Version > c.catalog.version {
+	if before := c.catalog.version; o.Version > before {
 		c.catalog.version, c.changed = o.Version, true
+		if before < KafkaTopics {
+			c.renameKafkaTopics(slices.Collect(c.catalog.Topics()))
+		}
 	}
 	return 0
 }

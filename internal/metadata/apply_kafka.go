@@ -1,0 +1,227 @@
+package metadata
+
+import (
+	"strings"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Kafka clients have no session, so their operations are proposed by the server and name the user whose permissions apply.
+
+// Actor is the user on whose behalf the server proposes an operation.
+type Actor struct {
+	User uint32
+	// CreatedAt tells the user from a later one with the same id.
+	CreatedAt uint64
+}
+
+func (a *Actor) append(dst []byte) []byte {
+	return le.AppendUint64(le.AppendUint32(dst, a.User), a.CreatedAt)
+}
+
+func (a *Actor) decode(r *reader) { a.User, a.CreatedAt = r.u32(), r.u64() }
+
+// actAs makes the permission checks of this change apply to an actor.
+func (c *change) actAs(a Actor) {
+	c.user = NoUser
+	if u := c.catalog.UserByID(a.User); u != nil && u.CreatedAt == a.CreatedAt {
+		c.user = a.User
+	}
+}
+
+// locateKafkaTopic returns the stream and name of a new topic with a Kafka name: topic b of stream a for "a.b" if that stream exists,
+// otherwise a topic of [KafkaStream]. The stream is nil if that is yet to be created.
+func (c *Catalog) locateKafkaTopic(name string) (*Stream, string) {
+	if stream, topic, _ := strings.Cut(name, "."); topic != "" && stream != KafkaStream {
+		if s := c.streamNames.get(stream); s != nil && s.topicNames.get(topic) == nil {
+			return s, topic
+		}
+	}
+	return c.streamNames.get(KafkaStream), name
+}
+
+// MayCreateKafkaTopic reports whether a user has the permission to create a topic with a Kafka name.
+func (c *Catalog) MayCreateKafkaTopic(user uint32, name string) bool {
+	stream := c.streams.free()
+	if s, _ := c.locateKafkaTopic(name); s != nil {
+		stream = s.ID
+	}
+	return c.Allows(user, RuleCreateTopic, stream, 0)
+}
+
+// CreateKafkaTopic is the body of [OpCreateKafkaTopic].
+type CreateKafkaTopic struct {
+	Actor Actor
+	// Topic has the Kafka name, which must be valid, and the settings.
+	Topic      KafkaTopic
+	Partitions uint32
+	Options    wire.Options
+
+	create *createTopic // filled in by the leader
+}
+
+// Append encodes the body of the command.
+func (o *CreateKafkaTopic) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *CreateKafkaTopic) append(dst []byte) []byte {
+	dst = appendOptions(le.AppendUint32(o.Topic.append(o.Actor.append(dst)), o.Partitions), o.Options)
+	if dst = appendFlag(dst, o.create != nil); o.create != nil {
+		dst = o.create.append(dst)
+	}
+	return dst
+}
+
+func (o *CreateKafkaTopic) decode(r *reader) {
+	o.Actor.decode(r)
+	o.Topic.decode(r)
+	o.Partitions, o.Options = r.u32(), r.options()
+	if r.flag() {
+		o.create = new(createTopic)
+		o.create.decode(r)
+	}
+}
+
+func (o *CreateKafkaTopic) precheck(m *Machine, cmd *Command) error {
+	if m.current.KafkaTopic(o.Topic.Name) != nil { // clients that create a topic on first use race each other
+		return wire.ErrTopicNameAlreadyExists
+	}
+	o.create = new(createTopic)
+	q := &wire.CreateTopic{Stream: wire.Name(KafkaStream), Name: o.Topic.Name, PartitionsCount: o.Partitions, Options: o.Options}
+	if err := o.create.from(q, m.proposer); err != nil {
+		return err
+	}
+	return o.create.precheck(m, cmd)
+}
+
+func (o *CreateKafkaTopic) apply(c *change) wire.ErrorCode {
+	c.actAs(o.Actor)
+	switch {
+	case o.create == nil:
+		return wire.ErrInvalidCommand
+	case c.catalog.KafkaTopic(o.Topic.Name) != nil:
+		return wire.ErrTopicNameAlreadyExists
+	}
+	s, name := c.catalog.locateKafkaTopic(o.Topic.Name)
+	if s == nil {
+		if c.catalog.streams.len() >= maxStreams {
+			return wire.ErrTooManyStreams
+		}
+		s = c.addStream(KafkaStream)
+	}
+	create := *o.create
+	create.stream, create.name, create.kafkaSettings = wire.ID(s.ID), name, o.Topic.Settings
+	return create.apply(c)
+}
+
+// KafkaTarget names a topic that a Kafka client changes.
+type KafkaTarget struct {
+	Actor Actor
+	Name  string
+	// Created tells the topic from a later one with the same name.
+	Created uint64
+}
+
+func (o *KafkaTarget) append(dst []byte) []byte {
+	return le.AppendUint64(appendText(o.Actor.append(dst), o.Name), o.Created)
+}
+
+func (o *KafkaTarget) decode(r *reader) {
+	o.Actor.decode(r)
+	o.Name, o.Created = r.kafkaName(), r.u64()
+}
+
+// resolve finds the topic, nil if it no longer exists, and makes the permission checks apply to the actor.
+func (o *KafkaTarget) resolve(c *change) *Topic {
+	c.actAs(o.Actor)
+	if t := c.catalog.KafkaTopic(o.Name); t != nil && t.Created == o.Created {
+		return t
+	}
+	return nil
+}
+
+// DeleteKafkaTopic is the body of [OpDeleteKafkaTopic].
+type DeleteKafkaTopic struct{ KafkaTarget }
+
+// Append encodes the body of the command.
+func (o *DeleteKafkaTopic) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *DeleteKafkaTopic) apply(c *change) wire.ErrorCode {
+	t := o.resolve(c)
+	if t == nil {
+		return wire.ErrTopicIdNotFound
+	}
+	return (&deleteTopic{target(wire.ID(t.Stream), wire.ID(t.ID))}).apply(c)
+}
+
+// GrowKafkaTopic is the body of [OpGrowKafkaTopic]. It states the total number of partitions, so a repeated request adds none.
+type GrowKafkaTopic struct {
+	KafkaTarget
+	Partitions uint32
+
+	create *createPartitions // filled in by the leader
+}
+
+// Append encodes the body of the command.
+func (o *GrowKafkaTopic) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *GrowKafkaTopic) append(dst []byte) []byte {
+	dst = le.AppendUint32(o.KafkaTarget.append(dst), o.Partitions)
+	if dst = appendFlag(dst, o.create != nil); o.create != nil {
+		dst = o.create.append(dst)
+	}
+	return dst
+}
+
+func (o *GrowKafkaTopic) decode(r *reader) {
+	o.KafkaTarget.decode(r)
+	o.Partitions = r.u32()
+	if r.flag() {
+		o.create = new(createPartitions)
+		o.create.decode(r)
+	}
+}
+
+func (o *GrowKafkaTopic) precheck(m *Machine, cmd *Command) error {
+	t := m.current.KafkaTopic(o.Name)
+	switch {
+	case t == nil || t.Created != o.Created:
+		return wire.ErrTopicIdNotFound
+	case uint64(o.Partitions) <= uint64(len(t.Partitions)):
+		return wire.ErrInvalidPartitionsCount
+	}
+	o.create = new(createPartitions)
+	q := &wire.CreatePartitions{Stream: wire.ID(t.Stream), Topic: wire.ID(t.ID), PartitionsCount: o.Partitions - uint32(len(t.Partitions))}
+	if err := o.create.from(q, m.proposer); err != nil {
+		return err
+	}
+	return o.create.precheck(m, cmd)
+}
+
+func (o *GrowKafkaTopic) apply(c *change) wire.ErrorCode {
+	t := o.resolve(c)
+	switch {
+	case t == nil:
+		return wire.ErrTopicIdNotFound
+	case o.create == nil || uint32(len(t.Partitions))+o.create.count != o.Partitions:
+		return wire.ErrInvalidPartitionsCount
+	}
+	return o.create.apply(c)
+}
+
+// ProducerIDBlock is the number of producer ids that one [OpReserveProducerIDs] reserves.
+const ProducerIDBlock = 1000
+
+// reserveProducerIDs is the empty body of [OpReserveProducerIDs].
+type reserveProducerIDs struct{}
+
+func (*reserveProducerIDs) append(dst []byte) []byte { return dst }
+func (*reserveProducerIDs) decode(*reader)           {}
+
+// apply never starts a block below the entry's time in microseconds. A cluster that was restored from a backup therefore reuses no id of
+// the original, not even one that was issued after the backup.
+func (*reserveProducerIDs) apply(c *change) wire.ErrorCode {
+	first := max(c.catalog.nextProducerID, c.time)
+	c.catalog.nextProducerID, c.changed = first+ProducerIDBlock, true
+	c.payload = le.AppendUint64(nil, first)
+	return 0
+}

@@ -1,0 +1,149 @@
+package metadata
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// KafkaTopics is the cluster version from which topics have Kafka names and the operations of Kafka clients are available.
+const KafkaTopics = 9
+
+// KafkaStream is the stream whose topics Kafka clients know by their plain names.
+const KafkaStream = "kafka"
+
+const maxKafkaName = 249
+
+// KafkaTopic is what a topic stores for Kafka clients. It is zero before version [KafkaTopics].
+type KafkaTopic struct {
+	// Name is unique in the catalog.
+	Name string
+	// Settings are the topic configs that a Kafka client set and that have no topic option, as text, sorted by key.
+	Settings wire.Options
+
+	shrunk uint64 // log index of the last deletion of partitions
+}
+
+// Setting returns the value of one of the Settings.
+func (k *KafkaTopic) Setting(key string) (string, bool) {
+	v, ok := k.Settings.Get(key)
+	return string(v.Data), ok
+}
+
+func (k *KafkaTopic) append(dst []byte) []byte {
+	return le.AppendUint64(appendOptions(appendText(dst, k.Name), k.Settings), k.shrunk)
+}
+
+func (k *KafkaTopic) decode(r *reader) {
+	k.Name, k.Settings, k.shrunk = r.kafkaName(), r.options(), r.u64()
+}
+
+func (r *reader) kafkaName() string {
+	name := r.name()
+	if r.ok() && !ValidKafkaName(name) {
+		r.fail("Kafka name %q", name)
+	}
+	return name
+}
+
+// topicRef identifies a topic across changes to it.
+type topicRef struct{ stream, topic uint32 }
+
+// ValidKafkaName reports whether Kafka allows a topic name.
+func ValidKafkaName(name string) bool {
+	return name != "" && name != "." && name != ".." && len(name) <= maxKafkaName && !strings.ContainsFunc(name, forbiddenInKafkaName)
+}
+
+func forbiddenInKafkaName(r rune) bool {
+	return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '.' || r == '_' || r == '-')
+}
+
+// KafkaTopic finds a topic by its Kafka name; nil when there is none.
+func (c *Catalog) KafkaTopic(name string) *Topic {
+	ref := c.kafkaNames.get(name)
+	if ref == nil {
+		return nil
+	}
+	return c.streams.get(ref.stream).topics.get(ref.topic)
+}
+
+// KafkaClusterID identifies the cluster to Kafka clients. It derives from the ticket key, so it is fixed at the bootstrap and survives a
+// change of the cluster's name or nodes.
+func (c *Catalog) KafkaClusterID() [16]byte {
+	sum := sha256.Sum256(append([]byte("whippet Kafka cluster id "), c.ticketKey[:]...))
+	return [16]byte(sum[:16])
+}
+
+// KafkaTopicID returns the id of a topic. It changes when the topic is purged or loses partitions: both restart offsets, which Kafka
+// clients expect only of a new topic.
+func (c *Catalog) KafkaTopicID(t *Topic) [16]byte {
+	cluster := c.KafkaClusterID()
+	sum := sha256.Sum256(le.AppendUint64(le.AppendUint64(cluster[:], t.Created), max(t.Purged, t.Kafka.shrunk)))
+	return [16]byte(sum[:16])
+}
+
+// naturalKafkaName is the Kafka name of a topic unless it is taken or invalid.
+func naturalKafkaName(stream, topic string) string {
+	if stream != KafkaStream {
+		topic = stream + "." + topic
+	}
+	return strings.Map(func(r rune) rune {
+		if forbiddenInKafkaName(r) {
+			return '_'
+		}
+		return r
+	}, topic)
+}
+
+// assignKafkaName gives t, which is not published yet, the preferred Kafka name or a variation of it that is free.
+func (c *change) assignKafkaName(t *Topic, preferred string) {
+	if c.catalog.version < KafkaTopics {
+		return
+	}
+	c.releaseKafkaName(t)
+	name, suffix := preferred, fmt.Sprintf("-%d-%d", t.Stream, t.ID)
+	for attempt := 2; !ValidKafkaName(name) || c.catalog.kafkaNames.get(name) != nil; attempt++ {
+		name = preferred[:min(len(preferred), maxKafkaName-len(suffix))] + suffix
+		suffix = fmt.Sprintf("-%d-%d-%d", t.Stream, t.ID, attempt)
+	}
+	t.Kafka.Name = name
+	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
+}
+
+func (c *change) releaseKafkaName(t *Topic) {
+	if t.Kafka.Name != "" {
+		c.catalog.kafkaNames = c.catalog.kafkaNames.remove(t.Kafka.Name)
+	}
+}
+
+// renameKafkaTopics assigns the Kafka names of topics again, oldest topic first.
+func (c *change) renameKafkaTopics(topics []*Topic) {
+	if c.catalog.version < KafkaTopics {
+		return
+	}
+	slices.SortStableFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Created, b.Created) })
+	for _, t := range topics {
+		c.releaseKafkaName(t)
+	}
+	for _, t := range topics {
+		s, next := c.catalog.StreamByID(t.Stream), *t
+		next.Kafka.Name = ""
+		c.assignKafkaName(&next, naturalKafkaName(s.Name, t.Name))
+		c.putStream(s.with(&next))
+	}
+}
+
+// kafkaTopic reads the Kafka part of a topic from a checkpoint.
+func (d *restored) kafkaTopic(r *reader, t *Topic) {
+	c := d.catalog
+	t.Kafka.decode(r)
+	d.entry(r, t.Kafka.shrunk)
+	if c.kafkaNames.get(t.Kafka.Name) != nil {
+		r.fail("Kafka name %q twice", t.Kafka.Name)
+	}
+	c.kafkaNames = c.kafkaNames.set(t.Kafka.Name, &topicRef{t.Stream, t.ID})
+}
