@@ -35,6 +35,7 @@ func TestBodyForms(t *testing.T) {
 		{"PUT /streams/s/topics/t", `{"name":"t","durability":"persisted"}`, "unknown field `durability`"},
 		{"PUT /users/me", `{"naïve\n":1}`, "unknown field `na?ve?`"},
 		{"POST" + messages, balanced + `[{"payload":"eA==","headers":{}},{"payload":"eA==","headers":{}}]}`, "`messages.headers`"},
+		{"POST" + messages, balanced + `[{"payload":"eA=="}],"headers":{}}`, "unknown field `headers`"},
 	} {
 		a := root.do(c.request, c.body)
 		if warnings := a.header.Values("Warning"); a.status > 299 || len(warnings) != 1 || !strings.Contains(warnings[0], c.want) {

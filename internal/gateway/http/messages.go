@@ -18,7 +18,7 @@ import (
 // writeWait is how long a client waits for a partition; what it sent may be stored later.
 const writeWait = 10 * time.Second
 
-// produceBody reads the messages. Unlike elsewhere, an unknown field at the top level is an error.
+// produceBody reads the messages.
 func (c *call) produceBody() (b schema.Produce) {
 	raw := c.read()
 	if c.err != nil {
@@ -29,15 +29,6 @@ func (c *call) produceBody() (b schema.Produce) {
 	}
 	b = schema.Produce{}
 	c.decode(raw, &b)
-	var fields map[string]json.RawMessage
-	if c.err != nil || json.Unmarshal(raw, &fields) != nil {
-		return b
-	}
-	for name := range fields {
-		if name != "partitioning" && name != "messages" {
-			c.refuse(&unreadable{http.StatusUnprocessableEntity, "unknown field `" + name + "`"})
-		}
-	}
 	if b.Partitioning == nil || b.Messages == nil {
 		c.refuse(&unreadable{http.StatusUnprocessableEntity, "the fields `partitioning` and `messages` are needed"})
 	}

@@ -161,7 +161,6 @@ func TestUnreadableRequests(t *testing.T) {
 		{"POST /streams/s/topics/t/partitions", `{"partitions_count":4294967296}`, 422},
 		{"POST /streams/s/topics", `{"name":"x"}`, 422},
 		{"POST /users", `{"username":"abc","password":"abc","status":"asleep"}`, 422},
-		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{"payload":"eA=="}],"more":1}`, 422},
 		{"POST" + messages, `{"messages":[{"payload":"eA=="}]}`, 422},
 		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[null]}`, 422},
 		{"POST" + messages, `{"partitioning":{"kind":"balanced","value":""},"messages":[{"payload":"???"}]}`, 422},
