@@ -10,7 +10,7 @@ info:
 
     A request that modifies state is never redirected: if its path has an empty, `.` or `..` segment, it is rejected with 400.
     Errors use the `Error` schema, except that a request that cannot be parsed gets a plain-text response.
-    An unknown field of a request body is ignored and named in a `Warning` header. At the top level of a send it is rejected with 422.
+    An unknown field of a request body is ignored and named in a `Warning` header.
 security:
   - bearer: []
 paths:
@@ -106,6 +106,12 @@ paths:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/StreamActivity"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /consumer-groups:
+    get:
+      summary: List the consumer groups of all topics that the caller can read, with their lag.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/ConsumerGroupSummary"}}}}}
         default: {$ref: "#/components/responses/Error"}
   /clients:
     get:
@@ -324,6 +330,11 @@ paths:
     parameters:
       - {name: stream_id, in: path, required: true, schema: {type: string}}
       - {name: topic_id, in: path, required: true, schema: {type: string}}
+    get:
+      summary: List the partitions of a topic with their offsets, replicas and replica lag.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/PartitionState"}}}}}
+        default: {$ref: "#/components/responses/Error"}
     post:
       summary: Add partitions.
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/PartitionsCount"}}}}
@@ -1127,6 +1138,42 @@ components:
         bytes: {type: integer, minimum: 0}
         appended: {type: integer, minimum: 0, description: Total number of messages ever appended}
         groups: {type: array, items: {type: object, additionalProperties: false, required: [name, behind], properties: {name: {type: string}, behind: {type: integer, minimum: 0}}}}
+    ConsumerGroupSummary:
+      type: object
+      additionalProperties: false
+      required: [stream_id, stream_name, topic_id, topic_name, id, name, members_count, partitions_count, lag]
+      properties:
+        stream_id: {type: integer, minimum: 0}
+        stream_name: {type: string}
+        topic_id: {type: integer, minimum: 0}
+        topic_name: {type: string}
+        id: {type: integer, minimum: 0}
+        name: {type: string}
+        members_count: {type: integer, minimum: 0}
+        partitions_count: {type: integer, minimum: 0}
+        lag: {type: integer, nullable: true, minimum: 0, description: Lag in messages; null while a partition of the topic has no primary}
+    PartitionState:
+      type: object
+      description: Offsets and sizes are those of the replica on the node that serves the request, and null if it is not running.
+      additionalProperties: false
+      required: [id, first_offset, last_offset, messages, bytes, segments, replicas]
+      properties:
+        id: {type: integer, minimum: 0}
+        first_offset: {type: integer, nullable: true, minimum: 0, description: Offset of the oldest retained message; null in an empty partition}
+        last_offset: {type: integer, nullable: true, minimum: 0, description: Offset of the newest message; null in an empty partition}
+        messages: {type: integer, nullable: true, minimum: 0}
+        bytes: {type: integer, nullable: true, minimum: 0}
+        segments: {type: integer, nullable: true, minimum: 0}
+        replicas: {type: array, nullable: true, description: Null without the `read_servers` permission, items: {$ref: "#/components/schemas/ReplicaState"}}
+    ReplicaState:
+      type: object
+      additionalProperties: false
+      required: [node, primary, reachable, lag]
+      properties:
+        node: {type: string}
+        primary: {type: boolean}
+        reachable: {type: boolean}
+        lag: {type: integer, nullable: true, minimum: 0, description: Committed log entries that the replica does not have yet; null if the primary does not know}
     PrimaryMove:
       type: object
       additionalProperties: false
@@ -1179,8 +1226,9 @@ components:
     PartitionLag:
       type: object
       additionalProperties: false
-      required: [partition_id, next_offset, end_offset, waiting]
+      required: [partition_id, next_offset, end_offset, waiting, stored_offset]
       properties:
+        stored_offset: {type: integer, nullable: true, minimum: -1, description: "The committed offset: null if there is none, and -1 after a reset to the first message"}
         partition_id: {type: integer, minimum: 0}
         next_offset: {type: integer, minimum: 0}
         end_offset: {type: integer, minimum: 0}

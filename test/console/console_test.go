@@ -37,11 +37,11 @@ func cluster(t *testing.T, settings string) *localnode.Cluster {
 	return c
 }
 
-func (p *page) signIn(user, password string) {
+func (p *page) logIn(user, password string) {
 	p.t.Helper()
-	p.fill("User", user)
+	p.fill("Username", user)
 	p.fill("Password", password)
-	p.click("Sign in")
+	p.click("Log in")
 }
 
 // connect gives a client that is closed with the test.
@@ -104,170 +104,308 @@ func load(t *testing.T, o client.Options, stream, topic string) {
 // longName has 255 bytes, and letters that go from right to left.
 var longName = strings.Repeat("注文", 20) + strings.Repeat("طلب", 20) + strings.Repeat("x", 15)
 
-// TestConsole does everything that the console offers, and kills the very node that it is from.
+// TestConsole does everything that the console offers, and kills the node that served it.
 func TestConsole(t *testing.T) {
 	b := launch(t)
 	c := cluster(t, "")
-	p := b.open(t, "http://"+c.Nodes()[0].Addresses().HTTP+"/ui", 1280, 900)
+	p := b.open(t, "about:blank", 1280, 900)
+	p.do("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"})
+	p.do("Page.navigate", map[string]any{"url": "http://" + c.Nodes()[0].Addresses().HTTP + "/ui"})
 
-	p.signIn("iggy", "wrong")
+	p.logIn("iggy", "wrong")
 	p.says("Wrong user name or password.")
-	p.shot("sign in")
-	p.signIn("iggy", "iggy")
+	p.shot("login")
+	p.logIn("iggy", "iggy")
 	p.says("All 3 nodes are up.")
-	p.says("Nothing here yet")
+	p.says("No streams yet")
 	p.shot("empty")
+	p.click("Consumer groups")
+	p.says("No consumer groups in the topics that you can read.")
+	p.shot("no groups")
 
+	createTopic(p)
+	browseMessages(t, c, p)
+	consumerGroups(t, c, p)
+	movePrimary(p)
+	createUser(p)
+	failover(t, c, p)
+	oddNames(t, c, p)
+	limitedUser(p)
+
+	p.logIn("iggy", "iggy")
+	p.click("Overview")
+	p.click("shop")
+	p.click("Purge stream")
+	p.click("Purge stream")
+	p.says("Stream purged.")
+	p.click("Delete stream")
+	p.click("Delete stream")
+	p.says("No streams yet")
+	p.sound()
+}
+
+// cells waits for a table row that starts with these cells; "*" matches any.
+func (p *page) cells(want ...string) {
+	p.t.Helper()
+	conditions := []string{"seen(r)"}
+	for i, text := range want {
+		if text != "*" {
+			conditions = append(conditions, fmt.Sprintf("r.cells[%d]?.textContent === %s", i, quote(text)))
+		}
+	}
+	p.wait("[...document.querySelectorAll('tbody tr')].some((r) => " + strings.Join(conditions, " && ") + ")")
+}
+
+// shots takes screenshots in the light and the dark theme, and checks the narrow layout.
+func (p *page) shots(name string) {
+	p.t.Helper()
+	p.shot(name)
+	p.colours("dark")
+	p.shot(name + " dark")
+	p.colours("light")
+	p.narrow(name)
+}
+
+func createTopic(p *page) {
+	p.click("Overview")
 	p.click("New stream")
 	p.fill("Name", "shop")
 	p.press("Enter")
-	p.says("This stream has no topic yet.")
+	p.says("This stream has no topics yet.")
 	p.click("New topic")
 	p.fill("Name", `<img src=x onerror=alert(1)>`)
 	p.click("Create topic")
 	p.wait(`document.querySelector('h1').textContent === '<img src=x onerror=alert(1)>'`)
-	p.click("Partitions")
+	p.says("No messages")
 	p.click("Settings")
 	p.fill("Name", "orders")
-	p.choose("Keep messages", "7 days")
+	p.fill("Retention time", "soon")
+	p.click("Save")
+	p.says("(message_expiry)")
+	p.fill("Retention time", "1 week")
+	p.fill("Retention size", "10GB")
 	p.click("Save")
 	p.wait(`document.querySelector('h1').textContent === 'orders'`)
+	p.cells("*", "7d", "Set")
+	p.wait(`field('Retention size').value === '10 GB'`)
+	p.shots("settings")
+}
 
-	p.click("Send a message")
-	p.fill("Message", `{"id":12345678901234567890,"text":"naïve"}`)
+func browseMessages(t *testing.T, c *localnode.Cluster, p *page) {
+	const payload = `{"id":12345678901234567890,"text":"<b>naïve</b>","gift":true}`
+	p.click("Send message")
+	p.fill("Payload", payload)
 	p.fill("Key", "k")
 	p.fill("Headers", "kind: test")
 	p.click("Send")
 	p.says("at offset 0.")
 	p.click("Messages")
-	p.says(`{"id":12345678901234567890,"text":"naïve"}`)
-	p.clickOn("document.querySelector('.messages summary')")
-	p.says(`"id": 12345678901234567890,`)
+	p.cells("0", "*", "*", "62 B", payload)
+	shownTime := func(zone string) string {
+		return `Date.parse(document.querySelector('.message .time').textContent.replace(' ', 'T') + '` + zone + `')`
+	}
+	var inTokyo float64
+	p.says("Timestamp (Asia/Tokyo)")
+	p.check(p.eval(shownTime("+09:00"), &inTokyo))
+	p.choose("Time zone", "UTC")
+	p.says("Timestamp (UTC)")
+	p.wait(fmt.Sprintf("%s === %.0f", shownTime("Z"), inTokyo))
+	p.clickOn("document.querySelector('.message')")
+	p.wait(`document.querySelector('pre .json-number').textContent === '12345678901234567890'`)
+	p.wait(`document.querySelector('pre .json-string').textContent === '"<b>naïve</b>"'`)
 	p.says("kind\ntest")
 	p.click("Hex")
 	p.says("00000000  7b 22 69 64")
 	p.fill("Contains", "nowhere")
 	p.press("Enter")
-	p.says("No message contains this.")
+	p.says("No matching messages")
 	p.fill("Contains", "hex:6e 61 c3 af")
-	p.click("Look")
+	p.click("Search")
 	p.says("naïve")
 
 	load(t, c.Options(), "shop", "orders")
 	p.fill("Contains", "")
-	p.click("Look")
-	p.wait(`seen(document.querySelector('.newer'))`)
-	p.clickOn(`document.querySelector('.newer')`)
-	p.wait(`document.querySelectorAll('.messages li').length > 10`)
-	p.clickOn(`document.querySelectorAll('.messages summary')[1]`)
+	p.click("Search")
+	p.clickOn(`[...document.querySelectorAll('.newer')].find((e) => seen(e) && /\d\d/.test(e.textContent))`)
+	p.wait(`document.querySelectorAll('.message').length > 10`)
+	p.clickOn(`document.querySelectorAll('.message')[1]`)
 	p.says(`"customer": "Zoë"`)
-	p.shot("messages")
-	p.narrow("messages")
+	p.shots("messages")
+}
 
+func consumerGroups(t *testing.T, c *localnode.Cluster, p *page) {
 	p.click("Consumers")
 	p.click("New group")
 	p.fill("Name", "billing")
 	p.click("Create group")
-	p.wait(`row('billing')`)
-	p.click("Reset billing")
-	p.choose("From", "what comes from now on")
-	p.click("Reset")
-	p.says("billing is reset.")
-	p.shot("consumers")
+	p.click("billing")
+	p.says("This group has no members.")
+	p.cells("0", "unassigned", "none")
+	p.click("Reset offsets")
+	p.choose("Reset to", "Offset")
+	p.fill("Next offset to consume", "1")
+	p.fill("Partition", "1")
+	p.click("Reset offsets")
+	p.cells("1", "unassigned", "0")
+	p.cells("0", "unassigned", "none")
 
-	p.click("Partitions")
-	p.wait(`row('node-')`)
-	var target string
-	p.click("Move the primary of partition 0")
-	p.wait(`field('To')`)
-	p.check(p.eval(`field('To').value`, &target))
-	p.click("Move")
-	p.wait(fmt.Sprintf(`row(%s)?.children[0].innerText === '0'`, quote(target)))
-	p.says("The primary of partition 0 is on " + target)
-	p.shot("partitions")
-	p.narrow("partitions")
-
-	p.click("Users")
-	p.click("New user")
-	p.fill("Name", "reader")
-	p.fill("Password", "secret-1")
-	p.click("Create user")
-	p.choose("Add rights on", "shop")
-	p.clickOn(`[...document.querySelectorAll('dialog [data-key="0"] label')].find((e) => e.innerText.includes('read messages'))`)
-	p.clickOn(`[...document.querySelectorAll('dialog [data-key="0"] label')].find((e) => e.innerText.includes('see its topics'))`)
-	p.shot("rights")
-	p.narrow("rights")
-	p.click("Save")
-	p.says("The rights are changed.")
-	p.shot("users")
-
-	failover(t, c, p)
-
-	p.click("iggy")
-	p.click("Sign out")
-	p.signIn("reader", "secret-1")
-	p.says("The nodes are not shown to you")
-	p.click("orders")
-	p.click("Send a message")
-	p.fill("Message", "may I?")
-	p.click("Send")
-	p.says("Permission denied.")
-	p.shot("refused")
+	for range 2 {
+		consume(t, c.Options(), "shop", "orders", "billing")
+	}
+	p.cells("Member 1")
+	p.wait(`!says('unassigned') && !says('none')`)
+	p.shots("group")
+	p.click("Reset offsets")
+	p.click("Reset offsets")
+	p.says("stop its members first")
 	p.click("Cancel")
-	p.click("reader")
-	p.click("Sign out")
-
-	p.signIn("iggy", "iggy")
-	p.click("shop")
-	p.click("Remove messages")
-	p.click("Remove messages")
-	p.says("The messages are removed.")
-	p.click("Delete stream")
-	p.click("Delete stream")
-	p.says("Nothing here yet")
-	p.sound()
+	p.click("orders")
+	p.cells("billing", "Consumer group", "2")
+	p.shots("consumers")
+	p.click("Consumer groups")
+	p.cells("billing", "shop/orders", "Active", "2", "6")
 }
 
-// failover kills the node that the page came from.
-func failover(t *testing.T, c *localnode.Cluster, p *page) {
+// consume runs a member of a group until the test ends.
+func consume(t *testing.T, o client.Options, stream, topic, group string) {
 	t.Helper()
-	p.click("Cluster")
-	p.wait(`/[1-9]/.test(document.querySelector('.chart dd').innerText)`)
-	p.shot("overview")
+	consumer := connect(t, o).Consumer(stream, topic, group, client.InGroup())
+	var done sync.WaitGroup
+	done.Go(func() {
+		for range consumer.Messages(t.Context()) { // errors are expected while a node is down
+		}
+	})
+	t.Cleanup(done.Wait)
+}
+
+func movePrimary(p *page) {
+	p.click("orders")
+	p.click("Partitions")
+	var target string
+	p.click("Move the primary of partition 0")
+	p.wait(`field('Node')`)
+	p.check(p.eval(`field('Node').value`, &target))
+	p.click("Move")
+	p.says("Moved the primary of partition 0 to " + target)
+	p.cells("0", "0", "*", "*", "*", "1", target)
+	p.wait(`document.querySelector('td.badges').children.length === 3`)
+	p.shots("partitions")
+}
+
+func createUser(p *page) {
+	p.click("Users")
+	p.click("New user")
+	p.fill("Username", "sender")
+	p.fill("Password", "secret-1")
+	p.click("Create user")
+	p.choose("Add permissions for", "shop")
+	p.clickOn(`[...document.querySelectorAll('dialog [data-key="0"] label')].find((e) => e.innerText.includes('Send messages'))`)
+	p.shots("permissions")
+	p.click("Save")
+	p.says("Permissions saved.")
+	p.shots("users")
+}
+
+// failover kills the node that served the page.
+func failover(t *testing.T, c *localnode.Cluster, p *page) {
+	p.click("Overview")
+	p.do("Page.reload", nil)
+	p.wait(`!says('Permissions saved.') && /[1-9]/.test(document.querySelector('.chart dd').innerText)`)
+	p.shots("overview")
 	c.Nodes()[0].Kill()
-	p.says("node-0 does not answer.")
-	p.says("Every partition has a primary: sends and polls go on.")
-	p.says("the node of this page does not answer")
-	p.shot("a node down")
-	p.colours("dark")
-	p.shot("a node down dark")
-	p.narrow("a node down")
-	p.colours("light")
+	p.says("node-0 is unreachable. Every partition has a primary.")
+	p.says("Failed over to node-")
+	p.cells("0 node-0", "Unreachable", "unknown", "unknown")
+	p.shots("a node down")
+	p.click("orders")
+	p.click("Partitions")
+	p.says("node-0 down")
+	p.shot("a replica down")
+	p.click("Overview")
 	p.click("New stream")
 	p.fill("Name", longName)
 	p.click("Create stream")
-	p.says("This stream has no topic yet.")
+	p.says("This stream has no topics yet.")
 	if err := c.Nodes()[0].StartAgain(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	p.click("Cluster")
-	p.says("node-0 is back.")
+	p.click("Overview")
+	p.says("node-0 is back online.")
 	p.says("All 3 nodes are up.")
-	p.says("told by node-0")
+	p.says("Connected to node-0")
 	p.wait(`row('no topics')`)
-	p.shot("long name")
 	p.narrow("long name")
 	p.click("Users")
-	p.click("Rights of reader")
-	p.wait(`field('Add rights on')`)
-	p.narrow("rights on a long name")
+	p.click("Permissions of sender")
+	p.wait(`field('Add permissions for')`)
+	p.narrow("permissions on a long name")
 	p.click("Cancel")
-	p.click("Cluster")
-	p.wait(`row('no topics')`)
-	p.clickOn(`[...document.querySelectorAll('a.stream')].find((e) => e.innerText.includes('注文'))`)
-	p.click("Delete stream")
-	p.click("Delete stream")
-	p.says("The stream is deleted.")
+}
+
+// oddNames shows groups whose names look like paths, ids or markup, in a topic named ".." in the stream with the long name.
+func oddNames(t *testing.T, c *localnode.Cluster, p *page) {
+	conn := connect(t, c.Options())
+	if _, err := conn.CreateTopic(t.Context(), longName, "..", client.TopicConfig{Partitions: 1}); err != nil {
+		t.Fatal(err)
+	}
+	japanese := strings.Repeat("注文履歴書", 17)
+	for _, name := range []string{"1", "..", "a/b", "<b>", japanese} {
+		if _, err := conn.CreateConsumerGroup(t.Context(), longName, "..", name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	open := func(name string) {
+		p.click(name)
+		p.wait(`document.querySelector('h1 bdi').textContent === ` + quote(name))
+	}
+	p.click("Consumer groups")
+	p.cells(japanese, longName+"/..", "Empty", "0", "1", "0")
+	p.shots("groups")
+	open(japanese)
+	p.cells("0", "unassigned", "none", "–", "0")
+	p.shots("group with a long name")
+	p.click("Consumer groups")
+	open("1") // its id is 0, and that of ".." is 1
+	p.click("Delete group")
+	p.click("Delete group")
+	p.cells("..")
+	p.cells("<b>")
+	p.wait(`!control('1')`)
+	p.fill("Filter groups", "A/B")
+	p.wait(`document.querySelectorAll('tbody tr').length === 1`)
+	open("a/b")
+	p.check(conn.DeleteStream(t.Context(), longName))
+	p.says("Consumer group not found")
+	p.shot("not found")
+}
+
+// limitedUser may only send. Everything else is shown as denied or unknown, and never as empty.
+func limitedUser(p *page) {
+	p.click("Overview")
+	p.click("iggy")
+	p.click("Log out")
+	p.logIn("sender", "secret-1")
+	p.says("You do not have permission to view nodes")
+	p.cells("shop/orders", "6", "unknown", "unknown", "unknown", "unknown")
+	p.wait(`[...document.querySelectorAll('.chart dd')].every((e) => e.textContent === 'unknown')`)
+	p.shots("denied")
+	p.click("orders")
+	for _, tab := range []string{"Consumers", "Partitions", "Settings", "Messages"} {
+		p.click(tab)
+		p.says("You do not have permission to view " + strings.ToLower(tab))
+	}
+	p.shot("denied topic")
+	p.click("shop")
+	p.click("Purge stream")
+	p.says("This deletes all messages")
+	p.click("Purge stream")
+	p.says("Permission denied.")
+	p.shot("refused")
+	p.click("Cancel")
+	p.click("Users")
+	p.says("You do not have permission to view users")
+	p.click("sender")
+	p.click("Log out")
 }
 
 // TestThousandTopics measures what a page about a thousand topics takes from the browser, the wire and the nodes.
@@ -296,7 +434,7 @@ func TestThousandTopics(t *testing.T) {
 	made.Wait()
 	conn := connect(t, o)
 	p := b.open(t, "http://"+c.Nodes()[0].Addresses().HTTP+"/ui", 1280, 900)
-	p.signIn("iggy", "iggy")
+	p.logIn("iggy", "iggy")
 	p.says("Show 100 more of 1,000")
 	p.shot("thousand topics")
 

@@ -68,8 +68,10 @@ func TestConsumers(t *testing.T) {
 	root.want(204, "PUT /streams/s/topics/t/consumer-offsets", `{"consumer_id":7,"partition_id":1,"offset":0}`)
 	const list = "GET /streams/s/topics/t/consumers"
 	root.want(200, list, "").is(`[{"kind":"consumer_group","id":0,"name":"g","members_count":0,"behind":3,"waiting":"*","partitions":[
-		{"partition_id":0,"next_offset":0,"end_offset":0,"waiting":0},{"partition_id":1,"next_offset":0,"end_offset":3,"waiting":"*"}]},
-		{"kind":"consumer","id":7,"name":"","members_count":0,"behind":2,"waiting":"*","partitions":[{"partition_id":1,"next_offset":1,"end_offset":3,"waiting":"*"}]}]`)
+		{"partition_id":0,"next_offset":0,"end_offset":0,"waiting":0,"stored_offset":null},
+		{"partition_id":1,"next_offset":0,"end_offset":3,"waiting":"*","stored_offset":null}]},
+		{"kind":"consumer","id":7,"name":"","members_count":0,"behind":2,"waiting":"*","partitions":[
+		{"partition_id":1,"next_offset":1,"end_offset":3,"waiting":"*","stored_offset":0}]}]`)
 
 	const reset = "POST /streams/s/topics/t/consumers/reset"
 	behind := func(who int) json.Number { return root.want(200, list, "").at(who, "behind").(json.Number) }
@@ -86,6 +88,9 @@ func TestConsumers(t *testing.T) {
 		if got := behind(c.who); got != c.want {
 			t.Errorf("%s: %v behind, want %v", c.body, got, c.want)
 		}
+	}
+	if got := root.want(200, list, "").at(0, "partitions", 1, "stored_offset"); got != json.Number("-1") {
+		t.Errorf("stored offset after a reset to the first message: %v, want -1", got)
 	}
 	for _, body := range []string{`{"kind":"x","id":7,"to":"last"}`, `{"kind":"consumer","id":7,"to":"x"}`, `{"kind":"consumer","id":7,"to":"offset","value":9,"partition_id":1}`} {
 		root.want(400, reset, body)

@@ -23,7 +23,16 @@ func TestConsoleFormatsJSON(t *testing.T) {
 	}
 	cmd := exec.CommandContext(t.Context(), node, "--input-type=module", "-e", `
 		import assert from 'node:assert/strict';
+		import { spans } from './highlight.js';
 		import { asJSON } from './payload.js';
+		const kinds = (json) => [...spans(json)].filter(([kind]) => kind).map((span) => span.join(' '));
+		assert.deepEqual(kinds('{"a" : 18446744073709551615, "<b>": ["1: true", -1.50e+400, null]}'),
+			['key "a"', 'number 18446744073709551615', 'key "<b>"', 'string "1: true"', 'number -1.50e+400', 'literal null']);
+		const escaped = JSON.stringify({ 'k"': ['\\', '":', false] });
+		for (let end = 0; end <= escaped.length; end++) { // previews are truncated anywhere
+			assert.equal([...spans(escaped.slice(0, end))].map(([, text]) => text).join(''), escaped.slice(0, end));
+		}
+		assert.equal(kinds(JSON.stringify(['"'.repeat(2 ** 17)])).length, 1);
 		const value = { 'a "b': ['c\\', '{[,:', {}, [], null, 1.5], '': { d: true } };
 		assert.equal(asJSON(JSON.stringify(value)), JSON.stringify(value, null, 2));
 		assert.equal(asJSON('[18446744073709551615]'), '[\n  18446744073709551615\n]');

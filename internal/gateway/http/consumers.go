@@ -26,6 +26,7 @@ type lag struct {
 	Next      uint64 `json:"next_offset"`
 	End       uint64 `json:"end_offset"`
 	Waiting   uint64 `json:"waiting"`
+	Stored    *int64 `json:"stored_offset"` // nil = none; wire.OffsetBeforeFirst becomes -1
 }
 
 // Kinds of readers in requests and answers.
@@ -80,7 +81,11 @@ func listReaders(groups []wire.Group, lags []wire.Lag) []reader {
 		r.Name = cmp.Or(r.Name, l.Name)
 		r.Behind += l.Messages()
 		r.Waiting = max(r.Waiting, l.Waiting)
-		r.Partitions = append(r.Partitions, lag{l.PartitionID, l.Next, l.End, l.Waiting})
+		p := lag{Partition: l.PartitionID, Next: l.Next, End: l.End, Waiting: l.Waiting}
+		if l.Stored {
+			p.Stored = new(int64(l.Offset))
+		}
+		r.Partitions = append(r.Partitions, p)
 	}
 	slices.SortFunc(all[len(groups):], func(a, b reader) int { return cmp.Compare(a.ID, b.ID) })
 	return all

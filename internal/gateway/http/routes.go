@@ -34,6 +34,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
 	{"GET /activity/nodes", read(func(*call) *wire.GetNodeActivity { return &wire.GetNodeActivity{} }, viewNodeActivity), false},
 	{"GET /activity/streams", read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} }, viewTopicActivity), false},
+	{"GET /consumer-groups", allGroups, false},
 	{"GET /clients", read(func(*call) *wire.GetClients { return &wire.GetClients{} }, schema.ClientsOf), false},
 	{"GET /clients/{client_id}", read(func(c *call) *wire.GetClient {
 		return &wire.GetClient{ClientID: c.number("client_id")}
@@ -76,6 +77,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"DELETE " + ofTopic + "/purge", change(func(c *call) *wire.PurgeTopic {
 		return &wire.PurgeTopic{Stream: c.stream(), Topic: c.topic()}
 	}), false},
+	{"GET " + ofTopic + "/partitions", listPartitions, false},
 	{"POST " + ofTopic + "/partitions", createPartitions, false},
 	{"DELETE " + ofTopic + "/partitions", change(func(c *call) *wire.DeletePartitions {
 		return &wire.DeletePartitions{Stream: c.stream(), Topic: c.topic(), PartitionsCount: uint32(c.query("partitions_count", 32))}

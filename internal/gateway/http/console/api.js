@@ -5,10 +5,11 @@ const store = sessionStorage;
 
 // Refusal is an answer that says no; its message says why, in words.
 export class Refusal extends Error {
-  constructor(status, code, message) {
+  constructor(status, code, message, field) {
     super(message);
     this.status = status;
     this.code = code;
+    this.field = field;
   }
 }
 
@@ -18,7 +19,7 @@ export class Silence extends Error {}
 let session = JSON.parse(store.getItem('whippet') ?? 'null'); // {token, renew, user}; renew is when the token has lived half its life
 let places = [home];
 let current = 0;
-export const events = new EventTarget(); // "ended": the sign-in is over
+export const events = new EventTarget(); // "ended": the session has ended
 
 export const user = () => session?.user;
 
@@ -43,7 +44,7 @@ async function ask(place, method, path, body, limit) {
     keep(null);
     events.dispatchEvent(new Event('ended'));
   }
-  throw new Refusal(answer.status, told.code, told.reason);
+  throw new Refusal(answer.status, told.code, told.reason, told.field);
 }
 
 // get asks for something; another node may answer as well.
@@ -60,7 +61,7 @@ export async function get(path) {
       if (error instanceof Refusal) busy = error;
     }
   }
-  throw new Silence(busy?.message ?? 'no node answers');
+  throw new Silence(busy?.message ?? 'no node is reachable');
 }
 
 // change asks once: when the answer is lost, it may have been done.
@@ -69,7 +70,7 @@ export async function change(method, path, body) {
     return await ask(places[current], method, path, body, 15000);
   } catch (error) {
     if (error instanceof Refusal) throw error;
-    throw new Silence('The node went away before it answered. Look whether it was done before you do it again.');
+    throw new Silence('The connection was lost before the node responded. Check whether the change was applied before you retry.');
   }
 }
 
@@ -98,27 +99,27 @@ async function enter(path, body, known) {
   keep(identity, known ?? '');
   await resume();
   if (!known) {
-    const me = await get('users/me').catch(() => null); // it may lack the right to read users
+    const me = await get('users/me').catch(() => null); // it may lack the permission to read users
     keep(identity, me?.username ?? `user ${identity.user_id}`);
   }
 }
 
-export const signIn = (username, password) => enter('users/login', { username, password }, username);
-export const signInWithToken = (token) => enter('personal-access-tokens/login', { token });
+export const logIn = (username, password) => enter('users/login', { username, password }, username);
+export const logInWithToken = (token) => enter('personal-access-tokens/login', { token });
 
-// resume goes on with an earlier sign-in.
+// resume goes on with an earlier session.
 export async function resume() {
   await learn().catch((error) => {
     if (error.status === 401) throw error; // without the others it works, too
   });
 }
 
-export async function signOut() {
+export async function logOut() {
   await change('DELETE', 'users/logout').catch(() => {}); // the token is forgotten here in any case
   keep(null);
 }
 
-// refresh has the sign-in last while somebody looks.
+// refresh renews the token while the page is open.
 export async function refresh() {
   if (!session || Date.now() < session.renew) return;
   keep(await change('POST', 'users/refresh-token', { token: session.token }), session.user.name);

@@ -1,37 +1,43 @@
-// The console of a Whippet cluster. What it shows and does goes through the routes of docs/openapi.yaml, as the user who is signed in.
+// The console of a Whippet cluster. What it shows and does goes through the routes of docs/openapi.yaml, as the logged-in user.
 
 import * as api from './api.js';
 import { h, name, text } from './dom.js';
 import { field, form } from './form.js';
+import { consumerPage } from './group.js';
+import { groups } from './groups.js';
 import { live, start, stop, watch } from './live.js';
 import { overview } from './overview.js';
-import { stream, topic } from './topic.js';
+import { stream } from './stream.js';
+import { topic } from './topic.js';
 import { password, users } from './users.js';
 
+// Each page has a pattern, a constructor and a link in the navigation bar. Addresses use ids, so any name is safe.
 const pages = [
-  [/^#\/streams\/(?<stream>\d+)$/, stream],
-  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)(?:\/(?<part>[a-z]+))?$/, topic],
-  [/^#\/users$/, users],
-  [/^/, overview],
+  [/^#\/streams\/(?<stream>\d+)$/, stream, '#/'],
+  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)(?:\/(?<tab>[a-z]+))?$/, topic, '#/'],
+  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/(?<kind>groups|consumers)\/(?<id>\d+)$/, consumerPage, '#/groups'],
+  [/^#\/groups$/, groups, '#/groups'],
+  [/^#\/users$/, users, '#/users'],
+  [/^/, overview, '#/'],
 ];
 
 const main = h('main', { id: 'main' });
 const from = h('span', { class: 'from' });
+const offline = h('p', { class: 'banner', role: 'alert', hidden: true }, 'No node is reachable. The values below are out of date. Retrying…');
 let page = null;
 
 function route() {
-  const [pattern, make] = pages.find(([candidate]) => candidate.test(location.hash));
-  const places = Object.fromEntries(Object.entries(pattern.exec(location.hash).groups ?? {}).map(([key, value]) => [key, /^\d+$/.test(value) ? Number(value) : value]));
+  const [pattern, make, section] = pages.find(([candidate]) => candidate.test(location.hash));
+  const parameters = Object.fromEntries(Object.entries(pattern.exec(location.hash).groups ?? {}).map(([key, value]) => [key, /^\d+$/.test(value) ? Number(value) : value]));
   const first = page === null;
   page?.close?.();
-  page = make(places);
+  page = make(parameters);
+  window.scrollTo(0, 0);
   main.replaceChildren(page.element);
-  page.open?.();
   show();
   if (!first) main.querySelector('h1').focus(); // so that a screen reader says where it is
   for (const link of document.querySelectorAll('nav.pages a')) {
-    const here = link.hash === '#/users' ? make === users : make !== users;
-    if (here) link.setAttribute('aria-current', 'page');
+    if (link.hash === section) link.setAttribute('aria-current', 'page');
     else link.removeAttribute('aria-current');
   }
 }
@@ -41,7 +47,8 @@ function show() {
   const called = main.querySelector('h1 bdi')?.textContent ?? page.title;
   document.title = `${called} · Whippet`;
   const other = api.elsewhere();
-  text(from, other ? `told by ${live.node ?? other}: the node of this page does not answer` : live.node ? `told by ${live.node}` : '');
+  text(from, other ? `Failed over to ${live.node ?? other}` : live.node ? `Connected to ${live.node}` : '');
+  offline.hidden = !live.silent;
   from.classList.toggle('bad', Boolean(other));
 }
 
@@ -54,15 +61,15 @@ function theme() {
   const now = localStorage.getItem('whippet-theme') ?? 'auto';
   apply(now);
   return h('select', {
-    'aria-label': 'Colours',
+    'aria-label': 'Theme',
     onchange(event) {
       localStorage.setItem('whippet-theme', event.target.value);
       apply(event.target.value);
     },
-  }, [['auto', 'Auto'], ['light', 'Light'], ['dark', 'Dark']].map(([value, title]) => h('option', { value, selected: value === now }, title)));
+  }, [['auto', 'System theme'], ['light', 'Light'], ['dark', 'Dark']].map(([value, title]) => h('option', { value, selected: value === now }, title)));
 }
 
-const colours = theme();
+const themes = theme();
 const brand = () => h('a', { class: 'brand', href: '#/' }, 'Whippet');
 let unwatch = () => {};
 
@@ -79,14 +86,15 @@ document.addEventListener('keydown', closeMenu);
 function enter() {
   const who = api.user();
   document.body.replaceChildren(
-    h('a', { class: 'skip', href: '#main', onclick: (event) => { event.preventDefault(); main.querySelector('h1').focus(); } }, 'To the content'),
+    h('a', { class: 'skip', href: '#main', onclick: (event) => { event.preventDefault(); main.querySelector('h1').focus(); } }, 'Skip to content'),
     h('header', { class: 'bar' }, brand(),
-      h('nav', { class: 'pages', 'aria-label': 'Pages' }, h('a', { href: '#/' }, 'Cluster'), h('a', { href: '#/users' }, 'Users')),
-      from, colours,
+      h('nav', { class: 'pages', 'aria-label': 'Pages' },
+        h('a', { href: '#/' }, 'Overview'), h('a', { href: '#/groups' }, 'Consumer groups'), h('a', { href: '#/users' }, 'Users')),
+      from, themes,
       h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null,
         h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),
-        h('button', { type: 'button', onclick: leave }, 'Sign out')))),
-    main);
+        h('button', { type: 'button', onclick: leave }, 'Log out')))),
+    offline, main);
   unwatch = watch(show);
   window.addEventListener('hashchange', route);
   route();
@@ -94,44 +102,44 @@ function enter() {
 }
 
 async function leave() {
-  await api.signOut();
+  await api.logOut();
   greet();
 }
 
-// greet asks who is there.
+// greet shows the login form.
 function greet(words) {
   unwatch();
   window.removeEventListener('hashchange', route);
   page?.close?.();
   page = null;
   stop();
-  document.title = 'Sign in · Whippet';
+  document.title = 'Log in · Whippet';
   const byToken = h('button', { type: 'button', class: 'quiet', onclick: () => ask(true) }, 'Use an access token');
-  const byName = h('button', { type: 'button', class: 'quiet', onclick: () => ask(false) }, 'Use a name and password');
-  const place = h('div');
+  const byName = h('button', { type: 'button', class: 'quiet', onclick: () => ask(false) }, 'Use a username and password');
+  const place = h('div', { class: 'card' });
 
   function ask(token) {
     const fields = token
       ? [field({ name: 'token', title: 'Access token', type: 'password', required: true })]
       : [
-        field({ name: 'username', title: 'User', autocomplete: 'username', autocapitalize: 'none', required: true }),
+        field({ name: 'username', title: 'Username', autocomplete: 'username', autocapitalize: 'none', required: true }),
         field({ name: 'password', title: 'Password', type: 'password', autocomplete: 'current-password', required: true }),
       ];
     place.replaceChildren(form({
-      fields, action: 'Sign in',
+      fields, action: 'Log in',
       async act(values) {
-        await (token ? api.signInWithToken(values.token) : api.signIn(values.username, values.password));
+        await (token ? api.logInWithToken(values.token) : api.logIn(values.username, values.password));
         enter();
       },
     }), token ? byName : byToken);
     place.querySelector('input').focus();
   }
 
-  document.body.replaceChildren(h('main', { class: 'greeting' }, h('h1', null, h('span', { class: 'brand' }, 'Whippet')), words && h('p', { role: 'status' }, words), place, colours));
+  document.body.replaceChildren(h('main', { class: 'greeting' }, h('h1', null, h('span', { class: 'brand' }, 'Whippet')), words && h('p', { role: 'status' }, words), place, themes));
   ask(false);
 }
 
-api.events.addEventListener('ended', () => greet('Your sign-in has ended. Sign in again to go on.'));
+api.events.addEventListener('ended', () => greet('Your session has ended. Log in again to continue.'));
 
 if (api.user()) {
   enter();

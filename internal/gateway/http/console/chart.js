@@ -1,86 +1,90 @@
-import { h, text } from './dom.js';
-import { duration } from './format.js';
+import { h, muted, redraw, text } from './dom.js';
 import { live, span } from './live.js';
+import { timeOfDay, zone } from './zone.js';
 
 const width = 300;
-const height = 72;
+const height = 100;
+const maxGap = 60000; // milliseconds between two points that are still joined
 
-// chart draws figures of the last minutes. A line has a title, a kind that gives its colour, and of(point), which may be null. The figures
-// beside the title are those of now, or of the moment under the pointer.
-export function chart({ title, lines, format, unit }) {
-  const figures = lines.map(() => h('b'));
-  const paths = lines.map((line) => h('path', { class: line.kind }));
-  const mark = h('line', { class: 'mark', y1: 0, y2: height });
-  const top = h('span', { class: 'top' });
+// chart plots the history. A line has a title, a kind that selects its colour, and the key of its value in a point. The legend shows the
+// current values, or those under the pointer. absent(point) may name the reason why a value is null.
+export function chart({ title, lines, format, unit, absent }) {
+  const values = lines.map(() => h('dd'));
+  const areas = lines.map((line) => h('path', { class: `area ${line.kind}` }));
+  const paths = lines.map((line) => h('path', { class: `line ${line.kind}` }));
+  const grid = [0, 0.5, 1].map((y) => h('line', { class: 'grid', x1: 0, x2: width, y1: y * height, y2: y * height }));
+  const cursor = h('line', { class: 'cursor', y1: 0, y2: height });
+  const ticks = [1, 0.5, 0].map((share) => [share, h('span')]);
   const since = h('span');
   const when = h('span');
-  const picture = h('svg', { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img' }, paths, mark);
-  let under = null; // where the pointer is, 0 to 1
+  const plot = h('svg', { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img' }, grid, areas, paths, cursor);
+  let pointer = null; // horizontal position, 0 to 1
 
-  picture.addEventListener('pointermove', (event) => {
-    const box = picture.getBoundingClientRect();
-    under = (event.clientX - box.left) / box.width;
+  plot.addEventListener('pointermove', (event) => {
+    const box = plot.getBoundingClientRect();
+    pointer = (event.clientX - box.left) / box.width;
     update();
   });
-  picture.addEventListener('pointerleave', () => {
-    under = null;
+  plot.addEventListener('pointerleave', () => {
+    pointer = null;
     update();
   });
 
   function update() {
     const end = live.now?.time ?? Date.now();
-    const shownSpan = Math.min(span, Math.max(60000, Math.ceil((end - (live.history[0]?.time ?? end)) / 60000) * 60000));
-    const x = (time) => width * (1 - (end - time) / shownSpan);
-    const highest = Math.max(0, ...live.history.flatMap((point) => lines.map((line) => line.of(point) ?? 0)));
+    const points = live.history.filter((point) => point.time >= end - span && point[lines[0].key] !== undefined);
+    const minutes = Math.max(1, Math.ceil((end - (points[0]?.time ?? end)) / 60000));
+    const x = (time) => (width * (1 - (end - time) / (minutes * 60000))).toFixed(1);
+    const measured = points.flatMap((point) => lines.map((line) => point[line.key])).filter(Number.isFinite);
+    const highest = Math.max(0, ...measured);
     const scale = ceiling(highest);
-    lines.forEach((line, i) => {
-      let path = '';
-      let pen = 'M';
-      for (const point of live.history) {
-        const value = line.of(point);
-        if (value === null || value === undefined) {
-          pen = 'M';
-          continue;
-        }
-        path += `${pen}${x(point.time).toFixed(1)} ${(height - 1 - ((height - 4) * value) / scale).toFixed(1)}`;
-        pen = 'L';
-      }
-      paths[i].setAttribute('d', path);
+    lines.forEach(({ key }, i) => {
+      const runs = segments(points, key).map((run) => ({
+        run, path: run.map((point) => `${x(point.time)} ${(height * (1 - point[key] / scale)).toFixed(1)}`).join('L'),
+      }));
+      paths[i].setAttribute('d', runs.map(({ path }) => `M${path}h0`).join('')); // h0 makes a single point visible
+      areas[i].setAttribute('d', runs.map(({ run, path }) => `M${path}V${height}H${x(run[0].time)}Z`).join(''));
     });
-    let shown = live.now;
-    if (under !== null && live.history.length > 0) {
-      const time = end - shownSpan * (1 - under);
-      shown = live.history.reduce((best, point) => (Math.abs(point.time - time) < Math.abs(best.time - time) ? point : best));
-    }
-    const past = under !== null && shown;
-    mark.classList.toggle('seen', Boolean(past));
-    if (past) {
-      mark.setAttribute('x1', x(shown.time));
-      mark.setAttribute('x2', x(shown.time));
-    }
-    lines.forEach((line, i) => {
-      const value = shown && line.of(shown);
-      text(figures[i], value === null || value === undefined ? '–' : format(value));
+    const hovered = pointer !== null && points.length > 0 && nearest(points, end - minutes * 60000 * (1 - pointer));
+    cursor.classList.toggle('visible', Boolean(hovered));
+    if (hovered) for (const attribute of ['x1', 'x2']) cursor.setAttribute(attribute, x(hovered.time));
+    const point = hovered || live.now;
+    lines.forEach(({ key }, i) => {
+      const n = point?.[key];
+      const shown = Number.isFinite(n) ? format(n) : n === undefined ? '…' : absent?.(point) || 'unknown';
+      redraw(values[i], shown, () => (Number.isFinite(n) ? shown : muted(shown)));
     });
-    text(since, `${duration(shownSpan * 1000)} ago`);
-    text(top, highest > 0 ? format(scale) : '');
-    text(when, past ? `${Math.round((end - shown.time) / 1000)} s ago` : 'now');
-    picture.setAttribute('aria-label', `${title} in the last minutes, at most ${format(highest)} ${unit}`);
+    for (const [share, tick] of ticks) text(tick, measured.length === 0 ? '' : share === 0 ? '0' : format(scale * share));
+    text(since, `${minutes} min ago`);
+    text(when, hovered ? `${timeOfDay(hovered.time)} ${zone()}` : 'now');
+    plot.setAttribute('aria-label', `${title} in the last ${minutes} min: ${measured.length > 0 ? `peak ${format(highest)}` : 'no data'}`);
   }
 
   return {
-    element: h('section', { class: 'chart' },
+    element: h('section', { class: 'chart card' },
       h('h2', null, title, h('small', null, unit)),
-      h('dl', null, lines.map((line, i) => h('div', { class: line.kind }, h('dt', null, line.title), h('dd', null, figures[i])))),
-      h('div', { class: 'picture' }, picture, top),
-      h('div', { class: 'scale', 'aria-hidden': 'true' }, since, when)),
+      h('dl', null, lines.map((line, i) => h('div', { class: line.kind }, h('dt', null, line.title), values[i]))),
+      h('div', { class: 'plot' }, h('div', { class: 'ticks', 'aria-hidden': 'true' }, ticks.map(([, tick]) => tick)), plot,
+        h('div', { class: 'scale', 'aria-hidden': 'true' }, since, when))),
     update,
   };
 }
 
-// ceiling is the next round number.
+// segments splits a series where a value is unknown or points are missing.
+function segments(points, key) {
+  const runs = [[]];
+  for (const point of points) {
+    if (point[key] === null || point.time - runs.at(-1).at(-1)?.time > maxGap) runs.push([]);
+    if (Number.isFinite(point[key])) runs.at(-1).push(point);
+  }
+  return runs.filter((run) => run.length > 0);
+}
+
+const nearest = (points, time) => points.reduce((best, point) => (Math.abs(point.time - time) < Math.abs(best.time - time) ? point : best));
+
+// ceiling rounds up to a number whose half is round too.
 function ceiling(n) {
-  if (n <= 1) return 1;
+  if (n <= 2) return 2;
   const unit = 10 ** Math.floor(Math.log10(n));
-  return [1, 2, 3, 5, 10].find((step) => step * unit >= n) * unit;
+  return [1, 2, 4, 6, 8, 10].find((step) => step * unit >= n) * unit;
 }

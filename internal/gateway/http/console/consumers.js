@@ -1,113 +1,90 @@
 import * as api from './api.js';
-import { h, name, text, unseen } from './dom.js';
+import { badge, h, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
 import { duration, number } from './format.js';
-import { look } from './live.js';
+import { poll } from './live.js';
+import { button } from './page.js';
+import { resource } from './resource.js';
 import { table } from './table.js';
+import { parseTime, zone } from './zone.js';
 
-// byPartition says where a lag is.
-function byPartition(partitions) {
-  const late = partitions.filter((one) => one.end_offset > one.next_offset).map((one) => [one.partition_id, one.end_offset - one.next_offset]);
-  if (late.length === 0) return 'all read';
-  if (late.length <= 4) return late.map(([id, lag]) => `${id}:\u00a0${number(lag)}`).join(', ');
-  return `${number(late.length)} partitions, up to ${number(late.reduce((most, [, lag]) => Math.max(most, lag), 0))} each`;
-}
+export const consumerName = (consumer) => consumer.name || `consumer ${consumer.id}`;
+export const isGroup = (consumer) => consumer.kind === 'consumer_group';
+export const groupState = (members) => (members > 0 ? badge('good', 'Active') : badge('plain', 'Empty', 'The group has no members'));
 
-// consumers lists who reads a topic, and how far behind.
+// lagAge formats the age of the oldest unconsumed message. The server sends 1 if it could not read that message.
+export const lagAge = (us) => (us === 0 ? '–' : us === 1 ? null : duration(us));
+export const lagAgeColumn = {
+  title: 'Time lag', number: true, minor: true, help: 'Age of the oldest message that has not been consumed',
+  by: (item) => item.waiting, text: (item) => lagAge(item.waiting),
+};
+
+// consumers is the tab with a topic's consumer groups and standalone consumers.
 export function consumers(path) {
-  const called = (reader) => reader.name || `consumer ${reader.id}`;
   const list = table({
-    caption: 'Consumers', key: (reader) => `${reader.kind} ${reader.id}`, empty: 'Nobody has read this topic as a group or a named consumer yet.',
+    caption: 'Consumers', key: (consumer) => `${consumer.kind} ${consumer.id}`, empty: 'This topic has no consumer groups and no committed offsets.',
     columns: [
       {
-        title: 'Group or consumer',
-        draw(cell, reader) {
-          if (cell.textContent !== called(reader)) cell.replaceChildren(name(called(reader)));
-        },
+        title: 'Name', class: 'topic', by: consumerName, signature: consumerName,
+        render: (consumer) => h('div', { class: 'path' },
+          h('a', { href: `#/${path}/${isGroup(consumer) ? 'groups' : 'consumers'}/${consumer.id}` }, name(consumerName(consumer)))),
       },
-      { title: 'Members', number: true, text: (reader) => (reader.kind === 'consumer' ? '–' : number(reader.members_count)) },
-      { title: 'Lag', number: true, text: (reader) => number(reader.behind) },
-      { title: 'Waiting for', number: true, text: (reader) => (reader.waiting > 0 ? duration(reader.waiting) : '–') },
-      { title: 'By partition', minor: true, text: (reader) => byPartition(reader.partitions) },
+      { title: 'Type', minor: true, text: (consumer) => (isGroup(consumer) ? 'Consumer group' : 'Standalone consumer') },
+      { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) ? number(consumer.members_count) : '–') },
+      { title: 'Lag', number: true, by: (consumer) => consumer.behind, text: (consumer) => number(consumer.behind) },
+      lagAgeColumn,
       {
-        title: unseen('Actions'), class: 'does',
-        draw(cell, reader) {
-          cell.reader = reader;
-          if (cell.firstChild) return;
-          cell.append(h('button', { type: 'button', 'aria-label': `Reset ${called(reader)}`, onclick: () => reset(cell.reader) }, 'Reset'));
-          if (reader.kind === 'consumer_group') {
-            cell.append(' ', h('button', { type: 'button', 'aria-label': `Delete ${called(reader)}`, onclick: () => remove(cell.reader) }, 'Delete'));
-          }
-        },
+        title: unseen('Actions'), class: 'does', signature: consumerName,
+        render: (consumer) => button('Reset offsets', () => resetOffsets(path, consumer, source.reload), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` }),
       },
     ],
   });
-  const refusal = h('p', { class: 'none' });
-  let next = 0;
-
-  async function load() {
-    if (Date.now() < next) return;
-    next = Date.now() + 4000; // the server reads a message of each partition for it
-    try {
-      list.update(await api.get(`${path}/consumers`));
-      text(refusal, '');
-    } catch (error) {
-      text(refusal, `The consumers cannot be shown: ${error.message}.`);
-    }
-  }
-
-  async function again() {
-    next = 0;
-    await Promise.all([load(), look()]);
-  }
-
-  function reset(reader) {
-    const offset = field({ name: 'offset', title: 'Offset, in every partition', type: 'number', min: 0, value: 0 });
-    const time = field({ name: 'time', title: 'Time', type: 'datetime-local', step: 1 });
-    const arrange = (to) => {
-      offset.hidden = to !== 'offset';
-      time.hidden = to !== 'timestamp';
-    };
-    arrange('first');
-    dialog({
-      title: 'Go on somewhere else', action: 'Reset', words: [name(called(reader)), ' reads on from there. Nobody may be reading for it while it is moved.'],
-      fields: [
-        field({
-          name: 'to', title: 'From', onchange: (event) => arrange(event.target.value),
-          options: [['first', 'the oldest message'], ['last', 'what comes from now on'], ['timestamp', 'a time'], ['offset', 'an offset']],
-        }), offset, time,
-      ],
-      async act(values) {
-        const value = { offset: Number(values.offset), timestamp: new Date(values.time || 0).getTime() * 1000 }[values.to] ?? 0;
-        await api.change('POST', `${path}/consumers/reset`, { kind: reader.kind, id: reader.id, to: values.to, value });
-        await again();
-        return `${called(reader)} is reset.`;
-      },
-    });
-  }
-
-  function remove(reader) {
-    dialog({
-      title: 'Delete this group?', danger: true, action: 'Delete group', words: [name(reader.name), ' goes with its place in the topic. The messages stay.'],
-      async act() {
-        await api.change('DELETE', `${path}/consumer-groups/${reader.id}`);
-        await again();
-        return 'The group is deleted.';
-      },
-    });
-  }
+  const source = resource({
+    what: 'consumers', permission: 'Read topic', fetch: () => api.get(`${path}/consumers`), show: list.update,
+    interval: 3000, // the server reads one message per partition and consumer
+    content: h('section', null, h('header', null, h('small', null, 'Select a name to see its offsets and lag per partition.'), button('New group', add)), list.element),
+  });
 
   function add() {
     dialog({
-      title: 'New consumer group', action: 'Create group', words: 'The members of a group share the partitions: each message goes to one of them.',
+      title: 'New consumer group', action: 'Create group', words: 'The partitions of the topic are divided among the members of a group.',
       fields: [field({ name: 'name', title: 'Name', required: true })],
       async act(values) {
         await api.change('POST', `${path}/consumer-groups`, { name: values.name });
-        await again();
-        return 'The group is created.';
+        await Promise.all([source.reload(), poll()]);
+        return 'Consumer group created.';
       },
     });
   }
 
-  return { element: h('div', null, h('div', { class: 'actions' }, h('button', { type: 'button', onclick: add }, 'New group')), refusal, list.element), update: load };
+  return source;
+}
+
+// resetOffsets asks for a new position of a consumer or group, commits it and calls reload.
+export function resetOffsets(path, consumer, reload) {
+  const offset = field({ name: 'offset', title: 'Next offset to consume', type: 'number', min: 0, value: 0 });
+  const time = field({ name: 'time', title: `Time (${zone()})`, type: 'datetime-local', step: 1 });
+  const arrange = (to) => {
+    offset.hidden = to !== 'offset';
+    time.hidden = to !== 'timestamp';
+  };
+  arrange('first');
+  dialog({
+    title: 'Reset offsets', action: 'Reset offsets',
+    words: [name(consumerName(consumer)), ` will resume from the new position. ${isGroup(consumer) ? 'The group must have no members.' : 'Stop it first.'}`],
+    fields: [
+      field({
+        name: 'to', title: 'Reset to', onchange: (event) => arrange(event.target.value),
+        options: [['first', 'Earliest'], ['last', 'Latest'], ['timestamp', 'Timestamp'], ['offset', 'Offset']],
+      }), offset, time,
+      field({ name: 'partition', title: 'Partition', type: 'number', min: 0, placeholder: 'All partitions' }),
+    ],
+    async act({ to, partition, ...values }) {
+      const value = to === 'timestamp' ? parseTime(values.time) : to === 'offset' ? Number(values.offset) : 0;
+      const body = { kind: consumer.kind, id: consumer.id, to, value, partition_id: partition === '' ? null : Number(partition) };
+      await api.change('POST', `${path}/consumers/reset`, body);
+      await Promise.all([reload(), poll()]);
+      return 'Offsets reset.';
+    },
+  });
 }

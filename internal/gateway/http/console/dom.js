@@ -1,8 +1,8 @@
-// Elements are made here and nowhere else. What comes from a server becomes text, never markup.
+// All elements are created here. Data from a server becomes text, never markup.
 
 const svgNames = new Set(['svg', 'path', 'line']);
 
-// h makes an element: properties that begin with "on" are listeners, others attributes; false and null leave them out.
+// h creates an element. Properties that start with "on" are listeners and the others attributes; false and null are omitted.
 export function h(name, properties, ...children) {
   const element = svgNames.has(name) ? document.createElementNS('http://www.w3.org/2000/svg', name) : document.createElement(name);
   for (const [key, value] of Object.entries(properties ?? {})) {
@@ -18,6 +18,22 @@ export function text(node, value) {
   value = String(value);
   if (node.textContent !== value) node.textContent = value;
 }
+
+// redraw replaces the children of a node when its signature has changed, which preserves focus and selection otherwise.
+export function redraw(node, signature, make) {
+  signature = JSON.stringify(signature);
+  if (node.signature === signature) return;
+  node.signature = signature;
+  node.replaceChildren(...[make()].flat().filter(Boolean));
+}
+
+export const muted = (words) => h('span', { class: 'muted' }, words);
+
+// value shows a formatted value; null means that it is unknown.
+export const value = (node, shown) => redraw(node, shown, () => shown ?? muted('unknown'));
+
+// badge shows a state. Its tone is good, warn, bad or plain.
+export const badge = (tone, words, title) => h('span', { class: `badge ${tone}`, title }, words);
 
 // name shows what somebody called something: in any script, without an effect on the text around it.
 export function name(value, properties) {

@@ -27,7 +27,7 @@ export function form({ fields, action, danger, act, cancel }) {
       try {
         await act(Object.fromEntries(new FormData(element)), element);
       } catch (error) {
-        text(refusal, sentence(error.message));
+        text(refusal, sentence(error.field ? `${error.message} (${error.field})` : error.message));
       } finally {
         submit.disabled = false;
       }

@@ -2,7 +2,6 @@
 
 const whole = new Intl.NumberFormat('en');
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
-const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit', second: '2-digit' });
 
 export const number = (n) => whole.format(n);
 
@@ -19,18 +18,6 @@ export function bytes(n) {
   return `${unit === 0 || n >= 100 ? Math.round(n) : n.toPrecision(2)} ${units[unit]}`;
 }
 
-const factors = { B: 1 };
-'KMGTPE'.split('').forEach((letter, i) => {
-  factors[`${letter}B`] = 1000 ** (i + 1);
-  factors[`${letter}iB`] = 1024 ** (i + 1);
-});
-
-// bytesOf reads a size with a unit, as some answers have it.
-export function bytesOf(text) {
-  const [n, unit] = text.split(' ');
-  return Number(n) * factors[unit];
-}
-
 export function duration(us) {
   const units = [[1000, 'µs'], [1000, 'ms'], [60, 's'], [60, 'min'], [24, 'h']];
   for (const [next, unit] of units) {
@@ -42,12 +29,32 @@ export function duration(us) {
 
 export const plural = (n, one, many = `${one}s`) => `${number(n)} ${n === 1 ? one : many}`;
 
-export const timeOfDay = (ms) => clock.format(ms);
+// known formats a value, or returns null if it is unknown.
+export const known = (n, format = number) => (n === null || n === undefined ? null : format(n));
 
-// moment is a time to the millisecond, in the reader's time zone.
-export function moment(us) {
-  const t = new Date(us / 1000);
-  if (Number.isNaN(t.getTime())) return String(us);
-  const local = new Date(t.getTime() - t.getTimezoneOffset() * 60000);
-  return local.toISOString().replace('T', ' ').replace('Z', '');
+// sum is null if any term is unknown.
+export const sum = (terms) => (terms.includes(null) ? null : terms.reduce((total, n) => total + n, 0));
+
+// exactly writes n in the largest unit that divides it, in a form that the server parses.
+function exactly(n, units) {
+  const [size, unit] = units.find(([factor]) => n % factor === 0);
+  return `${n / size}${unit}`;
+}
+
+const noLimit = 2 ** 63; // the server sends 2^64-1
+
+export const exactDuration = (us) => (us >= noLimit ? 'never'
+  : exactly(us, [[86400e6, 'd'], [3600e6, 'h'], [60e6, 'm'], [1e6, 's'], [1e3, 'ms'], [1, 'us']]));
+
+export const exactSize = (n) => (n >= noLimit ? 'unlimited'
+  : exactly(n, [[1e12, ' TB'], [2 ** 30, ' GiB'], [1e9, ' GB'], [2 ** 20, ' MiB'], [1e6, ' MB'], [1024, ' KiB'], [1, ' B']]));
+
+// ranges abbreviates ascending numbers: 0–3, 7.
+export function ranges(numbers) {
+  const runs = [];
+  for (const n of numbers) {
+    if (runs.at(-1)?.[1] === n - 1) runs.at(-1)[1] = n;
+    else runs.push([n, n]);
+  }
+  return runs.map(([first, last]) => (first === last ? first : `${first}${last - first > 1 ? '–' : ', '}${last}`)).join(', ');
 }

@@ -1,102 +1,118 @@
-// What moves in the cluster. It is asked for while somebody looks at the page, and kept for a few minutes.
+// Live metrics of the cluster. They are polled while the page is visible; the node's history covers the time before that.
 
 import * as api from './api.js';
-import { plural } from './format.js';
+import { plural, sum } from './format.js';
 
 const every = 2000; // milliseconds
-export const span = 5 * 60000; // for how long figures are kept
+export const span = 15 * 60000; // of the history
 
-// live is what was last heard. The nodes may be refused to the user.
-export const live = {
-  node: null, nodes: [], nodesRefusal: null, streams: null, now: null, history: [], happened: [], silent: false,
-};
+const initial = () => ({
+  node: null, nodes: [], nodesError: null, streams: null, streamsError: null, now: null, history: [], events: [], silent: false,
+});
+
+// live is the latest data. In a point of the history, null means unknown, and undefined that the value was not measured.
+export const live = initial();
 
 const watchers = new Set();
 let bounds = [];
-let counters = null; // of the nodes at the last look
-let lengths = new Map(); // of the topics, with when they were told
+let counters = null; // of the nodes at the last poll
+let lengths = new Map(); // of the topics at the last poll
+let polled = 0; // time of the last successful poll
+let session = 0; // counts logouts, so that a late response is not shown to the next user
 let timer = 0;
-let under = null; // the look under way
+let running = null; // the poll in progress
 
-// watch calls f after each look until the function that it gives is called.
+// watch calls f after each poll, until the returned function is called.
 export function watch(f) {
   watchers.add(f);
   return () => watchers.delete(f);
 }
 
 export function start() {
-  document.addEventListener('visibilitychange', look);
-  return look();
+  document.addEventListener('visibilitychange', poll);
+  return poll();
 }
 
 export function stop() {
-  document.removeEventListener('visibilitychange', look);
+  document.removeEventListener('visibilitychange', poll);
   clearTimeout(timer);
-  Object.assign(live, { node: null, nodes: [], nodesRefusal: null, streams: null, now: null, history: [], happened: [], silent: false });
+  Object.assign(live, initial());
   counters = null;
   lengths = new Map();
+  polled = 0;
+  session++;
 }
 
-// look asks now, and from then on again and again.
-export async function look() {
+// poll refreshes the data now, and periodically from then on.
+export async function poll() {
   clearTimeout(timer);
   if (document.hidden || !api.user()) return;
-  await under; // it was asked before the caller did something
-  under ??= ask().finally(() => {
-    under = null;
+  await running; // it started before the caller's change
+  const first = polled === 0;
+  running ??= fetchActivity().finally(() => {
+    running = null;
     clearTimeout(timer);
-    const pause = every + topics().length; // the servers' work does not grow with what there is to tell
-    if (api.user()) timer = setTimeout(look, live.history.length < 2 ? every / 2 : pause);
+    const pause = every + topics().length; // keeps the load on the node constant as topics are added
+    if (api.user()) timer = setTimeout(poll, first ? every / 2 : pause);
     for (const f of [...watchers]) f();
   });
-  await under;
+  await running;
 }
 
-async function ask() {
+async function fetchActivity() {
   api.comeHome();
-  const settle = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
-  const [nodes, streams] = await Promise.all([settle(api.get('activity/nodes')), settle(api.get('activity/streams')), settle(api.refresh())]);
+  const mine = session;
+  const attempt = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
+  const missed = Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
+  const [nodes, streams, history] = await Promise.all([
+    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams')), missed ? attempt(api.get('activity/history')) : {},
+    attempt(api.refresh()),
+  ]);
+  if (mine !== session) return;
   const silent = nodes.error instanceof api.Silence || streams.error instanceof api.Silence;
-  if (silent !== live.silent) happen(silent ? 'No node answers.' : 'A node answers again.', silent);
-  live.silent = silent;
-  if (silent) return;
-  live.nodesRefusal = nodes.error?.message ?? null;
+  if (silent !== live.silent) logEvent(silent ? 'No node is reachable.' : 'Connection restored.', silent);
+  Object.assign(live, { silent, nodesError: nodes.error ?? null, streamsError: streams.error ?? null });
   const time = Date.now();
-  if (nodes.value) takeNodes(nodes.value, time);
-  if (streams.value) takeStreams(streams.value, time);
+  if (silent) {
+    live.now = { time, ...unknownTraffic, lag: null };
+    return;
+  }
+  if (nodes.value) updateNodes(nodes.value, time);
+  else live.nodes = [];
+  if (streams.value) updateStreams(streams.value, time);
+  if (history.value) mergeHistory(history.value, time);
   record(time);
+  polled = time;
 }
 
-function takeNodes(told, time) {
+function updateNodes(response, time) {
   const before = new Map(live.nodes.map((node) => [node.name, node]));
-  for (const node of told.nodes) {
+  for (const node of response.nodes) {
     const old = before.get(node.name);
     if (!old) continue;
-    if (old.reachable && !node.reachable) happen(`${node.name} does not answer.`, true);
-    else if (node.reachable && (!old.reachable || old.start_counter < node.start_counter)) happen(`${node.name} is back.`);
-    if (old.role !== 'leader' && node.role === 'leader') happen(`${node.name} leads the metadata now.`);
+    if (old.reachable && !node.reachable) logEvent(`${node.name} is unreachable.`, true);
+    else if (node.reachable && (!old.reachable || old.start_counter < node.start_counter)) logEvent(`${node.name} is back online.`);
+    if (old.role !== 'leader' && node.role === 'leader') logEvent(`${node.name} was elected metadata leader.`);
   }
-  bounds = told.send_bounds;
-  live.node = told.node;
-  const now = { time, of: new Map(told.nodes.filter((node) => node.figures).map((node) => [node.name, node.figures])) };
-  for (const node of told.nodes) node.rates = rates(counters?.of.get(node.name), node.figures, time - counters?.time);
-  counters = now;
-  live.nodes = told.nodes;
+  bounds = response.send_bounds;
+  live.node = response.node;
+  for (const node of response.nodes) node.rates = counters ? rates(counters.of.get(node.name), node.figures, time - counters.time) : undefined;
+  counters = { time, of: new Map(response.nodes.map((node) => [node.name, node.figures])) };
+  live.nodes = response.nodes;
 }
 
-// rates are what a node did in a second of the time since the last look; null when that is not known.
+// rates returns a node's rates per second since the last poll, or null if they are unknown.
 function rates(old, now, ms) {
   if (!old || !now || !(ms > 0)) return null;
-  const since = now.sends.at(-1) < old.sends.at(-1) || now.cpu_time < old.cpu_time ? null : old; // it was started again: it counts from 0
-  const a_second = (key) => ((now[key] - (since?.[key] ?? 0)) * 1000) / ms;
+  const since = now.sends.at(-1) < old.sends.at(-1) || now.cpu_time < old.cpu_time ? null : old; // a restart resets the counters
+  const perSecond = (key) => ((now[key] - (since?.[key] ?? 0)) * 1000) / ms;
   return {
-    received: a_second('received_messages'), receivedBytes: a_second('received_bytes'),
-    delivered: a_second('delivered_messages'), deliveredBytes: a_second('delivered_bytes'),
-    cpu: a_second('cpu_time') / 1e6, sends: now.sends.map((n, i) => n - (since?.sends[i] ?? 0)),
+    received: perSecond('received_messages'), delivered: perSecond('delivered_messages'),
+    cpu: perSecond('cpu_time') / 1e6, sends: now.sends.map((n, i) => n - (since?.sends[i] ?? 0)),
   };
 }
 
-function takeStreams(streams, time) {
+function updateStreams(streams, time) {
   const moved = new Map();
   const before = lengths;
   lengths = new Map();
@@ -104,10 +120,12 @@ function takeStreams(streams, time) {
     for (const topic of stream.topics) {
       topic.stream = stream;
       topic.key = `${stream.id}/${topic.id}`;
-      topic.behind = topic.figures?.groups.reduce((sum, group) => sum + group.behind, 0) ?? 0;
+      topic.stats = topic.primaries.includes(-1) ? null : topic.figures; // the totals may omit a partition that has no primary
+      topic.lag = topic.figures?.groups.length === 0 ? 0 : topic.stats && sum(topic.stats.groups.map((group) => group.behind));
       const old = before.get(topic.key);
-      const appended = topic.figures?.appended ?? 0;
-      topic.rate = old && topic.figures ? (Math.max(0, appended - old.appended) * 1000) / (time - old.time) : null;
+      const appended = topic.stats?.appended ?? null;
+      if (appended === null || old?.appended === null) topic.rate = null;
+      else if (old) topic.rate = (Math.max(0, appended - old.appended) * 1000) / (time - old.time);
       topic.primaries.forEach((node, partition) => {
         const from = old?.primaries[partition] ?? node;
         if (from !== node) moved.set(`${from} ${node}`, (moved.get(`${from} ${node}`) ?? 0) + 1);
@@ -116,48 +134,65 @@ function takeStreams(streams, time) {
     }
   }
   live.streams = streams;
-  for (const [way, count] of moved) {
-    const [from, to] = way.split(' ').map((node) => live.nodes[node]?.name ?? `node ${node}`);
-    const what = plural(count, 'partition');
-    if (way.endsWith('-1')) happen(`${what} of ${from} ${count === 1 ? 'has' : 'have'} no primary: sends wait.`, true);
-    else if (way.startsWith('-1')) happen(`${to} leads ${what} that had no primary.`);
-    else happen(`${to} leads ${what} instead of ${from}.`);
+  for (const [move, count] of moved) {
+    const [from, to] = move.split(' ').map(nodeName);
+    const what = plural(count, 'primary', 'primaries');
+    if (move.endsWith('-1')) logEvent(`${what} lost on ${from}.`, true);
+    else if (move.startsWith('-1')) logEvent(`${what} elected on ${to}.`);
+    else logEvent(`${what} moved from ${from} to ${to}.`);
   }
 }
 
 export const topics = () => (live.streams ?? []).flatMap((stream) => stream.topics);
+export const findTopic = (stream, id) => live.streams?.find((one) => one.id === stream)?.topics.find((one) => one.id === id);
+export const nodeName = (index) => live.nodes[index]?.name ?? `node ${index}`;
+
+const unknownTraffic = { received: null, delivered: null, p50: null, p99: null };
+const latency = (sends, limits) => ({ p50: quantile(sends, limits, 0.5), p99: quantile(sends, limits, 0.99) });
+
+// traffic adds up the rates of the reachable nodes. Without the permission to read servers, only the topics' rates are available.
+function traffic(readable) {
+  if (live.nodesError) {
+    const received = readable.map((topic) => topic.rate);
+    return { ...unknownTraffic, received: received.length === 0 ? null : received.includes(undefined) ? undefined : sum(received) };
+  }
+  const all = live.nodes.filter((node) => node.reachable).map((node) => node.rates);
+  if (all.includes(undefined)) return {};
+  if (all.includes(null)) return unknownTraffic;
+  const total = (of) => sum(all.map(of));
+  const sends = [...bounds, Infinity].map((_, i) => total((node) => node.sends[i]));
+  return { received: total((node) => node.received), delivered: total((node) => node.delivered), ...latency(sends, bounds), measured: true };
+}
 
 function record(time) {
-  const of = live.nodes.map((node) => node.rates).filter(Boolean);
-  const sum = (key) => of.reduce((total, node) => total + node[key], 0);
-  const behind = topics().reduce((total, topic) => total + topic.behind, 0);
-  const point = { time, behind: live.streams ? behind : null, received: null, delivered: null };
-  if (of.length > 0) {
-    const sends = bounds.concat(Infinity).map((_, i) => of.reduce((total, node) => total + node.sends[i], 0));
-    Object.assign(point, {
-      received: sum('received'), receivedBytes: sum('receivedBytes'), delivered: sum('delivered'), deliveredBytes: sum('deliveredBytes'),
-      median: quantile(sends, 0.5), slow: quantile(sends, 0.99),
-    });
-  }
-  if (point.received === null && live.nodesRefusal) { // what the topics tell is left
-    const known = topics().filter((topic) => topic.rate !== null);
-    if (known.length > 0) point.received = known.reduce((total, topic) => total + topic.rate, 0);
-  }
-  live.now = point;
-  live.history.push(point);
-  live.history = live.history.filter((old) => old.time > time - span);
+  const readable = topics().filter((topic) => topic.figures);
+  const hidden = live.streamsError || (readable.length === 0 && (topics().length > 0 || live.nodesError));
+  live.now = { time, ...traffic(readable), lag: hidden ? null : sum(readable.map((topic) => topic.lag)) };
+  live.history = [...live.history.filter((point) => point.time > time - span), live.now];
 }
 
-// quantile of what a histogram counted, as if it were even within a bucket; null when nothing was.
-function quantile(counts, q) {
+// mergeHistory adds the node's samples for the periods in which this page did not poll. They are dated by age, since clocks may differ.
+function mergeHistory({ interval, send_bounds: limits, traffic: samples, lag }, now) {
+  const point = ({ age }, values) => ({ time: now - age / 1000, ...values });
+  const measured = ({ received, delivered, sends }) => ({ received, delivered, ...latency(sends, limits), measured: true });
+  const points = [
+    ...samples.map((sample) => point(sample, sample.rates ? measured(sample.rates) : unknownTraffic)),
+    ...lag.map((sample) => point(sample, { lag: sample.messages })),
+  ];
+  const missing = points.filter(({ time }) => !live.history.some((own) => Math.abs(own.time - time) < interval / 1000));
+  live.history = [...live.history, ...missing].sort((a, b) => a.time - b.time);
+}
+
+// quantile interpolates within a bucket of a cumulative histogram. It is null if the histogram is empty.
+function quantile(counts, limits, q) {
   const rank = q * counts.at(-1);
-  if (rank === 0) return null;
+  if (!(rank > 0)) return null;
   const bucket = counts.findIndex((n) => n >= rank);
-  if (bucket >= bounds.length) return bounds.at(-1);
-  const [low, below] = bucket === 0 ? [0, 0] : [bounds[bucket - 1], counts[bucket - 1]];
-  return low + ((bounds[bucket] - low) * (rank - below)) / (counts[bucket] - below);
+  if (bucket >= limits.length) return limits.at(-1);
+  const [low, below] = bucket === 0 ? [0, 0] : [limits[bucket - 1], counts[bucket - 1]];
+  return low + ((limits[bucket] - low) * (rank - below)) / (counts[bucket] - below);
 }
 
-function happen(what, bad = false) {
-  live.happened = [{ time: Date.now(), what, bad }, ...live.happened].slice(0, 50);
+function logEvent(what, bad = false) {
+  live.events = [{ time: Date.now(), what, bad }, ...live.events].slice(0, 50);
 }

@@ -1,20 +1,21 @@
-import { h, keyed, text } from './dom.js';
+import { h, keyed, redraw, text, value } from './dom.js';
 import { number } from './format.js';
 
 const atOnce = 100; // rows; more are a click away
 
-// table shows items. A column has a title and what a cell says: text(item), or draw(cell, item), which may find what it drew before.
+// table shows items. A column has a title and one of: text(item), where null means unknown; render(item), which is called again when
+// signature(item) changes; or draw(cell, item), which updates the cell itself.
 // by(item) sorts by the column, numbers from the highest on. minor columns give way on narrow screens.
 export function table({ caption, columns, key, empty, sort = null }) {
   let items = [];
   let most = atOnce;
   let order = sort; // {column, down}
   const body = h('tbody');
-  const more = h('button', { type: 'button', class: 'quiet', onclick: () => { most += atOnce; show(); } });
-  const none = h('p', { class: 'none' }, empty);
+  const more = h('button', { type: 'button', class: 'more', hidden: true, onclick: () => { most += atOnce; show(); } });
+  const none = h('p', { class: 'empty', hidden: true }, empty);
   const heads = columns.map((column, i) => {
     const title = column.by ? h('button', { type: 'button', onclick: () => sortBy(i) }, column.title) : column.title;
-    return h('th', { scope: 'col', class: classes(column) }, title);
+    return h('th', { scope: 'col', class: classes(column), title: column.help }, title);
   });
 
   function classes(column) {
@@ -27,11 +28,17 @@ export function table({ caption, columns, key, empty, sort = null }) {
     show();
   }
 
+  function fill(cell, column, item) {
+    if (column.draw) column.draw(cell, item);
+    else if (column.render) redraw(cell, column.signature(item), () => column.render(item));
+    else value(cell, column.text(item));
+  }
+
   function make() {
     const cells = columns.map((column, i) => h(i === 0 ? 'th' : 'td', { scope: i === 0 ? 'row' : null, class: classes(column) }));
     return {
       element: h('tr', null, cells),
-      update: (item) => columns.forEach((column, i) => (column.draw ? column.draw(cells[i], item) : text(cells[i], column.text(item)))),
+      update: (item) => columns.forEach((column, i) => fill(cells[i], column, item)),
     };
   }
 
@@ -53,9 +60,10 @@ export function table({ caption, columns, key, empty, sort = null }) {
     grid.hidden = items.length === 0;
   }
 
-  const grid = h('table', null, h('caption', { class: 'unseen' }, caption), h('thead', null, h('tr', null, heads)), body);
+  const grid = h('table', { hidden: true }, h('caption', { class: 'unseen' }, caption), h('thead', null, h('tr', null, heads)), body);
   return {
     element: h('div', { class: 'table' }, grid, none, more),
+    setEmpty: (words) => text(none, words),
     update(now) {
       items = now;
       show();

@@ -1,22 +1,23 @@
 import * as api from './api.js';
-import { h, name, text, unseen } from './dom.js';
-import { dialog, field, sentence } from './form.js';
+import { badge, h, name, text, unseen } from './dom.js';
+import { dialog, field, sentence, tell } from './form.js';
 import { live } from './live.js';
+import { resource } from './resource.js';
 import { table } from './table.js';
 
-// What the rights allow, in the order in which they are shown. Those of a stream or topic count there only.
+// The global, stream and topic permissions, in display order.
 const everywhere = [
-  ['read_servers', 'see the nodes'], ['manage_servers', 'manage the nodes'], ['read_users', 'see users'], ['manage_users', 'manage users'],
-  ['read_streams', 'see streams'], ['manage_streams', 'manage streams'], ['read_topics', 'see topics'], ['manage_topics', 'manage topics'],
-  ['poll_messages', 'read messages'], ['send_messages', 'send messages'],
+  ['read_servers', 'Read servers'], ['manage_servers', 'Manage servers'], ['read_users', 'Read users'], ['manage_users', 'Manage users'],
+  ['read_streams', 'Read streams'], ['manage_streams', 'Manage streams'], ['read_topics', 'Read topics'], ['manage_topics', 'Manage topics'],
+  ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages'],
 ];
 const ofStream = [
-  ['read_stream', 'see it'], ['manage_stream', 'manage it'], ['read_topics', 'see its topics'], ['manage_topics', 'manage its topics'],
-  ['poll_messages', 'read messages'], ['send_messages', 'send messages'],
+  ['read_stream', 'Read stream'], ['manage_stream', 'Manage stream'], ['read_topics', 'Read topics'], ['manage_topics', 'Manage topics'],
+  ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages'],
 ];
-const ofTopic = [['read_topic', 'see it'], ['manage_topic', 'manage it'], ['poll_messages', 'read messages'], ['send_messages', 'send messages']];
+const ofTopic = [['read_topic', 'Read topic'], ['manage_topic', 'Manage topic'], ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages']];
 
-// users lists them; a right that one lacks is said in words.
+// users is the page of all users.
 export function users() {
   const list = table({
     caption: 'Users', key: (user) => user.id, empty: '',
@@ -28,11 +29,8 @@ export function users() {
         },
       },
       {
-        title: 'State',
-        draw(cell, user) {
-          text(cell, user.status === 'active' ? 'may sign in' : 'switched off');
-          cell.className = user.status === 'active' ? 'good' : 'bad';
-        },
+        title: 'Status', signature: (user) => user.status,
+        render: (user) => (user.status === 'active' ? badge('good', 'Active') : badge('plain', 'Inactive')),
       },
       {
         title: unseen('Actions'), class: 'does',
@@ -40,94 +38,83 @@ export function users() {
           cell.user = user;
           if (!cell.firstChild) {
             cell.append(
-              h('button', { type: 'button', 'aria-label': `Rights of ${user.username}`, onclick: () => rights(cell.user) }, 'Rights'), ' ',
+              h('button', { type: 'button', 'aria-label': `Permissions of ${user.username}`, onclick: () => editPermissions(cell.user).catch(report) }, 'Permissions'), ' ',
               h('button', { type: 'button', 'aria-label': `Password of ${user.username}`, onclick: () => password(cell.user) }, 'Password'), ' ',
               h('button', { type: 'button', onclick: () => toggle(cell.user) }), ' ',
               h('button', { type: 'button', 'aria-label': `Delete ${user.username}`, onclick: () => remove(cell.user) }, 'Delete'));
           }
           const [may, , switched, gone] = cell.querySelectorAll('button');
-          text(switched, user.status === 'active' ? 'Switch off' : 'Switch on');
+          text(switched, user.status === 'active' ? 'Deactivate' : 'Activate');
           switched.setAttribute('aria-label', `${switched.textContent} ${user.username}`);
           may.hidden = switched.hidden = gone.hidden = user.id === 0; // the root user, who may do everything
         },
       },
     ],
   });
-  const refusal = h('p', { class: 'none', role: 'status' });
-
-  async function load() {
-    try {
-      list.update(await api.get('users'));
-      text(refusal, '');
-    } catch (error) {
-      list.element.hidden = true;
-      text(refusal, `The users are not shown to you: ${error.message}. Your own password is under your name, at the top.`);
-    }
-  }
+  const source = resource({
+    what: 'users', permission: 'Read users', content: list.element, fetch: () => api.get('users'), show: list.update,
+  });
+  const load = source.reload;
+  const report = (error) => tell(sentence(error.message));
 
   function add() {
     dialog({
-      title: 'New user', action: 'Create user', words: 'Without rights a user may sign in and do nothing else. Give them in the next step.',
+      title: 'New user', action: 'Create user', words: 'A new user has no permissions. You grant them in the next step.',
       fields: [
-        field({ name: 'username', title: 'Name', required: true }),
+        field({ name: 'username', title: 'Username', required: true }),
         field({ name: 'password', title: 'Password', type: 'password', autocomplete: 'new-password', required: true }),
       ],
       async act(values) {
         const user = await api.change('POST', 'users', { ...values, status: 'active' });
         await load();
-        rights(user);
+        editPermissions(user).catch(report);
       },
     });
   }
 
   async function toggle(user) {
-    try {
-      await api.change('PUT', `users/${user.id}`, { status: user.status === 'active' ? 'inactive' : 'active' });
-    } catch (error) {
-      text(refusal, sentence(error.message));
-      return;
-    }
+    await api.change('PUT', `users/${user.id}`, { status: user.status === 'active' ? 'inactive' : 'active' }).catch(report);
     await load();
   }
 
   function remove(user) {
     dialog({
-      title: 'Delete this user?', danger: true, action: 'Delete user', words: [name(user.username), ' cannot sign in any more; what is signed in is cut off.'],
+      title: 'Delete this user?', danger: true, action: 'Delete user', words: [name(user.username), ' will be deleted, and all sessions of this user will end.'],
       async act() {
         await api.change('DELETE', `users/${user.id}`);
         await load();
-        return 'The user is deleted.';
+        return 'User deleted.';
       },
     });
   }
 
   return {
-    title: 'Users', update() {}, open: load,
-    element: h('div', null, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Users'), h('button', { type: 'button', class: 'main', onclick: add }, 'New user')),
-      refusal, list.element),
+    title: 'Users', update: source.update,
+    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Users'), h('button', { type: 'button', class: 'main', onclick: add }, 'New user')),
+      source.element),
   };
 }
 
-// password changes one, for who knows the old one.
+// password asks for a user's current and new password.
 export function password(user) {
   dialog({
-    title: 'Change the password', action: 'Change', words: ['User: ', name(user.username)],
+    title: 'Change password', action: 'Change password', words: ['User: ', name(user.username)],
     fields: [
       field({ name: 'current_password', title: 'Current password', type: 'password', autocomplete: 'current-password', required: true }),
       field({ name: 'new_password', title: 'New password', type: 'password', autocomplete: 'new-password', required: true }),
     ],
     async act(values) {
       await api.change('PUT', `users/${user.id}/password`, values);
-      return 'The password is changed.';
+      return 'Password changed.';
     },
   });
 }
 
-// rights shows what a user may do, everywhere and on single streams and topics, and has it changed.
-async function rights(user) {
+// editPermissions edits a user's global, stream and topic permissions.
+async function editPermissions(user) {
   const told = await api.get(`users/${user.id}`);
   const given = told.permissions ?? { global: {}, streams: null };
-  const groups = h('div', { class: 'rights' });
+  const groups = h('div', { class: 'permissions' });
   const titleOf = (key) => {
     const [stream, topic] = key.split('/').map(Number);
     const one = live.streams?.find((candidate) => candidate.id === stream);
@@ -135,17 +122,17 @@ async function rights(user) {
     return topic === undefined ? streamName : `${streamName}/${one?.topics.find((candidate) => candidate.id === topic)?.name ?? `topic ${topic}`}`;
   };
   const group = (key, title, list, has) => groups.append(h('fieldset', { 'data-key': key }, h('legend', null, title),
-    list.map(([right, words]) => field({ name: `${key}:${right}`, title: words, type: 'checkbox', value: Boolean(has?.[right]) }))));
+    list.map(([permission, words]) => field({ name: `${key}:${permission}`, title: words, type: 'checkbox', value: Boolean(has?.[permission]) }))));
   const part = (key, has) => group(key, name(titleOf(key)), key.includes('/') ? ofTopic : ofStream, has);
 
-  group('', 'On everything', everywhere, given.global);
+  group('', 'Global', everywhere, given.global);
   for (const [stream, has] of Object.entries(given.streams ?? {})) {
     part(stream, has);
     for (const [topic, its] of Object.entries(has.topics ?? {})) part(`${stream}/${topic}`, its);
   }
   const places = (live.streams ?? []).flatMap((stream) => [String(stream.id), ...stream.topics.map((topic) => topic.key)]);
   const more = field({
-    name: 'more', title: 'Add rights on', options: [['', 'a stream or topic…'], ...places.map((key) => [key, titleOf(key)])],
+    name: 'more', title: 'Add permissions for', options: [['', 'Select a stream or topic…'], ...places.map((key) => [key, titleOf(key)])],
     onchange(event) {
       const key = event.target.value;
       if (key && !groups.querySelector(`[data-key="${key}"]`)) part(key, {});
@@ -153,9 +140,9 @@ async function rights(user) {
     },
   });
   dialog({
-    title: 'Rights', action: 'Save', words: ['What ', name(user.username), ' may do. It counts at once, also for programs that are signed in.'], fields: [groups, more],
+    title: 'Permissions', action: 'Save', words: ['Changes take effect immediately, including in open sessions of ', name(user.username), '.'], fields: [groups, more],
     async act(values) {
-      const all = (key, list) => Object.fromEntries(list.map(([right]) => [right, `${key}:${right}` in values]));
+      const all = (key, list) => Object.fromEntries(list.map(([permission]) => [permission, `${key}:${permission}` in values]));
       const permissions = { global: all('', everywhere), streams: {} };
       for (const set of groups.children) {
         const { key } = set.dataset;
@@ -165,7 +152,7 @@ async function rights(user) {
         if (topic) of.topics[topic] = all(key, ofTopic);
       }
       await api.change('PUT', `users/${user.id}/permissions`, { permissions });
-      return 'The rights are changed.';
+      return 'Permissions saved.';
     },
   });
 }

@@ -1,0 +1,93 @@
+// Dialogs that create, rename, purge and delete streams and topics.
+
+import * as api from './api.js';
+import { name } from './dom.js';
+import { dialog, field } from './form.js';
+import { plural, sum } from './format.js';
+import { live, poll } from './live.js';
+import { topicLink } from './page.js';
+
+export function newStream() {
+  dialog({
+    title: 'New stream', action: 'Create stream', fields: [field({ name: 'name', title: 'Name', required: true })],
+    async act(values) {
+      const stream = await api.change('POST', 'streams', { name: values.name });
+      await poll();
+      location.hash = `#/streams/${stream.id}`;
+      return 'Stream created.';
+    },
+  });
+}
+
+export const retentionField = (value) => field({
+  name: 'message_expiry', title: 'Retention time', value, required: true, help: 'Older messages are deleted. For example 12h, 7d or never.',
+});
+
+export function newTopic(stream) {
+  dialog({
+    title: 'New topic', action: 'Create topic',
+    fields: [
+      field({ name: 'name', title: 'Name', required: true }),
+      field({
+        name: 'partitions', title: 'Partitions', type: 'number', min: 1, max: 1000, value: live.nodes.length > 1 ? 2 * live.nodes.length : 1, required: true,
+        help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
+      }),
+      retentionField('never'),
+    ],
+    async act(values) {
+      const topic = await api.change('POST', `streams/${stream}/topics`, {
+        name: values.name, partitions_count: Number(values.partitions), options: { message_expiry: values.message_expiry.trim() },
+      });
+      await poll();
+      location.hash = topicLink(stream, topic.id);
+      return 'Topic created.';
+    },
+  });
+}
+
+export function renameStream(path, stream) {
+  dialog({
+    title: 'Rename stream', action: 'Rename', words: 'Clients that use the old name will no longer find the stream.',
+    fields: [field({ name: 'name', title: 'Name', value: stream.name, required: true })],
+    async act(values) {
+      await api.change('PUT', path, { name: values.name });
+      await poll();
+      return 'Stream renamed.';
+    },
+  });
+}
+
+// contents describes the messages of a stream or topic.
+function contents(target) {
+  const count = sum((target.topics ?? [target]).map((topic) => topic.stats?.messages ?? null));
+  return count === null ? 'all messages' : plural(count, 'message');
+}
+
+// purge and remove take the kind of the target: Stream or Topic.
+export function purge(kind, path, target) {
+  const noun = kind.toLowerCase();
+  dialog({
+    title: `Purge this ${noun}?`, danger: true, action: `Purge ${noun}`,
+    words: [`This deletes ${contents(target)} in `, name(target.name), ` and cannot be undone. The ${noun} and its consumer groups are kept.`],
+    async act() {
+      await api.change('DELETE', `${path}/purge`);
+      await poll();
+      return `${kind} purged.`;
+    },
+  });
+}
+
+export function remove(kind, path, target, next) {
+  const noun = kind.toLowerCase();
+  const topics = target.topics?.length ? `${plural(target.topics.length, 'topic')} and ` : '';
+  dialog({
+    title: `Delete this ${noun}?`, danger: true, action: `Delete ${noun}`,
+    words: ['This deletes ', name(target.name), ` with ${topics}${contents(target)}, and cannot be undone.`],
+    async act() {
+      await api.change('DELETE', path);
+      location.hash = next;
+      await poll();
+      return `${kind} deleted.`;
+    },
+  });
+}

@@ -1,0 +1,124 @@
+import * as api from './api.js';
+import { consumerName, groupState, isGroup, lagAge, lagAgeColumn, resetOffsets } from './consumers.js';
+import { h, muted, name, redraw } from './dom.js';
+import { dialog } from './form.js';
+import { number, ranges, sum } from './format.js';
+import { findTopic, poll } from './live.js';
+import { breadcrumbs, button, summary } from './page.js';
+import { resource } from './resource.js';
+import { table } from './table.js';
+
+const lagOf = (partition) => Math.max(0, partition.end_offset - partition.next_offset);
+
+// consumerPage is the page of a consumer group or of a standalone consumer: members, assignment, committed offsets and lag.
+export function consumerPage({ stream, topic, kind, id }) {
+  const path = `streams/${stream}/topics/${topic}`;
+  const group = kind === 'groups';
+  const noun = group ? 'Consumer group' : 'Consumer';
+  let consumer = null;
+  const crumbs = breadcrumbs();
+  const heading = h('span', null, noun);
+  const state = h('span');
+  const totals = summary();
+  const members = memberTable();
+  const offsets = offsetTable(group);
+  const actions = h('div', { class: 'actions', hidden: true },
+    button('Reset offsets', () => resetOffsets(path, consumer, source.reload)), group && button('Delete group', remove));
+  const section = (title, list) => h('section', null, h('header', null, h('h2', null, title)), list.element);
+  const source = resource({
+    what: `this ${noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
+    content: [totals.element, group && section('Members', members), section('Offsets', offsets)],
+  });
+
+  async function load() {
+    try {
+      const [all, details] = await Promise.all([api.get(`${path}/consumers`), group && api.get(`${path}/consumer-groups/${id}`)]);
+      const found = all.find((one) => one.id === id && isGroup(one) === group);
+      if (!found) throw new api.Refusal(404, 'not_found', 'not found');
+      return { ...found, members: group ? details.members : [] };
+    } catch (error) {
+      actions.hidden = state.hidden = true;
+      throw error;
+    }
+  }
+
+  function show(loaded) {
+    consumer = loaded;
+    actions.hidden = state.hidden = false;
+    redraw(heading, consumer.name, () => name(consumerName(consumer), { title: null }));
+    redraw(state, consumer.members.length > 0, () => group && groupState(consumer.members.length));
+    const lags = new Map(consumer.partitions.map((partition) => [partition.partition_id, lagOf(partition)]));
+    const owners = new Map(consumer.members.flatMap((member) => member.partitions.map((partition) => [partition, member.id])));
+    const highest = consumer.partitions.reduce((most, partition) => Math.max(most, lagOf(partition)), 100); // a small lag gets a small bar
+    totals.update([
+      ...(group ? [['Members', number(consumer.members.length)]] : []),
+      ['Partitions', number(consumer.partitions.length)], ['Total lag', number(consumer.behind)], ['Time lag', lagAge(consumer.waiting)],
+    ]);
+    members.update(consumer.members.map((member) => ({ ...member, lag: sum(member.partitions.map((partition) => lags.get(partition) ?? null)) })));
+    offsets.update(consumer.partitions.map((partition) => ({ ...partition, owner: owners.get(partition.partition_id) ?? null, highest })));
+  }
+
+  function remove() {
+    dialog({
+      title: 'Delete this consumer group?', danger: true, action: 'Delete group',
+      words: ['This deletes ', name(consumer.name), ' and its committed offsets. The messages are kept.'],
+      async act() {
+        await api.change('DELETE', `${path}/consumer-groups/${id}`);
+        location.hash = '#/groups';
+        await poll();
+        return 'Consumer group deleted.';
+      },
+    });
+  }
+
+  return {
+    title: noun,
+    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, heading, state), actions), source.element),
+    update() {
+      const parent = findTopic(stream, topic);
+      crumbs.update([
+        group ? ['#/groups', 'Consumer groups'] : ['#/', 'Overview'],
+        ...(parent ? [[`#/streams/${stream}`, parent.stream.name], [`#/${path}/consumers`, parent.name]] : []),
+      ]);
+      source.update();
+    },
+  };
+}
+
+function memberTable() {
+  return table({
+    caption: 'Members', key: (member) => member.id, empty: 'This group has no members. Its committed offsets are kept.',
+    columns: [
+      { title: 'Member', class: 'nowrap', by: (member) => member.id, text: (member) => `Member ${member.id}` },
+      { title: 'Assigned partitions', signature: (member) => member.partitions, render: (member) => ranges(member.partitions) || muted('none') },
+      { title: 'Lag', number: true, by: (member) => member.lag ?? -1, text: (member) => (member.lag === null ? null : number(member.lag)) },
+    ],
+  });
+}
+
+function offsetTable(group) {
+  const committed = ({ stored_offset: offset }) => (offset === null ? muted('none') : offset < 0 ? muted('reset to start') : number(offset));
+  return table({
+    caption: 'Offsets', key: (partition) => partition.partition_id, empty: 'This topic has no partitions.',
+    columns: [
+      { title: 'Partition', by: (partition) => partition.partition_id, text: (partition) => String(partition.partition_id) },
+      group && {
+        title: 'Member', minor: true, by: (partition) => partition.owner ?? -1, signature: (partition) => partition.owner,
+        render: ({ owner }) => (owner === null ? muted('unassigned') : `Member ${owner}`),
+      },
+      {
+        title: 'Committed offset', number: true, help: 'Offset of the last processed message',
+        signature: (partition) => partition.stored_offset, render: committed,
+      },
+      {
+        title: 'Last offset', number: true, help: 'Offset of the newest message',
+        text: (partition) => (partition.end_offset === 0 ? '–' : number(partition.end_offset - 1)),
+      },
+      {
+        title: 'Lag', number: true, by: lagOf, signature: (partition) => [lagOf(partition), partition.highest],
+        render: (partition) => [number(lagOf(partition)), h('meter', { value: lagOf(partition), max: partition.highest, 'aria-hidden': 'true' })],
+      },
+      lagAgeColumn,
+    ].filter(Boolean),
+  });
+}

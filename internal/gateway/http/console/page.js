@@ -1,0 +1,62 @@
+// Building blocks of pages.
+
+import { h, name, redraw, value } from './dom.js';
+import { sentence } from './form.js';
+import { live } from './live.js';
+
+export const button = (title, onclick, properties) => h('button', { type: 'button', onclick, ...properties }, title);
+
+export const topicLink = (stream, topic) => `#/streams/${stream}/topics/${topic}`;
+
+// topicPath links to a stream and, if there is one, to a topic in it.
+export const topicPath = (stream, topic) => h('div', { class: 'path' },
+  h('a', { href: `#/streams/${stream.id}`, class: 'stream' }, name(stream.name)), h('span', { class: 'slash' }, '/'),
+  topic ? h('a', { href: topicLink(stream.id, topic.id) }, name(topic.name)) : h('small', null, 'no topics'));
+
+// breadcrumbs shows the parent pages, each given as [link, title].
+export function breadcrumbs() {
+  const element = h('nav', { class: 'crumbs', 'aria-label': 'Breadcrumbs' });
+  const draw = (links) => links.flatMap(([href, title], i) => [i > 0 && h('span', null, '›'), h('a', { href }, name(title))]);
+  return { element, update: (links) => redraw(element, links, () => draw(links)) };
+}
+
+// summary shows a row of values, each given as [title, formatted value or null].
+export function summary() {
+  const element = h('dl', { class: 'summary' });
+  return {
+    element,
+    update(entries) {
+      const titles = entries.map(([title]) => title);
+      redraw(element, titles, () => titles.map((title) => h('div', null, h('dt', null, title), h('dd'))));
+      entries.forEach(([, shown], i) => value(element.children[i].lastChild, shown));
+    },
+  };
+}
+
+// placeholder takes the place of content that is loading, missing, denied or failed.
+export function placeholder() {
+  const element = h('div', { class: 'placeholder', role: 'status', hidden: true });
+  function show(kind, title, detail) {
+    element.hidden = false;
+    element.dataset.kind = kind;
+    redraw(element, [title, detail], () => [h('b', null, title), detail && h('p', null, detail)]);
+  }
+  return {
+    element,
+    hide() { element.hidden = true; },
+    loading: (what) => show('loading', `Loading ${what}…`),
+    empty: (title, detail) => show('empty', title, detail),
+    fail(what, error, permission) {
+      if (error.status === 403) show('denied', `You do not have permission to view ${what}`, `This requires the permission “${permission}”.`);
+      else show('error', `Could not load ${what}`, sentence(error.message));
+    },
+  };
+}
+
+// showPresence explains why a stream or topic of the live data is not shown, or hides the placeholder if it is.
+export function showPresence(state, what, found) {
+  if (found) state.hide();
+  else if (live.streams) state.empty(`${what} not found`, 'It does not exist, or you do not have permission to view it.');
+  else if (live.streamsError) state.fail(`the ${what.toLowerCase()}`, live.streamsError);
+  else state.loading(`the ${what.toLowerCase()}`);
+}

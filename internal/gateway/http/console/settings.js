@@ -1,0 +1,74 @@
+import { purge, remove, retentionField } from './actions.js';
+import * as api from './api.js';
+import { badge, h, muted, redraw } from './dom.js';
+import { field, form, tell } from './form.js';
+import { exactDuration, exactSize } from './format.js';
+import { poll } from './live.js';
+import { button } from './page.js';
+import { resource } from './resource.js';
+import { table } from './table.js';
+
+const formats = { segment_size: exactSize, size_of_messages_required_to_save: exactSize };
+
+function formatOption({ key, value }) {
+  return Object.hasOwn(formats, key) && /^\d+$/.test(value) ? formats[key](Number(value)) : value;
+}
+
+// settings is the tab that shows and edits a topic's options, and purges or deletes it.
+export function settings(path, find) {
+  const editor = h('div', { class: 'card' });
+  const options = table({
+    caption: 'Options', key: (option) => option.key, empty: 'No options.',
+    columns: [
+      {
+        title: 'Option', signature: (option) => option.description,
+        render: (option) => [h('code', null, option.key), h('small', { class: 'description' }, option.description)],
+      },
+      { title: 'Value', class: 'nowrap', text: formatOption },
+      { title: 'Source', minor: true, signature: (option) => option.explicit, render: (option) => (option.explicit ? badge('plain', 'Set') : muted('Default')) },
+    ],
+  });
+  const hazard = (title, words, act) => h('div', { class: 'hazard' }, h('p', null, words), button(title, act, { class: 'risky' }));
+  const section = (title, ...content) => h('section', null, h('header', null, h('h2', null, title)), content);
+  const source = resource({
+    what: 'settings', permission: 'Read topic', interval: 5000,
+    fetch: () => Promise.all([api.get(path), api.get('options/topic')]),
+    content: h('div', { class: 'settings' },
+      h('div', { class: 'stack' }, section('General', editor),
+        section('Danger zone', h('div', { class: 'card stack' },
+          hazard('Purge topic', 'Delete all messages and keep the topic.', () => purge('Topic', path, find())),
+          hazard('Delete topic', 'Delete the topic with its messages and consumer groups.', () => remove('Topic', path, find(), `#/streams/${find().stream.id}`))))),
+      section('All options', options.element)),
+    show([topic, catalog]) {
+      const descriptions = new Map(catalog.map((spec) => [spec.key, spec.description]));
+      const current = { name: topic.name, message_expiry: exactDuration(topic.message_expiry), max_topic_size: exactSize(topic.max_topic_size) };
+      options.update(Object.entries(topic.options).map(([key, { value, explicit }]) => (
+        { key, explicit, value: current[key] ?? value, description: descriptions.get(key) ?? '' })));
+      redraw(editor, current, () => editForm(current));
+    },
+  });
+
+  // editForm sends only the options that were edited, so that the others keep their defaults.
+  function editForm(current) {
+    return form({
+      action: 'Save',
+      fields: [
+        field({ name: 'name', title: 'Name', value: current.name, required: true, help: 'After a rename, clients must use the new name.' }),
+        retentionField(current.message_expiry),
+        field({
+          name: 'max_topic_size', title: 'Retention size', value: current.max_topic_size, required: true,
+          help: 'Limit for all partitions together, at least one segment. For example 10 GB or unlimited.',
+        }),
+      ],
+      async act({ name, ...limits }) {
+        const edited = Object.entries(limits).map(([key, value]) => [key, value.trim()]).filter(([key, value]) => value !== current[key]);
+        const renamed = name !== current.name.replace(/[\r\n]/g, ''); // an input drops line breaks
+        await api.change('PUT', path, { name: renamed ? name : find().name, options: Object.fromEntries(edited) });
+        await Promise.all([poll(), source.reload()]);
+        tell('Settings saved.');
+      },
+    });
+  }
+
+  return source;
+}
