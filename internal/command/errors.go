@@ -20,6 +20,8 @@ const (
 	ErrProducerUnknown wire.ErrorCode = 94
 	// ErrProducerPartitionRequired means that an idempotent producer did not name a partition.
 	ErrProducerPartitionRequired wire.ErrorCode = 95
+	// ErrPartitionsLimitReached means that the cluster would have more partitions than its configuration allows.
+	ErrPartitionsLimitReached wire.ErrorCode = 2022
 	// ErrPartitionResizeDisabled means that the topic's partition count is fixed.
 	ErrPartitionResizeDisabled wire.ErrorCode = 2023
 	// ErrOptionNotUpdatable means that the option can only be set at creation.
@@ -45,6 +47,8 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrTransientNotAccepted
 	case ErrProducerSequence, ErrProducerFenced, ErrProducerUnknown, ErrProducerPartitionRequired:
 		return wire.ErrInvalidCommand
+	case ErrPartitionsLimitReached:
+		return wire.ErrTooManyPartitions
 	case ErrPartitionResizeDisabled, ErrStreamEncryptionUnavailable:
 		return wire.ErrFeatureUnavailable
 	case ErrOptionNotUpdatable, ErrOptionNotResettable, ErrReadOnlyOption:

@@ -7,7 +7,10 @@ import (
 )
 
 func TestCoarseYieldsOnlyCodesOfPackageWire(t *testing.T) {
-	for _, code := range []wire.ErrorCode{85, 87, 89, 90, 92, 93, 94, 95, 2023, 4103, 4104, 4105, 4106, 4108} {
+	for _, code := range []wire.ErrorCode{85, 87, 89, 90, 92, 93, 94, 95, 2022, 2023, 4103, 4104, 4105, 4106, 4108} {
+		if name, _ := Describe(code); name == code.Snake() {
+			t.Errorf("code %d has no name", code)
+		}
 		if code.Known() || !Coarse(code).Known() {
 			t.Errorf("code %d becomes %d", code, Coarse(code))
 		}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -85,14 +86,22 @@ func (o *createTopic) from(req wire.Request, p proposer) error {
 	return err
 }
 
-func (o *createTopic) precheck(m *Machine, _ *Command) error { return m.roomFor(o.partitions) }
+func (o *createTopic) precheck(m *Machine, _ *Command) error {
+	if err := m.checkLayout(o.options.explicit); err != nil {
+		return err
+	}
+	return m.roomFor(o.partitions)
+}
 
 // roomFor refuses partitions beyond the bound of the configuration.
 func (m *Machine) roomFor(partitions uint32) error {
-	if most := m.cfg.PartitionsMax; most > 0 && m.current.PartitionCount()+int(partitions) > most {
+	switch most := m.cfg.PartitionsMax; {
+	case most <= 0, m.current.PartitionCount()+int(partitions) <= most:
+		return nil
+	case m.current.version < ResourceOptions: // an older node would pass the newer code on to its client
 		return &StatusError{Code: wire.ErrTooManyPartitions}
 	}
-	return nil
+	return &StatusError{Code: command.ErrPartitionsLimitReached}
 }
 
 func (o *createTopic) apply(c *change) wire.ErrorCode {
@@ -278,6 +287,9 @@ func (o *createPartitions) apply(c *change) wire.ErrorCode {
 	if code != 0 {
 		return code
 	}
+	if c.fixedSize(t) {
+		return command.ErrPartitionResizeDisabled
+	}
 	if len(t.Partitions)+int(o.count) > maxPartitionsPerTopic {
 		return wire.ErrPartitionIdSpaceExhausted
 	}
@@ -313,6 +325,9 @@ func (o *deletePartitions) apply(c *change) wire.ErrorCode {
 	s, t, code := c.topic(&o.topicTarget)
 	if code != 0 {
 		return code
+	}
+	if c.fixedSize(t) {
+		return command.ErrPartitionResizeDisabled
 	}
 	if int(o.count) > len(t.Partitions) {
 		return wire.ErrInvalidPartitionsCount

@@ -74,6 +74,8 @@ var operations = [256]row{
 	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, rule: RuleManageUsers},
 	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, rule: RuleManageUsers},
 
+	OpUpdateResource: {new: func() operation { return new(Update) }, vital: true, since: ResourceOptions}, // see applyAs for the rule
+
 	wire.OpCreatePersonalAccessToken: {new: func() operation { return new(createToken) }},
 	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, vital: true},
 

@@ -39,6 +39,10 @@ const (
 
 // resolveOptions checks what a client sent for a new topic. Without a segment size it derives one from the size limit.
 func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOptions) (topicOptions, error) {
+	sent, layout, err := splitLayoutOptions(sent)
+	if err != nil {
+		return topicOptions{}, err
+	}
 	largest := defaults.SegmentSize
 	defaults.SegmentSize = wire.MinSegmentSize // so that any limit passes for which there is a segment size
 	t, err := wire.ResolveTopicOptions(sent, partitions, defaults)
@@ -50,7 +54,46 @@ func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOpt
 	if err != nil {
 		return topicOptions{}, refuse(err)
 	}
+	t.Explicit = append(t.Explicit, layout...)
+	sortOptions(t.Explicit)
 	return topicOptions{explicit: t.Explicit, derived: t.Derived}, nil
+}
+
+// splitLayoutOptions separates the resize policy and the replication factor, which package wire does not know, and checks them.
+func splitLayoutOptions(sent wire.Options) (rest, layout wire.Options, err error) {
+	for _, o := range sent {
+		if o.Key != OptResizePolicy && o.Key != OptReplicationFactor {
+			rest = append(rest, o)
+			continue
+		}
+		value, err := parseTopicOption(o)
+		if err != nil {
+			return nil, nil, err
+		}
+		layout = layout.Set(keep(o.Key), value)
+	}
+	return rest, layout, nil
+}
+
+// checkLayout refuses a resize policy or a replication factor that the cluster cannot honour.
+func (m *Machine) checkLayout(explicit wire.Options) error {
+	for _, key := range []string{OptResizePolicy, OptReplicationFactor} {
+		if _, set := explicit.Get(key); set && m.current.version < ResourceOptions {
+			return refuseOption(wire.ErrFeatureUnavailable, key)
+		}
+	}
+	if value, set := explicit.Get(OptReplicationFactor); set {
+		if factor, _ := value.AsUint32(); int(factor) != m.Replicas() {
+			return refuseOption(wire.ErrInvalidReplicationFactor, OptReplicationFactor)
+		}
+	}
+	return nil
+}
+
+// fixedSize reports whether a topic's resize policy forbids adding and deleting partitions.
+func (c *change) fixedSize(t *Topic) bool {
+	policy, _ := t.Explicit.Get(OptResizePolicy)
+	return c.catalog.version >= ResourceOptions && textOf(policy) == resizeFixed
 }
 
 // segmentSizeFor is the segment size with which a topic can follow its size limit closely.

@@ -144,7 +144,7 @@ func (c *client) command(op wire.Operation, body []byte) *Command {
 // do runs a request the way the broker does: validated first.
 func (c *client) do(req wire.Request) Result {
 	c.r.t.Helper()
-	op, body := wire.OperationFor(req.Code()), req.Append(nil)
+	op, body := OperationFor(req), req.Append(nil)
 	if err := Validate(op, body); err != nil {
 		return Result{Err: err}
 	}

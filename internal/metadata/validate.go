@@ -41,8 +41,7 @@ func parse(op wire.Operation, body []byte, p proposer) (operation, error) {
 
 // decode reads a client's body. It gives nil for the operations that the log does not have yet.
 func decode(op wire.Operation, body []byte, p proposer) (operation, error) {
-	code, _ := wire.CodeFor(op)
-	req, ok := wire.NewRequest(code)
+	req, ok := NewRequest(op)
 	if !ok || !Accepts(op) {
 		return nil, &StatusError{Code: wire.ErrInvalidCommand}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -65,9 +66,16 @@ func (c *call) fail(err error) {
 		} else {
 			status = statusOf(code)
 		}
-		body.ID, body.Code, body.Reason = uint32(code), code.Snake(), code.Text()
+		if code == command.ErrPartitionsLimitReached { // HTTP clients have always got the older code
+			code = command.Coarse(code)
+		}
+		body.ID = uint32(code)
+		body.Code, body.Reason = command.Describe(code)
 		if f := cmp.Or(refusedOption(c.options, code), fieldOf(code)); f != "" {
 			body.Field = &f
+		}
+		if option, ok := errors.AsType[*metadata.OptionError](err); ok {
+			body.Field = new(option.Key[:min(len(option.Key), 255)])
 		}
 	}
 	if errors.As(err, &busy) {

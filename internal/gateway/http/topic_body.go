@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -87,6 +88,9 @@ func refusedOption(options wire.Options, code wire.ErrorCode) string {
 		return ""
 	}
 	for _, o := range options {
+		if o.Key == metadata.OptResizePolicy || o.Key == metadata.OptReplicationFactor {
+			continue // their errors name them
+		}
 		if _, err := wire.ResolveTopicOptions(wire.Options{o}, 0, wire.DefaultTopicOptions()); errors.Is(err, code) {
 			return o.Key
 		}

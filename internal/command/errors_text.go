@@ -1,0 +1,30 @@
+package command
+
+import "github.com/whippetmq/whippet/wire"
+
+// errorTexts has the name and the description of the codes that package wire does not define.
+var errorTexts = map[wire.ErrorCode][2]string{ //nolint:gochecknoglobals // a table
+	ErrRequestTooOld:               {"request_too_old", "the request's receipt is no longer kept"},
+	ErrStaleIncarnation:            {"history_unavailable", "the partition has been recreated"},
+	ErrNotPrimary:                  {"not_primary", "this node is not the partition's primary"},
+	ErrTooManyWaits:                {"deferred_poll_capacity_exceeded", "too many reads are waiting"},
+	ErrProducerSequence:            {"producer_sequence_out_of_order", "the batch does not follow the producer's last one"},
+	ErrProducerFenced:              {"producer_epoch_fenced", "the producer has a newer epoch"},
+	ErrProducerUnknown:             {"producer_unknown", "the partition has no state for the producer"},
+	ErrProducerPartitionRequired:   {"producer_partition_required", "an idempotent producer must name a partition"},
+	ErrPartitionsLimitReached:      {"partitions_limit_reached", "the cluster has reached metadata.partitions_max"},
+	ErrPartitionResizeDisabled:     {"partition_resize_disabled", "the topic's partition_resize_policy is fixed"},
+	ErrOptionNotUpdatable:          {"option_not_updatable", "the option can only be set at creation"},
+	ErrOptionNotResettable:         {"option_not_resettable", "the option has no default"},
+	ErrReadOnlyOption:              {"read_only_option", "the option is read-only"},
+	ErrStreamEncryptionUnavailable: {"stream_encryption_unavailable", "streams cannot have their own encryption keys"},
+	ErrCannotModifyRootUser:        {"cannot_modify_root_user", "the root user cannot be renamed or deactivated"},
+}
+
+// Describe returns the name of any error code in snake case, and its description.
+func Describe(code wire.ErrorCode) (name, text string) {
+	if texts, ok := errorTexts[code]; ok {
+		return texts[0], texts[1]
+	}
+	return code.Snake(), code.Text()
+}
