@@ -9,9 +9,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/server"
@@ -31,6 +33,7 @@ type serverCmd struct {
 	Fresh       bool    `name:"fresh" short:"f" help:"Delete the node's data before starting. Fails if the directory is not a node's data directory."`
 	DefaultRoot bool    `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are set."`
 	ResetRoot   bool    `name:"reset-root-password" help:"Reset the root password at startup to IGGY_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
+	ListVars    bool    `name:"list-config-env-vars" help:"Print the environment variables that configure a node, and exit."`
 	ReadyFile   string  `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE when it is ready."`
 	Profile     string  `name:"cpu-profile" hidden:"" placeholder:"FILE" help:"Write a CPU profile to FILE on exit."`
 }
@@ -47,6 +50,10 @@ type nodeInfo struct {
 
 // Run runs the node until the process is told to stop.
 func (c *serverCmd) Run(inv *invocation) (err error) {
+	if c.ListVars {
+		_, err := fmt.Fprintln(inv.Stdout, strings.Join(config.Variables(), "\n"))
+		return err
+	}
 	if c.Data != nil && *c.Data == "" {
 		// A variable of a script that is not set; the default directory is not what was meant, least of all with --fresh.
 		return badUsage("--data must not be empty")

@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // streamCmd groups the commands about streams.
@@ -67,12 +68,19 @@ func (c *streamDeleteCmd) Run(inv *invocation) error {
 }
 
 type streamUpdateCmd struct {
-	streamArg `embed:""`
-	Name      newName `arg:"" name:"name" help:"New name."`
+	streamArg   `embed:""`
+	Name        newName `arg:"" optional:"" name:"name" help:"New name."`
+	updateFlags `embed:""`
 }
 
 // Run renames the stream.
-func (c *streamUpdateCmd) Run(inv *invocation) error {
+func (c *streamUpdateCmd) Run(inv *invocation) (err error) {
+	if c.Name, _, err = c.resolve(wire.ScopeStream, c.Name, nil); err != nil {
+		return err
+	}
+	if c.Name == "" {
+		return badUsage("nothing to update: specify a new name")
+	}
 	inv.out.Executing("update stream with ID: %s and name: %s", c.Stream, c.Name)
 	conn, err := inv.connect()
 	if err != nil {

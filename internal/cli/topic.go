@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,9 +180,11 @@ func (c *topicDeleteCmd) Run(inv *invocation) error {
 }
 
 type topicUpdateCmd struct {
-	topicArgs   `embed:""`
-	Name        newName `arg:"" optional:"" name:"name" help:"New name. Default: the current name."`
-	topicLimits `embed:""`
+	topicArgs     `embed:""`
+	Name          newName `arg:"" optional:"" name:"name" help:"New name. Default: the current name."`
+	topicLimits   `embed:""`
+	MessageExpiry *string `name:"message-expiry" short:"e" placeholder:"DURATION" help:"Same as --retention."`
+	updateFlags   `embed:""`
 }
 
 // checkName refuses a limit in the place of the new name: the topic would lose its own.
@@ -235,7 +238,11 @@ func (inv *invocation) changes(was, is *wire.TopicDetails) string {
 // Run changes the topic; server_default keeps what is set.
 func (c *topicUpdateCmd) Run(inv *invocation) error {
 	released := inv.Name == referenceName
-	if c.Name == "" && c.Retention == nil && !inv.given["max-topic-size"] {
+	if c.MessageExpiry != nil && c.Retention != nil {
+		return badUsage("--message-expiry and --retention are mutually exclusive")
+	}
+	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
+	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && !inv.given["max-topic-size"] {
 		return badUsage("nothing to update: specify a new name, --retention or --max-topic-size")
 	}
 	if err := c.checkName(); err != nil && !released {
@@ -244,6 +251,14 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	compression, expiry, size, err := c.parse()
 	if err != nil {
 		return err
+	}
+	keepCompression := c.Name == ""
+	options := limitOptions(nil, compression, expiry, size).Delete(wire.OptCompression)
+	if c.Name, options, err = c.resolve(wire.ScopeTopic, c.Name, options); err != nil {
+		return err
+	}
+	if !keepCompression {
+		options = options.Set(wire.OptCompression, wire.StringValue(compression.String()))
 	}
 	what := fmt.Sprintf("topic with ID: %s with new name: %s, updated compression algorithm: %s, "+
 		"message expiry: %s, max topic size: %s in stream with ID: %s",
@@ -261,9 +276,9 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 		if wasErr != nil {
 			return failed(wasErr, "update %s", c.topicArgs)
 		}
-		c.Name, compression = newName(was.Name), was.Compression
+		c.Name = newName(was.Name)
 	}
-	err = conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), limitOptions(nil, compression, expiry, size))
+	err = conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), options)
 	if err != nil {
 		return failed(err, "update %s", c.topicArgs)
 	}
