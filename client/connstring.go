@@ -54,7 +54,7 @@ func ParseConnectionString(s string) (Options, error) {
 	}
 	scheme, rest, ok := strings.Cut(s, "://")
 	if !ok || strings.Contains(rest, "://") {
-		return o, badConnString("want exactly one ://")
+		return o, badConnString("expected exactly one ://")
 	}
 	by, ok := schemes[scheme]
 	if !ok {
@@ -63,7 +63,7 @@ func ParseConnectionString(s string) (Options, error) {
 	o.Transport = by.transport
 	login, rest, ok := cutLogin(rest)
 	if !ok {
-		return o, badConnString("want an @ between credentials and address")
+		return o, badConnString("expected an @ between credentials and address")
 	}
 	user, password, isUser := strings.Cut(login, ":")
 	switch {
@@ -78,7 +78,7 @@ func ParseConnectionString(s string) (Options, error) {
 	}
 	address, query, hasQuery := strings.Cut(rest, "?")
 	if strings.Contains(query, "?") {
-		return o, badConnString("want at most one ?")
+		return o, badConnString("expected at most one ?")
 	}
 	for a := range strings.SplitSeq(strings.TrimSuffix(address, "/"), ",") {
 		a = withDefaultPort(strings.TrimSpace(a), o.Transport)

@@ -86,7 +86,7 @@ func (c *Client) Consumer(stream, topic, name string, opts ...ConsumerOption) *C
 	k.positions, k.leaving, k.handing = make(map[uint32]*position), make(map[uint32]*position), make(map[uint32]chan struct{})
 	if !k.named {
 		if cfg.group || cfg.commit.kind != commitDefault {
-			k.err = fmt.Errorf("consumer without a name: it has no place to keep, and no group: %w", wire.ErrInvalidIdentifier)
+			k.err = fmt.Errorf("a consumer without a name cannot commit offsets or join a group: %w", wire.ErrInvalidIdentifier)
 		}
 		k.as = wire.SingleConsumer(wire.ID(0))
 		return k
@@ -138,7 +138,7 @@ func (k *Consumer) Messages(ctx context.Context) iter.Seq2[Received, error] {
 			return
 		}
 		if !k.busy.CompareAndSwap(false, true) {
-			yield(Received{}, fmt.Errorf("consumer: an iteration is running already: %w", wire.ErrInvalidCommand))
+			yield(Received{}, fmt.Errorf("consumer: an iteration is already running: %w", wire.ErrInvalidCommand))
 			return
 		}
 		defer k.busy.Store(false)
@@ -183,7 +183,7 @@ func (k *Consumer) Commit(ctx context.Context, m Received) error {
 		return k.err
 	}
 	if !k.named {
-		return fmt.Errorf("commit: a consumer without a name keeps no place: %w", wire.ErrInvalidIdentifier)
+		return fmt.Errorf("commit: a consumer without a name has no offsets: %w", wire.ErrInvalidIdentifier)
 	}
 	if m.born != (incarnation{}) {
 		same, err := k.same(ctx, m.Partition, m.born, k.lately())

@@ -19,7 +19,7 @@ func newSealer(key []byte) (*sealer, error) {
 		return nil, nil
 	}
 	if len(key) != 32 {
-		return nil, fmt.Errorf("encryption key of %d bytes, not 32: %w", len(key), wire.ErrInvalidEncryptionKey)
+		return nil, fmt.Errorf("the encryption key has %d bytes, expected 32: %w", len(key), wire.ErrInvalidEncryptionKey)
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {

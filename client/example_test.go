@@ -137,7 +137,7 @@ func ExampleInGroup() {
 		}
 	}
 	if ctx.Err() == nil {
-		log.Fatal("the last error ended the loop") // for example, the topic does not exist
+		log.Fatal("stopped by a fatal error") // for example, the topic does not exist
 	}
 }
 

@@ -76,8 +76,8 @@ func (m *membership) start() error {
 	before := c.members[key]
 	if before != nil && before != m && before.k.busy.Load() {
 		c.mu.Unlock()
-		return fmt.Errorf("consumer group %v: this client reads for it already, and a client is one member; "+
-			"use another one for the next: %w", m.id, wire.ErrInvalidCommand)
+		return fmt.Errorf("consumer group %v: this client is already a member; each member needs its own client: %w",
+			m.id, wire.ErrInvalidCommand)
 	}
 	c.members[key] = m
 	c.mu.Unlock()
@@ -294,7 +294,7 @@ func (m *membership) sync(ctx context.Context) (a wire.GroupAssignment, lost <-c
 			tries++
 		}
 	}
-	return a, nil, fmt.Errorf("consumer group %v: the server forgets that this client joined: %w", m.id, ErrUnavailable)
+	return a, nil, fmt.Errorf("consumer group %v: the server did not retain this client's membership: %w", m.id, ErrUnavailable)
 }
 
 // going gives the partitions that are this member's still, among others, and go to others. One that came and goes again between two
@@ -318,7 +318,7 @@ func (m *membership) going(ctx context.Context, a *wire.GroupAssignment) []uint3
 }
 
 // errNoMember ends offset writes with the membership that they were made under.
-var errNoMember = errors.New("the session is not the member any more that it was")
+var errNoMember = errors.New("the session lost its group membership")
 
 // renew is called before the session joins anew. An offset write of the former membership that is sent again after that would undo
 // what another member has stored since.

@@ -276,7 +276,7 @@ func (k *laneCore) checked(same bool, fx *effects) {
 	}
 }
 
-var errRecreated = errors.New("the topic was deleted or made anew")
+var errRecreated = errors.New("the topic was deleted or recreated")
 
 // limit is how many writes may be in flight on a link: more than one only where
 // the server keeps order after a refusal.
@@ -659,5 +659,5 @@ func joinCause(err, last error) error {
 	if last == nil {
 		return err
 	}
-	return fmt.Errorf("%w: last seen: %w", err, last)
+	return fmt.Errorf("%w: last error: %w", err, last)
 }

@@ -150,13 +150,13 @@ func (w *roomWaiter) end(err error) {
 var errWithdrawn = errors.New("withdrawn")
 
 // errNoRoom says that a call left the line before there was room for it.
-var errNoRoom = errors.New("no room")
+var errNoRoom = errors.New("too many requests in flight")
 
 // errHTTP says that what answers is not a server of frames. Trying again changes nothing.
-var errHTTP = errors.New("this port speaks HTTP: take the one for TCP, usually 8090, or begin the connection string with iggy+http://")
+var errHTTP = errors.New("this is an HTTP port: use the TCP port, usually 8090, or start the connection string with iggy+http://")
 
 // errLinkClosed says that a call was not taken because the link is gone.
-var errLinkClosed = errors.New("link closed")
+var errLinkClosed = errors.New("connection closed")
 
 // link is one connection under one identity: a writer and a reader goroutine and
 // the table of what is unanswered. It lives until the first failure of framing.
@@ -646,7 +646,7 @@ func (l *link) checkSilence(now time.Time, quiet *silence) {
 	}
 }
 
-var errNoReply = errors.New("no reply in time")
+var errNoReply = errors.New("request timed out")
 
 // silence is since when nothing was heard.
 type silence struct {

@@ -26,9 +26,9 @@ const (
 
 var (
 	errIdle  = errors.New("idle")
-	errPool  = errors.New("its place is needed")
-	errMoved = errors.New("its identity is needed elsewhere")
-	errGone  = errors.New("the node has another address")
+	errPool  = errors.New("closed to stay within the connection limit")
+	errMoved = errors.New("its client ID is needed by another connection")
+	errGone  = errors.New("the node's address changed")
 )
 
 // pool bounds the data links. At the bound whoever wants one waits until the link
@@ -138,7 +138,7 @@ func (p *pool) sweep(now time.Time) {
 	}
 }
 
-var errNotSignedIn = fmt.Errorf("data link: not signed in: %w", wire.ErrUnauthenticated)
+var errNotSignedIn = fmt.Errorf("data connection: not logged in: %w", wire.ErrUnauthenticated)
 
 // dial opens a data link to a node under an identity: connection, sign-in,
 // capabilities. The pool watches it until it has ended.
@@ -451,7 +451,7 @@ func (s *slot) attach(ctx context.Context, l *link) error {
 			parent = p
 		}
 		if parent.session == 0 {
-			return fmt.Errorf("attach: not signed in: %w", wire.ErrUnauthenticated)
+			return fmt.Errorf("attach: not logged in: %w", wire.ErrUnauthenticated)
 		}
 		start := time.Now()
 		err := s.attachTo(ctx, l, parent, need)

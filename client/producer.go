@@ -175,7 +175,7 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, e entry) error {
 	}
 	size := int64(wire.MessageSize(&wm))
 	if limit := p.c.maxBatch() - wire.BatchHeaderSize; size > int64(limit) {
-		return fmt.Errorf("message of %d bytes, at most %d: %w", size, limit, ErrMessageTooLarge)
+		return fmt.Errorf("message of %d bytes exceeds the limit of %d: %w", size, limit, ErrMessageTooLarge)
 	}
 	if err := wire.CheckMessage(&wm); err != nil {
 		return fmt.Errorf("message: %w", err)
@@ -264,7 +264,7 @@ func (p *Producer) refresh(ctx context.Context) (*topicInfo, error) {
 	info, err := p.c.topics.get(ctx, p.stream, p.topic)
 	switch {
 	case errors.Is(err, ErrNotFound): // the server does not say which of the two is missing
-		return nil, fmt.Errorf("the stream or the topic does not exist: %w", err)
+		return nil, fmt.Errorf("topic %v/%v or its stream: %w", p.stream, p.topic, err)
 	case err != nil:
 		return nil, fmt.Errorf("topic %v of stream %v: %w", p.topic, p.stream, err)
 	}
@@ -743,7 +743,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	delete(p.c.producers, p)
 	p.c.mu.Unlock()
 	if err != nil {
-		return fmt.Errorf("producer closed before everything was sent: %w", err)
+		return fmt.Errorf("producer closed before all messages were sent: %w", err)
 	}
 	return p.heard()
 }

@@ -50,7 +50,7 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 			return readReply{}, readError(req.code, err, last)
 		}
 		if need && l.session == 0 {
-			return readReply{}, fmt.Errorf("%v: not signed in: %w", req.code, wire.ErrUnauthenticated)
+			return readReply{}, fmt.Errorf("%v: not logged in: %w", req.code, wire.ErrUnauthenticated)
 		}
 		got, err := l.roundTrip(ctx, req)
 		if err != nil {
@@ -164,7 +164,7 @@ func (c *Client) await(ctx context.Context, key laneKey, stream, topic wire.Iden
 		return err
 	}
 	if l, _, _ := c.session.current(); l != nil && l.session == 0 {
-		return fmt.Errorf("%s: not signed in: %w", w.name, wire.ErrUnauthenticated)
+		return fmt.Errorf("%s: not logged in: %w", w.name, wire.ErrUnauthenticated)
 	}
 	w.deadline, _ = ctx.Deadline()
 	w.start = time.Now()

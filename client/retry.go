@@ -28,7 +28,7 @@ func (k *Consumer) Retry(m Received, cause error) {
 func (it *iteration) retry(p *position, m *Received, f *failure) (again, more bool) {
 	k := it.k
 	if f.partition != m.Partition || f.offset != m.Offset {
-		return false, it.yield(Received{}, fmt.Errorf("retry: message %d of partition %d is not the one that the loop has: %w",
+		return false, it.yield(Received{}, fmt.Errorf("retry: message %d of partition %d is not the current message: %w",
 			f.offset, f.partition, wire.ErrInvalidCommand))
 	}
 	if over(it.ctx) {

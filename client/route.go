@@ -189,7 +189,7 @@ func (rt *route) resolve() {
 	}
 }
 
-var errBehind = errors.New("the node may be behind the session")
+var errBehind = errors.New("the node's metadata may be older than the session's")
 
 // lookup asks once. Every second time somebody else than the coordinator is asked,
 // whose replica may be the one that is behind.

@@ -31,7 +31,7 @@ func (c *Client) send(ctx context.Context, stream, topic wire.Identifier, p wire
 		return Confirmation{}, fmt.Errorf("send: %w", wire.ErrInvalidMessagesCount)
 	}
 	if p.Kind == wire.PartitioningMessagesKey && (len(p.Key) == 0 || len(p.Key) > 255) {
-		return Confirmation{}, fmt.Errorf("send: messages key must have 1-255 bytes: %w", wire.ErrInvalidCommand)
+		return Confirmation{}, fmt.Errorf("send: the message key must be 1-255 bytes: %w", wire.ErrInvalidCommand)
 	}
 	s := newSendCall(c)
 	now := nowMicros()
@@ -82,7 +82,7 @@ func (s *sendCall) submit(ctx context.Context, stream, topic wire.Identifier, p 
 	s.name, s.owner, s.messages = "SendMessages", s, s.builder.Len()
 	s.op, s.inline, s.meta, s.bulk = wire.OpSendMessages, true, req.AppendPrefix(nil), bulk
 	if limit := c.maxBody() - len(s.meta); len(bulk) > limit {
-		return Confirmation{}, fmt.Errorf("send: batch of %d bytes, at most %d: %w", len(bulk), limit, ErrMessageTooLarge)
+		return Confirmation{}, fmt.Errorf("send: batch of %d bytes exceeds the limit of %d: %w", len(bulk), limit, ErrMessageTooLarge)
 	}
 	if err := c.await(ctx, info.sendKey(p), stream, topic, &s.write, &s.waiter); err != nil {
 		return Confirmation{}, err

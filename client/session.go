@@ -173,7 +173,7 @@ func (s *session) become(creds credentials) {
 	}
 }
 
-var errSignedOut = errors.New("signed out")
+var errSignedOut = errors.New("logged out")
 
 // credentials are what signs in now, and their number.
 func (s *session) credentials() (credentials, int) {
@@ -471,10 +471,10 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	version := wire.ClientVersion{Protocol: wire.CurrentVersion, SDKName: s.o.Name, SDKVersion: s.o.Version}
-	what := "sign in"
+	what := "login"
 	var req wire.Request = &wire.LoginRegister{Version: version, Username: creds.username, Password: creds.password}
 	if creds.token != "" {
-		what = "sign in with an access token (a connection string without a password has one)"
+		what = "login with an access token (a connection string without a password is read as a token)"
 		req = &wire.LoginRegisterWithPat{Version: version, Token: creds.token}
 	}
 	body := req.Append(nil)
@@ -484,10 +484,10 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 	}
 	var reply wire.LoginReply
 	if err := reply.Decode(payload); err != nil {
-		return fmt.Errorf("sign in: reply: %w: %w", wire.ErrInvalidFormat, err)
+		return fmt.Errorf("login: reply: %w: %w", wire.ErrInvalidFormat, err)
 	}
 	if reply.Session == 0 {
-		return fmt.Errorf("sign in: %w", wire.ErrInvalidSession)
+		return fmt.Errorf("login: %w", wire.ErrInvalidSession)
 	}
 	l.mu.Lock()
 	l.session, l.user = reply.Session, reply.UserID
@@ -516,7 +516,7 @@ func (s *session) discover(ctx context.Context, l *link, flags uint64) error {
 }
 
 // errRedirect says that the session belongs to another node.
-var errRedirect = errors.New("the leader is elsewhere")
+var errRedirect = errors.New("this node is not the leader")
 
 // maxRedirects in a row; then the session stays where it is.
 const maxRedirects = 3

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-var errNotRemembered = errors.New("nothing to resolve: with ContinueOnUnknown writes of unknown outcome are not remembered")
+var errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does not track writes of unknown outcome")
 
 // Resolve finds out about writes of unknown outcome, which block their partitions: it
 // has them sent again, and waits for whatever else is without outcome, until ctx ends

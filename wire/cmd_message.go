@@ -223,7 +223,7 @@ func (s *SendMessages) Decode(src []byte) error {
 	}
 	switch {
 	case len(rest) != 0:
-		return invalid("bytes behind the batch", len(src)-len(rest))
+		return invalid("trailing bytes after the batch", len(src)-len(rest))
 	case count == 0:
 		return invalid("batch without messages", m.off-4)
 	case count != b.Count():

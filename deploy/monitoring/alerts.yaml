@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. What each means and what to do is in docs/operations/monitor.md, under its name.
+# Alert rules for Prometheus. The runbook for each alert is in docs/operations/monitor.md.
 groups:
   - name: whippet
     rules:
@@ -6,17 +6,17 @@ groups:
         expr: up{job="whippet"} == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} does not answer."}
+        annotations: {summary: "{{ $labels.instance }} is unreachable."}
       - alert: WhippetNoMetadataLeader
         expr: sum by (job) (whippet_metadata_leader) == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Nobody leads the metadata of {{ $labels.job }}: no sign-ins, no new topics."}
+        annotations: {summary: "{{ $labels.job }} has no metadata leader: logins and topic changes fail."}
       - alert: WhippetPartitionsWithoutPrimary
         expr: whippet_replicas{condition="leaderless"} > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} partitions have no primary that {{ $labels.instance }} knows of."}
+        annotations: {summary: "{{ $value }} partitions have no known primary on {{ $labels.instance }}."}
       - alert: WhippetReplicaBroken
         expr: whippet_replicas{condition=~"fenced|failed"} > 0
         for: 1m
@@ -31,15 +31,15 @@ groups:
         expr: whippet_ready == 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} is not ready to take traffic."}
+        annotations: {summary: "{{ $labels.instance }} is not ready to serve traffic."}
       - alert: WhippetLeaderMovesOften
         expr: changes(whippet_metadata_leader[30m]) > 4
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} became or ceased to be the leader of the metadata {{ $value }} times in half an hour."}
+        annotations: {summary: "{{ $labels.instance }} gained or lost metadata leadership {{ $value }} times in 30 minutes."}
       - alert: WhippetDiskFull
         expr: whippet_disk_full == 1
         labels: {severity: critical}
-        annotations: {summary: "The disk of {{ $labels.instance }} is full: sends are refused."}
+        annotations: {summary: "The disk of {{ $labels.instance }} is full: sends are rejected."}
       - alert: WhippetDiskFillsUp
         expr: predict_linear(whippet_disk_free_bytes[6h], 24 * 3600) < whippet_disk_reserve_bytes and whippet_disk_free_bytes / whippet_disk_size_bytes < 0.4
         for: 1h
@@ -49,24 +49,24 @@ groups:
         expr: rate(whippet_memory_full_total{account!~"cache|indexes|links"}[5m]) > 1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} lets clients wait or refuses them: the account {{ $labels.account }} is full."}
+        annotations: {summary: "{{ $labels.instance }} is applying backpressure: the memory budget {{ $labels.account }} is exhausted."}
       - alert: WhippetSlowFlushes
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(whippet_flush_duration_seconds_bucket[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "One flush in a hundred takes more than {{ $value | humanizeDuration }} on {{ $labels.instance }}."}
+        annotations: {summary: "p99 flush latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}."}
       - alert: WhippetSlowSends
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(whippet_request_duration_seconds_bucket{command="message.send"}[5m]))) > 1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "One send in a hundred takes more than {{ $value | humanizeDuration }} on {{ $labels.instance }}."}
+        annotations: {summary: "p99 send latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}."}
       - alert: WhippetGroupBehind
         expr: max by (job, stream, topic, group) (whippet_partition_lag_seconds) > 600
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Group {{ $labels.group }} of {{ $labels.stream }}/{{ $labels.topic }} is {{ $value | humanizeDuration }} behind."}
+        annotations: {summary: "Group {{ $labels.group }} on {{ $labels.stream }}/{{ $labels.topic }} has a lag of {{ $value | humanizeDuration }}."}
       - alert: WhippetSignInsRefused
         expr: rate(whippet_refused_sign_ins_total[5m]) > 0.2
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} refuses {{ $value | humanize }} sign-ins a second."}
+        annotations: {summary: "{{ $labels.instance }} rejects {{ $value | humanize }} logins per second."}

@@ -1,7 +1,7 @@
-// Copy copies one topic to another, each message once, however often it is stopped or killed. Each copy carries the place of its original
-// as its id, so the newest copy says where to go on: there is no second record of progress that could disagree with it.
+// Copy copies one topic to another exactly once, even if it is stopped or killed. The ID of each copy holds the offset of its original,
+// so the latest copy determines where to resume, and there is no separate checkpoint that could disagree with it.
 //
-// One copier works at a time: two of them would not know of each other's last message.
+// Run only one instance at a time: two would copy the same messages.
 //
 //	WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run ./examples/copy
 package main
@@ -46,7 +46,7 @@ func run(ctx context.Context) error {
 
 	reader := c.Consumer(stream, from, "")
 	for partition := range source.PartitionsCount {
-		next, err := behindNewestCopy(ctx, c, partition)
+		next, err := resumeOffset(ctx, c, partition)
 		if err != nil {
 			return err
 		}
@@ -55,11 +55,11 @@ func run(ctx context.Context) error {
 	writer := c.Producer(stream, to, client.WithPartitioner(samePartition{}))
 	for message, err := range reader.Messages(ctx) {
 		if err != nil {
-			log.Print(err) // the loop goes on, unless the error is one that stays
+			log.Print(err) // a transient error is retried; a fatal one ends the loop
 			continue
 		}
 		original := client.Message{
-			ID:  wire.U128{Lo: message.Offset + 1}, // 0 would mean: any id
+			ID:  wire.U128{Lo: message.Offset + 1}, // with ID 0, the client would generate one
 			Key: binary.LittleEndian.AppendUint32(nil, message.Partition), Payload: message.Payload,
 			HeadersBytes: message.HeadersBytes, OriginTimestamp: message.OriginTimestamp,
 		}
@@ -68,9 +68,9 @@ func run(ctx context.Context) error {
 		}
 	}
 
-	ended := ctx.Err() == nil // by an error that stays, not by Ctrl-C
+	ended := ctx.Err() == nil // by a fatal error, not by Ctrl-C
 
-	// What was handed over and not answered is decided before the end; the next run finds the copies that are there.
+	// Wait for the outcome of in-flight sends, so that the next run sees every copy that was stored.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
 	err = writer.Flush(ctx)
@@ -78,13 +78,13 @@ func run(ctx context.Context) error {
 		err = writer.Resolve(ctx)
 	}
 	if err == nil && ended {
-		err = errors.New("the last error ended the loop")
+		err = errors.New("stopped by a fatal error")
 	}
 	return err
 }
 
-// behindNewestCopy is the offset of the first message of a partition that was not copied yet.
-func behindNewestCopy(ctx context.Context, c *client.Client, partition uint32) (uint64, error) {
+// resumeOffset returns the offset of the first message in a partition that has not been copied.
+func resumeOffset(ctx context.Context, c *client.Client, partition uint32) (uint64, error) {
 	newest, err := c.Poll(ctx, client.PollRequest{Stream: stream, Topic: to, Partition: partition, Strategy: wire.FromLast(), Count: 1})
 	if err != nil {
 		return 0, err
@@ -93,11 +93,11 @@ func behindNewestCopy(ctx context.Context, c *client.Client, partition uint32) (
 	for message := range newest.Messages() {
 		next = message.ID.Lo
 	}
-	fmt.Printf("partition %d: going on at offset %d\n", partition, next)
+	fmt.Printf("partition %d: resuming at offset %d\n", partition, next)
 	return next, nil
 }
 
-// samePartition puts a copy into the partition that its original has, which stands in the key.
+// samePartition sends a copy to the partition of its original, which is encoded in the key.
 type samePartition struct{}
 
 func (samePartition) Partition(m *client.Message, _ uint32) uint32 {

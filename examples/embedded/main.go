@@ -1,4 +1,4 @@
-// Embedded runs a whole server inside of a program, for one that has no other server to talk to. It keeps its data in the directory "data".
+// Embedded runs a server inside the application's own process. It stores its data in the directory "data".
 //
 //	go run ./examples/embedded
 package main

@@ -1,6 +1,6 @@
-// Opentelemetry follows an order from the program that sends it to the one that reads it: the trace travels in the message's headers.
-// What the client does is measured through its hooks. Both are printed here; with the exporters for OTLP in place of those for standard
-// output they go to a collector. It is a module of its own, since the client needs no such library.
+// Opentelemetry traces an order from producer to consumer by propagating the trace context in the message headers.
+// Client hooks record metrics. Traces and metrics are printed to standard output; use the OTLP exporters to send them to a collector.
+// This is a separate module, so that the client does not depend on OpenTelemetry.
 //
 //	cd examples/opentelemetry && WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run .
 package main
@@ -26,7 +26,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// headers carries a trace in the user headers of a message.
+// headers carries the trace context in the user headers of a message.
 type headers wire.Headers
 
 func (h *headers) Get(key string) string {
@@ -51,7 +51,7 @@ func (h *headers) Keys() (keys []string) {
 	return keys
 }
 
-// sends observes a client: it has the method of client.HookSend.
+// sends implements client.HookSend.
 type sends struct{ seconds metric.Float64Histogram }
 
 func (s sends) OnSend(outcome, _ string, _, _ int, took time.Duration) {
@@ -114,7 +114,7 @@ func run(ctx context.Context) (err error) {
 		_, span := tracer.Start(format.Extract(ctx, (*headers)(&received)), "bill order", trace.WithSpanKind(trace.SpanKindConsumer))
 		fmt.Printf("billing %s\n", order.Payload)
 		span.End()
-		return billing.Commit(ctx, order) // the message at which a loop ends would be delivered again
+		return billing.Commit(ctx, order) // without this, the message at which the loop exits is redelivered
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Orders is a service that keeps its state in a topic. It takes orders over HTTP, appends them, and answers from what it has read back:
-// start it again, or a second one beside it, and it knows the same.
+// Orders is an event-sourced service. It accepts orders over HTTP, appends them to a topic, and serves queries from the state that it
+// builds by reading the topic. A restarted or second instance builds the same state.
 //
 //	WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run ./examples/orders
 //	curl -d '{"customer": "ada", "item": "a book"}' localhost:8080/orders
@@ -55,7 +55,7 @@ func run(ctx context.Context, listen string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("taking orders at http://%s/orders\n", listener.Addr())
+	fmt.Printf("accepting orders at http://%s/orders\n", listener.Addr())
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /orders", shop.take)
 	mux.HandleFunc("GET /orders/{customer}", shop.list)
@@ -65,7 +65,7 @@ func run(ctx context.Context, listen string) error {
 	reader := make(chan error, 1)
 	go func() {
 		reader <- shop.follow(ctx, c)
-		_ = server.Close() // who does not hear of new orders must not answer for them
+		_ = server.Close() // without the consumer, responses would be stale
 	}()
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -80,7 +80,7 @@ type shop struct {
 	orders map[string][]order // by customer, as read from the topic
 }
 
-// take answers when the order is stored. Orders of one customer have one key, so they stay in order.
+// take responds once the order is stored. A customer's orders share a key, which preserves their order.
 func (s *shop) take(w http.ResponseWriter, r *http.Request) {
 	var o order
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&o); err != nil || o.Customer == "" || o.Item == "" {
@@ -112,16 +112,16 @@ func (s *shop) list(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(orders)
 }
 
-// follow reads the whole topic, and then what comes. Without a name a consumer begins with the first message at each start.
+// follow reads the whole topic and then new messages. A consumer without a name always starts at the first message.
 func (s *shop) follow(ctx context.Context, c *client.Client) error {
 	for message, err := range c.Consumer("shop", "orders", "").Messages(ctx) {
 		if err != nil {
-			log.Print(err) // the loop goes on, unless the error is one that stays
+			log.Print(err) // a transient error is retried; a fatal one ends the loop
 			continue
 		}
 		var o order
 		if err := json.Unmarshal(message.Payload, &o); err != nil {
-			log.Printf("partition %d, offset %d is no order: %v", message.Partition, message.Offset, err)
+			log.Printf("partition %d, offset %d is not an order: %v", message.Partition, message.Offset, err)
 			continue
 		}
 		o.ID = id(message.Partition, message.Offset)
@@ -130,10 +130,10 @@ func (s *shop) follow(ctx context.Context, c *client.Client) error {
 		s.mu.Unlock()
 	}
 	if ctx.Err() == nil {
-		return errors.New("the last error ended the loop")
+		return errors.New("stopped by a fatal error")
 	}
 	return nil
 }
 
-// id names an order by its place in the topic, which never changes.
+// id identifies an order by its partition and offset, which never change.
 func id(partition uint32, offset uint64) string { return fmt.Sprintf("%d-%d", partition, offset) }

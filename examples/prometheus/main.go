@@ -1,5 +1,5 @@
-// Prometheus shows what a program sends and reads as metrics, through the hooks of the client: see http://127.0.0.1:2112/metrics.
-// It is a module of its own, since the client needs no such library.
+// Prometheus uses client hooks to export producer and consumer metrics at http://127.0.0.1:2112/metrics.
+// This is a separate module, so that the client does not depend on the Prometheus library.
 //
 //	cd examples/prometheus && WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run .
 package main
@@ -23,7 +23,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 )
 
-// metrics observes a client: it has the methods of client.HookSend, client.HookPoll and client.HookLinkClose.
+// metrics implements client.HookSend, client.HookPoll and client.HookLinkClose.
 type metrics struct {
 	sent, polled *prometheus.CounterVec
 	sendSeconds  prometheus.Histogram
@@ -34,7 +34,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	with := promauto.With(r)
 	return &metrics{
 		sent: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "shop_sent_messages_total", Help: "Messages sent, by what became of them.",
+			Name: "shop_sent_messages_total", Help: "Messages sent, by outcome.",
 		}, []string{"outcome"}),
 		polled: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "shop_polled_messages_total", Help: "Messages read.",
@@ -42,7 +42,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		sendSeconds: with.NewHistogram(prometheus.HistogramOpts{
 			Name: "shop_send_seconds", Help: "Time until a batch was acknowledged.", Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10),
 		}),
-		lost: with.NewCounter(prometheus.CounterOpts{Name: "shop_lost_connections_total", Help: "Connections that ended."}),
+		lost: with.NewCounter(prometheus.CounterOpts{Name: "shop_lost_connections_total", Help: "Closed connections."}),
 	}
 }
 

@@ -1,4 +1,4 @@
-"""Sends ten orders and reads them as a member of a group, with the released client of Apache Iggy.
+"""Sends ten orders and reads them as a member of a consumer group, using Apache Iggy's client.
 
 pip install apache-iggy==0.9.0
 WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 python examples/python/orders.py
@@ -11,7 +11,7 @@ from apache_iggy import AutoCommit, IggyClient, PollingStrategy, SendMessage
 
 
 async def main():
-    connect = os.environ["WHIPPET_CONNECT"].split(",")[0]  # one address, of a cluster any
+    connect = os.environ["WHIPPET_CONNECT"].split(",")[0]  # this client takes one address; any node works
     client = IggyClient.from_connection_string(connect)
     await client.connect()
     if await client.get_stream("shop") is None:
@@ -31,7 +31,7 @@ async def main():
     async def bill(order):
         nonlocal billed
         print("billed", order.payload().decode(), flush=True)
-        # The client's own ways to store the place do so later, and this program may have ended by then.
+        # Commit explicitly: the client's auto-commit is asynchronous, and this program may exit before it runs.
         await billing.store_offset(order.offset(), order.partition_id())
         billed += 1
         if billed == 10:
@@ -41,5 +41,5 @@ async def main():
 
 
 asyncio.run(main())
-# This client has no close, and its threads may abort the process while the interpreter takes itself apart.
+# This client has no close method, and its threads may abort the process during interpreter shutdown.
 os._exit(0)

@@ -1,4 +1,4 @@
-// Package testing shows a test of code that sends messages: against a real server, which whippettest starts in the test's process within
+// Package testing shows how to test a producer against a real server, which whippettest starts in the test's process within
 // milliseconds.
 package testing
 
@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/whippettest"
 )
 
-// placeOrder is the code that is tested.
+// placeOrder is the code under test.
 func placeOrder(ctx context.Context, c *client.Client, item string) error {
 	_, err := c.Producer("shop", "orders").Send(ctx, client.Message{Payload: []byte("one " + item)})
 	return err

@@ -1,4 +1,4 @@
-// Typed sends and reads values instead of bytes. A codec says how: here as JSON and as Protocol Buffers, each in a topic of its own.
+// Typed sends and reads values instead of bytes, using a JSON codec for one topic and a Protocol Buffers codec for another.
 //
 //	WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run ./examples/typed
 package main
@@ -16,7 +16,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 )
 
-// codec turns values into payloads and back.
+// codec serializes and deserializes values.
 type codec[T any] struct {
 	encode func(T) ([]byte, error)
 	decode func([]byte) (T, error)
@@ -36,7 +36,7 @@ func asProto[T proto.Message](empty func() T) codec[T] {
 	}
 }
 
-// topic has values of one type.
+// topic is a topic whose messages have one type.
 type topic[T any] struct {
 	producer *client.Producer
 	consumer *client.Consumer
@@ -57,7 +57,7 @@ func (t topic[T]) send(ctx context.Context, v T) error {
 	return err
 }
 
-// all yields the values as they come. One that cannot be decoded is an error that names its place; the loop may go on behind it.
+// all yields values as they arrive. A message that cannot be decoded yields an error with its offset, and the loop can continue.
 func (t topic[T]) all(ctx context.Context) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for message, err := range t.consumer.Messages(ctx) {

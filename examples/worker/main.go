@@ -1,5 +1,5 @@
-// Worker reads a topic under a name and goes on where it stopped, however it was stopped: after Ctrl-C with the next message, after
-// kill -9 with some that it has handled already. So what it does is done in a way that a second time changes nothing.
+// Worker is a named consumer that resumes at its committed offset. After Ctrl-C it continues with the next message. After kill -9 some
+// messages are redelivered (at-least-once delivery), so its handler is idempotent.
 //
 //	WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run ./examples/worker
 package main
@@ -31,26 +31,26 @@ func main() {
 
 	for order, err := range c.Consumer("shop", "orders", "receipts").Messages(ctx) {
 		if err != nil {
-			log.Print(err) // the loop goes on, unless the error is one that stays
+			log.Print(err) // a transient error is retried; a fatal one ends the loop
 			continue
 		}
 		if err := writeReceipt(order); err != nil {
-			log.Fatal(err) // its place is not stored: the next run begins with this order
+			log.Fatal(err) // the offset is not committed, so the next run starts with this order
 		}
 	}
 	if ctx.Err() == nil {
-		log.Fatal("the last error ended the loop") // a topic that is missing, for instance: EnsureTopic makes it
+		log.Fatal("stopped by a fatal error") // such as a missing topic, which EnsureTopic can create
 	}
 }
 
-// writeReceipt makes one file for each order. Partition, offset and append time are the file's name, so an order that is delivered again is
+// writeReceipt creates one file per order. The file name consists of partition, offset and append time, so a redelivered order is
 // recognized. Offsets alone would not do: they start again at 0 when the topic is purged or recreated.
 func writeReceipt(order client.Received) error {
 	name := fmt.Sprintf("receipt-%d-%d-%d", order.Partition, order.Offset, order.Timestamp)
 	if _, err := os.Stat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	// Written under another name first: a crash in the middle leaves no half receipt behind.
+	// Write to a temporary file first, so that a crash cannot leave a partial receipt.
 	draft, err := os.CreateTemp(".", "draft-*")
 	if err != nil {
 		return err

@@ -1,5 +1,5 @@
-// Workers share a topic: start as many as there is work for, and stop them as you like. A message that cannot be handled comes again after
-// a pause, and goes to another topic after three attempts, so that it holds up nobody.
+// Workers is a member of a consumer group: start and stop any number of instances. A failed message is retried after a delay, and
+// is sent to a dead-letter topic after three attempts, so that it does not block its partition.
 //
 //	WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run ./examples/workers
 //	whippet message send shop parcels 'a book' 'something broken'
@@ -37,7 +37,7 @@ func main() {
 		client.WithDeadLetter("shop", "lost-parcels", 3), client.WithRetryPause(100*time.Millisecond, time.Minute))
 	for parcel, err := range worker.Messages(ctx) {
 		if err != nil {
-			log.Print(err) // the loop goes on, unless the error is one that stays
+			log.Print(err) // a transient error is retried; a fatal one ends the loop
 			continue
 		}
 		if err := deliver(parcel); err != nil {
@@ -45,13 +45,13 @@ func main() {
 		}
 	}
 	if ctx.Err() == nil {
-		log.Fatal("the last error ended the loop") // a topic that is missing, for instance: EnsureTopic makes it
+		log.Fatal("stopped by a fatal error") // such as a missing topic, which EnsureTopic can create
 	}
 }
 
 func deliver(parcel client.Received) error {
 	if bytes.Contains(parcel.Payload, []byte("broken")) {
-		return errors.New("nobody takes it")
+		return errors.New("delivery failed")
 	}
 	_, err := fmt.Printf("delivered %s\n", parcel.Payload)
 	return err

@@ -486,11 +486,11 @@ func TestInstead(t *testing.T) {
 	must(t, err)
 	m := create(t, c, v)
 	must(t, os.Truncate(filepath.Join(root, filepath.FromSlash(m.Catalog.Name)), 9))
-	if err := Restore(t.Context(), c, v, m); err == nil || !strings.Contains(err.Error(), "can be read is "+old.ID) {
+	if err := Restore(t.Context(), c, v, m); err == nil || !strings.Contains(err.Error(), "latest readable backup before it is "+old.ID) {
 		t.Error(err)
 	}
 	must(t, os.Truncate(filepath.Join(root, manifests, m.ID+extension), 9))
-	if _, err := v.Find(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "can be read is "+old.ID) {
+	if _, err := v.Find(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "latest readable backup before it is "+old.ID) {
 		t.Error(err)
 	}
 }
@@ -547,7 +547,7 @@ func TestOneAtATime(t *testing.T) {
 	v := inDirectory(t)
 	lock, err := v.Store.Lock()
 	must(t, err)
-	busy := "another backup is being made in " + v.Store.String()
+	busy := "another backup is in progress in " + v.Store.String()
 	if _, err := Create(t.Context(), c, v, small); err == nil || !strings.Contains(err.Error(), busy) {
 		t.Error(err)
 	}
@@ -607,7 +607,7 @@ func TestWrongTarget(t *testing.T) {
 			_, err := c.CreateUser(t.Context(), wire.CreateUser{Username: "sue", Password: "secret", Status: wire.UserActive})
 			return err
 		},
-		"has messages that are not of this backup": func(c *client.Client) error {
+		"has messages that are not from this backup": func(c *client.Client) error {
 			if err := Restore(t.Context(), c, v, m); err != nil {
 				return err
 			}
@@ -666,10 +666,10 @@ func TestEncrypted(t *testing.T) {
 	blind := &Vault{Store: Directory(vfs.OS(), root)}
 	must(t, Verify(t.Context(), blind, m))
 	to := connect(t, whippettest.Start(t))
-	if err := Restore(t.Context(), to, blind, m); err == nil || !strings.Contains(err.Error(), "its key is needed") {
+	if err := Restore(t.Context(), to, blind, m); err == nil || !strings.Contains(err.Error(), "pass its key") {
 		t.Error(err)
 	}
-	wrong := "the encryption key is wrong: backup " + m.ID + " is encrypted with another one"
+	wrong := "the encryption key is wrong: backup " + m.ID + " was encrypted with a different key"
 	for what, err := range map[string]error{"restore": Restore(t.Context(), to, with(8), m), "verify": Verify(t.Context(), with(8), m)} {
 		if err == nil || err.Error() != wrong {
 			t.Errorf("%s: %v", what, err)

@@ -27,7 +27,7 @@ type bucket struct {
 func openBucket(target string, c s3Config) (Store, error) {
 	name, prefix, _ := strings.Cut(target, "/")
 	if name == "" {
-		return nil, errors.New("s3:// needs the name of a bucket: s3://BUCKET/PREFIX")
+		return nil, errors.New("s3:// requires a bucket name: s3://BUCKET/PREFIX")
 	}
 	client, err := c.newClient()
 	if err != nil {

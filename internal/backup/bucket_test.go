@@ -152,7 +152,7 @@ func TestBucket(t *testing.T) {
 		t.Errorf("wrong credentials: %v", err)
 	}
 	for target, want := range map[string]string{
-		"s3://": "needs the name of a bucket", "ftp://host/x": "not ftp://", "s3:/shop/logs": "a bucket is s3://shop/logs",
+		"s3://": "requires a bucket name", "ftp://host/x": "not ftp://", "s3:/shop/logs": "for a bucket, use s3://shop/logs",
 		"": "is empty", " ": "is empty",
 	} {
 		if _, err := Open(target); err == nil || !strings.Contains(err.Error(), want) {

@@ -224,7 +224,7 @@ func (r *copying) note(ctx context.Context) error {
 func export(ctx context.Context, c *client.Client) (*metadata.Catalog, []byte, error) {
 	b, err := c.ExportCatalog(ctx)
 	if errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrFeatureUnavailable) {
-		return nil, nil, fmt.Errorf("this server knows no backups: %w", err)
+		return nil, nil, fmt.Errorf("this server does not support backups: %w", err)
 	}
 	if err != nil {
 		return nil, nil, err

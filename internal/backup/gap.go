@@ -9,7 +9,7 @@ import (
 )
 
 // gapCause is the What of the DamageError for a gap.
-const gapCause = "were corrupt in the cluster when the backup was made"
+const gapCause = "were corrupt in the cluster when the backup was created"
 
 // IncompleteError says that a backup was stored without messages that are corrupt in the cluster.
 type IncompleteError struct {
@@ -18,7 +18,7 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	return fmt.Sprintf("%d messages are corrupt in the cluster and were left out, everything else is saved:\n%v",
+	return fmt.Sprintf("%d messages are corrupt in the cluster and were skipped; everything else was backed up:\n%v",
 		e.Messages, errors.Join(e.Gaps...))
 }
 

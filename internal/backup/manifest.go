@@ -128,7 +128,8 @@ func decodeManifest(name string, b []byte) (*Manifest, error) {
 		return nil, &DamageError{name, err.Error()}
 	}
 	if m.Format > format {
-		return nil, fmt.Errorf("%s was made by release %s and has format %d, this program knows %d: use a newer one", name, m.Release, m.Format,
+		return nil, fmt.Errorf("%s was created by release %s in format %d, but this release supports format %d: upgrade whippet",
+			name, m.Release, m.Format,
 			format)
 	}
 	return m, nil
@@ -142,7 +143,7 @@ func (e *DamageError) Error() string { return e.Name + " " + e.What }
 var errKey = errors.New("the encryption key is wrong")
 
 // ErrNone says that a store has no backup, or not the one that was asked for.
-var ErrNone = errors.New("there is no such backup")
+var ErrNone = errors.New("backup not found")
 
 // Entry of a list: a backup, or why it cannot be read.
 type Entry struct {
@@ -212,7 +213,7 @@ func (v *Vault) instead(ctx context.Context, id string, err error) error {
 			continue
 		}
 		if _, cerr := v.catalog(ctx, e.Manifest); cerr == nil {
-			return fmt.Errorf("%w; the newest backup before it that can be read is %s", err, e.ID)
+			return fmt.Errorf("%w; the latest readable backup before it is %s", err, e.ID)
 		}
 	}
 	return err
@@ -281,10 +282,10 @@ func (v *Vault) get(ctx context.Context, m *Manifest, o Object) ([]byte, error) 
 	case !m.Encrypted:
 		return b, nil
 	case v.Open == nil:
-		return nil, fmt.Errorf("backup %s is encrypted: its key is needed (--encryption-key)", m.ID)
+		return nil, fmt.Errorf("backup %s is encrypted: pass its key with --encryption-key", m.ID)
 	}
 	if b, err = v.Open(b); err != nil {
-		return nil, fmt.Errorf("%w: backup %s is encrypted with another one", errKey, m.ID)
+		return nil, fmt.Errorf("%w: backup %s was encrypted with a different key", errKey, m.ID)
 	}
 	return b, nil
 }
@@ -311,7 +312,7 @@ func (v *Vault) catalog(ctx context.Context, m *Manifest) (*metadata.Catalog, er
 func readCatalog(b []byte) (*metadata.Catalog, error) {
 	cat, err := metadata.ReadBackup(b)
 	if errors.Is(err, replica.ErrUnknownEntry) {
-		return nil, fmt.Errorf("it is of a newer release than this program: %w", err)
+		return nil, fmt.Errorf("it was created by a newer release: %w", err)
 	}
 	return cat, err
 }

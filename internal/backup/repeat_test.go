@@ -23,7 +23,7 @@ func TestRepeatedRestoreUndoesNoChangeOfTopics(t *testing.T) {
 		"stream empty was deleted":                func(c *client.Client) error { return c.DeleteStream(ctx, "empty") },
 		"topic orders of stream shop was deleted": func(c *client.Client) error { return c.DeleteTopic(ctx, "shop", "orders") },
 		"topic bills of stream shop was deleted":  func(c *client.Client) error { return c.DeleteTopic(ctx, "shop", "bills") },
-		"topic bills of stream shop has other options": func(c *client.Client) error {
+		"topic bills of stream shop has different options": func(c *client.Client) error {
 			return c.UpdateTopic(ctx, "shop", "bills", "bills", expiry)
 		},
 	} {

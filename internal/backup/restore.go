@@ -49,7 +49,7 @@ type LossError struct {
 }
 
 func (e *LossError) Error() string {
-	return fmt.Sprintf("%d messages are missing, all others are restored:\n%v", e.Messages, errors.Join(e.Partitions...))
+	return fmt.Sprintf("%d messages are missing; all others were restored:\n%v", e.Messages, errors.Join(e.Partitions...))
 }
 
 // Causes reports whether messages are missing because of gaps in the backup, and whether because of corrupt or missing files.

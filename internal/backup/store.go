@@ -36,13 +36,13 @@ func Open(target string) (Store, error) {
 		return openBucket(rest, defaultS3Config())
 	}
 	if scheme, _, ok := strings.Cut(target, "://"); ok {
-		return nil, fmt.Errorf("%s is no place for a backup: give a directory or s3://BUCKET/PREFIX, not %s://", target, scheme)
+		return nil, fmt.Errorf("invalid backup location %s: expected a directory or s3://BUCKET/PREFIX, not %s://", target, scheme)
 	}
 	if rest, ok := strings.CutPrefix(target, "s3:"); ok {
-		return nil, fmt.Errorf("%s is no place for a backup: a bucket is s3://%s", target, strings.TrimLeft(rest, "/"))
+		return nil, fmt.Errorf("invalid backup location %s: for a bucket, use s3://%s", target, strings.TrimLeft(rest, "/"))
 	}
 	if strings.TrimSpace(target) == "" {
-		return nil, errors.New("the place of the backup is empty: give a directory or s3://BUCKET/PREFIX")
+		return nil, errors.New("the backup location is empty: expected a directory or s3://BUCKET/PREFIX")
 	}
 	return Directory(vfs.OS(), target), nil
 }
@@ -77,7 +77,7 @@ func (d *directory) Put(_ context.Context, name string, content []byte) error {
 		err = vfs.ReplaceFile(d.files, file, content)
 	}
 	if vfs.IsDiskFull(err) {
-		return fmt.Errorf("no room for a backup in %s: %w", d.root, err)
+		return fmt.Errorf("not enough free space for a backup in %s: %w", d.root, err)
 	}
 	return err
 }
@@ -100,7 +100,7 @@ func (d *directory) Lock() (io.Closer, error) {
 	var locked *vfs.LockedError
 	switch {
 	case errors.As(err, &locked):
-		return nil, fmt.Errorf("another backup is being made in %s: wait until it is through", d.root)
+		return nil, fmt.Errorf("another backup is in progress in %s: wait until it finishes", d.root)
 	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK): // on Windows, and on some network file systems
 		return io.NopCloser(nil), nil
 	}
@@ -113,7 +113,7 @@ func (d *directory) Get(_ context.Context, name string) ([]byte, error) {
 
 func (d *directory) List(_ context.Context, below string) (map[string]int64, error) {
 	if _, err := d.files.Stat(d.root); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no directory %s", d.root)
+		return nil, fmt.Errorf("directory %s does not exist", d.root)
 	}
 	sizes := map[string]int64{}
 	return sizes, d.list(below, sizes)

@@ -11,14 +11,13 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var errForeignMessages = errors.New("has messages that are not of this backup: restore into an empty cluster")
+var errForeignMessages = errors.New("has messages that are not from this backup: restore into an empty cluster")
 
 // checkTarget refuses, before anything is changed, a cluster that is neither empty nor in a state that an earlier run of this restore
 // has left. there is the cluster's catalog, cat the backup's.
 func (r *restoring) checkTarget(ctx context.Context, there, cat *metadata.Catalog) error {
 	if there.SameCluster(cat) {
-		return errors.New("the backup was made of this very cluster: what was deleted or purged here since would come back; " +
-			"restore into an empty cluster")
+		return errors.New("the backup is from this cluster, so deleted or purged data would reappear: restore into an empty cluster")
 	}
 	for u := range there.Users() {
 		if known := cat.UserByID(u.ID); u.ID != metadata.RootUser && (known == nil || known.Name != u.Name || known.CreatedAt != u.CreatedAt) {
@@ -63,13 +62,13 @@ func (r *restoring) checkNoneDeleted(there, cat *metadata.Catalog) error {
 		passed = passed || next > p.First
 	}
 	if missing != "" && passed {
-		return fmt.Errorf("%s was deleted after an earlier restore and would come back: restore into an empty cluster", missing)
+		return fmt.Errorf("%s was deleted after an earlier restore and would reappear: restore into an empty cluster", missing)
 	}
 	return nil
 }
 
 func foreign(what, name string) error {
-	return fmt.Errorf("the cluster has a %s %q that is not of this backup: restore into an empty cluster", what, name)
+	return fmt.Errorf("the cluster has a %s %q that is not from this backup: restore into an empty cluster", what, name)
 }
 
 // checkNoneRevoked refuses a cluster that has streams of the backup but not all of its users and tokens. Those are restored first, so a
@@ -79,11 +78,11 @@ func checkNoneRevoked(there, cat *metadata.Catalog) error {
 	for u := range cat.Users() {
 		restored := there.UserByID(u.ID)
 		if restored == nil {
-			return fmt.Errorf("user %q was deleted after an earlier restore and would come back: restore into an empty cluster", u.Name)
+			return fmt.Errorf("user %q was deleted after an earlier restore and would reappear: restore into an empty cluster", u.Name)
 		}
 		for _, token := range u.Tokens(now) {
 			if u.ID == metadata.RootUser && restored.Token(token.Name) == nil { // other users that exist are left as they are
-				return fmt.Errorf("token %q was deleted after an earlier restore and would come back: restore into an empty cluster", token.Name)
+				return fmt.Errorf("token %q was deleted after an earlier restore and would reappear: restore into an empty cluster", token.Name)
 			}
 		}
 	}
@@ -100,12 +99,12 @@ func (r *restoring) checkTopic(ctx context.Context, s *metadata.Stream, t, known
 		return fmt.Errorf("%s was purged after an earlier restore: restore into an empty cluster", name)
 	}
 	if t.Config != known.Config && t.Config != known.Unlimited().Config { // the backup's retention could delete messages
-		return fmt.Errorf("%s has other options than in the backup, which a restore would reset: restore into an empty cluster", name)
+		return fmt.Errorf("%s has different options than in the backup, and a restore would reset them: restore into an empty cluster", name)
 	}
 	for _, mp := range t.Partitions {
 		p := r.partitions[place{s.ID, t.ID, mp.ID}]
 		if mp.First != p.First { // only one of the two restores skipped the damage
-			return fmt.Errorf("%s begins at other offsets: restore into an empty cluster", name)
+			return fmt.Errorf("%s starts at different offsets: restore into an empty cluster", name)
 		}
 		next, err := r.append(ctx, p, wire.RestoreMessages{})
 		if err == nil {

@@ -36,7 +36,7 @@ func TestSourceRefusesRestoreAfterPasswordChange(t *testing.T) {
 	m := create(t, c, v)
 	must(t, c.DeleteStream(t.Context(), "shop"))
 	must(t, c.ChangePassword(t.Context(), whippettest.Username, whippettest.Password, "another"))
-	wantError(t, Restore(t.Context(), c, v, m), "made of this very cluster")
+	wantError(t, Restore(t.Context(), c, v, m), "is from this cluster")
 }
 
 func TestRepeatedRestoreRevivesNothing(t *testing.T) {
@@ -82,7 +82,7 @@ func TestRestoreRefusesMessagesOfProducers(t *testing.T) {
 	v := inDirectory(t)
 	m := create(t, from, v)
 	first := m.Partitions[0].Segments[0].Name
-	const refusal = "has messages that are not of this backup"
+	const refusal = "has messages that are not from this backup"
 	produce := func(c *client.Client, messages int) error {
 		batch := slices.Repeat([]client.Message{{Payload: []byte("early")}}, messages)
 		_, err := c.Send(t.Context(), "shop", "orders", wire.PartitionID(0), batch...)

@@ -30,7 +30,7 @@ const stillPrimaries = "cluster.rebalance = false\n"
 func startFixture(ctx context.Context, executable, parent string, n int, settings string) (*fixture, error) {
 	dir, err := os.MkdirTemp(parent, "whippet-bench-")
 	if err != nil {
-		return nil, fmt.Errorf("directory for the benchmark: %w", err)
+		return nil, fmt.Errorf("create the benchmark directory: %w", err)
 	}
 	f := &fixture{dir: dir}
 	f.cluster, err = localnode.StartCluster(ctx, localnode.ClusterConfig{Executable: executable, Dir: dir, Nodes: n, Settings: settings})
@@ -135,7 +135,7 @@ func (f *fixture) newTopic(ctx context.Context, durability string, nodes []int) 
 	cfg := client.TopicConfig{Partitions: uint32(len(nodes))}
 	cfg.Options = cfg.Options.Set(wire.OptDurability, wire.StringValue(durability))
 	if _, err := f.admin.CreateTopic(ctx, benchStream, name, cfg); err != nil {
-		return "", fmt.Errorf("make a topic: %w", err)
+		return "", fmt.Errorf("create a topic: %w", err)
 	}
 	return name, f.place(ctx, name, nodes)
 }

@@ -27,7 +27,7 @@ func (f *fixture) evenTopic(ctx context.Context, durability string, partitions i
 	cfg := client.TopicConfig{Partitions: uint32(partitions)}
 	cfg.Options = cfg.Options.Set(wire.OptDurability, wire.StringValue(durability))
 	if _, err := f.admin.CreateTopic(ctx, benchStream, name, cfg); err != nil {
-		return "", fmt.Errorf("make a topic: %w", err)
+		return "", fmt.Errorf("create a topic: %w", err)
 	}
 	return name, f.awaitPrimaries(ctx, name, partitions, -1)
 }
@@ -199,9 +199,9 @@ func (c *ClusterFigures) transfer(ctx context.Context) (out []Figure, err error)
 			return err
 		}
 		if len(stalls) == 0 {
-			return fmt.Errorf("no primary was moved in %v: it takes a longer duration", c.Length) // nothing is no good figure
+			return fmt.Errorf("no primary was moved in %v: increase the duration", c.Length) // nothing is no good figure
 		}
-		say(c.Progress, "  %d moves under %s msg/s: longest probe of a move, median %.2f ms, worst %.2f ms", len(stalls),
+		say(c.Progress, "  %d moves under %s msg/s: longest probe per move, p50 %.2f ms, max %.2f ms", len(stalls),
 			Rate(res.Produce.MessagesPerSec), median(stalls), slices.Max(append(stalls, 0)))
 		out = append(out, newFigure("primary moved under load: until writable, p50", median(stalls), "ms", 0, 2),
 			newFigure("primary moved under load: slowest send", res.Produce.Latency.Max/1000, "ms", 0, 250),
@@ -303,7 +303,7 @@ func awaitProbes(ctx context.Context, w *probes, t time.Time) error {
 		case <-tick.C:
 		case <-ctx.Done():
 			_, failure := w.lost()
-			return fmt.Errorf("some partition took nothing: %w", errors.Join(context.Cause(ctx), failure))
+			return fmt.Errorf("a partition accepted no writes: %w", errors.Join(context.Cause(ctx), failure))
 		}
 	}
 }

@@ -37,9 +37,9 @@ func clusterCases() []clusterCase {
 		{"kill-1000", "a node killed, 1,000 partitions", (*ClusterFigures).killMany},
 		{"dead-node", "one of three nodes dead", (*ClusterFigures).deadNode},
 		{"in-flight", "several requests in flight", (*ClusterFigures).inFlight},
-		{"cpu", "CPU against the floor", (*ClusterFigures).cpu},
+		{"cpu", "CPU compared with the floor", (*ClusterFigures).cpu},
 		{"partitions", "many partitions", (*ClusterFigures).partitions},
-		{"persisted", "persisted against replicated", (*ClusterFigures).persisted},
+		{"persisted", "persisted compared with replicated", (*ClusterFigures).persisted},
 		{"idle", "idle partitions", (*ClusterFigures).idle},
 	}
 }
@@ -57,18 +57,18 @@ func (c *ClusterFigures) Names() []string {
 func (c *ClusterFigures) Check() error {
 	for _, name := range c.Only {
 		if !slices.Contains(c.Names(), name) {
-			return fmt.Errorf("there is no row %q: choose of %s", name, strings.Join(c.Names(), ", "))
+			return fmt.Errorf("unknown row %q: expected one of %s", name, strings.Join(c.Names(), ", "))
 		}
 	}
 	switch {
 	case c.Rounds < 1:
 		return errors.New("rounds must be 1 or more")
 	case c.Length <= 0:
-		return errors.New("give a duration")
+		return errors.New("a duration is required")
 	case c.InFlight < 1 || c.InFlight > 16:
-		return errors.New("1 to 16 requests in flight per producer")
+		return errors.New("in-flight requests per producer must be 1 to 16")
 	case c.Rate <= 0:
-		return errors.New("the rate must be above zero")
+		return errors.New("the rate must be positive")
 	}
 	return nil
 }

@@ -5,5 +5,5 @@ package bench
 import "errors"
 
 func dropCaches(string) error {
-	return errors.New("dropping files from the page cache works on Linux only")
+	return errors.New("evicting files from the page cache is supported only on Linux")
 }

@@ -118,7 +118,7 @@ func (r *runner) reader(ctx context.Context, c *client.Client, index int, cur *c
 			polled.Release()
 			if got.Messages == 0 {
 				rec.count(due, time.Now(), Counts{Empty: 1})
-				r.failed(ctx, rec, due, fmt.Errorf("poll: partition %d gave nothing from offset %d on, but has messages up to %d", partition, from,
+				r.failed(ctx, rec, due, fmt.Errorf("poll: partition %d returned no messages from offset %d, but has messages up to %d", partition, from,
 					to-1))
 				if inARow++; givesUp(ctx, inARow) {
 					return

@@ -70,7 +70,7 @@ func (f *Foreign) Run(ctx context.Context, p Plan, address string) (*ForeignResu
 		}
 	}
 	if r.Messages > 0 && r.Seconds <= 0 {
-		return nil, fmt.Errorf("%s printed a result without a time: %s", f.Command[0], line)
+		return nil, fmt.Errorf("%s printed a result without a duration: %s", f.Command[0], line)
 	}
 	return r, nil
 }

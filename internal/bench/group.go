@@ -61,7 +61,7 @@ func (c *GroupCost) measure(ctx context.Context, t Target, conn *client.Client) 
 func (c *GroupCost) share(ctx context.Context, conn *client.Client, o client.Options) (float64, error) {
 	var ratios []float64
 	for i := range shareRounds {
-		say(c.Progress, "%d messages for a group and for single consumers, round %d of %d", c.Messages, i+1, shareRounds)
+		say(c.Progress, "%d messages for a group and for standalone consumers, round %d of %d", c.Messages, i+1, shareRounds)
 		var times [2]time.Duration
 		for j := range times {
 			kind := (i + j) % 2 // neither always goes first
@@ -79,7 +79,7 @@ func (c *GroupCost) share(ctx context.Context, conn *client.Client, o client.Opt
 
 // read measures how long consumers take for a topic that was filled while none of them read.
 func (c *GroupCost) read(ctx context.Context, conn *client.Client, o client.Options, group bool) (took time.Duration, err error) {
-	ctx, stop := context.WithTimeoutCause(ctx, groupTimeout, errors.New("the consumers did not come to the end"))
+	ctx, stop := context.WithTimeoutCause(ctx, groupTimeout, errors.New("the consumers did not reach the end of the topic"))
 	defer stop()
 	if _, err := conn.EnsureTopic(ctx, benchStream, "shared", client.TopicConfig{Partitions: sharers}); err != nil {
 		return 0, err
@@ -215,7 +215,7 @@ type reading struct {
 // loseMember has a member of a group die. It tells when the last of its partitions is read again, and how late the latest message came
 // of those that did not move.
 func (c *GroupCost) loseMember(ctx context.Context, conn *client.Client, o client.Options) (moved, rest time.Duration, err error) {
-	ctx, stop := context.WithTimeoutCause(ctx, groupTimeout, errors.New("the partitions of the member that died are not read again"))
+	ctx, stop := context.WithTimeoutCause(ctx, groupTimeout, errors.New("the partitions of the dead member were not reassigned"))
 	defer stop()
 	if _, err := conn.EnsureTopic(ctx, benchStream, "lost-member", client.TopicConfig{Partitions: c.Partitions}); err != nil {
 		return 0, 0, err

@@ -19,11 +19,11 @@ import (
 func TouchMemory(ctx context.Context, progress io.Writer) error {
 	half := freeMemory("/") / 2
 	if progress != nil {
-		_, _ = fmt.Fprintf(progress, "touching %s of free memory\n", units.Size(half))
+		_, _ = fmt.Fprintf(progress, "pre-faulting %s of free memory\n", units.Size(half))
 	}
 	b, err := unix.Mmap(-1, 0, int(half), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return fmt.Errorf("touch %s of free memory: %w", units.Size(half), err)
+		return fmt.Errorf("pre-fault %s of free memory: %w", units.Size(half), err)
 	}
 	defer func() { _ = unix.Munmap(b) }()   // it was mapped above
 	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // several times as fast where there are huge pages

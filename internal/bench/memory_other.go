@@ -11,7 +11,7 @@ import (
 // TouchMemory says that it does nothing.
 func TouchMemory(_ context.Context, progress io.Writer) error {
 	if progress != nil {
-		_, _ = fmt.Fprintln(progress, "free memory is touched on Linux only: the first run may be slower than later ones")
+		_, _ = fmt.Fprintln(progress, "pre-faulting memory is supported only on Linux: the first run may be slower than later ones")
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 	if err != nil {
 		return rows, err
 	}
-	say(c.Progress, "watching an idle node for %v", c.Idle)
+	say(c.Progress, "observing an idle node for %v", c.Idle)
 	resident, cpu, err := c.watch(ctx, t.PID)
 	if err != nil {
 		return rows, err
@@ -192,7 +192,7 @@ func (c *NodeCost) timeRestart(ctx context.Context, fill func(context.Context, T
 	if err != nil {
 		return 0, err
 	}
-	say(c.Progress, "killing it, and starting it again")
+	say(c.Progress, "killing and restarting it")
 	own.Kill()
 	begin := time.Now()
 	if t, err = own.Start(ctx); err != nil {

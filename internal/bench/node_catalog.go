@@ -114,7 +114,7 @@ func (c *NodeCost) compareRights(ctx context.Context, t Target, topics int) (rat
 	if _, err := root.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("x")}); err != nil {
 		return 0, err
 	}
-	say(c.Progress, "polling with rights for %d topics", topics)
+	say(c.Progress, "polling with permissions on %d topics", topics)
 	var cpu [2]float64
 	for i := range 2 * rightsRounds {
 		before, err := ReadUsage(t.PID)

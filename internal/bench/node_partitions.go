@@ -34,11 +34,11 @@ func (c *NodeCost) manyPartitions(ctx context.Context, own *Own, t Target) (m pa
 	if m.created, err = c.timeWritable(ctx, t, begin); err != nil {
 		return m, err
 	}
-	say(c.Progress, "watching them for %v", c.Idle)
+	say(c.Progress, "observing them for %v", c.Idle)
 	if m.resident, m.cores, err = c.watch(ctx, t.PID); err != nil {
 		return m, err
 	}
-	say(c.Progress, "killing the node, and starting it again")
+	say(c.Progress, "killing and restarting the node")
 	own.Kill()
 	begin = time.Now()
 	if t, err = own.Start(ctx); err != nil {
@@ -57,7 +57,7 @@ func (c *NodeCost) manyPartitions(ctx context.Context, own *Own, t Target) (m pa
 func topicOf(i uint32) string { return fmt.Sprintf("t%d", i/wire.MaxPartitionsPerRequest) }
 
 func (c *NodeCost) makePartitions(ctx context.Context, t Target) error {
-	say(c.Progress, "making %d partitions", c.Partitions)
+	say(c.Progress, "creating %d partitions", c.Partitions)
 	conn, err := dialTarget(ctx, t)
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func (o *Own) Start(ctx context.Context) (Target, error) {
 	if o.Dir == "" {
 		dir, err := os.MkdirTemp(o.Parent, "whippet-bench-")
 		if err != nil {
-			return Target{}, fmt.Errorf("directory for the benchmark: %w", err)
+			return Target{}, fmt.Errorf("create the benchmark directory: %w", err)
 		}
 		o.Dir, o.temporary = dir, true
 	}
@@ -133,7 +133,7 @@ func logFiles(dir string) ([]string, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("look for the files of messages: %w", err)
+		return nil, fmt.Errorf("find the segment files: %w", err)
 	}
 	return out, nil
 }

@@ -24,7 +24,7 @@ func (h *plainHTTP) signIn(ctx context.Context, o *client.Options) error {
 		err = json.Unmarshal(answer, &who)
 	}
 	if err != nil {
-		return fmt.Errorf("sign in over HTTP: %w", err)
+		return fmt.Errorf("log in over HTTP: %w", err)
 	}
 	h.token = who.Access.Token
 	return nil

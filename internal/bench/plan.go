@@ -87,13 +87,13 @@ func (p *Plan) Check() error {
 	case p.MessageBytes > wire.MaxPayloadSize:
 		return fmt.Errorf("at most %d bytes per message", wire.MaxPayloadSize)
 	case batch > wire.DefaultMaxFrame-4096:
-		return fmt.Errorf("a batch of %d bytes does not fit a frame of %d", batch, wire.DefaultMaxFrame)
+		return fmt.Errorf("a batch of %d bytes exceeds the frame limit of %d", batch, wire.DefaultMaxFrame)
 	case p.InFlight > 16:
 		return errors.New("at most 16 requests in flight per connection")
 	case p.Rate < 0:
 		return errors.New("the rate must not be negative")
 	case p.Duration <= 0 && p.Messages == 0:
-		return errors.New("give a duration or a number of messages")
+		return errors.New("a duration or a message count is required")
 	}
 	return nil
 }

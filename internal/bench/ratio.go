@@ -182,7 +182,7 @@ func (c *Ratio) Names() []string {
 func (c *Ratio) Check() error {
 	for _, name := range c.Only {
 		if !slices.Contains(c.Names(), name) {
-			return fmt.Errorf("there is no row %q: choose of %s", name, strings.Join(c.Names(), ", "))
+			return fmt.Errorf("unknown row %q: expected one of %s", name, strings.Join(c.Names(), ", "))
 		}
 	}
 	return nil

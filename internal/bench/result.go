@@ -50,7 +50,7 @@ func (r *Result) Err() error {
 	if c.Failures == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d of %d requests failed, the first: %w", c.Failures, c.Requests+c.Failures, r.failure)
+	return fmt.Errorf("%d of %d requests failed; first error: %w", c.Failures, c.Requests+c.Failures, r.failure)
 }
 
 // serverCPU is the server's CPU seconds per gigabyte of payload, 0 when it is not on this machine.

@@ -129,7 +129,7 @@ func (r *runner) prepare(ctx context.Context, admin *client.Client) error {
 		return err
 	}
 	if r.target.Data == "" {
-		return errors.New("the files of a server elsewhere cannot be dropped from its page cache: leave out --cold")
+		return errors.New("--cold requires a server that the benchmark starts itself")
 	}
 	if r.target.Restart != nil {
 		// A server also keeps recent batches in its own memory.
@@ -157,7 +157,7 @@ func (r *runner) fill(ctx context.Context) error {
 			return fmt.Errorf("fill the topic: %w", err)
 		}
 		if res.Produce.Messages < p.Fill {
-			return fmt.Errorf("fill the topic: only %d of %d messages were taken: %w", res.Produce.Messages, p.Fill,
+			return fmt.Errorf("fill the topic: only %d of %d messages were accepted: %w", res.Produce.Messages, p.Fill,
 				cmp.Or(res.Err(), context.Cause(ctx)))
 		}
 	}
@@ -171,7 +171,7 @@ func (r *runner) findEnds(ctx context.Context, c *client.Client) error {
 		polled, err := c.Poll(ctx, client.PollRequest{Stream: r.stream, Topic: r.topic, Partition: uint32(i), Strategy: wire.FromFirst(),
 			Count: 1})
 		if err != nil {
-			return fmt.Errorf("look into partition %d: %w", i, err)
+			return fmt.Errorf("inspect partition %d: %w", i, err)
 		}
 		if polled.Count > 0 {
 			r.ends[i] = polled.CurrentOffset + 1

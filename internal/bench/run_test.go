@@ -167,7 +167,7 @@ func TestServerDiesUnderLoad(t *testing.T) {
 			}
 			c := res.counts()
 			if err := res.Err(); c.Messages == 0 || c.Failures == 0 || err == nil ||
-				!strings.Contains(err.Error(), fmt.Sprintf("%d of %d requests failed, the first: ", c.Failures, c.Requests+c.Failures)) {
+				!strings.Contains(err.Error(), fmt.Sprintf("%d of %d requests failed; first error: ", c.Failures, c.Requests+c.Failures)) {
 				t.Errorf("%+v: %v", c, err)
 			}
 		})

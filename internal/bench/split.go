@@ -108,7 +108,7 @@ func (s *Split) Check() error {
 	case s.Rounds < 1:
 		return errors.New("rounds must be 1 or more")
 	case s.Rate <= 0:
-		return errors.New("the rate must be above zero: every row is measured as fast as it goes anyway")
+		return errors.New("the rate must be positive; every row is also measured without a limit")
 	}
 	return p.Check()
 }
@@ -161,7 +161,7 @@ func (s *Split) Run(ctx context.Context) (res *SplitResult, err error) {
 		}
 	}
 	if s.ForeignClient == nil {
-		res.Notes = append(res.Notes, "the rows of a released client are left out: give its load generator with --client")
+		res.Notes = append(res.Notes, "skipping the rows for an Iggy client: pass its load generator with --client")
 		return res, nil
 	}
 	if err := f.configure(ctx, stillPrimaries+"cluster.forwarding = false\n"); err != nil {

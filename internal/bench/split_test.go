@@ -133,7 +133,7 @@ echo '{"messages":300,"seconds":1.5,"p50_us":10,"p99_us":20,"p99_9_us":30,"max_u
 		"says nothing": {"true", "printed no result"},
 		"not JSON":     {"echo done", "printed no result"},
 		"without times": {`echo '{"messages":3,"seconds":0,"p50_us":0,"p99_us":0,"p99_9_us":0,"max_us":0,"failures":0,"session_moves":0}'`,
-			"without a time"},
+			"without a duration"},
 		"another name": {`echo '{"messages":3,"seconds":1,"p50_us":0,"p99_us":0,"p99_9_us":0,"max_us":0,"errors":9,"session_moves":0}'`,
 			`without "failures"`},
 	} {

@@ -72,9 +72,9 @@ func (r *SplitResult) Page(command string) report.Page {
 		Tables: []report.Table{
 			{Title: "Figures", Header: figures.Header, Rows: figures.Rows},
 			{
-				Title: "Where the primaries stand, and what it costs", Header: rows.Header, Rows: rows.Rows,
-				Note: "Medians of the rounds, which took turns; moves, refusals, lookups and failures are sums, without the warm-up. At an offered " +
-					"rate a request's latency counts from the time it was due. CPU in cores.",
+				Title: "Cost of primary placement", Header: rows.Header, Rows: rows.Rows,
+				Note: "Medians of alternating rounds; moves, rejections, lookups and failures are totals, excluding the warm-up. At an offered " +
+					"rate, latency is measured from the scheduled send time. CPU is in cores.",
 			},
 		},
 		Footer: command,

@@ -48,7 +48,7 @@ func (r *Result) Notes() []string {
 		out = append(out, fmt.Sprintf("client: %.2f s of CPU, resident %s", u.CPUSeconds, units.Size(u.Resident)))
 	}
 	if p := r.Produce; p != nil && p.Behind > 0 {
-		out = append(out, fmt.Sprintf("the offered rate was not reached: %d requests were due and not sent at the end", p.Behind))
+		out = append(out, fmt.Sprintf("the offered rate was not reached: %d scheduled requests were never sent", p.Behind))
 	}
 	return out
 }
@@ -75,7 +75,7 @@ func (p Plan) Summary() string {
 	if p.Rate > 0 {
 		s += fmt.Sprintf(", %s msg/s offered", Rate(p.Rate))
 	} else {
-		s += ", as fast as it goes"
+		s += ", unlimited rate"
 	}
 	return s + ", " + p.Durability
 }
@@ -110,9 +110,9 @@ func (r *Result) Page(command string) report.Page {
 
 func latencyNote(p Plan) string {
 	if p.Rate > 0 {
-		return "Open loop: the latency of a request counts from the time it was due, whatever delayed it."
+		return "Open loop: latency is measured from the scheduled send time, including any queueing delay."
 	}
-	return "Closed loop: each worker sends its next request when the last one was answered; latencies count from the send."
+	return "Closed loop: each worker sends its next request after the previous response; latency is measured from the send."
 }
 
 func (r *Result) charts() []report.Chart {

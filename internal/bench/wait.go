@@ -59,7 +59,7 @@ func dial(ctx context.Context, o client.Options) (*client.Client, error) {
 
 // handOver sends to a topic that nobody reads and to one whose consumer waits, one message each in turns.
 func (c *WaitCost) handOver(ctx context.Context, producer *client.Client, o client.Options) ([]Figure, error) {
-	say(c.Progress, "sending with and without a consumer that waits, for %v", c.Length)
+	say(c.Progress, "sending with and without a waiting consumer, for %v", c.Length)
 	reader, err := dial(ctx, o)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (c *WaitCost) handOver(ctx context.Context, producer *client.Client, o clie
 		}
 		at, ok := <-handed
 		if !ok {
-			return nil, errors.New("the consumer has ended")
+			return nil, errors.New("the consumer stopped")
 		}
 		_ = awaited.RecordValue(int64(at.Sub(begin)))
 	}
@@ -122,7 +122,7 @@ func (c *WaitCost) handOver(ctx context.Context, producer *client.Client, o clie
 
 // ask has clients poll without a pause, and tells what that costs the node.
 func (c *WaitCost) ask(ctx context.Context, t Target) ([]Figure, error) {
-	say(c.Progress, "%d clients that only ask, for %v", c.Readers, c.Length)
+	say(c.Progress, "%d idle polling clients, for %v", c.Readers, c.Length)
 	var polls atomic.Uint64
 	var wg sync.WaitGroup
 	var conns []*asker
@@ -141,7 +141,7 @@ func (c *WaitCost) ask(ctx context.Context, t Target) ([]Figure, error) {
 		if conns = append(conns, a); len(conns) == 1 { // a password for each would take minutes
 			var ticket wire.TicketReply
 			if payload, err := a.do(&wire.Ticket{}); err != nil || ticket.Decode(payload) != nil {
-				return nil, fmt.Errorf("ask for a ticket: %w", err)
+				return nil, fmt.Errorf("request a ticket: %w", err)
 			}
 			sign = &wire.LoginRegisterWithPat{Version: askerVersion, Token: ticket.Token}
 		}
@@ -200,7 +200,7 @@ func newAsker(ctx context.Context, address string, sign wire.Request) (*asker, e
 	}
 	if err != nil {
 		_ = nc.Close()
-		return nil, fmt.Errorf("sign in: %w", err)
+		return nil, fmt.Errorf("log in: %w", err)
 	}
 	a.session = login.Session
 	a.frame = a.request(&wire.PollMessages{

@@ -92,7 +92,7 @@ func (c *webSocket) Read(p []byte) (int, error) {
 				return 0, err
 			case kind != websocket.BinaryMessage:
 				c.sendClose(websocket.CloseUnsupportedData, "frames are binary messages")
-				return 0, errors.New("websocket: a text message, which no frame is")
+				return 0, errors.New("websocket: unexpected text message; frames are binary")
 			}
 			c.in = message
 		}
@@ -172,7 +172,7 @@ func (c *webSocketServed) Read(p []byte) (int, error) {
 // Write implements net.Conn.
 func (c *webSocketServed) Write(p []byte) (int, error) {
 	if c.ws == nil {
-		return 0, errors.New("websocket: written to before the handshake")
+		return 0, errors.New("websocket: write before the handshake")
 	}
 	return c.webSocket.Write(p)
 }

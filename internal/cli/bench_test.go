@@ -58,7 +58,7 @@ func TestBenchOfServerThatDies(t *testing.T) {
 			if err := <-dies; err != nil {
 				t.Fatal(err)
 			}
-			if code != exitError || !regexp.MustCompile(`Error: [0-9]+ of [0-9]+ requests failed, the first: send: `).MatchString(stderr) {
+			if code != exitError || !regexp.MustCompile(`Error: [0-9]+ of [0-9]+ requests failed; first error: send: `).MatchString(stderr) {
 				t.Errorf("exit code %d, stderr %q", code, stderr)
 			}
 			if form == "json" {

@@ -50,7 +50,7 @@ func TestHintsAboutTLS(t *testing.T) {
 func TestHintAfterLoginTimeout(t *testing.T) {
 	t.Parallel()
 	for cause, want := range map[error]string{io.EOF: "?tls=true", wire.ErrTransientNotAccepted: "lost quorum"} {
-		err := fmt.Errorf("%w: last seen: %w", errNoSignIn, &client.LinkError{Op: "read", Err: cause})
+		err := fmt.Errorf("%w: last error: %w", errNoSignIn, &client.LinkError{Op: "read", Err: cause})
 		if got := advice(nil, err); !strings.Contains(got, want) {
 			t.Errorf("%v: hint %q, want %q", cause, got, want)
 		}

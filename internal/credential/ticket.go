@@ -28,7 +28,7 @@ var (
 	// ErrMalformedTicket means that a token has a ticket's prefix and is not one.
 	ErrMalformedTicket = errors.New("malformed ticket")
 	// ErrForgedTicket means that a ticket was not made under this cluster's key.
-	ErrForgedTicket = errors.New("ticket of another key")
+	ErrForgedTicket = errors.New("ticket signed with a different key")
 	// ErrExpiredTicket means that a ticket's time is over.
 	ErrExpiredTicket = errors.New("ticket has expired")
 )

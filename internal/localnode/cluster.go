@@ -62,7 +62,7 @@ func Held(dir string) (int, error) {
 		return strings.Count(string(b), "replica_id = "), nil
 	}
 	if !errors.Is(err, os.ErrNotExist) {
-		return 0, fmt.Errorf("look into %s: %w", dir, err)
+		return 0, fmt.Errorf("inspect %s: %w", dir, err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, NodeName(0))); err == nil {
 		return 1, nil
@@ -87,10 +87,10 @@ func NodeName(i int) string { return fmt.Sprintf("node-%d", i) }
 // the metadata. On an error nothing is left running. A directory that was used before starts with its data.
 func StartCluster(ctx context.Context, cfg ClusterConfig) (_ *Cluster, err error) {
 	if cfg.Nodes < 2 || cfg.Nodes > MaxNodes {
-		return nil, fmt.Errorf("start a cluster: %d nodes: it takes 2 to %d", cfg.Nodes, MaxNodes)
+		return nil, fmt.Errorf("start a cluster: got %d nodes, expected 2 to %d", cfg.Nodes, MaxNodes)
 	}
 	if last := LastPort(cfg.BasePort, cfg.Nodes); last > 65535 {
-		return nil, fmt.Errorf("start a cluster: the base port %d is too high: %d nodes need the ports up to %d", cfg.BasePort, cfg.Nodes, last)
+		return nil, fmt.Errorf("start a cluster: base port %d is too high: %d nodes need ports up to %d", cfg.BasePort, cfg.Nodes, last)
 	}
 	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("start a cluster: %w", err)
@@ -195,17 +195,17 @@ func (c *Cluster) secret() (string, error) {
 	case err == nil && len(strings.TrimSpace(string(b))) >= 32:
 		return strings.TrimSpace(string(b)), nil
 	case err == nil:
-		return "", fmt.Errorf("%s is shorter than 32 bytes: remove it, and a new one is made", path)
+		return "", fmt.Errorf("%s is shorter than 32 bytes: delete it to generate a new one", path)
 	case !errors.Is(err, os.ErrNotExist):
-		return "", fmt.Errorf("read the nodes' secret: %w", err)
+		return "", fmt.Errorf("read the cluster secret: %w", err)
 	}
 	raw := make([]byte, 32)
 	if _, err := rand.Read(raw); err != nil {
-		return "", fmt.Errorf("make the nodes' secret: %w", err)
+		return "", fmt.Errorf("generate the cluster secret: %w", err)
 	}
 	text := hex.EncodeToString(raw)
 	if err := os.WriteFile(path, []byte(text+"\n"), 0o600); err != nil {
-		return "", fmt.Errorf("keep the nodes' secret: %w", err)
+		return "", fmt.Errorf("store the cluster secret: %w", err)
 	}
 	return text, nil
 }
@@ -230,7 +230,7 @@ func (c *Cluster) portsFree(ctx context.Context, base int) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("port %d (%s) is used by another process: choose another --base-port, %d ports from it must be free",
+			return fmt.Errorf("port %d (%s) is used by another process: choose another --base-port; %d consecutive ports must be free",
 				taken, who, kinds*len(c.nodes))
 		}
 		select {
@@ -274,7 +274,7 @@ func freeBlock(n int) (guard net.Listener, base int, err error) {
 		}
 		_ = guard.Close() // it was only a look
 	}
-	return nil, 0, fmt.Errorf("no %d free ports in a row between %d and %d: choose a base port", n, freeFrom, freeTo)
+	return nil, 0, fmt.Errorf("no %d consecutive free ports between %d and %d: choose a base port", n, freeFrom, freeTo)
 }
 
 // Nodes by replica id.
@@ -315,7 +315,7 @@ func (c *Cluster) Await(ctx context.Context) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("%s does not accept requests: %w\n%s", n.cfg.Name, err, n.tail())
+			return fmt.Errorf("%s is not ready: %w\n%s", n.cfg.Name, err, n.tail())
 		}
 		return nil
 	})

@@ -169,5 +169,5 @@ func (a *Account) Busy() error { return &BusyError{a.row.name, a.row.holds} }
 type BusyError struct{ Account, Holds string }
 
 func (e *BusyError) Error() string {
-	return fmt.Sprintf("busy: the node has no room left for %s (account %s)", e.Holds, e.Account)
+	return fmt.Sprintf("busy: the memory budget for %s is exhausted (account %s)", e.Holds, e.Account)
 }

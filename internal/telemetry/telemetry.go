@@ -117,9 +117,9 @@ func (e *Exporter) tell(failing *bool, what, url string, err error) {
 		return
 	}
 	if *failing = err != nil; *failing {
-		e.local.Warn("telemetry: the collector does not take "+what, "endpoint", RedactURL(url), "error", err)
+		e.local.Warn("telemetry: the collector is not accepting "+what, "endpoint", RedactURL(url), "error", err)
 	} else {
-		e.local.Info("telemetry: the collector takes "+what+" again", "endpoint", RedactURL(url), "dropped_lines", e.dropped.Swap(0))
+		e.local.Info("telemetry: the collector is accepting "+what+" again", "endpoint", RedactURL(url), "dropped_lines", e.dropped.Swap(0))
 	}
 }
 

@@ -102,8 +102,8 @@ func TestCollectorIsDown(t *testing.T) {
 	}
 	next(t, requests)
 	e.Close()
-	if text := local.String(); strings.Count(text, "does not take log lines") != 1 || !strings.Contains(text, "503") ||
-		strings.Count(text, "takes log lines again") != 1 {
+	if text := local.String(); strings.Count(text, "is not accepting log lines") != 1 || !strings.Contains(text, "503") ||
+		strings.Count(text, "is accepting log lines again") != 1 {
 		t.Error(text)
 	}
 }

@@ -90,7 +90,7 @@ func ParseInterval(s string) (time.Duration, error) {
 }
 
 func notDuration(s string) error {
-	return fmt.Errorf("%q is not a duration: write numbers with units, such as 30s, 15m or 1day 2h", s)
+	return fmt.Errorf("%q is not a duration: expected numbers with units, such as 30s, 15m or 1day 2h", s)
 }
 
 // ParseExpiry adds up the words of an expiry ("1day", "1hour"). One word may be "unlimited" (also "none", "never")
@@ -105,8 +105,8 @@ func ParseExpiry(words []string) (uint64, error) {
 	}
 	us, err := wire.ParseExpiry(text)
 	if err != nil {
-		return 0, fmt.Errorf("expiry %q is not a duration of less than 136 years: "+
-			"write numbers with units, such as 7days or 1h 30m, or unlimited or server_default",
+		return 0, fmt.Errorf("expiry %q is not a duration of less than 136 years: expected numbers with units, such as 7days or 1h 30m, or "+
+			"unlimited or server_default",
 			strings.Join(words, " "))
 	}
 	return us, nil

@@ -45,7 +45,7 @@ func SizeLimit(n uint64) string {
 func ParseSize(s string) (uint64, error) {
 	n, ok := parseBytes(s)
 	if !ok {
-		return 0, fmt.Errorf("%q is not a size: write a number and a unit, such as 500MB or 1GiB", s)
+		return 0, fmt.Errorf("%q is not a size: expected a number and a unit, such as 500MB or 1GiB", s)
 	}
 	return n, nil
 }
@@ -57,7 +57,7 @@ func ParseSizeLimit(s string) (uint64, error) {
 	}
 	n, err := wire.ParseLimit(s)
 	if err != nil {
-		return 0, fmt.Errorf("%q is not a size: write a number and a unit, such as 500MB or 1GiB, or unlimited or server_default", s)
+		return 0, fmt.Errorf("%q is not a size: expected a number and a unit, such as 500MB or 1GiB, or unlimited or server_default", s)
 	}
 	return n, nil
 }

@@ -32,8 +32,8 @@ func ParseTime(text string, now time.Time) (us uint64, err error) {
 	}
 	ago, err := ParseDuration(strings.TrimSuffix(strings.TrimPrefix(text, "-"), "ago"))
 	if err != nil {
-		return 0, fmt.Errorf("%q is not a time: "+
-			"write \"2026-01-31 08:00\", 08:00, 2026-01-31T08:00:00Z, or how long ago it was, such as 10m", text)
+		return 0, fmt.Errorf("%q is not a time: expected \"2026-01-31 08:00\", 08:00, 2026-01-31T08:00:00Z, or a duration before now, such "+
+			"as 10m", text)
 	}
 	return toMicros(now) - min(ago, toMicros(now)), nil
 }

@@ -169,7 +169,7 @@ func TestOrders(t *testing.T) {
 	var id string
 	for run := range 2 {
 		p := b.start("-listen", "127.0.0.1:0")
-		url := p.prints("taking orders at ")
+		url := p.prints("accepting orders at ")
 		if run == 0 {
 			reply, err := http.Post(url, "application/json", strings.NewReader(`{"customer": "ada", "item": "a book"}`))
 			b.must(err)

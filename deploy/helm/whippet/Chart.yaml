@@ -4,5 +4,5 @@ description: A partitioned, replicated log server, as a cluster of three nodes
 type: application
 version: 0.2.0
 appVersion: "0.2.0"
-# The number of a pod is read from its label.
+# The chart reads each pod's ordinal from the pod-index label.
 kubeVersion: ">=1.28.0-0"

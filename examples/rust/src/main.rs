@@ -1,4 +1,4 @@
-//! Sends ten orders and reads them as a member of a group, with the released client of Apache Iggy.
+//! Sends ten orders and reads them as a member of a consumer group, using Apache Iggy's client.
 //!
 //! `WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 cargo run`
 
@@ -11,7 +11,7 @@ use iggy::prelude::*;
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let connect = std::env::var("WHIPPET_CONNECT")?;
-    let one = connect.split(',').next().unwrap_or_default(); // of a cluster any address
+    let one = connect.split(',').next().unwrap_or_default(); // this client takes one address; any node works
     let client = IggyClient::from_connection_string(one)?;
     client.connect().await?;
 
