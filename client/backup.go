@@ -25,7 +25,11 @@ func (c *Client) ExportMessages(ctx context.Context, req wire.ExportMessages) (*
 		return nil, err
 	}
 	p := &Polled{buf: got.buf}
-	if err := p.Decode(got.payload); err != nil {
+	decode := p.Decode
+	if req.Packed {
+		decode = p.DecodeLoose
+	}
+	if err := decode(got.payload); err != nil {
 		p.Release()
 		return nil, fmt.Errorf("%v: reply: %w: %w", req.Code(), wire.ErrInvalidFormat, err)
 	}

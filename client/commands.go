@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/wire"
@@ -112,8 +113,18 @@ func (c *Client) Holders(ctx context.Context, stream, topic string) ([]wire.Hold
 // Lags reads how far the consumers of a topic are: every group, and the single
 // consumers that have an offset stored. Whippet servers only.
 func (c *Client) Lags(ctx context.Context, stream, topic string) ([]wire.Lag, error) {
+	return c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic)})
+}
+
+// ExternalGroupLags is Lags for the external groups of a topic (wire.ConsumerExternalGroup).
+func (c *Client) ExternalGroupLags(ctx context.Context, stream, topic string) ([]wire.Lag, error) {
+	all, err := c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), External: true})
+	// An older server ignores the flag and lists the other consumers.
+	return slices.DeleteFunc(all, func(l wire.Lag) bool { return l.Kind != wire.ConsumerExternalGroup }), err
+}
+
+func (c *Client) lags(ctx context.Context, req *wire.GetLags) ([]wire.Lag, error) {
 	var all []wire.Lag
-	req := &wire.GetLags{Stream: ident(stream), Topic: ident(topic)}
 	for {
 		part, err := get(ctx, c, req, new(wire.Lags))
 		if err != nil {

@@ -34,6 +34,10 @@ type ExportMessages struct {
 	StreamID, TopicID, PartitionID uint32
 	Offset                         uint64
 	MaxBytes                       uint32
+	// Packed asks for Kafka's batches as they are stored, which RestoreMessages
+	// accepts, instead of converted to messages. Such a reply needs
+	// PolledMessages.DecodeLoose. It is a trailing byte that older servers ignore.
+	Packed bool
 }
 
 // Code is CodeExportMessages.
@@ -42,13 +46,18 @@ func (*ExportMessages) Code() Code { return CodeExportMessages }
 // Append encodes the body.
 func (e *ExportMessages) Append(dst []byte) []byte {
 	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, e.StreamID), e.TopicID), e.PartitionID)
-	return le.AppendUint32(le.AppendUint64(dst, e.Offset), e.MaxBytes)
+	dst = le.AppendUint32(le.AppendUint64(dst, e.Offset), e.MaxBytes)
+	if e.Packed {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (e *ExportMessages) Decode(src []byte) error {
 	r := reader{b: src}
 	*e = ExportMessages{StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32(), Offset: r.u64(), MaxBytes: r.u32()}
+	e.Packed = r.left() > 0 && r.u8() == 1
 	return r.err()
 }
 

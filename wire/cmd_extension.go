@@ -404,6 +404,9 @@ func (h *Holders) Decode(src []byte) error {
 type GetLags struct {
 	Stream, Topic Identifier
 	First         uint32
+	// External asks for the external groups instead of the other consumers. It is a
+	// trailing byte that older servers ignore.
+	External bool
 }
 
 // Code is CodeGetLags.
@@ -411,13 +414,18 @@ func (*GetLags) Code() Code { return CodeGetLags }
 
 // Append encodes the body.
 func (g *GetLags) Append(dst []byte) []byte {
-	return le.AppendUint32(g.Topic.Append(g.Stream.Append(dst)), g.First)
+	dst = le.AppendUint32(g.Topic.Append(g.Stream.Append(dst)), g.First)
+	if g.External {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (g *GetLags) Decode(src []byte) error {
 	r := reader{b: src}
 	*g = GetLags{Stream: r.ident("stream id"), Topic: r.ident("topic id"), First: r.u32()}
+	g.External = r.left() > 0 && r.u8() == 1
 	return r.err()
 }
 
@@ -521,7 +529,7 @@ func (l *Lags) Decode(src []byte) error {
 		names[id] = r.str32("consumer name")
 	}
 	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Kind == ConsumerSingle {
+		if c := &l.Lags[i]; c.Kind != ConsumerGroup {
 			c.Name = names[c.ID]
 		}
 	}

@@ -7,6 +7,10 @@ type ConsumerKind uint8
 const (
 	ConsumerSingle ConsumerKind = 1
 	ConsumerGroup  ConsumerKind = 2
+	// ConsumerExternalGroup is a group that is coordinated elsewhere. It can get,
+	// store and delete offsets, but not poll. Its offsets may lie beyond the end of a
+	// partition and do not hold back retention.
+	ConsumerExternalGroup ConsumerKind = 3
 )
 
 // Consumer is who polls or stores offsets.

@@ -22,8 +22,12 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 	if err != nil {
 		return nil, err
 	}
+	external, err := r.client.ExternalGroupLags(ctx, stream, topic)
+	if err != nil {
+		return nil, err
+	}
 	byPartition := map[uint32][]wire.Lag{}
-	for _, l := range lags {
+	for _, l := range append(lags, external...) {
 		if !l.Stored && cat.Version() < metadata.RewoundOffsets { // an older node may have answered, which does not tell
 			o, err := r.client.ConsumerOffset(ctx, wire.Consumer{Kind: l.Kind, ID: wire.ID(l.ID)}, stream, topic, l.PartitionID)
 			if err == nil {
@@ -37,15 +41,21 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 	return byPartition, nil
 }
 
-// clampOffset limits a stored offset to a partition that ends before next. Both it and the result may be wire.OffsetBeforeFirst.
-func clampOffset(offset, next uint64) uint64 { return min(offset+1, next) - 1 }
+// clampOffset limits a stored offset to a partition that ends before next. Both it and the result may be wire.OffsetBeforeFirst. The
+// offset of an external group means something only to that group, and is kept.
+func clampOffset(kind wire.ConsumerKind, offset, next uint64) uint64 {
+	if kind == wire.ConsumerExternalGroup {
+		return offset
+	}
+	return min(offset+1, next) - 1
+}
 
 // setOffsets records the stored offsets of a partition's consumers, encrypted if the vault is.
 func (v *Vault) setOffsets(p *Partition, consumers []wire.Lag) error {
 	var offsets []wire.RestoredOffset
 	for _, l := range consumers {
 		if l.Stored {
-			offsets = append(offsets, wire.RestoredOffset{Kind: l.Kind, ID: l.ID, Offset: clampOffset(l.Offset, p.Next), Name: l.Name})
+			offsets = append(offsets, wire.RestoredOffset{Kind: l.Kind, ID: l.ID, Offset: clampOffset(l.Kind, l.Offset, p.Next), Name: l.Name})
 		}
 	}
 	if v.Seal == nil || len(offsets) == 0 {
@@ -82,7 +92,7 @@ func (r *restoring) restoreOffsets(ctx context.Context, p *Partition, next uint6
 		return err
 	}
 	for i := range offsets {
-		offsets[i].Offset = clampOffset(offsets[i].Offset, next)
+		offsets[i].Offset = clampOffset(offsets[i].Kind, offsets[i].Offset, next)
 	}
 	for some := range slices.Chunk(offsets, offsetsAtOnce) {
 		_, err := r.append(ctx, p, wire.RestoreMessages{Offsets: some})

@@ -7,13 +7,16 @@ import (
 	"fmt"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // read returns records of a partition from an offset on, at least one if there is any, and the offset after its last message.
 // A record is a batch, or a slice of one.
 func (r *copying) read(ctx context.Context, p *Partition, from uint64, most uint32) (got *client.Polled, end uint64, err error) {
-	got, err = r.export(ctx, wire.ExportMessages{StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: from, MaxBytes: most})
+	got, err = r.export(ctx, wire.ExportMessages{
+		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: from, MaxBytes: most, Packed: true,
+	})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -95,7 +98,7 @@ func (s *segmentBuffer) continues(b wire.Batch) bool {
 
 // add appends a batch, or more of the last one.
 func (s *segmentBuffer) add(b wire.Batch) error {
-	ok := b.FirstDelta() == 0
+	ok := partition.Exported(b).Packed() || b.FirstDelta() == 0
 	if s.continues(b) {
 		if !ok { // else b repeats the batch from its beginning
 			b, ok = wire.JoinSlices(s.last(), b)

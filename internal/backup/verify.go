@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -72,17 +73,17 @@ func Verify(ctx context.Context, v *Vault, m *Manifest) error {
 func (s *Segment) check(b []byte) (sound int, err error) {
 	next := s.First
 	for sound < len(b) {
-		batch, _, err := wire.ParseBatch(b[sound:])
+		batch, _, err := partition.ParseExported(b[sound:])
 		if err == nil {
 			err = batch.Verify()
 		}
-		if err == nil && batch.BaseOffset() != next {
-			err = fmt.Errorf("offset %d follows %d", batch.BaseOffset(), next)
+		if base := wire.Batch(batch).BaseOffset(); err == nil && base != next {
+			err = fmt.Errorf("offset %d follows %d", base, next)
 		}
 		if err != nil {
 			return sound, &DamageError{s.Name, err.Error()}
 		}
-		sound, next = sound+len(batch), batch.LastOffset()+1
+		sound, next = sound+len(batch), batch.End()
 	}
 	if next != s.Next {
 		return sound, &DamageError{s.Name, fmt.Sprintf("ends at offset %d instead of %d", next, s.Next)}

@@ -26,7 +26,7 @@ func sequencedSend(protocol segment.Protocol, id uint64, epoch uint16, first uin
 	binary.BigEndian.PutUint16(record[256+51:], epoch)
 	binary.BigEndian.PutUint32(record[256+53:], first)
 	binary.BigEndian.PutUint32(record[256+57:], uint32(count))
-	s.Pack(record, 1000)
+	s.Pack(record, segment.Summary{Unpacked: 1000})
 	return s
 }
 

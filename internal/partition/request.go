@@ -79,9 +79,9 @@ func (s *Send) Verify() error {
 }
 
 // Pack makes a Kafka batch the Batch of the send. record is segment.HeaderSize spare bytes and then the batch, which the caller has
-// checked; unpacked is its length as an Iggy batch. Such a send has no Client and no Request.
-func (s *Send) Pack(record []byte, unpacked uint32) {
-	s.Batch, s.digest = record, segment.Pack(record, unpacked)
+// checked. Such a send has no Client and no Request.
+func (s *Send) Pack(record []byte, sum segment.Summary) {
+	s.Batch, s.digest = record, segment.Pack(record, sum)
 }
 
 // Size is the number of bytes the request holds; it stays the same after Proposed (replica.Request).

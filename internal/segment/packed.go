@@ -25,7 +25,6 @@ const (
 	kafkaLeaderEpoch    = 12
 	kafkaCRCEnd         = 21 // the batch's own CRC covers the bytes from here on
 	kafkaFirstTimestamp = 27
-	kafkaMaxTimestamp   = 35
 	kafkaProducer       = 43
 	kafkaEpoch          = 51
 	kafkaSequence       = 53
@@ -42,9 +41,15 @@ type Digest uint64
 // IsPacked reports whether the header of a data batch is that of a packed record.
 func IsPacked(header []byte) bool { return le.Uint16(header[offStampKind:]) == recordPacked }
 
+// Summary is what only the records of a Kafka batch reveal.
+type Summary struct {
+	MaxTimestamp int64  // milliseconds; some clients do not set it in the batch's header
+	Unpacked     uint32 // length of the equivalent Iggy batch
+}
+
 // Pack writes the header of a packed record. The first HeaderSize bytes of record are overwritten, and the rest must be a valid Kafka
-// batch. unpacked is the length of the equivalent Iggy batch.
-func Pack(record []byte, unpacked uint32) Digest {
+// batch.
+func Pack(record []byte, sum Summary) Digest {
 	header, batch := record[:headerSize], record[headerSize:]
 	clear(header)
 	le.PutUint64(header[offOriginTime:], uint64(min(max(int64(be.Uint64(batch[kafkaFirstTimestamp:])), 0), math.MaxInt64/1000))*1000)
@@ -54,8 +59,8 @@ func Pack(record []byte, unpacked uint32) Digest {
 	if id := be.Uint64(batch[kafkaProducer:]); int64(id) >= 0 {
 		PutSequence(header, Sequence{Producer: id, Epoch: be.Uint16(batch[kafkaEpoch:]), First: be.Uint32(batch[kafkaSequence:])})
 	}
-	le.PutUint64(header[offMaxTimestamp:], be.Uint64(batch[kafkaMaxTimestamp:]))
-	le.PutUint32(header[offUnpacked:], unpacked)
+	le.PutUint64(header[offMaxTimestamp:], uint64(sum.MaxTimestamp))
+	le.PutUint32(header[offUnpacked:], sum.Unpacked)
 	digest := digestOf(record)
 	le.PutUint64(header[offChecksum:], packedChecksum(record, digest))
 	return digest
@@ -98,8 +103,11 @@ func LeaderEpoch(term uint64) int32 { return int32(min(term, math.MaxInt32)) }
 // UnpackedLength returns the length of a packed record as an Iggy batch.
 func UnpackedLength(header []byte) uint32 { return le.Uint32(header[offUnpacked:]) }
 
-// MaxTimestamp returns the highest record timestamp of a packed record, in milliseconds.
-func MaxTimestamp(header []byte) int64 { return int64(le.Uint64(header[offMaxTimestamp:])) }
+// PackedFingerprint hashes the append time and the header of the Kafka batch from its CRC on, which excludes the leader epoch.
+func PackedFingerprint(record []byte) uint64 {
+	body := record[headerSize:]
+	return xxh3.HashSeed(body[min(len(body), kafkaCRCEnd-4):min(len(body), kafkaHeaderSize)], BaseTimestamp(record))
+}
 
 func digestOf(record []byte) Digest { return Digest(xxh3.Hash(record[headerSize+kafkaCRCEnd:])) }
 

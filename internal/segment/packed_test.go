@@ -19,13 +19,12 @@ func packedOf(batch []byte) []byte {
 	kafka := make([]byte, 61)
 	kafka[16] = 2
 	be.PutUint64(kafka[27:], 1700)
-	be.PutUint64(kafka[35:], 1800)
 	be.PutUint64(kafka[43:], 77)
 	be.PutUint16(kafka[51:], 3)
 	be.PutUint32(kafka[53:], 9)
 	be.PutUint32(kafka[57:], MessageCount(batch))
 	record := slices.Concat(bytes.Repeat([]byte{0xAA}, 256), kafka, batch[256:])
-	digest := Pack(record, uint32(len(batch)))
+	digest := Pack(record, Summary{1800, uint32(len(batch))})
 	StampPacked(record, digest, Position{Partition: 3, Offset: BaseOffset(batch), Timestamp: BaseTimestamp(batch), Term: 6}, 9)
 	return record
 }
@@ -56,7 +55,7 @@ func TestPackedLayout(t *testing.T) {
 		t.Errorf("the Kafka batch has offset %d and leader epoch %d", offset, epoch)
 	}
 	be.PutUint64(got[256+43:], math.MaxUint64)
-	Pack(got, 0)
+	Pack(got, Summary{})
 	if s, _, ok := SequenceOf(got); ok {
 		t.Errorf("producer id -1 became %+v", s)
 	}

@@ -1,0 +1,48 @@
+package partition
+
+import (
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Exported is a record as a backup holds it (segment.AsExport): an Iggy batch in wire format, or a packed record.
+type Exported []byte
+
+// ParseExported cuts the first record off b. It checks only the header's layout.
+func ParseExported(b []byte) (record Exported, rest []byte, err error) {
+	batch, rest, err := wire.ParseStoredBatch(b)
+	if err != nil || !Exported(batch).Packed() {
+		batch, rest, err = wire.ParseBatch(b)
+	}
+	return Exported(batch), rest, err
+}
+
+// Packed reports whether the record holds a Kafka batch.
+func (e Exported) Packed() bool { return len(e) >= segment.HeaderSize && segment.IsPacked(e) }
+
+// End is the offset after the last message.
+func (e Exported) End() uint64 {
+	if e.Packed() {
+		return segment.BaseOffset(e) + uint64(segment.MessageCount(e))
+	}
+	return wire.Batch(e).LastOffset() + 1
+}
+
+// Verify checks the record's checksums.
+func (e Exported) Verify() error {
+	if !e.Packed() {
+		return wire.Batch(e).Verify()
+	}
+	if _, ok := segment.VerifyPacked(e); !ok {
+		return wire.ErrInvalidBatchChecksum
+	}
+	return nil
+}
+
+// Fingerprint distinguishes the first record in e from others at the same offset. A restore does not change it.
+func (e Exported) Fingerprint() uint64 {
+	if e.Packed() {
+		return segment.PackedFingerprint(e)
+	}
+	return wire.Batch(e).Checksum()
+}
