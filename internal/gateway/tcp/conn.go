@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	smallBody = gateway.SmallBody
 	// readBuffer holds what is read beside a header: the small rest of most
 	// requests, and what follows a frame.
 	readBuffer = 1024 - wire.HeaderSize
@@ -72,7 +73,7 @@ type conn struct {
 	proven     int // size of the largest body that came whole
 	expect     int // size of the last body, when a buffer for it may be taken before its header is known
 
-	share share // of the body being read
+	share gateway.BodyShare // of the body being read
 
 	corked    bool // replies wait for Handle to return
 	dismissed bool // nothing is served any more
@@ -319,7 +320,7 @@ func (c *conn) next() error {
 	}
 	c.touch()
 	err = c.admit(int(size))
-	c.g.budget.release(&c.share) // it counts as work now
+	c.g.cfg.Limits.Bodies.Release(&c.share) // it counts as work now
 	if err != nil {
 		body.Release()
 		return err
@@ -438,7 +439,7 @@ func (c *conn) readBody(n int) (*gateway.Buffer, error) {
 		c.expect = n
 	}
 	s := &c.share
-	b, have := c.begun(n, c.g.budget.begin(s, min(n, max(firstStep, c.proven))))
+	b, have := c.begun(n, c.g.cfg.Limits.Bodies.Begin(s, min(n, max(firstStep, c.proven))))
 	if have == n {
 		return b, nil
 	}
@@ -456,7 +457,7 @@ func (c *conn) readBody(n int) (*gateway.Buffer, error) {
 		size := min(n, 4*have)
 		waits := c.g.now()
 		c.readUntil.Store(0)
-		if !c.g.budget.grow(s, size, c.gone) {
+		if !c.g.cfg.Limits.Bodies.Grow(s, size, c.gone) {
 			err = net.ErrClosed
 			break
 		}
@@ -470,7 +471,7 @@ func (c *conn) readBody(n int) (*gateway.Buffer, error) {
 		c.proven = max(c.proven, n)
 		return b, nil
 	}
-	c.g.budget.release(s)
+	c.g.cfg.Limits.Bodies.Release(s)
 	b.Release()
 	if c.draining.Load() {
 		c.cutOff = n - have

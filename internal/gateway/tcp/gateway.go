@@ -24,6 +24,7 @@ type Config struct {
 	Handler gateway.Handler
 	Logger  *slog.Logger
 	Memory  *memory.Accounts // nil = those of a node of its own
+	Limits  *gateway.Limits  // shared with other gateways; nil = its own, from Memory and MaxConnections
 
 	MaxFrame        int           // largest frame, header included (64 MiB)
 	MaxConnections  int           // further ones are closed at accept; 0 = no limit
@@ -51,6 +52,9 @@ func (c *Config) setDefaults() {
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Unlimited, 1, 0)
 	}
+	if c.Limits == nil {
+		c.Limits = gateway.NewLimits(c.Memory, c.MaxConnections)
+	}
 	def(&c.MaxRequestBytes, int(min(32<<20, c.Memory[memory.Requests].Size/4)))
 	defd(&c.HeaderTimeout, 10*time.Second)
 	defd(&c.BodyTimeout, 30*time.Second)
@@ -75,11 +79,10 @@ type Listener struct {
 
 // Gateway is a number of running listeners with their connections, which share all limits.
 type Gateway struct {
-	cfg    Config
-	from   []Listener
-	stats  Stats
-	budget budget
-	epoch  time.Time
+	cfg   Config
+	from  []Listener
+	stats Stats
+	epoch time.Time
 
 	wg   sync.WaitGroup // every goroutine of the gateway
 	stop chan struct{}  // closed by Close
@@ -94,7 +97,6 @@ type Gateway struct {
 func Serve(cfg Config, from ...Listener) *Gateway {
 	cfg.setDefaults()
 	g := &Gateway{cfg: cfg, from: from, epoch: time.Now(), stop: make(chan struct{}), conns: map[*conn]struct{}{}, empty: make(chan struct{})}
-	g.budget.Account = &cfg.Memory[memory.Bodies]
 	g.wg.Add(1 + len(from))
 	for _, ln := range from {
 		go g.accept(ln)
@@ -135,11 +137,11 @@ func (g *Gateway) accept(ln Listener) {
 // admit starts a connection, or closes it when there are too many.
 func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 	g.mu.Lock()
-	if g.closing || g.cfg.MaxConnections > 0 && int(g.stats.Active.Load()) >= g.cfg.MaxConnections {
+	if g.closing || !g.cfg.Limits.AddConnection() {
 		closing := g.closing
 		g.mu.Unlock()
 		if !closing && g.stats.Refused.Add(1) == 1 {
-			g.cfg.Logger.Warn("connection refused: message_bus.connections_max reached", "limit", g.cfg.MaxConnections)
+			g.cfg.Logger.Warn("connection refused: message_bus.connections_max reached", "limit", g.cfg.Limits.MaxConnections)
 		}
 		_ = nc.Close() // last: who sees it finds it counted
 		return
@@ -182,6 +184,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 		g.mu.Unlock()
 		c.h.Close()
 		c.abort()
+		g.cfg.Limits.RemoveConnection()
 		g.stats.Active.Add(-1)
 		g.wg.Done()
 		return
@@ -192,6 +195,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 }
 
 func (g *Gateway) forget(c *conn) {
+	g.cfg.Limits.RemoveConnection()
 	g.stats.Active.Add(-1)
 	g.mu.Lock()
 	delete(g.conns, c)

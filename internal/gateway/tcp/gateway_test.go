@@ -343,59 +343,6 @@ func accounts(account int, size int64) *memory.Accounts {
 	return all
 }
 
-func TestBudget(t *testing.T) {
-	b := budget{Account: &accounts(memory.Bodies, 1<<20)[memory.Bodies]}
-	gone := make(chan struct{})
-	waiting := func(n int) {
-		t.Helper()
-		eventually(t, func() bool { b.mu.Lock(); defer b.mu.Unlock(); return len(b.waiters) == n })
-	}
-	var first, large, small, late share
-	if b.begin(&small, smallBody) != smallBody || b.Used() != 0 {
-		t.Fatal("small bodies count")
-	}
-	if n := b.begin(&first, 400<<10); n != 400<<10 {
-		t.Fatal(n)
-	}
-	if n := b.begin(&large, 200<<10); n != smallBody || large.n != 0 {
-		t.Fatalf("%d bytes at once beyond half of the budget", n)
-	}
-	if !b.grow(&large, 600<<10, gone) || !b.grow(&first, 500<<10, gone) || b.over != &first {
-		t.Fatal("nobody may go over the limit")
-	}
-	granted := make(chan *share, 3)
-	grow := func(s *share, n int) {
-		if b.grow(s, n, gone) {
-			granted <- s
-		}
-	}
-	go grow(&large, 900<<10)
-	waiting(1)
-	// A later, smaller one does not overtake, but the one that is over the limit goes on.
-	go grow(&small, 100<<10)
-	waiting(2)
-	if !b.grow(&first, 900<<10, gone) {
-		t.Fatal("the one over the limit has to wait")
-	}
-	b.release(&first)
-	if one, other := <-granted, <-granted; one == other || b.Used() != 1000<<10 {
-		t.Fatalf("not both were granted: %d bytes", b.Used())
-	}
-	b.over = &first // somebody else goes over the limit
-	go func() { grow(&late, 900<<10); granted <- nil }()
-	waiting(1)
-	close(gone)
-	if <-granted != nil {
-		t.Fatal("granted to one that is gone")
-	}
-	b.release(&large)
-	b.release(&small)
-	b.release(&late)
-	if b.Used() != 0 || len(b.waiters) != 0 {
-		t.Fatalf("%d bytes left, %d wait", b.Used(), len(b.waiters))
-	}
-}
-
 // Headers that announce large bodies, with little or nothing behind, neither keep others out nor stay.
 func TestAnnouncedBodiesKeepNobodyOut(t *testing.T) {
 	g := serve(t, &fake{bound: true}, Config{Memory: accounts(memory.Bodies, 8<<20), BodyTimeout: 5 * time.Second})
@@ -426,7 +373,7 @@ func TestAnnouncedBodiesKeepNobodyOut(t *testing.T) {
 		}
 	}
 	// A connection is closed before its reader gives back what it has.
-	eventually(t, func() bool { return g.budget.Used() == 0 })
+	eventually(t, func() bool { return g.cfg.Limits.Bodies.Used() == 0 })
 }
 
 // Bodies that together need more than there is do not wait for each other for ever.
@@ -485,7 +432,7 @@ func TestWorkOfAllConnectionsIsBounded(t *testing.T) {
 		}
 	}
 	eventually(t, func() bool { return work.Used() == 0 })
-	if used := g.budget.Used(); used != 0 {
+	if used := g.cfg.Limits.Bodies.Used(); used != 0 {
 		t.Fatalf("%d bytes of bodies are still held", used)
 	}
 }

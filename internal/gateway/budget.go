@@ -1,4 +1,4 @@
-package tcp
+package gateway
 
 import (
 	"sync"
@@ -6,52 +6,52 @@ import (
 	"github.com/whippetmq/whippet/internal/memory"
 )
 
-// smallBody does not count: it is there with one or two reads, and a lock for
+// SmallBody does not count: it is there with one or two reads, and a lock for
 // each of them would be felt.
-const smallBody = 64 << 10
+const SmallBody = 64 << 10
 
-// budget bounds the memory of the bodies that all connections are reading. What
+// BodyBudget bounds the memory of the bodies that all connections are reading. What
 // counts is the memory that a body has, not the size that its header announces:
 // else a few headers with nothing behind them would keep everybody out.
 //
 // Bodies take more as they arrive, so that all of them could wait for each
 // other. Therefore one at a time may go over the limit until it is complete.
-type budget struct {
+type BodyBudget struct {
 	*memory.Account
 
 	mu      sync.Mutex
-	over    *share // who may go over the limit; nil = nobody
+	over    *BodyShare // who may go over the limit; nil = nobody
 	waiters []*claim
 }
 
-// share is what one body has of a budget.
-type share struct{ n int64 }
+// BodyShare is what one body has of a budget.
+type BodyShare struct{ n int64 }
 
 type claim struct {
-	s       *share
+	s       *BodyShare
 	n       int64
 	granted chan struct{}
 }
 
-// begin gives the first memory of a body, at most want bytes: all of it while
+// Begin gives the first memory of a body, at most want bytes: all of it while
 // half of the budget is free, and else what does not count.
-func (b *budget) begin(s *share, want int) int {
-	if want <= smallBody {
+func (b *BodyBudget) Begin(s *BodyShare, want int) int {
+	if want <= SmallBody {
 		return want
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.waiters) > 0 || b.Used()+int64(want) > b.Size/2 {
-		return smallBody
+		return SmallBody
 	}
 	b.take(s, int64(want))
 	return want
 }
 
-// grow makes a share at least n bytes, waiting for other bodies to be complete, in
+// Grow makes a share at least n bytes, waiting for other bodies to be complete, in
 // the order of those who came. Whoever may go over the limit is bound by the time
 // limit of its body, so the wait ends. False means that gone was closed first.
-func (b *budget) grow(s *share, size int, gone <-chan struct{}) bool {
+func (b *BodyBudget) Grow(s *BodyShare, size int, gone <-chan struct{}) bool {
 	n := int64(size) - s.n
 	b.mu.Lock()
 	if b.over == s || len(b.waiters) == 0 && b.admits(s, n) {
@@ -77,12 +77,12 @@ func (b *budget) grow(s *share, size int, gone <-chan struct{}) bool {
 			break
 		}
 	}
-	return false // also when it was granted at the same moment: release gives it back
+	return false // also when it was granted at the same moment: Release gives it back
 }
 
 // admits reports whether n more bytes fit, or this share may go over the limit
 // from now on. The mutex is held.
-func (b *budget) admits(s *share, n int64) bool {
+func (b *BodyBudget) admits(s *BodyShare, n int64) bool {
 	if b.Used()+n <= b.Size {
 		return true
 	}
@@ -93,13 +93,13 @@ func (b *budget) admits(s *share, n int64) bool {
 }
 
 // take gives a share n bytes more. The mutex is held.
-func (b *budget) take(s *share, n int64) {
+func (b *BodyBudget) take(s *BodyShare, n int64) {
 	s.n += n
 	b.Add(n)
 }
 
-// release gives all of a share back.
-func (b *budget) release(s *share) {
+// Release gives all of a share back.
+func (b *BodyBudget) Release(s *BodyShare) {
 	if s.n == 0 {
 		return
 	}
@@ -114,7 +114,7 @@ func (b *budget) release(s *share) {
 }
 
 // grant serves those who wait. The mutex is held.
-func (b *budget) grant() {
+func (b *BodyBudget) grant() {
 	for len(b.waiters) > 0 && b.admits(b.waiters[0].s, b.waiters[0].n) {
 		w := b.waiters[0]
 		b.waiters[0] = nil
