@@ -9,6 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -50,7 +51,7 @@ func (tt *installTest) grow(t *testing.T, fs *vfs.Mem, values []uint64, pad int)
 }
 
 // manifestOf describes the log that a node has left, with the body of its checkpoint.
-func (tt *installTest) manifest(t *testing.T, fs vfs.FS, dir string) (*manifest, []byte) {
+func (tt *installTest) manifest(t *testing.T, fs vfs.FS, dir string) (*snapshot.Manifest, []byte) {
 	t.Helper()
 	index, body, err := segment.List(fs, dir).LoadCheckpoint(5)
 	if err != nil {
@@ -66,7 +67,9 @@ func (tt *installTest) manifest(t *testing.T, fs vfs.FS, dir string) (*manifest,
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &manifest{group: 5, index: index, term: 1, body: int64(len(body)), sum: xxh3.Hash(body), pieces: pieces}, body
+	return &snapshot.Manifest{
+		Group: 5, Index: index, Term: 1, CheckpointBytes: int64(len(body)), CheckpointSum: xxh3.Hash(body), Pieces: pieces,
+	}, body
 }
 
 // TestInstallCrashes ends a node before each change that it makes on the disk while a copy takes the place of its files, as a
@@ -91,27 +94,27 @@ func (tt *installTest) run(t *testing.T) {
 	dir := tt.config(&listMachine{t: t}).Dir
 	man, body := tt.manifest(t, other, dir)
 	// stage leaves what a complete copy consists of.
-	stage := func(fs vfs.FS, c *copyJob) (reused int) {
-		if err := segment.WriteCheckpoint(fs, c.dir(), 5, man.index, body); err != nil {
+	stage := func(fs vfs.FS, d snapshot.Dir) (reused int) {
+		if err := segment.WriteCheckpoint(fs, d.Staging(man.Index), 5, man.Index, body); err != nil {
 			t.Fatal(err)
 		}
-		for _, p := range man.pieces {
+		for _, p := range man.Pieces {
 			if segment.VerifyPiece(fs, dir, 5, p, nil) == nil {
 				reused++
 				continue
 			}
 			b, err := vfs.ReadFile(other, filepath.Join(dir, p.Name()), 1<<20)
 			if err == nil {
-				err = fs.MkdirAll(filepath.Join(c.dir(), p.Dir()))
+				err = fs.MkdirAll(filepath.Join(d.Staging(man.Index), p.Dir()))
 			}
 			if err == nil {
-				err = vfs.ReplaceFile(fs, filepath.Join(c.dir(), p.Name()), b[:p.Length])
+				err = vfs.ReplaceFile(fs, filepath.Join(d.Staging(man.Index), p.Name()), b[:p.Length])
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := c.seal(fs, c.dir()); err != nil {
+		if err := d.Seal(man); err != nil {
 			t.Fatal(err)
 		}
 		return reused
@@ -120,16 +123,15 @@ func (tt *installTest) run(t *testing.T) {
 	for step := 0; ; step++ {
 		fs := newStepFS(before.KillClone(), dir, math.MaxInt)
 		h := openHost(t, testConfig(fs))
-		g, err := h.recover(tt.config(&listMachine{t: t}))
+		g, _, err := h.recover(tt.config(&listMachine{t: t}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &copyJob{g: g, man: man}
-		if reused := stage(fs, c); reused != tt.reused {
-			t.Fatalf("%d of %d segments stay, want %d", reused, len(man.pieces), tt.reused)
+		if reused := stage(fs, g.files.dir()); reused != tt.reused {
+			t.Fatalf("%d of %d segments stay, want %d", reused, len(man.Pieces), tt.reused)
 		}
 		fs.left = step
-		l, err := g.install(c)
+		l, err := g.files.install(g.log, man.Index)
 		if err != nil {
 			t.Fatal(err)
 		}

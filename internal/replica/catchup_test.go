@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zeebo/xxh3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -204,6 +206,13 @@ func sameFiles(t testing.TB, a, b *member) {
 	t.Logf("%d and %d sealed segments, %d of them the same", len(fa), len(fb), both)
 }
 
+// Names in a group's directory, from docs/storage-format.md.
+const (
+	incomingPrefix = "incoming-"
+	completeName   = "incoming-complete"
+	manifestName   = "manifest"
+)
+
 // leftovers lists what should not be in a group's directory.
 func leftovers(t testing.TB, m *member) []string {
 	t.Helper()
@@ -250,7 +259,7 @@ func TestCatchUpByCopying(t *testing.T) {
 			b.mu.Unlock()
 			sameFiles(t, l, down)
 			waitFor(t, "no leftovers", func() bool { return len(leftovers(t, down)) == 0 })
-			waitFor(t, "the end of the offer", func() bool { return c.net.hosts[l.id].transfers.checkpointCount() == 0 })
+			waitFor(t, "the end of the offer", func() bool { return c.net.hosts[l.id].snapshots.Offers() == 0 })
 			// It has a vote that counts, and what it copied survives a restart.
 			c.kill(down)
 			c.start(down)
@@ -276,18 +285,12 @@ func TestNoSleepWithAnOffer(t *testing.T) {
 	}
 	until("an idle group", idle)
 	until("an offer", func() bool {
-		_, err := g.snapshot()
-		if (err == nil || g.offering) && idle() {
+		_, err := g.store.Snapshot()
+		if (err == nil || g.sender.Preparing()) && idle() {
 			t.Error("a group with an offer may sleep")
 		}
 		return err == nil
 	})
-}
-
-func (t *transfers) checkpointCount() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.offers)
 }
 
 // TestCopyBreaks cuts the connections for copying after ever so many bytes: the copy goes on where it was.
@@ -429,16 +432,16 @@ func TestLateSnapshot(t *testing.T) {
 	c.waitEqual(upTo(f.next))
 	late := c.others(l)[0]
 	waitFor(t, "the log to be trimmed", func() bool { return late.g.Log().FirstIndex() > 20 })
-	man := &manifest{group: 5, index: 10, term: 1, pieces: []segment.Piece{{First: 1, Last: 10, Length: segment.PieceHeaderBytes}}}
+	man := &snapshot.Manifest{Group: 5, Index: 10, Term: 1, Pieces: []segment.Piece{{First: 1, Last: 10, Length: segment.PieceHeaderBytes}}}
 	copies := make(chan bool, 1)
 	late.g.shard.inbox.post(item{g: late.g, ctl: controlFunc(func(*shard) {
-		late.g.snapArrived(&raftpb.Message{
+		late.g.handleSnapshot(&raftpb.Message{
 			Type: raftpb.MsgSnap.Enum(), From: &l.id, To: &late.id, Term: ptr(late.g.term.Load()),
-			Snapshot: &raftpb.Snapshot{Data: man.encode(), Metadata: &raftpb.SnapshotMetadata{
-				Index: &man.index, Term: &man.term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
+			Snapshot: &raftpb.Snapshot{Data: man.Encode(), Metadata: &raftpb.SnapshotMetadata{
+				Index: &man.Index, Term: &man.Term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
 			}},
 		})
-		copies <- late.g.copy != nil
+		copies <- late.g.receiver.Active()
 	})})
 	if <-copies {
 		t.Error("it copies what it had long ago")
@@ -600,8 +603,12 @@ func TestCopyReusesSegments(t *testing.T) {
 	for _, p := range ps {
 		whole += p.Length
 	}
-	job := &copyJob{g: down.g, man: &manifest{group: 5, index: index, pieces: ps}, source: source{bulk: down.g.host.cfg.Bulk, node: l.id}}
-	if err := job.prepare(down.fs, job.dir()); err != nil {
+	// With the checkpoint already staged, the leader need not offer one.
+	body, staging := []byte("state"), down.g.files.dir().Staging(index)
+	if err := down.fs.MkdirAll(staging); err != nil {
+		t.Fatal(err)
+	}
+	if err := segment.WriteCheckpoint(down.fs, staging, 5, index, body); err != nil {
 		t.Fatal(err)
 	}
 	// One sealed segment of the replica is damaged.
@@ -614,30 +621,22 @@ func TestCopyReusesSegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = file.Close()
-	for i := range ps {
-		reused, err := job.reuse(t.Context(), &ps[i])
-		if err != nil {
-			t.Fatal(err)
-		}
-		if want := i != 3 && i != len(ps)-1; reused != want && i != len(ps)-1 {
+	receiver := down.g.host.snapshots.NewReceiver(down.g.cfg.Dir)
+	man := &snapshot.Manifest{Group: 5, Index: index, CheckpointSum: xxh3.Hash(body), Pieces: ps}
+	if err := receiver.Accept(t.Context(), &raftpb.Message{From: &l.id}, man, down.g.Log()).Run(); err != nil {
+		t.Fatal(err)
+	}
+	for i := range ps[:len(ps)-1] {
+		_, err := down.fs.Stat(filepath.Join(staging, ps[i].Name()))
+		if reused := vfs.IsNotExist(err); reused != (i != 3) {
 			t.Errorf("segment %d of %d: reused %v", i, len(ps), reused)
 		}
-		if !reused {
-			if err := job.retry(t.Context(), func(ctx context.Context) error { return job.fetchPiece(ctx, &ps[i]) }); err != nil {
-				t.Fatal(err)
-			}
-		}
 	}
-	job.close()
 	t.Logf("%d bytes read of %d", read.Load(), whole)
 	if read.Load() > whole/2 {
 		t.Error("most was copied")
 	}
 }
-
-type controlFunc func(s *shard)
-
-func (f controlFunc) run(s *shard) { f(s) }
 
 // TestCopyKilledAtEveryStep kills the copying node at every operation on its files, as a killed process and as a lost
 // power, and lets it start again.

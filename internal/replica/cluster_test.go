@@ -24,6 +24,7 @@ type network struct {
 	hosts map[uint64]*Host
 	cut   map[[2]uint64]bool
 	drop  func(from, to uint64, m *raftpb.Message) bool
+	watch func(m *raftpb.Message) // sees every message, also on a cut link; called with mu held
 	wg    sync.WaitGroup
 	queue map[uint64]chan delivery
 	stop  chan struct{}
@@ -71,6 +72,11 @@ type wire struct {
 func (w *wire) Send(to uint64, messages []Message) {
 	w.n.mu.Lock()
 	cut, drop, q := w.n.cut[[2]uint64{w.from, to}], w.n.drop, w.n.queue[to]
+	for _, m := range messages {
+		if w.n.watch != nil {
+			w.n.watch(m.Raft)
+		}
+	}
 	w.n.mu.Unlock()
 	if cut || q == nil {
 		return

@@ -20,8 +20,6 @@ const (
 	maxEntryBytes = 64<<20 + 256
 	// maxShardRequests bounds the requests of a shard that are submitted and have no outcome yet.
 	maxShardRequests = 1 << 16
-	// maxCopies bounds the groups that a node offers for copying at a time, the ones that it fills, and the questions that it answers.
-	maxCopies = 8
 )
 
 // Config is the configuration of a Host. Fields without a word on zero must be set.
@@ -123,6 +121,8 @@ func (c *Config) setDefaults() error {
 	}
 	return nil
 }
+
+func (c *Config) electionTimeout() time.Duration { return time.Duration(c.ElectionTicks) * c.Tick }
 
 func setDefault[T comparable](field *T, value T) {
 	var zero T

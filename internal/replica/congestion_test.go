@@ -25,7 +25,7 @@ func TestEntrySlowerThanTheElectionTimeoutCommits(t *testing.T) {
 	c := submit(t, g, 2)
 	s.congest(l, true)
 	s.pass(10 * time.Second)
-	if g.leased() {
+	if g.Leased() {
 		t.Error("the lease was renewed without an answer")
 	}
 	s.congest(l, false)
@@ -71,7 +71,7 @@ func TestLargeAppendIsNotRepeatedWithEveryHeartbeat(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.settle()
-	l.groups[5].unreachable(n.id)
+	l.groups[5].reportUnreachable(n.id)
 	s.pass(1500 * time.Millisecond)
 	if sent < 1 || sent > 3 {
 		t.Errorf("sent %d times during 15 heartbeats", sent)

@@ -1,36 +1,78 @@
 package replica
 
 import (
+	"context"
+	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// joinControl brings a recovered group to its shard.
-type joinControl struct{ g *Group }
+// controlFunc is a control that calls a function.
+type controlFunc func(s *shard)
 
-func (c *joinControl) run(s *shard) {
-	g := c.g
-	if s.closing != nil {
-		g.leave() // Close takes it from the host's table
-		return
-	}
-	s.list(g)
-	g.flushedAt = s.lastTick
-	g.guard((*Group).join)
-	s.touch(g)
+func (f controlFunc) run(s *shard) { f(s) }
+
+// do runs f on the shard. It returns false if the shard has ended. Any goroutine.
+func (s *shard) do(f controlFunc) bool { return s.inbox.post(item{ctl: f}) }
+
+// doFor runs a guarded step of a group on the shard, and then advances the group. Any goroutine.
+func (s *shard) doFor(g *Group, step func(*Group)) {
+	s.do(func(s *shard) {
+		s.touch(g)
+		g.guard(step)
+	})
 }
 
-// join starts raft's part. A sole voter has nobody to wait for.
-func (g *Group) join() {
-	g.weigh()
+// doOnShards runs f on every shard. Any goroutine.
+func (h *Host) doOnShards(f controlFunc) {
+	for _, s := range h.shards {
+		s.do(f)
+	}
+}
+
+// await runs start on the group's shard, and waits for the outcome that it sends, then or later. The send never blocks.
+func await(ctx context.Context, g *Group, what string, start func(done chan<- error)) error {
+	done := make(chan error, 1)
+	if !g.shard.do(func(*shard) { start(done) }) {
+		return ErrStopped
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("replica: group %s: %s: %w", g.cfg.ID, what, ctx.Err())
+	}
+}
+
+// query returns the result of calling f on the group's shard.
+func query[T any](ctx context.Context, g *Group, what string, f func() T) (none T, err error) {
+	var result T
+	if err := await(ctx, g, what, func(done chan<- error) { result = f(); done <- nil }); err != nil {
+		return none, err
+	}
+	return result, nil
+}
+
+// join adds a recovered group to its shard and starts raft. A sole voter campaigns at once.
+func (g *Group) join(damage foundDamage) {
+	if g.shard.closing != nil {
+		g.leave() // Close removes it from the host's table
+		return
+	}
+	g.shard.list(g)
+	g.flushedAt = g.shard.lastTick
+	g.recovery.Reopen(g.host.dir.Suspects.Of(g.cfg.ID))
+	if dismissed := g.recovery.Dismiss(g.cfg.Persisted); dismissed != 0 {
+		g.host.suspicions.put(suspicionNote{g, dismissed})
+	}
 	g.configured()
-	if g.dealWith(g.passed) {
+	if g.handleDamage(damage) {
 		return
 	}
 	switch {
-	case g.solo.Load():
+	case g.members.Load().Sole():
 		g.campaign()
 	case g.cfg.Preferred:
 		g.presence.Prefer(g.host.cfg.Clock.Mono(), g.log.LastIndex() == 0 && g.vote.Term == 0)
@@ -38,29 +80,19 @@ func (g *Group) join() {
 	g.checkRole()
 }
 
-// stopControl ends a group in its shard.
-type stopControl struct {
-	g    *Group
-	done chan struct{}
-}
+// closing reports whether the group or its shard was told to stop.
+func (g *Group) closing() bool { return g.stopping != nil || g.shard.closing != nil }
 
-func (c *stopControl) run(s *shard) {
-	g := c.g
-	if !g.listed {
-		close(c.done)
-		return
-	}
-	g.stopping = c
-	s.touch(g)
-}
+// leadsRaft reports whether the group leads with a raft node, that is, not in phaseSolo.
+func (g *Group) leadsRaft() bool { return g.phase == phaseReplicating && g.state == raft.StateLeader }
 
 // finish ends the group when nothing of it is under way.
 func (g *Group) finish() {
-	c := g.stopping
+	done := g.stopping
 	g.stopping = nil
 	g.leave()
 	g.shard.unlist(g)
-	close(c.done)
+	close(done)
 }
 
 // closeControl ends the shard.
@@ -84,126 +116,51 @@ func (c *closeControl) forced() bool {
 	}
 }
 
-// syncFailed fences a group whose log was flushed outside its shard, in vain.
-type syncFailed struct {
-	g   *Group
-	err error
-}
-
-func (c *syncFailed) run(s *shard) {
-	if !c.g.gone() {
-		c.g.fence(c.err)
-		s.touch(c.g)
+// askQuorum has raft prove the leadership by a round of heartbeats, for a leader without a lease.
+func (g *Group) askQuorum(done chan<- error) {
+	switch {
+	case !g.phase.active() || !g.admits || g.host.leaving.Load():
+		done <- ErrNotLeader
+	case g.phase == phaseSolo:
+		done <- nil
+	default:
+		g.presence.Wake()
+		if request := g.reads.add(done); request != nil {
+			g.rn.ReadIndex(request)
+			g.shard.touch(g)
+		}
 	}
 }
 
-// unreachableControl tells raft that messages to a node were lost.
-type unreachableControl struct{ node uint64 }
-
-func (c *unreachableControl) run(s *shard) {
-	for _, g := range s.groups {
-		g.unreachable(c.node)
-	}
-}
-
-func (g *Group) unreachable(node uint64) {
-	if g.gone() || g.rn == nil || g.state != raft.StateLeader || g.presence.Asleep() {
-		return // what sleeps has nothing under way
-	}
-	g.rn.ReportUnreachable(node)
-	g.shard.touch(g)
-}
-
-// readWait is a caller of VerifyLeader.
-type readWait struct {
-	g     *Group
-	done  chan error // capacity 1
-	seq   uint64     // of the read-index request it waits for
-	index uint64     // that has to be applied; 0 = not known yet
-}
-
-func (w *readWait) run(*shard) { w.g.askQuorum(w) }
-
-// askQuorum has raft prove the leadership by a round of heartbeats, where there is no lease.
-func (g *Group) askQuorum(w *readWait) {
-	if g.gone() || !g.admits || g.host.leaving.Load() {
-		w.done <- ErrNotLeader
-		return
-	}
-	if g.rn == nil {
-		w.done <- nil
-		return
-	}
-	g.presence.Wake()
-	// All that arrive before it leaves share one request. One that has left proves nothing to a later caller: another node may have been
-	// elected between its answers and the call.
-	if !g.readFresh {
-		g.readSeq++
-		g.readFresh = true
-		g.rn.ReadIndex(le.AppendUint64(nil, g.readSeq))
+// reportUnreachable tells raft that messages to a node were lost. A sleeping group has none in flight.
+func (g *Group) reportUnreachable(node uint64) {
+	if g.leadsRaft() && !g.presence.Asleep() {
+		g.rn.ReportUnreachable(node)
 		g.shard.touch(g)
 	}
-	w.seq = g.readSeq
-	g.reads = append(g.reads, w)
 }
 
-// readReady takes raft's answer to a read-index request, which also answers the earlier ones.
-func (g *Group) readReady(rs raft.ReadState) {
-	if len(rs.RequestCtx) != 8 {
-		return
+// restartCopy gives up the download of a node that has reconnected, which probably ended with its process. If not, it resumes.
+func (g *Group) restartCopy(node uint64) {
+	if g.leadsRaft() && g.sender.Tracks(node) {
+		g.guard(func(g *Group) { g.sender.Fail(g.rn, node) })
+		g.shard.touch(g)
 	}
-	seq := le.Uint64(rs.RequestCtx)
-	for _, w := range g.reads {
-		if w.seq <= seq && w.index == 0 {
-			w.index = rs.Index
-		}
-	}
-	g.readsApplied(g.applied.Load())
 }
-
-// readsApplied answers who waits for an index up to the applied one. To lead is not enough: the Machine has to have what was committed
-// when the quorum was asked.
-func (g *Group) readsApplied(applied uint64) {
-	if len(g.reads) == 0 {
-		return
-	}
-	g.reads = slices.DeleteFunc(g.reads, func(w *readWait) bool {
-		if w.index == 0 || w.index > applied {
-			return false
-		}
-		w.done <- nil
-		return true
-	})
-}
-
-func (g *Group) failReads(err error) {
-	for _, w := range g.reads {
-		w.done <- err
-	}
-	g.reads = nil
-}
-
-// progressControl is a caller of Progress.
-type progressControl struct {
-	g    *Group
-	done chan []Progress // capacity 1
-}
-
-func (c *progressControl) run(*shard) { c.done <- c.g.progress() }
 
 // progress is nil when this node does not lead.
 func (g *Group) progress() []Progress {
-	if g.gone() || g.state != raft.StateLeader {
+	if !g.phase.active() || g.state != raft.StateLeader {
 		return nil
 	}
-	if g.rn == nil {
-		return []Progress{{Node: g.host.cfg.NodeID, Match: g.last.Load(), Active: true, Replicating: true}}
+	if g.phase == phaseSolo {
+		return []Progress{{Node: g.members.Load().Self(), Match: g.last.Load(), Active: true, Replicating: true}}
 	}
 	var ps []Progress
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
 		ps = append(ps, Progress{
 			Node: id, Match: pr.Match, Active: pr.RecentActive, Replicating: pr.State == tracker.StateReplicate,
-			Learner: typ == raft.ProgressTypeLearner, Suspect: g.doubted(id),
+			Learner: typ == raft.ProgressTypeLearner, Suspect: g.recovery.FollowerSuspect(id),
 		})
 	})
 	slices.SortFunc(ps, func(a, b Progress) int { return int(a.Node) - int(b.Node) })

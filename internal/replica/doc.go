@@ -39,14 +39,17 @@
 // lease; presence/doc.go tells why that makes a sleeping group safe. Rules for campaigning are in presence/campaign.go; how leadership is
 // handed on is in handover.go. While a large entry delays the heartbeats on a link, nobody takes that for a failure (congestion.go).
 //
-// A replica that needs more of the log than is kept is filled by copying a checkpoint and segments (catchup.go: the offer,
-// catchup_copy.go: the copy, catchup_install.go: how it takes the place of the files). Damage in a log is mended in place
-// with the bytes of others (repair.go). One that may have lost what it acknowledged is suspect and has no vote until it has
-// everything again (suspect.go); package nodedir finds out at the start whether that may be, for instance because the
-// machine lost power: the system has booted anew, and the node had not stopped in order. A process that is killed loses nothing.
+// # Parts of a group
 //
-// How a group comes from its files to a raft node is in open.go. What raft's library must not be given by a peer is kept away from it in
-// guard.go.
+// A Group owns the raft node, the write path and its phase (phase.go). It delegates the rest:
+//
+//   - membership.Config says which replicas exist.
+//   - recovery.Machine keeps a replica that may have lost acknowledged data from voting until it has resynchronized. Package nodedir
+//     detects such a loss at startup, for example a reboot without a graceful shutdown. A killed process loses nothing.
+//   - snapshot.Sender and snapshot.Receiver copy a checkpoint and segments to a replica that needs entries which the log no longer has.
+//   - groupFiles opens and replaces the files, and repairer fixes corrupt ranges with data from other replicas (suspend.go).
+//
+// recovery.go and snapshot.go connect those packages to raft. guard.go rejects the peer messages that raft must not see.
 //
 // # Invariants
 //

@@ -96,7 +96,7 @@ func (g *Group) is(f func() bool) bool {
 }
 
 // Leased reports whether a read needs no round trip.
-func (g *Group) Leased() bool { return g.leased() }
+func (g *Group) Leased() bool { return g.presence.Leased(g.host.cfg.Clock.Mono()) }
 
 // EntryMisses counts reads of the log of all shards.
 func (h *Host) EntryMisses() int {

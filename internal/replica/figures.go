@@ -5,7 +5,7 @@ import "github.com/whippetmq/whippet/internal/metrics"
 // Figures are what a host has done since its start, and the room that it keeps.
 type Figures struct {
 	Elected uint64            // how often a group began to be led here
-	Offers  int               // groups that are offered for copying now, of maxCopies
+	Offers  int               // groups that are offered for copying now
 	Flushes metrics.Durations // of what must be durable before it is acknowledged
 	// Reads of messages from memory, and from files.
 	Cached, FromDisk uint64
@@ -16,7 +16,7 @@ type Figures struct {
 // Figures may be called from any goroutine.
 func (h *Host) Figures() Figures {
 	f := Figures{Elected: h.Elected(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Reserve(), DiskFull: h.dir.Space.Full()}
-	f.Offers = maxCopies - h.transfers.left()
+	f.Offers = h.snapshots.Offers()
 	for _, s := range h.shards {
 		st := s.cache.Stats()
 		f.Cached += st.Hits

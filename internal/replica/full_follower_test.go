@@ -2,8 +2,6 @@ package replica
 
 import (
 	"testing"
-
-	"github.com/whippetmq/whippet/internal/segment"
 )
 
 // fullFollower is a cluster that keeps 100 messages, and one of its nodes, on which a write waits for room.
@@ -59,7 +57,7 @@ func TestFullFollowerIgnoresALateSnapshot(t *testing.T) {
 	waitFor(t, "the log to be trimmed", func() bool { return full.g.Log().FirstIndex() > 20 })
 	has := make(chan bool, 1)
 	full.g.shard.inbox.post(item{g: full.g, ctl: controlFunc(func(*shard) {
-		has <- full.g.has(&manifest{index: 10, term: 1, pieces: []segment.Piece{{First: 1, Last: 10}}})
+		has <- full.g.logCovers(10, 1)
 	})})
 	if !<-has {
 		t.Error("it would copy the log up to index 10")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -212,7 +213,7 @@ func TestConflictWithCommitted(t *testing.T) {
 func TestReplacedEntriesComeBack(t *testing.T) {
 	r := newRig(t, vfs.NewMem(1))
 	r.step(appendOf(2, 1, 0, 0, 0, 1, 1, 1))
-	r.g.shard.inbox.post(item{ctl: controlFunc(func(*shard) { r.g.doubt(nodedir.TailLost, "a crash") })})
+	r.g.shard.inbox.post(item{ctl: controlFunc(func(*shard) { r.g.markSuspect(nodedir.TailLost, "a crash") })})
 	r.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: ptr(uint64(3)), Term: ptr(uint64(2)), Commit: ptr(uint64(3))})
 	if st := r.g.Status(); st.Commit != 0 || len(r.m.list()) != 0 {
 		t.Fatalf("entries of term 1 are committed by the leader of term 2: %+v", st)
@@ -285,7 +286,7 @@ func fuzzSteps(t *testing.T, b []byte) {
 			r.h.Connected(Peer{Node: 2, Shards: 2, Starts: op})
 			turns(r.h)
 		case op < 46:
-			doubt := func(g *Group) { g.doubt(nodedir.Suspicion(1+op%7), "fuzzing") }
+			doubt := func(g *Group) { g.markSuspect(nodedir.Suspicion(1+op%7), "fuzzing") }
 			r.h.shards[r.g.shard.number].inbox.post(item{ctl: controlFunc(func(*shard) { r.g.guard(doubt) })})
 			turns(r.h)
 		default:
@@ -357,15 +358,17 @@ func (r *rig) fuzzMessage(next, number func() uint64) *raftpb.Message {
 	}
 	switch next() % 4 {
 	case 0:
-		c := append([]byte(sideMagic), byte(next()%10), byte(next()), 0, 0)
+		c := append([]byte("WPS1"), byte(next()%10), byte(next()), 0, 0)
 		m.Context = le.AppendUint64(c, number())
 	case 1:
 		m.Context = []byte("CampaignTransfer")
 	}
 	if m.GetType() == raftpb.MsgSnap || next()%16 == 0 {
 		index, term := *near(st.LastIndex), *near(last)
-		man := manifest{group: 5, index: index, term: term, pieces: []segment.Piece{{First: 1, Last: index, Length: 64 + int64(next())}}}
-		m.Snapshot = &raftpb.Snapshot{Data: man.encode(), Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term}}
+		man := snapshot.Manifest{Group: 5, Index: index, Term: term, Pieces: []segment.Piece{
+			{First: 1, Last: index, Length: 64 + int64(next())},
+		}}
+		m.Snapshot = &raftpb.Snapshot{Data: man.Encode(), Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term}}
 		if next()%4 != 0 {
 			m.Snapshot.Metadata.ConfState = &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 		}
@@ -381,20 +384,3 @@ type quiet struct{ testing.TB }
 
 func (quiet) Error(...any)          {}
 func (quiet) Errorf(string, ...any) {}
-
-func FuzzManifest(f *testing.F) {
-	man := manifest{group: 5, index: 10, term: 2, body: 100, sum: 7, pieces: []segment.Piece{
-		{First: 1, Last: 4, Length: 1000, Chain: 5}, {BaseOffset: 3, First: 5, Last: 10, Before: 5, Length: 2000, Term: 1, Repeated: true},
-	}}
-	f.Add(man.encode())
-	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := decodeManifest(b)
-		if err != nil {
-			return
-		}
-		if got := m.encode(); string(got) != string(b) {
-			t.Errorf("%x became %x", b, got)
-		}
-	})
-}

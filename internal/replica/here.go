@@ -19,7 +19,7 @@ func (g *Group) TrySubmitHere(r Request) error {
 	var never context.Context // nil = do not wait
 	run, err := g.shard.inbox.put(never, g, r)
 	if run {
-		if !g.solo.Load() {
+		if !g.members.Load().Sole() {
 			// Other connections that can run put their requests in first: the followers then get them in one message. A sole voter
 			// has none, and its client would only wait.
 			runtime.Gosched()

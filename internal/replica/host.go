@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metrics"
 	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
@@ -35,10 +36,8 @@ type Host struct {
 	keeper     *keeper
 	reaper     *keeper
 
-	// Copying, see catchup.go: what runs outside the shards ends with life and is waited for by serving.
-	transfers transfers
-	copySlots slots // replicas being filled
-	bulkSlots slots // questions being answered
+	// Snapshot transfers and repairs: what runs outside the shards ends with life and is waited for by serving.
+	snapshots *snapshot.Service
 	serving   sync.WaitGroup
 	life      context.Context //nolint:containedctx // of the host
 	die       context.CancelFunc
@@ -76,8 +75,10 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 		return nil, err
 	}
 	h.run = h.dir.Identity().Run
-	h.transfers = transfers{free: maxCopies, offers: map[GroupID]*offer{}}
-	h.copySlots, h.bulkSlots = make(slots, maxCopies), make(slots, maxCopies)
+	h.snapshots = snapshot.NewService(snapshot.Config{
+		FS: c.FS, Space: h.dir.Space, Dialer: c.Bulk, Clock: c.Clock, Logger: c.Logger, Tick: c.Tick, ElectionTicks: c.ElectionTicks,
+		Deadline: c.TransferDeadline, NoRetry: c.Manual, Log: h.servedLog,
+	})
 	h.life, h.die = context.WithCancel(context.WithoutCancel(ctx))
 	h.manual = newBacklog[func()]()
 	h.openOthers()
@@ -148,7 +149,7 @@ func (h *Host) StartGroup(ctx context.Context, cfg GroupConfig) (*Group, error) 
 	h.groups[cfg.ID] = nil
 	h.mu.Unlock()
 
-	g, err := h.recover(cfg)
+	g, damage, err := h.recover(cfg)
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -162,18 +163,22 @@ func (h *Host) StartGroup(ctx context.Context, cfg GroupConfig) (*Group, error) 
 	}
 	h.groups[cfg.ID] = g
 	// Under the lock, so that the group is in its shard's inbox before Close is.
-	g.shard.inbox.post(item{g: g, ctl: &joinControl{g}})
+	g.shard.doFor(g, func(g *Group) { g.join(damage) })
 	return g, nil
 }
 
 // recover makes the group from what its directory holds.
-func (h *Host) recover(cfg GroupConfig) (g *Group, err error) {
+func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error) {
 	cfg.Voters = slices.Clone(cfg.Voters)
 	g = &Group{host: h, shard: h.shardOf(cfg.ID), cfg: cfg, machine: cfg.Machine}
-	g.setSuspicion(h.dir.Suspects.Of(cfg.ID))
-	l, err := g.open()
+	g.files = groupFiles{host: h, cfg: &g.cfg, cache: g.shard.cache}
+	g.repairer = repairer{files: &g.files, log: &g.readable, members: &g.members, onDiskError: g.yieldAfterFailedRepair}
+	g.transfer = leaderTransfer{cfg: &h.cfg, presence: &g.presence}
+	g.recovery.Init((*recoveryPort)(g), h.run, h.cfg.ElectionTicks, h.dir.Suspects.Of(cfg.ID))
+	g.sender, g.receiver = h.snapshots.NewSender(cfg.ID), h.snapshots.NewReceiver(cfg.Dir)
+	l, err := g.files.open()
 	if err != nil {
-		return nil, &FencedError{cfg.ID, err}
+		return nil, damage, &FencedError{cfg.ID, err}
 	}
 	defer func() {
 		if p := recover(); p != nil { // raft, on state that cannot be
@@ -184,10 +189,9 @@ func (h *Host) recover(cfg GroupConfig) (g *Group, err error) {
 		}
 	}()
 	if err := g.adopt(l); err != nil {
-		return nil, &FencedError{cfg.ID, fmt.Errorf("restore: %w", err)}
+		return nil, damage, &FencedError{cfg.ID, fmt.Errorf("restore: %w", err)}
 	}
-	g.passed = l.passed
-	return g, nil
+	return g, l.damage, nil
 }
 
 func (h *Host) shardOf(id GroupID) *shard {
@@ -209,8 +213,15 @@ func (h *Host) StopGroup(ctx context.Context, id GroupID, deleteFiles bool) erro
 		return fmt.Errorf("%w: %s", ErrUnknownGroup, id)
 	}
 	g.shard.inbox.closeGroup(g)
-	c := &stopControl{g: g, done: make(chan struct{})}
-	if !g.shard.inbox.post(item{g: g, ctl: c}) {
+	done := make(chan struct{})
+	if !g.shard.do(func(s *shard) {
+		if g.phase.inShard() {
+			g.stopping = done
+			s.touch(g)
+		} else {
+			close(done)
+		}
+	}) {
 		return ErrStopped
 	}
 	if h.cfg.Manual {
@@ -218,7 +229,7 @@ func (h *Host) StopGroup(ctx context.Context, id GroupID, deleteFiles bool) erro
 		}
 	}
 	select {
-	case <-c.done:
+	case <-done:
 	case <-ctx.Done():
 		return fmt.Errorf("replica: stop group %s: %w", id, ctx.Err())
 	}
@@ -266,7 +277,7 @@ func (h *Host) Members(metadata string) ([]nodedir.Member, error) {
 		return ms, err
 	}
 	if _, state, err := segment.List(h.cfg.FS, metadata).LoadCheckpoint(uint64(MetadataGroup)); err == nil {
-		if _, conf, _, err := decodeCheckpoint(state); err == nil { // else StartGroup says what is wrong
+		if _, conf, _, err := snapshot.DecodeCheckpoint(state); err == nil { // else StartGroup says what is wrong
 			for _, v := range slices.Sorted(slices.Values(conf.Voters)) {
 				ms = append(ms, nodedir.Member{Node: v})
 			}
@@ -376,23 +387,14 @@ func (h *Host) parallel(n int) int {
 
 // Turned gives a channel that is closed when every shard has taken a turn since the call: not while one of them hangs.
 func (h *Host) Turned() <-chan struct{} {
-	c := &turnControl{done: make(chan struct{})}
-	c.left.Store(int32(len(h.shards)))
-	for _, s := range h.shards {
-		s.inbox.post(item{ctl: c})
-	}
-	return c.done
-}
-
-type turnControl struct {
-	left atomic.Int32 // shards
-	done chan struct{}
-}
-
-func (c *turnControl) run(*shard) {
-	if c.left.Add(-1) == 0 {
-		close(c.done)
-	}
+	done := make(chan struct{})
+	var turned atomic.Int64
+	h.doOnShards(func(*shard) {
+		if turned.Add(1) == int64(len(h.shards)) {
+			close(done)
+		}
+	})
+	return done
 }
 
 func drain[T any](b *backlog[T], round func([]T)) bool {

@@ -256,27 +256,20 @@ func (b *inbox) take(empty []item, done []outcome) []item {
 	return items
 }
 
-// stop refuses requests and messages from now on, and wakes who waits for room.
-func (b *inbox) stop() {
-	b.mu.Lock()
-	b.stopped = true
-	wake := b.waiting
-	b.waiting = nil
-	b.mu.Unlock()
-	if wake != nil {
-		close(wake)
-	}
-}
+// stop refuses requests and messages from now on.
+func (b *inbox) stop() { b.refuse(&b.stopped) }
 
 // closeGroup refuses requests and messages of the group from now on.
-func (b *inbox) closeGroup(g *Group) {
+func (b *inbox) closeGroup(g *Group) { b.refuse(&g.closed) }
+
+// refuse sets a flag that the mutex guards, and wakes the blocked submitters.
+func (b *inbox) refuse(flag *bool) {
 	b.mu.Lock()
-	g.closed = true
-	wake := b.waiting
-	b.waiting = nil
-	b.mu.Unlock()
-	if wake != nil {
-		close(wake)
+	defer b.mu.Unlock()
+	*flag = true
+	if b.waiting != nil {
+		close(b.waiting)
+		b.waiting = nil
 	}
 }
 

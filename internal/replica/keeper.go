@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/loglimit"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
@@ -59,7 +60,7 @@ type keeperTask struct {
 	flush    bool
 	appended uint64
 	removal  *segment.Removal
-	offer    *offer
+	offer    *snapshot.Offer
 }
 
 func newKeeper(h *Host) *keeper {
@@ -106,7 +107,7 @@ func (t *keeperTask) do() error {
 		return t.removal.Do()
 	}
 	if t.offer != nil {
-		return t.offer.read(t.g)
+		return t.offer.Load(t.g.files.list())
 	}
 	return nil
 }
@@ -128,8 +129,8 @@ func (c *keeperDone) run(s *shard) {
 	switch {
 	case t.offer != nil:
 		err := c.err
-		g.guard(func(g *Group) { g.offered(t.offer, err) })
-	case g.gone():
+		g.guard(func(g *Group) { g.publishOffer(t.offer, err) })
+	case !g.phase.active():
 	// A flush is not tried again: the system may have dropped what it could not write, and would report success.
 	case errors.Is(c.err, segment.ErrSyncFailed):
 		g.fence(c.err)
@@ -183,7 +184,7 @@ func (g *Group) checkpointState() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, err := appendCheckpoint(nil, term, g.conf)
+	state, err := snapshot.AppendCheckpoint(nil, term, g.members.Load().ConfState())
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +208,7 @@ func (g *Group) reap() {
 
 // housekeep is the part of the machine tick that every active group has, and every group once when it becomes idle.
 func (g *Group) housekeep(idle bool) {
-	if g.gone() || g.stopping != nil || g.shard.closing != nil {
+	if !g.phase.active() || g.closing() {
 		return
 	}
 	g.reap()
@@ -215,7 +216,7 @@ func (g *Group) housekeep(idle bool) {
 	if g.checkpointDue && now-g.failedAt >= checkpointRetry {
 		g.guard(func(g *Group) { g.keep(false) })
 	}
-	if g.gone() || g.cfg.Persisted || g.keeping {
+	if !g.phase.active() || g.cfg.Persisted || g.keeping {
 		return
 	}
 	if appended := g.log.Appended(); g.unflushed && appended != g.flushed && (idle || now-g.flushedAt >= flushEvery) {

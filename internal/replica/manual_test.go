@@ -266,7 +266,7 @@ func TestReadBarrierOnAFullDisk(t *testing.T) {
 	s := newStage(t, 3, 5)
 	l := s.leader(5)
 	g := l.groups[5]
-	s.until("lease", time.Second, g.leased)
+	s.until("lease", time.Second, g.Leased)
 	l.fs.SetCapacity(1)
 	submit(t, g, 1)
 	s.until("commit without the leader", time.Second, func() bool { return g.Status().Commit > g.Status().Applied })
@@ -290,7 +290,7 @@ func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 			if asleep {
 				s.until("sleep", 10*time.Second, func() bool { return s.asleep(5) })
 			}
-			s.until("lease", time.Second, l.groups[5].leased)
+			s.until("lease", time.Second, l.groups[5].Leased)
 			if err := l.groups[5].ReadBarrier(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -298,7 +298,7 @@ func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 			s.pass(2 * 10 * stageTick)
 			next := s.leader(5, l)
 			s.write(next, 5, 2)
-			if l.groups[5].leased() {
+			if l.groups[5].Leased() {
 				t.Error("a paused leader has a lease while another one leads")
 			}
 			// It goes on: a read that asks now gets no answer from its old state.
@@ -328,7 +328,7 @@ func TestLeaseCostsNothing(t *testing.T) {
 		if asleep {
 			s.until("sleep", 10*time.Second, func() bool { return s.asleep(5) })
 		}
-		s.until("lease", time.Second, l.groups[5].leased)
+		s.until("lease", time.Second, l.groups[5].Leased)
 		ctx := t.Context()
 		if n := testing.AllocsPerRun(100, func() {
 			if err := l.groups[5].ReadBarrier(ctx); err != nil {
@@ -348,14 +348,14 @@ func TestLeaseCostsNothing(t *testing.T) {
 func TestLeaseDuringTransfer(t *testing.T) {
 	s := newStage(t, 3, 5)
 	l := s.leader(5)
-	s.until("lease", time.Second, l.groups[5].leased)
+	s.until("lease", time.Second, l.groups[5].Leased)
 	to := s.nodes[l.id%3]
 	out := s.pipes[[2]uint64{l.id, to.id}]
 	out.held = true // the call to take over is on its way for long
 	done := make(chan error, 1)
-	l.groups[5].shard.inbox.post(item{g: l.groups[5], ctl: &transferControl{l.groups[5], to.id, done}})
+	l.groups[5].shard.do(func(*shard) { l.groups[5].planTransfer(to.id, done) })
 	s.settle()
-	if l.groups[5].leased() {
+	if l.groups[5].Leased() {
 		t.Error("a lease during a transfer")
 	}
 	held := submit(t, l.groups[5], 7)
@@ -366,7 +366,7 @@ func TestLeaseDuringTransfer(t *testing.T) {
 	if err := held.wait(t); err != nil {
 		t.Errorf("the request that was held: %v", err)
 	}
-	if l.groups[5].leased() {
+	if l.groups[5].Leased() {
 		t.Error("a lease while the other one may still be told to take over")
 	}
 	out.held = false
@@ -376,14 +376,14 @@ func TestLeaseDuringTransfer(t *testing.T) {
 		t.Logf("the other one did not take over: %+v", st)
 	}
 	s.checkLeases(5)
-	s.until("lease", 10*time.Second, func() bool { return s.leader(5).groups[5].leased() })
+	s.until("lease", 10*time.Second, func() bool { return s.leader(5).groups[5].Leased() })
 }
 
 // checkLeases fails when a node has a lease while another one leads a newer term.
 func (s *stage) checkLeases(id GroupID) {
 	s.t.Helper()
 	for _, n := range s.nodes {
-		if n.h == nil || !n.groups[id].ready.Load() || !n.groups[id].leased() {
+		if n.h == nil || !n.groups[id].ready.Load() || !n.groups[id].Leased() {
 			continue
 		}
 		for _, o := range s.nodes {
@@ -445,7 +445,8 @@ func leasesAtRandom(t *testing.T, rng *rand.Rand) {
 			}
 		case 13:
 			if g := n.groups[id]; n.h != nil {
-				g.shard.inbox.post(item{g: g, ctl: &transferControl{g, 1 + rng.Uint64N(3), make(chan error, 1)}})
+				to := 1 + rng.Uint64N(3)
+				g.shard.do(func(*shard) { g.planTransfer(to, make(chan error, 1)) })
 			}
 		case 14:
 			if n.h != nil {
@@ -467,7 +468,7 @@ func leasesAtRandom(t *testing.T, rng *rand.Rand) {
 		for _, n := range s.nodes {
 			if n.h != nil && n.groups[id].ready.Load() {
 				leaders[n.groups[id].Status().Term] = true
-				if n.groups[id].leased() {
+				if n.groups[id].Leased() {
 					leased++
 				}
 			}
@@ -487,7 +488,7 @@ func leasesAtRandom(t *testing.T, rng *rand.Rand) {
 		p.held = false
 	}
 	l := s.leader(id)
-	s.until("a lease", 10*time.Second, func() bool { return s.leader(id).groups[id].leased() })
+	s.until("a lease", 10*time.Second, func() bool { return s.leader(id).groups[id].Leased() })
 	s.until("a write", 10*time.Second, func() bool {
 		l = s.leader(id)
 		c := submit(t, l.groups[id], 1<<40)

@@ -20,18 +20,14 @@ func (g *Group) halt(index uint64, cause error) {
 	g.halted = true
 	if g.cfg.ID == MetadataGroup {
 		g.host.frozen.Store(true)
-		for _, s := range g.host.shards {
-			s.inbox.post(item{ctl: frozenControl{}})
-		}
+		g.host.doOnShards((*shard).wakeLeaders)
 	}
 	g.logger().Error("a newer release wrote what this one does not know: this replica stores and votes, but applies nothing any more; "+
 		"start the newer release here", "index", index, "error", cause)
 }
 
-// frozenControl wakes the leaders of a shard, so that they yield. One that sleeps would go on to answer reads by its lease.
-type frozenControl struct{}
-
-func (frozenControl) run(s *shard) {
+// wakeLeaders makes the shard's leaders yield. A sleeping one would keep answering reads under its lease.
+func (s *shard) wakeLeaders() {
 	for _, g := range s.groups {
 		if g.leadTerm != 0 {
 			g.presence.Wake()
@@ -48,13 +44,13 @@ func (g *Group) onlyFollows() bool { return g.halted || g.Frozen() }
 // yield hands the leadership on when this replica should only follow: to the next node after this one that is alive, so that all have
 // their turn if that one should not lead either.
 func (g *Group) yield() {
-	if !g.onlyFollows() || g.rn == nil || g.state != raft.StateLeader || g.transfer.done != nil || g.rn.BasicStatus().LeadTransferee != 0 {
+	if !g.onlyFollows() || !g.leadsRaft() || g.transfer.pending() || g.rn.BasicStatus().LeadTransferee != 0 {
 		return
 	}
-	self := g.host.cfg.NodeID
+	self := g.members.Load().Self()
 	next := self
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
-		if id == self || typ != raft.ProgressTypePeer || !pr.RecentActive || g.doubted(id) {
+		if id == self || typ != raft.ProgressTypePeer || !pr.RecentActive || g.recovery.FollowerSuspect(id) {
 			return
 		}
 		if next == self || id-self < next-self { // wraps around: lower ids come last
@@ -63,8 +59,8 @@ func (g *Group) yield() {
 	})
 	switch {
 	case next == self:
-		for _, id := range g.conf.Voters {
-			g.ask(id) // it may be sound by now
+		for _, id := range g.members.Load().OtherVoters() {
+			g.recovery.Probe(id) // it may be sound by now
 		}
 	case g.admits:
 		g.planTransfer(next, make(chan error, 1)) // tried again with the next tick

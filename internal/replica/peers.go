@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/presence"
 )
 
@@ -47,8 +48,8 @@ func (h *Host) Shards() int { return h.cfg.Shards }
 
 // Control takes a control frame of another node. body is only read during the call. Frames and messages of one node must be
 // handed over in the order in which they arrived.
-func (h *Host) Control(from uint64, kind uint8, shard uint16, body []byte) {
-	if h.controls == nil || int(shard) >= len(h.shards) || from == h.cfg.NodeID {
+func (h *Host) Control(from uint64, kind uint8, number uint16, body []byte) {
+	if h.controls == nil || int(number) >= len(h.shards) || from == h.cfg.NodeID {
 		return
 	}
 	switch kind {
@@ -58,12 +59,15 @@ func (h *Host) Control(from uint64, kind uint8, shard uint16, body []byte) {
 			h.cfg.Logger.Warn("control frame dropped", "node", from, "kind", kind, "bytes", len(body), "error", err)
 			return
 		}
-		h.shards[shard].inbox.putControl(c, c.Urgent())
+		h.shards[number].inbox.putControl(c, c.Urgent())
 	case presence.KindGoodbye:
 		h.cfg.Logger.Info("a node leaves", "node", from)
-		for _, s := range h.shards {
-			s.inbox.post(item{ctl: &goodbyeControl{from}})
-		}
+		h.doOnShards(func(s *shard) {
+			for _, g := range s.groups {
+				g.cancelTransfer(from)
+			}
+			s.presence.Left(h.cfg.Clock.Mono(), from)
+		})
 	}
 }
 
@@ -72,18 +76,22 @@ func (h *Host) Connected(p Peer) {
 	if p.Node == h.cfg.NodeID || p.Shards <= 0 {
 		return
 	}
-	h.peerConnected(p.Node)
-	for _, s := range h.shards {
-		s.inbox.post(item{ctl: &peerControl{p}})
-	}
+	h.doOnShards(func(s *shard) {
+		for _, g := range s.groups {
+			g.restartCopy(p.Node)
+		}
+		s.presence.Connected(h.cfg.Clock.Mono(), presence.Peer{Node: p.Node, Directory: p.Directory, Starts: p.Starts, Shards: p.Shards})
+	})
 }
 
 // Lost says that messages to a node were or may have been lost, so that the leaders here send them again. It is no sign that
 // the node is dead.
 func (h *Host) Lost(node uint64) {
-	for _, s := range h.shards {
-		s.inbox.post(item{ctl: &unreachableControl{node}})
-	}
+	h.doOnShards(func(s *shard) {
+		for _, g := range s.groups {
+			g.reportUnreachable(node)
+		}
+	})
 }
 
 // Alive reports whether a node has answered within the last election timeout; always true for this one.
@@ -94,7 +102,7 @@ func (h *Host) Alive(node uint64) bool {
 	h.alive.Lock()
 	at, ever := h.alive.answered[node]
 	h.alive.Unlock()
-	return ever && h.cfg.Clock.Mono()-at < time.Duration(h.cfg.ElectionTicks)*h.cfg.Tick
+	return ever && h.cfg.Clock.Mono()-at < h.cfg.electionTimeout()
 }
 
 func (h *Host) answered(node uint64, sent time.Duration) {
@@ -108,9 +116,43 @@ func (h *Host) leave(ctx context.Context) {
 	if h.controls == nil || h.cfg.Manual || h.leaving.Load() || ctx.Err() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Duration(h.cfg.ElectionTicks)*h.cfg.Tick)
+	ctx, cancel := context.WithTimeout(ctx, 2*h.cfg.electionTimeout())
 	defer cancel()
 	if left, err := h.HandOver(ctx); err != nil {
 		h.cfg.Logger.Warn("some groups keep no leader", "groups", left, "error", err)
 	}
+}
+
+// Suspect reports whether this node knows that it may have lost acknowledged data. It says so in its hello.
+func (h *Host) Suspect() bool { return h.dir.Suspects.Any() }
+
+// AdmitPeer checks that a node is the one known under its ID, and records it durably. It must be called for every hello, in both
+// directions, before any message of that node is processed. An error rejects the connection; nodedir.ErrOutdated must be reported to the
+// rejected node. Any goroutine.
+func (h *Host) AdmitPeer(p Peer) error {
+	return h.dir.Peers.Admit(p.Node, nodedir.Identity{Directory: p.Directory, Starts: p.Starts, Run: p.Run}, p.Suspect)
+}
+
+// Self returns what this node sends in every hello. It changes when the node turns out to be outdated, and when it has recovered.
+// Any goroutine.
+func (h *Host) Self() Peer {
+	id := h.dir.Identity()
+	return Peer{Node: h.cfg.NodeID, Directory: id.Directory, Starts: id.Starts, Run: id.Run, Suspect: h.Suspect(), Shards: h.cfg.Shards}
+}
+
+// Outdated must be called when another node rejected a hello with the given directory ID as outdated: this directory was emptied or is an
+// old copy. All replicas of the node become suspect and lose their votes, and the node takes a new directory ID, which the others accept.
+// The change is durable when it returns nil.
+func (h *Host) Outdated(directory [16]byte) error {
+	renewed, err := h.dir.Renew(directory)
+	if renewed {
+		h.doOnShards(func(s *shard) {
+			for _, g := range s.groups {
+				if g.phase != phaseFenced {
+					g.guard(func(g *Group) { g.markSuspect(allLost, "the other nodes have seen a newer directory of this node") })
+				}
+			}
+		})
+	}
+	return err
 }

@@ -5,72 +5,51 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
-
+	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// Damage in a log is mended where it is: the bytes of the damaged places come from other replicas, which have equal ones,
-// and nothing else is touched. Who finds it decides what happens until then:
-//
-//   - A reader (Group.Repair) waits for it, and the group goes on.
-//   - The group itself, at its start or later, cannot go on without the entries: it suspends itself, keeps its files, serves
-//     what is whole to readers and to replicas with damage of their own, and comes back when everything is mended.
-//   - A replica that nobody can help, while another one leads, is filled anew by copying (setAside).
-//
-// A census (suspect.go) needs the word of every voter, so a replica that waits for a leader would wait for ever if it kept silent. It says
-// where its log ends. One that lacks only its oldest files may have the longest log, and nobody can mend it: it stands in, as an ordinary
-// voter, until another one leads or has its whole log. It does the same when an ordinary election finds no majority without it.
-//
-// A sole voter has nobody to ask. It passes the damage over and says which messages are lost.
+// Corruption is repaired in place: the corrupt byte ranges are fetched from other replicas, whose files are identical. If a reader finds
+// it (Group.Repair), the reader waits and the group keeps running. If the group finds it, the group is suspended (suspend.go). A sole
+// voter has no source, so it skips the corrupt entries and logs which messages are lost.
 
-const (
-	// repairPause is the time between two repairs of a segment that readers ask for: each reads it whole.
-	repairPause = 5 * time.Second
-	// A group that waits tries again after a pause that grows between these.
-	repairPauseMin = 250 * time.Millisecond
-	repairPauseMax = 30 * time.Second
-)
+// repairInterval is the minimum time between two repairs of a segment, each of which reads all of it.
+const repairInterval = 5 * time.Second
 
-// repairState is the damage that a group has met itself.
-type repairState struct {
-	passed   passed   // what the start found, until the group has joined its shard
-	damaged  *damaged // it waits until its log is mended, and takes no part
-	opened   uint64   // newest index when the log was opened; 0 once all of it is applied, see checkStart
-	standsIn bool     // its oldest files are missing, and it takes part since there is no leader without it
+// repairer repairs the segments of one group, one at a time. It is safe for concurrent use.
+type repairer struct {
+	files       *groupFiles
+	log         *atomic.Pointer[segment.Log]
+	members     *atomic.Pointer[membership.Config]
+	onDiskError func(file string) // called when the local disk rejects a repair
 
-	campaignAfter time.Duration // Clock.Mono; until then a stand-in leaves the election to the candidate that needs its vote
+	mu       sync.Mutex
+	attempts map[string]*repairAttempt // by file
+
+	running sync.Mutex // repairs share a temporary file
 }
 
-// repairs are those that readers have asked for.
-type repairs struct {
-	mu    sync.Mutex
-	files map[string]*attempt
-	one   sync.Mutex // held by the one under way: they share a file
-}
-
-// attempt is one repair of a segment.
-type attempt struct {
-	log   *segment.Log // its outcome says nothing of the one that takes its place
+type repairAttempt struct {
+	log   *segment.Log // the outcome does not apply to a log that replaces it
 	done  chan struct{}
-	ended time.Duration // Clock.Mono; valid when done is closed, like err
+	ended time.Duration // Clock.Mono; like err, valid once done is closed
 	err   error
 }
 
-// Repair mends the damage that a reader of the log has met, a *segment.DamageError, with the help of the other replicas;
-// with nil the read can be repeated. Other errors wrap ErrNoCopy, or ErrRepair when it may work later. Any goroutine.
+// Repair fixes the corruption that a reader of the log reported, a *segment.DamageError, with data from the other replicas. After nil the
+// read can be repeated. Errors wrap ErrRepair, and also ErrNoCopy if a retry cannot help. Any goroutine.
 func (g *Group) Repair(ctx context.Context, cause error) error {
 	var damage *segment.DamageError
 	if !errors.As(cause, &damage) {
 		return cause
 	}
-	a, err := g.attempt(damage.File)
+	a, err := g.repairer.start(damage.File)
 	if err != nil {
 		return err
 	}
@@ -86,16 +65,16 @@ func (g *Group) Repair(ctx context.Context, cause error) error {
 	return nil
 }
 
-// attempt joins the repair of a segment, or its outcome when that is new, or begins one.
-func (g *Group) attempt(file string) (*attempt, error) {
-	r, h := &g.repairs, g.host
+// start returns the running or recent repair of a segment, or starts a new one.
+func (r *repairer) start(file string) (*repairAttempt, error) {
+	h := r.files.host
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	log := g.readable.Load()
-	if a := r.files[file]; a != nil && a.log == log {
+	log := r.log.Load()
+	if a := r.attempts[file]; a != nil && a.log == log {
 		select {
 		case <-a.done:
-			if g.solo.Load() || h.cfg.Clock.Mono()-a.ended < repairPause {
+			if r.members.Load().Sole() || h.cfg.Clock.Mono()-a.ended < repairInterval {
 				return a, nil
 			}
 		default:
@@ -107,60 +86,56 @@ func (g *Group) attempt(file string) (*attempt, error) {
 	if h.closed {
 		return nil, fmt.Errorf("%w: %w", ErrRepair, ErrStopped)
 	}
-	a := &attempt{log: log, done: make(chan struct{})}
+	a := &repairAttempt{log: log, done: make(chan struct{})}
 	h.background(func() {
 		defer close(a.done)
-		r.one.Lock()
-		defer r.one.Unlock()
-		if _, a.err = g.mendFile(h.life, log, file); errors.Is(log.Err(), segment.ErrClosed) {
-			a.err = segment.ErrClosed // nothing was looked at, or not all
+		r.running.Lock()
+		defer r.running.Unlock()
+		if _, a.err = r.repairFile(h.life, log, file); errors.Is(log.Err(), segment.ErrClosed) {
+			a.err = segment.ErrClosed // the inspection was incomplete
 		}
 		a.ended = h.cfg.Clock.Mono()
-		if isLocal(a.err) {
-			g.shard.inbox.post(item{g: g, ctl: &repairFailedControl{g, file}})
+		if snapshot.IsLocal(a.err) {
+			r.onDiskError(file)
 		}
 	})
-	if r.files == nil {
-		r.files = map[string]*attempt{}
+	if r.attempts == nil {
+		r.attempts = map[string]*repairAttempt{}
 	}
-	r.files[file] = a
+	r.attempts[file] = a
 	return a, nil
 }
 
-// repairFailedControl reports that this node's disk does not accept a repair. Consumer groups read from the leader only, so another
-// replica has to lead.
-type repairFailedControl struct {
-	g    *Group
-	file string
+// yieldAfterFailedRepair transfers the leadership, because consumer groups read only from the leader. Any goroutine.
+func (g *Group) yieldAfterFailedRepair(file string) {
+	g.shard.do(func(*shard) {
+		if to := g.bestTransferee(); to != 0 {
+			g.logger().Error("a segment cannot be repaired on this node, transferring the leadership: check the disk", "file", file)
+			g.planTransfer(to, make(chan error, 1)) // if this fails, the next repair asks again
+		}
+	})
 }
 
-func (c *repairFailedControl) run(*shard) {
-	if to := c.g.bestTransferee(); to != 0 {
-		c.g.logger().Error("a segment cannot be repaired on this node, transferring the leadership: check the disk", "file", c.file)
-		c.g.planTransfer(to, make(chan error, 1)) // if this fails, the next repair asks again
-	}
-}
-
-// mendFile mends all that is damaged of a segment, and says how many places that were.
-func (g *Group) mendFile(ctx context.Context, log *segment.Log, file string) (int, error) {
+// repairFile repairs all corrupt ranges of a segment, and returns how many it found.
+func (r *repairer) repairFile(ctx context.Context, log *segment.Log, file string) (int, error) {
 	found, err := log.Inspect(file, ctx.Err)
 	if err != nil {
 		if ctx.Err() == nil {
-			g.logger().Error("a damaged segment cannot be inspected yet", "file", file, "error", err)
+			r.files.logger().Error("a damaged segment cannot be inspected yet", "file", file, "error", err)
 		}
 		return 0, fmt.Errorf("inspect a damaged segment: %w", err)
 	}
 	var errs []error
 	for i := range found {
 		d := &found[i]
-		logger := g.logger().With("file", d.File, "first_offset", d.Offset, "next_offset", d.NextOffset,
+		logger := r.files.logger().With("file", d.File, "first_offset", d.Offset, "next_offset", d.NextOffset,
 			"first_index", d.Index, "next_index", d.NextIndex)
-		if len(*g.others.Load()) == 0 {
+		if len(r.members.Load().Peers()) == 0 {
 			logger.Error("a part of a log is damaged, and there is no other replica that has it")
 			errs = append(errs, ErrNoCopy)
 			continue
 		}
-		err := g.mendPlace(ctx, d)
+		err := r.repairRange(ctx, d)
 		if err == nil {
 			logger.Warn("a damaged part of a log was mended with that of another replica")
 			continue
@@ -171,16 +146,16 @@ func (g *Group) mendFile(ctx context.Context, log *segment.Log, file string) (in
 	return len(found), errors.Join(errs...)
 }
 
-// mendPlace asks each other replica once. ErrNoCopy only when all have answered: who did not may have what is damaged here.
-func (g *Group) mendPlace(ctx context.Context, d *segment.Damage) error {
+// repairRange tries each other replica once. It returns ErrNoCopy only if all of them answered.
+func (r *repairer) repairRange(ctx context.Context, d *segment.Damage) error {
 	var errs []error
 	nowhere := true
-	for _, node := range *g.others.Load() {
-		err := g.fetchDamaged(ctx, node, d)
-		if err == nil || isLocal(err) || ctx.Err() != nil {
+	for _, node := range r.members.Load().Peers() {
+		err := r.repairFrom(ctx, node, d)
+		if err == nil || snapshot.IsLocal(err) || ctx.Err() != nil {
 			return err
 		}
-		nowhere = nowhere && isLacking(err)
+		nowhere = nowhere && snapshot.IsMissing(err)
 		errs = append(errs, err)
 	}
 	if nowhere {
@@ -189,30 +164,30 @@ func (g *Group) mendPlace(ctx context.Context, d *segment.Damage) error {
 	return errors.Join(errs...)
 }
 
-// fetchDamaged copies what is damaged from a node and puts it in its place.
-func (g *Group) fetchDamaged(ctx context.Context, node uint64, d *segment.Damage) error {
-	s := source{bulk: g.host.cfg.Bulk, node: node}
-	defer s.close()
-	fs, name := g.host.cfg.FS, filepath.Join(g.cfg.Dir, repairName)
+// repairFrom fetches a corrupt range from a node and writes it into the segment.
+func (r *repairer) repairFrom(ctx context.Context, node uint64, d *segment.Damage) error {
+	h, cfg := r.files.host, r.files.cfg
+	s := h.snapshots.NewSource(node)
+	defer s.Close()
+	fs, name := h.cfg.FS, filepath.Join(cfg.Dir, snapshot.RepairName)
 	f, err := fs.Create(name)
 	if err != nil {
-		return &localError{err}
+		return snapshot.Local(err)
 	}
 	defer fs.Remove(name) //nolint:errcheck // the next start removes it too
 	at := d.From
-	q := question{what: bulkSegment, group: g.cfg.ID, index: d.First, generation: d.Generation, from: d.From, to: d.To}
-	err = s.fetch(ctx, q, func(chunk []byte) error {
-		if !g.host.dir.Space.Admit(int64(len(chunk))) {
-			return &localError{ErrDiskFull} // the room that is left is for what is acknowledged
+	err = s.FetchSegment(ctx, cfg.ID, d.First, d.Generation, d.From, d.To, func(chunk []byte) error {
+		if !h.dir.Space.Admit(int64(len(chunk))) {
+			return snapshot.Local(ErrDiskFull) // the remaining space is reserved for acknowledged writes
 		}
 		if _, err := f.WriteAt(chunk, at); err != nil {
-			return &localError{err}
+			return snapshot.Local(err)
 		}
 		at += int64(len(chunk))
 		return nil
 	})
 	if cerr := f.Close(); err == nil && cerr != nil {
-		err = &localError{cerr}
+		err = snapshot.Local(cerr)
 	}
 	if err != nil {
 		return err
@@ -220,269 +195,43 @@ func (g *Group) fetchDamaged(ctx context.Context, node uint64, d *segment.Damage
 	err = d.Repair(fs, name)
 	var bad *segment.PieceError
 	if err != nil && !errors.As(err, &bad) && !vfs.IsNotExist(err) {
-		return &localError{err}
+		return snapshot.Local(err)
 	}
 	return err
 }
 
-// lostEntries stand for those that are damaged from lo on, in a group without other replicas: the Machine goes on behind them.
-func (g *Group) lostEntries(lo, hi uint64, cause *segment.DamageError) ([]segment.Entry, error) {
-	found, err := g.log.Inspect(cause.File, nil)
-	if err != nil {
-		return nil, err
+// repairSuspended repairs the log of a suspended group and opens it again. After an error it can be called again.
+func (r *repairer) repairSuspended(ctx context.Context, log *segment.Log, s *suspension) (loaded, error) {
+	if s.quarantine {
+		_ = log.Close() // its content is discarded
+		return r.files.quarantine(s.cause)
 	}
-	for i := range found {
-		d := &found[i]
-		if lo < d.Index || lo >= d.NextIndex {
-			continue
-		}
-		es := make([]segment.Entry, 0, min(hi, d.NextIndex)-lo)
-		for index := lo; index < min(hi, d.NextIndex); index++ {
-			term, err := g.log.Term(index)
-			if err != nil {
-				return nil, err
-			}
-			data := segment.AppendControl(nil, segment.KindLost, le.AppendUint64(nil, d.NextOffset))
-			es = append(es, segment.Entry{Index: index, Term: term, Data: data})
-		}
-		return es, nil
-	}
-	return nil, cause
-}
-
-// damaged is a group that cannot go on before damage is mended.
-type damaged struct {
-	cause  *segment.DamageError
-	files  []string           // where there is damage
-	at     time.Duration      // of the next try, Clock.Mono
-	pause  time.Duration      // before the one after it
-	led    bool               // another node leads meanwhile
-	ledAt  time.Duration      // when it was last heard
-	news   bool               // a leader is back since the last try began
-	oldest bool               // nothing is wrong but that the oldest files are missing
-	needed bool               // and a census or an election waits for it: to stand in
-	asked  time.Duration      // when a candidate first asked for its vote, 0 = never
-	aside  bool               // nobody has what is damaged here: to be filled anew
-	whole  bool               // everything is mended, and to be opened
-	stop   context.CancelFunc // of the try under way
-}
-
-// heardWhileDamaged notes that there is a leader elsewhere: its log has all that was ever committed. The first word of one after a silence
-// is worth a try at once, also when one is under way, which may have found nobody.
-func (g *Group) heardWhileDamaged(kind raftpb.MessageType, term uint64) {
-	if kind == raftpb.MsgPreVote {
-		g.canvassedWhileDamaged()
-	}
-	if term < g.term.Load() || kind != raftpb.MsgHeartbeat && kind != raftpb.MsgApp && kind != raftpb.MsgSnap {
-		return
-	}
-	h, now := g.damaged, g.shard.lastTick
-	h.news = h.news || !h.led || now-h.ledAt >= time.Duration(g.host.cfg.ElectionTicks)*g.host.cfg.Tick
-	h.led, h.ledAt = true, now
-}
-
-// askedWhileDamaged answers a census. A try that is under way has the log; the question comes again.
-func (g *Group) askedWhileDamaged(from uint64, s side) {
-	switch h := g.damaged; {
-	case s.kind != sideInquire || s.flags == 0, h.stop != nil || h.whole || h.aside:
-	case h.oldest && !h.led && !h.needed:
-		h.needed, h.news = true, true
-	default:
-		g.answerCensus(from, s.nonce)
-	}
-}
-
-// canvassedWhileDamaged notes that a candidate asks for votes. If it still does after an election timeout, it has no majority without this
-// replica. One that lacks only its oldest files has the end of its log, so its vote is as safe as any other.
-func (g *Group) canvassedWhileDamaged() {
-	h, now := g.damaged, g.shard.lastTick
-	timeout := time.Duration(g.host.cfg.ElectionTicks) * g.host.cfg.Tick
-	switch {
-	case !h.oldest || h.led || h.needed || h.aside:
-	case h.asked == 0:
-		h.asked = now
-	case h.stop == nil && now-h.asked >= timeout:
-		h.needed, h.news = true, true
-		g.campaignAfter = now + 3*timeout
-	}
-}
-
-// suspend takes a group out of work until its log is mended. The files stay as they are.
-func (g *Group) suspend(cause *segment.DamageError, files ...string) {
-	if g.damaged != nil {
-		return
-	}
-	g.logger().Error("a group waits until its log is mended", "error", cause)
-	g.presence.Resign()
-	g.damaged = &damaged{cause: cause, files: append(files, cause.File)}
-	g.standsIn = false
-	g.state = raft.StateFollower // as the next raft node begins, which does not say so
-	g.role.Store(uint32(Follower))
-	g.full.Store(false)
-	g.stalled = false
-	g.drop(ErrOutcomeUnknown)
-	g.leader.Store(0)
-	g.shard.damaged = append(g.shard.damaged, g)
-	g.shard.touch(g) // to refuse what arrived
-	g.tell()
-}
-
-// mendDue begins what is to be tried now.
-func (s *shard) mendDue(now time.Duration) {
-	for _, g := range s.damaged {
-		// The log is closed and opened again, so nobody else may be using it; for clearing see hasLost.
-		if (now >= g.damaged.at || g.damaged.news) && !g.busy() && !g.contact.clearing {
-			g.mend()
-		}
-	}
-}
-
-// mend has the damage mended on another goroutine, where nothing of the group is under way any more.
-func (g *Group) mend() {
-	g.rn, g.copy, g.jobs = nil, nil, queue[*job]{}
-	g.writerFailed.Store(false)
-	ctx, cancel := context.WithCancel(g.host.life)
-	h := g.damaged
-	h.stop, h.news = cancel, false
-	g.host.background(func() {
-		defer cancel()
-		l, err := g.mended(ctx, h)
-		g.shard.inbox.post(item{g: g, ctl: &mendControl{g, l, err}})
-	})
-}
-
-// mended gives what the group goes on with. An error means that nothing has changed.
-func (g *Group) mended(ctx context.Context, h *damaged) (loaded, error) {
-	if h.aside {
-		_ = g.log.Close() // nothing of it is needed
-		return g.setAside(h.cause)
-	}
-	if !h.whole {
-		if err := g.mendFiles(ctx, h); err != nil {
+	if !s.repaired {
+		if err := r.repairAndClose(ctx, log, s); err != nil {
 			return loaded{}, err
 		}
-		h.whole = true
+		s.repaired = true
 	}
-	l, err := g.open()
+	l, err := r.files.open()
 	if err != nil {
-		g.logger().Error("a mended log cannot be opened yet", "error", err)
+		r.files.logger().Error("a mended log cannot be opened yet", "error", err)
 	}
 	return l, err
 }
 
-// mendFiles mends all that a group waits for, and closes its log.
-func (g *Group) mendFiles(ctx context.Context, h *damaged) error {
-	g.repairs.one.Lock()
-	defer g.repairs.one.Unlock()
-	places := 0
-	for _, file := range h.files {
-		n, err := g.mendFile(ctx, g.log, file)
+func (r *repairer) repairAndClose(ctx context.Context, log *segment.Log, s *suspension) error {
+	r.running.Lock()
+	defer r.running.Unlock()
+	ranges := 0
+	for _, file := range s.files {
+		n, err := r.repairFile(ctx, log, file)
 		if err != nil {
 			return err
 		}
-		places += n
+		ranges += n
 	}
-	if places == 0 && !h.needed && h.cause.Err == nil {
-		// Nothing is wrong with the bytes, no read had failed, and yet the log cannot be read.
-		return fmt.Errorf("%w: %w", ErrNoCopy, h.cause)
+	if ranges == 0 && !s.needed && s.cause.Err == nil {
+		return fmt.Errorf("%w: %w", ErrNoCopy, s.cause) // the bytes are intact and readable, yet the log is unusable
 	}
-	// Who opens it does not know what was flushed.
-	return errors.Join(g.log.Sync(), g.log.Close())
-}
-
-// mendControl brings the outcome back.
-type mendControl struct {
-	g   *Group
-	l   loaded
-	err error
-}
-
-func (c *mendControl) run(s *shard) {
-	g, h := c.g, c.g.damaged
-	s.touch(g)
-	h.stop = nil
-	switch {
-	case g.stopping != nil || s.closing != nil:
-		if c.l.log != nil {
-			g.log = c.l.log // to be closed with the group
-		}
-	case c.l.log == nil:
-		// Setting the files aside is the next step, not another try: it has no pause before it, only after it when it has failed.
-		if h.aside = errors.Is(c.err, ErrNoCopy) && h.led; h.aside {
-			h.at = 0
-		} else {
-			h.pause = min(max(2*h.pause, repairPauseMin), repairPauseMax)
-			h.at = s.host.cfg.Clock.Mono() + h.pause
-		}
-	default:
-		s.damaged = slices.DeleteFunc(s.damaged, func(o *Group) bool { return o == g })
-		g.damaged, g.standsIn = nil, h.needed && c.l.log.CheckStart() != nil // else it was set aside after all
-		g.guard(func(g *Group) { g.goOn(c.l) })
-	}
-}
-
-// goOn lets a group go on from new or mended files.
-func (g *Group) goOn(l loaded) {
-	if err := g.adopt(l); err != nil {
-		_ = l.log.Close()
-		g.fence(fmt.Errorf("adopt the log: %w", err))
-		return
-	}
-	g.configured()
-	g.loadSuspicion()
-	if g.dealWith(l.passed) {
-		return
-	}
-	g.checkRole()
-	g.tell()
-}
-
-// dealWith suspends a group whose log was opened with damage, and reports it. One without other replicas goes on with what is
-// left.
-func (g *Group) dealWith(p passed) (suspended bool) {
-	g.passed = passed{}
-	if p.damage == nil {
-		return g.checkStart(g.applied.Load())
-	}
-	if !g.solo.Load() {
-		g.suspend(p.damage, p.files...)
-		return true
-	}
-	for _, file := range append(p.files, p.damage.File) {
-		_, _ = g.attempt(file) // says what is lost
-	}
-	return false
-}
-
-// lacksOldest says what is missing of a log that takes part without its oldest files: it stands in, or checkStart is still to come.
-func (g *Group) lacksOldest() error {
-	if g.opened == 0 {
-		return nil
-	}
-	return g.log.CheckStart()
-}
-
-// checkStart deals with a log whose oldest files are missing: somebody else has deleted them. It waits until everything
-// is applied again that was in the log: an older release made no start marks, and the checkpoint may be older than the newest trim.
-func (g *Group) checkStart(applied uint64) (suspended bool) {
-	if g.opened == 0 || applied < min(g.opened, g.log.LastIndex()) {
-		return false
-	}
-	// One that stands in and leads has done its part when it is ready: its first entry is committed, and a quorum has all before.
-	if leader := g.leader.Load(); g.standsIn && !g.admits && (leader == 0 || leader == g.host.cfg.NodeID) {
-		return false
-	}
-	g.opened, g.standsIn = 0, false
-	var damage *segment.DamageError
-	if !errors.As(g.log.CheckStart(), &damage) {
-		return false
-	}
-	if !g.solo.Load() {
-		g.suspend(damage)
-		g.damaged.oldest = true
-		return true
-	}
-	g.logger().Error("the oldest part of a log is gone, and there is no other replica that has it", "error", damage)
-	g.log.TrimToFirst()
-	return false
+	return errors.Join(log.Sync(), log.Close()) // open cannot tell what was flushed
 }

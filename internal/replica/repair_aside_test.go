@@ -12,7 +12,7 @@ import (
 func (n *actor) setAside(id GroupID) {
 	g := n.groups[id]
 	g.suspend(&segment.DamageError{})
-	g.damaged.aside = true
+	g.damaged.quarantine = true
 	n.clock.Advance(stageTick)
 	for n.h.Turn() {
 	}
@@ -34,8 +34,12 @@ func TestLossAfterMatching(t *testing.T) {
 	s.write(l, 5, 1)
 	n := s.nodes[l.id%3]
 	g := n.groups[5]
-	g.doubt(nodedir.TailLost|nodedir.VotesLost|nodedir.LogLost, "the test says so")
-	s.until("its suspicion to be nearly over", 5*time.Second, func() bool { return g.contact.matched && g.embargo <= 3 })
+	g.markSuspect(nodedir.TailLost|nodedir.VotesLost|nodedir.LogLost, "the test says so")
+	s.until("its goal", 5*time.Second, func() bool { return !g.recovery.Muted() })
+	s.pass(2*n.h.ElectionTimeout() - 4*stageTick) // its embargo is nearly over
+	if !g.Suspect() {
+		t.Fatal("the suspicion has ended too early for this test")
+	}
 	s.isolate(n, true)
 	n.setAside(5)
 	s.pass(10 * time.Second)
@@ -97,7 +101,7 @@ func TestFilledSoonAfterALeaderIsBack(t *testing.T) {
 		s.isolate(n, true)
 		g.suspend(&segment.DamageError{})
 		s.until("longest pause", time.Minute, func() bool { return g.damaged.pause == repairPauseMax })
-		g.damaged.led = heardBefore
+		g.damaged.hasLeader = heardBefore
 		s.isolate(n, false)
 		s.until("files set aside", time.Second, func() bool { return g.damaged == nil })
 		n.refilled(5)
@@ -111,7 +115,7 @@ func TestDamagedReplicaAnswersTheCensus(t *testing.T) {
 	s.write(s.leader(5), 5, 1)
 	s.until("equal logs", 5*time.Second, func() bool { return s.asleep(5) })
 	for _, n := range s.nodes[1:] {
-		n.groups[5].doubt(nodedir.TailLost, "the test says so")
+		n.groups[5].markSuspect(nodedir.TailLost, "the test says so")
 	}
 	n := s.nodes[0]
 	n.groups[5].suspend(&segment.DamageError{})
@@ -136,8 +140,8 @@ func TestSuspectAsLongAsItHasNoVote(t *testing.T) {
 	n.start()
 	n.h.dir.Suspects.Bound(8)
 	s.pass(5 * time.Second)
-	if g := n.groups[id]; g.suspicion == 0 || !g.Suspect() {
-		t.Fatalf("suspicion %d, and says %t", g.suspicion, g.Suspect())
+	if g := n.groups[id]; g.recovery.Suspicion() == 0 || !g.Suspect() {
+		t.Fatalf("suspicion %d, and says %t", g.recovery.Suspicion(), g.Suspect())
 	}
 	s.isolate(n, false)
 	n.refilled(id)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -16,7 +17,7 @@ import (
 // untouched checks that a replica was mended where it was: nothing was set aside or copied whole.
 func untouched(t *testing.T, n *member) {
 	t.Helper()
-	if _, err := n.fs.Stat(filepath.Join(n.g.cfg.Dir, damagedName)); !vfs.IsNotExist(err) {
+	if _, err := n.fs.Stat(filepath.Join(n.g.cfg.Dir, snapshot.QuarantineName)); !vfs.IsNotExist(err) {
 		t.Errorf("node %d: the files were set aside (%v)", n.id, err)
 	}
 	if n.g.Suspect() {
@@ -105,7 +106,7 @@ func TestTwoDamagedReplicas(t *testing.T) {
 			tune(cfg)
 			mended := new(atomic.Bool)
 			cfg.FS = vfs.NewFaulty(cfg.FS, func(op vfs.Op) error {
-				if filepath.Base(op.Name) == repairName && op.Kind == vfs.OpRemove {
+				if filepath.Base(op.Name) == snapshot.RepairName && op.Kind == vfs.OpRemove {
 					mended.Store(true)
 				} else if op.Kind == vfs.OpList && mended.CompareAndSwap(true, false) {
 					failed.Add(1)
@@ -165,7 +166,7 @@ func TestDamagedEnd(t *testing.T) {
 	d.boot(victim)
 	f.send(5, 10)
 	d.waitEqual(upTo(f.next))
-	if _, err := victim.fs.Stat(filepath.Join(victim.g.cfg.Dir, damagedName)); !vfs.IsNotExist(err) {
+	if _, err := victim.fs.Stat(filepath.Join(victim.g.cfg.Dir, snapshot.QuarantineName)); !vfs.IsNotExist(err) {
 		t.Errorf("the whole log was set aside: %v", err)
 	}
 }
@@ -490,7 +491,7 @@ func TestRepairForReaderBehindThatOfTheGroup(t *testing.T) {
 	d.tune = func(cfg *Config) {
 		tune(cfg)
 		cfg.FS = vfs.NewFaulty(cfg.FS, func(op vfs.Op) error {
-			if filepath.Base(op.Name) == repairName && op.Kind == vfs.OpWrite && once.CompareAndSwap(false, true) {
+			if filepath.Base(op.Name) == snapshot.RepairName && op.Kind == vfs.OpWrite && once.CompareAndSwap(false, true) {
 				close(fetching)
 				<-goOn
 			}
@@ -499,7 +500,7 @@ func TestRepairForReaderBehindThatOfTheGroup(t *testing.T) {
 	}
 	d.boot(victim)
 	<-fetching
-	a, err := victim.g.attempt(segs[1].File)
+	a, err := victim.g.repairer.start(segs[1].File)
 	close(goOn)
 	if err != nil {
 		t.Fatal(err)

@@ -125,7 +125,7 @@ func TestNewsForSleepers(t *testing.T) {
 		f.groups[id].fence(errors.New("a flush failed"))
 		s.pass(2 * stageTick)
 		done := make(chan error, 1)
-		l.groups[id].shard.inbox.post(item{g: l.groups[id], ctl: &transferControl{l.groups[id], f.id, done}})
+		l.groups[id].shard.do(func(*shard) { l.groups[id].planTransfer(f.id, done) })
 		s.settle()
 		s.write(l, id, 2) // does not wait for somebody who cannot take over
 		s.pass(5 * stageTick)

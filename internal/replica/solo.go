@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"go.etcd.io/raft/v3"
-
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
@@ -17,7 +15,7 @@ import (
 
 // goSolo lets a sole voter go on without its raft node when nothing is under way in it.
 func (g *Group) goSolo() {
-	if !g.admits || g.state != raft.StateLeader || !g.solo.Load() || g.jobs.len() > 0 || g.waiters.len() > 0 || g.gone() {
+	if !g.admits || !g.leadsRaft() || !g.members.Load().Sole() || g.jobs.len() > 0 || g.waiters.len() > 0 {
 		return
 	}
 	last := g.log.LastIndex()
@@ -25,6 +23,7 @@ func (g *Group) goSolo() {
 	if g.applied.Load() != last || g.rn.HasReady() || slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g }) {
 		return
 	}
+	g.phase.enter(phaseSolo)
 	g.rn = nil
 	g.store.recent = nil
 	g.soloLast = last

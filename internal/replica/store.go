@@ -41,7 +41,7 @@ type job struct {
 func (g *Group) storeNext() {
 	m, solo := g.storing.m, g.storing.solo
 	g.storing = storageWork{}
-	if g.gone() {
+	if !g.phase.active() {
 		return
 	}
 	if solo != nil {
@@ -91,7 +91,7 @@ func (g *Group) storeNext() {
 // pump starts the jobs whose turn it is.
 func (g *Group) pump() {
 	s := g.shard
-	for g.started < g.jobs.len() && !g.stalled && !g.gone() {
+	for g.started < g.jobs.len() && !g.stalled && g.phase.active() {
 		j := *g.jobs.at(g.started)
 		// A vote holds up all behind it: they may be of its term.
 		if j.voting {
@@ -172,7 +172,7 @@ func (s *shard) storageDone(j *job) {
 	}
 	s.touch(g)
 	switch {
-	case g.gone():
+	case !g.phase.active():
 		return
 	case err == nil && ofVote:
 	case err == nil && !g.stalled:
@@ -271,14 +271,14 @@ func (g *Group) stall() {
 	g.shard.stalled = append(g.shard.stalled, g)
 	if !g.full.Swap(true) { // else it was tried again
 		g.logger().Warn("a write waits for room on the disk")
-		g.tell()
+		g.changes.notify()
 	}
 }
 
 // deliver gives the responses of finished storage work to whom they are for.
 func (g *Group) deliver(m *raftpb.Message) {
 	for _, r := range m.Responses {
-		if r.GetTo() == g.host.cfg.NodeID {
+		if r.GetTo() == g.members.Load().Self() {
 			_ = g.rn.Step(r) // about this node's own write, cannot be refused
 		} else {
 			g.shard.post(g, r)

@@ -12,6 +12,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/recovery"
+	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -149,15 +152,21 @@ func (d *doubtCluster) suspects() []uint64 {
 }
 
 // waitCensus waits until a suspect has asked the others a few times.
-func (d *doubtCluster) waitCensus(n *member, rounds uint64) {
+func (d *doubtCluster) waitCensus(n *member, rounds int) {
 	d.t.Helper()
-	read := func() (contacts uint64) {
-		got := make(chan uint64, 1)
-		n.g.shard.inbox.post(item{g: n.g, ctl: controlFunc(func(*shard) { got <- n.g.contacts })})
-		return <-got
+	nonces := map[uint64]bool{}
+	d.net.mu.Lock()
+	d.net.watch = func(m *raftpb.Message) {
+		if s, ok := side.Decode(m); ok && s.From == n.id && s.Kind == side.Inquire {
+			nonces[s.Nonce] = true
+		}
 	}
-	start := read()
-	waitFor(d.t, "censuses", func() bool { return read() >= start+rounds })
+	d.net.mu.Unlock()
+	waitFor(d.t, "censuses", func() bool {
+		d.net.mu.Lock()
+		defer d.net.mu.Unlock()
+		return len(nonces) >= rounds
+	})
 }
 
 // TestPowerLossOfOne takes the power of each node in turn, with what was not flushed lost in many ways.
@@ -290,7 +299,7 @@ func TestNoTransferToSuspect(t *testing.T) {
 		defer d.net.mu.Unlock()
 		d.net.drop = drop
 	}
-	keep(func(_, _ uint64, m *raftpb.Message) bool { s, ok := sideOf(m); return ok && s.kind == sideGoal })
+	keep(func(_, _ uint64, m *raftpb.Message) bool { s, ok := side.Decode(m); return ok && s.Kind == side.Goal })
 	d.powerOff(victim, 0)
 	d.boot(victim)
 	f.send(5, 10)
@@ -318,7 +327,7 @@ func TestNoTransferToSuspect(t *testing.T) {
 	if st := l.g.Status(); st.Role != Leader || st.Term != before.Term {
 		t.Errorf("%+v after a transfer that was refused, %+v before", st, before)
 	}
-	if to, err := l.g.transferee(t.Context()); err != nil || to != sound.id {
+	if to, err := query(t.Context(), l.g, "choose a successor", l.g.bestTransferee); err != nil || to != sound.id {
 		t.Errorf("transferee %d, %v, want %d", to, err, sound.id)
 	}
 	keep(nil)
@@ -506,7 +515,7 @@ func TestRefusedWhileOpening(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := make(chan nodedir.Suspicion, 1)
-			g.shard.inbox.post(item{g: g, ctl: controlFunc(func(*shard) { got <- g.suspicion })})
+			g.shard.inbox.post(item{g: g, ctl: controlFunc(func(*shard) { got <- g.recovery.Suspicion() })})
 			want := nodedir.TailLost | nodedir.VotesLost | nodedir.LogLost
 			if len(voters) == 1 {
 				want = 0 // nobody has more than it has
@@ -624,7 +633,7 @@ func TestLostSegment(t *testing.T) {
 	d.bulk.wrap = func(_, _ uint64, conn net.Conn) net.Conn { return countedConn{conn, &read} }
 	d.bulk.mu.Unlock()
 	d.boot(victim)
-	if _, err := victim.fs.Stat(filepath.Join(victim.g.cfg.Dir, damagedName)); err != nil {
+	if _, err := victim.fs.Stat(filepath.Join(victim.g.cfg.Dir, snapshot.QuarantineName)); err != nil {
 		t.Fatalf("the damage was not noticed: %v", err)
 	}
 	f.send(5, 10)
@@ -685,7 +694,7 @@ func TestForgetProgress(t *testing.T) {
 				g := l.g
 				before, commit := g.rn.Status().Config.String(), g.rn.BasicStatus().HardState.GetCommit()
 				for _, o := range c.others(l) {
-					forgot := g.forgetProgress(o.id)
+					forgot := recovery.ResetProgress(g.rn, g.members.Load(), o.id)
 					if m := g.rn.Status().Progress[o.id].Match; m != 0 && (forgot || nodes > 2) {
 						done <- fmt.Sprintf("still knows of index %d", m)
 						return

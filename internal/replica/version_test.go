@@ -9,6 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -103,7 +104,7 @@ func usedDirectory(t *testing.T) *vfs.Mem {
 	if err := fs.MkdirAll(complete); err != nil {
 		t.Fatal(err)
 	}
-	if err := vfs.ReplaceFile(fs, filepath.Join(complete, manifestName), (&manifest{group: 5}).encode()); err != nil {
+	if err := vfs.ReplaceFile(fs, filepath.Join(complete, manifestName), (&snapshot.Manifest{Group: 5}).Encode()); err != nil {
 		t.Fatal(err)
 	}
 	return fs

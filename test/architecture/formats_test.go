@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -32,9 +33,15 @@ func TestFormatsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	doc := string(b)
-	for _, dir := range []string{"internal/segment", "internal/nodedir", "internal/replica"} {
+	for dir, packages := range map[string][]string{
+		"internal/segment": {"."}, "internal/nodedir": {"."}, "internal/replica": {".", "side", "snapshot"},
+	} {
+		all := map[string]constant.Value{}
+		for _, p := range packages {
+			maps.Copy(all, constants(t, filepath.Join(root, dir, p)))
+		}
 		magics, names := 0, 0
-		for name, value := range constants(t, filepath.Join(root, dir)) {
+		for name, value := range all {
 			switch {
 			case strings.HasSuffix(name, "Magic"):
 				magics++

@@ -29,7 +29,7 @@ func TestOnlyAGroupTouchesItsRaftNode(t *testing.T) {
 			for node := range ast.Preorder(decl) {
 				if field, ok := node.(*ast.SelectorExpr); ok && field.Sel.Name == "rn" {
 					uses++
-					if owner != "*Group" && owner != "*participant" { // a group, as presence sees it
+					if owner != "*Group" && owner != "*participant" && owner != "*recoveryPort" { // a group, as presence and recovery see it
 						t.Errorf("%s: give Group a method for this", set.Position(field.Pos()))
 					}
 				}

@@ -1,0 +1,186 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// allLost is the suspicion of a replica that can trust neither its log nor its votes.
+const allLost = nodedir.TailLost | nodedir.VotesLost | nodedir.LogLost
+
+// groupFiles opens and replaces the files of a group. It has no mutable state, so any goroutine may use it.
+type groupFiles struct {
+	host  *Host
+	cfg   *GroupConfig
+	cache *segment.Cache
+}
+
+// foundDamage is the corruption that was skipped while a log was opened.
+type foundDamage struct {
+	first *segment.DamageError // nil = none
+	files []string
+}
+
+func (f *groupFiles) logger() *slog.Logger {
+	return f.host.cfg.Logger.With("group", f.cfg.ID).With(f.cfg.Labels...)
+}
+
+func (f *groupFiles) dir() snapshot.Dir { return snapshot.Dir{FS: f.host.cfg.FS, Path: f.cfg.Dir} }
+
+// founders returns the configuration at index 0 of the log.
+func (f *groupFiles) founders() *membership.Config {
+	return membership.New(f.host.cfg.NodeID, &raftpb.ConfState{Voters: f.cfg.Voters})
+}
+
+// loaded is the content of a group's directory.
+type loaded struct {
+	log         *segment.Log
+	index, term uint64 // of the checkpoint
+	members     *membership.Config
+	state       []byte // nil = there is no checkpoint
+	lastTerm    uint64 // of the last entry
+	damage      foundDamage
+}
+
+// open loads the group's files. It tolerates corruption as long as the group can continue or be resynchronized.
+func (f *groupFiles) open() (l loaded, err error) {
+	dir, err := f.dir().Recover()
+	if err == nil {
+		l, err = f.load(dir, segment.Options{})
+	}
+	var damage *segment.DamageError
+	if err == nil || !errors.As(err, &damage) {
+		if errors.Is(err, snapshot.ErrBadCheckpoint) {
+			return f.quarantine(err)
+		}
+		return l, err
+	}
+	end := damage.Last && damage.Index > l.index
+	if end && len(l.members.OtherVoters()) > 0 {
+		// Only the tail is lost, and a leader has it. Record the loss first: after the truncation nothing shows it.
+		f.logger().Error("the end of a log is damaged, it is cut off and filled from the others", "error", err)
+		if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
+			return l, errors.Join(damage, err)
+		}
+		return f.load(f.list(), segment.Options{CutDamage: true})
+	}
+	whole, perr := f.load(f.list(), segment.Options{PassDamage: true})
+	switch {
+	case perr == nil:
+		whole.damage.first = damage
+		return whole, nil
+	case end && damage.Err == nil && f.cfg.ID != MetadataGroup:
+		// The number of lost messages is unknown. The metadata is exempt: it would forget partitions whose files still exist.
+		// A tail that is merely unreadable is never truncated, since the error may be transient.
+		f.logger().Error("the end of a log is damaged, and there is no other replica that has it: it is cut off", "error", err)
+		return f.load(f.list(), segment.Options{CutDamage: true})
+	}
+	return f.quarantine(err)
+}
+
+func (f *groupFiles) list() segment.Dir { return segment.List(f.host.cfg.FS, f.cfg.Dir) }
+
+// load reads the newest checkpoint and opens the log. The options say how corruption is treated.
+func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err error) {
+	h, cfg := f.host, f.cfg
+	l.members = f.founders()
+	index, body, err := dir.LoadCheckpoint(uint64(cfg.ID))
+	if err != nil && !errors.Is(err, segment.ErrNoCheckpoint) {
+		return l, fmt.Errorf("load checkpoint: %w", err)
+	}
+	if body != nil {
+		l.index = index
+		var conf *raftpb.ConfState
+		if l.term, conf, l.state, err = snapshot.DecodeCheckpoint(body); err != nil {
+			return l, fmt.Errorf("load checkpoint %s: %w", filepath.Join(cfg.Dir, segment.CheckpointName(index)), err)
+		}
+		l.members = membership.New(l.members.Self(), conf)
+	}
+	o.Group, o.SegmentBytes, o.ControlBytes = uint64(cfg.ID), cfg.SegmentBytes, cfg.ControlBytes
+	o.FirstOffset = cfg.FirstOffset
+	o.Cache, o.Handles, o.Writeback, o.Keys = f.cache, h.handles, h.writeback, h.cfg.Keys
+	o.SameBoot = !h.dir.Identity().Unclean && h.dir.Suspects.Of(cfg.ID) == 0 // or an earlier start may not have opened this log
+	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot
+	o.CheckTornEnd = cfg.Persisted && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
+	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl
+	log, found, err := dir.Open(o, l.index)
+	if err != nil {
+		f.recordFailedFlush(err)
+		return l, fmt.Errorf("open log: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			_ = log.Close()
+		}
+	}()
+	l.log, l.damage.files = log, found.Damaged
+	if found.Restored > 0 {
+		f.logger().Warn("rewrote log data that a failed flush had left in the page cache only", "bytes", found.Restored)
+	}
+	if found.Torn != "" {
+		f.logger().Info("cut a torn end off a log", "file", found.Torn, "bytes", found.TornBytes)
+	}
+	last := log.LastIndex()
+	if l.index > last {
+		return l, fmt.Errorf("open log: %w: the log ends at index %d, before its checkpoint at %d", snapshot.ErrBadCheckpoint, last, l.index)
+	}
+	if l.lastTerm, err = log.Term(last); err != nil {
+		return l, fmt.Errorf("open log: %w", err)
+	}
+	return l, nil
+}
+
+// recordFailedFlush makes the next opening of the log treat it as after a power loss, if err is a failed flush: the kernel may evict
+// the pages that it could not write at any time. Any goroutine.
+func (f *groupFiles) recordFailedFlush(err error) {
+	if errors.Is(err, segment.ErrSyncFailed) {
+		f.host.addSuspicion(f.cfg.ID, nodedir.TailLost)
+	}
+}
+
+// recordLoss durably marks the replica as suspect; recovery.Machine.Reopen must follow. See recovery.Machine.Clearing for when it may
+// be called.
+func (f *groupFiles) recordLoss(what nodedir.Suspicion) error {
+	f.host.dir.Suspects.Add(f.cfg.ID, what)
+	return f.host.dir.Suspects.Save()
+}
+
+// quarantine moves irreparable files aside, so that the group restarts empty and suspect, and gets a snapshot. Its votes are stored
+// elsewhere, and stay. Without other voters, or if cause is not corruption, it changes nothing and returns cause.
+func (f *groupFiles) quarantine(cause error) (loaded, error) {
+	_, corrupt := errors.AsType[*segment.DamageError](cause)
+	if !corrupt && !errors.Is(cause, snapshot.ErrBadCheckpoint) || len(f.founders().OtherVoters()) == 0 {
+		return loaded{}, cause
+	}
+	f.logger().Error("a replica's files are damaged, it is filled again from the others", "error", cause,
+		"kept", filepath.Join(f.cfg.Dir, snapshot.QuarantineName))
+	err := f.recordLoss(nodedir.TailLost | nodedir.LogLost) // before the first file is moved
+	if err == nil {
+		err = f.dir().Quarantine()
+	}
+	if err != nil {
+		return loaded{}, errors.Join(cause, err)
+	}
+	return f.load(f.list(), segment.Options{})
+}
+
+// install replaces a log with the downloaded snapshot at an index, and opens that. Whatever fails, the next start finds either the old
+// or the new files.
+func (f *groupFiles) install(old *segment.Log, index uint64) (loaded, error) {
+	if err := old.Close(); err != nil {
+		f.logger().Warn("closing the log that is replaced failed", "error", err)
+	}
+	if err := f.dir().Commit(index); err != nil {
+		return loaded{}, fmt.Errorf("install a copy: %w", err)
+	}
+	return f.open()
+}

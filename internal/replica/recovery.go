@@ -1,0 +1,138 @@
+package replica
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/recovery"
+	"github.com/whippetmq/whippet/internal/replica/side"
+)
+
+// This file performs the I/O for package recovery: it steps raft, and writes suspicions to the node's directory.
+
+// Suspect reports whether the replica is suspect: it follows, but cannot vote yet. The node's table learns of a suspicion before the
+// replica does, and may drop one that the replica keeps until it has recovered, if the group turns out to be newer than the loss.
+func (g *Group) Suspect() bool {
+	return g.recovery.Suspicion() != 0 || g.host.dir.Suspects.Of(g.cfg.ID) != 0
+}
+
+// markSuspect makes the replica suspect. The suspicion is stored in the background: after a crash the same cause is found again.
+func (g *Group) markSuspect(more nodedir.Suspicion, reason string) {
+	if g.members.Load().Sole() || g.recovery.Suspicion()&more == more {
+		return
+	}
+	g.logger().Warn("a replica is suspect", "reason", reason)
+	g.recovery.Raise(more)
+	g.host.addSuspicion(g.cfg.ID, g.recovery.Suspicion())
+	g.presence.Resign() // wakes a sleeping leader, which must resynchronize it
+	if g.phase == phaseReplicating && g.state == raft.StateLeader {
+		g.stepDown()
+	}
+}
+
+// stepDown ends the leadership. Raft has no call for that, but a response from a newer term makes it a follower without a leader.
+func (g *Group) stepDown() {
+	members := g.members.Load()
+	if others := members.OtherVoters(); len(others) > 0 {
+		from, to, term := others[0], members.Self(), g.term.Load()+1
+		_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &term})
+		g.shard.touch(g)
+	}
+}
+
+// recoveryPort implements recovery.Replica for a group.
+type recoveryPort Group
+
+func (p *recoveryPort) Status() recovery.Status {
+	return recovery.Status{
+		Members: p.members.Load(), State: p.state, Leader: p.leader.Load(), Term: p.term.Load(), VoteTerm: p.vote.Term, LeadTerm: p.leadTerm,
+		LogIndex: p.log.LastIndex(), LastIndex: (*Group)(p).lastIndex(), Suspended: p.phase == phaseSuspended,
+	}
+}
+
+func (p *recoveryPort) DescribeLog(index uint64) (term uint64, damaged bool, err error) {
+	term, err = p.store.Term(index)
+	return term, p.phase == phaseSuspended || (*Group)(p).lacksOldest() != nil, err
+}
+
+func (p *recoveryPort) Send(m side.Message) { (*Group)(p).sendSide(m) }
+
+func (p *recoveryPort) ForgetLeader() { _ = p.rn.ForgetLeader() } // a local message, which cannot be rejected
+
+// Campaign has the rules for the winner of a recovery election. For other elections see presence/campaign.go.
+func (p *recoveryPort) Campaign() {
+	g := (*Group)(p)
+	if g.state != raft.StateCandidate && g.jobs.len() == 0 && !g.host.leaving.Load() && !g.onlyFollows() &&
+		!g.presence.Bound(g.host.cfg.Clock.Mono()) {
+		g.campaign()
+	}
+}
+
+func (p *recoveryPort) ResetProgress(node uint64) bool {
+	if p.rn.Status().Progress[node].Match == 0 {
+		return true // a new leader knows nothing yet
+	}
+	if !recovery.ResetProgress(p.rn, p.members.Load(), node) {
+		(*Group)(p).stepDown()
+		return false
+	}
+	p.files.logger().Info("a suspect replica is asked anew for what it has", "node", node)
+	return true
+}
+
+func (p *recoveryPort) Clear(known nodedir.Suspicion, goal uint64) bool {
+	g := (*Group)(p)
+	// adopt may have taken the term from the log. Unless it is stored first, the next start finds the log ahead of the votes, and the
+	// replica is suspect again.
+	if g.host.dir.Votes.Get(g.cfg.ID).Term < g.vote.Term {
+		if g.jobs.len() == 0 {
+			g.jobs.push(g.shard.newJob(job{g: g, m: &raftpb.Message{}, vote: g.vote, needVote: true}))
+			g.pump()
+		}
+		return false
+	}
+	if g.cfg.ID == MetadataGroup {
+		g.host.dir.Suspects.Bound(goal)
+	}
+	g.host.suspicions.put(suspicionNote{g, known})
+	return true
+}
+
+// suspicionNote asks the suspicion writer to clear what is known against a group. Without a group it only has the table written.
+type suspicionNote struct {
+	g     *Group
+	known nodedir.Suspicion
+}
+
+// addSuspicion records a suspicion, and has it written in the background. Any goroutine.
+func (h *Host) addSuspicion(id GroupID, s nodedir.Suspicion) {
+	h.dir.Suspects.Add(id, s)
+	h.suspicions.put(suspicionNote{})
+}
+
+// storeSuspicions writes the table of suspicions, and tells each cleared group the outcome.
+func (h *Host) storeSuspicions(notes []suspicionNote) {
+	sound := make([]nodedir.Sound, 0, len(notes))
+	notes = slices.DeleteFunc(notes, func(n suspicionNote) bool { return n.g == nil })
+	for _, n := range notes {
+		sound = append(sound, nodedir.Sound{Group: n.g.cfg.ID, Known: n.known})
+	}
+	for i, err := range h.dir.Suspects.Clear(sound) {
+		g := notes[i].g
+		g.shard.do(func(s *shard) {
+			s.touch(g) // an installation may have waited for this
+			switch recovered := g.recovery.Cleared(err == nil); {
+			case err != nil:
+				g.logger().Warn("the end of a suspicion cannot be stored", "error", err)
+			case recovered:
+				g.logger().Info("a replica is not suspect any more")
+				g.changes.notify()
+			case g.recovery.Suspicion() != 0:
+				h.addSuspicion(g.cfg.ID, g.recovery.Suspicion())
+			}
+		})
+	}
+}

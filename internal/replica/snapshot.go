@@ -1,0 +1,243 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// This file connects package snapshot to a group's raft node, checkpoints and pending writes.
+
+// Bulk opens connections for snapshot transfers and repairs. The other node passes them to Host.ServeBulk.
+type Bulk = snapshot.Dialer
+
+// ServeBulk answers a node's requests for files until it closes the connection, is idle for too long, or ctx ends. The caller closes the
+// connection.
+func (h *Host) ServeBulk(ctx context.Context, from uint64, conn net.Conn) {
+	h.mu.RLock() // either Close is seen here, or it waits for this call
+	closed := h.closed
+	if !closed {
+		h.serving.Add(1)
+	}
+	h.mu.RUnlock()
+	if closed {
+		return
+	}
+	defer h.serving.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(h.life, cancel)()
+	if err := h.snapshots.Serve(ctx, conn); !errors.Is(err, io.EOF) && ctx.Err() == nil {
+		h.cfg.Logger.Debug("copying to a node ended", "node", from, "error", err)
+	}
+}
+
+// servedLog returns the log of a group from which other nodes may copy, or nil.
+func (h *Host) servedLog(id GroupID) *segment.Log {
+	if g := h.Group(id); g != nil && g.Err() == nil {
+		return g.Log()
+	}
+	return nil
+}
+
+// prepareOffer has the keeper load a checkpoint to be offered. Raft asks again with every heartbeat, so it may give up at any step.
+func (g *Group) prepareOffer() {
+	if g.sender.Preparing() || g.keeping || g.closing() {
+		return
+	}
+	// Entries after the checkpoint are replicated normally. If there are too many, a new checkpoint comes first.
+	if g.checkpoint == 0 || g.log.Appended()-g.appended >= uint64(g.host.cfg.CheckpointBytes) {
+		if g.keep(true); g.keeping || g.checkpoint == 0 {
+			return
+		}
+	}
+	if o := g.sender.Prepare(g.log); o != nil {
+		g.toKeeper(keeperTask{g: g, offer: o})
+	}
+}
+
+// publishOffer takes an offer back from the keeper.
+func (g *Group) publishOffer(o *snapshot.Offer, err error) {
+	if err == nil && !g.leadsRaft() {
+		err = ErrNotLeader
+	}
+	if err == nil {
+		err = g.lacksOldest() // the follower would take the gap for a trim, and delete what may be the last copy of those messages
+	}
+	if err := g.sender.Publish(o, err); err != nil {
+		g.logger().Warn("a replica cannot be offered for copying", "error", err)
+	}
+}
+
+// handleCopyReport takes a follower's report on its download. A segment that it could not fetch is corrupt here, unnoticed because nobody
+// read it. That is repaired while the download times out. If the repair does not help, another replica must lead and serve the snapshot.
+func (g *Group) handleCopyReport(m side.Message) {
+	if g.state != raft.StateLeader || !g.sender.Tracks(m.From) {
+		return
+	}
+	if m.Kind == side.CopyFailed {
+		segments := g.log.Segments()
+		at := slices.IndexFunc(segments, func(s segment.Info) bool { return s.FirstIndex == m.Index })
+		if at < 0 {
+			g.sender.Fail(g.rn, m.From)
+			return
+		}
+		file := segments[at].File
+		g.log.Evict()                 // a download reads the file even where readers get the cache
+		_, _ = g.repairer.start(file) // logs its outcome
+		if to, again := g.bestTransferee(), g.sender.SegmentFailed(m.Index); to != 0 && again {
+			g.logger().Error("a segment cannot be copied from here, another node is to lead: check this node's disk", "file", file)
+			g.planTransfer(to, make(chan error, 1)) // if this fails, the next report retries it
+		}
+	}
+	g.sender.Track(m.From)
+}
+
+// handleSnapshot takes raft's snapshot message, and downloads its files unless the log covers it.
+func (g *Group) handleSnapshot(m *raftpb.Message) {
+	if m.GetTerm() < g.term.Load() {
+		return // from a deposed leader; raft would ignore it only after the download
+	}
+	manifest, err := snapshot.ManifestOf(m.GetSnapshot(), g.cfg.ID)
+	if err != nil {
+		g.logger().Warn("a snapshot of a node is ignored", "node", m.GetFrom(), "error", err)
+		return
+	}
+	self := g.members.Load().Self()
+	if c := membership.New(self, m.GetSnapshot().GetMetadata().GetConfState()); !c.IsVoter(self) && !c.IsLearner(self) {
+		return // raft would reject it only after the files were replaced
+	}
+	// Raft must learn and store the sender's term before files of that term are in place.
+	_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: m.From, To: m.To, Term: m.Term})
+	if g.logCovers(manifest.Index, manifest.Term) {
+		g.receiver.Defer(m)
+		return
+	}
+	if g.closing() {
+		return
+	}
+	d := g.receiver.Accept(g.host.life, m, manifest, g.log)
+	if d == nil {
+		return
+	}
+	g.logger().Info("a replica is filled by copying", "index", manifest.Index, "segments", len(manifest.Pieces), "leader", m.GetFrom())
+	if first := &manifest.Pieces[0]; g.host.dir.Space.Full() {
+		// The entry that deletes these segments is queued after messages that do not fit, and the download needs space too.
+		g.log.TrimBefore(first.Generation, first.BaseOffset)
+		g.reap()
+	}
+	unpin := g.log.Pin()
+	g.host.background(func() {
+		defer unpin()
+		err := d.Run()
+		g.shard.doFor(g, func(g *Group) { g.finishDownload(manifest.Index, err) })
+	})
+}
+
+func (g *Group) finishDownload(index uint64, err error) {
+	if !g.phase.active() || g.closing() {
+		g.receiver.Discard()
+	} else if next := g.receiver.TakeNext(); next != nil {
+		g.handleSnapshot(next)
+	} else if report, send := g.receiver.Finish(err); err != nil {
+		g.logger().Warn("a copy has failed", "index", index, "error", err)
+		if report.Term = g.term.Load(); send {
+			g.sendSide(report)
+		}
+	}
+}
+
+// logCovers reports whether the log has an entry, or had it: a snapshot can arrive late. While writes wait for disk space, raft's commit
+// index can be ahead of the log.
+func (g *Group) logCovers(index, term uint64) bool {
+	if index <= g.applied.Load() || index <= g.commit.Load() && !g.stalled {
+		return true
+	}
+	found, err := g.store.Term(index)
+	return err == nil && found == term && index <= g.log.LastIndex()
+}
+
+// quiescent reports whether nothing is in flight between raft, the log and the keeper, except writes that wait for disk space.
+func (g *Group) quiescent() bool {
+	return g.phase == phaseReplicating && !g.keeping && !g.reaping && !g.sender.Preparing() && g.started == 0 && !g.voting() &&
+		!g.rn.HasReady() && !slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g })
+}
+
+// advanceSnapshot steps a deferred snapshot and installs a downloaded one, each once the group is quiescent.
+func (g *Group) advanceSnapshot() {
+	// A covered snapshot only advances the commit index. With unwritten entries raft would take it for one that replaces the log.
+	if m := g.receiver.Deferred(); m != nil && g.jobs.len() == 0 && g.quiescent() {
+		g.receiver.Defer(nil)
+		if meta := m.GetSnapshot().GetMetadata(); g.logCovers(meta.GetIndex(), meta.GetTerm()) { // entries may have been overwritten since
+			_ = g.rn.Step(m)
+			g.shard.touch(g)
+		}
+	}
+	manifest, m := g.receiver.Downloaded()
+	if m == nil || g.closing() || g.state != raft.StateFollower || !g.quiescent() || g.recovery.Clearing() || g.jobs.len() > 0 && !g.stalled {
+		return
+	}
+	switch next := g.receiver.TakeNext(); {
+	case next != nil:
+		g.handleSnapshot(next)
+		g.shard.touch(g)
+	case g.logCovers(manifest.Index, manifest.Term): // another leader had the missing entries
+		g.receiver.Discard()
+		g.receiver.Defer(m)
+		g.shard.touch(g)
+	case g.host.dir.Votes.Get(g.cfg.ID).Term < manifest.Term:
+		// adopt takes a log that is ahead of the stored term for lost votes. So the newest vote is stored before the stalled writes,
+		// and no older one may follow it.
+		for i := range g.jobs.len() {
+			j := *g.jobs.at(i)
+			j.vote, j.needVote = g.vote, i == 0
+		}
+	default:
+		g.installSnapshot(manifest.Index, m)
+	}
+}
+
+// installSnapshot has another goroutine replace the group's files, and resumes with them.
+func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
+	// Stalled writes were never acknowledged. The snapshot covers them, or they are sent again.
+	for g.jobs.len() > 0 {
+		j := g.jobs.pop()
+		if j.write != nil {
+			j.write.Release()
+		}
+		g.shard.freeJob(j)
+	}
+	g.stalled = false
+	g.full.Store(false)
+	g.writerFailed.Store(false)
+	g.drop(ErrOutcomeUnknown)
+	g.phase.enter(phaseInstalling)
+	g.receiver.BeginInstall()
+	g.rn = nil
+	g.changes.notify()
+	old := g.log
+	g.host.background(func() {
+		l, err := g.files.install(old, index)
+		g.shard.doFor(g, func(g *Group) {
+			g.receiver.Discard()
+			if err != nil {
+				g.fence(err)
+			} else if g.resume(l); g.phase.active() {
+				g.logger().Info("a replica was filled by copying", "index", index)
+				if m.GetTerm() >= g.term.Load() {
+					_ = g.rn.Step(m) // raft acknowledges it
+				}
+			}
+		})
+	})
+}

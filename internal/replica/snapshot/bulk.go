@@ -1,0 +1,248 @@
+package snapshot
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/whippetmq/whippet/internal/group"
+)
+
+// The protocol of a transfer connection. The dialer sends any number of requests, one at a time.
+//
+//	request (48):  0  4  magic "WPB1"
+//	               4  1  what: 1 = checkpoint, 2 = segment
+//	               5  3  zero
+//	               8  8  group
+//	              16  8  index of the checkpoint, or first index of the segment
+//	              24  8  purge generation of the segment
+//	              32  8  first byte wanted
+//	              40  8  end of the range (exclusive)
+//	response (16): 0  4  magic "WPB1"
+//	               4  1  0 = data follows, 1 = not found, 2 = busy
+//	               5  3  zero
+//	               8  8  number of bytes that follow
+//	chunk  (16+n): 0  4  length of the chunk, at most 64 KiB
+//	               4  4  zero
+//	               8  8  XXH3-64 of its bytes
+//	              16  n  bytes
+//
+// Chunks follow until the announced bytes are complete. Either side may close the connection.
+const (
+	bulkMagic    = 'W' | 'P'<<8 | 'B'<<16 | '1'<<24
+	bulkRequest  = 48
+	bulkResponse = 16
+	bulkChunk    = 16
+	bulkBytes    = 64 << 10
+
+	bulkCheckpoint = 1
+	bulkSegment    = 2
+
+	bulkFollows  = 0
+	bulkNotFound = 1
+	bulkBusy     = 2
+
+	// bulkIdle limits the time between two requests, and the time for one chunk.
+	bulkIdle = 10 * time.Second
+)
+
+var (
+	errBulk     = errors.New("replica: malformed copying protocol")
+	errNotFound = errors.New("replica: the other node does not have it")
+	errBusy     = errors.New("replica: the other node serves too many copies")
+)
+
+type request struct {
+	what       byte
+	group      group.ID
+	index      uint64
+	generation uint64
+	from, to   int64
+}
+
+func (q *request) append(b []byte) []byte {
+	b = le.AppendUint32(b, bulkMagic)
+	b = append(b, q.what, 0, 0, 0)
+	b = le.AppendUint64(b, uint64(q.group))
+	b = le.AppendUint64(b, q.index)
+	b = le.AppendUint64(b, q.generation)
+	b = le.AppendUint64(b, uint64(q.from))
+	return le.AppendUint64(b, uint64(q.to))
+}
+
+func decodeRequest(b []byte) (request, error) {
+	q := request{
+		what: b[4], group: group.ID(le.Uint64(b[8:])), index: le.Uint64(b[16:]), generation: le.Uint64(b[24:]),
+		from: int64(le.Uint64(b[32:])), to: int64(le.Uint64(b[40:])),
+	}
+	if le.Uint32(b) != bulkMagic || q.what != bulkCheckpoint && q.what != bulkSegment || q.from < 0 || q.to < q.from || q.to > maxPieceBytes {
+		return q, errBulk
+	}
+	return q, nil
+}
+
+// Serve answers requests on a connection until it fails, is idle for too long, or ctx ends. It does not close the connection.
+func (s *Service) Serve(ctx context.Context, conn net.Conn) error {
+	defer interruptOnDone(ctx, conn)()
+	b := make([]byte, bulkChunk+bulkBytes)
+	for {
+		if err := s.serveRequest(ctx, conn, b); err != nil {
+			return err
+		}
+	}
+}
+
+// interruptOnDone makes reads and writes on conn fail when ctx ends, by setting a deadline in the past.
+func interruptOnDone(ctx context.Context, conn net.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+}
+
+func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) error {
+	if err := extendDeadline(ctx, conn); err != nil {
+		return err
+	}
+	if _, err := io.ReadFull(conn, b[:bulkRequest]); err != nil {
+		return err
+	}
+	q, err := decodeRequest(b)
+	if err != nil {
+		return err
+	}
+	respond := func(status byte, bytes int64) error {
+		a := append(le.AppendUint32(b[:0], bulkMagic), status, 0, 0, 0)
+		_, err := conn.Write(le.AppendUint64(a, uint64(bytes)))
+		return err
+	}
+	// Reject rather than queue: the peer has a deadline, and retries.
+	if !s.serveSlots.tryAcquire() {
+		return respond(bulkBusy, 0)
+	}
+	defer s.serveSlots.release()
+	source, done, err := s.openFile(q)
+	if err != nil {
+		s.cfg.Logger.Debug("asked for a copy that is not here", "group", q.group, "index", q.index, "error", err)
+		return respond(bulkNotFound, 0)
+	}
+	defer done()
+	if err := respond(bulkFollows, q.to-q.from); err != nil {
+		return err
+	}
+	for at := q.from; at < q.to; {
+		n := min(q.to-at, bulkBytes)
+		chunk := b[bulkChunk : bulkChunk+n]
+		// The response header is already sent, so only closing the connection can signal a failure.
+		if got, err := source.ReadAt(chunk, at); int64(got) < n {
+			return fmt.Errorf("replica: read what is copied: %w", err)
+		}
+		le.PutUint32(b, uint32(n))
+		le.PutUint32(b[4:], 0)
+		le.PutUint64(b[8:], xxh3.Hash(chunk))
+		if err := extendDeadline(ctx, conn); err != nil {
+			return err
+		}
+		if _, err := conn.Write(b[:bulkChunk+n]); err != nil {
+			return err
+		}
+		at += n
+	}
+	return nil
+}
+
+// extendDeadline gives the peer time for its next step.
+func extendDeadline(ctx context.Context, conn net.Conn) error {
+	if err := conn.SetDeadline(time.Now().Add(bulkIdle)); err != nil {
+		return err
+	}
+	return ctx.Err() // checked last, because interruptOnDone sets a deadline too
+}
+
+// openFile opens the requested checkpoint or segment. Segments stay pinned until done is called.
+func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err error) {
+	log := s.cfg.Log(q.group)
+	if log == nil {
+		return nil, nil, errNotFound
+	}
+	if q.what == bulkCheckpoint {
+		published, _ := s.offers.Load(q.group)
+		if o, ok := published.(*Offer); ok && o.manifest.Index == q.index && q.to <= int64(len(o.checkpoint)) {
+			return bytes.NewReader(o.checkpoint), func() {}, nil
+		}
+		return nil, nil, errNotFound
+	}
+	unpin := log.Pin() // before the segments are listed, or one could be deleted in between
+	for _, seg := range log.Segments() {
+		if seg.FirstIndex != q.index || seg.Generation != q.generation {
+			continue
+		}
+		f, err := s.cfg.FS.OpenFile(seg.File, os.O_RDONLY)
+		if err != nil {
+			unpin()
+			return nil, nil, err
+		}
+		// Only the size is checked here. The receiver verifies the content against its manifest.
+		if size, err := f.Size(); err == nil && size >= q.to {
+			return f, func() { _ = f.Close(); unpin() }, nil
+		}
+		_ = f.Close()
+		break
+	}
+	unpin()
+	return nil, nil, errNotFound
+}
+
+// fetch sends a request and passes the verified chunks of the response to take, in order.
+func fetch(ctx context.Context, conn net.Conn, q request, take func(chunk []byte) error) error {
+	if err := extendDeadline(ctx, conn); err != nil {
+		return err
+	}
+	if _, err := conn.Write(q.append(make([]byte, 0, bulkRequest))); err != nil {
+		return fmt.Errorf("replica: ask for a copy: %w", err)
+	}
+	var head [bulkResponse]byte
+	if _, err := io.ReadFull(conn, head[:]); err != nil {
+		return fmt.Errorf("replica: read a copy: %w", err)
+	}
+	switch {
+	case le.Uint32(head[:]) != bulkMagic:
+		return errBulk
+	case head[4] == bulkNotFound:
+		return errNotFound
+	case head[4] == bulkBusy:
+		return errBusy
+	case head[4] != bulkFollows || le.Uint64(head[8:]) != uint64(q.to-q.from):
+		return errBulk
+	}
+	buf := make([]byte, min(q.to-q.from, bulkBytes))
+	for left := q.to - q.from; left > 0; {
+		if err := extendDeadline(ctx, conn); err != nil {
+			return err
+		}
+		if _, err := io.ReadFull(conn, head[:bulkChunk]); err != nil {
+			return fmt.Errorf("replica: read a copy: %w", err)
+		}
+		n := int64(le.Uint32(head[:]))
+		// The length comes from another node.
+		if n == 0 || n > min(left, bulkBytes) {
+			return errBulk
+		}
+		chunk := buf[:n]
+		if _, err := io.ReadFull(conn, chunk); err != nil {
+			return fmt.Errorf("replica: read a copy: %w", err)
+		}
+		if xxh3.Hash(chunk) != le.Uint64(head[8:]) {
+			return fmt.Errorf("%w: a chunk does not match its checksum", errBulk)
+		}
+		if err := take(chunk); err != nil {
+			return err
+		}
+		left -= n
+	}
+	return nil
+}

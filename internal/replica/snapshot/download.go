@@ -1,0 +1,274 @@
+package snapshot
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
+)
+
+const (
+	// stallTimeout is how long a download continues without progress.
+	stallTimeout = 30 * time.Second
+	minBackoff   = 20 * time.Millisecond
+	maxBackoff   = time.Second
+)
+
+// Download fetches the files of a manifest into a staging directory. A fetched segment is valid for any manifest that lists it, so an
+// interrupted download resumes even under another leader.
+type Download struct {
+	Manifest *Manifest
+
+	service *Service
+	dir     Dir
+	log     *segment.Log    // the one to be replaced
+	ctx     context.Context //nolint:containedctx // created before Run, so that the Receiver can cancel it
+	cancel  context.CancelFunc
+
+	// Owned by Run until it returns.
+	source        Source
+	lastProgress  time.Time
+	failedSegment uint64 // first index of a segment that the leader could not deliver, 0 = none
+}
+
+// report returns a message to the leader, without its term.
+func (d *Download) report(kind side.Kind) side.Message {
+	m := side.Message{Kind: kind, To: d.source.node, Nonce: d.Manifest.Index}
+	if kind == side.CopyFailed {
+		m.Index = d.failedSegment
+	}
+	return m
+}
+
+func (d *Download) staging() string { return d.dir.Staging(d.Manifest.Index) }
+
+// Run fetches all files and makes them durable. The caller must keep the log pinned, because its segments are reused in place.
+func (d *Download) Run() error {
+	ctx := d.ctx
+	defer d.cancel()
+	select {
+	case d.service.downloadSlots <- struct{}{}:
+		defer d.service.downloadSlots.release()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer d.source.Close()
+	if err := d.dir.prepare(d.Manifest); err != nil {
+		return Local(fmt.Errorf("prepare %s: %w", d.staging(), err))
+	}
+	d.lastProgress = time.Now()
+	if err := d.retry(ctx, d.fetchCheckpoint); err != nil {
+		return err
+	}
+	for i := range d.Manifest.Pieces {
+		p := &d.Manifest.Pieces[i]
+		if reused, err := d.reuseSegment(ctx, p); err != nil {
+			return err
+		} else if reused {
+			d.lastProgress = time.Now()
+			continue
+		}
+		if err := d.retry(ctx, func(ctx context.Context) error { return d.fetchSegment(ctx, p) }); err != nil {
+			// Connections that keep breaking at the same position point to the leader's disk. A single attempt proves nothing.
+			if IsMissing(err) || !d.service.cfg.NoRetry {
+				d.failedSegment = p.First
+			}
+			return err
+		}
+	}
+	return Local(d.dir.Seal(d.Manifest))
+}
+
+// retry repeats a step while the download makes progress. Wrong or missing data is not retried: the leader must hear of it first.
+func (d *Download) retry(ctx context.Context, step func(context.Context) error) error {
+	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+		err := step(ctx)
+		if err == nil || IsLocal(err) || IsMissing(err) || d.service.cfg.NoRetry || time.Since(d.lastProgress) >= stallTimeout {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// fetchCheckpoint downloads and stores the checkpoint.
+func (d *Download) fetchCheckpoint(ctx context.Context) error {
+	fs, dir, id := d.dir.FS, d.staging(), uint64(d.Manifest.Group)
+	// An earlier attempt may have fetched it. The index alone does not identify it, because each leader writes its own.
+	if body, err := segment.ReadCheckpoint(fs, dir, id, d.Manifest.Index); err == nil && xxh3.Hash(body) == d.Manifest.CheckpointSum {
+		return nil
+	}
+	var body []byte
+	q := request{what: bulkCheckpoint, group: d.Manifest.Group, index: d.Manifest.Index, to: d.Manifest.CheckpointBytes}
+	err := d.source.fetch(ctx, q, func(chunk []byte) error {
+		d.lastProgress = time.Now()
+		body = append(body, chunk...)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if xxh3.Hash(body) != d.Manifest.CheckpointSum {
+		return errors.New("replica: the copied checkpoint is not the one of the manifest")
+	}
+	// Validate it now: during the installation the old files are already gone.
+	if _, _, _, err := DecodeCheckpoint(body); err != nil {
+		return err
+	}
+	return Local(segment.WriteCheckpoint(fs, dir, id, d.Manifest.Index, body))
+}
+
+// reuseSegment looks for an intact local copy of a segment: first in the log, where it then stays, then among the quarantined files.
+func (d *Download) reuseSegment(ctx context.Context, p *segment.Piece) (bool, error) {
+	fs, staged := d.dir.FS, filepath.Join(d.staging(), p.Name())
+	for _, dir := range [...]string{d.dir.Path, filepath.Join(d.dir.Path, QuarantineName)} {
+		name := filepath.Join(dir, p.Name())
+		if info, err := fs.Stat(name); err != nil || info.Size != p.Length {
+			continue
+		}
+		if segment.VerifyPiece(fs, dir, uint64(d.Manifest.Group), *p, ctx.Err) != nil {
+			if ctx.Err() != nil {
+				return false, ctx.Err()
+			}
+			continue
+		}
+		// It counts as downloaded from now on, and may exist only in the page cache.
+		if err := syncFile(fs, name); err != nil {
+			return false, Local(err)
+		}
+		if dir == d.dir.Path {
+			// The installation would move what an earlier attempt fetched over it, complete or not.
+			if err := fs.Remove(staged); err != nil && !vfs.IsNotExist(err) {
+				return false, Local(err)
+			}
+			return true, nil
+		}
+		if _, err := vfs.MakeDirs(fs, filepath.Dir(staged)); err != nil {
+			return false, Local(err)
+		}
+		return true, Local(fs.Rename(name, staged)) // Seal flushes the new name
+	}
+	return false, nil
+}
+
+// fetchSegment downloads the missing part of a segment, and verifies it.
+func (d *Download) fetchSegment(ctx context.Context, p *segment.Piece) error {
+	fs, dir := d.dir.FS, d.staging()
+	name := filepath.Join(dir, p.Name())
+	if _, err := vfs.MakeDirs(fs, filepath.Dir(name)); err != nil {
+		return Local(err)
+	}
+	f, err := fs.OpenFile(name, os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		return Local(err)
+	}
+	err = d.resumeFile(ctx, p, f)
+	if err == nil {
+		if serr := f.Sync(); serr != nil {
+			// The next attempt would resume after bytes that are only in the page cache, and its flush would succeed.
+			err = Local(errors.Join(serr, f.Truncate(0)))
+		}
+	}
+	if cerr := f.Close(); err == nil && cerr != nil {
+		err = Local(cerr)
+	}
+	if err != nil {
+		return err
+	}
+	// Verify the whole file: its beginning may come from an earlier attempt or another leader.
+	err = segment.VerifyPiece(fs, dir, uint64(d.Manifest.Group), *p, ctx.Err)
+	var bad *segment.PieceError
+	switch {
+	case errors.As(err, &bad):
+		// Otherwise the next attempt would consider it complete and fail the same way.
+		if rerr := fs.Remove(name); rerr != nil {
+			return Local(rerr)
+		}
+		return err
+	case err != nil && ctx.Err() == nil:
+		return Local(err)
+	case err != nil:
+		return err
+	}
+	d.lastProgress = time.Now()
+	return nil
+}
+
+// resumeFile downloads a segment from the current end of its file.
+func (d *Download) resumeFile(ctx context.Context, p *segment.Piece, f vfs.File) error {
+	have, err := f.Size()
+	if err != nil {
+		return Local(err)
+	}
+	if have > 0 {
+		header := make([]byte, segment.PieceHeaderBytes)
+		n, err := f.ReadAt(header, 0)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return Local(err)
+		}
+		if !bytes.Equal(header[:n], p.Header(uint64(d.Manifest.Group))[:n]) {
+			have = 0 // from a diverged log
+		}
+	}
+	// An earlier manifest may have listed a longer prefix.
+	if size, _ := f.Size(); size != min(have, p.Length) {
+		have = min(have, p.Length)
+		if err := f.Truncate(have); err != nil {
+			return Local(err)
+		}
+	}
+	if have == p.Length {
+		return nil
+	}
+	return d.source.FetchSegment(ctx, d.Manifest.Group, p.First, p.Generation, have, p.Length, func(chunk []byte) error {
+		if n, space := int64(len(chunk)), d.service.cfg.Space; !space.Admit(n) && !(d.freesSpace() && space.Lends(n)) {
+			return Local(segment.ErrDiskFull) // the remaining space is reserved for acknowledged writes
+		}
+		if _, err := f.WriteAt(chunk, have); err != nil {
+			return Local(err)
+		}
+		have += int64(len(chunk))
+		d.lastProgress = time.Now()
+		return nil
+	})
+}
+
+// freesSpace reports whether the snapshot is smaller than the log it replaces. That is how a node with a full disk gets rid of data
+// that was purged or deleted in the meantime.
+func (d *Download) freesSpace() bool {
+	size := int64(0)
+	for i := range d.Manifest.Pieces {
+		size += int64(d.Manifest.Pieces[i].Length)
+	}
+	return size < d.log.Extent().Bytes
+}
+
+func syncFile(fs vfs.FS, name string) error {
+	f, err := fs.OpenFile(name, os.O_RDWR)
+	if err != nil {
+		return err
+	}
+	if _, err = vfs.RestoreLostWrites(f, 0); err == nil { // an earlier flush of it may have failed
+		err = f.Sync()
+	}
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	if err == nil {
+		err = fs.SyncDir(filepath.Dir(name))
+	}
+	return err
+}

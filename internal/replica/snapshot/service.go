@@ -1,0 +1,68 @@
+// Package snapshot transfers a checkpoint and segment files to a replica that needs entries which the leader's log no longer has.
+//
+// Raft's snapshot message carries only a Manifest. The leader's Sender pins the listed segments and keeps the checkpoint in memory. The
+// follower's Receiver downloads them over a dedicated connection (bulk.go) into a staging directory while the group keeps running, and
+// Dir swaps them in atomically. Sender and Receiver belong to the goroutine that runs their group.
+package snapshot
+
+import (
+	"encoding/binary"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
+)
+
+var le = binary.LittleEndian
+
+// maxTransfers limits a node's concurrent offers, downloads and served requests, each separately.
+const maxTransfers = 8
+
+// Config configures a Service.
+type Config struct {
+	FS            vfs.FS
+	Space         *nodedir.Space
+	Dialer        Dialer // nil = downloads fail
+	Clock         clock.Clock
+	Logger        *slog.Logger
+	Tick          time.Duration
+	ElectionTicks int
+	Deadline      time.Duration               // how long an offer may pin a log
+	NoRetry       bool                        // for simulations, in which a download must not sleep
+	Log           func(group.ID) *segment.Log // returns the log of a running group, or nil
+}
+
+// Service holds what the transfers of one node share: their slots and the published offers. It is safe for concurrent use.
+type Service struct {
+	cfg                                   Config
+	offerSlots, downloadSlots, serveSlots slots
+	offers                                sync.Map // group.ID to *Offer
+}
+
+// NewService returns a service with all slots free.
+func NewService(cfg Config) *Service {
+	newSlots := func() slots { return make(slots, maxTransfers) }
+	return &Service{cfg: cfg, offerSlots: newSlots(), downloadSlots: newSlots(), serveSlots: newSlots()}
+}
+
+// Offers returns the number of offers that are published or being prepared.
+func (s *Service) Offers() int { return len(s.offerSlots) }
+
+// slots is a semaphore.
+type slots chan struct{}
+
+func (s slots) tryAcquire() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s slots) release() { <-s }

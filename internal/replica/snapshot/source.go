@@ -1,0 +1,83 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// Dialer opens transfer connections to other nodes, which pass them to Service.Serve.
+type Dialer interface {
+	DialBulk(ctx context.Context, to uint64) (net.Conn, error)
+}
+
+// Source fetches files from one node. It belongs to one goroutine.
+type Source struct {
+	dialer Dialer
+	node   uint64
+	conn   net.Conn // nil = not connected
+}
+
+// NewSource returns a source that connects on first use. The caller must close it.
+func (s *Service) NewSource(node uint64) Source { return Source{dialer: s.cfg.Dialer, node: node} }
+
+// FetchSegment passes the bytes from..to of a segment, named by its first index and purge generation, to take.
+func (s *Source) FetchSegment(ctx context.Context, id group.ID, first, generation uint64, from, to int64, take func([]byte) error) error {
+	return s.fetch(ctx, request{bulkSegment, id, first, generation, from, to}, take)
+}
+
+func (s *Source) fetch(ctx context.Context, q request, take func([]byte) error) error {
+	if s.dialer == nil {
+		return errors.New("replica: no connections for copying are configured")
+	}
+	conn, err := s.conn, error(nil)
+	if conn == nil {
+		conn, err = s.dialer.DialBulk(ctx, s.node)
+	}
+	if err == nil {
+		s.conn = conn
+		defer interruptOnDone(ctx, conn)()
+		err = fetch(ctx, conn, q, take)
+	}
+	if err != nil {
+		s.Close() // the rest of this response would be mistaken for the next one
+		return fmt.Errorf("from node %d: %w", s.node, err)
+	}
+	return nil
+}
+
+// Close closes the connection, if there is one.
+func (s *Source) Close() {
+	if s.conn != nil {
+		_ = s.conn.Close()
+		s.conn = nil
+	}
+}
+
+type localError struct{ error }
+
+func (e *localError) Unwrap() error { return e.error }
+
+// Local marks an error, unless it is nil, as a failure of this node, which neither a retry nor another source can fix.
+func Local(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &localError{err}
+}
+
+// IsLocal reports whether an error was marked by Local.
+func IsLocal(err error) bool {
+	_, local := errors.AsType[*localError](err)
+	return local
+}
+
+// IsMissing reports whether a source responded but does not have the expected bytes.
+func IsMissing(err error) bool {
+	_, wrong := errors.AsType[*segment.PieceError](err)
+	return wrong || errors.Is(err, errNotFound)
+}

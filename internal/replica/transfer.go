@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/whippetmq/whippet/internal/replica/presence"
+)
+
+const (
+	// transferWindow is how many entries the target may lack when a transfer begins. It must get them within an election timeout, while
+	// requests are held.
+	transferWindow = 1024
+	// behindTicks is how long a leader waits for the target to get that close. A new leader does not know its followers' logs yet.
+	behindTicks = 3
+	// leaderlessTicks is how long a replica holds requests after it has lost its leader, most often to a quick transfer between two others.
+	leaderlessTicks = 2
+)
+
+// leaderTransfer is the state machine of a leadership transfer. It also knows how long requests are held while there is no leader. The
+// group must end a pending transfer when it stops leading, so a raft node that is used here is always a leader's.
+type leaderTransfer struct {
+	cfg      *Config
+	presence *presence.Group
+
+	to        uint64
+	done      chan<- error  // nil = no transfer is pending
+	since     time.Duration // Clock.Mono, like holdUntil
+	begun     bool          // requests are held; until then the target is catching up
+	stepped   bool          // raft was told
+	holdUntil time.Duration // 0 = requests are not held for lack of a leader
+}
+
+func (t *leaderTransfer) pending() bool { return t.done != nil }
+
+// tryBegin starts to hold requests once the target is close enough to the leader's last index.
+func (t *leaderTransfer) tryBegin(leader *raft.RawNode, last uint64) {
+	if t.begun || t.presence.Refuses(t.to) {
+		return
+	}
+	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		t.begun = t.begun || id == t.to && pr.Match+transferWindow >= last && pr.State == tracker.StateReplicate
+	})
+	if t.begun {
+		t.since = t.cfg.Clock.Mono()
+		t.presence.TransferBegun() // the target will campaign regardless of promises, and may lead before this replica hears of it
+	}
+}
+
+// tick ends a transfer that raft has abandoned or that could not begin, and an expired hold.
+func (t *leaderTransfer) tick(leader *raft.RawNode) {
+	now := t.cfg.Clock.Mono()
+	if now > t.holdUntil {
+		t.holdUntil = 0
+	}
+	switch {
+	case !t.pending():
+	// Raft silently abandons a transfer after an election timeout.
+	case t.stepped && leader.BasicStatus().LeadTransferee != t.to, t.begun && !t.stepped && now-t.since > t.cfg.electionTimeout():
+		t.fail(fmt.Errorf("%w: node %d did not take over", ErrBusy, t.to))
+	case !t.begun && now-t.since > behindTicks*t.cfg.Tick:
+		t.fail(ErrBehind)
+	}
+}
+
+// fail ends the pending transfer of a replica that remains the leader.
+func (t *leaderTransfer) fail(err error) {
+	if t.stepped {
+		t.presence.TransferFailed(t.cfg.Clock.Mono(), t.to)
+	}
+	t.end(err)
+}
+
+// end reports the outcome if a transfer is pending, and returns whether one was. With nil this replica has just lost the leadership.
+func (t *leaderTransfer) end(err error) bool {
+	if !t.pending() {
+		return false
+	}
+	t.done <- err
+	t.done, t.begun, t.stepped = nil, false, false
+	if err == nil {
+		t.holdFor(t.cfg.ElectionTicks)
+	}
+	return true
+}
+
+// holdFor has requests wait for a leader for at most the given number of ticks.
+func (t *leaderTransfer) holdFor(ticks int) {
+	t.holdUntil = max(t.holdUntil, t.cfg.Clock.Mono()+time.Duration(ticks)*t.cfg.Tick)
+}
