@@ -28,9 +28,9 @@ func (l *loader) refused(key string) bool {
 // limit reports that the key low has more than the key high allows. It names the one that was set: who only made files
 // larger did nothing to the total.
 func (l *loader) limit(low, most, high, least string) {
-	p := &Problem{Key: low, Given: l.given(low), Takes: "takes " + most + " " + high + " (" + l.text(high) + ")", from: []string{high}}
+	p := &Problem{Key: low, Given: l.given(low), Takes: "expected " + most + " " + high + " (" + l.text(high) + ")", from: []string{high}}
 	if l.origins[low].Source == "default" && l.origins[high].Source != "default" {
-		p = &Problem{Key: high, Given: l.given(high), Takes: "takes " + least + " " + low + " (" + l.text(low) + ")", from: []string{low}}
+		p = &Problem{Key: high, Given: l.given(high), Takes: "expected " + least + " " + low + " (" + l.text(low) + ")", from: []string{low}}
 	}
 	l.relation(p)
 }
@@ -57,7 +57,7 @@ func (c *Config) check(l *loader) {
 		{"personal_access_token.cleaner.interval", c.Tokens.CleanerEnabled && c.Tokens.CleanerInterval == 0},
 	} {
 		if cleaner.without {
-			bad(cleaner.key, l.given(cleaner.key), "takes a duration above zero while the cleaner is enabled")
+			bad(cleaner.key, l.given(cleaner.key), "expected a positive duration while the cleaner is enabled")
 		}
 	}
 	if c.Logging.MaxTotalSize != 0 && c.Logging.MaxTotalSize < c.Logging.MaxFileSize {
@@ -73,15 +73,16 @@ func (c *Config) check(l *loader) {
 		l.limit("websocket.max_message_size", "at most", "message_bus.max_message_size", "at least")
 	}
 	if _, _, err := c.HTTP.JWT.Secrets(); err != nil {
-		bad("http.jwt.use_base64_secret", "true", "takes secrets in base64: "+err.Error(), "http.jwt.encoding_secret", "http.jwt.decoding_secret")
+		bad("http.jwt.use_base64_secret", "true", "expected secrets in base64: "+err.Error(),
+			"http.jwt.encoding_secret", "http.jwt.decoding_secret")
 	}
 	if i := slices.Index(c.HTTP.CORS.AllowedOrigins, "*"); i > 0 {
-		bad("http.cors.allowed_origins", strings.Join(c.HTTP.CORS.AllowedOrigins, ", "), `takes "*" as the first entry only`)
+		bad("http.cors.allowed_origins", strings.Join(c.HTTP.CORS.AllowedOrigins, ", "), "\"*\" is allowed only as the first entry")
 	}
 	for _, m := range c.HTTP.CORS.AllowedMethods {
 		if !slices.Contains([]string{"GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS", "CONNECT", "TRACE"},
 			strings.ToUpper(strings.TrimSpace(m))) {
-			bad("http.cors.allowed_methods", fmt.Sprintf("%q", m), "takes names of HTTP methods")
+			bad("http.cors.allowed_methods", fmt.Sprintf("%q", m), "expected HTTP method names")
 		}
 	}
 	if c.HTTP.CORS.AllowCredentials {
@@ -91,7 +92,7 @@ func (c *Config) check(l *loader) {
 		}{{"http.cors.allowed_origins", c.HTTP.CORS.AllowedOrigins}, {"http.cors.allowed_headers", c.HTTP.CORS.AllowedHeaders},
 			{"http.cors.exposed_headers", c.HTTP.CORS.ExposedHeaders}} {
 			if slices.Contains(w.list, "*") {
-				bad(w.key, `"*"`, "takes no wildcard while http.cors.allow_credentials is true")
+				bad(w.key, `"*"`, "a wildcard is not allowed while http.cors.allow_credentials is true")
 			}
 		}
 	}

@@ -65,7 +65,7 @@ func (e element) bad(field, takes string) {
 		given = show(redact(e.path+"."+field, v))
 	}
 	key := e.path + "." + field
-	e.l.problem(&Problem{Key: key, Given: given, Takes: "takes " + takes, Where: e.l.where(key)})
+	e.l.problem(&Problem{Key: key, Given: given, Takes: "expected " + takes, Where: e.l.where(key)})
 }
 
 func (e element) refused(field string) bool {
@@ -79,7 +79,7 @@ func (e element) text(field string) string {
 	}
 	s, err := toString(v)
 	if err != nil {
-		e.bad(field, "a text")
+		e.bad(field, "a string")
 	}
 	return s
 }
@@ -91,7 +91,7 @@ func (e element) number(field string, lo, hi int64, must bool) int64 {
 	}
 	n, err := toInt(v)
 	if err != nil || n < lo || n > hi {
-		e.bad(field, fmt.Sprintf("a whole number from %d to %d", lo, hi))
+		e.bad(field, fmt.Sprintf("an integer from %d to %d", lo, hi))
 		return 0
 	}
 	return n
@@ -117,7 +117,7 @@ func (l *loader) nodes() []Node {
 			e.bad("ip", "an IP address or a DNS name of this node without a port, not 0.0.0.0 or ::")
 		}
 		if strings.TrimSpace(n.Name) == "" {
-			e.bad("name", "a name that no other node has")
+			e.bad("name", "a unique node name")
 		}
 		if n.Advertised != "" && !advertisable(n.Advertised) {
 			e.bad("advertised_address", "an IP address or a DNS name without a port, not 0.0.0.0 or ::")
@@ -139,7 +139,7 @@ func (l *loader) nodes() []Node {
 			}
 			for _, o := range n.PerNetwork {
 				if o.Network == a.Network && err == nil {
-					ie.bad("client_cidr", "a network that is not named twice")
+					ie.bad("client_cidr", "a network that is not listed twice")
 				}
 			}
 			n.PerNetwork = append(n.PerNetwork, a)
@@ -167,10 +167,10 @@ func (l *loader) issuers() []TrustedIssuer {
 			e.bad("issuer", "the issuer's URL")
 		}
 		if u, err := url.Parse(t.JWKSURL); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			e.bad("jwks_url", "the URL of the issuer's keys, http or https")
+			e.bad("jwks_url", "the http or https URL of the issuer's key set")
 		}
 		if t.Audience == "" {
-			e.bad("audience", "what the issuer's tokens for this server name as their audience")
+			e.bad("audience", "the audience of the issuer's tokens for this server")
 		}
 		out = append(out, t)
 	}
@@ -186,7 +186,7 @@ func (c Cluster) unusableReplicationFactor() []*Problem {
 	}
 	return []*Problem{{
 		Key: "cluster.default_replication_factor", Given: strconv.Quote(c.ReplicationFactor), from: []string{"cluster.nodes"},
-		Takes: `takes "all" or the number of nodes (` + nodes + "): every node holds every partition",
+		Takes: `expected "all" or the number of nodes (` + nodes + "): every node holds every partition",
 	}}
 }
 
@@ -197,7 +197,7 @@ func (c *Config) checkCluster(l *loader) {
 	}
 	nodes := c.Cluster.Nodes
 	if len(nodes) > 255 {
-		bad("cluster.nodes", strconv.Itoa(len(nodes))+" nodes", "takes at most 255")
+		bad("cluster.nodes", strconv.Itoa(len(nodes))+" nodes", "expected at most 255")
 		return
 	}
 	type endpoint struct {
@@ -208,14 +208,14 @@ func (c *Config) checkCluster(l *loader) {
 	for i, n := range nodes {
 		at := "cluster.nodes." + strconv.Itoa(i)
 		if j, twice := names[n.Name]; twice {
-			bad(at+".name", strconv.Quote(n.Name), fmt.Sprintf("is the name of cluster.nodes.%d already", j))
+			bad(at+".name", strconv.Quote(n.Name), fmt.Sprintf("which is already the name of cluster.nodes.%d", j))
 		}
 		if j, twice := ids[n.ReplicaID]; twice {
-			bad(at+".replica_id", strconv.Itoa(int(n.ReplicaID)), fmt.Sprintf("is the id of cluster.nodes.%d already", j),
+			bad(at+".replica_id", strconv.Itoa(int(n.ReplicaID)), fmt.Sprintf("which is already the ID of cluster.nodes.%d", j),
 				fmt.Sprintf("cluster.nodes.%d.replica_id", j))
 		}
 		if int(n.ReplicaID) >= len(nodes) {
-			bad(at+".replica_id", strconv.Itoa(int(n.ReplicaID)), fmt.Sprintf("takes a number below the %d nodes of the roster", len(nodes)))
+			bad(at+".replica_id", strconv.Itoa(int(n.ReplicaID)), fmt.Sprintf("expected a number less than the node count, %d", len(nodes)))
 		}
 		names[n.Name], ids[n.ReplicaID] = i, i
 		ports := []struct {
@@ -239,12 +239,12 @@ func (c *Config) checkCluster(l *loader) {
 	}
 	if !c.Cluster.Enabled {
 		if c.ReplicaID >= 0 {
-			l.rep.note(slog.LevelWarn, "--replica-id has no effect: this node runs alone, since cluster.enabled is false")
+			l.rep.note(slog.LevelWarn, "--replica-id has no effect because cluster.enabled is false")
 		}
 		return
 	}
 	if len(nodes) == 0 {
-		bad("cluster.nodes", "nothing", "takes one table per node when cluster.enabled is true")
+		bad("cluster.nodes", "nothing", "expected one table per node when cluster.enabled is true")
 	}
 	if c.ReplicaID < 0 {
 		bad("--replica-id", "nothing", "must name this node's entry of cluster.nodes when cluster.enabled is true")
@@ -252,10 +252,10 @@ func (c *Config) checkCluster(l *loader) {
 		bad("--replica-id", strconv.Itoa(c.ReplicaID), "is not in cluster.nodes", "cluster.nodes")
 	}
 	if c.Cluster.Secret != "" && c.Cluster.Secret == c.Cluster.PreviousSecret {
-		bad("cluster.auth.previous_shared_secret", mask, "takes another value than cluster.auth.shared_secret")
+		bad("cluster.auth.previous_shared_secret", mask, "expected a value other than cluster.auth.shared_secret")
 	}
 	if c.Cluster.AuthEnabled && c.Cluster.Secret == "" {
-		bad("cluster.auth.shared_secret", "nothing", "takes at least 32 bytes when cluster.auth.enabled is true")
+		bad("cluster.auth.shared_secret", "nothing", "expected at least 32 bytes when cluster.auth.enabled is true")
 	}
 	if c.Cluster.TLS.Enabled && !c.Cluster.AuthEnabled {
 		bad("cluster.tls.enabled", "true", "needs cluster.auth.enabled = true", "cluster.auth.enabled")
@@ -264,7 +264,7 @@ func (c *Config) checkCluster(l *loader) {
 		for i, n := range nodes {
 			if n.Host != "" && !n.Loopback() {
 				bad("cluster.auth.enabled", "false",
-					fmt.Sprintf("may be off only while every address of the roster is loopback; cluster.nodes.%d has %s", i, n.Host),
+					fmt.Sprintf("can be false only if every node has a loopback address; cluster.nodes.%d has %s", i, n.Host),
 					fmt.Sprintf("cluster.nodes.%d.ip", i))
 				break
 			}

@@ -263,7 +263,7 @@ func (e Encryption) Keys() ([][]byte, error) {
 	previous, err := parseKeys(e.PreviousKeys)
 	switch {
 	case err != nil:
-		return nil, &Problem{Key: "encryption.previous_keys", Given: mask, Takes: "takes " + err.Error()}
+		return nil, &Problem{Key: "encryption.previous_keys", Given: mask, Takes: "expected " + err.Error()}
 	case len(keys) == 0 && len(previous) > 0:
 		return nil, &Problem{
 			Key: "encryption.previous_keys", Given: mask, from: []string{"encryption.key"},
@@ -276,7 +276,7 @@ func (e Encryption) Keys() ([][]byte, error) {
 func (e Encryption) currentKeys() ([][]byte, error) {
 	keys, err := parseKeys(e.Key)
 	if err != nil {
-		return nil, &Problem{Key: "encryption.key", Given: mask, Takes: "takes " + err.Error()}
+		return nil, &Problem{Key: "encryption.key", Given: mask, Takes: "expected " + err.Error()}
 	}
 	if e.KeyFile == "" {
 		return keys, nil
@@ -287,7 +287,7 @@ func (e Encryption) currentKeys() ([][]byte, error) {
 		more, err = parseKeys(string(text))
 	}
 	if err != nil {
-		return nil, &Problem{Key: "encryption.key_file", Given: strconv.Quote(e.KeyFile), Takes: "takes a file with keys: " + err.Error()}
+		return nil, &Problem{Key: "encryption.key_file", Given: strconv.Quote(e.KeyFile), Takes: "expected a key file: " + err.Error()}
 	}
 	return append(keys, more...), nil
 }

@@ -35,7 +35,7 @@ func (l *loader) readDotenv(text string, env map[string]string) {
 			v = v[1 : len(v)-1]
 		} else if before, _, ok := strings.Cut(v, " #"); ok {
 			if v = strings.TrimSpace(before); quoted(v) && Configures(name) {
-				l.rep.note(slog.LevelWarn, "quotes in .env are part of a value that a comment follows: move the comment", "line", n+1)
+				l.rep.note(slog.LevelWarn, "quotes in .env become part of a value that is followed by a comment: move the comment", "line", n+1)
 			}
 		}
 		if _, set := env[name]; !set && v != "" {

@@ -119,16 +119,16 @@ func (l *loader) variables(env map[string]string) {
 			if secret[path] {
 				shown = mask
 			}
-			l.rep.note(slog.LevelInfo, "configuration overridden by a variable", "variable", spelled, "value", shown)
+			l.rep.note(slog.LevelInfo, "configuration overridden by an environment variable", "variable", spelled, "value", shown)
 			continue
 		}
 		if path, ok := l.element(name, v, arrays); ok {
 			l.origins[path] = Origin{Source: "variable", Where: spelled}
-			l.rep.note(slog.LevelInfo, "configuration overridden by a variable", "variable", spelled, "value", redact(path, v))
+			l.rep.note(slog.LevelInfo, "configuration overridden by an environment variable", "variable", spelled, "value", redact(path, v))
 			continue
 		}
 		if path, hint, ok := removedVariable(name); ok {
-			l.problem(&Problem{Key: path, Takes: "is no longer a key: " + hint, Where: spelled})
+			l.problem(&Problem{Key: path, Takes: "is no longer supported: " + hint, Where: spelled})
 			continue
 		}
 		if path, ok := inertVariable(name); ok {
@@ -141,7 +141,7 @@ func (l *loader) variables(env map[string]string) {
 		if near := nearest(name, names, 3); len(near) > 0 {
 			args = append(args, "similar", strings.Join(near, ", "))
 		}
-		l.rep.note(slog.LevelWarn, "unknown variable ignored", args...)
+		l.rep.note(slog.LevelWarn, "unknown environment variable ignored", args...)
 	}
 	for path, list := range arrays {
 		put(canon, path, l.overlayTables(path, list))

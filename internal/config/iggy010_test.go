@@ -89,7 +89,7 @@ func TestIggy010KeysAreRefusedWithTheReason(t *testing.T) {
 		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=most":              `"all" or the number of nodes (2)`,
 		"IGGY_EXTERNAL_AUTH_ENABLED=true":                           "callout is not implemented",
 		"IGGY_ENCRYPTION_RETIRED_KEK_FINGERPRINTS=39e4f0f95c3693c7": "keep an old key in encryption.previous_keys",
-		"IGGY_ENCRYPTION_PREVIOUS_KEYS=short":                       "got ******, takes base64 of 32 bytes",
+		"IGGY_ENCRYPTION_PREVIOUS_KEYS=short":                       "got ******, expected 32 bytes in base64",
 		"IGGY_ENCRYPTION_KEY=,":                                     "needs a current key",
 		"IGGY_HTTP_JWT_TRUSTED_ISSUERS_0_USER_ID=1":                 "give one of the two",
 		"IGGY_HTTP_JWT_TRUSTED_ISSUERS_0_USERNAME=x":                "a user name of 3 to 50 bytes",

@@ -48,8 +48,8 @@ var inert = map[string][]string{ //nolint:gochecknoglobals // a table
 
 // unsupported are inert keys that are refused unless they have their default, with the reason.
 var unsupported = map[string]string{
-	"external_auth.enabled": "takes false: the external authentication callout is not implemented",
-	"encryption.retired_kek_fingerprints": "takes an empty list: there are no wrapped stream keys, " +
+	"external_auth.enabled": "expected false: the external authentication callout is not implemented",
+	"encryption.retired_kek_fingerprints": "expected an empty list: there are no wrapped stream keys, " +
 		"so keep an old key in encryption.previous_keys until its messages have expired",
 }
 
@@ -79,7 +79,7 @@ func inertVariable(name string) (path string, ok bool) {
 func (l *loader) useless(path string, v any, where string, usual ...string) {
 	if slices.Contains(mustBeFalse, path) {
 		if b, err := toBool(v); err == nil && b {
-			l.problem(&Problem{Key: path, Given: "true", Takes: "is not offered: it takes false", Where: where})
+			l.problem(&Problem{Key: path, Given: "true", Takes: "expected false: the feature is not supported", Where: where})
 			return
 		}
 	}

@@ -73,7 +73,7 @@ func flag(path string, f func(*Config) *bool) key {
 }
 
 func num(path string, f func(*Config) *int64, lo, hi int64) key {
-	takes := fmt.Sprintf("a whole number from %d to %d", lo, hi)
+	takes := fmt.Sprintf("an integer from %d to %d", lo, hi)
 	return row(path, takes, toInt, same, f, rule[int64]{takes, func(v int64) bool { return v >= lo && v <= hi }})
 }
 
@@ -84,7 +84,7 @@ func dur(path string, f func(*Config) *time.Duration, rules ...rule[time.Duratio
 }
 
 func above() rule[time.Duration] {
-	return rule[time.Duration]{"a duration above zero, such as 10 s or 500 ms", func(d time.Duration) bool { return d > 0 }}
+	return rule[time.Duration]{"a positive duration such as 10 s or 500 ms", func(d time.Duration) bool { return d > 0 }}
 }
 
 func atLeast(min time.Duration) rule[time.Duration] {
@@ -112,7 +112,7 @@ func oneOf(words ...string) rule[string] {
 }
 
 func notEmpty() rule[string] {
-	return rule[string]{"a text that is not empty", func(s string) bool { return strings.TrimSpace(s) != "" }}
+	return rule[string]{"a non-empty string", func(s string) bool { return strings.TrimSpace(s) != "" }}
 }
 
 // address accepts host:port with a literal IP, localhost or an empty host.
@@ -138,7 +138,7 @@ func encryptionKey() rule[string] {
 	}}
 }
 
-var errNotKey = errors.New("base64 of 32 bytes")
+var errNotKey = errors.New("32 bytes in base64")
 
 // parseKeys reads any number of keys, with commas or space between them.
 func parseKeys(s string) (keys [][]byte, err error) {
@@ -198,20 +198,20 @@ func table() []key {
 		flag("http.cors.allow_credentials", func(c *Config) *bool { return &c.HTTP.CORS.AllowCredentials }),
 		flag("http.cors.allow_private_network", func(c *Config) *bool { return &c.HTTP.CORS.AllowPrivateNetwork }),
 		str("http.jwt.algorithm", "", func(c *Config) *string { return &c.HTTP.JWT.Algorithm }, oneOf("HS256", "HS384", "HS512")),
-		str("http.jwt.issuer", "a text", func(c *Config) *string { return &c.HTTP.JWT.Issuer }),
-		str("http.jwt.audience", "a text", func(c *Config) *string { return &c.HTTP.JWT.Audience }),
+		str("http.jwt.issuer", "a string", func(c *Config) *string { return &c.HTTP.JWT.Issuer }),
+		str("http.jwt.audience", "a string", func(c *Config) *string { return &c.HTTP.JWT.Audience }),
 		list("http.jwt.valid_issuers", "a list of issuers", func(c *Config) *[]string { return &c.HTTP.JWT.ValidIssuers }),
 		list("http.jwt.valid_audiences", "a list of audiences", func(c *Config) *[]string { return &c.HTTP.JWT.ValidAudiences }),
 		jwtExpiry(),
 		dur("http.jwt.clock_skew", func(c *Config) *time.Duration { return &c.HTTP.JWT.ClockSkew }),
 		dur("http.jwt.not_before", func(c *Config) *time.Duration { return &c.HTTP.JWT.NotBefore }),
-		str("http.jwt.encoding_secret", "a text", func(c *Config) *string { return &c.HTTP.JWT.EncodingSecret }).secretly(),
-		str("http.jwt.decoding_secret", "a text", func(c *Config) *string { return &c.HTTP.JWT.DecodingSecret }).secretly(),
+		str("http.jwt.encoding_secret", "a string", func(c *Config) *string { return &c.HTTP.JWT.EncodingSecret }).secretly(),
+		str("http.jwt.decoding_secret", "a string", func(c *Config) *string { return &c.HTTP.JWT.DecodingSecret }).secretly(),
 		flag("http.jwt.use_base64_secret", func(c *Config) *bool { return &c.HTTP.JWT.UseBase64Secret }),
 		flag("http.metrics.enabled", func(c *Config) *bool { return &c.HTTP.MetricsEnabled }),
 		str("http.metrics.endpoint", "", func(c *Config) *string { return &c.HTTP.MetricsPath },
 			rule[string]{"a path that starts with /", func(s string) bool { return strings.HasPrefix(s, "/") }}),
-		row("http.metrics.token", "a text", toToken, same, func(c *Config) *string { return &c.HTTP.MetricsToken }).secretly(),
+		row("http.metrics.token", "a string", toToken, same, func(c *Config) *string { return &c.HTTP.MetricsToken }).secretly(),
 	)
 	add(tlsKeys("http.tls", func(c *Config) *TLS { return &c.HTTP.TLS }, false)...)
 	add(
@@ -283,7 +283,8 @@ func table() []key {
 		flag("encryption.enabled", func(c *Config) *bool { return &c.Crypt.Enabled }).formerly("system.encryption.enabled"),
 		str("encryption.key", "", func(c *Config) *string { return &c.Crypt.Key }, encryptionKey()).secretly().formerly("system.encryption.key"),
 		str("encryption.key_file", "a file", func(c *Config) *string { return &c.Crypt.KeyFile }),
-		row("encryption.previous_keys", "", toKeyList, same, func(c *Config) *string { return &c.Crypt.PreviousKeys }, encryptionKey()).secretly(),
+		row("encryption.previous_keys", "", toKeyList, same, func(c *Config) *string { return &c.Crypt.PreviousKeys },
+			encryptionKey()).secretly(),
 
 		flag("cluster.enabled", func(c *Config) *bool { return &c.Cluster.Enabled }),
 		str("cluster.name", "", func(c *Config) *string { return &c.Cluster.Name }, notEmpty()),
@@ -407,17 +408,17 @@ func logLevel() key {
 
 // removed keys refuse the start; the value is the hint.
 var removed = map[string]string{
-	"system.topic.max_size":                              "it is the option max_topic_size of a topic now",
-	"system.topic.message_expiry":                        "it is the option message_expiry of a topic now",
-	"system.partition.enforce_fsync":                     "it is the option durability = \"persisted\" of a topic now",
-	"system.partition.messages_required_to_save":         "it is the option messages_required_to_save of a topic now",
-	"system.partition.size_of_messages_required_to_save": "it is the option size_of_messages_required_to_save of a topic now",
-	"system.segment.size":                                "it is the option segment_size of a topic now",
-	"system.segment.preallocate":                         "it is the option preallocate_segments of a topic now",
-	"system.message_deduplication":                       "it was removed: sends are deduplicated by their request identity",
-	"system.message_deduplication.enabled":               "it was removed: sends are deduplicated by their request identity",
-	"system.message_deduplication.max_entries":           "it was removed: sends are deduplicated by their request identity",
-	"system.message_deduplication.expiry":                "it was removed: sends are deduplicated by their request identity",
+	"system.topic.max_size":                              "use the topic option max_topic_size",
+	"system.topic.message_expiry":                        "use the topic option message_expiry",
+	"system.partition.enforce_fsync":                     "use the topic option durability = \"persisted\"",
+	"system.partition.messages_required_to_save":         "use the topic option messages_required_to_save",
+	"system.partition.size_of_messages_required_to_save": "use the topic option size_of_messages_required_to_save",
+	"system.segment.size":                                "use the topic option segment_size",
+	"system.segment.preallocate":                         "use the topic option preallocate_segments",
+	"system.message_deduplication":                       "sends are always deduplicated by their request ID",
+	"system.message_deduplication.enabled":               "sends are always deduplicated by their request ID",
+	"system.message_deduplication.max_entries":           "sends are always deduplicated by their request ID",
+	"system.message_deduplication.expiry":                "sends are always deduplicated by their request ID",
 }
 
 // notConfiguration are IGGY_* variables that are no keys.

@@ -31,7 +31,7 @@ func TestSiteDefaults(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(data, "node.meta"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := load(t, `path = "elsewhere"`, variable); err == nil || !strings.Contains(err.Error(), data+" holds a node's data") {
+	if _, _, err := load(t, `path = "elsewhere"`, variable); err == nil || !strings.Contains(err.Error(), data+" does: remove the key") {
 		t.Errorf("the data would be abandoned: %v", err)
 	}
 	for _, env := range [][]string{{variable}, {variable, "IGGY_PATH=elsewhere"}} {

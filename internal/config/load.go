@@ -211,7 +211,7 @@ func (l *loader) file(env map[string]string) error {
 	text, err := textfile.Read(full)
 	switch {
 	case err == nil:
-		l.rep.note(slog.LevelInfo, "configuration file read", "file", full)
+		l.rep.note(slog.LevelInfo, "configuration file loaded", "file", full)
 		return l.layer(text, name, "file")
 	case implicit && (errors.Is(err, fs.ErrNotExist) || l.o.Dir == os.DevNull):
 		return nil
@@ -310,12 +310,12 @@ func (l *loader) walk(prefix string, m map[string]any, where func(string) string
 				l.unknownFields(path, t, list, where)
 				known(path, list)
 			} else {
-				l.problem(&Problem{Key: path, Given: show(v), Takes: "takes an array of tables, [[" + path + "]]", Where: where(path)})
+				l.problem(&Problem{Key: path, Given: show(v), Takes: "expected an array of tables, [[" + path + "]]", Where: where(path)})
 			}
 			continue
 		}
 		if hint, ok := removed[path]; ok {
-			l.problem(&Problem{Key: path, Takes: "is no longer a key: " + hint, Where: where(path)})
+			l.problem(&Problem{Key: path, Takes: "is no longer supported: " + hint, Where: where(path)})
 			continue
 		}
 		if values, ok := inertValues(path); ok {
@@ -485,7 +485,7 @@ func (l *loader) build() *Config {
 	if l.o.ReplicaID != nil {
 		c.ReplicaID = *l.o.ReplicaID
 		if c.ReplicaID < 0 || c.ReplicaID > 254 {
-			l.problem(&Problem{Key: "--replica-id", Given: strconv.Itoa(c.ReplicaID), Takes: "takes a number from 0 to 254"})
+			l.problem(&Problem{Key: "--replica-id", Given: strconv.Itoa(c.ReplicaID), Takes: "expected a number from 0 to 254"})
 		}
 	}
 	for _, k := range l.order {
@@ -501,14 +501,14 @@ func (l *loader) build() *Config {
 			if k.secret {
 				given = mask
 			}
-			l.problem(&Problem{Key: k.path, Given: given, Takes: "takes " + k.takes, Where: l.origins[k.path].Where})
+			l.problem(&Problem{Key: k.path, Given: given, Takes: "expected " + k.takes, Where: l.origins[k.path].Where})
 		}
 	}
 	c.Cluster.Nodes = l.nodes()
 	c.HTTP.JWT.TrustedIssuers = l.issuers()
 	if len(l.inert) > 0 {
 		slices.Sort(l.inert)
-		l.rep.note(slog.LevelWarn, "configuration keys have no effect: this server works in another way there",
+		l.rep.note(slog.LevelWarn, "configuration keys have no effect: they do not apply to Whippet",
 			"keys", strings.Join(slices.Compact(l.inert), ", "))
 	}
 	return c

@@ -62,10 +62,10 @@ func (r Root) Credentials(cluster bool) (user, password string, err error) {
 		return "", "", &Problem{Key: "IGGY_ROOT_PASSWORD", Takes: "must be set together with IGGY_ROOT_USERNAME"}
 	case len(user) < minUsername || len(user) > maxUsername:
 		return "", "", &Problem{Key: "IGGY_ROOT_USERNAME", Given: fmt.Sprintf("%d bytes", len(user)),
-			Takes: fmt.Sprintf("takes %d to %d bytes", minUsername, maxUsername)}
+			Takes: fmt.Sprintf("expected %d to %d bytes", minUsername, maxUsername)}
 	case len(password) < minPassword || len(password) > maxPassword:
 		return "", "", &Problem{Key: "IGGY_ROOT_PASSWORD", Given: fmt.Sprintf("%d bytes", len(password)),
-			Takes: fmt.Sprintf("takes %d to %d bytes", minPassword, maxPassword)}
+			Takes: fmt.Sprintf("expected %d to %d bytes", minPassword, maxPassword)}
 	}
 	return user, password, nil
 }

@@ -41,7 +41,7 @@ func (l *loader) checkAbandonedData(c *Config, defaultDir string) {
 	if defaultDir != "" && c.Origin("path").Source == "file" && holdsNode(defaultDir) && !holdsNode(c.Path) {
 		l.problem(&Problem{
 			Key: "path", Given: show(c.Path), Where: c.Origin("path").Where,
-			Takes: "which holds no node, but " + defaultDir + " holds a node's data: remove the key to use that data, " +
+			Takes: "which contains no node data, but " + defaultDir + " does: remove the key to use that data, " +
 				"or pass --data to start without it",
 		})
 	}

@@ -29,7 +29,7 @@ func telemetryKeys() []key {
 	}}
 	return []key{
 		flag("telemetry.enabled", func(c *Config) *bool { return &c.Telemetry.Enabled }),
-		str("telemetry.service_name", "a text", func(c *Config) *string { return &c.Telemetry.ServiceName }),
+		str("telemetry.service_name", "a string", func(c *Config) *string { return &c.Telemetry.ServiceName }),
 		str("telemetry.resource_attributes", "", func(c *Config) *string { return &c.Telemetry.ResourceAttributes }, pairs),
 		dur("telemetry.timeout", func(c *Config) *time.Duration { return &c.Telemetry.Timeout }, above()),
 		str("telemetry.compression", "", func(c *Config) *string { return &c.Telemetry.Compression }, oneOf("none", "gzip")),
@@ -63,7 +63,7 @@ func (t Telemetry) Exporter() (cfg telemetry.Config, err error) {
 	for _, e := range [][2]string{{"telemetry.logs.endpoint", t.LogsEndpoint}, {"telemetry.metrics.endpoint", t.MetricsEndpoint}} {
 		if u, err := url.Parse(e[1]); e[1] != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
 			return cfg, &Problem{
-				Key: e[0], Given: show(redact(e[0], e[1])), Takes: "takes an http or https URL, with special characters percent-encoded",
+				Key: e[0], Given: show(redact(e[0], e[1])), Takes: "expected an http or https URL, with special characters percent-encoded",
 			}
 		}
 	}
@@ -86,16 +86,16 @@ func (t Telemetry) loadTLS() (*tls.Config, error) {
 		c.RootCAs = x509.NewCertPool()
 		pem, err := textfile.Read(t.CAFile)
 		if err == nil && !c.RootCAs.AppendCertsFromPEM(pem) {
-			err = errors.New("it holds no certificate")
+			err = errors.New("it contains no certificate")
 		}
 		if err != nil {
-			return nil, &Problem{Key: "telemetry.tls.ca_file", Given: show(t.CAFile), Takes: "takes a PEM file: " + err.Error()}
+			return nil, &Problem{Key: "telemetry.tls.ca_file", Given: show(t.CAFile), Takes: "expected a PEM file: " + err.Error()}
 		}
 	}
 	if t.CertFile != "" || t.KeyFile != "" {
 		if _, err := textfile.KeyPair(t.CertFile, t.KeyFile); err != nil {
 			return nil, &Problem{
-				Key: "telemetry.tls.cert_file", Given: show(t.CertFile), Takes: "takes a certificate for telemetry.tls.key_file: " + err.Error(),
+				Key: "telemetry.tls.cert_file", Given: show(t.CertFile), Takes: "expected a certificate for telemetry.tls.key_file: " + err.Error(),
 			}
 		}
 		// Loaded for each connection, so that a renewed certificate needs no restart.
@@ -107,7 +107,7 @@ func (t Telemetry) loadTLS() (*tls.Config, error) {
 }
 
 // errNotPairs does not quote the text, which may be a secret.
-var errNotPairs = errors.New("takes name=value pairs, separated by commas")
+var errNotPairs = errors.New("expected name=value pairs, separated by commas")
 
 // parsePairs reads OpenTelemetry's list format: "a=1,b=2", with percent-encoded values.
 func parsePairs(text string) (map[string]string, error) {

@@ -29,7 +29,7 @@ func (c *Config) unusable() []*Problem {
 	} else if c.Crypt.Enabled && len(keys) == 0 {
 		out = append(out, &Problem{
 			Key: "encryption.enabled", Given: "true", from: []string{"encryption.key"},
-			Takes: "takes a key in encryption.key or encryption.key_file",
+			Takes: "expected a key in encryption.key or encryption.key_file",
 		})
 	}
 	// To run without what was asked for would break a promise.
@@ -37,7 +37,7 @@ func (c *Config) unusable() []*Problem {
 	if t := c.Telemetry; t.Enabled {
 		if t.LogsTransport != "http" {
 			out = append(out, &Problem{Key: "telemetry.logs.transport", Given: strconv.Quote(t.LogsTransport),
-				Takes: `takes "http" while telemetry.enabled is true: this version exports over HTTP only`, from: []string{"telemetry.enabled"}})
+				Takes: `expected "http" while telemetry.enabled is true: this version exports over HTTP only`, from: []string{"telemetry.enabled"}})
 		}
 		if _, err := t.Exporter(); err != nil {
 			p := &Problem{Key: "telemetry", Takes: err.Error()}
@@ -46,11 +46,11 @@ func (c *Config) unusable() []*Problem {
 		}
 		if t.MetricsEndpoint != "" && !c.HTTP.Enabled {
 			out = append(out, &Problem{Key: "telemetry.metrics.endpoint", Given: show(redact("telemetry.metrics.endpoint", t.MetricsEndpoint)),
-				Takes: "takes nothing while http.enabled is false: the metrics are its", from: []string{"http.enabled"}})
+				Takes: "expected no value while http.enabled is false: metrics require the HTTP listener", from: []string{"http.enabled"}})
 		}
 	}
 	if !c.TCP.Enabled && !c.HTTP.Enabled && !c.QUIC.Enabled && !c.WebSocket.Enabled {
-		out = append(out, &Problem{Key: "tcp.enabled", Given: "false", Takes: "takes true while no other transport is enabled"})
+		out = append(out, &Problem{Key: "tcp.enabled", Given: "false", Takes: "expected true: at least one transport must be enabled"})
 	}
 	if t := c.TCP.TLS; c.TCP.Enabled && t.Enabled {
 		out = append(out, t.unusable("tcp.tls", "tcp.tls.enabled")...)
@@ -61,7 +61,7 @@ func (c *Config) unusable() []*Problem {
 	if w := c.WebSocket; w.Enabled {
 		if w.AcceptUnmasked {
 			out = append(out, &Problem{Key: "websocket.accept_unmasked_frames", Given: "true",
-				Takes: "takes false: this version demands what the standard does"})
+				Takes: "expected false: the WebSocket standard requires masked frames"})
 		}
 		if w.TLS.Enabled {
 			out = append(out, w.TLS.unusable("websocket.tls", "websocket.tls.enabled")...)
@@ -90,7 +90,7 @@ func (t TLS) unusable(prefix, on string) []*Problem {
 	read := func(key, file, what string) []byte {
 		pem, err := textfile.Read(file)
 		if err != nil {
-			out = append(out, &Problem{Key: prefix + key, Given: strconv.Quote(file), Takes: "takes the file of " + what + " (PEM) while " + on +
+			out = append(out, &Problem{Key: prefix + key, Given: strconv.Quote(file), Takes: "expected a file with " + what + " (PEM) while " + on +
 				" is true: " + err.Error(), from: from})
 		}
 		return pem
@@ -100,7 +100,7 @@ func (t TLS) unusable(prefix, on string) []*Problem {
 		out = out[:1] // nor does anybody miss the key
 	}
 	if certificate == nil && prefix != "http.tls" {
-		out[0].Takes += "; without " + prefix + ".cert_file, " + prefix + ".self_signed = true has one made at each start"
+		out[0].Takes += "; without " + prefix + ".cert_file, " + prefix + ".self_signed = true generates one at each start"
 	}
 	if len(out) > 0 {
 		return out
@@ -108,7 +108,7 @@ func (t TLS) unusable(prefix, on string) []*Problem {
 	if _, err := tls.X509KeyPair(certificate, private); err != nil {
 		out = append(out, &Problem{
 			Key: prefix + ".cert_file", Given: strconv.Quote(t.CertFile), from: append(from, prefix+".key_file"),
-			Takes: "takes the file of a certificate (PEM) whose private key is in " + prefix + ".key_file (" + strconv.Quote(t.KeyFile) + "): " +
+			Takes: "expected a certificate file (PEM) that matches the private key in " + prefix + ".key_file (" + strconv.Quote(t.KeyFile) + "): " +
 				err.Error(),
 		})
 	}
@@ -118,7 +118,7 @@ func (t TLS) unusable(prefix, on string) []*Problem {
 // unusableAuthority checks who must have signed the certificates of nodes.
 func (t ClusterTLS) unusableAuthority() []*Problem {
 	p := &Problem{Key: "cluster.tls.ca_file", Given: strconv.Quote(t.CAFile), from: []string{"cluster.tls.self_signed"}}
-	const takes = "takes the file of the authority (PEM) that signed cluster.tls.cert_file"
+	const takes = "expected the certificate file (PEM) of the CA that signed cluster.tls.cert_file"
 	if t.CAFile == "" {
 		if t.SelfSigned {
 			return nil
@@ -131,7 +131,7 @@ func (t ClusterTLS) unusableAuthority() []*Problem {
 	case err != nil:
 		p.Takes = takes + ": " + err.Error()
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
-		p.Takes = takes + ": it holds no certificate"
+		p.Takes = takes + ": it contains no certificate"
 	default:
 		return nil
 	}

@@ -109,7 +109,7 @@ func toInt(v any) (int64, error) {
 	case string:
 		return strconv.ParseInt(strings.TrimSpace(x), 10, 64)
 	}
-	return 0, errors.New("not a whole number")
+	return 0, errors.New("not an integer")
 }
 
 func toDuration(v any) (time.Duration, error) {

@@ -36,7 +36,7 @@ func appendEntry(h *header, body operation, size int) []byte {
 func (m *Machine) Apply(e segment.Entry, rs []replica.Request) error {
 	kind, data, ok := segment.ParseControl(e.Data)
 	if ok && kind == segment.KindLost {
-		return &CorruptError{Index: e.Index, What: "is damaged and there is no other copy of it: restore the data directory from a backup"}
+		return &CorruptError{Index: e.Index, What: "is corrupt and has no other replica: restore the data directory from a backup"}
 	}
 	if !ok || kind != segment.KindMetadata {
 		return &CorruptError{Index: e.Index, What: fmt.Sprintf("kind %v", segment.KindOf(e.Data))}

@@ -49,7 +49,7 @@ func (r *reader) take(n int) []byte {
 		return nil
 	}
 	if n < 0 || n > len(r.b)-r.off {
-		r.fail("%d bytes wanted, %d left", n, len(r.b)-r.off)
+		r.fail("need %d bytes, %d left", n, len(r.b)-r.off)
 		return nil
 	}
 	b := r.b[r.off : r.off+n]
@@ -153,7 +153,7 @@ func (r *reader) ident() wire.Identifier {
 // end fails when bytes are left.
 func (r *reader) end() {
 	if r.ok() && r.off != len(r.b) {
-		r.fail("%d bytes too many", len(r.b)-r.off)
+		r.fail("%d trailing bytes", len(r.b)-r.off)
 	}
 }
 

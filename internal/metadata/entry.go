@@ -87,7 +87,7 @@ func decodeEntry(index uint64, data []byte) (header, operation, error) {
 	body.decode(r)
 	r.end()
 	if o, ok := body.(*RaiseVersion); ok && r.ok() && o.Version > Newest {
-		return h, nil, unknown("the cluster works at version %d from here on, this release knows %d", o.Version, Newest)
+		return h, nil, unknown("the cluster version is %d from this entry on, but this release supports only %d", o.Version, Newest)
 	}
 	return h, body, r.err(index)
 }

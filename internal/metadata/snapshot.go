@@ -226,7 +226,7 @@ func (d *restored) decode(b []byte, index uint64) error {
 	case v <= firstVersion:
 		r.fail("version %d", v)
 	case v > Newest:
-		return unknown("the checkpoint is of version %d, this release knows %d", v, Newest)
+		return unknown("the checkpoint has version %d, but this release supports only %d", v, Newest)
 	default:
 		c.version = v
 	}
@@ -257,7 +257,7 @@ func (d *restored) decode(b []byte, index uint64) error {
 // entry checks a log index: nothing can come from behind the checkpoint.
 func (d *restored) entry(r *reader, index uint64) uint64 {
 	if index > d.index {
-		r.fail("index %d is behind the checkpoint's %d", index, d.index)
+		r.fail("index %d is after the checkpoint's %d", index, d.index)
 	}
 	return index
 }
@@ -269,7 +269,7 @@ func (d *restored) users(r *reader) {
 		u := d.user(r)
 		d.ascending(r, "user", u.ID, &last, maxUsers)
 		if c.userNames.get(u.Name) != nil {
-			r.fail("user name %q twice", u.Name)
+			r.fail("duplicate user name %q", u.Name)
 		}
 		if !r.ok() {
 			return
@@ -286,7 +286,7 @@ func (d *restored) user(r *reader) *User {
 	for i, n := 0, r.count(16); i < n && r.ok(); i++ {
 		t := &Token{User: u.ID, Name: r.name(), Hash: r.name(), ExpiryAt: r.u64()}
 		if i > 0 && t.Name <= u.tokens[i-1].Name || c.tokens.get(t.Hash) != nil {
-			r.fail("token %q out of order or twice", t.Name)
+			r.fail("token %q is out of order or a duplicate", t.Name)
 		}
 		u.tokens = append(u.tokens, t)
 		c.tokens = c.tokens.set(t.Hash, t)
@@ -317,7 +317,7 @@ func (d *restored) streams(r *reader) {
 			}
 			d.ascending(r, "topic", t.ID, &lastTopic, maxTopicsPerStream)
 			if s.topicNames.get(t.Name) != nil {
-				r.fail("topic name %q twice", t.Name)
+				r.fail("duplicate topic name %q", t.Name)
 			}
 			if !r.ok() {
 				return
@@ -329,7 +329,7 @@ func (d *restored) streams(r *reader) {
 			c.groupCount += len(t.groups)
 		}
 		if c.streamNames.get(s.Name) != nil {
-			r.fail("stream name %q twice", s.Name)
+			r.fail("duplicate stream name %q", s.Name)
 		}
 		if !r.ok() {
 			return
@@ -382,7 +382,7 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 			r.fail("group %d: %s", g.ID, fault)
 		}
 		if i > 0 && g.ID <= t.groups[i-1].ID || g.ID >= t.nextGroup || t.groupNames.get(g.Name) != nil {
-			r.fail("group %d out of order or range, or its name twice", g.ID)
+			r.fail("group %d is out of order or range, or has a duplicate name", g.ID)
 		}
 		t.groups = append(t.groups, g)
 		t.groupNames = t.groupNames.set(g.Name, g)

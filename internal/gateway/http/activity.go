@@ -93,7 +93,7 @@ func movePrimary(c *call) error {
 		Kind: wire.TransferPartition, Stream: c.stream(), Topic: c.topic(), Partition: c.number("partition_id"), Target: b.Node, Keep: true,
 	}
 	if len(b.Node) > 255 {
-		c.refuse(&unreadable{http.StatusBadRequest, "node takes a name of at most 255 bytes"})
+		c.refuse(&unreadable{http.StatusBadRequest, "node must be a name of at most 255 bytes"})
 	}
 	if c.err != nil {
 		return c.err

@@ -29,7 +29,7 @@ func (c *call) decode(b []byte, into any) {
 	if !json.Valid(b) {
 		status = http.StatusBadRequest
 	}
-	c.refuse(&unreadable{status, "the body cannot be read: " + explain(err)})
+	c.refuse(&unreadable{status, "cannot read the request body: " + explain(err)})
 }
 
 // decodeExactly reports whether b is one JSON value without an unknown field. It is cheaper than decode for large bodies.

@@ -60,14 +60,14 @@ func browse(c *call) error {
 		},
 	}
 	if b.count < 1 || b.count > browseMost {
-		c.badRequest("count takes 1 to %d", browseMost)
+		c.badRequest("count must be 1 to %d", browseMost)
 	}
 	b.preview = min(b.preview, browseReply/max(1, b.count))
 	b.text = []byte(c.values.Get("text"))
 	if c.values.Has("hex") {
 		var err error
 		if b.text, err = hex.DecodeString(c.values.Get("hex")); err != nil {
-			c.badRequest("hex takes an even number of hexadecimal digits, not %q", c.values.Get("hex"))
+			c.badRequest("hex must be an even number of hexadecimal digits, got %q", c.values.Get("hex"))
 		}
 	}
 	given := 0
@@ -77,7 +77,7 @@ func browse(c *call) error {
 		}
 	}
 	if given > 1 {
-		c.badRequest("from, since and before exclude each other")
+		c.badRequest("from, since and before are mutually exclusive")
 	}
 	from, since, before := c.query("from", 64, 0), c.query("since", 64, 0), c.query("before", 64, 0)
 	if c.err != nil {

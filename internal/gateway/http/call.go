@@ -39,7 +39,7 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 	c := &call{g: g, w: w, r: q, client: q.Context().Value(clientKey{}).(*client)}
 	defer func() { g.cfg.Memory[memory.HTTP].Give(c.reserved) }()
 	if c.values, c.err = url.ParseQuery(q.URL.RawQuery); c.err != nil {
-		c.fail(&unreadable{http.StatusBadRequest, "the query cannot be read: " + c.err.Error()})
+		c.fail(&unreadable{http.StatusBadRequest, "cannot parse the query: " + c.err.Error()})
 		return
 	}
 	if !r.public {
@@ -117,7 +117,7 @@ func (c *call) number(name string) uint32 {
 func (c *call) parse(name, text string, bits int) uint64 {
 	n, err := strconv.ParseUint(text, 10, bits)
 	if err != nil {
-		c.badRequest("%s takes a number of %d bits, not %q", name, bits, text)
+		c.badRequest("%s must be an unsigned %d-bit integer, got %q", name, bits, text)
 	}
 	return n
 }
@@ -134,7 +134,7 @@ func (c *call) query(name string, bits int, absent ...uint64) uint64 {
 func (c *call) consumer(text string) wire.Consumer {
 	id, err := wire.ParseIdentifier(text)
 	if err != nil {
-		c.badRequest("consumer_id takes a number or a name of 1 to 255 bytes")
+		c.badRequest("consumer_id must be a number or a name of 1 to 255 bytes")
 	}
 	return wire.SingleConsumer(id)
 }
@@ -154,7 +154,7 @@ func (c *call) queryConsumer() wire.Consumer {
 func (c *call) read() []byte {
 	kind, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	if kind != "application/json" && !(strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")) {
-		c.refuse(&unreadable{http.StatusUnsupportedMediaType, "the body must come with `Content-Type: application/json`"})
+		c.refuse(&unreadable{http.StatusUnsupportedMediaType, "the request must have `Content-Type: application/json`"})
 		return nil
 	}
 	limit := int64(c.g.cfg.MaxRequestSize)
@@ -185,7 +185,7 @@ func (c *call) read() []byte {
 		switch {
 		case errors.Is(err, io.EOF):
 			if body, err = textfile.Decode(body); err != nil {
-				c.badRequest("the body cannot be read: %v", err)
+				c.badRequest("cannot read the request body: %v", err)
 			} else if !utf8.Valid(body) {
 				c.badRequest("the body is not UTF-8")
 			}
@@ -194,14 +194,14 @@ func (c *call) read() []byte {
 			c.refuse(tooLarge(limit))
 			return nil
 		case err != nil:
-			c.badRequest("the body cannot be read: %v", err)
+			c.badRequest("cannot read the request body: %v", err)
 			return nil
 		}
 	}
 }
 
 func tooLarge(limit int64) error {
-	return &unreadable{http.StatusRequestEntityTooLarge, fmt.Sprintf("the body has more than %d bytes", limit)}
+	return &unreadable{http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", limit)}
 }
 
 // body decodes the body, in which the named fields must be there.
@@ -241,7 +241,7 @@ func (c *call) consistent() (bool, error) {
 	case v == "serializable", !c.values.Has("consistency"):
 		return true, nil
 	default:
-		return false, &unreadable{http.StatusBadRequest, fmt.Sprintf("consistency takes serializable or linearizable, not %q", v)}
+		return false, &unreadable{http.StatusBadRequest, fmt.Sprintf("consistency must be serializable or linearizable, got %q", v)}
 	}
 	if c.g.cfg.Broker.Leads(c.r.Context()) {
 		return true, nil

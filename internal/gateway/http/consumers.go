@@ -122,10 +122,10 @@ func resetConsumer(c *call) error {
 	case kindGroup:
 		r.consumer.Kind = wire.ConsumerGroup
 	default:
-		c.badRequest("kind takes consumer or consumer_group, not %q", b.Kind)
+		c.badRequest("kind must be consumer or consumer_group, got %q", b.Kind)
 	}
 	if !slices.Contains([]string{"first", "last", "offset", "timestamp"}, b.To) {
-		c.badRequest("to takes first, last, offset or timestamp, not %q", b.To)
+		c.badRequest("to must be first, last, offset or timestamp, got %q", b.To)
 	}
 	if c.err != nil {
 		return c.err
@@ -263,7 +263,7 @@ func (r *reset) only(members int) error {
 		return err
 	}
 	if n := len(reply.(*wire.GroupDetails).Members); n > members {
-		return &problem{http.StatusConflict, "consumer_group_in_use", "the consumer group is being read: stop its members first"}
+		return &problem{http.StatusConflict, "consumer_group_in_use", "the consumer group is active: stop its members first"}
 	}
 	return nil
 }

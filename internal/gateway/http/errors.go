@@ -31,11 +31,11 @@ func (e *problem) Error() string { return e.reason }
 var (
 	errAbsent     = &problem{http.StatusNotFound, "not_found", "Resource not found"}
 	errNotPrimary = &problem{http.StatusServiceUnavailable, "not_primary",
-		"this node does not lead the metadata, nor know the address of the one that does"}
+		"this node is not the metadata leader and does not know the leader's address"}
 	errProduceTimeout = &problem{http.StatusGatewayTimeout, "produce_timeout",
-		"the messages were not confirmed in time; they may be stored yet"}
+		"the messages were not acknowledged in time; they may still be stored"}
 	errOffsetTimeout = &problem{http.StatusGatewayTimeout, "offset_write_timeout",
-		"the offset was not confirmed in time; it may be stored yet"}
+		"the offset was not acknowledged in time; it may still be stored"}
 )
 
 // fail answers with an error.

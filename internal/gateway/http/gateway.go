@@ -106,7 +106,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 			err = g.server.Serve(l)
 		}
 		if !errors.Is(err, http.ErrServerClosed) {
-			cfg.Logger.Error("HTTP is not served any more", "error", err)
+			cfg.Logger.Error("the HTTP server stopped", "error", err)
 		}
 	})
 	return g, nil
@@ -116,7 +116,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 func (g *Gateway) Close(ctx context.Context) error {
 	err := g.server.Shutdown(ctx)
 	if err != nil {
-		err = fmt.Errorf("HTTP requests cut off: %w", errors.Join(err, g.server.Close()))
+		err = fmt.Errorf("HTTP requests aborted: %w", errors.Join(err, g.server.Close()))
 	}
 	err = errors.Join(err, g.unacknowledged.drain(ctx, g.cancel))
 	g.cancel()

@@ -30,7 +30,7 @@ func (c *call) produceBody() (b schema.Produce) {
 	b = schema.Produce{}
 	c.decode(raw, &b)
 	if b.Partitioning == nil || b.Messages == nil {
-		c.refuse(&unreadable{http.StatusUnprocessableEntity, "the fields `partitioning` and `messages` are needed"})
+		c.refuse(&unreadable{http.StatusUnprocessableEntity, "the fields `partitioning` and `messages` are required"})
 	}
 	return b
 }
@@ -63,7 +63,7 @@ func produce(c *call) error {
 	case ack == "none":
 		wait = false
 	case ack != "replicated" && c.values.Has("ack"):
-		return &unreadable{http.StatusBadRequest, fmt.Sprintf("ack takes replicated or none, not %q", ack)}
+		return &unreadable{http.StatusBadRequest, fmt.Sprintf("ack must be replicated or none, got %q", ack)}
 	}
 	q := wire.SendMessages{Stream: c.stream(), Topic: c.topic()}
 	body := c.produceBody()
@@ -125,14 +125,14 @@ func poll(c *call) error {
 	}
 	if c.values.Has("kind") {
 		if q.Strategy.Kind = schema.ParseStrategy(c.values.Get("kind")); q.Strategy.Kind == 0 {
-			c.badRequest("kind takes offset, timestamp, first, last or next, not %q", c.values.Get("kind"))
+			c.badRequest("kind must be offset, timestamp, first, last or next, got %q", c.values.Get("kind"))
 		}
 	}
 	switch v := c.values.Get("auto_commit"); {
 	case v == "true":
 		q.AutoCommit = true
 	case v != "false" && c.values.Has("auto_commit"):
-		c.badRequest("auto_commit takes true or false, not %q", v)
+		c.badRequest("auto_commit must be true or false, got %q", v)
 	}
 	if c.err != nil {
 		return c.err

@@ -87,66 +87,69 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	b := c.g.cfg.Broker
 	// The names of the released server come first.
 	st := b.Stats()
-	out.count("http_requests_total", "Requests over HTTP.", c.g.requests.Load())
-	out.gauge("streams", "Streams of the cluster.", float64(st.StreamsCount))
-	out.gauge("topics", "Topics of the cluster.", float64(st.TopicsCount))
-	out.gauge("partitions", "Partitions of the cluster.", float64(st.PartitionsCount))
-	out.gauge("segments", "Segments on this node.", float64(st.SegmentsCount))
-	out.gauge("messages", "Messages on this node.", float64(st.MessagesCount))
-	out.gauge("users", "Users of the cluster.", float64(b.UserCount()))
-	out.gauge("clients", "Connections to this node.", float64(st.ClientsCount))
+	out.count("http_requests_total", "HTTP requests received.", c.g.requests.Load())
+	out.gauge("streams", "Number of streams in the cluster.", float64(st.StreamsCount))
+	out.gauge("topics", "Number of topics in the cluster.", float64(st.TopicsCount))
+	out.gauge("partitions", "Number of partitions in the cluster.", float64(st.PartitionsCount))
+	out.gauge("segments", "Number of segments on this node.", float64(st.SegmentsCount))
+	out.gauge("messages", "Number of messages on this node.", float64(st.MessagesCount))
+	out.gauge("users", "Number of users in the cluster.", float64(b.UserCount()))
+	out.gauge("clients", "Number of client connections to this node.", float64(st.ClientsCount))
 
 	f := b.Figures()
-	out.gauge("whippet_build_info", "1, with the release that runs.", 1, "version", c.g.cfg.Release)
-	out.count("whippet_received_messages_total", "Messages that were sent to this node and are stored.", f.Received.Messages)
-	out.count("whippet_received_bytes_total", "Bytes of these.", f.Received.Bytes)
-	out.count("whippet_delivered_messages_total", "Messages that this node gave to consumers.", f.Delivered.Messages)
-	out.count("whippet_delivered_bytes_total", "Bytes of these.", f.Delivered.Bytes)
+	out.gauge("whippet_build_info", "Always 1; the label is the running version.", 1, "version", c.g.cfg.Release)
+	out.count("whippet_received_messages_total", "Messages received by this node and stored.", f.Received.Messages)
+	out.count("whippet_received_bytes_total", "Bytes of messages received by this node and stored.",
+		f.Received.Bytes)
+	out.count("whippet_delivered_messages_total", "Messages delivered to consumers by this node.", f.Delivered.Messages)
+	out.count("whippet_delivered_bytes_total", "Bytes of messages delivered to consumers by this node.",
+		f.Delivered.Bytes)
 	for _, x := range f.Commands {
 		out.durations("whippet_request_duration_seconds",
-			"Time from a request to its answer, but for HTTP; polls may have waited for messages.", x.Took, "command", x.Name)
+			"Request latency, excluding HTTP. Polls include the time spent waiting for messages.", x.Took, "command", x.Name)
 	}
 	for i := range f.Memory {
 		a := &f.Memory[i]
-		out.gauge("whippet_memory_used_bytes", "What an account of memory holds.", float64(a.Used()), "account", a.Name())
-		out.gauge("whippet_memory_limit_bytes", "What it may hold.", float64(a.Size), "account", a.Name())
-		out.count("whippet_memory_full_total", "How often something had to wait or was refused as busy for want of room.",
+		out.gauge("whippet_memory_used_bytes", "Bytes in use in a memory budget.", float64(a.Used()), "account", a.Name())
+		out.gauge("whippet_memory_limit_bytes", "Limit of a memory budget in bytes.", float64(a.Size), "account", a.Name())
+		out.count("whippet_memory_full_total", "Operations that were delayed or rejected because a memory budget was exhausted.",
 			a.Full(), "account", a.Name())
 	}
-	out.gauge("whippet_held_requests", "Requests that wait for a primary or are on their way to one.", float64(f.Held))
-	out.gauge("whippet_waiting_polls", "Polls that wait for messages.", float64(f.Parked))
-	out.gauge("whippet_sessions", "Connections to this node that are signed in.", float64(f.Sessions))
-	out.count("whippet_refused_sign_ins_total", "Sign-ins that were refused for their credentials.", f.Refused)
+	out.gauge("whippet_held_requests", "Requests waiting for a primary or being forwarded to one.", float64(f.Held))
+	out.gauge("whippet_waiting_polls", "Long polls waiting for messages.", float64(f.Parked))
+	out.gauge("whippet_sessions", "Authenticated connections to this node.", float64(f.Sessions))
+	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
 
-	out.durations("whippet_flush_duration_seconds", "Flushes of what must be on the disk before it is acknowledged.", f.Flushes)
-	out.count("whippet_message_reads_total", "Reads of messages from memory and from the disk.", f.Cached, "from", "cache")
-	out.count("whippet_message_reads_total", "Reads of messages from memory and from the disk.", f.FromDisk, "from", "disk")
-	out.gauge("whippet_disk_free_bytes", "Free space where the data is.", float64(st.FreeDiskSpace))
-	out.gauge("whippet_disk_size_bytes", "Size of that disk.", float64(st.TotalDiskSpace))
-	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are refused.", float64(max(f.Reserve, 0)))
-	out.gauge("whippet_disk_full", "1 while sends are refused for want of space.", number(f.DiskFull))
+	out.durations("whippet_flush_duration_seconds", "Latency of disk flushes that acknowledgements wait for.", f.Flushes)
+	out.count("whippet_message_reads_total", "Message reads, by source: memory or disk.", f.Cached, "from", "cache")
+	out.count("whippet_message_reads_total", "Message reads, by source: memory or disk.", f.FromDisk, "from", "disk")
+	out.gauge("whippet_disk_free_bytes", "Free space on the data volume in bytes.", float64(st.FreeDiskSpace))
+	out.gauge("whippet_disk_size_bytes", "Size of the data volume in bytes.", float64(st.TotalDiskSpace))
+	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are rejected, in bytes.", float64(max(f.Reserve, 0)))
+	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
 	r := b.Readiness()
-	out.gauge("whippet_ready", "1 when the node may take traffic, as /readyz says.", number(r.Ready))
+	out.gauge("whippet_ready", "1 if the node is ready, as reported by /readyz.", number(r.Ready))
 	for _, x := range broker.Conditions() {
-		out.gauge("whippet_replicas", "Replicas of partitions on this node, by their condition.",
+		out.gauge("whippet_replicas", "Partition replicas on this node, by condition.",
 			float64(r.Conditions[x]), "condition", string(x))
 	}
-	out.count("whippet_elections_total", "How often this node began to lead a partition or the metadata.", f.Elected)
-	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
-	out.gauge("whippet_copy_offers", "Logs that this node keeps ready for other nodes to copy.", float64(f.Offers))
-	out.gauge("whippet_metadata_leader", "1 on the node that leads the metadata.", number(f.LeadsMetadata))
+	out.count("whippet_elections_total", "Partition and metadata elections won by this node.", f.Elected)
+	out.gauge("whippet_primaries", "Partitions for which this node is the primary.", float64(f.Leads))
+	out.gauge("whippet_copy_offers", "Logs that this node currently offers to replicas that catch up by copying.", float64(f.Offers))
+	out.gauge("whippet_metadata_leader", "1 if this node is the metadata leader.", number(f.LeadsMetadata))
 
 	partitions, groups := b.GroupLags()
 	for _, l := range groups {
 		out.gauge("whippet_group_lag_messages",
-			"Messages that a group has not passed, in the partitions that this node leads.", float64(l.Messages),
+			"Consumer group lag in messages, summed over the partitions for which this node is the primary.", float64(l.Messages),
 			"stream", l.Stream, "topic", l.Topic, "group", l.Group)
 	}
 	for _, l := range partitions {
 		of := []string{"stream", l.Stream, "topic", l.Topic, "partition", strconv.Itoa(int(l.Partition)), "group", l.Group}
-		out.gauge("whippet_partition_lag_messages", "The same by partition, where it is most.", float64(l.Messages), of...)
-		out.gauge("whippet_partition_lag_seconds", "For how long the next message has been waiting for the group there.",
+		out.gauge("whippet_partition_lag_messages", "Consumer group lag in messages, for the partitions with the largest lag.",
+			float64(l.Messages), of...)
+		out.gauge("whippet_partition_lag_seconds", "Age of a consumer group's oldest unread message, for the partitions with the largest lag.",
 			l.Waiting.Seconds(), of...)
 	}
 }

@@ -12,10 +12,10 @@ func isProbe(path string) bool { return path == "/healthz" || path == "/servingz
 // alive is the liveness probe.
 func alive(c *call) error {
 	if !c.g.cfg.Broker.Alive() {
-		return &problem{http.StatusServiceUnavailable, "broken", "this process cannot follow the metadata any more: start a new one"}
+		return &problem{http.StatusServiceUnavailable, "broken", "the metadata replica has failed: restart the process"}
 	}
 	if c.g.cfg.Broker.DiskStalled() {
-		return &problem{http.StatusServiceUnavailable, "disk_stalled", "a flush to the data directory does not return"}
+		return &problem{http.StatusServiceUnavailable, "disk_stalled", "a flush to the data directory is stalled"}
 	}
 	write(c.w, http.StatusOK, "text/plain; charset=utf-8", []byte("ok"))
 	return nil

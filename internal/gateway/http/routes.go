@@ -200,7 +200,7 @@ func snapshot(c *call) error {
 	}
 	reply, err := c.get(q)
 	if errors.Is(err, wire.ErrFeatureUnavailable) {
-		return &problem{http.StatusNotImplemented, "feature_unavailable", "archives are packed Stored or Deflated, not " + b.Compression}
+		return &problem{http.StatusNotImplemented, "feature_unavailable", "compression must be Stored or Deflated, got " + b.Compression}
 	}
 	if err != nil {
 		return err

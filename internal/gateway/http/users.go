@@ -103,7 +103,7 @@ func (c *call) status(text *string) *wire.UserStatus {
 	case "inactive":
 		status = wire.UserInactive
 	default:
-		c.refuse(&unreadable{http.StatusUnprocessableEntity, "status takes `active` or `inactive`"})
+		c.refuse(&unreadable{http.StatusUnprocessableEntity, "status must be `active` or `inactive`"})
 	}
 	return &status
 }
