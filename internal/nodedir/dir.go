@@ -122,7 +122,7 @@ func (d *Dir) Renew(outdated [16]byte) (bool, error) {
 	if outdated != d.identity.Directory {
 		return false, nil
 	}
-	d.cfg.Logger.Error("this node's data directory is not the newest that the other nodes have seen of it: it is filled again from them",
+	d.cfg.Logger.Error("this node's data directory is empty or an old copy; resynchronizing from the other nodes",
 		"directory", d.cfg.Path)
 	d.Suspects.addAll(TailLost | VotesLost | LogLost)
 	if err := d.Suspects.Save(); err != nil {
@@ -130,7 +130,7 @@ func (d *Dir) Renew(outdated [16]byte) (bool, error) {
 	}
 	meta := d.meta
 	if _, err := io.ReadFull(d.cfg.Rand, meta.directory[:]); err != nil {
-		return false, fmt.Errorf("nodedir: mint a directory id: %w", err)
+		return false, fmt.Errorf("nodedir: generate directory ID: %w", err)
 	}
 	meta.starts = 1
 	if err := meta.save(&d.cfg); err != nil {
@@ -173,11 +173,11 @@ func (d *Dir) Close(orderly bool) error {
 func lockDir(cfg *Config) (io.Closer, error) {
 	changed, err := vfs.MakeDirs(cfg.FS, cfg.Path)
 	if err != nil {
-		return nil, fmt.Errorf("nodedir: make %s: %w", cfg.Path, err)
+		return nil, fmt.Errorf("nodedir: create %s: %w", cfg.Path, err)
 	}
 	for _, dir := range changed {
 		if err := cfg.FS.SyncDir(dir); err != nil {
-			return nil, fmt.Errorf("nodedir: make %s: %w", cfg.Path, err)
+			return nil, fmt.Errorf("nodedir: create %s: %w", cfg.Path, err)
 		}
 	}
 	lock, err := cfg.FS.Lock(filepath.Join(cfg.Path, LockName))

@@ -14,11 +14,11 @@ var le = binary.LittleEndian
 
 var (
 	// ErrLocked says that another process uses the directory.
-	ErrLocked = errors.New("the data directory is used by another process")
+	ErrLocked = errors.New("the data directory is in use by another process")
 
 	// ErrOutdated says that a node presents a directory that is not the newest that was seen of it: it was emptied, or an
 	// older copy was put back. The node must hear of it (Dir.Renew) and may come back as suspect.
-	ErrOutdated = errors.New("nodedir: the node's directory is not the newest that was seen of it")
+	ErrOutdated = errors.New("nodedir: the node's data directory is outdated")
 )
 
 // IdentityError says that the directory belongs to another node or cluster than the configuration names.
@@ -30,7 +30,7 @@ type IdentityError struct {
 }
 
 func (e *IdentityError) Error() string {
-	return fmt.Sprintf("nodedir: data directory %s belongs to %s %s, the configuration says %s", e.Directory, e.What, e.Found, e.Want)
+	return fmt.Sprintf("nodedir: data directory %s belongs to %s %s, but the configuration specifies %s", e.Directory, e.What, e.Found, e.Want)
 }
 
 // CorruptError says that a file cannot be trusted. With one about its terms and votes, or its identity, the node must not start:
@@ -67,7 +67,7 @@ func checkWhole(path string, b []byte, magic uint64, header int) error {
 	case len(b) < header+8:
 		return &CorruptError{path, fmt.Sprintf("%d bytes", len(b))}
 	case le.Uint64(b[len(b)-8:]) != xxh3.Hash(b[:len(b)-8]):
-		return &CorruptError{path, "checksum differs"}
+		return &CorruptError{path, "checksum mismatch"}
 	}
 	return nil
 }

@@ -63,13 +63,13 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	switch {
 	case vfs.IsNotExist(err):
 		if _, err := cfg.FS.Stat(filepath.Join(cfg.Path, votesName)); err == nil {
-			return m, Identity{}, &CorruptError{path, "missing, but " + votesName + " is there"}
+			return m, Identity{}, &CorruptError{path, "missing, but " + votesName + " exists"}
 		} else if !vfs.IsNotExist(err) {
 			return m, Identity{}, fmt.Errorf("nodedir: %w", err)
 		}
 		m.cluster, m.node = cfg.Cluster, cfg.Node
 		if _, err := io.ReadFull(cfg.Rand, m.directory[:]); err != nil {
-			return m, Identity{}, fmt.Errorf("nodedir: mint a directory id: %w", err)
+			return m, Identity{}, fmt.Errorf("nodedir: generate directory ID: %w", err)
 		}
 	case err != nil:
 		return m, Identity{}, fmt.Errorf("nodedir: read %s: %w", MetaName, err)
@@ -96,7 +96,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	}
 	var run [8]byte
 	if _, err := io.ReadFull(cfg.Rand, run[:]); err != nil {
-		return m, Identity{}, fmt.Errorf("nodedir: mint the id of this run: %w", err)
+		return m, Identity{}, fmt.Errorf("nodedir: generate run ID: %w", err)
 	}
 	return m, Identity{Directory: m.directory, Starts: m.starts, Run: le.Uint64(run[:]) | 1, Unclean: unclean, Unflushed: unflushed}, nil
 }

@@ -62,9 +62,9 @@ func decodeNodeMeta(path string, b []byte) (nodeMeta, error) {
 	case len(b) != nodeMetaLen:
 		return m, &CorruptError{path, fmt.Sprintf("%d bytes, want %d", len(b), nodeMetaLen)}
 	case le.Uint64(b[120:]) != xxh3.Hash(b[:120]):
-		return m, &CorruptError{path, "checksum differs"}
+		return m, &CorruptError{path, "checksum mismatch"}
 	case b[57] > maxBootID:
-		return m, &CorruptError{path, "length of the boot id"}
+		return m, &CorruptError{path, "invalid boot ID length"}
 	}
 	copy(m.directory[:], b[8:])
 	copy(m.cluster[:], b[24:])

@@ -50,7 +50,7 @@ func decodeMembers(path string, b []byte) ([]Member, error) {
 	var ms []Member
 	for r := b[membersHeader : len(b)-8]; len(r) > 0; {
 		if len(r) < membersRecord || uint64(len(r)) < membersRecord+uint64(le.Uint32(r[8:])) {
-			return nil, &CorruptError{path, "a name is cut off"}
+			return nil, &CorruptError{path, "a node name is truncated"}
 		}
 		end := membersRecord + int(le.Uint32(r[8:]))
 		ms = append(ms, Member{Node: le.Uint64(r), Name: string(r[membersRecord:end])})

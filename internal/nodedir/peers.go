@@ -78,7 +78,7 @@ func decodePeers(path string, b []byte) (map[uint64]Identity, error) {
 		return nil, err
 	}
 	if uint64(len(b)) != peersHeader+8+peersRecord*uint64(le.Uint32(b[8:])) {
-		return nil, &CorruptError{path, "length does not fit the number of nodes"}
+		return nil, &CorruptError{path, "length does not match the number of nodes"}
 	}
 	known := map[uint64]Identity{}
 	for r := b[peersHeader : len(b)-8]; len(r) > 0; r = r[peersRecord:] {
@@ -92,7 +92,7 @@ func decodePeers(path string, b []byte) (map[uint64]Identity, error) {
 // what the node has done since. ErrOutdated: the node lost what it once had, and does not know it.
 func (p *Peers) Admit(node uint64, id Identity, suspect bool) error {
 	if node == 0 || node == p.self {
-		return fmt.Errorf("nodedir: node id %d of a peer", node)
+		return fmt.Errorf("nodedir: invalid peer node ID %d", node)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,12 +101,12 @@ func (p *Peers) Admit(node uint64, id Identity, suspect bool) error {
 	case !seen:
 	case id.Directory != before.Directory:
 		if !suspect || p.wasReplaced(node, id.Directory) {
-			return fmt.Errorf("%w: it has the directory %x, known is %x", ErrOutdated, id.Directory, before.Directory)
+			return fmt.Errorf("%w: directory ID is %x, expected %x", ErrOutdated, id.Directory, before.Directory)
 		}
 	case id.Starts < before.Starts:
-		return fmt.Errorf("%w: it presents start %d, start %d was seen", ErrOutdated, id.Starts, before.Starts)
+		return fmt.Errorf("%w: start count is %d, but %d was already seen", ErrOutdated, id.Starts, before.Starts)
 	case id.Starts == before.Starts && id.Run != before.Run:
-		return fmt.Errorf("%w: it presents start %d, which another process has already made", ErrOutdated, id.Starts)
+		return fmt.Errorf("%w: start count %d was already used by another process", ErrOutdated, id.Starts)
 	case id.Starts == before.Starts:
 		return nil
 	}

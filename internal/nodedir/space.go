@@ -53,7 +53,7 @@ func openSpace(cfg *Config) *Space {
 	// The size of the disk counts, not what is free of it: a restart on a full disk must not make do with less.
 	_, total, err := cfg.FS.Free(cfg.Path)
 	if err != nil {
-		cfg.Logger.Warn("the free space of the data directory is unknown", "error", err)
+		cfg.Logger.Warn("cannot determine the free space of the data directory", "error", err)
 		s.reserve, s.ballast = -1, -1
 		return s
 	}
@@ -83,14 +83,14 @@ func roomToStart(cfg *Config) error {
 	path := filepath.Join(cfg.Path, ballastName)
 	f, err := cfg.FS.OpenFile(path, os.O_RDWR)
 	if err != nil {
-		return fmt.Errorf("nodedir: open the ballast: %w", err)
+		return fmt.Errorf("nodedir: open ballast file: %w", err)
 	}
 	err = f.Truncate(max(0, have-startStep))
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
 	if err != nil {
-		return fmt.Errorf("nodedir: make room with the ballast: %w", err)
+		return fmt.Errorf("nodedir: release ballast file: %w", err)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (s *Space) look() int64 {
 	left := int64(free) - s.reserve
 	if lacks := s.ballast - s.have; lacks > 0 && left >= lacks+s.ballast {
 		if err := s.place(); err != nil {
-			s.log.Warn("the ballast file cannot be made", "error", err)
+			s.log.Warn("failed to create the ballast file", "error", err)
 			s.have = 0
 		} else {
 			s.have = s.ballast
@@ -176,10 +176,10 @@ func (s *Space) look() int64 {
 	full := left <= 0 || s.have < s.ballast/2
 	if full != s.full.Swap(full) {
 		if full {
-			s.log.Warn("the disk is full, requests are refused: enlarge it, or have topics keep less",
+			s.log.Warn("disk is full; rejecting writes: add capacity or reduce topic retention",
 				"dir", s.dir, "free", free, "reserve", s.reserve)
 		} else {
-			s.log.Info("the disk has room again", "dir", s.dir, "free", free)
+			s.log.Info("disk space is available again", "dir", s.dir, "free", free)
 		}
 	}
 	s.budget.Store(min(left, spaceStep))
@@ -213,7 +213,7 @@ func (s *Space) MakeRoom() bool {
 	if s.have <= 0 {
 		return false
 	}
-	s.log.Warn("a write found the disk full, the ballast is given back", "dir", s.dir, "bytes", s.have)
+	s.log.Warn("write failed on a full disk; releasing the ballast file", "dir", s.dir, "bytes", s.have)
 	s.have = 0
 	return s.fs.Remove(filepath.Join(s.dir, ballastName)) == nil
 }

@@ -82,7 +82,7 @@ func decodeSuspects(path string, b []byte) (suspectTable, error) {
 		return t, err
 	}
 	if uint64(len(b)) != suspectsHeader+8+suspectsRecord*uint64(le.Uint32(b[24:])) {
-		return t, &CorruptError{path, "length does not fit the number of groups"}
+		return t, &CorruptError{path, "length does not match the number of groups"}
 	}
 	t.all, t.bound = Suspicion(b[8]), le.Uint64(b[16:])
 	for r := b[suspectsHeader : len(b)-8]; len(r) > 0; r = r[suspectsRecord:] {
@@ -219,7 +219,7 @@ type Sound struct {
 	Known Suspicion
 }
 
-var errNewSuspicion = errors.New("nodedir: there is a new reason for suspicion")
+var errNewSuspicion = errors.New("nodedir: replica became suspect again")
 
 // Clear ends the suspicion of replicas, and writes the table in any case. The error of each is nil when that is durable; else the
 // replica is as suspect as before, or more.

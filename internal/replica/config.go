@@ -84,15 +84,15 @@ type Config struct {
 func (c *Config) setDefaults() error {
 	switch {
 	case c.FS == nil:
-		return errors.New("replica: no file system")
+		return errors.New("replica: file system is not set")
 	case c.Dir == "":
-		return errors.New("replica: no directory")
+		return errors.New("replica: directory is not set")
 	case c.NodeID == 0:
-		return errors.New("replica: node id 0")
+		return errors.New("replica: node ID must not be 0")
 	case c.Clock == nil:
-		return errors.New("replica: no clock")
+		return errors.New("replica: clock is not set")
 	case c.Shards < 0:
-		return fmt.Errorf("replica: %d shards", c.Shards)
+		return fmt.Errorf("replica: invalid shard count %d", c.Shards)
 	}
 	setDefault(&c.Shards, runtime.GOMAXPROCS(0))
 	setDefault(&c.Tick, 100*time.Millisecond)
@@ -117,7 +117,7 @@ func (c *Config) setDefaults() error {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.ElectionTicks < 2 {
-		return fmt.Errorf("replica: election timeout of %d ticks, at least 2 are needed", c.ElectionTicks)
+		return fmt.Errorf("replica: election timeout is %d ticks, must be at least 2", c.ElectionTicks)
 	}
 	return nil
 }
@@ -149,15 +149,15 @@ type GroupConfig struct {
 func (c *GroupConfig) validate() error {
 	switch {
 	case c.Dir == "":
-		return fmt.Errorf("replica: group %s: no directory", c.ID)
+		return fmt.Errorf("replica: group %s: directory is not set", c.ID)
 	case c.Machine == nil:
-		return fmt.Errorf("replica: group %s: no machine", c.ID)
+		return fmt.Errorf("replica: group %s: state machine is not set", c.ID)
 	case len(c.Voters) == 0:
 		return fmt.Errorf("replica: group %s: no voters", c.ID)
 	}
 	for _, v := range c.Voters {
 		if v == 0 {
-			return fmt.Errorf("replica: group %s: node id 0 among the voters", c.ID)
+			return fmt.Errorf("replica: group %s: voter ID must not be 0", c.ID)
 		}
 	}
 	return nil

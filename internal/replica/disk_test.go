@@ -343,7 +343,7 @@ func TestFullDisk(t *testing.T) {
 			}
 			tries := failed.Load()
 			waitFor(t, "more tries", func() bool { return failed.Load() > tries+5 })
-			if n := lines.with("waits for room"); n != 1 {
+			if n := lines.with("waiting for free disk space"); n != 1 {
 				t.Errorf("%d lines in the log about one write that waits", n)
 			}
 			full.Store(false)

@@ -30,19 +30,19 @@ var (
 	ErrBusy = errors.New("replica: busy")
 
 	// ErrBehind says that leadership was not handed over because the other node lacks too much of the log.
-	ErrBehind = errors.New("replica: the other replica is behind")
+	ErrBehind = errors.New("replica: target replica is lagging")
 
 	// ErrRepair says that damage in the log was not mended, or not yet (Group.Repair).
-	ErrRepair = errors.New("replica: damage is not mended")
+	ErrRepair = errors.New("replica: corruption is not repaired")
 
 	// ErrNoCopy says that all other replicas answered, or there are none, and nobody has what is damaged here.
-	ErrNoCopy = errors.New("replica: no other replica has what is damaged")
+	ErrNoCopy = errors.New("replica: no other replica has an intact copy")
 
 	// ErrGroupExists says that the group runs already.
-	ErrGroupExists = errors.New("replica: group runs already")
+	ErrGroupExists = errors.New("replica: group is already running")
 
 	// ErrUnknownEntry says that an entry is of a kind that this build does not know: a newer release wrote it (newer.go).
-	ErrUnknownEntry = errors.New("entry of a newer release")
+	ErrUnknownEntry = errors.New("entry was written by a newer release")
 
 	// ErrUnknownGroup says that no such group runs here.
 	ErrUnknownGroup = errors.New("replica: unknown group")

@@ -67,7 +67,7 @@ func (f *groupFiles) open() (l loaded, err error) {
 	end := damage.Last && damage.Index > l.index
 	if end && len(l.members.OtherVoters()) > 0 {
 		// Only the tail is lost, and a leader has it. Record the loss first: after the truncation nothing shows it.
-		f.logger().Error("the end of a log is damaged, it is cut off and filled from the others", "error", err)
+		f.logger().Error("log tail is corrupt; truncating it and resynchronizing from other replicas", "error", err)
 		if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
 			return l, errors.Join(damage, err)
 		}
@@ -81,7 +81,7 @@ func (f *groupFiles) open() (l loaded, err error) {
 	case end && damage.Err == nil && f.cfg.ID != MetadataGroup:
 		// The number of lost messages is unknown. The metadata is exempt: it would forget partitions whose files still exist.
 		// A tail that is merely unreadable is never truncated, since the error may be transient.
-		f.logger().Error("the end of a log is damaged, and there is no other replica that has it: it is cut off", "error", err)
+		f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", err)
 		return f.load(f.list(), segment.Options{CutDamage: true})
 	}
 	return f.quarantine(err)
@@ -127,7 +127,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 		f.logger().Warn("rewrote log data that a failed flush had left in the page cache only", "bytes", found.Restored)
 	}
 	if found.Torn != "" {
-		f.logger().Info("cut a torn end off a log", "file", found.Torn, "bytes", found.TornBytes)
+		f.logger().Info("truncated a torn write at the end of the log", "file", found.Torn, "bytes", found.TornBytes)
 	}
 	last := log.LastIndex()
 	if l.index > last {
@@ -161,7 +161,7 @@ func (f *groupFiles) quarantine(cause error) (loaded, error) {
 	if !corrupt && !errors.Is(cause, snapshot.ErrBadCheckpoint) || len(f.founders().OtherVoters()) == 0 {
 		return loaded{}, cause
 	}
-	f.logger().Error("a replica's files are damaged, it is filled again from the others", "error", cause,
+	f.logger().Error("replica files are corrupt; resynchronizing from other replicas", "error", cause,
 		"kept", filepath.Join(f.cfg.Dir, snapshot.QuarantineName))
 	err := f.recordLoss(nodedir.TailLost | nodedir.LogLost) // before the first file is moved
 	if err == nil {
@@ -177,10 +177,10 @@ func (f *groupFiles) quarantine(cause error) (loaded, error) {
 // or the new files.
 func (f *groupFiles) install(old *segment.Log, index uint64) (loaded, error) {
 	if err := old.Close(); err != nil {
-		f.logger().Warn("closing the log that is replaced failed", "error", err)
+		f.logger().Warn("failed to close the log before installing a snapshot", "error", err)
 	}
 	if err := f.dir().Commit(index); err != nil {
-		return loaded{}, fmt.Errorf("install a copy: %w", err)
+		return loaded{}, fmt.Errorf("install snapshot: %w", err)
 	}
 	return f.open()
 }

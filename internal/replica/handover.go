@@ -30,9 +30,9 @@ func (g *Group) planTransfer(to uint64, done chan<- error) {
 	case to == g.members.Load().Self():
 		done <- nil
 	case g.transfer.pending():
-		done <- fmt.Errorf("%w: a transfer to node %d is under way", ErrBusy, g.transfer.to)
+		done <- fmt.Errorf("%w: a leadership transfer to node %d is in progress", ErrBusy, g.transfer.to)
 	case !g.members.Load().IsVoter(to):
-		done <- fmt.Errorf("replica: group %s: node %d is no voter", g.cfg.ID, to)
+		done <- fmt.Errorf("replica: group %s: node %d is not a voter", g.cfg.ID, to)
 	default:
 		g.presence.Wake()
 		g.transfer.to, g.transfer.done, g.transfer.since = to, done, g.host.cfg.Clock.Mono()
@@ -60,7 +60,7 @@ func (g *Group) cancelTransfer(to uint64) {
 	if g.transfer.stepped {
 		g.rn.TransferLeader(g.members.Load().Self()) // a transfer to itself is how raft gives one up
 	}
-	g.transfer.fail(fmt.Errorf("%w: node %d leaves", ErrBusy, to))
+	g.transfer.fail(fmt.Errorf("%w: node %d is shutting down", ErrBusy, to))
 	g.shard.touch(g) // for the held requests
 }
 
@@ -104,7 +104,7 @@ func (h *Host) HandOver(ctx context.Context) (left int, err error) {
 	_ = transfers.Wait() // failures are counted
 	h.goodbye()
 	if left = int(failed.Load()); left > 0 {
-		return left, fmt.Errorf("%w: %d groups found no other leader", ErrBehind, left)
+		return left, fmt.Errorf("%w: leadership transfer failed for %d groups", ErrBehind, left)
 	}
 	return 0, nil
 }
@@ -114,7 +114,7 @@ const handOverParallel = 256
 // handOver gives the group to one of the others, the first that takes it.
 func (g *Group) handOver(ctx context.Context) error {
 	for {
-		to, err := query(ctx, g, "hand over", g.bestTransferee)
+		to, err := query(ctx, g, "transfer leadership", g.bestTransferee)
 		if err != nil || to == 0 {
 			return cmp.Or(err, ErrBehind)
 		}
@@ -139,7 +139,9 @@ func (g *Group) handOver(ctx context.Context) error {
 func (g *Group) awaitLeader(ctx context.Context) error {
 	for g.leader.Load() == 0 && ctx.Err() == nil {
 		// Without controls nothing is known of the other voters.
-		alone, err := query(ctx, g, "hand over", func() bool { return g.host.controls != nil && (!g.phase.active() || g.presence.Alone()) })
+		alone, err := query(ctx, g, "transfer leadership", func() bool {
+			return g.host.controls != nil && (!g.phase.active() || g.presence.Alone())
+		})
 		if alone {
 			return ErrBehind
 		} else if errors.Is(err, ErrStopped) {

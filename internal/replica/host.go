@@ -256,7 +256,7 @@ func (h *Host) StopGroup(ctx context.Context, id GroupID, deleteFiles bool) erro
 	}
 	h.Forget(id)
 	if err != nil && g.Err() == nil {
-		h.cfg.Logger.Warn("closing the log of a deleted group failed", "group", id, "error", err)
+		h.cfg.Logger.Warn("failed to close the log of a deleted group", "group", id, "error", err)
 	}
 	return nil
 }

@@ -139,7 +139,7 @@ func (c *keeperDone) run(s *shard) {
 		if t.removal != nil {
 			g.unreaped = t.removal
 		}
-		g.host.keeper.failures.Log(g.logger().Warn, "housekeeping of a group failed", "error", c.err)
+		g.host.keeper.failures.Log(g.logger().Warn, "background checkpoint, flush or segment deletion failed", "error", c.err)
 		g.checkpointDue = g.checkpointDue || t.state != nil
 		g.news, g.unflushed, g.failedAt = true, true, s.lastTick
 	default:

@@ -22,8 +22,8 @@ func (g *Group) halt(index uint64, cause error) {
 		g.host.frozen.Store(true)
 		g.host.doOnShards((*shard).wakeLeaders)
 	}
-	g.logger().Error("a newer release wrote what this one does not know: this replica stores and votes, but applies nothing any more; "+
-		"start the newer release here", "index", index, "error", cause)
+	g.logger().Error("unknown entry from a newer release: this replica still stores entries and votes, but has stopped applying them; "+
+		"upgrade this node", "index", index, "error", cause)
 }
 
 // wakeLeaders makes the shard's leaders yield. A sleeping one would keep answering reads under its lease.

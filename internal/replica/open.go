@@ -28,7 +28,7 @@ const maxTermsReplayed = 64
 // shard's.
 func (g *Group) adopt(l loaded) error {
 	if err := g.machine.Restore(l.log, l.state, l.index); err != nil {
-		return fmt.Errorf("state: %w", err)
+		return fmt.Errorf("restore state machine: %w", err)
 	}
 	g.log = l.log
 	g.readable.Store(l.log)
@@ -39,7 +39,7 @@ func (g *Group) adopt(l loaded) error {
 		// A sole voter: nobody else can have voted. Else votes were lost, and this replica must not give any. The term is
 		// written with the next vote, at the latest when the replica is not suspect any more.
 		if !g.members.Load().Sole() && !g.recovery.VotesLost() {
-			g.logger().Error("the votes of a group are lost: it has none until it has matched the others",
+			g.logger().Error("the votes of a group are lost; the replica cannot vote until it has resynchronized",
 				"term of the log", max(l.lastTerm, l.term), "term of the votes", g.vote.Term)
 			if err := g.files.recordLoss(allLost); err != nil {
 				return err
@@ -94,7 +94,7 @@ func (g *Group) resume(l loaded) {
 	}
 	if err := g.adopt(l); err != nil {
 		_ = l.log.Close()
-		g.fence(fmt.Errorf("adopt the log: %w", err))
+		g.fence(fmt.Errorf("resume from the reopened log: %w", err))
 		return
 	}
 	g.configured()

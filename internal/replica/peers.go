@@ -61,7 +61,7 @@ func (h *Host) Control(from uint64, kind uint8, number uint16, body []byte) {
 		}
 		h.shards[number].inbox.putControl(c, c.Urgent())
 	case presence.KindGoodbye:
-		h.cfg.Logger.Info("a node leaves", "node", from)
+		h.cfg.Logger.Info("peer is shutting down", "node", from)
 		h.doOnShards(func(s *shard) {
 			for _, g := range s.groups {
 				g.cancelTransfer(from)
@@ -119,7 +119,7 @@ func (h *Host) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*h.cfg.electionTimeout())
 	defer cancel()
 	if left, err := h.HandOver(ctx); err != nil {
-		h.cfg.Logger.Warn("some groups keep no leader", "groups", left, "error", err)
+		h.cfg.Logger.Warn("leadership transfer failed for some groups during shutdown", "groups", left, "error", err)
 	}
 }
 
@@ -149,7 +149,7 @@ func (h *Host) Outdated(directory [16]byte) error {
 		h.doOnShards(func(s *shard) {
 			for _, g := range s.groups {
 				if g.phase != phaseFenced {
-					g.guard(func(g *Group) { g.markSuspect(allLost, "the other nodes have seen a newer directory of this node") })
+					g.guard(func(g *Group) { g.markSuspect(allLost, "peers have seen a newer state of this node's data directory") })
 				}
 			}
 		})

@@ -24,7 +24,7 @@ func (g *Group) markSuspect(more nodedir.Suspicion, reason string) {
 	if g.members.Load().Sole() || g.recovery.Suspicion()&more == more {
 		return
 	}
-	g.logger().Warn("a replica is suspect", "reason", reason)
+	g.logger().Warn("replica is suspect and cannot vote until it has resynchronized", "reason", reason)
 	g.recovery.Raise(more)
 	g.host.addSuspicion(g.cfg.ID, g.recovery.Suspicion())
 	g.presence.Resign() // wakes a sleeping leader, which must resynchronize it
@@ -79,7 +79,7 @@ func (p *recoveryPort) ResetProgress(node uint64) bool {
 		(*Group)(p).stepDown()
 		return false
 	}
-	p.files.logger().Info("a suspect replica is asked anew for what it has", "node", node)
+	p.files.logger().Info("reset the replication progress of a suspect replica", "node", node)
 	return true
 }
 
@@ -126,9 +126,9 @@ func (h *Host) storeSuspicions(notes []suspicionNote) {
 			s.touch(g) // an installation may have waited for this
 			switch recovered := g.recovery.Cleared(err == nil); {
 			case err != nil:
-				g.logger().Warn("the end of a suspicion cannot be stored", "error", err)
+				g.logger().Warn("failed to record that a suspect replica has recovered", "error", err)
 			case recovered:
-				g.logger().Info("a replica is not suspect any more")
+				g.logger().Info("suspect replica has recovered")
 				g.changes.notify()
 			case g.recovery.Suspicion() != 0:
 				h.addSuspicion(g.cfg.ID, g.recovery.Suspicion())

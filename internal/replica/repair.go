@@ -110,7 +110,7 @@ func (r *repairer) start(file string) (*repairAttempt, error) {
 func (g *Group) yieldAfterFailedRepair(file string) {
 	g.shard.do(func(*shard) {
 		if to := g.bestTransferee(); to != 0 {
-			g.logger().Error("a segment cannot be repaired on this node, transferring the leadership: check the disk", "file", file)
+			g.logger().Error("cannot repair a segment on this node; transferring leadership: check the disk", "file", file)
 			g.planTransfer(to, make(chan error, 1)) // if this fails, the next repair asks again
 		}
 	})
@@ -121,9 +121,9 @@ func (r *repairer) repairFile(ctx context.Context, log *segment.Log, file string
 	found, err := log.Inspect(file, ctx.Err)
 	if err != nil {
 		if ctx.Err() == nil {
-			r.files.logger().Error("a damaged segment cannot be inspected yet", "file", file, "error", err)
+			r.files.logger().Error("failed to inspect a corrupt segment", "file", file, "error", err)
 		}
-		return 0, fmt.Errorf("inspect a damaged segment: %w", err)
+		return 0, fmt.Errorf("inspect corrupt segment: %w", err)
 	}
 	var errs []error
 	for i := range found {
@@ -131,16 +131,16 @@ func (r *repairer) repairFile(ctx context.Context, log *segment.Log, file string
 		logger := r.files.logger().With("file", d.File, "first_offset", d.Offset, "next_offset", d.NextOffset,
 			"first_index", d.Index, "next_index", d.NextIndex)
 		if len(r.members.Load().Peers()) == 0 {
-			logger.Error("a part of a log is damaged, and there is no other replica that has it")
+			logger.Error("log range is corrupt and no other replica exists")
 			errs = append(errs, ErrNoCopy)
 			continue
 		}
 		err := r.repairRange(ctx, d)
 		if err == nil {
-			logger.Warn("a damaged part of a log was mended with that of another replica")
+			logger.Warn("repaired a corrupt log range from another replica")
 			continue
 		}
-		logger.Error("a part of a log is damaged and cannot be mended yet", "error", err)
+		logger.Error("log range is corrupt and cannot be repaired yet", "error", err)
 		errs = append(errs, err)
 	}
 	return len(found), errors.Join(errs...)
@@ -214,7 +214,7 @@ func (r *repairer) repairSuspended(ctx context.Context, log *segment.Log, s *sus
 	}
 	l, err := r.files.open()
 	if err != nil {
-		r.files.logger().Error("a mended log cannot be opened yet", "error", err)
+		r.files.logger().Error("failed to reopen the repaired log; will retry", "error", err)
 	}
 	return l, err
 }

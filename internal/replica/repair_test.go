@@ -252,7 +252,7 @@ func TestStandInIsNotCopied(t *testing.T) {
 	waitFor(t, "its first entry", func() bool { return victim.g.Log().LastIndex() > victim.g.Status().Applied })
 	closeHost(t, victim.h)
 	d.boot(victim)
-	waitFor(t, "copies to be refused", func() bool { return lines.with("cannot be offered for copying") > 2 })
+	waitFor(t, "copies to be refused", func() bool { return lines.with("failed to prepare a snapshot") > 2 })
 	for _, n := range others {
 		if first := n.g.Log().Segments()[0].BaseOffset; first != 0 {
 			t.Errorf("node %d begins at offset %d", n.id, first)
@@ -292,9 +292,9 @@ func TestDamageMetByTheLeader(t *testing.T) {
 	d.waitEqual(upTo(f.next)) // a leader that meets damage mends it first, and cannot say then what became of new requests
 	f.send(5, 10)
 	d.waitEqual(upTo(f.next))
-	if lines.with("invariant") > 0 || lines.with("was mended") == 0 || lines.with("was mended") > lines.with("partition=7") {
+	if lines.with("invariant") > 0 || lines.with("repaired a corrupt") == 0 || lines.with("repaired a corrupt") > lines.with("partition=7") {
 		t.Errorf("%d lines on a broken invariant, %d on what was mended, %d with the partition",
-			lines.with("invariant"), lines.with("was mended"), lines.with("partition=7"))
+			lines.with("invariant"), lines.with("repaired a corrupt"), lines.with("partition=7"))
 	}
 }
 
@@ -472,7 +472,7 @@ func TestLostBeginningOfASoleVoter(t *testing.T) {
 	if err := g.Log().Read(&buf, 0, 1, 1<<20, 51); err != nil || buf.First != segs[1].BaseOffset {
 		t.Errorf("the first message is at offset %d, %v; want %d", buf.First, err, segs[1].BaseOffset)
 	}
-	if n := lines.with("the oldest part of a log is gone"); n != 1 {
+	if n := lines.with("oldest log segments are missing"); n != 1 {
 		t.Errorf("%d lines say so", n)
 	}
 	closeHost(t, h)

@@ -38,7 +38,7 @@ func (h *Host) ServeBulk(ctx context.Context, from uint64, conn net.Conn) {
 	defer cancel()
 	defer context.AfterFunc(h.life, cancel)()
 	if err := h.snapshots.Serve(ctx, conn); !errors.Is(err, io.EOF) && ctx.Err() == nil {
-		h.cfg.Logger.Debug("copying to a node ended", "node", from, "error", err)
+		h.cfg.Logger.Debug("snapshot connection closed", "node", from, "error", err)
 	}
 }
 
@@ -75,7 +75,7 @@ func (g *Group) publishOffer(o *snapshot.Offer, err error) {
 		err = g.lacksOldest() // the follower would take the gap for a trim, and delete what may be the last copy of those messages
 	}
 	if err := g.sender.Publish(o, err); err != nil {
-		g.logger().Warn("a replica cannot be offered for copying", "error", err)
+		g.logger().Warn("failed to prepare a snapshot", "error", err)
 	}
 }
 
@@ -96,7 +96,7 @@ func (g *Group) handleCopyReport(m side.Message) {
 		g.log.Evict()                 // a download reads the file even where readers get the cache
 		_, _ = g.repairer.start(file) // logs its outcome
 		if to, again := g.bestTransferee(), g.sender.SegmentFailed(m.Index); to != 0 && again {
-			g.logger().Error("a segment cannot be copied from here, another node is to lead: check this node's disk", "file", file)
+			g.logger().Error("cannot send a segment to a follower; transferring leadership: check this node's disk", "file", file)
 			g.planTransfer(to, make(chan error, 1)) // if this fails, the next report retries it
 		}
 	}
@@ -110,7 +110,7 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 	}
 	manifest, err := snapshot.ManifestOf(m.GetSnapshot(), g.cfg.ID)
 	if err != nil {
-		g.logger().Warn("a snapshot of a node is ignored", "node", m.GetFrom(), "error", err)
+		g.logger().Warn("ignoring an invalid snapshot", "node", m.GetFrom(), "error", err)
 		return
 	}
 	self := g.members.Load().Self()
@@ -130,7 +130,7 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 	if d == nil {
 		return
 	}
-	g.logger().Info("a replica is filled by copying", "index", manifest.Index, "segments", len(manifest.Pieces), "leader", m.GetFrom())
+	g.logger().Info("downloading snapshot", "index", manifest.Index, "segments", len(manifest.Pieces), "leader", m.GetFrom())
 	if first := &manifest.Pieces[0]; g.host.dir.Space.Full() {
 		// The entry that deletes these segments is queued after messages that do not fit, and the download needs space too.
 		g.log.TrimBefore(first.Generation, first.BaseOffset)
@@ -150,7 +150,7 @@ func (g *Group) finishDownload(index uint64, err error) {
 	} else if next := g.receiver.TakeNext(); next != nil {
 		g.handleSnapshot(next)
 	} else if report, send := g.receiver.Finish(err); err != nil {
-		g.logger().Warn("a copy has failed", "index", index, "error", err)
+		g.logger().Warn("snapshot download failed", "index", index, "error", err)
 		if report.Term = g.term.Load(); send {
 			g.sendSide(report)
 		}
@@ -233,7 +233,7 @@ func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
 			if err != nil {
 				g.fence(err)
 			} else if g.resume(l); g.phase.active() {
-				g.logger().Info("a replica was filled by copying", "index", index)
+				g.logger().Info("snapshot installed", "index", index)
 				if m.GetTerm() >= g.term.Load() {
 					_ = g.rn.Step(m) // raft acknowledges it
 				}

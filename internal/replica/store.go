@@ -226,7 +226,7 @@ func (g *Group) placeJob(j *job) (*segment.Write, error) {
 func (g *Group) placeEntries(es []segment.Entry) (*segment.Write, error) {
 	w, err := g.log.Place(es)
 	if err != nil {
-		return nil, fmt.Errorf("place entries from index %d: %w", es[0].Index, err)
+		return nil, fmt.Errorf("append entries from index %d: %w", es[0].Index, err)
 	}
 	g.last.Store(w.Last())
 	return w, nil
@@ -270,7 +270,7 @@ func (g *Group) stall() {
 	g.stalled = true
 	g.shard.stalled = append(g.shard.stalled, g)
 	if !g.full.Swap(true) { // else it was tried again
-		g.logger().Warn("a write waits for room on the disk")
+		g.logger().Warn("write is waiting for free disk space")
 		g.changes.notify()
 	}
 }

@@ -99,7 +99,7 @@ func (g *Group) suspend(cause *segment.DamageError, files ...string) {
 	if g.phase == phaseSuspended || g.phase == phaseFenced {
 		return
 	}
-	g.logger().Error("a group waits until its log is mended", "error", cause)
+	g.logger().Error("replica is suspended until its log is repaired", "error", cause)
 	g.presence.Resign()
 	g.phase.enter(phaseSuspended)
 	g.damaged = &suspension{cause: cause, files: append(files, cause.File), timeout: g.host.cfg.electionTimeout()}
@@ -198,7 +198,7 @@ func (g *Group) checkStart(applied uint64) (suspended bool) {
 		g.damaged.oldest = true
 		return true
 	}
-	g.logger().Error("the oldest part of a log is gone, and there is no other replica that has it", "error", damage)
+	g.logger().Error("oldest log segments are missing and no other replica exists", "error", damage)
 	g.log.TrimToFirst()
 	return false
 }

@@ -60,7 +60,7 @@ func (t *leaderTransfer) tick(leader *raft.RawNode) {
 	case !t.pending():
 	// Raft silently abandons a transfer after an election timeout.
 	case t.stepped && leader.BasicStatus().LeadTransferee != t.to, t.begun && !t.stepped && now-t.since > t.cfg.electionTimeout():
-		t.fail(fmt.Errorf("%w: node %d did not take over", ErrBusy, t.to))
+		t.fail(fmt.Errorf("%w: node %d did not become leader", ErrBusy, t.to))
 	case !t.begun && now-t.since > behindTicks*t.cfg.Tick:
 		t.fail(ErrBehind)
 	}

@@ -122,7 +122,7 @@ type PieceError struct {
 
 // Error implements error.
 func (e *PieceError) Error() string {
-	return fmt.Sprintf("copied segment %s is not what it should be: at byte %d: %s", e.File, e.Position, e.Reason)
+	return fmt.Sprintf("copied segment %s failed verification at byte %d: %s", e.File, e.Position, e.Reason)
 }
 
 // VerifyPiece reads the piece's file below dir as far as the piece goes and
@@ -136,7 +136,7 @@ func VerifyPiece(fs vfs.FS, dir string, group uint64, p Piece, stop func() error
 	}
 	f, err := fs.OpenFile(name, os.O_RDONLY)
 	if vfs.IsNotExist(err) {
-		return bad(0, "it is missing")
+		return bad(0, "file is missing")
 	}
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func VerifyPiece(fs vfs.FS, dir string, group uint64, p Piece, stop func() error
 		return err
 	}
 	if !bytes.Equal(header, p.Header(group)) {
-		return bad(0, "another header")
+		return bad(0, "header mismatch")
 	}
 	sc := &scanner{f: f, st: p.start(), chained: true, end: p.Length}
 	var scratch []byte
@@ -171,7 +171,7 @@ func VerifyPiece(fs vfs.FS, dir string, group uint64, p Piece, stop func() error
 		switch {
 		case errors.Is(err, io.EOF):
 			if sc.st.index != p.Last || sc.st.chain != p.Chain {
-				return bad(sc.st.pos, "it ends with index %d and chain %x instead of %d and %x", sc.st.index, sc.st.chain, p.Last, p.Chain)
+				return bad(sc.st.pos, "ends with index %d and chain %x, expected %d and %x", sc.st.index, sc.st.chain, p.Last, p.Chain)
 			}
 			return nil
 		case errors.As(err, &broken) && broken.cause == nil:

@@ -202,7 +202,7 @@ func dumpSegment(fs vfs.FS, dir string, f *found, before *state, visit func(Dump
 		}
 		if want.index != f.start.index || want.chain != f.start.chain || want.term != f.start.term || want.offset != f.start.offset {
 			if err := visit(&DumpDamage{"damage", 0,
-				fmt.Sprintf("does not continue the segment before, which ends with index %d offset %d chain %016x",
+				fmt.Sprintf("does not continue the previous segment, which ends with index %d offset %d chain %016x",
 					want.index, want.offset, want.chain)}); err != nil {
 				return nil, err
 			}

@@ -17,10 +17,10 @@ var (
 	ErrClosed = errors.New("log is closed")
 	// ErrCommitted: a cut below the committed index was asked for, which
 	// means that an invariant of the group is broken.
-	ErrCommitted = errors.New("committed entries cannot be cut")
+	ErrCommitted = errors.New("committed entries cannot be truncated")
 	// ErrInvalidEntry: an entry does not continue the log, or is not
 	// well-formed.
-	ErrInvalidEntry = errors.New("entry does not fit the log")
+	ErrInvalidEntry = errors.New("entry is invalid for this log")
 	// ErrTrimmed: the entry was deleted by retention.
 	ErrTrimmed = errors.New("entry is no longer in the log")
 	// ErrOutOfRange: the entry is behind the end of the log.
@@ -43,7 +43,7 @@ type VersionError struct {
 
 // Error implements error.
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("%s has format version %d, this program reads version %d: start the version of Whippet that wrote it",
+	return fmt.Sprintf("%s has format version %d, but this release reads version %d: run the Whippet release that wrote it",
 		e.File, e.Version, e.Known)
 }
 
@@ -75,7 +75,7 @@ func (e *DamageError) Unwrap() error { return e.Err }
 
 // Error implements error.
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("damaged log %s at byte %d (index %d): %s", e.File, e.Position, e.Index, e.Reason)
+	return fmt.Sprintf("corrupt log %s at byte %d (index %d): %s", e.File, e.Position, e.Index, e.Reason)
 }
 
 // DecryptError tells that a batch cannot be read, although it is as it was written.
@@ -91,7 +91,7 @@ type DecryptError struct {
 // Error implements error.
 func (e *DecryptError) Error() string {
 	if e.Missing {
-		return fmt.Sprintf("messages from offset %d on are encrypted with key %s, which is missing", e.Offset, e.Key)
+		return fmt.Sprintf("messages starting at offset %d are encrypted with key %s, which is missing", e.Offset, e.Key)
 	}
-	return fmt.Sprintf("messages from offset %d on were changed since they were encrypted with key %s", e.Offset, e.Key)
+	return fmt.Sprintf("messages starting at offset %d were modified after encryption with key %s", e.Offset, e.Key)
 }

@@ -84,7 +84,7 @@ func otherVersion(b []byte, magic string, known uint8) bool {
 func parseSegmentHeader(b []byte) (group uint64, st state, reason string) {
 	switch {
 	case len(b) < segmentHeaderSize:
-		return 0, st, "segment header is cut short"
+		return 0, st, "segment header is truncated"
 	case string(b[:7]) != segmentMagic:
 		return 0, st, "not a segment file"
 	case le.Uint64(b[56:]) != xxh3.Hash(b[:56]):
@@ -139,7 +139,7 @@ func parseRecord(b []byte) (r record, reason string) {
 		case chainHash(r.before, b[:offControlChainAfter]) != r.after:
 			return r, "control header does not match its checksum"
 		case r.bodyLength < 0 || r.bodyLength > maxRecord || r.length != controlLength(r.bodyLength):
-			return r, "control record has an impossible length"
+			return r, "control record has an invalid length"
 		case r.kind == KindData:
 			return r, "control record of kind 0"
 		}
@@ -153,7 +153,7 @@ func parseRecord(b []byte) (r record, reason string) {
 	case chainHash(r.before, b[:offChainAfter]) != r.after:
 		return r, "batch header does not match its checksum"
 	case r.length < headerSize || r.length > maxRecord:
-		return r, "batch has an impossible length"
+		return r, "batch has an invalid length"
 	}
 	return r, ""
 }

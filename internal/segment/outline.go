@@ -186,7 +186,7 @@ func readRecord(src io.ReaderAt, b []byte, r *record, at int64) error {
 	case n == len(b):
 		return nil
 	case errors.Is(err, io.EOF):
-		return r.corrupt("record is cut short")
+		return r.corrupt("record is truncated")
 	case vfs.IsUnreadable(err):
 		return unreadableAt(state{pos: r.pos, index: r.index - 1}, err)
 	default:

@@ -82,7 +82,7 @@ func checkEntries(entries []Entry, st state) (need int, err error) {
 			}
 			if kind == KindPurge {
 				if len(body) < 8 || le.Uint64(body) <= st.gen {
-					return 0, bad(e, "purge without a newer generation than %d", st.gen)
+					return 0, bad(e, "purge generation is not greater than %d", st.gen)
 				}
 				st.gen, st.offset = le.Uint64(body), 0
 			}

@@ -34,7 +34,7 @@ type Damage struct {
 }
 
 // errChanged ends an inspection or a repair: what was not committed may be other bytes now, and a closed log's files may be another's.
-var errChanged = errors.New("the log was cut or closed meanwhile")
+var errChanged = errors.New("the log was truncated or closed during the repair")
 
 // unchanged checks that the log is open, and has had so many cuts.
 func (l *Log) unchanged(cuts uint32) error {
@@ -234,7 +234,7 @@ func (d *Damage) verify(f vfs.File, name string) error {
 		case reason != "":
 			return bad(0, reason)
 		case group != d.log.o.Group || start.index != st.index || start.gen != st.gen || start.offset != st.offset:
-			return bad(0, "header of another segment")
+			return bad(0, "header belongs to another segment")
 		}
 		st = start
 	}
@@ -247,7 +247,7 @@ func (d *Damage) verify(f vfs.File, name string) error {
 		switch {
 		case errors.Is(err, io.EOF):
 			if sc.st.index != d.after.index || sc.st.chain != d.after.chain {
-				return bad(sc.st.pos, fmt.Sprintf("it does not lead to entry %d", d.NextIndex))
+				return bad(sc.st.pos, fmt.Sprintf("chain does not continue to entry %d", d.NextIndex))
 			}
 			return nil
 		case errors.As(err, &broken) && broken.cause == nil:

@@ -126,7 +126,7 @@ func (s *scanner) read(r *record) ([]byte, error) {
 	case r.kind == KindPurge:
 		n += 8
 	case r.length > s.end-r.pos:
-		return nil, s.short("record is cut short")
+		return nil, s.short("record is truncated")
 	}
 	b, err := s.need(n)
 	if err != nil {
@@ -161,7 +161,7 @@ func (s *scanner) follows(r *record) string {
 	case s.chained && r.before != s.st.chain:
 		return "record does not continue the chain"
 	case s.chained && r.term < s.st.term:
-		return "term goes back"
+		return "term decreases"
 	}
 	return ""
 }
@@ -204,7 +204,7 @@ func unreadableAt(before state, cause error) *breakError {
 // need returns at least n bytes from the next record's start on.
 func (s *scanner) need(n int64) ([]byte, error) {
 	if n > s.end-s.st.pos {
-		return nil, s.short("record is cut short")
+		return nil, s.short("record is truncated")
 	}
 	at := s.st.pos - s.base
 	if s.base+int64(s.have) < s.st.pos || at < 0 {
@@ -246,7 +246,7 @@ func (s *scanner) need(n int64) ([]byte, error) {
 		switch {
 		case err == nil, errors.Is(err, io.EOF) && got > 0:
 		case errors.Is(err, io.EOF):
-			return nil, s.short("file is shorter than it was")
+			return nil, s.short("file is shorter than expected")
 		case !vfs.IsUnreadable(err):
 			return nil, err
 		case retried:

@@ -73,5 +73,5 @@ func (l *Log) checkStart(first *seg) error {
 		return nil
 	}
 	return &DamageError{File: first.path + logSuffix, Index: first.firstIndex(),
-		Reason: fmt.Sprintf("the files before it are missing, with the messages from offset %d to %d", keep, first.start.offset-1)}
+		Reason: fmt.Sprintf("the files before it are missing (offsets %d to %d)", keep, first.start.offset-1)}
 }

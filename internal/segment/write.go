@@ -182,7 +182,7 @@ func (l *Log) turn(ws ...*Write) error {
 		}
 		if l.outstanding[i] != w {
 			if failed := l.outstanding[0].err; failed != nil {
-				return fmt.Errorf("an earlier write is not done: %w", failed)
+				return fmt.Errorf("an earlier write is incomplete: %w", failed)
 			}
 			return ErrOrder
 		}

@@ -122,8 +122,8 @@ func TestWrongPeers(t *testing.T) {
 		want  string // in the log of some node
 	}{
 		{"another secret", map[string]string{"cluster.auth.shared_secret": `"this is not the secret that the others share"`}, nil, false,
-			"has another secret than this node"},
-		{"no secret", map[string]string{"cluster.auth.enabled": "false"}, nil, false, "has another secret than this node"},
+			"uses a different secret"},
+		{"no secret", map[string]string{"cluster.auth.enabled": "false"}, nil, false, "uses a different secret"},
 		{"another cluster", map[string]string{"cluster.name": `"somebody-else"`}, nil, true, "another cluster"},
 		{"hosts mixed up in the roster", nil, func(e *harness.RosterEntry) {
 			switch e.ReplicaID {

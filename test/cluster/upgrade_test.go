@@ -72,7 +72,7 @@ func TestRollingUpgrade(t *testing.T) {
 	from := n.LogEnd()
 	n.Build = ""
 	must(t, n.Start())
-	_, err := n.WaitLog(t.Context(), harness.Patience, from, "a newer release wrote what this one does not know")
+	_, err := n.WaitLog(t.Context(), harness.Patience, from, "unknown entry from a newer release")
 	must(t, err)
 	must(t, c.Node(2).Kill())
 	harness.Eventually(t, harness.Patience, "a change with the old node's vote", func(context.Context) error { return purge(0) })

@@ -61,7 +61,9 @@ func newOneFull(t *testing.T) *oneFull {
 	return f
 }
 
-func (f *oneFull) full() bool { return strings.Contains(f.Node(2).Log(), "a write waits for room") }
+func (f *oneFull) full() bool {
+	return strings.Contains(f.Node(2).Log(), "waiting for free disk space")
+}
 
 // TestFullNodeCatchesUp: when there is room again the node gets what it missed.
 func TestFullNodeCatchesUp(t *testing.T) {

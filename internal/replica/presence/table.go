@@ -243,9 +243,9 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 // for another leader at once, and those that sleep here stay awake until it is back.
 func (t *Table) silent(now time.Duration, n *node, shard int) {
 	if shard == 0 { // that of the metadata, which every node has
-		t.cfg.Logger.Warn("a node is silent: others take over what it led", "node", n.id)
+		t.cfg.Logger.Warn("peer timed out", "node", n.id)
 	} else {
-		t.cfg.Logger.Debug("a shard of a node is silent", "node", n.id, "shard", shard)
+		t.cfg.Logger.Debug("peer shard timed out", "node", n.id, "shard", shard)
 	}
 	for _, g := range t.sharedWith(n) {
 		if g.id.Shard(n.shards) == shard {

@@ -54,9 +54,9 @@ const (
 )
 
 var (
-	errBulk     = errors.New("replica: malformed copying protocol")
-	errNotFound = errors.New("replica: the other node does not have it")
-	errBusy     = errors.New("replica: the other node serves too many copies")
+	errBulk     = errors.New("snapshot: malformed message")
+	errNotFound = errors.New("snapshot: requested data not found on the peer")
+	errBusy     = errors.New("snapshot: peer is serving too many transfers")
 )
 
 type request struct {
@@ -127,7 +127,7 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 	defer s.serveSlots.release()
 	source, done, err := s.openFile(q)
 	if err != nil {
-		s.cfg.Logger.Debug("asked for a copy that is not here", "group", q.group, "index", q.index, "error", err)
+		s.cfg.Logger.Debug("requested snapshot data not found", "group", q.group, "index", q.index, "error", err)
 		return respond(bulkNotFound, 0)
 	}
 	defer done()
@@ -139,7 +139,7 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 		chunk := b[bulkChunk : bulkChunk+n]
 		// The response header is already sent, so only closing the connection can signal a failure.
 		if got, err := source.ReadAt(chunk, at); int64(got) < n {
-			return fmt.Errorf("replica: read what is copied: %w", err)
+			return fmt.Errorf("snapshot: read file: %w", err)
 		}
 		le.PutUint32(b, uint32(n))
 		le.PutUint32(b[4:], 0)
@@ -203,11 +203,11 @@ func fetch(ctx context.Context, conn net.Conn, q request, take func(chunk []byte
 		return err
 	}
 	if _, err := conn.Write(q.append(make([]byte, 0, bulkRequest))); err != nil {
-		return fmt.Errorf("replica: ask for a copy: %w", err)
+		return fmt.Errorf("snapshot: send request: %w", err)
 	}
 	var head [bulkResponse]byte
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
-		return fmt.Errorf("replica: read a copy: %w", err)
+		return fmt.Errorf("snapshot: read response: %w", err)
 	}
 	switch {
 	case le.Uint32(head[:]) != bulkMagic:
@@ -225,7 +225,7 @@ func fetch(ctx context.Context, conn net.Conn, q request, take func(chunk []byte
 			return err
 		}
 		if _, err := io.ReadFull(conn, head[:bulkChunk]); err != nil {
-			return fmt.Errorf("replica: read a copy: %w", err)
+			return fmt.Errorf("snapshot: read response: %w", err)
 		}
 		n := int64(le.Uint32(head[:]))
 		// The length comes from another node.
@@ -234,10 +234,10 @@ func fetch(ctx context.Context, conn net.Conn, q request, take func(chunk []byte
 		}
 		chunk := buf[:n]
 		if _, err := io.ReadFull(conn, chunk); err != nil {
-			return fmt.Errorf("replica: read a copy: %w", err)
+			return fmt.Errorf("snapshot: read response: %w", err)
 		}
 		if xxh3.Hash(chunk) != le.Uint64(head[8:]) {
-			return fmt.Errorf("%w: a chunk does not match its checksum", errBulk)
+			return fmt.Errorf("%w: chunk checksum mismatch", errBulk)
 		}
 		if err := take(chunk); err != nil {
 			return err

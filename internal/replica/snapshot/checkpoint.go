@@ -20,7 +20,7 @@ import (
 const checkpointVersion = 1
 
 // ErrBadCheckpoint means that a checkpoint is malformed or does not match the log.
-var ErrBadCheckpoint = errors.New("damaged checkpoint")
+var ErrBadCheckpoint = errors.New("corrupt checkpoint")
 
 // AppendCheckpoint appends the header of a checkpoint's body. The state machine's state follows it.
 func AppendCheckpoint(dst []byte, term uint64, conf *raftpb.ConfState) ([]byte, error) {
@@ -38,15 +38,15 @@ func AppendCheckpoint(dst []byte, term uint64, conf *raftpb.ConfState) ([]byte, 
 func DecodeCheckpoint(b []byte) (term uint64, conf *raftpb.ConfState, state []byte, err error) {
 	if len(b) > 0 && b[0] != checkpointVersion {
 		// The file's checksum matched, so this is not corruption.
-		return 0, nil, nil, &segment.VersionError{File: "the state in a checkpoint", Version: b[0], Known: checkpointVersion}
+		return 0, nil, nil, &segment.VersionError{File: "checkpoint state", Version: b[0], Known: checkpointVersion}
 	}
 	if len(b) < 13 {
-		return 0, nil, nil, fmt.Errorf("%w: unknown form", ErrBadCheckpoint)
+		return 0, nil, nil, fmt.Errorf("%w: header is truncated", ErrBadCheckpoint)
 	}
 	term = le.Uint64(b[1:])
 	n := le.Uint32(b[9:])
 	if uint64(n) > uint64(len(b)-13) {
-		return 0, nil, nil, fmt.Errorf("%w: too short for its configuration", ErrBadCheckpoint)
+		return 0, nil, nil, fmt.Errorf("%w: configuration is truncated", ErrBadCheckpoint)
 	}
 	conf = &raftpb.ConfState{}
 	if err := proto.Unmarshal(b[13:13+n], conf); err != nil {

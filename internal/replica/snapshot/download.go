@@ -122,7 +122,7 @@ func (d *Download) fetchCheckpoint(ctx context.Context) error {
 		return err
 	}
 	if xxh3.Hash(body) != d.Manifest.CheckpointSum {
-		return errors.New("replica: the copied checkpoint is not the one of the manifest")
+		return errors.New("snapshot: downloaded checkpoint does not match the manifest")
 	}
 	// Validate it now: during the installation the old files are already gone.
 	if _, _, _, err := DecodeCheckpoint(body); err != nil {

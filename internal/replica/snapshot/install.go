@@ -127,22 +127,22 @@ func (d Dir) Recover() (segment.Dir, error) {
 	listed := segment.List(d.FS, d.Path)
 	if slices.Contains(listed.Entries, vfs.DirEntry{Name: completeName, Dir: true}) { // first: it has the prefix of the leftovers
 		if err := finishInstall(d.FS, d.Path); err != nil {
-			return listed, fmt.Errorf("put a copy in place: %w", err)
+			return listed, fmt.Errorf("install snapshot: %w", err)
 		}
 		listed = segment.List(d.FS, d.Path)
 	}
 	if err := listed.Err; err != nil {
-		return listed, fmt.Errorf("look for copies that were not finished: %w", err)
+		return listed, fmt.Errorf("list incomplete snapshots: %w", err)
 	}
 	for _, n := range listed.Entries {
 		path := filepath.Join(d.Path, n.Name)
 		switch {
 		case n.Name == "install" || n.Name == "installed":
 			// An earlier release was interrupted while it replaced the files, which are a mix of old and new ones.
-			return listed, fmt.Errorf("%w: %s holds a copy that was not put in place", ErrBadCheckpoint, path)
+			return listed, fmt.Errorf("%w: %s holds a partially installed snapshot", ErrBadCheckpoint, path)
 		case strings.HasPrefix(n.Name, incomingPrefix) || n.Name == RepairName:
 			if err := d.FS.RemoveAll(path); err != nil {
-				return listed, fmt.Errorf("remove a copy that was not finished: %w", err)
+				return listed, fmt.Errorf("remove incomplete snapshot: %w", err)
 			}
 		}
 	}

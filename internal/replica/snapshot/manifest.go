@@ -85,7 +85,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 	case le.Uint64(b) != manifestMagic:
 		return bad("unknown format")
 	case le.Uint64(b[len(b)-8:]) != xxh3.Hash(b[:len(b)-8]):
-		return bad("checksum differs")
+		return bad("checksum mismatch")
 	}
 	n := le.Uint32(b[48:])
 	if n == 0 || n > maxPieces || uint64(len(b)) != manifestHeader+8+manifestPiece*uint64(n) {
@@ -111,11 +111,11 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 		}
 		switch {
 		case p.First == 0 || p.First > m.Index+1 || p.Last < p.First-1 || p.Last > m.Index:
-			return bad("segment %d has the indexes %d to %d", i, p.First, p.Last)
+			return bad("segment %d has the invalid index range %d to %d", i, p.First, p.Last)
 		case p.Length < segment.PieceHeaderBytes || p.Length > maxPieceBytes:
 			return bad("segment %d has %d bytes", i, p.Length)
 		case i > 0 && (p.First != m.Pieces[i-1].Last+1 || p.Before != m.Pieces[i-1].Chain || p.Generation < m.Pieces[i-1].Generation):
-			return bad("segment %d does not follow the one before", i)
+			return bad("segment %d does not continue the previous segment", i)
 		}
 		m.Pieces = append(m.Pieces, p)
 	}
@@ -129,7 +129,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 func ManifestOf(snap *raftpb.Snapshot, id group.ID) (*Manifest, error) {
 	m, err := DecodeManifest(snap.GetData())
 	if meta := snap.GetMetadata(); err == nil && (m.Group != id || m.Index != meta.GetIndex() || m.Term != meta.GetTerm()) {
-		return nil, fmt.Errorf("%w: it is not of this snapshot", errManifest)
+		return nil, fmt.Errorf("%w: group, index or term differs from the snapshot's", errManifest)
 	}
 	return m, err
 }

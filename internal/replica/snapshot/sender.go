@@ -88,7 +88,7 @@ func (s *Sender) Prepare(log Log) *Offer {
 func (o *Offer) Load(dir segment.Dir) (err error) {
 	m := &o.manifest
 	if m.Index, o.checkpoint, err = dir.LoadCheckpoint(uint64(m.Group)); err != nil {
-		return fmt.Errorf("read the checkpoint to be copied: %w", err)
+		return fmt.Errorf("read checkpoint for snapshot: %w", err)
 	}
 	m.CheckpointBytes, m.CheckpointSum = int64(len(o.checkpoint)), xxh3.Hash(o.checkpoint)
 	return nil

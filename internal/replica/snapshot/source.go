@@ -32,7 +32,7 @@ func (s *Source) FetchSegment(ctx context.Context, id group.ID, first, generatio
 
 func (s *Source) fetch(ctx context.Context, q request, take func([]byte) error) error {
 	if s.dialer == nil {
-		return errors.New("replica: no connections for copying are configured")
+		return errors.New("snapshot: no dialer is configured")
 	}
 	conn, err := s.conn, error(nil)
 	if conn == nil {

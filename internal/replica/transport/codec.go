@@ -188,7 +188,7 @@ func decodeMessage(body []byte, from, to uint64) (*raftpb.Message, error) {
 		return m, nil
 	}
 	if len(rest) != 0 {
-		return nil, fmt.Errorf("%w: %d bytes behind a raft message", errFrame, len(rest))
+		return nil, fmt.Errorf("%w: %d trailing bytes after a raft message", errFrame, len(rest))
 	}
 	return m, nil
 }
@@ -226,7 +226,7 @@ func decodeEntries(m *raftpb.Message, rest []byte, count int) error {
 		rest = rest[length:]
 	}
 	if len(rest) != 0 {
-		return fmt.Errorf("%w: %d bytes behind the entries", errFrame, len(rest))
+		return fmt.Errorf("%w: %d trailing bytes after the entries", errFrame, len(rest))
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (h *Hello) append(dst []byte) []byte {
 func decodeHello(src []byte) (Hello, error) {
 	var h Hello
 	if [4]byte(src) != helloMagic {
-		return h, &RefusedError{Reason: ReasonStranger, Text: "not a peer link: another protocol speaks on this port, " +
+		return h, &RefusedError{Reason: ReasonStranger, Text: "not a peer link: this port uses another protocol, " +
 			"or cluster.tls is enabled on some nodes only"}
 	}
 	h.Oldest = binary.LittleEndian.Uint16(src[4:])
@@ -153,7 +153,7 @@ const (
 // dialler its proof, the acceptor its verdict. want is the node that was dialled, 0 on the accepting side.
 func (t *Transport) handshake(conn net.Conn, want uint64, purpose Purpose) (peer Hello, err error) {
 	if err := conn.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout)); err != nil {
-		return Hello{}, fmt.Errorf("transport: set the hello's deadline: %w", err)
+		return Hello{}, fmt.Errorf("transport: set handshake deadline: %w", err)
 	}
 	own := t.own()
 	own.Purpose, own.secret = purpose, numberOf(t.cfg.Secret)
@@ -231,7 +231,7 @@ func (t *Transport) welcome(conn net.Conn, own *Hello) (Hello, error) {
 	}
 	theirProof := make([]byte, sha256.Size)
 	if _, err := io.ReadFull(conn, theirProof); err != nil {
-		return Hello{}, fmt.Errorf("transport: %s ended the connection, its log says why: %w", t.name(peer.NodeID), err)
+		return Hello{}, fmt.Errorf("transport: %s closed the connection, see its log for the reason: %w", t.name(peer.NodeID), err)
 	}
 	if !t.proven(theirProof, sideDialler, theirs, mine) {
 		return Hello{}, t.refuse(conn, t.otherSecret(&peer))
@@ -247,14 +247,14 @@ func (t *Transport) welcome(conn net.Conn, own *Hello) (Hello, error) {
 		return Hello{}, t.refuse(conn, err)
 	}
 	if _, err := conn.Write([]byte{0, 0}); err != nil {
-		return Hello{}, fmt.Errorf("transport: send verdict: %w", err)
+		return Hello{}, fmt.Errorf("transport: send handshake result: %w", err)
 	}
 	return peer, nil
 }
 
 func (t *Transport) otherSecret(peer *Hello) error {
 	return &RefusedError{Reason: ReasonProof, Text: t.name(peer.NodeID) +
-		" has another secret than this node: check cluster.auth.shared_secret of both"}
+		" uses a different secret: check cluster.auth.shared_secret on both nodes"}
 }
 
 // proven checks a proof against the secret, and against the one that was in use before.
@@ -275,20 +275,20 @@ func (t *Transport) check(peer *Hello, want uint64) error {
 	switch {
 	case peer.Newest < t.hello.Oldest || t.hello.Newest < peer.Oldest:
 		return &RefusedError{Reason: ReasonVersion, Text: fmt.Sprintf(
-			"%s speaks versions %d to %d of the peer link, this node %d to %d: upgrade by a release between them, or all nodes at once",
+			"%s supports peer protocol versions %d to %d, this node %d to %d: upgrade through an intermediate release, or all nodes at once",
 			t.name(peer.NodeID), peer.Oldest, peer.Newest, t.hello.Oldest, t.hello.Newest)}
 	case peer.ClusterID != t.hello.ClusterID:
 		return &RefusedError{Reason: ReasonCluster, Text: t.name(peer.NodeID) + " belongs to another cluster: check cluster.name"}
 	case want != 0 && peer.NodeID != want:
 		return &RefusedError{Reason: ReasonNode, Text: fmt.Sprintf(
-			"the address of %s is answered by %s: check cluster.nodes", t.name(want), t.name(peer.NodeID))}
+			"expected %s at this address, but reached %s: check cluster.nodes", t.name(want), t.name(peer.NodeID))}
 	case peer.NodeID == t.hello.NodeID:
-		return &RefusedError{Reason: ReasonIdentity, Text: "another process also runs with this node's --replica-id: give each its own"}
+		return &RefusedError{Reason: ReasonIdentity, Text: "another process is using this node's --replica-id: each node needs a unique one"}
 	case t.peers[peer.NodeID] == nil:
 		return &RefusedError{Reason: ReasonNode,
 			Text: fmt.Sprintf("a node with --replica-id %d is not in this node's cluster.nodes", peer.NodeID-1)}
 	case peer.Purpose != Link && peer.Purpose != Bulk:
-		return &RefusedError{Reason: ReasonMalformed, Text: fmt.Sprintf("%s asks for an unknown purpose %d", t.name(peer.NodeID), peer.Purpose)}
+		return &RefusedError{Reason: ReasonMalformed, Text: fmt.Sprintf("%s: unknown connection type %d", t.name(peer.NodeID), peer.Purpose)}
 	}
 	return nil
 }
@@ -315,14 +315,14 @@ func presented(err error, own *Hello) error {
 func readVerdict(conn net.Conn) error {
 	var verdict [2]byte
 	if _, err := io.ReadFull(conn, verdict[:]); err != nil {
-		return fmt.Errorf("transport: read verdict: %w", err)
+		return fmt.Errorf("transport: read handshake result: %w", err)
 	}
 	if verdict[0] == 0 {
 		return nil
 	}
 	text := make([]byte, verdict[1])
 	if _, err := io.ReadFull(conn, text); err != nil {
-		return fmt.Errorf("transport: read refusal: %w", err)
+		return fmt.Errorf("transport: read rejection reason: %w", err)
 	}
 	return &RefusedError{Reason: Reason(verdict[0]), Text: string(text)}
 }

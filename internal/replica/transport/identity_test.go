@@ -74,7 +74,7 @@ func TestTwin(t *testing.T) {
 		t.Fatal(h.Run)
 	}
 	second := start(t, 1, addresses, lc, own(2))
-	eventually(t, "refusal of the second", func() bool { return strings.Contains(second.log.String(), "its own --replica-id") })
+	eventually(t, "refusal of the second", func() bool { return strings.Contains(second.log.String(), "a unique --replica-id") })
 	if !first.Up(2) || second.Up(2) {
 		t.Fatalf("first up %v, second up %v", first.Up(2), second.Up(2))
 	}

@@ -121,7 +121,7 @@ var (
 	// ErrLinkLost says that the link broke after the call may have left: the other node may have acted on it.
 	ErrLinkLost = errors.New("transport: the peer link was lost")
 	// ErrNotTaken says that the other node did not look at the call.
-	ErrNotTaken = errors.New("transport: not taken by the peer")
+	ErrNotTaken = errors.New("transport: not accepted by the peer")
 )
 
 // Transport is this node's end of the links to all peers. It implements replica.Transport.
@@ -153,7 +153,7 @@ var (
 func New(cfg Config) (*Transport, error) {
 	cfg.setDefaults()
 	if cfg.Handler == nil || cfg.Hello.NodeID == 0 {
-		return nil, errors.New("transport: the handler and this node's id must be set")
+		return nil, errors.New("transport: handler and node ID must be set")
 	}
 	t := &Transport{
 		cfg: cfg, hello: cfg.Hello, peers: map[uint64]*peer{}, incoming: map[net.Conn]struct{}{}, known: map[uint64]Hello{},
@@ -162,7 +162,7 @@ func New(cfg Config) (*Transport, error) {
 	t.hello.Oldest, t.hello.Newest = Oldest, max(Oldest, cfg.Hello.Newest)
 	for _, p := range cfg.Peers {
 		if p.NodeID == 0 || p.NodeID == cfg.Hello.NodeID || t.peers[p.NodeID] != nil {
-			return nil, fmt.Errorf("transport: node id %d of peer %q is zero, this node's own, or taken twice", p.NodeID, p.Name)
+			return nil, fmt.Errorf("transport: node ID %d of peer %q is zero, this node's own, or a duplicate", p.NodeID, p.Name)
 		}
 		t.peers[p.NodeID] = newPeer(t, p)
 	}
@@ -284,7 +284,7 @@ func (t *Transport) unique(peer *Hello) error {
 	t.mu.Unlock()
 	if other && t.cfg.Alive != nil && t.cfg.Alive(peer.NodeID) {
 		return &RefusedError{Reason: ReasonIdentity, Text: fmt.Sprintf(
-			"a second process presents itself as %s, which is connected and alive: give each node its own --replica-id", t.name(peer.NodeID))}
+			"a second process claims to be %s, which is connected and alive: each node needs a unique --replica-id", t.name(peer.NodeID))}
 	}
 	return nil
 }
@@ -310,7 +310,7 @@ func (t *Transport) remember(peer *Hello) error {
 	before, seen := t.known[peer.NodeID]
 	if t.cfg.Admit == nil && seen && before.Directory == peer.Directory && peer.StartCount < before.StartCount {
 		return &RefusedError{Reason: ReasonIdentity, Text: fmt.Sprintf(
-			"%s presents start %d of its directory after start %d was seen: an old copy or a second process",
+			"%s reports start count %d, but %d was already seen: its data directory is an old copy, or a second process uses it",
 			t.name(peer.NodeID), peer.StartCount, before.StartCount)}
 	}
 	t.known[peer.NodeID] = *peer

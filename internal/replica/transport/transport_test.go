@@ -326,8 +326,8 @@ func TestRefusals(t *testing.T) {
 		b    func(*Config)
 		want string
 	}{
-		{"wrong secret", func(c *Config) { c.Secret = []byte("another secret, also of thirty-two bytes") }, "has another secret than this node"},
-		{"no secret", func(c *Config) { c.Secret = nil }, "has another secret than this node"},
+		{"wrong secret", func(c *Config) { c.Secret = []byte("another secret, also of thirty-two bytes") }, "uses a different secret"},
+		{"no secret", func(c *Config) { c.Secret = nil }, "uses a different secret"},
 		{"another cluster", func(c *Config) { c.Hello.ClusterID = [16]byte{9} }, "another cluster"},
 		{"wrong address in the roster", func(c *Config) { c.Hello.NodeID = 3; c.Peers = []Peer{{NodeID: 1, Address: c.Peers[0].Address}} },
 			"check cluster.nodes"},
