@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -62,7 +63,7 @@ func TestClusterSplitPrimaries(t *testing.T) {
 			t.Fatalf("partition %d: %q", p, got)
 		}
 	}
-	if n.s[n.leader()].broker.Counters().Forwarded.Load() < 40 {
+	if n.s[n.leader()].router.Counters.Forwarded.Load() < 40 {
 		t.Error("sends were not counted as forwarded")
 	}
 }
@@ -256,12 +257,12 @@ func TestClusterNextAfterUnknown(t *testing.T) {
 // loseLinkUnder sends a frame to node 0 whose answer is lost on the way from node 1, which leads the partition.
 func (n *nodes) loseLinkUnder(r *raw, frame []byte) {
 	n.t.Helper()
-	served := n.s[1].broker.Counters().Served.Load()
+	served := n.s[1].router.Counters.Served.Load()
 	// The primary cannot commit, so that it does not answer before the link breaks.
 	n.net.set(1, 0, true)
 	n.net.set(1, 2, true)
 	r.write(frame)
-	eventually(n.t, func() bool { return n.s[1].broker.Counters().Served.Load() > served })
+	eventually(n.t, func() bool { return n.s[1].router.Counters.Served.Load() > served })
 	n.net.set(0, 1, true)
 	if code := r.read().code(); code != wire.ErrTransientNotCommitted {
 		n.t.Fatalf("code %v", code)
@@ -374,7 +375,7 @@ func TestClusterHoldIsBounded(t *testing.T) {
 	if took := time.Since(began); took < hold-time.Second || took > hold+3*time.Second {
 		t.Errorf("refused after %v", took)
 	}
-	if b := n.s[0].broker; !b.Idle() {
+	if s := n.s[0]; s.router.Held() != 0 || s.memory[memory.Forwards].Used() != 0 {
 		t.Error("refused sends still count as held")
 	}
 	// What is here is served without a primary.

@@ -83,7 +83,7 @@ func (s *Server) logFull(told *[len(memory.Accounts{})]uint64) {
 	for i := range s.memory {
 		a := &s.memory[i]
 		if n := a.Full(); n > told[i] {
-			s.log.Warn("busy: an account of memory was full", "account", a.Name(), "size", config.ByteSize(a.Size), "times", n-told[i], "then",
+			s.log.Warn("memory budget exhausted", "account", a.Name(), "size", config.ByteSize(a.Size), "times", n-told[i], "then",
 				a.Effect())
 			told[i] = n
 		}
@@ -96,9 +96,7 @@ func (s *Server) logUsage() {
 		st.FreeDiskSpace,
 		"connections", gw.Active.Load(), "frames", gw.Frames.Load(), "bytes_in", gw.BytesIn.Load(), "bytes_out", gw.BytesOut.Load(),
 		"malformed", gw.Malformed.Load(), "refused", gw.Refused.Load(), "messages", st.MessagesCount)
-	if s.mesh != nil {
-		s.log.Debug("forwarding", s.forwardCounters()...)
-	}
+	s.log.Debug("forwarding", s.forwardCounters()...)
 }
 
 // resident is the memory that the runtime has from the system and has not given back.

@@ -16,14 +16,11 @@ func (s *Server) serveHTTP(ln net.Listener, release string) error {
 		return err
 	}
 	if j := c.HTTP.JWT; j.EncodingSecret != "" && j.DecodingSecret != "" && j.EncodingSecret != j.DecodingSecret {
-		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will refuse its own tokens")
-	}
-	name, roster := standaloneNode, s.roster
-	if s.mesh != nil {
-		name, roster = s.mesh.Name(s.self), s.clusterRoster
+		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will reject its own tokens")
 	}
 	s.http, err = http.Serve(ln, http.Config{
-		HTTP: c.HTTP, Broker: s.broker, Logger: s.log, Memory: s.memory, TLS: tls, NodeName: name, Release: release, Roster: roster,
+		HTTP: c.HTTP, Broker: s.broker, Logger: s.log, Memory: s.memory, TLS: tls, NodeName: s.mesh.Name(s.self), Release: release,
+		Roster:         s.roster,
 		MaxConnections: maxConnections(c.Bus.MaxConnections), FirstRequestTimeout: c.Bus.HandshakeGrace,
 	})
 	if err == nil && s.logs != nil && s.logs.telemetry != nil {

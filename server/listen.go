@@ -81,7 +81,7 @@ func open[L any](s *Server, p *ports, listen func(address string) (L, error), d 
 	}
 	asked := c.Cluster.Enabled || *d.address != d.usual || c.Origin(d.key+".address").Source != "default"
 	if c.Cluster.Enabled {
-		n, err := s.own()
+		n, err := s.rosterEntry()
 		port := d.port(n.Ports)
 		if err != nil || port == 0 {
 			return none, err

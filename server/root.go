@@ -22,7 +22,7 @@ func (s *Server) passwordFile() string { return filepath.Join(s.cfg.Path, "root.
 
 // makeRoot makes the root user and the key of tickets.
 func (s *Server) makeRoot(ctx context.Context, commit committer) error {
-	user, hash, err := s.rootCredentials(ctx, s.mesh != nil)
+	user, hash, err := s.rootCredentials(ctx, s.cfg.Cluster.Enabled)
 	if err != nil {
 		return err
 	}
@@ -31,9 +31,9 @@ func (s *Server) makeRoot(ctx context.Context, commit committer) error {
 		return fmt.Errorf("ticket key: %w", err)
 	}
 	if err := commit(ctx, metadata.OpBootstrap, b.Append(nil)); err != nil {
-		return fmt.Errorf("make the root user: %w", err)
+		return fmt.Errorf("create the root user: %w", err)
 	}
-	s.log.Info("root user made", "username", user)
+	s.log.Info("root user created", "username", user)
 	return nil
 }
 
@@ -63,7 +63,7 @@ func (s *Server) rootCredentials(ctx context.Context, cluster bool) (user, hash 
 	if password == "" {
 		password = rand.Text()
 		if err := vfs.ReplaceFile(s.fs, s.passwordFile(), []byte(password+"\n")); err != nil {
-			return "", "", fmt.Errorf("keep the root password: %w", err)
+			return "", "", fmt.Errorf("save the root password: %w", err)
 		}
 	}
 	if hash, err = s.hasher.Hash(ctx, password); err != nil {
@@ -98,8 +98,8 @@ func (s *Server) watchRoot(ctx context.Context) {
 	}
 	given := s.cfg.Root
 	if given.Username != "" && given.Username != root.Name || given.Password != "" && s.differs(ctx, root, given.Password) {
-		s.log.Warn("IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are not those of the root user: " +
-			"they count when it is made, and with --reset-root-password")
+		s.log.Warn("IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD do not match the root user: " +
+			"they take effect only at its creation, or with --reset-root-password")
 	}
 	filed := s.filedPassword()
 	if filed == "" {
@@ -116,7 +116,7 @@ func (s *Server) watchRoot(ctx context.Context) {
 		}
 	}
 	if err := s.fs.Remove(s.passwordFile()); err != nil {
-		s.log.Warn("an old password of the root user is left in a file", "error", err)
+		s.log.Warn("cannot remove the file with an old root password", "error", err)
 	}
 }
 

@@ -149,7 +149,7 @@ func TestOtherRootCredentials(t *testing.T) {
 	given := func(user, password string) func(*Config) {
 		return func(c *Config) { c.Root.Username, c.Root.Password = user, password }
 	}
-	const differ = "are not those of the root user"
+	const differ = "do not match the root user"
 	for _, tt := range []struct {
 		user, password string
 		said           bool

@@ -19,14 +19,14 @@ func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply
 	if err != nil {
 		return nil, err
 	}
-	self := c.b.self() - 1
+	self := c.b.cfg.Peers.Self() - 1
 	out := &wire.NodeActivities{Answering: uint32(self)}
 	for _, st := range reply.(*wire.ClusterStatusReply).Nodes {
 		out.Nodes = append(out.Nodes, wire.NodeActivity{NodeState: st})
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, statusWait)
+	ctx, cancel := context.WithTimeout(c.ctx, followWait)
 	defer cancel()
-	wait := c.b.askOthers(ctx, cluster.CodeFigures, func(node uint64, payload []byte) {
+	wait := c.b.cfg.Router.Broadcast(ctx, cluster.Request{Code: cluster.CodeFigures}, func(node uint64, payload []byte) {
 		var f wire.NodeFigures
 		if f.Decode(payload) == nil { // an older node does not know them
 			out.Nodes[node-1].Figures = &f
@@ -39,22 +39,17 @@ func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply
 
 // ownFigures gathers what this node tells of itself.
 func (b *Broker) ownFigures() *wire.NodeFigures {
-	received, delivered := b.meters.received.sum(), b.meters.delivered.sum()
+	received, delivered, replicas := b.meters.received.sum(), b.meters.delivered.sum(), b.cfg.Store.Metrics()
 	f := &wire.NodeFigures{
 		ReceivedMessages: received.Messages, ReceivedBytes: received.Bytes,
-		DeliveredMessages: delivered.Messages, DeliveredBytes: delivered.Bytes,
-		CPU: uint64(ownCPU() * 1e6), Memory: kib(fields("/proc/self/status")["VmRSS"]), DiskFull: b.cfg.Partitions.cfg.Host.Figures().DiskFull,
+		DeliveredMessages: delivered.Messages, DeliveredBytes: delivered.Bytes, Primaries: uint32(replicas.Leads),
+		CPU: uint64(ownCPU() * 1e6), Memory: kib(fields("/proc/self/status")["VmRSS"]), DiskFull: replicas.DiskFull,
 	}
 	f.DiskFree, f.Disk, _ = vfs.OS().Free(b.cfg.DataDir) // zero when it cannot be told
 	if i, known := slices.BinarySearch(b.meters.codes, wire.CodeSendMessages); known {
 		took := b.meters.took[i].Read()
 		f.Sends = append(took.Buckets[:], took.Count)
 	}
-	b.cfg.Partitions.each(func(part *Partition) {
-		if leadOf(part.group).here {
-			f.Primaries++
-		}
-	})
 	for _, c := range b.connections() {
 		if c.Bound() {
 			f.Sessions++
@@ -90,21 +85,21 @@ func (b *Broker) activity(t *metadata.Topic, readable bool) wire.TopicActivity {
 		}
 	}
 	for i, mp := range t.Partitions {
-		part := b.cfg.Partitions.get(t, mp)
-		if !part.running() {
+		part := b.cfg.Store.Partition(t, mp)
+		if part == nil || !part.Running() {
 			a.Primaries[i] = wire.NoNode
 			continue
 		}
-		a.Primaries[i] = uint32(leadOf(part.group).Leader) - 1 // nobody is 0, and becomes NoNode
+		a.Primaries[i] = uint32(part.Leadership().Leader) - 1 // nobody is 0, and becomes NoNode
 		if !readable {
 			continue
 		}
-		st := part.machine.Stats()
+		st := part.Stats()
 		a.Messages += st.Messages
 		a.Bytes += st.Bytes
 		a.Appended += st.NextOffset
 		for k := range a.Groups {
-			a.Groups[k].Behind += part.behind(st, groups[k].ID)
+			a.Groups[k].Behind += part.GroupLag(st, groups[k].ID)
 		}
 	}
 	return a

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strconv"
@@ -10,23 +11,29 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// audit has a line written about a change of the metadata. body is that of the request, without secrets. A change that the client
-// repeats, because it did not hear of the outcome, has a line again with the same index.
-func (c *Conn) audit(user string, op wire.Operation, body []byte, index uint64) {
+// auditor logs the metadata changes of one client.
+type auditor struct {
+	log     *slog.Logger
+	address netip.AddrPort
+	spawn   func(func()) bool
+}
+
+// logCommand is logRequest for a committed body, which has no secrets. A retried change is logged again with the same index.
+func (a *auditor) logCommand(user string, op wire.Operation, body []byte, index uint64) {
 	write := func() {
 		code, _ := wire.CodeFor(op)
 		q, _ := wire.NewRequest(code)
 		_ = q.Decode(body) // it was proposed
-		c.changed(user, q, index)
+		a.logRequest(user, q, index)
 	}
-	if !c.b.spawn(write) { // a group's goroutine must not wait for the log, but at the end it may
+	if !a.spawn(write) { // a group's goroutine must not wait for the log, but at the end it may
 		write()
 	}
 }
 
-// changed logs who made a change, from where, and what it is.
-func (c *Conn) changed(user string, q wire.Request, index uint64) {
-	c.b.cfg.Logger.Info("metadata changed", "user", user, "address", c.peer.Address.String(), "command", q.Code().String(), "index", index,
+// logRequest logs who made a change, from where, and what it is.
+func (a *auditor) logRequest(user string, q wire.Request, index uint64) {
+	a.log.Info("metadata changed", "user", user, "address", a.address.String(), "command", q.Code().String(), "index", index,
 		"request", describe(reflect.ValueOf(q)))
 }
 

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -11,25 +10,21 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // Waits of requests.
 const (
-	// readWait bounds the wait of a read for the connection's metadata position.
-	readWait = 3 * time.Second
-	// partitionWait bounds the wait for a partition that is being started.
-	partitionWait = 3 * time.Second
-	// pollWait is the same for a poll, which then is empty.
-	pollWait = time.Second
-	// queueWait is how long a full queue holds a connection back before 58.
-	queueWait = 5 * time.Second
-	// commitWait bounds a sign-in or logout.
-	commitWait = 5 * time.Second
+	readWait      = store.ReadWait
+	partitionWait = store.StartWait
+	followWait    = store.SyncWait
+	commitWait    = store.CommitWait
 	// loginWait bounds the password check of a sign-in.
 	loginWait = 10 * time.Second
 	// requests is the default of Config.Requests.
@@ -40,17 +35,16 @@ const (
 
 // Config of a Broker. Everything without a word on zero must be set.
 type Config struct {
-	Metadata      *metadata.Machine
-	MetadataGroup *replica.Group
-	Partitions    *Partitions
-	Hasher        *credential.Hasher
-	Clock         clock.Clock
-	Logger        *slog.Logger     // nil = nothing is logged
-	Memory        *memory.Accounts // nil = those of a broker of its own
+	Metadata *metadata.Machine
+	Store    *store.Store
+	Router   *route.Router
+	Hasher   *credential.Hasher
+	Clock    clock.Clock
+	Logger   *slog.Logger // nil = nothing is logged
+	Memory   *memory.Accounts
 
 	Replica   uint8
 	ClusterID wire.U128
-	NodeName  string
 	// Roster is what a client at an address is told of the nodes; the first one is this node on a node of its own.
 	Roster func(client netip.Addr) wire.Roster
 	// StartCounter of node.meta, for the status of the cluster.
@@ -64,12 +58,9 @@ type Config struct {
 	DiskStalled func() bool
 	// MaxFrame is the frame limit, header included; 0 = 64 MiB.
 	MaxFrame int
-	// Peers are the other nodes; nil on a node of its own.
-	Peers Peers
+	Peers    cluster.Peers
 	// Forwarding has writes of clients that cannot route passed on to the node that leads (cluster.forwarding). Sign-in and logout always are.
 	Forwarding bool
-	// Hold is how long a request waits here for a node that leads; 0 = 5 s.
-	Hold time.Duration
 	// Heartbeat is the interval in which clients are expected to be heard of; 0 = nobody is evicted for silence.
 	Heartbeat time.Duration
 	// RebalanceTimeout is how long a member of a consumer group may take to commit what it has polled before a partition goes to
@@ -91,12 +82,9 @@ type Broker struct {
 	started time.Time
 	stats   statistics
 
-	counters Counters
-	held     held
-	serving  serving
+	meta     *store.Replica // of the metadata group
 	pacer    pacer
 	leaving  leaving
-	polls    pollRoom
 	parking  *parking
 	refusals *refusals
 	ready    readiness
@@ -106,7 +94,7 @@ type Broker struct {
 	selfRevoked selfRevocations
 	// archiving is held while a diagnostic archive is made.
 	archiving sync.Mutex
-	// regrouped wakes tendGroups; capacity 1.
+	// regrouped wakes reconcileGroups; capacity 1.
 	regrouped chan struct{}
 
 	ctx    context.Context // ends with Close; parent of every wait
@@ -126,9 +114,6 @@ func New(cfg Config) *Broker {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Hold <= 0 {
-		cfg.Hold = holdWait
-	}
 	if cfg.RebalanceTimeout <= 0 {
 		cfg.RebalanceTimeout = groupWait
 	}
@@ -138,29 +123,29 @@ func New(cfg Config) *Broker {
 	if cfg.Requests <= 0 {
 		cfg.Requests = requests
 	}
-	if cfg.Memory == nil {
-		cfg.Memory = memory.New(memory.Unlimited, 1, 0)
-	}
 	if cfg.MaxFrame <= 0 {
 		cfg.MaxFrame = wire.DefaultMaxFrame
 	}
 	b := &Broker{cfg: cfg, started: time.Now(), conns: map[uint32]*Conn{}, regrouped: make(chan struct{}, 1),
 		ready: readiness{turn: make(chan struct{}, 1)}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.held = held{Account: &cfg.Memory[memory.Forwards], full: &b.counters.HoldFull}
-	b.serving.Account = &cfg.Memory[memory.Served]
+	b.meta = cfg.Store.Metadata()
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.leaving = newLeaving()
-	b.polls = pollRoom{&cfg.Memory[memory.Polls], pollRoomWait}
-	b.parking = newParking()
+	b.parking = newParking(b)
 	b.refusals = newRefusals()
 	b.meters.init()
-	cfg.Partitions.retention.broker.Store(b)
+	cfg.Router.Handle(cluster.CodeFigures, func(context.Context, *cluster.Request) *cluster.Reply {
+		return &cluster.Reply{Payload: b.ownFigures().Append(nil)}
+	})
+	cfg.Router.Handle(cluster.CodeCondition, func(context.Context, *cluster.Request) *cluster.Reply {
+		return &cluster.Reply{Payload: []byte(b.Readiness().String())}
+	})
 	b.wg.Add(3)
 	go b.pacer.run(b)
-	go b.tendGroups()
+	go b.reconcileGroups()
 	go b.tendParked()
-	cfg.Metadata.Subscribe(b.regroup)
+	cfg.Metadata.Subscribe(b.wakeGroupLoop)
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { b.parking.nudge() })
 	if cfg.Heartbeat > 0 {
 		b.wg.Add(1)
@@ -199,8 +184,12 @@ func (b *Broker) spawn(f func()) bool {
 
 // Connect takes in a new connection, which its gateway has to close.
 func (b *Broker) Connect(p Peer) *Conn {
-	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers), polled: new(atomic.Int64)}
+	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers)}
 	c.ctx, c.cancel = context.WithCancel(b.ctx)
+	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address}
+	c.audit = auditor{b.cfg.Logger, p.Address, b.spawn}
+	c.inline = store.Submit{Inline: true, Cork: p.Cork}
+	c.budget = b.cfg.Store.NewBudget(func(messages uint32, bytes int) { b.meters.delivered.add(c.id, messages, bytes) })
 	c.Heard()
 	b.mu.Lock()
 	b.conns[c.id] = c
@@ -236,53 +225,6 @@ func (b *Broker) ConnectionCount() int {
 // position is the metadata position that replies carry.
 func (b *Broker) position() uint64 { return b.cfg.Metadata.Applied() }
 
-// submit hands a request to a group: at once when there is room, else within
-// queueWait. The error is a status; the request was not taken then.
-func (b *Broker) submit(ctx context.Context, g *replica.Group, r replica.Request) error {
-	return b.submitted(ctx, g, r, g.TrySubmit(r))
-}
-
-// submitHere is submit on a connection's goroutine that holds no lock and has
-// nothing else to do: the outcome may be there when it returns.
-func (c *Conn) submitHere(ctx context.Context, g *replica.Group, r replica.Request) error {
-	c.cork(true)
-	err := g.TrySubmitHere(r)
-	if errors.Is(err, replica.ErrBusy) {
-		c.cork(false)
-	}
-	return c.b.submitted(ctx, g, r, err)
-}
-
-// submitted goes on after a first attempt that did not wait.
-func (b *Broker) submitted(ctx context.Context, g *replica.Group, r replica.Request, err error) error {
-	if err == nil {
-		return nil
-	}
-	if errors.Is(err, replica.ErrBusy) {
-		ctx, cancel := context.WithTimeout(ctx, queueWait)
-		defer cancel()
-		err = g.Submit(ctx, r)
-	}
-	if code := statusOfSubmit(err); code != 0 {
-		return code
-	}
-	return nil
-}
-
-// statusOfSubmit is the status of a request that was not taken.
-func statusOfSubmit(err error) wire.ErrorCode {
-	switch {
-	case err == nil:
-		return 0
-	case errors.Is(err, replica.ErrDiskFull):
-		return wire.ErrCannotAppendMessage
-	case errors.Is(err, replica.ErrTooLarge):
-		return wire.ErrTooBigMessagePayload
-	}
-	// Never taken, whatever the reason.
-	return wire.ErrTransientNotAccepted
-}
-
 // watch evicts members of consumer groups that fell silent: four
 // looks per interval, so between 1.2 and 1.5 times the interval.
 func (b *Broker) watch() {
@@ -303,3 +245,6 @@ func (b *Broker) watch() {
 		}
 	}
 }
+
+// since is the time since the broker's start.
+func (b *Broker) since() time.Duration { return time.Since(b.started) }

@@ -3,12 +3,10 @@ package broker
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,7 +18,7 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 		return err
 	}
 	c.quiet.reset()
-	if q, ok := q.(offsetRequest); ok {
+	if q, ok := q.(store.OffsetRequest); ok {
 		return c.writeOffset(bound, q, number, to)
 	}
 	return c.change(bound, q, number, stamp, to)
@@ -35,7 +33,10 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	if q.Code() == wire.CodeCreatePersonalAccessToken && bound.login.revoked(c.b.cfg.Metadata.Catalog()) { // in its grace period
 		return wire.ErrUnauthenticated
 	}
-	secret, token, err := c.conceal(bound.user, q)
+	if q.Code() == wire.CodeChangePassword && !c.caughtUp(c.watermark.Load()) {
+		return wire.ErrTransientNotAccepted
+	}
+	secret, token, err := c.auth.extractSecret(bound.user, q)
 	if err == nil && bound.session == 0 {
 		bound, err = c.enrol(bound)
 	}
@@ -53,7 +54,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
 	answer := func(res metadata.Result) {
 		if res.Err == nil {
-			c.audit(user, cmd.Operation, cmd.Body, res.Index)
+			c.audit.logCommand(user, cmd.Operation, cmd.Body, res.Index)
 			if revokesSelf {
 				c.b.selfRevoked.add(bound.login, time.Now())
 			}
@@ -63,11 +64,11 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 		}
 		o := Outcome{Err: failure(&res), Index: res.Index, Timestamp: res.Timestamp, Operation: res.ReplyOperation, Reply: res.Payload}
 		if res.Index != 0 {
-			o.Term = leadOf(c.b.cfg.MetadataGroup).Term
+			o.Term = c.b.meta.Leadership().Term
 			c.raise(res.Index)
 		}
-		if o.Err == nil && c.b.clustered() && c.b.spawn(func() {
-			c.b.everywhere(res.Index)
+		if o.Err == nil && !c.b.meta.Sole() && c.b.spawn(func() {
+			c.b.cfg.Router.AwaitAppliedEverywhere(c.b.ctx, res.Index)
 			to.Done(o)
 		}) {
 			return
@@ -81,17 +82,17 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 		answer = c.b.afterJoin(bound.client, answer)
 	}
 	cmd.Done = answer
-	if c.b.clustered() && c.b.cfg.Forwarding {
+	if c.b.cfg.Forwarding {
 		cmd.Done = func(res metadata.Result) {
-			if !errors.Is(res.Err, replica.ErrNotAdmitted) || !c.b.commitLater(cmd, answer) {
+			if !store.NotAdmitted(res.Err) || !c.b.commitLater(cmd, answer) {
 				answer(res)
 			}
 		}
-		if leadOf(c.b.cfg.MetadataGroup).Leader != c.b.self() && c.b.commitLater(cmd, answer) {
+		if c.b.meta.Follows() && c.b.commitLater(cmd, answer) {
 			return nil
 		}
 	}
-	err = c.b.propose(c.ctx, cmd)
+	err = c.b.cfg.Store.Propose(c.ctx, cmd)
 	if errors.Is(err, wire.ErrCannotAppendMessage) {
 		return wire.ErrCannotWriteToFile
 	}
@@ -104,38 +105,23 @@ func (b *Broker) commitLater(cmd *metadata.Command, done func(metadata.Result)) 
 	return b.spawn(func() {
 		ctx, cancel := context.WithTimeout(b.ctx, commitWait)
 		defer cancel()
-		done(b.Commit(ctx, cmd))
+		done(b.cfg.Router.Commit(ctx, cmd))
 	})
 }
 
-// everywhere waits until all nodes that are up have applied the metadata up to an index. Each of them judges by its own copy: a client
-// that has heard of the change from another one would not find a new topic there, send to a deleted one, or keep a right that it has lost.
-// A node that does not manage in followWait is cut off, or will catch up soon.
-func (b *Broker) everywhere(index uint64) {
-	ctx, cancel := context.WithTimeout(b.ctx, followWait)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, node := range b.cfg.Peers.Others() {
-		if b.cfg.Peers.Alive(node) {
-			r := &cluster.Request{Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeApplied, Position: index}
-			wg.Go(func() { _, _ = b.cfg.Peers.Ask(ctx, node, r) })
+// afterCuts delays the answer to a purge or a segment deletion until this node shows its effect, so that no later send is purged and
+// the next statistics are right. On a timeout the client gets 57 and retries.
+func (b *Broker) afterCuts(op wire.Operation, body []byte, answer func(metadata.Result)) func(metadata.Result) {
+	return func(res metadata.Result) {
+		if res.Err != nil || !b.spawn(func() {
+			ctx, cancel := context.WithTimeout(b.ctx, commitWait)
+			defer cancel()
+			if !b.cfg.Store.AwaitCut(ctx, op, body, res.Index) {
+				res.Err = wire.ErrTransientNotCommitted
+			}
+			answer(res)
+		}) {
+			answer(res)
 		}
 	}
-	b.applied(ctx, index)
-	wg.Wait()
-}
-
-// serveApplied tells another node when the metadata is applied here up to the request's position.
-func (b *Broker) serveApplied(ctx context.Context, r *cluster.Request) *cluster.Reply {
-	if !b.applied(ctx, r.Position) {
-		return cluster.Refusal(cluster.Hint{})
-	}
-	return &cluster.Reply{}
-}
-
-// applied waits until the metadata is applied here up to an index. A node that stands until somebody upgrades it or makes room says so
-// at once: each change in the cluster would wait for it in vain.
-func (b *Broker) applied(ctx context.Context, index uint64) bool {
-	g := b.cfg.MetadataGroup
-	return !g.Frozen() && !g.Status().DiskFull && g.WaitApplied(ctx, index) == nil
 }

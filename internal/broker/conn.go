@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -25,24 +27,15 @@ type Peer struct {
 	Evicted func(client wire.U128, reason wire.EvictionReason)
 }
 
-// Answer is where the outcome of a request goes that passes through a log: Done is called once, from any goroutine, with
-// locks held, and must not block.
-type Answer interface{ Done(o Outcome) }
-
-// Outcome of a request that passed through a log.
-type Outcome struct {
-	// Err is nil, a [wire.ErrorCode], a [*metadata.StatusError] (nothing was executed) or a [*metadata.EvictionError] (the
-	// session is over).
-	Err error
-	// Term, Index and Timestamp are of the log's entry; 0 = the request has none of its own.
-	Term, Index, Timestamp uint64
-	Sent                   wire.SendConfirmation // of a send
-	// Patient: this once Done may block, since its caller holds no lock and has nothing else to do.
-	Patient bool
-	// Operation and Reply answer a change of the metadata. Reply is encoded and must not be changed.
-	Operation wire.Operation
-	Reply     []byte
-}
+// Gateways receive results in these types.
+type (
+	// Answer receives the outcome of a request that passes through a log.
+	Answer = store.Answer
+	// Outcome is the result of such a request.
+	Outcome = store.Outcome
+	// Polled is the result of a poll.
+	Polled = store.Polled
+)
 
 // binding is what a sign-in binds a connection to. It never changes.
 type binding struct {
@@ -50,6 +43,10 @@ type binding struct {
 	session uint64 // 0 = a visitor's, which has none
 	user    uint32
 	login   Identity // how the user was authenticated
+}
+
+func (b *binding) origin() store.Origin {
+	return store.Origin{Client: b.client, User: b.user, Session: b.session}
 }
 
 // Conn is one client connection. But for Bound, Authenticate and Close its methods are called from one goroutine at a time, and the
@@ -64,21 +61,23 @@ type Conn struct {
 	peer   Peer
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
+	auth   authenticator
+	audit  auditor
+	budget *store.Budget
+	inline store.Submit // for requests that are submitted on the connection's goroutine
 
 	bound     atomic.Pointer[binding] // nil = not signed in; cleared by the watch, too
 	watermark atomic.Uint64           // highest metadata position that was reported here
 	seen      atomic.Int64            // ns since the broker's start of the last request
-	polled    *atomic.Int64           // bytes of poll results that are not released yet
 	parked    parkedSet               // under parking.mu
 
 	epoch     uint64 // session epoch at which the binding was last found to stand
 	attached  *wire.Attachment
 	routing   atomic.Bool // a routing link: it declared that, or attached a session
-	hop       *Partition  // stands for a client of another node, whose request is for this one
 	extended  atomic.Bool // asked what the server can do: no released client
 	pipelined bool        // asked for the send barrier
-	queues    map[replicaGroupID]*sendQueue
-	numbers   *numbers // of the binding's client; nil with hop
+	queues    map[group.ID]*sendQueue
+	numbers   *numbers // of the binding's client
 	quiet     quiet
 	delayed   *parked // the newest answer that was delayed for quiet; it may have gone
 }
@@ -111,12 +110,12 @@ func (c *Conn) session() (*binding, error) {
 	if bound == nil {
 		return nil, wire.ErrUnauthenticated
 	}
-	s, reason := c.standing(bound)
-	if reason != 0 {
-		if c.unbind(bound) && bound.session != 0 && c.b.revoked(bound) {
-			c.b.logoutLater(bound) // it is still in the table
+	s, err := c.b.checkSession(bound, &c.epoch)
+	if err != nil {
+		if c.unbind(bound) {
+			c.b.logoutIfRevoked(bound)
 		}
-		return nil, &metadata.EvictionError{Reason: reason}
+		return nil, err
 	}
 	if s.user != bound.user && !c.bound.CompareAndSwap(bound, s) {
 		return nil, wire.ErrUnauthenticated // evicted this moment
@@ -124,25 +123,33 @@ func (c *Conn) session() (*binding, error) {
 	return s, nil
 }
 
-// standing is the binding as the session stands now. It tells why that has ended: its access token was deleted, it left the table, or
-// the client id was registered again elsewhere. A session whose user was deleted goes on as nobody's: another user may have the number.
-func (c *Conn) standing(bound *binding) (*binding, wire.EvictionReason) {
-	if c.b.revoked(bound) {
-		return nil, wire.EvictNoSession
+// checkSession returns the current binding of a session, or an eviction: its access token was deleted, it left the table, or its client
+// id was registered again. The session of a deleted user continues without a user, since the id may be reused. checked caches the
+// session epoch of the last successful lookup.
+func (b *Broker) checkSession(bound *binding, checked *uint64) (*binding, error) {
+	if b.revoked(bound) {
+		return nil, evicted(wire.EvictNoSession)
 	}
-	epoch := c.b.cfg.Metadata.SessionEpoch()
-	if bound.session == 0 || epoch == c.epoch || c.b.position() < bound.session {
-		return bound, 0 // a visitor, nothing has changed, or this node does not know of the session yet
+	epoch := b.cfg.Metadata.SessionEpoch()
+	if bound.session == 0 || epoch == *checked || b.position() < bound.session {
+		return bound, nil // a visitor, nothing has changed, or this node does not know of the session yet
 	}
-	s, reason := c.b.lookUp(bound)
+	s, reason := b.lookUp(bound)
 	switch {
 	case reason != 0:
-		return nil, reason
+		return nil, evicted(reason)
 	case s.User != bound.user:
 		bound = &binding{client: bound.client, session: bound.session, user: s.User, login: bound.login}
 	}
-	c.epoch = epoch
-	return bound, 0
+	*checked = epoch
+	return bound, nil
+}
+
+// logoutIfRevoked removes a session from the table if its access token was deleted.
+func (b *Broker) logoutIfRevoked(bound *binding) {
+	if bound.session != 0 && b.revoked(bound) {
+		b.logoutLater(bound)
+	}
 }
 
 // lookUp finds the session of a binding in the table.
@@ -228,18 +235,4 @@ func (c *Conn) raise(position uint64) {
 }
 
 // caughtUp waits until this node has applied what the connection was told.
-func (c *Conn) caughtUp(position uint64) bool {
-	if c.b.position() >= position {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, readWait)
-	defer cancel()
-	return c.b.cfg.MetadataGroup.WaitApplied(ctx, position) == nil
-}
-
-// cork tells the gateway whether the call under way will wait.
-func (c *Conn) cork(on bool) {
-	if c.peer.Cork != nil {
-		c.peer.Cork(on)
-	}
-}
+func (c *Conn) caughtUp(position uint64) bool { return c.b.cfg.Store.AwaitMetadata(c.ctx, position) }

@@ -1,9 +1,10 @@
 package broker
 
 import (
-	"context"
+	"crypto/rand"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -76,31 +77,34 @@ func (b *Broker) revoked(bound *binding) bool {
 // CheckRevoked returns [wire.ErrUnauthenticated] if the login used an access token that has been deleted, and
 // [wire.ErrTransientNotAccepted] if this node cannot tell. It may be called from any goroutine.
 func (c *Conn) CheckRevoked(who Identity) error {
-	return c.confirm(func(cat *metadata.Catalog) bool { return !c.b.loginEnded(who, cat) }, wire.ErrUnauthenticated)
+	return c.auth.confirm(func(cat *metadata.Catalog) bool { return !c.b.loginEnded(who, cat) }, wire.ErrUnauthenticated)
 }
 
 // CheckRenewable returns [wire.ErrInvalidAccessToken] unless the credential of the login is still valid, and
 // [wire.ErrTransientNotAccepted] if this node cannot tell. It may be called from any goroutine.
 func (c *Conn) CheckRenewable(who Identity) error {
-	return c.confirm(func(cat *metadata.Catalog) bool { return who.renewable(cat, c.b.cfg.Clock.Now()) }, wire.ErrInvalidAccessToken)
+	return c.auth.confirm(func(cat *metadata.Catalog) bool { return who.renewable(cat, c.b.cfg.Clock.Now()) }, wire.ErrInvalidAccessToken)
 }
 
-// confirm returns refusal unless valid holds. A login on another node may be newer than this node's metadata, so it catches up
-// before it refuses.
-func (c *Conn) confirm(valid func(*metadata.Catalog) bool, refusal error) error {
-	if valid(c.b.cfg.Metadata.Catalog()) {
-		return nil
+// ticket answers 9001: a token for further logins of the same user, while the credential of this one is valid.
+func (c *Conn) ticket(bound *binding, _ *wire.Ticket) (wire.Reply, error) {
+	cat, now := c.b.cfg.Metadata.Catalog(), c.b.cfg.Clock.Now()
+	if !bound.login.renewable(cat, now) {
+		return nil, wire.ErrUnauthorized
 	}
-	if !c.b.clustered() {
-		return refusal
+	if bound.login.Token != "" && cat.Version() < traceableCredentials {
+		// Older nodes cannot read a ticket that names its access token, and sessions from one that does not would outlive the token.
+		return nil, wire.ErrFeatureUnavailable
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, followWait)
-	defer cancel()
-	switch {
-	case !c.b.catchUp(ctx):
-		return wire.ErrTransientNotAccepted
-	case !valid(c.b.cfg.Metadata.Catalog()):
-		return refusal
+	user := bound.login.user(cat)
+	t := credential.Ticket{
+		User: user.ID, Revision: user.Revision, Token: bound.login.Token, Expiry: now + uint64(credential.TicketValidity.Microseconds()),
 	}
-	return nil
+	if _, err := rand.Read(t.Nonce[:]); err != nil {
+		c.b.cfg.Logger.Error("cannot generate a ticket nonce", "error", err)
+		return nil, wire.ErrFeatureUnavailable
+	}
+	return &wire.TicketReply{
+		Token: credential.IssueTicket(cat.TicketKey(), t), Valid: uint64(credential.TicketValidity.Microseconds()),
+	}, nil
 }

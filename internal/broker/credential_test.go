@@ -65,7 +65,7 @@ func TestCredentialsDuringUpgrade(t *testing.T) {
 func (r *rig) raiseVersion(version uint16) {
 	r.t.Helper()
 	raise := metadata.RaiseVersion{Version: version}
-	if res := r.b.Commit(r.t.Context(), &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}); res.Err != nil {
+	if res := r.router.Commit(r.t.Context(), &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}); res.Err != nil {
 		r.t.Fatal(res.Err)
 	}
 }

@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica/transport"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -79,7 +82,8 @@ func (c *otherCall) confirm(base uint64) {
 // of, until the test says who it is.
 func forwardRig(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 	o := &others{calls: make(chan *otherCall, 64), down: map[uint64]bool{}}
-	r := newRigWith(t, metadata.Config{Nodes: []uint8{0, 1, 2}}, func(c *Config) { c.Peers, c.Forwarding, c.Hold = o, true, wait })
+	r := newRigWith(t, metadata.Config{Nodes: []uint8{0, 1, 2}}, func(c *Config) { c.Peers, c.Forwarding = o, true },
+		func(_ *store.Config, c *route.Config) { c.Hold = wait })
 	p := r.connect()
 	t.Cleanup(p.conn.Close)
 	p.login()
@@ -89,7 +93,7 @@ func forwardRig(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 		}
 	}
 	_, top := r.machine.Catalog().Topic(wire.ID(0), wire.ID(0))
-	until(t, "the partition runs", r.parts.get(top, top.Partitions[0]).running)
+	until(t, "the partition runs", r.parts.Partition(top, top.Partitions[0]).Running)
 	return r, o, p
 }
 
@@ -98,9 +102,9 @@ func (p *peer) leads(node, term uint64) *sendQueue {
 	c := p.conn
 	cat := c.b.cfg.Metadata.Catalog()
 	_, top := cat.Topic(wire.ID(0), wire.ID(0))
-	l := c.sendQueue(c.b.cfg.Partitions.get(top, top.Partitions[0]))
+	l := c.sendQueue(c.b.cfg.Store.Partition(top, top.Partitions[0]))
 	l.mu.Lock()
-	l.way.hint, l.refused = cluster.Hint{Leader: node, Term: term}, 0
+	l.cursor.Hint, l.refused = cluster.Hint{Leader: node, Term: term}, 0
 	l.mu.Unlock()
 	return l
 }
@@ -181,8 +185,8 @@ func TestForwardOutcomes(t *testing.T) {
 				step(c)
 			}
 			p.wantAnswer(p.request, tt.code)
-			o.none(t, 3*pace)
-			if !r.b.Idle() {
+			o.none(t, 3*store.RetryInterval)
+			if !r.idle() {
 				t.Error("it still counts as held")
 			}
 		})
@@ -263,7 +267,7 @@ func TestForwardKeepsOrder(t *testing.T) {
 		if c.r.Request != first+i {
 			t.Fatalf("request %d, want %d", c.r.Request, first+i)
 		}
-		o.none(t, 2*pace)
+		o.none(t, 2*store.RetryInterval)
 		if i == 2 {
 			c.done(nil, transport.ErrNotTaken)
 			if c = o.next(t); c.r.Request != first+i {
@@ -283,7 +287,7 @@ func TestForwardDeadline(t *testing.T) {
 		p.post("x")
 		p.wantAnswer(p.request, wire.ErrTransientNotAccepted)
 		o.none(t, 0)
-		if !r.b.Idle() {
+		if !r.idle() {
 			t.Error("held")
 		}
 	})
@@ -318,7 +322,7 @@ func TestForwardDeadline(t *testing.T) {
 		p.post("y")
 		o.next(t).confirm(2)
 		p.wantAnswer(p.request, 0)
-		if !r.b.Idle() {
+		if !r.idle() {
 			t.Error("held")
 		}
 	})
@@ -331,7 +335,7 @@ func TestForwardOfAClosedConnection(t *testing.T) {
 	p.conn.cancel()
 	p.wantAnswer(p.request, wire.ErrTransientNotAccepted)
 	o.none(t, 0)
-	if !r.b.Idle() {
+	if !r.idle() {
 		t.Error("held")
 	}
 }
@@ -339,64 +343,16 @@ func TestForwardOfAClosedConnection(t *testing.T) {
 // Above the bounds of what is held a send is refused at once, not queued.
 func TestHoldIsBounded(t *testing.T) {
 	r, o, p := forwardRig(t, time.Minute)
-	r.b.held.Add(r.b.held.Size)
+	held := &r.b.cfg.Memory[memory.Forwards]
+	held.Add(held.Size)
 	p.leads(2, 3)
 	p.post("x")
 	p.wantAnswer(p.request, wire.ErrTransientNotAccepted)
-	if r.b.Counters().HoldFull.Load() != 1 {
+	if r.router.Counters.HoldFull.Load() != 1 {
 		t.Error("not counted")
 	}
-	r.b.held.Give(r.b.held.Size)
+	held.Give(held.Size)
 	p.post("y")
 	o.next(t).confirm(0)
 	p.wantAnswer(p.request, 0)
-}
-
-// An offset write that another node has passed on is answered with its place in the log, as one that came directly.
-func TestServedOffsetWriteHasItsPlace(t *testing.T) {
-	r := newRig(t)
-	p := r.root()
-	stream, topic := p.topicOf(1)
-	_, top := r.machine.Catalog().Topic(stream, topic)
-	q := &wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0)}
-	taken := make(chan *cluster.Reply, 1)
-	r.b.Serve(2, &cluster.Request{
-		Operation: wire.OpStoreConsumerOffset, Group: top.Partitions[0].Group(), Wait: time.Minute, Request: 1, Body: q.Append(nil),
-	}, func(reply *cluster.Reply) { taken <- reply })
-	if reply := <-taken; reply == nil || reply.Status != 0 || reply.Op == 0 {
-		t.Errorf("%+v", reply)
-	}
-}
-
-// Requests of other nodes are bounded too, and not taken above that.
-func TestServeIsBounded(t *testing.T) {
-	r, _, _ := forwardRig(t, time.Second)
-	r.b.serving.requests.Store(maxServed)
-	taken := make(chan *cluster.Reply, 1)
-	r.b.Serve(2, &cluster.Request{Operation: wire.OpSendMessages}, func(reply *cluster.Reply) { taken <- reply })
-	if reply := <-taken; reply != nil {
-		t.Fatalf("%+v", reply)
-	}
-	r.b.serving.requests.Store(0)
-	for name, q := range map[string]*cluster.Request{
-		"unknown operation":        {Operation: 200},
-		"unknown code":             {Operation: wire.OpNonReplicated, Code: 9199},
-		"command without a prefix": {Operation: wire.OpCreateStream, Body: []byte{1}},
-		"transfer without a node":  {Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer},
-	} {
-		q.Wait = time.Second
-		r.b.Serve(2, q, func(reply *cluster.Reply) { taken <- reply })
-		if reply := <-taken; reply == nil || reply.Status != wire.ErrInvalidCommand {
-			t.Errorf("%s: %+v", name, reply)
-		}
-	}
-	r.b.Serve(2, &cluster.Request{Operation: wire.OpSendMessages, Group: 77, Wait: time.Second}, func(reply *cluster.Reply) { taken <- reply })
-	if reply := <-taken; reply == nil || reply.Status != wire.ErrResourceNotFound {
-		t.Errorf("a send to a partition that is gone: %+v", reply)
-	}
-	ahead := &cluster.Request{Operation: wire.OpSendMessages, Position: 1 << 40, Wait: 20 * time.Millisecond}
-	r.b.Serve(2, ahead, func(reply *cluster.Reply) { taken <- reply })
-	if reply := <-taken; reply == nil || reply.Status != wire.ErrTransientNotAccepted {
-		t.Errorf("a send that is ahead of the metadata here: %+v", reply)
-	}
 }

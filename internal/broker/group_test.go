@@ -1,12 +1,9 @@
 package broker
 
 import (
-	"errors"
-	"slices"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -24,7 +21,7 @@ func TestOffsetsGoWithTheirGroup(t *testing.T) {
 		}
 	}
 	_, top := r.machine.Catalog().Topic(stream, topic)
-	part := r.parts.get(top, top.Partitions[0])
+	part := r.parts.Partition(top, top.Partitions[0])
 	for _, name := range []string{"goes", "stays"} {
 		g := wire.Name(name)
 		must(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: name})
@@ -35,41 +32,10 @@ func TestOffsetsGoWithTheirGroup(t *testing.T) {
 	}
 	must(&wire.DeleteConsumerGroup{Stream: stream, Topic: topic, Group: wire.Name("goes")})
 	until(t, "the deleted group's offset goes, and no other", func() bool {
-		return slices.Equal(part.machine.Consumers(wire.ConsumerGroup), []uint32{1})
+		_, goes := r.groupOffset(part, 0)
+		_, stays := r.groupOffset(part, 1)
+		return !goes && stays
 	})
-}
-
-// A primary that cannot tell whether its metadata is current serves no member: the partition may be another one's by now. Once it could,
-// it does not depend on the metadata for the rest of its term.
-func TestPrimaryWithOldMetadata(t *testing.T) {
-	r := newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = new(others) })
-	p := r.connect()
-	p.login()
-	stream, topic := p.topicOf(1)
-	g := wire.Name("g")
-	expect := func(want error, q wire.Request) {
-		t.Helper()
-		if _, err := p.do(q); !errors.Is(err, want) {
-			t.Fatalf("%v: %v, want %v", q.Code(), err, want)
-		}
-	}
-	use := func(want error) {
-		t.Helper()
-		who, where := wire.GroupConsumer(g), wire.SomePartition(0)
-		expect(want, &wire.PollMessages{
-			Consumer: who, Stream: stream, Topic: topic, Partition: where, Strategy: wire.FromOffset(1000), Count: 1, AutoCommit: true,
-		})
-		expect(want, &wire.StoreConsumerOffset{Consumer: who, Stream: stream, Topic: topic, Partition: where, Ack: wire.AckQuorum})
-	}
-	expect(nil, &wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
-	expect(nil, &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
-	use(nil)
-	if err := r.host.StopGroup(t.Context(), replica.MetadataGroup, false); err != nil {
-		t.Fatal(err)
-	}
-	use(nil)
-	r.parts.each(func(part *Partition) { part.ownersTerm.Store(0) }) // as in a new term
-	use(wire.ErrTransientNotAccepted)
 }
 
 // A partition goes to another member and comes back while a commit is under way. That commit is the owner's, and must not undo what the
@@ -91,7 +57,7 @@ func TestCommitFromBeforeRebalance(t *testing.T) {
 			Consumer: wire.GroupConsumer(g), Stream: stream, Topic: topic, Partition: wire.SomePartition(1), Offset: offset, Ack: wire.AckQuorum,
 			Generation: generation,
 		})
-		if got, _ := r.parts.get(top, top.Partitions[1]).machine.Offset(wire.ConsumerGroup, group().ID); got != want {
+		if got, _ := r.groupOffset(r.parts.Partition(top, top.Partitions[1]), group().ID); got != want {
 			t.Fatalf("offset %d of generation %d, in generation %d: %d is stored, want %d", offset, generation, group().Generation, got, want)
 		}
 	}

@@ -5,22 +5,19 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/metrics"
-	"github.com/whippetmq/whippet/internal/partition"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // meters count what passes a node's client connections.
 type meters struct {
 	received, delivered traffic
-	refused             atomic.Uint64 // sign-ins
-	codes               []wire.Code   // ascending
+	codes               []wire.Code // ascending
 	took                []metrics.Histogram
 }
 
@@ -49,13 +46,12 @@ func (c *Conn) Answered(code wire.Code, began time.Duration) {
 
 // Figures are what there is to know of a node, counted since its start where it is no state.
 type Figures struct {
-	replica.Figures
+	store.Metrics
 
 	Received, Delivered Traffic // of messages
 	Commands            []Command
 	Memory              *memory.Accounts
 	Held, Parked        int // requests that wait for a primary or are on their way to one, and polls that wait for messages
-	Leads               int // partitions
 	LeadsMetadata       bool
 	Sessions            int // of connections to this node
 	Refused             uint64
@@ -74,8 +70,8 @@ type Command struct {
 func (b *Broker) Figures() Figures {
 	m := &b.meters
 	f := Figures{
-		Figures: b.cfg.Partitions.cfg.Host.Figures(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
-		Held: int(b.held.requests.Load()), Parked: b.parking.len(), LeadsMetadata: leadOf(b.cfg.MetadataGroup).here, Refused: m.refused.Load(),
+		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
+		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {
@@ -83,11 +79,6 @@ func (b *Broker) Figures() Figures {
 			f.Commands = append(f.Commands, Command{info.Registry, took})
 		}
 	}
-	b.cfg.Partitions.each(func(part *Partition) {
-		if leadOf(part.group).here {
-			f.Leads++
-		}
-	})
 	for _, c := range b.connections() {
 		if c.Bound() {
 			f.Sessions++
@@ -103,7 +94,7 @@ type Lag struct {
 	Messages             uint64
 	Waiting              time.Duration // since when the next message is there; 0 = not known, or not of a sum
 
-	part *Partition
+	part *store.Partition
 	id   uint32 // of the group
 }
 
@@ -160,28 +151,19 @@ func (b *Broker) lagsOf(t *metadata.Topic, groups []Lag) (partitions []Lag) {
 		return nil
 	}
 	for _, mp := range t.Partitions {
-		part := b.cfg.Partitions.get(t, mp)
-		if !part.running() || !leadOf(part.group).here {
+		part := b.cfg.Store.Partition(t, mp)
+		if part == nil || !part.Running() || !part.Leadership().Elected {
 			continue
 		}
-		st := part.machine.Stats()
+		st := part.Stats()
 		for i := range groups {
 			l := groups[i]
-			l.Partition, l.part, l.Messages = mp.ID, part, part.behind(st, l.id)
+			l.Partition, l.part, l.Messages = mp.ID, part, part.GroupLag(st, l.id)
 			groups[i].Messages += l.Messages
 			partitions = append(partitions, l)
 		}
 	}
 	return partitions
-}
-
-// behind is how many messages a group has not passed in a partition.
-func (part *Partition) behind(st partition.Stats, group uint32) uint64 {
-	next := st.FirstOffset
-	if stored, ok := part.machine.Offset(wire.ConsumerGroup, group); ok {
-		next = max(next, stored+1)
-	}
-	return st.NextOffset - min(next, st.NextOffset)
 }
 
 func largest(lags []Lag, n int) []Lag {
@@ -193,19 +175,18 @@ func largest(lags []Lag, n int) []Lag {
 func (b *Broker) date(lags []Lag) {
 	ctx, cancel := context.WithTimeout(b.ctx, followWait)
 	defer cancel()
-	c := &Conn{b: b, ctx: ctx, polled: new(atomic.Int64)}
-	room := c.reserve(pollShort)
-	if room == 0 {
+	res, err := b.cfg.Store.NewBudget(nil).Reserve(ctx, store.ShortPoll)
+	if err != nil {
 		return
 	}
-	defer func() { b.polls.give(c.polled, int64(room)) }()
+	defer res.Cancel()
 	for i := range lags {
 		l := &lags[i]
 		if l.Messages == 0 || ctx.Err() != nil {
 			return
 		}
 		w := wire.Lag{Kind: wire.ConsumerGroup, ID: l.id}
-		if c.measure(l.part, &w, &room) == nil {
+		if l.part.MeasureLag(ctx, &w, &res) == nil {
 			l.Waiting = time.Duration(w.Waiting) * time.Microsecond
 		}
 	}

@@ -16,8 +16,7 @@ import (
 // told 57 or 58, or over a new connection. So a number that comes again otherwise was used for something new, and from
 // then on the numbers of this client on this connection mean nothing.
 //
-// The zero value is ready. Its methods may be called from any goroutine, take and tell also of nil, which changes neither
-// number nor answer: the node that a client is connected to keeps its numbers, not the one that serves it.
+// The zero value is ready. Its methods may be called from any goroutine.
 type numbers struct {
 	mu      sync.Mutex
 	client  wire.U128
@@ -55,9 +54,6 @@ func (c *Conn) takeNumber(request uint64) uint64 {
 
 // take enters an operation that has arrived and gives the number under which a partition remembers it; 0 = under none.
 func (n *numbers) take(request uint64) uint64 {
-	if n == nil {
-		return request
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.reused {
@@ -126,9 +122,6 @@ func (n *numbers) free(request uint64) {
 // Who cannot route takes 58 for the promise that the request is nowhere, and sends it under a new number. That must not
 // happen to a request that was answered 57 before: refusing its replay says nothing of the first attempt.
 func (n *numbers) tell(request uint64, code wire.ErrorCode, routes bool) wire.ErrorCode {
-	if n == nil {
-		return code
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.reused {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -26,105 +27,58 @@ const (
 // parked is a poll that found nothing, and whose answer waits for messages. It has no goroutine and no timer: it is in the lists of
 // its partitions, of its connection and of what is due. Whoever takes it out of them answers it, or parks it again.
 type parked struct {
-	c       *Conn
-	q       wire.PollMessages
-	primary *wire.Attachment // of a poll on the primary
-	least   int              // bytes of messages
-	out     *Polled
-	to      Answer
-	until   time.Duration // since the broker's start; 0 = something has changed that the client is to hear of
-	ends    []end         // of the partitions that it waits for
+	poll
+
+	until time.Duration // since the broker's start; 0 = something has changed that the client is to hear of
+	ends  []store.End   // of the partitions that it waits for
 	// quiet: the client did not ask for the wait. It is answered whatever has come.
 	quiet bool
 
 	at int // in parking.due
 }
 
-// end is where a partition ended when a poll found nothing more in it.
-type end struct {
-	part  *Partition
-	next  uint64
-	topic *metadata.Topic // as the poll knew it
-
-	member *metadata.Member // who polls, as the poll knew it; nil for a single consumer
-	group  uint32           // of the member
-}
-
-// end is where the partition ends now.
-func (t *target) end() end {
-	return end{part: t.part, next: t.part.machine.NextOffset(), topic: t.topic, member: t.membership, group: t.key}
-}
-
-// changed reports whether the poll may have another answer now: the topic may be gone, or the partition another member's. What happens to
-// other members and groups does not count, or each join and leave would wake all consumers of the topic.
-func (e end) changed(cat *metadata.Catalog) bool {
-	_, t := cat.Topic(wire.ID(e.part.Stream), wire.ID(e.part.Topic))
-	switch {
-	case t == e.topic:
-		return false
-	case !t.SameStorage(e.topic), t.Name != e.topic.Name:
-		return true
-	case e.member == nil:
-		return false
-	}
-	g := t.Group(wire.ID(e.group))
-	return g == nil || !slices.Contains(g.Members, e.member) // a member is replaced when its partitions change
-}
-
-// passed reports whether there may be an end further on.
-func (e end) passed(cat *metadata.Catalog) bool {
-	return e.part.machine.NextOffset() != e.next || e.changed(cat)
-}
-
 // Await is Poll, or PollOnPrimary, that waits for messages when there are none.
 func (c *Conn) Await(q *wire.AwaitMessages, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
-	later, err = c.ask(&q.PollMessages, onPrimary, int(q.Least), out, to)
-	if later || err != nil || !out.nothing() {
+	p := c.newPoll(&q.PollMessages, onPrimary, out, to)
+	p.least = int(q.Least)
+	if later, err = p.start(); later || err != nil || !out.Empty() {
 		return later, err
 	}
-	w := c.newParked(&q.PollMessages, onPrimary, out, to, min(time.Duration(q.Wait)*time.Millisecond, parkMost))
-	w.least, w.ends = int(q.Least), []end{out.end}
-	return w.park(c)
+	return newParked(&p, min(time.Duration(q.Wait)*time.Millisecond, parkMost), []store.End{out.End}).park()
 }
 
-func (c *Conn) newParked(q *wire.PollMessages, onPrimary bool, out *Polled, to Answer, wait time.Duration) *parked {
-	w := &parked{c: c, q: *q, out: out, to: to, until: (c.b.since() + wait + parkTick - 1).Truncate(parkTick)}
+func newParked(p *poll, wait time.Duration, ends []store.End) *parked {
+	w := &parked{poll: *p, ends: ends, until: (p.c.b.since() + wait + parkTick - 1).Truncate(parkTick)}
 	// The names are in the request's memory.
-	w.q.Stream, w.q.Topic, w.q.Consumer.ID = q.Stream.Clone(), q.Topic.Clone(), q.Consumer.ID.Clone()
-	if onPrimary {
-		w.primary = c.attached
-	}
+	w.q.Stream, w.q.Topic, w.q.Consumer.ID = p.q.Stream.Clone(), p.q.Topic.Clone(), p.q.Consumer.ID.Clone()
 	return w
 }
 
-// park has a poll that found nothing wait. c is its connection, as the caller may use it. Without later there is an answer: what was
-// found since, or nothing, because there is no time left or no room.
-func (w *parked) park(c *Conn) (later bool, err error) {
+// park makes an empty poll wait. Without later the result is final: it has messages, the time is up, or too many polls are parked.
+func (w *parked) park() (later bool, err error) {
 	for {
-		switch parked, passed := c.b.parking.add(w); {
+		switch parked, passed := w.c.b.parking.add(w); {
 		case parked:
 			return true, nil
 		case passed:
 		case w.least > 0:
-			w.least = 0 // what there is has to do
+			w.least = 0 // return what there is
 		default:
 			return false, nil
 		}
-		later, err = c.ask(&w.q, w.primary != nil, w.least, w.out, w.to)
-		if later || err != nil || w.quiet || !w.out.nothing() {
+		if later, err = w.resume(); later || err != nil || w.quiet || !w.out.Empty() {
 			return later, err
 		}
-		w.ends[0] = w.out.end
+		w.ends[0] = w.out.End
 	}
 }
 
-// retry asks again, on a goroutine of its own.
+// retry executes a poll that has been woken, on a goroutine of its own.
 func (w *parked) retry() {
-	c := w.c.aside(w.primary)
-	later, err := c.ask(&w.q, w.primary != nil, w.least, w.out, w.to)
-	if !later && err == nil && !w.quiet && w.out.nothing() {
-		w.ends[0] = w.out.end
-		later, err = w.park(c)
+	later, err := w.resume()
+	if !later && err == nil && !w.quiet && w.out.Empty() {
+		w.ends[0] = w.out.End
+		later, err = w.park()
 	}
 	if !later {
 		w.answer(err)
@@ -151,41 +105,40 @@ func (w *parked) outdated(cat *metadata.Catalog) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(w.ends, func(e end) bool { return e.changed(cat) })
+	return slices.ContainsFunc(w.ends, func(e store.End) bool { return e.Changed(cat) })
 }
 
 func (w *parked) answer(err error) { w.to.Done(Outcome{Err: err, Patient: true}) }
 
-// aside is the connection for a goroutine beside its own.
-func (c *Conn) aside(attached *wire.Attachment) *Conn {
-	d := &Conn{b: c.b, id: c.id, ctx: c.ctx, polled: c.polled, attached: attached}
-	d.bound.Store(c.bound.Load())
-	d.watermark.Store(c.watermark.Load())
-	d.routing.Store(c.routing.Load())
-	return d
-}
-
 // Release answers the polls that wait for messages, from any goroutine: the client will not ask for anything more.
 func (c *Conn) Release() {
-	for _, w := range c.b.parking.take(&c.parked) {
+	for _, w := range c.b.parking.take(func() parkedSet { return c.parked }) {
 		w.answer(nil)
 	}
 }
 
 // parking has all parked polls of a node.
 type parking struct {
-	wake chan struct{} // capacity 1
+	wake    chan struct{}          // capacity 1
+	arrived func(*store.Partition) // watches the partitions in waiting
 
-	mu     sync.Mutex // guards the sets of partitions and connections, too
-	due    dueHeap
-	armed  time.Duration // when due is looked at next
-	closed bool
+	mu      sync.Mutex // guards the sets of connections, too
+	due     dueHeap
+	waiting map[*store.Partition]parkedSet
+	armed   time.Duration // when due is looked at next
+	closed  bool
 	// What the polls were last compared with.
 	catalog *metadata.Catalog
 	epoch   uint64 // of the sessions
 }
 
-func newParking() *parking { return &parking{wake: make(chan struct{}, 1), armed: math.MaxInt64} }
+func newParking(b *Broker) *parking {
+	k := &parking{wake: make(chan struct{}, 1), armed: math.MaxInt64, waiting: map[*store.Partition]parkedSet{}}
+	k.arrived = func(part *store.Partition) {
+		b.spawn(func() { b.each(k.take(func() parkedSet { return k.waiting[part] }), (*parked).retry) })
+	}
+	return k
+}
 
 // len is how many polls wait.
 func (k *parking) len() int {
@@ -222,12 +175,14 @@ func (k *parking) add(w *parked) (parked, passed bool) {
 	heap.Push(&k.due, w)
 	c.parked.add(w)
 	for _, e := range w.ends {
-		e.part.parked.add(w)
-		e.part.awaited.Store(c.b)
+		set := k.waiting[e.Part]
+		set.add(w)
+		k.waiting[e.Part] = set
+		e.Part.Watch(&k.arrived)
 	}
-	// A commit between the poll and this has told nobody; a later one finds awaited.
+	// A commit between the poll and this has told nobody; a later one finds the watcher.
 	cat := c.b.cfg.Metadata.Catalog()
-	if slices.ContainsFunc(w.ends, func(e end) bool { return e.passed(cat) }) {
+	if slices.ContainsFunc(w.ends, func(e store.End) bool { return e.Passed(cat) }) {
 		k.remove(w)
 		return false, true
 	}
@@ -242,8 +197,9 @@ func (k *parking) remove(w *parked) {
 	heap.Remove(&k.due, w.at)
 	delete(w.c.parked, w)
 	for _, e := range w.ends {
-		if delete(e.part.parked, w); len(e.part.parked) == 0 {
-			e.part.awaited.Store(nil)
+		if delete(k.waiting[e.Part], w); len(k.waiting[e.Part]) == 0 {
+			delete(k.waiting, e.Part)
+			e.Part.Watch(nil)
 		}
 	}
 }
@@ -259,25 +215,15 @@ func (k *parking) takeOne(w *parked) bool {
 	return there
 }
 
-// take takes all polls of a connection or a partition.
-func (k *parking) take(set *parkedSet) (taken []*parked) {
+// take takes all polls of a connection or a partition. set is called with the mutex held.
+func (k *parking) take(set func() parkedSet) (taken []*parked) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for w := range *set {
+	for w := range set() {
 		k.remove(w)
 		taken = append(taken, w)
 	}
 	return taken
-}
-
-// arrived is told by the partition's goroutine that there may be more to read.
-func (part *Partition) arrived() {
-	if part.awaited.Load() == nil {
-		return
-	}
-	if b := part.awaited.Swap(nil); b != nil {
-		b.spawn(func() { b.each(b.parking.take(&part.parked), (*parked).retry) })
-	}
 }
 
 // each has polls answered side by side, one by the caller: whose client does not read must not hold up the others.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -134,13 +135,13 @@ func TestAwaitMissesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		producer, reader := parkRig(t, nil)
 		q, out := pollOf(0, 0), new(Polled)
-		if later, err := reader.conn.ask(&q, false, 0, out, asked{reader, 0}); later || err != nil || !out.nothing() {
+		attempt := reader.conn.newPoll(&q, false, out, asked{reader, 0})
+		if later, err := attempt.start(); later || err != nil || !out.Empty() {
 			t.Fatalf("%d messages, %v, %v", out.Count, later, err)
 		}
-		w := reader.conn.newParked(&q, false, out, asked{reader, 0}, time.Minute)
-		w.ends = []end{out.end}
+		w := newParked(&attempt, time.Minute, []store.End{out.End})
 		producer.say(0, "a")
-		if later, err := w.park(reader.conn); later || err != nil || out.Count != 1 {
+		if later, err := w.park(); later || err != nil || out.Count != 1 {
 			t.Errorf("%d messages, %v, %v", out.Count, later, err)
 		}
 		out.Release()
@@ -341,12 +342,12 @@ func TestNotQuiet(t *testing.T) {
 
 // So is who asks for more partitions than are kept in mind.
 func TestQuietIsBounded(t *testing.T) {
-	parts := make([]Partition, quietEnds+1)
+	parts := make([]store.Partition, quietEnds+1)
 	for _, n := range []int{quietEnds, quietEnds + 1} {
 		var s quiet
 		delayed := false
 		for i := range 3000 {
-			pause := s.next(time.Duration(i)*time.Millisecond, end{part: &parts[i%n]}, func(end) bool { return false })
+			pause := s.next(time.Duration(i)*time.Millisecond, store.End{Part: &parts[i%n]}, func(store.End) bool { return false })
 			delayed = delayed || pause > 0
 		}
 		if delayed != (n <= quietEnds) || len(s.ends) > quietEnds {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/wire"
+	"github.com/whippetmq/whippet/internal/store"
 )
 
 // Clients that know no other way ask again and again for messages. On a connection that does nothing else the answer to a poll that
@@ -24,25 +24,24 @@ type quiet struct {
 	sends bool // it has sent a message: nothing is delayed
 	since time.Duration
 	pause time.Duration // of the last answer
-	ends  []end         // where the partitions ended
+	ends  []store.End   // where the partitions ended
 }
 
-// askQuietly polls, and delays an empty answer on a connection that is quiet.
-func (c *Conn) askQuietly(q *wire.PollMessages, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
-	later, err = c.ask(q, onPrimary, 0, out, to)
-	if later || err != nil || !out.nothing() {
+// startOrDelay executes a poll, and delays an empty answer on a connection that is quiet.
+func (p *poll) startOrDelay() (later bool, err error) {
+	c := p.c
+	if later, err = p.start(); later || err != nil || !p.out.Empty() {
 		c.quiet.reset()
 		return later, err
 	}
 	cat := c.b.cfg.Metadata.Catalog()
-	pause := c.quiet.next(c.b.since(), out.end, func(e end) bool { return e.passed(cat) })
+	pause := c.quiet.next(c.b.since(), p.out.End, func(e store.End) bool { return e.Passed(cat) })
 	if pause == 0 {
 		return false, nil
 	}
-	w := c.newParked(q, onPrimary, out, to, pause)
-	w.quiet, w.ends = true, c.quiet.ends
-	c.delayed = w
-	return w.park(c)
+	w := newParked(p, pause, c.quiet.ends)
+	w.quiet, c.delayed = true, w
+	return w.park()
 }
 
 // endDelay answers the poll that is delayed: its client goes on.
@@ -57,11 +56,11 @@ func (c *Conn) endDelay() {
 func (s *quiet) reset() { s.ends = s.ends[:0] }
 
 // next takes an empty poll in and says for how long its answer is delayed.
-func (s *quiet) next(now time.Duration, at end, passed func(end) bool) time.Duration {
+func (s *quiet) next(now time.Duration, at store.End, passed func(store.End) bool) time.Duration {
 	if s.sends {
 		return 0
 	}
-	i := slices.IndexFunc(s.ends, func(e end) bool { return e.part == at.part })
+	i := slices.IndexFunc(s.ends, func(e store.End) bool { return e.Part == at.Part })
 	if i >= 0 {
 		s.ends[i] = at
 	}

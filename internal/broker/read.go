@@ -1,13 +1,9 @@
 package broker
 
 import (
-	"context"
-	"errors"
-	"iter"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -185,44 +181,6 @@ func (c *Conn) getClients(bound *binding, _ *wire.GetClients) (wire.Reply, error
 	return &list, nil
 }
 
-// awaitFigures waits until the figures of topics have all that was committed before this node started, for all together as long as one
-// waits for a partition. An error means that some are not open yet. A replica that cannot serve has a line in the log, and does not keep
-// the others from being told; nor does a partition without a primary, of which nobody knows more than this node.
-func (c *Conn) awaitFigures(topics iter.Seq[*metadata.Topic]) error {
-	ctx, cancel := context.WithTimeout(c.ctx, partitionWait)
-	defer cancel()
-	for t := range topics {
-		for _, mp := range t.Partitions {
-			part := c.b.cfg.Partitions.get(t, mp)
-			if part == nil || part.complete.Load() {
-				continue
-			}
-			select {
-			case <-part.ready: // in its turn: a list of all topics must not push aside those that somebody wants to use
-			case <-ctx.Done():
-				if !part.running() && !part.failed() {
-					return wire.ErrTransientNotAccepted
-				}
-			}
-			if part.err != nil || part.group.Err() != nil {
-				continue
-			}
-			if !c.b.clustered() || c.b.settled(ctx, part.group).serves || c.b.committed(ctx, part) {
-				part.complete.Store(true)
-			}
-		}
-	}
-	return nil
-}
-
-// figures of this node's replica of a partition, which may lag behind the primary; one that is not running has one empty segment.
-func (b *Broker) figures(t *metadata.Topic, mp metadata.Partition) partition.Stats {
-	if m := b.cfg.Partitions.get(t, mp).Machine(); m != nil {
-		return m.Stats()
-	}
-	return partition.Stats{Segments: 1}
-}
-
 // topic describes a topic and, when asked, its partitions.
 func (b *Broker) topic(t *metadata.Topic, partitions bool) wire.TopicDetails {
 	d := wire.TopicDetails{Topic: wire.Topic{
@@ -230,7 +188,7 @@ func (b *Broker) topic(t *metadata.Topic, partitions bool) wire.TopicDetails {
 		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Explicit, Derived: t.Derived,
 	}}
 	for _, mp := range t.Partitions {
-		st := b.figures(t, mp)
+		st := b.cfg.Store.Partition(t, mp).Stats()
 		d.SizeBytes += st.Bytes
 		d.MessagesCount += st.Messages
 		if partitions {
@@ -266,7 +224,7 @@ func (c *Conn) getStream(bound *binding, m *wire.GetStream) (wire.Reply, error) 
 	case !cat.Allows(bound.user, metadata.RuleReadStream, s.ID, 0):
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.awaitFigures(s.Topics()); err != nil {
+	if err := c.b.cfg.Store.AwaitStats(c.ctx, s.Topics()); err != nil {
 		return nil, err
 	}
 	d := c.b.stream(s, true)
@@ -278,7 +236,7 @@ func (c *Conn) getStreams(bound *binding, _ *wire.GetStreams) (wire.Reply, error
 	if !cat.Allows(bound.user, metadata.RuleReadStreams, 0, 0) {
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.awaitFigures(cat.Topics()); err != nil {
+	if err := c.b.cfg.Store.AwaitStats(c.ctx, cat.Topics()); err != nil {
 		return nil, err
 	}
 	var list wire.Streams
@@ -286,15 +244,6 @@ func (c *Conn) getStreams(bound *binding, _ *wire.GetStreams) (wire.Reply, error
 		list.Streams = append(list.Streams, c.b.stream(s, false).Stream)
 	}
 	return &list, nil
-}
-
-// topicOrNone is readableTopic for commands that answer nothing when there is none.
-func (c *Conn) topicOrNone(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	t, err := c.readableTopic(bound, stream, topic)
-	if errors.Is(err, errNoStream) || errors.Is(err, errNoTopic) {
-		return nil, nil
-	}
-	return t, err
 }
 
 // identifyTopic also answers users who may only send or poll: their clients need it to notice that a topic was purged or recreated.
@@ -315,16 +264,16 @@ func (c *Conn) identifyTopic(bound *binding, m *wire.IdentifyTopic) (wire.Reply,
 }
 
 func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
-	t, err := c.topicOrNone(bound, m.Stream, m.Topic)
+	t, err := c.b.topicOrNone(bound, m.Stream, m.Topic)
 	if t == nil {
 		return nil, err
 	}
 	for _, mp := range t.Partitions {
-		if part := c.b.cfg.Partitions.get(t, mp); part != nil {
-			part.hurry()
+		if part := c.b.cfg.Store.Partition(t, mp); part != nil {
+			part.PrioritizeStart()
 		}
 	}
-	if err := c.awaitFigures(slices.Values([]*metadata.Topic{t})); err != nil {
+	if err := c.b.cfg.Store.AwaitStats(c.ctx, slices.Values([]*metadata.Topic{t})); err != nil {
 		return nil, err
 	}
 	d := c.b.topic(t, true)
@@ -341,7 +290,7 @@ func (c *Conn) getTopics(bound *binding, m *wire.GetTopics) (wire.Reply, error) 
 	case !cat.Allows(bound.user, metadata.RuleReadTopics, s.ID, 0):
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.awaitFigures(s.Topics()); err != nil {
+	if err := c.b.cfg.Store.AwaitStats(c.ctx, s.Topics()); err != nil {
 		return nil, err
 	}
 	for t := range s.Topics() {
@@ -355,7 +304,7 @@ func (c *Conn) getStats(bound *binding, _ *wire.GetStats) (wire.Reply, error) {
 	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.awaitFigures(cat.Topics()); err != nil {
+	if err := c.b.cfg.Store.AwaitStats(c.ctx, cat.Topics()); err != nil {
 		return nil, err
 	}
 	st := c.b.Stats()

@@ -2,13 +2,14 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -81,7 +82,7 @@ type readiness struct {
 }
 
 // Alive reports whether the node can go on at all; if not, a new process may.
-func (b *Broker) Alive() bool { return b.cfg.MetadataGroup.Err() == nil }
+func (b *Broker) Alive() bool { return !b.meta.Fenced() }
 
 // DiskStalled reports whether a flush has hung for too long. The node can then commit nothing, not even a login.
 func (b *Broker) DiskStalled() bool { return b.cfg.DiskStalled != nil && b.cfg.DiskStalled() }
@@ -101,14 +102,11 @@ func (b *Broker) Readiness() Readiness {
 func (b *Broker) look() Readiness {
 	r := Readiness{Metadata: b.MetadataCondition(), Conditions: map[Condition]int{}}
 	r.Ready, r.CaughtUp = r.Metadata == Fit, r.Metadata == Fit
-	var reports map[replica.GroupID]report
-	if b.clustered() {
-		reports = b.gather(b.ctx)
-	}
+	reports := b.cfg.Router.CollectReports(b.ctx, false)
 	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all partitions together
 	defer cancel()
 	for t, mp := range b.cfg.Metadata.Catalog().Partitions() {
-		part := b.cfg.Partitions.get(t, mp)
+		part := b.cfg.Store.Partition(t, mp)
 		if part == nil {
 			continue // deleted since
 		}
@@ -119,7 +117,7 @@ func (b *Broker) look() Readiness {
 			continue
 		}
 		// Without other nodes nobody would serve the healthy partitions instead.
-		if b.clustered() || c == Starting {
+		if !part.Sole() || c == Starting {
 			r.Ready = false
 			r.CaughtUp = r.CaughtUp && c != Starting && !hasPrimary(part, reports)
 		}
@@ -131,24 +129,24 @@ func (b *Broker) look() Readiness {
 }
 
 // hasPrimary reports whether any node is known to lead a partition.
-func hasPrimary(part *Partition, reports map[replica.GroupID]report) bool {
-	_, reported := reports[part.Group]
-	return reported || part.running() && part.group.Err() == nil && leadOf(part.group).Leader != 0
+func hasPrimary(part *store.Partition, reports map[group.ID]route.Report) bool {
+	_, reported := reports[part.Group()]
+	return reported || part.Running() && !part.Fenced() && part.Leadership().Leader != 0
 }
 
 // MetadataCondition is Fit when the node can serve clients: it logs them in, and routes or forwards their requests.
 func (b *Broker) MetadataCondition() Condition {
-	g := b.cfg.MetadataGroup
+	g := b.meta
 	switch cat := b.cfg.Metadata.Catalog(); {
-	case g.Err() != nil, g.Frozen():
+	case g.Fenced(), g.Frozen():
 		return Fenced
 	case b.DiskStalled():
 		return Stalled
-	case leadOf(g).Leader == 0:
+	case g.Leadership().Leader == 0:
 		return Leaderless
 	case !cat.Bootstrapped():
 		return Starting
-	case b.clustered() && !b.recorded(cat):
+	case !b.recorded(cat):
 		return Lagging
 	case g.Suspect():
 		return Suspect
@@ -167,31 +165,25 @@ func (b *Broker) recorded(cat *metadata.Catalog) bool {
 }
 
 // condition of a partition's replica, with what the primaries told.
-func (b *Broker) condition(ctx context.Context, part *Partition, reports map[replica.GroupID]report) Condition {
+func (b *Broker) condition(ctx context.Context, part *store.Partition, reports map[group.ID]route.Report) Condition {
 	switch {
-	case part.failed() && errors.As(part.err, new(*replica.FencedError)):
+	case part.Fenced():
 		return Fenced
-	case part.failed():
+	case part.Failed():
 		return Failed
-	case !part.running():
+	case !part.Running():
 		return Starting
-	case part.group.Err() != nil:
-		return Fenced
-	case part.group.Suspect():
+	}
+	switch leader, report := part.Leadership().Leader, reports[part.Group()]; {
+	case part.Suspect():
 		return Suspect
-	case leadOf(part.group).Leader == 0:
+	case leader == 0:
 		return Leaderless
-	case leadOf(part.group).Leader == b.self():
-		if part.group.Log().CheckStart() != nil {
-			return Suspect // it stands in without its oldest files, and serves nothing
+	case leader == b.cfg.Peers.Self():
+		if !part.HasOldestSegments() {
+			return Suspect
 		}
-		return Fit
-	}
-	// A primary that did not answer in time says nothing against a replica that was there already.
-	if r, told := reports[part.Group]; told {
-		part.current = part.group.WaitApplied(ctx, r.Commit) == nil
-	}
-	if !part.current {
+	case !part.CaughtUp(ctx, report.Commit, report.Node != 0):
 		return Lagging
 	}
 	return Fit

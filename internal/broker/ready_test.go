@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // second is node 2, where another one leads.
-type second struct{ Peers }
+type second struct{ cluster.Peers }
 
 func (second) Self() uint64 { return 2 }
 
@@ -25,23 +26,23 @@ func TestConditionOfAFollower(t *testing.T) {
 		}
 	}
 	_, top := r.machine.Catalog().Topic(wire.ID(0), wire.ID(0))
-	part := r.parts.get(top, top.Partitions[0])
-	if !part.wait(t.Context(), partitionWait) {
+	part := r.parts.Partition(top, top.Partitions[0])
+	if !part.AwaitStart(t.Context(), partitionWait) {
 		t.Fatal("the partition does not start")
 	}
 	here := &Broker{cfg: Config{Peers: second{}}}
 	past, cancel := context.WithCancel(t.Context())
 	cancel()
-	until(t, "its first entry is applied", func() bool { return part.group.Status().Applied > 0 })
-	has := part.group.Status().Applied
+	until(t, "its first entry is applied", func() bool { return r.host.Group(part.Group()).Status().Applied > 0 })
+	has := r.host.Group(part.Group()).Status().Applied
 	for _, step := range []struct {
 		told   bool
 		commit uint64
 		want   Condition
 	}{{false, 0, Lagging}, {true, has + 1, Lagging}, {true, has, Fit}, {false, 0, Fit}, {true, has + 1, Lagging}, {false, 0, Lagging}} {
-		reports := map[replica.GroupID]report{}
+		reports := map[group.ID]route.Report{}
 		if step.told {
-			reports[part.Group] = report{cluster.GroupReport{Commit: step.commit}, 1}
+			reports[part.Group()] = route.Report{GroupReport: cluster.GroupReport{Commit: step.commit}, Node: 1}
 		}
 		if got := here.condition(past, part, reports); got != step.want {
 			t.Errorf("%+v: %s", step, got)

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/loglimit"
@@ -23,8 +24,10 @@ const (
 
 // refusals slow down who guesses passwords. Whoever is right never waits, so it harms nobody when addresses share a place.
 type refusals struct {
-	lines *loglimit.Limit
-	seed  maphash.Seed
+	lines   *loglimit.Limit
+	seed    maphash.Seed
+	started time.Time
+	count   atomic.Uint64
 
 	mu     sync.Mutex
 	places [1024]struct {
@@ -34,19 +37,7 @@ type refusals struct {
 }
 
 func newRefusals() *refusals {
-	return &refusals{lines: loglimit.New(refusalLines, time.Minute), seed: maphash.MakeSeed()}
-}
-
-// refused notes that somebody could not prove who they are, and delays the answer for a while.
-func (c *Conn) refused(user, reason string) {
-	c.b.meters.refused.Add(1)
-	r, address := c.b.refusals, c.peer.Address
-	r.lines.Log(c.b.cfg.Logger.Warn, "credentials refused",
-		"user", user[:min(len(user), loggedName)], "address", address.String(), "reason", reason)
-	select {
-	case <-time.After(r.delay(address.Addr(), c.b.since())):
-	case <-c.ctx.Done():
-	}
+	return &refusals{lines: loglimit.New(refusalLines, time.Minute), seed: maphash.MakeSeed(), started: time.Now()}
 }
 
 // delay counts a failure and tells how long its answer is to be delayed.

@@ -31,7 +31,7 @@ func TestForbiddenPasswordChangeChecksNoPassword(t *testing.T) {
 	r := newRig(t)
 	bob := r.user(r.root(), "bob", nil)
 	bob.want(&wire.ChangePassword{User: wire.Name("root"), CurrentPassword: "guess", NewPassword: "other"}, wire.ErrUnauthorized)
-	if n := r.b.meters.refused.Load(); n != 0 {
+	if n := r.b.refusals.count.Load(); n != 0 {
 		t.Errorf("%d passwords were checked and refused", n)
 	}
 }

@@ -54,9 +54,8 @@ func TestPrimaryWithStaleMetadataKeepsMessages(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				peers := &staleFollower{unled: &unled{others: new(others)}}
-				r := retentionRig{newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = peers }).connect()}
+				r := retentionRig{newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = peers }, keepUnread(50*time.Second)).connect()}
 				peers.missed = func() { r.mustDo(tt.missed) }
-				r.r.parts.cfg.Retention.KeepUnread = 50 * time.Second
 				r.login()
 				r.mustDo(&wire.CreateStream{Name: "s"})
 				r.mustDo(&wire.CreateTopic{
@@ -79,7 +78,7 @@ func TestPrimaryWithStaleMetadataKeepsMessages(t *testing.T) {
 				synctest.Wait()
 				peers.follows.Store(false)
 				_, top := r.r.machine.Catalog().Topic(stream, topic)
-				if st := r.r.parts.get(top, top.Partitions[0]).machine.Stats(); st.NextOffset-st.FirstOffset != tt.want {
+				if st := r.r.parts.Partition(top, top.Partitions[0]).Stats(); st.NextOffset-st.FirstOffset != tt.want {
 					t.Errorf("offsets %d to %d are left, want %d messages", st.FirstOffset, st.NextOffset, tt.want)
 				}
 			})

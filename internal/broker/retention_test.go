@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,16 +22,19 @@ func newRetentionRig(t *testing.T, partitions uint32, options ...wire.Option) re
 	sealedEnd := func(_ *metadata.Topic, _ metadata.Partition, segments uint32) (uint64, bool) {
 		return 16 * uint64(segments), true
 	}
-	r := retentionRig{newRigWith(t, metadata.Config{SealedEnd: sealedEnd}, nil).connect()}
-	r.r.parts.cfg.Retention.KeepUnread = time.Hour
+	r := retentionRig{newRigWith(t, metadata.Config{SealedEnd: sealedEnd}, nil, keepUnread(time.Hour)).connect()}
 	r.login()
 	raise := metadata.RaiseVersion{Version: metadata.Newest}
-	if res := r.r.b.Commit(t.Context(), &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}); res.Err != nil {
+	if res := r.r.router.Commit(t.Context(), &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}); res.Err != nil {
 		t.Fatal(res.Err)
 	}
 	r.mustDo(&wire.CreateStream{Name: "s"})
 	r.mustDo(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: partitions, Options: options})
 	return r
+}
+
+func keepUnread(d time.Duration) tuning {
+	return func(c *store.Config, _ *route.Config) { c.Retention.KeepUnread = d }
 }
 
 func sizeOption(key string, bytes uint64) wire.Option {
@@ -55,7 +60,7 @@ func (r retentionRig) fill(partition uint32, messages int) {
 // settled is the topic a few seconds later.
 func (r retentionRig) settled() *wire.TopicDetails {
 	r.t.Helper()
-	time.Sleep(3 * watchEvery)
+	time.Sleep(3 * time.Second)
 	return r.details()
 }
 

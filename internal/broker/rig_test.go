@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"net/netip"
 	"sync/atomic"
 	"testing"
@@ -10,9 +12,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,8 +31,12 @@ type rig struct {
 	b       *Broker
 	host    *replica.Host
 	machine *metadata.Machine
-	parts   *Partitions
+	parts   *store.Store
+	router  *route.Router
 }
+
+// tuning changes the configuration of the layers below the broker.
+type tuning func(*store.Config, *route.Config)
 
 const rootPassword = "secret"
 
@@ -36,13 +46,13 @@ func newRig(t testing.TB) *rig {
 }
 
 // newRigWith makes a rig with a configuration of its own.
-func newRigWith(t testing.TB, mc metadata.Config, change func(*Config)) *rig {
+func newRigWith(t testing.TB, mc metadata.Config, change func(*Config), tune ...tuning) *rig {
 	t.Helper()
-	return newRigOn(t, vfs.NewMem(1), "", mc, change)
+	return newRigOn(t, vfs.NewMem(1), "", mc, change, tune...)
 }
 
 // newRigOn makes a rig on a disk that was in use before, since this boot of the machine or an earlier one.
-func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change func(*Config)) *rig {
+func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change func(*Config), tune ...tuning) *rig {
 	t.Helper()
 	r := &rig{t: t}
 	clk := clock.System(nil)
@@ -68,10 +78,9 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.parts = NewPartitions(PartitionsConfig{Host: r.host, Metadata: r.machine, FS: fs, Dir: "/node", Clock: clk, Node: 1})
 	cfg := Config{
-		Metadata: r.machine, MetadataGroup: g, Partitions: r.parts, Hasher: hasher, Clock: clk, NodeName: "n", Version: "1.2.3", DataDir: "/",
-		Heartbeat: time.Minute,
+		Metadata: r.machine, Peers: cluster.Standalone("n"), Hasher: hasher, Clock: clk, Version: "1.2.3", DataDir: "/",
+		Heartbeat: time.Minute, Memory: memory.New(memory.Unlimited, 1, 0), Logger: slog.New(slog.DiscardHandler),
 		Roster: func(netip.Addr) wire.Roster {
 			return wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n", IP: "127.0.0.1", TCP: 1}}}
 		},
@@ -79,6 +88,18 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	if change != nil {
 		change(&cfg)
 	}
+	sc := store.Config{
+		Host: r.host, Metadata: r.machine, MetadataGroup: g, Peers: cfg.Peers, Memory: cfg.Memory, FS: fs, Dir: "/node", Clock: clk,
+		Logger: cfg.Logger,
+	}
+	rc := route.Config{Peers: cfg.Peers, Memory: cfg.Memory, Clock: clk, Logger: cfg.Logger, MaxFrame: cfg.MaxFrame}
+	for _, f := range tune {
+		f(&sc, &rc)
+	}
+	r.parts = store.New(sc)
+	rc.Store = r.parts
+	r.router = route.New(rc)
+	cfg.Store, cfg.Router = r.parts, r.router
 	r.b = New(cfg)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
@@ -94,6 +115,7 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	t.Cleanup(func() {
 		r.parts.Close()
 		r.b.Close()
+		r.router.Close()
 		if err := r.host.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
@@ -226,4 +248,54 @@ func (p *peer) login() {
 	if _, err := p.conn.Login(p.client, &wire.LoginRegister{Username: "root", Password: rootPassword}, nil); err != nil {
 		p.t.Fatal(err)
 	}
+}
+
+// until waits for a condition that comes about in the background.
+func until(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	limit := time.After(10 * time.Second)
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for !holds() {
+		select {
+		case <-tick.C:
+		case <-limit:
+			t.Fatalf("not within 10 s: %s", what)
+		}
+	}
+}
+
+// topicOf makes a topic of one partition with n messages of 256 KiB.
+func (p *peer) topicOf(n int) (stream, topic wire.Identifier) {
+	p.t.Helper()
+	stream, topic = wire.Name("s"), wire.Name("t")
+	batch, err := wire.BuildBatch(nil, []wire.Message{{ID: wire.NewID(), Payload: make([]byte, 256<<10)}})
+	reqs := []wire.Request{&wire.CreateStream{Name: "s"}, &wire.CreateTopic{Stream: stream, Name: "t", PartitionsCount: 1}}
+	for range n {
+		reqs = append(reqs, &wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch})
+	}
+	for _, q := range reqs {
+		if err == nil {
+			_, err = p.do(q)
+		}
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return stream, topic
+}
+
+// idle reports whether nothing waits for a primary or is in flight to one.
+func (r *rig) idle() bool { return r.router.Held() == 0 && r.b.cfg.Memory[memory.Forwards].Used() == 0 }
+
+// groupOffset returns the offset that a consumer group has committed in a partition.
+func (r *rig) groupOffset(part *store.Partition, id uint32) (offset uint64, ok bool) {
+	r.t.Helper()
+	l := wire.Lag{Kind: wire.ConsumerGroup, ID: id}
+	res, err := r.parts.NewBudget(nil).Reserve(r.t.Context(), store.ShortPoll)
+	defer res.Cancel()
+	if err := errors.Join(err, part.MeasureLag(r.t.Context(), &l, &res)); err != nil {
+		r.t.Fatal(err)
+	}
+	return l.Offset, l.Stored
 }

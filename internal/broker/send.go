@@ -2,12 +2,10 @@ package broker
 
 import (
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
-
-type replicaGroupID = replica.GroupID
 
 // Send appends a batch to a partition. number is the client's for the request; memory is what the batch is in: it is
 // released when the bytes are not needed any more, or becomes the log's.
@@ -25,7 +23,7 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 		code = wire.ErrTooBigMessagePayload
 	}
 	refused := wire.ErrTransientNotAccepted
-	var part *Partition
+	var part *store.Partition
 	if c.caughtUp(c.watermark.Load()) {
 		part, refused = c.sendTarget(c.b.cfg.Metadata.Catalog(), bound, request, m)
 	}
@@ -50,7 +48,7 @@ func (b *Broker) maxBatch() int { return b.cfg.MaxFrame - wire.HeaderSize - wire
 
 // sendTarget resolves and authorises a send. A code without a partition refuses
 // at once; with one it refuses in the order of the partition's sends.
-func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64, m *wire.SendMessages) (*Partition, wire.ErrorCode) {
+func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64, m *wire.SendMessages) (*store.Partition, wire.ErrorCode) {
 	_, t := cat.Topic(m.Stream, m.Topic)
 	if t == nil {
 		return nil, wire.ErrResourceNotFound
@@ -64,7 +62,7 @@ func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64,
 	case !ok || !exists:
 		return nil, wire.ErrResourceNotFound
 	}
-	part := c.b.cfg.Partitions.get(t, mp)
+	part := c.b.cfg.Store.Partition(t, mp)
 	switch {
 	case !allowed:
 		return part, wire.ErrUnauthorized
@@ -78,8 +76,8 @@ func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64,
 // to name the same one, so the number decides; sends without one take turns.
 func (b *Broker) balance(t *metadata.Topic, client wire.U128, request uint64) uint32 {
 	if request == 0 {
-		if first := b.cfg.Partitions.get(t, t.Partitions[0]); first != nil {
-			return first.turns.Add(1)
+		if first := b.cfg.Store.Partition(t, t.Partitions[0]); first != nil {
+			return first.RoundRobin.Add(1)
 		}
 	}
 	var id [16]byte

@@ -26,7 +26,7 @@ func TestBatchAboveTheFrameLimitIsRefused(t *testing.T) {
 			t.Errorf("payload of %d bytes: %v, want %v", size, err, want)
 		}
 	}
-	out, err := p.pollAll(stream, topic)
+	out, err := p.poll(new(pollOf(0, 0)))
 	defer out.Release()
 	if err != nil || out.Count != 1 {
 		t.Errorf("%d messages are stored: %v", out.Count, err)

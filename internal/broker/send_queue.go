@@ -1,15 +1,17 @@
 package broker
 
 import (
-	"errors"
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/partition"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,12 +19,11 @@ import (
 // admitted in order, and answered in order whoever decided them (the state
 // machine, the log, another node, or a refusal before all of them).
 //
-// On a node of its own every send goes to the partition at once. In a cluster
-// the primary may be elsewhere, or nowhere for a while:
+// The primary may be on another node, or there may be none for a while:
 //
 //   - a send of a connection that cannot route goes to the primary's node and
 //     waits here while there is none, or while this node has lost the part of
-//     it, for Config.Hold at most;
+//     it, for the router's hold time at most;
 //   - a send of a routing link is refused then, so that its client re-routes.
 //
 // One of its sends is on its way to another node at a time, any number in the
@@ -34,7 +35,7 @@ import (
 // reads replies of a node, and the pacer's, and never over anything that waits.
 type sendQueue struct {
 	c       *Conn
-	part    *Partition
+	part    *store.Partition
 	numbers *numbers // of the client whose sends these are
 	// barrier is set when a send was answered with anything but success; what
 	// asked for the send barrier gets 58 from then on.
@@ -51,7 +52,7 @@ type sendQueue struct {
 	pumping    bool    // somebody sends what waits
 	watched    bool    // the pacer looks after the send queue
 	call       *call   // what is on its way to another node
-	way        way
+	cursor     route.Cursor
 	refused    uint64 // the node that refused last; asked again by the pacer only
 }
 
@@ -83,16 +84,6 @@ type sendOp struct {
 	used      bool          // it was admitted once: the batch is stamped
 	held      bool          // it counts in the broker's books
 	until     time.Duration // since the broker's start: when it has waited enough
-}
-
-// call is a send on its way to another node. The bytes belong to it until the
-// call has ended, also when the client was answered before.
-type call struct {
-	queue  *sendQueue
-	op     *sendOp // nil = answered already; guarded by queue.mu
-	memory segment.Memory
-	node   uint64
-	at     time.Duration
 }
 
 // newSend takes a send from the free list.
@@ -128,7 +119,7 @@ func sendDone(s *partition.Send) {
 
 // notAdmitted reports whether a send was not admitted here and is to be tried again.
 func (op *sendOp) notAdmitted() bool {
-	return op.forwards && op.Err != nil && errors.Is(op.Err, replica.ErrNotAdmitted)
+	return op.forwards && store.NotAdmitted(op.Err)
 }
 
 // putSend gives a send back that was answered.
@@ -141,12 +132,12 @@ func (b *Broker) putSend(op *sendOp) {
 }
 
 // sendQueue of a connection to a partition.
-func (c *Conn) sendQueue(part *Partition) *sendQueue {
-	if q := c.queues[part.Group]; q != nil && q.part == part {
+func (c *Conn) sendQueue(part *store.Partition) *sendQueue {
+	if q := c.queues[part.Group()]; q != nil && q.part == part {
 		return q
 	}
 	if c.queues == nil {
-		c.queues = map[replicaGroupID]*sendQueue{}
+		c.queues = map[group.ID]*sendQueue{}
 	}
 	if len(c.queues) >= maxSendQueues {
 		for id, q := range c.queues {
@@ -156,12 +147,12 @@ func (c *Conn) sendQueue(part *Partition) *sendQueue {
 		}
 	}
 	q := &sendQueue{c: c, part: part, numbers: c.numbers}
-	if old := c.queues[part.Group]; old != nil {
+	if old := c.queues[part.Group()]; old != nil {
 		// The partition was started anew: the barrier stays as it was.
 		q.barrier.Store(old.barrier.Load())
 		q.gate.Store(old.barrier.Load())
 	}
-	c.queues[part.Group] = q
+	c.queues[part.Group()] = q
 	return q
 }
 
@@ -197,7 +188,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		q.tail.next = op
 	}
 	q.tail = op
-	if q.first == nil && !q.pumping && (!q.c.b.clustered() || op.code != 0) && (op.code != 0 || q.part.running()) {
+	if q.first == nil && !q.pumping && (op.code != 0 || !op.forwards && q.call == nil && !q.back && q.part.Running()) {
 		// Nothing is before it, and nobody but this goroutine submits.
 		op.place = onItsWay
 		q.away++
@@ -212,7 +203,7 @@ func (q *sendQueue) enter(op *sendOp) {
 	}
 	op.until = q.c.b.since() + partitionWait
 	if op.forwards {
-		op.until = q.c.b.since() + q.c.b.cfg.Hold
+		op.until = q.c.b.since() + q.c.b.cfg.Router.HoldTime()
 	}
 	q.mu.Unlock()
 	q.pump(true)
@@ -227,12 +218,9 @@ func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
 	case op.pipelined && q.barrier.Load():
 		return wire.ErrTransientNotAccepted
 	case wait:
-		if err := q.c.submitHere(q.c.b.ctx, q.part.group, &op.Send); err != nil {
-			return wire.StatusOf(err)
-		}
-		return 0
+		return q.part.Send(q.c.b.ctx, &op.Send, q.c.inline)
 	}
-	return statusOfSubmit(q.part.group.TrySubmit(&op.Send))
+	return q.part.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine
@@ -259,12 +247,12 @@ func (q *sendQueue) pump(wait bool) {
 		case q.call != nil:
 			return // one at a time
 		}
-		node := q.target(op)
+		dest := q.resolve(op)
 		switch {
-		case node == 0 && op.code == 0:
+		case dest.Kind == route.Wait && op.code == 0:
 			q.watch()
 			return
-		case node == q.c.b.self() || op.code != 0:
+		case dest.Kind == route.Local || op.code != 0:
 			q.take(op)
 			if op.used {
 				op.renew(q)
@@ -290,7 +278,7 @@ func (q *sendQueue) pump(wait bool) {
 			q.settleLocked(op, wire.ErrTransientNotAccepted)
 		default:
 			q.take(op)
-			q.forward(op, node)
+			q.forward(op, dest.Node)
 		}
 	}
 }
@@ -327,24 +315,22 @@ func (op *sendOp) renew(q *sendQueue) {
 	op.Barrier = &q.gate
 }
 
-// target says which node a send goes to now; 0 = it waits.
-func (q *sendQueue) target(op *sendOp) uint64 {
-	if !q.part.running() {
-		q.part.hurry()
-		return 0
+// resolve returns where a send goes now. One that may not be forwarded goes to the local replica, which rejects it unless it leads.
+func (q *sendQueue) resolve(op *sendOp) route.Destination {
+	need := route.AnyVoter
+	if op.forwards {
+		need = route.Leader
 	}
-	b := q.c.b
-	if !op.forwards {
-		return b.self()
+	dest := q.c.b.cfg.Router.Resolve(q.part, need, &q.cursor)
+	switch {
+	case dest.Kind == route.Gone:
+		op.code = cmp.Or(op.code, wire.ErrResourceNotFound)
+	case !q.part.Running():
+		q.part.PrioritizeStart()
+	case op.forwards && dest.Node == q.refused:
+		return route.Destination{Kind: route.Wait}
 	}
-	to := q.way.next(q.part.group)
-	switch leader := to.Leader; {
-	case leader == b.self() && !to.here, leader == q.refused: // a leader that may not admit yet holds it
-		return 0
-	case leader != 0 && leader != b.self() && !b.cfg.Peers.Up(leader):
-		return 0
-	}
-	return to.Leader
+	return dest
 }
 
 // watch has the pacer look at the send queue soon and until nothing is left to do.
@@ -358,7 +344,7 @@ func (q *sendQueue) watch() {
 // hold counts a send in the broker's books; false = there is no room.
 func (q *sendQueue) hold(op *sendOp) bool {
 	if !op.held {
-		op.held = q.c.b.held.take(len(op.batch))
+		op.held = q.c.b.cfg.Router.Hold(len(op.batch))
 	}
 	return op.held
 }
@@ -366,21 +352,20 @@ func (q *sendQueue) hold(op *sendOp) bool {
 // comeBack takes a send that was not admitted here, and goes on.
 func (q *sendQueue) comeBack(op *sendOp) {
 	q.mu.Lock()
-	q.comeBackLocked(op, cluster.Hint{}, q.c.b.self())
+	q.comeBackLocked(op, cluster.Hint{}, q.c.b.cfg.Peers.Self())
 	q.mu.Unlock()
 	q.pump(false)
 }
 
 // comeBackLocked takes a send that was not admitted where it was; by is the node that said so.
 func (q *sendQueue) comeBackLocked(op *sendOp, hint cluster.Hint, by uint64) {
-	q.c.b.counters.CameBack.Add(1)
+	q.c.b.cfg.Router.Counters.CameBack.Add(1)
 	q.away--
 	op.place = waiting
 	q.back = true
 	q.gate.Store(true)
 	q.refused = by
-	if hint.Leader != 0 && hint.Leader != by && hint.Term >= q.way.hint.Term {
-		q.way.hint = hint
+	if q.cursor.Learn(hint, by) {
 		q.refused = 0
 	}
 	q.findFirst()
@@ -436,7 +421,7 @@ func (q *sendQueue) flush() {
 			q.tail = nil
 		}
 		if first.held {
-			q.c.b.held.give(len(first.batch))
+			q.c.b.cfg.Router.Release(len(first.batch))
 		}
 		if first.code == 0 {
 			q.c.b.meters.received.add(q.c.id, first.count, len(first.batch))
@@ -462,7 +447,7 @@ func (q *sendQueue) tick(now time.Duration) bool {
 		op.place = answered
 		q.raise(op)
 	}
-	if c := q.call; c != nil && q.overdue(c, now) {
+	if c := q.call; c != nil && q.cursor.Overdue(q.part, c.node, now-c.at, now-c.op.until) {
 		// What became of it is not known, and its client may find out sooner.
 		op := c.op
 		q.detach(c)
@@ -478,18 +463,6 @@ func (q *sendQueue) tick(now time.Duration) bool {
 	return watched
 }
 
-// overdue reports whether a call is not worth waiting for: the other node would
-// have answered, or does not lead any more and has had time to say so.
-func (q *sendQueue) overdue(c *call, now time.Duration) bool {
-	if now >= c.op.until+callGrace {
-		return true
-	}
-	if now < c.at+movedGrace {
-		return false
-	}
-	return q.way.moved(q.part.group, c.node)
-}
-
 // outcome is what the client is told of a send.
 func (q *sendQueue) outcome(op *sendOp) Outcome {
 	if op.memory != nil { // it never reached the log
@@ -498,10 +471,5 @@ func (q *sendQueue) outcome(op *sendOp) Outcome {
 	if code := q.numbers.tell(op.number, op.code, q.c.routing.Load()); code != 0 {
 		return Outcome{Err: code}
 	}
-	return Outcome{Term: op.Term, Index: op.Index, Timestamp: op.Timestamp, Sent: q.part.confirm(op.BaseOffset)}
-}
-
-// confirm says where a batch is.
-func (part *Partition) confirm(base uint64) wire.SendConfirmation {
-	return wire.SendConfirmation{StreamID: part.Stream, TopicID: part.Topic, PartitionID: part.ID, BaseOffset: base}
+	return q.part.SendOutcome(&op.Send)
 }

@@ -91,11 +91,11 @@ func (c *Conn) getSnapshot(bound *binding, m *wire.GetSnapshot) (wire.Reply, err
 			err = s.write(ctx, w)
 		}
 		if err != nil { // the others may tell enough
-			b.cfg.Logger.Warn("a part of a diagnostic archive is not complete", "part", s.name, "error", err)
+			b.cfg.Logger.Warn("diagnostic archive section is incomplete", "part", s.name, "error", err)
 		}
 	}
 	if err := archive.Close(); err != nil || out.Len() > b.cfg.MaxFrame-wire.HeaderSize {
-		b.cfg.Logger.Warn("a diagnostic archive could not be made", "bytes", out.Len(), "limit", b.cfg.MaxFrame, "error", err)
+		b.cfg.Logger.Warn("cannot create the diagnostic archive", "bytes", out.Len(), "limit", b.cfg.MaxFrame, "error", err)
 		return nil, wire.ErrSnapshotFileCompletionFailed
 	}
 	return &wire.Snapshot{ZIP: out.Bytes()}, nil

@@ -37,7 +37,7 @@ func (b *Broker) Stats() wire.Stats {
 		ServerVersion: b.cfg.Version, ServerSemver: semver(b.cfg.Version),
 	}
 	for t, mp := range cat.Partitions() {
-		f := b.figures(t, mp)
+		f := b.cfg.Store.Partition(t, mp).Stats()
 		st.MessagesSizeBytes += f.Bytes
 		st.MessagesCount += f.Messages
 		st.SegmentsCount += f.Segments

@@ -2,17 +2,14 @@ package broker
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// statusWait bounds the wait for the other nodes' part of a status.
-const statusWait = time.Second
 
 // clusterStatus answers 9003. What only a primary knows is asked of its node.
 func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply, error) {
@@ -22,11 +19,11 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 		return nil, wire.ErrUnauthorized
 	}
 	var out wire.ClusterStatusReply
-	leader := leadOf(b.cfg.MetadataGroup).Leader
+	leader := b.meta.Leadership().Leader
 	for i, n := range b.cfg.Roster(c.peer.Address.Addr()).Nodes {
 		id := uint64(i) + 1
 		st := wire.NodeState{Name: n.Name, Role: wire.RoleFollower, Reachable: true, StartCounter: b.cfg.StartCounter}
-		if id != b.self() {
+		if id != b.cfg.Peers.Self() {
 			st.Reachable, st.StartCounter = b.cfg.Peers.Alive(id), b.cfg.Peers.Starts(id)
 		}
 		if id == leader {
@@ -40,14 +37,10 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 	}
 	if m.Flags&wire.ClusterStatusGroups != 0 {
 		out.Conditions = b.conditions(c.ctx, len(out.Nodes))
-		reports := b.gather(c.ctx)
+		reports := b.cfg.Router.CollectReports(c.ctx, true)
 		for t, mp := range cat.Partitions() {
 			out.Groups = append(out.Groups, b.groupState(t, mp, reports))
-			messages := uint64(0)
-			if part := b.cfg.Partitions.get(t, mp); part.running() {
-				messages = part.machine.Stats().Messages
-			}
-			out.Messages = append(out.Messages, messages)
+			out.Messages = append(out.Messages, b.cfg.Store.Partition(t, mp).Stats().Messages)
 		}
 	}
 	return &out, nil
@@ -55,15 +48,15 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 
 // groupState describes a partition's group: by its primary's report when there
 // is one, else by what this node knows.
-func (b *Broker) groupState(t *metadata.Topic, mp metadata.Partition, reports map[replica.GroupID]report) wire.GroupState {
+func (b *Broker) groupState(t *metadata.Topic, mp metadata.Partition, reports map[group.ID]route.Report) wire.GroupState {
 	g := wire.GroupState{StreamID: t.Stream, TopicID: t.ID, PartitionID: mp.ID, Primary: wire.NoNode, Preferred: uint32(mp.Preferred)}
 	if r, ok := reports[mp.Group()]; ok {
-		g.Primary, g.Term, g.Commit, g.Followers = uint32(r.node-1), r.Term, r.Commit, r.Followers
+		g.Primary, g.Term, g.Commit, g.Followers = uint32(r.Node-1), r.Term, r.Commit, r.Followers
 		return g
 	}
-	if part := b.cfg.Partitions.get(t, mp); part.running() {
-		l := leadOf(part.group)
-		g.Term, g.Commit = l.Term, part.group.Status().Commit
+	if part := b.cfg.Store.Partition(t, mp); part != nil && part.Running() {
+		l := part.Leadership()
+		g.Term, g.Commit = l.Term, part.CommitIndex()
 		if l.Leader != 0 {
 			g.Primary = uint32(l.Leader - 1)
 		}
@@ -71,96 +64,20 @@ func (b *Broker) groupState(t *metadata.Topic, mp metadata.Partition, reports ma
 	return g
 }
 
-// report is what a primary told of its group.
-type report struct {
-	cluster.GroupReport
-
-	node uint64
-}
-
 // conditions are what the nodes say of themselves.
 func (b *Broker) conditions(ctx context.Context, nodes int) []string {
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
 	all := make([]string, nodes)
-	wait := b.askOthers(ctx, cluster.CodeCondition, func(node uint64, payload []byte) { all[node-1] = string(payload) })
+	wait := b.cfg.Router.Broadcast(ctx, cluster.Request{Code: cluster.CodeCondition}, func(node uint64, payload []byte) {
+		all[node-1] = string(payload)
+	})
 	own := b.Readiness()
 	wait()
-	all[b.self()-1] = own.String()
+	all[b.cfg.Peers.Self()-1] = own.String()
 	return all
 }
 
 // conditionWait bounds the wait for the conditions of the other nodes, each of which asks the primaries in its turn, and waits for what
 // its replicas lack.
-const conditionWait = statusWait + followWait + 500*time.Millisecond
-
-// gather asks all nodes for the groups that they lead. Of two that think so the
-// one of the newer term counts.
-func (b *Broker) gather(ctx context.Context) map[replica.GroupID]report {
-	ctx, cancel := context.WithTimeout(ctx, statusWait)
-	defer cancel()
-	all := map[replica.GroupID]report{}
-	add := func(node uint64, reports []cluster.GroupReport) {
-		for _, r := range reports {
-			if old, ok := all[r.Group]; !ok || r.Term > old.Term {
-				all[r.Group] = report{r, node}
-			}
-		}
-	}
-	wait := b.askOthers(ctx, cluster.CodeGroups, func(node uint64, payload []byte) {
-		if reports, err := cluster.DecodeReports(payload); err == nil {
-			add(node, reports)
-		}
-	})
-	own := b.reports(ctx)
-	wait()
-	add(b.self(), own)
-	return all
-}
-
-// askOthers asks all nodes that are alive the same, and gives who answers to got, one after the other, until wait returns. What is
-// known here has to do for those that do not answer.
-func (b *Broker) askOthers(ctx context.Context, code wire.Code, got func(node uint64, payload []byte)) (wait func()) {
-	if !b.clustered() {
-		return func() {}
-	}
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for _, node := range b.cfg.Peers.Others() {
-		if !b.cfg.Peers.Alive(node) {
-			continue
-		}
-		wg.Go(func() {
-			reply, err := b.cfg.Peers.Ask(ctx, node, &cluster.Request{Operation: wire.OpNonReplicated, Code: code})
-			if err == nil && reply.Status == 0 {
-				mu.Lock()
-				defer mu.Unlock()
-				got(node, reply.Payload)
-			}
-		})
-	}
-	return wg.Wait
-}
-
-// reports describes the partitions' groups that this node leads.
-func (b *Broker) reports(ctx context.Context) []cluster.GroupReport {
-	var out []cluster.GroupReport
-	b.cfg.Partitions.each(func(part *Partition) {
-		l := leadOf(part.group)
-		if l.Leader != b.self() {
-			return
-		}
-		ps, err := part.group.Progress(ctx)
-		if err != nil {
-			return // it has just lost it
-		}
-		r := cluster.GroupReport{Group: part.Group, Term: l.Term, Commit: part.group.Status().Commit}
-		for _, p := range ps {
-			if p.Node != b.self() {
-				r.Followers = append(r.Followers, wire.FollowerState{Node: uint32(p.Node - 1), Match: p.Match})
-			}
-		}
-		out = append(out, r)
-	})
-	return out
-}
+const conditionWait = 2*followWait + 500*time.Millisecond

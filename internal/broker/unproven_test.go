@@ -10,26 +10,27 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // elector plays node 2, which elects this node and takes its entries but answers no heartbeat: it leads and cannot prove it.
 type elector struct {
 	r      *rig
-	part   *Partition
+	part   *store.Partition
 	stalls atomic.Bool // it takes no entries
 }
 
 // elect returns when this node serves a partition of the stream of forwardRig.
 func (r *rig) elect(t *testing.T, topic wire.Identifier, partition uint32) *elector {
 	_, top := r.machine.Catalog().Topic(wire.Name("s"), topic)
-	e := &elector{r: r, part: r.parts.get(top, top.Partitions[partition])}
-	until(t, "the partition runs", e.part.running)
+	e := &elector{r: r, part: r.parts.Partition(top, top.Partitions[partition])}
+	until(t, "the partition runs", e.part.Running)
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	wg.Go(func() {
-		for pause(t.Context()) {
-			st := e.part.group.Status()
+		for store.Sleep(t.Context(), store.RetryInterval) {
+			st := r.host.Group(e.part.Group()).Status()
 			e.say(raftpb.MsgPreVoteResp, st.Term+1, 0)
 			e.say(raftpb.MsgVoteResp, st.Term, 0)
 			if e.stalls.Load() {
@@ -38,13 +39,13 @@ func (r *rig) elect(t *testing.T, topic wire.Identifier, partition uint32) *elec
 			e.say(raftpb.MsgAppResp, st.Term, st.LastIndex)
 		}
 	})
-	until(t, "this node serves", func() bool { return leadOf(e.part.group).serves && r.b.knowsOwners(t.Context(), e.part) })
+	until(t, "this node serves", func() bool { return e.part.Leadership().Ready && !r.parts.SyncNewOwners(t.Context()) })
 	return e
 }
 
 func (e *elector) say(kind raftpb.MessageType, term, index uint64) {
 	m := &raftpb.Message{Type: &kind, From: new(uint64(2)), To: new(uint64(1)), Term: &term, Index: &index}
-	e.r.host.Step(2, []replica.Message{{Group: e.part.Group, Raft: m}})
+	e.r.host.Step(2, []replica.Message{{Group: e.part.Group(), Raft: m}})
 }
 
 func mustDo(t *testing.T, p *peer, q wire.Request) {
@@ -68,7 +69,7 @@ func TestNoHandOverWithoutProof(t *testing.T) {
 	}
 	_, top := r.machine.Catalog().Topic(stream, topic)
 	r.elect(t, topic, top.Group(g).Member(owner.client).Revocations[0].Partition)
-	r.b.handOver()
+	r.b.completeRevocations()
 	if !r.b.expects(next.client) {
 		t.Error("the partition was handed over")
 	}
@@ -104,9 +105,9 @@ func TestNoCommitFromAnEarlierTerm(t *testing.T) {
 	mustDo(t, p, &wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
 	mustDo(t, p, &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: g})
 	e.stalls.Store(true)
-	other := leadOf(e.part.group).Term + 1
+	other := e.part.Leadership().Term + 1
 	e.say(raftpb.MsgHeartbeatResp, other, 0)
-	until(t, "it is elected again", func() bool { l := leadOf(e.part.group); return l.here && l.Term > other })
+	until(t, "it is elected again", func() bool { l := e.part.Leadership(); return l.Elected && l.Term > other })
 	commit := &wire.StoreConsumerOffset{Consumer: wire.GroupConsumer(g), Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
 		Ack: wire.AckQuorum}
 	if err := p.conn.Change(commit, 99, wire.U128{}, asked{p, 99}); err != nil {

@@ -19,9 +19,9 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 	if !cat.Bootstrapped() {
 		return Identity{}, wire.ErrTransientNotAccepted
 	}
-	who, err := c.authenticate(cat, pw, token)
+	who, err := c.auth.authenticate(cat, pw, token)
 	if err != nil {
-		c.turnedAway(pw, token, err)
+		c.auth.recordFailedLogin(pw, token, err)
 	}
 	return who, err
 }
@@ -48,7 +48,7 @@ func (c *Conn) Depart() {
 }
 
 // Settle waits until this node has applied what was changed over the connection, so that whoever is told of the change finds it
-// here over any other connection, too. That matters when this node is slow: everywhere waits for it only as long as for the others.
+// here over any other connection, too. That matters when this node is slow: a change waits for it only as long as for the others.
 func (c *Conn) Settle() { c.caughtUp(c.watermark.Load()) }
 
 // enrol makes the session of a visitor.
@@ -105,11 +105,11 @@ func (b *Broker) TokenKey(purpose string) []byte {
 }
 
 // View is the metadata's term.
-func (b *Broker) View() uint64 { return leadOf(b.cfg.MetadataGroup).Term }
+func (b *Broker) View() uint64 { return b.meta.Leadership().Term }
 
 // Leads reports whether this node leads the metadata, with proof.
 func (b *Broker) Leads(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	return b.cfg.MetadataGroup.ReadBarrier(ctx) == nil
+	return b.meta.ReadBarrier(ctx)
 }

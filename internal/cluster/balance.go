@@ -176,7 +176,7 @@ func (b *Balancer) move(ctx context.Context, moves []move) {
 		err := b.cfg.Transfer(limited, m.group, m.to)
 		cancel()
 		if err != nil {
-			b.cfg.Logger.Info("a primary was not brought back", "group", m.group, "from", m.from, "to", m.to, "error", err)
+			b.cfg.Logger.Info("cannot restore preferred primary", "group", m.group, "from", m.from, "to", m.to, "error", err)
 			refused[m.to]++
 			b.later[m.group] = time.Now().Add(b.cfg.Live)
 			continue
@@ -190,6 +190,6 @@ func (b *Balancer) move(ctx context.Context, moves []move) {
 		}
 	}
 	if moved > 0 {
-		b.cfg.Logger.Info("primaries brought back to their nodes", "moved", moved, "of", len(moves))
+		b.cfg.Logger.Info("preferred primaries restored", "moved", moved, "of", len(moves))
 	}
 }

@@ -14,7 +14,7 @@
 //
 // A client's request that is forwarded has its own operation and code and the
 // body as it came. Operations of the metadata log carry what the metadata group
-// needs beside the body (the broker's peer files). What only nodes ask has
+// needs beside the body (route/command.go). What only nodes ask has
 // operation 2 and a code from 9100 on. A reply with status 58 was refused before
 // any log; its payload, when there is one, is a Hint: who leads instead, as far
 // as the refusing node knows.

@@ -151,15 +151,18 @@ func (m *Mesh) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 // Self is the id of this node.
 func (m *Mesh) Self() uint64 { return m.self }
 
-// Others are the ids of the other nodes, ascending.
-func (m *Mesh) Others() []uint64 {
-	ids := make([]uint64, 0, len(m.nodes))
-	for _, n := range m.nodes {
-		if id := NodeID(n.ReplicaID); id != m.self {
-			ids = append(ids, id)
-		}
+// Nodes returns the ids of all nodes, in ascending order.
+func (m *Mesh) Nodes() []uint64 {
+	ids := make([]uint64, len(m.nodes))
+	for i, n := range m.nodes {
+		ids[i] = NodeID(n.ReplicaID)
 	}
 	return ids
+}
+
+// Others is Nodes without this node.
+func (m *Mesh) Others() []uint64 {
+	return slices.DeleteFunc(m.Nodes(), func(id uint64) bool { return id == m.self })
 }
 
 // Up reports whether a link to a node is up; it always is to this one.
@@ -182,15 +185,12 @@ func (m *Mesh) Alive(node uint64) bool {
 
 // Version is the newest version that all nodes speak; 0 = one of them is not connected.
 func (m *Mesh) Version() uint16 {
-	t := m.t.Load()
-	if t == nil {
-		return 0
-	}
-	common := uint16(metadata.Newest)
-	for _, n := range m.nodes {
-		if id := NodeID(n.ReplicaID); id != m.self {
-			common = min(common, t.Newest(id))
+	t, common := m.t.Load(), uint16(metadata.Newest)
+	for _, id := range m.Others() {
+		if t == nil {
+			return 0
 		}
+		common = min(common, t.Newest(id))
 	}
 	return common
 }
@@ -246,7 +246,7 @@ func (m *Mesh) Ask(ctx context.Context, to uint64, r *Request) (*Reply, error) {
 	case o := <-ended:
 		return o.reply, o.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: no reply of node %d: %w", transport.ErrLinkLost, to, ctx.Err())
+		return nil, fmt.Errorf("%w: no reply from node %d: %w", transport.ErrLinkLost, to, ctx.Err())
 	}
 }
 
@@ -272,7 +272,7 @@ func (h *handler) Call(from uint64, b []byte, answer func(transport.Answer)) {
 		return
 	}
 	if err := r.decode(b); err != nil {
-		h.cfg.Logger.Warn("request of a node refused", "node", from, "error", err)
+		h.cfg.Logger.Warn("malformed peer request rejected", "node", from, "error", err)
 		answer(transport.Answer{Refused: true})
 		return
 	}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"encoding/binary"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"testing"
@@ -12,9 +13,13 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -40,9 +45,14 @@ func newFrames(t testing.TB) *Frames {
 		Machine: machine})
 	must(err)
 	must(group.WaitReady(ctx))
-	parts := broker.NewPartitions(broker.PartitionsConfig{Host: host, Metadata: machine, FS: fs, Dir: "/node", Clock: clk, Node: 1})
+	peers, accounts, log := cluster.Standalone("n"), memory.New(memory.Unlimited, 1, 0), slog.New(slog.DiscardHandler)
+	parts := store.New(store.Config{
+		Host: host, Metadata: machine, MetadataGroup: group, Peers: peers, Memory: accounts, FS: fs, Dir: "/node", Clock: clk, Logger: log,
+	})
+	router := route.New(route.Config{Store: parts, Peers: peers, Memory: accounts, Clock: clk, Logger: log})
 	b := broker.New(broker.Config{
-		Metadata: machine, MetadataGroup: group, Partitions: parts, Hasher: hasher, Clock: clk, NodeName: "n", Version: "1.2.3", DataDir: "/",
+		Metadata: machine, Store: parts, Router: router, Peers: peers, Memory: accounts, Hasher: hasher, Clock: clk, Version: "1.2.3",
+		DataDir: "/",
 		Roster: func(netip.Addr) wire.Roster {
 			return wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n", IP: "127.0.0.1", TCP: 1}}}
 		},
@@ -50,6 +60,7 @@ func newFrames(t testing.TB) *Frames {
 	t.Cleanup(func() {
 		parts.Close()
 		b.Close()
+		router.Close()
 		if err := host.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
@@ -57,7 +68,7 @@ func newFrames(t testing.TB) *Frames {
 	hash, err := hasher.Hash(ctx, "secret")
 	must(err)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
-	must(b.Commit(ctx, &metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil)}).Err)
+	must(router.Commit(ctx, &metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil)}).Err)
 	return &Frames{Broker: b}
 }
 

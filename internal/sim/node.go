@@ -2,12 +2,10 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"weak"
@@ -18,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -49,21 +48,22 @@ type node struct {
 	since  time.Duration // when it was last disturbed
 	lost   bool          // it lost something of its disk, and may not have it back yet
 
-	settings  settings
-	meta      *metadata.Machine
-	metaRaft  *replica.Group
-	parts     map[replica.GroupID]*part
-	swept     bool
-	handing   bool                                          // partitions of consumer groups are being handed over
-	due       []bool                                        // by worker: its next turn is planned
-	waiting   []func()                                      // what clients asked while it stood still
-	closed    map[replica.GroupID]weak.Pointer[segment.Log] // logs of deleted partitions
-	known     map[replica.GroupID]known                     // what its replicas must not forget
-	replaced  bool                                          // it came back with an old directory once
-	badVotes  bool                                          // its votes were corrupted, and it has not started since
-	forgot    bool                                          // it may have started without some of its votes
-	unflushed bool                                          // it has stopped with a fenced group
-	voteless  bool                                          // a group has found its votes gone
+	settings   settings
+	meta       *metadata.Machine
+	metaRaft   *replica.Group
+	parts      map[replica.GroupID]*part
+	reconciled *metadata.Catalog // of the last compare
+	swept      bool
+	handing    bool                                          // partitions of consumer groups are being handed over
+	due        []bool                                        // by worker: its next turn is planned
+	waiting    []func()                                      // what clients asked while it stood still
+	closed     map[replica.GroupID]weak.Pointer[segment.Log] // logs of deleted partitions
+	known      map[replica.GroupID]known                     // what its replicas must not forget
+	replaced   bool                                          // it came back with an old directory once
+	badVotes   bool                                          // its votes were corrupted, and it has not started since
+	forgot     bool                                          // it may have started without some of its votes
+	unflushed  bool                                          // it has stopped with a fenced group
+	voteless   bool                                          // a group has found its votes gone
 }
 
 // settings are what may change between two starts.
@@ -167,14 +167,14 @@ func (n *node) open() error {
 	}
 	n.unflushed, n.badVotes = false, false
 	n.host, n.due, n.parts = host, make([]bool, len(host.Workers())), map[replica.GroupID]*part{}
-	n.swept, n.handing, n.voteless = false, false, false
+	n.reconciled, n.swept, n.handing, n.voteless = nil, false, false, false
 	n.closed = map[replica.GroupID]weak.Pointer[segment.Log]{}
 	nodes := make([]uint8, 0, len(n.c.nodes))
 	for _, id := range n.c.ids() {
 		nodes = append(nodes, uint8(id-1))
 	}
 	n.meta = metadata.New(metadata.Config{Replica: uint8(n.id - 1), Nodes: nodes, SealedEnd: n.sealedEnd})
-	n.meta.Subscribe(func(*metadata.Catalog) { n.later(0, n.compare) })
+	n.meta.Subscribe(func(*metadata.Catalog) { n.later(0, func() { n.compare() }) })
 	if _, err := vfs.MakeDirs(fs, metaDir); err != nil {
 		return err
 	}
@@ -400,8 +400,8 @@ func (n *node) giveAway() bool {
 // transfer asks for a leadership to be handed over, and does not wait.
 func transfer(g *replica.Group, to *node) { _ = g.TransferLeader(doNotWait, to.id) }
 
-// compare starts and stops partitions as the catalog has it, as the broker does.
-func (n *node) compare() {
+// compare executes the result of store.Diff. failed are replicas whose start is to be retried.
+func (n *node) compare(failed ...store.Key) {
 	cat := n.meta.Catalog()
 	if !cat.Bootstrapped() {
 		return
@@ -412,24 +412,23 @@ func (n *node) compare() {
 			n.stir()
 		})
 	}
-	wanted := map[replica.GroupID]bool{}
-	for t, mp := range cat.Partitions() {
-		id := mp.Group()
-		wanted[id] = true
-		if n.parts[id] == nil {
-			p := &part{id: id}
-			n.parts[id] = p
-			soon(func() { n.startPart(p, t, mp) })
-		}
+	actions := store.Diff(cat, store.Inventory{Reconciled: n.reconciled, Running: n.hasReplica, Unsettled: failed})
+	n.reconciled = cat
+	for _, k := range actions.Start {
+		p, t := &part{id: k.GroupID()}, cat.StreamByID(k.Stream).TopicByID(k.Topic)
+		n.parts[p.id] = p
+		soon(func() { n.startPart(p, t, t.Partitions[k.ID]) })
 	}
-	for _, id := range sortedKeys(n.parts) {
-		if p := n.parts[id]; !wanted[id] && !p.gone && id.Created() <= cat.Index() {
+	for _, k := range actions.Stop {
+		if p := n.parts[k.GroupID()]; p != nil && !p.gone {
 			p.gone = true
 			soon(func() { n.stopPart(p) })
 		}
 	}
 	n.sweep(cat)
 }
+
+func (n *node) hasReplica(id replica.GroupID) bool { return n.parts[id] != nil }
 
 func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 	if p.gone {
@@ -457,7 +456,7 @@ func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 		n.later(5*time.Second, func() {
 			if n.parts[p.id] == p {
 				delete(n.parts, p.id)
-				n.compare()
+				n.compare(store.KeyOf(t, mp))
 			}
 		})
 		return
@@ -524,7 +523,7 @@ func (n *node) stopPart(p *part) {
 	}
 }
 
-// sweepAgain is for what the disk did not let go. The broker leaves that to its next start, which a run may not have.
+// sweepAgain is for what the disk did not let go. The store leaves that to its next start, which a run may not have.
 func (n *node) sweepAgain() {
 	n.later(time.Second, func() {
 		n.swept = false
@@ -547,33 +546,27 @@ func (n *node) sweep(cat *metadata.Catalog) {
 		n.sweepAgain()
 		return
 	}
+	if !n.up() {
+		return
+	}
+	have := store.Inventory{Reconciled: cat, Running: n.hasReplica, Remembered: n.host.Remembered()}
 	for _, d := range dirs {
-		created, id, _ := strings.Cut(d.Name, "-")
-		at, err1 := strconv.ParseUint(created, 10, 64)
-		number, err2 := strconv.ParseUint(id, 10, 32)
-		group := replica.PartitionGroup(at, uint32(number))
-		switch {
-		case errors.Join(err1, err2) != nil || n.parts[group] != nil:
-		case at > cat.Index():
-			n.swept = false // a newer catalog may name it
-		case n.disk.fs.RemoveAll(path.Join(partsDir, d.Name)) == nil:
-			n.host.Forget(group)
-		default:
+		var k store.Key
+		if _, err := fmt.Sscanf(d.Name, "%d-%d", &k.Created, &k.ID); err == nil {
+			have.Directories = append(have.Directories, k)
+		}
+	}
+	actions := store.Diff(cat, have)
+	n.swept = !actions.Undecided
+	for _, k := range actions.Delete {
+		if n.disk.fs.RemoveAll(partDir(k.GroupID())) != nil || !n.up() {
 			n.sweepAgain()
 			return
 		}
+		n.host.Forget(k.GroupID())
 	}
-	if !n.up() {
-		return // it died while it deleted
-	}
-	for _, group := range n.host.Remembered() {
-		switch {
-		case group == replica.MetadataGroup || n.parts[group] != nil:
-		case group.Created() > cat.Index():
-			n.swept = false
-		default:
-			n.host.Forget(group)
-		}
+	for _, id := range actions.Forget {
+		n.host.Forget(id)
 	}
 }
 

@@ -33,10 +33,13 @@ type finder struct {
 }
 
 func (m *mutation) finder() finder {
+	if m.file == "store/diff.go" { // the only file of its package that this simulation runs
+		return finder{".", ClusterSeeds}
+	}
 	switch path.Dir(m.file) {
 	case "../client":
 		return finder{"../../client", ClientSeeds}
-	case "broker", "cluster", "gateway":
+	case "broker", "route", "store", "cluster", "gateway":
 		return finder{pkg: "../../server"}
 	}
 	return finder{".", ClusterSeeds}

@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -122,8 +123,5 @@ func (n *node) sealedEnd(t *metadata.Topic, mp metadata.Partition, segments uint
 	if g != nil && g.Err() != nil {
 		return 0, true // it will never know: a client gives up in the end, and nothing is deleted
 	}
-	if g == nil || g.Log().Extent().Generation != t.Generation(mp) {
-		return 0, false
-	}
-	return g.Log().SealedEnd(int(segments)), true
+	return store.SealedEnd(n.host, t, mp, segments)
 }

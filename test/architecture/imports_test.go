@@ -27,6 +27,8 @@ var floors = [][]string{
 	{"internal/replica"},
 	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/config"},
 	{"internal/cluster", "internal/backup", "internal/lease"},
+	{"internal/store"},
+	{"internal/route"},
 	{"internal/broker"},
 	{"internal/gateway"},
 	{"internal/gateway/tcp", "internal/gateway/http"},

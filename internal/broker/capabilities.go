@@ -1,0 +1,30 @@
+package broker
+
+import (
+	"cmp"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Limits that the reply to command 9000 announces.
+const (
+	maxInFlight   = 16
+	rememberedIDs = 64
+)
+
+func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error) {
+	c.extended.Store(true)
+	if m.Flags&wire.WantRoutingLink != 0 {
+		c.routing.Store(true)
+	}
+	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
+	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait | wire.CanIdentify
+	if c.b.cfg.Forwarding {
+		flags |= wire.CanForward
+	}
+	return &wire.CapabilitiesReply{
+		Version: wire.ExtensionVersion, Flags: flags,
+		MaxInFlight: maxInFlight, RememberedIDs: rememberedIDs, MaxFrame: uint32(cmp.Or(c.peer.MaxFrame, c.b.cfg.MaxFrame)),
+		ClusterID: c.b.cfg.ClusterID, NodeName: c.b.cfg.Peers.Name(c.b.cfg.Peers.Self()),
+	}, nil
+}

@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Errors of name resolution.
+const (
+	errNoStream    = wire.ErrStreamIdNotFound
+	errNoTopic     = wire.ErrTopicIdNotFound
+	errNoPartition = wire.ErrPartitionNotFound
+)
+
+// resolveConsumer resolves the names in a request and checks the user's permission. A missing stream or topic is reported before a
+// missing permission, and a missing partition after it. member is the client whose group membership applies.
+func (b *Broker) resolveConsumer(
+	user uint32, member wire.U128, rule metadata.Rule, who wire.Consumer, stream, topic wire.Identifier, id uint32,
+) (c store.Consumer, err error) {
+	cat := b.cfg.Metadata.Catalog()
+	s, t := cat.Topic(stream, topic)
+	switch {
+	case s == nil:
+		return c, errNoStream
+	case t == nil:
+		return c, errNoTopic
+	case !cat.Allows(user, rule, t.Stream, t.ID),
+		who.Kind == wire.ConsumerGroup && rule == metadata.RulePollRouting && !cat.Allows(user, metadata.RulePoll, t.Stream, t.ID):
+		return c, wire.ErrUnauthorized
+	}
+	part := b.findPartition(t, id)
+	if part == nil {
+		return c, errNoPartition
+	}
+	return part.Consumer(t, who, member), nil
+}
+
+// findPartition returns nil if the partition does not exist.
+func (b *Broker) findPartition(t *metadata.Topic, id uint32) *store.Partition {
+	if mp, ok := t.Partition(id); ok {
+		return b.cfg.Store.Partition(t, mp)
+	}
+	return nil
+}
+
+// readableTopic resolves a topic and checks the permission to read it.
+func (b *Broker) readableTopic(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	cat := b.cfg.Metadata.Catalog()
+	s, t := cat.Topic(stream, topic)
+	switch {
+	case s == nil:
+		return nil, errNoStream
+	case t == nil:
+		return nil, errNoTopic
+	case !cat.Allows(bound.user, metadata.RuleReadTopic, t.Stream, t.ID):
+		return nil, wire.ErrUnauthorized
+	}
+	return t, nil
+}
+
+// topicOrNone is readableTopic for commands that answer nothing when there is none.
+func (b *Broker) topicOrNone(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	t, err := b.readableTopic(bound, stream, topic)
+	if errors.Is(err, errNoStream) || errors.Is(err, errNoTopic) {
+		return nil, nil
+	}
+	return t, err
+}

@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// attach answers 14.
+func (c *Conn) attach(bound *binding, m *wire.AttachConsumerSession) (wire.Reply, error) {
+	if !c.caughtUp(max(m.Watermark, m.Session)) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	a := m.Attachment
+	if c.b.checkAttachment(&a, bound.user) != nil {
+		return nil, wire.ErrStaleClient
+	}
+	c.attached = &a
+	c.routing.Store(true)
+	return nil, nil
+}
+
+// routePoll answers 103: the node that serves a poll with auto-commit.
+func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, error) {
+	switch {
+	case !q.AutoCommit:
+		return nil, wire.ErrInvalidCommand
+	case q.Consumer.Kind == wire.ConsumerGroup && !q.Partition.Given:
+		return nil, wire.ErrInvalidIdentifier
+	}
+	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePollRouting, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Kind == wire.ConsumerGroup && !t.Polls:
+		return nil, wire.ErrConsumerGroupPartitionNotOwned
+	}
+	reply, err := c.describeRoute(bound, t.Part)
+	if sends := c.queues[t.Part.Group()]; sends != nil && err == nil {
+		sends.lift()
+	}
+	return reply, err
+}
+
+// routeOffset answers 123: the node that stores a consumer's offset.
+func (c *Conn) routeOffset(bound *binding, q *wire.GetConsumerOffsetRouting) (wire.Reply, error) {
+	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePoll, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Kind == wire.ConsumerGroup && !t.Owns:
+		return nil, wire.ErrConsumerGroupPartitionNotOwned
+	}
+	return c.describeRoute(bound, t.Part)
+}
+
+// describeRoute names the primary of a partition.
+func (c *Conn) describeRoute(bound *binding, part *store.Partition) (wire.Reply, error) {
+	if !part.AwaitStart(c.ctx, partitionWait) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	leader, nodes := part.Leadership().Leader, c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
+	if leader == 0 || leader > uint64(len(nodes)) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return &wire.Route{
+		Session: wire.Attachment{ClientID: bound.client, Session: bound.session, Watermark: max(c.watermark.Load(), c.b.position())},
+		Primary: nodes[leader-1],
+	}, nil
+}
+
+// checkAttachment fails unless the attached session exists and belongs to the user.
+func (b *Broker) checkAttachment(a *wire.Attachment, user uint32) error {
+	if a == nil {
+		return wire.ErrUnauthenticated
+	}
+	if s, ok := b.cfg.Metadata.Session(a.ClientID); !ok || s.ID != a.Session || s.User != user {
+		return wire.ErrStaleClient
+	}
+	return nil
+}
+
+// forwards reports whether the connection's writes are forwarded to other nodes, because its client cannot route them.
+func (c *Conn) forwards() bool { return c.b.cfg.Forwarding && !c.routing.Load() }

@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// transferLeader answers 9002 once the other node leads.
+func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Reply, error) {
+	b := c.b
+	cat, to := b.cfg.Metadata.Catalog(), b.cfg.Peers.Find(m.Target)
+	switch {
+	case !cat.Allows(bound.user, metadata.RuleManageServers, 0, 0):
+		return nil, wire.ErrUnauthorized
+	case m.Target != "" && to == 0:
+		return nil, wire.ErrResourceNotFound
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
+	defer cancel()
+	g := b.meta
+	var preferred metadata.SetPreferred
+	if m.Kind == wire.TransferPartition {
+		s, t := cat.Topic(m.Stream, m.Topic)
+		switch {
+		case s == nil:
+			return nil, errNoStream
+		case t == nil:
+			return nil, errNoTopic
+		}
+		part := b.findPartition(t, m.Partition)
+		switch {
+		case part == nil:
+			return nil, errNoPartition
+		case !part.AwaitStart(ctx, partitionWait):
+			return nil, wire.ErrTransientNotAccepted
+		}
+		g, preferred = &part.Replica, metadata.SetPreferred{Stream: t.Stream, Topic: t.ID, Partition: part.ID, Created: part.Created}
+	}
+	prefer := func(node uint64) wire.ErrorCode {
+		if m.Kind != wire.TransferPartition || !m.Keep || node == 0 {
+			return 0
+		}
+		preferred.Replica = uint8(node - 1)
+		res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpSetPreferred, Body: preferred.Append(nil)})
+		if res.Err == nil {
+			c.audit.logRequest(b.userName(bound.user), m, res.Index)
+		}
+		return res.Code()
+	}
+	if code := prefer(to); code != 0 { // first, or the balancer may move the primary back at once
+		return nil, code
+	}
+	leader, code := b.cfg.Router.TransferLeadership(ctx, g, to)
+	if code == 0 && to == 0 {
+		code = prefer(leader.Leader)
+	}
+	if code != 0 {
+		return nil, code
+	}
+	return &wire.TransferLeaderReply{Term: leader.Term, Node: b.cfg.Peers.Name(leader.Leader)}, nil
+}

@@ -1,0 +1,87 @@
+package route
+
+import (
+	"context"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Broadcast sends a request to all other live nodes. It passes each successful reply to got, one at a time, until wait returns.
+func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(node uint64, payload []byte)) (wait func()) {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	req.Operation = wire.OpNonReplicated
+	for _, node := range r.cfg.Peers.Others() {
+		if !r.cfg.Peers.Alive(node) {
+			continue
+		}
+		wg.Go(func() {
+			if reply, err := r.cfg.Peers.Ask(ctx, node, new(req)); statusOf(reply, err) == 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				got(node, reply.Payload)
+			}
+		})
+	}
+	return wg.Wait
+}
+
+// AwaitAppliedEverywhere waits until all live nodes have applied the metadata up to index. Otherwise a client that was told of a change
+// could miss a new topic on another node, or keep a revoked permission there. A node that takes longer than store.SyncWait is skipped.
+func (r *Router) AwaitAppliedEverywhere(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
+	defer cancel()
+	req := cluster.Request{Code: cluster.CodeApplied, Position: index}
+	wait := r.Broadcast(ctx, req, func(uint64, []byte) {})
+	r.serveApplied(ctx, &req)
+	wait()
+}
+
+// serveApplied fails at once on a node that needs an upgrade or disk space: every change in the cluster would wait for it in vain.
+func (r *Router) serveApplied(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	if meta := r.cfg.Store.Metadata(); meta.Frozen() || meta.DiskFull() || !meta.AwaitApplied(ctx, req.Position) {
+		return cluster.Refusal(cluster.Hint{})
+	}
+	return &cluster.Reply{}
+}
+
+// Report is a primary's description of its group.
+type Report struct {
+	cluster.GroupReport
+
+	Node uint64
+}
+
+// CollectReports asks the other nodes, and this one if withOwn is set, about the partitions that they lead. The newest term wins.
+func (r *Router) CollectReports(ctx context.Context, withOwn bool) map[group.ID]Report {
+	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
+	defer cancel()
+	all := map[group.ID]Report{}
+	add := func(node uint64, reports []cluster.GroupReport) {
+		for _, report := range reports {
+			if old, ok := all[report.Group]; !ok || report.Term > old.Term {
+				all[report.Group] = Report{report, node}
+			}
+		}
+	}
+	wait := r.Broadcast(ctx, cluster.Request{Code: cluster.CodeGroups}, func(node uint64, payload []byte) {
+		if reports, err := cluster.DecodeReports(payload); err == nil {
+			add(node, reports)
+		}
+	})
+	var own []cluster.GroupReport
+	if withOwn {
+		own = r.cfg.Store.Reports(ctx)
+	}
+	wait()
+	add(r.cfg.Peers.Self(), own)
+	return all
+}
+
+func (r *Router) serveReports(ctx context.Context, _ *cluster.Request) *cluster.Reply {
+	return &cluster.Reply{Payload: cluster.AppendReports(nil, r.cfg.Store.Reports(ctx))}
+}

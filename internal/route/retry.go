@@ -1,0 +1,123 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/replica/transport"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// call is a request for the leader of a group.
+type call struct {
+	group   Group
+	need    Need
+	request *cluster.Request // for a remote leader
+	// local makes an attempt on this node, and returns false to have it retried. If it is nil, the caller serves the request afterwards.
+	local func() bool
+	// satisfied, if set, ends the call when its goal has been reached otherwise. Such a call is idempotent, so an unknown outcome is retried.
+	satisfied func() bool
+	counted   bool // in the forwarding counters
+}
+
+// retry makes attempts until a node serves the call. The reply is nil unless that was another node. If ctx ends first the status is 58:
+// a call is retried only if no log has admitted it, or if it is idempotent.
+func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorCode) {
+	var cursor Cursor
+	for c.satisfied == nil || !c.satisfied() {
+		switch dest := r.Resolve(c.group, c.need, &cursor); dest.Kind {
+		case Gone:
+			return nil, wire.ErrResourceNotFound
+		case Local:
+			if c.local == nil || c.local() {
+				return nil, 0
+			}
+			if c.group.Sole() {
+				return nil, wire.ErrTransientNotAccepted // no other node will take over
+			}
+		case Remote:
+			reply, code := r.attemptRemote(ctx, c, dest.Node, &cursor)
+			if c.counted {
+				r.Counters.countForwarded(code)
+			}
+			if code != wire.ErrTransientNotAccepted && (code != wire.ErrTransientNotCommitted || c.satisfied == nil) {
+				return reply, code
+			}
+			if reply != nil && cursor.Learn(reply.Hint(), dest.Node) {
+				continue
+			}
+		case Wait:
+		}
+		if !store.Sleep(ctx, store.RetryInterval) {
+			return nil, wire.ErrTransientNotAccepted
+		}
+	}
+	return nil, 0
+}
+
+// attemptRemote calls a node and waits for the reply. The outcome is unknown (57) if the deadline passes or another node takes over.
+func (r *Router) attemptRemote(ctx context.Context, c call, node uint64, cursor *Cursor) (*cluster.Reply, wire.ErrorCode) {
+	if c.satisfied != nil { // it may itself replace the leader
+		reply, err := r.cfg.Peers.Ask(ctx, node, c.request)
+		return reply, statusOf(reply, err)
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		c.request.Wait = time.Until(deadline)
+	}
+	var result struct {
+		reply *cluster.Reply
+		err   error
+	}
+	done, began := make(chan struct{}), time.Now()
+	r.cfg.Peers.Call(node, c.request, func(reply *cluster.Reply, err error) {
+		result.reply, result.err = reply, err
+		close(done)
+	})
+	tick := time.NewTicker(callGrace)
+	defer tick.Stop()
+	for overdue := false; ; {
+		select {
+		case <-done:
+		case <-tick.C:
+			overdue = ctx.Err() != nil || cursor.Overdue(c.group, node, time.Since(began), 0)
+		}
+		select {
+		case <-done:
+			return result.reply, statusOf(result.reply, result.err)
+		default:
+			if overdue {
+				return nil, wire.ErrTransientNotCommitted
+			}
+		}
+	}
+}
+
+// statusOf returns the status of a call: that of the reply, 58 if the other node never saw the request, or 57 if the link broke.
+func statusOf(reply *cluster.Reply, err error) wire.ErrorCode {
+	switch {
+	case err == nil:
+		return reply.Status
+	case errors.Is(err, transport.ErrNotSent), errors.Is(err, transport.ErrNotTaken):
+		return wire.ErrTransientNotAccepted
+	}
+	return wire.ErrTransientNotCommitted
+}
+
+// callPrimary has a partition's primary serve a request, and waits for one for at most the hold time. With neither a reply nor an
+// error, this node is the primary. The peer link may still read the request's body after an error.
+func (r *Router) callPrimary(ctx context.Context, part *store.Partition, req *cluster.Request) (*cluster.Reply, error) {
+	if !r.Hold(len(req.Body)) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	defer r.Release(len(req.Body))
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
+	defer cancel()
+	reply, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, counted: true})
+	if code != 0 {
+		return nil, code
+	}
+	return reply, nil
+}

@@ -1,0 +1,78 @@
+package route
+
+import (
+	"context"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// SendResult is the result of one attempt to forward a send.
+type SendResult struct {
+	Status wire.ErrorCode
+	Hint   cluster.Hint // with status 58
+	// With status 0:
+	Term, Index, Timestamp, BaseOffset uint64
+}
+
+// SendCall receives the result of ForwardSend, on any goroutine and possibly before ForwardSend returns. It must not block.
+type SendCall interface{ Complete(SendResult) }
+
+// ForwardSend makes one attempt to have a node append a batch, which must not change until the call completes.
+func (r *Router) ForwardSend(
+	node uint64, part *store.Partition, from store.Origin, number uint64, batch wire.Batch, wait time.Duration, call SendCall,
+) {
+	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
+	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
+	req.Wait, req.Position, req.Batch = wait, part.Created, batch
+	r.cfg.Peers.Call(node, req, func(reply *cluster.Reply, err error) {
+		res := SendResult{Status: statusOf(reply, err)}
+		r.Counters.countForwarded(res.Status)
+		var sent wire.SendConfirmations
+		switch {
+		case err != nil:
+		case res.Status != 0:
+			res.Hint = reply.Hint()
+		case sent.Decode(reply.Payload) != nil || len(sent.Confirmations) != 1:
+			res.Status = wire.ErrTransientNotCommitted
+		default:
+			res.Term, res.Index, res.Timestamp, res.BaseOffset = uint64(reply.View), reply.Op, reply.Timestamp, sent.Confirmations[0].BaseOffset
+		}
+		call.Complete(res)
+	})
+}
+
+// serveSend has no order to keep: the sender has one send per connection and partition in flight.
+func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
+	part, rejected := r.ledPartition(ctx, req)
+	if rejected != nil {
+		return rejected
+	}
+	var m wire.SendMessages
+	if m.Decode(req.Body) != nil {
+		return invalidRequest()
+	}
+	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: m.Batch}
+	if err := s.Verify(); err != nil {
+		return rejection(part, err)
+	}
+	s.Done = func(s *partition.Send) {
+		if code := partition.StatusOf(s.Err); code != 0 {
+			answer(rejection(part, code))
+		} else {
+			o := part.SendOutcome(s)
+			answer(committedReply(o, wire.AppendConfirmation(nil, o.Sent)))
+		}
+	}
+	if code := part.Send(ctx, s, store.Submit{}); code != 0 {
+		return rejection(part, code)
+	}
+	return nil
+}
+
+func committedReply(o store.Outcome, payload []byte) *cluster.Reply {
+	return &cluster.Reply{Op: o.Index, Commit: o.Index, Timestamp: o.Timestamp, View: uint32(o.Term), Payload: payload}
+}

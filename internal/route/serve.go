@@ -1,0 +1,142 @@
+package route
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxServed limits the requests of other nodes that are served at a time. Further ones are rejected, and their senders retry.
+const maxServed = 1 << 14
+
+// Handler answers a call between nodes. It runs on a goroutine of its own and may wait until ctx ends.
+type Handler func(ctx context.Context, req *cluster.Request) *cluster.Reply
+
+// Handle registers the handler of a code. It must be called before the router serves.
+func (r *Router) Handle(code wire.Code, h Handler) { r.handlers[code] = h }
+
+// Serve implements cluster.Server.
+func (r *Router) Serve(_ uint64, req *cluster.Request, answer func(*cluster.Reply)) {
+	size, account := int64(len(req.Body)), &r.cfg.Memory[memory.Served]
+	if r.serving.Add(1) > maxServed || !account.Take(size) {
+		r.serving.Add(-1)
+		r.Counters.NotTaken.Add(1)
+		answer(nil)
+		return
+	}
+	done := func(reply *cluster.Reply) {
+		r.serving.Add(-1)
+		account.Give(size)
+		answer(reply)
+	}
+	r.Counters.Served.Add(1)
+	if !r.spawn(func() { r.dispatch(req, done) }) { // a request may wait, and must not delay the others
+		done(nil)
+	}
+}
+
+// dispatch serves a request. The functions for requests that pass through a log return a reply, or nil if they pass it to answer later.
+func (r *Router) dispatch(req *cluster.Request, answer func(*cluster.Reply)) {
+	ctx, cancel := context.WithTimeout(r.ctx, min(max(req.Wait, 0), store.CommitWait))
+	defer cancel()
+	var reply *cluster.Reply
+	switch op := req.Operation; {
+	case op == wire.OpSendMessages:
+		reply = r.serveSend(ctx, req, answer)
+	case op == wire.OpStoreConsumerOffset:
+		reply = r.serveOffsetWrite(ctx, req, new(wire.StoreConsumerOffset), answer)
+	case op == wire.OpDeleteConsumerOffset:
+		reply = r.serveOffsetWrite(ctx, req, new(wire.DeleteConsumerOffset), answer)
+	case op == wire.OpNonReplicated && req.Code == wire.CodePollMessages:
+		reply = r.servePoll(ctx, req, answer)
+	case op == wire.OpNonReplicated && r.handlers[req.Code] != nil:
+		reply = r.handlers[req.Code](ctx, req)
+	case metadata.Accepts(op):
+		reply = r.serveCommand(ctx, req, answer)
+	default:
+		reply = invalidRequest()
+	}
+	if reply != nil {
+		answer(reply)
+	}
+}
+
+func invalidRequest() *cluster.Reply { return &cluster.Reply{Status: wire.ErrInvalidCommand} }
+
+// rejection returns the reply for an error. Status 58 names the leader.
+func rejection(g Group, err error) *cluster.Reply {
+	if code := wire.StatusOf(err); code != wire.ErrTransientNotAccepted {
+		return &cluster.Reply{Status: code}
+	}
+	return cluster.Refusal(g.Leadership().Hint)
+}
+
+// ledPartition returns the partition of a request if this node is its ready primary, and otherwise the rejection.
+func (r *Router) ledPartition(ctx context.Context, req *cluster.Request) (*store.Partition, *cluster.Reply) {
+	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
+		return nil, cluster.Refusal(cluster.Hint{})
+	}
+	part := r.cfg.Store.Find(req.Group)
+	switch {
+	case part == nil:
+		return nil, &cluster.Reply{Status: wire.ErrResourceNotFound}
+	case !part.AwaitStart(ctx, store.StartWait):
+		return nil, cluster.Refusal(cluster.Hint{})
+	}
+	return part, rejectUnlessLeader(ctx, &part.Replica)
+}
+
+// ledReplica is ledPartition for a request that may also address the metadata group.
+func (r *Router) ledReplica(ctx context.Context, req *cluster.Request) (*store.Replica, *cluster.Reply) {
+	if meta := r.cfg.Store.Metadata(); req.Group == meta.Group() {
+		return meta, rejectUnlessLeader(ctx, meta)
+	}
+	part, rejected := r.ledPartition(ctx, req)
+	if rejected != nil {
+		return nil, rejected
+	}
+	return &part.Replica, nil
+}
+
+func rejectUnlessLeader(ctx context.Context, g *store.Replica) *cluster.Reply {
+	if l := g.AwaitLeadership(ctx); !l.Ready {
+		return cluster.Refusal(l.Hint)
+	}
+	return nil
+}
+
+// clientRequest builds the request that forwards a client's command. number is the one for deduplication, 0 = none.
+func (r *Router) clientRequest(part *store.Partition, from store.Origin, code wire.Code, number uint64, body []byte) *cluster.Request {
+	req := &cluster.Request{
+		Operation: wire.OperationFor(code), Client: from.Client, User: from.User, Session: from.Session, Request: number,
+		Position: max(part.Created, r.cfg.Store.Catalog().Index()), Stream: part.Stream, Topic: part.Topic, Partition: part.ID,
+		Group: part.Group(), Body: body,
+	}
+	if req.Operation == wire.OpNonReplicated {
+		req.Code = code
+	}
+	return req
+}
+
+func originOf(req *cluster.Request) store.Origin {
+	return store.Origin{Client: req.Client, User: req.User, Session: req.Session}
+}
+
+// findConsumer resolves the consumer of a forwarded request, which the sender has authorized.
+func (r *Router) findConsumer(part *store.Partition, who wire.Consumer, client wire.U128) (c store.Consumer, err error) {
+	s, t := r.cfg.Store.Catalog().Topic(wire.ID(part.Stream), wire.ID(part.Topic))
+	switch {
+	case s == nil:
+		return c, wire.ErrStreamIdNotFound
+	case t == nil:
+		return c, wire.ErrTopicIdNotFound
+	}
+	if mp, ok := t.Partition(part.ID); !ok || mp.Group() != part.Group() {
+		return c, wire.ErrPartitionNotFound
+	}
+	return part.Consumer(t, who, client), nil
+}

@@ -1,0 +1,65 @@
+package route
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// TransferLeadership has a group's leader hand it over to a node, 0 = any other. It returns the new leader and its term.
+func (r *Router) TransferLeadership(ctx context.Context, g *store.Replica, to uint64) (leader cluster.Hint, code wire.ErrorCode) {
+	reply, code := r.retry(ctx, call{
+		group: g, need: Leader,
+		request: &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer, Group: g.Group(), Body: le.AppendUint64(nil, to)},
+		local: func() (ok bool) {
+			leader, ok = r.transferLocally(ctx, g, to)
+			return ok
+		},
+		satisfied: func() bool {
+			leader = g.Leadership().Hint
+			return to != 0 && leader.Leader == to
+		},
+	})
+	if reply != nil {
+		leader = cluster.Hint{Leader: reply.Op, Term: reply.Commit}
+	}
+	return leader, code
+}
+
+// TransferPartition is TransferLeadership by group id, for the balancer.
+func (r *Router) TransferPartition(ctx context.Context, id group.ID, to uint64) error {
+	part := r.cfg.Store.Find(id)
+	if part == nil || !part.AwaitStart(ctx, store.StartWait) {
+		return wire.ErrPartitionNotFound
+	}
+	if _, code := r.TransferLeadership(ctx, &part.Replica, to); code != 0 {
+		return code
+	}
+	return nil
+}
+
+func (r *Router) transferLocally(ctx context.Context, g *store.Replica, to uint64) (cluster.Hint, bool) {
+	leader, err := g.TransferLeadership(ctx, to)
+	if err != nil {
+		r.cfg.Logger.Debug("leadership transfer failed", "group", g.Group(), "to", to, "error", err)
+	}
+	return leader, err == nil
+}
+
+func (r *Router) serveTransfer(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	if len(req.Body) != 8 {
+		return invalidRequest()
+	}
+	g, rejected := r.ledReplica(ctx, req)
+	if rejected != nil {
+		return rejected
+	}
+	leader, ok := r.transferLocally(ctx, g, le.Uint64(req.Body))
+	if !ok {
+		return rejection(g, wire.ErrTransientNotAccepted)
+	}
+	return &cluster.Reply{Op: leader.Leader, Commit: leader.Term}
+}

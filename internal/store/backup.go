@@ -1,0 +1,141 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Export reads whole batches from an offset, up to maxBytes but at least one. Any replica can serve it.
+func (c *Consumer) Export(ctx context.Context, offset uint64, maxBytes int, budget *Budget, out *Polled) error {
+	p := c.Part
+	if !p.AwaitStart(ctx, StartWait) || !p.awaitPurge(ctx, c.topic) {
+		return wire.ErrTransientNotAccepted
+	}
+	if p.Follows() {
+		p.Sync(ctx)
+	}
+	res, err := budget.Reserve(ctx, maxBytes)
+	if err != nil {
+		return err
+	}
+	query := partition.PollQuery{Strategy: wire.FromOffset(offset), Count: math.MaxUint32, WholeBatches: true}
+	for query.MaxBytes < res.Bytes && err == nil { // repeat if the first batch has enlarged the reservation
+		query.MaxBytes = res.Bytes
+		err = p.readLog(ctx, query, &res, &out.PollResult)
+	}
+	res.Charge(out, true)
+	if err != nil {
+		out.Release()
+		return p.reportReadError(err)
+	}
+	out.PartitionID = p.ID
+	return nil
+}
+
+// Restore writes the messages and offsets of a backup on the primary, and returns when they are committed.
+func (p *Partition) Restore(ctx context.Context, from Origin, m *wire.RestoreMessages, budget *Budget) (wire.Reply, error) {
+	if !p.AwaitStart(ctx, StartWait) || !p.VerifyLeader(ctx) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	if err := p.restoreBatches(ctx, from, m.Records, budget); err != nil {
+		return nil, err
+	}
+	version, outcomes := p.store.Catalog().Version(), make(chan error, len(m.Offsets))
+	for _, o := range m.Offsets {
+		if o.Kind != wire.ConsumerSingle && o.Kind != wire.ConsumerGroup {
+			return nil, wire.ErrInvalidCommand
+		}
+		w := &partition.OffsetWrite{
+			Op: partition.StoreOffset, Kind: o.Kind, Key: o.ID, Offset: o.Offset, Done: func(w *partition.OffsetWrite) { outcomes <- w.Err },
+		}
+		if o.Offset == wire.OffsetBeforeFirst {
+			if version < metadata.RewoundOffsets {
+				return nil, wire.ErrInvalidOffset // as older nodes answer
+			}
+			w.Op = partition.RewindOffset
+		}
+		if version >= metadata.NamedConsumers {
+			w.Name = o.Name
+		}
+		if code := p.submit(ctx, w, Submit{}); code != 0 {
+			return nil, code
+		}
+	}
+	if err := awaitOutcomes(outcomes, len(m.Offsets)); err != nil {
+		return nil, err
+	}
+	return &wire.MessagesRestored{Next: p.machine.NextOffset()}, nil
+}
+
+// restoreBatches appends the batches that are missing. A batch is appended only after its predecessor was found or admitted, so a
+// partition that ends with a batch of the backup holds no other messages before it.
+func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []byte, budget *Budget) error {
+	next := p.machine.NextOffset()
+	outcomes, sent := make(chan error, len(records)/wire.BatchHeaderSize), 0
+	var barrier atomic.Bool
+	done := func(s *partition.Send) {
+		if s.Err != nil {
+			barrier.Store(true)
+		}
+		outcomes <- s.Err
+	}
+	for rest := slices.Clone(records); len(rest) > 0; { // the log may still use the bytes after this request has failed
+		s := &partition.Send{Restored: true, Client: from.Client, User: from.User, Barrier: &barrier, Done: done}
+		var err error
+		if s.Batch, rest, err = wire.ParseBatch(rest); err != nil {
+			return wire.ErrInvalidCommand
+		}
+		switch err := s.Verify(); {
+		case err != nil:
+			return wire.StatusOf(err)
+		case s.Batch.Count() == 0:
+		case s.Batch.LastOffset() < next:
+			if err := p.compareBatch(ctx, s.Batch, budget); err != nil {
+				return err
+			}
+		default:
+			if code := p.Send(ctx, s, Submit{}); code != 0 {
+				return code
+			}
+			sent++
+		}
+	}
+	return awaitOutcomes(outcomes, sent)
+}
+
+// compareBatch fails if the partition has other messages at the batch's offset. It compares the append time and the first checksum.
+func (p *Partition) compareBatch(ctx context.Context, batch wire.Batch, budget *Budget) error {
+	res, err := budget.Reserve(ctx, ShortPoll)
+	if err != nil {
+		return err
+	}
+	defer res.Cancel()
+	var found partition.PollResult
+	defer found.Release()
+	if err := p.readMessage(ctx, batch.BaseOffset(), &res, &found); err != nil || found.Count == 0 || found.First > batch.BaseOffset() {
+		return err // nil if retention has deleted the batch
+	}
+	const checksumSize = 8 // a message begins with its checksum
+	stored := wire.Batch(slices.Concat(found.Records()...))
+	if stored.BaseTimestamp() != batch.BaseTimestamp() || !bytes.HasPrefix(stored.Frames(), batch.Frames()[:checksumSize]) {
+		return wire.ErrInvalidOffset
+	}
+	return nil
+}
+
+// awaitOutcomes waits for n outcomes and returns the status of the first failure.
+func awaitOutcomes(outcomes <-chan error, n int) (failed error) {
+	for range n {
+		if err := <-outcomes; err != nil && failed == nil {
+			failed = partition.StatusOf(err)
+		}
+	}
+	return failed
+}

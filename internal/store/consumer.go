@@ -1,0 +1,138 @@
+package store
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Consumer is a single consumer or a group member on one partition.
+type Consumer struct {
+	Part *Partition
+	Kind wire.ConsumerKind
+	// Owns means that the partition is assigned to the member. Polls is false while it is being revoked.
+	Owns, Polls bool
+
+	topic      *metadata.Topic
+	key        uint32 // of the committed offset
+	name       string // of a named single consumer; points into the request
+	client     wire.U128
+	membership *metadata.Member // nil = the client is not a member
+}
+
+// Consumer resolves a consumer in t, the partition's topic. client is the one whose group membership applies. The partition need not run.
+func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) Consumer {
+	c := Consumer{Part: p, Kind: who.Kind, topic: t, client: client}
+	if who.Kind == wire.ConsumerSingle {
+		c.key, _ = who.OffsetKey()
+		c.name, _ = who.ID.Text()
+	} else if g := t.Group(who.ID); g != nil {
+		c.key, c.membership = g.ID, g.Member(client)
+		c.Owns, c.Polls = c.membership.Owns(p.ID)
+	}
+	return c
+}
+
+// beginTurn starts a member's operation on the primary. It returns nil if the member has lost the partition.
+func (c *Consumer) beginTurn(poll bool) *partition.Turn {
+	return c.Part.machine.Begin(c.key, c.client, func() bool {
+		g := c.currentGroup()
+		if g == nil {
+			return false
+		}
+		owns, polls := g.Member(c.client).Owns(c.Part.ID)
+		return polls || owns && !poll
+	})
+}
+
+// currentGroup returns the consumer group from the latest catalog, or nil if the group or the partition has been deleted.
+func (c *Consumer) currentGroup() *metadata.Group {
+	if t, _, exists := c.Part.find(c.Part.store.Catalog()); exists {
+		return t.Group(wire.ID(c.key))
+	}
+	return nil
+}
+
+// ownersKnown reports whether this node has all the metadata on which an earlier primary can have acted.
+func (p *Partition) ownersKnown() bool {
+	return p.store.meta.Sole() || p.ownersTerm.Load() == p.Leadership().Term
+}
+
+// awaitOwners waits for ownersKnown, once per term. A node that has just started can be elected before its metadata has caught up.
+// It would then serve a member that has lost the partition, and let it overwrite the new owner's offset.
+func (p *Partition) awaitOwners(ctx context.Context) bool {
+	if p.ownersKnown() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	defer cancel()
+	p.AwaitLeadership(ctx)
+	return p.store.syncOwners(ctx, p)
+}
+
+// syncOwners brings the metadata up to date, and records that in those of parts for which this node is the ready leader.
+func (s *Store) syncOwners(ctx context.Context, parts ...*Partition) bool {
+	before := make([]Leadership, len(parts)) // read first: until this node is ready, the previous primary may still serve
+	for i, part := range parts {
+		before[i] = part.Leadership()
+	}
+	if !s.SyncMetadata(ctx) {
+		return false
+	}
+	for i, part := range parts {
+		if before[i].Ready {
+			part.machine.CaughtUp()
+			part.ownersTerm.Store(before[i].Term)
+		}
+	}
+	return true
+}
+
+// SyncNewOwners runs syncOwners for the partitions that this node has begun to lead, and reports whether there were any. This is not left
+// to the first poll: a member that joins until then may have been served by the previous primary, so a revocation waits for its commit.
+func (s *Store) SyncNewOwners(ctx context.Context) bool {
+	parts := slices.DeleteFunc(s.Running(), func(part *Partition) bool { return part.Follows() || part.ownersKnown() })
+	if len(parts) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, SyncWait)
+		defer cancel()
+		s.syncOwners(ctx, parts...)
+	}
+	return len(parts) > 0
+}
+
+// FinishedRevocations returns the revocations of partitions led here whose owner has committed or timed out, and whether any revocation
+// is pending in the cluster.
+func (s *Store) FinishedRevocations(ctx context.Context, timeout time.Duration) (finished metadata.HandedOver, pending bool) {
+	cat := s.Catalog()
+	if cat.GroupCount() == 0 {
+		return nil, false // an idle node does not walk its topics every second
+	}
+	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	defer cancel()
+	now := s.cfg.Clock.Now()
+	for t := range cat.Topics() {
+		for _, g := range t.Groups() {
+			for _, m := range g.Members {
+				if m == nil {
+					continue
+				}
+				for _, v := range m.Revocations {
+					pending = true
+					part := s.Partition(t, t.Partitions[v.Partition])
+					// A deposed leader does not know what the owner has polled since.
+					if part == nil || !part.Running() || !part.VerifyLeader(ctx) || !part.awaitOwners(ctx) {
+						continue
+					}
+					if part.machine.Drained(g.ID, m.Client, m.Joined) || now >= v.CreatedAt+uint64(timeout.Microseconds()) {
+						finished = append(finished, metadata.HandOver{Stream: t.Stream, Topic: t.ID, Group: g.ID, Partition: v.Partition, Created: v.Created})
+					}
+				}
+			}
+		}
+	}
+	return finished, pending
+}

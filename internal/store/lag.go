@@ -1,0 +1,90 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxLags is the number of entries after which a reply ends with the current partition.
+const maxLags = 1 << 14
+
+// Lags returns the lag of every consumer of a topic, from the partition with id first on.
+func (s *Store) Lags(ctx context.Context, t *metadata.Topic, first uint32, budget *Budget) (wire.Reply, error) {
+	res, err := budget.Reserve(ctx, ShortPoll) // for one message at a time
+	if err != nil {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	defer res.Cancel()
+	syncing, cancel := context.WithTimeout(ctx, SyncWait) // for all partitions together; those without a primary report local values
+	defer cancel()
+	var out wire.Lags
+	for _, mp := range t.Partitions[min(int64(first), int64(len(t.Partitions))):] {
+		if len(out.Lags) >= maxLags {
+			out.More = mp.ID
+			break
+		}
+		part := s.Partition(t, mp)
+		if part == nil {
+			continue
+		}
+		if !part.AwaitStart(ctx, StartWait) {
+			return nil, wire.ErrTransientNotAccepted
+		}
+		if part.Follows() {
+			part.Sync(syncing)
+		}
+		from := len(out.Lags)
+		for _, g := range t.Groups() {
+			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerGroup, ID: g.ID})
+		}
+		for _, key := range part.machine.Consumers(wire.ConsumerSingle) {
+			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerSingle, ID: key, Name: part.machine.ConsumerName(key)})
+		}
+		for i := range out.Lags[from:] {
+			if err := part.MeasureLag(ctx, &out.Lags[from+i], &res); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return &out, nil
+}
+
+// setPosition derives Next and End from the stored offset in l. It must not depend on what a read finds: a message that arrives
+// after an empty read would count as consumed.
+func setPosition(l *wire.Lag, stats partition.Stats) {
+	l.Next, l.End = stats.FirstOffset, stats.NextOffset
+	if l.Stored {
+		l.Next = min(max(l.Next, l.Offset+1), l.End)
+	}
+}
+
+// MeasureLag fills in the position of the consumer that l names, and the age of its next message.
+func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservation) error {
+	l.Offset, l.Stored = p.machine.StoredOffset(l.Kind, l.ID)
+	if setPosition(l, p.machine.Stats()); l.Next == l.End {
+		return nil
+	}
+	l.Waiting = 1 // if the message is corrupt, or has just been deleted
+	var next partition.PollResult
+	defer next.Release()
+	switch err := p.readMessage(ctx, l.Next, res, &next); {
+	case err == nil && next.Count > 0:
+		now := p.store.cfg.Clock.Now()
+		l.Waiting = max(1, now-min(now, wire.Batch(next.Records()[0]).BaseTimestamp())) // the primary's clock may be ahead
+	case !errors.Is(err, wire.ErrCannotReadMessage):
+		return err
+	}
+	return nil
+}
+
+// GroupLag returns the number of messages that a consumer group has not committed, given the partition's statistics.
+func (p *Partition) GroupLag(stats partition.Stats, id uint32) uint64 {
+	var l wire.Lag
+	l.Offset, l.Stored = p.machine.Offset(wire.ConsumerGroup, id)
+	setPosition(&l, stats)
+	return l.End - min(l.Next, l.End)
+}

@@ -1,0 +1,124 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Partition is this node's replica of a partition. Its operations require it to be Running, unless they say otherwise.
+type Partition struct {
+	Replica
+	Key
+
+	machine *partition.Replica // machine and retryAt are set before started is closed
+	retryAt time.Time
+
+	start      func()        // nil once a goroutine has claimed it; guarded by Store.mu
+	urgent     chan struct{} // closed by PrioritizeStart
+	urgentOnce sync.Once
+
+	// RoundRobin, in a topic's first partition, counts the topic's balanced sends that have no request number.
+	RoundRobin atomic.Uint32
+
+	watcher       atomic.Pointer[func(*Partition)]
+	readIndex     readIndexBatch
+	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
+	cutting       atomic.Bool   // retention has a cut in progress
+	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
+	disbanded     uint64        // Catalog.Disbanded at the last DeleteOrphanedOffsets
+	caughtUp      bool          // the last result of CaughtUp
+}
+
+// labels returns the partition's log attributes, followed by more.
+func (p *Partition) labels(more ...any) []any {
+	return append([]any{"stream", p.Stream, "topic", p.Topic, "partition", p.ID}, more...)
+}
+
+// AwaitStart waits until the partition is running, for at most limit.
+func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
+	if p.Running() {
+		return true
+	}
+	p.PrioritizeStart()
+	select {
+	case <-p.started:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	return p.Running()
+}
+
+// Send submits a verified batch. It is the only way in which messages enter a partition. If the status is 0, s.Done gets the outcome.
+func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wire.ErrorCode {
+	return p.submit(ctx, s, how)
+}
+
+// SendOutcome describes a send that has been committed.
+func (p *Partition) SendOutcome(s *partition.Send) Outcome {
+	sent := wire.SendConfirmation{StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, BaseOffset: s.BaseOffset}
+	return Outcome{Term: s.Term, Index: s.Index, Timestamp: s.Timestamp, Sent: sent}
+}
+
+// Flush waits until the log is on this node's disk up to index.
+func (p *Partition) Flush(ctx context.Context, index uint64) wire.ErrorCode {
+	switch err := p.raft.Flush(ctx, index); {
+	case err == nil:
+		return 0
+	case errors.Is(err, segment.ErrSyncFailed):
+		return wire.ErrCannotSyncFile
+	}
+	return wire.ErrTransientNotAccepted
+}
+
+// Watch has *notify called once, on the group's goroutine, when there may be more to read. It replaces the previous watcher; nil cancels.
+// Check [End.Passed] afterwards, since earlier commits are not reported.
+func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
+
+func (p *Partition) notifyWatcher() {
+	if p.watcher.Load() == nil {
+		return
+	}
+	if notify := p.watcher.Swap(nil); notify != nil {
+		(*notify)(p)
+	}
+}
+
+// End is the end of a partition as a poll saw it, with the metadata that the poll relied on.
+type End struct {
+	Part *Partition
+
+	next   uint64
+	topic  *metadata.Topic
+	member *metadata.Member // nil for a single consumer
+	group  uint32           // of the member
+}
+
+// Changed reports whether cat may change the poll's result, for example because the topic was deleted or the partition reassigned.
+// It ignores other members and groups: otherwise every join and leave would wake all consumers of the topic.
+func (e End) Changed(cat *metadata.Catalog) bool {
+	_, t := cat.Topic(wire.ID(e.Part.Stream), wire.ID(e.Part.Topic))
+	switch {
+	case t == e.topic:
+		return false
+	case !t.SameStorage(e.topic), t.Name != e.topic.Name:
+		return true
+	case e.member == nil:
+		return false
+	}
+	g := t.Group(wire.ID(e.group))
+	return g == nil || !slices.Contains(g.Members, e.member) // a member is replaced when its assignment changes
+}
+
+// Passed reports whether repeating the poll may give a different result.
+func (e End) Passed(cat *metadata.Catalog) bool {
+	return e.Part.machine.NextOffset() != e.next || e.Changed(cat)
+}

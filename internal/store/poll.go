@@ -1,0 +1,200 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// pollStartWait is how long a poll waits for a partition that is starting.
+const pollStartWait = time.Second
+
+// Poll is one attempt to read messages: Prepare, then Execute.
+type Poll struct {
+	Consumer
+	Origin
+
+	Request            wire.PollMessages
+	MinBytes, MaxBytes int // a result below MinBytes is discarded if further messages could complete it
+	Budget             *Budget
+	Browse             bool // the messages do not count as delivered
+	OnPrimary          bool // the client has routed the poll to the primary
+	// StrictLast forbids an empty result for the last messages unless there are none: the client would continue from the first offset.
+	StrictLast bool
+	// Fallback makes a follower return a *ReadError for unreadable messages, so that the caller can try the primary.
+	Fallback bool
+	// Submit and To are for the auto-commit.
+	Submit Submit
+	To     Answer
+
+	servable bool
+}
+
+// Polled is the result of a poll. It borrows memory until Release, after which it can be reused.
+type Polled struct {
+	partition.PollResult
+
+	PartitionID uint32
+	End         End // before the read; zero if the poll was not waiting for messages
+
+	remote  []byte  // the records, if another node read them
+	budget  *Budget // nil = nothing is charged
+	charged int64
+}
+
+// AppendRecords appends the records, in pieces, to dst. They are valid until Release.
+func (p *Polled) AppendRecords(dst [][]byte) [][]byte {
+	if p.remote != nil {
+		return append(dst, p.remote)
+	}
+	return append(dst, p.Records()...)
+}
+
+// DecodeRemote sets the result from another node's reply.
+func (p *Polled) DecodeRemote(payload []byte) error {
+	var m wire.PolledMessages
+	err := m.DecodeLoose(payload)
+	p.PartitionID, p.CurrentOffset, p.Count, p.remote, p.Bytes = m.PartitionID, m.CurrentOffset, m.Count, m.Records, len(m.Records)
+	return err
+}
+
+// Release returns the borrowed memory.
+func (p *Polled) Release() {
+	p.PollResult.Release()
+	p.remote, p.End = nil, End{}
+	if b := p.budget; b != nil {
+		p.budget = nil
+		b.add(-p.charged)
+	}
+}
+
+// Empty reports whether messages were requested and there are none yet.
+func (p *Polled) Empty() bool {
+	return p.Count == 0 && p.End.Part != nil && p.PartitionID != wire.PollResync
+}
+
+// ReadOnly reports whether the poll neither commits nor was routed by its client.
+func (q *Poll) ReadOnly() bool { return !q.OnPrimary && !q.Request.AutoCommit }
+
+// MayBeEmpty reports whether an empty result may replace a transient error, which would make an Iggy client leave the node.
+func (q *Poll) MayBeEmpty() bool {
+	return q.ReadOnly() && !(q.StrictLast && q.Request.Strategy.Kind == wire.StrategyLast)
+}
+
+// needsPrimary is true for group members too, because the primary serializes their operations.
+func (q *Poll) needsPrimary() bool { return !q.ReadOnly() || q.Kind == wire.ConsumerGroup }
+
+// releases reports whether a member gives up a partition that is being revoked, which it does by polling for no messages.
+func (q *Poll) releases() bool { return q.Owns && !q.Polls && q.Request.Count == 0 }
+
+// Prepare checks the member's assignment and waits for the partition to start. If it returns false, out and err are the final result.
+func (q *Poll) Prepare(ctx context.Context, out *Polled) (ok bool, err error) {
+	if q.Kind == wire.ConsumerGroup && !q.Polls && !q.releases() {
+		out.PartitionID = wire.PollResync
+		return false, nil
+	}
+	out.PartitionID = q.Part.ID
+	if !q.Part.AwaitStart(ctx, pollStartWait) {
+		return false, q.Part.unavailable(q.MayBeEmpty())
+	}
+	if q.Request.Count > 0 {
+		out.End = End{Part: q.Part, next: q.Part.machine.NextOffset(), topic: q.topic, member: q.membership, group: q.key}
+	}
+	return true, nil
+}
+
+// Servable reports whether the local replica may execute the poll. It verifies the leadership if the poll needs the primary.
+func (q *Poll) Servable(ctx context.Context) bool {
+	q.servable = q.servable || !q.needsPrimary() || q.Part.VerifyLeader(ctx)
+	return q.servable
+}
+
+// Execute reads from the local replica. later means that the auto-commit is in flight: out may be delivered once To reports success.
+func (q *Poll) Execute(ctx context.Context, out *Polled) (later bool, err error) {
+	p := q.Part
+	switch {
+	case !q.Servable(ctx):
+		return false, wire.ErrTransientNotAccepted
+	case !p.awaitPurge(ctx, q.topic), q.Kind == wire.ConsumerGroup && !p.awaitOwners(ctx):
+		out.End = End{} // a new message would not help
+		return false, p.unavailable(q.MayBeEmpty())
+	case q.releases():
+		if q.beginTurn(false).Leave() {
+			out.PartitionID = wire.PollResync
+		}
+		return false, nil
+	case q.Request.Strategy.Kind == wire.StrategyLast && !p.Sync(ctx) && !q.MayBeEmpty():
+		return false, wire.ErrTransientNotAccepted
+	}
+	if err := q.readMessages(ctx, out); err != nil || !q.Request.AutoCommit || out.Count == 0 {
+		return false, err
+	}
+	if stored, ok := p.machine.Offset(q.Kind, q.key); ok && stored >= out.Last {
+		return false, nil
+	}
+	err = q.submitOffset(ctx, q.Origin, offsetUpdate{op: partition.RaiseOffset, offset: out.Last}, q.Submit, q.To)
+	if errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) { // it has been reassigned since the read
+		out.Release()
+		out.PartitionID = wire.PollResync
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (q *Poll) readMessages(ctx context.Context, out *Polled) error {
+	p, count := q.Part, q.Request.Count
+	res, err := q.Budget.Reserve(ctx, q.MaxBytes)
+	if err != nil {
+		return err
+	}
+	var turn *partition.Turn
+	if q.Kind == wire.ConsumerGroup {
+		if turn = q.beginTurn(true); turn == nil {
+			res.Cancel()
+			out.PartitionID = wire.PollResync
+			return nil
+		}
+	}
+	atEnd := func() bool { return out.Count < count && (out.Count == 0 || out.Last == out.CurrentOffset) }
+	query := partition.PollQuery{Strategy: q.Request.Strategy, Count: count, MaxBytes: res.Bytes, Kind: q.Kind, Key: q.key}
+	err = p.readLog(ctx, query, &res, &out.PollResult)
+	if err == nil && atEnd() && p.Follows() && p.Sync(ctx) { // the primary may have committed more
+		err = p.readLog(ctx, query, &res, &out.PollResult)
+	}
+	if out.Bytes < q.MinBytes && atEnd() {
+		out.PollResult.Release()
+	}
+	res.Charge(out, !q.Browse)
+	if out.Count > 0 {
+		turn.End(out.Last + 1)
+	} else {
+		turn.End(0)
+	}
+	if err == nil {
+		return nil
+	}
+	out.Release()
+	switch {
+	case errors.Is(err, partition.ErrClosed):
+		return p.unavailable(q.MayBeEmpty() && !p.Fenced())
+	case errors.Is(err, wire.ErrTransientNotAccepted):
+		return err
+	case q.Fallback && !q.needsPrimary() && p.Follows():
+		return &ReadError{p, err}
+	}
+	return p.reportReadError(err)
+}
+
+// unavailable returns the result of a poll that has no log to read. A partition that failed to start must never look empty.
+func (p *Partition) unavailable(mayBeEmpty bool) error {
+	switch {
+	case p.Failed() && p.Sole():
+		return wire.ErrCannotReadMessage
+	case p.Failed(), !mayBeEmpty:
+		return wire.ErrTransientNotAccepted
+	}
+	return nil
+}

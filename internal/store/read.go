@@ -1,0 +1,69 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// readLog reads from the local log, and has corruption repaired from other replicas. res grows if a batch needs more memory.
+func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Reservation, out *partition.PollResult) error {
+	for repaired := false; ; {
+		q.MaxBatch = res.Bytes
+		err := p.machine.Poll(q, out)
+		if large, ok := errors.AsType[*segment.LargeError](err); ok {
+			out.Release() // hold nothing while waiting
+			err = res.resize(ctx, large.Size)
+		} else if _, corrupt := errors.AsType[*segment.DamageError](err); corrupt && !repaired {
+			out.Release()
+			repair, cancel := context.WithTimeout(ctx, ReadWait)
+			err, repaired = p.raft.Repair(repair, err), true
+			cancel()
+		} else {
+			return err
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// readMessage reads the message at an offset, or the next one that exists. Its error is a status.
+func (p *Partition) readMessage(ctx context.Context, offset uint64, res *Reservation, out *partition.PollResult) error {
+	if err := p.readLog(ctx, partition.PollQuery{Strategy: wire.FromOffset(offset), Count: 1, MaxBytes: res.Bytes}, res, out); err != nil {
+		return p.reportReadError(err)
+	}
+	return nil
+}
+
+// reportReadError returns the status for an error of readLog, and logs the error unless it is transient or has been logged.
+func (p *Partition) reportReadError(err error) wire.ErrorCode {
+	switch {
+	case errors.Is(err, replica.ErrNoCopy):
+		return wire.ErrCannotReadMessage
+	case errors.Is(err, partition.ErrClosed), errors.Is(err, wire.ErrTransientNotAccepted), errors.Is(err, replica.ErrRepair):
+		return wire.ErrTransientNotAccepted
+	case errors.As(err, new(*segment.DamageError)) && p.Follows():
+		return wire.ErrTransientNotAccepted // files are missing here, and the primary could not be reached
+	}
+	p.store.cfg.Logger.Error("poll failed", p.labels("error", err)...)
+	if _, encrypted := errors.AsType[*segment.DecryptError](err); encrypted {
+		return wire.ErrCannotDecryptData
+	}
+	return wire.ErrCannotReadMessage
+}
+
+// ReadError means that a follower cannot read messages that the primary may have.
+type ReadError struct {
+	part *Partition
+	err  error
+}
+
+func (e *ReadError) Error() string { return e.err.Error() }
+
+// Report logs the error and returns its status. It is for when the primary could not help.
+func (e *ReadError) Report() wire.ErrorCode { return e.part.reportReadError(e.err) }

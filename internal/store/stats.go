@@ -1,0 +1,102 @@
+package store
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/metrics"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Stats returns the statistics of the local replica, which may lag. A partition that is nil or not running has one empty segment.
+func (p *Partition) Stats() partition.Stats {
+	if p == nil || !p.Running() {
+		return partition.Stats{Segments: 1}
+	}
+	return p.machine.Stats()
+}
+
+// AwaitStats waits up to StartWait until the statistics of topics include everything that was committed before this node started.
+// It fails if a partition is still starting. A failed replica, or a partition without a primary, does not hold up the others.
+func (s *Store) AwaitStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) error {
+	ctx, cancel := context.WithTimeout(ctx, StartWait)
+	defer cancel()
+	for t := range topics {
+		for _, mp := range t.Partitions {
+			part := s.Partition(t, mp)
+			if part == nil || part.statsComplete.Load() {
+				continue
+			}
+			select {
+			case <-part.started: // not prioritized: a listing of all topics must not delay the partitions that are in use
+			case <-ctx.Done():
+				if !part.startEnded() {
+					return wire.ErrTransientNotAccepted
+				}
+			}
+			if part.Running() && !part.Fenced() && (part.AwaitLeadership(ctx).Ready || part.Sync(ctx)) {
+				part.statsComplete.Store(true)
+			}
+		}
+	}
+	return nil
+}
+
+// HasOldestSegments reports whether the replica has its log from the start. A primary that does not serves nothing.
+func (p *Partition) HasOldestSegments() bool { return p.raft.Log().CheckStart() == nil }
+
+// CaughtUp reports whether a follower has applied the commit index that its primary reported. Without a report it repeats its
+// previous result. It must not be called concurrently.
+func (p *Partition) CaughtUp(ctx context.Context, commit uint64, reported bool) bool {
+	if reported {
+		p.caughtUp = p.AwaitApplied(ctx, commit)
+	}
+	return p.caughtUp
+}
+
+// Reports describes the partitions that this node leads.
+func (s *Store) Reports(ctx context.Context) (reports []cluster.GroupReport) {
+	for _, part := range s.Running() {
+		if part.Follows() {
+			continue
+		}
+		r := cluster.GroupReport{Group: part.id, Term: part.Leadership().Term}
+		progress, err := part.raft.Progress(ctx)
+		if err != nil {
+			continue // it has just lost the leadership
+		}
+		r.Commit = part.CommitIndex()
+		for _, p := range progress {
+			if p.Node != s.cfg.Peers.Self() {
+				r.Followers = append(r.Followers, wire.FollowerState{Node: uint32(p.Node - 1), Match: p.Match})
+			}
+		}
+		reports = append(reports, r)
+	}
+	return reports
+}
+
+// Metrics describe all replicas of the node since its start.
+type Metrics struct {
+	Elected          uint64            // elections won
+	Offers           int               // groups currently offered for snapshot transfer
+	Flushes          metrics.Durations // of writes that must be durable before they are acknowledged
+	Cached, FromDisk uint64            // reads of messages
+	Reserve          int64             // free disk space below which writes are rejected; negative = unknown
+	DiskFull         bool
+	Leads            int // partitions led
+}
+
+// Metrics returns the current values.
+func (s *Store) Metrics() Metrics {
+	f := s.cfg.Host.Figures()
+	leads := len(slices.DeleteFunc(s.Running(), func(part *Partition) bool { return !part.Leadership().Elected }))
+	return Metrics{f.Elected, f.Offers, f.Flushes, f.Cached, f.FromDisk, f.Reserve, f.DiskFull, leads}
+}
+
+// Elections is Metrics.Elected alone, which takes no lock.
+func (s *Store) Elections() uint64 { return s.cfg.Host.Elected() }

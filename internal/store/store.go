@@ -1,0 +1,183 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/loglimit"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
+)
+
+// Timeouts of operations.
+const (
+	StartWait  = 3 * time.Second // for a partition that is starting
+	SyncWait   = time.Second     // for a replica to catch up with its leader
+	ReadWait   = 3 * time.Second // for a metadata position, a proof of leadership or a repair
+	CommitWait = 5 * time.Second // for a commit
+	queueWait  = 5 * time.Second // for space in a group's queue
+	// RetryInterval is the pause before a node looks again for a leader.
+	RetryInterval = 10 * time.Millisecond
+)
+
+// Config configures a Store. Fields without a default are required.
+type Config struct {
+	Host          *replica.Host
+	Metadata      *metadata.Machine
+	MetadataGroup *replica.Group
+	Peers         cluster.Peers
+	Memory        *memory.Accounts
+	FS            vfs.FS
+	Dir           string // the node's data directory
+	Clock         clock.Clock
+	Logger        *slog.Logger
+	Keys          *segment.Keys // for encryption at rest; nil = none
+
+	Clients    int           // deduplication rows per partition; 0 = the default
+	OffsetKeys int           // committed offsets per consumer kind; 0 = the default
+	Workers    int           // concurrent starts and stops; 0 = 8
+	BudgetWait time.Duration // how long a poll waits for memory; 0 = 3 s
+
+	Retention RetentionConfig
+}
+
+// Store holds the local replicas. Its methods may be called from any goroutine.
+type Store struct {
+	cfg    Config
+	meta   Replica
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	wake                   chan struct{} // triggers reconciliation; capacity 1
+	workers, urgentWorkers chan struct{} // semaphores; the second is for partitions that a request waits for
+	dirs                   sync.Mutex    // held while the parents of partition directories are created or removed
+	retention              retention
+
+	startLog, crowdedLog, keyLog, retentionLog *loglimit.Limit
+
+	mu         sync.RWMutex
+	parts      map[group.ID]*Partition
+	starting   map[*Partition]struct{} // not yet seen running by reconcile
+	reconciled *metadata.Catalog       // nil before the first reconciliation
+	swept      bool                    // leftovers of earlier runs have been deleted
+	// A partition that a request waits for is in both queues, and is started by whichever reaches it first.
+	background, urgent startQueue
+}
+
+// New returns a store, which begins to start the partitions of the catalog.
+func New(cfg Config) *Store {
+	cfg.Workers, cfg.BudgetWait = cmp.Or(cfg.Workers, 8), cmp.Or(cfg.BudgetWait, 3*time.Second)
+	cfg.Retention.Interval = cmp.Or(cfg.Retention.Interval, time.Minute)
+	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
+	s := &Store{
+		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(),
+		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
+		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Partition]struct{}{},
+	}
+	s.meta = Replica{store: s, id: group.Metadata, raft: cfg.MetadataGroup, started: make(chan struct{})}
+	close(s.meta.started)
+	if len(cfg.Peers.Others()) == 0 {
+		s.meta.soleVoter = cfg.Peers.Self()
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(s.wake) })
+	signal(s.wake)
+	s.wg.Go(s.reconcileLoop)
+	s.wg.Go(s.retentionLoop)
+	return s
+}
+
+// Close waits for starts and stops in progress. The groups keep running until the host is closed.
+func (s *Store) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.wg.Wait()
+}
+
+// Metadata returns the replica of the metadata group.
+func (s *Store) Metadata() *Replica { return &s.meta }
+
+// Catalog returns the metadata as applied on this node.
+func (s *Store) Catalog() *metadata.Catalog { return s.cfg.Metadata.Catalog() }
+
+// Partition returns the replica of a partition, or nil if the partition has been deleted. It starts one that reconcile has not seen yet.
+func (s *Store) Partition(t *metadata.Topic, mp metadata.Partition) *Partition {
+	id := mp.Group()
+	if part := s.lookup(id); part != nil {
+		return part
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if part := s.parts[id]; part != nil {
+		return part
+	}
+	// The caller's catalog may predate the partition's deletion, and nothing would stop the replica a second time.
+	if _, _, exists := KeyOf(t, mp).find(s.Catalog()); !exists {
+		return nil
+	}
+	return s.addPartition(t, mp)
+}
+
+// Find is Partition by group id.
+func (s *Store) Find(id group.ID) *Partition {
+	if part := s.lookup(id); part != nil || id == group.Metadata {
+		return part
+	}
+	for t, mp := range s.Catalog().Partitions() {
+		if mp.Group() == id {
+			return s.Partition(t, mp)
+		}
+	}
+	return nil
+}
+
+func (s *Store) lookup(id group.ID) *Partition {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.parts[id]
+}
+
+// Running returns the running partitions, in no particular order.
+func (s *Store) Running() []*Partition {
+	s.mu.RLock()
+	all := slices.AppendSeq(make([]*Partition, 0, len(s.parts)), maps.Values(s.parts))
+	s.mu.RUnlock()
+	return slices.DeleteFunc(all, func(part *Partition) bool { return !part.Running() })
+}
+
+// spawn runs f on a goroutine that Close waits for. It requires s.mu, so that Close is not waiting already.
+func (s *Store) spawn(f func()) {
+	if s.ctx.Err() == nil {
+		s.wg.Go(f)
+	}
+}
+
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,137 @@
+package server
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// dutyPause is the pause between two attempts of a duty.
+	dutyPause = 50 * time.Millisecond
+	// versionPause is how often the nodes' versions are checked during an upgrade.
+	versionPause = time.Second
+)
+
+// duties are a node's background tasks. In a cluster the first metadata leader creates the root user, every node records its start,
+// and the leader restores preferred primaries.
+type duties struct {
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// end stops them and waits.
+func (d *duties) end() {
+	d.cancel()
+	d.wg.Wait()
+}
+
+func (s *Server) startDuties(o options) {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.duties = &duties{cancel: cancel}
+	s.duties.wg.Go(func() {
+		if s.cfg.Cluster.Enabled { // a standalone node has done this during Start
+			s.completeStart(ctx)
+		}
+		s.watchRoot(ctx)
+	})
+	s.duties.wg.Go(func() { s.watchVersion(ctx) })
+	if len(s.mesh.Others()) == 0 || !s.cfg.Cluster.Rebalance {
+		return
+	}
+	bc := cluster.BalancerConfig{
+		Self: s.self, Nodes: s.mesh.Nodes(), Host: s.host, Metadata: s.machine,
+		Leads: func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
+		Up:    s.mesh.Alive, Transfer: s.router.TransferPartition, Logger: s.log,
+	}
+	if o.balance != nil {
+		o.balance(&bc)
+	}
+	s.duties.wg.Go(func() { cluster.NewBalancer(bc).Run(ctx) })
+}
+
+// completeStart creates the root user if there is none and this node leads the metadata, records this node's start, and resets the
+// root password if configured.
+func (s *Server) completeStart(ctx context.Context) {
+	pause := time.NewTicker(dutyPause)
+	defer pause.Stop()
+	commit := func(ctx context.Context, op wire.Operation, body []byte) error {
+		ctx, cancel := context.WithTimeout(ctx, readyLimit)
+		defer cancel()
+		res := s.router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: uint8(s.self - 1)})
+		return res.Err
+	}
+	recorded, reset := false, s.cfg.Root.Reset
+	said := ""
+	for ctx.Err() == nil {
+		made := s.machine.Catalog().Bootstrapped()
+		var err error
+		st := s.metadata.Status()
+		switch {
+		case !made && st.Leader == s.self && st.Ready:
+			if err = s.undecided(); err == nil {
+				err = s.makeRoot(ctx, commit)
+			}
+		case made && !recorded:
+			// The member list is fixed from now on. Until the cluster has worked once, it may still be corrected.
+			if err = s.host.KeepMembers(cluster.Members(s.cfg.Cluster.Nodes)); err == nil {
+				err = commit(ctx, metadata.OpNodeStarted, s.startRecord())
+			}
+			recorded = err == nil
+		case made && reset:
+			err = s.resetRoot(ctx, commit)
+			reset = err != nil
+		}
+		if err != nil && ctx.Err() == nil && err.Error() != said {
+			said = err.Error()
+			s.log.Warn("startup incomplete, retrying", "error", err)
+		}
+		if made && recorded && !reset {
+			return
+		}
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// watchVersion makes the metadata leader raise the cluster version once all nodes support a newer one.
+func (s *Server) watchVersion(ctx context.Context) {
+	pause := time.NewTicker(versionPause)
+	defer pause.Stop()
+	said := false
+	for s.machine.Catalog().Version() < metadata.Newest {
+		common := s.mesh.Version()
+		if st := s.metadata.Status(); st.Leader == s.self && st.Ready {
+			s.raiseVersion(ctx, common)
+		}
+		if s.cfg.Crypt.Enabled && !said && common != 0 && common < metadata.EncryptedBatches {
+			said = true
+			s.log.Warn("messages are stored unencrypted until all nodes run a release that supports encryption")
+		}
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+	if s.cfg.Crypt.Enabled {
+		s.log.Info("messages are encrypted", "key", s.keys.IDs()[0].String())
+	}
+}
+
+func (s *Server) raiseVersion(ctx context.Context, common uint16) {
+	if common <= s.machine.Catalog().Version() {
+		return
+	}
+	if err := s.command(ctx, metadata.OpRaiseVersion, (&metadata.RaiseVersion{Version: common}).Append(nil)); err != nil {
+		s.log.Warn("cannot raise the cluster version yet", "version", common, "error", err)
+	} else if s.cfg.Cluster.Enabled {
+		s.log.Info("cluster version raised", "version", common)
+	}
+}
