@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -21,8 +22,7 @@ type auditor struct {
 // logCommand is logRequest for a committed body, which has no secrets. A retried change is logged again with the same index.
 func (a *auditor) logCommand(user string, op wire.Operation, body []byte, index uint64) {
 	write := func() {
-		code, _ := wire.CodeFor(op)
-		q, _ := wire.NewRequest(code)
+		q, _ := metadata.NewRequest(op)
 		_ = q.Decode(body) // it was proposed
 		a.logRequest(user, q, index)
 	}
@@ -31,9 +31,16 @@ func (a *auditor) logCommand(user string, op wire.Operation, body []byte, index 
 	}
 }
 
+func commandName(q wire.Request) string {
+	if _, ok := q.(*metadata.Update); ok {
+		return "UpdateResource"
+	}
+	return q.Code().String()
+}
+
 // logRequest logs who made a change, from where, and what it is.
 func (a *auditor) logRequest(user string, q wire.Request, index uint64) {
-	a.log.Info("metadata changed", "user", user, "address", a.address.String(), "command", q.Code().String(), "index", index,
+	a.log.Info("metadata changed", "user", user, "address", a.address.String(), "command", commandName(q), "index", index,
 		"request", describe(reflect.ValueOf(q)))
 }
 

@@ -63,6 +63,8 @@ type Config struct {
 	Forwarding bool
 	// Heartbeat is the interval in which clients are expected to be heard of; 0 = nobody is evicted for silence.
 	Heartbeat time.Duration
+	// SessionLease is how long a leased session lives while no node hears from it; 0 = 36 s.
+	SessionLease time.Duration
 	// RebalanceTimeout is how long a member of a consumer group may take to commit what it has polled before a partition goes to
 	// another member without that; 0 = 30 s.
 	RebalanceTimeout time.Duration
@@ -73,6 +75,10 @@ type Config struct {
 	// Requests is how many requests of one connection its gateway takes in before it stops reading: polls that wait for messages may be
 	// half of them. 0 = 256.
 	Requests int
+	// Encrypted reports whether new messages are encrypted at rest.
+	Encrypted bool
+	// FileLimit is the process's limit of open files; 0 = unknown.
+	FileLimit uint64
 }
 
 // Broker serves the requests of all connections of a node. Its methods may be
@@ -90,6 +96,7 @@ type Broker struct {
 	ready    readiness
 	meters   meters
 	lagging  lagging
+	leases   leases
 
 	selfRevoked selfRevocations
 	// archiving is held while a diagnostic archive is made.
@@ -120,6 +127,9 @@ func New(cfg Config) *Broker {
 	if cfg.SessionTimeout <= 0 {
 		cfg.SessionTimeout = groupWait
 	}
+	if cfg.SessionLease <= 0 {
+		cfg.SessionLease = defaultLease
+	}
 	if cfg.Requests <= 0 {
 		cfg.Requests = requests
 	}
@@ -141,6 +151,9 @@ func New(cfg Config) *Broker {
 	cfg.Router.Handle(cluster.CodeCondition, func(context.Context, *cluster.Request) *cluster.Reply {
 		return &cluster.Reply{Payload: []byte(b.Readiness().String())}
 	})
+	b.leases.b, b.leases.links = b, map[wire.U128]int{}
+	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
+	b.wg.Go(b.leases.run)
 	b.wg.Add(3)
 	go b.pacer.run(b)
 	go b.reconcileGroups()
@@ -239,7 +252,8 @@ func (b *Broker) watch() {
 		}
 		limit := int64(time.Since(b.started)) - int64(b.cfg.Heartbeat)*6/5
 		for _, c := range b.connections() {
-			if bound := c.bound.Load(); bound != nil && c.seen.Load() < limit && len(b.cfg.Metadata.Memberships(bound.client)) > 0 {
+			bound := c.bound.Load()
+			if bound != nil && !bound.leased && c.seen.Load() < limit && len(b.cfg.Metadata.Memberships(bound.client)) > 0 {
 				c.evictSilent(bound)
 			}
 		}

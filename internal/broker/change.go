@@ -45,7 +45,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	}
 	cmd := &metadata.Command{
 		Client: bound.client, Session: bound.session, Request: number, Stamp: stamp, User: bound.user,
-		Node: c.b.cfg.Replica, Operation: wire.OperationFor(q.Code()), Body: q.Append(nil), Secret: secret, Now: c.b.cfg.Clock.Now(),
+		Node: c.b.cfg.Replica, Operation: metadata.OperationFor(q), Body: q.Append(nil), Secret: secret, Now: c.b.cfg.Clock.Now(),
 	}
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err
@@ -61,6 +61,9 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 		}
 		if token != "" {
 			reveal(&res, token)
+			if bound.leased && res.Index != 0 && errors.Is(res.Err, wire.ErrRequestAlreadyApplied) {
+				res.Err = wire.ErrPersonalAccessTokenAlreadyExists // a final result: the client must not take it for a lost receipt
+			}
 		}
 		o := Outcome{Err: failure(&res), Index: res.Index, Timestamp: res.Timestamp, Operation: res.ReplyOperation, Reply: res.Payload}
 		if res.Index != 0 {

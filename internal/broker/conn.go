@@ -43,6 +43,7 @@ type binding struct {
 	session uint64 // 0 = a visitor's, which has none
 	user    uint32
 	login   Identity // how the user was authenticated
+	leased  bool     // the session outlives the connection
 }
 
 func (b *binding) origin() store.Origin {
@@ -70,6 +71,7 @@ type Conn struct {
 	watermark atomic.Uint64           // highest metadata position that was reported here
 	seen      atomic.Int64            // ns since the broker's start of the last request
 	parked    parkedSet               // under parking.mu
+	lease     leaseLink
 
 	epoch     uint64 // session epoch at which the binding was last found to stand
 	attached  *wire.Attachment
@@ -89,6 +91,7 @@ func (c *Conn) ID() uint32 { return c.id }
 func (c *Conn) Heard() time.Duration {
 	now := c.b.since()
 	c.seen.Store(int64(now))
+	c.b.leases.renew(c)
 	if c.delayed != nil {
 		c.endDelay()
 	}
@@ -193,11 +196,12 @@ func (c *Conn) Dismissed() (client wire.U128, tell bool) {
 	return bound.client, true
 }
 
-// Close ends the connection's session. What is under way is still answered.
+// Close ends the connection's session, unless that is leased. What is under way is still answered.
 func (c *Conn) Close() {
 	c.cancel()
 	c.Release()
 	c.b.disconnect(c)
+	c.b.leases.link(c, wire.U128{})
 	c.Depart()
 }
 

@@ -81,6 +81,9 @@ func (b *Broker) expireMembers(silent map[uint64]time.Time, now time.Time) {
 	}
 	leads := b.meta.Leadership().Ready
 	for _, s := range members {
+		if s.Leased() {
+			continue // it depends on no connection or node
+		}
 		node := cluster.NodeID(s.Node)
 		since := silent[node]
 		if node == b.cfg.Peers.Self() && !connected[s.Client] || leads && !since.IsZero() && now.Sub(since) >= b.cfg.SessionTimeout {

@@ -51,7 +51,9 @@ func (c *Conn) register(client wire.U128, who Identity) (*binding, error) {
 // Logout ends the session and gives what Position did while it stood.
 func (c *Conn) Logout(number uint64, stamp wire.U128) (session, position uint64, err error) {
 	if bound := c.bound.Load(); bound != nil && c.b.revoked(bound) { // clients delete their own access token and then log out
-		c.Depart()
+		if c.unbind(bound) {
+			c.b.logoutLater(bound)
+		}
 		return 0, 0, nil
 	}
 	bound, err := c.session()

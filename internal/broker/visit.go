@@ -40,9 +40,9 @@ func (c *Conn) Visit(who Identity) {
 	c.bind(&binding{client: wire.NewID(), user: who.User, login: who})
 }
 
-// Depart ends what Visit began, and the session if there is one.
+// Depart ends what Visit began, and the session if there is one without a lease.
 func (c *Conn) Depart() {
-	if bound := c.bound.Swap(nil); bound != nil && bound.session != 0 {
+	if bound := c.bound.Swap(nil); bound != nil && bound.session != 0 && !bound.leased {
 		c.b.logoutLater(bound)
 	}
 }
@@ -67,6 +67,15 @@ func (c *Conn) enrol(bound *binding) (*binding, error) {
 }
 
 func (b *Broker) user(who Identity) *metadata.User { return who.user(b.cfg.Metadata.Catalog()) }
+
+// IdentityByName returns the identity of a user; false = there is none.
+func (b *Broker) IdentityByName(name string) (Identity, bool) {
+	user := b.cfg.Metadata.Catalog().UserByName(name)
+	if user == nil {
+		return Identity{}, false
+	}
+	return Identity{User: user.ID, Created: user.CreatedAt}, true
+}
 
 // Active reports whether a user still exists and is active.
 func (b *Broker) Active(who Identity) bool {

@@ -34,6 +34,8 @@ const (
 	CodeFigures wire.Code = 9105
 	// CodeCondition asks whether a node is ready, or what keeps it from that; the payload is the text.
 	CodeCondition wire.Code = 9106
+	// CodeLeases tells the metadata leader which leased sessions a node has heard from; the body is a lease.Report.
+	CodeLeases wire.Code = 9107
 )
 
 // Request is what one node asks of another.

@@ -2,20 +2,39 @@ package gateway
 
 import (
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // change012 submits a change of the metadata. Without an error its outcome goes to r.
 func (c *conn) change012(h *Header, body []byte, r *Reply) error {
-	if h.Operation == v012.OpUpdateResource {
-		if _, err := v012.DecodeUpdateResource(body); err != nil {
-			return c.invalid(wire.StatusOf(err))
-		}
-		return c.invalid(wire.ErrFeatureUnavailable)
-	}
-	q, _ := wire.NewRequest(h.command())
-	if err := q.Decode(body); err != nil {
+	q, err := decodeChange012(h, body)
+	if err != nil {
 		return c.invalid(wire.StatusOf(err))
 	}
 	return c.client.Change(q, h.Request, h.RequestChecksum, r)
+}
+
+// decodeChange012 decodes a change of the metadata and checks its options against the catalog.
+func decodeChange012(h *Header, body []byte) (wire.Request, error) {
+	if h.Operation == v012.OpUpdateResource {
+		q, err := v012.DecodeUpdateResource(body)
+		if err != nil {
+			return nil, err
+		}
+		return metadata.NewUpdate(&q)
+	}
+	q, _ := wire.NewRequest(h.command())
+	if err := q.Decode(body); err != nil {
+		return nil, err
+	}
+	switch q := q.(type) {
+	case *wire.CreateTopic:
+		return q, metadata.CheckCreateOptions(wire.ScopeTopic, q.Options)
+	case *wire.CreateStream:
+		return q, metadata.CheckCreateOptions(wire.ScopeStream, q.Options)
+	case *wire.CreateUser:
+		return q, metadata.CheckCreateOptions(wire.ScopeUser, q.Options)
+	}
+	return q, nil
 }

@@ -52,7 +52,9 @@ func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error)
 		return false, err
 	}
 	payload, err := c.client.Get(q)
-	if payload != nil {
+	if q, ok := q.(*wire.DescribeOptions); ok && err == nil {
+		r.frame = v012.AppendOptionCatalog(r.frame, c.f.Broker.Options().Catalog(q.Scope))
+	} else if payload != nil {
 		r.appendPayload012(payload, 0)
 	}
 	return false, err

@@ -1,33 +1,41 @@
 package gateway
 
 import (
+	"encoding/binary"
+
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // appendPayload012 appends the result of a request in the layout of protocol 0.12. created is the position of the entry that created the
 // resource, if that is what the request did.
 func (r *Reply) appendPayload012(payload wire.Reply, created uint64) {
+	options := r.c.f.Broker.Options()
 	switch p := payload.(type) {
+	case *wire.Stats:
+		count, limit := r.c.f.Broker.OpenFiles()
+		r.frame = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(p.Append(r.frame), count), limit)
 	case *wire.Roster:
 		r.frame = v012.AppendRoster(r.frame, p)
-	case *wire.OptionCatalog:
-		specs := make([]command.OptionSpec, len(p.Entries))
-		for i, e := range p.Entries {
-			specs[i].OptionSpec = e
-		}
-		r.frame = v012.AppendOptionCatalog(r.frame, specs)
 	case *wire.Streams:
 		for i := range p.Streams {
-			r.frame = v012.AppendStream(r.frame, &p.Streams[i], nil)
+			r.frame = v012.AppendStream(r.frame, &p.Streams[i], options.Stream())
 		}
 	case *wire.StreamDetails:
-		r.frame = v012.AppendStreamDetails(r.frame, p, nil)
+		for i := range p.Topics {
+			completeTopic012(options, &p.Topics[i])
+		}
+		r.frame = v012.AppendStreamDetails(r.frame, p, options.Stream())
 	case *wire.Topics:
+		for i := range p.Topics {
+			completeTopic012(options, &p.Topics[i])
+		}
 		r.frame = v012.AppendTopics(r.frame, p.Topics)
 	case *wire.TopicDetails:
+		completeTopic012(options, &p.Topic)
 		placements := make([]command.Placement, len(p.Partitions))
 		for i := range placements {
 			placements[i].Incarnation = created
@@ -42,6 +50,12 @@ func (r *Reply) appendPayload012(payload wire.Reply, created uint64) {
 	default:
 		r.frame = p.Append(r.frame)
 	}
+}
+
+// completeTopic012 gives a topic all options of the catalog, each in the catalog's kind.
+func completeTopic012(options metadata.OptionView, t *wire.Topic) {
+	t.Options = metadata.CanonicalOptions(t.Options)
+	options.CompleteTopic(t)
 }
 
 // appendOutcome012 appends the result of a change of the metadata, which the broker has in the encoding of package wire.

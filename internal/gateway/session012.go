@@ -6,21 +6,27 @@ import (
 )
 
 // login012 starts a session that other connections can bind to.
-func (c *conn) login012(_ *Header, body []byte, r *Reply) error {
-	_, body, err := v012.SplitLogin(body)
+func (c *conn) login012(h *Header, body []byte, r *Reply) error {
+	secret, body, err := v012.SplitLogin(body)
 	if err != nil {
 		return evict(wire.EvictMalformedLogin)
 	}
-	return c.login(body, r, func(*wire.LoginRegister, *wire.LoginRegisterWithPat) (*wire.LoginReply, error) {
-		return nil, status(wire.ErrFeatureUnavailable)
+	return c.login(body, r, func(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (*wire.LoginReply, error) {
+		return c.client.LoginLeased(h.Client, secret, pw, token)
 	})
 }
 
 // bind012 attaches the connection to an existing session.
-func (c *conn) bind012(h *Header, body []byte, _ *Reply) error {
+func (c *conn) bind012(h *Header, body []byte, r *Reply) error {
 	q, err := v012.DecodeBind(body)
 	if err != nil || q.Client != h.Client {
 		return status(wire.ErrInvalidCommand)
 	}
-	return status(wire.ErrFeatureUnavailable)
+	reply, err := c.client.Bind(q)
+	if err != nil {
+		return status(wire.StatusOf(err))
+	}
+	reply.ProtocolVersion = r.version
+	r.frame = reply.Append(r.frame) // unlike the reply to a login, it has no result section
+	return nil
 }
