@@ -40,7 +40,11 @@ func (s *Server) startDuties(o options) {
 		s.watchRoot(ctx)
 	})
 	s.duties.wg.Go(func() { s.watchVersion(ctx) })
-	if len(s.mesh.Others()) == 0 || !s.cfg.Cluster.Rebalance {
+	if len(s.mesh.Others()) == 0 {
+		return
+	}
+	s.duties.wg.Go(func() { s.logFailovers(ctx) })
+	if !s.cfg.Cluster.Rebalance {
 		return
 	}
 	bc := cluster.BalancerConfig{

@@ -45,13 +45,13 @@ func (s *Server) checkKeys() error {
 		if s.keys.Has(id) {
 			continue
 		}
-		s.log.Info("a key of messages is not given any more, looking for messages that need it", "key", id.String())
+		s.log.Info("an encryption key was removed from the configuration; scanning for messages that need it", "key", id.String())
 		file, offset, err := segment.FindKey(s.fs, s.cfg.Path, id)
 		if err != nil {
-			return fmt.Errorf("look for messages under key %s: %w", id, err)
+			return fmt.Errorf("scan for messages encrypted with key %s: %w", id, err)
 		}
 		if file != "" {
-			return fmt.Errorf("encryption.key: key %s is missing: messages from offset %d on in %s are encrypted with it; given: %s",
+			return fmt.Errorf("encryption.key: key %s is missing: messages from offset %d in %s are encrypted with it; configured keys: %s",
 				id, offset, file, cmp.Or(strings.Join(strings.Fields(given.String()), ", "), "none"))
 		}
 	}
@@ -78,7 +78,7 @@ func (s *Server) encrypt() {
 	begin(s.machine.Catalog())
 }
 
-var errUndecided = errors.New("encryption.enabled: waits until all nodes have said that they can read encrypted messages")
+var errUndecided = errors.New("encryption.enabled: waiting until all nodes report that they support encryption")
 
 // undecided reports why a new cluster must not begin to work yet: its first messages would be stored as they are, because a node was
 // started a moment later than the others.

@@ -92,8 +92,8 @@ func (s *Server) logFull(told *[len(memory.Accounts{})]uint64) {
 
 func (s *Server) logUsage() {
 	st, gw := s.broker.Stats(), s.gateway.Stats()
-	s.log.Info("usage", "cpu_percent", st.CPUUsage, "memory_bytes", st.MemoryUsage, "free_memory_bytes", st.AvailableMemory, "free_disk_bytes",
-		st.FreeDiskSpace,
+	s.log.Debug("usage", "cpu_percent", st.CPUUsage, "memory_bytes", st.MemoryUsage, "free_memory_bytes", st.AvailableMemory,
+		"free_disk_bytes", st.FreeDiskSpace,
 		"connections", gw.Active.Load(), "frames", gw.Frames.Load(), "bytes_in", gw.BytesIn.Load(), "bytes_out", gw.BytesOut.Load(),
 		"malformed", gw.Malformed.Load(), "refused", gw.Refused.Load(), "messages", st.MessagesCount)
 	s.log.Debug("forwarding", s.forwardCounters()...)

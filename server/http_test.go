@@ -22,7 +22,7 @@ func TestPortOfHTTPInUse(t *testing.T) {
 	var log bytes.Buffer
 	s := start(t, func(c *Config) { c.HTTP.Enabled = true }, WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 	login(t, s)
-	if s.HTTPAddr() != nil || !strings.Contains(log.String(), "HTTP is not offered") {
+	if s.HTTPAddr() != nil || !strings.Contains(log.String(), "HTTP is disabled") {
 		t.Errorf("%v\n%s", s.HTTPAddr(), &log)
 	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -97,8 +97,8 @@ func open[L any](s *Server, p *ports, listen func(address string) (L, error), d 
 	case err == nil:
 		return l, nil
 	case !asked && errors.Is(err, syscall.EADDRINUSE):
-		p.busy = append(p.busy, fmt.Sprintf("%s is not offered: its default port is in use, give another %[2]s.address or switch %[2]s.enabled "+
-			"off", d.title, d.key))
+		p.busy = append(p.busy, fmt.Sprintf("%s is disabled because its default port is in use: set %[2]s.address, or set %[2]s.enabled to "+
+			"false", d.title, d.key))
 		return none, nil
 	}
 	return none, fmt.Errorf("%s: %w", s.settingOf(d.key), err)

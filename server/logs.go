@@ -39,7 +39,7 @@ func (l *logFiles) close() {
 // tail writes the end of the log files.
 func (l *logFiles) tail(w io.Writer, limit int64) error {
 	if l == nil || l.file == nil {
-		_, err := io.WriteString(w, "the log is not written to files\n")
+		_, err := io.WriteString(w, "file logging is disabled\n")
 		return err
 	}
 	files, err := filepath.Glob(filepath.Join(l.file.dir, logPrefix+"*.log"))

@@ -41,7 +41,7 @@ func (s *Server) feedWatchdog(pause time.Duration) {
 			if took := s.flushes.Longest(); took <= pause {
 				notify("WATCHDOG=1")
 			} else {
-				s.log.Error("a flush to the data directory hangs: the systemd watchdog is not fed", "for", took)
+				s.log.Error("a flush to the data directory is stalled: not notifying the systemd watchdog", "for", took)
 			}
 		case <-s.stop:
 			return

@@ -54,10 +54,10 @@ func (r *reloader[T]) current() T {
 	}
 	r.seen = versions
 	if value, err := r.load(); err != nil {
-		r.log.Warn("the certificate has changed and cannot be used: the one before stays", "key", r.key, "error", err)
+		r.log.Warn("cannot reload the certificate; the previous one stays in use", "key", r.key, "error", err)
 	} else {
 		r.value = value
-		r.log.Info("the certificate has changed", "key", r.key, "file", r.files[0])
+		r.log.Info("certificate reloaded", "key", r.key, "file", r.files[0])
 	}
 	return r.value
 }

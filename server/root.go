@@ -106,7 +106,7 @@ func (s *Server) watchRoot(ctx context.Context) {
 		return
 	}
 	if !s.differs(ctx, root, filed) {
-		s.log.Warn("the root user has a random password until it is changed", "username", root.Name, "file", s.passwordFile())
+		s.log.Warn("generated a random root password", "username", root.Name, "file", s.passwordFile())
 		for s.machine.Catalog().UserByID(metadata.RootUser).PasswordHash == root.PasswordHash {
 			select {
 			case <-changed:

@@ -48,7 +48,7 @@ func startWith(t *testing.T, dir string, root func(*Config), opts ...Option) (*S
 	return s, log
 }
 
-const randomPassword = "the root user has a random password"
+const randomPassword = "generated a random root password"
 
 func TestRandomRootPassword(t *testing.T) {
 	t.Parallel()
@@ -68,7 +68,7 @@ func TestRandomRootPassword(t *testing.T) {
 	}
 	dial(t, s).login("iggy", password)
 	eventually(t, func() bool {
-		return strings.Contains(log.String(), randomPassword+` until it is changed" username=iggy file=`+file)
+		return strings.Contains(log.String(), randomPassword+`" username=iggy file=`+file)
 	})
 	stop(t, s)
 

@@ -110,7 +110,7 @@ func TestWatchdogStarvesWhileFlushHangs(t *testing.T) {
 	}
 	t.Setenv("NOTIFY_SOCKET", name)
 	t.Setenv("WATCHDOG_USEC", "20000")
-	disk, skipped := newHangingDisk(), &lineCounter{text: "watchdog is not fed"}
+	disk, skipped := newHangingDisk(), &lineCounter{text: "not notifying the systemd watchdog"}
 	s := start(t, nil, withFS(disk), WithLogger(slog.New(slog.NewTextHandler(skipped, nil))))
 	awaitSkips := func() {
 		want := skipped.count.Load() + 3

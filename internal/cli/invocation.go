@@ -111,7 +111,7 @@ func (inv *invocation) dial(o client.Options) (*client.Client, error) {
 	if !inv.given[inv.globals.waysOf(o.Transport).retries.flag] {
 		// The retries do not count a server that is there and signs nobody in, as one of a cluster that has lost the others.
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, o.RequestTimeout, errNoSignIn)
+		ctx, cancel = context.WithTimeoutCause(ctx, o.RequestTimeout, fmt.Errorf("%w after %v", errNoSignIn, o.RequestTimeout))
 		defer cancel()
 	}
 	c, err := client.New(o)

@@ -34,8 +34,8 @@ const (
 
 var (
 	errMalformed = errors.New("malformed frame")
-	errTooLarge  = errors.New("frame larger than the limit")
-	errStopping  = errors.New("the node stops")
+	errTooLarge  = errors.New("frame exceeds the size limit")
+	errStopping  = errors.New("the node is shutting down")
 	errPanic     = errors.New("panic")
 )
 
@@ -371,7 +371,7 @@ func (c *conn) readHeader() error {
 				return errStopping
 			}
 			if errors.Is(err, io.EOF) && have > 0 {
-				return fmt.Errorf("%w: ends inside a header", errMalformed)
+				return fmt.Errorf("%w: truncated header", errMalformed)
 			}
 			return err
 		}
@@ -478,7 +478,7 @@ func (c *conn) readBody(n int) (*gateway.Buffer, error) {
 		return nil, errStopping
 	}
 	if errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: ends inside a body", errMalformed)
+		return nil, fmt.Errorf("%w: truncated body", errMalformed)
 	}
 	return nil, err
 }

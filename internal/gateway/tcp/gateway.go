@@ -281,7 +281,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 		}
 		g.mu.Unlock()
 		if left > 0 {
-			err = fmt.Errorf("close gateway: %d of %d connections cut off: %w", left, n, context.Cause(ctx))
+			err = fmt.Errorf("close gateway: %d of %d connections aborted: %w", left, n, context.Cause(ctx))
 		}
 	}
 	g.wg.Wait()

@@ -242,11 +242,7 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 // silent acts on a node, or one of its shards, that was not heard of for an election timeout: the groups that it led look
 // for another leader at once, and those that sleep here stay awake until it is back.
 func (t *Table) silent(now time.Duration, n *node, shard int) {
-	if shard == 0 { // that of the metadata, which every node has
-		t.cfg.Logger.Warn("peer timed out", "node", n.id)
-	} else {
-		t.cfg.Logger.Debug("peer shard timed out", "node", n.id, "shard", shard)
-	}
+	t.cfg.Logger.Debug("peer timed out", "node", n.id, "shard", shard)
 	for _, g := range t.sharedWith(n) {
 		if g.id.Shard(n.shards) == shard {
 			g.lost(now, n)

@@ -1,0 +1,228 @@
+package cluster
+
+import (
+	"fmt"
+	"iter"
+	"log/slog"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/replica"
+)
+
+// The thresholds of a FailoverLog count observations, which are one election timeout apart. Unlike elapsed time, a count does not jump
+// when the process is paused.
+const (
+	// minorityLimit is how many observations without a reachable majority mean that quorum is lost.
+	minorityLimit = 2
+	// electionLimit is how many observations without a leader are more than an election or a start-up takes.
+	electionLimit = 10
+	// maxElectionLines is how many partition elections of one observation are logged one by one.
+	maxElectionLines = 3
+)
+
+// Observation is one node's view of the cluster.
+type Observation struct {
+	Alive      []bool // by node ID - 1; true for the node itself
+	Leader     uint64 // of the metadata; 0 = unknown
+	Term       uint64
+	Partitions iter.Seq[PartitionLeader] // those with a running replica on the node
+}
+
+// PartitionLeader is the leader that a replica knows.
+type PartitionLeader struct {
+	Group         replica.GroupID
+	Stream, Topic string
+	Partition     uint32
+	Leader        uint64 // 0 = unknown
+}
+
+func (p PartitionLeader) String() string {
+	return fmt.Sprintf("%s/%s/%d", p.Stream, p.Topic, p.Partition)
+}
+
+// FailoverLog logs the changes between observations: lost peers, elections and loss of quorum. It works from observations rather than
+// from raft's events, because an idle group sleeps and does not notice that it has lost its quorum. It is not safe for concurrent use.
+type FailoverLog struct {
+	log   *slog.Logger
+	self  uint64
+	names []string // by node ID - 1
+
+	round      uint64 // number of the current observation
+	peers      []peerState
+	term       uint64 // of the last metadata leader that was logged; 0 = there has been none
+	leaderless int    // consecutive observations without a working metadata leader
+	minority   int    // those of them, at the end, without a reachable majority
+	noQuorum   bool   // the loss is logged
+
+	partitions map[replica.GroupID]*partitionState
+	stuck      bool // partitions without a leader are logged
+}
+
+type peerState uint8
+
+const (
+	peerNeverSeen peerState = iota
+	peerAlive
+	peerLost
+)
+
+type partitionState struct {
+	round      uint64 // the last one that included the partition
+	leader     uint64 // the last known one
+	leaderless int    // consecutive observations without a leader, while the metadata had one
+}
+
+// NewFailoverLog returns the log of node self. names has the name of every node, by node ID - 1.
+func NewFailoverLog(log *slog.Logger, self uint64, names []string) *FailoverLog {
+	return &FailoverLog{
+		log: log, self: self, names: names, peers: make([]peerState, len(names)), partitions: map[replica.GroupID]*partitionState{},
+	}
+}
+
+// Observe logs what has changed. It must be called once per election timeout.
+func (f *FailoverLog) Observe(o Observation) {
+	f.round++
+	r := reachability{alive: o.Alive, self: f.self}
+	for _, alive := range o.Alive {
+		if alive {
+			r.count++
+		}
+	}
+	f.observePeers(r)
+	f.observeMetadata(r, o.Leader, o.Term)
+	f.observePartitions(r, o.Partitions)
+}
+
+// reachability says which nodes one node can reach.
+type reachability struct {
+	alive []bool
+	self  uint64
+	count int
+}
+
+func (r reachability) majority() bool { return r.count > len(r.alive)/2 }
+
+func (r reachability) String() string { return fmt.Sprintf("%d/%d", r.count, len(r.alive)) }
+
+// working reports whether a leader can be assumed to commit. A follower does not need to reach a majority itself.
+func (r reachability) working(leader uint64) bool {
+	return leader != 0 && leader <= uint64(len(r.alive)) && r.alive[leader-1] && (leader != r.self || r.majority())
+}
+
+func (f *FailoverLog) observePeers(r reachability) {
+	for i, alive := range r.alive {
+		switch was := f.peers[i]; {
+		case alive:
+			f.peers[i] = peerAlive
+			if was == peerLost {
+				f.log.Info("peer recovered", "node", f.names[i], "reachable", r.String())
+			}
+		case was == peerAlive:
+			f.peers[i] = peerLost
+			f.log.Warn("peer lost", "node", f.names[i], "reachable", r.String())
+		}
+	}
+}
+
+func (f *FailoverLog) observeMetadata(r reachability, leader, term uint64) {
+	if r.working(leader) {
+		first := f.term == 0
+		if term != f.term {
+			f.log.Info("leader elected", "group", "metadata", "leader", f.names[leader-1], "term", term)
+		}
+		if f.noQuorum && first {
+			f.log.Info("quorum established", "reachable", r.String())
+		} else if f.noQuorum {
+			f.log.Info("quorum restored", "reachable", r.String())
+		}
+		f.term, f.leaderless, f.minority, f.noQuorum = term, 0, 0, false
+		return
+	}
+	f.leaderless++
+	if f.minority++; r.majority() {
+		f.minority = 0
+	}
+	starting := f.term == 0
+	if f.noQuorum || f.leaderless < electionLimit && (starting || f.minority < minorityLimit) {
+		return
+	}
+	f.noQuorum = true
+	cause := "a majority of the nodes is unreachable"
+	if r.majority() {
+		cause = "the reachable nodes cannot elect a leader"
+	}
+	if starting {
+		f.log.Warn("waiting for quorum", "reachable", r.String(), "cause", cause)
+	} else {
+		f.log.Error("quorum lost", "reachable", r.String(), "cause", cause)
+	}
+}
+
+func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[PartitionLeader]) {
+	var elected, stuck []PartitionLeader
+	seen, leaderless := 0, false
+	for p := range partitions {
+		s := f.partitions[p.Group]
+		if s == nil {
+			s = &partitionState{}
+			f.partitions[p.Group] = s
+		}
+		s.round = f.round
+		seen++
+		if r.working(p.Leader) {
+			if s.leader != 0 && s.leader != p.Leader {
+				elected = append(elected, p)
+			}
+			s.leader, s.leaderless = p.Leader, 0
+			continue
+		}
+		leaderless = true
+		if s.leaderless++; f.leaderless > 0 { // "quorum lost" covers all partitions
+			s.leaderless = 0
+		}
+		if s.leaderless >= electionLimit {
+			stuck = append(stuck, p)
+		}
+	}
+	if seen < len(f.partitions) {
+		f.forgetDeleted()
+	}
+	f.logElections(elected)
+	switch {
+	case len(stuck) > 0 && !f.stuck:
+		f.stuck = true
+		f.log.Error("partition quorum lost", "partitions", len(stuck), "first", stuck[0].String())
+	case !leaderless && f.stuck:
+		f.stuck = false
+		f.log.Info("partition quorum restored")
+	}
+}
+
+func (f *FailoverLog) forgetDeleted() {
+	for id, s := range f.partitions {
+		if s.round != f.round {
+			delete(f.partitions, id)
+		}
+	}
+}
+
+// logElections logs a few elections one by one, and more as a count per new leader.
+func (f *FailoverLog) logElections(elected []PartitionLeader) {
+	if len(elected) <= maxElectionLines {
+		for _, p := range elected {
+			f.log.Info("leader elected", "partition", p.String(), "leader", f.names[p.Leader-1])
+		}
+		return
+	}
+	won := make([]int, len(f.names))
+	for _, p := range elected {
+		won[p.Leader-1]++
+	}
+	var leaders []string
+	for i, n := range won {
+		if n > 0 {
+			leaders = append(leaders, fmt.Sprintf("%s:%d", f.names[i], n))
+		}
+	}
+	f.log.Info("leader elected", "partitions", len(elected), "leaders", strings.Join(leaders, ","))
+}

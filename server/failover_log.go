@@ -1,0 +1,50 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+)
+
+// logFailovers observes the cluster once per election timeout, until ctx ends.
+func (s *Server) logFailovers(ctx context.Context) {
+	names := make([]string, len(s.cfg.Cluster.Nodes))
+	for i := range names {
+		names[i] = s.mesh.Name(uint64(i) + 1)
+	}
+	log, alive := cluster.NewFailoverLog(s.log, s.self, names), make([]bool, len(names))
+	ticker := time.NewTicker(s.cfg.Cluster.HeartbeatTimeout)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		for i := range alive {
+			alive[i] = s.mesh.Alive(uint64(i) + 1)
+		}
+		st := s.metadata.Status()
+		log.Observe(cluster.Observation{Alive: alive, Leader: st.Leader, Term: st.Term, Partitions: s.partitionLeaders})
+	}
+}
+
+// partitionLeaders yields the leader of each partition that has a running replica on this node. It does not wake sleeping groups.
+func (s *Server) partitionLeaders(yield func(cluster.PartitionLeader) bool) {
+	for stream := range s.machine.Catalog().Streams() {
+		for topic := range stream.Topics() {
+			for _, p := range topic.Partitions {
+				g := s.host.Group(p.Group())
+				if g == nil || g.Err() != nil { // a fenced replica logs its own failure
+					continue
+				}
+				if !yield(cluster.PartitionLeader{
+					Group: p.Group(), Stream: stream.Name, Topic: topic.Name, Partition: p.ID, Leader: g.Status().Leader,
+				}) {
+					return
+				}
+			}
+		}
+	}
+}
