@@ -20,6 +20,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -416,8 +417,9 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 		return nil
 	}
 	add := func(b wire.Batch) (err error) {
+		end := partition.Exported(b).End()
 		switch {
-		case b.Count() == 0 || b.LastOffset() < next:
+		case b.Count() == 0 || end <= next:
 			err = fmt.Errorf("the server returned the batch at offset %d when asked for offset %d", b.BaseOffset(), next)
 		case b.BaseOffset() > next: // what was between is removed, and with it all that is older
 			err = storing.Wait()
@@ -429,7 +431,7 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 		if err == nil {
 			err = segment.add(b)
 		}
-		p.Last, next = markOf(segment.last()), b.LastOffset()+1
+		p.Last, next = markOf(segment.last()), end
 		return err
 	}
 	for next < end {
@@ -445,9 +447,9 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 			break // it was purged, as the next catalog tells
 		}
 		for rest := got.Records; len(rest) > 0 && next < end; {
-			var b wire.Batch
-			if b, rest, err = wire.ParseBatch(rest); err == nil {
-				err = add(b)
+			var b partition.Exported
+			if b, rest, err = partition.ParseExported(rest); err == nil {
+				err = add(wire.Batch(b))
 			}
 			if err != nil {
 				return err

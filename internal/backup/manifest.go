@@ -17,6 +17,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,7 +26,8 @@ const (
 	manifests = "backups"
 	extension = ".json"
 	// format 2 has gaps, encrypted consumer offsets and wire.OffsetBeforeFirst, and its segments were checked before they were stored.
-	format = 2
+	// Format 3 may also have packed Kafka batches and offsets of external groups.
+	format = 3
 )
 
 // Manifest says what a backup consists of.
@@ -105,7 +107,7 @@ type Mark struct {
 	Sum    uint64 `json:"sum"`
 }
 
-func markOf(b wire.Batch) Mark { return Mark{b.BaseOffset(), b.Checksum()} }
+func markOf(b wire.Batch) Mark { return Mark{b.BaseOffset(), partition.Exported(b).Fingerprint()} }
 
 func sumOf(b []byte) string { return fmt.Sprintf("%016x", xxh3.Hash(b)) }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -256,18 +257,18 @@ func (r *restoring) appendBatches(ctx context.Context, p *Partition, records []b
 // cut takes the batches for one request, from an offset on, off the front. end is the offset after them.
 func cut(records []byte, from uint64) (some, rest []byte, end uint64, err error) {
 	for rest = records; len(rest) > 0; {
-		b, behind, err := wire.ParseBatch(rest)
+		b, behind, err := partition.ParseExported(rest)
 		if err != nil {
 			return nil, nil, 0, err
 		}
-		if b.Count() > 0 && b.LastOffset() < from {
+		if wire.Batch(b).Count() > 0 && b.End() <= from {
 			records, rest = behind, behind
 			continue
 		}
 		if taken := len(records) - len(rest); taken > 0 && taken+len(b) > step {
 			break
 		}
-		rest, end = behind, b.LastOffset()+1
+		rest, end = behind, b.End()
 	}
 	return records[:len(records)-len(rest)], rest, end, nil
 }

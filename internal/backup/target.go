@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -129,7 +130,7 @@ func (r *restoring) checkMessages(ctx context.Context, p *Partition, next uint64
 		return err
 	}
 	got, err := r.client.ExportMessages(ctx, wire.ExportMessages{
-		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: want.Offset, MaxBytes: 1,
+		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: want.Offset, MaxBytes: 1, Packed: true,
 	})
 	if err != nil {
 		return err
@@ -155,12 +156,12 @@ func (r *restoring) batchEndingAt(ctx context.Context, p *Partition, next uint64
 			return Mark{}, err
 		}
 		for len(rest) > 0 {
-			var b wire.Batch
-			if b, rest, err = wire.ParseBatch(rest); err != nil {
+			var b partition.Exported
+			if b, rest, err = partition.ParseExported(rest); err != nil {
 				return Mark{}, err
 			}
-			if b.LastOffset()+1 == next {
-				return markOf(b), nil
+			if b.End() == next {
+				return markOf(wire.Batch(b)), nil
 			}
 		}
 	}

@@ -30,6 +30,8 @@ type ledger struct {
 	led     time.Duration     // when it was last seen with a leader
 	leader  *node             // the newest one
 	term    uint64            // its term
+
+	sequences []segment.Sequence // what each idempotent producer stores next
 }
 
 // era is what lies between two purges. Offsets begin at 0 in each.
@@ -179,6 +181,7 @@ func (l *ledger) applied(n *node, e segment.Entry) {
 		l.undead = l.undead || l.deleted // the entry that was there before may have been one without messages
 		l.fail("group %s: the entry at index %d has offset %d, the next one is %d", l.id, e.Index, base, next)
 	}
+	l.checkSequence(b)
 	stamp := max(b.BaseTimestamp(), b.OriginTimestamp()) // whatever the node says, it is no older than its send
 	for m := range b.Messages() {
 		l.commit(markOf(m.Payload), time.Duration(stamp-epoch)*time.Microsecond)

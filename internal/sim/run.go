@@ -74,6 +74,9 @@ func Run(seed uint64, detail bool, senders func(*Port) Sender) *Result {
 	w.detail = detail
 	c := newCluster(w)
 	c.senders = senders
+	if senders == nil && hasIdempotentProducers(seed) {
+		c.senders = newSequencer
+	}
 	c.run()
 	return &Result{
 		Seed: seed, Failure: w.failure, Trace: w.lines, Sum: w.sum, Acks: c.acks, Faults: c.faults, Nodes: len(c.nodes), Duration: w.now,
