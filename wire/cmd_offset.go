@@ -32,7 +32,8 @@ func (g *GetConsumerOffset) Decode(src []byte) error {
 
 func (g *GetConsumerOffset) decode(r *reader) {
 	*g = GetConsumerOffset{
-		Consumer: r.consumer(), Stream: r.ident("stream id"), Topic: r.ident("topic id"), Partition: r.optionalPartition(),
+		Consumer: r.consumerUpTo(ConsumerExternalGroup), Stream: r.ident("stream id"), Topic: r.ident("topic id"),
+		Partition: r.optionalPartition(),
 	}
 }
 

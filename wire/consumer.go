@@ -25,7 +25,7 @@ func SingleConsumer(id Identifier) Consumer { return Consumer{Kind: ConsumerSing
 // GroupConsumer makes the consumer of a group's member.
 func GroupConsumer(group Identifier) Consumer { return Consumer{Kind: ConsumerGroup, ID: group} }
 
-// OffsetKey is the number under which the offset of a single consumer is kept:
+// OffsetKey is the number under which the offset of a single consumer or an external group is kept:
 // a number as it is, a name as its XXH32. A group's key is the group's numeric
 // id, which only the server knows when the group is named; ok is then false.
 func (c Consumer) OffsetKey() (key uint32, ok bool) {
@@ -41,10 +41,12 @@ func (c Consumer) OffsetKey() (key uint32, ok bool) {
 // Append encodes the consumer.
 func (c Consumer) Append(dst []byte) []byte { return c.ID.Append(append(dst, byte(c.Kind))) }
 
-func (r *reader) consumer() Consumer {
+func (r *reader) consumer() Consumer { return r.consumerUpTo(ConsumerGroup) }
+
+func (r *reader) consumerUpTo(last ConsumerKind) Consumer {
 	off := r.off
 	kind := ConsumerKind(r.u8())
-	if r.fail == nil && kind != ConsumerSingle && kind != ConsumerGroup {
+	if r.fail == nil && (kind < ConsumerSingle || kind > last) {
 		r.unknown("consumer kind", off, byte(kind))
 	}
 	return Consumer{Kind: kind, ID: r.ident("consumer id")}

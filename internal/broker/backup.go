@@ -43,7 +43,7 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	return t.Export(c.ctx, q.Offset, int(min(int64(q.MaxBytes), int64(c.maxPoll()))), c.budget, out)
+	return t.Export(c.ctx, q, int(min(int64(q.MaxBytes), int64(c.maxPoll()))), c.budget, out)
 }
 
 // restoreUser answers 9010.

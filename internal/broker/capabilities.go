@@ -12,6 +12,9 @@ const (
 	rememberedIDs = 64
 )
 
+// Extended reports whether the client has asked for the server's capabilities, as only Whippet's client does.
+func (c *Conn) Extended() bool { return c.extended.Load() }
+
 func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error) {
 	c.extended.Store(true)
 	if m.Flags&wire.WantRoutingLink != 0 {

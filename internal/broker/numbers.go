@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -138,7 +139,7 @@ func (n *numbers) tell(request uint64, code wire.ErrorCode, routes bool) wire.Er
 	if at >= 0 {
 		n.unknown = slices.Delete(n.unknown, at, at+1)
 	}
-	if code == wire.ErrTransientNotCommitted {
+	if code == wire.ErrTransientNotCommitted || code == command.ErrRequestTooOld {
 		n.free(request)
 		if len(n.unknown) >= maxUnknown {
 			n.unknown = slices.Delete(n.unknown, 0, 1)

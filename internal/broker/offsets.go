@@ -12,8 +12,8 @@ func (c *Conn) writeOffset(bound *binding, q store.OffsetRequest, number uint64,
 	consumer, err := c.resolveOffsetWrite(bound, q.Target())
 	if err == nil && c.forwards() && consumer.Part.Follows() {
 		o, local := c.b.cfg.Router.ForwardOffsetWrite(c.ctx, consumer.Part, bound.origin(), request, q)
-		if err = o.Err; err == nil && !local {
-			c.numbers.tell(number, 0, c.routing.Load())
+		if err = o.Err; !local && (err == nil || o.Receipt != 0) {
+			c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
 			c.inline.SetCork(true)
 			to.Done(o)
 			return nil
@@ -96,7 +96,7 @@ func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.b.cfg.Store.Lags(c.ctx, t, m.First, c.budget)
+	return c.b.cfg.Store.Lags(c.ctx, t, m, c.budget)
 }
 
 // holders answers 9004.

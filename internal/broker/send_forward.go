@@ -21,7 +21,7 @@ type call struct {
 // forward passes a send to the primary's node. It requires q.mu, and releases it during the call.
 func (q *sendQueue) forward(op *sendOp, node uint64) {
 	if op.used {
-		op.batch.ClearReserved() // remove the stamp of the local admission
+		segment.ClearStamp(op.batch) // of the local admission
 	}
 	c := &call{queue: q, op: op, memory: op.memory, node: node, at: q.c.b.since()}
 	q.call = c
@@ -54,6 +54,7 @@ func (c *call) Complete(res route.SendResult) {
 		q.comeBackLocked(op, res.Hint, c.node)
 	} else {
 		op.Term, op.Index, op.Timestamp, op.BaseOffset = res.Term, res.Index, res.Timestamp, res.BaseOffset
+		op.Receipt = res.Receipt
 		q.settleLocked(op, res.Status)
 	}
 	q.mu.Unlock()

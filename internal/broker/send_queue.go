@@ -114,7 +114,7 @@ func sendDone(s *partition.Send) {
 		op.queue.comeBack(op)
 		return
 	}
-	op.queue.settle(op, partition.StatusOf(s.Err))
+	op.queue.settle(op, op.queue.part.StatusOf(s.Err))
 }
 
 // notAdmitted reports whether a send was not admitted here and is to be tried again.

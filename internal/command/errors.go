@@ -40,7 +40,7 @@ const (
 func Coarse(code wire.ErrorCode) wire.ErrorCode {
 	switch code {
 	case ErrRequestTooOld:
-		return wire.ErrRequestAlreadyApplied
+		return wire.ErrTransientNotCommitted
 	case ErrStaleIncarnation:
 		return wire.ErrResourceNotFound
 	case ErrNotPrimary, ErrTooManyWaits:

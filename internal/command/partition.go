@@ -44,4 +44,4 @@ type Producer struct {
 }
 
 // ConsumerExternal is the kind of a consumer group that is coordinated elsewhere and only stores its offsets here.
-const ConsumerExternal wire.ConsumerKind = 3
+const ConsumerExternal = wire.ConsumerExternalGroup

@@ -164,6 +164,8 @@ func (c *conn) serve011(h *Header, body *Buffer, r *Reply) (later bool, err erro
 		return false, status(wire.ErrInvalidFormat)
 	case !c.client.Bound():
 		return false, unbound(h)
+	case namesExternalGroup(r.code, b) && !c.client.Extended():
+		return false, c.invalid(wire.ErrInvalidCommand)
 	}
 	switch h.Operation {
 	case wire.OpNonReplicated:

@@ -1,18 +1,22 @@
 package gateway
 
 import (
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // send012 submits a batch. Without an error the broker owns the body, and the outcome goes to r.
 func (c *conn) send012(h *Header, body *Buffer, r *Reply) error {
-	_, idempotent, err := v012.DecodeSend(&c.send, body.Bytes())
+	producer, idempotent, err := v012.DecodeSend(&c.send, body.Bytes())
 	switch {
 	case err != nil:
 		return c.invalid(wire.StatusOf(err))
+	case idempotent && c.send.Partitioning.Kind != wire.PartitioningPartitionID:
+		return status(command.ErrProducerPartitionRequired)
 	case idempotent:
-		return c.invalid(wire.ErrFeatureUnavailable)
+		segment.PutSequence(c.send.Batch, segment.Sequence{Producer: producer.ID, Epoch: producer.Epoch, First: producer.Sequence})
 	}
 	return c.client.Send(&c.send, body, h.Request, r)
 }
@@ -39,11 +43,14 @@ func (c *conn) readOffset012(body []byte, r *Reply) error {
 }
 
 func (c *conn) decodeOffsetRequest012(q wire.Request, body []byte) error {
-	switch {
-	case v012.DecodeOffsetRequest(q, body) != nil:
+	if v012.DecodeOffsetRequest(q, body) != nil {
 		return c.invalid(wire.ErrInvalidCommand)
-	case v012.External(body):
-		return c.invalid(wire.ErrFeatureUnavailable)
 	}
 	return nil
+}
+
+// namesExternalGroup reports whether a request is an offset command for an external group. Protocol 0.11 has none, so there it is an
+// extension for Whippet's client.
+func namesExternalGroup(code wire.Code, body []byte) bool {
+	return code >= wire.CodeGetConsumerOffset && code <= wire.CodeGetConsumerOffsetRouting && v012.External(body)
 }

@@ -19,6 +19,7 @@ const (
 	Cache
 	Indexes
 	Passwords
+	Unpacked
 
 	accounts
 )
@@ -68,6 +69,8 @@ var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 		"the least recently used are evicted, and read from disk when needed"},
 	Passwords: {"passwords", 5, node, 512 << 20, "password hashes being computed, 19 MiB each; one always runs",
 		"logins and password changes wait 5 s and are rejected with error 58"},
+	Unpacked: {"unpacked", 1, node, 64 << 20, "Kafka batches converted for Iggy consumers",
+		"the oldest are evicted, and converted again when needed"},
 }
 
 // Account counts the bytes of one kind against a size. Its methods may be called from any goroutine.

@@ -16,7 +16,7 @@ func TestExternalGroupOffsets(t *testing.T) {
 		w := &OffsetWrite{Kind: external, Key: 9, Offset: offset, Name: "billing"}
 		r.write(w)
 		r.failOver()
-		if got, ok := r.p.Offset(external, 9); w.Err != nil || !ok || got != offset || r.p.ExternalGroupName(9) != "billing" {
+		if got, ok := r.p.Offset(external, 9); w.Err != nil || !ok || got != offset || r.p.ConsumerName(external, 9) != "billing" {
 			t.Errorf("offset %d: %v, read back %d, %v", offset, w.Err, got, ok)
 		}
 	}

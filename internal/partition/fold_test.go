@@ -91,13 +91,13 @@ func TestConsumerName(t *testing.T) {
 		{[]*OffsetWrite{by(named(raise(1, 3), "billing"), 4, 1)}, "billing"},
 	} {
 		r.write(step.ws...)
-		if got := r.p.ConsumerName(1); got != step.want {
+		if got := r.p.ConsumerName(wire.ConsumerSingle, 1); got != step.want {
 			t.Errorf("after %+v it is called %q, want %q", step.ws, got, step.want)
 		}
 	}
 	again := New(r.p.cfg)
-	if err := again.Restore(nil, r.p.Checkpoint(nil), r.index); err != nil || again.ConsumerName(1) != "billing" {
-		t.Errorf("from a checkpoint: %q, %v", again.ConsumerName(1), err)
+	if err := again.Restore(nil, r.p.Checkpoint(nil), r.index); err != nil || again.ConsumerName(wire.ConsumerSingle, 1) != "billing" {
+		t.Errorf("from a checkpoint: %q, %v", again.ConsumerName(wire.ConsumerSingle, 1), err)
 	}
 	w := named(store(1, 5), strings.Repeat("x", 256))
 	if r.write(w); StatusOf(w.Err) != wire.ErrInvalidCommand {

@@ -5,12 +5,11 @@ import (
 	"slices"
 	"sync"
 
-	cmd "github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // external is the kind of a group that is managed elsewhere. Its offset may be any number, and does not hold back retention.
-const external = cmd.ConsumerExternal
+const external = wire.ConsumerExternalGroup
 
 func validKind(k wire.ConsumerKind) bool { return k >= wire.ConsumerSingle && k <= external }
 

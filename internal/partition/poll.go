@@ -152,15 +152,10 @@ func (p *Replica) StoredOffset(kind wire.ConsumerKind, key uint32) (uint64, bool
 	return p.offsets.get(offsetKey{kind, key})
 }
 
-// ConsumerName is what a single consumer with a stored offset is called, from any goroutine; "" when it has a number only, or when that
-// was not recorded.
-func (p *Replica) ConsumerName(key uint32) string {
-	return p.offsets.nameOf(offsetKey{wire.ConsumerSingle, key})
-}
-
-// ExternalGroupName is ConsumerName for an external group.
-func (p *Replica) ExternalGroupName(key uint32) string {
-	return p.offsets.nameOf(offsetKey{external, key})
+// ConsumerName is what a single consumer or an external group with a stored offset is called, from any goroutine; "" when it has a
+// number only, or when that was not recorded.
+func (p *Replica) ConsumerName(kind wire.ConsumerKind, key uint32) string {
+	return p.offsets.nameOf(offsetKey{kind, key})
 }
 
 // Consumers are those of a kind that have a stored offset, in no order, from any goroutine.

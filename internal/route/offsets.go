@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"errors"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/store"
@@ -13,11 +14,23 @@ func (r *Router) ForwardOffsetWrite(
 	ctx context.Context, part *store.Partition, from store.Origin, number uint64, q store.OffsetRequest,
 ) (o store.Outcome, local bool) {
 	reply, err := r.callPrimary(ctx, part, r.clientRequest(part, from, q.Code(), number, q.Append(nil)))
+	if refusal, ok := errors.AsType[*finalRefusal](err); ok {
+		return store.Outcome{Err: refusal.code, Receipt: refusal.receipt}, false
+	}
 	if reply == nil {
 		return store.Outcome{Err: err}, err == nil
 	}
-	return store.Outcome{Term: uint64(reply.View), Index: reply.Op}, false
+	return store.Outcome{Term: uint64(reply.View), Index: reply.Op, Receipt: reply.Commit}, false
 }
+
+// finalRefusal is the error of a forwarded write that the partition has decided.
+type finalRefusal struct {
+	code    wire.ErrorCode
+	receipt uint64
+}
+
+func (e *finalRefusal) Error() string { return e.code.Error() }
+func (e *finalRefusal) Unwrap() error { return e.code }
 
 func (r *Router) serveOffsetWrite(
 	ctx context.Context, req *cluster.Request, q store.OffsetRequest, answer func(*cluster.Reply),
@@ -51,7 +64,11 @@ type offsetAnswer struct {
 // Done implements store.Answer.
 func (a offsetAnswer) Done(o store.Outcome) {
 	if o.Err != nil {
-		a.answer(rejection(a.part, o.Err))
+		reply := rejection(a.part, o.Err)
+		if o.Receipt != 0 {
+			reply.Commit = o.Receipt
+		}
+		a.answer(reply)
 	} else {
 		a.answer(committedReply(o, wire.AppendResultOK(nil)))
 	}

@@ -116,8 +116,11 @@ func (r *Router) callPrimary(ctx context.Context, part *store.Partition, req *cl
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
 	defer cancel()
 	reply, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, counted: true})
-	if code != 0 {
-		return nil, code
+	switch {
+	case code == 0:
+		return reply, nil
+	case reply != nil && reply.Commit != 0 && req.Operation.Partition() && code != wire.ErrTransientNotAccepted:
+		return nil, &finalRefusal{code, reply.Commit}
 	}
-	return reply, nil
+	return nil, code
 }

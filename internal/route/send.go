@@ -2,10 +2,12 @@ package route
 
 import (
 	"context"
+	"encoding/binary"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -15,7 +17,7 @@ type SendResult struct {
 	Status wire.ErrorCode
 	Hint   cluster.Hint // with status 58
 	// With status 0:
-	Term, Index, Timestamp, BaseOffset uint64
+	Term, Index, Timestamp, Receipt, BaseOffset uint64
 }
 
 // SendCall receives the result of ForwardSend, on any goroutine and possibly before ForwardSend returns. It must not block.
@@ -40,6 +42,7 @@ func (r *Router) ForwardSend(
 			res.Status = wire.ErrTransientNotCommitted
 		default:
 			res.Term, res.Index, res.Timestamp, res.BaseOffset = uint64(reply.View), reply.Op, reply.Timestamp, sent.Confirmations[0].BaseOffset
+			res.Receipt = reply.Commit
 		}
 		call.Complete(res)
 	})
@@ -51,16 +54,16 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 	if rejected != nil {
 		return rejected
 	}
-	var m wire.SendMessages
-	if m.Decode(req.Body) != nil {
+	batch, ok := decodeForwardedBatch(req.Body)
+	if !ok {
 		return invalidRequest()
 	}
-	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: m.Batch}
+	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: batch}
 	if err := s.Verify(); err != nil {
 		return rejection(part, err)
 	}
 	s.Done = func(s *partition.Send) {
-		if code := partition.StatusOf(s.Err); code != 0 {
+		if code := part.StatusOf(s.Err); code != 0 {
 			answer(rejection(part, code))
 		} else {
 			o := part.SendOutcome(s)
@@ -73,6 +76,28 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 	return nil
 }
 
+// decodeForwardedBatch returns the batch of a send. Unlike a client's, its reserved bytes may hold producer fields (segment.PutSequence).
+func decodeForwardedBatch(body []byte) (wire.Batch, bool) {
+	if len(body) < 4 {
+		return nil, false
+	}
+	header := body[min(4+uint64(binary.LittleEndian.Uint32(body)), uint64(len(body))):] // after the length of the prefix, and the prefix
+	if len(header) < segment.HeaderSize || segment.IsPacked(header) {
+		return nil, false
+	}
+	sequence, _, idempotent := segment.SequenceOf(header)
+	segment.ClearSequence(header)
+	var m wire.SendMessages
+	if m.Decode(body) != nil {
+		return nil, false
+	}
+	if idempotent {
+		segment.PutSequence(m.Batch, sequence)
+	}
+	return m.Batch, true
+}
+
+// committedReply has the receipt of a partition write as its commit index.
 func committedReply(o store.Outcome, payload []byte) *cluster.Reply {
-	return &cluster.Reply{Op: o.Index, Commit: o.Index, Timestamp: o.Timestamp, View: uint32(o.Term), Payload: payload}
+	return &cluster.Reply{Op: o.Index, Commit: max(o.Index, o.Receipt), Timestamp: o.Timestamp, View: uint32(o.Term), Payload: payload}
 }

@@ -231,15 +231,20 @@ type Origin struct {
 // area of an Iggy batch's header and zeroes the rest of that area, except for
 // the producer fields.
 func PutOrigin(header []byte, o Origin) {
-	header = header[:headerSize]
+	ClearStamp(header)
 	le.PutUint32(header[offStampKind:], stampData)
 	le.PutUint64(header[offClient:], o.ClientLo)
 	le.PutUint64(header[offClient+8:], o.ClientHi)
 	le.PutUint64(header[offRequest:], o.Request)
 	le.PutUint32(header[offUser:], o.User)
 	le.PutUint32(header[offFlags:], o.Flags)
-	clear(header[offTerm:offProducer])
-	clear(header[offProducer+producerSize:])
+}
+
+// ClearStamp zeroes the reserved area of an Iggy batch's header, except for the
+// producer fields.
+func ClearStamp(header []byte) {
+	clear(header[wireHeaderEnd:offProducer])
+	clear(header[offProducer+producerSize : headerSize])
 }
 
 // GetOrigin reads the origin stamp of a batch header.

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"math"
 	"slices"
@@ -9,11 +8,12 @@ import (
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Export reads whole batches from an offset, up to maxBytes but at least one. Any replica can serve it.
-func (c *Consumer) Export(ctx context.Context, offset uint64, maxBytes int, budget *Budget, out *Polled) error {
+// Export reads whole batches from q.Offset, up to maxBytes but at least one. Any replica can serve it.
+func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes int, budget *Budget, out *Polled) error {
 	p := c.Part
 	if !p.AwaitStart(ctx, StartWait) || !p.awaitPurge(ctx, c.topic) {
 		return wire.ErrTransientNotAccepted
@@ -25,7 +25,10 @@ func (c *Consumer) Export(ctx context.Context, offset uint64, maxBytes int, budg
 	if err != nil {
 		return err
 	}
-	query := partition.PollQuery{Strategy: wire.FromOffset(offset), Count: math.MaxUint32, WholeBatches: true}
+	query := partition.PollQuery{Strategy: wire.FromOffset(q.Offset), Count: math.MaxUint32, WholeBatches: true}
+	if q.Packed {
+		query.Form = segment.AsExport
+	}
 	for query.MaxBytes < res.Bytes && err == nil { // repeat if the first batch has enlarged the reservation
 		query.MaxBytes = res.Bytes
 		err = p.readLog(ctx, query, &res, &out.PollResult)
@@ -49,8 +52,11 @@ func (p *Partition) Restore(ctx context.Context, from Origin, m *wire.RestoreMes
 	}
 	version, outcomes := p.store.Catalog().Version(), make(chan error, len(m.Offsets))
 	for _, o := range m.Offsets {
-		if o.Kind != wire.ConsumerSingle && o.Kind != wire.ConsumerGroup {
+		if o.Kind < wire.ConsumerSingle || o.Kind > wire.ConsumerExternalGroup {
 			return nil, wire.ErrInvalidCommand
+		}
+		if !p.store.supportsKind(o.Kind) {
+			return nil, wire.ErrFeatureUnavailable
 		}
 		w := &partition.OffsetWrite{
 			Op: partition.StoreOffset, Kind: o.Kind, Key: o.ID, Offset: o.Offset, Done: func(w *partition.OffsetWrite) { outcomes <- w.Err },
@@ -88,15 +94,22 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 	}
 	for rest := slices.Clone(records); len(rest) > 0; { // the log may still use the bytes after this request has failed
 		s := &partition.Send{Restored: true, Client: from.Client, User: from.User, Barrier: &barrier, Done: done}
-		var err error
-		if s.Batch, rest, err = wire.ParseBatch(rest); err != nil {
+		record, after, err := partition.ParseExported(rest)
+		if err != nil {
 			return wire.ErrInvalidCommand
+		}
+		if s.Batch, rest = wire.Batch(record), after; record.Packed() {
+			if err := repack(record); err != nil {
+				return err
+			}
 		}
 		switch err := s.Verify(); {
 		case err != nil:
 			return wire.StatusOf(err)
 		case s.Batch.Count() == 0:
-		case s.Batch.LastOffset() < next:
+		case !p.store.supports(s.Batch):
+			return wire.ErrFeatureUnavailable
+		case record.End() <= next:
 			if err := p.compareBatch(ctx, s.Batch, budget); err != nil {
 				return err
 			}
@@ -110,7 +123,7 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 	return awaitOutcomes(outcomes, sent)
 }
 
-// compareBatch fails if the partition has other messages at the batch's offset. It compares the append time and the first checksum.
+// compareBatch fails if the partition has other messages at the batch's offset.
 func (p *Partition) compareBatch(ctx context.Context, batch wire.Batch, budget *Budget) error {
 	res, err := budget.Reserve(ctx, ShortPoll)
 	if err != nil {
@@ -119,12 +132,12 @@ func (p *Partition) compareBatch(ctx context.Context, batch wire.Batch, budget *
 	defer res.Cancel()
 	var found partition.PollResult
 	defer found.Release()
-	if err := p.readMessage(ctx, batch.BaseOffset(), &res, &found); err != nil || found.Count == 0 || found.First > batch.BaseOffset() {
+	err = p.readStored(ctx, wire.FromOffset(batch.BaseOffset()), 1, &res, &found)
+	if err != nil || found.Count == 0 || found.First > batch.BaseOffset() {
 		return err // nil if retention has deleted the batch
 	}
-	const checksumSize = 8 // a message begins with its checksum
-	stored := wire.Batch(slices.Concat(found.Records()...))
-	if stored.BaseTimestamp() != batch.BaseTimestamp() || !bytes.HasPrefix(stored.Frames(), batch.Frames()[:checksumSize]) {
+	stored := partition.Exported(found.Stored()[0].Data)
+	if found.First != batch.BaseOffset() || stored.Fingerprint() != partition.Exported(batch).Fingerprint() {
 		return wire.ErrInvalidOffset
 	}
 	return nil

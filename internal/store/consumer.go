@@ -10,7 +10,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Consumer is a single consumer or a group member on one partition.
+// Consumer is a single consumer, an external group or a group member on one partition.
 type Consumer struct {
 	Part *Partition
 	Kind wire.ConsumerKind
@@ -19,7 +19,7 @@ type Consumer struct {
 
 	topic      *metadata.Topic
 	key        uint32 // of the committed offset
-	name       string // of a named single consumer; points into the request
+	name       string // of a named single consumer or external group; points into the request
 	client     wire.U128
 	membership *metadata.Member // nil = the client is not a member
 }
@@ -27,7 +27,7 @@ type Consumer struct {
 // Consumer resolves a consumer in t, the partition's topic. client is the one whose group membership applies. The partition need not run.
 func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) Consumer {
 	c := Consumer{Part: p, Kind: who.Kind, topic: t, client: client}
-	if who.Kind == wire.ConsumerSingle {
+	if who.Kind != wire.ConsumerGroup {
 		c.key, _ = who.OffsetKey()
 		c.name, _ = who.ID.Text()
 	} else if g := t.Group(who.ID); g != nil {

@@ -12,8 +12,8 @@ import (
 // maxLags is the number of entries after which a reply ends with the current partition.
 const maxLags = 1 << 14
 
-// Lags returns the lag of every consumer of a topic, from the partition with id first on.
-func (s *Store) Lags(ctx context.Context, t *metadata.Topic, first uint32, budget *Budget) (wire.Reply, error) {
+// Lags returns the lag of every consumer of a topic, or of every external group, from the partition with id q.First on.
+func (s *Store) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags, budget *Budget) (wire.Reply, error) {
 	res, err := budget.Reserve(ctx, ShortPoll) // for one message at a time
 	if err != nil {
 		return nil, wire.ErrTransientNotAccepted
@@ -22,7 +22,11 @@ func (s *Store) Lags(ctx context.Context, t *metadata.Topic, first uint32, budge
 	syncing, cancel := context.WithTimeout(ctx, SyncWait) // for all partitions together; those without a primary report local values
 	defer cancel()
 	var out wire.Lags
-	for _, mp := range t.Partitions[min(int64(first), int64(len(t.Partitions))):] {
+	groups, kind := t.Groups(), wire.ConsumerSingle
+	if q.External {
+		groups, kind = nil, wire.ConsumerExternalGroup
+	}
+	for _, mp := range t.Partitions[min(int64(q.First), int64(len(t.Partitions))):] {
 		if len(out.Lags) >= maxLags {
 			out.More = mp.ID
 			break
@@ -38,11 +42,11 @@ func (s *Store) Lags(ctx context.Context, t *metadata.Topic, first uint32, budge
 			part.Sync(syncing)
 		}
 		from := len(out.Lags)
-		for _, g := range t.Groups() {
+		for _, g := range groups {
 			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerGroup, ID: g.ID})
 		}
-		for _, key := range part.machine.Consumers(wire.ConsumerSingle) {
-			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerSingle, ID: key, Name: part.machine.ConsumerName(key)})
+		for _, key := range part.machine.Consumers(kind) {
+			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: kind, ID: key, Name: part.machine.ConsumerName(kind, key)})
 		}
 		for i := range out.Lags[from:] {
 			if err := part.MeasureLag(ctx, &out.Lags[from+i], &res); err != nil {

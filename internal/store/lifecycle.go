@@ -94,7 +94,7 @@ func (s *Store) addPartition(t *metadata.Topic, mp metadata.Partition) *Partitio
 func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
 	part.machine = partition.New(partition.Config{
 		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First,
-		Clients: s.cfg.Clients, OffsetKeys: s.cfg.OffsetKeys, Position: s.cfg.Metadata.Applied, Keys: s.cfg.Keys,
+		Clients: s.cfg.Clients, OffsetKeys: s.cfg.OffsetKeys, Position: s.cfg.Metadata.Applied, Keys: s.cfg.Keys, Unpacker: s.unpacker,
 		HasSession: func(client wire.U128) bool {
 			_, ok := s.cfg.Metadata.Session(client)
 			return ok

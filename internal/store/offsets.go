@@ -21,6 +21,8 @@ func (c *Consumer) PrepareWrite(ctx context.Context) error {
 	switch {
 	case c.Kind == wire.ConsumerGroup && !c.Owns:
 		return wire.ErrConsumerGroupPartitionNotOwned
+	case !c.Part.store.supportsKind(c.Kind):
+		return wire.ErrFeatureUnavailable
 	case !c.Part.AwaitStart(ctx, StartWait):
 		return wire.ErrTransientNotAccepted
 	}
@@ -34,6 +36,9 @@ func (c *Consumer) WriteOffset(ctx context.Context, from Origin, request uint64,
 	case *wire.StoreConsumerOffset:
 		u.op, u.offset, u.generation = partition.StoreOffset, q.Offset, q.Generation
 	case *wire.DeleteConsumerOffset:
+		if c.Kind == wire.ConsumerExternalGroup && q.Rewind {
+			return wire.ErrInvalidCommand // it has no retention hold to keep
+		}
 		// A rewind moves the consumer before the oldest message. Older nodes can only delete, which does not hold back retention.
 		if first := c.Part.machine.Stats().FirstOffset; q.Rewind && first > 0 {
 			u.op, u.offset = partition.StoreOffset, first-1
@@ -55,6 +60,7 @@ type offsetUpdate struct {
 type offsetOp struct {
 	partition.OffsetWrite
 
+	part       *Partition
 	autoCommit bool
 	to         Answer
 }
@@ -79,12 +85,12 @@ func (c *Consumer) submitOffset(ctx context.Context, from Origin, u offsetUpdate
 	op, ok := offsetOps.Get().(*offsetOp)
 	if !ok {
 		op = &offsetOp{}
-		op.Owner, op.Done = op, func(w *partition.OffsetWrite) { w.Owner.(*offsetOp).complete(partition.StatusOf(w.Err)) }
+		op.Done = func(*partition.OffsetWrite) { op.complete(op.part.StatusOf(op.Err)) }
 	}
-	op.Turn, op.autoCommit, op.to = turn, autoCommit, to
+	op.Turn, op.part, op.autoCommit, op.to = turn, c.Part, autoCommit, to
 	op.Client, op.User, op.Request = from.Client, from.User, u.request
 	op.Op, op.Kind, op.Key, op.Offset = u.op, c.Kind, c.key, u.offset
-	if c.name != "" && c.name != c.Part.machine.ConsumerName(c.key) && c.Part.store.Catalog().Version() >= metadata.NamedConsumers {
+	if c.name != "" && c.name != c.Part.machine.ConsumerName(c.Kind, c.key) && c.Part.store.Catalog().Version() >= metadata.NamedConsumers {
 		op.Name = strings.Clone(c.name)
 	}
 	if code := c.Part.submit(ctx, &op.OffsetWrite, how); code != 0 {
@@ -101,9 +107,12 @@ func (op *offsetOp) complete(code wire.ErrorCode) {
 	} else if !op.autoCommit { // the reply to a poll names no log entry
 		o.Term, o.Index = op.Term, op.Index
 	}
+	if !op.autoCommit {
+		o.Receipt = op.Receipt
+	}
 	op.Turn.End(0)
 	op.Reset()
-	op.to = nil
+	op.part, op.to = nil, nil
 	offsetOps.Put(op)
 	to.Done(o)
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/segment"
@@ -59,13 +60,24 @@ func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
 
 // Send submits a verified batch. It is the only way in which messages enter a partition. If the status is 0, s.Done gets the outcome.
 func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wire.ErrorCode {
+	if !p.store.supports(s.Batch) {
+		return wire.ErrTransientNotAccepted // until all nodes are upgraded
+	}
 	return p.submit(ctx, s, how)
 }
 
 // SendOutcome describes a send that has been committed.
 func (p *Partition) SendOutcome(s *partition.Send) Outcome {
 	sent := wire.SendConfirmation{StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, BaseOffset: s.BaseOffset}
-	return Outcome{Term: s.Term, Index: s.Index, Timestamp: s.Timestamp, Sent: sent}
+	return Outcome{Term: s.Term, Index: s.Index, Timestamp: s.Timestamp, Receipt: s.Receipt, Sent: sent}
+}
+
+// StatusOf returns the status for the error of a send or an offset write.
+func (p *Partition) StatusOf(err error) wire.ErrorCode {
+	if errors.Is(err, partition.ErrTooOld) && p.store.Catalog().Version() >= tooOldVersion { // an older node would pass it on to its client
+		return command.ErrRequestTooOld
+	}
+	return partition.StatusOf(err)
 }
 
 // Flush waits until the log is on this node's disk up to index.

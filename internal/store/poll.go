@@ -92,6 +92,9 @@ func (q *Poll) releases() bool { return q.Owns && !q.Polls && q.Request.Count ==
 
 // Prepare checks the member's assignment and waits for the partition to start. If it returns false, out and err are the final result.
 func (q *Poll) Prepare(ctx context.Context, out *Polled) (ok bool, err error) {
+	if q.Kind == wire.ConsumerExternalGroup {
+		return false, wire.ErrFeatureUnavailable
+	}
 	if q.Kind == wire.ConsumerGroup && !q.Polls && !q.releases() {
 		out.PartitionID = wire.PollResync
 		return false, nil

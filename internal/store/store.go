@@ -64,6 +64,7 @@ type Store struct {
 	workers, urgentWorkers chan struct{} // semaphores; the second is for partitions that a request waits for
 	dirs                   sync.Mutex    // held while the parents of partition directories are created or removed
 	retention              retention
+	unpacker               *segment.Unpacker
 
 	startLog, crowdedLog, keyLog, retentionLog *loglimit.Limit
 
@@ -86,6 +87,8 @@ func New(cfg Config) *Store {
 		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Partition]struct{}{},
 	}
+	s.unpacker = segment.NewUnpacker(cfg.Memory[memory.Unpacked].Size, unpack)
+	cfg.Memory[memory.Unpacked].Counted(s.unpacker.Bytes)
 	s.meta = Replica{store: s, id: group.Metadata, raft: cfg.MetadataGroup, started: make(chan struct{})}
 	close(s.meta.started)
 	if len(cfg.Peers.Others()) == 0 {

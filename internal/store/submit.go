@@ -19,7 +19,9 @@ type Outcome struct {
 	Err error
 	// Term, Index and Timestamp describe the log entry; 0 = the request has no entry of its own.
 	Term, Index, Timestamp uint64
-	Sent                   wire.SendConfirmation // of a send
+	// Receipt is an applied index at which the result of a partition write is final, also of a repeated or refused one; 0 = none is known.
+	Receipt uint64
+	Sent    wire.SendConfirmation // of a send
 	// Patient allows this call of Done to block: its caller holds no lock and has nothing else to do.
 	Patient bool
 	// Operation and Reply answer a metadata change. Reply is encoded and must not be modified.

@@ -1,0 +1,28 @@
+package store
+
+import (
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// The cluster versions from which all nodes understand these.
+const (
+	packedRecordsVersion       = 9
+	idempotentProducersVersion = 9
+	externalGroupsVersion      = 9
+	tooOldVersion              = 9 // status 85
+)
+
+// supports reports whether all nodes can apply a batch.
+func (s *Store) supports(batch wire.Batch) bool {
+	if segment.IsPacked(batch) {
+		return s.Catalog().Version() >= packedRecordsVersion
+	}
+	_, _, idempotent := segment.SequenceOf(batch)
+	return !idempotent || s.Catalog().Version() >= idempotentProducersVersion
+}
+
+// supportsKind reports whether all nodes can apply offset writes for a kind of consumer.
+func (s *Store) supportsKind(kind wire.ConsumerKind) bool {
+	return kind != wire.ConsumerExternalGroup || s.Catalog().Version() >= externalGroupsVersion
+}
