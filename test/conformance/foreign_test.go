@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"sync"
 	"sync/atomic"
+	"testing"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -21,6 +22,9 @@ import (
 var (
 	python = &program{variable: "WHIPPET_CONFORMANCE_PYTHON", args: []string{"python/tool.py"}}
 	rust   = &program{variable: "WHIPPET_INTEROP_RUST", args: []string{"tool"}}
+
+	python012 = &program{variable: "WHIPPET_CONFORMANCE_PYTHON_012", args: []string{"python/tool012.py"}}
+	rust012   = &program{variable: "WHIPPET_INTEROP_RUST_012", args: []string{"tool"}}
 )
 
 func dialPython(ctx context.Context, l Login) (Tool, error) {
@@ -31,8 +35,16 @@ func dialPython(ctx context.Context, l Login) (Tool, error) {
 	return pythonClient{c}, nil
 }
 
-func dialRust(ctx context.Context, l Login) (Tool, error) {
-	c, err := rust.dial(ctx, l)
+func dialPython012(ctx context.Context, l Login) (Tool, error) {
+	c, err := python012.dial(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	return pythonClient012{pythonClient{c}}, nil
+}
+
+func (p *program) dialTool(ctx context.Context, l Login) (Tool, error) {
+	c, err := p.dial(ctx, l)
 	if err != nil {
 		return nil, err
 	}
@@ -68,12 +80,16 @@ type told struct {
 	} `json:"error"`
 }
 
-func (p *program) start() error {
-	path := os.Getenv(p.variable)
-	if path == "" {
-		return Unsupported(p.variable + " is not set: `make conformance` installs the client and sets it")
+// skipIfMissing skips a test that needs the program, before it starts any node. p may be nil.
+func (p *program) skipIfMissing(t *testing.T) {
+	t.Helper()
+	if p != nil && os.Getenv(p.variable) == "" {
+		t.Skip(p.variable + " is not set: `make conformance` installs the client and sets it")
 	}
-	p.cmd = exec.Command(path, p.args...) //nolint:noctx // it ends with its input
+}
+
+func (p *program) start() error {
+	p.cmd = exec.Command(os.Getenv(p.variable), p.args...) //nolint:noctx // it ends with its input
 	p.cmd.Stderr = os.Stderr
 	in, err := p.cmd.StdinPipe()
 	if err != nil {
@@ -218,6 +234,18 @@ func (c pythonClient) Do(ctx context.Context, command string, args Args, reply a
 		return fmt.Errorf("reply of %s: %w", command, err)
 	}
 	return into(result, reply)
+}
+
+// pythonClient012 is pythonClient for protocol 0.12, whose client has more methods.
+type pythonClient012 struct{ pythonClient }
+
+// Do implements Tool.
+func (c pythonClient012) Do(ctx context.Context, command string, args Args, reply any) error {
+	switch command {
+	case "delete_segments", "flush_unsaved_buffer", "get_cluster_metadata": // it has a method; there is no such command; another layout
+		return c.foreignClient.Do(ctx, command, args, reply)
+	}
+	return c.pythonClient.Do(ctx, command, args, reply)
 }
 
 type decoder func([]byte) (any, error)

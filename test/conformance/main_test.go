@@ -51,7 +51,7 @@ func (r rows) Run() int {
 	if c := common.cluster.Cluster; c != nil {
 		err = errors.Join(err, c.Stop())
 	}
-	err = errors.Join(err, closeTrio(), python.stop(), rust.stop())
+	err = errors.Join(err, closeTrio(), python.stop(), rust.stop(), python012.stop(), rust012.stop())
 	if err := errors.Join(err, os.RemoveAll(common.dir)); err != nil {
 		fmt.Fprintln(os.Stderr, "end what the rows shared:", err)
 		return 1

@@ -38,8 +38,15 @@ func eachCluster(t *testing.T, names []string, row func(nodes)) {
 	if !everything {
 		t.Skip("rows that stop nodes of a cluster take minutes: make conformance")
 	}
+	onCluster(t, names, row)
+}
+
+// onCluster is eachCluster for a row that also runs outside `make conformance`.
+func onCluster(t *testing.T, names []string, row func(nodes)) {
+	t.Helper()
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
+			needs(t, name)
 			trio.mu.Lock()
 			defer trio.mu.Unlock()
 			c := wholeCluster(t)
@@ -55,8 +62,8 @@ func eachCluster(t *testing.T, names []string, row func(nodes)) {
 }
 
 var (
-	ours       = []string{"go"}                   //nolint:gochecknoglobals // a constant
-	connecting = []string{"go", "python", "rust"} //nolint:gochecknoglobals // a constant
+	ours       = []string{"go"}                                           //nolint:gochecknoglobals // a constant
+	connecting = []string{"go", "python", "rust", "python012", "rust012"} //nolint:gochecknoglobals // a constant
 )
 
 func wholeCluster(t *testing.T) *harness.Cluster {

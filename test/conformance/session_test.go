@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,12 +26,28 @@ const patience = time.Minute
 var tools = []struct {
 	name, transport string
 	dial            func(context.Context, Login) (Tool, error)
+	program         *program // nil = it needs none
 }{
-	{"go", "tcp", dialGo},
-	{"python", "tcp", dialPython},
-	{"rust", "tcp", dialRust},
-	{"http", "http", dialHTTP},
-	{"cli", "tcp", dialCLI},
+	{"go", "tcp", dialGo, nil},
+	{"python", "tcp", dialPython, python},
+	{"rust", "tcp", rust.dialTool, rust},
+	{"python012", "tcp", dialPython012, python012},
+	{"rust012", "tcp", rust012.dialTool, rust012},
+	{"http", "http", dialHTTP, nil},
+	{"cli", "tcp", dialCLI, nil},
+}
+
+// speaks012 reports whether a tool is a client of protocol 0.12.
+func speaks012(tool string) bool { return strings.HasSuffix(tool, "012") }
+
+// needs skips a test if the program of a tool is not installed.
+func needs(t *testing.T, tool string) {
+	t.Helper()
+	for _, k := range tools {
+		if k.name == tool {
+			k.program.skipIfMissing(t)
+		}
+	}
 }
 
 // Session is a tool that is connected for a row. A command that fails ends the row, see [Session.Refused], and one that the
@@ -49,6 +66,7 @@ func eachTool(t *testing.T, row func(t *testing.T, tool string)) {
 	t.Parallel()
 	for _, tool := range tools {
 		t.Run(tool.name, func(t *testing.T) {
+			needs(t, tool.name)
 			t.Parallel()
 			row(t, tool.name)
 		})
@@ -94,6 +112,7 @@ func connect(t *testing.T, tool string, at server.Bound, l Login) *Session {
 
 func dial(t *testing.T, tool string, at server.Bound, l Login) (*Session, error) {
 	t.Helper()
+	needs(t, tool)
 	for _, k := range tools {
 		if k.name != tool {
 			continue

@@ -53,6 +53,7 @@ type Args struct {
 	Count     uint32 `json:"count"` // of partitions, segments or messages
 
 	Options map[string]string `json:"options,omitempty"` // of a topic, under the keys of the protocol
+	Reset   []string          `json:"reset,omitempty"`   // reset_topic_options
 	Scope   string            `json:"scope,omitempty"`   // describe_options: topic, stream or user
 
 	Partitioning *Partitioning `json:"partitioning,omitempty"`
@@ -62,6 +63,8 @@ type Args struct {
 	AutoCommit   bool          `json:"auto_commit,omitempty"`
 	Offset       uint64        `json:"offset"`
 	Background   bool          `json:"background,omitempty"` // produce
+	Producer     *Producer     `json:"producer,omitempty"`   // send_sequenced
+	Wait         uint64        `json:"wait,omitempty"`       // of a poll, in microseconds
 
 	Password    string       `json:"password,omitempty"`
 	NewPassword string       `json:"new_password,omitempty"`
@@ -82,9 +85,16 @@ type Partitioning struct {
 	Key  []byte `json:"value,omitempty"` // of the messages
 }
 
+// Producer identifies a batch of an idempotent producer.
+type Producer struct {
+	ID       uint64 `json:"id"`
+	Epoch    uint16 `json:"epoch"`
+	Sequence uint32 `json:"sequence"`
+}
+
 // Consumer is who polls or stores offsets.
 type Consumer struct {
-	Kind string `json:"kind"` // consumer or group
+	Kind string `json:"kind"` // consumer, group or external
 	ID   ID     `json:"id"`
 }
 
@@ -101,6 +111,7 @@ type Message struct {
 	Headers   []Header `json:"headers,omitempty"`
 	Offset    uint64   `json:"offset"`
 	Timestamp uint64   `json:"timestamp"`
+	Checksum  string   `json:"checksum,omitempty"` // decimal; only Iggy's clients report it
 }
 
 // Header is one of a message's.

@@ -15,6 +15,7 @@ import os
 import re
 import struct
 import sys
+from typing import ClassVar
 
 from apache_iggy import (
     AutoLogin,
@@ -159,6 +160,7 @@ def message_to(message):
         "offset": message.offset(),
         "timestamp": message.timestamp(),
         "id": str(message.id()),
+        "checksum": str(message.checksum()),
         "payload": base64.b64encode(message.payload()).decode(),
         "headers": [{"key": field_to(HeaderKey, k), "value": field_to(HeaderValue, v)} for k, v in headers],
     }
@@ -264,6 +266,8 @@ class Args(dict):
 class Client:
     """The commands."""
 
+    consumer_options: ClassVar[dict] = {"poll_interval": SOON}
+
     async def connect(self, a):
         if a.token:
             login = AutoLogin.personal_access_token(a.token)
@@ -290,6 +294,10 @@ class Client:
         await self.iggy.connect()
         if a.transport == "http" and a.username:
             await self.iggy.login_user(a.username, a.password)
+
+    async def disconnect(self):
+        """The client has no method for it: its session ends now, and its connection with the program."""
+        await self.iggy.logout_user()
 
     async def raw(self, a):
         reply = await self.iggy.send_binary_request(a.code, base64.b64decode(a.payload or ""))
@@ -380,7 +388,7 @@ class Client:
     async def consume(self, a):
         """Reads a.count messages with the client's own consumer, as a member of a group."""
         consumer = await self.iggy.consumer_group(
-            a.consumer["id"], a.stream, a.topic, polling_strategy=strategy_from(a.strategy), batch_length=100, poll_interval=SOON
+            a.consumer["id"], a.stream, a.topic, polling_strategy=strategy_from(a.strategy), batch_length=100, **self.consumer_options
         )
         got = []
         async for message in consumer.iter_messages():
@@ -448,17 +456,19 @@ class Client:
         await self.iggy.change_password(a.user, a.password, a.new_password)
 
 
-def code_of(text):
-    return next((code for pattern, code in CODES.items() if re.search(pattern, text)), 1)
+def code_of(error):
+    if hasattr(error, "code"):  # the client of protocol 0.12
+        return error.code
+    return next((code for pattern, code in CODES.items() if re.search(pattern, str(error))), 1)
 
 
-async def answer(clients, request):
+async def answer(kind, clients, request):
     reply = {"id": request["id"]}
     try:
         if request["do"] == "connect":
-            clients[request["client"]] = Client()
-        elif request["do"] == "disconnect":  # it has no method for that: its session ends, and its connection with the program
-            await clients.pop(request["client"]).iggy.logout_user()
+            clients[request["client"]] = kind()
+        elif request["do"] == "disconnect":
+            await clients.pop(request["client"]).disconnect()
             return reply | {"ok": None}
         verb = getattr(clients[request["client"]], request["do"], None)
         if verb is None:
@@ -467,16 +477,16 @@ async def answer(clients, request):
     except Unsupported as why:
         return reply | {"unsupported": True, "error": {"code": 5, "text": str(why)}}
     except Exception as error:  # the client raises plain RuntimeError, and ValueError for what it does not take
-        return reply | {"error": {"code": code_of(str(error)), "text": f"{type(error).__name__}: {error}"}}
+        return reply | {"error": {"code": code_of(error), "text": f"{type(error).__name__}: {error}"}}
 
 
-async def main():
+async def serve_requests(kind):
     reader = asyncio.StreamReader(limit=2**30)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
     clients, running = {}, set()
 
     async def serve(request):
-        print(json.dumps(await answer(clients, request)), flush=True)
+        print(json.dumps(await answer(kind, clients, request)), flush=True)
 
     while line := await reader.readline():
         task = asyncio.create_task(serve(json.loads(line)))
@@ -484,7 +494,12 @@ async def main():
         task.add_done_callback(running.discard)
 
 
-if __name__ == "__main__":
-    asyncio.run(main())
+def main(kind):
+    """Serves the requests with clients of this class."""
+    asyncio.run(serve_requests(kind))
     # The released client's native threads outlive the loop and may crash while the interpreter takes itself apart.
     os._exit(0)
+
+
+if __name__ == "__main__":
+    main(Client)

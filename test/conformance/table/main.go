@@ -19,7 +19,10 @@ import (
 )
 
 // clients are the columns: the name of the sub-test, and the title.
-var clients = [][2]string{{"go", "Go"}, {"python", "Python"}, {"rust", "Rust"}, {"http", "HTTP"}, {"cli", "CLI"}}
+var clients = [][2]string{
+	{"go", "Go"}, {"python", "Python 0.11"}, {"rust", "Rust 0.11"}, {"python012", "Python 0.12"}, {"rust012", "Rust 0.12"},
+	{"http", "HTTP"}, {"cli", "CLI"},
+}
 
 var groups = map[string]string{
 	"A": "Streams and messages", "B": "Leader discovery", "C": "Basic operations", "D": "Authentication",
@@ -27,7 +30,7 @@ var groups = map[string]string{
 	"G": "HTTP", "H": "Topic options", "I": "Producing", "J": "Polling and offsets",
 	"K": "Consumer groups", "L": "Purge, deletion and retention",
 	"M": "Single-node restart and crash recovery", "N": "Replication and failover", "O": "Routing to primaries", "P": "Concurrent clients",
-	"Q": "TLS and connections", "R": "Configuration", "S": "CLI",
+	"Q": "TLS and connections", "R": "Configuration", "S": "CLI", "T": "Protocol 0.12 beside 0.11",
 }
 
 func main() {
@@ -68,7 +71,7 @@ func run(events io.Reader, dir, file string) error {
 // row is a test, and what its comment says.
 type row struct{ id, test, text string }
 
-var rowName = regexp.MustCompile(`^Test([A-S]\d\d)`)
+var rowName = regexp.MustCompile(`^Test([A-T]\d\d)`)
 
 // readRows finds the tests of the rows, in order.
 func readRows(dir string) (rows []row, err error) {
@@ -160,7 +163,8 @@ func (t *table) write(rows []row) string {
 	return fmt.Sprintf(`# Conformance
 
 Each row is a protocol behavior, checked by the test with the same id in `+"`test/conformance`"+`. The tests use the Go client, Iggy's
-Python and Rust clients, plain HTTP and the CLI. `+"`make conformance`"+` runs them and generates this page.
+Python and Rust clients of protocols 0.11 and 0.12 ([versions](compatibility.md)), plain HTTP and the CLI.
+`+"`make conformance`"+` runs them and generates this page.
 
 A number in parentheses gives the [reason for a skipped test](#reasons-for-skipped-tests). Cells are empty where a row tests the server
 independently of the client.

@@ -73,9 +73,9 @@ func TestOther(t *testing.T) {}
 	}
 	lines := strings.Split(string(b), "\n")
 	for _, want := range []string{
-		"2 passed, 2 failed, 2 skipped.", "| A01 | The first row holds. | yes | – (1) | – (1) | **no** |  |",
-		"| A02 | The second one is about the node. | yes |  |  |  |  |",
-		"| A03 | Nobody knows about the third. | did not run |  |  |  |  |", "1. it cannot",
+		"2 passed, 2 failed, 2 skipped.", "| A01 | The first row holds. | yes | – (1) | – (1) |  |  | **no** |  |",
+		"| A02 | The second one is about the node. | yes |  |  |  |  |  |  |",
+		"| A03 | Nobody knows about the third. | did not run |  |  |  |  |  |  |", "1. it cannot",
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("%q is missing in\n%s", want, b)

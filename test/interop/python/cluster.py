@@ -12,6 +12,7 @@ that from outside.
 
 import argparse
 import asyncio
+import importlib.metadata
 import json
 import math
 import os
@@ -93,7 +94,7 @@ async def bench(arguments):
         return micros[max(0, math.ceil(share * len(micros)) - 1)] if micros else 0.0
 
     emit(
-        client="apache-iggy 0.9.0 (Python)",
+        client=f"apache-iggy {importlib.metadata.version('apache-iggy')} (Python)",
         topic=arguments.topic,
         producers=arguments.producers,
         batch=arguments.batch,

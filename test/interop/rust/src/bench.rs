@@ -7,7 +7,7 @@ use iggy::prelude::*;
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
-use crate::session;
+use crate::{generation, session};
 
 /// What to do; every field is a flag.
 pub struct Plan {
@@ -190,10 +190,11 @@ fn report(plan: &Plan, mut seen: Seen, seconds: f64) {
     };
     println!(
         concat!(
-            "{{\"client\":\"iggy 0.11.0 (Rust)\",\"topic\":\"{}\",\"producers\":{},\"batch\":{},\"size\":{},\"rate\":{},\"pinned\":{},",
+            "{{\"client\":\"{}\",\"topic\":\"{}\",\"producers\":{},\"batch\":{},\"size\":{},\"rate\":{},\"pinned\":{},",
             "\"messages\":{},\"requests\":{},\"failures\":{},\"first_error\":\"{}\",\"session_moves\":{},\"seconds\":{:.3},\"messages_per_second\":{:.1},",
             "\"p50_us\":{:.1},\"p99_us\":{:.1},\"p99_9_us\":{:.1},\"max_us\":{:.1}}}"
         ),
+        generation::CLIENT,
         plan.topic,
         plan.producers,
         plan.batch,

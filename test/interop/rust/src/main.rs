@@ -11,6 +11,7 @@
 
 mod bench;
 mod e1;
+mod generation;
 mod session;
 mod tool;
 mod walk;

@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex};
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
-use futures_util::StreamExt;
 use iggy::prelude::*;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
+
+use crate::generation;
 
 type Clients = Mutex<HashMap<u64, Arc<IggyClient>>>;
 
@@ -132,15 +133,9 @@ async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<O
             to(client.describe_options(scope).await?)?
         }
 
-        "create_stream" => to(client.create_stream(&name("stream")).await?)?,
         "get_stream" => to(client.get_stream(&id("stream")?).await?)?,
         "get_streams" => to(client.get_streams().await?)?,
-        "update_stream" => {
-            let options = StreamUpdateOptions { raw: options(args)?, ..Default::default() };
-            to(client.update_stream(&id("stream")?, &name("name"), &options).await?)?
-        }
         "delete_stream" => to(client.delete_stream(&id("stream")?).await?)?,
-        "purge_stream" => to(client.purge_stream(&id("stream")?).await?)?,
 
         "create_topic" => {
             let (message_expiry, raw) = topic_options(args)?;
@@ -149,13 +144,7 @@ async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<O
         }
         "get_topic" => to(client.get_topic(&id("stream")?, &id("topic")?).await?)?,
         "get_topics" => to(client.get_topics(&id("stream")?).await?)?,
-        "update_topic" => {
-            let (message_expiry, raw) = topic_options(args)?;
-            let options = TopicUpdateOptions { message_expiry, raw, ..Default::default() };
-            to(client.update_topic(&id("stream")?, &id("topic")?, &name("name"), &options).await?)?
-        }
         "delete_topic" => to(client.delete_topic(&id("stream")?, &id("topic")?).await?)?,
-        "purge_topic" => to(client.purge_topic(&id("stream")?, &id("topic")?).await?)?,
         "create_partitions" => to(client.create_partitions(&id("stream")?, &id("topic")?, count).await?)?,
         "delete_partitions" => to(client.delete_partitions(&id("stream")?, &id("topic")?, count).await?)?,
         "delete_segments" => to(client.delete_segments(&id("stream")?, &id("topic")?, partition, count).await?)?,
@@ -164,14 +153,6 @@ async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<O
             let (place, mut messages) = (partitioning(args)?, messages_from(args)?);
             let reply = client.send_messages(&id("stream")?, &id("topic")?, &place, &mut messages).await?;
             reply.confirmations.first().map_or(Value::Null, confirmation)
-        }
-        "poll_messages" => {
-            let consumer = consumer(args)?;
-            let partition = (consumer.kind == ConsumerKind::Consumer).then_some(partition);
-            let commit = args["auto_commit"].as_bool().unwrap_or(false);
-            let got = client.poll_messages(&id("stream")?, &id("topic")?, partition, &consumer, &strategy(args), count, commit).await?;
-            let messages = got.messages.iter().map(message_to).collect::<Result<Vec<_>, _>>()?;
-            json!({"partition_id": got.partition_id, "current_offset": got.current_offset, "messages": messages})
         }
         "produce" => {
             let builder = client.producer(&name("stream"), &name("topic"))?.partitioning(partitioning(args)?);
@@ -186,27 +167,6 @@ async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<O
             producer.shutdown().await;
             sent.confirmations.iter().map(confirmation).collect()
         }
-        "consume" => {
-            let mut consumer = client
-                .consumer_group(&text(&args["consumer"], "id"), &name("stream"), &name("topic"))?
-                .polling_strategy(strategy(args))
-                .batch_length(100)
-                .poll_interval(IggyDuration::from(50_000))
-                .create_consumer_group_if_not_exists()
-                .auto_join_consumer_group()
-                .build();
-            consumer.init().await?;
-            let mut got = Vec::new();
-            while got.len() < count as usize {
-                match consumer.next().await {
-                    Some(received) => got.push(message_to(&received?.message)?),
-                    None => return Err(IggyError::Disconnected),
-                }
-            }
-            consumer.shutdown().await?;
-            json!(got)
-        }
-        "flush_unsaved_buffer" => to(client.flush_unsaved_buffer(&id("stream")?, &id("topic")?, partition, true).await?)?,
         "get_consumer_offset" => {
             to(client.get_consumer_offset(&consumer(args)?, &id("stream")?, &id("topic")?, Some(partition)).await?)?
         }
@@ -225,16 +185,8 @@ async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<O
         "join_consumer_group" => to(client.join_consumer_group(&id("stream")?, &id("topic")?, &id("group")?).await?)?,
         "leave_consumer_group" => to(client.leave_consumer_group(&id("stream")?, &id("topic")?, &id("group")?).await?)?,
 
-        "create_user" => {
-            let status = status(args).unwrap_or(UserStatus::Active);
-            to(client.create_user(&name("user"), &name("password"), status, from(&args["permissions"])?).await?)?
-        }
         "get_user" => to(client.get_user(&id("user")?).await?)?,
         "get_users" => to(client.get_users().await?)?,
-        "update_user" => {
-            let options = UserUpdateOptions { raw: options(args)?, ..Default::default() };
-            to(client.update_user(&id("user")?, args["name"].as_str(), status(args), &options).await?)?
-        }
         "delete_user" => to(client.delete_user(&id("user")?).await?)?,
         "update_permissions" => to(client.update_permissions(&id("user")?, from(&args["permissions"])?).await?)?,
         "change_password" => to(client.change_password(&id("user")?, &name("password"), &name("new_password")).await?)?,
@@ -247,25 +199,25 @@ async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<O
             to(client.create_personal_access_token(&name("name"), expiry).await?)?
         }
         "delete_personal_access_token" => to(client.delete_personal_access_token(&name("name")).await?)?,
-        _ => return Ok(None),
+        _ => return generation::carry_out(client, command, args).await,
     };
     Ok(Some(found))
 }
 
-fn confirmation(sent: &SendMessagesConfirmationResponse) -> Value {
+pub fn confirmation(sent: &SendMessagesConfirmationResponse) -> Value {
     json!({"partition_id": sent.partition_id, "base_offset": sent.base_offset})
 }
 
 /// The client's own objects have the field names of the JSON interface.
-fn to(found: impl Serialize) -> Result<Value, IggyError> {
+pub fn to(found: impl Serialize) -> Result<Value, IggyError> {
     serde_json::to_value(found).map_err(|_| IggyError::CannotSerializeResource)
 }
 
-fn from<T: DeserializeOwned>(given: &Value) -> Result<T, IggyError> {
+pub fn from<T: DeserializeOwned>(given: &Value) -> Result<T, IggyError> {
     serde_json::from_value(given.clone()).map_err(|_| IggyError::CannotDeserializeResource)
 }
 
-fn text(args: &Value, key: &str) -> String {
+pub fn text(args: &Value, key: &str) -> String {
     args[key].as_str().unwrap_or("").to_owned()
 }
 
@@ -275,19 +227,23 @@ fn bytes(given: &Value) -> Result<Bytes, IggyError> {
 }
 
 /// A number is an id, a text a name, also when it looks like a number.
-fn identifier(given: &Value) -> Result<Identifier, IggyError> {
+pub fn identifier(given: &Value) -> Result<Identifier, IggyError> {
     match given.as_u64() {
         Some(number) => Identifier::numeric(number as u32),
         None => Identifier::named(given.as_str().unwrap_or("")),
     }
 }
 
-fn consumer(args: &Value) -> Result<Consumer, IggyError> {
+pub fn consumer(args: &Value) -> Result<Consumer, IggyError> {
     let id = identifier(&args["consumer"]["id"])?;
-    Ok(if args["consumer"]["kind"] == "group" { Consumer::group(id) } else { Consumer::new(id) })
+    Ok(match args["consumer"]["kind"].as_str() {
+        Some("group") => Consumer::group(id),
+        Some("external") => generation::external_group(id)?,
+        _ => Consumer::new(id),
+    })
 }
 
-fn status(args: &Value) -> Option<UserStatus> {
+pub fn status(args: &Value) -> Option<UserStatus> {
     match args["status"].as_str() {
         Some("inactive") => Some(UserStatus::Inactive),
         Some(_) => Some(UserStatus::Active),
@@ -296,7 +252,7 @@ fn status(args: &Value) -> Option<UserStatus> {
 }
 
 /// An expiry in microseconds is a value of its own kind: as a text it would need a unit.
-fn topic_options(args: &Value) -> Result<(Option<IggyExpiry>, BTreeMap<String, String>), IggyError> {
+pub fn topic_options(args: &Value) -> Result<(Option<IggyExpiry>, BTreeMap<String, String>), IggyError> {
     let mut raw = options(args)?;
     let expiry = raw.get("message_expiry").and_then(|text| text.parse::<u64>().ok()).map(IggyExpiry::from);
     if expiry.is_some() {
@@ -305,11 +261,11 @@ fn topic_options(args: &Value) -> Result<(Option<IggyExpiry>, BTreeMap<String, S
     Ok((expiry, raw))
 }
 
-fn options(args: &Value) -> Result<BTreeMap<String, String>, IggyError> {
+pub fn options(args: &Value) -> Result<BTreeMap<String, String>, IggyError> {
     if args["options"].is_null() { Ok(BTreeMap::new()) } else { from(&args["options"]) }
 }
 
-fn strategy(args: &Value) -> PollingStrategy {
+pub fn strategy(args: &Value) -> PollingStrategy {
     let value = args["strategy"]["value"].as_u64().unwrap_or(0);
     match args["strategy"]["kind"].as_str() {
         Some("offset") => PollingStrategy::offset(value),
@@ -320,7 +276,7 @@ fn strategy(args: &Value) -> PollingStrategy {
     }
 }
 
-fn partitioning(args: &Value) -> Result<Partitioning, IggyError> {
+pub fn partitioning(args: &Value) -> Result<Partitioning, IggyError> {
     let place = &args["partitioning"];
     Ok(match place["kind"].as_str() {
         Some("partition") => Partitioning::partition_id(place["id"].as_u64().unwrap_or(0) as u32),
@@ -329,7 +285,7 @@ fn partitioning(args: &Value) -> Result<Partitioning, IggyError> {
     })
 }
 
-fn messages_from(args: &Value) -> Result<Vec<IggyMessage>, IggyError> {
+pub fn messages_from(args: &Value) -> Result<Vec<IggyMessage>, IggyError> {
     args["messages"].as_array().into_iter().flatten().map(message_from).collect()
 }
 
@@ -346,7 +302,7 @@ fn message_from(message: &Value) -> Result<IggyMessage, IggyError> {
         .build()
 }
 
-fn message_to(message: &IggyMessage) -> Result<Value, IggyError> {
+pub fn message_to(message: &IggyMessage) -> Result<Value, IggyError> {
     let mut headers = Vec::new();
     for (key, value) in message.user_headers_map()?.unwrap_or_default() {
         headers.push(json!({"key": to(key)?, "value": to(value)?}));
@@ -355,6 +311,7 @@ fn message_to(message: &IggyMessage) -> Result<Value, IggyError> {
         "offset": message.header.offset,
         "timestamp": message.header.timestamp,
         "id": message.header.id.to_string(),
+        "checksum": message.header.checksum.to_string(),
         "payload": BASE64.encode(&message.payload),
         "headers": headers,
     }))
