@@ -152,6 +152,7 @@ func New(cfg Config) *Broker {
 		return &cluster.Reply{Payload: []byte(b.Readiness().String())}
 	})
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
+	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)
 	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
 	b.wg.Go(b.leases.run)
 	b.wg.Add(3)
@@ -199,6 +200,7 @@ func (b *Broker) spawn(f func()) bool {
 func (b *Broker) Connect(p Peer) *Conn {
 	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers)}
 	c.ctx, c.cancel = context.WithCancel(b.ctx)
+	c.Routes.c = c
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address}
 	c.audit = auditor{b.cfg.Logger, p.Address, b.spawn}
 	c.inline = store.Submit{Inline: true, Cork: p.Cork}

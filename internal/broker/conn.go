@@ -57,6 +57,8 @@ func (b *binding) origin() store.Origin {
 // A call may wait: for the password hash of a login, for a commit, or for room in a partition's queue. That holds this
 // connection back, and only it.
 type Conn struct {
+	Routes Routes
+
 	b      *Broker
 	id     uint32
 	peer   Peer
@@ -173,6 +175,7 @@ func (c *Conn) bind(n *binding) {
 	c.routing.Store(false)
 	c.pipelined = false
 	c.queues = nil
+	c.Routes = Routes{c: c}
 	if c.numbers.client != n.client { // one that signs in again may repeat numbers that it has used here
 		c.numbers = &numbers{client: n.client}
 	}

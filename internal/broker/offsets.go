@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -11,7 +13,7 @@ func (c *Conn) writeOffset(bound *binding, q store.OffsetRequest, number uint64,
 	request := c.takeNumber(number)
 	consumer, err := c.resolveOffsetWrite(bound, q.Target())
 	if err == nil && c.forwards() && consumer.Part.Follows() {
-		o, local := c.b.cfg.Router.ForwardOffsetWrite(c.ctx, consumer.Part, bound.origin(), request, q)
+		o, local := c.b.cfg.Router.ForwardOffsetWrite(c.ctx, consumer.Part, c.Routes.expected.origin(bound), request, q)
 		if err = o.Err; !local && (err == nil || o.Receipt != 0) {
 			c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
 			c.inline.SetCork(true)
@@ -25,7 +27,7 @@ func (c *Conn) writeOffset(bound *binding, q store.OffsetRequest, number uint64,
 			a = new(offsetAnswer)
 		}
 		*a = offsetAnswer{c, c.numbers, number, to}
-		err = consumer.WriteOffset(c.ctx, bound.origin(), request, q, c.inline, a)
+		err = consumer.WriteOffset(c.ctx, c.Routes.expected.origin(bound), request, q, c.inline, a)
 	}
 	if err != nil {
 		return c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
@@ -69,9 +71,13 @@ func (c *Conn) resolveOffsetWrite(bound *binding, q wire.GetConsumerOffset) (con
 	}
 	switch consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, q.Consumer, q.Stream, q.Topic, q.Partition.ID); err {
 	case nil:
-		err = consumer.PrepareWrite(c.ctx)
+		if err = cmp.Or(c.Routes.admit(consumer.Part, member), c.Routes.expected.checkConsumer(&consumer)); err == nil {
+			err = consumer.PrepareWrite(c.ctx)
+		}
 	case errNoStream, errNoTopic, errNoPartition:
-		err = wire.ErrResourceNotFound
+		if !c.Routes.expected.given { // such a client drops its route only for the precise codes
+			err = wire.ErrResourceNotFound
+		}
 	}
 	return consumer, err
 }
@@ -86,6 +92,9 @@ func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply
 		return nil, err
 	case consumer.Kind == wire.ConsumerGroup && c.b.cfg.Metadata.Catalog().Group(m.Stream, m.Topic, m.Consumer.ID) == nil:
 		return nil, nil
+	}
+	if err := c.Routes.expected.checkConsumer(&consumer); err != nil {
+		return nil, err
 	}
 	return consumer.ReadOffset(c.ctx, !c.routing.Load()) // a routing client can ask another node
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -12,8 +13,9 @@ type poll struct {
 	q            wire.PollMessages
 	onPrimary    bool             // the client has routed it, and polls as the attached session
 	attached     *wire.Attachment // of the connection when the poll arrived
-	least, limit int              // bytes of messages
-	browse       bool             // the messages do not count as delivered
+	expected     expectation
+	least, limit int  // bytes of messages
+	browse       bool // the messages do not count as delivered
 	out          *Polled
 	to           Answer
 }
@@ -40,7 +42,7 @@ func (c *Conn) Read(q *wire.PollMessages, limit int, out *Polled) error {
 }
 
 func (c *Conn) newPoll(q *wire.PollMessages, onPrimary bool, out *Polled, to Answer) poll {
-	return poll{c: c, q: *q, onPrimary: onPrimary, attached: c.attached, limit: c.maxPoll(), out: out, to: to}
+	return poll{c: c, q: *q, onPrimary: onPrimary, attached: c.attached, expected: c.Routes.expected, limit: c.maxPoll(), out: out, to: to}
 }
 
 // start makes the first attempt, on the connection's goroutine.
@@ -49,7 +51,19 @@ func (p *poll) start() (later bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if p.redirected(bound) {
+		return false, command.ErrNotPrimary
+	}
 	return p.execute(bound, p.c.inline)
+}
+
+// redirected reports whether the client should poll the primary instead. Errors of name resolution are left to execute.
+func (p *poll) redirected(bound *binding) bool {
+	if !p.expected.given {
+		return false
+	}
+	_, part, err := p.c.b.resolvePartition(bound.user, metadata.RulePoll, p.q.Stream, p.q.Topic, p.q.Partition.ID)
+	return err == nil && p.expected.check(part) == nil && p.c.Routes.redirects(part, bound.client)
 }
 
 // resume makes a further attempt, on any goroutine. The connection notices an ended session itself, with its next request.
@@ -82,12 +96,18 @@ func (p *poll) execute(bound *binding, how store.Submit) (later bool, err error)
 		return false, wire.ErrInvalidIdentifier
 	}
 	q := store.Poll{
-		Origin: bound.origin(), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
+		Origin: p.expected.origin(bound), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
 		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Submit: how, To: p.to,
 	}
 	q.Consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, p.q.Consumer, p.q.Stream, p.q.Topic, p.q.Partition.ID)
+	if err == nil {
+		err = p.expected.checkConsumer(&q.Consumer)
+	}
 	if err != nil {
 		return false, err
+	}
+	if p.expected.given {
+		p.out.Context = command.Context{Incarnation: q.Part.Created, OwnerGeneration: q.Generation(), MetadataPosition: c.b.position()}
 	}
 	forward := !p.onPrimary && !c.routing.Load() && (c.b.cfg.Forwarding || q.ReadOnly()) // reads are forwarded in any case
 	return c.b.cfg.Router.Poll(c.ctx, &q, forward, p.out)
@@ -101,6 +121,9 @@ func (c *Conn) maxPoll() int {
 	frame := c.b.cfg.MaxFrame
 	if c.peer.Transport == wire.TransportQUIC {
 		frame = min(frame, maxQUICReply)
+	}
+	if c.Routes.expected.given {
+		frame -= command.ContextSize
 	}
 	return frame - wire.HeaderSize - wire.PollReplyPrefix
 }

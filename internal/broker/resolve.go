@@ -20,22 +20,35 @@ const (
 func (b *Broker) resolveConsumer(
 	user uint32, member wire.U128, rule metadata.Rule, who wire.Consumer, stream, topic wire.Identifier, id uint32,
 ) (c store.Consumer, err error) {
+	if who.Kind == wire.ConsumerGroup && rule == metadata.RulePollRouting { // a member's route is of no use to a sender
+		rule = metadata.RulePoll
+	}
+	t, part, err := b.resolvePartition(user, rule, stream, topic, id)
+	if err != nil {
+		return c, err
+	}
+	return part.Consumer(t, who, member), nil
+}
+
+// resolvePartition is resolveConsumer for a request that names no consumer.
+func (b *Broker) resolvePartition(
+	user uint32, rule metadata.Rule, stream, topic wire.Identifier, id uint32,
+) (*metadata.Topic, *store.Partition, error) {
 	cat := b.cfg.Metadata.Catalog()
 	s, t := cat.Topic(stream, topic)
 	switch {
 	case s == nil:
-		return c, errNoStream
+		return nil, nil, errNoStream
 	case t == nil:
-		return c, errNoTopic
-	case !cat.Allows(user, rule, t.Stream, t.ID),
-		who.Kind == wire.ConsumerGroup && rule == metadata.RulePollRouting && !cat.Allows(user, metadata.RulePoll, t.Stream, t.ID):
-		return c, wire.ErrUnauthorized
+		return nil, nil, errNoTopic
+	case !cat.Allows(user, rule, t.Stream, t.ID):
+		return nil, nil, wire.ErrUnauthorized
 	}
 	part := b.findPartition(t, id)
 	if part == nil {
-		return c, errNoPartition
+		return nil, nil, errNoPartition
 	}
-	return part.Consumer(t, who, member), nil
+	return t, part, nil
 }
 
 // findPartition returns nil if the partition does not exist.

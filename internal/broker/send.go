@@ -69,7 +69,7 @@ func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64,
 	case part == nil:
 		return nil, wire.ErrResourceNotFound
 	}
-	return part, 0
+	return part, wire.StatusOf(c.Routes.admit(part, bound.client))
 }
 
 // balance spreads sends over the partitions of a topic. A request sent again has

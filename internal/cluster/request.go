@@ -36,6 +36,8 @@ const (
 	CodeCondition wire.Code = 9106
 	// CodeLeases tells the metadata leader which leased sessions a node has heard from; the body is a lease.Report.
 	CodeLeases wire.Code = 9107
+	// CodeHasLink asks whether the session of the request's client has a connection to the node; status 0 means that it has.
+	CodeHasLink wire.Code = 9108
 )
 
 // Request is what one node asks of another.
@@ -51,6 +53,8 @@ type Request struct {
 	Position                 uint64 // of the metadata, which has to be applied first
 	Stream, Topic, Partition uint32
 	Group                    replica.GroupID
+	// OwnerGeneration is that of a group member's request, or 0. Only clients that need cluster version 9 name one.
+	OwnerGeneration uint64
 	// Body and what follows it must not change until the call has ended.
 	Body []byte
 	// Batch is the end of the body of a send, in memory of its own. The node that is asked has all of it in Body.
@@ -61,6 +65,8 @@ const (
 	requestHeader = 74
 	replyHeader   = 32
 	firstHop      = 1
+	// withOwner takes the place of firstHop when an owner generation follows the header.
+	withOwner = 0x81
 )
 
 var errMalformed = errors.New("cluster: malformed request between nodes")
@@ -79,7 +85,12 @@ func (r *Request) header() []byte {
 	b = le.AppendUint32(b, r.Stream)
 	b = le.AppendUint32(b, r.Topic)
 	b = le.AppendUint32(b, r.Partition)
-	return le.AppendUint64(b, uint64(r.Group))
+	b = le.AppendUint64(b, uint64(r.Group))
+	if r.OwnerGeneration != 0 {
+		b[4] = withOwner
+		b = le.AppendUint64(b, r.OwnerGeneration)
+	}
+	return b
 }
 
 // decode reads a request; its body is a part of b.
@@ -87,7 +98,7 @@ func (r *Request) decode(b []byte) error {
 	if len(b) < requestHeader {
 		return fmt.Errorf("%w: %d bytes", errMalformed, len(b))
 	}
-	if b[4] != firstHop {
+	if b[4] != firstHop && (b[4] != withOwner || len(b) < requestHeader+8 || le.Uint64(b[requestHeader:]) == 0) {
 		return fmt.Errorf("%w: hop %d", errMalformed, b[4])
 	}
 	*r = Request{
@@ -104,6 +115,9 @@ func (r *Request) decode(b []byte) error {
 		Partition: le.Uint32(b[62:]),
 		Group:     replica.GroupID(le.Uint64(b[66:])),
 		Body:      b[requestHeader:],
+	}
+	if b[4] == withOwner {
+		r.OwnerGeneration, r.Body = le.Uint64(r.Body), r.Body[8:]
 	}
 	return nil
 }

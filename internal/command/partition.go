@@ -12,6 +12,9 @@ type Context struct {
 	MetadataPosition uint64
 }
 
+// ContextSize is how much a Context adds to a reply.
+const ContextSize = 24
+
 // GetRoute asks which node a client should send a partition's requests to. The result is a [Route].
 type GetRoute struct {
 	Stream, Topic wire.Identifier

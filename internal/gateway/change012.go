@@ -12,6 +12,9 @@ func (c *conn) change012(h *Header, body []byte, r *Reply) error {
 	if err != nil {
 		return c.invalid(wire.StatusOf(err))
 	}
+	if q, ok := q.(*wire.CreateTopic); ok {
+		r.stream = q.Stream
+	}
 	return c.client.Change(q, h.Request, h.RequestChecksum, r)
 }
 

@@ -10,6 +10,11 @@ func (c *conn) serve012(h *Header, body *Buffer, r *Reply) (later bool, err erro
 	if !c.client.Bound() {
 		return false, unbound(h)
 	}
+	if h.Code != wire.CodePing && h.Code != v012.CodeCancelDeferredRequest { // neither reads the metadata
+		if err := c.client.Routes.Expect(h.Context); err != nil {
+			return false, status(wire.StatusOf(err))
+		}
+	}
 	b := body.Bytes()
 	switch code := h.command(); {
 	case v012.Retired(code):
@@ -51,19 +56,27 @@ func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error)
 	if err != nil {
 		return false, err
 	}
+	if q, ok := q.(*wire.GetTopic); ok {
+		r.stream = q.Stream
+	}
 	payload, err := c.client.Get(q)
 	if q, ok := q.(*wire.DescribeOptions); ok && err == nil {
 		r.frame = v012.AppendOptionCatalog(r.frame, c.f.Broker.Options().Catalog(q.Scope))
 	} else if payload != nil {
-		r.appendPayload012(payload, 0)
+		r.appendPayload012(payload)
 	}
 	return false, err
 }
 
 // route012 tells the client where to send the requests for a partition.
-func (c *conn) route012(body []byte, _ *Reply) error {
-	if _, err := v012.DecodeGetRoute(body); err != nil {
+func (c *conn) route012(body []byte, r *Reply) error {
+	q, err := v012.DecodeGetRoute(body)
+	if err != nil {
 		return c.invalid(wire.ErrInvalidCommand)
 	}
-	return c.invalid(wire.ErrFeatureUnavailable)
+	route, err := c.client.Routes.Lookup(q)
+	if err == nil {
+		r.frame = v012.AppendRoute(r.frame, route)
+	}
+	return err
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -30,10 +29,11 @@ type Reply struct {
 	code    wire.Code     // of the request, when it began to be served
 	began   time.Duration // 0 = nobody wants to know how long it took
 
-	version     wire.Version // of the client
-	silent      bool         // the request gets no answer
-	committed   bool         // protocol 0.12: this is the final result of a committed operation
-	incarnation uint64       // protocol 0.12: that of the request
+	version     wire.Version    // of the client
+	silent      bool            // the request gets no answer
+	committed   bool            // protocol 0.12: this is the final result of a committed operation
+	stream      wire.Identifier // protocol 0.12: that of the topic in the reply
+	incarnation uint64          // protocol 0.12: that of the request
 
 	inline [replyInline]byte
 }
@@ -166,7 +166,7 @@ func (r *Reply) finish(err error) *Reply {
 			return r
 		}
 	case r.polled && is012(r.version):
-		r.frame = v012.AppendPollPrefix(r.frame, r.poll.PartitionID, r.poll.CurrentOffset, r.poll.Count, command.Context{})
+		r.frame = v012.AppendPollPrefix(r.frame, r.poll.PartitionID, r.poll.CurrentOffset, r.poll.Count, r.poll.Context)
 	case r.polled:
 		r.frame = wire.AppendPollPrefix(r.frame, r.poll.PartitionID, r.poll.CurrentOffset, r.poll.Count)
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// appendPayload012 appends the result of a request in the layout of protocol 0.12. created is the position of the entry that created the
-// resource, if that is what the request did.
-func (r *Reply) appendPayload012(payload wire.Reply, created uint64) {
+// appendPayload012 appends the result of a request in the layout of protocol 0.12.
+func (r *Reply) appendPayload012(payload wire.Reply) {
 	options := r.c.f.Broker.Options()
 	switch p := payload.(type) {
 	case *wire.Stats:
@@ -36,11 +35,11 @@ func (r *Reply) appendPayload012(payload wire.Reply, created uint64) {
 		r.frame = v012.AppendTopics(r.frame, p.Topics)
 	case *wire.TopicDetails:
 		completeTopic012(options, &p.Topic)
-		placements := make([]command.Placement, len(p.Partitions))
-		for i := range placements {
-			placements[i].Incarnation = created
+		placements := r.c.f.Broker.Placements
+		if r.code == wire.CodeGetTopic && r.version >= v012.Version2 { // only a read may wait for other nodes
+			placements = r.c.f.Broker.PlacementsInSync
 		}
-		r.frame = v012.AppendTopicDetails(r.frame, r.version, p, placements)
+		r.frame = v012.AppendTopicDetails(r.frame, r.version, p, placements(r.stream, p))
 	case *wire.Users:
 		for i := range p.Users {
 			r.frame = v012.AppendUser(r.frame, &p.Users[i])
@@ -75,7 +74,7 @@ func (r *Reply) appendOutcome012(o *broker.Outcome) error {
 	if err := payload.Decode(o.Reply); err != nil {
 		return status(wire.ErrCannotSerializeResource)
 	}
-	r.appendPayload012(payload, o.Index)
+	r.appendPayload012(payload)
 	return nil
 }
 
@@ -96,6 +95,8 @@ func (r *Reply) errorCode(err error) wire.ErrorCode {
 		return command.Coarse(code)
 	case code == wire.ErrRequestAlreadyApplied:
 		return command.ErrRequestTooOld
+	case code == wire.ErrResourceNotFound && r.head.Operation.Partition(): // the client then looks the partition up again
+		return command.ErrStaleIncarnation
 	default:
 		return code
 	}

@@ -114,7 +114,7 @@ func (r *Router) clientRequest(part *store.Partition, from store.Origin, code wi
 	req := &cluster.Request{
 		Operation: wire.OperationFor(code), Client: from.Client, User: from.User, Session: from.Session, Request: number,
 		Position: max(part.Created, r.cfg.Store.Catalog().Index()), Stream: part.Stream, Topic: part.Topic, Partition: part.ID,
-		Group: part.Group(), Body: body,
+		Group: part.Group(), OwnerGeneration: from.OwnerGeneration, Body: body,
 	}
 	if req.Operation == wire.OpNonReplicated {
 		req.Code = code
@@ -123,7 +123,7 @@ func (r *Router) clientRequest(part *store.Partition, from store.Origin, code wi
 }
 
 func originOf(req *cluster.Request) store.Origin {
-	return store.Origin{Client: req.Client, User: req.User, Session: req.Session}
+	return store.Origin{Client: req.Client, User: req.User, Session: req.Session, OwnerGeneration: req.OwnerGeneration}
 }
 
 // findConsumer resolves the consumer of a forwarded request, which the sender has authorized.

@@ -37,15 +37,25 @@ func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U
 	return c
 }
 
-// beginTurn starts a member's operation on the primary. It returns nil if the member has lost the partition.
-func (c *Consumer) beginTurn(poll bool) *partition.Turn {
+// Generation returns the member's owner generation; 0 if it is no member or does not own the partition.
+func (c *Consumer) Generation() uint64 {
+	if !c.Owns {
+		return 0
+	}
+	return c.topic.Group(wire.ID(c.key)).OwnerGeneration(c.membership, c.Part.ID)
+}
+
+// beginTurn starts a member's operation on the primary. It returns nil if the member has lost the partition, or has lost and regained it
+// since the owner generation that the request names.
+func (c *Consumer) beginTurn(from Origin, poll bool) *partition.Turn {
 	return c.Part.machine.Begin(c.key, c.client, func() bool {
 		g := c.currentGroup()
 		if g == nil {
 			return false
 		}
-		owns, polls := g.Member(c.client).Owns(c.Part.ID)
-		return polls || owns && !poll
+		m := g.Member(c.client)
+		owns, polls := m.Owns(c.Part.ID)
+		return (polls || owns && !poll) && (from.OwnerGeneration == 0 || from.OwnerGeneration == g.OwnerGeneration(m, c.Part.ID))
 	})
 }
 

@@ -74,7 +74,7 @@ func (c *Consumer) submitOffset(ctx context.Context, from Origin, u offsetUpdate
 		if !c.Part.awaitOwners(ctx) {
 			return wire.ErrTransientNotAccepted
 		}
-		if turn = c.beginTurn(false); turn == nil {
+		if turn = c.beginTurn(from, false); turn == nil {
 			return wire.ErrConsumerGroupPartitionNotOwned
 		}
 		// The partition may have moved away and back since the poll. This is checked within the turn, when no other member can commit.

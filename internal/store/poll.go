@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -38,7 +39,8 @@ type Polled struct {
 	partition.PollResult
 
 	PartitionID uint32
-	End         End // before the read; zero if the poll was not waiting for messages
+	Context     command.Context // set for clients that name a context in their requests
+	End         End             // before the read; zero if the poll was not waiting for messages
 
 	remote  []byte  // the records, if another node read them
 	budget  *Budget // nil = nothing is charged
@@ -125,7 +127,7 @@ func (q *Poll) Execute(ctx context.Context, out *Polled) (later bool, err error)
 		out.End = End{} // a new message would not help
 		return false, p.unavailable(q.MayBeEmpty())
 	case q.releases():
-		if q.beginTurn(false).Leave() {
+		if q.beginTurn(q.Origin, false).Leave() {
 			out.PartitionID = wire.PollResync
 		}
 		return false, nil
@@ -155,7 +157,7 @@ func (q *Poll) readMessages(ctx context.Context, out *Polled) error {
 	}
 	var turn *partition.Turn
 	if q.Kind == wire.ConsumerGroup {
-		if turn = q.beginTurn(true); turn == nil {
+		if turn = q.beginTurn(q.Origin, true); turn == nil {
 			res.Cancel()
 			out.PartitionID = wire.PollResync
 			return nil

@@ -34,6 +34,8 @@ type Origin struct {
 	Client  wire.U128
 	User    uint32
 	Session uint64
+	// OwnerGeneration is the ownership of the partition for which a group's member made the request; 0 = the current one.
+	OwnerGeneration uint64
 }
 
 // Submit says how a request enters its group's queue. The zero value enqueues it, and waits while the queue is full (backpressure).

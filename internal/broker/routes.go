@@ -1,0 +1,170 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Routes serves a client that has a link to each node, looks up a route for each partition, and names the partition's incarnation in its
+// requests. Its methods run on the connection's goroutine.
+//
+// Such a client opens its further links only after a random pause, and a request whose route names a node without a link waits for it.
+// So until the session has a link to the primary, this node names itself as a proxy and forwards. A proxy route has a metadata position
+// below the client's, which keeps the client from caching it: its next lookup can name the primary, and no request has to be refused.
+type Routes struct {
+	c        *Conn
+	expected expectation
+	links    map[uint64]linkState // by node
+}
+
+// expectation is the context that a request names. The zero value, for clients that name none, accepts every partition.
+type expectation struct {
+	command.Context
+
+	given bool
+}
+
+// check refuses a request that was made for another incarnation of the partition.
+func (e expectation) check(part *store.Partition) error {
+	if e.given && e.Incarnation != part.Created {
+		return command.ErrStaleIncarnation
+	}
+	return nil
+}
+
+// checkConsumer is check that also refuses a request made for another ownership of the partition. The primary checks that again.
+func (e expectation) checkConsumer(c *store.Consumer) error {
+	if err := e.check(c.Part); err != nil || e.OwnerGeneration == 0 || e.OwnerGeneration == c.Generation() {
+		return err
+	}
+	return wire.ErrConsumerGroupPartitionNotOwned
+}
+
+// origin returns the origin of a request with this expectation.
+func (e expectation) origin(bound *binding) store.Origin {
+	from := bound.origin()
+	from.OwnerGeneration = e.OwnerGeneration
+	return from
+}
+
+// linkState is what another node last said about the session's link to it.
+type linkState struct {
+	linked bool
+	until  time.Duration // since the broker's start
+}
+
+const (
+	// linkStateAge is how long a linkState is trusted.
+	linkStateAge = 100 * time.Millisecond
+	// linkQueryWait bounds the question to another node, which delays the connection's requests.
+	linkQueryWait = 25 * time.Millisecond
+)
+
+// Expect sets the context of the next request, and waits until this node has applied the metadata that it refers to.
+func (r *Routes) Expect(want command.Context) error {
+	c := r.c
+	if !r.expected.given {
+		c.extended.Store(true) // such a client never reuses a request number
+	}
+	r.expected = expectation{want, true}
+	if !c.caughtUp(want.MetadataPosition) {
+		return wire.ErrTransientNotAccepted
+	}
+	if want.Incarnation > c.b.position() { // either this node lags, or no such partition was ever created
+		ctx, cancel := context.WithTimeout(c.ctx, store.SyncWait)
+		defer cancel()
+		if !c.b.cfg.Store.SyncMetadata(ctx) {
+			return wire.ErrTransientNotAccepted
+		}
+	}
+	return nil
+}
+
+// Lookup returns the route of a partition.
+func (r *Routes) Lookup(q command.GetRoute) (route command.Route, err error) {
+	c, b := r.c, r.c.b
+	bound, err := c.session()
+	if err != nil {
+		return route, err
+	}
+	position := b.position() // before the catalog, which is then at least as new
+	t, part, err := b.resolvePartition(bound.user, metadata.RulePollRouting, q.Stream, q.Topic, q.Partition)
+	if err != nil {
+		return route, err
+	}
+	if !part.AwaitStart(c.ctx, partitionWait) {
+		return route, wire.ErrTransientNotAccepted
+	}
+	l, self := part.Leadership(), b.cfg.Peers.Self()
+	if part.Sole() {
+		l.Leader = self
+	}
+	// Each term has two views, so that its primary supersedes its proxies.
+	route = command.Route{
+		Incarnation: part.Created, MetadataPosition: position, View: uint32(2*l.Term + 1), Partitions: uint32(len(t.Partitions)),
+	}
+	switch {
+	case l.Leader == self, r.reaches(l.Leader, bound.client):
+		route.Replica = uint8(l.Leader - 1)
+	case !c.forwards(), l.Leader == 0 && b.meta.Leadership().Leader == 0: // without any leader, this node may be cut off
+		return command.Route{}, wire.ErrTransientNotAccepted
+	default:
+		route.View, route.Replica = route.View-1, uint8(self-1)
+		route.MetadataPosition = max(r.expected.MetadataPosition, 1) - 1
+	}
+	return route, nil
+}
+
+// admit refuses a request for another incarnation of the partition, or one that the client should send to the primary itself.
+func (r *Routes) admit(part *store.Partition, client wire.U128) error {
+	if err := r.expected.check(part); err != nil || !r.redirects(part, client) {
+		return err
+	}
+	return command.ErrNotPrimary
+}
+
+// redirects reports whether the client should be told that this node is not the primary. Otherwise its request is served or forwarded.
+func (r *Routes) redirects(part *store.Partition, client wire.U128) bool {
+	return r.expected.given && part.Running() && part.Follows() && r.reaches(part.Leadership().Leader, client)
+}
+
+// reaches reports whether the client is to send to another node itself: it has a link to it, or nothing is forwarded.
+func (r *Routes) reaches(node uint64, client wire.U128) bool {
+	b := r.c.b
+	switch {
+	case node == 0 || node == b.cfg.Peers.Self():
+		return false
+	case !r.c.forwards():
+		return true
+	}
+	state := r.links[node]
+	if b.since() >= state.until {
+		state.linked = b.cfg.Peers.Alive(node) && r.askForLink(node, client)
+		state.until = b.since() + linkStateAge
+		if r.links == nil {
+			r.links = map[uint64]linkState{}
+		}
+		r.links[node] = state
+	}
+	return state.linked
+}
+
+func (r *Routes) askForLink(node uint64, client wire.U128) bool {
+	ctx, cancel := context.WithTimeout(r.c.ctx, linkQueryWait)
+	defer cancel()
+	reply, err := r.c.b.cfg.Peers.Ask(ctx, node, &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeHasLink, Client: client})
+	return err == nil && reply.Status == 0
+}
+
+func (b *Broker) serveHasLink(_ context.Context, req *cluster.Request) *cluster.Reply {
+	if !b.HasLink(req.Client) {
+		return &cluster.Reply{Status: wire.ErrResourceNotFound}
+	}
+	return &cluster.Reply{}
+}
