@@ -136,10 +136,10 @@ sim-mutations: ## plant mistakes that the table of docs/simulation.md lacks, and
 	$(GO) test -count=1 -timeout 12h ./internal/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
 .PHONY: interop
-interop: interop-python interop-rust interop-cli ## the released Python and Rust clients and command line, unmodified, against a real node
+interop: interop-python interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## the released Python and Rust clients and command line, unmodified, against a real node
 
 .PHONY: interop-python
-interop-python: build ## the released Python client
+interop-python: build ## Iggy's Python clients of protocols 0.11 and 0.12
 	./test/interop/run python
 
 .PHONY: interop-rust
@@ -149,6 +149,14 @@ interop-rust: build ## the released Rust client (builds it first: minutes)
 .PHONY: interop-cli
 interop-cli: build ## the released command line beside ours: both print the same (builds it first: minutes)
 	./test/interop/run cli
+
+.PHONY: interop-rust-0.12
+interop-rust-0.12: ## Iggy's Rust client of protocol 0.12, on one node and on three (builds both Rust clients first: minutes)
+	./test/interop/run rust-0.12
+
+.PHONY: interop-cli-0.12
+interop-cli-0.12: ## Iggy's CLI of protocol 0.12, on one node and on three (builds it first: minutes)
+	./test/interop/run cli-0.12
 
 .PHONY: interop-cluster
 interop-cluster: ## both of them against clusters of three nodes with split primaries (minutes; CLIENT=python or rust for one)

@@ -175,7 +175,7 @@ func (c *Conn) bind(n *binding) {
 	c.routing.Store(false)
 	c.pipelined = false
 	c.queues = nil
-	c.Routes = Routes{c: c}
+	c.Routes.expected = expectation{}
 	if c.numbers.client != n.client { // one that signs in again may repeat numbers that it has used here
 		c.numbers = &numbers{client: n.client}
 	}

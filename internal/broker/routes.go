@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
@@ -12,7 +13,7 @@ import (
 )
 
 // Routes serves a client that has a link to each node, looks up a route for each partition, and names the partition's incarnation in its
-// requests. Its methods run on the connection's goroutine.
+// requests. Its methods run on the connection's goroutine, except redirects.
 //
 // Such a client opens its further links only after a random pause, and a request whose route names a node without a link waits for it.
 // So until the session has a link to the primary, this node names itself as a proxy and forwards. A proxy route has a metadata position
@@ -20,7 +21,9 @@ import (
 type Routes struct {
 	c        *Conn
 	expected expectation
-	links    map[uint64]linkState // by node
+
+	mu    sync.Mutex
+	links map[uint64]linkState // by node
 }
 
 // expectation is the context that a request names. The zero value, for clients that name none, accepts every partition.
@@ -55,6 +58,7 @@ func (e expectation) origin(bound *binding) store.Origin {
 
 // linkState is what another node last said about the session's link to it.
 type linkState struct {
+	client wire.U128
 	linked bool
 	until  time.Duration // since the broker's start
 }
@@ -123,15 +127,16 @@ func (r *Routes) Lookup(q command.GetRoute) (route command.Route, err error) {
 
 // admit refuses a request for another incarnation of the partition, or one that the client should send to the primary itself.
 func (r *Routes) admit(part *store.Partition, client wire.U128) error {
-	if err := r.expected.check(part); err != nil || !r.redirects(part, client) {
+	if err := r.expected.check(part); err != nil || !r.expected.given || !r.redirects(part, client) {
 		return err
 	}
 	return command.ErrNotPrimary
 }
 
 // redirects reports whether the client should be told that this node is not the primary. Otherwise its request is served or forwarded.
+// It may be called from any goroutine, and only for a client that names a context in its requests.
 func (r *Routes) redirects(part *store.Partition, client wire.U128) bool {
-	return r.expected.given && part.Running() && part.Follows() && r.reaches(part.Leadership().Leader, client)
+	return part.Running() && part.Follows() && r.reaches(part.Leadership().Leader, client)
 }
 
 // reaches reports whether the client is to send to another node itself: it has a link to it, or nothing is forwarded.
@@ -143,10 +148,14 @@ func (r *Routes) reaches(node uint64, client wire.U128) bool {
 	case !r.c.forwards():
 		return true
 	}
+	r.mu.Lock()
 	state := r.links[node]
-	if b.since() >= state.until {
-		state.linked = b.cfg.Peers.Alive(node) && r.askForLink(node, client)
-		state.until = b.since() + linkStateAge
+	r.mu.Unlock()
+	if state.client != client || b.since() >= state.until {
+		linked := b.cfg.Peers.Alive(node) && r.askForLink(node, client)
+		state = linkState{client, linked, b.since() + linkStateAge}
+		r.mu.Lock()
+		defer r.mu.Unlock()
 		if r.links == nil {
 			r.links = map[uint64]linkState{}
 		}
