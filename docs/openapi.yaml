@@ -107,6 +107,12 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/StreamActivity"}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /activity/history:
+    get:
+      summary: Get the cluster's traffic and consumer lag in the last 15 minutes, as sampled by this node. Returns 501 unless `http.web_ui` is set.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ActivityHistory"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /consumer-groups:
     get:
       summary: List the consumer groups of all topics that the caller can read, with their lag.
@@ -1138,6 +1144,43 @@ components:
         bytes: {type: integer, minimum: 0}
         appended: {type: integer, minimum: 0, description: Total number of messages ever appended}
         groups: {type: array, items: {type: object, additionalProperties: false, required: [name, behind], properties: {name: {type: string}, behind: {type: integer, minimum: 0}}}}
+    ActivityHistory:
+      type: object
+      description: Samples are ordered from oldest to newest. Times are in microseconds.
+      additionalProperties: false
+      required: [interval, send_bounds, traffic, lag]
+      properties:
+        interval: {type: integer, description: Time between two traffic samples}
+        send_bounds: {type: array, items: {type: integer}, description: Upper bounds of the `sends` histogram buckets}
+        traffic:
+          type: array
+          description: Empty without the `read_servers` permission
+          items:
+            type: object
+            additionalProperties: false
+            required: [age, rates]
+            properties:
+              age: {type: integer, minimum: 0, description: Time since the sample was taken}
+              rates:
+                type: object
+                nullable: true
+                description: Null if unknown, for example across the restart of a node
+                additionalProperties: false
+                required: [received, delivered, sends]
+                properties:
+                  received: {type: number, description: Messages per second}
+                  delivered: {type: number, description: Messages per second}
+                  sends: {type: array, items: {type: integer, minimum: 0}, description: "Cumulative histogram of send latency in the interval: one count per bound, then the total"}
+        lag:
+          type: array
+          description: Total lag of the consumer groups in the topics that the caller can read; empty if there is no such topic
+          items:
+            type: object
+            additionalProperties: false
+            required: [age, messages]
+            properties:
+              age: {type: integer, minimum: 0}
+              messages: {type: integer, nullable: true, minimum: 0, description: Null if unknown}
     ConsumerGroupSummary:
       type: object
       additionalProperties: false

@@ -19,37 +19,51 @@ func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply
 	if err != nil {
 		return nil, err
 	}
-	self := c.b.cfg.Peers.Self() - 1
-	out := &wire.NodeActivities{Answering: uint32(self)}
-	for _, st := range reply.(*wire.ClusterStatusReply).Nodes {
-		out.Nodes = append(out.Nodes, wire.NodeActivity{NodeState: st})
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, followWait)
-	defer cancel()
-	wait := c.b.cfg.Router.Broadcast(ctx, cluster.Request{Code: cluster.CodeFigures}, func(node uint64, payload []byte) {
-		var f wire.NodeFigures
-		if f.Decode(payload) == nil { // an older node does not know them
-			out.Nodes[node-1].Figures = &f
-		}
-	})
-	out.Nodes[self].Figures = c.b.ownFigures()
-	wait()
-	return out, nil
+	nodes := c.b.collectFigures(c.ctx, reply.(*wire.ClusterStatusReply).Nodes, cluster.CodeFigures, c.b.ownFigures)
+	return &wire.NodeActivities{Answering: uint32(c.b.cfg.Peers.Self() - 1), Nodes: nodes}, nil
 }
 
-// ownFigures gathers what this node tells of itself.
-func (b *Broker) ownFigures() *wire.NodeFigures {
-	received, delivered, replicas := b.meters.received.sum(), b.meters.delivered.sum(), b.cfg.Store.Metrics()
+// collectFigures calls own on this node, and sends code to the others. A node that does not respond has no figures.
+func (b *Broker) collectFigures(
+	ctx context.Context, nodes []wire.NodeState, code wire.Code, own func() *wire.NodeFigures,
+) []wire.NodeActivity {
+	out := make([]wire.NodeActivity, len(nodes))
+	for i, st := range nodes {
+		out[i].NodeState = st
+	}
+	ctx, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	wait := b.cfg.Router.Broadcast(ctx, cluster.Request{Code: code}, func(node uint64, payload []byte) {
+		var f wire.NodeFigures
+		if f.Decode(payload) == nil { // an older node does not know them
+			out[node-1].Figures = &f
+		}
+	})
+	out[b.cfg.Peers.Self()-1].Figures = own()
+	wait()
+	return out
+}
+
+// ownTraffic returns only the message counters and send latencies of this node.
+func (b *Broker) ownTraffic() *wire.NodeFigures {
+	received, delivered := b.meters.received.sum(), b.meters.delivered.sum()
 	f := &wire.NodeFigures{
 		ReceivedMessages: received.Messages, ReceivedBytes: received.Bytes,
-		DeliveredMessages: delivered.Messages, DeliveredBytes: delivered.Bytes, Primaries: uint32(replicas.Leads),
-		CPU: uint64(ownCPU() * 1e6), Memory: kib(fields("/proc/self/status")["VmRSS"]), DiskFull: replicas.DiskFull,
+		DeliveredMessages: delivered.Messages, DeliveredBytes: delivered.Bytes,
 	}
-	f.DiskFree, f.Disk, _ = vfs.OS().Free(b.cfg.DataDir) // zero when it cannot be told
 	if i, known := slices.BinarySearch(b.meters.codes, wire.CodeSendMessages); known {
 		took := b.meters.took[i].Read()
 		f.Sends = append(took.Buckets[:], took.Count)
 	}
+	return f
+}
+
+// ownFigures adds this node's resource usage to its traffic.
+func (b *Broker) ownFigures() *wire.NodeFigures {
+	f, replicas := b.ownTraffic(), b.cfg.Store.Metrics()
+	f.Primaries, f.DiskFull = uint32(replicas.Leads), replicas.DiskFull
+	f.CPU, f.Memory = uint64(ownCPU()*1e6), kib(fields("/proc/self/status")["VmRSS"])
+	f.DiskFree, f.Disk, _ = vfs.OS().Free(b.cfg.DataDir) // zero when it cannot be told
 	for _, c := range b.connections() {
 		if c.Bound() {
 			f.Sessions++

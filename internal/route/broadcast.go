@@ -2,10 +2,12 @@ package route
 
 import (
 	"context"
+	"encoding/binary"
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -58,6 +60,19 @@ type Report struct {
 
 // CollectReports asks the other nodes, and this one if withOwn is set, about the partitions that they lead. The newest term wins.
 func (r *Router) CollectReports(ctx context.Context, withOwn bool) map[group.ID]Report {
+	return r.collectReports(ctx, nil, withOwn)
+}
+
+// CollectTopicReports asks all nodes about the partitions of one topic, or of all if t is nil.
+func (r *Router) CollectTopicReports(ctx context.Context, t *metadata.Topic) map[group.ID]Report {
+	var filter []byte
+	if t != nil {
+		filter = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, t.Stream), t.ID)
+	}
+	return r.collectReports(ctx, filter, true)
+}
+
+func (r *Router) collectReports(ctx context.Context, filter []byte, withOwn bool) map[group.ID]Report {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
 	all := map[group.ID]Report{}
@@ -68,20 +83,27 @@ func (r *Router) CollectReports(ctx context.Context, withOwn bool) map[group.ID]
 			}
 		}
 	}
-	wait := r.Broadcast(ctx, cluster.Request{Code: cluster.CodeGroups}, func(node uint64, payload []byte) {
+	wait := r.Broadcast(ctx, cluster.Request{Code: cluster.CodeGroups, Body: filter}, func(node uint64, payload []byte) {
 		if reports, err := cluster.DecodeReports(payload); err == nil {
 			add(node, reports)
 		}
 	})
 	var own []cluster.GroupReport
 	if withOwn {
-		own = r.cfg.Store.Reports(ctx)
+		own = r.ownReports(ctx, filter)
 	}
 	wait()
 	add(r.cfg.Peers.Self(), own)
 	return all
 }
 
-func (r *Router) serveReports(ctx context.Context, _ *cluster.Request) *cluster.Reply {
-	return &cluster.Reply{Payload: cluster.AppendReports(nil, r.cfg.Store.Reports(ctx))}
+func (r *Router) serveReports(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	return &cluster.Reply{Payload: cluster.AppendReports(nil, r.ownReports(ctx, req.Body))}
+}
+
+// ownReports applies the filter of cluster.CodeGroups.
+func (r *Router) ownReports(ctx context.Context, filter []byte) []cluster.GroupReport {
+	return r.cfg.Store.Reports(ctx, func(k store.Key) bool {
+		return len(filter) != 8 || k.Stream == binary.LittleEndian.Uint32(filter) && k.Topic == binary.LittleEndian.Uint32(filter[4:])
+	})
 }

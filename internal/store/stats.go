@@ -58,10 +58,10 @@ func (p *Partition) CaughtUp(ctx context.Context, commit uint64, reported bool) 
 	return p.caughtUp
 }
 
-// Reports describes the partitions that this node leads.
-func (s *Store) Reports(ctx context.Context) (reports []cluster.GroupReport) {
+// Reports describes the selected partitions that this node leads.
+func (s *Store) Reports(ctx context.Context, selected func(Key) bool) (reports []cluster.GroupReport) {
 	for _, part := range s.Running() {
-		if part.Follows() {
+		if !selected(part.Key) || part.Follows() {
 			continue
 		}
 		r := cluster.GroupReport{Group: part.id, Term: part.Leadership().Term}

@@ -123,6 +123,7 @@ func TestConsole(t *testing.T) {
 	p.says("No consumer groups in the topics that you can read.")
 	p.shot("no groups")
 
+	slowAndLostConnection(p)
 	createTopic(p)
 	browseMessages(t, c, p)
 	consumerGroups(t, c, p)
@@ -164,6 +165,24 @@ func (p *page) shots(name string) {
 	p.shot(name + " dark")
 	p.colours("light")
 	p.narrow(name)
+}
+
+// slowAndLostConnection delays a page's request, and then takes the browser offline.
+func slowAndLostConnection(p *page) {
+	p.click("Overview")
+	p.do("Fetch.enable", map[string]any{"patterns": []any{map[string]any{"urlPattern": "*/users"}}})
+	p.click("Users")
+	p.says("Loading users…")
+	p.shot("loading")
+	p.do("Fetch.disable", nil)
+	p.cells("iggy", "Active")
+	p.do("Network.setBlockedURLs", map[string]any{"urls": []string{"*"}})
+	p.says("No node is reachable. The values below are out of date.")
+	p.click("Consumer groups")
+	p.says("Could not load consumer groups")
+	p.shot("offline")
+	p.do("Network.setBlockedURLs", map[string]any{"urls": []string{}})
+	p.wait(`!says('No node is reachable') && says('No consumer groups')`)
 }
 
 func createTopic(p *page) {
@@ -288,7 +307,7 @@ func movePrimary(p *page) {
 	p.click("Move")
 	p.says("Moved the primary of partition 0 to " + target)
 	p.cells("0", "0", "*", "*", "*", "1", target)
-	p.wait(`document.querySelector('td.badges').children.length === 3`)
+	p.wait(`document.querySelector('td.badges').children.length === 3 && !says('unknown')`)
 	p.shots("partitions")
 }
 
@@ -306,11 +325,26 @@ func createUser(p *page) {
 	p.shots("users")
 }
 
+// awaitHistory waits until the node has sampled sends and lag.
+func (p *page) awaitHistory() {
+	p.t.Helper()
+	p.wait(`(window.asking ??= import('./api.js').then((api) => api.get('activity/history')).then(({traffic, lag}) => {
+		window.sampled = traffic.some(({rates}) => rates?.received > 0) && lag.some(({messages}) => messages > 0);
+	}).finally(() => setTimeout(() => delete window.asking, 200))) && window.sampled`)
+}
+
 // failover kills the node that served the page.
 func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	p.click("Overview")
+	p.awaitHistory()
 	p.do("Page.reload", nil)
-	p.wait(`!says('Permissions saved.') && /[1-9]/.test(document.querySelector('.chart dd').innerText)`)
+	p.wait(`!window.sampled && /[1-9]/.test(document.querySelector('.chart dd').innerText)`)
+	var restored bool
+	p.check(p.eval(`import('./live.js').then(({live}) => ['received', 'p99', 'lag'].every((key) =>
+		live.history.some((point) => point.time < performance.timeOrigin && point[key] > 0)))`, &restored))
+	if !restored {
+		t.Error("the charts have no points from before the page was loaded")
+	}
 	p.shots("overview")
 	c.Nodes()[0].Kill()
 	p.says("node-0 is unreachable. Every partition has a primary.")
@@ -386,6 +420,7 @@ func limitedUser(p *page) {
 	p.click("Log out")
 	p.logIn("sender", "secret-1")
 	p.says("You do not have permission to view nodes")
+	p.wait(`[...document.querySelectorAll('.chart .line')].every((line) => line.getAttribute('d') === '')`)
 	p.cells("shop/orders", "6", "unknown", "unknown", "unknown", "unknown")
 	p.wait(`[...document.querySelectorAll('.chart dd')].every((e) => e.textContent === 'unknown')`)
 	p.shots("denied")

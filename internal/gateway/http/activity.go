@@ -32,16 +32,21 @@ type nodeFigures struct {
 	Sends             []uint64 `json:"sends"`
 }
 
-func viewNodeActivity(a *wire.NodeActivities) any {
+// sendBounds returns the upper bounds of the latency histogram's buckets.
+func sendBounds() []uint64 {
 	bounds := make([]uint64, metrics.Buckets)
 	for i := range bounds {
 		bounds[i] = wire.SendBound(i)
 	}
+	return bounds
+}
+
+func viewNodeActivity(a *wire.NodeActivities) any {
 	return struct {
 		Node   string         `json:"node"`
 		Bounds []uint64       `json:"send_bounds"`
 		Nodes  []nodeActivity `json:"nodes"`
-	}{a.Nodes[a.Answering].Name, bounds, each(a.Nodes, func(n *wire.NodeActivity) nodeActivity {
+	}{a.Nodes[a.Answering].Name, sendBounds(), each(a.Nodes, func(n *wire.NodeActivity) nodeActivity {
 		return nodeActivity{n.Name, n.Role.String(), n.Reachable, n.StartCounter, (*nodeFigures)(n.Figures)}
 	})}
 }

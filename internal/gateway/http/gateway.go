@@ -58,6 +58,7 @@ type Gateway struct {
 	server   http.Server
 	requests atomic.Uint64
 	served   sync.WaitGroup
+	history  *history // nil without the console
 
 	unacknowledged *unacknowledged
 	ctx            context.Context // of work that outlives a request; ends in Close
@@ -82,6 +83,8 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	}
 	if cfg.WebUI {
 		g.routeConsole()
+		g.history = &history{source: cfg.Broker}
+		g.served.Go(func() { g.history.run(g.ctx) })
 	}
 	g.server = http.Server{
 		Handler: g, TLSConfig: cfg.TLS, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/whippetmq/whippet/wire"
@@ -27,36 +26,26 @@ type replicaState struct {
 
 // listPartitions describes the partitions of a topic.
 func listPartitions(c *call) error {
-	q := &wire.GetTopic{Stream: c.stream(), Topic: c.topic()}
+	stream, topic := c.stream(), c.topic()
 	if c.err != nil {
 		return c.err
 	}
-	reply, err := c.get(q)
+	status, err := c.g.cfg.Broker.TopicStatus(c.r.Context(), c.who, stream, topic)
 	if err != nil {
 		return err
 	}
-	topic := reply.(*wire.TopicDetails)
-	all := each(topic.Partitions, func(p *wire.Partition) partitionState {
-		v := partitionState{ID: p.ID, Messages: &p.MessagesCount, Bytes: &p.SizeBytes, Segments: &p.SegmentsCount}
-		if p.MessagesCount > 0 {
-			v.First, v.Last = new(p.CurrentOffset-min(p.CurrentOffset, p.MessagesCount-1)), &p.CurrentOffset
+	all := make([]partitionState, len(status.Stats))
+	for i, st := range status.Stats {
+		p := &all[i]
+		p.ID = uint32(i)
+		if st != nil {
+			p.Messages, p.Bytes, p.Segments = &st.Messages, &st.Bytes, &st.Segments
+			if st.Messages > 0 {
+				p.First, p.Last = &st.FirstOffset, new(st.NextOffset-1)
+			}
 		}
-		return v
-	})
-	identity, err := c.get(&wire.IdentifyTopic{Stream: q.Stream, Topic: q.Topic})
-	if err != nil {
-		return err
-	}
-	reply, err = c.get(&wire.ClusterStatus{Flags: wire.ClusterStatusGroups})
-	if errors.Is(err, wire.ErrUnauthorized) {
-		return c.json(all)
-	} else if err != nil {
-		return err
-	}
-	status := reply.(*wire.ClusterStatusReply)
-	for _, g := range status.Groups {
-		if g.StreamID == identity.(*wire.TopicIdentityWithEpoch).StreamID && g.TopicID == topic.ID && int(g.PartitionID) < len(all) {
-			all[g.PartitionID].Replicas = viewReplicas(status.Nodes, &g)
+		if status.Groups != nil {
+			p.Replicas = viewReplicas(status.Nodes, &status.Groups[i])
 		}
 	}
 	return c.json(all)

@@ -1,6 +1,10 @@
 package http_test
 
-import "testing"
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
 
 // createReader creates a user who may read only topic 0 of stream 0.
 func (c *caller) createReader() *caller {
@@ -25,6 +29,20 @@ func TestListPartitions(t *testing.T) {
 	root.want(200, list, "").is(`[` + empty + replicas + `},` + filled + replicas + `}]`)
 	root.createReader().want(200, list, "").is(`[` + empty + `null},` + filled + `null}]`)
 	root.want(404, "GET /streams/s/topics/none/partitions", "")
+}
+
+func TestFirstOffsetAfterSegmentDeletion(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.want(200, "POST /streams", `{"name":"s"}`)
+	root.want(200, "POST /streams/s/topics", `{"name":"t","partitions_count":2,"segment_size":"1MiB"}`)
+	root.want(201, "POST"+messages, batchOf("a", strings.Repeat("b", 1<<20))) // fills a segment
+	root.want(201, "POST"+messages, batchOf("c", "d"))
+	root.want(204, "DELETE /streams/s/topics/t/partitions/1?segments_count=1", "")
+	a := root.want(200, "GET /streams/s/topics/t/partitions", "")
+	if a.at(1, "first_offset") != json.Number("2") || a.at(1, "last_offset") != json.Number("3") {
+		t.Errorf("want offsets 2 to 3: %s", a.body)
+	}
 }
 
 func TestAllConsumerGroups(t *testing.T) {

@@ -52,6 +52,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /options/{scope}", "", "", 200},
 		{"GET /cluster/metadata", "", "", 200},
 		{"GET /activity/streams", "", "", 200},
+		{"GET /activity/history", "", "", 501}, // the console is off; see TestHistoryPermissions
 		{"GET /consumer-groups", "", "", 200},
 		{"GET /personal-access-tokens", "", "", 200},
 		{"POST /personal-access-tokens", "", `{"name":"second","expiry":0}`, 200},

@@ -34,6 +34,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
 	{"GET /activity/nodes", read(func(*call) *wire.GetNodeActivity { return &wire.GetNodeActivity{} }, viewNodeActivity), false},
 	{"GET /activity/streams", read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} }, viewTopicActivity), false},
+	{"GET /activity/history", activityHistory, false},
 	{"GET /consumer-groups", allGroups, false},
 	{"GET /clients", read(func(*call) *wire.GetClients { return &wire.GetClients{} }, schema.ClientsOf), false},
 	{"GET /clients/{client_id}", read(func(c *call) *wire.GetClient {

@@ -158,7 +158,7 @@ function traffic(readable) {
   }
   const all = live.nodes.filter((node) => node.reachable).map((node) => node.rates);
   if (all.includes(undefined)) return {};
-  if (all.includes(null)) return unknownTraffic;
+  if (all.includes(null) || 2 * all.length <= live.nodes.length) return unknownTraffic; // the majority may be serving clients
   const total = (of) => sum(all.map(of));
   const sends = [...bounds, Infinity].map((_, i) => total((node) => node.sends[i]));
   return { received: total((node) => node.received), delivered: total((node) => node.delivered), ...latency(sends, bounds), measured: true };

@@ -1,0 +1,91 @@
+package broker
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Samples for the console's history. They are taken all the time, so they read no log and wake no replica.
+
+// narrowQueries is the cluster version from which nodes answer cluster.CodeGroups for a single topic.
+const narrowQueries = 9
+
+// nodeStates lists the nodes in the order of their ids, without their roles.
+func (b *Broker) nodeStates() []wire.NodeState {
+	peers := b.cfg.Peers
+	nodes := make([]wire.NodeState, len(peers.Others())+1)
+	for i := range nodes {
+		id := uint64(i) + 1
+		nodes[i] = wire.NodeState{Name: peers.Name(id), Reachable: true, StartCounter: b.cfg.StartCounter}
+		if id != peers.Self() {
+			nodes[i].Reachable, nodes[i].StartCounter = peers.Alive(id), peers.Starts(id)
+		}
+	}
+	return nodes
+}
+
+// SampleTraffic returns the message counters and send latencies of all nodes.
+func (b *Broker) SampleTraffic(ctx context.Context) []wire.NodeActivity {
+	return b.collectFigures(ctx, b.nodeStates(), cluster.CodeFigures, b.ownTraffic)
+}
+
+// TopicLag is the lag of all consumer groups of a topic.
+type TopicLag struct {
+	Topic    uint64 // metadata.Topic.Created, which a later topic with the same id does not share
+	Messages uint64
+	Unknown  bool // a partition is not running or has no primary
+}
+
+// SampleLag returns the topics whose lag is unknown or not zero, according to the local replicas. visited measures the work: it counts
+// the topics, and the partitions of each group.
+func (b *Broker) SampleLag() (lags []TopicLag, visited int) {
+	for t := range b.cfg.Metadata.Catalog().Topics() {
+		groups := len(t.Groups())
+		if visited += 1 + groups*len(t.Partitions); groups == 0 {
+			continue
+		}
+		a := b.activity(t, true)
+		l := TopicLag{Topic: t.Created, Unknown: slices.Contains(a.Primaries, wire.NoNode)}
+		for _, g := range a.Groups {
+			l.Messages += g.Behind
+		}
+		if l.Unknown || l.Messages > 0 {
+			lags = append(lags, l)
+		}
+	}
+	return lags, visited
+}
+
+// Visibility is which samples a user may see.
+type Visibility struct {
+	Servers   bool
+	AllTopics bool            // including deleted ones
+	Topics    map[uint64]bool // otherwise the readable ones, by TopicLag.Topic
+}
+
+// VisibleTo evaluates a user's current permissions.
+func (b *Broker) VisibleTo(who Identity) Visibility {
+	cat := b.cfg.Metadata.Catalog()
+	if who.user(cat) == nil {
+		return Visibility{}
+	}
+	const noStream = math.MaxUint32 // only a global permission covers it
+	v := Visibility{
+		Servers:   cat.Allows(who.User, metadata.RuleReadServers, 0, 0),
+		AllTopics: cat.Allows(who.User, metadata.RuleReadTopic, noStream, 0),
+		Topics:    map[uint64]bool{},
+	}
+	if !v.AllTopics {
+		for t := range cat.Topics() {
+			if cat.Allows(who.User, metadata.RuleReadTopic, t.Stream, t.ID) {
+				v.Topics[t.Created] = true
+			}
+		}
+	}
+	return v
+}

@@ -1,0 +1,48 @@
+package broker
+
+import (
+	"context"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// TopicStatus describes the partitions of a topic, by id. Nodes and Groups are nil for a user who may not read servers.
+type TopicStatus struct {
+	Stats  []*partition.Stats // of the local replicas; nil = not running
+	Nodes  []wire.NodeState
+	Groups []wire.GroupState
+}
+
+// TopicStatus returns the status of a topic that the user may read.
+func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wire.Identifier) (status TopicStatus, err error) {
+	if b.user(who) == nil {
+		return status, wire.ErrUnauthorized
+	}
+	t, err := b.readableTopic(&binding{user: who.User}, stream, topic)
+	if err != nil {
+		return status, err
+	}
+	_ = b.cfg.Store.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition that is still starting is reported as such
+	status.Stats = make([]*partition.Stats, len(t.Partitions))
+	for i, mp := range t.Partitions {
+		if part := b.cfg.Store.Partition(t, mp); part != nil && part.Running() {
+			status.Stats[i] = new(part.Stats())
+		}
+	}
+	if !b.MayReadServers(who) {
+		return status, nil
+	}
+	only := t
+	if b.cfg.Metadata.Catalog().Version() < narrowQueries {
+		only = nil
+	}
+	reports := b.cfg.Router.CollectTopicReports(ctx, only)
+	status.Nodes = b.nodeStates()
+	for _, mp := range t.Partitions {
+		status.Groups = append(status.Groups, b.groupState(t, mp, reports))
+	}
+	return status, nil
+}
