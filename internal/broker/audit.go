@@ -31,17 +31,35 @@ func (a *auditor) logCommand(user string, op wire.Operation, body []byte, index 
 	}
 }
 
-func commandName(q wire.Request) string {
-	if _, ok := q.(*metadata.Update); ok {
-		return "UpdateResource"
+// auditView returns the name of a request's command, and the value whose fields are logged.
+func auditView(q wire.Request) (name string, fields any) {
+	u, ok := q.(*metadata.Update)
+	if !ok {
+		return q.Code().String(), q
 	}
-	return q.Code().String()
+	view := struct {
+		Stream, Topic, User *wire.Identifier
+		Name                string
+		Status              *wire.UserStatus
+		Set, Reset          wire.Options
+	}{Stream: &u.Target, Name: u.Name, Set: u.Set, Reset: u.Reset}
+	switch u.Scope {
+	case wire.ScopeTopic:
+		view.Topic = &u.Topic
+	case wire.ScopeUser:
+		view.Stream, view.User = nil, &u.Target
+	}
+	if u.Status != 0 {
+		view.Status = &u.Status
+	}
+	return "UpdateResource", view
 }
 
 // logRequest logs who made a change, from where, and what it is.
 func (a *auditor) logRequest(user string, q wire.Request, index uint64) {
-	a.log.Info("metadata changed", "user", user, "address", a.address.String(), "command", commandName(q), "index", index,
-		"request", describe(reflect.ValueOf(q)))
+	name, fields := auditView(q)
+	a.log.Info("metadata changed", "user", user, "address", a.address.String(), "command", name, "index", index,
+		"request", describe(reflect.ValueOf(fields)))
 }
 
 // userName is how the log calls a user.

@@ -8,7 +8,7 @@ import (
 
 // updateFlags are the flags with which streams and topics are updated by option.
 type updateFlags struct {
-	Rename newName     `name:"name" short:"n" placeholder:"NAME" help:"New name. Same as the name argument."`
+	Rename newName     `name:"name" placeholder:"NAME" help:"New name. Same as the name argument."`
 	Set    optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set an option that can be updated. Repeatable."`
 	Reset  []string    `name:"reset" short:"r" sep:"none" placeholder:"KEY" help:"Set an option to its default. Repeatable."`
 }

@@ -9,6 +9,7 @@
 //     where also everything is resolved that may differ between nodes (time, defaults, candidates of placement).
 //   - operations.go has a row for each operation. The apply files, one for each subject, have the bodies: what a client's request
 //     becomes, what the log holds, and what it does to the state.
+//   - option_catalog.go describes the options of topics, streams and users, and option_check.go checks them.
 //   - [Machine] admits commands and applies entries.
 //   - [Catalog] is the immutable picture of the applied state that everybody else reads, without a lock. The session table changes
 //     with every request and has its own lock.

@@ -87,12 +87,17 @@ func (v OptionView) Stream() wire.Options {
 	return wire.Options{{Key: OptEncryptionSource, Value: wire.StringValue(source)}}
 }
 
+// Topic returns the derived options of a topic that has not set them.
+func (v OptionView) Topic() wire.Options {
+	return wire.Options{
+		{Key: OptResizePolicy, Value: wire.StringValue(resizeMutable)}, {Key: OptReplicationFactor, Value: wire.Uint32Value(uint32(v.Replicas))},
+	}
+}
+
 // CompleteTopic adds the derived options that a topic does not store. It does not modify the lists, which belong to the catalog.
 func (v OptionView) CompleteTopic(t *wire.Topic) {
 	t.Derived = slices.Clone(t.Derived)
-	for _, o := range []wire.Option{
-		{Key: OptResizePolicy, Value: wire.StringValue(resizeMutable)}, {Key: OptReplicationFactor, Value: wire.Uint32Value(uint32(v.Replicas))},
-	} {
+	for _, o := range v.Topic() {
 		if _, explicit := t.Options.Get(o.Key); !explicit {
 			t.Derived = t.Derived.Set(o.Key, o.Value)
 		}

@@ -154,6 +154,7 @@ func (c *cluster) settle() {
 	c.within("every group has a leader", c.leaderless)
 	c.within("the clients' requests are answered", c.unanswered)
 	c.restartFenced()
+	c.within("silent sessions have expired", c.leases.unexpired)
 	c.within("what was purged is gone", c.unpurged)
 	c.within("the replicas are equal", c.unequal)
 	c.within("nothing is offered for copying", c.offering)

@@ -7,6 +7,7 @@
 //   - disk.go, network.go, node.go: what a node stands on, and the node
 //   - conn.go, session.go, sender.go: how clients reach the nodes
 //   - producer.go, consumer.go, member.go, admin.go, clerk.go: clients and what they do
+//   - leases.go: leased sessions, with their checker
 //   - retention.go: what the nodes trim
 //   - faults.go, corruption.go: what goes wrong
 //   - ledger.go, check.go: what must hold

@@ -73,6 +73,8 @@ var mutations = []mutation{
 	{"wait for a leader that is gone", "replica/presence/table.go", "in.silent >= t.cfg.ElectionTicks {", "false {"},
 	{"trust the page cache after a failed flush", "segment/recover.go", "	if r.l.o.Unflushed {\n", "	if false {\n"},
 	{"take the same boot for the same page cache", "nodedir/identity.go", `id := mount + "/" + boot`, "id := boot"},
+	{"ignore the reports of leases", "lease/table.go", "t.sessions[number] = silence{active: s.active}", "t.sessions[number] = s"},
+	{"keep the memberships of an expired session", "metadata/apply_lease.go", "c.endSession(s.Client)", "c.sessions.remove(s.Client)"},
 	{"have workers wait for each other", "store/lifecycle.go",
 		"	select {\n	case <-part.started:\n	case <-s.ctx.Done():\n		return\n	}\n	err := s.runOnWorker(nil, func() error {\n",
 		"	err := s.runOnWorker(nil, func() error {\n		select {\n		case <-part.started:\n		case <-s.ctx.Done():\n			return nil\n		}\n"},

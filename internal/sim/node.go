@@ -51,6 +51,7 @@ type node struct {
 	settings   settings
 	meta       *metadata.Machine
 	metaRaft   *replica.Group
+	leases     leaseNode
 	parts      map[replica.GroupID]*part
 	reconciled *metadata.Catalog // of the last compare
 	swept      bool

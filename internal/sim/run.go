@@ -29,7 +29,8 @@ type cluster struct {
 	consumers []*consumer
 	members   []*member
 	admins    []*admin
-	acks      int // requests whose outcome a client knows
+	leases    *leases // nil in most runs
+	acks      int     // requests whose outcome a client knows
 	faults    int
 	cures     []func()      // end what goes wrong
 	calm      bool          // nothing goes wrong any more
@@ -77,13 +78,13 @@ func Run(seed uint64, detail bool, senders func(*Port) Sender) *Result {
 	if senders == nil && hasIdempotentProducers(seed) {
 		c.senders = newSequencer
 	}
-	c.run()
+	c.run(seed%leaseEvery == 0)
 	return &Result{
 		Seed: seed, Failure: w.failure, Trace: w.lines, Sum: w.sum, Acks: c.acks, Faults: c.faults, Nodes: len(c.nodes), Duration: w.now,
 	}
 }
 
-func (c *cluster) run() {
+func (c *cluster) run(leased bool) {
 	w := c.w
 	defer func() {
 		if p := recover(); p != nil {
@@ -106,6 +107,9 @@ func (c *cluster) run() {
 	}
 	for range 4 {
 		c.addMember()
+	}
+	if leased {
+		c.addLeases()
 	}
 	c.trouble()
 	c.watch()

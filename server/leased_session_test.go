@@ -1,0 +1,261 @@
+package server
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// leasedSession is a client of protocol 0.12.2 that builds its frames by hand.
+type leasedSession struct {
+	t       testing.TB
+	client  wire.U128
+	secret  [32]byte
+	session uint64
+	request uint64
+}
+
+const (
+	leasedVersionBlock = "\x02\x30\x00\x00\x03raw\x011" // 12290, SDK name, SDK version
+	rootCredentials    = "\x04iggy\x04iggy\x00\x00\x00\x00"
+)
+
+func newLeasedSession(t testing.TB) *leasedSession {
+	return &leasedSession{t: t, client: wire.NewID(), secret: [32]byte{1, 2, 3}}
+}
+
+// frame builds the next request.
+func (s *leasedSession) frame(op wire.Operation, code wire.Code, body []byte) []byte {
+	le := binary.LittleEndian
+	h := make([]byte, wire.HeaderSize)
+	le.PutUint32(h[48:], uint32(len(h)+len(body)))
+	h[60], h[176] = 5, byte(op)
+	copy(h[128:], wire.AppendU128(nil, s.client))
+	if op == wire.OpNonReplicated {
+		le.PutUint32(h[196:], uint32(code))
+	} else {
+		copy(h[144:], wire.AppendU128(nil, wire.NewID()))
+	}
+	if op != wire.OpRegister {
+		s.request++
+		le.PutUint64(h[168:], s.request)
+		le.PutUint64(h[184:], s.session)
+	}
+	return append(h, body...)
+}
+
+// exchange sends a frame until its outcome is certain.
+func (s *leasedSession) exchange(link *raw, frame []byte) (a answer) {
+	s.t.Helper()
+	eventually(s.t, func() bool {
+		link.write(frame)
+		a = s.read(link)
+		return a.code() != wire.ErrTransientNotAccepted && a.code() != wire.ErrTransientNotCommitted
+	})
+	return a
+}
+
+// read also takes the reply to an update by option, whose operation package wire does not know.
+func (s *leasedSession) read(link *raw) answer {
+	s.t.Helper()
+	a, err := link.tryRead(patience)
+	if err != nil && a.head[208] == 150 {
+		a.head[208] = byte(wire.OpUpdateStream)
+		if err = a.h.Decode(a.head); err == nil {
+			a.body = make([]byte, a.h.Size-wire.HeaderSize)
+			_, err = io.ReadFull(link.nc, a.body)
+		}
+	}
+	if err != nil {
+		s.t.Fatalf("read: %v", err)
+	}
+	return a
+}
+
+func (s *leasedSession) requestFrame(q wire.Request) []byte {
+	return s.frame(wire.OperationFor(q.Code()), q.Code(), q.Append(nil))
+}
+
+func (s *leasedSession) do(link *raw, q wire.Request) answer {
+	return s.exchange(link, s.requestFrame(q))
+}
+
+func (s *leasedSession) must(link *raw, q wire.Request) []byte {
+	s.t.Helper()
+	payload, err := s.do(link, q).payload()
+	if err != nil {
+		s.t.Fatalf("%v: %v", q.Code(), err)
+	}
+	return payload
+}
+
+func (s *leasedSession) tryLogin(link *raw, credentials string) answer {
+	return s.exchange(link, s.frame(wire.OpRegister, 0, slices.Concat([]byte(leasedVersionBlock), s.secret[:], []byte(credentials))))
+}
+
+func (s *leasedSession) login(node *Server, credentials string) *raw {
+	s.t.Helper()
+	link := dial(s.t, node)
+	payload, err := s.tryLogin(link, credentials).payload()
+	var reply wire.LoginReply
+	if err != nil || reply.Decode(payload) != nil || s.session != 0 && reply.Session != s.session {
+		s.t.Fatalf("login of session %d: %+v, %v", s.session, reply, err)
+	}
+	s.session = reply.Session
+	return link
+}
+
+func (s *leasedSession) tryBind(link *raw, session, position uint64) answer {
+	body := binary.LittleEndian.AppendUint64(wire.AppendU128([]byte(leasedVersionBlock), s.client), session)
+	return s.exchange(link, s.frame(wire.OpNonReplicated, 15, append(binary.LittleEndian.AppendUint64(body, position), s.secret[:]...)))
+}
+
+func (s *leasedSession) bind(node *Server) *raw {
+	s.t.Helper()
+	link := dial(s.t, node)
+	a := s.tryBind(link, s.session, s.session)
+	var reply wire.LoginReply
+	if a.code() != 0 || reply.Decode(a.body) != nil || reply.Session != s.session {
+		s.t.Fatalf("bind of session %d: %v, %+v", s.session, a.code(), reply)
+	}
+	return link
+}
+
+func (s *leasedSession) isMember(node *Server) bool {
+	return len(node.machine.Memberships(s.client)) > 0
+}
+
+// createGroup returns the request that joins a new group.
+func (s *leasedSession) createGroup(link *raw) *wire.JoinConsumerGroup {
+	s.must(link, &wire.CreateStream{Name: "s"})
+	s.must(link, &wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 2})
+	s.must(link, &wire.CreateConsumerGroup{Stream: wire.ID(0), Topic: wire.ID(0), Name: "g"})
+	return &wire.JoinConsumerGroup{Stream: wire.ID(0), Topic: wire.ID(0), Group: wire.ID(0)}
+}
+
+func TestBindRefusalsAffectNobody(t *testing.T) {
+	t.Parallel()
+	node := start(t, nil)
+	owner := newLeasedSession(t)
+	first := owner.login(node, rootCredentials)
+	owner.must(first, owner.createGroup(first))
+	owner.must(first, &wire.CreateUser{Username: "bob", Password: "bob", Status: wire.UserActive})
+	_ = first.nc.Close()
+	eventually(t, func() bool { return !node.broker.HasLink(owner.client) })
+
+	guesser, unknown, link := *owner, newLeasedSession(t), dial(t, node)
+	guesser.secret[31] = 1
+	for name, a := range map[string]answer{
+		"a wrong secret":                  guesser.tryBind(link, owner.session, 1<<63),
+		"another number":                  owner.tryBind(link, owner.session+1, 0),
+		"a session of the distant future": unknown.tryBind(link, 1<<63, 1<<63),
+		"a request after these":           guesser.do(link, &wire.GetStreams{}),
+	} {
+		if a.code() != wire.ErrUnauthenticated {
+			t.Errorf("%s: %v", name, a.code())
+		}
+	}
+	if a := guesser.tryLogin(link, "\x03bob\x03bob\x00\x00\x00\x00"); a.eviction != wire.EvictSessionError {
+		t.Errorf("another user's login with the client id: %+v", a)
+	}
+
+	if a := owner.tryBind(link, 0, 0); a.code() != 0 || !node.broker.HasLink(owner.client) { // as after a lost login reply
+		t.Errorf("bind without a number: %v", a.code())
+	}
+	owner.login(node, rootCredentials)
+	if !owner.isMember(node) {
+		t.Error("the session has left its group")
+	}
+}
+
+func TestLeasedSessionEndsWithItsCredential(t *testing.T) {
+	t.Parallel()
+	node := start(t, nil)
+	root := login(t, node)
+	var token wire.RawToken
+	root.must(&wire.CreatePersonalAccessToken{Name: "token"}, &token)
+	root.must(&wire.CreateUser{Username: "bob", Password: "bob", Status: wire.UserActive}, nil)
+	for credentials, end := range map[string]wire.Request{
+		string(rune(len(token.Token))) + token.Token + "\x00\x00\x00\x00": &wire.DeletePersonalAccessToken{Name: "token"},
+		"\x03bob\x03bob\x00\x00\x00\x00":                                  &wire.UpdateUser{User: wire.Name("bob"), Status: new(wire.UserInactive)},
+	} {
+		s := newLeasedSession(t)
+		links := []*raw{s.login(node, credentials), s.bind(node)}
+		root.must(end, nil)
+		for _, link := range links {
+			if a := s.do(link, &wire.GetMe{}); a.eviction != wire.EvictNoSession {
+				t.Errorf("request after %v: %+v", end.Code(), a)
+			}
+		}
+		if a := s.tryBind(links[0], s.session, 0); a.code() != wire.ErrUnauthenticated {
+			t.Errorf("bind after %v: %v", end.Code(), a.code())
+		}
+	}
+}
+
+func TestRepeatedChangesOfALeasedSession(t *testing.T) {
+	t.Parallel()
+	node := start(t, nil)
+	s := newLeasedSession(t)
+	link, other := s.login(node, rootCredentials), s.bind(node)
+	committed := func(a answer) bool { return a.head[220] == 1 && a.h.Op != 0 && a.h.Op == a.h.Commit && a.h.Status == 0 }
+	const rename = "\x02\x01\x04\x00\x00\x00\x00\x00\x02\x04\x00\x00\x00name\x02\x01\x00\x00\x00r" // stream 0, no resets, name = "r"
+	frames := [][]byte{
+		s.requestFrame(&wire.CreateStream{Name: "s"}),
+		s.requestFrame(&wire.CreateStream{Name: "s"}), // a committed refusal
+		s.requestFrame(&wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 3}),
+		s.requestFrame(&wire.CreateUser{Username: "bob", Password: "bob", Status: wire.UserActive}),
+		s.frame(150, 0, []byte(rename)),
+	}
+	for i, frame := range frames {
+		first, again := s.exchange(link, frame), s.exchange(other, frame)
+		if !committed(first) || !committed(again) || again.h.Op != first.h.Op || !bytes.Equal(again.body, first.body) ||
+			bytes.HasPrefix(first.body, []byte{0, 0, 0, 0}) == (i == 1) {
+			t.Errorf("request %d: first %+v %x, again %+v %x", i, first.h, first.body, again.h, again.body)
+		}
+	}
+	if node.machine.Catalog().Stream(wire.Name("r")) == nil {
+		t.Error("the stream was not renamed")
+	}
+	token := s.requestFrame(&wire.CreatePersonalAccessToken{Name: "token"})
+	s.exchange(link, token)
+	if a := s.exchange(other, token); !committed(a) || a.code() != wire.ErrPersonalAccessTokenAlreadyExists {
+		t.Errorf("repeated creation of a token: %v, %+v", a.code(), a.h)
+	}
+	if a := s.exchange(other, frames[0]); committed(a) || a.code() != 85 {
+		t.Errorf("a request without a receipt: %v, %+v", a.code(), a.h)
+	}
+}
+
+// A session lives on a follower after the loss of the node that took its login and led the metadata. A silent one expires.
+func TestLeaseOutlivesItsLoginNode(t *testing.T) {
+	t.Parallel()
+	n := startNodes(t, 3, func(c *Config) { c.Heartbeat.Interval = 2 * time.Second })
+	lost := n.leader()
+	active, silent := newLeasedSession(t), newLeasedSession(t)
+	first := active.login(n.s[lost], rootCredentials)
+	join := active.createGroup(first)
+	active.must(first, join)
+	silent.must(silent.login(n.s[lost], rootCredentials), join)
+	n.halt(lost)
+
+	follower := n.s[3-lost-n.leader()]
+	link := active.bind(follower)
+	eventually(t, func() bool {
+		active.must(link, &wire.Ping{})
+		return !silent.isMember(follower)
+	})
+	if a := silent.tryBind(dial(t, follower), silent.session, 0); a.code() != wire.ErrUnauthenticated {
+		t.Errorf("bind of an expired session: %v", a.code())
+	}
+	var assigned wire.GroupAssignment
+	payload := active.must(link, &wire.SyncConsumerGroup{Stream: join.Stream, Topic: join.Topic, Group: join.Group})
+	if err := assigned.Decode(payload); err != nil || !slices.Equal(assigned.Partitions, []uint32{0, 1}) {
+		t.Errorf("the remaining member has %v, %v", assigned.Partitions, err)
+	}
+}
