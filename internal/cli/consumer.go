@@ -112,6 +112,7 @@ type readerArgs struct {
 
 var consumerKinds = map[string]wire.ConsumerKind{
 	"consumer": wire.ConsumerSingle, "c": wire.ConsumerSingle, "consumer-group": wire.ConsumerGroup, "cg": wire.ConsumerGroup,
+	"external-group": wire.ConsumerExternalGroup, "eg": wire.ConsumerExternalGroup,
 }
 
 // is reports whether the reader goes by a name or number.

@@ -22,21 +22,21 @@ type offsetArgs struct {
 	Consumer  ident `arg:"" name:"consumer" help:"ID or name of the consumer or group."`
 	topicArgs `embed:""`
 	Partition uint32 `arg:"" name:"partition" help:"Partition ID."`
-	Kind      string `name:"kind" short:"k" enum:"consumer,c,consumer-group,cg" default:"consumer" help:"consumer (c) or consumer-group (cg)."`
+	Kind      string `name:"kind" short:"k" enum:"consumer,c,consumer-group,cg,external-group,eg" default:"consumer" help:"consumer (c), consumer-group (cg) or external-group (eg)."`
 }
 
 func (a offsetArgs) consumer() wire.Consumer {
-	if a.group() {
-		return wire.GroupConsumer(a.Consumer.Identifier)
-	}
-	return wire.SingleConsumer(a.Consumer.Identifier)
+	return wire.Consumer{Kind: consumerKinds[a.Kind], ID: a.Consumer.Identifier}
 }
 
-func (a offsetArgs) group() bool { return a.Kind == "consumer-group" || a.Kind == "cg" }
+func (a offsetArgs) group() bool { return consumerKinds[a.Kind] == wire.ConsumerGroup }
 
 func (a offsetArgs) kind() string {
-	if a.group() {
+	switch consumerKinds[a.Kind] {
+	case wire.ConsumerGroup:
 		return "consumer group"
+	case wire.ConsumerExternalGroup:
+		return "external group"
 	}
 	return "consumer"
 }

@@ -110,6 +110,16 @@ func (inv *invocation) resolveConsumer(conn *client.Client, in topicArgs, arg *i
 			return g.ID, nil
 		})
 	}
+	if kind == wire.ConsumerExternalGroup {
+		return inv.resolve(arg, "external group", func(id wire.Identifier) (uint32, error) {
+			lags, err := conn.ExternalGroupLags(inv.ctx, in.Stream.name(), in.Topic.name())
+			key, _ := wire.Consumer{Kind: kind, ID: id}.OffsetKey()
+			if err == nil && !slices.ContainsFunc(lags, func(l wire.Lag) bool { return l.ID == key }) {
+				err = client.ErrNotFound
+			}
+			return key, err
+		})
+	}
 	return inv.resolve(arg, "consumer", func(id wire.Identifier) (uint32, error) {
 		all, err := readers(inv.ctx, conn, in)
 		if err != nil {

@@ -82,8 +82,8 @@ func (r *Reply) appendOutcome012(o *broker.Outcome) error {
 // only such a reply, which must also name a log position.
 func (r *Reply) markCommitted012(o *broker.Outcome) {
 	h := &r.head
-	if h.Operation.Partition() && o.Err == nil && o.Index == 0 { // a repeated write whose position was not kept
-		h.Op, h.Commit = 1, 1
+	if o.Index == 0 && o.Receipt != 0 { // a repeated or refused write
+		h.Op, h.Commit = o.Receipt, o.Receipt
 	}
 	r.committed = h.Operation != wire.OpNonReplicated && h.Op != 0
 }
