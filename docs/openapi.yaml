@@ -571,9 +571,10 @@ components:
     Option:
       type: object
       additionalProperties: false
-      required: [value, explicit]
+      required: [value, kind, explicit]
       properties:
         value: {type: string}
+        kind: {type: string, description: "The type of the value, such as `string`, `bool` or `uint64`."}
         explicit: {type: boolean}
     Identity:
       type: object
@@ -866,8 +867,9 @@ components:
     Node:
       type: object
       additionalProperties: false
-      required: [name, ip, endpoints, role, status]
+      required: [replica_id, name, ip, endpoints, role, status]
       properties:
+        replica_id: {type: integer, minimum: 0, maximum: 255}
         name: {type: string}
         ip: {type: string}
         endpoints: {$ref: "#/components/schemas/Endpoints"}
@@ -885,16 +887,21 @@ components:
     OptionSpec:
       type: object
       additionalProperties: false
-      required: [key, kind, default_value, description]
+      required: [key, kind, default_value, description, updatable, resettable, secret, read_only, critical]
       properties:
         key: {type: string}
         kind: {type: string}
         default_value: {type: array, items: {type: integer, minimum: 0, maximum: 4294967295}}
         description: {type: string}
+        updatable: {type: boolean}
+        resettable: {type: boolean}
+        secret: {type: boolean}
+        read_only: {type: boolean}
+        critical: {type: boolean}
     Stats:
       type: object
       additionalProperties: false
-      required: [process_id, cpu_usage, total_cpu_usage, memory_usage, total_memory, available_memory, run_time, start_time, read_bytes, written_bytes, messages_size_bytes, streams_count, topics_count, partitions_count, segments_count, messages_count, clients_count, consumer_groups_count, hostname, os_name, os_version, kernel_version, iggy_server_version, iggy_server_semver, cache_metrics, threads_count, free_disk_space, total_disk_space]
+      required: [process_id, cpu_usage, total_cpu_usage, memory_usage, total_memory, available_memory, run_time, start_time, read_bytes, written_bytes, messages_size_bytes, streams_count, topics_count, partitions_count, segments_count, messages_count, clients_count, consumer_groups_count, hostname, os_name, os_version, kernel_version, iggy_server_version, iggy_server_semver, cache_metrics, threads_count, free_disk_space, total_disk_space, open_files_count, open_files_limit]
       properties:
         process_id: {type: integer, minimum: 0, maximum: 4294967295}
         cpu_usage: {type: number}
@@ -924,6 +931,8 @@ components:
         threads_count: {type: integer, minimum: 0, maximum: 4294967295}
         free_disk_space: {$ref: "#/components/schemas/Size"}
         total_disk_space: {$ref: "#/components/schemas/Size"}
+        open_files_count: {type: integer, minimum: 0}
+        open_files_limit: {type: integer, minimum: 0}
     Name:
       type: object
       additionalProperties: false
@@ -965,6 +974,7 @@ components:
         username: {type: string, nullable: true}
         status: {type: string, nullable: true}
         options: {type: object, additionalProperties: {type: string}}
+        reset: {type: array, items: {type: string}, description: Options that return to their defaults.}
       example: {status: inactive}
     PasswordChange:
       type: object
@@ -994,10 +1004,10 @@ components:
     StreamUpdate:
       type: object
       additionalProperties: false
-      required: [name]
       properties:
-        name: {type: string}
+        name: {type: string, nullable: true}
         options: {type: object, additionalProperties: {type: string}}
+        reset: {type: array, items: {type: string}, description: Options that return to their defaults.}
       example: {name: store}
     NewTopic:
       type: object
@@ -1016,14 +1026,19 @@ components:
         messages_required_to_save: {type: integer, minimum: 1}
         size_of_messages_required_to_save: {$ref: "#/components/schemas/SizeInput"}
         preallocate_segments: {type: boolean}
+        partition_resize_policy: {type: string, enum: [mutable, fixed], description: "`fixed` forbids adding and deleting partitions."}
+        replication_factor: {type: integer, minimum: 1, maximum: 32, description: Must be the number of nodes.}
         options: {type: object, additionalProperties: {type: string}}
       example: {name: orders, partitions_count: 3, message_expiry: 7d, max_topic_size: 10GB, durability: persisted}
     TopicUpdate:
       type: object
       additionalProperties: false
-      required: [name]
+      description: |
+        Omitted and null fields are unchanged. In a body without `name` or with `reset`, every other field must be an updatable option,
+        which excludes `compression_algorithm` and `options`.
       properties:
-        name: {type: string}
+        name: {type: string, nullable: true}
+        reset: {type: array, items: {type: string}, description: Options that return to their defaults.}
         compression_algorithm: {type: string, nullable: true}
         message_expiry: {nullable: true, allOf: [{$ref: "#/components/schemas/DurationInput"}]}
         max_topic_size: {nullable: true, allOf: [{$ref: "#/components/schemas/SizeInput"}]}

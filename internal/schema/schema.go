@@ -80,9 +80,10 @@ func (s *size) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Option is the value of one, as text: its kind is lost.
+// Option is the value of an option, as text from which a value of its kind can be rebuilt.
 type Option struct {
 	Value    string `json:"value"`
+	Kind     string `json:"kind"`
 	Explicit bool   `json:"explicit"` // not derived from others
 }
 
@@ -91,12 +92,21 @@ type options map[string]Option
 func optionsOf(explicit, derived wire.Options) options {
 	m := make(options, len(explicit)+len(derived))
 	for _, o := range derived {
-		m[o.Key] = Option{o.Value.String(), false}
+		m[o.Key] = Option{o.Value.String(), o.Value.Kind.String(), false}
 	}
 	for _, o := range explicit {
-		m[o.Key] = Option{o.Value.String(), true}
+		m[o.Key] = Option{o.Value.String(), o.Value.Kind.String(), true}
 	}
 	return m
+}
+
+// Derive adds derived options, except those that are set already.
+func (o options) Derive(derived wire.Options) {
+	for key, option := range optionsOf(nil, derived) {
+		if _, set := o[key]; !set {
+			o[key] = option
+		}
+	}
 }
 
 func (o options) wire(explicit bool) (out wire.Options) {

@@ -72,6 +72,7 @@ type Endpoints struct {
 
 // Node is one of a cluster.
 type Node struct {
+	ReplicaID uint8     `json:"replica_id"`
 	Name      string    `json:"name"`
 	IP        string    `json:"ip"`
 	Endpoints Endpoints `json:"endpoints"`
@@ -87,9 +88,11 @@ type Roster struct {
 
 // RosterOf gives the shape of a reply.
 func RosterOf(r *wire.Roster) Roster {
-	return Roster{r.Name, each(r.Nodes, func(n *wire.Node) Node {
-		return Node{n.Name, n.IP, Endpoints{n.TCP, n.QUIC, n.HTTP, n.WebSocket}, n.Role.String(), n.Status.String()}
-	})}
+	nodes := make([]Node, len(r.Nodes))
+	for i, n := range r.Nodes { // a roster is in the order of replica ids, which have no gaps
+		nodes[i] = Node{uint8(i), n.Name, n.IP, Endpoints{n.TCP, n.QUIC, n.HTTP, n.WebSocket}, n.Role.String(), n.Status.String()}
+	}
+	return Roster{r.Name, nodes}
 }
 
 // Reply is what it was made of.
@@ -111,17 +114,25 @@ type OptionSpec struct {
 	Kind        string   `json:"kind"`
 	Default     []uint16 `json:"default_value"` // bytes, but as numbers
 	Description string   `json:"description"`
+	Updatable   bool     `json:"updatable"`
+	Resettable  bool     `json:"resettable"`
+	Secret      bool     `json:"secret"`
+	ReadOnly    bool     `json:"read_only"`
+	Critical    bool     `json:"critical"`
+}
+
+// OptionSpecOf gives the shape of an entry, without its flags.
+func OptionSpecOf(o *wire.OptionSpec) OptionSpec {
+	return OptionSpec{
+		Key: o.Key, Kind: o.Kind.String(), Default: each(o.Default, func(b *byte) uint16 { return uint16(*b) }), Description: o.Description,
+	}
 }
 
 // Catalog answers a request for the options of a scope.
 type Catalog []OptionSpec
 
 // CatalogOf gives the shape of a reply.
-func CatalogOf(c *wire.OptionCatalog) Catalog {
-	return each(c.Entries, func(o *wire.OptionSpec) OptionSpec {
-		return OptionSpec{o.Key, o.Kind.String(), each(o.Default, func(b *byte) uint16 { return uint16(*b) }), o.Description}
-	})
-}
+func CatalogOf(c *wire.OptionCatalog) Catalog { return each(c.Entries, OptionSpecOf) }
 
 // Reply is what it was made of.
 func (c Catalog) Reply() wire.Reply {
@@ -169,6 +180,8 @@ type Stats struct {
 	ThreadsCount        uint32                 `json:"threads_count"`
 	FreeDiskSpace       size                   `json:"free_disk_space"`
 	TotalDiskSpace      size                   `json:"total_disk_space"`
+	OpenFilesCount      uint64                 `json:"open_files_count"`
+	OpenFilesLimit      uint64                 `json:"open_files_limit"`
 }
 
 const cacheKey = "%d-%d-%d"
@@ -179,7 +192,7 @@ func StatsOf(s *wire.Stats) Stats {
 		s.ProcessID, s.CPUUsage, s.TotalCPUUsage, size(s.MemoryUsage), size(s.TotalMemory), size(s.AvailableMemory), s.RunTime, s.StartTime,
 		size(s.ReadBytes), size(s.WrittenBytes), size(s.MessagesSizeBytes), s.StreamsCount, s.TopicsCount, s.PartitionsCount, s.SegmentsCount,
 		s.MessagesCount, s.ClientsCount, s.ConsumerGroupsCount, s.Hostname, s.OSName, s.OSVersion, s.KernelVersion, s.ServerVersion,
-		unless(s.ServerSemver, 0), map[string]CacheMetric{}, s.ThreadsCount, size(s.FreeDiskSpace), size(s.TotalDiskSpace),
+		unless(s.ServerSemver, 0), map[string]CacheMetric{}, s.ThreadsCount, size(s.FreeDiskSpace), size(s.TotalDiskSpace), 0, 0,
 	}
 	for _, m := range s.CacheMetrics {
 		v.CacheMetrics[fmt.Sprintf(cacheKey, m.StreamID, m.TopicID, m.PartitionID)] = CacheMetric{m.Hits, m.Misses, m.HitRatio}

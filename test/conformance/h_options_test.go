@@ -95,13 +95,18 @@ func TestH07TopicsOfMissingStream(t *testing.T) {
 	each(t, func(s *Session) { s.Is("topics", len(s.GetTopics(missing)), 0) })
 }
 
-// The catalog of topic options gives each key with its type and description. Streams and users have no options.
+// The catalog of topic options gives each key with its type and description. Protocol 0.11 has no options of streams and users.
 func TestH08Catalogue(t *testing.T) {
 	each(t, func(s *Session) {
 		want := map[string]string{
 			"compression_algorithm": "string", "message_expiry": "uint64", "max_topic_size": "uint64", "segment_size": "uint64",
 			"durability": "string", "consumer_offset_durability": "string", "messages_required_to_save": "uint32",
 			"size_of_messages_required_to_save": "uint64", "preallocate_segments": "bool",
+		}
+		streams, users := 0, 0
+		if s.transport == "http" { // it serves the catalog of both protocol versions
+			want["name"], want["partition_resize_policy"], want["replication_factor"] = "string", "string", "uint32"
+			streams, users = 5, 2
 		}
 		got := map[string]string{}
 		for _, o := range s.DescribeOptions("topic") {
@@ -110,8 +115,8 @@ func TestH08Catalogue(t *testing.T) {
 			}
 		}
 		s.Is("options", got, want)
-		s.Is("options of streams", len(s.DescribeOptions("stream")), 0)
-		s.Is("options of users", len(s.DescribeOptions("user")), 0)
+		s.Is("options of streams", len(s.DescribeOptions("stream")), streams)
+		s.Is("options of users", len(s.DescribeOptions("user")), users)
 	})
 }
 

@@ -28,7 +28,8 @@ type call struct {
 	client   *client
 	who      broker.Identity
 	values   url.Values
-	reserved int64 // bytes for the body
+	reserved int64  // bytes for the body
+	received []byte // the body, once it is read
 	err      error
 
 	options wire.Options // of a topic, to name the one that is refused
@@ -152,6 +153,9 @@ func (c *call) queryConsumer() wire.Consumer {
 
 // read takes the body, which must be JSON.
 func (c *call) read() []byte {
+	if c.received != nil {
+		return c.received
+	}
 	kind, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	if kind != "application/json" && !(strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")) {
 		c.refuse(&unreadable{http.StatusUnsupportedMediaType, "the request must have `Content-Type: application/json`"})
@@ -189,6 +193,7 @@ func (c *call) read() []byte {
 			} else if !utf8.Valid(body) {
 				c.badRequest("the body is not UTF-8")
 			}
+			c.received = body
 			return body
 		case errors.As(err, new(*http.MaxBytesError)):
 			c.refuse(tooLarge(limit))

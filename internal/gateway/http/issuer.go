@@ -11,6 +11,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
 )
 
 // keyPairMethods are those of foreign tokens. Ours are signed with a secret, so that neither can pass for the other.
@@ -39,9 +40,16 @@ func (t *tokens) foreign(ctx context.Context, token string, c *jwt.RegisteredCla
 		if err = t.verifyWith(ctx, token, t.keySets[entry.JWKSURL]); err != nil {
 			continue
 		}
+		who := broker.Identity{User: entry.UserID}
+		if entry.Username != "" {
+			var found bool
+			if who, found = t.broker.IdentityByName(entry.Username); !found || who.User == metadata.RootUser {
+				return nil, jwt.ErrTokenInvalidSubject
+			}
+		}
 		// A connection caches the result, and must notice when the key is withdrawn.
 		valid := min(time.Until(c.ExpiresAt.Add(t.ClockSkew)), keysPause)
-		return &verified{token, time.Now().Add(valid), broker.Identity{User: entry.UserID}}, nil
+		return &verified{token, time.Now().Add(valid), who}, nil
 	}
 	return nil, err
 }

@@ -29,7 +29,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET /servingz", serving, true},
 	{"GET /readyz", ready, true},
 	{"GET /stats", read(func(*call) *wire.GetStats { return &wire.GetStats{} }, schema.StatsOf), false},
-	{"GET /options/{scope}", read(describeOptions, schema.CatalogOf), false},
+	{"GET /options/{scope}", optionCatalog, false},
 	{"POST /snapshot", snapshot, false},
 	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
 	{"GET /activity/nodes", read(func(*call) *wire.GetNodeActivity { return &wire.GetNodeActivity{} }, viewNodeActivity), false},
@@ -48,7 +48,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET /users", read(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, schema.UsersOf), false},
 	{"POST /users", create(createUser, schema.UserDetailsOf), false},
 	{"GET /users/{user_id}", read(func(c *call) *wire.GetUser { return &wire.GetUser{User: c.user()} }, schema.UserDetailsOf), false},
-	{"PUT /users/{user_id}", change(updateUser), false},
+	{"PUT /users/{user_id}", update(wire.ScopeUser, updateUser), false},
 	{"DELETE /users/{user_id}", change(func(c *call) *wire.DeleteUser { return &wire.DeleteUser{User: c.user()} }), false},
 	{"PUT /users/{user_id}/password", change(changePassword), false},
 	{"PUT /users/{user_id}/permissions", change(updatePermissions), false},
@@ -61,9 +61,9 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	}), false},
 
 	{"GET /streams", read(func(*call) *wire.GetStreams { return &wire.GetStreams{} }, schema.StreamsOf), false},
-	{"POST /streams", create(func(c *call) *wire.CreateStream { return &wire.CreateStream{Name: c.name()} }, schema.StreamDetailsOf), false},
+	{"POST /streams", create(createStream, schema.StreamDetailsOf), false},
 	{"GET " + ofStream, read(func(c *call) *wire.GetStream { return &wire.GetStream{Stream: c.stream()} }, schema.StreamDetailsOf), false},
-	{"PUT " + ofStream, change(updateStream), false},
+	{"PUT " + ofStream, update(wire.ScopeStream, updateStream), false},
 	{"DELETE " + ofStream, change(func(c *call) *wire.DeleteStream { return &wire.DeleteStream{Stream: c.stream()} }), false},
 	{"DELETE " + ofStream + "/purge", change(func(c *call) *wire.PurgeStream { return &wire.PurgeStream{Stream: c.stream()} }), false},
 	{"GET " + ofStream + "/topics", read(func(c *call) *wire.GetTopics {
@@ -73,7 +73,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET " + ofTopic, read(func(c *call) *wire.GetTopic {
 		return &wire.GetTopic{Stream: c.stream(), Topic: c.topic()}
 	}, schema.TopicDetailsOf), false},
-	{"PUT " + ofTopic, change(updateTopic), false},
+	{"PUT " + ofTopic, update(wire.ScopeTopic, updateTopic), false},
 	{"DELETE " + ofTopic, change(func(c *call) *wire.DeleteTopic { return &wire.DeleteTopic{Stream: c.stream(), Topic: c.topic()} }), false},
 	{"DELETE " + ofTopic + "/purge", change(func(c *call) *wire.PurgeTopic {
 		return &wire.PurgeTopic{Stream: c.stream(), Topic: c.topic()}
@@ -132,7 +132,7 @@ func read[Q wire.Request, R wire.Reply, V any](decode func(*call) Q, view func(R
 		if err != nil {
 			return err
 		}
-		return c.json(view(reply.(R)))
+		return c.json(c.complete(view(reply.(R))))
 	}
 }
 
@@ -160,7 +160,7 @@ func create[Q wire.Request, T, V any, R interface {
 		if err := reply.Decode(o.Reply); err != nil {
 			return err
 		}
-		return c.json(view(reply))
+		return c.json(c.complete(view(reply)))
 	}
 }
 

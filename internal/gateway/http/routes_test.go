@@ -19,16 +19,19 @@ func TestSystem(t *testing.T) {
 	a.is(`{"process_id":"*","cpu_usage":"*","total_cpu_usage":"*","memory_usage":"*","total_memory":"*","available_memory":"*","run_time":"*",
 		"start_time":"*","read_bytes":"*","written_bytes":"*","messages_size_bytes":"0 B","streams_count":0,"topics_count":0,"partitions_count":0,
 		"segments_count":0,"messages_count":0,"clients_count":"*","consumer_groups_count":0,"hostname":"*","os_name":"*","os_version":"*",
-		"kernel_version":"*","iggy_server_version":"*","iggy_server_semver":"*","cache_metrics":{},"threads_count":"*","free_disk_space":"*","total_disk_space":"*"}`)
+		"kernel_version":"*","iggy_server_version":"*","iggy_server_semver":"*","cache_metrics":{},"threads_count":"*","free_disk_space":"*","total_disk_space":"*",
+		"open_files_count":"*","open_files_limit":"*"}`)
 	port := root.url[strings.LastIndex(root.url, ":")+1:]
-	root.want(200, "GET /cluster/metadata", "").is(`{"name":"single-node","nodes":[{"name":"iggy-node","ip":"127.0.0.1",
+	root.want(200, "GET /cluster/metadata", "").is(`{"name":"single-node","nodes":[{"replica_id":0,"name":"iggy-node","ip":"127.0.0.1",
 		"endpoints":{"tcp":"*","quic":"*","http":` + port + `,"websocket":"*"},"role":"leader","status":"healthy"}]}`)
 	a = root.want(200, "GET /options/topic", "")
-	if a.at(0, "key") != "compression_algorithm" || a.at(0, "kind") != "string" ||
-		fmt.Sprint(a.at(0, "default_value")) != "[110 111 110 101]" {
+	if a.at(1, "key") != "compression_algorithm" || a.at(1, "kind") != "string" || a.at(1, "updatable") != false ||
+		a.at(2, "resettable") != true || fmt.Sprint(a.at(1, "default_value")) != "[110 111 110 101]" {
 		t.Errorf("%s", a.body)
 	}
-	root.want(200, "GET /options/user", "").is(`[]`)
+	if a = root.want(200, "GET /options/user", ""); a.at(0, "key") != "username" || a.at(1, "key") != "status" {
+		t.Errorf("%s", a.body)
+	}
 	root.refused(400, 3, "invalid_command", "GET /options/planet", "")
 	a = root.want(200, "GET /clients", "")
 	a = root.want(200, fmt.Sprintf("GET /clients/%v", a.at(0, "client_id")), "")
@@ -62,20 +65,21 @@ func TestHealth(t *testing.T) {
 func TestStreamsAndTopics(t *testing.T) {
 	t.Parallel()
 	root := startAsRoot(t)
-	root.want(200, "POST /streams", `{"name":"orders"}`).is(`{"id":0,"created_at":"*","name":"orders","size":"0 B","messages_count":0,"topics_count":0,"options":{},"topics":[]}`)
+	const options = `"options":{"encryption_key_source":{"value":"none","kind":"string","explicit":false}}`
+	root.want(200, "POST /streams", `{"name":"orders"}`).is(`{"id":0,"created_at":"*","name":"orders","size":"0 B","messages_count":0,"topics_count":0,` + options + `,"topics":[]}`)
 	root.refused(400, 1012, "stream_name_already_exists", "POST /streams", `{"name":"orders"}`)
 	const topic = `"created_at":"*","name":"eu","size":"0 B","message_expiry":18446744073709551615,"compression_algorithm":"gzip","max_topic_size":1073741824,
 		"messages_count":0,"partitions_count":2,"options":"*"`
 	const partition = `"created_at":"*","segments_count":1,"current_offset":0,"size":"0 B","messages_count":0`
 	a := root.want(200, "POST /streams/orders/topics", `{"name":"eu","partitions_count":2,"compression_algorithm":"gzip","message_expiry":0,"max_topic_size":1073741824}`)
 	a.is(`{"id":0,` + topic + `,"partitions":[{"id":0,` + partition + `},{"id":1,` + partition + `}]}`)
-	if fmt.Sprint(a.at("options", "compression_algorithm")) != "map[explicit:true value:gzip]" ||
-		fmt.Sprint(a.at("options", "durability")) != "map[explicit:false value:replicated]" {
+	if fmt.Sprint(a.at("options", "compression_algorithm")) != "map[explicit:true kind:string value:gzip]" ||
+		fmt.Sprint(a.at("options", "durability")) != "map[explicit:false kind:string value:replicated]" {
 		t.Errorf("%s", a.body)
 	}
 	root.want(200, "GET /streams/0/topics", "").is(`[{"id":0,` + topic + `}]`)
-	root.want(200, "GET /streams/orders", "").is(`{"id":0,"created_at":"*","name":"orders","size":"0 B","messages_count":0,"topics_count":1,"options":{},"topics":[{"id":0,` + topic + `}]}`)
-	root.want(200, "GET /streams", "").is(`[{"id":0,"created_at":"*","name":"orders","size":"0 B","messages_count":0,"topics_count":1,"options":{}}]`)
+	root.want(200, "GET /streams/orders", "").is(`{"id":0,"created_at":"*","name":"orders","size":"0 B","messages_count":0,"topics_count":1,` + options + `,"topics":[{"id":0,` + topic + `}]}`)
+	root.want(200, "GET /streams", "").is(`[{"id":0,"created_at":"*","name":"orders","size":"0 B","messages_count":0,"topics_count":1,` + options + `}]`)
 	root.want(200, "GET /streams/none/topics", "").is(`[]`)
 	root.refused(404, 404, "not_found", "GET /streams/none", "")
 	root.refused(404, 404, "not_found", "GET /streams/orders/topics/none", "")

@@ -34,6 +34,8 @@ type newTopicBody struct {
 	MessagesToSave   optionText `json:"messages_required_to_save"`
 	SizeToSave       optionText `json:"size_of_messages_required_to_save"`
 	Preallocate      optionText `json:"preallocate_segments"`
+	ResizePolicy     optionText `json:"partition_resize_policy"`
+	Replication      optionText `json:"replication_factor"`
 }
 
 func (c *call) topicOptions(b *topicBody) (o wire.Options) {
@@ -64,6 +66,7 @@ func createTopic(c *call) *wire.CreateTopic {
 	for key, text := range map[string]optionText{
 		wire.OptSegmentSize: b.SegmentSize, wire.OptDurability: b.Durability, wire.OptConsumerOffsetDurability: b.OffsetDurability,
 		wire.OptMessagesRequiredToSave: b.MessagesToSave, wire.OptSizeRequiredToSave: b.SizeToSave, wire.OptPreallocateSegments: b.Preallocate,
+		metadata.OptResizePolicy: b.ResizePolicy, metadata.OptReplicationFactor: b.Replication,
 	} {
 		if nested, ok := b.Options[key]; !ok && text != "" {
 			o = o.Set(key, units.OptionValue(key, string(text)))

@@ -113,8 +113,10 @@ func createUser(c *call) *wire.CreateUser {
 		Username, Password string
 		Status             *string
 		Permissions        *schema.Permissions
+		Options            map[string]optionText
 	}
 	c.body(&b, "username", "password", "status")
+	c.checkCreateOptions(wire.ScopeUser, b.Options)
 	q := &wire.CreateUser{Username: b.Username, Password: b.Password, Permissions: b.Permissions.Wire()}
 	if s := c.status(b.Status); s != nil {
 		q.Status = *s

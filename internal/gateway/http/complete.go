@@ -1,0 +1,50 @@
+package http
+
+import (
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// complete adds to the view of a reply what the types of package wire do not carry.
+func (c *call) complete(view any) any {
+	options := c.g.cfg.Broker.Options()
+	switch v := view.(type) {
+	case schema.Stats:
+		v.OpenFilesCount, v.OpenFilesLimit = c.g.cfg.Broker.OpenFiles()
+		return v
+	case schema.Streams:
+		for i := range v {
+			v[i].Options.Derive(options.Stream())
+		}
+	case schema.StreamDetails:
+		v.Options.Derive(options.Stream())
+		c.complete(v.Topics)
+	case schema.Topics:
+		for i := range v {
+			v[i].Options.Derive(options.Topic())
+		}
+	case schema.TopicDetails:
+		v.Options.Derive(options.Topic())
+	}
+	return view
+}
+
+// optionCatalog describes the options of a scope.
+func optionCatalog(c *call) error {
+	q := describeOptions(c)
+	return read(func(*call) *wire.DescribeOptions { return q }, func(*wire.OptionCatalog) schema.Catalog {
+		return viewCatalog(c.g.cfg.Broker.Options(), q.Scope)
+	})(c)
+}
+
+func viewCatalog(options metadata.OptionView, scope wire.OptionScope) schema.Catalog {
+	return each(options.Catalog(scope), func(o *command.OptionSpec) schema.OptionSpec {
+		spec := schema.OptionSpecOf(&o.OptionSpec)
+		spec.Updatable, spec.Resettable = o.Flags&command.OptionUpdatable != 0, o.Flags&command.OptionResettable != 0
+		spec.Secret, spec.ReadOnly = o.Flags&command.OptionSecret != 0, o.Flags&command.OptionReadOnly != 0
+		spec.Critical = o.Flags&command.OptionCritical != 0
+		return spec
+	})
+}

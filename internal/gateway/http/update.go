@@ -1,0 +1,122 @@
+package http
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// A PUT of a topic, a stream or a user has one of two bodies. The named form is that of Iggy 0.9: it has fixed fields, of which name is
+// required for topics and streams, and ignores others. The flat form is that of Iggy 0.10: every field is an option, and reset lists the
+// options that return to their defaults. A body that is valid in both forms means the same in both.
+
+// update serves a PUT. named decodes the named form.
+func update[Q wire.Request](scope wire.OptionScope, named func(*call) Q) func(*call) error {
+	return change(func(c *call) wire.Request {
+		var fields map[string]json.RawMessage
+		body := c.read()
+		if c.err != nil {
+			return nil
+		}
+		if json.Unmarshal(body, &fields) != nil || !isFlat(scope, fields) {
+			return named(c)
+		}
+		q := command.UpdateResource{Scope: scope}
+		switch scope {
+		case wire.ScopeUser:
+			q.User = c.user()
+		case wire.ScopeTopic:
+			q.Stream, q.Topic = c.stream(), c.topic()
+		default:
+			q.Stream = c.stream()
+		}
+		c.readFlat(&q, body)
+		u, err := metadata.NewUpdate(&q)
+		if err != nil {
+			c.refuse(err)
+		}
+		return u
+	})
+}
+
+func isFlat(scope wire.OptionScope, fields map[string]json.RawMessage) bool {
+	name, named := fields["name"]
+	return fields["reset"] != nil || scope != wire.ScopeUser && len(fields) > 0 && (!named || string(name) == "null")
+}
+
+// readFlat adds the fields of a JSON object to an update.
+func (c *call) readFlat(q *command.UpdateResource, object []byte) {
+	d := json.NewDecoder(bytes.NewReader(object))
+	_, _ = d.Token() // the opening brace of a valid object
+	for seen := []string(nil); d.More() && c.err == nil; {
+		token, _ := d.Token()
+		key, _ := token.(string)
+		var value json.RawMessage
+		_ = d.Decode(&value)
+		switch {
+		case slices.Contains(seen, key):
+			c.unprocessable(key, "occurs twice")
+		case len(seen) == wire.MaxOptions:
+			c.refuse(wire.ErrOptionsBlockTooLarge)
+		case string(value) == "null":
+		case key == "reset":
+			if json.Unmarshal(value, &q.Reset) != nil {
+				c.unprocessable(key, "must be an array of option names")
+			}
+		default:
+			q.Set = append(q.Set, wire.Option{Key: key, Value: c.optionValue(key, value)})
+		}
+		seen = append(seen, key)
+	}
+}
+
+// optionValue converts a JSON string, integer or boolean.
+func (c *call) optionValue(key string, value json.RawMessage) wire.Value {
+	var text string
+	if json.Unmarshal(value, &text) == nil {
+		if key == wire.OptMessageExpiry && units.AmbiguousM(text) {
+			c.warn(units.MonthWarning)
+		}
+		return units.OptionValue(key, text)
+	}
+	if n, err := strconv.ParseUint(string(value), 10, 64); err == nil {
+		return wire.Uint64Value(n)
+	}
+	var on bool
+	if json.Unmarshal(value, &on) != nil {
+		c.unprocessable(key, "must be a string, an integer that is not negative, or a boolean")
+	}
+	return wire.BoolValue(on)
+}
+
+func (c *call) unprocessable(field, problem string) {
+	c.refuse(&unreadable{http.StatusUnprocessableEntity, "the body cannot be read: field `" + field[:min(len(field), 100)] + "` " + problem})
+}
+
+// checkCreateOptions refuses the options of a new stream or user: none can be set at creation.
+func (c *call) checkCreateOptions(scope wire.OptionScope, given map[string]optionText) {
+	var options wire.Options
+	for key, text := range given {
+		options = append(options, wire.Option{Key: key, Value: wire.StringValue(string(text))})
+	}
+	if err := metadata.CheckCreateOptions(scope, options); err != nil {
+		c.refuse(err)
+	}
+}
+
+func createStream(c *call) *wire.CreateStream {
+	var b struct {
+		Name    string
+		Options map[string]optionText
+	}
+	c.body(&b, "name")
+	c.checkCreateOptions(wire.ScopeStream, b.Options)
+	return &wire.CreateStream{Name: b.Name}
+}
