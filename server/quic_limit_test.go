@@ -7,7 +7,7 @@ import (
 
 func TestCappedQUICStreamsAreReported(t *testing.T) {
 	t.Parallel()
-	for streams, want := range map[int64]bool{8: false, 9: true} {
+	for streams, want := range map[int64]bool{256: false, 257: true} {
 		s, log := startWith(t, t.TempDir(), func(c *Config) {
 			c.QUIC.Enabled, c.QUIC.Address, c.QUIC.MaxStreams = true, "127.0.0.1:0", streams
 		})

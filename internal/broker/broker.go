@@ -75,6 +75,7 @@ type Config struct {
 	// Requests is how many requests of one connection its gateway takes in before it stops reading: polls that wait for messages may be
 	// half of them. 0 = 256.
 	Requests int
+	Fetches  FetchLimits
 	// Encrypted reports whether new messages are encrypted at rest.
 	Encrypted bool
 	// FileLimit is the process's limit of open files; 0 = unknown.
@@ -92,6 +93,7 @@ type Broker struct {
 	pacer    pacer
 	leaving  leaving
 	parking  *parking
+	fetches  *Fetches
 	refusals *refusals
 	ready    readiness
 	meters   meters
@@ -142,7 +144,7 @@ func New(cfg Config) *Broker {
 	b.meta = cfg.Store.Metadata()
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.leaving = newLeaving()
-	b.parking = newParking(b)
+	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
 	b.refusals = newRefusals()
 	b.meters.init()
 	cfg.Router.Handle(cluster.CodeFigures, func(context.Context, *cluster.Request) *cluster.Reply {
@@ -158,7 +160,7 @@ func New(cfg Config) *Broker {
 	b.wg.Add(3)
 	go b.pacer.run(b)
 	go b.reconcileGroups()
-	go b.tendParked()
+	go b.parking.run()
 	cfg.Metadata.Subscribe(b.wakeGroupLoop)
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { b.parking.nudge() })
 	if cfg.Heartbeat > 0 {

@@ -48,7 +48,7 @@ func (p *poll) startOrDelay() (later bool, err error) {
 func (c *Conn) endDelay() {
 	w := c.delayed
 	c.delayed = nil
-	if c.b.parking.takeOne(w) {
+	if c.b.parking.takeOne(&w.waiter) {
 		w.answer(nil)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,7 +19,7 @@ import (
 // QUICConfig of a node.
 type QUICConfig struct {
 	TLS *tls.Config
-	// MaxStreams is how many requests a client may have on the way; they are served one after the other.
+	// MaxStreams is how many requests a client may have in flight.
 	MaxStreams int64
 	// MaxHandshakes is how many connections may be in their handshake; 0 = 1024.
 	MaxHandshakes int64
@@ -67,10 +66,13 @@ func ListenQUIC(socket net.PacketConn, c QUICConfig) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &quicListener{ln}, nil
+	return &quicListener{ln, int(min(c.MaxStreams, MaxQUICStreams))}, nil
 }
 
-type quicListener struct{ *quic.Listener }
+type quicListener struct {
+	*quic.Listener
+	maxStreams int
+}
 
 func (l *quicListener) Accept() (net.Conn, error) {
 	qc, err := l.Listener.Accept(context.Background())
@@ -81,140 +83,9 @@ func (l *quicListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	endHandshake(qc)
-	c := &quicServed{Conn: qc, answered: make(chan struct{}, 1)}
+	c := &quicServed{Conn: qc, maxStreams: l.maxStreams, answered: make(chan struct{}, 1)}
 	c.reading, c.stop = context.WithCancel(qc.Context())
 	return c, nil
-}
-
-// quicServed is the side of a node. One stream is served at a time: frames come from it until the client finishes it, and
-// go to it until as many have gone as came. Released clients put one frame on a stream; ours go on with one.
-type quicServed struct {
-	*quic.Conn
-	asked    splitter      // of what is read
-	replied  splitter      // of what is written
-	consumed atomic.Uint64 // bytes that were read
-
-	mu       sync.Mutex
-	reading  context.Context // ends with the connection, at the read deadline, or when a new deadline replaces it
-	stop     context.CancelFunc
-	stream   *quic.Stream // nil = none
-	open     int          // frames that came from it and are not answered
-	finished bool         // by the client
-	answered chan struct{}
-}
-
-// Read implements net.Conn.
-func (c *quicServed) Read(p []byte) (int, error) {
-	for {
-		s, err := c.accept()
-		if err != nil {
-			return 0, err
-		}
-		n, err := s.Read(p)
-		c.consumed.Add(uint64(n))
-		c.mu.Lock()
-		for rest := p[:n]; len(rest) > 0; {
-			m, end := c.asked.next(rest)
-			if rest = rest[m:]; end {
-				c.open++
-			}
-		}
-		if errors.Is(err, io.EOF) || abandoned(err) {
-			c.finished, err = true, nil
-			if c.asked.inside() {
-				err = io.ErrUnexpectedEOF
-			}
-			c.finish()
-		}
-		c.mu.Unlock()
-		if n > 0 || err != nil {
-			return n, err
-		}
-	}
-}
-
-// abandoned reports whether the client has canceled a stream. That ends one request, not the connection.
-func abandoned(err error) bool {
-	var canceled *quic.StreamError
-	return errors.As(err, &canceled) && canceled.Remote
-}
-
-// accept gives the stream that is served, or the next one.
-func (c *quicServed) accept() (*quic.Stream, error) {
-	for {
-		c.mu.Lock()
-		s, finished, reading := c.stream, c.finished, c.reading
-		ended := context.Cause(reading) // under the mutex, so never that of a replaced context
-		c.mu.Unlock()
-		switch {
-		case s != nil && !finished:
-			return s, nil
-		case ended != nil:
-			return nil, over(ended)
-		case s != nil:
-			select {
-			case <-c.answered:
-			case <-reading.Done():
-			}
-			continue
-		}
-		s, err := c.AcceptStream(reading)
-		if err != nil && reading.Err() == nil {
-			return nil, over(err) // streams hear of a connection's end before its context does
-		}
-		if err == nil {
-			c.mu.Lock()
-			c.stream, c.open, c.finished = s, 0, false
-			deadline, _ := c.reading.Deadline()
-			_ = s.SetReadDeadline(deadline) // never fails
-			c.mu.Unlock()
-		}
-	}
-}
-
-// over turns the client's closing of the connection into the end of the stream of bytes.
-func over(err error) error {
-	if left := (*quic.ApplicationError)(nil); errors.As(err, &left) && left.Remote {
-		return io.EOF
-	}
-	return err
-}
-
-// finish ends a stream that both sides are through with. The mutex is held.
-func (c *quicServed) finish() {
-	if c.stream == nil || !c.finished || c.open > 0 {
-		return
-	}
-	_ = c.stream.Close() // the client may have gone
-	c.stream = nil
-	select {
-	case c.answered <- struct{}{}:
-	default:
-	}
-}
-
-// Write implements net.Conn. What nobody asked for is dropped while there is no stream: that the session is over the
-// client hears from the answer to its next request.
-func (c *quicServed) Write(p []byte) (done int, err error) {
-	for done < len(p) {
-		n, end := c.replied.next(p[done:])
-		c.mu.Lock()
-		s := c.stream
-		c.mu.Unlock()
-		if s != nil {
-			if _, err := s.Write(p[done : done+n]); err != nil && !abandoned(err) {
-				return done, err
-			}
-		}
-		done += n
-		if end {
-			c.mu.Lock()
-			c.open--
-			c.finish()
-			c.mu.Unlock()
-		}
-	}
-	return done, nil
 }
 
 // Leave waits, for a moment, until what was written has gone: closing the connection would overtake it.
@@ -240,8 +111,8 @@ func (c *quicServed) SetReadDeadline(t time.Time) error {
 	} else {
 		c.reading, c.stop = context.WithDeadlineCause(c.Context(), t, os.ErrDeadlineExceeded)
 	}
-	if c.stream != nil {
-		return c.stream.SetReadDeadline(t)
+	if c.current != nil {
+		return c.current.s.SetReadDeadline(t)
 	}
 	return nil
 }

@@ -13,14 +13,14 @@ import (
 
 const (
 	defaultMaxHandshakes = 1024
-	// MaxQUICStreams caps QUICConfig.MaxStreams. Streams are served one at a time, so more would only get smaller windows.
-	MaxQUICStreams = 8
+	// MaxQUICStreams caps QUICConfig.MaxStreams. No client keeps more requests in flight, and more streams mean smaller windows.
+	MaxQUICStreams = 256
 	// anonymousBacklog is how many bytes may be received and not read before login, checked every backlogInterval.
 	anonymousBacklog = 256 << 10
 	backlogInterval  = 100 * time.Millisecond
 )
 
-// flowControl sets the stream limit and the receive windows. Only the stream being served is read, and only its window grows. All others
+// flowControl sets the stream limit and the receive windows. One stream is read at a time, and only its window grows. All others
 // together can fill half of the connection's window at most: if they could fill it, that stream would wait for credit forever.
 func (c *QUICConfig) flowControl(q *quic.Config) {
 	q.MaxIncomingStreams, q.MaxIncomingUniStreams = min(c.MaxStreams, MaxQUICStreams)+aheadStreams, -1

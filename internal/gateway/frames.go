@@ -40,6 +40,8 @@ type Conn interface {
 	// Bound tells whether the connection is signed in. Before that only a
 	// register needs its body.
 	Bound() bool
+	// Multiplexed tells whether the client expects requests on different streams to be served concurrently.
+	Multiplexed() bool
 	// Refuse makes the answer to a request whose body was not read, because the
 	// connection is not bound or the register is too large.
 	Refuse(h *Header) *Reply
@@ -94,6 +96,9 @@ func (c *conn) evicted(client wire.U128, reason wire.EvictionReason) {
 
 // Bound implements Conn.
 func (c *conn) Bound() bool { return c.client.Bound() }
+
+// Multiplexed implements Conn.
+func (c *conn) Multiplexed() bool { return is012(c.version) && c.client.Bound() }
 
 // Drain implements Conn.
 func (c *conn) Drain() { c.client.Release() }

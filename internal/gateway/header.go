@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 
+	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/wire"
@@ -14,6 +15,8 @@ type Header struct {
 
 	// Context comes from bytes that protocol 0.11 reserves, so it only has a meaning on a connection of protocol 0.12.
 	Context command.Context
+	// Stream is the one on which the request came; nil = the transport has no streams.
+	Stream *carrier.Stream
 }
 
 // Decode reads a header. An error means that it is well-formed in no generation, and that the connection must be closed. An internal

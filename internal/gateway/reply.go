@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -23,7 +24,9 @@ type Reply struct {
 	frame   []byte // header and body, or the body's beginning
 	poll    broker.Polled
 	polled  bool // the records of poll follow
-	cost    int  // what the request counted against the bounds of its connection
+	fetch   fetchResult
+	route   *carrier.Stream // of the request; nil = the transport has no streams
+	cost    int             // what the request counted against the bounds of its connection
 	unasked bool
 	patient bool
 	code    wire.Code     // of the request, when it began to be served
@@ -42,7 +45,7 @@ var replies = sync.Pool{New: func() any { return new(Reply) }} //nolint:gocheckn
 
 func newReply(c *conn, h *Header) *Reply {
 	r := takeReply(c, h.Reply())
-	r.cost, r.incarnation = int(h.Size), h.Context.Incarnation
+	r.cost, r.incarnation, r.route = int(h.Size), h.Context.Incarnation, h.Stream
 	if c != nil {
 		r.version = c.version
 	}
@@ -65,7 +68,7 @@ func takeReply(c *conn, head wire.ReplyHeader) *Reply {
 }
 
 // Size is the number of bytes of the frame.
-func (r *Reply) Size() int { return len(r.frame) + r.poll.Bytes }
+func (r *Reply) Size() int { return len(r.frame) + r.poll.Bytes + r.fetch.Bytes }
 
 // Segments appends the frame's parts, in order, to dst. They are valid until Release.
 func (r *Reply) Segments(dst [][]byte) [][]byte {
@@ -76,8 +79,11 @@ func (r *Reply) Segments(dst [][]byte) [][]byte {
 	if r.polled {
 		dst = r.poll.AppendRecords(dst)
 	}
-	return dst
+	return r.fetch.AppendRecords(dst)
 }
+
+// Stream returns the stream on which the request came, or nil.
+func (r *Reply) Stream() *carrier.Stream { return r.route }
 
 // Cost is what the request that this answers counted against the bounds of its
 // connection: the size of its frame.
@@ -93,12 +99,13 @@ func (r *Reply) Patient() bool { return r.patient }
 // Release gives the reply and what it borrows back.
 func (r *Reply) Release() {
 	r.lend()
-	r.c, r.frame = nil, nil
+	r.c, r.frame, r.route = nil, nil, nil
 	replies.Put(r)
 }
 
 // lend gives back what a poll has borrowed.
 func (r *Reply) lend() {
+	r.fetch.Release()
 	if r.polled {
 		r.poll.Release()
 		r.polled = false

@@ -123,6 +123,7 @@ type Replica struct {
 
 	offsets offsetTable
 	turns   turns
+	guard   offsetGuard
 
 	// Everything below belongs to the shard's goroutine.
 

@@ -9,6 +9,9 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// strictPollVersion is the cluster version from which a forwarded poll can be [store.Poll.Strict].
+const strictPollVersion = 9
+
 // Poll executes a poll on the local replica or, if it needs the primary and forward is set, on the primary's node.
 // The results are those of [store.Poll.Execute].
 func (r *Router) Poll(ctx context.Context, q *store.Poll, forward bool, out *store.Polled) (later bool, err error) {
@@ -41,6 +44,9 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 		return false, err
 	}
 	body := le.AppendUint32(q.Request.Append(nil), uint32(res.Bytes)) // the reply must fit the reservation
+	if q.Strict && r.cfg.Store.Catalog().Version() >= strictPollVersion {
+		body = le.AppendUint32(body, uint32(q.MaxFirst))
+	}
 	reply, err := r.callPrimary(ctx, q.Part, r.clientRequest(q.Part, q.Origin, wire.CodePollMessages, 0, body))
 	if reply == nil {
 		res.Cancel()
@@ -64,8 +70,12 @@ func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer fun
 	if q.Request.Decode(req.Body) != nil {
 		return invalidRequest()
 	}
-	if n := len(q.Request.Append(nil)); len(req.Body) == n+4 { // the sender's reservation
-		q.MaxBytes = int(min(int64(q.MaxBytes), max(1, int64(le.Uint32(req.Body[n:])))))
+	trailer := req.Body[min(len(q.Request.Append(nil)), len(req.Body)):]
+	if len(trailer) >= 4 { // the sender's reservation
+		q.MaxBytes = int(min(int64(q.MaxBytes), max(1, int64(le.Uint32(trailer)))))
+	}
+	if len(trailer) >= 8 {
+		q.Strict, q.MaxFirst = true, int(le.Uint32(trailer[4:]))
 	}
 	var err error
 	var prepared, later bool

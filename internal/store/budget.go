@@ -44,6 +44,14 @@ func (b *Budget) busyError() error {
 	return fmt.Errorf("%w: %w", wire.ErrTransientNotAccepted, b.account.Busy())
 }
 
+// Exhausted reports whether the client's next read would have to wait for it to read its replies.
+func (b *Budget) Exhausted() bool { return b.held.Load() >= MaxUnwritten }
+
+// Await waits until the budget is not exhausted. It returns false if ctx ends first.
+func (b *Budget) Await(ctx context.Context) bool {
+	return b.account.Wait(ctx.Done(), func() bool { return !b.Exhausted() })
+}
+
 // Reservation is memory for one read. It ends with Charge or Cancel.
 type Reservation struct {
 	Bytes  int
@@ -53,7 +61,7 @@ type Reservation struct {
 // Reserve reserves at most limit bytes. While the client holds MaxUnwritten, it waits for the client to read (backpressure).
 func (b *Budget) Reserve(ctx context.Context, limit int) (Reservation, error) {
 	res := Reservation{budget: b}
-	if limit == 0 || !b.account.Wait(ctx.Done(), func() bool { return b.held.Load() < MaxUnwritten }) {
+	if limit == 0 || !b.Await(ctx) {
 		return res, b.busyError()
 	}
 	res.Bytes = limit

@@ -54,6 +54,8 @@ type offsetUpdate struct {
 	offset     uint64
 	request    uint64
 	generation uint64 // of the consumer group when the message was polled; 0 = unknown
+	// expected, if set, refuses the update unless the offset still is that.
+	expected *partition.Committed
 }
 
 // offsetOp is an offset write in flight: an explicit request, or the auto-commit of a poll.
@@ -81,6 +83,10 @@ func (c *Consumer) submitOffset(ctx context.Context, from Origin, u offsetUpdate
 		if u.generation != 0 && c.currentGroup().Rebalanced(u.generation) {
 			u.op = partition.RaiseOffset
 		}
+	}
+	if !c.Part.machine.BeginOffsetWrite(c.Kind, c.key, u.expected) {
+		turn.End(0)
+		return wire.ErrTransientNotAccepted
 	}
 	op, ok := offsetOps.Get().(*offsetOp)
 	if !ok {
@@ -110,6 +116,7 @@ func (op *offsetOp) complete(code wire.ErrorCode) {
 	if !op.autoCommit {
 		o.Receipt = op.Receipt
 	}
+	op.part.machine.EndOffsetWrite(op.Kind, op.Key)
 	op.Turn.End(0)
 	op.Reset()
 	op.part, op.to = nil, nil

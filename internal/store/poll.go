@@ -25,6 +25,11 @@ type Poll struct {
 	OnPrimary          bool // the client has routed the poll to the primary
 	// StrictLast forbids an empty result for the last messages unless there are none: the client would continue from the first offset.
 	StrictLast bool
+	// Strict never replaces a transient error by an empty result. It also refuses the auto-commit of the next messages, with status 58, if
+	// another request has moved the offset since the read began: otherwise two readers could both get them.
+	Strict bool
+	// MaxFirst, if not 0, refuses a result above that size with wire.ErrInvalidSizeBytes. Only a first message can exceed MaxBytes.
+	MaxFirst int
 	// Fallback makes a follower return a *ReadError for unreadable messages, so that the caller can try the primary.
 	Fallback bool
 	// Submit and To are for the auto-commit.
@@ -60,6 +65,9 @@ func (p *Polled) DecodeRemote(payload []byte) error {
 	var m wire.PolledMessages
 	err := m.DecodeLoose(payload)
 	p.PartitionID, p.CurrentOffset, p.Count, p.remote, p.Bytes = m.PartitionID, m.CurrentOffset, m.Count, m.Records, len(m.Records)
+	for batch := range m.Batches() {
+		p.Last = batch.LastOffset()
+	}
 	return err
 }
 
@@ -83,7 +91,7 @@ func (q *Poll) ReadOnly() bool { return !q.OnPrimary && !q.Request.AutoCommit }
 
 // MayBeEmpty reports whether an empty result may replace a transient error, which would make an Iggy client leave the node.
 func (q *Poll) MayBeEmpty() bool {
-	return q.ReadOnly() && !(q.StrictLast && q.Request.Strategy.Kind == wire.StrategyLast)
+	return q.ReadOnly() && !q.Strict && !(q.StrictLast && q.Request.Strategy.Kind == wire.StrategyLast)
 }
 
 // needsPrimary is true for group members too, because the primary serializes their operations.
@@ -134,13 +142,17 @@ func (q *Poll) Execute(ctx context.Context, out *Polled) (later bool, err error)
 	case q.Request.Strategy.Kind == wire.StrategyLast && !p.Sync(ctx) && !q.MayBeEmpty():
 		return false, wire.ErrTransientNotAccepted
 	}
+	var expected *partition.Committed
+	if q.Strict && q.Request.AutoCommit && q.Request.Strategy.Kind == wire.StrategyNext {
+		expected = new(p.machine.Committed(q.Kind, q.key))
+	}
 	if err := q.readMessages(ctx, out); err != nil || !q.Request.AutoCommit || out.Count == 0 {
 		return false, err
 	}
-	if stored, ok := p.machine.Offset(q.Kind, q.key); ok && stored >= out.Last {
+	if stored, ok := p.machine.Offset(q.Kind, q.key); ok && stored >= out.Last && expected == nil {
 		return false, nil
 	}
-	err = q.submitOffset(ctx, q.Origin, offsetUpdate{op: partition.RaiseOffset, offset: out.Last}, q.Submit, q.To)
+	err = q.submitOffset(ctx, q.Origin, offsetUpdate{op: partition.RaiseOffset, offset: out.Last, expected: expected}, q.Submit, q.To)
 	if errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) { // it has been reassigned since the read
 		out.Release()
 		out.PartitionID = wire.PollResync
@@ -172,17 +184,23 @@ func (q *Poll) readMessages(ctx context.Context, out *Polled) error {
 	if out.Bytes < q.MinBytes && atEnd() {
 		out.PollResult.Release()
 	}
+	tooLarge := q.MaxFirst > 0 && out.Bytes > q.MaxFirst
+	if tooLarge {
+		out.PollResult.Release()
+	}
 	res.Charge(out, !q.Browse)
 	if out.Count > 0 {
 		turn.End(out.Last + 1)
 	} else {
 		turn.End(0)
 	}
-	if err == nil {
+	if err == nil && !tooLarge {
 		return nil
 	}
 	out.Release()
 	switch {
+	case tooLarge:
+		return wire.ErrInvalidSizeBytes
 	case errors.Is(err, partition.ErrClosed):
 		return p.unavailable(q.MayBeEmpty() && !p.Fenced())
 	case errors.Is(err, wire.ErrTransientNotAccepted):

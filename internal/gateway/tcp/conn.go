@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/wire"
@@ -44,6 +45,8 @@ type conn struct {
 	g  *Gateway
 	nc net.Conn
 	h  gateway.Conn
+	// streams is nc if that has a stream per request, else nil.
+	streams carrier.Streams
 
 	out outbox
 
@@ -290,6 +293,9 @@ func (c *conn) next() error {
 	if err := h.Decode(head); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
+	if c.streams != nil {
+		h.Stream = c.streams.Current()
+	}
 	n := int(size) - wire.HeaderSize
 	c.g.stats.Frames.Add(1)
 	c.g.stats.BytesIn.Add(uint64(size))
@@ -326,6 +332,9 @@ func (c *conn) next() error {
 		return err
 	}
 	r := c.h.Handle(h, body)
+	if c.streams != nil {
+		c.streams.Multiplex(c.h.Multiplexed())
+	}
 	if c.corked {
 		c.corked = false
 		c.out.flush()

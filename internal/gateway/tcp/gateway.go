@@ -174,6 +174,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 	if limited, ok := nc.(interface{ MaxFrame() int }); ok {
 		peer.MaxFrame = limited.MaxFrame()
 	}
+	c.streams, _ = nc.(carrier.Streams)
 	c.h = g.cfg.Handler.Connect(peer, c)
 	if q, ok := nc.(interface{ LimitUntil(loggedIn func() bool) }); ok {
 		q.LimitUntil(c.h.Bound)

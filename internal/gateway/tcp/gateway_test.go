@@ -64,6 +64,8 @@ func (c *fakeConn) Refuse(h *gateway.Header) *gateway.Reply { return gateway.Ech
 
 func (c *fakeConn) Drain() {}
 
+func (c *fakeConn) Multiplexed() bool { return false }
+
 func (c *fakeConn) Dismiss() *gateway.Reply { return nil }
 
 func (c *fakeConn) Close() {

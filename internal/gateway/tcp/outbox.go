@@ -209,6 +209,9 @@ func (o *outbox) write(rs ...*gateway.Reply) error {
 	o.segments = o.segments[:0]
 	for _, r := range rs {
 		o.segments = r.Segments(o.segments)
+		if o.c.streams != nil {
+			o.c.streams.Reply(r.Stream(), r.Size() > 0)
+		}
 	}
 	var err error
 	if o.gather != nil {

@@ -1,0 +1,388 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// Reads end readMargin before the client's timeout and commits replyMargin before it, so that committed messages reach the client.
+	readMargin  = 400 * time.Millisecond
+	replyMargin = 200 * time.Millisecond
+	// A fetch with an unavailable partition retries after a pause that doubles from minFetchPause to maxFetchPause.
+	minFetchPause = 10 * time.Millisecond
+	maxFetchPause = 500 * time.Millisecond
+	// sectionOverhead bounds the bytes of a reply that describe one target.
+	sectionOverhead = 64
+)
+
+// Fetched is the result of a fetch. It borrows memory until Release, after which it can be reused.
+type Fetched struct {
+	Sections []command.Section // in the order of the targets
+	Bytes    int               // of the records
+
+	records []*Polled
+}
+
+// AppendRecords appends the records of all sections, in pieces, to dst. They are valid until Release.
+func (r *Fetched) AppendRecords(dst [][]byte) [][]byte {
+	for _, p := range r.records {
+		dst = p.AppendRecords(dst)
+	}
+	return dst
+}
+
+// Release returns the borrowed memory.
+func (r *Fetched) Release() {
+	for _, p := range r.records {
+		releasePolled(p)
+	}
+	*r = Fetched{}
+}
+
+// fetch is a read of one or more partitions that may wait for messages. It runs in rounds, and has a goroutine only during one. Each round
+// authorizes the request and locates the backlogs on the local replicas. Messages are read and committed only once the reply is due.
+type fetch struct {
+	waiter
+
+	q        FetchRequest
+	bound    *binding // when it began
+	targets  []fetchTarget
+	maxBytes int           // of the records
+	waitEnd  time.Duration // since the broker's start
+	timeout  time.Duration // when the client gives up
+	out      *Fetched
+	to       Answer
+
+	begun   bool // a round has authorized it
+	counted bool // against the limits of waiting fetches
+	pause   time.Duration
+
+	canceled, released atomic.Bool
+}
+
+// fetchTarget is the state of one partition of a fetch.
+type fetchTarget struct {
+	*command.FetchTarget
+
+	size     store.BacklogSize
+	redirect bool // the client should read from the primary itself
+
+	// Of the current round.
+	consumer store.Consumer
+	backlog  store.Backlog
+	section  command.Section
+	located  bool    // backlog is valid
+	known    bool    // section is to be sent
+	records  *Polled // nil = none
+}
+
+// fail gives the target an error for this round.
+func (t *fetchTarget) fail(err error) {
+	code := wire.StatusOf(err)
+	if code == wire.ErrResourceNotFound { // deleted during the read
+		code = errNoPartition
+	}
+	if t.records != nil {
+		releasePolled(t.records)
+	}
+	t.records, t.known, t.section = nil, true, command.Section{Partition: t.Partition, Status: code}
+}
+
+// unavailable reports whether the target has a transient error, which does not end the wait.
+func (t *fetchTarget) unavailable() bool { return t.section.Status == wire.ErrTransientNotAccepted }
+
+func newFetch(c *Conn, bound *binding, q FetchRequest, out *Fetched, to Answer) *fetch {
+	limits, now := &c.b.fetches.limits, c.b.since()
+	f := &fetch{q: q, bound: bound, out: out, to: to, waitEnd: now, timeout: now + q.Timeout, targets: make([]fetchTarget, len(q.Targets))}
+	f.conn, f.wake = c, f.woken
+	f.maxBytes = max(1, min(int(q.MaxBytes), limits.MaxReadBytes, c.maxPoll()-sectionOverhead*len(q.Targets)))
+	if q.MaxWait > 0 {
+		f.waitEnd = c.b.parking.deadline(min(q.MaxWait, limits.MaxWait))
+	}
+	for i := range f.targets {
+		f.targets[i].FetchTarget = &q.Targets[i]
+	}
+	return f
+}
+
+// markRedirects runs on the connection's goroutine. If a primary moves later, the fetch goes on here and forwards its reads.
+func (f *fetch) markRedirects() {
+	c := f.conn
+	_, topic := c.b.cfg.Metadata.Catalog().Topic(f.q.Stream, f.q.Topic)
+	for i := 0; topic != nil && i < len(f.targets); i++ {
+		part := c.b.findPartition(topic, f.targets[i].Partition)
+		f.targets[i].redirect = part != nil && c.Routes.redirects(part, f.bound.client)
+	}
+}
+
+func (f *fetch) woken(why wakeReason) {
+	if why == wakeReleased {
+		f.finish(nil) // with the empty sections of the last round: the client may be gone, so nothing is committed
+		return
+	}
+	f.run()
+}
+
+// cancel may be called from any goroutine. A round in progress stops reading, but completes the commits that it has begun.
+func (f *fetch) cancel() {
+	f.canceled.Store(true)
+	if f.conn.b.parking.takeOne(&f.waiter) {
+		f.complete(wire.ErrTransientNotAccepted, false)
+	}
+}
+
+// run executes rounds until the fetch is answered or parked.
+func (f *fetch) run() {
+	b := f.conn.b
+	for {
+		if done, err := f.round(b.since() >= f.waitEnd); done || err != nil {
+			f.finish(err)
+			return
+		}
+		if !b.fetches.admitWait(f) {
+			f.finish(command.ErrTooManyWaits)
+			return
+		}
+		until := f.prepareWait()
+		switch parked, passed := b.parking.add(&f.waiter); {
+		case parked:
+			// cancel and Release set their flag first, so either they find the waiter or this finds the flag.
+			if (f.canceled.Load() || f.released.Load()) && b.parking.takeOne(&f.waiter) {
+				f.finish(nil)
+			}
+			return
+		case f.released.Load(), f.conn.ctx.Err() != nil:
+			f.finish(nil)
+			return
+		case !passed && b.since() < until:
+			f.finish(command.ErrTooManyWaits)
+			return
+		}
+	}
+}
+
+// prepareWait sets what the waiter waits for, and returns its deadline.
+func (f *fetch) prepareWait() time.Duration {
+	f.ends, f.until = f.ends[:0], f.waitEnd
+	retry := false
+	for i := range f.targets {
+		t := &f.targets[i]
+		if t.located {
+			f.ends = append(f.ends, t.backlog.End)
+		}
+		retry = retry || t.unavailable()
+	}
+	if retry {
+		f.pause = min(max(2*f.pause, minFetchPause), maxFetchPause)
+		f.until = min(f.until, f.conn.b.parking.deadline(f.pause))
+	}
+	return f.until
+}
+
+// round makes one attempt, and reports whether the reply is complete. In the last round it always is.
+func (f *fetch) round(last bool) (done bool, err error) {
+	if f.canceled.Load() {
+		return true, nil
+	}
+	b := f.conn.b
+	ctx, cancel := context.WithTimeout(f.conn.ctx, min(f.timeLeft(readMargin), b.cfg.Router.HoldTime()))
+	defer cancel()
+	from, cat, topic, err := f.authorize()
+	if err != nil {
+		return true, err
+	}
+	for i := range f.targets {
+		if t := &f.targets[i]; f.resolve(t, cat, topic) {
+			f.locate(ctx, t)
+		}
+	}
+	f.begun = true
+	if !last && !f.settled() && !f.enough(ctx) {
+		return false, nil
+	}
+	f.read(ctx, from)
+	return last || f.settled(), nil
+}
+
+// timeLeft returns the time until a margin before the client's timeout. The margin shrinks for timeouts below a second.
+func (f *fetch) timeLeft(margin time.Duration) time.Duration {
+	if f.q.Timeout < time.Second {
+		margin = margin * f.q.Timeout / time.Second
+	}
+	return f.timeout - margin - f.conn.b.since()
+}
+
+// authorize checks the session and the permission against the current metadata.
+func (f *fetch) authorize() (from store.Origin, cat *metadata.Catalog, t *metadata.Topic, err error) {
+	c, b, bound := f.conn, f.conn.b, f.bound
+	cat = b.cfg.Metadata.Catalog()
+	if c.peer.Transport == wire.TransportHTTP { // the connection may have served other users since
+		if bound = (&binding{client: bound.client, user: bound.user, login: bound.login}); bound.login.user(cat) == nil {
+			bound.user = metadata.NoUser
+		}
+	} else if now := c.bound.Load(); now == nil || now.client != bound.client || now.session != bound.session {
+		return from, nil, nil, wire.ErrUnauthenticated
+	}
+	current, err := b.checkSession(bound, new(uint64))
+	if err != nil {
+		b.logoutIfRevoked(bound)
+		return from, nil, nil, err
+	}
+	switch s, t := cat.Topic(f.q.Stream, f.q.Topic); {
+	case s == nil:
+		return from, nil, nil, errNoStream
+	case t == nil:
+		return from, nil, nil, errNoTopic
+	case !cat.Allows(current.user, metadata.RulePoll, t.Stream, t.ID):
+		return from, nil, nil, wire.ErrUnauthorized
+	default:
+		return current.origin(), cat, t, nil
+	}
+}
+
+// resolve begins a target's round: it finds the partition and checks the incarnation and the ownership.
+func (f *fetch) resolve(t *fetchTarget, cat *metadata.Catalog, topic *metadata.Topic) bool {
+	*t = fetchTarget{FetchTarget: t.FetchTarget, size: t.size, redirect: t.redirect}
+	part := f.conn.b.findPartition(topic, t.Partition)
+	if part == nil {
+		t.fail(errNoPartition)
+		return false
+	}
+	if f.q.AnyIncarnation && !f.begun {
+		t.Incarnation = part.Created
+	}
+	t.consumer = part.Consumer(topic, f.q.Consumer, f.bound.client)
+	at := command.Context{Incarnation: part.Created, OwnerGeneration: t.consumer.Generation(), MetadataPosition: max(cat.Index(), part.Created)}
+	switch {
+	case t.Incarnation != at.Incarnation:
+		t.fail(command.ErrStaleIncarnation)
+	case t.redirect:
+		t.fail(command.ErrNotPrimary)
+	case t.consumer.Kind == wire.ConsumerGroup && !t.consumer.Polls, t.OwnerGeneration != 0 && t.OwnerGeneration != at.OwnerGeneration:
+		t.fail(wire.ErrConsumerGroupPartitionNotOwned)
+	default:
+		t.section = command.Section{Context: at, Partition: t.Partition}
+	}
+	return t.section.Status == 0
+}
+
+// locate finds a target's backlog on the local replica.
+func (f *fetch) locate(ctx context.Context, t *fetchTarget) {
+	part, router := t.consumer.Part, f.conn.b.cfg.Router
+	if !part.Running() {
+		part.PrioritizeStart()
+		if part.Failed() && part.Sole() {
+			t.fail(wire.ErrCannotReadMessage)
+			return
+		}
+		if f.q.MaxWait > 0 || !part.AwaitStart(ctx, partitionWait) {
+			t.fail(wire.ErrTransientNotAccepted)
+			return
+		}
+	}
+	primary := router.Resolve(part, route.ReadyLeader, new(route.Cursor))
+	if primary.Kind == route.Remote && f.q.AutoCommit && !f.conn.b.cfg.Forwarding {
+		t.fail(command.ErrNotPrimary)
+		return
+	}
+	leaderless := primary.Kind == route.Wait
+	if !f.begun && f.q.MaxWait > 0 && !leaderless && t.Strategy.Kind == wire.StrategyNext && part.Follows() {
+		part.Sync(ctx) // the client may just have moved its offset back, which wakes nobody
+	}
+	backlog, err := t.consumer.Backlog(ctx, t.Strategy, f.q.Count, f.conn.budget)
+	if err != nil {
+		t.fail(err)
+		return
+	}
+	t.backlog, t.located = backlog, true
+	t.section.CurrentOffset, t.section.NextOffset = backlog.CurrentOffset(), backlog.Start
+	// The client continues from NextOffset, and the local copy of a committed offset may be stale.
+	t.known = f.q.Single || t.Strategy.Kind != wire.StrategyNext
+	// A read that needs the missing primary would delay the other targets, and could not be canceled.
+	needsPrimary := f.q.AutoCommit || t.consumer.Kind == wire.ConsumerGroup || backlog.Count() == 0
+	if leaderless && needsPrimary && (!f.q.Single || f.q.MaxWait > 0) {
+		t.fail(wire.ErrTransientNotAccepted)
+	}
+}
+
+// settled reports whether a target has records or an error that the client must handle.
+func (f *fetch) settled() bool {
+	for i := range f.targets {
+		if t := &f.targets[i]; t.records != nil || t.section.Status != 0 && !t.unavailable() {
+			return true
+		}
+	}
+	return false
+}
+
+// enough reports whether the backlogs reach the minimum count or fill a byte limit.
+func (f *fetch) enough(ctx context.Context) bool {
+	targets := f.readable()
+	var count uint64
+	for _, t := range targets {
+		count += t.backlog.Count()
+	}
+	if count >= uint64(f.q.MinCount) {
+		return true
+	}
+	left, allFull := f.maxBytes, len(targets) == len(f.targets)
+	for _, t := range targets {
+		limit := min(int(t.MaxBytes), f.maxBytes)
+		size, err := t.size.Measure(ctx, t.backlog, limit, f.conn.budget)
+		if left -= size; err != nil || left <= 0 {
+			return true // the read reports the error
+		}
+		allFull = allFull && size == limit
+	}
+	return allFull
+}
+
+// readable returns the targets that have a backlog and no error.
+func (f *fetch) readable() (targets []*fetchTarget) {
+	for i := range f.targets {
+		if t := &f.targets[i]; t.section.Status == 0 && t.backlog.Count() > 0 {
+			targets = append(targets, t)
+		}
+	}
+	return targets
+}
+
+// finish answers on a goroutine that may block.
+func (f *fetch) finish(err error) { f.complete(err, true) }
+
+// complete answers with an error, or with the sections of the last round.
+func (f *fetch) complete(err error, patient bool) {
+	f.conn.b.fetches.remove(f)
+	committed := false // or possibly so
+	for i := range f.targets {
+		t := &f.targets[i]
+		if t.records != nil {
+			f.out.records, f.out.Bytes = append(f.out.records, t.records), f.out.Bytes+t.records.Bytes
+		}
+		if t.known {
+			f.out.Sections = append(f.out.Sections, t.section)
+		}
+		committed = committed || t.records != nil || t.section.Status == wire.ErrTransientNotCommitted
+	}
+	switch canceled := f.canceled.Load(); {
+	case canceled && !f.q.AutoCommit:
+		err = ErrFetchCanceled
+	case canceled && !committed && !errors.As(err, new(*metadata.EvictionError)):
+		err = wire.ErrTransientNotAccepted
+	case err == nil && f.q.Single && f.targets[0].section.Status != 0:
+		err = f.targets[0].section.Status
+	}
+	if err != nil {
+		f.out.Release()
+	}
+	f.to.Done(Outcome{Err: err, Patient: patient})
+}
