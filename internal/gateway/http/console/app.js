@@ -47,9 +47,10 @@ function show() {
   const called = main.querySelector('h1 bdi')?.textContent ?? page.title;
   document.title = `${called} · Whippet`;
   const other = api.elsewhere();
-  text(from, other ? `Failed over to ${live.node ?? other}` : live.node ? `Connected to ${live.node}` : '');
+  const connection = other ? `Failed over to ${live.node ?? other}` : live.node ? `Connected to ${live.node}` : '';
+  text(from, live.silent ? 'Disconnected' : connection);
   offline.hidden = !live.silent;
-  from.classList.toggle('bad', Boolean(other));
+  from.classList.toggle('bad', live.silent || Boolean(other));
 }
 
 // themes: that of the system, or one that was chosen here.
