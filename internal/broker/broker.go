@@ -147,6 +147,9 @@ func New(cfg Config) *Broker {
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
 	b.refusals = newRefusals()
 	b.meters.init()
+	cfg.Router.Handle(cluster.CodeTraffic, func(context.Context, *cluster.Request) *cluster.Reply {
+		return &cluster.Reply{Payload: b.ownTraffic().Append(nil)}
+	})
 	cfg.Router.Handle(cluster.CodeFigures, func(context.Context, *cluster.Request) *cluster.Reply {
 		return &cluster.Reply{Payload: b.ownFigures().Append(nil)}
 	})

@@ -12,7 +12,7 @@ import (
 
 // Samples for the console's history. They are taken all the time, so they read no log and wake no replica.
 
-// narrowQueries is the cluster version from which nodes answer cluster.CodeGroups for a single topic.
+// narrowQueries is the cluster version from which nodes answer cluster.CodeTraffic, and cluster.CodeGroups for a single topic.
 const narrowQueries = 9
 
 // nodeStates lists the nodes in the order of their ids, without their roles.
@@ -29,9 +29,13 @@ func (b *Broker) nodeStates() []wire.NodeState {
 	return nodes
 }
 
-// SampleTraffic returns the message counters and send latencies of all nodes.
+// SampleTraffic returns the message counters and send latencies of all nodes. Its cost does not depend on the number of partitions.
 func (b *Broker) SampleTraffic(ctx context.Context) []wire.NodeActivity {
-	return b.collectFigures(ctx, b.nodeStates(), cluster.CodeFigures, b.ownTraffic)
+	code := cluster.CodeTraffic
+	if b.cfg.Metadata.Catalog().Version() < narrowQueries {
+		code = cluster.CodeFigures
+	}
+	return b.collectFigures(ctx, b.nodeStates(), code, b.ownTraffic)
 }
 
 // TopicLag is the lag of all consumer groups of a topic.

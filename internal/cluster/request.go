@@ -24,7 +24,7 @@ const (
 	// leads now, its commit the term.
 	CodeTransfer wire.Code = 9101
 	// CodeGroups asks for the partitions' groups that a node leads; the payload
-	// is a list of GroupReport.
+	// is a list of GroupReport. From cluster version 9 a body of stream u32 and topic u32 limits it to that topic.
 	CodeGroups wire.Code = 9102
 	// CodeApplied asks for an answer once the node has applied the metadata up to the request's position.
 	CodeApplied wire.Code = 9103
@@ -32,6 +32,8 @@ const (
 	CodeFlush wire.Code = 9104
 	// CodeFigures asks for what a node counts; the payload is a wire.NodeFigures.
 	CodeFigures wire.Code = 9105
+	// CodeTraffic is CodeFigures with only the message counters and send latencies set. It exists from cluster version 9.
+	CodeTraffic wire.Code = 9109
 	// CodeCondition asks whether a node is ready, or what keeps it from that; the payload is the text.
 	CodeCondition wire.Code = 9106
 	// CodeLeases tells the metadata leader which leased sessions a node has heard from; the body is a lease.Report.
