@@ -78,6 +78,7 @@ func (t *Topic) Unlimited() *Topic {
 		{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(wire.Unlimited)}, {Key: wire.OptMessageExpiry, Value: wire.Uint64Value(wire.Never)},
 	}}}
 	none.apply(&next)
+	next.Kafka.Settings = t.Kafka.Settings.Clone().Delete(KafkaRetentionBytes)
 	return &next
 }
 
@@ -192,6 +193,7 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 	default:
 		next = *t
 		next.Explicit, next.Derived, next.Config = o.Topic.Explicit, o.Topic.Derived, o.Topic.Config
+		next.Kafka.Settings = o.Topic.Kafka.Settings
 	}
 	c.putStream(s.with(&next))
 	return 0

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/whippetmq/whippet/wire"
@@ -15,6 +16,12 @@ const KafkaTopics = 9
 
 // KafkaStream is the stream whose topics Kafka clients know by their plain names.
 const KafkaStream = "kafka"
+
+// The settings of a [KafkaTopic] that affect storage.
+const (
+	KafkaCleanupPolicy  = "cleanup.policy"
+	KafkaRetentionBytes = "retention.bytes"
+)
 
 const maxKafkaName = 249
 
@@ -32,6 +39,22 @@ type KafkaTopic struct {
 func (k *KafkaTopic) Setting(key string) (string, bool) {
 	v, ok := k.Settings.Get(key)
 	return string(v.Data), ok
+}
+
+// Deletes reports whether retention applies, which it does not to a topic that is only compacted.
+func (k *KafkaTopic) Deletes() bool {
+	policy, set := k.Setting(KafkaCleanupPolicy)
+	return !set || strings.Contains(policy, "delete")
+}
+
+// PartitionSizeLimit returns the number of bytes that each partition retains, or [wire.Unlimited].
+func (k *KafkaTopic) PartitionSizeLimit() uint64 {
+	if value, set := k.Setting(KafkaRetentionBytes); set && k.Deletes() {
+		if limit, err := strconv.ParseUint(value, 10, 63); err == nil {
+			return limit
+		}
+	}
+	return wire.Unlimited
 }
 
 func (k *KafkaTopic) append(dst []byte) []byte {

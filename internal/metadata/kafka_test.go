@@ -169,7 +169,7 @@ func TestBackupKeepsKafkaNamesAndSettings(t *testing.T) {
 	old, root := newRig(t, Config{})
 	old.raise(KafkaTopics)
 	root.must(&wire.CreateStream{Name: "a"})
-	checkCode(t, old.createKafkaTopic(old.actor(RootUser), "b.t", wire.Option{Key: "cleanup.policy", Value: wire.StringValue("compact")}), 0)
+	checkCode(t, old.createKafkaTopic(old.actor(RootUser), "b.t", wire.Option{Key: "retention.bytes", Value: wire.StringValue("5")}), 0)
 	root.must(&wire.UpdateStream{Stream: wire.Name("a"), Name: "b"})
 	root.must(&wire.CreateTopic{Stream: wire.Name("b"), Name: "t", PartitionsCount: 1}) // restored first, though its name was taken
 	root.must(&wire.CreateTopic{Stream: wire.Name("b"), Name: "u", PartitionsCount: 1})
@@ -180,9 +180,12 @@ func TestBackupKeepsKafkaNamesAndSettings(t *testing.T) {
 	r, _ := newRig(t, Config{})
 	newest(r)
 	putBack(r, backup, (*Topic).Unlimited)
+	if limit := r.m.Catalog().KafkaTopic("b.t").Kafka.PartitionSizeLimit(); limit != wire.Unlimited {
+		t.Errorf("partitions are limited to %d bytes while they are restored", limit)
+	}
 	putBack(r, backup, func(t *Topic) *Topic { return t })
 	r.checkKafkaNames(t, map[string]string{"b.t": "kafka/b.t", "b.t-0-0": "b/t", "b.u": "b/u"})
-	if policy, _ := r.m.Catalog().KafkaTopic("b.t").Kafka.Setting("cleanup.policy"); policy != "compact" {
-		t.Errorf("cleanup.policy is %q", policy)
+	if limit := r.m.Catalog().KafkaTopic("b.t").Kafka.PartitionSizeLimit(); limit != 5 {
+		t.Errorf("retention.bytes is %d", limit)
 	}
 }

@@ -64,6 +64,19 @@ func Excess(limit uint64, partitions [][]segment.Info) []uint64 {
 	return excess
 }
 
+// ExcessBeyond returns the Retention.Excess of a partition with its own size limit. As in Kafka, a segment is deleted only if the newer
+// ones reach the limit without it.
+func ExcessBeyond(limit uint64, segs []segment.Info) uint64 {
+	var newer uint64
+	for _, s := range slices.Backward(segs) {
+		if newer > 0 && newer >= limit {
+			return s.NextOffset
+		}
+		newer += uint64(s.DataBytes)
+	}
+	return 0
+}
+
 // ReportGrowth has Config.Retain called on the primary each time that so many bytes were committed; 0 = never. It may be called from
 // any goroutine.
 func (p *Replica) ReportGrowth(bytes uint64) { p.reportEvery.Store(bytes) }

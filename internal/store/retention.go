@@ -60,7 +60,7 @@ func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segment
 		}
 	}
 	for i, excess := range partition.Excess(s.sizeLimit(t), sizes) {
-		plans[i].want.Excess = excess
+		plans[i].want.Excess = max(excess, partition.ExcessBeyond(s.partitionSizeLimit(t), sizes[i]))
 	}
 	return plans, segments
 }
@@ -163,4 +163,11 @@ func (s *Store) truncatedPartition(body []byte) *Partition {
 		}
 	}
 	return nil
+}
+
+func (s *Store) partitionSizeLimit(t *metadata.Topic) uint64 {
+	if s.cfg.Retention.Off {
+		return wire.Unlimited
+	}
+	return t.Kafka.PartitionSizeLimit()
 }

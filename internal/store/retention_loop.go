@@ -94,7 +94,7 @@ func (s *Store) checkRetention() (segments int) {
 	for part := range due {
 		switch t, mp, exists := part.find(cat); {
 		case !exists, !part.Running():
-		case s.sizeLimit(t) != wire.Unlimited:
+		case s.sizeLimit(t) != wire.Unlimited, s.partitionSizeLimit(t) != wire.Unlimited:
 			limited[t] = struct{}{}
 		default:
 			s.enforceRetention(t, part, s.retentionPolicy(t, mp))
