@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 
 	"github.com/whippetmq/whippet/internal/gateway/http"
 )
@@ -42,18 +43,18 @@ func (s *Server) closeGateways(ctx context.Context) error {
 	if s.figures != nil {
 		s.figures()
 	}
-	var errs [2]error
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if s.http != nil {
-			errs[0] = s.http.Close(ctx)
-		}
-	}()
-	if s.gateway != nil {
-		errs[1] = s.gateway.Close(ctx)
+	var errs [3]error
+	var others sync.WaitGroup
+	if s.http != nil {
+		others.Go(func() { errs[0] = s.http.Close(ctx) })
 	}
-	<-done
+	if s.kafka != nil {
+		others.Go(func() { errs[1] = s.kafka.Close(ctx) })
+	}
+	if s.gateway != nil {
+		errs[2] = s.gateway.Close(ctx)
+	}
+	others.Wait()
 	s.ports.close() // what was never served, and the socket of QUIC, which its connections needed
 	return errors.Join(errs[:]...)
 }

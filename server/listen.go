@@ -19,6 +19,7 @@ import (
 type ports struct {
 	tcp, http, webSocket net.Listener
 	quic                 net.PacketConn
+	kafka                []kafkaPort
 	busy                 []string // what is not offered since another process has the default port
 }
 
@@ -62,6 +63,9 @@ func (s *Server) listen(o options) (p ports, err error) {
 		if err != nil {
 			return p, err
 		}
+	}
+	if err := s.listenKafka(&p, o); err != nil {
+		return p, err
 	}
 	if p.quic = o.quic; p.quic == nil {
 		packets := func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) }
@@ -119,6 +123,9 @@ func (p *ports) close() {
 			_ = l.Close() // may be closed already
 		}
 	}
+	for _, l := range p.kafka {
+		_ = l.Close()
+	}
 }
 
 // bound are the addresses with the ports that were bound.
@@ -129,7 +136,7 @@ func (p *ports) bound() config.Bound {
 		}
 		return l.Addr().String()
 	}
-	b := config.Bound{TCP: text(p.tcp), HTTP: text(p.http), WebSocket: text(p.webSocket)}
+	b := config.Bound{TCP: text(p.tcp), HTTP: text(p.http), WebSocket: text(p.webSocket), Kafka: p.kafkaAddress()}
 	if p.quic != nil {
 		b.QUIC = p.quic.LocalAddr().String()
 	}

@@ -25,6 +25,7 @@ type Server struct {
 	opts   options
 	dir    string
 	addr   string // "" before the first start
+	kafka  string // likewise
 	server *server.Server
 }
 
@@ -73,9 +74,13 @@ func (s *Server) start() {
 	cfg.Path = s.dir
 	cfg.TCP.Address = cmp.Or(s.addr, "127.0.0.1:0")
 	cfg.HTTP.Address, cfg.QUIC.Address, cfg.WebSocket.Address = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Kafka.AnonymousUser = Username
 	cfg.Root.Username, cfg.Root.Password = Username, Password
 	for _, change := range s.opts.change {
 		change(cfg)
+	}
+	if cfg.Kafka.Address == "" && !cfg.Cluster.Enabled { // a cluster has its ports in the roster
+		cfg.Kafka.Address = cmp.Or(s.kafka, "127.0.0.1:0")
 	}
 	log := slog.New(slog.DiscardHandler)
 	if s.opts.log {
@@ -87,7 +92,7 @@ func (s *Server) start() {
 	if err != nil {
 		s.t.Fatalf("whippettest: %v", err)
 	}
-	s.server, s.addr = srv, srv.Addr().String()
+	s.server, s.addr, s.kafka = srv, srv.Addr().String(), srv.Bound().Kafka
 }
 
 // Stop closes the node in an orderly way before the test ends. A node that is
@@ -113,6 +118,10 @@ func (s *Server) Restart() {
 
 // Addr is host:port of the TCP listener.
 func (s *Server) Addr() string { return s.addr }
+
+// KafkaAddr returns host:port of the Kafka listener, which stays the same across a Restart. Clients need no credentials there:
+// they act as the root user.
+func (s *Server) KafkaAddr() string { return s.kafka }
 
 // Port of the TCP listener.
 func (s *Server) Port() int { return s.server.Addr().(*net.TCPAddr).Port }

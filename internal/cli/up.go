@@ -30,8 +30,8 @@ type upCmd struct {
 	Nodes int `kong:"-"` // how many there will be
 }
 
-// withConsole is a line of the nodes' configuration.
-const withConsole = "http.web_ui = true"
+// upSettings are lines of the nodes' configuration.
+const upSettings = "http.web_ui = true\nkafka.anonymous_user = \"" + upUser + "\""
 
 // httpAddress is the usual one, which many programs want: when it is taken, the console comes on another.
 func httpAddress() string {
@@ -50,6 +50,15 @@ func console(n *nodeInfo) string {
 		return "The console is unavailable: another process is using the HTTP port."
 	}
 	return fmt.Sprintf("Console: http://%s/ui (user %s, password %s)", n.HTTP, upUser, upPassword)
+}
+
+// kafkaBootstrap tells Kafka clients where to connect.
+func kafkaBootstrap(nodes ...nodeInfo) string {
+	addresses := make([]string, len(nodes))
+	for i, n := range nodes {
+		addresses[i] = n.Kafka
+	}
+	return "Kafka bootstrap servers: " + strings.Join(addresses, ",") + " (no login needed)"
 }
 
 // readyDocument is the ready file of up.
@@ -79,12 +88,19 @@ func (c *upCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	kafkaPorts, err := localnode.KafkaPorts(c.BasePort, c.Nodes)
+	if err != nil {
+		return err
+	}
+	if c.BasePort == localnode.DefaultBasePort && kafkaPorts[0] != localnode.DefaultKafkaPort {
+		_, _ = fmt.Fprintf(inv.Stderr, "Warning: Kafka's default port is in use; using port %d instead.\n", kafkaPorts[0])
+	}
 	if c.Nodes > 1 {
-		return c.cluster(inv, exe)
+		return c.cluster(inv, exe, kafkaPorts)
 	}
 	node, err := localnode.Start(inv.ctx, localnode.Config{
 		Executable: exe, Dir: c.Data, Name: localnode.NodeName(0), Address: fmt.Sprintf("127.0.0.1:%d", c.BasePort), HTTP: httpAddress(),
-		Settings: withConsole,
+		Settings: fmt.Sprintf("%s\nkafka.address = \"127.0.0.1:%d\"", upSettings, kafkaPorts[0]),
 	})
 	if err != nil {
 		return err
@@ -270,7 +286,8 @@ Send a first message, and read it back:
     %s message send demo greetings 'hello, world'
     %s message poll demo greetings 0 --first
 
-Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, console(&info), connect, w, w, w, w, info.Data, logFile)
+Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, console(&info)+"\n"+kafkaBootstrap(info),
+		connect, w, w, w, w, info.Data, logFile)
 }
 
 // invokedAs is how the user would start this program again from the same shell.

@@ -9,9 +9,9 @@ import (
 )
 
 // cluster starts several nodes and waits for Ctrl-C.
-func (c *upCmd) cluster(inv *invocation, exe string) error {
+func (c *upCmd) cluster(inv *invocation, exe string, kafkaPorts []int) error {
 	started, err := localnode.StartCluster(inv.ctx, localnode.ClusterConfig{
-		Executable: exe, Dir: c.Data, Nodes: c.Nodes, BasePort: c.BasePort, Settings: withConsole,
+		Executable: exe, Dir: c.Data, Nodes: c.Nodes, BasePort: c.BasePort, KafkaPorts: kafkaPorts, Settings: upSettings,
 	})
 	if err != nil {
 		return err
@@ -75,5 +75,6 @@ To try a failover, kill a node, repeat those commands, and restart it:
     kill -9 %[5]d
     %[6]s
 
-Ctrl-C stops the cluster.`, len(doc.Nodes), nodes.String(), connect, w, last.PID, last.Restart, console(&doc.Nodes[0]))
+Ctrl-C stops the cluster.`, len(doc.Nodes), nodes.String(), connect, w, last.PID, last.Restart,
+		console(&doc.Nodes[0])+"\n"+kafkaBootstrap(doc.Nodes...))
 }

@@ -14,9 +14,10 @@ import (
 // the name of an inner array of tables is one of its elements' fields.
 var tables = map[string][]string{
 	"cluster.nodes": {
-		"name", "ip", "replica_id", "ports.tcp", "ports.quic", "ports.http", "ports.websocket", "ports.tcp_replica",
+		"name", "ip", "replica_id", "ports.tcp", "ports.quic", "ports.http", "ports.websocket", "ports.tcp_replica", "ports.kafka",
 		"advertised_address", "advertised_addresses.client_cidr", "advertised_addresses.address", "rack",
 	},
+	"kafka.listeners":          {"name", "address", "tls", "advertised"},
 	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id", "username"},
 }
 
@@ -109,6 +110,7 @@ func (l *loader) nodes() []Node {
 				QUIC:      uint16(e.number("ports.quic", 1, 65535, false)),
 				HTTP:      uint16(e.number("ports.http", 1, 65535, false)),
 				WebSocket: uint16(e.number("ports.websocket", 1, 65535, false)),
+				Kafka:     uint16(e.number("ports.kafka", 1, 65535, false)),
 			},
 			Advertised: e.text("advertised_address"),
 			Rack:       e.text("rack"),
@@ -224,7 +226,7 @@ func (c *Config) checkCluster(l *loader) {
 			enabled bool
 		}{
 			{"tcp", n.Ports.TCP, true}, {"tcp_replica", n.Ports.Replica, true}, {"http", n.Ports.HTTP, c.HTTP.Enabled},
-			{"websocket", n.Ports.WebSocket, c.WebSocket.Enabled},
+			{"websocket", n.Ports.WebSocket, c.WebSocket.Enabled}, {"kafka", n.Ports.Kafka, c.Kafka.Enabled},
 		}
 		for _, p := range ports {
 			if p.port == 0 {

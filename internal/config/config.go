@@ -30,6 +30,7 @@ type Config struct {
 	HTTP      HTTP
 	QUIC      QUIC
 	WebSocket WebSocket
+	Kafka     Kafka
 	Bus       Bus
 	Heartbeat Heartbeat
 	Groups    Groups
@@ -358,6 +359,7 @@ type Ports struct {
 	HTTP      uint16
 	WebSocket uint16
 	Replica   uint16
+	Kafka     uint16
 }
 
 // Advertised is the host told to the clients of one network.

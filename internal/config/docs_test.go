@@ -99,7 +99,7 @@ func TestDocumentation(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range slices.Concat(tables["cluster.nodes"], tables["http.jwt.trusted_issuers"]) {
+	for _, name := range slices.Concat(tables["cluster.nodes"], tables["http.jwt.trusted_issuers"], tables["kafka.listeners"]) {
 		if !strings.Contains(text, "| `"+name+"` |") {
 			t.Errorf("the field %s of a table is not described", name)
 		}

@@ -237,6 +237,7 @@ func table() []key {
 		flag("websocket.accept_unmasked_frames", func(c *Config) *bool { return &c.WebSocket.AcceptUnmasked }),
 	)
 	add(tlsKeys("websocket.tls", func(c *Config) *TLS { return &c.WebSocket.TLS }, true)...)
+	add(kafkaKeys()...)
 	add(
 		size("message_bus.max_message_size", func(c *Config) *ByteSize { return &c.Bus.MaxMessage }, 64<<10, 256<<20),
 		num("message_bus.connections_max", func(c *Config) *int64 { return &c.Bus.MaxConnections }, -1, 1<<24),

@@ -506,6 +506,7 @@ func (l *loader) build() *Config {
 	}
 	c.Cluster.Nodes = l.nodes()
 	c.HTTP.JWT.TrustedIssuers = l.issuers()
+	c.Kafka.Listeners = l.kafkaListeners()
 	if len(l.inert) > 0 {
 		slices.Sort(l.inert)
 		l.rep.note(slog.LevelWarn, "configuration keys have no effect: they do not apply to Whippet",

@@ -10,7 +10,7 @@ import (
 )
 
 // Bound are the addresses that the listeners really have; empty = not listening.
-type Bound struct{ TCP, HTTP, QUIC, WebSocket string }
+type Bound struct{ TCP, HTTP, QUIC, WebSocket, Kafka string }
 
 // Render is the effective configuration as TOML with the bound addresses and
 // without secrets: the text of current_config.toml.
@@ -19,7 +19,10 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 	for _, a := range []struct {
 		bound string
 		to    *string
-	}{{b.TCP, &eff.TCP.Address}, {b.HTTP, &eff.HTTP.Address}, {b.QUIC, &eff.QUIC.Address}, {b.WebSocket, &eff.WebSocket.Address}} {
+	}{
+		{b.TCP, &eff.TCP.Address}, {b.HTTP, &eff.HTTP.Address}, {b.QUIC, &eff.QUIC.Address}, {b.WebSocket, &eff.WebSocket.Address},
+		{b.Kafka, &eff.Kafka.Address},
+	} {
 		if a.bound != "" {
 			*a.to = a.bound
 		}
@@ -33,7 +36,9 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 	var nodes []map[string]any
 	for _, n := range eff.Cluster.Nodes {
 		ports := map[string]any{"tcp": n.Ports.TCP, "tcp_replica": n.Ports.Replica}
-		for name, p := range map[string]uint16{"quic": n.Ports.QUIC, "http": n.Ports.HTTP, "websocket": n.Ports.WebSocket} {
+		for name, p := range map[string]uint16{
+			"quic": n.Ports.QUIC, "http": n.Ports.HTTP, "websocket": n.Ports.WebSocket, "kafka": n.Ports.Kafka,
+		} {
 			if p != 0 {
 				ports[name] = p
 			}
@@ -56,6 +61,9 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 	}
 	if nodes != nil {
 		put(root, "cluster.nodes", nodes)
+	}
+	if listeners := eff.Kafka.renderListeners(); listeners != nil {
+		put(root, "kafka.listeners", listeners)
 	}
 	var issuers []map[string]any
 	for _, t := range eff.HTTP.JWT.TrustedIssuers {

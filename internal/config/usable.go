@@ -67,6 +67,7 @@ func (c *Config) unusable() []*Problem {
 			out = append(out, w.TLS.unusable("websocket.tls", "websocket.tls.enabled")...)
 		}
 	}
+	out = append(out, c.unusableKafka()...)
 	if h := c.HTTP; h.Enabled {
 		if h.TLS.Enabled {
 			out = append(out, h.TLS.unusable("http.tls", "http.tls.enabled")...)

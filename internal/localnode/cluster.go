@@ -43,6 +43,7 @@ type ClusterConfig struct {
 	Dir        string // where everything is kept; it is made
 	Nodes      int    // 2 to MaxNodes
 	BasePort   uint16 // 0 takes a block of ports that is free
+	KafkaPorts []int  // by node; nil = the nodes do not serve Kafka clients
 	Settings   string // more lines for the configuration file, with dotted keys: `cluster.rebalance = false`
 	// Flags are more arguments of a node; nil = none.
 	Flags func(node int) []string
@@ -176,9 +177,13 @@ tcp.address = "127.0.0.1:0" # the port is that of cluster.nodes
 	}
 	fmt.Fprintf(&b, "\nhttp.cors.allowed_origins = [%s]\ncluster.nodes = [\n", strings.Join(origins, ", "))
 	for i, n := range c.nodes {
+		kafka := ""
+		if c.cfg.KafkaPorts != nil {
+			kafka = fmt.Sprintf(", kafka = %d", c.cfg.KafkaPorts[i])
+		}
 		fmt.Fprintf(&b, "  { name = %q, ip = \"127.0.0.1\", replica_id = %d, "+
-			"ports = { tcp = %d, tcp_replica = %d, http = %d, quic = %d, websocket = %d } },\n",
-			n.cfg.Name, i, c.port(base, 0, i), c.port(base, 1, i), c.port(base, 2, i), c.port(base, 3, i), c.port(base, 4, i))
+			"ports = { tcp = %d, tcp_replica = %d, http = %d, quic = %d, websocket = %d%s } },\n",
+			n.cfg.Name, i, c.port(base, 0, i), c.port(base, 1, i), c.port(base, 2, i), c.port(base, 3, i), c.port(base, 4, i), kafka)
 	}
 	b.WriteString("]\n")
 	if err := os.WriteFile(filepath.Join(c.cfg.Dir, rosterFile), []byte(b.String()), 0o600); err != nil {

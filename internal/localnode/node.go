@@ -52,6 +52,7 @@ type Addresses struct {
 	HTTP      string `json:"http"`
 	QUIC      string `json:"quic"`
 	WebSocket string `json:"websocket"`
+	Kafka     string `json:"kafka"`
 }
 
 // ready is what the node itself writes; other fields are for other readers.

@@ -31,7 +31,7 @@ var floors = [][]string{
 	{"internal/route"},
 	{"internal/broker"},
 	{"internal/gateway"},
-	{"internal/gateway/tcp", "internal/gateway/http"},
+	{"internal/gateway/tcp", "internal/gateway/kafka", "internal/gateway/http"},
 	{"server"},
 	{"whippettest", "internal/bench", "internal/sim"},
 	{"internal/cli"},

@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// MayCreate reports whether the user may create a topic with a Kafka name.
+func (a *KafkaAccess) MayCreate(name string) bool { return a.Catalog.MayCreateKafkaTopic(a.user, name) }
+
+// CreateTopic creates a topic with a Kafka name.
+func (a *KafkaAccess) CreateTopic(ctx context.Context, topic metadata.KafkaTopic, partitions uint32, options wire.Options) error {
+	body := &metadata.CreateKafkaTopic{Actor: a.actor(), Topic: topic, Partitions: partitions, Options: options}
+	return a.commit(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),
+		&wire.CreateTopic{Name: topic.Name, PartitionsCount: partitions, Options: options})
+}
+
+// DeleteTopic deletes a topic.
+func (a *KafkaAccess) DeleteTopic(ctx context.Context, t *metadata.Topic) error {
+	body := &metadata.DeleteKafkaTopic{KafkaTarget: a.target(t)}
+	return a.commit(ctx, metadata.OpDeleteKafkaTopic, body.Append(nil), &wire.DeleteTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name)})
+}
+
+// GrowTopic adds partitions to a topic until it has total.
+func (a *KafkaAccess) GrowTopic(ctx context.Context, t *metadata.Topic, total uint32) error {
+	body := &metadata.GrowKafkaTopic{KafkaTarget: a.target(t), Partitions: total}
+	return a.commit(ctx, metadata.OpGrowKafkaTopic, body.Append(nil),
+		&wire.CreatePartitions{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), PartitionsCount: total - uint32(len(t.Partitions))})
+}
+
+func (a *KafkaAccess) actor() metadata.Actor {
+	return metadata.Actor{User: a.user, CreatedAt: a.login.Created}
+}
+
+func (a *KafkaAccess) target(t *metadata.Topic) metadata.KafkaTarget {
+	return metadata.KafkaTarget{Actor: a.actor(), Name: t.Kafka.Name, Created: t.Created}
+}
+
+// commit makes a change, logs it as the equivalent request of an Iggy client, and returns when all live nodes have applied it.
+func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
+	b := a.c.b
+	defer a.Refresh()
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: b.cfg.Replica})
+	if res.Err != nil {
+		return res.Code()
+	}
+	a.c.audit.logRequest(b.userName(a.user), equivalent, res.Index)
+	b.cfg.Router.AwaitAppliedEverywhere(a.c.ctx, res.Index)
+	return nil
+}
+
+// ReserveProducerIDs reserves [metadata.ProducerIDBlock] ids for Kafka producers, and returns the first.
+func (b *Broker) ReserveProducerIDs(ctx context.Context) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpReserveProducerIDs, Node: b.cfg.Replica})
+	if res.Err != nil {
+		return 0, res.Code()
+	}
+	return int64(binary.LittleEndian.Uint64(res.Payload)), nil
+}

@@ -1,0 +1,134 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/netip"
+
+	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// KafkaConn is the connection of a Kafka client. It is a visitor: it takes no row of the session table. After the login its methods
+// may be called from any goroutine.
+type KafkaConn struct{ c *Conn }
+
+// ConnectKafka registers a connection, which its gateway has to close.
+func (b *Broker) ConnectKafka(address netip.AddrPort) *KafkaConn {
+	return &KafkaConn{b.Connect(Peer{Transport: wire.TransportTCP, Address: address})}
+}
+
+// Close ends the connection and its waits.
+func (k *KafkaConn) Close() { k.c.Close() }
+
+// Login authenticates a user by the password or one of the user's access tokens. It fails with [wire.ErrUnauthenticated], or with
+// [wire.ErrTransientNotAccepted] if this node cannot tell.
+func (k *KafkaConn) Login(name, secret string) error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	var token *wire.LoginRegisterWithPat
+	if !credential.IsTicket(secret) { // failed tickets are not rate limited, and a password may look like one
+		token = &wire.LoginRegisterWithPat{Token: secret}
+	}
+	who, err := k.c.Authenticate(&wire.LoginRegister{Username: name, Password: secret}, token)
+	if _, rejected := errors.AsType[*metadata.EvictionError](err); rejected {
+		return wire.ErrUnauthenticated
+	} else if err != nil {
+		return err
+	}
+	if user := k.c.b.user(who); user == nil || user.Name != name {
+		k.c.auth.penalize(name, "access token of another user")
+		return wire.ErrUnauthenticated
+	}
+	k.c.Visit(who)
+	return nil
+}
+
+// LoginAnonymous makes the connection act as a user without a credential. Its errors are those of Login.
+func (k *KafkaConn) LoginAnonymous(name string) error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	var user *metadata.User
+	err := k.c.auth.confirm(func(cat *metadata.Catalog) bool {
+		user = cat.UserByName(name)
+		return user != nil && user.Active
+	}, wire.ErrUnauthenticated)
+	if err == nil {
+		k.c.Visit(identityOf(user, ""))
+	}
+	return err
+}
+
+// awaitVersion fails while the cluster is forming, or some of its nodes run a release without Kafka support.
+func (k *KafkaConn) awaitVersion() error {
+	ready := func(cat *metadata.Catalog) bool { return cat.Bootstrapped() && cat.Version() >= metadata.KafkaTopics }
+	return k.c.auth.confirm(ready, wire.ErrTransientNotAccepted)
+}
+
+// KafkaAccess is the catalog and the user's permissions as one request sees them. It is for one goroutine.
+type KafkaAccess struct {
+	// Catalog is replaced by a newer one when the request changes it, or before a permission is denied.
+	Catalog *metadata.Catalog
+
+	c      *Conn
+	login  Identity
+	user   uint32 // NoUser once the login has ended
+	synced bool
+	denial error // for a missing permission, once synced
+}
+
+// Access starts a request. It fails with [wire.ErrUnauthenticated] if the user or the access token of the login no longer exists.
+func (k *KafkaConn) Access() (*KafkaAccess, error) {
+	bound := k.c.bound.Load()
+	if bound == nil {
+		return nil, wire.ErrUnauthenticated
+	}
+	a := &KafkaAccess{c: k.c, login: bound.login}
+	if a.Refresh(); a.user == metadata.NoUser {
+		return nil, wire.ErrUnauthenticated
+	}
+	return a, nil
+}
+
+// Refresh switches to the current catalog.
+func (a *KafkaAccess) Refresh() {
+	a.Catalog, a.user = a.c.b.cfg.Metadata.Catalog(), metadata.NoUser
+	if user := a.login.user(a.Catalog); user != nil && user.Active && !a.login.revoked(a.Catalog) {
+		a.user = user.ID
+	}
+}
+
+// Topics yields the topics on which the user has a permission.
+func (a *KafkaAccess) Topics(rule metadata.Rule) iter.Seq[*metadata.Topic] {
+	return func(yield func(*metadata.Topic) bool) {
+		for t := range a.Catalog.Topics() {
+			if a.Catalog.Allows(a.user, rule, t.Stream, t.ID) && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// Topic finds a topic by its Kafka name and checks a permission. Clients take a denial as final, so the node first catches up with the
+// metadata leader, once per request; if it cannot, the error is [wire.ErrTransientNotAccepted].
+func (a *KafkaAccess) Topic(name string, rule metadata.Rule) (*metadata.Topic, error) {
+	switch t := a.Catalog.KafkaTopic(name); {
+	case t == nil:
+		return nil, errNoTopic
+	case a.Catalog.Allows(a.user, rule, t.Stream, t.ID):
+		return t, nil
+	case a.synced:
+		return nil, a.denial
+	}
+	ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
+	defer cancel()
+	if a.synced, a.denial = true, wire.ErrUnauthorized; !a.c.b.cfg.Store.SyncMetadata(ctx) {
+		a.denial = wire.ErrTransientNotAccepted
+	}
+	a.Refresh()
+	return a.Topic(name, rule)
+}

@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/store"
+)
+
+// KafkaLeader is a partition's leader with its epoch, which is the Raft term. An epoch has at most one leader.
+type KafkaLeader struct {
+	Replica int32 // -1 = none is known
+	Epoch   int32
+}
+
+// KafkaLeader returns the leader of a partition as this node knows it.
+func (b *Broker) KafkaLeader(t *metadata.Topic, mp metadata.Partition) KafkaLeader {
+	part := b.cfg.Store.Partition(t, mp)
+	if part == nil {
+		return KafkaLeader{-1, -1}
+	}
+	if !part.Running() {
+		part.PrioritizeStart()
+	}
+	return b.kafkaLeader(part)
+}
+
+func (b *Broker) kafkaLeader(part *store.Partition) KafkaLeader {
+	hint := b.cfg.Router.Leader(&part.Replica)
+	if hint.Term == 0 {
+		return KafkaLeader{-1, -1}
+	}
+	return KafkaLeader{int32(hint.Leader) - 1, segment.LeaderEpoch(hint.Term)}
+}
+
+// AwaitLeaders waits until all partitions of a topic have a leader, or ctx ends.
+func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
+	for _, mp := range t.Partitions {
+		for b.KafkaLeader(t, mp).Replica < 0 {
+			if !store.Sleep(ctx, store.RetryInterval) {
+				return
+			}
+		}
+	}
+}
+
+// ReplicaAlive reports whether a node is this one, or has been heard from recently.
+func (b *Broker) ReplicaAlive(replica uint8) bool {
+	return replica == b.cfg.Replica || b.cfg.Peers.Alive(cluster.NodeID(replica))
+}
+
+// MaxKafkaBatch returns the size of the largest record batch, packed or unpacked, that still fits into a frame for an Iggy client.
+func (b *Broker) MaxKafkaBatch() int { return b.cfg.MaxFrame - 1<<10 }
+
+// KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with
+// [wire.ErrTransientNotAccepted] unless this node is the primary.
+type KafkaPartition struct {
+	Topic *metadata.Topic
+
+	c    *Conn
+	user uint32
+	part *store.Partition
+}
+
+// Partition finds a partition of a topic as [KafkaAccess.Topic] does.
+func (a *KafkaAccess) Partition(topic string, id int32, rule metadata.Rule) (KafkaPartition, error) {
+	t, err := a.Topic(topic, rule)
+	if err != nil {
+		return KafkaPartition{}, err
+	}
+	part := a.c.b.findPartition(t, uint32(id))
+	if part == nil {
+		return KafkaPartition{}, errNoPartition
+	}
+	return KafkaPartition{t, a.c, a.user, part}, nil
+}
+
+// AwaitRecords waits until a fetch may find more than it did at ends, or ctx ends.
+func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
+	a.c.b.cfg.Store.AwaitPassed(ctx, ends)
+}
+
+// Leader returns the partition's leader.
+func (p KafkaPartition) Leader() KafkaLeader { return p.c.b.kafkaLeader(p.part) }
+
+// Produce appends a copy of a checked batch, in the order of the calls. Unless it returns an error, to gets the outcome.
+func (p KafkaPartition) Produce(batch recordbatch.Batch, summary recordbatch.Summary, to Answer) error {
+	counted := &countedProduce{to, p.c, uint32(batch.Count()), len(batch)}
+	if code := p.part.Produce(p.c.ctx, p.user, batch, summary, store.Submit{Inline: true}, counted); code != 0 {
+		return code
+	}
+	return nil
+}
+
+// countedProduce adds an appended batch to the node's metrics.
+type countedProduce struct {
+	to       Answer
+	c        *Conn
+	messages uint32
+	bytes    int
+}
+
+// Done implements Answer.
+func (p *countedProduce) Done(o Outcome) {
+	if o.Err == nil {
+		p.c.b.meters.received.add(p.c.id, p.messages, p.bytes)
+	}
+	p.to.Done(o)
+}
+
+// Fetch is [store.Partition.Fetch].
+func (p KafkaPartition) Fetch(offset uint64, maxBytes int, out *store.Fetched) error {
+	return p.part.Fetch(p.c.ctx, p.Topic, offset, maxBytes, p.c.budget, out)
+}
+
+// ListOffsets is [store.Partition.ListOffsets].
+func (p KafkaPartition) ListOffsets(timestamp int64) (store.ListedOffset, error) {
+	return p.part.ListOffsets(p.c.ctx, p.Topic, timestamp, p.c.budget)
+}

@@ -1,0 +1,157 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// DefaultKafkaAddress is where a standalone node on the default TCP port serves Kafka clients unless kafka.address is set.
+const DefaultKafkaAddress = "127.0.0.1:9092"
+
+const defaultTCPPort = "8090"
+
+// Kafka configures the Kafka protocol.
+type Kafka struct {
+	Enabled bool
+	// Address is that of the main listener; see [Config.KafkaAddress].
+	Address string
+	// TLS.Enabled applies to the main listener, and the certificate to all listeners.
+	TLS TLS
+	// AnonymousUser is the user of connections without SASL; empty = they are refused.
+	AnonymousUser string
+	// AnonymousRemote allows AnonymousUser although a listener is reachable from other hosts.
+	AnonymousRemote   bool
+	AutoCreate        bool
+	DefaultPartitions int64
+	// Listeners are in addition to the main one.
+	Listeners []KafkaListener
+}
+
+// KafkaListener is an additional listener, for clients that reach the nodes at other addresses.
+type KafkaListener struct {
+	Name    string
+	Address string
+	TLS     bool
+	// Advertised has the host:port of each node, by replica id. A standalone node without one advertises Address.
+	Advertised []string
+}
+
+func kafkaKeys() []key {
+	optional := rule[string]{address().takes + ", or nothing", func(s string) bool { return s == "" || address().ok(s) }}
+	return append([]key{
+		flag("kafka.enabled", func(c *Config) *bool { return &c.Kafka.Enabled }),
+		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optional),
+		str("kafka.anonymous_user", "a user name", func(c *Config) *string { return &c.Kafka.AnonymousUser }),
+		flag("kafka.anonymous_remote", func(c *Config) *bool { return &c.Kafka.AnonymousRemote }),
+		flag("kafka.auto_create", func(c *Config) *bool { return &c.Kafka.AutoCreate }),
+		num("kafka.default_partitions", func(c *Config) *int64 { return &c.Kafka.DefaultPartitions }, 1, 1000),
+	}, tlsKeys("kafka.tls", func(c *Config) *TLS { return &c.Kafka.TLS }, true)...)
+}
+
+func (l *loader) kafkaListeners() []KafkaListener {
+	var out []KafkaListener
+	for _, e := range l.elements("kafka.listeners") {
+		k := KafkaListener{Name: e.text("name"), Address: e.text("address")}
+		if k.Name == "" || slices.ContainsFunc(out, func(o KafkaListener) bool { return o.Name == k.Name }) {
+			e.bad("name", "a unique name")
+		}
+		if !address().ok(k.Address) {
+			e.bad("address", address().takes)
+		}
+		var err error
+		if v := e.get("tls"); v != nil {
+			if k.TLS, err = toBool(v); err != nil {
+				e.bad("tls", "true or false")
+			}
+		}
+		if v := e.get("advertised"); v != nil {
+			if k.Advertised, err = toList(v); err != nil || slices.ContainsFunc(k.Advertised, invalidEndpoint) {
+				e.bad("advertised", "a list of addresses such as kafka.example.com:9092")
+			}
+		}
+		out = append(out, k)
+	}
+	return out
+}
+
+func invalidEndpoint(s string) bool {
+	host, port, err := net.SplitHostPort(s)
+	n, _ := strconv.ParseUint(port, 10, 17)
+	return err != nil || !advertisable(host) || n < 1 || n > 65535
+}
+
+func (k *Kafka) renderListeners() (out []map[string]any) {
+	for _, l := range k.Listeners {
+		out = append(out, map[string]any{"name": l.Name, "address": l.Address, "tls": l.TLS, "advertised": append([]string{}, l.Advertised...)})
+	}
+	return out
+}
+
+// KafkaAddress returns the address of the main Kafka listener, or "" if there is none. A node that was moved off the default TCP port
+// probably shares its host with other nodes, so it does not compete for Kafka's default port.
+func (c *Config) KafkaAddress() string {
+	switch {
+	case !c.Kafka.Enabled:
+		return ""
+	case c.Cluster.Enabled:
+		i := slices.IndexFunc(c.Cluster.Nodes, func(n Node) bool { return int(n.ReplicaID) == c.ReplicaID })
+		if i < 0 || c.Cluster.Nodes[i].Ports.Kafka == 0 {
+			return ""
+		}
+		return net.JoinHostPort(hostOf(cmp.Or(c.Kafka.Address, c.TCP.Address)), strconv.Itoa(int(c.Cluster.Nodes[i].Ports.Kafka)))
+	case c.Kafka.Address == "" && strings.HasSuffix(c.TCP.Address, ":"+defaultTCPPort):
+		return DefaultKafkaAddress
+	}
+	return c.Kafka.Address
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address) // a bad address is reported for its own key
+	return host
+}
+
+func isWildcard(address string) bool {
+	ip, err := netip.ParseAddr(cmp.Or(hostOf(address), "::"))
+	return err == nil && ip.IsUnspecified()
+}
+
+// unusableKafka returns the problems that would leave clients unable to reach a node, or a node open to anyone.
+func (c *Config) unusableKafka() (out []*Problem) {
+	k, main := &c.Kafka, c.KafkaAddress()
+	if !k.Enabled {
+		return nil
+	}
+	add := func(key, given, takes string) { out = append(out, &Problem{Key: key, Given: given, Takes: takes}) }
+	nodes := 1
+	if c.Cluster.Enabled {
+		nodes = len(c.Cluster.Nodes)
+		without := slices.IndexFunc(c.Cluster.Nodes, func(n Node) bool { return n.Ports.Kafka == 0 })
+		if without >= 0 && (k.Address != "" || slices.ContainsFunc(c.Cluster.Nodes, func(n Node) bool { return n.Ports.Kafka != 0 })) {
+			add(fmt.Sprintf("cluster.nodes.%d.ports.kafka", without), "nothing", "expected a port: Kafka clients connect to every node")
+		}
+	} else if main != "" && isWildcard(main) && c.AdvertisedAddress == "" {
+		add("kafka.address", strconv.Quote(main), "expected a specific host, or node.advertised_address to tell clients where to connect")
+	}
+	addresses, secure := []string{main}, k.TLS.Enabled
+	for i, l := range k.Listeners {
+		addresses, secure = append(addresses, l.Address), secure || l.TLS
+		if len(l.Advertised) != nodes && (len(l.Advertised) > 0 || c.Cluster.Enabled || isWildcard(l.Address)) {
+			add(fmt.Sprintf("kafka.listeners.%d.advertised", i), fmt.Sprintf("%d addresses", len(l.Advertised)),
+				fmt.Sprintf("expected %d, one for each node", nodes))
+		}
+	}
+	remote := slices.IndexFunc(addresses, func(a string) bool { return a != "" && !(Node{Host: hostOf(a)}).Loopback() })
+	if k.AnonymousUser != "" && !k.AnonymousRemote && remote >= 0 {
+		add("kafka.anonymous_user", strconv.Quote(k.AnonymousUser),
+			"requires kafka.anonymous_remote = true, because other hosts can connect to "+addresses[remote])
+	}
+	if secure {
+		out = append(out, k.TLS.unusable("kafka.tls", "TLS on a Kafka listener")...)
+	}
+	return out
+}

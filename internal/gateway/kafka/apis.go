@@ -1,0 +1,113 @@
+package kafka
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+)
+
+// defaultSizeLimit is the size of the largest request of most APIs. It is enough to fetch from 30,000 partitions.
+const defaultSizeLimit = 1 << 20
+
+// api is a row of the API table.
+type api struct {
+	key      kmsg.Key
+	min, max int16
+	// start runs on the reader. It must copy the byte strings of the request that its finisher needs.
+	start   func(*conn, kmsg.Request) finisher
+	public  bool  // it is available before authentication
+	maxSize int64 // of a request; 0 = defaultSizeLimit
+}
+
+// apiTable lists the supported APIs by ascending key.
+type apiTable []api
+
+func newAPITable() apiTable {
+	return apiTable{
+		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
+		{key: kmsg.Produce, min: 0, max: 12, start: onReader((*conn).produce)},
+		{key: kmsg.Fetch, min: 4, max: 12, start: onWriter((*conn).fetch)},
+		{key: kmsg.ListOffsets, min: 1, max: 6, start: onWriter((*conn).listOffsets)},
+		{key: kmsg.Metadata, min: 0, max: 12, start: onWriter((*conn).metadata)},
+		{key: kmsg.FindCoordinator, min: 0, max: 4, start: onWriter((*conn).findCoordinator)},
+		{key: kmsg.SASLHandshake, min: 0, max: 1, start: onReader((*conn).saslHandshake), public: true},
+		{key: kmsg.ApiVersions, min: 0, max: 4, start: onReader((*conn).apiVersions), public: true},
+		{key: kmsg.CreateTopics, min: 2, max: 7, start: onWriter((*conn).createTopics), maxSize: 4 << 20},
+		{key: kmsg.DeleteTopics, min: 1, max: 6, start: onWriter((*conn).deleteTopics)},
+		{key: kmsg.InitProducerID, min: 0, max: 4, start: onWriter((*conn).initProducerID)},
+		{key: kmsg.OffsetForLeaderEpoch, min: 2, max: 4, start: onWriter((*conn).offsetForLeaderEpoch)},
+		{key: kmsg.DescribeConfigs, min: 1, max: 4, start: onWriter((*conn).describeConfigs)},
+		{key: kmsg.SASLAuthenticate, min: 0, max: 2, start: onReader((*conn).saslAuthenticate), public: true},
+		{key: kmsg.CreatePartitions, min: 0, max: 3, start: onWriter((*conn).createPartitions)},
+		{key: kmsg.DescribeCluster, min: 0, max: 1, start: onWriter((*conn).describeCluster)},
+	}
+}
+
+// onReader adapts a handler that starts a request as soon as it is read.
+func onReader[R kmsg.Request](start func(*conn, R) finisher) func(*conn, kmsg.Request) finisher {
+	return func(c *conn, req kmsg.Request) finisher { return start(c, req.(R)) }
+}
+
+// onWriter adapts a handler that runs when all earlier requests have been answered. It must not use byte strings of the request.
+func onWriter[R kmsg.Request](handle func(*conn, *broker.KafkaAccess, R) kmsg.Response) func(*conn, kmsg.Request) finisher {
+	return func(c *conn, req kmsg.Request) finisher {
+		return func() (kmsg.Response, error) {
+			access, err := c.client.Access()
+			if err != nil {
+				return nil, err
+			}
+			return handle(c, access, req.(R)), nil
+		}
+	}
+}
+
+func (t apiTable) find(key int16) (*api, error) {
+	for i := range t {
+		if t[i].key.Int16() == key {
+			return &t[i], nil
+		}
+	}
+	return nil, refuse("API key %d (%s) is not supported; if the client uses TLS, the listener does not", key, kmsg.NameForKey(key))
+}
+
+func (a *api) newRequest(version int16) kmsg.Request {
+	req := a.key.Request()
+	req.SetVersion(version)
+	return req
+}
+
+func (a *api) sizeLimit(maxRequest int) int64 {
+	switch {
+	case a.public:
+		return maxUnauthenticated
+	case a.key == kmsg.Produce:
+		return int64(maxRequest)
+	}
+	return min(cmp.Or(a.maxSize, defaultSizeLimit), int64(maxRequest))
+}
+
+func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
+	if c.g.cfg.AnonymousUser != "" && c.auth == undecided {
+		c.authDeadline = time.Now().Add(idleTimeout) // an anonymous client may stay idle after its greeting
+	}
+	return completed(c.g.apis.versions(req.Version), nil)
+}
+
+func (t apiTable) versions(version int16) *kmsg.ApiVersionsResponse {
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.Version = version
+	for _, a := range t {
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.key.Int16(), MinVersion: a.min, MaxVersion: a.max})
+	}
+	return resp
+}
+
+// unsupportedVersion tells a client with a newer ApiVersions request, in version 0, which versions it can use.
+func (t apiTable) unsupportedVersion() *kmsg.ApiVersionsResponse {
+	resp := t.versions(0)
+	resp.ErrorCode = codeUnsupportedVersion
+	return resp
+}

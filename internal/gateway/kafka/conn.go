@@ -1,0 +1,306 @@
+package kafka
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/memory"
+)
+
+const (
+	// maxPipelined is how many requests of a connection may await their turn. Then the reader waits (backpressure).
+	maxPipelined = 32
+	// maxUnauthenticated is the size of the largest request before authentication.
+	maxUnauthenticated = 16 << 10
+	// idleTimeout closes an authenticated connection without requests. Kafka has the same, and clients expect it.
+	idleTimeout = 10 * time.Minute
+	// A request or response may take transferTimeout, plus a second for each minTransferRate bytes.
+	transferTimeout = 30 * time.Second
+	minTransferRate = 64 << 10
+)
+
+// errRefused wraps the reasons for closing a connection that an operator needs to know.
+var errRefused = errors.New("request refused")
+
+func refuse(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", errRefused, fmt.Sprintf(format, args...))
+}
+
+// finisher completes a request on the writer. A nil response means that there is none. An error closes the connection, after the response.
+type finisher func() (kmsg.Response, error)
+
+// exchange is a request that has been started.
+type exchange struct {
+	correlation int32
+	cost        int64 // charged to the requests account
+	finish      finisher
+}
+
+// conn is one client connection.
+type conn struct {
+	g      *Gateway
+	nc     net.Conn
+	remote netip.AddrPort
+	nodes  []Node
+	client *broker.KafkaConn
+
+	ctx      context.Context // ends when the connection is closed
+	closing  context.Context // ends when no further request will be read; long polls then return
+	queue    chan exchange
+	pending  atomic.Int64 // the cost of the started requests
+	finished memory.Waiters
+
+	// Owned by the reader.
+	in           *bufio.Reader
+	auth         authState
+	authDeadline time.Time
+
+	// Owned by the writer.
+	records      []*gateway.Buffer // of the current Fetch response
+	recordBytes  int
+	failedStarts map[producerKey]bool // see trackSequenceStart
+}
+
+// serve runs a connection until it ends.
+func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener) {
+	c := &conn{g: g, nc: nc, in: bufio.NewReader(nc), queue: make(chan exchange, maxPipelined)}
+	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
+		c.remote = a.AddrPort()
+	}
+	c.nodes, c.authDeadline = ln.Nodes(c.remote.Addr()), time.Now().Add(g.cfg.HandshakeTimeout)
+	c.client = g.cfg.Broker.ConnectKafka(c.remote)
+
+	var abort, stopReading context.CancelFunc
+	c.ctx, abort = context.WithCancel(aborted)
+	c.closing, stopReading = context.WithCancel(c.ctx)
+	defer context.AfterFunc(g.ctx, stopReading)()
+	context.AfterFunc(c.closing, func() { _ = nc.SetReadDeadline(time.Now()) })
+	closed := make(chan struct{})
+	context.AfterFunc(c.ctx, func() {
+		_ = rawConn(nc).Close()
+		c.client.Close()
+		close(closed)
+	})
+
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		defer close(c.queue)
+		defer stopReading()
+		c.logClose(c.recovered(c.readRequests))
+	})
+	for x := range c.queue {
+		if c.ctx.Err() == nil {
+			if err := c.recovered(func() error { return c.respond(x) }); err != nil {
+				c.logClose(err)
+				abort()
+			}
+		}
+		c.release(x)
+	}
+	reader.Wait()
+	_ = nc.Close() // with the closing alert of TLS
+	abort()
+	<-closed
+}
+
+// rawConn returns the connection below TLS. Closing that never blocks.
+func rawConn(nc net.Conn) net.Conn {
+	if layer, ok := nc.(interface{ NetConn() net.Conn }); ok {
+		return layer.NetConn()
+	}
+	return nc
+}
+
+// recovered turns a panic into an error: a bug must not stop the node.
+func (c *conn) recovered(f func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+			c.g.cfg.Logger.Error("panic while serving a Kafka request", "remote", c.remote.String(), "error", err, "stack", string(debug.Stack()))
+		}
+	}()
+	return f()
+}
+
+func (c *conn) logClose(err error) {
+	switch log := c.g.cfg.Logger; {
+	case errors.Is(err, errRefused):
+		c.g.warnings.Log(log.Warn, "Kafka connection closed", "remote", c.remote.String(), "error", err)
+	case err != nil && !errors.Is(err, io.EOF):
+		log.Debug("Kafka connection closed", "remote", c.remote.String(), "error", err)
+	}
+}
+
+// setReadDeadline fails if the connection is closing, since it may have replaced the deadline that was meant to interrupt the reader.
+func (c *conn) setReadDeadline(after time.Duration) error {
+	deadline := time.Now().Add(after)
+	if c.auth != authenticated {
+		deadline = c.authDeadline
+	}
+	return errors.Join(c.nc.SetReadDeadline(deadline), c.closing.Err())
+}
+
+func (c *conn) readRequests() error {
+	if err := c.nc.SetWriteDeadline(c.authDeadline); err != nil { // the first read performs the TLS handshake
+		return err
+	}
+	for c.auth != failed {
+		if err := c.readRequest(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readRequest reads and starts one request. It rejects what it can by the first bytes, before it allocates anything.
+func (c *conn) readRequest() error {
+	if err := c.setReadDeadline(idleTimeout); err != nil {
+		return err
+	}
+	prefix, err := c.in.Peek(lengthSize + 2)
+	if err != nil {
+		return err
+	}
+	size := int64(be.Uint32(prefix))
+	if c.auth == expectBareToken {
+		return c.readBareToken(size)
+	}
+	a, err := c.g.apis.find(int16(be.Uint16(prefix[lengthSize:])))
+	if err != nil {
+		return err
+	}
+	if err := c.checkAuthenticated(a); err != nil {
+		return err
+	}
+	if limit := a.sizeLimit(c.g.cfg.MaxRequest); size > limit {
+		return refuse("%s request of %d bytes exceeds the limit of %d", a.key.Name(), size, limit)
+	}
+	var share gateway.BodyShare
+	defer c.g.cfg.Limits.Bodies.Release(&share)
+	body, err := c.readBody(int(size), &share)
+	defer body.Release()
+	if err != nil {
+		return err
+	}
+	h, payload, err := decodeHeader(a, body.B)
+	if err != nil {
+		return err
+	}
+	cost, err := a.decodedSize(h.version, payload)
+	if err != nil {
+		return err
+	}
+	x := exchange{correlation: h.correlation, cost: cost}
+	if !c.reserve(x.cost) {
+		return net.ErrClosed
+	}
+	c.g.cfg.Limits.Bodies.Release(&share)
+	x.finish = func() (kmsg.Response, error) { return nil, net.ErrClosed } // stays if start panics
+	defer func() { c.queue <- x }()
+	x.finish = c.start(a, h, payload)
+	return nil
+}
+
+// start decodes a request and passes it to its API.
+func (c *conn) start(a *api, h header, payload []byte) finisher {
+	if a.key == kmsg.ApiVersions && h.version > a.max {
+		return completed(c.g.apis.unsupportedVersion(), nil)
+	}
+	req, err := decodeRequest(a, h.version, payload)
+	if err != nil {
+		c.auth = failed
+		return completed(nil, err)
+	}
+	return a.start(c, req)
+}
+
+// completed is the finisher of a request whose result is known.
+func completed(resp kmsg.Response, err error) finisher {
+	return func() (kmsg.Response, error) { return resp, err }
+}
+
+// readBody reads a request into a buffer that grows as the bytes arrive, so that a false length reserves little memory.
+// The caller releases the buffer, also after an error.
+func (c *conn) readBody(size int, share *gateway.BodyShare) (*gateway.Buffer, error) {
+	const firstStep = 1 << 20
+	if _, err := c.in.Discard(lengthSize); err != nil {
+		return nil, err
+	}
+	budget := &c.g.cfg.Limits.Bodies
+	body := gateway.GetBuffer(budget.Begin(share, min(size, firstStep)))
+	for have := 0; ; {
+		if err := c.setReadDeadline(transferTime(len(body.B) - have)); err != nil {
+			return body, err
+		}
+		if _, err := io.ReadFull(c.in, body.B[have:]); err != nil || len(body.B) == size {
+			return body, err
+		}
+		have = len(body.B)
+		if !budget.Grow(share, min(size, 4*have), c.closing.Done()) {
+			return body, net.ErrClosed
+		}
+		grown := gateway.GetBuffer(min(size, 4*have))
+		copy(grown.B, body.B)
+		body.Release()
+		body = grown
+	}
+}
+
+func transferTime(size int) time.Duration {
+	return transferTimeout + time.Duration(size/minTransferRate)*time.Second
+}
+
+// reserve charges a request to the requests account, of which one connection may hold a quarter. A small request on an idle connection
+// never waits, so that metadata requests and heartbeats continue under load.
+func (c *conn) reserve(cost int64) bool {
+	account := &c.g.cfg.Memory[memory.Requests]
+	fits := func() bool { held := c.pending.Load(); return held == 0 || held+cost <= account.Size/4 }
+	if c.pending.Load() == 0 && cost <= gateway.SmallBody {
+		account.Add(cost)
+	} else if !c.finished.Wait(c.closing.Done(), fits) || !account.TakeWhenFree(cost, c.closing.Done()) {
+		return false
+	}
+	c.pending.Add(cost)
+	return true
+}
+
+// release returns the memory of a request and its response.
+func (c *conn) release(x exchange) {
+	c.g.cfg.Memory[memory.Requests].Give(x.cost)
+	c.pending.Add(-x.cost)
+	c.finished.Wake()
+	c.releaseRecords()
+}
+
+// respond finishes a request and writes its response.
+func (c *conn) respond(x exchange) error {
+	const slack = 4 << 10
+	resp, err := x.finish()
+	if resp == nil {
+		return err
+	}
+	buf := gateway.GetBuffer(c.recordBytes + slack)
+	defer buf.Release()
+	return errors.Join(c.write(appendResponse(buf.B[:0], x.correlation, resp)), err)
+}
+
+func (c *conn) write(frame []byte) error {
+	if err := c.nc.SetWriteDeadline(time.Now().Add(transferTime(len(frame)))); err != nil {
+		return err
+	}
+	_, err := c.nc.Write(frame)
+	return err
+}

@@ -1,0 +1,122 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Kafka's error codes.
+const (
+	codeUnknownServerError          = -1
+	codeOffsetOutOfRange            = 1
+	codeCorruptMessage              = 2
+	codeUnknownTopicOrPartition     = 3
+	codeLeaderNotAvailable          = 5
+	codeNotLeaderOrFollower         = 6
+	codeRequestTimedOut             = 7
+	codeMessageTooLarge             = 10
+	codeCoordinatorLoadInProgress   = 14
+	codeInvalidTopic                = 17
+	codeInvalidRequiredAcks         = 21
+	codeTopicAuthorizationFailed    = 29
+	codeUnsupportedSASLMechanism    = 33
+	codeIllegalSASLState            = 34
+	codeUnsupportedVersion          = 35
+	codeTopicAlreadyExists          = 36
+	codeInvalidPartitions           = 37
+	codeInvalidReplicationFactor    = 38
+	codeInvalidReplicaAssignment    = 39
+	codeInvalidConfig               = 40
+	codeInvalidRequest              = 42
+	codeUnsupportedForMessageFormat = 43
+	codePolicyViolation             = 44
+	codeOutOfOrderSequenceNumber    = 45
+	codeInvalidProducerEpoch        = 47
+	codeTransactionalIDUnauthorized = 53
+	codeStorageError                = 56
+	codeSASLAuthenticationFailed    = 58
+	codeUnknownProducerID           = 59
+	codeFetchSessionIDNotFound      = 70
+	codeFencedLeaderEpoch           = 74
+	codeUnknownLeaderEpoch          = 75
+	codeInvalidRecord               = 87
+	codeUnknownTopicID              = 100
+	codeUnsupportedEndpointType     = 115
+)
+
+// protocolError is an error that has its Kafka code.
+type protocolError struct {
+	code    int16
+	message string
+}
+
+func (e *protocolError) Error() string { return e.message }
+
+func errorf(code int16, format string, args ...any) error {
+	return &protocolError{code, fmt.Sprintf(format, args...)}
+}
+
+// errorCodes translates the errors of lower layers.
+var errorCodes = []struct {
+	err  error
+	code int16
+}{
+	{wire.ErrTransientNotAccepted, codeNotLeaderOrFollower},
+	// The outcome is unknown, so the code must be retriable: after a final error a producer reuses the sequence number for other records.
+	{wire.ErrTransientNotCommitted, codeRequestTimedOut},
+	{wire.ErrTopicIdNotFound, codeUnknownTopicOrPartition},
+	{wire.ErrPartitionNotFound, codeUnknownTopicOrPartition},
+	{wire.ErrResourceNotFound, codeUnknownTopicOrPartition},
+	{wire.ErrUnauthorized, codeTopicAuthorizationFailed},
+	{wire.ErrTopicNameAlreadyExists, codeTopicAlreadyExists},
+	{wire.ErrInvalidPartitionsCount, codeInvalidPartitions},
+	{wire.ErrTooManyPartitions, codeInvalidPartitions},
+	{wire.ErrPartitionIdSpaceExhausted, codeInvalidPartitions},
+	{command.ErrPartitionsLimitReached, codePolicyViolation},
+	{command.ErrPartitionResizeDisabled, codePolicyViolation},
+	{wire.ErrTooManyTopics, codePolicyViolation},
+	{wire.ErrTooManyStreams, codePolicyViolation},
+	{wire.ErrInvalidOptionValue, codeInvalidConfig},
+	{wire.ErrInvalidTopicSize, codeInvalidConfig},
+	{wire.ErrTooBigMessagePayload, codeMessageTooLarge},
+	{wire.ErrCannotAppendMessage, codeStorageError},
+	{wire.ErrCannotWriteToFile, codeStorageError},
+	{wire.ErrCannotReadMessage, codeStorageError},
+	{wire.ErrCannotDecryptData, codeStorageError},
+	{command.ErrProducerSequence, codeOutOfOrderSequenceNumber},
+	{command.ErrProducerFenced, codeInvalidProducerEpoch},
+	{command.ErrProducerUnknown, codeUnknownProducerID},
+	{recordbatch.ErrCorrupt, codeCorruptMessage},
+	{recordbatch.ErrInvalid, codeInvalidRecord},
+	{recordbatch.ErrFormat, codeUnsupportedForMessageFormat},
+	{recordbatch.ErrTooLarge, codeMessageTooLarge},
+}
+
+// codeOf returns Kafka's code for an error, 0 for nil.
+func codeOf(err error) int16 {
+	if err == nil {
+		return 0
+	}
+	if e, ok := errors.AsType[*protocolError](err); ok {
+		return e.code
+	}
+	for _, e := range errorCodes {
+		if errors.Is(err, e.err) {
+			return e.code
+		}
+	}
+	return codeUnknownServerError
+}
+
+// describeError returns the error code and error message fields of a response.
+func describeError(err error) (int16, *string) {
+	const maxMessage = 1000 // a message may quote the request
+	if err == nil {
+		return 0, nil
+	}
+	return codeOf(err), new(fmt.Sprintf("%.*s", maxMessage, err))
+}

@@ -1,0 +1,156 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// maxFetchBytes limits the records of one response, unless its first batch is larger.
+	maxFetchBytes = 16 << 20
+	// maxFetchWait limits a long poll.
+	maxFetchWait = time.Minute
+	// fetchCopies is how often a response holds its records: once per partition, and once encoded.
+	fetchCopies = 2
+	// minBytesPause limits how often a fetch rereads records that do not reach its minimum size.
+	minBytesPause = 5 * time.Millisecond
+	// fetchHintsSince is the first version whose response can name the leader.
+	fetchHintsSince = 12
+)
+
+// fetchRound is one pass over the partitions of a Fetch request.
+type fetchRound struct {
+	resp  *kmsg.FetchResponse
+	size  int         // of the records
+	ready bool        // waiting would not help: a partition has an error, or more records than fit
+	ends  []store.End // what a long poll waits for
+}
+
+// fetch declines fetch sessions: every response has session id 0, and clients then send complete requests.
+func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Response {
+	if req.SessionEpoch > 0 {
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		resp.ErrorCode = codeFetchSessionIDNotFound
+		return resp
+	}
+	ctx, cancel := context.WithTimeout(c.closing, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	defer cancel()
+	for {
+		round := c.readPartitions(access, req)
+		if round.ready || round.size >= int(req.MinBytes) || len(round.ends) == 0 || ctx.Err() != nil {
+			return round.resp
+		}
+		c.releaseRecords()
+		if round.size > 0 {
+			store.Sleep(ctx, minBytesPause)
+		}
+		access.AwaitRecords(ctx, round.ends)
+		access.Refresh() // permissions may have changed
+	}
+}
+
+func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest) fetchRound {
+	round := fetchRound{resp: req.ResponseKind().(*kmsg.FetchResponse)}
+	round.resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
+	for i, t := range req.Topics {
+		partitions := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
+		round.resp.Topics[i] = kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: partitions}
+		for j := range t.Partitions {
+			asked, out := &t.Partitions[j], &partitions[j]
+			out.Default()
+			out.Partition, out.HighWatermark, out.RecordBatches = asked.Partition, -1, []byte{} // librdkafka rejects null
+			p, err := c.ledPartition(access, t.Topic, asked.Partition, asked.CurrentLeaderEpoch)
+			if err == nil {
+				err = c.readPartition(&round, p, asked, int(min(req.MaxBytes, maxFetchBytes)), out)
+			}
+			out.ErrorCode, round.ready = codeOf(err), round.ready || err != nil
+			if req.Version < fetchHintsSince || out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
+				continue
+			}
+			if node, epoch, ok := c.otherLeader(p); ok {
+				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = node.ID, epoch
+			}
+		}
+	}
+	return round
+}
+
+// readPartition adds one partition's records to a response that may have maxBytes. The response's first batch may exceed all limits, so
+// that a consumer always makes progress.
+func (c *conn) readPartition(
+	round *fetchRound, p broker.KafkaPartition, asked *kmsg.FetchRequestTopicPartition, maxBytes int, out *kmsg.FetchResponseTopicPartition,
+) error {
+	account := &c.g.cfg.Memory[memory.Polls]
+	limit := min(int(asked.PartitionMaxBytes), maxBytes-round.size)
+	if round.size == 0 {
+		limit = max(limit, 1)
+	} else if account.Used() > account.Size/2 {
+		limit = 0
+	}
+	var fetched store.Fetched
+	defer fetched.Release()
+	err := p.Fetch(uint64(asked.FetchOffset), limit, &fetched) // a negative offset is out of range
+	if errors.Is(err, wire.ErrInvalidOffset) {
+		err = errorf(codeOffsetOutOfRange, "offset out of range")
+	} else if err != nil {
+		return err
+	}
+	out.HighWatermark, out.LogStartOffset = int64(fetched.HighWatermark), int64(fetched.LogStart)
+	out.LastStableOffset = out.HighWatermark
+	if err != nil {
+		return err
+	}
+	round.ends = append(round.ends, fetched.End)
+	if fetched.Size == 0 || round.size > 0 && fetched.Size > limit {
+		round.ready = round.ready || round.size > 0 && asked.FetchOffset < out.HighWatermark
+		return nil
+	}
+	round.size += fetched.Size
+	out.RecordBatches = c.holdRecords(fetched.Batches, fetched.Size)
+	round.ready = round.ready || endOffset(out.RecordBatches) < out.HighWatermark
+	return nil
+}
+
+// endOffset returns the offset after the last of some batches.
+func endOffset(batches []byte) (end int64) {
+	for len(batches) > 0 {
+		b, rest, err := recordbatch.Parse(batches)
+		if err != nil {
+			break
+		}
+		end, batches = b.BaseOffset()+int64(b.Count()), rest
+	}
+	return end
+}
+
+// holdRecords joins pieces in memory that stays valid, and charged to the polls account, until releaseRecords.
+func (c *conn) holdRecords(pieces [][]byte, size int) []byte {
+	buf := gateway.GetBuffer(size)
+	c.records, c.recordBytes = append(c.records, buf), c.recordBytes+size
+	c.g.cfg.Memory[memory.Polls].Add(fetchCopies * int64(size))
+	joined := buf.B[:0]
+	for _, piece := range pieces {
+		joined = append(joined, piece...)
+	}
+	return joined
+}
+
+func (c *conn) releaseRecords() {
+	for _, buf := range c.records {
+		buf.Release()
+	}
+	if c.recordBytes > 0 {
+		c.g.cfg.Memory[memory.Polls].Give(fetchCopies * int64(c.recordBytes))
+	}
+	c.records, c.recordBytes = nil, 0
+}

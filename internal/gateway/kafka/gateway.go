@@ -1,0 +1,132 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/loglimit"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+)
+
+// Config configures a Gateway. All fields but AnonymousUser and AutoCreate are required.
+type Config struct {
+	Broker *broker.Broker
+	Logger *slog.Logger
+	Memory *memory.Accounts
+	Limits *gateway.Limits
+
+	Replica          uint8         // this node's replica id, which is its broker id
+	Nodes            int           // the number of nodes, each of which holds every partition
+	MaxRequest       int           // the size of the largest Produce request
+	HandshakeTimeout time.Duration // for TLS and authentication together
+
+	AnonymousUser     string // the user of connections without SASL; empty = they are refused
+	AutoCreate        bool   // Metadata requests create missing topics
+	DefaultPartitions int32
+}
+
+// Node is the address of a node as the clients of one listener are told it.
+type Node struct {
+	ID   int32
+	Host string
+	Port int32
+}
+
+// Listener is a source of connections.
+type Listener struct {
+	net.Listener
+
+	// Nodes returns the addresses to advertise to a client.
+	Nodes func(client netip.Addr) []Node
+}
+
+// Gateway is a set of running listeners and their connections.
+type Gateway struct {
+	cfg       Config
+	listeners []Listener
+	apis      apiTable
+	warnings  *loglimit.Limit
+
+	producerIDs producerIDs
+
+	maxBatch      int           // limits a batch both as it is stored and unpacked
+	decompressing chan struct{} // a semaphore that bounds the memory of batch validation
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	abort  context.CancelFunc // cuts off all connections
+	wg     sync.WaitGroup
+	active atomic.Int64 // connections
+}
+
+// Serve accepts connections from the listeners, which it takes over, until Close.
+func Serve(cfg Config, listeners ...Listener) *Gateway {
+	bodies := cfg.Memory[memory.Bodies].Size
+	g := &Gateway{cfg: cfg, listeners: listeners, apis: newAPITable(), warnings: loglimit.New(20, time.Minute)}
+	g.maxBatch = int(min(int64(cfg.Broker.MaxKafkaBatch()), recordbatch.MaxUnpackedSize, bodies/2))
+	g.decompressing = make(chan struct{}, min(int64(runtime.GOMAXPROCS(0)), bodies/int64(2*g.maxBatch)))
+	aborted, abort := context.WithCancel(context.Background())
+	g.abort = abort
+	g.ctx, g.cancel = context.WithCancel(aborted)
+	for _, ln := range listeners {
+		g.wg.Go(func() { g.accept(aborted, ln) })
+	}
+	return g
+}
+
+func (g *Gateway) accept(aborted context.Context, ln Listener) {
+	const retry = 100 * time.Millisecond
+	for {
+		nc, err := ln.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // out of descriptors or memory
+			g.warnings.Log(g.cfg.Logger.Warn, "accept failed", "transport", "Kafka", "error", err)
+			select {
+			case <-time.After(retry):
+			case <-g.ctx.Done():
+				return
+			}
+		case !g.cfg.Limits.AddConnection():
+			g.warnings.Log(g.cfg.Logger.Warn, "connection refused: message_bus.connections_max reached", "limit", g.cfg.Limits.MaxConnections)
+			_ = nc.Close()
+		default:
+			g.active.Add(1)
+			g.wg.Go(func() {
+				defer g.active.Add(-1)
+				defer g.cfg.Limits.RemoveConnection()
+				g.serve(aborted, nc, ln)
+			})
+		}
+	}
+}
+
+// Close stops accepting and reading, answers the requests that were read, and closes the connections. If ctx ends first, it cuts them off.
+func (g *Gateway) Close(ctx context.Context) error {
+	defer g.abort()
+	for _, ln := range g.listeners {
+		_ = ln.Close() // may be closed already
+	}
+	g.cancel()
+	var left atomic.Int64
+	defer context.AfterFunc(ctx, func() {
+		left.Store(g.active.Load())
+		g.abort()
+	})()
+	if g.wg.Wait(); left.Load() > 0 {
+		return fmt.Errorf("close Kafka gateway: %d connections cut off: %w", left.Load(), context.Cause(ctx))
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+package kafka
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// maxAutoCreated is how many topics one Metadata request creates. The client's next request continues.
+	maxAutoCreated = 16
+	// electionWait is how long a request that created partitions waits for their leaders. Without one a client backs off for much longer.
+	electionWait = 2 * time.Second
+)
+
+// liveNodes returns the nodes that clients can use now.
+func (c *conn) liveNodes() []Node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n Node) bool { return !c.g.cfg.Broker.ReplicaAlive(uint8(n.ID)) })
+}
+
+func findNode(nodes []Node, id int32) (Node, bool) {
+	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return nodes[i], true
+	}
+	return Node{}, false
+}
+
+func clusterID(cat *metadata.Catalog) string {
+	id := cat.KafkaClusterID()
+	return base64.RawURLEncoding.EncodeToString(id[:])
+}
+
+func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.MetadataResponse)
+	resp.ClusterID, resp.ControllerID = new(clusterID(access.Catalog)), int32(c.g.cfg.Replica) // any node serves admin requests
+	var failures map[string]error
+	if c.g.cfg.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
+		failures = c.autoCreate(access, req.Topics)
+	}
+	nodes := c.liveNodes()
+	for _, n := range nodes {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port})
+	}
+	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+		for t := range access.Topics(metadata.RulePollRouting) {
+			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
+		}
+		return resp
+	}
+	ids := topicIDs{access: access}
+	described := map[string]bool{} // a repeated name must not multiply the response
+	for _, asked := range req.Topics {
+		name, err := ids.nameOf(asked.Topic, asked.TopicID)
+		if err == nil && described[name] {
+			continue
+		}
+		described[name] = true
+		var t *metadata.Topic
+		if err == nil {
+			t, err = findTopic(access, name, metadata.RulePollRouting)
+		}
+		if err == nil {
+			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
+			continue
+		}
+		if failure := failures[name]; failure != nil {
+			err = failure
+		}
+		missing := kmsg.NewMetadataResponseTopic()
+		missing.Topic, missing.TopicID, missing.ErrorCode = &name, asked.TopicID, codeOf(err)
+		if errors.Is(err, wire.ErrTransientNotAccepted) {
+			missing.ErrorCode = codeLeaderNotAvailable
+		}
+		resp.Topics = append(resp.Topics, missing)
+	}
+	return resp
+}
+
+func findTopic(access *broker.KafkaAccess, name string, rule metadata.Rule) (*metadata.Topic, error) {
+	if !metadata.ValidKafkaName(name) {
+		return nil, errInvalidName
+	}
+	return access.Topic(name, rule)
+}
+
+// topicIDs resolves the topics of one request that are given by name or by id.
+type topicIDs struct {
+	access *broker.KafkaAccess
+	names  map[[16]byte]string // built on first use
+}
+
+func (ids *topicIDs) nameOf(name *string, id [16]byte) (string, error) {
+	if name != nil && (*name != "" || id == [16]byte{}) {
+		return *name, nil
+	}
+	if ids.names == nil {
+		ids.names = map[[16]byte]string{}
+		for t := range ids.access.Topics(metadata.RulePollRouting) {
+			ids.names[ids.access.Catalog.KafkaTopicID(t)] = t.Kafka.Name
+		}
+	}
+	if name, ok := ids.names[id]; ok {
+		return name, nil
+	}
+	return "", errUnknownTopicID
+}
+
+// autoCreate creates the missing topics that the user may create, and returns the errors by topic.
+func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequestTopic) map[string]error {
+	failures := map[string]error{}
+	var attempted []string
+	for _, t := range topics {
+		if len(attempted) == maxAutoCreated {
+			break
+		}
+		if t.Topic == nil || !metadata.ValidKafkaName(*t.Topic) || access.Catalog.KafkaTopic(*t.Topic) != nil || !access.MayCreate(*t.Topic) {
+			continue
+		}
+		attempted = append(attempted, *t.Topic)
+		err := access.CreateTopic(c.ctx, metadata.KafkaTopic{Name: *t.Topic}, uint32(c.g.cfg.DefaultPartitions), nil)
+		if errors.Is(err, wire.ErrTopicNameAlreadyExists) || errors.Is(err, wire.ErrTransientNotCommitted) {
+			err = wire.ErrTransientNotAccepted // the client will ask again
+		}
+		if failures[*t.Topic] = err; errors.Is(err, wire.ErrTransientNotAccepted) {
+			break
+		}
+	}
+	c.awaitLeaders(access, attempted)
+	return failures
+}
+
+// awaitLeaders waits up to electionWait until all partitions of the topics have leaders.
+func (c *conn) awaitLeaders(access *broker.KafkaAccess, topics []string) {
+	ctx, cancel := context.WithTimeout(c.closing, electionWait)
+	defer cancel()
+	for _, name := range topics {
+		if t := access.Catalog.KafkaTopic(name); t != nil {
+			c.g.cfg.Broker.AwaitLeaders(ctx, t)
+		}
+	}
+}
+
+func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []Node) kmsg.MetadataResponseTopic {
+	topic := kmsg.NewMetadataResponseTopic()
+	topic.Topic, topic.TopicID = &t.Kafka.Name, cat.KafkaTopicID(t)
+	topic.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
+	for i, p := range t.Partitions {
+		out := &topic.Partitions[i]
+		leader := c.g.cfg.Broker.KafkaLeader(t, p)
+		out.Partition, out.Leader, out.LeaderEpoch = int32(p.ID), leader.Replica, leader.Epoch
+		if _, live := findNode(nodes, leader.Replica); !live {
+			out.Leader, out.ErrorCode = -1, codeLeaderNotAvailable
+		}
+		for _, member := range p.Members {
+			out.Replicas = append(out.Replicas, int32(member))
+			if _, live := findNode(nodes, int32(member)); live {
+				out.ISR = append(out.ISR, int32(member))
+			} else {
+				out.OfflineReplicas = append(out.OfflineReplicas, int32(member))
+			}
+		}
+	}
+	return topic
+}
+
+func (c *conn) describeCluster(access *broker.KafkaAccess, req *kmsg.DescribeClusterRequest) kmsg.Response {
+	const brokerEndpoints = 1
+	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
+	resp.Default()
+	if req.EndpointType != brokerEndpoints {
+		resp.ErrorCode, resp.ErrorMessage = codeUnsupportedEndpointType, new("only broker endpoints can be described")
+		return resp
+	}
+	resp.ClusterID, resp.ControllerID = clusterID(access.Catalog), int32(c.g.cfg.Replica)
+	for _, n := range c.liveNodes() {
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port})
+	}
+	return resp
+}

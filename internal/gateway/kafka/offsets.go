@@ -1,0 +1,107 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// ledPartition finds a partition to read from, and checks the client's idea of its leader epoch.
+func (c *conn) ledPartition(access *broker.KafkaAccess, topic string, id, epoch int32) (broker.KafkaPartition, error) {
+	p, err := access.Partition(topic, id, metadata.RulePoll)
+	if err != nil {
+		return p, err
+	}
+	switch leader := p.Leader(); {
+	case leader.Replica != int32(c.g.cfg.Replica):
+		return p, wire.ErrTransientNotAccepted
+	case epoch <= 0: // the client knows none: epochs start at 1, and librdkafka sends 0 after it was told -1
+	case epoch < leader.Epoch:
+		return p, errorf(codeFencedLeaderEpoch, "the leader epoch is %d", leader.Epoch)
+	case epoch > leader.Epoch:
+		return p, errorf(codeUnknownLeaderEpoch, "the leader epoch is %d", leader.Epoch)
+	}
+	return p, nil
+}
+
+// otherLeader returns the leader of a partition if that is another node that clients can use.
+func (c *conn) otherLeader(p broker.KafkaPartition) (_ Node, epoch int32, ok bool) {
+	if p.Topic == nil {
+		return Node{}, 0, false
+	}
+	leader := p.Leader()
+	node, ok := findNode(c.nodes, leader.Replica)
+	return node, leader.Epoch, ok && node.ID != int32(c.g.cfg.Replica) && c.g.cfg.Broker.ReplicaAlive(uint8(node.ID))
+}
+
+func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	for _, t := range req.Topics {
+		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		for _, asked := range t.Partitions {
+			out := kmsg.NewListOffsetsResponseTopicPartition()
+			out.Partition = asked.Partition
+			out.ErrorCode = codeOf(c.listOffset(access, t.Topic, &asked, &out))
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+func (c *conn) listOffset(
+	access *broker.KafkaAccess, topic string, asked *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
+) error {
+	if asked.Timestamp < store.EarliestOffset {
+		return errorf(codeUnsupportedVersion, "timestamp %d has no meaning in this version", asked.Timestamp)
+	}
+	p, err := c.ledPartition(access, topic, asked.Partition, asked.CurrentLeaderEpoch)
+	if err != nil {
+		return err
+	}
+	listed, err := p.ListOffsets(asked.Timestamp)
+	if err == nil {
+		out.Offset, out.Timestamp, out.LeaderEpoch = listed.Offset, listed.Timestamp, listed.LeaderEpoch
+	}
+	return err
+}
+
+func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	for _, t := range req.Topics {
+		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
+		for _, asked := range t.Partitions {
+			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			p, err := c.ledPartition(access, t.Topic, asked.Partition, asked.CurrentLeaderEpoch)
+			if err == nil {
+				out.LeaderEpoch, out.EndOffset, err = endOfEpoch(p, asked.LeaderEpoch)
+			}
+			out.Partition, out.ErrorCode = asked.Partition, codeOf(err)
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+// endOfEpoch tells a consumer whether the records that it read in an epoch still exist. Committed records are never truncated, so every
+// epoch may end at the high watermark. The exception is a purge, after which the epochs before the first record end where the log starts.
+func endOfEpoch(p broker.KafkaPartition, epoch int32) (found int32, end int64, err error) {
+	latest, err := p.ListOffsets(store.LatestOffset)
+	if err != nil || epoch < 0 {
+		return -1, -1, err
+	}
+	if p.Topic.Purged != 0 {
+		first, err := p.ListOffsets(0)
+		if err != nil {
+			return -1, -1, err
+		}
+		if epoch < first.LeaderEpoch {
+			return epoch, first.Offset, nil
+		}
+	}
+	return min(epoch, p.Leader().Epoch), latest.Offset, nil
+}

@@ -1,0 +1,222 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// unpackedPerRequest is how many batches of the largest size one request may decompress to.
+	unpackedPerRequest = 4
+	// maxFailedStarts bounds conn.failedStarts.
+	maxFailedStarts = 4096
+	// produceHintsSince is the first version whose response can name the leader. kmsg would write those fields into version 9 too.
+	produceHintsSince = 10
+)
+
+// produceCall is a Produce request in progress.
+type produceCall struct {
+	c        *conn
+	resp     *kmsg.ProduceResponse
+	batches  []producedBatch
+	done     chan *producedBatch // has capacity for all batches
+	inFlight int
+	unpacked int // how many more bytes may be decompressed
+}
+
+// producedBatch is the batch for one partition.
+type producedBatch struct {
+	call      *produceCall
+	out       *kmsg.ProduceResponseTopicPartition
+	partition broker.KafkaPartition
+	producer  producerKey
+	first     bool // it has sequence number 0
+
+	err     error         // ErrTransientNotCommitted while it is in flight
+	outcome store.Outcome // may be read once the batch has come through call.done
+}
+
+// producerKey identifies a producer's sequence in one partition.
+type producerKey struct {
+	topic     string
+	partition int32
+	id        int64
+}
+
+// Done implements store.Answer.
+func (b *producedBatch) Done(o store.Outcome) {
+	b.outcome = o
+	b.call.done <- b
+}
+
+// produce validates and submits each batch. Every acks setting waits for the quorum.
+func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
+	access, err := c.client.Access()
+	if err != nil {
+		c.auth = failed
+		return completed(nil, err)
+	}
+	count := 0
+	for i := range req.Topics {
+		count += len(req.Topics[i].Partitions)
+	}
+	call := &produceCall{
+		c: c, resp: req.ResponseKind().(*kmsg.ProduceResponse), batches: make([]producedBatch, 0, count),
+		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch,
+	}
+	call.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
+	for i, t := range req.Topics {
+		partitions := make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
+		call.resp.Topics[i] = kmsg.ProduceResponseTopic{Topic: t.Topic, Partitions: partitions}
+		for j, p := range t.Partitions {
+			partitions[j].Default()
+			partitions[j].Partition = p.Partition
+			call.batches = append(call.batches, producedBatch{call: call, out: &partitions[j], producer: producerKey{t.Topic, p.Partition, -1}})
+			b := &call.batches[len(call.batches)-1]
+			if b.err = b.submit(access, req, p.Records); b.err == nil {
+				b.err = wire.ErrTransientNotCommitted
+				call.inFlight++
+			}
+		}
+	}
+	deadline, silent := time.Now().Add(requestTimeout(req.TimeoutMillis)), req.Acks == 0
+	return func() (kmsg.Response, error) {
+		call.await(deadline)
+		if err := call.complete(); silent {
+			return nil, err // closing the connection is the only way to make such a producer refresh its metadata
+		}
+		return call.resp, nil
+	}
+}
+
+func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequest, records []byte) error {
+	batch, rest, err := recordbatch.Parse(records)
+	switch {
+	case err != nil:
+		return err
+	case len(rest) > 0:
+		return fmt.Errorf("%w: a partition takes one batch per request", recordbatch.ErrInvalid)
+	case req.Acks < -1 || req.Acks > 1:
+		return errorf(codeInvalidRequiredAcks, "acks must be -1, 0 or 1")
+	case req.TransactionID != nil || batch.Transactional():
+		return errNoTransactions
+	}
+	b.producer.id, b.first = batch.ProducerID(), batch.BaseSequence() == 0
+	if b.partition, err = access.Partition(b.producer.topic, b.producer.partition, metadata.RuleSend); err != nil {
+		return err
+	}
+	topic := b.partition.Topic
+	if limit := b.call.c.g.batchLimit(topic); len(batch) > limit {
+		return errorf(codeMessageTooLarge, "the batch has %d bytes, and %s is %d", len(batch), configMaxMessageBytes, limit)
+	}
+	summary, err := b.call.check(batch)
+	if kind, _ := topic.Kafka.Setting(configTimestampType); err == nil && kind == logAppendTime {
+		b.out.LogAppendTime = time.Now().UnixMilli()
+		batch.SetAppendTime(b.out.LogAppendTime)
+		summary, err = b.call.check(batch)
+	}
+	if err != nil {
+		return err
+	}
+	return b.partition.Produce(batch, summary, b)
+}
+
+// check validates a batch. It limits how much one request may decompress, and how many requests do so at a time.
+func (call *produceCall) check(batch recordbatch.Batch) (recordbatch.Summary, error) {
+	g := call.c.g
+	if batch.Codec() == recordbatch.Uncompressed {
+		return recordbatch.Check(batch, g.maxBatch)
+	}
+	if call.unpacked <= 0 {
+		return recordbatch.Summary{}, errorf(codeMessageTooLarge, "the request unpacks to more than %d bytes", unpackedPerRequest*g.maxBatch)
+	}
+	g.decompressing <- struct{}{} // holders only compute, so the wait is short
+	defer func() { <-g.decompressing }()
+	summary, err := recordbatch.Check(batch, g.maxBatch)
+	if call.unpacked -= summary.UnpackedSize; err != nil && !errors.Is(err, recordbatch.ErrCorrupt) {
+		call.unpacked -= g.maxBatch // it may have decompressed that much
+	}
+	return summary, err
+}
+
+// await collects the outcomes of the batches in flight. Those that miss the deadline keep an unknown outcome.
+func (call *produceCall) await(deadline time.Time) {
+	var timeout <-chan time.Time
+	for ; call.inFlight > 0; call.inFlight-- {
+		if len(call.done) == 0 && timeout == nil {
+			timeout = time.After(time.Until(deadline))
+		}
+		select {
+		case b := <-call.done:
+			b.err = b.outcome.Err
+		case <-timeout:
+			return
+		case <-call.c.ctx.Done():
+			return
+		}
+	}
+}
+
+// complete fills in the response, and returns the first error of a batch.
+func (call *produceCall) complete() (first error) {
+	for i := range call.batches {
+		b := &call.batches[i]
+		b.out.ErrorCode, b.out.ErrorMessage = describeError(b.err)
+		call.c.trackSequenceStart(b)
+		if b.err == nil {
+			b.out.BaseOffset = int64(b.outcome.Sent.BaseOffset)
+			continue
+		}
+		if first == nil {
+			first = fmt.Errorf("produce to partition %d of %.249s: %w", b.producer.partition, b.producer.topic, b.err)
+		}
+		b.out.BaseOffset, b.out.LogAppendTime = -1, -1
+		if b.out.ErrorCode == codeNotLeaderOrFollower && call.resp.Version >= produceHintsSince {
+			call.addHint(b)
+		}
+	}
+	return first
+}
+
+// addHint names the leader, so that the producer need not wait for new metadata.
+func (call *produceCall) addHint(b *producedBatch) {
+	node, epoch, ok := call.c.otherLeader(b.partition)
+	if !ok {
+		return
+	}
+	b.out.CurrentLeader.LeaderID, b.out.CurrentLeader.LeaderEpoch = node.ID, epoch
+	if !slices.ContainsFunc(call.resp.Brokers, func(n kmsg.ProduceResponseBroker) bool { return n.NodeID == node.ID }) {
+		call.resp.Brokers = append(call.resp.Brokers, kmsg.ProduceResponseBroker{NodeID: node.ID, Host: node.Host, Port: node.Port})
+	}
+}
+
+// trackSequenceStart tells the two reasons apart for which a partition may not know a producer. If its first batch has just failed, the
+// batches that were in flight after it are out of order, and clients retry them; librdkafka would take "unknown producer" as fatal here.
+// Otherwise the partition is new to the producer, which starts a new epoch.
+func (c *conn) trackSequenceStart(b *producedBatch) {
+	switch {
+	case b.producer.id < 0:
+	case b.err == nil:
+		delete(c.failedStarts, b.producer)
+	case b.first:
+		if c.failedStarts == nil || len(c.failedStarts) >= maxFailedStarts {
+			c.failedStarts = map[producerKey]bool{}
+		}
+		c.failedStarts[b.producer] = true
+	case b.out.ErrorCode != codeUnknownProducerID:
+	case c.failedStarts[b.producer]:
+		b.out.ErrorCode = codeOutOfOrderSequenceNumber
+	default:
+		b.out.LogStartOffset = 0 // without one the Java client repeats the batch instead
+	}
+}

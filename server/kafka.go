@@ -1,0 +1,118 @@
+package server
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"syscall"
+
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/gateway/kafka"
+)
+
+// kafkaPort is an open Kafka listener. The main one has no name.
+type kafkaPort struct {
+	net.Listener
+
+	config config.KafkaListener
+}
+
+// listenKafka opens the Kafka listeners. A default port that is taken is only a warning.
+func (s *Server) listenKafka(p *ports, o options) error {
+	c := s.cfg
+	address, isDefault := c.KafkaAddress(), c.Kafka.Address == "" && !c.Cluster.Enabled
+	if isDefault && o.clients != nil {
+		address = "" // the node is not on the TCP port of its configuration
+	}
+	if address != "" {
+		switch ln, err := net.Listen("tcp", address); {
+		case err == nil:
+			p.kafka = append(p.kafka, kafkaPort{ln, config.KafkaListener{TLS: c.Kafka.TLS.Enabled}})
+		case isDefault && errors.Is(err, syscall.EADDRINUSE):
+			p.busy = append(p.busy, "Kafka is disabled because its default port is in use: set kafka.address, or kafka.enabled = false")
+		default:
+			return fmt.Errorf("%s: %w", s.settingOf("kafka"), err)
+		}
+	}
+	if !c.Kafka.Enabled {
+		return nil
+	}
+	for i, l := range c.Kafka.Listeners {
+		ln, err := net.Listen("tcp", l.Address)
+		if err != nil {
+			return fmt.Errorf("kafka.listeners.%d.address: %w", i, err)
+		}
+		p.kafka = append(p.kafka, kafkaPort{ln, l})
+	}
+	return nil
+}
+
+// kafkaAddress returns the address of the main listener, or "".
+func (p *ports) kafkaAddress() string {
+	if len(p.kafka) == 0 || p.kafka[0].config.Name != "" {
+		return ""
+	}
+	return p.kafka[0].Addr().String()
+}
+
+// serveKafka starts the gateway if there are listeners.
+func (s *Server) serveKafka(limits *gateway.Limits) error {
+	c := s.cfg
+	var listeners []kafka.Listener
+	var secure *tls.Config
+	for _, p := range s.ports.kafka {
+		l := kafka.Listener{Listener: p.Listener, Nodes: func(client netip.Addr) []kafka.Node { return s.kafkaNodes(p, client) }}
+		if p.config.TLS && secure == nil {
+			certificate := c.Kafka.TLS
+			certificate.Enabled = true
+			var err error
+			if secure, err = s.tlsOf("kafka.tls", certificate); err != nil {
+				return err
+			}
+		}
+		if p.config.TLS {
+			l.Listener = tls.NewListener(p.Listener, secure)
+		}
+		listeners = append(listeners, l)
+	}
+	if len(listeners) > 0 {
+		s.kafka = kafka.Serve(kafka.Config{
+			Broker: s.broker, Logger: s.log, Memory: s.memory, Limits: limits, Replica: uint8(s.self - 1),
+			Nodes: len(s.mesh.Others()) + 1, MaxRequest: int(c.Bus.MaxMessage), HandshakeTimeout: c.Bus.HandshakeGrace,
+			AnonymousUser: c.Kafka.AnonymousUser, AutoCreate: c.Kafka.AutoCreate, DefaultPartitions: int32(c.Kafka.DefaultPartitions),
+		}, listeners...)
+	}
+	return nil
+}
+
+// kafkaNodes returns the addresses that a listener advertises to a client.
+func (s *Server) kafkaNodes(p kafkaPort, client netip.Addr) (nodes []kafka.Node) {
+	c := s.cfg
+	switch {
+	case len(p.config.Advertised) > 0:
+		for id, address := range p.config.Advertised {
+			nodes = append(nodes, kafkaNode(id, address))
+		}
+	case c.Cluster.Enabled:
+		for _, n := range c.Cluster.Nodes {
+			nodes = append(nodes, kafka.Node{ID: int32(n.ReplicaID), Host: n.HostFor(client), Port: int32(n.Ports.Kafka)})
+		}
+	default:
+		nodes = append(nodes, kafkaNode(0, p.Addr().String()))
+		if p.config.Name == "" && c.Kafka.Address != "" && c.AdvertisedAddress != "" { // the default address is only on loopback
+			nodes[0].Host = c.AdvertisedAddress
+		}
+	}
+	return nodes
+}
+
+// kafkaNode takes an address that has been validated.
+func kafkaNode(id int, address string) kafka.Node {
+	host, port, _ := net.SplitHostPort(address)
+	n, _ := strconv.Atoi(port)
+	return kafka.Node{ID: int32(id), Host: host, Port: int32(n)}
+}
