@@ -28,7 +28,7 @@ func run() error {
 	platforms := flag.Args()[min(1, flag.NArg()):]
 	for _, p := range platforms {
 		if strings.Count(p, "/") != 1 {
-			return fmt.Errorf("platform %q: it takes OS/ARCHITECTURE", p)
+			return fmt.Errorf("platform %q: expected OS/ARCHITECTURE", p)
 		}
 	}
 	switch flag.Arg(0) {
@@ -41,5 +41,5 @@ func run() error {
 		}
 		return b.image(platforms, authorities)
 	}
-	return fmt.Errorf("%q: it takes archives or image, and then platforms", flag.Arg(0))
+	return fmt.Errorf("%q: expected archives or image, followed by platforms", flag.Arg(0))
 }

@@ -191,7 +191,7 @@ func TestTwoNodesWithOneID(t *testing.T) {
 	must(t, second.Close(patient(t)))
 	works(t, c, stream, tp)
 	for i, n := range c.Nodes() {
-		if strings.Contains(n.Log()[from[i]:], "node stops") {
+		if strings.Contains(n.Log()[from[i]:], "node stopping") {
 			t.Errorf("%s stopped", n.Name)
 		}
 	}
