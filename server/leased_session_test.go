@@ -180,9 +180,10 @@ func TestLeasedSessionEndsWithItsCredential(t *testing.T) {
 	var token wire.RawToken
 	root.must(&wire.CreatePersonalAccessToken{Name: "token"}, &token)
 	root.must(&wire.CreateUser{Username: "bob", Password: "bob", Status: wire.UserActive}, nil)
+	withToken := string(rune(len(token.Token))) + token.Token + "\x00\x00\x00\x00"
 	for credentials, end := range map[string]wire.Request{
-		string(rune(len(token.Token))) + token.Token + "\x00\x00\x00\x00": &wire.DeletePersonalAccessToken{Name: "token"},
-		"\x03bob\x03bob\x00\x00\x00\x00":                                  &wire.UpdateUser{User: wire.Name("bob"), Status: new(wire.UserInactive)},
+		withToken:                        &wire.DeletePersonalAccessToken{Name: "token"},
+		"\x03bob\x03bob\x00\x00\x00\x00": &wire.UpdateUser{User: wire.Name("bob"), Status: new(wire.UserInactive)},
 	} {
 		s := newLeasedSession(t)
 		links := []*raw{s.login(node, credentials), s.bind(node)}

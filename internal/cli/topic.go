@@ -241,6 +241,9 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	if c.MessageExpiry != nil && c.Retention != nil {
 		return badUsage("--message-expiry and --retention are mutually exclusive")
 	}
+	if c.MessageExpiry != nil && c.Name != "" { // Iggy's CLI takes further words as part of the duration
+		return badUsage("unexpected argument %q: quote a duration of several words, and rename with --name", c.Name)
+	}
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
 	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && !inv.given["max-topic-size"] {
 		return badUsage("nothing to update: specify a new name, --retention or --max-topic-size")
