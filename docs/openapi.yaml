@@ -452,6 +452,7 @@ paths:
       summary: Get a consumer's committed offset.
       parameters:
         - {name: consumer_id, in: query, required: false, schema: {type: string, default: "1"}}
+        - {name: consumer_kind, in: query, required: false, schema: {$ref: "#/components/schemas/ConsumerKind"}}
         - {name: partition_id, in: query, required: false, schema: {type: integer, minimum: 0, maximum: 4294967295}}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -471,6 +472,7 @@ paths:
     delete:
       summary: Delete a committed offset.
       parameters:
+        - {name: consumer_kind, in: query, required: false, schema: {$ref: "#/components/schemas/ConsumerKind"}}
         - {name: partition_id, in: query, required: true, schema: {type: integer, minimum: 0, maximum: 4294967295}}
       responses:
         "204": {description: Success}
@@ -1077,12 +1079,14 @@ components:
             decimal number, so write UUIDs with dashes. If it is omitted or 0, the server generates an id.
         payload: {type: string, format: byte}
         user_headers: {}
+    ConsumerKind: {type: string, enum: [consumer, consumer_group, external_group], default: consumer}
     OffsetUpdate:
       type: object
       additionalProperties: false
       required: [partition_id, offset]
       properties:
         consumer_id: {description: Consumer id or name, default: 1}
+        consumer_kind: {$ref: "#/components/schemas/ConsumerKind"}
         partition_id: {type: integer, minimum: 0, maximum: 4294967295}
         offset: {type: integer, minimum: 0}
       example: {consumer_id: 1, partition_id: 0, offset: 41}

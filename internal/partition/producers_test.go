@@ -254,13 +254,15 @@ func TestNewerRecordKindIsNotApplied(t *testing.T) {
 	}
 }
 
+const checkpointHex5 = "0500000000000000 0200000000000000 00ca9a3b00000000 0000000000000000 0000000000000000" +
+	"01000000 03000000 09000000 6400000000000000 00ca9a3b00000000" + // external group 9 at offset 100
+	"01000000 03 09000000 0167" + // is called g
+	"0000000000000000 00000000" + // no Iggy producer
+	"0000000000000000 01000000 0700000000000000 00ca9a3b00000000 0400 0100 0000000000000000 00000000 02000000" +
+	"00000000" // no dedup rows
+
 func TestCheckpointFormat5(t *testing.T) {
-	want := unhex(t, "0500000000000000 0200000000000000 00ca9a3b00000000 0000000000000000 0000000000000000"+
-		"01000000 03000000 09000000 6400000000000000 00ca9a3b00000000"+ // external group 9 at offset 100
-		"01000000 03 09000000 0167"+ // is called g
-		"0000000000000000 00000000"+ // no Iggy producer
-		"0000000000000000 01000000 0700000000000000 00ca9a3b00000000 0400 0100 0000000000000000 00000000 02000000"+
-		"00000000") // no dedup rows
+	want := unhex(t, checkpointHex5)
 	r := newRig(t, Config{})
 	r.commit(sequencedSend(segment.Kafka, 7, 4, 0, 2))
 	r.write(&OffsetWrite{Kind: external, Key: 9, Offset: 100, Name: "g"})
@@ -272,4 +274,29 @@ func TestCheckpointFormat5(t *testing.T) {
 			t.Errorf("the first %d bytes: %v", n, err)
 		}
 	}
+}
+
+// Kafka's producers are idempotent by default, so their sends are as hot a path as any.
+func TestSequencedSendDoesNotAllocate(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, r *rig, protocol segment.Protocol) {
+		r.p.cfg.Keys = nil
+		s := sequencedSend(protocol, 7, 0, 0, 1)
+		if protocol == segment.Iggy && s.Verify() != nil {
+			t.Fatal("invalid batch")
+		}
+		batch, requests, next := s.Batch, []replica.Request{s}, uint32(0)
+		send := func() {
+			segment.PutSequence(batch, segment.Sequence{Producer: 7, First: next})
+			s.Batch, s.copied, next = batch, false, next+1
+			if err := r.p.Apply(segment.Entry{Index: uint64(next), Term: 1, Data: r.p.Admit(s)}, requests); err != nil || s.Err != nil {
+				t.Fatal(err, s.Err)
+			}
+		}
+		for range RememberedBatches {
+			send()
+		}
+		if n := testing.AllocsPerRun(100, send); n != 0 || r.p.NextOffset() != uint64(next) {
+			t.Errorf("%v allocations per send, %d of %d messages", n, r.p.NextOffset(), next)
+		}
+	})
 }

@@ -145,10 +145,11 @@ const defaultConsumer = "1"
 
 // queryConsumer reads the consumer of the query.
 func (c *call) queryConsumer() wire.Consumer {
-	if !c.values.Has("consumer_id") {
-		return c.consumer(defaultConsumer)
+	id := defaultConsumer
+	if c.values.Has("consumer_id") {
+		id = c.values.Get("consumer_id")
 	}
-	return c.consumer(c.values.Get("consumer_id"))
+	return c.ofKind(c.consumer(id), c.values.Get("consumer_kind"))
 }
 
 // read takes the body, which must be JSON.

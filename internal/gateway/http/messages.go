@@ -119,7 +119,7 @@ func (a answer) wait(late error) (broker.Outcome, error) {
 
 func poll(c *call) error {
 	q := &wire.PollMessages{
-		Consumer: c.queryConsumer(), Stream: c.stream(), Topic: c.topic(),
+		Consumer: c.pollingConsumer(), Stream: c.stream(), Topic: c.topic(),
 		Partition: wire.SomePartition(uint32(c.query("partition_id", 32, 0))),
 		Strategy:  wire.PollingStrategy{Kind: wire.StrategyOffset, Value: c.query("value", 64, 0)}, Count: uint32(c.query("count", 32, 10)),
 	}
@@ -196,6 +196,7 @@ func (id *consumerID) UnmarshalJSON(b []byte) error {
 func storeOffset(c *call) error {
 	var b struct {
 		Consumer  consumerID `json:"consumer_id"`
+		Kind      string     `json:"consumer_kind"`
 		Partition *uint32    `json:"partition_id"`
 		Offset    uint64
 	}
@@ -203,7 +204,7 @@ func storeOffset(c *call) error {
 	c.body(&b, "offset")
 	q := &wire.StoreConsumerOffset{Stream: c.stream(), Topic: c.topic(), Offset: b.Offset, Ack: wire.AckQuorum}
 	if c.err == nil {
-		q.Consumer = c.consumer(string(b.Consumer))
+		q.Consumer = c.ofKind(c.consumer(string(b.Consumer)), b.Kind)
 	}
 	if b.Partition == nil {
 		c.refuse(wire.ErrInvalidIdentifier)
@@ -215,7 +216,7 @@ func storeOffset(c *call) error {
 
 func deleteOffset(c *call) error {
 	return c.write(&wire.DeleteConsumerOffset{
-		Consumer: c.consumer(c.r.PathValue("consumer_id")), Stream: c.stream(), Topic: c.topic(),
+		Consumer: c.ofKind(c.consumer(c.r.PathValue("consumer_id")), c.values.Get("consumer_kind")), Stream: c.stream(), Topic: c.topic(),
 		Partition: wire.SomePartition(uint32(c.query("partition_id", 32))), Ack: wire.AckQuorum,
 	})
 }
