@@ -56,7 +56,7 @@ func must[T any](v T, err error) T {
 func capture(name string) Batch { return must(os.ReadFile(filepath.Join("testdata", name+".batch"))) }
 
 func captureNames() (names []string) {
-	for _, client := range []string{"librdkafka", "kafka-python"} {
+	for _, client := range []string{"librdkafka", "franz-go", "kafka-python"} {
 		for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
 			names = append(names, client+"-"+codec)
 		}

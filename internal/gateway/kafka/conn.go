@@ -263,14 +263,20 @@ func transferTime(size int) time.Duration {
 	return transferTimeout + time.Duration(size/minTransferRate)*time.Second
 }
 
-// reserve charges a request to the requests account, of which one connection may hold a quarter. A small request on an idle connection
-// never waits, so that metadata requests and heartbeats continue under load.
+// reserve charges a request to the requests account, of which one connection may hold a quarter, or one request before it is
+// authenticated. A small request on an idle connection never waits, so that metadata requests and heartbeats continue under load.
 func (c *conn) reserve(cost int64) bool {
 	account := &c.g.cfg.Memory[memory.Requests]
-	fits := func() bool { held := c.pending.Load(); return held == 0 || held+cost <= account.Size/4 }
-	if c.pending.Load() == 0 && cost <= gateway.SmallBody {
+	fits := func() bool {
+		held := c.pending.Load()
+		return held == 0 || c.auth == authenticated && held+cost <= account.Size/4
+	}
+	switch {
+	case !c.finished.Wait(c.closing.Done(), fits):
+		return false
+	case c.pending.Load() == 0 && cost <= gateway.SmallBody:
 		account.Add(cost)
-	} else if !c.finished.Wait(c.closing.Done(), fits) || !account.TakeWhenFree(cost, c.closing.Done()) {
+	case !account.TakeWhenFree(cost, c.closing.Done()):
 		return false
 	}
 	c.pending.Add(cost)

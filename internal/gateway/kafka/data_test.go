@@ -272,3 +272,16 @@ func TestTopicConfigsTakeEffect(t *testing.T) {
 		t.Errorf("the compacted topic starts at %d", first)
 	}
 }
+
+// Batches that do not fit into a nearly full response must not each be read in vain.
+func TestFullResponseReadsNoFurtherPartitions(t *testing.T) {
+	n := start(t)
+	c := n.dial()
+	c.mustCreate("t", 3)
+	large, small := batch(nil, strings.Repeat("x", 1000)), batch(nil, "x")
+	call[*kmsg.ProduceResponse](c, produceRequest("t", large, large, small))
+	p := c.fetch(fetchRequest("t", int32(len(large)+len(large)/2), 0, 0, 0))
+	if len(p[0].RecordBatches) != len(large) || len(p[1].RecordBatches)+len(p[2].RecordBatches) > 0 || p[2].HighWatermark != 1 {
+		t.Errorf("got %d, %d and %d bytes", len(p[0].RecordBatches), len(p[1].RecordBatches), len(p[2].RecordBatches))
+	}
+}

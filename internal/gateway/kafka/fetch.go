@@ -32,6 +32,7 @@ const (
 type fetchRound struct {
 	resp  *kmsg.FetchResponse
 	size  int         // of the records
+	read  int         // size, plus what was read and did not fit; the response's limit bounds this work too
 	ready bool        // waiting would not help: a partition has an error, or more records than fit
 	ends  []store.End // what a long poll waits for
 }
@@ -91,7 +92,7 @@ func (c *conn) readPartition(
 	round *fetchRound, p broker.KafkaPartition, asked *kmsg.FetchRequestTopicPartition, maxBytes int, out *kmsg.FetchResponseTopicPartition,
 ) error {
 	account := &c.g.cfg.Memory[memory.Polls]
-	limit := min(int(asked.PartitionMaxBytes), maxBytes-round.size)
+	limit := min(int(asked.PartitionMaxBytes), maxBytes-round.read)
 	if round.size == 0 {
 		limit = max(limit, 1)
 	} else if account.Used() > account.Size/2 {
@@ -110,7 +111,7 @@ func (c *conn) readPartition(
 	if err != nil {
 		return err
 	}
-	round.ends = append(round.ends, fetched.End)
+	round.ends, round.read = append(round.ends, fetched.End), round.read+fetched.Size
 	if fetched.Size == 0 || round.size > 0 && fetched.Size > limit {
 		round.ready = round.ready || round.size > 0 && asked.FetchOffset < out.HighWatermark
 		return nil

@@ -11,8 +11,8 @@ const (
 	lengthSize = 4
 	// maxProduceEntries limits the topics, partitions and tagged fields of a Produce request together.
 	maxProduceEntries = 1 << 16
-	// produceEntrySize estimates the memory for one of them, from decoding until the response.
-	produceEntrySize = 1 << 10
+	// entrySize estimates the memory for one of them, from decoding until the response.
+	entrySize = 1 << 10
 	// expansion estimates by how much a request of tiny entries grows when it is decoded and answered.
 	expansion = 32
 )
@@ -48,7 +48,10 @@ func decodeHeader(a *api, request []byte) (header, []byte, error) {
 // decodedSize estimates the memory that a request needs until it is answered. kmsg allocates an entry for every few bytes of input, so
 // the entries of a Produce request, the only one that may be large, are counted before it is decoded.
 func (a *api) decodedSize(version int16, payload []byte) (int64, error) {
-	if a.key != kmsg.Produce {
+	switch {
+	case a.public:
+		return entrySize, nil // it is answered at once, and only the response waits
+	case a.key != kmsg.Produce:
 		return expansion * int64(len(payload)+1), nil
 	}
 	s := scanner{data: payload, flexible: a.newRequest(version).IsFlexible()}
@@ -68,7 +71,7 @@ func (a *api) decodedSize(version int16, payload []byte) (int64, error) {
 	if s.skipTags(); s.failed {
 		return 0, refuse("Produce request is malformed or has more than %d topics and partitions", maxProduceEntries)
 	}
-	return int64(len(payload) + s.entries*produceEntrySize), nil
+	return int64(len(payload) + s.entries*entrySize), nil
 }
 
 // decodeRequest decodes a payload. Byte strings in the result alias it.
