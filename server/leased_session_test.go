@@ -189,7 +189,7 @@ func TestLeasedSessionEndsWithItsCredential(t *testing.T) {
 		links := []*raw{s.login(node, credentials), s.bind(node)}
 		root.must(end, nil)
 		for _, link := range links {
-			if a := s.do(link, &wire.GetMe{}); a.eviction != wire.EvictNoSession {
+			if a := s.do(link, &wire.GetMe{}); a.h.Status != wire.ErrUnauthenticated {
 				t.Errorf("request after %v: %+v", end.Code(), a)
 			}
 		}

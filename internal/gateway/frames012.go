@@ -1,12 +1,24 @@
 package gateway
 
 import (
+	"errors"
+
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // serve012 is serve011 for a connection of protocol 0.12. There the stamp of a request is an id, so it is not compared with the body.
 func (c *conn) serve012(h *Header, body *Buffer, r *Reply) (later bool, err error) {
+	later, err = c.dispatch012(h, body, r)
+	// The client takes an eviction for a lost link, and reports an unknown outcome. After this status it logs in again and repeats a read.
+	if ended, ok := errors.AsType[*metadata.EvictionError](err); ok && ended.Reason == wire.EvictNoSession {
+		err = status(wire.ErrUnauthenticated)
+	}
+	return later, err
+}
+
+func (c *conn) dispatch012(h *Header, body *Buffer, r *Reply) (later bool, err error) {
 	if !c.client.Bound() {
 		return false, unbound(h)
 	}

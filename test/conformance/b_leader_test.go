@@ -14,6 +14,8 @@ func settles(t *testing.T, tool string) {
 	switch tool {
 	case "go", "cli":
 		t.Skip("the Go client and the CLI do not move to the leader: any node serves them, and the Go client routes to primaries")
+	case "python012", "rust012":
+		t.Skip("a client of protocol 0.12 keeps a link to every node")
 	case "http":
 		t.Skip("an HTTP request is served by the node that receives it")
 	}
@@ -82,7 +84,7 @@ func TestB02StreamOnLeader(t *testing.T) {
 // A client that logs in at the leader stays there.
 func TestB03SignInAtLeader(t *testing.T) {
 	eachTool(t, func(t *testing.T, tool string) {
-		if tool == "http" || tool == "cli" {
+		if tool == "http" || tool == "cli" || speaks012(tool) {
 			settles(t, tool)
 		}
 		s := settled(t, tool, sharedCluster(t), func(leader, _ int) int { return leader })

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -247,9 +248,12 @@ func TestC19UpdatedTopic(t *testing.T) { each(t, updatedTopic) }
 func updatedTopic(s *Session) {
 	stream, topic := s.NewTopic(1)
 	set := map[string]string{"compression_algorithm": "gzip", "message_expiry": "3600000000", "max_topic_size": "5368709120"}
+	if speaks012(s.tool) { // where it is fixed at creation
+		delete(set, "compression_algorithm")
+	}
 	s.UpdateTopic(stream, topic, "renamed", set)
 	got := s.GetTopic(stream, "renamed")
-	if got.Compression != "gzip" || got.MessageExpiry != 3_600_000_000 || got.MaxSize != 5_368_709_120 {
+	if got.Compression != cmp.Or(set["compression_algorithm"], "none") || got.MessageExpiry != 3_600_000_000 || got.MaxSize != 5_368_709_120 {
 		s.Errorf("got %+v", got)
 	}
 	for key, value := range set {

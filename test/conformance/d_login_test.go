@@ -24,7 +24,7 @@ func TestD01WithoutLogin(t *testing.T) {
 	each(t, func(s *Session) {
 		f, nobody := s.newFixture(), s.As(Login{})
 		nobody.Ping()
-		for _, a := range actions {
+		for _, a := range s.actions() {
 			a.do(nobody.Refused(notSignedIn...), f)
 		}
 	})
@@ -36,12 +36,12 @@ func TestD02LoginAndLogout(t *testing.T) {
 		f, other := s.newFixture(), s.As(Login{})
 		other.Login(whippettest.Username, whippettest.Password)
 		s.Is("user", other.Me(), uint32(0))
-		for _, a := range actions {
+		for _, a := range s.actions() {
 			a.do(other, f)
 		}
 		other.Logout()
 		f = s.newFixture()
-		for _, a := range actions {
+		for _, a := range s.actions() {
 			a.do(other.Refused(notSignedIn...), f)
 		}
 	})

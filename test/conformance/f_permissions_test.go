@@ -44,7 +44,7 @@ var actions = []action{ //nolint:gochecknoglobals // a table
 	{"topic", func(s *Session, f fixture) { s.GetTopic(f.stream, f.topic) }},
 	{"create_topic", func(s *Session, f fixture) { s.CreateTopic(f.stream, unique("topic"), 1, nil) }},
 	{"update_topic", func(s *Session, f fixture) {
-		s.UpdateTopic(f.stream, f.topic, unique("renamed"), map[string]string{wire.OptCompression: "gzip"})
+		s.UpdateTopic(f.stream, f.topic, unique("renamed"), s.keepCompression(map[string]string{wire.OptMessageExpiry: "60000000"}))
 	}},
 	{"partitions", func(s *Session, f fixture) { s.CreatePartitions(f.stream, f.topic, 1) }},
 	{"groups", func(s *Session, f fixture) { s.GetGroups(f.stream, f.topic) }},
@@ -58,6 +58,11 @@ var actions = []action{ //nolint:gochecknoglobals // a table
 	{"delete_stream", func(s *Session, f fixture) { s.DeleteStream(f.stream) }},
 }
 
+// actions are those that the session's protocol has.
+func (s *Session) actions() []action {
+	return slices.DeleteFunc(slices.Clone(actions), func(a action) bool { return speaks012(s.tool) && strings.HasPrefix(a.name, "purge_") })
+}
+
 // What several rights have in common.
 const (
 	readsTopic   = " topic groups create_group poll offset"
@@ -68,7 +73,7 @@ const (
 func (s *Session) may(f fixture, allowed string) {
 	s.Helper()
 	names := strings.Fields(allowed)
-	for _, a := range actions {
+	for _, a := range s.actions() {
 		if slices.Contains(names, a.name) {
 			a.do(s, f)
 		} else {
@@ -302,6 +307,10 @@ func TestF22DeletedUser(t *testing.T) {
 		s.DeleteUser(l.Username)
 		if s.tool == "cli" {
 			s.Skip(cliMissing["login_user"])
+		}
+		if speaks012(s.tool) { // its session ends, and the client fails to log in again
+			user.Refused(wire.ErrUnauthenticated).GetStreams()
+			return
 		}
 		user.Refused(wire.ErrUnauthorized).GetStreams()
 	})

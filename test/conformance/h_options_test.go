@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -23,7 +24,10 @@ func TestH01RefusedTopics(t *testing.T) {
 }
 
 // keepCompression is what an update on the command line cannot leave out.
-func keepCompression(options map[string]string) map[string]string {
+func (s *Session) keepCompression(options map[string]string) map[string]string {
+	if speaks012(s.tool) { // where it is fixed at creation
+		return options
+	}
 	options = maps.Clone(options)
 	options["compression_algorithm"] = "none"
 	return options
@@ -34,8 +38,8 @@ func TestH02SmallLimit(t *testing.T) {
 	each(t, func(s *Session) {
 		stream, topic := s.NewStream(), "events"
 		s.CreateTopic(stream, topic, 1, map[string]string{"max_topic_size": "4194304", "segment_size": "2097152"})
-		s.Refused(wire.ErrInvalidTopicSize).UpdateTopic(stream, topic, topic, keepCompression(map[string]string{"max_topic_size": "2097151"}))
-		s.UpdateTopic(stream, topic, topic, keepCompression(map[string]string{"max_topic_size": "2097152"}))
+		s.Refused(wire.ErrInvalidTopicSize).UpdateTopic(stream, topic, topic, s.keepCompression(map[string]string{"max_topic_size": "2097151"}))
+		s.UpdateTopic(stream, topic, topic, s.keepCompression(map[string]string{"max_topic_size": "2097152"}))
 		s.Is("limit", s.GetTopic(stream, topic).MaxSize, 2_097_152)
 	})
 }
@@ -47,7 +51,7 @@ func TestH03UpdatedValues(t *testing.T) {
 		for _, set := range []map[string]string{
 			{"message_expiry": "60000000", "max_topic_size": "2000000000"}, {"message_expiry": "120000000", "max_topic_size": "3000000000"},
 		} {
-			s.UpdateTopic(stream, topic, topic, keepCompression(set))
+			s.UpdateTopic(stream, topic, topic, s.keepCompression(set))
 			got := s.GetTopic(stream, topic)
 			for key, value := range set {
 				s.Is(key, got.Options[key], Option{value, true})
@@ -104,7 +108,7 @@ func TestH08Catalogue(t *testing.T) {
 			"size_of_messages_required_to_save": "uint64", "preallocate_segments": "bool",
 		}
 		streams, users := 0, 0
-		if s.transport == "http" { // it serves the catalog of both protocol versions
+		if s.transport == "http" || speaks012(s.tool) { // HTTP serves the catalog of both protocol versions
 			want["name"], want["partition_resize_policy"], want["replication_factor"] = "string", "string", "uint32"
 			streams, users = 5, 2
 		}
@@ -212,8 +216,12 @@ func TestH14FixedOptions(t *testing.T) {
 			"segment_size": "1048576", "durability": "persisted", "consumer_offset_durability": "persisted", "messages_required_to_save": "7",
 			"size_of_messages_required_to_save": "1000000", "preallocate_segments": "true",
 		}
+		code := wire.ErrUnsupportedOptionKey
+		if speaks012(s.tool) {
+			code = command.ErrOptionNotUpdatable
+		}
 		for _, key := range slices.Sorted(maps.Keys(fixed)) {
-			s.Refused(wire.ErrUnsupportedOptionKey).UpdateTopic(stream, topic, topic, keepCompression(map[string]string{key: fixed[key]}))
+			s.Refused(code).UpdateTopic(stream, topic, topic, s.keepCompression(map[string]string{key: fixed[key]}))
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -114,7 +115,11 @@ func (m *member) poll(partition, count uint32, commit bool) (messages int, ok bo
 		Partition: wire.SomePartition(partition), Strategy: wire.FromNext(), Count: count, AutoCommit: commit,
 	}
 	var got wire.PolledMessages
-	if err := got.Decode(m.Raw(uint32(request.Code()), request.Append(nil))); err != nil {
+	reply := m.Raw(uint32(request.Code()), request.Append(nil))
+	if speaks012(m.tool) {
+		reply = slices.Delete(reply, wire.PollReplyPrefix, wire.PollReplyPrefix+command.ContextSize)
+	}
+	if err := got.Decode(reply); err != nil {
 		m.Fatal(err)
 	}
 	return int(got.Count), got.PartitionID != wire.PollResync
@@ -572,6 +577,9 @@ func TestK22PartitionsComeAndGo(t *testing.T) {
 		for i := range uint32(6) {
 			s.CreatePartitions(w.stream, w.topic, 1+i)
 			for _, m := range members {
+				if speaks012(s.tool) {
+					m.NewStream() // a change of its own makes the client drop the routes of deleted partitions, which would get error 87
+				}
 				m.work(1)
 			}
 			s.DeletePartitions(w.stream, w.topic, 1+i)
@@ -625,6 +633,10 @@ func TestK25GroupIsDeletedUnderAMember(t *testing.T) {
 		}
 		a := m.args()
 		a.Count = 1
+		if s.tool == "rust012" { // it does not check the membership itself
+			m.Refused(wire.ErrConsumerGroupPartitionNotOwned).Poll(a)
+			return
+		}
 		m.Refused(wire.ErrConsumerGroupMemberNotFound, wire.ErrConsumerGroupIdNotFound).Poll(a)
 	})
 }

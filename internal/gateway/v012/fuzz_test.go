@@ -70,7 +70,7 @@ func FuzzSession(f *testing.F) {
 }
 
 func FuzzSend(f *testing.F) {
-	f.Add(make([]byte, 4+wire.BatchHeaderSize))
+	seed(f, "send/")
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var q wire.SendMessages
 		_, idempotent, err := DecodeSend(&q, bytes.Clone(body))

@@ -198,3 +198,42 @@ func TestDecodeOffsetRequest(t *testing.T) {
 		t.Errorf("consumer kind 4: %v", err)
 	}
 }
+
+func TestDecodeSend(t *testing.T) {
+	bodies := golden(t, "send/")
+	var q wire.SendMessages
+	if _, idempotent, err := DecodeSend(&q, bodies["plain"]); err != nil || idempotent || q.Batch.Verify() != nil {
+		t.Errorf("plain batch: idempotent %v, %v", idempotent, err)
+	}
+	body := bodies["sequenced"]
+	p, idempotent, err := DecodeSend(&q, bytes.Clone(body))
+	if err != nil || !idempotent || p != (command.Producer{ID: 7, Epoch: 3}) {
+		t.Fatalf("got %+v, %v, %v", p, idempotent, err)
+	}
+	if _, _, err := wire.ParseBatch(q.Batch); err != nil || q.Batch.Verify() != nil {
+		t.Errorf("the rewritten batch is not valid in protocol 0.11: %v, %v", err, q.Batch.Verify())
+	}
+	for _, tt := range []struct {
+		name   string
+		offset int
+		flip   byte
+		want   wire.ErrorCode
+	}{
+		{"another producer", 56, 1, wire.ErrInvalidBatchChecksum},
+		{"another sequence", 68, 1, wire.ErrInvalidBatchChecksum},
+		{"fields without the flag", 52, 1, wire.ErrInvalidCommand},
+		{"an unknown flag", 52, 2, wire.ErrInvalidCommand},
+		{"a negative id", 63, 0x80, wire.ErrInvalidCommand},
+		{"a negative epoch", 65, 0x80, wire.ErrInvalidCommand},
+		{"a negative sequence", 71, 0x80, wire.ErrInvalidCommand},
+		{"a reserved byte among the fields", 66, 1, wire.ErrInvalidCommand},
+		{"a reserved byte after them", 184, 1, wire.ErrInvalidCommand},
+		{"a message longer than the batch", 256 + 39, 0x7f, wire.ErrInvalidCommand},
+	} {
+		changed := bytes.Clone(body)
+		changed[len(body)-len(q.Batch)+tt.offset] ^= tt.flip
+		if _, _, err := DecodeSend(new(wire.SendMessages), changed); wire.StatusOf(err) != tt.want {
+			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}

@@ -14,6 +14,23 @@ pub fn external_group(id: Identifier) -> Result<Consumer, IggyError> {
     Ok(Consumer::external_group(id))
 }
 
+/// Copies the three settings that protocol 0.11 has as fields of a topic out of its options, in every topic of a result.
+pub fn complete(result: Value) -> Value {
+    match result {
+        Value::Array(items) => items.into_iter().map(complete).collect(),
+        Value::Object(mut fields) if fields.contains_key("options") => {
+            for key in ["compression_algorithm", "message_expiry", "max_topic_size"] {
+                if let Some(text) = fields["options"][key]["value"].as_str() {
+                    let value = text.parse::<u64>().map_or_else(|_| json!(text), Value::from);
+                    fields.insert(key.to_owned(), value);
+                }
+            }
+            fields.into_iter().map(|(key, value)| (key, complete(value))).collect()
+        }
+        other => other,
+    }
+}
+
 /// Carries out a command of `tool` whose method differs between the generations. None is what the client has no method for.
 pub async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<Option<Value>, IggyError> {
     let id = |key: &str| identifier(&args[key]);
@@ -62,13 +79,16 @@ pub async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Resu
         }
         "consume" => {
             let builder = client.consumer_group(&text(&args["consumer"], "id"), &name("stream"), &name("topic"))?;
-            let mut consumer = builder.polling_strategy(strategy(args)).create_consumer_group_if_not_exists().build();
+            let batches = PollOptions { count: 100, ..PollOptions::wait(IggyDuration::from(5_000_000)) };
+            let mut consumer = builder.polling_strategy(strategy(args)).poll_options(batches).create_consumer_group_if_not_exists().build();
             consumer.init().await?;
             let mut got = Vec::new();
             while got.len() < count as usize {
                 let received = consumer.next().await.ok_or(IggyError::Disconnected)??;
                 got.push(message_to(&received.message)?);
-                consumer.commit(received.checkpoint()).await?;
+                if got.len() == count as usize {
+                    consumer.commit(received.checkpoint()).await?;
+                }
             }
             consumer.shutdown().await?;
             json!(got)

@@ -12,6 +12,11 @@ pub fn external_group(_: Identifier) -> Result<Consumer, IggyError> {
     Err(IggyError::FeatureUnavailable)
 }
 
+/// The results of this client already have all fields that the tests read.
+pub fn complete(result: Value) -> Value {
+    result
+}
+
 /// Carries out a command of `tool` whose method differs between the generations. None is what the client has no method for.
 pub async fn carry_out(client: &IggyClient, command: &str, args: &Value) -> Result<Option<Value>, IggyError> {
     let id = |key: &str| identifier(&args[key]);

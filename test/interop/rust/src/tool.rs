@@ -51,7 +51,7 @@ async fn answer(clients: &Clients, request: &Value) -> Result<Option<Value>, Igg
         client.shutdown().await?;
         return Ok(Some(Value::Null));
     }
-    carry_out(&client, command, args).await
+    Ok(carry_out(&client, command, args).await?.map(generation::complete))
 }
 
 async fn connect(args: &Value) -> Result<IggyClient, IggyError> {

@@ -1,0 +1,161 @@
+package server
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// withContext writes the partition context into a request's header.
+func withContext(frame []byte, c command.Context) []byte {
+	binary.LittleEndian.PutUint64(frame[200:], c.Incarnation)
+	binary.LittleEndian.PutUint64(frame[208:], c.OwnerGeneration)
+	binary.LittleEndian.PutUint64(frame[216:], c.MetadataPosition)
+	return frame
+}
+
+func (s *leasedSession) doIn(link *raw, c command.Context, q wire.Request) answer {
+	return s.exchange(link, withContext(s.requestFrame(q), c))
+}
+
+// route looks up partition 0 of a topic, as a client whose watermark is its session number.
+func (s *leasedSession) route(link *raw, stream, topic wire.Identifier) command.Route {
+	s.t.Helper()
+	le := binary.LittleEndian
+	frame := s.frame(wire.OpNonReplicated, 105, le.AppendUint32(topic.Append(stream.Append(nil)), 0))
+	a := s.exchange(link, withContext(frame, command.Context{MetadataPosition: s.session}))
+	if a.code() != 0 || len(a.body) != 25 {
+		s.t.Fatalf("route: %v, %x", a.code(), a.body)
+	}
+	b := a.body
+	return command.Route{
+		Incarnation: le.Uint64(b), MetadataPosition: le.Uint64(b[8:]), View: le.Uint32(b[16:]), Partitions: le.Uint32(b[20:]), Replica: b[24],
+	}
+}
+
+func TestNodeIsAProxyUntilTheSessionReachesThePrimary(t *testing.T) {
+	t.Parallel()
+	n := startNodes(t, 3, nil)
+	stream, topic := n.topicOn(n.login(0), 1)
+	s := newLeasedSession(t)
+	link := s.login(n.s[0], rootCredentials)
+	// steady makes an attempt with the primary on node 1, and repeats it if an election interferes.
+	steady := func(attempt func() bool) {
+		t.Helper()
+		eventually(t, func() bool {
+			n.move(stream, topic, 0, 1)
+			return attempt()
+		})
+	}
+	var proxy command.Route
+	steady(func() bool {
+		proxy = s.route(link, stream, topic)
+		return proxy.View%2 == 0
+	})
+	// A client caches only a route that is as new as its watermark.
+	if proxy.Replica != 0 || proxy.MetadataPosition >= s.session || proxy.Partitions != 1 {
+		t.Fatalf("route of session %d without a link to the primary: %+v", s.session, proxy)
+	}
+	at := command.Context{Incarnation: proxy.Incarnation, MetadataPosition: proxy.MetadataPosition}
+	first := withContext(s.requestFrame(sendTo(t, stream, topic, 0, "forwarded")), at)
+	if a := s.exchange(link, first); a.code() != 0 || a.head[220] != 1 || binary.LittleEndian.Uint64(a.head[224:]) != at.Incarnation {
+		t.Fatalf("forwarded send: %v, header %x", a.code(), a.head)
+	}
+
+	direct := s.bind(n.s[1])
+	steady(func() bool {
+		r := s.route(link, stream, topic)
+		return r.Replica == 1 && r.View > proxy.View && r.MetadataPosition >= s.session && r.Incarnation == proxy.Incarnation
+	})
+	poll := pollRequest(stream, topic, 0, 0, 1)
+	store := &wire.StoreConsumerOffset{Consumer: poll.Consumer, Stream: stream, Topic: topic, Partition: poll.Partition}
+	for _, q := range []wire.Request{poll, store} {
+		steady(func() bool { return s.doIn(link, at, q).code() == command.ErrNotPrimary })
+	}
+	steady(func() bool { return s.exchange(link, first).code() == command.ErrNotPrimary })
+	steady(func() bool { // the repetition of a forwarded send is recognized on another link
+		a := s.exchange(direct, first)
+		return a.code() == 0 && a.head[220] == 1 && a.h.Op != 0 && a.h.Op == a.h.Commit
+	})
+	if got := n.login(1).all(stream, topic, 0); !slices.Equal(got, []string{"forwarded"}) {
+		t.Errorf("messages: %q", got)
+	}
+
+	_ = direct.nc.Close()
+	steady(func() bool { return s.doIn(link, at, store).code() == 0 }) // forwarded again
+	steady(func() bool { // the partition entry ends with its members, and those in sync
+		return bytes.HasSuffix(s.must(link, &wire.GetTopic{Stream: stream, Topic: topic}), []byte{3, 0, 1, 2, 3, 0, 1, 2})
+	})
+}
+
+func TestStaleContextsAreRefused(t *testing.T) {
+	t.Parallel()
+	node := start(t, nil)
+	s := newLeasedSession(t)
+	link := s.login(node, rootCredentials)
+	join, id := s.createGroup(link), wire.ID(0)
+	old := s.route(link, id, id).Incarnation
+	s.must(link, &wire.DeletePartitions{Stream: id, Topic: id, PartitionsCount: 2})
+	if a := s.doIn(link, command.Context{Incarnation: old}, sendTo(t, id, id, 0, "x")); a.code() != command.ErrStaleIncarnation {
+		t.Errorf("send to a deleted partition: %v", a.code())
+	}
+	s.must(link, &wire.CreatePartitions{Stream: id, Topic: id, PartitionsCount: 1})
+	s.must(link, join)
+	now := command.Context{Incarnation: s.route(link, id, id).Incarnation}
+
+	send := sendTo(t, id, id, 0, "x")
+	poll := pollRequest(id, id, 0, 0, 1)
+	poll.Consumer = wire.GroupConsumer(id)
+	store := &wire.StoreConsumerOffset{Consumer: poll.Consumer, Stream: id, Topic: id, Partition: poll.Partition}
+	for _, q := range []wire.Request{send, poll, store, new(store.Target())} {
+		for _, incarnation := range []uint64{0, old, now.Incarnation + 1, 1 << 62} {
+			if a := s.doIn(link, command.Context{Incarnation: incarnation}, q); a.code() != command.ErrStaleIncarnation || a.head[220] != 0 {
+				t.Errorf("%v for incarnation %d of %d: %v", q.Code(), incarnation, now.Incarnation, a.code())
+			}
+		}
+		if a := s.doIn(link, now, q); a.code() != 0 {
+			t.Errorf("%v: %v", q.Code(), a.code())
+		}
+	}
+
+	body := s.doIn(link, now, poll).body
+	polled := command.Context{Incarnation: binary.LittleEndian.Uint64(body[16:]), OwnerGeneration: binary.LittleEndian.Uint64(body[24:])}
+	if polled.Incarnation != now.Incarnation || polled.OwnerGeneration == 0 || s.doIn(link, polled, store).code() != 0 {
+		t.Fatalf("context of a poll: %+v", polled)
+	}
+	s.must(link, &wire.LeaveConsumerGroup{Stream: id, Topic: id, Group: id})
+	s.must(link, join)
+	for _, q := range []wire.Request{poll, store, pollRequest(id, id, 0, 0, 1)} {
+		if a := s.doIn(link, polled, q); a.code() != wire.ErrConsumerGroupPartitionNotOwned {
+			t.Errorf("%v for an earlier ownership: %v", q.Code(), a.code())
+		}
+	}
+}
+
+func TestProtocol012RefusesCommandsOf011(t *testing.T) {
+	t.Parallel()
+	node := start(t, nil)
+	s := newLeasedSession(t)
+	link := s.login(node, rootCredentials)
+	s.createGroup(link)
+	id := wire.ID(0)
+	for _, q := range []wire.Request{
+		&wire.AttachConsumerSession{}, &wire.UpdateUser{}, &wire.FlushUnsavedBuffer{}, &wire.UpdateStream{Name: "x"}, &wire.PurgeStream{},
+		&wire.UpdateTopic{Name: "x"}, &wire.PurgeTopic{}, routeRequest(id, id, 0), &wire.Capabilities{},
+		&wire.PollMessagesOnPrimary{PollMessages: *pollRequest(id, id, 0, 0, 1)},
+	} {
+		if a := s.do(link, q); a.h.Status != wire.ErrInvalidCommand {
+			t.Errorf("%v: %+v", q.Code(), a)
+		}
+	}
+	body := loginBody("iggy", "iggy").Append(nil)
+	login := wire.AppendRequest(nil, wire.RequestHeader{Client: s.client, Operation: wire.OpRegister}, body)
+	if a := s.exchange(link, login); a.eviction != wire.EvictIncompatibleProtocol {
+		t.Errorf("login of protocol 0.11 in a session of 0.12: %+v", a)
+	}
+	s.must(link, &wire.GetStreams{})
+}
