@@ -18,6 +18,7 @@ const module = "github.com/whippetmq/whippet/"
 var floors = [][]string{
 	{"wire", "internal/group", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
 		"internal/socket", "internal/telemetry", "internal/textfile"},
+	{"internal/command"},
 	{"internal/schema", "internal/units", "internal/recordbatch"},
 	{"internal/carrier", "internal/carrier/rest"},
 	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor"},
@@ -30,6 +31,7 @@ var floors = [][]string{
 	{"internal/store"},
 	{"internal/route"},
 	{"internal/broker"},
+	{"internal/gateway/v012"},
 	{"internal/gateway"},
 	{"internal/gateway/tcp", "internal/gateway/kafka", "internal/gateway/http"},
 	{"server"},

@@ -17,14 +17,17 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// programs are the released clients and the variables that name their programs.
-var programs = []struct{ name, variable string }{ //nolint:gochecknoglobals // a constant list
-	{"python", "WHIPPET_INTEROP_PYTHON"},
-	{"rust", "WHIPPET_INTEROP_RUST"},
-}
+// program is one of Iggy's clients and the variable that names its test program.
+type program struct{ name, variable string }
 
-// eachClient runs a test with every client that there is.
-func eachClient(t *testing.T, test func(t *testing.T, command []string)) {
+//nolint:gochecknoglobals // constant lists
+var (
+	programs011 = []program{{"python", "WHIPPET_INTEROP_PYTHON"}, {"rust", "WHIPPET_INTEROP_RUST"}}
+	allPrograms = append([]program{{"python012", "WHIPPET_INTEROP_PYTHON_012"}, {"rust012", "WHIPPET_INTEROP_RUST_012"}}, programs011...)
+)
+
+// eachClient runs a test with each of the clients that is installed.
+func eachClient(t *testing.T, programs []program, test func(t *testing.T, command []string)) {
 	t.Helper()
 	for _, p := range programs {
 		t.Run(p.name, func(t *testing.T) {

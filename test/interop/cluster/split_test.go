@@ -101,7 +101,7 @@ func hops(t *testing.T, c *harness.Cluster, s harness.Split, command []string) [
 
 // TestForwardingOn: no send moves the session, and none takes 250 ms.
 func TestForwardingOn(t *testing.T) {
-	eachClient(t, func(t *testing.T, command []string) {
+	eachClient(t, allPrograms, func(t *testing.T, command []string) {
 		c := harness.New(t, harness.Options{Nodes: 3, Proxies: true})
 		s := c.SplitPrimaries(t)
 		for _, h := range hops(t, c, s, command) {
@@ -117,7 +117,7 @@ func TestForwardingOn(t *testing.T) {
 
 // TestForwardingOff is the control: every send waits about 4 s and moves the session.
 func TestForwardingOff(t *testing.T) {
-	eachClient(t, func(t *testing.T, command []string) {
+	eachClient(t, programs011, func(t *testing.T, command []string) {
 		c := harness.New(t, harness.Options{Nodes: 3, Proxies: true, NoForwarding: true})
 		s := c.SplitPrimaries(t)
 		for _, h := range hops(t, c, s, command) {
@@ -133,7 +133,7 @@ func TestForwardingOff(t *testing.T) {
 func TestLoad(t *testing.T) {
 	const offered = 45_000
 	lasting := harness.Scale(5*time.Second, time.Minute)
-	eachClient(t, func(t *testing.T, command []string) {
+	eachClient(t, programs011, func(t *testing.T, command []string) {
 		c := harness.New(t, harness.Options{Nodes: 3, Proxies: true})
 		run := func(c *harness.Cluster, name string, at ...int) (result, harness.Counts) {
 			t.Helper()
@@ -174,7 +174,7 @@ func TestLoad(t *testing.T) {
 // TestRollingRestart: a released client sends 20,000 messages a second while each node is stopped, started and ready again in turn. None of
 // its sends fails, and none takes longer than two seconds.
 func TestRollingRestart(t *testing.T) {
-	eachClient(t, func(t *testing.T, command []string) {
+	eachClient(t, allPrograms, func(t *testing.T, command []string) {
 		c := harness.New(t, harness.Options{Nodes: 3, HTTP: true, Spread: true, Rebalance: true})
 		stream, topic := wire.Name("load"), wire.Name("events")
 		if err := c.Topic(t.Context(), "load", "events", 6); err != nil {
