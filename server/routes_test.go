@@ -87,7 +87,7 @@ func TestNodeIsAProxyUntilTheSessionReachesThePrimary(t *testing.T) {
 
 	_ = direct.nc.Close()
 	steady(func() bool { return s.doIn(link, at, store).code() == 0 }) // forwarded again
-	steady(func() bool { // the partition entry ends with its members, and those in sync
+	steady(func() bool {                                               // the partition entry ends with its members, and those in sync
 		return bytes.HasSuffix(s.must(link, &wire.GetTopic{Stream: stream, Topic: topic}), []byte{3, 0, 1, 2, 3, 0, 1, 2})
 	})
 }

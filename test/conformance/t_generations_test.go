@@ -39,10 +39,10 @@ func (s *Session) older(transport string) *Session {
 	return connect(s.T, s.tool[:len(s.tool)-len("012")], s.at, l)
 }
 
-// Each generation reads what the other wrote, with ids, headers and checksums intact, over TCP, QUIC and WebSocket.
+// Each generation reads what the other wrote, with ids, headers and checksums intact, over TCP, QUIC, WebSocket and HTTP.
 func TestT01BothOnOneTopic(t *testing.T) {
 	each012(t, func(s *Session) {
-		for _, transport := range []string{"tcp", "quic", "websocket"} {
+		for _, transport := range []string{"tcp", "quic", "websocket", "http"} {
 			l := root()
 			l.Transport = transport
 			writers := []*Session{s.As(l), s.older(transport)}
