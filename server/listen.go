@@ -170,8 +170,7 @@ func (s *Server) frames() (from []tcp.Listener, err error) {
 			return nil, err
 		}
 		if q.MaxStreams > carrier.MaxQUICStreams {
-			s.log.Warn("quic.max_concurrent_bidi_streams is capped: a connection's requests are served one at a time",
-				"configured", q.MaxStreams, "effective", carrier.MaxQUICStreams)
+			s.log.Warn("quic.max_concurrent_bidi_streams is capped", "configured", q.MaxStreams, "effective", carrier.MaxQUICStreams)
 		}
 		ln, err := carrier.ListenQUIC(p.quic, carrier.QUICConfig{
 			TLS: secure, MaxStreams: q.MaxStreams, PacketSize: uint16(q.InitialMTU), ConnectionWindow: uint64(q.ReceiveWindow),

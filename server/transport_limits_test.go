@@ -124,12 +124,12 @@ func TestQUICBuffersLittleBeforeLogin(t *testing.T) {
 	t.Parallel()
 	s := start(t, func(c *Config) { allTransports(c); c.Bus.HandshakeGrace = 2 * patience })
 	c := dialQUIC(t, s)
-	for _, size := range []int{1, 1 << 20} { // the node waits for the rest of the first stream
+	for _, size := range []int{1, 100 << 10, 100 << 10, 100 << 10, 100 << 10} { // the node waits for the rest of the first stream
 		stream, err := c.OpenStreamSync(c.Context())
 		if err != nil {
-			t.Fatal(err)
+			break // the node has closed the connection
 		}
-		_, _ = stream.Write(make([]byte, size))
+		_, _ = stream.Write(make([]byte, size)) // within a stream's initial window
 	}
 	<-c.Context().Done()
 	var closed *quic.ApplicationError

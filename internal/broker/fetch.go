@@ -73,8 +73,7 @@ type fetch struct {
 type fetchTarget struct {
 	*command.FetchTarget
 
-	size     store.BacklogSize
-	redirect bool // the client should read from the primary itself
+	size store.BacklogSize
 
 	// Of the current round.
 	consumer store.Consumer
@@ -112,16 +111,6 @@ func newFetch(c *Conn, bound *binding, q FetchRequest, out *Fetched, to Answer) 
 		f.targets[i].FetchTarget = &q.Targets[i]
 	}
 	return f
-}
-
-// markRedirects runs on the connection's goroutine. If a primary moves later, the fetch goes on here and forwards its reads.
-func (f *fetch) markRedirects() {
-	c := f.conn
-	_, topic := c.b.cfg.Metadata.Catalog().Topic(f.q.Stream, f.q.Topic)
-	for i := 0; topic != nil && i < len(f.targets); i++ {
-		part := c.b.findPartition(topic, f.targets[i].Partition)
-		f.targets[i].redirect = part != nil && c.Routes.redirects(part, f.bound.client)
-	}
 }
 
 func (f *fetch) woken(why wakeReason) {
@@ -251,7 +240,7 @@ func (f *fetch) authorize() (from store.Origin, cat *metadata.Catalog, t *metada
 
 // resolve begins a target's round: it finds the partition and checks the incarnation and the ownership.
 func (f *fetch) resolve(t *fetchTarget, cat *metadata.Catalog, topic *metadata.Topic) bool {
-	*t = fetchTarget{FetchTarget: t.FetchTarget, size: t.size, redirect: t.redirect}
+	*t = fetchTarget{FetchTarget: t.FetchTarget, size: t.size}
 	part := f.conn.b.findPartition(topic, t.Partition)
 	if part == nil {
 		t.fail(errNoPartition)
@@ -261,11 +250,12 @@ func (f *fetch) resolve(t *fetchTarget, cat *metadata.Catalog, topic *metadata.T
 		t.Incarnation = part.Created
 	}
 	t.consumer = part.Consumer(topic, f.q.Consumer, f.bound.client)
-	at := command.Context{Incarnation: part.Created, OwnerGeneration: t.consumer.Generation(), MetadataPosition: max(cat.Index(), part.Created)}
+	at := command.Context{Incarnation: part.Created, OwnerGeneration: t.consumer.Generation()}
+	at.MetadataPosition = max(cat.Index(), at.Incarnation, at.OwnerGeneration)
 	switch {
 	case t.Incarnation != at.Incarnation:
 		t.fail(command.ErrStaleIncarnation)
-	case t.redirect:
+	case f.conn.Routes.redirects(part, f.bound.client):
 		t.fail(command.ErrNotPrimary)
 	case t.consumer.Kind == wire.ConsumerGroup && !t.consumer.Polls, t.OwnerGeneration != 0 && t.OwnerGeneration != at.OwnerGeneration:
 		t.fail(wire.ErrConsumerGroupPartitionNotOwned)
@@ -289,12 +279,7 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget) {
 			return
 		}
 	}
-	primary := router.Resolve(part, route.ReadyLeader, new(route.Cursor))
-	if primary.Kind == route.Remote && f.q.AutoCommit && !f.conn.b.cfg.Forwarding {
-		t.fail(command.ErrNotPrimary)
-		return
-	}
-	leaderless := primary.Kind == route.Wait
+	leaderless := router.Resolve(part, route.ReadyLeader, new(route.Cursor)).Kind == route.Wait
 	if !f.begun && f.q.MaxWait > 0 && !leaderless && t.Strategy.Kind == wire.StrategyNext && part.Follows() {
 		part.Sync(ctx) // the client may just have moved its offset back, which wakes nobody
 	}

@@ -83,7 +83,6 @@ func (s *Fetches) Start(c *Conn, q FetchRequest, out *Fetched, to Answer) (cance
 		return nil, err
 	}
 	f := newFetch(c, bound, q, out, to)
-	f.markRedirects()
 	s.mu.Lock()
 	s.active[c] = append(s.active[c], f)
 	s.mu.Unlock()

@@ -106,9 +106,7 @@ func (p *poll) execute(bound *binding, how store.Submit) (later bool, err error)
 	if err != nil {
 		return false, err
 	}
-	if p.expected.given {
-		p.out.Context = command.Context{Incarnation: q.Part.Created, OwnerGeneration: q.Generation(), MetadataPosition: c.b.position()}
-	}
+	p.out.Context = command.Context{Incarnation: q.Part.Created, OwnerGeneration: q.Generation(), MetadataPosition: c.b.position()}
 	forward := !p.onPrimary && !c.routing.Load() && (c.b.cfg.Forwarding || q.ReadOnly()) // reads are forwarded in any case
 	return c.b.cfg.Router.Poll(c.ctx, &q, forward, p.out)
 }

@@ -90,6 +90,19 @@ func (r *Routes) Expect(want command.Context) error {
 	return nil
 }
 
+// ExpectOnce is Expect for the one request that f makes, on a connection whose other requests may name no context.
+func (r *Routes) ExpectOnce(want command.Context, f func() error) error {
+	extended := r.c.extended.Load()
+	defer func() {
+		r.expected = expectation{}
+		r.c.extended.Store(extended)
+	}()
+	if err := r.Expect(want); err != nil {
+		return err
+	}
+	return f()
+}
+
 // Lookup returns the route of a partition.
 func (r *Routes) Lookup(q command.GetRoute) (route command.Route, err error) {
 	c, b := r.c, r.c.b
@@ -136,7 +149,8 @@ func (r *Routes) admit(part *store.Partition, client wire.U128) error {
 // redirects reports whether the client should be told that this node is not the primary. Otherwise its request is served or forwarded.
 // It may be called from any goroutine, and only for a client that names a context in its requests.
 func (r *Routes) redirects(part *store.Partition, client wire.U128) bool {
-	return part.Running() && part.Follows() && r.reaches(part.Leadership().Leader, client)
+	routes := r.c.peer.Transport != wire.TransportHTTP
+	return routes && part.Running() && part.Follows() && r.reaches(part.Leadership().Leader, client)
 }
 
 // reaches reports whether the client is to send to another node itself: it has a link to it, or nothing is forwarded.

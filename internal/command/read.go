@@ -6,6 +6,18 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// Limits of a [Wait].
+const (
+	MaxWait    = 600 * time.Second
+	MaxTimeout = MaxWait + 30*time.Second
+	// ReplyMargin is the least time between the end of a wait and the client's timeout.
+	ReplyMargin = time.Second
+	// PollPrefixSize is the size of the fields that precede the records in the reply to a deferred poll.
+	PollPrefixSize = wire.PollReplyPrefix + ContextSize
+	// MinPollBytes is the size of such a reply with one empty message.
+	MinPollBytes = PollPrefixSize + wire.BatchHeaderSize + wire.MessageHeaderSize
+)
+
 // Wait says how long a read waits for messages and how much it may return.
 type Wait struct {
 	// MaxWait is the longest time to wait for MinCount messages; 0 = the read does not wait.
@@ -15,6 +27,11 @@ type Wait struct {
 	MinCount uint32
 	// MaxBytes limits the records of the reply. A first message that is larger is returned alone.
 	MaxBytes uint32
+}
+
+// TimeoutCoversWait reports whether the client waits long enough for the reply to a deferred poll.
+func (w Wait) TimeoutCoversWait() bool {
+	return w.Timeout > 0 && (w.MaxWait == 0 || w.Timeout >= w.MaxWait+ReplyMargin)
 }
 
 // DeferredPoll is a poll that may wait for messages.

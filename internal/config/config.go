@@ -230,6 +230,11 @@ type Sharding struct {
 	// Shards is CPUAllocation resolved; 0 = one per usable CPU.
 	Shards       int
 	DrainTimeout time.Duration
+
+	// Limits of deferred polls and fetches. DeferredPending and DeferredInFlightBytes are per shard.
+	DeferredWait                               time.Duration
+	DeferredPending, DeferredPendingPerSession int64
+	DeferredReadBytes, DeferredInFlightBytes   ByteSize
 }
 
 // Logging of the process.

@@ -266,6 +266,11 @@ func table() []key {
 		cpuAllocation().formerly("system.sharding.cpu_allocation"),
 		dur("sharding.shutdown_drain_timeout", func(c *Config) *time.Duration { return &c.Sharding.DrainTimeout }, above()).
 			formerly("system.sharding.shutdown_drain_timeout"),
+		dur("sharding.deferred_poll_max_wait", func(c *Config) *time.Duration { return &c.Sharding.DeferredWait }, above()),
+		num("sharding.deferred_poll_max_pending", func(c *Config) *int64 { return &c.Sharding.DeferredPending }, 1, 65536),
+		num("sharding.deferred_poll_max_pending_per_session", func(c *Config) *int64 { return &c.Sharding.DeferredPendingPerSession }, 1, 65536),
+		size("sharding.deferred_poll_max_read_bytes", func(c *Config) *ByteSize { return &c.Sharding.DeferredReadBytes }, 1<<10, 1<<30),
+		size("sharding.deferred_poll_max_inflight_bytes", func(c *Config) *ByteSize { return &c.Sharding.DeferredInFlightBytes }, 1<<10, 1<<40),
 
 		str("logging.path", "a directory, relative to path", func(c *Config) *string { return &c.Logging.Path }, notEmpty()).
 			formerly("system.logging.path"),

@@ -26,7 +26,8 @@ func (b Backlog) CurrentOffset() uint64 { return b.End.next - min(b.End.next, 1)
 func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count uint32, budget *Budget) (Backlog, error) {
 	m := c.Part.machine
 	stats := m.Stats()
-	b := Backlog{End: End{Part: c.Part, next: stats.NextOffset, topic: c.topic, member: c.membership, group: c.key}, generation: stats.Generation}
+	end := End{Part: c.Part, next: stats.NextOffset, topic: c.topic, member: c.membership, group: c.key}
+	b := Backlog{End: end, generation: stats.Generation}
 	switch from.Kind {
 	case wire.StrategyOffset:
 		b.Start = from.Value

@@ -44,7 +44,7 @@ type Polled struct {
 	partition.PollResult
 
 	PartitionID uint32
-	Context     command.Context // set for clients that name a context in their requests
+	Context     command.Context // set by the broker
 	End         End             // before the read; zero if the poll was not waiting for messages
 
 	remote  []byte  // the records, if another node read them

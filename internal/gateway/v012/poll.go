@@ -8,16 +8,10 @@ import (
 )
 
 // PollPrefixSize is the size of the fields that precede the records in the reply to a poll.
-const PollPrefixSize = 40
+const PollPrefixSize = command.PollPrefixSize
 
 // Limits of waiting reads.
 const (
-	maxWait    = 600 * time.Second
-	maxTimeout = maxWait + 30*time.Second
-	// replyMargin is the least time between the end of a wait and the client's timeout.
-	replyMargin = time.Second
-	// minBytes is the size of a reply with one empty message.
-	minBytes   = PollPrefixSize + wire.BatchHeaderSize + wire.MessageHeaderSize
 	maxTargets = 1000
 
 	waitSize   = 24 // of the fields that a deferred poll appends to a poll
@@ -33,7 +27,7 @@ func (r *reader) duration(limit time.Duration) time.Duration {
 
 func (r *reader) checkLimits(w command.Wait, count uint32) {
 	r.require(w.MinCount >= 1 && w.MinCount <= count, "min_count must be between 1 and count")
-	r.require(w.MaxBytes >= minBytes, "max_bytes is too small for a message")
+	r.require(w.MaxBytes >= command.MinPollBytes, "max_bytes is too small for a message")
 }
 
 // DecodeDeferredPoll decodes the body of CodePollMessagesDeferred without allocating. The names in q alias the body.
@@ -44,9 +38,9 @@ func DecodeDeferredPoll(q *command.DeferredPoll, body []byte) error {
 	}
 	r := reader{rest: body[poll:]}
 	r.require(poll == pollSize(&q.PollMessages), "the body is longer than a deferred poll")
-	q.Wait = command.Wait{MaxWait: r.duration(maxWait), MinCount: r.u32(), MaxBytes: r.u32(), Timeout: r.duration(maxTimeout)}
+	q.MaxWait, q.MinCount, q.MaxBytes, q.Timeout = r.duration(command.MaxWait), r.u32(), r.u32(), r.duration(command.MaxTimeout)
 	r.checkLimits(q.Wait, q.Count)
-	r.require(q.Timeout > 0 && (q.MaxWait == 0 || q.Timeout >= q.MaxWait+replyMargin), "the timeout does not cover the wait")
+	r.require(q.TimeoutCoversWait(), "the timeout does not cover the wait")
 	q.MaxBytes -= PollPrefixSize // on the wire it limits the whole body
 	return r.err
 }
@@ -76,10 +70,10 @@ func DecodeFetch(body []byte) (*command.Fetch, error) {
 		Consumer: wire.Consumer{Kind: wire.ConsumerKind(r.u8()), ID: r.identifier()}, Stream: r.identifier(), Topic: r.identifier(),
 	}
 	r.require(q.Consumer.Kind >= wire.ConsumerSingle && q.Consumer.Kind <= command.ConsumerExternal, "unknown consumer kind")
-	q.MaxWait, q.Timeout = r.duration(maxWait), r.duration(maxTimeout)
+	q.MaxWait, q.Timeout = r.duration(command.MaxWait), r.duration(command.MaxTimeout)
 	q.MinCount, q.Count, q.MaxBytes, q.AutoCommit = r.u32(), r.u32(), r.u32(), r.u8() != 0
 	r.checkLimits(q.Wait, q.Count)
-	r.require(q.Timeout >= q.MaxWait+replyMargin, "the timeout does not cover the wait")
+	r.require(q.Timeout >= q.MaxWait+command.ReplyMargin, "the timeout does not cover the wait")
 	targets := r.u32()
 	r.require(targets >= 1 && targets <= maxTargets, "a fetch must have 1 to 1000 targets")
 	r.require(uint64(len(r.rest)) == uint64(targets)*targetSize, "the targets do not fill the body")
@@ -94,7 +88,7 @@ func DecodeFetch(body []byte) (*command.Fetch, error) {
 			MaxBytes: r.u32(), Incarnation: r.u64(), OwnerGeneration: r.u64(),
 		}
 		r.require(t.Strategy.Kind == wire.StrategyOffset || t.Strategy.Kind == wire.StrategyNext, "a target must start at an offset or next")
-		r.require(t.MaxBytes >= minBytes && t.MaxBytes <= q.MaxBytes, "max_bytes of a target is out of range")
+		r.require(t.MaxBytes >= command.MinPollBytes && t.MaxBytes <= q.MaxBytes, "max_bytes of a target is out of range")
 		r.require(!seen[t.Partition], "a partition is fetched twice")
 		q.Targets[i], seen[t.Partition] = t, true
 	}
