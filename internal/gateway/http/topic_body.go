@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"strconv"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/units"
@@ -17,7 +18,7 @@ type topicBody struct {
 	Compression     *string    `json:"compression_algorithm"`
 	MessageExpiry   *expiry    `json:"message_expiry"`
 	MaxTopicSize    *sizeLimit `json:"max_topic_size"`
-	Options         map[string]optionText
+	Options         map[string]option
 }
 
 // newTopicBody adds the options that only creation can set. The same key in Options takes precedence.
@@ -27,7 +28,7 @@ type newTopicBody struct {
 	Compression      *string    `json:"compression_algorithm"`
 	MessageExpiry    *expiry    `json:"message_expiry"`
 	MaxTopicSize     *sizeLimit `json:"max_topic_size"`
-	Options          map[string]optionText
+	Options          map[string]option
 	SegmentSize      optionText `json:"segment_size"`
 	Durability       optionText
 	OffsetDurability optionText `json:"consumer_offset_durability"`
@@ -39,11 +40,12 @@ type newTopicBody struct {
 }
 
 func (c *call) topicOptions(b *topicBody) (o wire.Options) {
-	for key, text := range b.Options {
-		o = append(o, wire.Option{Key: key, Value: units.OptionValue(key, string(text))})
-	}
-	if units.AmbiguousM(string(b.Options[wire.OptMessageExpiry])) {
-		c.warn(units.MonthWarning)
+	for key, given := range b.Options {
+		value := c.textValue(key, string(given.optionText))
+		if n, err := strconv.ParseUint(string(given.optionText), 10, 64); err == nil && given.number && key == wire.OptMessageExpiry {
+			value = wire.Uint64Value(n) // as text it would need a unit
+		}
+		o = append(o, wire.Option{Key: key, Value: value})
 	}
 	if b.Compression != nil {
 		o = o.Set(wire.OptCompression, wire.StringValue(*b.Compression))
@@ -70,7 +72,7 @@ func createTopic(c *call) *wire.CreateTopic {
 	} {
 		if nested, ok := b.Options[key]; !ok && text != "" {
 			o = o.Set(key, units.OptionValue(key, string(text)))
-		} else if text != "" && text != nested {
+		} else if text != "" && text != nested.optionText {
 			c.warn("field `" + key + "` is ignored: `options` sets it too")
 		}
 	}
@@ -99,6 +101,35 @@ func refusedOption(options wire.Options, code wire.ErrorCode) string {
 		}
 	}
 	return ""
+}
+
+// maxExactInteger is the largest integer that every JSON implementation reads exactly. Iggy's clients send larger ones as strings.
+const maxExactInteger = 1<<53 - 1
+
+// textValue returns the value of an option that was given as a string.
+func (c *call) textValue(key, text string) wire.Value {
+	if key == wire.OptMessageExpiry {
+		if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > maxExactInteger {
+			return wire.Uint64Value(n)
+		}
+		if units.AmbiguousM(text) {
+			c.warn(units.MonthWarning)
+		}
+	}
+	return units.OptionValue(key, text)
+}
+
+// option is a member of the options of a topic.
+type option struct {
+	optionText
+
+	number bool // it was not a string
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *option) UnmarshalJSON(b []byte) error {
+	o.number = b[0] != '"'
+	return o.optionText.UnmarshalJSON(b)
 }
 
 // optionText is the text of a string, a number or a boolean.

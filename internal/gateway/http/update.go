@@ -9,7 +9,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -81,10 +80,7 @@ func (c *call) readFlat(q *command.UpdateResource, object []byte) {
 func (c *call) optionValue(key string, value json.RawMessage) wire.Value {
 	var text string
 	if json.Unmarshal(value, &text) == nil {
-		if key == wire.OptMessageExpiry && units.AmbiguousM(text) {
-			c.warn(units.MonthWarning)
-		}
-		return units.OptionValue(key, text)
+		return c.textValue(key, text)
 	}
 	if n, err := strconv.ParseUint(string(value), 10, 64); err == nil {
 		return wire.Uint64Value(n)

@@ -130,3 +130,21 @@ func TestTrustedIssuerByUsername(t *testing.T) {
 		t.Errorf("%s", a.body)
 	}
 }
+
+// Iggy 0.10's clients send an expiry in microseconds: as a number, or as a string if it is too large for JSON.
+func TestExpiryInMicroseconds(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.want(200, "POST /streams", `{"name":"s"}`)
+	create := func(name, expiry string) string {
+		return `{"name":"` + name + `","partitions_count":1,"options":{"message_expiry":` + expiry + `}}`
+	}
+	for name, expiry := range map[string]string{"604800000000": `604800000000`, "18446744073709551615": `"18446744073709551615"`} {
+		a := root.want(200, "POST /streams/s/topics", create("t"+name, expiry))
+		if got := a.at("options", "message_expiry", "value"); got != name {
+			t.Errorf("expiry %s became %v", expiry, got)
+		}
+		root.want(204, "PUT /streams/s/topics/t"+name, `{"message_expiry":`+expiry+`}`)
+	}
+	root.want(400, "POST /streams/s/topics", create("seconds", `"3600"`)) // a short string needs its unit
+}

@@ -19,6 +19,7 @@ import (
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // A script has a command per line, and after "=>" a regular expression for its output. A leading "!" means that the command must fail.
+// "pat delete" fails after the server has deleted the token, because the CLI has no keyring here.
 const (
 	setUp = `
 ping => Ping
@@ -37,7 +38,7 @@ options topic => partition_resize_policy
 options stream => encryption_key
 options user => username
 stream list => \| s
-stream get s => Stream Message Count +\| 3
+stream get s => Stream message count +\| 3
 topic list s => \| t
 topic get s t => Partitions count +\| 3
 message poll s t 0 --first --show-headers => \| zero +\| v
@@ -69,20 +70,23 @@ user permissions bob -g read_streams => updated
 user get bob => (?i)inactive
 user list => bob
 user delete bob => deleted
-! user name iggy other => (?i)root
 pat create token 1h => Token:
 pat list => token
-pat delete token => deleted
+! pat delete token => No default store
+pat list => Token Expiry Time \|\s+\+=+\+\s+\+[-+]+\s*$
 client list => Client ID|No clients
 ! metadata changes => Feature is unavailable
 topic delete r u => deleted
 stream delete r => deleted`
 
-	// connectionOnly has what the CLI cannot do over HTTP.
+	// connectionOnly is not for HTTP, which has no connection to describe and lets the root user be renamed, as in protocol 0.11.
 	connectionOnly = `
 me => Client ID
+! user name iggy other => (?i)root
 snapshot -o . => (?i)snapshot`
 )
+
+var keyringWarning = regexp.MustCompile(`.*keyring backend unavailable.*\n`)
 
 func run(t *testing.T, script string, connection ...string) {
 	t.Helper()
@@ -97,6 +101,7 @@ func run(t *testing.T, script string, connection ...string) {
 		cmd.Dir, cmd.Env = home, []string{"HOME=" + home, "DBUS_SESSION_BUS_ADDRESS=unix:path=" + filepath.Join(home, "none")}
 		output, err := cmd.CombinedOutput()
 		cancel()
+		output = keyringWarning.ReplaceAll(output, nil)
 		if (err != nil) != mustFail || !regexp.MustCompile(want).Match(output) {
 			t.Errorf("iggy %s: %v, want %q in:\n%s", words, err, want, output)
 		}
