@@ -27,6 +27,9 @@ func (t *Topic) SameStorage(other *Topic) bool {
 	if t == nil || other == nil || t.Config != other.Config || t.Purged != other.Purged || len(t.Partitions) != len(other.Partitions) {
 		return false
 	}
+	if t.Kafka.PartitionSizeLimit() != other.Kafka.PartitionSizeLimit() {
+		return false
+	}
 	return len(t.Partitions) == 0 || &t.Partitions[0] == &other.Partitions[0] // a list is copied before it is changed
 }
 
