@@ -178,6 +178,18 @@ func (s *Suspects) Bound(index uint64) {
 	}
 }
 
+// Exempt says that a replica was assigned to the node at an index of the metadata. If that is after the bound, it cannot have been lost
+// with the directory, however old its group is. It reports whether the table changed.
+func (s *Suspects) Exempt(id group.ID, assigned uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, listed := s.table.groups[id]; listed || s.table.bound == 0 || assigned <= s.table.bound || s.table.of(id) == 0 {
+		return false
+	}
+	s.table.groups[id] = 0
+	return true
+}
+
 // forget drops what is known of a group, and reports whether there was anything.
 func (s *Suspects) forget(id group.ID) bool {
 	s.mu.Lock()

@@ -132,6 +132,7 @@ type Status struct {
 // Progress is what a leader knows of one replica of its group.
 type Progress struct {
 	Node        uint64
+	ID          uint64 // raft ID
 	Match       uint64 // newest index known to be in that replica's log
 	Active      bool   // heard of within the last election timeout
 	Learner     bool

@@ -11,6 +11,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -76,6 +78,10 @@ type Config struct {
 	// new offer. 0 = 10 min.
 	TransferDeadline time.Duration
 
+	// MoveRate limits the copies that fill learners, in bytes per second for each direction. 0 = unlimited; otherwise at least 1 MiB/s.
+	// A manual host cannot wait, so it must have none.
+	MoveRate int64
+
 	// Manual starts no goroutines: whoever opened the host calls Host.Turn until it reports false. For simulations, in
 	// which nothing may wait for another goroutine.
 	Manual bool
@@ -89,6 +95,12 @@ func (c *Config) setDefaults() error {
 		return errors.New("replica: directory is not set")
 	case c.NodeID == 0:
 		return errors.New("replica: node ID must not be 0")
+	case c.NodeID > membership.MaxNode:
+		return fmt.Errorf("replica: node ID %d exceeds %d", c.NodeID, membership.MaxNode)
+	case c.MoveRate != 0 && c.Manual:
+		return errors.New("replica: a manual host cannot limit the move rate")
+	case c.MoveRate != 0 && c.MoveRate < snapshot.MinMoveRate:
+		return fmt.Errorf("replica: move rate is %d bytes per second, must be 0 or at least %d", c.MoveRate, snapshot.MinMoveRate)
 	case c.Clock == nil:
 		return errors.New("replica: clock is not set")
 	case c.Shards < 0:
@@ -135,7 +147,7 @@ func setDefault[T comparable](field *T, value T) {
 type GroupConfig struct {
 	ID             GroupID
 	Dir            string   // the group's own directory
-	Voters         []uint64 // node ids; counts only when the group is new here, then what the log says
+	Voters         []uint64 // node IDs of the founders: the configuration at index 0 of the log, which never changes
 	SegmentBytes   int64    // size at which a segment is sealed; 0 = the log's default
 	ControlBytes   int64    // the same for control records; 0 = the log's default
 	FirstOffset    uint64   // of the messages, in a group that is new here; it never changes
@@ -144,6 +156,10 @@ type GroupConfig struct {
 	Preferred      bool     // this node is the preferred leader
 	Machine        Machine
 	Labels         []any // what log lines say of the group, beside its id: keys and values
+
+	Epoch      uint64                // of this node's raft ID; 0 = it is a founder. Otherwise it starts empty, and is filled by the leader
+	Assignment membership.Assignment // as of the start; see Mover.Assign
+	RefuseLost bool                  // fail with ErrReplicaLost rather than restart a group whose only replica was lost
 }
 
 func (c *GroupConfig) validate() error {
@@ -159,6 +175,9 @@ func (c *GroupConfig) validate() error {
 		if v == 0 {
 			return fmt.Errorf("replica: group %s: voter ID must not be 0", c.ID)
 		}
+	}
+	if err := c.Assignment.Validate(); err != nil {
+		return fmt.Errorf("replica: group %s: %w", c.ID, err)
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
 // controlFunc is a control that calls a function.
@@ -135,15 +137,15 @@ func (g *Group) askQuorum(done chan<- error) {
 // reportUnreachable tells raft that messages to a node were lost. A sleeping group has none in flight.
 func (g *Group) reportUnreachable(node uint64) {
 	if g.leadsRaft() && !g.presence.Asleep() {
-		g.rn.ReportUnreachable(node)
+		g.rn.ReportUnreachable(g.members.Load().OnNode(node)) // ignored unless it is a member
 		g.shard.touch(g)
 	}
 }
 
 // restartCopy gives up the download of a node that has reconnected, which probably ended with its process. If not, it resumes.
 func (g *Group) restartCopy(node uint64) {
-	if g.leadsRaft() && g.sender.Tracks(node) {
-		g.guard(func(g *Group) { g.sender.Fail(g.rn, node) })
+	if id := g.members.Load().OnNode(node); g.leadsRaft() && g.sender.Tracks(id) {
+		g.guard(func(g *Group) { g.sender.Fail(g.rn, id) })
 		g.shard.touch(g)
 	}
 }
@@ -154,12 +156,12 @@ func (g *Group) progress() []Progress {
 		return nil
 	}
 	if g.phase == phaseSolo {
-		return []Progress{{Node: g.members.Load().Self(), Match: g.last.Load(), Active: true, Replicating: true}}
+		return []Progress{{Node: g.host.cfg.NodeID, ID: g.files.self(), Match: g.last.Load(), Active: true, Replicating: true}}
 	}
 	var ps []Progress
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
 		ps = append(ps, Progress{
-			Node: id, Match: pr.Match, Active: pr.RecentActive, Replicating: pr.State == tracker.StateReplicate,
+			Node: membership.Node(id), ID: id, Match: pr.Match, Active: pr.RecentActive, Replicating: pr.State == tracker.StateReplicate,
 			Learner: typ == raft.ProgressTypeLearner, Suspect: g.recovery.FollowerSuspect(id),
 		})
 	})

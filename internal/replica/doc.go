@@ -43,13 +43,33 @@
 //
 // A Group owns the raft node, the write path and its phase (phase.go). It delegates the rest:
 //
-//   - membership.Config says which replicas exist.
+//   - membership.Config says which replicas exist, and Mover changes that.
 //   - recovery.Machine keeps a replica that may have lost acknowledged data from voting until it has resynchronized. Package nodedir
 //     detects such a loss at startup, for example a reboot without a graceful shutdown. A killed process loses nothing.
 //   - snapshot.Sender and snapshot.Receiver copy a checkpoint and segments to a replica that needs entries which the log no longer has.
 //   - groupFiles opens and replaces the files, and repairer fixes corrupt ranges with data from other replicas (suspend.go).
 //
 // recovery.go and snapshot.go connect those packages to raft. guard.go rejects the peer messages that raft must not see.
+//
+// # Membership changes
+//
+// The layer above gives every replica the desired membership (Mover.Assign) and starts an empty replica on each new node. The group's
+// own log holds the actual membership. On every tick the leader takes the step that membership.Config.Next computes: it records the
+// target, adds learners, promotes them when they have caught up, transfers the leadership if it has to go itself, demotes the old voters
+// and removes them. One voter changes at a time, without joint consensus. No progress is stored, so a new leader simply continues, and a
+// cancellation is just another target. Once Config.Reached is true on any replica, the removed replicas may be deleted.
+//
+//   - A raft ID is an epoch and a node, and is never reused. Messages and heartbeats name both replicas. Status, TransferLeader, the
+//     transport and package presence use node IDs.
+//   - A learner is filled by a snapshot, within Config.MoveRate. Two of the eight transfer slots are reserved for voters.
+//   - The configuration survives a restart without a checkpoint (members.go).
+//   - A solo group holds its requests, drains its writes and wins a new term with a new raft node. A sleeping leader wakes up, and sends
+//     a removed follower its resignation.
+//   - A recovery election asks all assigned replicas. Learners answer but cannot win. One whose log is ahead of every voter's discards
+//     it and is filled again; in the metadata group it stops the election instead, and logs an error.
+//
+// The layer above must start a replica with a current assignment after the node's directory was replaced, and must never start one whose
+// deletion has begun. A group that never gets an assignment writes and sends nothing of all this.
 //
 // # Invariants
 //

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -22,6 +23,8 @@ type groupFiles struct {
 	host  *Host
 	cfg   *GroupConfig
 	cache *segment.Cache
+
+	assignment *atomic.Pointer[membership.Assignment]
 }
 
 // foundDamage is the corruption that was skipped while a log was opened.
@@ -38,7 +41,7 @@ func (f *groupFiles) dir() snapshot.Dir { return snapshot.Dir{FS: f.host.cfg.FS,
 
 // founders returns the configuration at index 0 of the log.
 func (f *groupFiles) founders() *membership.Config {
-	return membership.New(f.host.cfg.NodeID, &raftpb.ConfState{Voters: f.cfg.Voters})
+	return membership.New(f.self(), &raftpb.ConfState{Voters: f.cfg.Voters})
 }
 
 // loaded is the content of a group's directory.
@@ -46,8 +49,9 @@ type loaded struct {
 	log         *segment.Log
 	index, term uint64 // of the checkpoint
 	members     *membership.Config
-	state       []byte // nil = there is no checkpoint
-	lastTerm    uint64 // of the last entry
+	logged      *membership.Config // of the last configuration entry, which may not be committed; nil = none after the checkpoint
+	state       []byte             // nil = there is no checkpoint
+	lastTerm    uint64             // of the last entry
 	damage      foundDamage
 }
 
@@ -65,7 +69,7 @@ func (f *groupFiles) open() (l loaded, err error) {
 		return l, err
 	}
 	end := damage.Last && damage.Index > l.index
-	if end && len(l.members.OtherVoters()) > 0 {
+	if end && (len(l.members.OtherVoters()) > 0 || f.hasAssignedPeers()) {
 		// Only the tail is lost, and a leader has it. Record the loss first: after the truncation nothing shows it.
 		f.logger().Error("log tail is corrupt; truncating it and resynchronizing from other replicas", "error", err)
 		if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
@@ -99,11 +103,11 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	}
 	if body != nil {
 		l.index = index
-		var conf *raftpb.ConfState
-		if l.term, conf, l.state, err = snapshot.DecodeCheckpoint(body); err != nil {
+		var members *membership.Config
+		if l.term, members, l.state, err = snapshot.DecodeCheckpoint(body, f.self()); err != nil {
 			return l, fmt.Errorf("load checkpoint %s: %w", filepath.Join(cfg.Dir, segment.CheckpointName(index)), err)
 		}
-		l.members = membership.New(l.members.Self(), conf)
+		l.members = members
 	}
 	o.Group, o.SegmentBytes, o.ControlBytes = uint64(cfg.ID), cfg.SegmentBytes, cfg.ControlBytes
 	o.FirstOffset = cfg.FirstOffset
@@ -136,7 +140,8 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	if l.lastTerm, err = log.Term(last); err != nil {
 		return l, fmt.Errorf("open log: %w", err)
 	}
-	return l, nil
+	err = f.loadMembers(dir, &l)
+	return l, err
 }
 
 // recordFailedFlush makes the next opening of the log treat it as after a power loss, if err is a failed flush: the kernel may evict
@@ -158,7 +163,8 @@ func (f *groupFiles) recordLoss(what nodedir.Suspicion) error {
 // elsewhere, and stay. Without other voters, or if cause is not corruption, it changes nothing and returns cause.
 func (f *groupFiles) quarantine(cause error) (loaded, error) {
 	_, corrupt := errors.AsType[*segment.DamageError](cause)
-	if !corrupt && !errors.Is(cause, snapshot.ErrBadCheckpoint) || len(f.founders().OtherVoters()) == 0 {
+	replicated := f.hasAssignedPeers() || f.assignment.Load().Epoch == 0 && len(f.founders().OtherVoters()) > 0
+	if !corrupt && !errors.Is(cause, snapshot.ErrBadCheckpoint) || !replicated {
 		return loaded{}, cause
 	}
 	f.logger().Error("replica files are corrupt; resynchronizing from other replicas", "error", cause,

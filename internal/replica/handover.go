@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
 // Handing leadership over. From the moment that a transfer starts, new requests are held. What is in the log already is
@@ -30,9 +32,9 @@ func (g *Group) planTransfer(to uint64, done chan<- error) {
 	case to == g.members.Load().Self():
 		done <- nil
 	case g.transfer.pending():
-		done <- fmt.Errorf("%w: a leadership transfer to node %d is in progress", ErrBusy, g.transfer.to)
+		done <- fmt.Errorf("%w: a leadership transfer to node %d is in progress", ErrBusy, membership.Node(g.transfer.to))
 	case !g.members.Load().IsVoter(to):
-		done <- fmt.Errorf("replica: group %s: node %d is not a voter", g.cfg.ID, to)
+		done <- fmt.Errorf("replica: group %s: node %d is not a voter", g.cfg.ID, membership.Node(to))
 	default:
 		g.presence.Wake()
 		g.transfer.to, g.transfer.done, g.transfer.since = to, done, g.host.cfg.Clock.Mono()
@@ -54,7 +56,7 @@ func (g *Group) stepTransfer() {
 
 // cancelTransfer gives up a transfer to a node that leaves.
 func (g *Group) cancelTransfer(to uint64) {
-	if !g.transfer.pending() || g.transfer.to != to {
+	if !g.transfer.pending() || membership.Node(g.transfer.to) != to {
 		return
 	}
 	if g.transfer.stepped {
@@ -118,7 +120,7 @@ func (g *Group) handOver(ctx context.Context) error {
 		if err != nil || to == 0 {
 			return cmp.Or(err, ErrBehind)
 		}
-		switch err = g.giveUp(ctx, to); {
+		switch err = g.giveUp(ctx, membership.Node(to)); {
 		case err == nil:
 			return g.awaitLeader(ctx)
 		case Role(g.role.Load()) != Leader:
@@ -174,7 +176,8 @@ func (g *Group) bestTransferee() uint64 {
 			doubted = append(doubted, id)
 			return
 		}
-		if pr.State != tracker.StateReplicate || g.presence.Refuses(id) || (s.host.controls != nil && !g.presence.Up(id)) {
+		node := membership.Node(id)
+		if pr.State != tracker.StateReplicate || g.presence.Refuses(node) || (s.host.controls != nil && !g.presence.Up(node)) {
 			return
 		}
 		if best == 0 || pr.Match > most.Match || pr.Match == most.Match && g.cfg.ID.Rank(id) > g.cfg.ID.Rank(best) {

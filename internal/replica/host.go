@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metrics"
 	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 )
@@ -77,7 +78,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.run = h.dir.Identity().Run
 	h.snapshots = snapshot.NewService(snapshot.Config{
 		FS: c.FS, Space: h.dir.Space, Dialer: c.Bulk, Clock: c.Clock, Logger: c.Logger, Tick: c.Tick, ElectionTicks: c.ElectionTicks,
-		Deadline: c.TransferDeadline, NoRetry: c.Manual, Log: h.servedLog,
+		Deadline: c.TransferDeadline, MoveRate: c.MoveRate, NoRetry: c.Manual, Log: h.servedLog,
 	})
 	h.life, h.die = context.WithCancel(context.WithoutCancel(ctx))
 	h.manual = newBacklog[func()]()
@@ -171,7 +172,12 @@ func (h *Host) StartGroup(ctx context.Context, cfg GroupConfig) (*Group, error) 
 func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error) {
 	cfg.Voters = slices.Clone(cfg.Voters)
 	g = &Group{host: h, shard: h.shardOf(cfg.ID), cfg: cfg, machine: cfg.Machine}
-	g.files = groupFiles{host: h, cfg: &g.cfg, cache: g.shard.cache}
+	g.files = groupFiles{host: h, cfg: &g.cfg, cache: g.shard.cache, assignment: &g.mover.assignment}
+	g.mover.g = g
+	g.mover.assignment.Store(cfg.Assignment.Clone())
+	if h.dir.Suspects.Exempt(cfg.ID, cfg.Epoch) {
+		h.suspicions.put(suspicionNote{})
+	}
 	g.repairer = repairer{files: &g.files, log: &g.readable, members: &g.members, onDiskError: g.yieldAfterFailedRepair}
 	g.transfer = leaderTransfer{cfg: &h.cfg, presence: &g.presence}
 	g.recovery.Init((*recoveryPort)(g), h.run, h.cfg.ElectionTicks, h.dir.Suspects.Of(cfg.ID))
@@ -188,6 +194,9 @@ func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error
 			_ = l.log.Close()
 		}
 	}()
+	if err := g.files.checkLost(&l); err != nil {
+		return nil, damage, &FencedError{cfg.ID, err}
+	}
 	if err := g.adopt(l); err != nil {
 		return nil, damage, &FencedError{cfg.ID, fmt.Errorf("restore: %w", err)}
 	}
@@ -261,10 +270,10 @@ func (h *Host) StopGroup(ctx context.Context, id GroupID, deleteFiles bool) erro
 	return nil
 }
 
-// Forget drops what the node keeps of a group that was deleted while it did not run here: its vote and its suspicion. The
-// group must not run, and its files must be gone. Any goroutine.
+// Forget drops what the node keeps of a group that was deleted while it did not run here: its vote and its suspicion. Its
+// files must be gone. It does nothing while the group runs: that is a newer replica, which needs both. Any goroutine.
 func (h *Host) Forget(id GroupID) {
-	if h.dir.Forget(id) {
+	if h.Group(id) == nil && h.dir.Forget(id) {
 		h.suspicions.put(suspicionNote{})
 	}
 }
@@ -277,9 +286,9 @@ func (h *Host) Members(metadata string) ([]nodedir.Member, error) {
 		return ms, err
 	}
 	if _, state, err := segment.List(h.cfg.FS, metadata).LoadCheckpoint(uint64(MetadataGroup)); err == nil {
-		if _, conf, _, err := snapshot.DecodeCheckpoint(state); err == nil { // else StartGroup says what is wrong
-			for _, v := range slices.Sorted(slices.Values(conf.Voters)) {
-				ms = append(ms, nodedir.Member{Node: v})
+		if _, conf, _, err := snapshot.DecodeCheckpoint(state, 0); err == nil { // else StartGroup says what is wrong
+			for _, v := range slices.Sorted(slices.Values(conf.Voters())) {
+				ms = append(ms, nodedir.Member{Node: membership.Node(v)})
 			}
 		}
 	}
@@ -321,8 +330,8 @@ func (h *Host) Step(from uint64, messages []Message) {
 	defer h.mu.RUnlock()
 	for _, m := range messages {
 		g := h.groups[m.Group]
-		// from is who the link has proven to be. A message cannot speak for another node.
-		if g == nil || m.Raft.GetFrom() != from || m.Raft.GetTo() != h.cfg.NodeID || !admissible(m.Raft) {
+		// from is who the link has proven to be. A message cannot speak for another node, nor reach a later replica here.
+		if g == nil || membership.Node(m.Raft.GetFrom()) != from || m.Raft.GetTo() != g.files.self() || !admissible(m.Raft) {
 			continue
 		}
 		size := int64(64)

@@ -158,7 +158,8 @@ func (c *keeperDone) run(s *shard) {
 // keep writes a checkpoint when one is due: a segment was sealed, enough was written, or the configuration changed.
 func (g *Group) keep(force bool) {
 	applied := g.applied.Load()
-	if g.keeping || g.halted || applied == g.checkpoint {
+	// After a restart the configuration can be ahead of the applied state (members.go).
+	if g.keeping || g.halted || applied == g.checkpoint || applied < g.members.Load().Index() {
 		return
 	}
 	appended, sealed := g.log.Appended(), g.log.LastSealed()
@@ -184,7 +185,7 @@ func (g *Group) checkpointState() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, err := snapshot.AppendCheckpoint(nil, term, g.members.Load().ConfState())
+	state, err := snapshot.AppendCheckpoint(nil, term, g.members.Load())
 	if err != nil {
 		return nil, err
 	}
@@ -210,6 +211,9 @@ func (g *Group) reap() {
 func (g *Group) housekeep(idle bool) {
 	if !g.phase.active() || g.closing() {
 		return
+	}
+	if g.phase == phaseSolo && g.mover.unfinished() {
+		g.shard.touch(g) // it may have waited for a write that ended without another turn
 	}
 	g.reap()
 	now := g.shard.lastTick

@@ -33,7 +33,7 @@ func (g *Group) adopt(l loaded) error {
 	g.log = l.log
 	g.readable.Store(l.log)
 	g.members.Store(l.members)
-	g.halted = false
+	g.mover.logged, g.halted = l.logged, false
 	g.vote = g.host.dir.Votes.Get(g.cfg.ID)
 	if g.vote.Term < max(l.lastTerm, l.term) {
 		// A sole voter: nobody else can have voted. Else votes were lost, and this replica must not give any. The term is
@@ -49,11 +49,29 @@ func (g *Group) adopt(l loaded) error {
 	}
 	// The commit index is not stored. What is behind the checkpoint is applied again when a leader has said how far that goes.
 	commit := max(l.index, l.log.FirstIndex()-1)
+	rn, err := newRaftNode(g, commit)
+	if err != nil {
+		return err
+	}
+	g.rn, g.raftLast = rn, l.log.LastIndex()
+	g.term.Store(g.vote.Term)
+	g.commit.Store(commit)
+	g.applied.Store(commit)
+	g.last.Store(l.log.LastIndex())
+	// Nothing that was known of the files before these may stay. What is sealed behind the checkpoint needs another one.
+	g.keeperState = keeperState{checkpoint: l.index, sealed: min(l.log.LastSealed(), l.index)}
+	g.opened = l.log.LastIndex()
+	return nil
+}
+
+// newRaftNode returns a follower that has applied the log up to commit.
+func newRaftNode(g *Group, commit uint64) (*raft.RawNode, error) {
 	start := g.vote
 	g.store = storage{g: g, start: &raftpb.HardState{Term: &start.Term, Vote: &start.For, Commit: &commit}}
 	cfg := &g.host.cfg
-	rn, err := raft.NewRawNode(&raft.Config{
-		ID:            l.members.Self(),
+	defer func() { g.store.start = nil }()
+	return raft.NewRawNode(&raft.Config{
+		ID:            g.members.Load().Self(),
 		ElectionTick:  cfg.ElectionTicks,
 		HeartbeatTick: 1,
 		Storage:       &g.store,
@@ -73,18 +91,6 @@ func (g *Group) adopt(l loaded) error {
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
 	})
-	if err != nil {
-		return err
-	}
-	g.rn, g.store.start, g.raftLast = rn, nil, l.log.LastIndex()
-	g.term.Store(start.Term)
-	g.commit.Store(commit)
-	g.applied.Store(commit)
-	g.last.Store(l.log.LastIndex())
-	// Nothing that was known of the files before these may stay. What is sealed behind the checkpoint needs another one.
-	g.keeperState = keeperState{checkpoint: l.index, sealed: min(l.log.LastSealed(), l.index)}
-	g.opened = l.log.LastIndex()
-	return nil
 }
 
 // resume continues with installed or repaired files.
@@ -130,7 +136,8 @@ func (g *Group) end() (due segment.Checkpoint, err error) {
 		return due, err
 	}
 	// A few entries that only began a term are replayed faster than a checkpoint is written.
-	if index := g.applied.Load(); !g.halted && index != g.checkpoint && (g.news || index-g.checkpoint > maxTermsReplayed) {
+	index := g.applied.Load()
+	if !g.halted && index != g.checkpoint && index >= g.members.Load().Index() && (g.news || index-g.checkpoint > maxTermsReplayed) {
 		due = segment.Checkpoint{Dir: g.cfg.Dir, Group: uint64(g.cfg.ID), Index: index}
 		due.Body, err = g.checkpointState()
 	}

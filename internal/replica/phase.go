@@ -22,7 +22,7 @@ const (
 var transitions = map[phase][]phase{
 	phaseStarting:    {phaseReplicating},
 	phaseReplicating: {phaseSolo, phaseInstalling, phaseSuspended, phaseFenced, phaseStopped},
-	phaseSolo:        {phaseFenced, phaseStopped},
+	phaseSolo:        {phaseReplicating, phaseFenced, phaseStopped},
 	phaseInstalling:  {phaseReplicating, phaseSuspended, phaseFenced},
 	phaseSuspended:   {phaseReplicating, phaseStopped},
 	phaseFenced:      {phaseStopped},

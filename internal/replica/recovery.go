@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/recovery"
 	"github.com/whippetmq/whippet/internal/replica/side"
 )
@@ -36,7 +37,7 @@ func (g *Group) markSuspect(more nodedir.Suspicion, reason string) {
 // stepDown ends the leadership. Raft has no call for that, but a response from a newer term makes it a follower without a leader.
 func (g *Group) stepDown() {
 	members := g.members.Load()
-	if others := members.OtherVoters(); len(others) > 0 {
+	if others := members.Peers(); len(others) > 0 {
 		from, to, term := others[0], members.Self(), g.term.Load()+1
 		_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &term})
 		g.shard.touch(g)
@@ -47,10 +48,12 @@ func (g *Group) stepDown() {
 type recoveryPort Group
 
 func (p *recoveryPort) Status() recovery.Status {
-	return recovery.Status{
+	st := recovery.Status{
 		Members: p.members.Load(), State: p.state, Leader: p.leader.Load(), Term: p.term.Load(), VoteTerm: p.vote.Term, LeadTerm: p.leadTerm,
 		LogIndex: p.log.LastIndex(), LastIndex: (*Group)(p).lastIndex(), Suspended: p.phase == phaseSuspended,
 	}
+	st.Electorate = membership.Electorate(st.Members, p.mover.logged, p.mover.assignment.Load())
+	return st
 }
 
 func (p *recoveryPort) DescribeLog(index uint64) (term uint64, damaged bool, err error) {
@@ -79,7 +82,7 @@ func (p *recoveryPort) ResetProgress(node uint64) bool {
 		(*Group)(p).stepDown()
 		return false
 	}
-	p.files.logger().Info("reset the replication progress of a suspect replica", "node", node)
+	p.files.logger().Info("reset the replication progress of a suspect replica", "node", membership.Node(node))
 	return true
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
@@ -56,12 +57,17 @@ func (g *Group) prepareOffer() {
 		return
 	}
 	// Entries after the checkpoint are replicated normally. If there are too many, a new checkpoint comes first.
-	if g.checkpoint == 0 || g.log.Appended()-g.appended >= uint64(g.host.cfg.CheckpointBytes) {
-		if g.keep(true); g.keeping || g.checkpoint == 0 {
+	members := g.members.Load()
+	if outdated := g.checkpoint < max(1, members.Index()); outdated || g.log.Appended()-g.appended >= uint64(g.host.cfg.CheckpointBytes) {
+		if g.keep(true); g.keeping || outdated {
 			return
 		}
 	}
-	if o := g.sender.Prepare(g.log); o != nil {
+	move := len(members.Peers()) > len(members.OtherVoters())
+	g.rn.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
+		move = move && (pr.IsLearner || !pr.RecentActive || pr.Next > g.log.FirstIndex())
+	})
+	if o := g.sender.Prepare(g.log, move); o != nil {
 		g.toKeeper(keeperTask{g: g, offer: o})
 	}
 }
@@ -99,6 +105,8 @@ func (g *Group) handleCopyReport(m side.Message) {
 			g.logger().Error("cannot send a segment to a follower; transferring leadership: check this node's disk", "file", file)
 			g.planTransfer(to, make(chan error, 1)) // if this fails, the next report retries it
 		}
+	} else if m.Index > 0 {
+		g.sender.SetBytesLeft(m.From, int64(m.Index))
 	}
 	g.sender.Track(m.From)
 }
@@ -110,7 +118,7 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 	}
 	manifest, err := snapshot.ManifestOf(m.GetSnapshot(), g.cfg.ID)
 	if err != nil {
-		g.logger().Warn("ignoring an invalid snapshot", "node", m.GetFrom(), "error", err)
+		g.logger().Warn("ignoring an invalid snapshot", "node", membership.Node(m.GetFrom()), "error", err)
 		return
 	}
 	self := g.members.Load().Self()
@@ -130,7 +138,7 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 	if d == nil {
 		return
 	}
-	g.logger().Info("downloading snapshot", "index", manifest.Index, "segments", len(manifest.Pieces), "leader", m.GetFrom())
+	g.logger().Info("downloading snapshot", "index", manifest.Index, "segments", len(manifest.Pieces), "leader", membership.Node(m.GetFrom()))
 	if first := &manifest.Pieces[0]; g.host.dir.Space.Full() {
 		// The entry that deletes these segments is queued after messages that do not fit, and the download needs space too.
 		g.log.TrimBefore(first.Generation, first.BaseOffset)

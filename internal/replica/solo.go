@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 
+	"go.etcd.io/raft/v3"
+
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
@@ -16,6 +18,9 @@ import (
 // goSolo lets a sole voter go on without its raft node when nothing is under way in it.
 func (g *Group) goSolo() {
 	if !g.admits || !g.leadsRaft() || !g.members.Load().Sole() || g.jobs.len() > 0 || g.waiters.len() > 0 {
+		return
+	}
+	if g.mover.unfinished() || g.sender.Active() || g.transfer.pending() {
 		return
 	}
 	last := g.log.LastIndex()
@@ -34,12 +39,37 @@ func (g *Group) advanceSolo() {
 	// Nobody is left that could have anything to say.
 	clear(g.msgs)
 	g.msgs = g.msgs[:0]
+	if g.mover.unfinished() && !g.closing() {
+		// A move needs raft. Requests are held until the writes have drained and a new raft node has won the next term.
+		if g.jobs.len() > 0 && !g.stalled || slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g }) {
+			return
+		}
+		if g.jobs.len() == 0 {
+			g.rn = leaveSolo(g)
+			g.campaign()
+			return
+		}
+	}
 	if len(g.in) > 0 {
 		g.propose(nil)
 	}
 	if g.stopping != nil && g.idle(false) {
 		g.finish()
 	}
+}
+
+// leaveSolo ends the leadership of a solo group that has no writes in flight, and returns its new raft node.
+func leaveSolo(g *Group) *raft.RawNode {
+	rn, err := newRaftNode(g, g.applied.Load())
+	if err != nil {
+		panic(err) // the same configuration was accepted when the group started
+	}
+	g.phase.enter(phaseReplicating)
+	g.state, g.raftLast = raft.StateFollower, g.log.LastIndex()
+	g.leader.Store(0)
+	g.transfer.holdFor(g.host.cfg.ElectionTicks)
+	g.checkRole()
+	return rn
 }
 
 // proposeSolo gives the entries of a turn, which are in shard.entries, their indexes and hands them to the second half of

@@ -26,15 +26,16 @@ type storeState struct {
 // job is one MsgStorageAppend that could not be done at once. A group's jobs are done in order: the vote first (votes
 // writer), then the entries (written here, or written and flushed by the log writer), then the responses are delivered.
 type job struct {
-	g        *Group
-	m        *raftpb.Message
-	solo     []segment.Entry // instead of m, see solo.go
-	vote     nodedir.Vote
-	needVote bool
-	voting   bool // with the votes writer
-	flush    bool // to be flushed before it counts
-	write    *segment.Write
-	err      error // outcome of the step on another goroutine
+	g            *Group
+	m            *raftpb.Message
+	solo         []segment.Entry // instead of m, see solo.go
+	vote         nodedir.Vote
+	needVote     bool
+	voting       bool // with the votes writer
+	flush        bool // to be flushed before it counts
+	reconfigures bool // it has a configuration entry
+	write        *segment.Write
+	err          error // outcome of the step on another goroutine
 }
 
 // storeNext does the storage work that raft asked for in this turn, as far as it can be done on this goroutine.
@@ -60,9 +61,10 @@ func (g *Group) storeNext() {
 		g.deliver(m)
 		return
 	}
+	reconfigures := g.mover.noteAppend(m.Entries)
 	flush := g.cfg.Persisted && len(m.Entries) > 0 || g.cfg.PersistControl && slices.ContainsFunc(m.Entries, func(e *raftpb.Entry) bool {
 		return e.GetType() == raftpb.EntryNormal && isControl(e.Data)
-	})
+	}) || reconfigures
 	var w *segment.Write
 	// The usual case needs no job. With one before it, this write would overtake it; with a vote, entries would be acknowledged in a term
 	// that a restart does not know.
@@ -84,7 +86,7 @@ func (g *Group) storeNext() {
 		g.stall()
 	}
 	// A write that found no room goes with the job: its entries have their place, and must not be given a second one.
-	g.jobs.push(g.shard.newJob(job{g: g, m: m, vote: v, needVote: needVote, flush: flush, write: w}))
+	g.jobs.push(g.shard.newJob(job{g: g, m: m, vote: v, needVote: needVote, flush: flush, reconfigures: reconfigures, write: w}))
 	g.pump()
 }
 

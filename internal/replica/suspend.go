@@ -185,7 +185,7 @@ func (g *Group) checkStart(applied uint64) (suspended bool) {
 		return false
 	}
 	// A stand-in that leads is needed until it is ready: then its first entry is committed, and a quorum has all earlier ones.
-	if leader := g.leader.Load(); g.standsIn && !g.admits && (leader == 0 || leader == g.members.Load().Self()) {
+	if leader := g.leader.Load(); g.standsIn && !g.admits && (leader == 0 || leader == g.host.cfg.NodeID) {
 		return false
 	}
 	g.opened, g.standsIn = 0, false

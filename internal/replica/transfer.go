@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/presence"
 )
 
@@ -26,7 +27,7 @@ type leaderTransfer struct {
 	cfg      *Config
 	presence *presence.Group
 
-	to        uint64
+	to        uint64        // raft ID
 	done      chan<- error  // nil = no transfer is pending
 	since     time.Duration // Clock.Mono, like holdUntil
 	begun     bool          // requests are held; until then the target is catching up
@@ -38,7 +39,7 @@ func (t *leaderTransfer) pending() bool { return t.done != nil }
 
 // tryBegin starts to hold requests once the target is close enough to the leader's last index.
 func (t *leaderTransfer) tryBegin(leader *raft.RawNode, last uint64) {
-	if t.begun || t.presence.Refuses(t.to) {
+	if t.begun || t.presence.Refuses(membership.Node(t.to)) {
 		return
 	}
 	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -60,7 +61,7 @@ func (t *leaderTransfer) tick(leader *raft.RawNode) {
 	case !t.pending():
 	// Raft silently abandons a transfer after an election timeout.
 	case t.stepped && leader.BasicStatus().LeadTransferee != t.to, t.begun && !t.stepped && now-t.since > t.cfg.electionTimeout():
-		t.fail(fmt.Errorf("%w: node %d did not become leader", ErrBusy, t.to))
+		t.fail(fmt.Errorf("%w: node %d did not become leader", ErrBusy, membership.Node(t.to)))
 	case !t.begun && now-t.since > behindTicks*t.cfg.Tick:
 		t.fail(ErrBehind)
 	}
@@ -69,7 +70,7 @@ func (t *leaderTransfer) tick(leader *raft.RawNode) {
 // fail ends the pending transfer of a replica that remains the leader.
 func (t *leaderTransfer) fail(err error) {
 	if t.stepped {
-		t.presence.TransferFailed(t.cfg.Clock.Mono(), t.to)
+		t.presence.TransferFailed(t.cfg.Clock.Mono(), membership.Node(t.to))
 	}
 	t.end(err)
 }

@@ -97,6 +97,12 @@ func (w *writer) run(jobs []*job) {
 			j.err = errSkipped
 			continue
 		}
+		if j.reconfigures {
+			if j.err = j.g.files.markReconfigured(); j.err != nil {
+				j.g.writerFailed.Store(true)
+				continue
+			}
+		}
 		w.writes = append(w.writes, j.write)
 		w.round = append(w.round, j)
 	}

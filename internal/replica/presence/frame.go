@@ -23,12 +23,16 @@ const (
 //	0  2  sending shard
 //	2  8  when it was sent, on the sender's monotonic clock in ns; answered as it is
 //	10 .. 21 bytes a group: group u64, term u32, commit u64, flags u8
+//
+// A heartbeat from or to a replica that is not a founder is followed by 21 more bytes: the epoch of the sender's raft ID u64, zero u32,
+// that of the receiver's u64, flagEpochs. So no promise is credited to another replica of the group on the same node.
 const (
 	heartbeatsHeader = 10
 	heartbeatSize    = 21
 
 	flagSleep    = 1 << 0 // the group has nothing to do: sleep
 	flagResigned = 1 << 1 // no heartbeat: the sender does not lead in that term any more
+	flagEpochs   = 1 << 2 // no heartbeat: the epochs of the previous one
 
 	// MaxTerm is the newest that a frame has room for. Heartbeats of later ones travel alone, and their groups never sleep.
 	MaxTerm = 1<<32 - 1
@@ -42,7 +46,11 @@ type heartbeat struct {
 	term   uint64
 	commit uint64
 	flags  byte
+	epochs Epochs
 }
+
+// Epochs tell the sender and the receiver of a heartbeat from earlier replicas of the group on their nodes.
+type Epochs struct{ From, To uint64 }
 
 // The answer names only the groups that the plain answer is not true for.
 //
@@ -103,8 +111,15 @@ func (f *Frame) Decode(from uint64, kind uint8, body []byte) error {
 	}
 	f.heartbeats = make([]heartbeat, 0, len(rest)/size)
 	for ; len(rest) > 0; rest = rest[size:] {
-		f.heartbeats = append(f.heartbeats,
-			heartbeat{group.ID(le.Uint64(rest)), uint64(le.Uint32(rest[8:])), le.Uint64(rest[12:]), rest[20]})
+		switch n := len(f.heartbeats); {
+		case rest[20]&flagEpochs == 0:
+			f.heartbeats = append(f.heartbeats,
+				heartbeat{group: group.ID(le.Uint64(rest)), term: uint64(le.Uint32(rest[8:])), commit: le.Uint64(rest[12:]), flags: rest[20]})
+		case n == 0:
+			return errFrame
+		default:
+			f.heartbeats[n-1].epochs = Epochs{From: le.Uint64(rest), To: le.Uint64(rest[12:])}
+		}
 	}
 	return nil
 }
@@ -124,7 +139,24 @@ func appendHeartbeat(dst []byte, h heartbeat) []byte {
 	dst = le.AppendUint64(dst, uint64(h.group))
 	dst = le.AppendUint32(dst, uint32(h.term))
 	dst = le.AppendUint64(dst, h.commit)
-	return append(dst, h.flags)
+	dst = append(dst, h.flags)
+	if h.epochs == (Epochs{}) {
+		return dst
+	}
+	dst = le.AppendUint32(le.AppendUint64(dst, h.epochs.From), 0)
+	return append(le.AppendUint64(dst, h.epochs.To), flagEpochs)
+}
+
+// dropRepeated removes the last heartbeat of a frame if it is of the given group.
+func dropRepeated(frame []byte, id group.ID) []byte {
+	at := len(frame) - heartbeatSize
+	if at >= heartbeatsHeader && frame[len(frame)-1]&flagEpochs != 0 {
+		at -= heartbeatSize
+	}
+	if at >= heartbeatsHeader && le.Uint64(frame[at:]) == uint64(id) {
+		return frame[:at]
+	}
+	return frame
 }
 
 func appendAnswerHeader(dst []byte, shard int, sent time.Duration, urgent bool) []byte {

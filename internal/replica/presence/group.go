@@ -17,6 +17,7 @@ type State struct {
 	Pending  bool   // something has arrived for it that it has not looked at
 	Mute     bool   // it must not even answer a leader: it may have voted that one out
 	Leader   uint64 // node, 0 = not known
+	Epoch    uint64 // of its own raft ID
 	Term     uint64
 	Commit   uint64
 }
@@ -37,7 +38,7 @@ type Replica interface {
 	// Woken says that the group does not sleep any more: from now on the replica needs raft's clock.
 	Woken()
 	// Heartbeat is one of the leader of a term. It also comes to a replica that takes no part.
-	Heartbeat(from, term, commit uint64)
+	Heartbeat(from, epoch, term, commit uint64)
 	// Acknowledged says that a replica has taken a heartbeat that this one sent as the leader. False: this one has met an error on the
 	// way, and takes no part any more.
 	Acknowledged(by uint64) bool
@@ -118,6 +119,7 @@ func (g *Group) Configure(voters, outgoing, learners []uint64) {
 	}
 	slices.Sort(others)
 	if !slices.Equal(others, g.others) {
+		g.releaseRemoved(others)
 		for _, id := range g.others {
 			t.node(id).shared--
 		}

@@ -15,20 +15,18 @@ import (
 // another one leaves in one write a tick.
 
 // Heartbeat takes a heartbeat that the group makes in a tick into the frame for its receiver. now is when the tick began.
-func (g *Group) Heartbeat(now time.Duration, to, term, commit uint64) {
+func (g *Group) Heartbeat(now time.Duration, to, term, commit uint64, epochs Epochs) {
 	t := g.table
 	n := t.node(to)
 	if g.asleep || n.shards == 0 {
 		return // since this very turn; or there is nobody yet
 	}
 	out := n.toShardOf(g.id)
-	h := heartbeat{group: g.id, term: term, commit: commit}
+	h := heartbeat{group: g.id, term: term, commit: commit, epochs: epochs}
 	if g.sleepy {
 		h.flags |= flagSleep
 	}
-	if size := len(out.frame); size >= heartbeatsHeader+heartbeatSize && le.Uint64(out.frame[size-heartbeatSize:]) == uint64(g.id) {
-		out.frame = out.frame[:size-heartbeatSize] // two ticks at once
-	}
+	out.frame = dropRepeated(out.frame, g.id) // two ticks at once
 	if len(out.frame) == 0 {
 		out.frame = appendHeartbeatsHeader(out.frame, t.cfg.Shard, 0)
 	}
@@ -47,7 +45,7 @@ func (g *Group) Heartbeat(now time.Duration, to, term, commit uint64) {
 func (t *Table) Send(now time.Duration) {
 	now = max(1, now)
 	for _, n := range t.nodes {
-		if n.shards == 0 || n.left || (n.shared == 0 && t.cfg.Shard != 0) {
+		if n.shards == 0 || n.left || (n.shared == 0 && t.cfg.Shard != 0 && !n.awaitsResignation()) {
 			continue
 		}
 		for i := range n.to {
@@ -108,10 +106,12 @@ func (t *Table) receiveHeartbeats(now time.Duration, f *Frame) {
 				g.promisedTo = 0
 				g.leaderLost(now, n)
 			}
+		case h.epochs.To != st.Epoch:
+			// For another replica: an exception, see Answer.
 		case follows && g.asleep && h.flags&flagSleep != 0 && st.Commit == h.commit:
 			// Nothing new.
 		default:
-			g.replica.Heartbeat(n.id, h.term, h.commit)
+			g.replica.Heartbeat(n.id, h.epochs.From, h.term, h.commit)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (t *Table) answer(now time.Duration, n *node, h *heartbeat) {
 		return
 	}
 	st := g.replica.State()
-	if !st.Active || st.Mute || !st.follows(n.id, h.term) {
+	if !st.Active || st.Mute || h.epochs.To != st.Epoch || !st.follows(n.id, h.term) {
 		t.frame = appendException(t.frame, exception{h.group, notFollowing})
 		return
 	}

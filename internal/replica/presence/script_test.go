@@ -221,7 +221,7 @@ func (s *scene) tick() {
 			n.group.Drowse(s.now)
 			for _, o := range s.nodes {
 				if o != n {
-					n.group.Heartbeat(s.now, o.id, n.term, n.last)
+					n.group.Heartbeat(s.now, o.id, n.term, n.last, Epochs{})
 				}
 			}
 		}
@@ -320,7 +320,7 @@ func (n *actor) Woken() {
 }
 
 // Heartbeat implements Replica.
-func (n *actor) Heartbeat(from, term, commit uint64) {
+func (n *actor) Heartbeat(from, _, term, commit uint64) {
 	if n.fenced || term < n.term || n.leader == from && n.term == term {
 		return
 	}

@@ -109,6 +109,34 @@ func (g *Group) SteppedDown() {
 	}
 }
 
+// releaseRemoved sends a leader's resignation to the nodes that are not among the next members. A replica that has missed its removal
+// would sleep on, trusting this node's pings. A node that returns is no longer sent that resignation.
+func (g *Group) releaseRemoved(next []uint64) {
+	st := g.replica.State()
+	if !st.Leads || st.Term > MaxTerm {
+		return
+	}
+	for _, n := range g.table.nodes {
+		if n.shards == 0 {
+			continue
+		}
+		switch to := n.toShardOf(g.id); {
+		case slices.Contains(next, n.id):
+			to.resigned = slices.DeleteFunc(to.resigned, func(r resigned) bool { return r.group == g.id && r.term == st.Term })
+		case slices.Contains(g.others, n.id):
+			to.resigned = append(to.resigned, resigned{group: g.id, term: st.Term})
+			if g.released == n.id {
+				g.released = 0 // it will never promise again, and cannot win
+			}
+		}
+	}
+}
+
+// awaitsResignation reports whether the node has yet to answer a resignation.
+func (n *node) awaitsResignation() bool {
+	return slices.ContainsFunc(n.to, func(to outgoing) bool { return len(to.resigned) > 0 })
+}
+
 // resign tells the others, with each ping until one is answered, that this replica does not lead in a term any more.
 func (g *Group) resign(term uint64) {
 	g.sleepTerm = 0

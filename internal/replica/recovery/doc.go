@@ -15,4 +15,6 @@
 // answered and none knows a leader, the one with the longest log is elected. Entries that reached no disk are then lost, which the
 // durability `replicated` allows. There is no leader until all have answered, because the missing voter may have what the others lost.
 // A node that is permanently gone is replaced by one with an empty directory, which answers.
+//
+// Learners must answer too, but cannot win. The election waits while one of them is ahead of every voter (stopForLearners).
 package recovery

@@ -3,11 +3,13 @@ package recovery
 import (
 	"go.etcd.io/raft/v3"
 
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/side"
 )
 
 // Flags of a side.Report. The other bits hold the sender's suspicion.
 const (
+	flagNonVoter  = 1 << 5 // it cannot win
 	flagDamaged   = 1 << 6
 	flagHasLeader = 1 << 7
 )
@@ -31,7 +33,7 @@ func (e *election) tick() {
 	}
 }
 
-// report is what a voter says about its log.
+// report is what a replica says about its log.
 type report struct {
 	term, index uint64 // of its last entry
 	flags       uint8
@@ -45,7 +47,7 @@ func (r report) beats(o report) bool {
 	return r.index > o.index || r.index == o.index && r.flags&flagDamaged < o.flags&flagDamaged
 }
 
-// startElection requests a report from every other voter.
+// startElection requests a report from the electorate.
 func (m *Machine) startElection() {
 	c, st := &m.contact, m.replica.Status()
 	if st.State == raft.StateFollower && st.Leader != 0 {
@@ -53,9 +55,10 @@ func (m *Machine) startElection() {
 	}
 	m.nonce++
 	c.nonce, c.sinceStart, c.reports = m.nonce, 0, map[uint64]report{}
-	for _, id := range st.Members.OtherVoters() {
+	for _, id := range st.Electorate {
 		m.replica.Send(side.Message{Kind: side.Inquire, To: id, Flags: uint8(m.Suspicion()), Nonce: c.nonce, Term: st.Term})
 	}
+	m.decideElection(st) // there may be nobody to ask
 }
 
 func (m *Machine) ownReport(st Status) (report, error) {
@@ -64,7 +67,10 @@ func (m *Machine) ownReport(st Status) (report, error) {
 	if m.Suspicion() != 0 && st.State != raft.StateLeader {
 		leader = m.contact.leader
 	}
-	if leader != 0 && !st.Suspended {
+	// A provisional sole voter that has lost its whole log would restart the group from nothing.
+	if c := st.Members; !c.IsVoter(c.Self()) || c.Provisional() && st.LogIndex == 0 && m.Suspicion()&nodedir.LogLost != 0 {
+		r.flags |= flagNonVoter // raft never times out the leader of a learner, so that says nothing
+	} else if leader != 0 && !st.Suspended {
 		r.flags |= flagHasLeader
 	}
 	if damaged {
@@ -81,37 +87,61 @@ func (m *Machine) sendReport(request side.Message, st Status) {
 	}
 }
 
-// handleReport decides the election once all voters have answered: without a leader and without a healthy quorum, the longest log wins.
 func (m *Machine) handleReport(msg side.Message, st Status) {
-	c := &m.contact
-	c.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
-	if len(c.reports) != len(st.Members.Voters())-1 {
+	m.contact.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
+	m.decideElection(st)
+}
+
+// decideElection names the winner once the electorate has answered: without a leader and without a healthy quorum, it is the voter with the
+// longest log.
+func (m *Machine) decideElection(st Status) {
+	c, self := &m.contact, st.Members.Self()
+	own, err := m.ownReport(st)
+	if err != nil {
 		return
 	}
-	best, err := m.ownReport(st)
-	if err != nil || best.flags&flagHasLeader != 0 {
-		return
-	}
-	healthy, winner := 0, st.Members.Self()
-	for _, id := range st.Members.OtherVoters() {
+	c.reports[self] = own
+	var best report
+	healthy, winner := 0, uint64(0)
+	for _, id := range append([]uint64{self}, st.Electorate...) {
 		r, answered := c.reports[id]
 		// A missing voter may have the only copy of an acknowledged entry. If a leader exists, recovery goes through it.
 		if !answered || r.flags&flagHasLeader != 0 {
 			return
 		}
-		if r.flags == 0 {
+		if r.flags == 0 && st.Members.IsVoter(id) {
 			healthy++
 		}
 		// The lower ID breaks ties, so that the same reports give the same winner everywhere.
-		if r.beats(best) || !best.beats(r) && id < winner {
+		if r.flags&flagNonVoter == 0 && (winner == 0 || r.beats(best) || !best.beats(r) && id < winner) {
 			best, winner = r, id
 		}
 	}
-	if healthy >= st.Members.Quorum() {
-		return // an ordinary election will succeed
+	if healthy >= st.Members.Quorum() && st.Members.IsVoter(self) || winner == 0 {
+		return // an ordinary election will succeed, or nobody can lead
+	}
+	if m.stopForLearners(best, st) {
+		return
 	}
 	c.winner, c.validFor = winner, 3*m.electionTicks
-	if winner == st.Members.Self() {
+	if winner == self {
 		m.replica.Campaign()
 	}
+}
+
+// stopForLearners reports whether a learner's log is ahead of the best voter's, and tells each such learner. It may have applied entries
+// that every voter has lost, so it must become a voter or discard its log before anybody wins. If no voter has any entry, its log is the
+// only copy and is left alone.
+func (m *Machine) stopForLearners(best report, st Status) (ahead bool) {
+	self := st.Members.Self()
+	for _, id := range append([]uint64{self}, st.Electorate...) {
+		if r := m.contact.reports[id]; !(report{term: r.term, index: r.index}).beats(report{term: best.term, index: best.index}) {
+			continue
+		}
+		ahead = true
+		if id != self && best.index > 0 && st.Members.IsVoter(self) {
+			m.replica.Send(side.Message{Kind: side.Overtaken, To: id, Term: st.Term, Index: best.index, LogTerm: best.term})
+		}
+	}
+	return ahead
 }

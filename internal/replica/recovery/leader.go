@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"maps"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -65,6 +67,7 @@ func (m *Machine) handleConfirmed(msg side.Message, st Status) {
 
 // sendConfirmedGoal sends the goal if every possible quorum includes a voter that has confirmed.
 func (m *Machine) sendConfirmedGoal(to uint64, c *confirmation, st Status) {
+	maps.DeleteFunc(c.voters, func(id uint64, _ bool) bool { return !st.Members.IsVoter(id) }) // demoted since
 	if len(c.voters)+st.Members.Quorum() > len(st.Members.Voters()) {
 		m.replica.Send(side.Message{Kind: side.Goal, To: to, Nonce: c.nonce, Term: st.LeadTerm, Index: c.goal})
 	}
@@ -86,7 +89,7 @@ func (m *Machine) Probe(id uint64) {
 
 // handleProbeReply ignores replies from before the follower's latest contact, which say nothing about its present state.
 func (m *Machine) handleProbeReply(msg side.Message) {
-	if f := m.followers[msg.From]; f != nil && msg.Nonce == f.nonce && msg.Flags&^flagHasLeader == 0 {
+	if f := m.followers[msg.From]; f != nil && msg.Nonce == f.nonce && msg.Flags&^(flagHasLeader|flagNonVoter) == 0 {
 		f.suspect = false
 	}
 }
@@ -107,10 +110,12 @@ func ResetProgress(leader *raft.RawNode, members *membership.Config, node uint64
 	progress := leader.Status().Progress
 	removed, add := []uint64{node}, raftpb.ConfChangeAddNode
 	switch voters := len(members.Voters()); {
-	case members.Joint() || voters == 2:
+	case members.Joint():
 		return false
 	case members.IsLearner(node):
 		add = raftpb.ConfChangeAddLearnerNode
+	case voters == 2:
+		return false
 	case voters%2 == 0:
 		for _, id := range members.OtherVoters() {
 			if progress[id].Match > progress[removed[0]].Match {

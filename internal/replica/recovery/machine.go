@@ -22,6 +22,8 @@ type Status struct {
 	LogIndex  uint64 // last index of the log on disk
 	LastIndex uint64 // last index of raft's log, which may be ahead
 	Suspended bool   // it takes no part until its log is repaired
+
+	Electorate []uint64 // the other replicas that must answer in a recovery election
 }
 
 // Replica is the local replica, which performs all I/O for the Machine.
@@ -104,7 +106,7 @@ func (m *Machine) Reopen(stored nodedir.Suspicion) {
 // Dismiss drops and returns a suspicion that is irrelevant at startup: no replica has more than a sole voter, and one that flushes
 // before it acknowledges (persisted) loses nothing in a power failure.
 func (m *Machine) Dismiss(persisted bool) nodedir.Suspicion {
-	if m.replica.Status().Members.Sole() || persisted && m.Suspicion() == nodedir.TailLost {
+	if c := m.replica.Status().Members; c.Sole() || persisted && !c.Provisional() && m.Suspicion() == nodedir.TailLost {
 		return nodedir.Suspicion(m.suspicion.Swap(0))
 	}
 	return 0

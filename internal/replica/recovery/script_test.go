@@ -189,7 +189,11 @@ func (n *node) tick() {
 	}
 }
 
-func (n *node) Status() Status { return n.status }
+func (n *node) Status() Status {
+	st := n.status
+	st.Electorate = st.Members.Peers()
+	return st
+}
 
 func (n *node) DescribeLog(uint64) (uint64, bool, error) { return 1, n.damaged, nil }
 

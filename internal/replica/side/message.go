@@ -19,8 +19,10 @@ const (
 	Confirmed                    // the reply, sent only if none is known
 	Inquire                      // requests a Report
 	Report                       // the reply: the sender's suspicion, and its last entry in Index and LogTerm
-	CopyProgress                 // follower to leader: a snapshot download is still running
+	CopyProgress                 // follower to leader: a snapshot download is still running; for a learner, Index is the bytes left
 	CopyFailed                   // the download failed; a nonzero Index is the first index of the segment that could not be fetched
+	Committed                    // voter without a leader to the other voters: the entry at Index and LogTerm is committed
+	Overtaken                    // recovery election to a learner whose log is ahead of the best voter's, which ends at Index and LogTerm
 )
 
 const (

@@ -19,7 +19,8 @@ import (
 //
 //	request (48):  0  4  magic "WPB1"
 //	               4  1  what: 1 = checkpoint, 2 = segment
-//	               5  3  zero
+//	               5  1  1 = the copy fills a learner, and is subject to the rate limit
+//	               6  2  zero
 //	               8  8  group
 //	              16  8  index of the checkpoint, or first index of the segment
 //	              24  8  purge generation of the segment
@@ -65,11 +66,16 @@ type request struct {
 	index      uint64
 	generation uint64
 	from, to   int64
+	move       bool
 }
 
 func (q *request) append(b []byte) []byte {
 	b = le.AppendUint32(b, bulkMagic)
-	b = append(b, q.what, 0, 0, 0)
+	move := byte(0)
+	if q.move {
+		move = 1
+	}
+	b = append(b, q.what, move, 0, 0)
 	b = le.AppendUint64(b, uint64(q.group))
 	b = le.AppendUint64(b, q.index)
 	b = le.AppendUint64(b, q.generation)
@@ -80,7 +86,7 @@ func (q *request) append(b []byte) []byte {
 func decodeRequest(b []byte) (request, error) {
 	q := request{
 		what: b[4], group: group.ID(le.Uint64(b[8:])), index: le.Uint64(b[16:]), generation: le.Uint64(b[24:]),
-		from: int64(le.Uint64(b[32:])), to: int64(le.Uint64(b[40:])),
+		from: int64(le.Uint64(b[32:])), to: int64(le.Uint64(b[40:])), move: b[5] == 1,
 	}
 	if le.Uint32(b) != bulkMagic || q.what != bulkCheckpoint && q.what != bulkSegment || q.from < 0 || q.to < q.from || q.to > maxPieceBytes {
 		return q, errBulk
@@ -121,10 +127,10 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 		return err
 	}
 	// Reject rather than queue: the peer has a deadline, and retries.
-	if !s.serveSlots.tryAcquire() {
+	if !s.serveSlots.tryAcquire(q.move) {
 		return respond(bulkBusy, 0)
 	}
-	defer s.serveSlots.release()
+	defer s.serveSlots.release(q.move)
 	source, done, err := s.openFile(q)
 	if err != nil {
 		s.cfg.Logger.Debug("requested snapshot data not found", "group", q.group, "index", q.index, "error", err)
@@ -136,6 +142,11 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 	}
 	for at := q.from; at < q.to; {
 		n := min(q.to-at, bulkBytes)
+		if q.move {
+			if err := s.sending.wait(ctx, n); err != nil {
+				return err
+			}
+		}
 		chunk := b[bulkChunk : bulkChunk+n]
 		// The response header is already sent, so only closing the connection can signal a failure.
 		if got, err := source.ReadAt(chunk, at); int64(got) < n {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -34,18 +35,22 @@ type Download struct {
 	log     *segment.Log    // the one to be replaced
 	ctx     context.Context //nolint:containedctx // created before Run, so that the Receiver can cancel it
 	cancel  context.CancelFunc
+	left    atomic.Int64 // bytes of segments that are not in place yet
 
 	// Owned by Run until it returns.
 	source        Source
 	lastProgress  time.Time
+	later         int64  // bytes of the segments after the current one
 	failedSegment uint64 // first index of a segment that the leader could not deliver, 0 = none
 }
 
 // report returns a message to the leader, without its term.
 func (d *Download) report(kind side.Kind) side.Message {
-	m := side.Message{Kind: kind, To: d.source.node, Nonce: d.Manifest.Index}
+	m := side.Message{Kind: kind, To: d.source.replica, Nonce: d.Manifest.Index}
 	if kind == side.CopyFailed {
 		m.Index = d.failedSegment
+	} else if d.source.move {
+		m.Index = uint64(d.left.Load())
 	}
 	return m
 }
@@ -56,12 +61,10 @@ func (d *Download) staging() string { return d.dir.Staging(d.Manifest.Index) }
 func (d *Download) Run() error {
 	ctx := d.ctx
 	defer d.cancel()
-	select {
-	case d.service.downloadSlots <- struct{}{}:
-		defer d.service.downloadSlots.release()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := d.service.downloadSlots.acquire(ctx, d.source.move); err != nil {
+		return err
 	}
+	defer d.service.downloadSlots.release(d.source.move)
 	defer d.source.Close()
 	if err := d.dir.prepare(d.Manifest); err != nil {
 		return Local(fmt.Errorf("prepare %s: %w", d.staging(), err))
@@ -70,8 +73,11 @@ func (d *Download) Run() error {
 	if err := d.retry(ctx, d.fetchCheckpoint); err != nil {
 		return err
 	}
+	d.later = d.Manifest.segmentBytes()
 	for i := range d.Manifest.Pieces {
 		p := &d.Manifest.Pieces[i]
+		d.left.Store(d.later)
+		d.later -= p.Length
 		if reused, err := d.reuseSegment(ctx, p); err != nil {
 			return err
 		} else if reused {
@@ -80,7 +86,7 @@ func (d *Download) Run() error {
 		}
 		if err := d.retry(ctx, func(ctx context.Context) error { return d.fetchSegment(ctx, p) }); err != nil {
 			// Connections that keep breaking at the same position point to the leader's disk. A single attempt proves nothing.
-			if IsMissing(err) || !d.service.cfg.NoRetry {
+			if IsMissing(err) || !d.service.cfg.NoRetry && !errors.Is(err, errBusy) {
 				d.failedSegment = p.First
 			}
 			return err
@@ -125,7 +131,7 @@ func (d *Download) fetchCheckpoint(ctx context.Context) error {
 		return errors.New("snapshot: downloaded checkpoint does not match the manifest")
 	}
 	// Validate it now: during the installation the old files are already gone.
-	if _, _, _, err := DecodeCheckpoint(body); err != nil {
+	if _, _, _, err := DecodeCheckpoint(body, 0); err != nil {
 		return err
 	}
 	return Local(segment.WriteCheckpoint(fs, dir, id, d.Manifest.Index, body))
@@ -241,6 +247,7 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.Piece, f vfs.File)
 			return Local(err)
 		}
 		have += int64(len(chunk))
+		d.left.Store(d.later + p.Length - have)
 		d.lastProgress = time.Now()
 		return nil
 	})
@@ -248,13 +255,7 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.Piece, f vfs.File)
 
 // freesSpace reports whether the snapshot is smaller than the log it replaces. That is how a node with a full disk gets rid of data
 // that was purged or deleted in the meantime.
-func (d *Download) freesSpace() bool {
-	size := int64(0)
-	for i := range d.Manifest.Pieces {
-		size += int64(d.Manifest.Pieces[i].Length)
-	}
-	return size < d.log.Extent().Bytes
-}
+func (d *Download) freesSpace() bool { return d.Manifest.segmentBytes() < d.log.Extent().Bytes }
 
 func syncFile(fs vfs.FS, name string) error {
 	f, err := fs.OpenFile(name, os.O_RDWR)

@@ -72,6 +72,14 @@ func (m *Manifest) Encode() []byte {
 	return le.AppendUint64(b, xxh3.Hash(b))
 }
 
+// segmentBytes returns the size of all segments.
+func (m *Manifest) segmentBytes() (n int64) {
+	for _, p := range m.Pieces {
+		n += p.Length
+	}
+	return n
+}
+
 var errManifest = errors.New("malformed manifest")
 
 // DecodeManifest parses and validates a manifest.

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -52,8 +53,10 @@ func (r *Receiver) Accept(ctx context.Context, m *raftpb.Message, manifest *Mani
 		r.download = &Download{
 			Manifest: manifest, service: r.service, dir: r.dir, log: log, source: r.service.NewSource(m.GetFrom()), ctx: ctx, cancel: cancel,
 		}
+		r.download.source.move = slices.Contains(m.GetSnapshot().GetMetadata().GetConfState().GetLearners(), m.GetTo())
+		r.download.left.Store(manifest.segmentBytes())
 		return r.download
-	case d.Manifest.Index == manifest.Index && d.Manifest.Term == manifest.Term && d.source.node == m.GetFrom():
+	case d.Manifest.Index == manifest.Index && d.Manifest.Term == manifest.Term && d.source.replica == m.GetFrom():
 		r.message = m // the same offer, possibly in a newer term
 	default:
 		r.next = m // two downloads would share a directory, so this one waits

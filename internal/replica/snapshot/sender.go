@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -10,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
@@ -41,6 +43,7 @@ type Sender struct {
 	preparing bool
 	// After a snapshot raft sends a follower nothing until it learns the outcome, so each follower here must acknowledge or be failed.
 	lastHeard     map[uint64]time.Duration
+	bytesLeft     map[uint64]int64  // as reported by learners; counts while they are in lastHeard
 	stalled       map[uint64]uint64 // match index by follower, as of stalledAt
 	stalledAt     time.Duration
 	failedSegment uint64 // first index of the last segment that a follower could not fetch
@@ -49,6 +52,7 @@ type Sender struct {
 // Offer is a snapshot that followers may download. It holds a slot and pins the log.
 type Offer struct {
 	log           Log
+	move          bool // it was made for a learner
 	unpin         func()
 	manifest      Manifest
 	checkpoint    []byte
@@ -74,14 +78,15 @@ func (s *Sender) Snapshot(firstIndex uint64) *raftpb.Snapshot {
 	return nil
 }
 
-// Prepare starts an offer, or returns nil if no slot is free. The caller must then call Offer.Load and Publish.
-func (s *Sender) Prepare(log Log) *Offer {
-	if !s.service.offerSlots.tryAcquire() {
+// Prepare starts an offer, or returns nil if no slot is free. The caller must then call Offer.Load and Publish. move says that
+// only learners need it.
+func (s *Sender) Prepare(log Log, move bool) *Offer {
+	if !s.service.offerSlots.tryAcquire(move) {
 		return nil
 	}
 	s.preparing = true
 	// Pin before the checkpoint is read, or its segments could be deleted in between.
-	return &Offer{log: log, unpin: log.Pin(), manifest: Manifest{Group: s.group}}
+	return &Offer{log: log, move: move, unpin: log.Pin(), manifest: Manifest{Group: s.group}}
 }
 
 // Load reads the newest checkpoint. It must run on the goroutine that writes the group's checkpoints.
@@ -98,9 +103,9 @@ func (o *Offer) Load(dir segment.Dir) (err error) {
 func (s *Sender) Publish(o *Offer, err error) error {
 	s.preparing, s.offer = false, o
 	m := &o.manifest
-	var conf *raftpb.ConfState
+	var members *membership.Config
 	if err == nil {
-		m.Term, conf, _, err = DecodeCheckpoint(o.checkpoint)
+		m.Term, members, _, err = DecodeCheckpoint(o.checkpoint, 0)
 	}
 	if err == nil {
 		m.Pieces, err = o.log.Pieces(m.Index)
@@ -109,7 +114,8 @@ func (s *Sender) Publish(o *Offer, err error) error {
 		s.Withdraw()
 		return err
 	}
-	o.snapshot = &raftpb.Snapshot{Data: m.Encode(), Metadata: &raftpb.SnapshotMetadata{Index: &m.Index, Term: &m.Term, ConfState: conf}}
+	meta := &raftpb.SnapshotMetadata{Index: &m.Index, Term: &m.Term, ConfState: members.ConfState()}
+	o.snapshot = &raftpb.Snapshot{Data: m.Encode(), Metadata: meta}
 	o.created = s.service.cfg.Clock.Mono()
 	o.used = o.created
 	s.service.offers.Store(s.group, o)
@@ -122,7 +128,7 @@ func (s *Sender) Withdraw() {
 		s.offer = nil
 		s.service.offers.Delete(s.group)
 		o.unpin()
-		s.service.offerSlots.release()
+		s.service.offerSlots.release(o.move)
 	}
 }
 
@@ -132,6 +138,23 @@ func (s *Sender) Track(follower uint64) {
 		s.lastHeard = map[uint64]time.Duration{}
 	}
 	s.lastHeard[follower] = s.service.cfg.Clock.Mono()
+}
+
+// SetBytesLeft records what a follower has reported of its download.
+func (s *Sender) SetBytesLeft(follower uint64, n int64) {
+	if s.bytesLeft == nil {
+		s.bytesLeft = map[uint64]int64{}
+	}
+	s.bytesLeft[follower] = n
+}
+
+// BytesLeft returns the sum of what the running downloads have reported.
+func (s *Sender) BytesLeft() (n int64) {
+	maps.DeleteFunc(s.bytesLeft, func(id uint64, _ int64) bool { return !s.Tracks(id) })
+	for _, left := range s.bytesLeft {
+		n += left
+	}
+	return n
 }
 
 // Tracks reports whether a follower is believed to be downloading.
@@ -155,7 +178,7 @@ func (s *Sender) SegmentFailed(firstIndex uint64) (again bool) {
 // Stop ends all transfers, when the replica no longer leads.
 func (s *Sender) Stop() {
 	s.Withdraw()
-	s.lastHeard = nil
+	s.lastHeard, s.bytesLeft = nil, nil
 }
 
 // Tick fails silent downloads, and withdraws the offer when it is unused or its deadline has passed. An unfinished download resumes

@@ -20,9 +20,6 @@ import (
 
 var le = binary.LittleEndian
 
-// maxTransfers limits a node's concurrent offers, downloads and served requests, each separately.
-const maxTransfers = 8
-
 // Config configures a Service.
 type Config struct {
 	FS            vfs.FS
@@ -33,6 +30,7 @@ type Config struct {
 	Tick          time.Duration
 	ElectionTicks int
 	Deadline      time.Duration               // how long an offer may pin a log
+	MoveRate      int64                       // bytes per second of the copies that fill learners, in each direction; 0 = unlimited
 	NoRetry       bool                        // for simulations, in which a download must not sleep
 	Log           func(group.ID) *segment.Log // returns the log of a running group, or nil
 }
@@ -41,28 +39,17 @@ type Config struct {
 type Service struct {
 	cfg                                   Config
 	offerSlots, downloadSlots, serveSlots slots
+	sending, receiving                    pacer
 	offers                                sync.Map // group.ID to *Offer
 }
 
 // NewService returns a service with all slots free.
 func NewService(cfg Config) *Service {
-	newSlots := func() slots { return make(slots, maxTransfers) }
-	return &Service{cfg: cfg, offerSlots: newSlots(), downloadSlots: newSlots(), serveSlots: newSlots()}
-}
-
-// Offers returns the number of offers that are published or being prepared.
-func (s *Service) Offers() int { return len(s.offerSlots) }
-
-// slots is a semaphore.
-type slots chan struct{}
-
-func (s slots) tryAcquire() bool {
-	select {
-	case s <- struct{}{}:
-		return true
-	default:
-		return false
+	return &Service{
+		cfg: cfg, offerSlots: newSlots(), downloadSlots: newSlots(), serveSlots: newSlots(),
+		sending: pacer{rate: cfg.MoveRate}, receiving: pacer{rate: cfg.MoveRate},
 	}
 }
 
-func (s slots) release() { <-s }
+// Offers returns the number of offers that are published or being prepared.
+func (s *Service) Offers() int { return len(s.offerSlots.all) }

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
@@ -15,19 +16,23 @@ type Dialer interface {
 	DialBulk(ctx context.Context, to uint64) (net.Conn, error)
 }
 
-// Source fetches files from one node. It belongs to one goroutine.
+// Source fetches files from one replica. It belongs to one goroutine.
 type Source struct {
-	dialer Dialer
-	node   uint64
-	conn   net.Conn // nil = not connected
+	dialer  Dialer
+	replica uint64 // raft ID
+	move    bool   // its copies fill a learner
+	pacer   *pacer
+	conn    net.Conn // nil = not connected
 }
 
 // NewSource returns a source that connects on first use. The caller must close it.
-func (s *Service) NewSource(node uint64) Source { return Source{dialer: s.cfg.Dialer, node: node} }
+func (s *Service) NewSource(replica uint64) Source {
+	return Source{dialer: s.cfg.Dialer, replica: replica, pacer: &s.receiving}
+}
 
 // FetchSegment passes the bytes from..to of a segment, named by its first index and purge generation, to take.
 func (s *Source) FetchSegment(ctx context.Context, id group.ID, first, generation uint64, from, to int64, take func([]byte) error) error {
-	return s.fetch(ctx, request{bulkSegment, id, first, generation, from, to}, take)
+	return s.fetch(ctx, request{what: bulkSegment, group: id, index: first, generation: generation, from: from, to: to}, take)
 }
 
 func (s *Source) fetch(ctx context.Context, q request, take func([]byte) error) error {
@@ -36,16 +41,22 @@ func (s *Source) fetch(ctx context.Context, q request, take func([]byte) error) 
 	}
 	conn, err := s.conn, error(nil)
 	if conn == nil {
-		conn, err = s.dialer.DialBulk(ctx, s.node)
+		conn, err = s.dialer.DialBulk(ctx, membership.Node(s.replica))
 	}
 	if err == nil {
 		s.conn = conn
 		defer interruptOnDone(ctx, conn)()
-		err = fetch(ctx, conn, q, take)
+		q.move = s.move
+		err = fetch(ctx, conn, q, func(chunk []byte) error {
+			if err := take(chunk); err != nil || !s.move {
+				return err
+			}
+			return s.pacer.wait(ctx, int64(len(chunk)))
+		})
 	}
 	if err != nil {
 		s.Close() // the rest of this response would be mistaken for the next one
-		return fmt.Errorf("from node %d: %w", s.node, err)
+		return fmt.Errorf("from node %d: %w", membership.Node(s.replica), err)
 	}
 	return nil
 }

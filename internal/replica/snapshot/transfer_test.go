@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -50,12 +51,12 @@ func newService() (*Service, *fakeLeader) {
 // publish returns a sender that offers a checkpoint at index 10, term 3.
 func publish(t *testing.T, service *Service, l *fakeLeader) *Sender {
 	t.Helper()
-	body, err := AppendCheckpoint(nil, 3, &raftpb.ConfState{Voters: []uint64{1, 2}})
+	body, err := AppendCheckpoint(nil, 3, membership.New(1, &raftpb.ConfState{Voters: []uint64{1, 2}}))
 	if err == nil {
 		err = errors.Join(service.cfg.FS.MkdirAll("/g"), segment.WriteCheckpoint(service.cfg.FS, "/g", 5, 10, body))
 	}
 	s := service.NewSender(5)
-	o := s.Prepare(l)
+	o := s.Prepare(l, false)
 	if err := errors.Join(err, s.Publish(o, o.Load(segment.List(service.cfg.FS, "/g")))); err != nil {
 		t.Fatal(err)
 	}
@@ -113,13 +114,13 @@ func TestOfferSlots(t *testing.T) {
 	var o *Offer
 	for range maxTransfers {
 		s = service.NewSender(5)
-		o = s.Prepare(l)
+		o = s.Prepare(l, false)
 	}
 	waiting := service.NewSender(6)
-	if waiting.Prepare(l) != nil || waiting.Active() {
+	if waiting.Prepare(l, false) != nil || waiting.Active() {
 		t.Fatal("an offer was prepared without a slot")
 	}
-	if err := s.Publish(o, context.Canceled); !errors.Is(err, context.Canceled) || waiting.Prepare(l) == nil || l.pins != maxTransfers {
+	if err := s.Publish(o, context.Canceled); !errors.Is(err, context.Canceled) || waiting.Prepare(l, false) == nil || l.pins != maxTransfers {
 		t.Errorf("a failed offer kept its slot or pin: %v, %d pins", err, l.pins)
 	}
 }

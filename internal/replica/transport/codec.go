@@ -9,11 +9,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
 const (
 	frameHeader   = 16
 	messageFields = 64 // fixed part of a raft message's body
+	replicaFields = 16 // with flagReplicas
 	entryFields   = 16 // per entry: len u32, type u8, 3 zero, term u64
 
 	// ownPiece is the size from which an entry's data is written from where it is instead of being copied.
@@ -35,6 +37,7 @@ const (
 	flagReject   = 1 << 0
 	flagSnapshot = 1 << 1
 	flagContext  = 1 << 2 // a context is present, which may be empty
+	flagReplicas = 1 << 3 // the raft IDs of sender and receiver (u64 each) follow the fixed part; otherwise they are the node IDs
 )
 
 var errFrame = errors.New("malformed frame")
@@ -89,6 +92,10 @@ func (q *queue) appendMessage(group replica.GroupID, m *raftpb.Message) error {
 		flags |= flagSnapshot
 	}
 	size := messageFields + len(m.Context)
+	if membership.Epoch(m.GetFrom()|m.GetTo()) != 0 {
+		flags |= flagReplicas
+		size += replicaFields
+	}
 	if snapshot != nil {
 		size += 4 + len(snapshot)
 	}
@@ -108,6 +115,9 @@ func (q *queue) appendMessage(group replica.GroupID, m *raftpb.Message) error {
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Context)))
 	b = append(b, 0, 0, 0, 0)
 	q.take(b)
+	if flags&flagReplicas != 0 {
+		q.take(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(q.room(replicaFields), m.GetFrom()), m.GetTo()))
+	}
 	q.piece(m.Context)
 	if snapshot != nil {
 		q.take(binary.LittleEndian.AppendUint32(q.room(4), uint32(len(snapshot))))
@@ -156,6 +166,15 @@ func decodeMessage(body []byte, from, to uint64) (*raftpb.Message, error) {
 	m.Type, m.From, m.To, m.Term, m.LogTerm, m.Index = &s.kind, &s.from, &s.to, &s.term, &s.logTerm, &s.index
 	m.Commit, m.RejectHint, m.Vote, m.Reject = &s.commit, &s.hint, &s.vote, &s.reject
 	rest := body[messageFields:]
+	if flags&flagReplicas != 0 {
+		if len(rest) < replicaFields {
+			return nil, fmt.Errorf("%w: raft IDs", errFrame)
+		}
+		s.from, s.to, rest = binary.LittleEndian.Uint64(rest), binary.LittleEndian.Uint64(rest[8:]), rest[replicaFields:]
+		if membership.Node(s.from) != from || membership.Node(s.to) != to {
+			return nil, fmt.Errorf("%w: raft IDs %#x and %#x on a link from node %d to node %d", errFrame, s.from, s.to, from, to)
+		}
+	}
 	if uint64(len(rest)) < contextLength {
 		return nil, fmt.Errorf("%w: context of %d bytes", errFrame, contextLength)
 	}

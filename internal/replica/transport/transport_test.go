@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -566,7 +567,7 @@ func FuzzDecodeMessage(f *testing.F) {
 	f.Add(manyEntries())
 	f.Fuzz(func(t *testing.T, body []byte) {
 		m, err := decodeMessage(body, 1, 2)
-		if err == nil && m.GetTo() != 2 {
+		if err == nil && membership.Node(m.GetTo()) != 2 {
 			t.Fatal("wrong receiver")
 		}
 	})

@@ -1,0 +1,128 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
+)
+
+// This file makes the configuration durable. The commit index is not stored, so a restarted replica would fall back to the configuration
+// of its checkpoint, and a former sole voter would elect itself beside the real leader. Therefore configuration entries are flushed before
+// they are acknowledged, and are read when the log is opened. A leader appends one only after it has applied the previous one, so all but
+// the last are committed.
+
+// reconfiguredName is an empty file that is created before the first configuration entry is written. Logs without one are not searched.
+const reconfiguredName = "reconfigured"
+
+// decodeChange returns the configuration that results from a configuration entry.
+func decodeChange(self, index uint64, data []byte) (*membership.Config, error) {
+	var change raftpb.ConfChangeV2
+	if err := proto.Unmarshal(data, &change); err != nil {
+		return nil, err
+	}
+	return membership.DecodeRecord(self, index, change.Context)
+}
+
+// self returns the raft ID of the local replica.
+func (f *groupFiles) self() uint64 { return membership.ID(f.cfg.Epoch, f.host.cfg.NodeID) }
+
+// hasAssignedPeers reports whether the assignment names another replica.
+func (f *groupFiles) hasAssignedPeers() bool { return len(f.assignment.Load().Others(f.self())) > 0 }
+
+// markReconfigured durably creates reconfiguredName.
+func (f *groupFiles) markReconfigured() error {
+	fs := f.host.cfg.FS
+	if _, err := vfs.MakeDirs(fs, f.cfg.Dir); err != nil {
+		return err
+	}
+	file, err := fs.Create(filepath.Join(f.cfg.Dir, reconfiguredName))
+	if err != nil {
+		return err
+	}
+	if err := file.Close(); err != nil {
+		return err
+	}
+	return fs.SyncDir(f.cfg.Dir)
+}
+
+// loadMembers advances the configuration of a checkpoint to the newest one that the log proves to be committed, and decides whether a
+// sole voter may trust it.
+func (f *groupFiles) loadMembers(dir segment.Dir, l *loaded) error {
+	has := func(name string) bool {
+		return slices.ContainsFunc(dir.Entries, func(e vfs.DirEntry) bool { return e.Name == name })
+	}
+	unreadable := false
+	if l.members.Epoch() != 0 || has(reconfiguredName) {
+		err := l.readChanges()
+		damage, corrupt := errors.AsType[*segment.DamageError](err)
+		switch {
+		case corrupt && (!l.members.Sole() || f.hasAssignedPeers()):
+			l.damage.first, unreadable = damage, true
+		case err != nil && !corrupt:
+			return fmt.Errorf("read configuration entries: %w", err)
+		}
+	}
+	if !l.members.Sole() {
+		return nil
+	}
+	lost, empty := f.host.dir.Suspects.Of(f.cfg.ID)&nodedir.LogLost != 0, l.log.LastIndex() == 0
+	switch {
+	case unreadable, l.logged != nil && !l.logged.Sole():
+	case lost && (f.hasAssignedPeers() || empty && has(snapshot.QuarantineName)):
+	case empty && f.hasAssignedPeers() && f.host.dir.Votes.Get(f.cfg.ID).For != f.self():
+		// Either it never ran, or its files are gone. A recovery election finds out.
+		if err := f.recordLoss(nodedir.TailLost); err != nil {
+			return err
+		}
+	default:
+		return nil
+	}
+	l.members = l.members.AsProvisional()
+	return nil
+}
+
+// readChanges reads the configuration entries after the checkpoint.
+func (l *loaded) readChanges() error {
+	for next, end := max(l.index+1, l.log.FirstIndex()), l.log.LastIndex()+1; next < end; {
+		entries, err := l.log.Entries(next, end, maxApplyBytes)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			kind, body, ok := segment.ParseControl(e.Data)
+			if !ok || kind != segment.KindConfChange {
+				continue
+			}
+			if l.logged != nil {
+				l.members = l.logged
+			}
+			if l.logged, err = decodeChange(l.members.Self(), e.Index, body); err != nil {
+				return fmt.Errorf("index %d: %w", e.Index, err)
+			}
+		}
+		next += uint64(len(entries))
+	}
+	if l.logged == nil {
+		return nil
+	}
+	return l.log.Sync() // the previous process may have been killed before it flushed them
+}
+
+// checkLost returns ErrReplicaLost if the group's only replica is empty because the node's directory was replaced.
+func (f *groupFiles) checkLost(l *loaded) error {
+	alone := !f.hasAssignedPeers() && (l.members.Sole() || f.assignment.Load().Epoch != 0)
+	if f.cfg.RefuseLost && alone && l.log.LastIndex() == 0 && f.host.dir.Suspects.Of(f.cfg.ID)&nodedir.LogLost != 0 {
+		return ErrReplicaLost
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Action is what a leader does next to reach its target.
+type Action uint8
+
+// The actions, in the order of a move.
+const (
+	None        Action = iota // the target is reached
+	Record                    // commit the assignment to the group's log
+	AddLearner                // add Replica as a learner
+	CatchUp                   // wait until the learner Replica has caught up
+	Promote                   // make the learner Replica a voter
+	Transfer                  // transfer the leadership to Replica, because the leader must be demoted
+	Demote                    // make the voter Replica a learner
+	Remove                    // remove the learner Replica
+	AwaitQuorum               // wait until the voters that result from the next change have a healthy quorum
+)
+
+func (a Action) String() string {
+	names := [...]string{"none", "record", "add learner", "catch up", "promote", "transfer", "demote", "remove", "await quorum"}
+	if int(a) < len(names) {
+		return names[a]
+	}
+	return fmt.Sprintf("action(%d)", uint8(a))
+}
+
+// Step is an action and the raft ID that it concerns, if any.
+type Step struct {
+	Action  Action
+	Replica uint64
+}
+
+// Next returns the next step of a leader whose applied configuration is c. healthy lists the replicas, including the leader, that are
+// reachable, caught up and not suspect. No progress is stored anywhere else, so a new leader simply continues.
+//
+// One voter changes at a time. All new voters are promoted before the first old one is demoted, so a move never reduces redundancy. A
+// voter is demoted before it is removed: the removal in a log proves that the demotion is committed, so no survivor needs the vote of a
+// deleted replica, even after a restart.
+func (c *Config) Next(a *Assignment, healthy []uint64) Step {
+	// An older assignment is ignored, so a leader whose catalog lags cannot undo a cancellation.
+	if a.Epoch > c.target.Epoch {
+		return Step{Action: Record}
+	}
+	if c.Reached(0) {
+		return Step{}
+	}
+	target := &c.target
+	for _, id := range c.state.Learners {
+		if !target.wants(id) {
+			return Step{Remove, id}
+		}
+	}
+	for _, id := range slices.Concat(target.Voters, target.Learners) {
+		switch occupant := c.OnNode(Node(id)); {
+		case occupant == 0:
+			return Step{AddLearner, id}
+		case occupant != id && len(c.state.Voters) > 1: // a node has one replica at a time
+			return c.demote([]uint64{occupant}, healthy)
+		}
+	}
+	var waiting Step
+	for _, id := range target.Voters {
+		switch {
+		case !c.IsLearner(id):
+		case !slices.Contains(healthy, id):
+			waiting = Step{CatchUp, id}
+		case hasQuorum(append(slices.Clone(c.state.Voters), id), healthy):
+			return Step{Promote, id}
+		default:
+			waiting = Step{Action: AwaitQuorum}
+		}
+	}
+	if waiting.Action != None {
+		return waiting
+	}
+	surplus := slices.DeleteFunc(slices.Clone(c.state.Voters), func(id uint64) bool { return slices.Contains(target.Voters, id) })
+	return c.demote(surplus, healthy)
+}
+
+// demote returns the step that demotes one of the surplus voters. The leader is the last.
+func (c *Config) demote(surplus, healthy []uint64) Step {
+	for _, id := range surplus {
+		if id != c.self && hasQuorum(without(c.state.Voters, id), healthy) {
+			return Step{Demote, id}
+		}
+	}
+	if slices.Contains(surplus, c.self) {
+		for _, id := range c.target.Voters {
+			if c.IsVoter(id) && slices.Contains(healthy, id) {
+				return Step{Transfer, id}
+			}
+		}
+	}
+	return Step{Action: AwaitQuorum}
+}
+
+func hasQuorum(voters, healthy []uint64) bool {
+	n := 0
+	for _, id := range voters {
+		if slices.Contains(healthy, id) {
+			n++
+		}
+	}
+	return n > len(voters)/2
+}

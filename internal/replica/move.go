@@ -1,0 +1,208 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// stalledAfter is how long a move may go without progress before it is reported as stalled.
+const stalledAfter = time.Minute
+
+// MoveStatus is the progress of a membership change, as its leader sees it.
+type MoveStatus struct {
+	Step      membership.Step // None if the target is reached, or if this replica does not lead
+	BytesLeft int64           // of the running copies, as last reported by the learners
+	Stalled   bool            // for a minute the configuration has not changed, and BytesLeft has not reached a new low
+}
+
+// Mover changes the membership of one group; doc.go describes how. Its exported methods may be called from any goroutine.
+type Mover struct {
+	g          *Group
+	assigning  sync.Mutex
+	assignment atomic.Pointer[membership.Assignment]
+	status     atomic.Pointer[MoveStatus]
+
+	// The rest belongs to the shard.
+	logged     *membership.Config // of the newest configuration entry, until that is applied or overwritten; else nil
+	sinceHint  int                // ticks
+	progressAt time.Duration      // 0 = the clock for MoveStatus.Stalled is not running
+	leastLeft  int64
+}
+
+// Mover returns the part of the group that changes its membership.
+func (g *Group) Mover() *Mover { return &g.mover }
+
+// Assign sets the desired membership. It must be called on every replica whenever the assignment changes, and only when all nodes
+// understand membership records. It does not wait. An assignment with an older epoch than the last one is ignored.
+func (m *Mover) Assign(a membership.Assignment) error {
+	if err := a.Validate(); err != nil {
+		return fmt.Errorf("replica: group %s: %w", m.g.cfg.ID, err)
+	}
+	m.assigning.Lock()
+	defer m.assigning.Unlock()
+	if a.Epoch == 0 || a.Epoch < m.assignment.Load().Epoch {
+		return nil
+	}
+	m.assignment.Store(a.Clone())
+	m.g.shard.doFor(m.g, func(g *Group) {
+		if g.leadTerm != 0 && m.unfinished() {
+			g.presence.Wake()
+			g.needTicks()
+		}
+	})
+	return nil
+}
+
+// Members returns the newest configuration that this replica knows to be committed.
+func (m *Mover) Members() *membership.Config { return m.g.members.Load() }
+
+// Status returns the progress as of the last tick.
+func (m *Mover) Status() MoveStatus {
+	if st := m.status.Load(); st != nil && m.g.ready.Load() && m.unfinished() {
+		return *st
+	}
+	return MoveStatus{}
+}
+
+// unfinished reports whether a leader has steps to take.
+func (m *Mover) unfinished() bool { return !m.Members().Reached(m.assignment.Load().Epoch) }
+
+// moved reports whether the group is known to have had an assignment. Otherwise no peer may be sent anything that concerns moves.
+func (m *Mover) moved() bool {
+	return m.assignment.Load().Epoch != 0 || m.logged != nil || m.Members().Epoch() != 0 || m.g.cfg.Epoch != 0
+}
+
+// tick takes a leader's next step. Without a leader it tells the other members which configuration is committed.
+func (m *Mover) tick(rn *raft.RawNode) {
+	switch g := m.g; {
+	case g.leader.Load() == 0:
+		m.progressAt = 0
+		m.sendHint()
+	case !g.admits || !m.unfinished():
+		m.progressAt = 0
+	case m.logged == nil && !g.transfer.pending() && !g.closing() && !g.onlyFollows() && !g.full.Load():
+		a := m.assignment.Load()
+		step := m.Members().Next(a, m.healthy(rn))
+		m.publish(step)
+		m.execute(rn, step, a)
+	case m.status.Load() != nil:
+		m.publish(m.status.Load().Step)
+	}
+}
+
+func (m *Mover) execute(rn *raft.RawNode, step membership.Step, a *membership.Assignment) {
+	if step.Action == membership.Transfer {
+		m.g.planTransfer(step.Replica, make(chan error, 1)) // if this fails, the next tick retries it
+	} else if change := m.Members().Change(step, a); change != nil && rn.ProposeConfChange(change) == nil {
+		about := []any{"epoch", max(a.Epoch, m.Members().Epoch()), "step", step.Action.String()}
+		if step.Replica != 0 {
+			about = append(about, "node", membership.Node(step.Replica))
+		}
+		m.g.logger().Info("changing membership", about...)
+	}
+}
+
+// healthy lists the replicas that could vote and commit at once.
+func (m *Mover) healthy(leader *raft.RawNode) (ids []uint64) {
+	g, members := m.g, m.Members()
+	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		node := membership.Node(id)
+		reachable := pr.RecentActive && !g.presence.Refuses(node) && (g.host.controls == nil || g.presence.Up(node))
+		caughtUp := pr.State == tracker.StateReplicate && pr.Match+transferWindow >= g.last.Load()
+		if id == members.Self() || reachable && caughtUp && !g.recovery.FollowerSuspect(id) {
+			ids = append(ids, id)
+		}
+	})
+	for _, id := range members.Peers() {
+		g.recovery.Probe(id)
+	}
+	return ids
+}
+
+func (m *Mover) publish(step membership.Step) {
+	now, left := m.g.shard.lastTick, m.g.sender.BytesLeft()
+	if m.progressAt == 0 {
+		m.progressAt, m.leastLeft = now, 0
+	}
+	if left > 0 && (m.leastLeft == 0 || left < m.leastLeft) {
+		m.progressAt, m.leastLeft = now, left
+	}
+	m.status.Store(&MoveStatus{Step: step, BytesLeft: left, Stalled: now-m.progressAt >= stalledAfter})
+}
+
+// noteAppend must see all entries that raft appends. It reports whether they include a configuration entry.
+func (m *Mover) noteAppend(entries []*raftpb.Entry) (found bool) {
+	if m.logged != nil && len(entries) > 0 && entries[0].GetIndex() <= m.logged.Index() {
+		m.logged = nil
+	}
+	for _, e := range entries {
+		if e.GetType() != raftpb.EntryNormal {
+			found = true
+			m.logged, _ = decodeChange(m.Members().Self(), e.GetIndex(), e.Data) // applyConf rejects a malformed one
+		}
+	}
+	return found
+}
+
+// noteApplied must be called when the configuration entry at an index is applied.
+func (m *Mover) noteApplied(index uint64) {
+	m.progressAt = 0
+	if m.logged != nil && m.logged.Index() <= index {
+		m.logged = nil
+	}
+}
+
+// sendHint resolves a deadlock: a learner whose promotion is committed, but which has not learned that, may have the longest log. It then
+// neither campaigns nor grants the vote that the other voters need.
+func (m *Mover) sendHint() {
+	g, members := m.g, m.Members()
+	if m.sinceHint++; m.sinceHint < g.host.cfg.ElectionTicks/2 || members.Epoch() == 0 || !members.IsVoter(members.Self()) {
+		return
+	}
+	m.sinceHint = 0
+	index := max(g.applied.Load(), members.Index())
+	if term, err := g.store.Term(index); err == nil {
+		for _, id := range members.OtherVoters() {
+			g.sendSide(side.Message{Kind: side.Committed, To: id, Term: g.term.Load(), Index: index, LogTerm: term})
+		}
+	}
+}
+
+// handleHint takes a side.Committed or side.Overtaken message. Both are repeated, so it ignores them unless the group is quiescent.
+func (m *Mover) handleHint(rn *raft.RawNode, msg side.Message) {
+	g, self := m.g, m.Members().Self()
+	if g.state == raft.StateLeader || g.presence.Bound(g.host.cfg.Clock.Mono()) || g.jobs.len() > 0 || !g.quiescent() {
+		return
+	}
+	term, err := g.store.Term(msg.Index)
+	switch shared := err == nil && term == msg.LogTerm; {
+	case shared && m.logged != nil && m.logged.Index() <= msg.Index && m.logged.IsVoter(self):
+		// Raft learns the commit index only from a leader, so the sender stands in for one.
+		term, commit := g.term.Load(), m.logged.Index()
+		_ = rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &msg.From, To: &self, Term: &term, Commit: &commit})
+		_ = rn.ForgetLeader()
+	case msg.Kind != side.Overtaken || m.Members().IsVoter(self) || g.log.LastIndex() == 0:
+	case g.cfg.ID == MetadataGroup:
+		g.logger().Error("all metadata voters have lost entries that this node still has; no leader is elected: recover from this node")
+	default:
+		// It may have applied entries that the next leader will overwrite, which raft cannot undo.
+		g.suspend(&segment.DamageError{File: g.cfg.Dir, Index: msg.Index + 1, Reason: "the learner has entries that all voters have lost"})
+		g.damaged.quarantine = true
+	}
+}
+
+// accepts reports whether a side message may come from its sender. During a move, two replicas may not know each other yet.
+func (m *Mover) accepts(msg side.Message) bool {
+	return slices.Contains(m.Members().Peers(), msg.From) || msg.Kind != side.Suspect && m.moved()
+}
