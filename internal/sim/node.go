@@ -145,11 +145,16 @@ func (n *node) start() {
 	}
 	n.say("starts, %d shards, %d offset keys", n.settings.shards, n.settings.offsetKeys)
 	n.beat()
-	n.retain()
-	n.handOver()
+	if n.c.moves == nil {
+		n.retain()
+		n.handOver()
+	}
 }
 
 func (n *node) open() error {
+	if n.c.moves != nil {
+		return n.c.moves.open(n)
+	}
 	n.disk.mount()
 	fs := n.disk.fs
 	host, err := replica.Open(context.Background(), replica.Config{
@@ -366,7 +371,10 @@ func (n *node) led() []*replica.Group {
 }
 
 func (n *node) groups() []*replica.Group {
-	gs := []*replica.Group{n.metaRaft}
+	var gs []*replica.Group
+	if n.metaRaft != nil {
+		gs = append(gs, n.metaRaft)
+	}
 	for _, id := range sortedKeys(n.parts) {
 		if p := n.parts[id]; p.group != nil && !p.gone {
 			gs = append(gs, p.group)

@@ -19,7 +19,8 @@ type cluster struct {
 	pipes   map[[2]uint64]*pipe
 	conns   []*conn
 	ledgers map[replica.GroupID]*ledger
-	segment int64 // size of the segments
+	segment int64  // size of the segments
+	moves   *moves // not nil = the nodes run the workload of membership changes, without a broker
 	// persisted is a run in which every topic is: then all machines may lose their power.
 	persisted bool
 	abandoned time.Duration // how long a consumer that is not heard of keeps messages
@@ -127,7 +128,13 @@ func newCluster(w *world) *cluster {
 	c := &cluster{w: w, pipes: map[[2]uint64]*pipe{}, ledgers: map[replica.GroupID]*ledger{}, segment: 4 << 10 << w.rng.IntN(5),
 		persisted: w.chance(4)}
 	c.abandoned = w.between(2*clocksDiffer, 6*clocksDiffer)
-	size := [...]int{3, 3, 3, 3, 3, 4, 5, 5}[w.rng.IntN(8)]
+	c.addNodes([...]int{3, 3, 3, 3, 3, 4, 5, 5}[w.rng.IntN(8)])
+	return c
+}
+
+// addNodes creates the nodes and the links between them.
+func (c *cluster) addNodes(size int) {
+	w := c.w
 	for id := uint64(1); id <= uint64(size); id++ {
 		n := &node{w: w, c: c, id: id, slow: time.Millisecond, known: map[replica.GroupID]known{}}
 		n.disk = &disk{w: w, mem: vfs.NewMem(id), beside: n.beside}
@@ -144,7 +151,6 @@ func newCluster(w *world) *cluster {
 			}
 		}
 	}
-	return c
 }
 
 // draw chooses other settings.

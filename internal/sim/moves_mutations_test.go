@@ -1,0 +1,60 @@
+package sim
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// moveMutations are mistakes in membership changes, each with the scripted test that must notice it.
+var moveMutations = []struct {
+	test string
+	mutation
+}{
+	{"TestMoveSurvivesRestartWithOldCheckpoint", mutation{"restart with the configuration of the checkpoint", "replica/members.go",
+		"				l.members = l.logged\n", ""}},
+	{"TestMoveNeedsNoVoteOfDeletedReplica", mutation{"write configuration entries like any other", "replica/store.go",
+		"	}) || reconfigures\n", "	})\n"}},
+	{"TestMoveFillsLearnerByCopy", mutation{"fill a learner by log replay", "replica/storage.go", "sends && lo == 1 &&", "false &&"}},
+	{"TestMoveKeepsWipedFounderFromLeading", mutation{"trust an emptied sole founder", "replica/members.go",
+		"	l.members = l.members.AsProvisional()\n", ""}},
+	{"TestMoveReplacesOfferThatPredatesLearner", mutation{"offer a snapshot that predates the learner", "replica/storage.go",
+		"s.g.members.Load().Index()+1", "0"}},
+	{"TestMoveSurvivesBlackoutAtEveryStep", mutation{"wait for reports when there is nobody to ask", "replica/recovery/election.go",
+		"	m.decideElection(st) // there may be nobody to ask\n", ""}},
+	{"TestMoveDiscardsLearnerAheadOfAllVoters", mutation{"let a learner win a recovery election", "replica/recovery/election.go",
+		"r.flags&flagNonVoter == 0 && ", ""}},
+	{"TestMoveDiscardsLearnerAheadOfAllVoters", mutation{"ignore a learner that is ahead of the winner", "replica/recovery/election.go",
+		"	if m.stopForLearners(best, st) {", "	if false {"}},
+	{"TestMoveReleasesRemovedFollower", mutation{"remove a follower without a resignation", "replica/presence/group.go",
+		"		g.releaseRemoved(others)\n", ""}},
+	{"TestMoveBackIgnoresOldReplica", mutation{"deliver messages to any replica on the node", "replica/host.go",
+		"m.Raft.GetTo() != g.files.self()", "membership.Node(m.Raft.GetTo()) != h.cfg.NodeID"}},
+	{"TestMoveBackIgnoresOldReplica", mutation{"deliver heartbeats to any replica on the node", "replica/presence/heartbeat.go",
+		"		case h.epochs.To != st.Epoch:", "		case false:"}},
+	{"TestMoveBackIgnoresOldReplica", mutation{"forget the vote of a running replica", "replica/host.go", "h.Group(id) == nil && ", ""}},
+	{"TestMoveStaysCancelledUnderLaggingLeader", mutation{"record an older assignment", "replica/membership/next.go",
+		"a.Epoch > c.target.Epoch", "a.Epoch != c.target.Epoch && a.Epoch != 0"}},
+	{"TestMoveElectsVoterThatMissedItsPromotion", mutation{"keep a committed promotion secret", "replica/move.go", "		m.sendHint()\n", ""}},
+	{"TestMoveToReplacedNodeIsNotSuspect", mutation{"suspect every replica of a replaced node", "replica/host.go",
+		"Exempt(cfg.ID, cfg.Epoch)", "Exempt(cfg.ID, 0)"}},
+	{"TestMoveReportsLostSoleReplica", mutation{"restart a lost partition empty", "replica/members.go", "f.cfg.RefuseLost &&", "false &&"}},
+}
+
+// TestMutationsOfMoves plants each mutation and expects its test to fail. Without -plant all it only checks that they fit the source.
+func TestMutationsOfMoves(t *testing.T) {
+	for _, m := range moveMutations {
+		t.Run(m.name, func(t *testing.T) {
+			file, text := m.apply(t)
+			if *plant != "all" {
+				return
+			}
+			out, _ := exec.CommandContext(t.Context(), m.build(t, file, text), "-test.run", "^"+m.test+"$").CombinedOutput()
+			_, cause, failed := strings.Cut(string(out), "--- FAIL: "+m.test)
+			if !failed {
+				t.Fatalf("%s does not notice it:\n%s", m.test, out)
+			}
+			t.Log(strings.SplitN(cause, "\n", 3)[1])
+		})
+	}
+}
