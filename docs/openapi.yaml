@@ -402,6 +402,32 @@ paths:
         - {name: value, in: query, required: false, schema: {type: integer, minimum: 0}}
         - {name: count, in: query, required: false, schema: {type: integer, minimum: 0, maximum: 4294967295}}
         - {name: auto_commit, in: query, required: false, schema: {type: boolean}}
+        - {$ref: "#/components/parameters/Context"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/PolledMessages"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/messages/deferred:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: consumer_id, in: query, required: false, schema: {type: string, default: "1"}}
+      - {name: partition_id, in: query, required: false, schema: {type: integer, minimum: 0, maximum: 4294967295}}
+      - {name: kind, in: query, required: false, schema: {type: string}}
+      - {name: value, in: query, required: false, schema: {type: integer, minimum: 0}}
+      - {name: count, in: query, required: false, schema: {type: integer, minimum: 1, maximum: 4294967295, default: 10}}
+      - {name: auto_commit, in: query, required: false, description: Must be true in a POST and only there, schema: {type: boolean}}
+      - {$ref: "#/components/parameters/Context"}
+      - {name: wait_us, in: query, required: false, description: Longest wait, schema: {type: integer, minimum: 0, maximum: 600000000, default: 1000000}}
+      - {name: min_count, in: query, required: false, description: Number of messages that ends the wait; at most `count`, schema: {type: integer, minimum: 1, default: 1}}
+      - {name: max_bytes, in: query, required: false, description: Size limit in the binary encoding. A larger first message is returned alone, schema: {type: integer, minimum: 344, maximum: 4294967295, default: 1048576}}
+      - {name: request_timeout_us, in: query, required: false, description: "The client's timeout: at least 1 s more than a nonzero wait, by default 10 s more", schema: {type: integer, minimum: 1, maximum: 630000000}}
+    get:
+      summary: Poll messages, and wait for them if there are too few.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/PolledMessages"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Poll and wait like GET, and commit the offset of the last message.
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/PolledMessages"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -515,6 +541,11 @@ components:
   securitySchemes:
     bearer: {type: http, scheme: bearer, description: "A token returned by a login, or a personal access token"}
   parameters:
+    Context:
+      name: context
+      in: query
+      description: The `context` of an earlier response, as JSON text. A stale one is refused with 409 and error 87.
+      schema: {type: string}
     Consistency:
       name: consistency
       in: query
@@ -651,7 +682,7 @@ components:
     Partition:
       type: object
       additionalProperties: false
-      required: [id, created_at, segments_count, current_offset, size, messages_count]
+      required: [id, created_at, segments_count, current_offset, size, messages_count, context, members, in_sync_members]
       properties:
         id: {type: integer, minimum: 0, maximum: 4294967295}
         created_at: {$ref: "#/components/schemas/Time"}
@@ -659,6 +690,18 @@ components:
         current_offset: {type: integer, minimum: 0}
         size: {$ref: "#/components/schemas/Size"}
         messages_count: {type: integer, minimum: 0}
+        context: {$ref: "#/components/schemas/Context"}
+        members: {description: Replica ids of the nodes that store the partition, type: array, items: {type: integer}}
+        in_sync_members: {description: The members that are up and not lagging, type: array, items: {type: integer}}
+    Context:
+      description: Identifies a partition's incarnation. Send it back to have a request refused if the partition has been recreated.
+      type: object
+      additionalProperties: false
+      required: [incarnation, owner_generation, metadata_op]
+      properties:
+        incarnation: {type: integer, minimum: 0}
+        owner_generation: {type: integer, minimum: 0}
+        metadata_op: {type: integer, minimum: 0}
     Confirmations:
       type: object
       additionalProperties: false
@@ -677,8 +720,9 @@ components:
     PolledMessages:
       type: object
       additionalProperties: false
-      required: [partition_id, current_offset, count, messages]
+      required: [partition_id, current_offset, count, messages, context]
       properties:
+        context: {$ref: "#/components/schemas/Context"}
         partition_id: {type: integer, minimum: 0, maximum: 4294967295}
         current_offset: {type: integer, minimum: 0}
         count: {type: integer, minimum: 0, maximum: 4294967295}
@@ -1060,6 +1104,7 @@ components:
       properties:
         partitioning: {$ref: "#/components/schemas/Partitioning"}
         messages: {type: array, items: {$ref: "#/components/schemas/NewMessage"}}
+        context: {$ref: "#/components/schemas/Context"}
       example: {partitioning: {kind: balanced, value: ""}, messages: [{payload: aGVsbG8=}]}
     Partitioning:
       type: object
@@ -1089,6 +1134,7 @@ components:
         consumer_kind: {$ref: "#/components/schemas/ConsumerKind"}
         partition_id: {type: integer, minimum: 0, maximum: 4294967295}
         offset: {type: integer, minimum: 0}
+        context: {$ref: "#/components/schemas/Context"}
       example: {consumer_id: 1, partition_id: 0, offset: 41}
     SnapshotRequest:
       type: object

@@ -80,7 +80,7 @@ func (a *KafkaAccess) Partition(topic string, id int32, rule metadata.Rule) (Kaf
 
 // AwaitRecords waits until a fetch may find more than it did at ends, or ctx ends.
 func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
-	a.c.b.cfg.Store.AwaitPassed(ctx, ends)
+	a.c.b.parking.await(ctx, ends)
 }
 
 // Leader returns the partition's leader.

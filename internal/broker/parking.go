@@ -151,18 +151,19 @@ func (k *parking) add(w *waiter) (parked, passed bool) {
 	return true, false
 }
 
-// await blocks until repeating a read of ends may give a different result, or ctx ends. It is for gateways that serve a connection's
-// requests one at a time.
+// await blocks until one of the partitions, which this node leads, may have more to read or another leader, or until ctx ends. It is for
+// gateways that serve a connection's requests one at a time.
 func (k *parking) await(ctx context.Context, ends []store.End) {
 	woken := make(chan struct{})
 	w := &waiter{until: math.MaxInt64, ends: ends, wake: func(wakeReason) { close(woken) }}
-	if _, passed := k.add(w); passed {
+	defer k.takeOne(w)
+	// A change of leadership before add has woken nobody.
+	if _, passed := k.add(w); passed || slices.ContainsFunc(ends, func(e store.End) bool { return e.Part.Follows() }) {
 		return
 	}
 	select {
 	case <-woken:
 	case <-ctx.Done():
-		k.takeOne(w)
 	}
 }
 

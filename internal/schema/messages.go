@@ -18,6 +18,7 @@ import (
 type Produce struct {
 	Partitioning *Partitioning `json:"partitioning"`
 	Messages     []*Message    `json:"messages"`
+	Context      *Context      `json:"context"`
 }
 
 // AppendProduce writes a request with the messages of a batch.
@@ -214,7 +215,7 @@ type Polled struct {
 }
 
 // AppendPolled writes the shape of a reply.
-func AppendPolled(b []byte, p *wire.PolledMessages) []byte {
+func AppendPolled(b []byte, p *wire.PolledMessages, at Context) []byte {
 	b = fmt.Appendf(b, `{"partition_id":%d,"current_offset":%d,"count":%d,"messages":[`, p.PartitionID, p.CurrentOffset, p.Count)
 	for m := range p.Messages() {
 		if b[len(b)-1] != '[' {
@@ -222,7 +223,8 @@ func AppendPolled(b []byte, p *wire.PolledMessages) []byte {
 		}
 		b = appendMessage(b, &m)
 	}
-	return append(b, "]}"...)
+	const tail = `],"context":{"incarnation":%d,"owner_generation":%d,"metadata_op":%d}}`
+	return fmt.Appendf(b, tail, at.Incarnation, at.OwnerGeneration, at.MetadataOp)
 }
 
 func appendMessage(b []byte, m *wire.MessageView) []byte {

@@ -76,7 +76,7 @@ func TestBothEnds(t *testing.T) {
 	wire.Batch(batch).Stamp(1, 8, 4)
 	messages.Records = batch
 	var polled Polled
-	if err := json.Unmarshal(AppendPolled(nil, &messages), &polled); err != nil {
+	if err := json.Unmarshal(AppendPolled(nil, &messages, Context{}), &polled); err != nil {
 		t.Fatal(err)
 	}
 

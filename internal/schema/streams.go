@@ -95,6 +95,11 @@ type Partition struct {
 	CurrentOffset uint64 `json:"current_offset"`
 	Size          size   `json:"size"`
 	MessagesCount uint64 `json:"messages_count"`
+
+	// Set by Place.
+	Context       Context  `json:"context"`
+	Members       []uint32 `json:"members"`
+	InSyncMembers []uint32 `json:"in_sync_members"`
 }
 
 // TopicDetails answer a request for one topic.
@@ -106,7 +111,10 @@ type TopicDetails struct {
 // TopicDetailsOf gives the shape of a reply.
 func TopicDetailsOf(t *wire.TopicDetails) TopicDetails {
 	return TopicDetails{topicOf(&t.Topic), each(t.Partitions, func(p *wire.Partition) Partition {
-		return Partition{p.ID, p.CreatedAt, p.SegmentsCount, p.CurrentOffset, size(p.SizeBytes), p.MessagesCount}
+		return Partition{
+			ID: p.ID, CreatedAt: p.CreatedAt, SegmentsCount: p.SegmentsCount, CurrentOffset: p.CurrentOffset, Size: size(p.SizeBytes),
+			MessagesCount: p.MessagesCount,
+		}
 	})}
 }
 

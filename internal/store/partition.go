@@ -31,7 +31,6 @@ type Partition struct {
 	RoundRobin atomic.Uint32
 
 	watcher       atomic.Pointer[func(*Partition)]
-	waiters       waiters
 	readIndex     readIndexBatch
 	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
 	cutting       atomic.Bool   // retention has a cut in progress
@@ -97,7 +96,6 @@ func (p *Partition) Flush(ctx context.Context, index uint64) wire.ErrorCode {
 func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
 
 func (p *Partition) notifyWatcher() {
-	p.waiters.wake()
 	if p.watcher.Load() == nil {
 		return
 	}

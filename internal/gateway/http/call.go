@@ -32,6 +32,9 @@ type call struct {
 	received []byte // the body, once it is read
 	err      error
 
+	// strictStatus is set for clients that take status 503 as proof that nothing was written. An unknown outcome then has 504.
+	strictStatus bool
+
 	options wire.Options // of a topic, to name the one that is refused
 }
 

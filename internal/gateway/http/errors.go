@@ -66,6 +66,9 @@ func (c *call) fail(err error) {
 		} else {
 			status = statusOf(code)
 		}
+		if c.strictStatus && code == wire.ErrTransientNotCommitted {
+			status = http.StatusGatewayTimeout
+		}
 		if code == command.ErrPartitionsLimitReached { // HTTP clients have always got the older code
 			code = command.Coarse(code)
 		}
@@ -115,11 +118,11 @@ func statusOf(code wire.ErrorCode) int {
 		wire.ErrConsumerGroupIdNotFound, wire.ErrConsumerGroupNameNotFound, wire.ErrConsumerGroupMemberNotFound, wire.ErrConsumerOffsetNotFound,
 		wire.ErrResourceNotFound:
 		return http.StatusNotFound
-	case wire.ErrInvalidClientId:
+	case wire.ErrInvalidClientId, command.ErrStaleIncarnation:
 		return http.StatusConflict
 	case wire.ErrFeatureUnavailable:
 		return http.StatusNotImplemented
-	case wire.ErrTransientNotCommitted, wire.ErrTransientNotAccepted, wire.ErrCannotEstablishConnection:
+	case wire.ErrTransientNotCommitted, wire.ErrTransientNotAccepted, wire.ErrCannotEstablishConnection, command.ErrTooManyWaits:
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusBadRequest

@@ -63,11 +63,12 @@ type Gateway struct {
 	unacknowledged *unacknowledged
 	ctx            context.Context // of work that outlives a request; ends in Close
 	cancel         context.CancelFunc
+	closing        chan struct{} // closed when Close begins
 }
 
 // Serve accepts connections on a listener, which it takes over, until Close.
 func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
-	g := &Gateway{cfg: cfg, routes: http.NewServeMux()}
+	g := &Gateway{cfg: cfg, routes: http.NewServeMux(), closing: make(chan struct{})}
 	var err error
 	if g.tokens, err = newTokens(cfg.JWT, cfg.Broker, cfg.Logger); err != nil {
 		return nil, err
@@ -98,6 +99,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 			return context.WithValue(ctx, clientKey{}, nc)
 		},
 	}
+	g.server.RegisterOnShutdown(sync.OnceFunc(func() { close(g.closing) }))
 	g.server.Protocols.SetHTTP1(true)
 	g.server.Protocols.SetHTTP2(true)
 	g.server.Protocols.SetUnencryptedHTTP2(true)

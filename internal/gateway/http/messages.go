@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -77,12 +76,15 @@ func produce(c *call) error {
 		}
 		return err
 	}
+	if body.Context != nil && q.Partitioning.Kind != wire.PartitioningPartitionID {
+		return &unreadable{http.StatusUnprocessableEntity, "`context` requires partitioning by `partition_id`"}
+	}
 	var memory *gateway.Buffer
 	if q.Batch, memory, err = batch(body.Messages); err != nil {
 		return err
 	}
 	done := make(answer, 1)
-	if err := c.client.as(c.who, func(b *broker.Conn) error { return b.Send(&q, memory, 0, done) }); err != nil {
+	if err := c.within(body.Context, func(b *broker.Conn) error { return b.Send(&q, memory, 0, done) }); err != nil {
 		memory.Release()
 		return err
 	}
@@ -117,7 +119,8 @@ func (a answer) wait(late error) (broker.Outcome, error) {
 	}
 }
 
-func poll(c *call) error {
+// pollQuery reads the parameters that all polls have.
+func (c *call) pollQuery() *wire.PollMessages {
 	q := &wire.PollMessages{
 		Consumer: c.pollingConsumer(), Stream: c.stream(), Topic: c.topic(),
 		Partition: wire.SomePartition(uint32(c.query("partition_id", 32, 0))),
@@ -134,13 +137,18 @@ func poll(c *call) error {
 	case v != "false" && c.values.Has("auto_commit"):
 		c.badRequest("auto_commit must be true or false, got %q", v)
 	}
+	return q
+}
+
+func poll(c *call) error {
+	q, at := c.pollQuery(), c.contextQuery()
 	if c.err != nil {
 		return c.err
 	}
 	var out broker.Polled
 	var later bool
 	done := make(answer, 1)
-	err := c.client.as(c.who, func(b *broker.Conn) (err error) {
+	err := c.within(at, func(b *broker.Conn) (err error) {
 		later, err = b.Poll(q, &out, done)
 		return err
 	})
@@ -154,27 +162,25 @@ func poll(c *call) error {
 	case err != nil:
 		return err
 	}
-	polled := wire.PolledMessages{
-		PartitionID: out.PartitionID, CurrentOffset: out.CurrentOffset, Count: out.Count,
-		Records: slices.Concat(out.AppendRecords(nil)...), // a piece may end anywhere
-	}
-	return c.raw(http.StatusOK, schema.AppendPolled(make([]byte, 0, 128+2*out.Bytes), &polled))
+	return c.polled(out.PartitionID, out.CurrentOffset, out.Count, out.AppendRecords(nil), out.Context)
 }
 
 // write has a consumer's offset written.
-func (c *call) write(q wire.Request) error {
-	if err := c.store(q); err != nil {
+func (c *call) write(q wire.Request, at *schema.Context) error {
+	if err := c.storeWithin(q, at); err != nil {
 		return err
 	}
 	return c.empty(http.StatusNoContent)
 }
 
-func (c *call) store(q wire.Request) error {
+func (c *call) store(q wire.Request) error { return c.storeWithin(q, nil) }
+
+func (c *call) storeWithin(q wire.Request, at *schema.Context) error {
 	if c.err != nil {
 		return c.err
 	}
 	done := make(answer, 1)
-	if err := c.client.as(c.who, func(b *broker.Conn) error { return b.Change(q, 0, wire.U128{}, done) }); err != nil {
+	if err := c.within(at, func(b *broker.Conn) error { return b.Change(q, 0, wire.U128{}, done) }); err != nil {
 		return err
 	}
 	_, err := done.wait(errOffsetTimeout)
@@ -199,6 +205,7 @@ func storeOffset(c *call) error {
 		Kind      string     `json:"consumer_kind"`
 		Partition *uint32    `json:"partition_id"`
 		Offset    uint64
+		Context   *schema.Context
 	}
 	b.Consumer = defaultConsumer
 	c.body(&b, "offset")
@@ -211,12 +218,12 @@ func storeOffset(c *call) error {
 	} else {
 		q.Partition = wire.SomePartition(*b.Partition)
 	}
-	return c.write(q)
+	return c.write(q, b.Context)
 }
 
 func deleteOffset(c *call) error {
 	return c.write(&wire.DeleteConsumerOffset{
 		Consumer: c.ofKind(c.consumer(c.r.PathValue("consumer_id")), c.values.Get("consumer_kind")), Stream: c.stream(), Topic: c.topic(),
 		Partition: wire.SomePartition(uint32(c.query("partition_id", 32))), Ack: wire.AckQuorum,
-	})
+	}, nil)
 }

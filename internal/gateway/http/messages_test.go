@@ -34,7 +34,7 @@ func TestMessages(t *testing.T) {
 		return fmt.Sprintf(`{"header":{"checksum":"*","id":%s,"offset":%d,"timestamp":"*","origin_timestamp":"*","user_headers_length":%d,"payload_length":%d,"reserved":0},"payload":%q,"user_headers":%s}`,
 			id, offset, headers, payload, text, list)
 	}
-	a.is(`{"partition_id":1,"current_offset":3,"count":2,"messages":[` + message("7", 0, 21, 5, "aGVsbG8=", headers) + `,` +
+	a.is(`{"partition_id":1,"current_offset":3,"count":2,"context":"*","messages":[` + message("7", 0, 21, 5, "aGVsbG8=", headers) + `,` +
 		message("340282366920938463463374607431768211455", 1, 0, 1, "eA==", "[]") + `]}`)
 	a = root.want(200, "GET"+messages+"?consumer_id=me&partition_id=1&kind=last&count=2", "")
 	if a.at("messages", 0, "header", "id") != json.Number("2040782911132661522235942288014082135") ||

@@ -91,6 +91,8 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"POST" + topic + "/messages", "", produce(0, "eA=="), 403},
 		{"POST" + topic + "/messages", "?ack=none", produce(0, "eA=="), 403},
 		{"GET" + topic + "/messages", "?consumer_id=1", "", 403},
+		{"GET" + topic + "/messages/deferred", "", "", 403},
+		{"POST" + topic + "/messages/deferred", "?auto_commit=true", "", 403},
 		{"GET" + topic + "/messages/search", "", "", 403},
 		{"GET" + topic + "/consumers", "", "", 403},
 		{"POST" + topic + "/consumers/reset", "", `{"kind":"consumer_group","id":0,"to":"last"}`, 403},

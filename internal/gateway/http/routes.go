@@ -93,6 +93,8 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 
 	{"POST " + ofTopic + "/messages", produce, false},
 	{"GET " + ofTopic + "/messages", poll, false},
+	{"GET " + ofTopic + "/messages/deferred", deferredPoll, false},
+	{"POST " + ofTopic + "/messages/deferred", deferredPoll, false},
 	{"GET " + ofTopic + "/messages/search", browse, false},
 	{"GET " + ofTopic + "/consumers", consumers, false},
 	{"POST " + ofTopic + "/consumers/reset", resetConsumer, false},

@@ -70,7 +70,8 @@ func TestStreamsAndTopics(t *testing.T) {
 	root.refused(400, 1012, "stream_name_already_exists", "POST /streams", `{"name":"orders"}`)
 	const topic = `"created_at":"*","name":"eu","size":"0 B","message_expiry":18446744073709551615,"compression_algorithm":"gzip","max_topic_size":1073741824,
 		"messages_count":0,"partitions_count":2,"options":"*"`
-	const partition = `"created_at":"*","segments_count":1,"current_offset":0,"size":"0 B","messages_count":0`
+	const partition = `"created_at":"*","segments_count":1,"current_offset":0,"size":"0 B","messages_count":0,
+		"context":"*","members":[0],"in_sync_members":"*"`
 	a := root.want(200, "POST /streams/orders/topics", `{"name":"eu","partitions_count":2,"compression_algorithm":"gzip","message_expiry":0,"max_topic_size":1073741824}`)
 	a.is(`{"id":0,` + topic + `,"partitions":[{"id":0,` + partition + `},{"id":1,` + partition + `}]}`)
 	if fmt.Sprint(a.at("options", "compression_algorithm")) != "map[explicit:true kind:string value:gzip]" ||
