@@ -96,7 +96,7 @@ type Partition struct {
 	Size          size   `json:"size"`
 	MessagesCount uint64 `json:"messages_count"`
 
-	// Set by Place.
+	// The types of package wire do not carry these.
 	Context       Context  `json:"context"`
 	Members       []uint32 `json:"members"`
 	InSyncMembers []uint32 `json:"in_sync_members"`

@@ -28,7 +28,7 @@ func (c *call) complete(view any) any {
 	case schema.TopicDetails:
 		v.Options.Derive(options.Topic())
 		for i, at := range c.g.cfg.Broker.PlacementsInSync(c.stream(), v.Reply().(*wire.TopicDetails)) {
-			v.Partitions[i].Place(at)
+			setPlacement(&v.Partitions[i], at)
 		}
 	}
 	return view

@@ -4,8 +4,27 @@ import (
 	"encoding/json"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/schema"
 )
+
+func toContext(c command.Context) schema.Context {
+	return schema.Context{Incarnation: c.Incarnation, OwnerGeneration: c.OwnerGeneration, MetadataOp: c.MetadataPosition}
+}
+
+// fromContext returns the zero value for nil.
+func fromContext(c *schema.Context) command.Context {
+	if c == nil {
+		return command.Context{}
+	}
+	return command.Context{Incarnation: c.Incarnation, OwnerGeneration: c.OwnerGeneration, MetadataPosition: c.MetadataOp}
+}
+
+// setPlacement sets the context and the replicas of a partition.
+func setPlacement(p *schema.Partition, at command.Placement) {
+	widen := func(id *uint8) uint32 { return uint32(*id) } // a []uint8 would be encoded as base64
+	p.Context, p.Members, p.InSyncMembers = toContext(at.Context), each(at.Members, widen), each(at.InSync, widen)
+}
 
 // contextQuery reads the partition context that a query has as JSON text; nil = it has none.
 func (c *call) contextQuery() (at *schema.Context) {
@@ -22,6 +41,6 @@ func (c *call) within(at *schema.Context, f func(*broker.Conn) error) error {
 	}
 	c.strictStatus = true
 	return c.client.as(c.who, func(b *broker.Conn) error {
-		return b.Routes.ExpectOnce(at.Command(), func() error { return f(b) })
+		return b.Routes.ExpectOnce(fromContext(at), func() error { return f(b) })
 	})
 }
