@@ -9,8 +9,8 @@ import (
 
 // authorizeBackup checks the permissions of all backup commands: the global manage_users and manage_streams. The commands reveal
 // password hashes and every name, and write ids and timestamps that the caller chooses.
-func (c *Conn) authorizeBackup(bound *binding) error {
-	cat := c.b.cfg.Metadata.Catalog()
+func (b *Broker) authorizeBackup(bound *binding) error {
+	cat := b.cfg.Metadata.Catalog()
 	if !cat.Allows(bound.user, metadata.RuleManageUsers, 0, 0) || !cat.Allows(bound.user, metadata.RuleCreateStream, 0, 0) {
 		return wire.ErrUnauthorized
 	}
@@ -19,7 +19,7 @@ func (c *Conn) authorizeBackup(bound *binding) error {
 
 // exportCatalog answers 9008.
 func (c *Conn) exportCatalog(bound *binding, _ *wire.ExportCatalog) (wire.Reply, error) {
-	if err := c.authorizeBackup(bound); err != nil {
+	if err := c.b.authorizeBackup(bound); err != nil {
 		return nil, err
 	}
 	c.b.cfg.Logger.Info("catalog exported for a backup", "user", c.b.userName(bound.user), "address", c.peer.Address.String())
@@ -35,7 +35,7 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	if err := c.authorizeBackup(bound); err != nil {
+	if err := c.b.authorizeBackup(bound); err != nil {
 		return err
 	}
 	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePoll, everyone,
@@ -58,7 +58,7 @@ func (c *Conn) restoreTopic(bound *binding, m *wire.RestoreTopic) (wire.Reply, e
 
 // restoreEntry has an entry of a backup committed, and returns when all nodes that are up have it.
 func (c *Conn) restoreEntry(bound *binding, op wire.Operation, entry []byte) error {
-	if err := c.authorizeBackup(bound); err != nil {
+	if err := c.b.authorizeBackup(bound); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
@@ -74,13 +74,12 @@ func (c *Conn) restoreEntry(bound *binding, op wire.Operation, entry []byte) err
 
 // restoreMessages answers 9012 on the partition's primary.
 func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Reply, error) {
-	if err := c.authorizeBackup(bound); err != nil {
+	if err := c.b.authorizeBackup(bound); err != nil {
 		return nil, err
 	}
-	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RuleManageTopic, everyone,
-		wire.ID(m.StreamID), wire.ID(m.TopicID), m.PartitionID)
+	_, part, err := c.b.resolvePartition(bound.user, metadata.RuleManageTopic, wire.ID(m.StreamID), wire.ID(m.TopicID), m.PartitionID)
 	if err != nil {
 		return nil, err
 	}
-	return t.Part.Restore(c.ctx, bound.origin(), m, c.budget)
+	return part.Restore(c.ctx, bound.origin(), m, c.budget)
 }

@@ -226,16 +226,8 @@ func (f *fetch) authorize() (from store.Origin, cat *metadata.Catalog, t *metada
 		b.logoutIfRevoked(bound)
 		return from, nil, nil, err
 	}
-	switch s, t := cat.Topic(f.q.Stream, f.q.Topic); {
-	case s == nil:
-		return from, nil, nil, errNoStream
-	case t == nil:
-		return from, nil, nil, errNoTopic
-	case !cat.Allows(current.user, metadata.RulePoll, t.Stream, t.ID):
-		return from, nil, nil, wire.ErrUnauthorized
-	default:
-		return current.origin(), cat, t, nil
-	}
+	t, err = authorizeTopic(cat, current.user, metadata.RulePoll, f.q.Stream, f.q.Topic)
+	return current.origin(), cat, t, err
 }
 
 // resolve begins a target's round: it finds the partition and checks the incarnation and the ownership.

@@ -34,15 +34,9 @@ func (b *Broker) resolveConsumer(
 func (b *Broker) resolvePartition(
 	user uint32, rule metadata.Rule, stream, topic wire.Identifier, id uint32,
 ) (*metadata.Topic, *store.Partition, error) {
-	cat := b.cfg.Metadata.Catalog()
-	s, t := cat.Topic(stream, topic)
-	switch {
-	case s == nil:
-		return nil, nil, errNoStream
-	case t == nil:
-		return nil, nil, errNoTopic
-	case !cat.Allows(user, rule, t.Stream, t.ID):
-		return nil, nil, wire.ErrUnauthorized
+	t, err := authorizeTopic(b.cfg.Metadata.Catalog(), user, rule, stream, topic)
+	if err != nil {
+		return nil, nil, err
 	}
 	part := b.findPartition(t, id)
 	if part == nil {
@@ -61,14 +55,18 @@ func (b *Broker) findPartition(t *metadata.Topic, id uint32) *store.Partition {
 
 // readableTopic resolves a topic and checks the permission to read it.
 func (b *Broker) readableTopic(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	cat := b.cfg.Metadata.Catalog()
+	return authorizeTopic(b.cfg.Metadata.Catalog(), bound.user, metadata.RuleReadTopic, stream, topic)
+}
+
+// authorizeTopic resolves a topic and checks the user's permission on it.
+func authorizeTopic(cat *metadata.Catalog, user uint32, rule metadata.Rule, stream, topic wire.Identifier) (*metadata.Topic, error) {
 	s, t := cat.Topic(stream, topic)
 	switch {
 	case s == nil:
 		return nil, errNoStream
 	case t == nil:
 		return nil, errNoTopic
-	case !cat.Allows(bound.user, metadata.RuleReadTopic, t.Stream, t.ID):
+	case !cat.Allows(user, rule, t.Stream, t.ID):
 		return nil, wire.ErrUnauthorized
 	}
 	return t, nil

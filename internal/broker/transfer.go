@@ -22,17 +22,10 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	g := b.meta
 	var preferred metadata.SetPreferred
 	if m.Kind == wire.TransferPartition {
-		s, t := cat.Topic(m.Stream, m.Topic)
+		t, part, err := b.resolvePartition(bound.user, metadata.RuleManageServers, m.Stream, m.Topic, m.Partition)
 		switch {
-		case s == nil:
-			return nil, errNoStream
-		case t == nil:
-			return nil, errNoTopic
-		}
-		part := b.findPartition(t, m.Partition)
-		switch {
-		case part == nil:
-			return nil, errNoPartition
+		case err != nil:
+			return nil, err
 		case !part.AwaitStart(ctx, partitionWait):
 			return nil, wire.ErrTransientNotAccepted
 		}
