@@ -67,13 +67,11 @@ func (r *Router) attemptRemote(ctx context.Context, c call, node uint64, cursor 
 	if deadline, ok := ctx.Deadline(); ok {
 		c.request.Wait = time.Until(deadline)
 	}
-	var result struct {
-		reply *cluster.Reply
-		err   error
-	}
+	var reply *cluster.Reply // reply and err may be read once done is closed
+	var err error
 	done, began := make(chan struct{}), time.Now()
-	r.cfg.Peers.Call(node, c.request, func(reply *cluster.Reply, err error) {
-		result.reply, result.err = reply, err
+	r.cfg.Peers.Call(node, c.request, func(got *cluster.Reply, failure error) {
+		reply, err = got, failure
 		close(done)
 	})
 	tick := time.NewTicker(callGrace)
@@ -86,7 +84,7 @@ func (r *Router) attemptRemote(ctx context.Context, c call, node uint64, cursor 
 		}
 		select {
 		case <-done:
-			return result.reply, statusOf(result.reply, result.err)
+			return reply, statusOf(reply, err)
 		default:
 			if overdue {
 				return nil, wire.ErrTransientNotCommitted

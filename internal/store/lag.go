@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
@@ -75,12 +74,14 @@ func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservatio
 	l.Waiting = 1 // if the message is corrupt, or has just been deleted
 	var next partition.PollResult
 	defer next.Release()
-	switch err := p.readMessage(ctx, l.Next, res, &next); {
-	case err == nil && next.Count > 0:
+	query := partition.PollQuery{Strategy: wire.FromOffset(l.Next), Count: 1, MaxBytes: res.Bytes}
+	if err := p.readLog(ctx, query, res, &next); err != nil {
+		if code := p.reportReadError(err); code != wire.ErrCannotReadMessage {
+			return code
+		}
+	} else if next.Count > 0 {
 		now := p.store.cfg.Clock.Now()
 		l.Waiting = max(1, now-min(now, wire.Batch(next.Records()[0]).BaseTimestamp())) // the primary's clock may be ahead
-	case !errors.Is(err, wire.ErrCannotReadMessage):
-		return err
 	}
 	return nil
 }

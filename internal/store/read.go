@@ -32,14 +32,6 @@ func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Res
 	}
 }
 
-// readMessage reads the message at an offset, or the next one that exists. Its error is a status.
-func (p *Partition) readMessage(ctx context.Context, offset uint64, res *Reservation, out *partition.PollResult) error {
-	if err := p.readLog(ctx, partition.PollQuery{Strategy: wire.FromOffset(offset), Count: 1, MaxBytes: res.Bytes}, res, out); err != nil {
-		return p.reportReadError(err)
-	}
-	return nil
-}
-
 // reportReadError returns the status for an error of readLog, and logs the error unless it is transient or has been logged.
 func (p *Partition) reportReadError(err error) wire.ErrorCode {
 	switch {

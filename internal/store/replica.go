@@ -114,7 +114,7 @@ func (r *Replica) VerifyLeader(ctx context.Context) bool {
 // ReadBarrier reports whether this node is the verified leader and has applied everything that is committed.
 func (r *Replica) ReadBarrier(ctx context.Context) bool { return r.raft.ReadBarrier(ctx) == nil }
 
-// TransferLeadership hands over a group that this node leads, and returns the new leader. With to = 0 it picks the best follower.
+// TransferLeadership makes one attempt to hand over a group that this node leads, and returns the new leader. to = 0 picks a follower.
 func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (_ cluster.Hint, err error) {
 	self := r.store.cfg.Peers.Self()
 	if to == self || to == 0 && r.Sole() {
@@ -125,13 +125,8 @@ func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (_ cluster.
 			return cluster.Hint{}, err
 		}
 	}
-	for {
-		err = r.raft.TransferLeader(ctx, to)
-		catchingUp := errors.Is(err, replica.ErrBehind) || errors.Is(err, replica.ErrBusy) && !r.Follows()
-		if !catchingUp || !Sleep(ctx, RetryInterval) {
-			return cluster.Hint{Leader: to, Term: r.Leadership().Term}, err
-		}
-	}
+	err = r.raft.TransferLeader(ctx, to)
+	return cluster.Hint{Leader: to, Term: r.Leadership().Term}, err
 }
 
 // pickTransferee returns the reachable voter with the longest log.
