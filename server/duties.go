@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -61,8 +62,6 @@ func (s *Server) startDuties(o options) {
 // completeStart creates the root user if there is none and this node leads the metadata, records this node's start, and resets the
 // root password if configured.
 func (s *Server) completeStart(ctx context.Context) {
-	pause := time.NewTicker(dutyPause)
-	defer pause.Stop()
 	commit := func(ctx context.Context, op wire.Operation, body []byte) error {
 		ctx, cancel := context.WithTimeout(ctx, readyLimit)
 		defer cancel()
@@ -97,17 +96,12 @@ func (s *Server) completeStart(ctx context.Context) {
 		if made && recorded && !reset {
 			return
 		}
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-		}
+		store.Sleep(ctx, dutyPause)
 	}
 }
 
 // watchVersion makes the metadata leader raise the cluster version once all nodes support a newer one.
 func (s *Server) watchVersion(ctx context.Context) {
-	pause := time.NewTicker(versionPause)
-	defer pause.Stop()
 	said := false
 	for s.machine.Catalog().Version() < metadata.Newest {
 		common := s.mesh.Version()
@@ -118,9 +112,7 @@ func (s *Server) watchVersion(ctx context.Context) {
 			said = true
 			s.log.Warn("messages are stored unencrypted until all nodes run a release that supports encryption")
 		}
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
+		if !store.Sleep(ctx, versionPause) {
 			return
 		}
 	}

@@ -2,9 +2,9 @@ package server
 
 import (
 	"context"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/store"
 )
 
 // logFailovers observes the cluster once per election timeout, until ctx ends.
@@ -14,14 +14,7 @@ func (s *Server) logFailovers(ctx context.Context) {
 		names[i] = s.mesh.Name(uint64(i) + 1)
 	}
 	log, alive := cluster.NewFailoverLog(s.log, s.self, names), make([]bool, len(names))
-	ticker := time.NewTicker(s.cfg.Cluster.HeartbeatTimeout)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for store.Sleep(ctx, s.cfg.Cluster.HeartbeatTimeout) {
 		for i := range alive {
 			alive[i] = s.mesh.Alive(uint64(i) + 1)
 		}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -8,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
@@ -91,7 +94,7 @@ type Broker struct {
 
 	meta     *store.Replica // of the metadata group
 	pacer    pacer
-	leaving  leaving
+	logouts  *semaphore.Weighted // in flight to the metadata leader
 	parking  *parking
 	fetches  *Fetches
 	refusals *refusals
@@ -123,27 +126,15 @@ func New(cfg Config) *Broker {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.RebalanceTimeout <= 0 {
-		cfg.RebalanceTimeout = groupWait
-	}
-	if cfg.SessionTimeout <= 0 {
-		cfg.SessionTimeout = groupWait
-	}
-	if cfg.SessionLease <= 0 {
-		cfg.SessionLease = defaultLease
-	}
-	if cfg.Requests <= 0 {
-		cfg.Requests = requests
-	}
-	if cfg.MaxFrame <= 0 {
-		cfg.MaxFrame = wire.DefaultMaxFrame
-	}
+	cfg.RebalanceTimeout, cfg.SessionTimeout = cmp.Or(cfg.RebalanceTimeout, groupWait), cmp.Or(cfg.SessionTimeout, groupWait)
+	cfg.SessionLease = cmp.Or(cfg.SessionLease, defaultLease)
+	cfg.Requests, cfg.MaxFrame = cmp.Or(cfg.Requests, requests), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
 	b := &Broker{cfg: cfg, started: time.Now(), conns: map[uint32]*Conn{}, regrouped: make(chan struct{}, 1),
 		ready: readiness{turn: make(chan struct{}, 1)}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.meta = cfg.Store.Metadata()
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
-	b.leaving = newLeaving()
+	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
 	b.refusals = newRefusals()
 	b.meters.init()
@@ -160,15 +151,14 @@ func New(cfg Config) *Broker {
 	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)
 	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
 	b.wg.Go(b.leases.run)
-	b.wg.Add(3)
-	go b.pacer.run(b)
-	go b.reconcileGroups()
+	b.wg.Go(func() { b.pacer.run(b) })
+	b.wg.Go(b.reconcileGroups)
+	b.wg.Add(1)
 	go b.parking.run()
-	cfg.Metadata.Subscribe(b.wakeGroupLoop)
+	cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(b.regrouped) })
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { b.parking.nudge() })
 	if cfg.Heartbeat > 0 {
-		b.wg.Add(1)
-		go b.watch()
+		b.wg.Go(b.watch)
 	}
 	return b
 }
@@ -178,7 +168,9 @@ func (b *Broker) Close() {
 	b.mu.Lock()
 	b.closed = true
 	b.mu.Unlock()
-	b.leaving.wait(leaveWait)
+	ctx, cancel := context.WithTimeout(b.ctx, leaveWait)
+	defer cancel()
+	_ = b.logouts.Acquire(ctx, maxLogouts) // after the timeout, their sessions stay in the table
 	b.cancel()
 	b.wg.Wait()
 }
@@ -193,11 +185,7 @@ func (b *Broker) spawn(f func()) bool {
 	if b.closed {
 		return false
 	}
-	b.wg.Add(1)
-	go func() {
-		defer b.wg.Done()
-		f()
-	}()
+	b.wg.Go(f)
 	return true
 }
 
@@ -245,18 +233,9 @@ func (b *Broker) ConnectionCount() int {
 // position is the metadata position that replies carry.
 func (b *Broker) position() uint64 { return b.cfg.Metadata.Applied() }
 
-// watch evicts members of consumer groups that fell silent: four
-// looks per interval, so between 1.2 and 1.5 times the interval.
+// watch evicts silent members of consumer groups. It checks four times per heartbeat interval, so after 1.2 to 1.5 intervals.
 func (b *Broker) watch() {
-	defer b.wg.Done()
-	t := time.NewTicker(max(time.Millisecond, b.cfg.Heartbeat/4))
-	defer t.Stop()
-	for {
-		select {
-		case <-b.ctx.Done():
-			return
-		case <-t.C:
-		}
+	for store.Sleep(b.ctx, max(time.Millisecond, b.cfg.Heartbeat/4)) {
 		limit := int64(time.Since(b.started)) - int64(b.cfg.Heartbeat)*6/5
 		for _, c := range b.connections() {
 			bound := c.bound.Load()
@@ -269,3 +248,11 @@ func (b *Broker) watch() {
 
 // since is the time since the broker's start.
 func (b *Broker) since() time.Duration { return time.Since(b.started) }
+
+// signal wakes the receiver of a channel of capacity 1. It does not block.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}

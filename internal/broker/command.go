@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/route"
@@ -49,52 +48,20 @@ func (b *Broker) logoutLater(bound *binding) {
 		}
 		return
 	}
-	if !b.leaving.enter() {
+	if !b.logouts.TryAcquire(1) {
 		return
 	}
 	if !b.spawn(func() {
-		defer b.leaving.leave()
+		defer b.logouts.Release(1)
 		ctx, cancel := context.WithTimeout(b.ctx, commitWait)
 		defer cancel()
 		if res := b.cfg.Router.Commit(ctx, cmd); res.Err != nil {
 			failed(res.Err)
 		}
 	}) {
-		b.leaving.leave()
+		b.logouts.Release(1)
 	}
 }
 
-// leaving counts the logouts on their way to the metadata leader, so that a node
-// that stops waits for them a little.
-type leaving struct {
-	slots chan struct{}
-}
-
-func newLeaving() leaving { return leaving{slots: make(chan struct{}, maxLeaving)} }
-
-// maxLeaving bounds them; sessions that find no room stay in the table.
-const maxLeaving = 1024
-
-func (l *leaving) enter() bool {
-	select {
-	case l.slots <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-func (l *leaving) leave() { <-l.slots }
-
-// wait waits until all have ended, at most for the given time.
-func (l *leaving) wait(limit time.Duration) {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for range cap(l.slots) {
-		select {
-		case l.slots <- struct{}{}:
-		case <-timer.C:
-			return
-		}
-	}
-}
+// maxLogouts limits the logouts in flight to the metadata leader. The sessions of further ones stay in the table.
+const maxLogouts = 1024

@@ -20,17 +20,8 @@ const (
 	joinWait = 200 * time.Millisecond
 )
 
-// wakeGroupLoop makes reconcileGroups run now.
-func (b *Broker) wakeGroupLoop(*metadata.Catalog) {
-	select {
-	case b.regrouped <- struct{}{}:
-	default:
-	}
-}
-
 // reconcileGroups completes revocations, expires members without a connection and deletes the offsets of deleted groups.
 func (b *Broker) reconcileGroups() {
-	defer b.wg.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	silent := map[uint64]time.Time{}

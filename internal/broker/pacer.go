@@ -21,15 +21,11 @@ func (p *pacer) add(q *sendQueue) {
 	first := len(p.queues) == 1
 	p.mu.Unlock()
 	if first {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		signal(p.wake)
 	}
 }
 
 func (p *pacer) run(b *Broker) {
-	defer b.wg.Done()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {

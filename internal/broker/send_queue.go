@@ -370,11 +370,7 @@ func (q *sendQueue) comeBackLocked(op *sendOp, hint cluster.Hint, by uint64) {
 	}
 	q.findFirst()
 	q.watch()
-	switch now := q.c.b.since(); {
-	case now >= op.until && op.until != 0:
-		q.away++
-		q.settleLocked(op, wire.ErrTransientNotAccepted)
-	case !q.hold(op):
+	if op.until != 0 && q.c.b.since() >= op.until || !q.hold(op) {
 		q.away++
 		q.settleLocked(op, wire.ErrTransientNotAccepted)
 	}
