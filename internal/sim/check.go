@@ -108,7 +108,7 @@ func (c *cluster) startFailed(n *node, err error) {
 	}
 }
 
-// pollFailed has the damage mended that a poll has met, as the broker does.
+// pollFailed repairs the corruption that a poll has found, as the store does.
 func (n *node) pollFailed(p *part, err error) {
 	n.say("a poll of group %s failed: %v", p.id, err)
 	if errors.Is(err, segment.ErrClosed) {

@@ -285,7 +285,7 @@ func (c *cluster) membership(id replica.GroupID, group uint32, client wire.U128)
 }
 
 // knowsOwners reports whether the node has had, in its term as the primary, all that the leader of the metadata had committed, as the
-// broker does.
+// store does.
 func (n *node) knowsOwners(p *part) bool {
 	st := p.group.Status()
 	if p.ownersTerm == st.Term {
@@ -309,7 +309,7 @@ func (n *node) knowsOwners(p *part) bool {
 // rebalancing is how long the owner of a partition may take to store what it was served, before that goes to another member.
 const rebalancing = 3 * time.Second
 
-// handOver has partitions that the node leads change their owners, as the broker does.
+// handOver completes the revocations of the partitions that the node leads, like Store.FinishedRevocations.
 func (n *node) handOver() {
 	n.later(20*time.Millisecond, n.handOver)
 	cat := n.meta.Catalog()

@@ -19,7 +19,7 @@ const (
 	clocksDiffer = 5 * time.Second
 )
 
-// retain has the partitions that the node leads cut off what is to go, as the broker does.
+// retain enforces retention on the partitions that the node leads, as the store does.
 func (n *node) retain() {
 	n.later(retainEvery, n.retain)
 	if n.paused {
