@@ -83,7 +83,7 @@ var mutations = []mutation{
 	{"go on behind a send that came back", "broker/send_queue.go", "	q.findFirst()\n	q.watch()\n", "	q.watch()\n"},
 	{"keep the room of what was forwarded", "broker/send_queue.go",
 		"		if first.held {\n			q.c.b.cfg.Router.Release(len(first.batch))\n		}\n", ""},
-	{"let a poll wait although something came", "broker/park.go",
+	{"let a poll wait although something came", "broker/parking.go",
 		"return e.Passed(cat) }) {\n		k.remove(w)", "return e.Passed(cat) }) && false {\n		k.remove(w)"},
 	{"run what an old catalog names", "store/store.go", ".find(s.Catalog()); !exists {\n", ".find(s.Catalog()); false && !exists {\n"},
 	{"delete a directory that is newer than the catalog", "store/diff.go", "		return !newer\n", "		return true\n"},
