@@ -138,7 +138,7 @@ func (d *decompressor) decodeSnappyBlock(block []byte, limit int) error {
 	d.grow(n, limit)
 	start := len(d.buf)
 	d.buf = d.buf[:start+n]
-	// The default decoder also accepts the extensions of S2, which consumers cannot read.
+	// The default decoder also accepts the extensions of package s2, which consumers cannot read.
 	_, err = snappy.DecodeStrict(d.buf[start:], block)
 	return err
 }
