@@ -91,6 +91,11 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ClusterMetadata"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /metadata/changes:
+    get:
+      summary: Iggy 0.10's metadata change feed, which Whippet does not offer. Always returns 501.
+      responses:
+        default: {$ref: "#/components/responses/Error"}
   /activity/nodes:
     get:
       summary: Get the counters of all nodes. Compare two responses to compute rates.

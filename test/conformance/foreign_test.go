@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -197,6 +198,9 @@ func (p *program) dial(ctx context.Context, l Login) (foreignClient, error) {
 	c := foreignClient{p, p.clients.Add(1)}
 	if p.err != nil {
 		return c, p.err
+	}
+	if l.Transport == "http" && !strings.Contains(l.Address, "://") {
+		l.Address = "http://" + l.Address
 	}
 	return c, c.ask(ctx, c.number, "connect", l, nil)
 }

@@ -48,10 +48,14 @@ func TestT01BothOnOneTopic(t *testing.T) {
 			writers := []*Session{s.As(l), s.older(transport)}
 			stream, topic := s.NewTopic(1)
 			var want []Message
+			id := "34028236692093846346337460743176821%d%d00"
+			if transport == "http" { // where Iggy's clients cannot encode more than 64 bits
+				id = "1844674407370955%d%d00"
+			}
 			for i, w := range writers {
 				batch := Texts("a", "bb", string(make([]byte, 70_000)))
 				for j := range batch {
-					batch[j].ID, batch[j].Offset = fmt.Sprintf("34028236692093846346337460743176821%d%d00", i, j), uint64(len(want)+j)
+					batch[j].ID, batch[j].Offset = fmt.Sprintf(id, i, j), uint64(len(want)+j)
 					batch[j].Headers = []Header{{Value{"string", []byte("writer")}, Value{"uint16", []byte{byte(i), byte(j)}}}}
 				}
 				w.Send(stream, topic, 0, batch...)

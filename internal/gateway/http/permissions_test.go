@@ -51,6 +51,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /metrics", "", "", 200},
 		{"GET /options/{scope}", "", "", 200},
 		{"GET /cluster/metadata", "", "", 200},
+		{"GET /metadata/changes", "", "", 501},
 		{"GET /activity/streams", "", "", 200},
 		{"GET /activity/history", "", "", 501}, // the console is off; see TestHistoryPermissions
 		{"GET /consumer-groups", "", "", 200},

@@ -32,6 +32,7 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET /options/{scope}", optionCatalog, false},
 	{"POST /snapshot", snapshot, false},
 	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
+	{"GET /metadata/changes", func(*call) error { return wire.ErrFeatureUnavailable }, false}, // Iggy 0.10's change feed
 	{"GET /activity/nodes", read(func(*call) *wire.GetNodeActivity { return &wire.GetNodeActivity{} }, viewNodeActivity), false},
 	{"GET /activity/streams", read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} }, viewTopicActivity), false},
 	{"GET /activity/history", activityHistory, false},

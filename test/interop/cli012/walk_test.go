@@ -75,7 +75,7 @@ pat list => token
 ! pat delete token => No default store
 pat list => Token Expiry Time \|\s+\+=+\+\s+\+[-+]+\s*$
 client list => Client ID|No clients
-! metadata changes => Feature is unavailable
+! metadata changes => (?i)feature.*unavailable
 topic delete r u => deleted
 stream delete r => deleted`
 
