@@ -191,7 +191,7 @@ func (f *fetch) round(last bool) (done bool, err error) {
 	}
 	for i := range f.targets {
 		if t := &f.targets[i]; f.resolve(t, cat, topic) {
-			f.locate(ctx, t)
+			f.locate(ctx, t, last)
 		}
 	}
 	f.begun = true
@@ -257,8 +257,8 @@ func (f *fetch) resolve(t *fetchTarget, cat *metadata.Catalog, topic *metadata.T
 	return t.section.Status == 0
 }
 
-// locate finds a target's backlog on the local replica.
-func (f *fetch) locate(ctx context.Context, t *fetchTarget) {
+// locate finds a target's backlog on the local replica. Only the last round blocks for a partition that is starting.
+func (f *fetch) locate(ctx context.Context, t *fetchTarget, last bool) {
 	part, router := t.consumer.Part, f.conn.b.cfg.Router
 	if !part.Running() {
 		part.PrioritizeStart()
@@ -266,7 +266,7 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget) {
 			t.fail(wire.ErrCannotReadMessage)
 			return
 		}
-		if f.q.MaxWait > 0 || !part.AwaitStart(ctx, partitionWait) {
+		if !last || !part.AwaitStart(ctx, partitionWait) {
 			t.fail(wire.ErrTransientNotAccepted)
 			return
 		}
