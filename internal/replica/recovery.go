@@ -88,13 +88,8 @@ func (p *recoveryPort) ResetProgress(node uint64) bool {
 
 func (p *recoveryPort) Clear(known nodedir.Suspicion, goal uint64) bool {
 	g := (*Group)(p)
-	// adopt may have taken the term from the log. Unless it is stored first, the next start finds the log ahead of the votes, and the
-	// replica is suspect again.
 	if g.host.dir.Votes.Get(g.cfg.ID).Term < g.vote.Term {
-		if g.jobs.len() == 0 {
-			g.jobs.push(g.shard.newJob(job{g: g, m: &raftpb.Message{}, vote: g.vote, needVote: true}))
-			g.pump()
-		}
+		g.storeAdoptedTerm() // or the next start finds the log ahead of the votes, and the replica is suspect again
 		return false
 	}
 	if g.cfg.ID == MetadataGroup {

@@ -210,6 +210,7 @@ func (g *Group) advanceSnapshot() {
 			j := *g.jobs.at(i)
 			j.vote, j.needVote = g.vote, i == 0
 		}
+		g.storeAdoptedTerm()
 	default:
 		g.installSnapshot(manifest.Index, m)
 	}

@@ -90,6 +90,14 @@ func (g *Group) storeNext() {
 	g.pump()
 }
 
+// storeAdoptedTerm stores the current vote if no job is queued. Raft never asks for that when adopt has taken the term from the log.
+func (g *Group) storeAdoptedTerm() {
+	if g.jobs.len() == 0 {
+		g.jobs.push(g.shard.newJob(job{g: g, m: &raftpb.Message{}, vote: g.vote, needVote: true}))
+		g.pump()
+	}
+}
+
 // pump starts the jobs whose turn it is.
 func (g *Group) pump() {
 	s := g.shard
