@@ -206,7 +206,7 @@ func TestT07ExternalGroup(t *testing.T) {
 func TestT08WaitingPoll(t *testing.T) {
 	each012(t, func(s *Session) {
 		if s.tool == "python012" {
-			s.Skip("the client has no waiting polls")
+			s.Skip("poll_messages of this client does not wait")
 		}
 		stream, topic := s.NewTopic(1)
 		var got Polled
