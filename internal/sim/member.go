@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -309,38 +310,27 @@ func (n *node) knowsOwners(p *part) bool {
 // rebalancing is how long the owner of a partition may take to store what it was served, before that goes to another member.
 const rebalancing = 3 * time.Second
 
-// handOver completes the revocations of the partitions that the node leads, like Store.FinishedRevocations.
+// handOver completes the revocations of the partitions that the node leads.
 func (n *node) handOver() {
 	n.later(20*time.Millisecond, n.handOver)
-	cat := n.meta.Catalog()
-	if n.paused || n.handing || cat.GroupCount() == 0 {
+	if n.paused || n.handing {
 		return
 	}
 	var ready metadata.HandedOver
-	for t, mp := range cat.Partitions() {
-		p := n.parts[mp.Group()]
+	for v := range store.Revocations(n.meta.Catalog()) {
+		p := n.parts[v.Topic.Partitions[v.Partition].Group()]
 		if p == nil || p.gone || p.group == nil || !p.group.Status().Ready || !n.knowsOwners(p) {
 			continue
 		}
-		for _, g := range t.Groups() {
-			for _, m := range g.Members {
-				if m == nil {
-					continue
-				}
-				for _, v := range m.Revocations {
-					late := n.clock.Now() >= v.CreatedAt+uint64(rebalancing.Microseconds())
-					if v.Partition != mp.ID || !late && !p.machine.Drained(g.ID, m.Client, m.Joined) || p.group.VerifyLeader(doNotWait) != nil {
-						continue
-					}
-					if late {
-						n.c.ledger(p.id).share(p.machine.Stats().Generation, g.ID).timeOut = true
-					}
-					n.w.tell(n.String(), "group %s: member %v of consumer group %d gives it away (late: %t), joined %d", p.id, m.Client, g.ID, late,
-						m.Joined)
-					ready = append(ready, metadata.HandOver{Stream: t.Stream, Topic: t.ID, Group: g.ID, Partition: v.Partition, Created: v.Created})
-				}
-			}
+		finished, late := v.Finished(p.machine, n.clock.Now(), rebalancing)
+		if !finished || p.group.VerifyLeader(doNotWait) != nil {
+			continue
 		}
+		if late {
+			n.c.ledger(p.id).share(p.machine.Stats().Generation, v.Group).timeOut = true
+		}
+		n.w.tell(n.String(), "group %s: revoked from member %v of consumer group %d (timed out: %t)", p.id, v.Owner.Client, v.Group, late)
+		ready = append(ready, v.HandOver())
 	}
 	leader := n.metaRaft.Status().Leader
 	if len(ready) == 0 || leader == 0 {

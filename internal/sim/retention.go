@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -58,12 +57,9 @@ func (n *node) retainTopic(t *metadata.Topic) {
 
 // wanted is what a partition is to keep, apart from the size limit.
 func (c *cluster) wanted(t *metadata.Topic, mp metadata.Partition) partition.Retention {
-	r := partition.Retention{
-		Generation: t.Generation(mp), Expiry: math.MaxUint64, Abandoned: uint64(c.abandoned.Microseconds()),
-	}
-	if !c.calm { // then replicas are compared, and nothing may go because time passes
-		r.Below = mp.Frontier // waits until a consumer is abandoned
-		r.Expiry = t.Config.MessageExpiry
+	r := store.RetentionConfig{Off: c.calm, KeepUnread: c.abandoned}.Policy(t, mp)
+	if c.calm { // replicas are being compared, so nothing may be deleted because time passes or a consumer is abandoned
+		r.Below = 0
 	}
 	return r
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
@@ -112,37 +111,4 @@ func (s *Store) SyncNewOwners(ctx context.Context) bool {
 		s.syncOwners(ctx, parts...)
 	}
 	return len(parts) > 0
-}
-
-// FinishedRevocations returns the revocations of partitions led here whose owner has committed or timed out, and whether any revocation
-// is pending in the cluster.
-func (s *Store) FinishedRevocations(ctx context.Context, timeout time.Duration) (finished metadata.HandedOver, pending bool) {
-	cat := s.Catalog()
-	if cat.GroupCount() == 0 {
-		return nil, false // an idle node does not walk its topics every second
-	}
-	ctx, cancel := context.WithTimeout(ctx, SyncWait)
-	defer cancel()
-	now := s.cfg.Clock.Now()
-	for t := range cat.Topics() {
-		for _, g := range t.Groups() {
-			for _, m := range g.Members {
-				if m == nil {
-					continue
-				}
-				for _, v := range m.Revocations {
-					pending = true
-					part := s.Partition(t, t.Partitions[v.Partition])
-					// A deposed leader does not know what the owner has polled since.
-					if part == nil || !part.Running() || !part.VerifyLeader(ctx) || !part.awaitOwners(ctx) {
-						continue
-					}
-					if part.machine.Drained(g.ID, m.Client, m.Joined) || now >= v.CreatedAt+uint64(timeout.Microseconds()) {
-						finished = append(finished, metadata.HandOver{Stream: t.Stream, Topic: t.ID, Group: g.ID, Partition: v.Partition, Created: v.Created})
-					}
-				}
-			}
-		}
-	}
-	return finished, pending
 }

@@ -19,27 +19,28 @@ type RetentionConfig struct {
 	KeepUnread time.Duration // how long unread messages are kept for an inactive consumer
 }
 
-// requestedRetention returns what purges and segment deletions require of a partition.
-func (s *Store) requestedRetention(t *metadata.Topic, mp metadata.Partition) partition.Retention {
+// requested returns what purges and segment deletions require of a partition.
+func (c RetentionConfig) requested(t *metadata.Topic, mp metadata.Partition) partition.Retention {
 	return partition.Retention{
-		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64, Abandoned: uint64(s.cfg.Retention.KeepUnread.Microseconds()),
+		Generation: t.Generation(mp), Below: mp.Frontier, Expiry: math.MaxUint64, Abandoned: uint64(c.KeepUnread.Microseconds()),
 	}
 }
 
-// retentionPolicy adds the topic's limits, except for the size limit, which depends on the other partitions.
-func (s *Store) retentionPolicy(t *metadata.Topic, mp metadata.Partition) partition.Retention {
-	r := s.requestedRetention(t, mp)
-	if !s.cfg.Retention.Off {
+// Policy returns what a partition is to keep, apart from the size limits, which depend on the sizes of segments.
+func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partition.Retention {
+	r := c.requested(t, mp)
+	if !c.Off {
 		r.Expiry, r.SealAt = t.Config.MessageExpiry, t.SealSize()
 	}
 	return r
 }
 
-func (s *Store) sizeLimit(t *metadata.Topic) uint64 {
-	if s.cfg.Retention.Off {
-		return wire.Unlimited
+// sizeLimits returns the limits of a topic and of each of its partitions.
+func (c RetentionConfig) sizeLimits(t *metadata.Topic) (topic, each uint64) {
+	if c.Off {
+		return wire.Unlimited, wire.Unlimited
 	}
-	return t.Config.MaxTopicSize
+	return t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()
 }
 
 // retentionPlan is what a partition is to keep.
@@ -54,13 +55,14 @@ func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segment
 	var sizes [][]segment.Info
 	for _, mp := range t.Partitions {
 		if part := s.Partition(t, mp); part != nil && part.Running() {
-			plan := retentionPlan{part, s.retentionPolicy(t, mp), part.raft.Status().Applied}
+			plan := retentionPlan{part, s.cfg.Retention.Policy(t, mp), part.raft.Status().Applied}
 			segs := part.machine.Sizes(plan.want)
 			plans, sizes, segments = append(plans, plan), append(sizes, segs), segments+max(1, len(segs))
 		}
 	}
-	for i, excess := range partition.Excess(s.sizeLimit(t), sizes) {
-		plans[i].want.Excess = max(excess, partition.ExcessBeyond(s.partitionSizeLimit(t), sizes[i]))
+	topic, each := s.cfg.Retention.sizeLimits(t)
+	for i, excess := range partition.Excess(topic, sizes) {
+		plans[i].want.Excess = max(excess, partition.ExcessBeyond(each, sizes[i]))
 	}
 	return plans, segments
 }
@@ -107,7 +109,7 @@ func (p *Partition) awaitCut(ctx context.Context) bool {
 			return true
 		}
 		applied := p.raft.Status().Applied
-		if cut, err := p.machine.Due(p.store.requestedRetention(t, mp)); cut == nil {
+		if cut, err := p.machine.Due(p.store.cfg.Retention.requested(t, mp)); cut == nil {
 			return err == nil
 		}
 		p.store.retention.schedule(p) // a repeated request does not change the catalog; a remote primary notices within watchInterval
@@ -163,11 +165,4 @@ func (s *Store) truncatedPartition(body []byte) *Partition {
 		}
 	}
 	return nil
-}
-
-func (s *Store) partitionSizeLimit(t *metadata.Topic) uint64 {
-	if s.cfg.Retention.Off {
-		return wire.Unlimited
-	}
-	return t.Kafka.PartitionSizeLimit()
 }

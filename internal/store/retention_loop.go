@@ -92,12 +92,14 @@ func (s *Store) checkRetention() (segments int) {
 	cat := s.Catalog()
 	limited := map[*metadata.Topic]struct{}{}
 	for part := range due {
-		switch t, mp, exists := part.find(cat); {
-		case !exists, !part.Running():
-		case s.sizeLimit(t) != wire.Unlimited, s.partitionSizeLimit(t) != wire.Unlimited:
+		t, mp, exists := part.find(cat)
+		if !exists || !part.Running() {
+			continue
+		}
+		if topic, each := s.cfg.Retention.sizeLimits(t); topic != wire.Unlimited || each != wire.Unlimited {
 			limited[t] = struct{}{}
-		default:
-			s.enforceRetention(t, part, s.retentionPolicy(t, mp))
+		} else {
+			s.enforceRetention(t, part, s.cfg.Retention.Policy(t, mp))
 		}
 	}
 	for t := range limited {

@@ -1,0 +1,67 @@
+package store
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+)
+
+// Revocation is a partition that a member of a consumer group has to give up.
+type Revocation struct {
+	metadata.Revocation
+	Topic *metadata.Topic
+	Group uint32
+	Owner *metadata.Member
+}
+
+// Revocations yields the pending revocations of a catalog.
+func Revocations(cat *metadata.Catalog) iter.Seq[Revocation] {
+	return func(yield func(Revocation) bool) {
+		if cat.GroupCount() == 0 {
+			return // an idle node does not walk its topics every second
+		}
+		for t := range cat.Topics() {
+			for _, g := range t.Groups() {
+				for _, m := range g.Members {
+					for i := 0; m != nil && i < len(m.Revocations); i++ {
+						if !yield(Revocation{m.Revocations[i], t, g.ID, m}) {
+							return
+						}
+					}
+				}
+			}
+		}
+	}
+}
+
+// Finished reports whether the owner has committed all that the partition's primary served it, or its time is up.
+func (v Revocation) Finished(primary *partition.Replica, now uint64, timeout time.Duration) (finished, timedOut bool) {
+	timedOut = now >= v.CreatedAt+uint64(timeout.Microseconds())
+	return timedOut || primary.Drained(v.Group, v.Owner.Client, v.Owner.Joined), timedOut
+}
+
+// HandOver returns what the metadata needs to complete the revocation.
+func (v Revocation) HandOver() metadata.HandOver {
+	return metadata.HandOver{Stream: v.Topic.Stream, Topic: v.Topic.ID, Group: v.Group, Partition: v.Partition, Created: v.Created}
+}
+
+// FinishedRevocations returns the finished revocations of partitions led here, and whether any revocation is pending in the cluster.
+func (s *Store) FinishedRevocations(ctx context.Context, timeout time.Duration) (finished metadata.HandedOver, pending bool) {
+	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	defer cancel()
+	for v := range Revocations(s.Catalog()) {
+		pending = true
+		part := s.Partition(v.Topic, v.Topic.Partitions[v.Partition])
+		// A deposed leader does not know what the owner has polled since.
+		if part == nil || !part.Running() || !part.VerifyLeader(ctx) || !part.awaitOwners(ctx) {
+			continue
+		}
+		if ok, _ := v.Finished(part.machine, s.cfg.Clock.Now(), timeout); ok {
+			finished = append(finished, v.HandOver())
+		}
+	}
+	return finished, pending
+}
