@@ -25,9 +25,9 @@ var schemes = map[string]struct {
 }
 
 // ParseConnectionString reads "iggy://user:password@host:port?k=v&k=v" or
-// "iggy://token@host:port". Several nodes of a cluster stand behind each other,
-// "host1:port1,host2:port2": any that answers will do; released clients take one
-// only. The scheme names the transport: "iggy" and "iggy+tcp" are
+// "iggy://token@host:port". Separate the nodes of a cluster with commas,
+// "host1:port1,host2:port2": the client uses any that responds. Iggy's clients accept only one
+// address. The scheme names the transport: "iggy" and "iggy+tcp" are
 // TCP, "iggy+tls" is TCP with TLS, "iggy+ws" and "iggy+wss" are WebSocket without and
 // with it, "iggy+quic" is QUIC, "iggy+http" and "iggy+https" are the HTTP interface.
 // Broken strings give [wire.ErrInvalidConnectionString],
@@ -43,7 +43,10 @@ var schemes = map[string]struct {
 // also as reconnection_max_retries and reconnection_reestablish_after, HTTP the first
 // also as retries.
 //
-// As in released clients, "iggy+quic" and "iggy+ws" with tls=true accept any
+// As in Iggy's clients, a boolean option is true only if its value is exactly "true": tls=TRUE and tls=1
+// turn TLS off. [Connect] logs a warning for such a value.
+//
+// As in Iggy's clients, "iggy+quic" and "iggy+ws" with tls=true accept any
 // certificate unless there is a tls_ca_file, or tls_validate_certificate=true
 // (validate_certificate for QUIC). Their sizes of buffers and windows are accepted and
 // not needed.

@@ -119,7 +119,21 @@ type LinkError struct {
 }
 
 // Error describes the failure.
-func (e *LinkError) Error() string { return fmt.Sprintf("%s %s: %v", e.Op, e.Address, e.Err) }
+func (e *LinkError) Error() string {
+	op := e.Op
+	switch op {
+	case "sign in":
+		op = "log in to"
+	case "sign out":
+		op = "log out of"
+	case "evicted":
+		op = "disconnected by"
+		if rejectsLogin(e.Err) {
+			op = "rejected by"
+		}
+	}
+	return fmt.Sprintf("%s %s: %v", op, e.Address, e.Err)
+}
 
 // Unwrap gives the cause.
 func (e *LinkError) Unwrap() error { return e.Err }
