@@ -66,7 +66,8 @@ func Comparison(cs []Compared) Table {
 		if c.Ratio != nil {
 			ratio = fmt.Sprintf("%.2f", *c.Ratio)
 		}
-		t.Rows = append(t.Rows, []string{c.What, Figure{Value: c.Other, Unit: c.Unit}.text(), Figure{Value: c.This, Unit: c.Unit}.text(), ratio})
+		other, this := Figure{Value: c.Other, Unit: c.Unit}, Figure{Value: c.This, Unit: c.Unit}
+		t.Rows = append(t.Rows, []string{label(c.What), other.text(), this.text(), ratio})
 	}
 	return t
 }

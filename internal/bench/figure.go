@@ -44,7 +44,7 @@ func Figures(fs []Figure) Table {
 		if f.Met != nil {
 			met = map[bool]string{true: "met", false: "missed"}[*f.Met]
 		}
-		t.Rows = append(t.Rows, []string{f.What, f.text(), f.Target, met})
+		t.Rows = append(t.Rows, []string{label(f.What), f.text(), f.Target, met})
 	}
 	return t
 }

@@ -230,13 +230,13 @@ func NodeFigures(rows []NodeRow) []Figure {
 
 // NodeTable lays rows out for people.
 func NodeTable(rows []NodeRow) Table {
-	t := Table{Header: []string{"What", "Figure", "Target", ""}}
+	t := Table{Header: []string{"What", "Value", "Target", ""}}
 	for _, r := range rows {
 		verdict := map[bool]string{true: "met", false: "missed"}[r.Met]
 		if r.Target == "" {
 			verdict = ""
 		}
-		t.Rows = append(t.Rows, []string{r.What, fmt.Sprintf("%.2f %s", r.Value, r.Unit), r.Target, verdict})
+		t.Rows = append(t.Rows, []string{label(r.What), fmt.Sprintf("%.2f %s", r.Value, r.Unit), r.Target, verdict})
 	}
 	return t
 }

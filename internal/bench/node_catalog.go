@@ -18,7 +18,7 @@ const makers = 16
 // make has a node make n things, over several connections.
 func (c *NodeCost) make(ctx context.Context, t Target, what string, n int, one func(ctx context.Context, conn *client.Client,
 	i int) error) error {
-	say(c.Progress, "making %d %s", n, what)
+	say(c.Progress, "creating %d %s", n, what)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
@@ -33,7 +33,7 @@ func (c *NodeCost) make(ctx context.Context, t Target, what string, n int, one f
 			defer func() { _ = conn.Close() }() // all answers are in
 			for i := int(next.Add(1)) - 1; i < n && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
 				if err := one(ctx, conn, i); err != nil {
-					cancel(fmt.Errorf("make %s: %w", what, err))
+					cancel(fmt.Errorf("create %s: %w", what, err))
 				}
 			}
 		})

@@ -26,7 +26,7 @@ func (r *SplitResult) Table() Table {
 	}
 	for _, row := range r.Rows {
 		cells := []string{
-			row.Client, row.Layout, offered(row.Offered), Rate(row.MessagesPerSec), Micros(row.P50), Micros(row.P99), Micros(row.P999),
+			label(row.Client), row.Layout, offered(row.Offered), Rate(row.MessagesPerSec), Micros(row.P50), Micros(row.P99), Micros(row.P999),
 			Micros(row.Max),
 			strconv.FormatUint(row.SessionMoves, 10), count(row.Refusals), count(row.Lookups), strconv.FormatUint(row.Failures, 10),
 		}
@@ -84,7 +84,7 @@ func (r *SplitResult) Page(command string) report.Page {
 	}
 	for _, f := range r.Figures {
 		if f.Met != nil && len(page.Figures) < 6 {
-			page.Figures = append(page.Figures, report.Figure{Value: f.text(), Unit: f.Target, Label: f.What})
+			page.Figures = append(page.Figures, report.Figure{Value: f.text(), Unit: f.Target, Label: label(f.What)})
 		}
 	}
 	for _, saturated := range []bool{false, true} {
