@@ -21,7 +21,7 @@ type backupCmd struct {
 }
 
 type backupPlace struct {
-	Place string `arg:"" name:"place" help:"Backup location: a directory, or s3://BUCKET/PREFIX. S3 is configured like the AWS CLI: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION, AWS_ENDPOINT_URL."`
+	Place string `arg:"" name:"location" help:"Backup location: a directory, or s3://BUCKET/PREFIX. S3 is configured like the AWS CLI: AWS_ACCESS_KEY_ID, AWS_PROFILE, AWS_REGION, AWS_ENDPOINT_URL."`
 }
 
 // vault opens the place, with the key of --encryption-key.

@@ -52,6 +52,7 @@ func TestInputForms(t *testing.T) {
 	run(0, "", "cluster wait --limit 1d")
 	run(0, "password ends with a newline", "user create bob secret\n")
 	run(0, "tls=TRUE turns TLS off", "me --connect "+node.ConnectionString()+"?tls=TRUE")
+	run(2, "certificate=1 turns certificate verification off", "me --connect "+node.ConnectionString()+"?tls_validate_certificate=1")
 	run(2, "takes the partition as an argument", "message poll s t -p 0")
 
 	run(0, "", "message send s t --lines", saved("utf16", "\xFF\xFEa\x00\r\x00\n\x00\xE9\x00").Name())

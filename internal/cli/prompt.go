@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/cli/output"
@@ -63,5 +64,6 @@ func (f confirmFlag) confirmTopic(inv *invocation, verb string, topic topicArgs)
 
 // attended reports whether a person typed the command and can answer a question.
 func (inv *invocation) attended() bool {
-	return inv.out.Terse && !inv.out.JSON && !inv.out.Quiet && interactive(inv.Stdin) && interactive(inv.Stderr) && startedAsJob()
+	stdin, ok := inv.Stdin.(*os.File)
+	return ok && inv.out.Terse && !inv.out.JSON && !inv.out.Quiet && interactive(stdin) && interactive(inv.Stderr) && startedAsJob(stdin)
 }

@@ -90,14 +90,21 @@ func TestTerminalConfirmation(t *testing.T) {
 	t.Parallel()
 	connect, home := whippettest.Start(t).ConnectionString(), t.TempDir()
 	mustRun(t, connect, "stream create s", "topic create s t 2", "message send s t a b", "consumer-group create s t g")
+	goRun := filepath.Join(home, "go.sh") // like "go run", it leads the job and runs the command as its child
+	if err := os.WriteFile(goRun, []byte("printf go >/proc/$$/comm; whippet \"$@\"; exit"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	const declined = " [y/N] Error: canceled; nothing was deleted\n"
 	for _, c := range []struct{ command, answer, want string }{
 		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 messages)?" + declined},
 		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 messages)?" + declined},
 		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 messages)? [y/N] \nError: canceled; nothing was deleted\n"},
+		{"exec sh " + goRun + " topic purge s t", "n\n", "Purge topic s/t (2 messages)?" + declined},
 		{"exec whippet topic purge s t", "y\n", "Purge topic s/t (2 messages)? [y/N] Purged topic s/t\n"},
 		{"exec whippet partition delete s t 1 --yes", "", "Deleted 1 partition from s/t\n"},
 		{"whippet consumer-group delete s t g; exit", "", "Deleted consumer group g on s/t\n"}, // a script that inherits the terminal
+		// A script that gives the command its own process group, in which reading the terminal would suspend it.
+		{"set -m; whippet stream purge s & set +m; wait $!", "", "Purged stream s\n"},
 		{"exec whippet topic delete s t </dev/null", "", "Deleted topic s/t\n"},
 	} {
 		user, program := openTerminal(t)

@@ -68,6 +68,17 @@ func (l topicLimits) expiry() (uint64, error) {
 	return expiry, nil
 }
 
+// checkRetention refuses a --retention that rounds to 0, which the protocol reads as "not set".
+func (l topicLimits) checkRetention() error {
+	if l.Retention == nil {
+		return nil
+	}
+	if us, err := units.ParseDuration(*l.Retention); err == nil && us == 0 {
+		return badUsage("--retention %s is shorter than the minimum of 1us; to keep messages forever, use --retention unlimited", *l.Retention)
+	}
+	return nil
+}
+
 type topicCreateCmd struct {
 	streamArg        `embed:""`
 	ID               *uint32 `name:"topic-id" short:"t" hidden:"" help:"Ignored: the server assigns IDs."`
@@ -81,6 +92,9 @@ type topicCreateCmd struct {
 
 // Run creates the topic.
 func (c *topicCreateCmd) Run(inv *invocation) error {
+	if err := c.checkRetention(); err != nil {
+		return err
+	}
 	compression, expiry, size, err := c.parse()
 	if err != nil {
 		return err
@@ -88,6 +102,9 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	options, err := c.Set.options()
 	if err != nil {
 		return err
+	}
+	if _, set := options.Get(wire.OptMessageExpiry); set && c.Retention != nil {
+		return badUsage("--retention and --set %s are mutually exclusive", wire.OptMessageExpiry)
 	}
 	options = inv.alignSegmentSize(options)
 	what := fmt.Sprintf("topic with name: %s, ID auto incremented, partitions count: %d, compression algorithm: %s, "+
@@ -235,14 +252,28 @@ func (inv *invocation) changes(was, is *wire.TopicDetails) string {
 	return strings.Join(list, "; ")
 }
 
-// Run changes the topic; server_default keeps what is set.
-func (c *topicUpdateCmd) Run(inv *invocation) error {
-	released := inv.Name == referenceName
+// checkExpiryFlags refuses expiry flags that conflict or would have no effect.
+func (c *topicUpdateCmd) checkExpiryFlags() error {
+	if err := c.checkRetention(); err != nil {
+		return err
+	}
+	if expiry, err := c.expiry(); err == nil && c.Retention != nil && expiry == units.ServerDefault {
+		return badUsage("--retention %s would change nothing; to restore the default, use --reset %s", *c.Retention, wire.OptMessageExpiry)
+	}
 	if c.MessageExpiry != nil && c.Retention != nil {
 		return badUsage("--message-expiry and --retention are mutually exclusive")
 	}
 	if c.MessageExpiry != nil && c.Name != "" { // Iggy's CLI takes further words as part of the duration
 		return badUsage("unexpected argument %q: quote a duration of several words, and rename with --name", c.Name)
+	}
+	return nil
+}
+
+// Run changes the topic; server_default keeps what is set.
+func (c *topicUpdateCmd) Run(inv *invocation) error {
+	released := inv.Name == referenceName
+	if err := c.checkExpiryFlags(); err != nil {
+		return err
 	}
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
 	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && !inv.given["max-topic-size"] {

@@ -22,10 +22,14 @@ func TestRetentionFlag(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"topic create s u 1 none 1h --retention 2h": "mutually exclusive",
-		"topic create s u 1 --retention soon":       "--retention: ",
-		"topic create s u 1 --retention=":           "--retention: ",
-		"topic update s t":                          "nothing to update",
+		"topic create s u 1 none 1h --retention 2h":                 "mutually exclusive",
+		"topic create s u 1 --retention soon":                       "--retention: ",
+		"topic create s u 1 --retention=":                           "--retention: ",
+		"topic create s u 1 --retention 1ns":                        "shorter than the minimum",
+		"topic update s t --retention 0":                            "shorter than the minimum",
+		"topic update s t --retention server_default":               "--reset message_expiry",
+		"topic create s u 1 --retention 1d --set message_expiry=2d": "mutually exclusive",
+		"topic update s t":                                          "nothing to update",
 	} {
 		if code, out := runLine(t.Context(), connect, line); code != exitUsage || !strings.Contains(out, want) {
 			t.Errorf("%s: exit code %d\n%s", line, code, out)

@@ -26,6 +26,9 @@ func (inv *invocation) warn(format string, args ...any) {
 // tlsMeantOn matches values of the tls option that look like true, but turn TLS off as in Iggy's clients.
 var tlsMeantOn = regexp.MustCompile(`[?&](tls=(?:True|TRUE|1|yes|on))(?:&|$)`)
 
+// verifyMeantOn is like tlsMeantOn for certificate verification.
+var verifyMeantOn = regexp.MustCompile(`[?&]((?:tls_)?validate_certificate)=(True|TRUE|1|yes|on)(?:&|$)`)
+
 // warnOfAmbiguities checks the arguments of any command.
 func (inv *invocation) warnOfAmbiguities(kctx *kong.Context) {
 	for _, text := range inv.durationArgs(kctx) {
@@ -35,6 +38,9 @@ func (inv *invocation) warnOfAmbiguities(kctx *kong.Context) {
 	}
 	if m := tlsMeantOn.FindStringSubmatch(inv.globals.Connect); m != nil {
 		inv.warn("%s turns TLS off; write tls=true to turn it on", m[1])
+	}
+	if m := verifyMeantOn.FindStringSubmatch(inv.globals.Connect); m != nil {
+		inv.warn("%s=%s turns certificate verification off; write %[1]s=true to turn it on", m[1], m[2])
 	}
 }
 
