@@ -13,9 +13,9 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidCommand:
 		return "the server could not read the request, or does not know the command"
 	case ErrInvalidFormat:
-		return "the request or the reply was damaged or has an unexpected shape"
+		return "the request or response is malformed"
 	case ErrFeatureUnavailable:
-		return "the server knows this command but does not offer it"
+		return "the command is not available on this server"
 	case ErrInvalidIdentifier:
 		return "an identifier is invalid, or the partition is missing where one must be named"
 	case ErrInvalidVersion:
@@ -43,7 +43,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidApiUrl:
 		return "the API URL is invalid"
 	case ErrUnauthenticated:
-		return "not signed in, or the session has ended"
+		return "not logged in, or the session has ended"
 	case ErrUnauthorized:
 		return "permission denied"
 	case ErrInvalidCredentials:
@@ -67,7 +67,7 @@ func errorText(c ErrorCode) string {
 	case ErrPersonalAccessTokenAlreadyExists:
 		return "a token with this name already exists"
 	case ErrPersonalAccessTokensLimitReached:
-		return "this user has as many tokens as are allowed"
+		return "the user has reached the token limit"
 	case ErrInvalidPersonalAccessToken:
 		return "the access token is unknown or has expired"
 	case ErrPersonalAccessTokenExpired:
@@ -75,7 +75,7 @@ func errorText(c ErrorCode) string {
 	case ErrUsersLimitReached:
 		return "the number of users has reached its limit"
 	case ErrInvalidPersonalAccessTokenExpiry:
-		return "the expiry of the token lies in the past"
+		return "the token's expiry is in the past"
 	case ErrTransientNotCommitted:
 		return "the outcome is unknown: the request may or may not have been applied"
 	case ErrTransientNotAccepted:
@@ -99,7 +99,7 @@ func errorText(c ErrorCode) string {
 	case ErrCannotEncryptData:
 		return "the data could not be encrypted"
 	case ErrCannotDecryptData:
-		return "the data could not be decrypted; is the key the right one?"
+		return "the data could not be decrypted; check the encryption key"
 	case ErrJwtMissing, ErrAccessTokenMissing:
 		return "the access token is missing"
 	case ErrInvalidAccessToken:
@@ -109,7 +109,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidUtf8:
 		return "the text is not valid UTF-8"
 	case ErrInvalidNumberEncoding:
-		return "a number in the reply is damaged"
+		return "a number in the response is malformed"
 	case ErrInvalidBooleanValue:
 		return "the value is not true or false"
 	case ErrInvalidNumberValue:
@@ -178,7 +178,7 @@ func errorText(c ErrorCode) string {
 	case ErrConsumerOffsetNotFound:
 		return "no offset is stored for this consumer"
 	case ErrTooManyConsumerOffsets:
-		return "the partition keeps as many consumer offsets as are allowed"
+		return "the partition has reached its limit of consumer offsets"
 	case ErrInvalidSegmentSize:
 		return "the segment size is invalid"
 	case ErrInvalidMessagesCount:
@@ -186,7 +186,7 @@ func errorText(c ErrorCode) string {
 	case ErrCannotAppendMessage:
 		return "the messages could not be written; the disk may be full"
 	case ErrCannotReadMessage:
-		return "the messages could not be read: the log of the partition may be damaged, its server's log says more"
+		return "the messages could not be read: the partition's log may be corrupt; see the server log"
 	case ErrTooBigUserHeaders:
 		return "the headers of a message must not exceed 100,000 bytes"
 	case ErrInvalidHeaderKey:
@@ -200,15 +200,15 @@ func errorText(c ErrorCode) string {
 	case ErrEmptyMessagePayload, ErrInvalidMessagePayloadLength:
 		return "a message must hold at least one byte"
 	case ErrInvalidMessageChecksum:
-		return "a message is damaged: its checksum does not match"
+		return "a message is corrupt: its checksum does not match"
 	case ErrInvalidKeyValueLength:
 		return "a key must have 1 to 255 bytes"
 	case ErrInvalidMessageTimestampDelta:
-		return "the timestamps of one batch lie more than 71 minutes apart"
+		return "the timestamps of one batch are more than 71 minutes apart"
 	case ErrInvalidBatchChecksum:
-		return "a batch is damaged: its checksum does not match"
+		return "a batch is corrupt: its checksum does not match"
 	case ErrInvalidHeaderKind:
-		return "the value has another kind than asked for"
+		return "the value is not of the requested kind"
 	case ErrUnsupportedOptionKey:
 		return "the option is not known or cannot be changed here"
 	case ErrInvalidOptionValue:
@@ -230,7 +230,7 @@ func errorText(c ErrorCode) string {
 	case ErrProducerClosed:
 		return "the producer has been closed"
 	case ErrInvalidOffset:
-		return "the offset lies behind the last message of the partition"
+		return "the offset is past the last message of the partition"
 	case ErrInvalidReservedField:
 		return "a reserved field is not zero"
 	case ErrConsumerGroupIdNotFound, ErrConsumerGroupNameNotFound:
@@ -250,7 +250,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidConnectionString:
 		return "the connection string is invalid"
 	case ErrSnapshotFileCompletionFailed:
-		return "the snapshot could not be made or does not fit one reply"
+		return "the snapshot could not be created or is too large for one response"
 	case ErrCannotWriteToFile:
 		return "the server could not write to its disk; it may be full"
 	case ErrTimestampOutOfRange:
@@ -260,11 +260,11 @@ func errorText(c ErrorCode) string {
 	case ErrIoError:
 		return "an input or output operation failed"
 	case ErrAlreadyAuthenticated:
-		return "the client is already signed in"
+		return "the client is already logged in"
 	case ErrInvalidSession:
-		return "the server gave an invalid session"
+		return "the server returned an invalid session"
 	case ErrIncompatibleProtocolVersion:
-		return "the server does not speak this version of the protocol"
+		return "the server does not support this protocol version"
 	}
 	return ""
 }

@@ -101,21 +101,21 @@ var topicCatalog = [...]topicOption{
 	},
 	{
 		key: OptMessageExpiry, kind: KindUint64, updatable: true,
-		description: "Age at which messages are removed, in microseconds or as text such as \"7 days\"",
+		description: "Retention time, in microseconds or as text such as \"7 days\"",
 		parse:       func(v Value) (Value, bool) { return parseU64(v, ParseExpiry) },
 		get:         func(t *TopicOptions) Value { return Uint64Value(t.MessageExpiry) },
 		set:         func(t *TopicOptions, v Value) { t.MessageExpiry = le.Uint64(v.Data) },
 	},
 	{
 		key: OptMaxTopicSize, kind: KindUint64, updatable: true,
-		description: "Size at which the oldest segments are removed, in bytes or as text such as \"10 GiB\"",
+		description: "Retention size, in bytes or as text such as \"10 GiB\"",
 		parse:       func(v Value) (Value, bool) { return parseU64(v, ParseLimit) },
 		get:         func(t *TopicOptions) Value { return Uint64Value(t.MaxTopicSize) },
 		set:         func(t *TopicOptions, v Value) { t.MaxTopicSize = le.Uint64(v.Data) },
 	},
 	{
 		key: OptSegmentSize, kind: KindUint64,
-		description: "Size at which a segment is closed, a multiple of 512 from 1 MiB to 1 GiB",
+		description: "Size at which a segment is sealed, a multiple of 512 from 1 MiB to 1 GiB",
 		parse: func(v Value) (Value, bool) {
 			v, ok := parseU64(v, ParseLimit)
 			if !ok || v.Kind == 0 {
@@ -129,21 +129,21 @@ var topicCatalog = [...]topicOption{
 	},
 	{
 		key: OptDurability, kind: KindString,
-		description: "When a send is acknowledged: replicated to, or persisted by, a majority",
+		description: "When a send is acknowledged: replicated (received by a majority) or persisted (flushed to disk by a majority)",
 		parse:       parseDurability,
 		get:         func(t *TopicOptions) Value { return StringValue(t.Durability.String()) },
 		set:         func(t *TopicOptions, v Value) { t.Durability = durabilityOf(v) },
 	},
 	{
 		key: OptConsumerOffsetDurability, kind: KindString,
-		description: "When a stored offset is acknowledged: replicated to, or persisted by, a majority",
+		description: "Like durability, for committed offsets",
 		parse:       parseDurability,
 		get:         func(t *TopicOptions) Value { return StringValue(t.ConsumerOffsetDurability.String()) },
 		set:         func(t *TopicOptions, v Value) { t.ConsumerOffsetDurability = durabilityOf(v) },
 	},
 	{
 		key: OptMessagesRequiredToSave, kind: KindUint32,
-		description: "Number of messages after which the log is written out",
+		description: "Accepted for compatibility with Iggy; has no effect",
 		parse: func(v Value) (Value, bool) {
 			n, err := v.AsUint32()
 			if v.Kind == KindString {
@@ -158,7 +158,7 @@ var topicCatalog = [...]topicOption{
 	},
 	{
 		key: OptSizeRequiredToSave, kind: KindUint64,
-		description: "Number of bytes after which the log is written out",
+		description: "Accepted for compatibility with Iggy; has no effect",
 		parse: func(v Value) (Value, bool) {
 			v, ok := parseU64(v, ParseLimit)
 			if !ok || v.Kind == 0 {
@@ -171,7 +171,7 @@ var topicCatalog = [...]topicOption{
 	},
 	{
 		key: OptPreallocateSegments, kind: KindBool,
-		description: "Whether the space of a segment is reserved when it is opened",
+		description: "Accepted for compatibility with Iggy; has no effect",
 		parse: func(v Value) (Value, bool) {
 			on, err := v.AsBool()
 			if v.Kind == KindString {

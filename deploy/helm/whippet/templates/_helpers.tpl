@@ -28,7 +28,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{- /* Variables with which a command in a pod signs in at .server. */}}
+{{- /* Variables with which a command in a pod logs in to .server. */}}
 {{- define "whippet.client" -}}
 {{- $secret := .Values.existingSecret | default (include "whippet.name" .) | quote -}}
 - name: IGGY_ROOT_USERNAME
