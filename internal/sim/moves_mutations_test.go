@@ -20,7 +20,7 @@ var moveMutations = []struct {
 		"	l.members = l.members.AsProvisional()\n", ""}},
 	{"TestMoveReplacesOfferThatPredatesLearner", mutation{"offer a snapshot that predates the learner", "replica/storage.go",
 		"s.g.members.Load().Index()+1", "0"}},
-	{"TestMoveSurvivesBlackoutAtEveryStep", mutation{"wait for reports when there is nobody to ask", "replica/recovery/election.go",
+	{"TestMoveNeedsNoVoteOfDeletedReplica", mutation{"wait for reports when there is nobody to ask", "replica/recovery/election.go",
 		"	m.decideElection(st) // there may be nobody to ask\n", ""}},
 	{"TestMoveDiscardsLearnerAheadOfAllVoters", mutation{"let a learner win a recovery election", "replica/recovery/election.go",
 		"r.flags&flagNonVoter == 0 && ", ""}},

@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"path"
 	"runtime/debug"
 	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -105,7 +107,7 @@ func (m *moves) keepWriting(g *movedGroup) {
 	})
 }
 
-// keepFailing injects faults. With wipes, a node can also come back with an empty or old directory.
+// keepFailing injects faults. With wipes, a node can also come back with a corrupt file, or an empty or old directory.
 func (m *moves) keepFailing(wipes bool) {
 	c, w := m.c, m.c.w
 	w.after(w.between(0, 3*time.Second), func() {
@@ -125,12 +127,34 @@ func (m *moves) keepFailing(wipes bool) {
 			n.died("and is to come back with an old directory")
 			m.wipe(n, [...]*vfs.Mem{n.disk.old, vfs.NewMem(n.id)}[w.rng.IntN(2)])
 			w.after(w.between(0, 3*time.Second), n.restart)
+		case wipes && w.chance(4) && n.mayLose() && n.whole() && n.corruptAnyFile():
+			name, n.lost = "corrupt file", true
+			n.died("at the same moment")
+			w.after(w.between(0, 2*time.Second), n.restart)
+		case w.chance(16):
+			name, n.disk.noFlush = "failed flush", movedDir
 		case !faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == name })].strike(n):
 			return
 		}
 		c.faults++
 		w.say("fault", "%s of node %d", name, n.id)
 	})
+}
+
+// corruptAnyFile corrupts a segment or checkpoint of one of the node's replicas, and reports whether it has one.
+func (n *node) corruptAnyFile() bool {
+	var files []string
+	for _, g := range n.groups() {
+		segments := g.Log().Segments()
+		files = append(files, segments[n.w.rng.IntN(len(segments))].File, segments[len(segments)-1].File)
+		dir := path.Dir(path.Dir(segments[0].File))
+		for _, e := range segment.List(n.disk.mem, dir).Entries {
+			if path.Ext(e.Name) == ".ckpt" {
+				files = append(files, path.Join(dir, e.Name))
+			}
+		}
+	}
+	return len(files) > 0 && n.disk.corrupt(files[n.w.rng.IntN(len(files))])
 }
 
 func (m *moves) endFaults() {
@@ -140,7 +164,7 @@ func (m *moves) endFaults() {
 		end()
 	}
 	for _, n := range c.nodes {
-		n.disk.changes, n.disk.fails = 0, 0
+		n.disk.changes, n.disk.noFlush, n.disk.fails = 0, "", 0
 		n.restart()
 	}
 	c.calm = true

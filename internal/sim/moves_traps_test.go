@@ -90,22 +90,23 @@ func (s *scene) awaitSteps(n int) {
 	s.writes(3)
 }
 
-// refuseFiles keeps a node from creating the files whose paths contain a text, while when reports true.
-func (s *scene) refuseFiles(id uint64, text string, when func() bool) {
+// refuseFiles keeps a node from creating the files whose paths contain a text.
+func (s *scene) refuseFiles(id uint64, text string) {
 	s.refuse = func(n *node, op vfs.Op) error {
-		if n.id == id && op.Kind == vfs.OpCreate && strings.Contains(op.Name, text) && when() {
+		if n.id == id && op.Kind == vfs.OpCreate && strings.Contains(op.Name, text) {
 			return syscall.EIO
 		}
 		return nil
 	}
 }
 
-// blockCheckpointsOfVoter lets a node install its snapshot, but write no checkpoint once it is a voter.
-func (s *scene) blockCheckpointsOfVoter(id uint64) {
-	s.refuseFiles(id, ".ckpt", func() bool { return s.on(id) != nil && s.on(id).group.Mover().Members().IsVoter(s.on(id).id) })
+// stallKeeper keeps a node from writing checkpoints and from flushing in the background, until it restarts.
+func (s *scene) stallKeeper(id uint64) {
+	n := s.node(id)
+	keeper := slices.IndexFunc(n.host.Workers(), func(w replica.Worker) bool { return w.Name == "keeper" })
+	s.until("the keeper's turn", func() bool { return !n.due[keeper] })
+	n.due[keeper] = true
 }
-
-func always() bool { return true }
 
 func (s *scene) expectNoLeadership(id uint64) {
 	text := fmt.Sprintf("node %d    leads", id)
@@ -119,7 +120,7 @@ func (s *scene) expectNoLeadership(id uint64) {
 func TestMoveSurvivesRestartWithOldCheckpoint(t *testing.T) {
 	play(t, partitionGroup, nodes(1), true, func(s *scene) {
 		s.move(nodes(1), 2, 3)
-		s.refuseFiles(1, ".ckpt", always)
+		s.refuseFiles(1, ".ckpt")
 		s.move(nodes(1, 2, 3))
 		s.views[s.node(1)].durable = s.index
 		s.node(1).cutPower()
@@ -134,7 +135,7 @@ func TestMoveSurvivesRestartWithOldCheckpoint(t *testing.T) {
 func TestMoveNeedsNoVoteOfDeletedReplica(t *testing.T) {
 	for _, persisted := range []bool{true, false} {
 		play(t, partitionGroup, nodes(1), persisted, func(s *scene) {
-			s.blockCheckpointsOfVoter(2)
+			s.stallKeeper(2)
 			s.assign(s.g, nodes(2))
 			s.until("the deletion of the source", func() bool { return s.on(1) == nil })
 			s.node(2).cutPower()
@@ -181,7 +182,7 @@ func TestMoveOfGroupThatNeverRan(t *testing.T) {
 
 func TestMoveReplacesOfferThatPredatesLearner(t *testing.T) {
 	play(t, partitionGroup, nodes(1), true, func(s *scene) {
-		s.refuseFiles(2, "incoming-", always)
+		s.refuseFiles(2, "incoming-")
 		s.assign(s.g, nodes(1, 2))
 		s.until("a download", func() bool { return s.traced("downloading snapshot") > 0 })
 		s.assign(s.g, nodes(1, 2, 3))
@@ -308,7 +309,7 @@ func TestMoveStaysCancelledUnderLaggingLeader(t *testing.T) {
 
 func TestMoveElectsVoterThatMissedItsPromotion(t *testing.T) {
 	play(t, partitionGroup, nodes(1), true, func(s *scene) {
-		s.blockCheckpointsOfVoter(2)
+		s.stallKeeper(2)
 		s.move(nodes(1, 2))
 		s.node(1).slow = time.Hour // so that node 2 gets the longer log
 		s.writes(3)
