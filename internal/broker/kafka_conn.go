@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"errors"
 	"iter"
 	"net/netip"
@@ -74,11 +73,11 @@ type KafkaAccess struct {
 	// Catalog is replaced by a newer one when the request changes it, or before a permission is denied.
 	Catalog *metadata.Catalog
 
-	c      *Conn
-	login  Identity
-	user   uint32 // NoUser once the login has ended
-	synced bool
-	denial error // for a missing permission, once synced
+	c       *Conn
+	login   Identity
+	user    uint32 // NoUser once the login has ended
+	synced  bool
+	current bool // the sync has succeeded
 }
 
 // Access starts a request. It fails with [wire.ErrUnauthenticated] if the user or the access token of the login no longer exists.
@@ -121,14 +120,11 @@ func (a *KafkaAccess) Topic(name string, rule metadata.Rule) (*metadata.Topic, e
 		return nil, errNoTopic
 	case a.Catalog.Allows(a.user, rule, t.Stream, t.ID):
 		return t, nil
+	case a.current:
+		return nil, wire.ErrUnauthorized
 	case a.synced:
-		return nil, a.denial
+		return nil, wire.ErrTransientNotAccepted
 	}
-	ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
-	defer cancel()
-	if a.synced, a.denial = true, wire.ErrUnauthorized; !a.c.b.cfg.Store.SyncMetadata(ctx) {
-		a.denial = wire.ErrTransientNotAccepted
-	}
-	a.Refresh()
+	a.SyncCatalog()
 	return a.Topic(name, rule)
 }

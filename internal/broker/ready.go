@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -36,11 +37,13 @@ const (
 type Readiness struct {
 	Ready bool
 	// CaughtUp is Ready without the partitions that have no primary on any node: there is nothing to catch up with.
-	CaughtUp   bool
-	Metadata   Condition
-	Partitions int     // that the node has a replica of
-	Unfit      int     // of these
-	First      []Unfit // maxUnfit at most
+	CaughtUp bool
+	Metadata Condition
+	// Coordinators is the condition of the first coordinator that is not Fit; empty if there is none.
+	Coordinators Condition
+	Partitions   int     // that the node has a replica of
+	Unfit        int     // of these
+	First        []Unfit // maxUnfit at most
 	// Conditions counts the replicas of partitions by theirs.
 	Conditions map[Condition]int
 }
@@ -50,6 +53,9 @@ func (r Readiness) String() string {
 	var why []string
 	if r.Metadata != Fit {
 		why = append(why, "metadata "+string(r.Metadata))
+	}
+	if r.Coordinators != "" {
+		why = append(why, "coordinator "+string(r.Coordinators))
 	}
 	for _, c := range Conditions() {
 		if n := r.Conditions[c]; n > 0 && c != Fit {
@@ -125,7 +131,28 @@ func (b *Broker) look() Readiness {
 			r.First = append(r.First, Unfit{part.Stream, part.Topic, part.ID, c})
 		}
 	}
+	b.addCoordinators(&r)
 	return r
+}
+
+// addCoordinators applies the rules for partitions to the coordinators.
+func (b *Broker) addCoordinators(r *Readiness) {
+	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all together
+	defer cancel()
+	for _, mp := range b.cfg.Metadata.Catalog().Coordinators() {
+		g := b.cfg.Store.Coordinator(mp)
+		c := replicaCondition(&g.Replica)
+		if c == Fit && g.Follows() && !g.Sync(ctx) {
+			c = Lagging
+		}
+		if c == Fit {
+			continue
+		}
+		r.Coordinators = cmp.Or(r.Coordinators, c)
+		if !g.Sole() || c == Starting {
+			r.Ready, r.CaughtUp = false, r.CaughtUp && c == Leaderless
+		}
+	}
 }
 
 // hasPrimary reports whether any node is known to lead a partition.
@@ -164,21 +191,29 @@ func (b *Broker) recorded(cat *metadata.Catalog) bool {
 	return false
 }
 
+// replicaCondition is the condition of a replica as far as it can tell by itself.
+func replicaCondition(g *store.Replica) Condition {
+	switch {
+	case g.Fenced():
+		return Fenced
+	case g.Failed():
+		return Failed
+	case !g.Running():
+		return Starting
+	case g.Suspect():
+		return Suspect
+	case g.Leadership().Leader == 0:
+		return Leaderless
+	}
+	return Fit
+}
+
 // condition of a partition's replica, with what the primaries told.
 func (b *Broker) condition(ctx context.Context, part *store.Partition, reports map[group.ID]route.Report) Condition {
-	switch {
-	case part.Fenced():
-		return Fenced
-	case part.Failed():
-		return Failed
-	case !part.Running():
-		return Starting
+	if c := replicaCondition(&part.Replica); c != Fit {
+		return c
 	}
 	switch leader, report := part.Leadership().Leader, reports[part.Group()]; {
-	case part.Suspect():
-		return Suspect
-	case leader == 0:
-		return Leaderless
 	case leader == b.cfg.Peers.Self():
 		if !part.HasOldestSegments() {
 			return Suspect

@@ -97,7 +97,7 @@ func (b *Balancer) look(now time.Time) []move {
 	primaries := map[uint64]int{}
 	var misplaced []move
 	seen := make(map[replica.GroupID]uint64, len(b.led))
-	for _, p := range b.cfg.Metadata.Catalog().Partitions() {
+	for p := range b.cfg.Metadata.Catalog().Replicated() {
 		g := b.cfg.Host.Group(p.Group())
 		if g == nil {
 			continue

@@ -39,6 +39,7 @@ type Catalog struct {
 
 	kafkaNames     index[topicRef]
 	nextProducerID uint64
+	coordinators   []Partition
 
 	topicCount     int
 	partitionCount int

@@ -29,6 +29,8 @@ const (
 	OpGrowKafkaTopic wire.Operation = 202
 	// OpReserveProducerIDs reserves [ProducerIDBlock] ids for Kafka producers. It has no body; the reply is the first id, a u64.
 	OpReserveProducerIDs wire.Operation = 203
+	// OpCreateCoordinators creates the coordinators of Kafka consumer groups unless they exist. It has no body.
+	OpCreateCoordinators wire.Operation = 204
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -47,6 +49,7 @@ var operations = [256]row{
 	OpCreateKafkaTopic:   {new: func() operation { return new(CreateKafkaTopic) }, server: true, rule: RuleCreateTopic, since: KafkaTopics},
 	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, rule: RuleManageTopic, since: KafkaTopics},
 	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, vital: true, since: KafkaTopics},
+	OpCreateCoordinators: {new: func() operation { return new(createCoordinators) }, server: true, vital: true, since: KafkaGroups},
 	OpDeleteKafkaTopic: {
 		new: func() operation { return new(DeleteKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaTopics,
 	},

@@ -25,6 +25,7 @@ import (
 //	      member slot: flag; client 16, joined u64, partitions u32 each, revocations (partition u32, target u32, created at u64, created u64)
 //	    after each topic's groups (from version 9): Kafka name, Kafka settings as options, last deletion of partitions u64
 //	next Kafka producer id u64 (from version 9)
+//	coordinators exist u8 (from version 9); if so, 16 times: time u64, creation index u64, preferred u8, members
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -80,6 +81,9 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 	}
 	if c.version >= KafkaTopics {
 		dst = le.AppendUint64(dst, c.nextProducerID)
+	}
+	if c.version >= KafkaGroups {
+		dst = c.appendCoordinators(dst)
 	}
 	return dst
 }
@@ -248,6 +252,9 @@ func (d *restored) decode(b []byte, index uint64) error {
 	d.streams(r)
 	if c.version >= KafkaTopics {
 		c.nextProducerID = r.u64()
+	}
+	if c.version >= KafkaGroups {
+		d.coordinators(r)
 	}
 	d.table(r)
 	r.end()

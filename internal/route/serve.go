@@ -90,10 +90,16 @@ func (r *Router) ledPartition(ctx context.Context, req *cluster.Request) (*store
 	return part, rejectUnlessLeader(ctx, &part.Replica)
 }
 
-// ledReplica is ledPartition for a request that may also address the metadata group.
+// ledReplica is ledPartition for a request that may also address the metadata group or a coordinator.
 func (r *Router) ledReplica(ctx context.Context, req *cluster.Request) (*store.Replica, *cluster.Reply) {
 	if meta := r.cfg.Store.Metadata(); req.Group == meta.Group() {
 		return meta, rejectUnlessLeader(ctx, meta)
+	}
+	if c := r.cfg.Store.FindCoordinator(req.Group); c != nil {
+		if !c.Running() {
+			return nil, cluster.Refusal(cluster.Hint{})
+		}
+		return &c.Replica, rejectUnlessLeader(ctx, &c.Replica)
 	}
 	part, rejected := r.ledPartition(ctx, req)
 	if rejected != nil {

@@ -29,13 +29,17 @@ func (r *Router) TransferLeadership(ctx context.Context, g *store.Replica, to ui
 	return leader, code
 }
 
-// TransferPartition is TransferLeadership by group id, for the balancer.
+// TransferPartition is TransferLeadership by the group id of a partition or a coordinator, for the balancer.
 func (r *Router) TransferPartition(ctx context.Context, id group.ID, to uint64) error {
-	part := r.cfg.Store.Find(id)
-	if part == nil || !part.AwaitStart(ctx, store.StartWait) {
+	var g *store.Replica
+	if c := r.cfg.Store.FindCoordinator(id); c != nil && c.Running() {
+		g = &c.Replica
+	} else if part := r.cfg.Store.Find(id); part != nil && part.AwaitStart(ctx, store.StartWait) {
+		g = &part.Replica
+	} else {
 		return wire.ErrPartitionNotFound
 	}
-	if _, code := r.TransferLeadership(ctx, &part.Replica, to); code != 0 {
+	if _, code := r.TransferLeadership(ctx, g, to); code != 0 {
 		return code
 	}
 	return nil

@@ -35,6 +35,8 @@ const (
 	KindForgetProducers Kind = 9
 	// KindMetadata is a command of the metadata group.
 	KindMetadata Kind = 16
+	// KindCoordinator is a record of a coordinator of Kafka consumer groups.
+	KindCoordinator Kind = 17
 )
 
 // String is the name of the kind.
@@ -62,6 +64,8 @@ func (k Kind) String() string {
 		return "forget-producers"
 	case KindMetadata:
 		return "metadata"
+	case KindCoordinator:
+		return "coordinator"
 	default:
 		return "unknown"
 	}

@@ -51,6 +51,8 @@ type Actions struct {
 	Delete  []Key      // remove the directory, then Forget
 	Forget  []group.ID // drop the votes and the suspect mark, which would otherwise keep the node suspect forever
 	Changed []Key      // running replicas whose retention may have changed
+	// Coordinators are to be started. They are never stopped.
+	Coordinators []metadata.Partition
 	// Undecided means that a directory or a remembered group is newer than the catalog, and must be checked against a later one.
 	Undecided bool
 }
@@ -84,6 +86,11 @@ func Diff(cat *metadata.Catalog, have Inventory) (a Actions) {
 			}
 		}
 	}
+	for _, mp := range cat.Coordinators() {
+		if !have.Running(mp.Group()) {
+			a.Coordinators = append(a.Coordinators, mp)
+		}
+	}
 	slices.SortFunc(a.Start, func(x, y Key) int {
 		return cmp.Or(cmp.Compare(x.Stream, y.Stream), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID))
 	})
@@ -98,7 +105,7 @@ func Diff(cat *metadata.Catalog, have Inventory) (a Actions) {
 // addLeftovers finds the remains of partitions that were deleted while the node was down, or whose removal was interrupted.
 func (a *Actions) addLeftovers(cat *metadata.Catalog, have Inventory) {
 	skip := map[group.ID]bool{group.Metadata: true}
-	for _, mp := range cat.Partitions() {
+	for mp := range cat.Replicated() {
 		skip[mp.Group()] = true
 	}
 	isLeftover := func(id group.ID) bool {

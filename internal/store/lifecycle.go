@@ -42,7 +42,9 @@ func (s *Store) reconcile() (retry bool) {
 		return false
 	}
 	restart := map[group.ID]bool{}
-	have := Inventory{Reconciled: s.reconciled, Running: func(id group.ID) bool { return s.parts[id] != nil && !restart[id] }}
+	have := Inventory{Reconciled: s.reconciled, Running: func(id group.ID) bool {
+		return s.parts[id] != nil && !restart[id] || s.coordinators[id] != nil
+	}}
 	for part := range s.starting {
 		have.Unsettled = append(have.Unsettled, part.Key)
 		switch {
@@ -67,6 +69,9 @@ func (s *Store) reconcile() (retry bool) {
 	for _, k := range actions.Start {
 		t, mp, _ := k.find(cat)
 		s.addPartition(t, mp)
+	}
+	for _, mp := range actions.Coordinators {
+		s.addCoordinator(mp)
 	}
 	for _, k := range actions.Changed {
 		s.retention.schedule(s.parts[k.GroupID()])

@@ -13,23 +13,28 @@ import (
 
 // Sync waits up to SyncWait until the replica has applied everything that the primary had committed at the time of the call.
 // It returns false if there is no primary or the primary did not answer.
-func (p *Partition) Sync(ctx context.Context) bool {
-	if p.Sole() {
+func (p *Partition) Sync(ctx context.Context) bool { return p.sync(ctx, &p.readIndex) }
+
+// Sync is [Partition.Sync] for a coordinator.
+func (c *Coordinator) Sync(ctx context.Context) bool { return c.sync(ctx, &c.readIndex) }
+
+func (r *Replica) sync(ctx context.Context, batch *readIndexBatch) bool {
+	if r.Sole() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, SyncWait)
 	defer cancel()
-	if p.Leadership().Leader == 0 && p.raft.WaitReady(ctx) != nil {
+	if r.Leadership().Leader == 0 && r.raft.WaitReady(ctx) != nil {
 		return false // this node has just started, or there is no quorum
 	}
-	if index, ok := p.readIndex.join(ctx, &p.Replica); ok {
-		return p.AwaitApplied(ctx, index)
+	if index, ok := batch.join(ctx, r); ok {
+		return r.AwaitApplied(ctx, index)
 	}
 	// This node may be the primary. Its election is not enough: others may have served entries that it does not yet know to be committed.
-	if !p.AwaitLeadership(ctx).Ready {
+	if !r.AwaitLeadership(ctx).Ready {
 		return false
 	}
-	err := p.raft.ReadBarrier(ctx)
+	err := r.raft.ReadBarrier(ctx)
 	return err == nil || errors.Is(err, replica.ErrDiskFull) // consumers must be able to start, and all acknowledged entries are here
 }
 

@@ -68,11 +68,12 @@ type Store struct {
 
 	startLog, crowdedLog, keyLog, retentionLog *loglimit.Limit
 
-	mu         sync.RWMutex
-	parts      map[group.ID]*Partition
-	starting   map[*Partition]struct{} // not yet seen running by reconcile
-	reconciled *metadata.Catalog       // nil before the first reconciliation
-	swept      bool                    // leftovers of earlier runs have been deleted
+	mu           sync.RWMutex
+	parts        map[group.ID]*Partition
+	coordinators map[group.ID]*Coordinator
+	starting     map[*Partition]struct{} // not yet seen running by reconcile
+	reconciled   *metadata.Catalog       // nil before the first reconciliation
+	swept        bool                    // leftovers of earlier runs have been deleted
 	// A partition that a request waits for is in both queues, and is started by whichever reaches it first.
 	background, urgent startQueue
 }
@@ -86,6 +87,7 @@ func New(cfg Config) *Store {
 		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(),
 		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Partition]struct{}{},
+		coordinators: map[group.ID]*Coordinator{},
 	}
 	s.unpacker = segment.NewUnpacker(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.unpacker.Bytes)

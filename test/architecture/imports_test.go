@@ -26,7 +26,7 @@ var floors = [][]string{
 		"internal/cli/output", "internal/cli/contexts", "internal/localnode", "internal/cli/secrets"},
 	{"internal/replica/recovery", "internal/replica/snapshot"},
 	{"internal/replica"},
-	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/config"},
+	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/coordinator", "internal/config"},
 	{"internal/cluster", "internal/backup", "internal/lease"},
 	{"internal/store"},
 	{"internal/route"},

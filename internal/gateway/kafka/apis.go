@@ -32,7 +32,15 @@ func newAPITable() apiTable {
 		{key: kmsg.Fetch, min: 4, max: 12, start: onWriter((*conn).fetch)},
 		{key: kmsg.ListOffsets, min: 1, max: 6, start: onWriter((*conn).listOffsets)},
 		{key: kmsg.Metadata, min: 0, max: 12, start: onWriter((*conn).metadata)},
+		{key: kmsg.OffsetCommit, min: 2, max: 8, start: onWriter((*conn).offsetCommit)},
+		{key: kmsg.OffsetFetch, min: 1, max: 8, start: onWriter((*conn).offsetFetch)},
 		{key: kmsg.FindCoordinator, min: 0, max: 4, start: onWriter((*conn).findCoordinator)},
+		{key: kmsg.JoinGroup, min: 0, max: 9, start: onReader((*conn).joinGroup)},
+		{key: kmsg.Heartbeat, min: 0, max: 4, start: onWriter((*conn).heartbeat)},
+		{key: kmsg.LeaveGroup, min: 0, max: 5, start: onWriter((*conn).leaveGroup)},
+		{key: kmsg.SyncGroup, min: 0, max: 5, start: onReader((*conn).syncGroup), maxSize: 4 << 20},
+		{key: kmsg.DescribeGroups, min: 0, max: 5, start: onWriter((*conn).describeGroups)},
+		{key: kmsg.ListGroups, min: 0, max: 4, start: onWriter((*conn).listGroups)},
 		{key: kmsg.SASLHandshake, min: 0, max: 1, start: onReader((*conn).saslHandshake), public: true},
 		{key: kmsg.ApiVersions, min: 0, max: 4, start: onReader((*conn).apiVersions), public: true},
 		{key: kmsg.CreateTopics, min: 2, max: 7, start: onWriter((*conn).createTopics), maxSize: 4 << 20},
@@ -42,6 +50,8 @@ func newAPITable() apiTable {
 		{key: kmsg.DescribeConfigs, min: 1, max: 4, start: onWriter((*conn).describeConfigs)},
 		{key: kmsg.SASLAuthenticate, min: 0, max: 2, start: onReader((*conn).saslAuthenticate), public: true},
 		{key: kmsg.CreatePartitions, min: 0, max: 3, start: onWriter((*conn).createPartitions)},
+		{key: kmsg.DeleteGroups, min: 0, max: 2, start: onWriter((*conn).deleteGroups)},
+		{key: kmsg.OffsetDelete, min: 0, max: 0, start: onWriter((*conn).offsetDelete)},
 		{key: kmsg.DescribeCluster, min: 0, max: 1, start: onWriter((*conn).describeCluster)},
 	}
 }
@@ -54,13 +64,18 @@ func onReader[R kmsg.Request](start func(*conn, R) finisher) func(*conn, kmsg.Re
 // onWriter adapts a handler that runs when all earlier requests have been answered. It must not use byte strings of the request.
 func onWriter[R kmsg.Request](handle func(*conn, *broker.KafkaAccess, R) kmsg.Response) func(*conn, kmsg.Request) finisher {
 	return func(c *conn, req kmsg.Request) finisher {
-		return func() (kmsg.Response, error) {
-			access, err := c.client.Access()
-			if err != nil {
-				return nil, err
-			}
-			return handle(c, access, req.(R)), nil
+		return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response { return handle(c, access, req.(R)) })
+	}
+}
+
+// withAccess returns a finisher that acts with the user's permissions at the time that it runs.
+func (c *conn) withAccess(handle func(*broker.KafkaAccess) kmsg.Response) finisher {
+	return func() (kmsg.Response, error) {
+		access, err := c.client.Access()
+		if err != nil {
+			return nil, err
 		}
+		return handle(access), nil
 	}
 }
 

@@ -67,6 +67,7 @@ type conn struct {
 	in           *bufio.Reader
 	auth         authState
 	authDeadline time.Time
+	clientID     []byte // of the request that is being started
 
 	// Owned by the writer.
 	records      []*gateway.Buffer // of the current Fetch response
@@ -224,6 +225,8 @@ func (c *conn) start(a *api, h header, payload []byte) finisher {
 		c.auth = failed
 		return completed(nil, err)
 	}
+	c.clientID = h.clientID
+	defer func() { c.clientID = nil }()
 	return a.start(c, req)
 }
 

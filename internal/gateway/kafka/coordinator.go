@@ -1,34 +1,48 @@
 package kafka
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/coordinator"
 )
 
-var (
-	// Of the codes that would describe this better, none is final for all clients.
-	errNoTransactions = errorf(codeTransactionalIDUnauthorized, "Whippet does not support transactions: remove transactional.id")
-	errNoGroups       = errorf(codeUnsupportedVersion, "Whippet does not support Kafka consumer groups: assign partitions manually")
-)
+// Of the codes that would describe this better, none is final for all clients.
+var errNoTransactions = errorf(codeTransactionalIDUnauthorized, "Whippet does not support transactions: remove transactional.id")
 
-// findCoordinator has no coordinator to name. The API is offered because a client without it cannot be told why, and because librdkafka
-// uses LZ4 only with brokers that offer it.
 func (c *conn) findCoordinator(_ *broker.KafkaAccess, req *kmsg.FindCoordinatorRequest) kmsg.Response {
-	const transactionCoordinator = 1
-	err := errNoGroups
-	if req.CoordinatorType == transactionCoordinator {
-		err = errNoTransactions
-	}
+	ctx, cancel := context.WithTimeout(c.closing, electionWait)
+	defer cancel()
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
-	resp.NodeID, resp.Port = -1, -1
-	resp.ErrorCode, resp.ErrorMessage = describeError(err)
-	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{
-			Key: key, NodeID: -1, Port: -1, ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage,
-		})
+	if req.Version < 4 {
+		n, err := c.coordinatorNode(ctx, req.CoordinatorType, req.CoordinatorKey)
+		resp.NodeID, resp.Host, resp.Port = n.ID, n.Host, n.Port
+		resp.ErrorCode, resp.ErrorMessage = describeError(err)
+	}
+	for _, key := range distinct(req.CoordinatorKeys) {
+		n, err := c.coordinatorNode(ctx, req.CoordinatorType, key)
+		found := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: n.ID, Host: n.Host, Port: n.Port}
+		found.ErrorCode, found.ErrorMessage = describeError(err)
+		resp.Coordinators = append(resp.Coordinators, found)
 	}
 	return resp
+}
+
+func (c *conn) coordinatorNode(ctx context.Context, kind int8, key string) (Node, error) {
+	const groupCoordinator, transactionCoordinator = 0, 1
+	none := Node{ID: -1, Port: -1}
+	if kind == transactionCoordinator {
+		return none, errNoTransactions
+	} else if kind != groupCoordinator {
+		return none, errorf(codeInvalidRequest, "coordinator type %d is not supported", kind)
+	}
+	id, err := c.g.cfg.Broker.FindCoordinator(ctx, key)
+	if n, found := findNode(c.nodes, id); err == nil && found {
+		return n, nil
+	}
+	return none, coordinator.ErrUnavailable
 }
 
 // initProducerID gives a producer a new id, also when it asks for a new epoch. Kafka does the same without transactions.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -19,10 +20,21 @@ const (
 	codeNotLeaderOrFollower         = 6
 	codeRequestTimedOut             = 7
 	codeMessageTooLarge             = 10
+	codeOffsetMetadataTooLarge      = 12
 	codeCoordinatorLoadInProgress   = 14
+	codeCoordinatorNotAvailable     = 15
+	codeNotCoordinator              = 16
 	codeInvalidTopic                = 17
 	codeInvalidRequiredAcks         = 21
+	codeIllegalGeneration           = 22
+	codeInconsistentGroupProtocol   = 23
+	codeInvalidGroupID              = 24
+	codeUnknownMemberID             = 25
+	codeInvalidSessionTimeout       = 26
+	codeRebalanceInProgress         = 27
+	codeInvalidCommitOffsetSize     = 28
 	codeTopicAuthorizationFailed    = 29
+	codeGroupAuthorizationFailed    = 30
 	codeUnsupportedSASLMechanism    = 33
 	codeIllegalSASLState            = 34
 	codeUnsupportedVersion          = 35
@@ -40,9 +52,15 @@ const (
 	codeStorageError                = 56
 	codeSASLAuthenticationFailed    = 58
 	codeUnknownProducerID           = 59
+	codeNonEmptyGroup               = 68
+	codeGroupIDNotFound             = 69
 	codeFetchSessionIDNotFound      = 70
 	codeFencedLeaderEpoch           = 74
 	codeUnknownLeaderEpoch          = 75
+	codeMemberIDRequired            = 79
+	codeGroupMaxSizeReached         = 81
+	codeFencedInstanceID            = 82
+	codeGroupSubscribedToTopic      = 86
 	codeInvalidRecord               = 87
 	codeUnknownTopicID              = 100
 	codeUnsupportedEndpointType     = 115
@@ -94,6 +112,23 @@ var errorCodes = []struct {
 	{recordbatch.ErrInvalid, codeInvalidRecord},
 	{recordbatch.ErrFormat, codeUnsupportedForMessageFormat},
 	{recordbatch.ErrTooLarge, codeMessageTooLarge},
+	{coordinator.ErrNotCoordinator, codeNotCoordinator},
+	{coordinator.ErrUnavailable, codeCoordinatorNotAvailable},
+	{coordinator.ErrUnauthorized, codeGroupAuthorizationFailed},
+	{coordinator.ErrInvalidGroupID, codeInvalidGroupID},
+	{coordinator.ErrNameTooLong, codeInvalidRequest},
+	{coordinator.ErrGroupNotFound, codeGroupIDNotFound},
+	{coordinator.ErrGroupNotEmpty, codeNonEmptyGroup},
+	{coordinator.ErrGroupFull, codeGroupMaxSizeReached},
+	{coordinator.ErrOffsetsFull, codeInvalidCommitOffsetSize},
+	{coordinator.ErrMetadataTooLarge, codeOffsetMetadataTooLarge},
+	{coordinator.ErrInvalidSessionTimeout, codeInvalidSessionTimeout},
+	{coordinator.ErrInconsistentProtocol, codeInconsistentGroupProtocol},
+	{coordinator.ErrMemberIDRequired, codeMemberIDRequired},
+	{coordinator.ErrUnknownMember, codeUnknownMemberID},
+	{coordinator.ErrFencedInstance, codeFencedInstanceID},
+	{coordinator.ErrIllegalGeneration, codeIllegalGeneration},
+	{coordinator.ErrRebalancing, codeRebalanceInProgress},
 }
 
 // codeOf returns Kafka's code for an error, 0 for nil.

@@ -23,6 +23,7 @@ var be = binary.BigEndian
 type header struct {
 	version     int16
 	correlation int32
+	clientID    []byte // aliases the request
 }
 
 // decodeHeader splits a request into its header and its payload.
@@ -37,7 +38,7 @@ func decodeHeader(a *api, request []byte) (header, []byte, error) {
 	case h.version < a.min || h.version > a.max:
 		return h, nil, refuse("%s version %d is not supported (supported: %d to %d)", a.key.Name(), h.version, a.min, a.max)
 	}
-	s.skipString() // the client id, which is never compact
+	h.clientID = s.stringBytes()
 	s.flexible = a.newRequest(h.version).IsFlexible()
 	if s.skipTags(); s.failed {
 		return h, nil, refuse("malformed %s request header", a.key.Name())
@@ -149,6 +150,16 @@ func (s *scanner) skipString() {
 	} else {
 		s.skip(int(s.int16()))
 	}
+}
+
+// stringBytes reads a string that is not compact, without copying it.
+func (s *scanner) stringBytes() []byte {
+	n := max(0, int(s.int16()))
+	rest := s.data
+	if s.skip(n); s.failed {
+		return nil
+	}
+	return rest[:n]
 }
 
 func (s *scanner) skipTags() {

@@ -1,0 +1,128 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+)
+
+// FindCoordinator returns the replica id of the node that coordinates a consumer group. It creates the coordinators on first use, and
+// waits for an election until ctx ends.
+func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, error) {
+	coordinators, err := b.ensureCoordinators(ctx)
+	if err != nil {
+		return -1, err
+	}
+	for {
+		c := b.cfg.Store.Coordinator(coordinators[metadata.CoordinatorOf(group)])
+		// A broken link shows a crash before the peer times out. Clients that are sent to a dead node repeatedly give up their membership.
+		leader, peers := b.cfg.Router.Leader(&c.Replica).Leader, b.cfg.Peers
+		if leader == peers.Self() || leader != 0 && peers.Up(leader) && peers.Alive(leader) {
+			return int32(leader - 1), nil
+		}
+		if !store.Sleep(ctx, store.RetryInterval) {
+			return -1, coordinator.ErrUnavailable
+		}
+	}
+}
+
+func (b *Broker) ensureCoordinators(ctx context.Context) ([]metadata.Partition, error) {
+	if b.cfg.Metadata.Catalog().Coordinators() == nil {
+		if res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpCreateCoordinators, Node: b.cfg.Replica}); res.Err == nil {
+			b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
+		}
+	}
+	if coordinators := b.cfg.Metadata.Catalog().Coordinators(); coordinators != nil {
+		return coordinators, nil
+	}
+	return nil, coordinator.ErrUnavailable
+}
+
+func (a *KafkaAccess) caller() coordinator.Caller {
+	cat, user := a.Catalog, a.user
+	return coordinator.Caller{
+		User:    coordinator.User{ID: user, CreatedAt: a.login.Created},
+		Manager: cat.Allows(user, metadata.RuleCreateStream, 0, 0), // only managers of all streams may create one
+		Check: func(k coordinator.Key) (current, allowed bool) {
+			return store.OffsetTopic(cat, k) != nil, cat.Allows(user, metadata.RulePoll, k.Stream, k.Topic)
+		},
+	}
+}
+
+// SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.
+func (a *KafkaAccess) SyncCatalog() bool {
+	if !a.synced {
+		ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
+		defer cancel()
+		a.synced, a.current = true, a.c.b.cfg.Store.SyncMetadata(ctx)
+		a.Refresh()
+	}
+	return a.current
+}
+
+// GroupCall is an operation on a coordinator's leader, which passes its result to reply.
+type GroupCall[T any] func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error))
+
+// CallCoordinator runs an operation on a consumer group, and waits for the result until ctx ends. It is never forwarded. As in
+// [KafkaAccess.Topic], the node catches up with the metadata leader before it denies access.
+func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, call GroupCall[T]) (none T, err error) {
+	coordinators := a.Catalog.Coordinators()
+	if coordinators == nil {
+		return none, coordinator.ErrNotCoordinator
+	}
+	c := a.c.b.cfg.Store.Coordinator(coordinators[metadata.CoordinatorOf(group)])
+	result, err := callLeader(ctx, c, a.caller(), call)
+	if !errors.Is(err, coordinator.ErrUnauthorized) {
+		return result, err
+	}
+	if !a.SyncCatalog() {
+		return none, coordinator.ErrUnavailable
+	}
+	return callLeader(ctx, c, a.caller(), call)
+}
+
+func callLeader[T any](ctx context.Context, c *store.Coordinator, who coordinator.Caller, call GroupCall[T]) (none T, err error) {
+	type outcome struct {
+		result T
+		err    error
+	}
+	done := make(chan outcome, 1)
+	if err := c.Do(ctx, func(l *coordinator.Leader) { call(l, who, func(result T, err error) { done <- outcome{result, err} }) }); err != nil {
+		return none, err
+	}
+	select {
+	case o := <-done:
+		return o.result, o.err
+	case <-ctx.Done():
+		return none, coordinator.ErrUnavailable
+	}
+}
+
+// Groups lists the user's consumer groups that this node coordinates. It fails while a coordinator has no leader: the lists of all
+// nodes together would be incomplete.
+func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
+	for _, mp := range a.Catalog.Coordinators() {
+		c := a.c.b.cfg.Store.Coordinator(mp)
+		if !awaitLeader(ctx, &c.Replica) {
+			return nil, coordinator.ErrUnavailable
+		}
+		if !c.Follows() && c.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(a.caller())...) }) != nil {
+			return nil, coordinator.ErrUnavailable
+		}
+	}
+	return groups, nil
+}
+
+// awaitLeader waits briefly until a replica runs and knows a leader.
+func awaitLeader(ctx context.Context, r *store.Replica) bool {
+	for deadline := time.Now().Add(store.SyncWait); !r.Running() || r.Leadership().Leader == 0; {
+		if time.Now().After(deadline) || !store.Sleep(ctx, store.RetryInterval) {
+			return false
+		}
+	}
+	return true
+}

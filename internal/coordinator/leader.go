@@ -1,0 +1,174 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// Limits of one coordinator.
+const (
+	maxNameBytes     = 1 << 10
+	maxMetadataBytes = 4 << 10  // of an offset
+	maxMembers       = 4096     // of a group, including those that have only been given an id
+	maxProtocols     = 32       // of a member
+	maxGroupBytes    = 8 << 20  // the members of a group, with their subscriptions and assignments
+	maxMemberBytes   = 16 << 20 // the same for all groups
+	maxStateBytes    = 16 << 20 // groups and their offsets
+	maxWriteBytes    = 16 << 20 // records without an outcome; beyond it requests are refused (backpressure)
+	writeOverhead    = 256
+
+	minSessionTimeout = time.Second
+	maxSessionTimeout = 30 * time.Minute
+)
+
+// Caller is the user of a request.
+type Caller struct {
+	User User
+	// Manager may use every group.
+	Manager bool
+	// Check reports whether an offset's partition still exists in that incarnation, and whether the user may poll it.
+	Check func(Key) (current, allowed bool)
+}
+
+// Leader serves the requests of one term. It calls each reply function once, possibly after the method has returned; a reply function
+// must not block or call the leader.
+type Leader struct {
+	machine *Machine
+	state   *state
+	now     time.Duration
+
+	active     map[string]*activeGroup // the groups that have members or are changing
+	activeSize int
+
+	outbox     []*Write
+	unfinished int // the size of the writes without an outcome
+}
+
+// newLeader continues the logged generations. Each member gets a full session timeout to find the new coordinator.
+func newLeader(m *Machine, now time.Duration) *Leader {
+	l := &Leader{machine: m, state: m.state, now: now, active: map[string]*activeGroup{}}
+	for id, stored := range l.state.groups {
+		if len(stored.generation.Members) > 0 {
+			l.activate(id, stored.owner).account()
+		}
+	}
+	return l
+}
+
+// resign fails the requests that are waiting.
+func (l *Leader) resign() {
+	for _, g := range l.active {
+		for _, m := range g.members {
+			m.abort(ErrNotCoordinator)
+		}
+		g.releaseWaiters(ErrNotCoordinator)
+	}
+	for len(l.outbox) > 0 {
+		w := l.outbox[0]
+		l.outbox = l.outbox[1:]
+		w.finish(ErrNotCoordinator)
+	}
+}
+
+// Tick enforces the timeouts of sessions and rebalances. It returns false if none is running.
+func (l *Leader) Tick() bool {
+	for _, g := range l.active {
+		g.tick()
+	}
+	return len(l.active) > 0
+}
+
+// log queues a record. done runs once the record has been applied, or has failed.
+func (l *Leader) log(r record, done func(error)) {
+	w := &Write{l, r.append(segment.AppendControl(nil, segment.KindCoordinator, nil)), done}
+	l.outbox = append(l.outbox, w)
+	l.unfinished += len(w.data) + writeOverhead
+	l.machine.notify()
+}
+
+// authorize admits a group's first user, managers, and whoever may poll all the topics for which it has offsets, if it has any.
+func (l *Leader) authorize(who Caller, id string) error {
+	stored, active := l.state.groups[id], l.active[id]
+	switch {
+	case id == "" || len(id) > maxNameBytes || !utf8.ValidString(id):
+		return ErrInvalidGroupID
+	case who.Manager, stored == nil && (active == nil || active.owner == who.User), stored != nil && stored.owner == who.User:
+		return nil
+	case stored == nil:
+		return ErrUnauthorized
+	}
+	err := ErrUnauthorized
+	for _, o := range stored.offsets {
+		if current, allowed := who.Check(o.Key); current && !allowed {
+			return ErrUnauthorized
+		} else if current {
+			err = nil
+		}
+	}
+	return err
+}
+
+// authorizeWrite is authorize for a request that may add to the log.
+func (l *Leader) authorizeWrite(who Caller, id string) error {
+	err := l.authorize(who, id)
+	if err == nil && l.unfinished > maxWriteBytes {
+		return ErrUnavailable
+	}
+	return err
+}
+
+// Description is a group as it is now. While it rebalances, its members are ahead of its generation's number.
+type Description struct {
+	ID    string
+	Phase Phase
+	Generation
+}
+
+// Describe returns a group, or [ErrGroupNotFound].
+func (l *Leader) Describe(who Caller, id string) (Description, error) {
+	if err := l.authorize(who, id); err != nil {
+		return Description{}, err
+	}
+	if g := l.active[id]; g != nil {
+		return Description{id, g.phase, g.snapshot()}, nil
+	}
+	if g := l.state.groups[id]; g != nil {
+		return Description{id, Empty, g.generation}, nil
+	}
+	return Description{}, ErrGroupNotFound
+}
+
+// List returns the groups that the caller may use, by id.
+func (l *Leader) List(who Caller) (groups []Description) {
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(l.state.groups)), maps.Keys(l.active))
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if d, err := l.Describe(who, id); err == nil {
+			groups = append(groups, d)
+		}
+	}
+	return groups
+}
+
+// Delete deletes a group without members, and its offsets.
+func (l *Leader) Delete(who Caller, id string, reply func(error)) {
+	err, g := l.authorizeWrite(who, id), l.active[id]
+	switch {
+	case err != nil:
+		reply(err)
+	case g == nil && l.state.groups[id] == nil:
+		reply(ErrGroupNotFound)
+	case g != nil && len(g.members) > 0:
+		reply(ErrGroupNotEmpty)
+	default:
+		if g != nil {
+			clear(g.invited)
+			g.advance()
+		}
+		l.log(record{kind: recordDeleteGroup, group: id, user: who.User, time: l.now}, reply)
+	}
+}

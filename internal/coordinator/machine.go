@@ -1,0 +1,152 @@
+package coordinator
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// Machine is the [replica.Machine] of a coordinator. Do and Writes may be called from any goroutine.
+type Machine struct {
+	notify func()
+
+	mu      sync.Mutex
+	state   *state
+	leading bool
+	leader  *Leader // created by the first Do of a term
+}
+
+var _ replica.Machine = (*Machine)(nil)
+
+// New returns an empty machine. It calls notify, which must not block, when its leader needs [Leader.Tick] or has Writes.
+func New(notify func()) *Machine { return &Machine{notify: notify, state: newState()} }
+
+// Do calls f, which must not block, with the leader at the time now. It returns false if this node does not lead.
+func (m *Machine) Do(now time.Duration, f func(*Leader)) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.leading {
+		return false
+	}
+	if m.leader == nil {
+		m.leader = newLeader(m, now)
+	}
+	m.leader.now = max(m.leader.now, now)
+	f(m.leader)
+	return true
+}
+
+// Writes removes and returns the records that await submission. The caller must submit them in order, or else Fail them.
+func (m *Machine) Writes() (writes []*Write) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.leader != nil {
+		writes, m.leader.outbox = m.leader.outbox, nil
+	}
+	return writes
+}
+
+// Write is a record on its way into the log, a [replica.Request].
+type Write struct {
+	leader *Leader
+	data   []byte
+	done   func(error) // runs with the machine locked
+}
+
+// Size implements [replica.Request].
+func (w *Write) Size() int { return len(w.data) }
+
+// Proposed implements [replica.Request].
+func (*Write) Proposed() {}
+
+// Vital implements [replica.Vital]: consumers continue on a full disk.
+func (*Write) Vital() bool { return true }
+
+// Fail implements [replica.Request]. Whatever the cause, the client finds the coordinator again and retries.
+func (w *Write) Fail(error) {
+	m := w.leader.machine
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w.finish(ErrUnavailable)
+}
+
+func (w *Write) finish(err error) {
+	w.leader.unfinished -= len(w.data) + writeOverhead
+	w.done(err)
+}
+
+// Admit implements [replica.Machine]. It refuses the writes of an earlier term, which may contradict what another leader has logged since.
+func (m *Machine) Admit(r replica.Request) []byte {
+	w := r.(*Write)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if w.leader != m.leader {
+		w.finish(ErrNotCoordinator)
+		return nil
+	}
+	return w.data
+}
+
+// Apply implements [replica.Machine].
+func (m *Machine) Apply(e segment.Entry, rs []replica.Request) error {
+	kind, body, _ := segment.ParseControl(e.Data)
+	if kind == segment.KindLost {
+		return nil // no replica has an intact copy. Later records do not depend on it, and an earlier offset only repeats messages
+	}
+	if kind != segment.KindCoordinator {
+		return fmt.Errorf("coordinator entry %d has kind %d: %w", e.Index, kind, replica.ErrUnknownEntry)
+	}
+	r, err := decodeRecord(body)
+	if err != nil {
+		return fmt.Errorf("entry %d: %w", e.Index, err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state.apply(r)
+	for _, w := range rs {
+		w.(*Write).finish(nil)
+	}
+	return nil
+}
+
+// Lead implements [replica.Machine].
+func (m *Machine) Lead(_ uint64, leading bool) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.leader != nil {
+		m.leader.resign()
+	}
+	m.leading, m.leader = leading, nil
+	m.notify()
+	return nil
+}
+
+// Restore implements [replica.Machine].
+func (m *Machine) Restore(_ *segment.Log, checkpoint []byte, _ uint64) error {
+	s, err := decodeCheckpoint(checkpoint)
+	if err == nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		*m.state = *s
+	}
+	return err
+}
+
+// Checkpoint implements [replica.Machine].
+func (m *Machine) Checkpoint(dst []byte) []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.appendCheckpoint(dst)
+}
+
+// Fold implements [replica.Machine]; each write is an entry of its own.
+func (*Machine) Fold() ([]byte, []replica.Request) { return nil, nil }
+
+// Rejected implements [replica.Machine]; Admit leaves nothing to undo.
+func (*Machine) Rejected([]replica.Request) {}
+
+// Tick implements [replica.Machine]. An idle group ticks too rarely for session timeouts, so [Leader.Tick] drives them.
+func (*Machine) Tick(uint64) [][]byte { return nil }

@@ -1,0 +1,110 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// offsetRetention is how long a group without members keeps an offset.
+	offsetRetention = 7 * 24 * time.Hour
+	// groupRetention is how long a group without members and offsets stays.
+	groupRetention = 10 * time.Minute
+)
+
+// CheckMetadata returns [ErrMetadataTooLarge] for the metadata of an offset that must not be committed.
+func CheckMetadata(metadata string) error {
+	if len(metadata) > maxMetadataBytes {
+		return ErrMetadataTooLarge
+	}
+	return nil
+}
+
+// Commit stores offsets, all or none. They come from a member of the current generation or, if the group has no members, from a client
+// with a negative generation. The record precedes that of any later generation, so a partition's next owner reads it.
+func (l *Leader) Commit(who Caller, from Membership, offsets []Offset, reply func(error)) {
+	err := l.checkCommit(who, from, offsets)
+	if err != nil || len(offsets) == 0 {
+		reply(err)
+		return
+	}
+	r := record{kind: recordCommit, group: from.Group, user: who.User, time: l.now, offsets: slices.Clone(offsets)}
+	for i := range r.offsets {
+		r.offsets[i].committed = l.now
+	}
+	l.log(r, reply)
+}
+
+func (l *Leader) checkCommit(who Caller, from Membership, offsets []Offset) error {
+	if err := l.authorizeWrite(who, from.Group); err != nil {
+		return err
+	}
+	active, stored := l.active[from.Group], l.state.groups[from.Group]
+	if from.Generation >= 0 && active == nil && stored == nil {
+		return ErrIllegalGeneration
+	}
+	if from.Generation >= 0 || active != nil && len(active.members) > 0 {
+		if g, _, err := l.member(from); err != nil {
+			return err
+		} else if g.phase == CompletingRebalance {
+			return ErrRebalancing
+		}
+	}
+	growth := 0
+	for _, o := range offsets {
+		growth += o.size()
+		if stored != nil {
+			if old, ok := stored.offsets[o.Partition]; ok {
+				growth -= old.size()
+			}
+		}
+	}
+	if growth > 0 && l.state.size+growth > maxStateBytes {
+		return ErrOffsetsFull
+	}
+	return nil
+}
+
+// Offsets returns a group's offsets by partition, including void ones. An unknown group has none.
+func (l *Leader) Offsets(who Caller, group string) ([]Offset, error) {
+	err := l.authorize(who, group)
+	if g := l.state.groups[group]; g != nil && err == nil {
+		return g.sortedOffsets(), nil
+	}
+	return nil, err
+}
+
+// DeleteOffsets deletes offsets of a group.
+func (l *Leader) DeleteOffsets(who Caller, group string, keys []Key, reply func(error)) {
+	if err := l.authorizeWrite(who, group); err != nil || len(keys) == 0 {
+		reply(err)
+		return
+	}
+	l.log(record{kind: recordDeleteOffsets, group: group, user: who.User, time: l.now, keys: keys}, reply)
+}
+
+// Expire deletes void offsets, and the offsets and groups whose retention has passed. What fails is left for the next call.
+func (l *Leader) Expire(void func(Key) bool) {
+	ignore := func(error) {}
+	for id, g := range l.state.groups {
+		if l.unfinished > maxWriteBytes/2 {
+			return
+		}
+		cutoff, expired := l.now-offsetRetention, false
+		if len(g.offsets) == 0 {
+			cutoff, expired = l.now-groupRetention, true
+		}
+		var keys []Key
+		for _, o := range g.offsets {
+			if expired = expired || o.committed < cutoff; void(o.Key) {
+				keys = append(keys, o.Key)
+			}
+		}
+		if len(keys) > 0 {
+			l.log(record{kind: recordDeleteOffsets, group: id, time: l.now, keys: keys}, ignore)
+		}
+		if expired && l.active[id] == nil && g.changed < cutoff {
+			l.log(record{kind: recordExpire, group: id, time: cutoff}, ignore)
+		}
+	}
+}

@@ -1,0 +1,211 @@
+package coordinator
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/replica"
+)
+
+// The formats of records and checkpoints are in docs/storage-format.md.
+
+type recordKind uint8
+
+const (
+	recordGeneration recordKind = 1 + iota
+	recordCommit
+	recordDeleteOffsets
+	recordDeleteGroup
+	recordExpire
+)
+
+const checkpointFormat = 1
+
+var (
+	le = binary.LittleEndian
+
+	errCorrupt = errors.New("coordinator record is corrupt")
+)
+
+// record is a change of one group.
+type record struct {
+	kind  recordKind
+	group string
+	user  User          // becomes the owner if the record creates the group
+	time  time.Duration // of the change; the cutoff of recordExpire
+
+	generation Generation // of recordGeneration
+	offsets    []Offset   // of recordCommit
+	keys       []Key      // of recordDeleteOffsets
+}
+
+func (r *record) append(dst []byte) []byte {
+	dst = appendBytes(append(dst, byte(r.kind)), r.group)
+	dst = appendTime(le.AppendUint64(le.AppendUint32(dst, r.user.ID), r.user.CreatedAt), r.time)
+	switch r.kind {
+	case recordGeneration:
+		dst = appendGeneration(dst, &r.generation)
+	case recordCommit:
+		dst = appendList(dst, r.offsets, appendOffset)
+	case recordDeleteOffsets:
+		dst = appendList(dst, r.keys, appendKey)
+	}
+	return dst
+}
+
+func appendGeneration(dst []byte, g *Generation) []byte {
+	dst = le.AppendUint32(dst, uint32(g.Number))
+	dst = appendBytes(appendBytes(appendBytes(dst, g.ProtocolType), g.Protocol), g.Leader)
+	assigned := byte(0)
+	if g.Assigned {
+		assigned = 1
+	}
+	return appendList(append(dst, assigned), g.Members, appendMember)
+}
+
+func appendMember(dst []byte, m Member) []byte {
+	dst = appendBytes(appendBytes(appendBytes(appendBytes(dst, m.ID), m.Instance), m.ClientID), m.Host)
+	dst = appendTime(appendTime(dst, m.SessionTimeout), m.RebalanceTimeout)
+	dst = appendList(dst, m.Protocols, func(dst []byte, p Protocol) []byte { return appendBytes(appendBytes(dst, p.Name), p.Metadata) })
+	return appendBytes(dst, m.Assignment)
+}
+
+func appendKey(dst []byte, k Key) []byte {
+	return le.AppendUint64(le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, k.Stream), k.Topic), k.ID), k.Incarnation)
+}
+
+func appendOffset(dst []byte, o Offset) []byte {
+	dst = le.AppendUint32(le.AppendUint64(appendKey(dst, o.Key), uint64(o.Offset)), uint32(o.LeaderEpoch))
+	return appendTime(appendBytes(dst, o.Metadata), o.committed)
+}
+
+func appendTime(dst []byte, t time.Duration) []byte { return le.AppendUint64(dst, uint64(t)) }
+
+func appendBytes[T string | []byte](dst []byte, b T) []byte {
+	return append(le.AppendUint32(dst, uint32(len(b))), b...)
+}
+
+func appendList[T any](dst []byte, list []T, appendElement func([]byte, T) []byte) []byte {
+	dst = le.AppendUint32(dst, uint32(len(list)))
+	for _, element := range list {
+		dst = appendElement(dst, element)
+	}
+	return dst
+}
+
+// appendCheckpoint encodes the state as the records that rebuild it.
+func (s *state) appendCheckpoint(dst []byte) []byte {
+	dst = append(dst, checkpointFormat)
+	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
+		g := s.groups[id]
+		r := record{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, offsets: g.sortedOffsets()}
+		dst = r.append(dst)
+		r.kind = recordCommit
+		dst = r.append(dst)
+	}
+	return dst
+}
+
+func decodeCheckpoint(data []byte) (*state, error) {
+	s := newState()
+	if len(data) == 0 {
+		return s, nil
+	}
+	if data[0] != checkpointFormat {
+		return nil, fmt.Errorf("coordinator checkpoint format %d: %w", data[0], replica.ErrUnknownEntry)
+	}
+	for d := (decoder{data: data[1:]}); len(d.data) > 0; {
+		r := d.record()
+		if d.err != nil {
+			return nil, d.err
+		}
+		s.apply(r)
+	}
+	return s, nil
+}
+
+func decodeRecord(data []byte) (*record, error) {
+	d := decoder{data: data}
+	r := d.record()
+	if len(d.data) > 0 {
+		d.fail(errCorrupt)
+	}
+	return r, d.err
+}
+
+// decoder copies what it reads. After a failure it returns zeros.
+type decoder struct {
+	data []byte
+	err  error
+}
+
+func (d *decoder) fail(err error) {
+	if d.data = nil; d.err == nil {
+		d.err = err
+	}
+}
+
+// take returns the next n bytes, or up to 8 zeros if they are missing.
+func (d *decoder) take(n uint32) []byte {
+	if uint64(n) > uint64(len(d.data)) {
+		d.fail(errCorrupt)
+		return make([]byte, min(n, 8))
+	}
+	b := d.data[:n]
+	d.data = d.data[n:]
+	return b
+}
+
+func (d *decoder) u32() uint32         { return le.Uint32(d.take(4)) }
+func (d *decoder) u64() uint64         { return le.Uint64(d.take(8)) }
+func (d *decoder) time() time.Duration { return time.Duration(d.u64()) }
+func (d *decoder) string() string      { return string(d.take(d.u32())) }
+func (d *decoder) bytes() []byte       { return append([]byte(nil), d.take(d.u32())...) }
+
+func (d *decoder) flag() bool {
+	b := d.take(1)[0]
+	if b > 1 {
+		d.fail(errCorrupt)
+	}
+	return b == 1
+}
+
+func decodeList[T any](d *decoder, element func() T) (list []T) {
+	for n := d.u32(); n > 0 && d.err == nil; n-- {
+		list = append(list, element())
+	}
+	return list
+}
+
+func (d *decoder) record() *record {
+	r := &record{kind: recordKind(d.take(1)[0])}
+	if r.kind > recordExpire {
+		d.fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
+	}
+	r.group, r.user, r.time = d.string(), User{d.u32(), d.u64()}, d.time()
+	switch r.kind {
+	case 0:
+		d.fail(errCorrupt)
+	case recordGeneration:
+		r.generation = Generation{int32(d.u32()), d.string(), d.string(), d.string(), d.flag(), decodeList(d, d.member)}
+	case recordCommit:
+		r.offsets = decodeList(d, d.offset)
+	case recordDeleteOffsets:
+		r.keys = decodeList(d, d.key)
+	}
+	return r
+}
+
+func (d *decoder) member() Member {
+	return Member{d.string(), d.string(), d.string(), d.string(), d.time(), d.time(), decodeList(d, d.protocol), d.bytes()}
+}
+
+func (d *decoder) protocol() Protocol { return Protocol{d.string(), d.bytes()} }
+func (d *decoder) key() Key           { return Key{Partition{d.u32(), d.u32(), d.u32()}, d.u64()} }
+func (d *decoder) offset() Offset {
+	return Offset{d.key(), int64(d.u64()), int32(d.u32()), d.string(), d.time()}
+}

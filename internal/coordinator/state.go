@@ -1,0 +1,176 @@
+package coordinator
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// User identifies a user. Ids are reused; the time of creation is not.
+type User struct {
+	ID        uint32
+	CreatedAt uint64
+}
+
+// Protocol is an assignment strategy that a member supports, with the member's subscription.
+type Protocol struct {
+	Name     string
+	Metadata []byte
+}
+
+// Member is a member of a group. Its slices are replaced, never modified.
+type Member struct {
+	ID               string
+	Instance         string // of a static member; empty for a dynamic one
+	ClientID, Host   string
+	SessionTimeout   time.Duration
+	RebalanceTimeout time.Duration
+	Protocols        []Protocol // by preference
+	Assignment       []byte
+}
+
+// Subscription returns the member's metadata for a protocol, and whether it supports the protocol.
+func (m *Member) Subscription(protocol string) ([]byte, bool) {
+	for _, p := range m.Protocols {
+		if p.Name == protocol {
+			return p.Metadata, true
+		}
+	}
+	return nil, false
+}
+
+// Generation is the membership of a group after a rebalance.
+type Generation struct {
+	Number       int32
+	ProtocolType string
+	Protocol     string
+	Leader       string // the member that computes the assignment
+	Assigned     bool   // it has done so
+	Members      []Member
+}
+
+// Partition names a partition by its ids, which are reused.
+type Partition struct{ Stream, Topic, ID uint32 }
+
+func (p Partition) compare(q Partition) int {
+	return cmp.Or(cmp.Compare(p.Stream, q.Stream), cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.ID, q.ID))
+}
+
+// Key is a partition between two restarts of its offsets.
+type Key struct {
+	Partition
+	// Incarnation is the metadata index of the partition's creation or last purge. An offset of an earlier incarnation is void.
+	Incarnation uint64
+}
+
+// Offset is a committed offset, exactly as the client sent it.
+type Offset struct {
+	Key
+	Offset      int64
+	LeaderEpoch int32
+	Metadata    string
+
+	committed time.Duration
+}
+
+// Estimates of the memory of an entry, without its strings.
+const (
+	groupOverhead    = 512
+	memberOverhead   = 256
+	protocolOverhead = 48
+	offsetOverhead   = 96
+)
+
+func (o *Offset) size() int { return offsetOverhead + len(o.Metadata) }
+
+func (m *Member) size() int {
+	size := memberOverhead + len(m.ID) + len(m.Instance) + len(m.ClientID) + len(m.Host) + len(m.Assignment)
+	for _, p := range m.Protocols {
+		size += protocolOverhead + len(p.Name) + len(p.Metadata)
+	}
+	return size
+}
+
+// storedGroup is the replicated state of a group.
+type storedGroup struct {
+	owner      User          // its first user
+	changed    time.Duration // when the generation was logged, or the group created
+	generation Generation
+	offsets    map[Partition]Offset
+}
+
+func (g *storedGroup) sortedOffsets() []Offset {
+	return slices.SortedFunc(maps.Values(g.offsets), func(a, b Offset) int { return a.compare(b.Partition) })
+}
+
+// state is the result of the applied records.
+type state struct {
+	groups map[string]*storedGroup
+	size   int // of the groups and their offsets. The leader limits the members
+}
+
+func newState() *state { return &state{groups: map[string]*storedGroup{}} }
+
+func (s *state) apply(r *record) {
+	g := s.groups[r.group]
+	if g == nil {
+		if r.kind != recordGeneration && r.kind != recordCommit {
+			return
+		}
+		g = &storedGroup{owner: r.user, changed: r.time, offsets: map[Partition]Offset{}}
+		s.groups[r.group] = g
+		s.size += groupOverhead + len(r.group)
+	}
+	switch r.kind {
+	case recordGeneration:
+		g.generation, g.changed = r.generation, r.time
+	case recordCommit:
+		for _, o := range r.offsets {
+			s.deleteOffset(g, o.Partition)
+			g.offsets[o.Partition] = o
+			s.size += o.size()
+		}
+	case recordDeleteOffsets:
+		for _, k := range r.keys {
+			if g.offsets[k.Partition].Incarnation <= k.Incarnation {
+				s.deleteOffset(g, k.Partition)
+			}
+		}
+	case recordDeleteGroup:
+		s.deleteGroup(r.group)
+	case recordExpire:
+		s.expire(r.group, r.time)
+	}
+}
+
+// expire deletes the offsets from before cutoff if the group has been empty since then, and the group if none remain.
+func (s *state) expire(id string, cutoff time.Duration) {
+	g := s.groups[id]
+	if len(g.generation.Members) > 0 || g.changed >= cutoff {
+		return
+	}
+	for p, o := range g.offsets {
+		if o.committed < cutoff {
+			s.deleteOffset(g, p)
+		}
+	}
+	if len(g.offsets) == 0 {
+		s.deleteGroup(id)
+	}
+}
+
+func (s *state) deleteOffset(g *storedGroup, p Partition) {
+	if o, ok := g.offsets[p]; ok {
+		s.size -= o.size()
+		delete(g.offsets, p)
+	}
+}
+
+func (s *state) deleteGroup(id string) {
+	for _, o := range s.groups[id].offsets {
+		s.size -= o.size()
+	}
+	s.size -= groupOverhead + len(id)
+	delete(s.groups, id)
+}

@@ -1,0 +1,82 @@
+package kafka
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/coordinator"
+)
+
+// distinct drops repeated names, which must not multiply a response.
+func distinct(names []string) []string {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(names, func(name string) bool {
+		repeated := seen[name]
+		seen[name] = true
+		return repeated
+	})
+}
+
+func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGroupsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
+	for _, id := range distinct(req.Groups) {
+		group := kmsg.NewDescribeGroupsResponseGroup()
+		group.Group = id
+		switch d, err := askGroup(c, access, id, (*coordinator.Leader).Describe); {
+		case errors.Is(err, coordinator.ErrGroupNotFound):
+			group.State = "Dead"
+		case err != nil:
+			group.ErrorCode = codeOf(err)
+		default:
+			describeGroup(&group, d)
+		}
+		resp.Groups = append(resp.Groups, group)
+	}
+	return resp
+}
+
+// describeGroup shows the protocol, subscriptions and assignments only of a stable group, as Kafka does.
+func describeGroup(group *kmsg.DescribeGroupsResponseGroup, d coordinator.Description) {
+	group.State, group.ProtocolType = d.Phase.String(), d.ProtocolType
+	for _, m := range d.Members {
+		member := kmsg.DescribeGroupsResponseGroupMember{
+			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), ClientID: m.ClientID, ClientHost: m.Host,
+		}
+		if d.Phase == coordinator.Stable {
+			group.Protocol, member.MemberAssignment = d.Protocol, m.Assignment
+			member.ProtocolMetadata, _ = m.Subscription(d.Protocol)
+		}
+		group.Members = append(group.Members, member)
+	}
+}
+
+func (c *conn) listGroups(access *broker.KafkaAccess, req *kmsg.ListGroupsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+	groups, err := access.Groups(c.ctx)
+	if err != nil {
+		resp.ErrorCode = codeCoordinatorLoadInProgress
+	}
+	states := map[string]bool{}
+	for _, state := range req.StatesFilter {
+		states[strings.ToLower(state)] = true
+	}
+	for _, g := range groups {
+		if state := g.Phase.String(); len(states) == 0 || states[strings.ToLower(state)] {
+			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state})
+		}
+	}
+	return resp
+}
+
+func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
+	for _, id := range distinct(req.Groups) {
+		err := c.callGroup(access, id, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) { l.Delete(who, id, reply) })
+		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: codeOf(err)})
+	}
+	return resp
+}

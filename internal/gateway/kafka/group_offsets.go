@@ -1,0 +1,211 @@
+package kafka
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+var errSubscribed = errorf(codeGroupSubscribedToTopic, "a member of the group subscribes to the topic")
+
+// offsetKey resolves a partition whose offsets the user may use. Before it reports one as unknown it catches up with the metadata: a
+// consumer that is told that it has no offset starts over.
+func offsetKey(access *broker.KafkaAccess, topic string, partition int32) (coordinator.Key, error) {
+	find := func() (coordinator.Key, error) {
+		t, err := access.Topic(topic, metadata.RulePoll)
+		if err != nil {
+			return coordinator.Key{}, err
+		}
+		if partition < 0 || int(partition) >= len(t.Partitions) {
+			return coordinator.Key{}, wire.ErrPartitionNotFound
+		}
+		return store.OffsetKey(t, t.Partitions[partition]), nil
+	}
+	if key, err := find(); err == nil {
+		return key, nil
+	}
+	if !access.SyncCatalog() {
+		return coordinator.Key{}, coordinator.ErrUnavailable
+	}
+	return find()
+}
+
+func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+	var offsets []coordinator.Offset
+	var codes []*int16 // of the offsets
+	for _, t := range req.Topics {
+		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			key, err := offsetKey(access, t.Topic, p.Partition)
+			if err == nil {
+				err = coordinator.CheckMetadata(stringOf(p.Metadata))
+			}
+			results[i].Partition, results[i].ErrorCode = p.Partition, codeOf(err)
+			if err == nil {
+				offsets = append(offsets, coordinator.Offset{Key: key, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: stringOf(p.Metadata)})
+				codes = append(codes, &results[i].ErrorCode)
+			}
+		}
+		resp.Topics = append(resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	result := codeOf(c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
+		l.Commit(who, membership(req.Group, req.MemberID, req.InstanceID, req.Generation), offsets, reply)
+	}))
+	for _, code := range codes {
+		*code = result
+	}
+	return resp
+}
+
+// offsetFetch serves all versions in the form of version 8, which asks for several groups.
+func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	if req.Version >= 8 {
+		seen := map[string]bool{} // a repeated group must not multiply the response
+		for _, asked := range req.Groups {
+			if !seen[asked.Group] {
+				seen[asked.Group] = true
+				resp.Groups = append(resp.Groups, c.fetchGroupOffsets(access, asked))
+			}
+		}
+		return resp
+	}
+	asked := kmsg.OffsetFetchRequestGroup{Group: req.Group}
+	if req.Topics != nil || req.Version < 2 {
+		asked.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, len(req.Topics))
+	}
+	for i, t := range req.Topics {
+		asked.Topics[i] = kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions}
+	}
+	group := c.fetchGroupOffsets(access, asked)
+	resp.ErrorCode = group.ErrorCode
+	for _, t := range group.Topics {
+		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseTopicPartition(p))
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+// fetchGroupOffsets repeats an error of the group for each partition, because version 1 has no other place for it.
+func (c *conn) fetchGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+	offsets, err := askGroup(c, access, asked.Group, (*coordinator.Leader).Offsets)
+	newer := func(o coordinator.Offset) bool { return o.Incarnation > access.Catalog.Index() }
+	if slices.ContainsFunc(offsets, newer) && !access.SyncCatalog() {
+		offsets, err = nil, coordinator.ErrUnavailable
+	}
+	group := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: codeOf(err)}
+	if asked.Topics == nil {
+		group.Topics = allOffsets(access, offsets)
+		return group
+	}
+	committed, answered := map[coordinator.Key]*coordinator.Offset{}, map[coordinator.Key]bool{}
+	for i := range offsets {
+		committed[offsets[i].Key] = &offsets[i]
+	}
+	for _, t := range asked.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, id := range t.Partitions {
+			p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: id, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: codeOf(err)}
+			switch key, err := offsetKey(access, t.Topic, id); {
+			case errors.Is(err, coordinator.ErrUnavailable):
+				p.ErrorCode, group.ErrorCode = codeOf(err), codeOf(err)
+			case errors.Is(err, wire.ErrUnauthorized):
+				p.ErrorCode = codeOf(err)
+			case err != nil: // an unknown partition has no offset
+			case answered[key]:
+				continue
+			case committed[key] != nil:
+				p, answered[key] = fetchedOffset(committed[key]), true
+			}
+			topic.Partitions = append(topic.Partitions, p)
+		}
+		group.Topics = append(group.Topics, topic)
+	}
+	return group
+}
+
+func fetchedOffset(o *coordinator.Offset) kmsg.OffsetFetchResponseGroupTopicPartition {
+	return kmsg.OffsetFetchResponseGroupTopicPartition{
+		Partition: int32(o.ID), Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata,
+	}
+}
+
+// allOffsets lists the offsets, which are sorted, of the topics that the user may poll.
+func allOffsets(access *broker.KafkaAccess, offsets []coordinator.Offset) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for i, o := range offsets {
+		t := store.OffsetTopic(access.Catalog, o.Key)
+		if t == nil {
+			continue
+		}
+		if _, err := access.Topic(t.Kafka.Name, metadata.RulePoll); err != nil {
+			continue
+		}
+		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Kafka.Name {
+			topics = append(topics, kmsg.OffsetFetchResponseGroupTopic{Topic: t.Kafka.Name})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, fetchedOffset(&offsets[i]))
+	}
+	return topics
+}
+
+func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
+	group, err := askGroup(c, access, req.Group, (*coordinator.Leader).Describe)
+	var subscribed map[string]bool
+	if err == nil {
+		subscribed, err = subscribedTopics(group)
+	}
+	if err != nil {
+		resp.ErrorCode = codeOf(err)
+		return resp
+	}
+	var keys []coordinator.Key
+	for _, t := range req.Topics {
+		topic := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			key, err := offsetKey(access, t.Topic, p.Partition)
+			if err == nil && subscribed[t.Topic] {
+				err = errSubscribed
+			} else if err == nil {
+				keys = append(keys, key)
+			}
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: codeOf(err)})
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	err = c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
+		l.DeleteOffsets(who, req.Group, keys, reply)
+	})
+	if err != nil {
+		resp.ErrorCode, resp.Topics = codeOf(err), nil
+	}
+	return resp
+}
+
+// subscribedTopics returns the topics of a group's members. It fails unless all are consumers with readable subscriptions.
+func subscribedTopics(group coordinator.Description) (map[string]bool, error) {
+	topics := map[string]bool{}
+	for _, m := range group.Members {
+		s := scanner{data: m.Protocols[0].Metadata}
+		s.skip(2) // the version. The topics come first in all of them
+		for n := s.length(); n > 0 && !s.failed; n-- {
+			topics[string(s.stringBytes())] = true
+		}
+		if group.ProtocolType != "consumer" || s.failed {
+			return nil, coordinator.ErrGroupNotEmpty
+		}
+	}
+	return topics, nil
+}

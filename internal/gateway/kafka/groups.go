@@ -1,0 +1,157 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/coordinator"
+)
+
+const (
+	// coordinatorWait limits a group request that waits for the log. Joins and syncs wait for the group's own timeouts.
+	coordinatorWait = 5 * time.Second
+	// maxClientID is how much of a client id a member keeps.
+	maxClientID = 255
+)
+
+// callGroup runs an operation on a group whose result is only an error.
+func (c *conn) callGroup(access *broker.KafkaAccess, group string, call func(*coordinator.Leader, coordinator.Caller, func(error))) error {
+	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
+	defer cancel()
+	_, err := broker.CallCoordinator(ctx, access, group, func(l *coordinator.Leader, who coordinator.Caller, reply func(struct{}, error)) {
+		call(l, who, func(err error) { reply(struct{}{}, err) })
+	})
+	return err
+}
+
+// askGroup runs an operation on a group that has its result at once.
+func askGroup[T any](
+	c *conn, access *broker.KafkaAccess, group string, ask func(*coordinator.Leader, coordinator.Caller, string) (T, error),
+) (T, error) {
+	return broker.CallCoordinator(c.ctx, access, group, func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error)) {
+		reply(ask(l, who, group))
+	})
+}
+
+// stringOf and nullIfEmpty convert between nullable strings and those for which empty means absent.
+func stringOf(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func nullIfEmpty(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+func (c *conn) joinGroup(req *kmsg.JoinGroupRequest) finisher {
+	clientID := fmt.Sprintf("%.*s", maxClientID, c.clientID)
+	join := coordinator.Join{
+		Group: req.Group, ProtocolType: req.ProtocolType, NewID: clientID + "-" + rand.Text(),
+		RequireID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
+		Member: coordinator.Member{
+			ID: req.MemberID, Instance: stringOf(req.InstanceID), ClientID: clientID, Host: "/" + c.remote.Addr().Unmap().String(),
+			SessionTimeout:   time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
+			RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
+		},
+	}
+	if join.Member.RebalanceTimeout <= 0 { // version 0 has none
+		join.Member.RebalanceTimeout = join.Member.SessionTimeout
+	}
+	for _, p := range req.Protocols {
+		join.Member.Protocols = append(join.Member.Protocols, coordinator.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
+	}
+	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+		joined, err := broker.CallCoordinator(c.closing, access, join.Group,
+			func(l *coordinator.Leader, who coordinator.Caller, reply func(coordinator.Joined, error)) {
+				l.Join(who, join, reply)
+			})
+		return joinResponse(req, joined, err)
+	})
+}
+
+func joinResponse(req *kmsg.JoinGroupRequest, joined coordinator.Joined, err error) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
+	resp.ErrorCode, resp.Generation, resp.MemberID = codeOf(err), -1, cmp.Or(joined.MemberID, req.MemberID)
+	if err != nil {
+		return resp
+	}
+	resp.Generation, resp.LeaderID, resp.SkipAssignment = joined.Number, joined.Leader, joined.SkipAssignment
+	resp.ProtocolType, resp.Protocol = &joined.ProtocolType, &joined.Protocol
+	for _, m := range joined.Members {
+		subscription, _ := m.Subscription(joined.Protocol)
+		resp.Members = append(resp.Members, kmsg.JoinGroupResponseMember{
+			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), ProtocolMetadata: subscription,
+		})
+	}
+	return resp
+}
+
+func (c *conn) syncGroup(req *kmsg.SyncGroupRequest) finisher {
+	sync := coordinator.Sync{
+		Membership:   membership(req.Group, req.MemberID, req.InstanceID, req.Generation),
+		ProtocolType: stringOf(req.ProtocolType), Protocol: stringOf(req.Protocol), Assignments: map[string][]byte{},
+	}
+	for _, a := range req.GroupAssignment {
+		sync.Assignments[a.MemberID] = bytes.Clone(a.MemberAssignment)
+	}
+	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+		synced, err := broker.CallCoordinator(c.closing, access, sync.Group,
+			func(l *coordinator.Leader, who coordinator.Caller, reply func(coordinator.Synced, error)) {
+				l.Sync(who, sync, reply)
+			})
+		resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
+		resp.ErrorCode, resp.MemberAssignment = codeOf(err), synced.Assignment
+		resp.ProtocolType, resp.Protocol = nullIfEmpty(synced.ProtocolType), nullIfEmpty(synced.Protocol)
+		return resp
+	})
+}
+
+func membership(group, member string, instance *string, generation int32) coordinator.Membership {
+	return coordinator.Membership{Group: group, MemberID: member, Instance: stringOf(instance), Generation: generation}
+}
+
+func (c *conn) heartbeat(access *broker.KafkaAccess, req *kmsg.HeartbeatRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
+	resp.ErrorCode = codeOf(c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
+		reply(l.Heartbeat(who, membership(req.Group, req.MemberID, req.InstanceID, req.Generation)))
+	}))
+	return resp
+}
+
+func (c *conn) leaveGroup(access *broker.KafkaAccess, req *kmsg.LeaveGroupRequest) kmsg.Response {
+	batched := req.Version >= 3
+	if !batched {
+		req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}
+	}
+	leavers := make([]coordinator.Leaver, len(req.Members))
+	for i, m := range req.Members {
+		leavers[i] = coordinator.Leaver{MemberID: m.MemberID, Instance: stringOf(m.InstanceID)}
+	}
+	results, err := askGroup(c, access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, group string) ([]error, error) {
+		return l.Leave(who, group, leavers)
+	})
+	if err == nil && !batched {
+		err = results[0]
+	}
+	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
+	resp.ErrorCode = codeOf(err)
+	for i, result := range results {
+		m := req.Members[i]
+		resp.Members = append(resp.Members, kmsg.LeaveGroupResponseMember{
+			MemberID: m.MemberID, InstanceID: m.InstanceID, ErrorCode: codeOf(result),
+		})
+	}
+	return resp
+}

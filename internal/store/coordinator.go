@@ -1,0 +1,172 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// CoordinatorsDir is the subdirectory of the data directory that holds the coordinators' logs.
+const CoordinatorsDir = "coordinators"
+
+const (
+	// coordinatorTick is the resolution of session and rebalance timeouts.
+	coordinatorTick = 100 * time.Millisecond
+	// expiryInterval is how often a coordinator looks for expired and void offsets.
+	expiryInterval = time.Minute
+)
+
+// Coordinator is this node's replica of a coordinator of Kafka consumer groups.
+type Coordinator struct {
+	Replica
+
+	machine   *coordinator.Machine
+	wake      chan struct{}
+	readIndex readIndexBatch
+}
+
+// Coordinator returns the replica of one of the catalog's coordinators. It starts one that reconcile has not seen yet.
+func (s *Store) Coordinator(mp metadata.Partition) *Coordinator {
+	s.mu.RLock()
+	c := s.coordinators[mp.Group()]
+	s.mu.RUnlock()
+	if c != nil {
+		return c
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.coordinators[mp.Group()]; c != nil {
+		return c
+	}
+	return s.addCoordinator(mp)
+}
+
+// FindCoordinator is Coordinator by group id; nil if the group is not a coordinator.
+func (s *Store) FindCoordinator(id group.ID) *Coordinator {
+	for _, mp := range s.Catalog().Coordinators() {
+		if mp.Group() == id {
+			return s.Coordinator(mp)
+		}
+	}
+	return nil
+}
+
+// addCoordinator registers a coordinator and starts it. It requires s.mu.
+func (s *Store) addCoordinator(mp metadata.Partition) *Coordinator {
+	c := &Coordinator{Replica: Replica{store: s, id: mp.Group(), started: make(chan struct{})}, wake: make(chan struct{}, 1)}
+	if len(mp.Members) == 1 {
+		c.soleVoter = cluster.NodeID(mp.Members[0])
+	}
+	c.machine = coordinator.New(func() { signal(c.wake) })
+	s.coordinators[c.id] = c
+	s.spawn(func() {
+		c.err = c.start(mp)
+		if close(c.started); c.err == nil {
+			c.run()
+		} else if s.ctx.Err() == nil {
+			s.retryCoordinator(c, mp)
+		}
+	})
+	return c
+}
+
+func (c *Coordinator) start(mp metadata.Partition) error {
+	s, urgent := c.store, make(chan struct{})
+	close(urgent) // consumers must not wait until thousands of partitions have started
+	return s.runOnWorker(urgent, func() (err error) {
+		dir := path.Join(s.cfg.Dir, CoordinatorsDir, fmt.Sprintf("%d-%d", mp.ID, mp.Created))
+		if err := s.createDir(dir); err != nil {
+			return err
+		}
+		c.raft, err = s.cfg.Host.StartGroup(s.ctx, replica.GroupConfig{
+			ID: c.id, Dir: dir, Voters: cluster.NodeIDs(mp.Members), Preferred: s.initialLeader(mp) == s.cfg.Peers.Self(),
+			Machine: c.machine, Labels: []any{"coordinator", mp.ID},
+		})
+		return err
+	})
+}
+
+// retryCoordinator has reconcile replace a replica whose start has failed.
+func (s *Store) retryCoordinator(c *Coordinator, mp metadata.Partition) {
+	s.startLog.Log(s.cfg.Logger.Error, "coordinator could not be started", "coordinator", mp.ID, "error", c.err)
+	if Sleep(s.ctx, restartDelay) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.coordinators, c.id)
+		signal(s.wake)
+	}
+}
+
+// run drives the leader's timers and submits its records, until the store closes.
+func (c *Coordinator) run() {
+	ctx := c.store.ctx
+	expiry := time.NewTicker(expiryInterval)
+	defer expiry.Stop()
+	var tick <-chan time.Time // nil while no timer runs
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.wake:
+			if tick == nil {
+				tick = time.After(coordinatorTick)
+			}
+		case <-tick:
+			tick = nil
+			c.do(func(l *coordinator.Leader) {
+				if l.Tick() {
+					tick = time.After(coordinatorTick)
+				}
+			})
+		case <-expiry.C:
+			cat := c.store.Catalog()
+			c.do(func(l *coordinator.Leader) { l.Expire(func(k coordinator.Key) bool { return isVoid(cat, k) }) })
+		}
+		for _, w := range c.machine.Writes() {
+			if code := c.submit(ctx, w, Submit{}); code != 0 {
+				w.Fail(code)
+			}
+		}
+	}
+}
+
+func (c *Coordinator) do(f func(*coordinator.Leader)) bool {
+	return c.machine.Do(time.Duration(c.store.cfg.Clock.Now())*time.Microsecond, f)
+}
+
+// Do calls f, which must not block, if a lease or a quorum confirms that this node leads. f sees every acknowledged commit.
+func (c *Coordinator) Do(ctx context.Context, f func(*coordinator.Leader)) error {
+	ctx, cancel := context.WithTimeout(ctx, ReadWait)
+	defer cancel()
+	if !c.Running() || !c.AwaitLeadership(ctx).Ready || !c.VerifyLeader(ctx) || !c.do(f) {
+		return coordinator.ErrNotCoordinator
+	}
+	return nil
+}
+
+// OffsetKey returns the key of the Kafka offsets of a partition of t.
+func OffsetKey(t *metadata.Topic, mp metadata.Partition) coordinator.Key {
+	return coordinator.Key{Partition: coordinator.Partition{Stream: t.Stream, Topic: t.ID, ID: mp.ID}, Incarnation: max(mp.Created, t.Purged)}
+}
+
+// OffsetTopic returns the topic of a Kafka offset, or nil if its partition does not exist in that incarnation.
+func OffsetTopic(cat *metadata.Catalog, k coordinator.Key) *metadata.Topic {
+	_, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic))
+	if t == nil || uint64(k.ID) >= uint64(len(t.Partitions)) || OffsetKey(t, t.Partitions[k.ID]) != k {
+		return nil
+	}
+	return t
+}
+
+// isVoid reports whether an offset's partition has been deleted or purged. A catalog that is older than the partition cannot tell.
+func isVoid(cat *metadata.Catalog, k coordinator.Key) bool {
+	return k.Incarnation <= cat.Index() && OffsetTopic(cat, k) == nil
+}
