@@ -1064,7 +1064,7 @@ components:
       type: object
       additionalProperties: false
       required: [name, partitions_count]
-      description: Any topic option can be given at the top level or in `options`. Omitted ones have the server's defaults.
+      description: Topic options can be given in `options` or, except `replication_factor`, at the top level. Omitted ones have the server's defaults.
       properties:
         name: {type: string}
         partitions_count: {type: integer, minimum: 0, maximum: 4294967295}
@@ -1078,7 +1078,6 @@ components:
         size_of_messages_required_to_save: {$ref: "#/components/schemas/SizeInput"}
         preallocate_segments: {type: boolean}
         partition_resize_policy: {type: string, enum: [mutable, fixed], description: "`fixed` forbids adding and deleting partitions."}
-        replication_factor: {type: integer, minimum: 1, maximum: 32, description: Must be the number of nodes.}
         options: {type: object, additionalProperties: {type: string}}
       example: {name: orders, partitions_count: 3, message_expiry: 7d, max_topic_size: 10GB, durability: persisted}
     TopicUpdate:

@@ -232,10 +232,16 @@ func options(given map[string]string) (o wire.Options) {
 func updateStream(c *call) *wire.UpdateStream {
 	var b struct {
 		Name    string
-		Options map[string]string
+		Options map[string]streamOption
 	}
 	c.body(&b, "name")
-	return &wire.UpdateStream{Stream: c.stream(), Name: b.Name, Options: options(b.Options)}
+	given := map[string]string{}
+	for key, o := range b.Options {
+		if o.value != nil {
+			given[key] = *o.value
+		}
+	}
+	return &wire.UpdateStream{Stream: c.stream(), Name: b.Name, Options: options(given)}
 }
 
 func createPartitions(c *call) error {

@@ -22,6 +22,7 @@ type topicBody struct {
 }
 
 // newTopicBody adds the options that only creation can set. The same key in Options takes precedence.
+// A replication_factor counts only in Options: at the top level, clients of older Iggy releases send any value and expect no effect.
 type newTopicBody struct {
 	Name             string
 	PartitionsCount  uint32     `json:"partitions_count"`
@@ -36,7 +37,6 @@ type newTopicBody struct {
 	SizeToSave       optionText `json:"size_of_messages_required_to_save"`
 	Preallocate      optionText `json:"preallocate_segments"`
 	ResizePolicy     optionText `json:"partition_resize_policy"`
-	Replication      optionText `json:"replication_factor"`
 }
 
 func (c *call) topicOptions(b *topicBody) (o wire.Options) {
@@ -68,7 +68,7 @@ func createTopic(c *call) *wire.CreateTopic {
 	for key, text := range map[string]optionText{
 		wire.OptSegmentSize: b.SegmentSize, wire.OptDurability: b.Durability, wire.OptConsumerOffsetDurability: b.OffsetDurability,
 		wire.OptMessagesRequiredToSave: b.MessagesToSave, wire.OptSizeRequiredToSave: b.SizeToSave, wire.OptPreallocateSegments: b.Preallocate,
-		metadata.OptResizePolicy: b.ResizePolicy, metadata.OptReplicationFactor: b.Replication,
+		metadata.OptResizePolicy: b.ResizePolicy,
 	} {
 		if nested, ok := b.Options[key]; !ok && text != "" {
 			o = o.Set(key, units.OptionValue(key, string(text)))
@@ -106,10 +106,16 @@ func refusedOption(options wire.Options, code wire.ErrorCode) string {
 // maxExactInteger is the largest integer that every JSON implementation reads exactly. Iggy's clients send larger ones as strings.
 const maxExactInteger = 1<<53 - 1
 
+// parseLargeInteger reads an integer that is a string only because of its size.
+func parseLargeInteger(text string) (uint64, bool) {
+	n, err := strconv.ParseUint(text, 10, 64)
+	return n, err == nil && n > maxExactInteger
+}
+
 // textValue returns the value of an option that was given as a string.
 func (c *call) textValue(key, text string) wire.Value {
 	if key == wire.OptMessageExpiry {
-		if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > maxExactInteger {
+		if n, ok := parseLargeInteger(text); ok {
 			return wire.Uint64Value(n)
 		}
 		if units.AmbiguousM(text) {
@@ -163,7 +169,10 @@ func (e *expiry) UnmarshalJSON(b []byte) (err error) {
 		return nil
 	}
 	if err = json.Unmarshal(b, &e.text); err == nil {
-		e.us, err = units.ParseExpiry([]string{e.text})
+		var large bool
+		if e.us, large = parseLargeInteger(e.text); !large {
+			e.us, err = units.ParseExpiry([]string{e.text})
+		}
 	}
 	if err != nil {
 		return mistyped[expiry](b)

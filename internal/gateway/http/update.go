@@ -3,12 +3,15 @@ package http
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -96,23 +99,42 @@ func (c *call) unprocessable(field, problem string) {
 	c.refuse(&unreadable{http.StatusUnprocessableEntity, "the body cannot be read: field `" + field[:min(len(field), 100)] + "` " + problem})
 }
 
-// checkCreateOptions refuses the options of a new stream or user: none can be set at creation.
-func (c *call) checkCreateOptions(scope wire.OptionScope, given map[string]optionText) {
-	var options wire.Options
-	for key, text := range given {
-		options = append(options, wire.Option{Key: key, Value: wire.StringValue(string(text))})
+// ignoreCreateOptions warns of the options of a new stream or user, of which none can be set at creation. A stream's key is refused
+// instead, because its client would believe the messages to be encrypted with it.
+func (c *call) ignoreCreateOptions(scope wire.OptionScope, given json.RawMessage) {
+	var options map[string]json.RawMessage
+	if len(given) > 0 && json.Unmarshal(given, &options) != nil {
+		c.warn("field `options` is ignored: it is not an object")
 	}
-	if err := metadata.CheckCreateOptions(scope, options); err != nil {
-		c.refuse(err)
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		if scope == wire.ScopeStream && key == metadata.OptEncryptionKey && string(options[key]) != "null" {
+			c.refuse(metadata.CheckCreateOptions(scope, wire.Options{{Key: key, Value: c.optionValue(key, options[key])}}))
+		} else {
+			c.warn(fmt.Sprintf("unknown field `options.%.100s` is ignored", key))
+		}
 	}
+}
+
+// streamOption is a member of the options in the named form for a stream. A client may send back a stream's description, whose derived
+// options are objects; those have no value here.
+type streamOption struct{ value *string }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *streamOption) UnmarshalJSON(b []byte) error {
+	var reported schema.Option
+	if json.Unmarshal(b, &reported) == nil && reported.Kind != "" && !reported.Explicit {
+		return nil
+	}
+	o.value = new(string)
+	return json.Unmarshal(b, o.value)
 }
 
 func createStream(c *call) *wire.CreateStream {
 	var b struct {
 		Name    string
-		Options map[string]optionText
+		Options json.RawMessage
 	}
 	c.body(&b, "name")
-	c.checkCreateOptions(wire.ScopeStream, b.Options)
+	c.ignoreCreateOptions(wire.ScopeStream, b.Options)
 	return &wire.CreateStream{Name: b.Name}
 }

@@ -69,8 +69,6 @@ func TestOptionsAtCreation(t *testing.T) {
 	root := startAsRoot(t)
 	root.refused(400, 4106, "stream_encryption_unavailable", "POST /streams",
 		`{"name":"s","options":{"encryption_key":"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="}}`)
-	root.refused(400, 4041, "unsupported_option_key", "POST /users",
-		`{"username":"bob","password":"secret","status":"active","options":{"a":1}}`)
 	root.want(200, "POST /streams", `{"name":"s","options":{}}`)
 	root.refused(400, 2018, "invalid_replication_factor", "POST /streams/s/topics",
 		`{"name":"t","partitions_count":1,"options":{"replication_factor":2}}`)

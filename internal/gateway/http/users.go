@@ -1,6 +1,7 @@
 package http
 
 import (
+	"encoding/json"
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/broker"
@@ -113,10 +114,10 @@ func createUser(c *call) *wire.CreateUser {
 		Username, Password string
 		Status             *string
 		Permissions        *schema.Permissions
-		Options            map[string]optionText
+		Options            json.RawMessage
 	}
 	c.body(&b, "username", "password", "status")
-	c.checkCreateOptions(wire.ScopeUser, b.Options)
+	c.ignoreCreateOptions(wire.ScopeUser, b.Options)
 	q := &wire.CreateUser{Username: b.Username, Password: b.Password, Permissions: b.Permissions.Wire()}
 	if s := c.status(b.Status); s != nil {
 		q.Status = *s
