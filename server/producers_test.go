@@ -55,6 +55,10 @@ func (w *partitionWriter) frameOf(q wire.Request) []byte {
 
 // produce sends a batch of producer 77 under a new request number.
 func (w *partitionWriter) produce(to wire.Partitioning, epoch uint16, sequence uint32, payloads ...string) answer {
+	return w.decided(w.producerFrame(to, epoch, sequence, payloads...))
+}
+
+func (w *partitionWriter) producerFrame(to wire.Partitioning, epoch uint16, sequence uint32, payloads ...string) []byte {
 	le, b := binary.LittleEndian, batch(w.t, payloads...)
 	b[52] = 1
 	le.PutUint64(b[56:], 77)
@@ -65,7 +69,7 @@ func (w *partitionWriter) produce(to wire.Partitioning, epoch uint16, sequence u
 		summed = append(summed, f[:8]...)
 	}
 	le.PutUint64(b[40:], xxh3.Hash(summed))
-	return w.decided(w.frameOf(&wire.SendMessages{Stream: w.stream, Topic: w.topic, Partitioning: to, Batch: b}))
+	return w.frameOf(&wire.SendMessages{Stream: w.stream, Topic: w.topic, Partitioning: to, Batch: b})
 }
 
 func (w *partitionWriter) wantOffset(offset uint64, epoch uint16, sequence uint32, payloads ...string) {

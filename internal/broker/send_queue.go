@@ -114,7 +114,12 @@ func sendDone(s *partition.Send) {
 		op.queue.comeBack(op)
 		return
 	}
-	op.queue.settle(op, op.queue.part.StatusOf(s.Err))
+	q := op.queue
+	if code := q.part.StatusOf(s.Err); q.part.NeedsConfirmation(code) {
+		q.part.ConfirmRefusal(code, func(code wire.ErrorCode) { q.settle(op, code) })
+	} else {
+		q.settle(op, code)
+	}
 }
 
 // notAdmitted reports whether a send was not admitted here and is to be tried again.

@@ -63,9 +63,12 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 		return rejection(part, err)
 	}
 	s.Done = func(s *partition.Send) {
-		if code := part.StatusOf(s.Err); code != 0 {
+		switch code := part.StatusOf(s.Err); {
+		case part.NeedsConfirmation(code):
+			part.ConfirmRefusal(code, func(code wire.ErrorCode) { answer(rejection(part, code)) })
+		case code != 0:
 			answer(rejection(part, code))
-		} else {
+		default:
 			o := part.SendOutcome(s)
 			answer(committedReply(o, wire.AppendConfirmation(nil, o.Sent)))
 		}

@@ -54,12 +54,16 @@ func packedSummary(sum recordbatch.Summary) segment.Summary {
 
 // complete may run on the group's goroutine.
 func (op *produceOp) complete() {
-	to, o := op.to, op.part.SendOutcome(&op.Send)
-	if code := partition.StatusOf(op.Err); code != 0 {
-		o = Outcome{Err: code}
-	}
+	part, to, o, code := op.part, op.to, op.part.SendOutcome(&op.Send), partition.StatusOf(op.Err)
 	op.recycle()
-	to.Done(o)
+	switch {
+	case part.NeedsConfirmation(code):
+		part.ConfirmRefusal(code, func(code wire.ErrorCode) { to.Done(Outcome{Err: code}) })
+	case code != 0:
+		to.Done(Outcome{Err: code})
+	default:
+		to.Done(o)
+	}
 }
 
 func (op *produceOp) recycle() {
