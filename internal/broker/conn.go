@@ -205,6 +205,7 @@ func (c *Conn) Close() {
 	c.Release()
 	c.b.disconnect(c)
 	c.b.leases.link(c, wire.U128{})
+	c.b.leases.endIfAbandoned(c.bound.Load())
 	c.Depart()
 }
 

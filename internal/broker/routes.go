@@ -181,7 +181,7 @@ func (r *Routes) reaches(node uint64, client wire.U128) bool {
 func (r *Routes) askForLink(node uint64, client wire.U128) bool {
 	ctx, cancel := context.WithTimeout(r.c.ctx, linkQueryWait)
 	defer cancel()
-	reply, err := r.c.b.cfg.Peers.Ask(ctx, node, &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeHasLink, Client: client})
+	reply, err := r.c.b.cfg.Peers.Ask(ctx, node, hasLinkRequest(client))
 	return err == nil && reply.Status == 0
 }
 

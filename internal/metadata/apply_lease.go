@@ -82,6 +82,13 @@ func (m *Machine) Leases() []LeaseState {
 	return leases
 }
 
+// SessionsNearLimit reports whether the client table is at least three quarters full. It may be called from any goroutine.
+func (m *Machine) SessionsNearLimit() bool {
+	m.sessions.mu.RLock()
+	defer m.sessions.mu.RUnlock()
+	return 4*len(m.sessions.byClient) >= 3*m.cfg.ClientsMax
+}
+
 // ExpireSessions is the body of [OpExpireSessions]: the leased sessions that no node has heard from.
 type ExpireSessions struct {
 	// Term is the term in which the leader observed the silence. A leader of another term rejects the command.
