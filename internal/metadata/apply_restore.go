@@ -154,6 +154,9 @@ func (o *RestoreTopic) precheck(m *Machine, _ *Command) error {
 	if _, set := o.Topic.Explicit.Get(OptReplicationFactor); set { // this cluster may have another size
 		o.Topic.Explicit = o.Topic.Explicit.Set(OptReplicationFactor, wire.Uint32Value(uint32(m.Replicas())))
 	}
+	if err := m.checkLayout(o.Topic.Explicit); err != nil {
+		return err
+	}
 	if _, t := m.current.Topic(wire.ID(o.Stream.ID), wire.ID(o.Topic.ID)); t != nil {
 		return nil // it gets no new partitions
 	}

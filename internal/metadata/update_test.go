@@ -131,6 +131,11 @@ func TestResizePolicyAndReplicationFactor(t *testing.T) {
 	// A restore on one node keeps the policy and reports the true factor.
 	stream, topic := r.checkRestorable().Catalog().Topic(wire.ID(0), wire.ID(0))
 	single, admin := newRig(t, Config{})
+	single.raise(Restorable) // older nodes would not enforce the policy
+	restored := *topic
+	restored.Kafka = KafkaTopic{}
+	early := &RestoreTopic{Stream: *stream, Topic: &restored}
+	check(t, single.do(&Command{Operation: OpRestoreTopic, Body: early.Append(nil)}), "status 5")
 	single.raise(ResourceOptions)
 	check(t, single.do(&Command{Operation: OpRestoreTopic, Body: (&RestoreTopic{Stream: *stream, Topic: topic}).Append(nil)}), "")
 	check(t, admin.do(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}), "committed 2023")
