@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,6 +70,27 @@ func readers(ctx context.Context, conn *client.Client, t topicArgs) ([]reader, e
 	return append(all, single...), nil
 }
 
+// allReaders returns the readers of a topic, followed by its external groups.
+func allReaders(ctx context.Context, conn *client.Client, t topicArgs) ([]reader, error) {
+	all, err := readers(ctx, conn, t)
+	if err != nil {
+		return nil, err
+	}
+	list, err := conn.ExternalGroupLags(ctx, t.Stream.name(), t.Topic.name())
+	if err != nil {
+		return nil, err
+	}
+	lags := map[uint32][]wire.Lag{}
+	for _, l := range list {
+		lags[l.ID] = append(lags[l.ID], l)
+	}
+	for _, id := range slices.Sorted(maps.Keys(lags)) {
+		who := wire.Consumer{Kind: wire.ConsumerExternalGroup, ID: wire.ID(id)}
+		all = append(all, reader{Consumer: who, id: id, name: lags[id][0].Name, lags: lags[id]})
+	}
+	return all, nil
+}
+
 // waited writes for how long messages have been waiting, in whole seconds: what waits at all has waited one.
 func waited(us uint64) string { return units.Duration((us + 999_999) / 1e6 * 1e6) }
 
@@ -84,7 +106,7 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	all, err := readers(inv.ctx, conn, c.topicArgs)
+	all, err := allReaders(inv.ctx, conn, c.topicArgs)
 	if err != nil {
 		return failed(err, "list the consumers of %s", c.topicArgs)
 	}

@@ -14,6 +14,11 @@ func TestOffsetOfExternalGroup(t *testing.T) {
 	if got := mustRun(t, connect, "consumer-offset get 7 s t 0 -k eg"); !strings.Contains(got, "4711") {
 		t.Errorf("the stored offset is not shown:\n%s", got)
 	}
+	for _, line := range []string{"consumer list s t", "consumer lag"} {
+		if got := mustRun(t, connect, line); !strings.Contains(got, "external-group") {
+			t.Errorf("%s does not show the group:\n%s", line, got)
+		}
+	}
 	if code, out := runLine(t.Context(), connect, "consumer-offset get 7 s t 0 --by name"); code != exitError {
 		t.Errorf("a consumer of the same name: exit code %d\n%s", code, out)
 	}

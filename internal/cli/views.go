@@ -120,8 +120,11 @@ func (v holderView) String() string {
 }
 
 func kindText(k wire.ConsumerKind) string {
-	if k == wire.ConsumerGroup {
+	switch k {
+	case wire.ConsumerGroup:
 		return "group"
+	case wire.ConsumerExternalGroup:
+		return "external-group"
 	}
 	return "consumer"
 }
