@@ -52,7 +52,8 @@ func (b *Broker) Fetches() *Fetches { return b.fetches }
 type FetchRequest struct {
 	*command.Fetch
 
-	Number uint64 // identifies it for Cancel
+	Number uint64          // identifies it for Cancel
+	Ctx    context.Context // if set, its end cancels the fetch
 	// MaxWaiting is how many fetches of the connection may wait before its transport would hold up other requests; 0 = no limit.
 	MaxWaiting int
 	// Single means that there is one target, whose error is that of the request, and that a success always has its section.
@@ -83,6 +84,9 @@ func (s *Fetches) Start(c *Conn, q FetchRequest, out *Fetched, to Answer) (cance
 		return nil, err
 	}
 	f := newFetch(c, bound, q, out, to)
+	if q.Ctx != nil {
+		f.to = watchedAnswer{to, context.AfterFunc(q.Ctx, f.cancel)}
+	}
 	s.mu.Lock()
 	s.active[c] = append(s.active[c], f)
 	s.mu.Unlock()
@@ -91,6 +95,18 @@ func (s *Fetches) Start(c *Conn, q FetchRequest, out *Fetched, to Answer) (cance
 		return nil, wire.ErrTransientNotAccepted
 	}
 	return f.cancel, nil
+}
+
+// watchedAnswer stops watching a fetch's context, which may outlive any number of fetches.
+type watchedAnswer struct {
+	to   Answer
+	stop func() bool
+}
+
+// Done implements Answer.
+func (a watchedAnswer) Done(o Outcome) {
+	a.stop()
+	a.to.Done(o)
 }
 
 // Cancel ends the fetches of c that have a number. It ignores unknown numbers, and a client and session other than those of the fetch.

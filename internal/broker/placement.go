@@ -26,7 +26,7 @@ func (b *Broker) PlacementsInSync(stream wire.Identifier, d *wire.TopicDetails) 
 	if t == nil {
 		return placements
 	}
-	reports := b.cfg.Router.CollectReports(b.ctx, true)
+	reports := b.cfg.Router.CollectTopicReports(b.ctx, t)
 	for i := range placements {
 		if placements[i].Incarnation != 0 {
 			mp, _ := t.Partition(d.Partitions[i].ID)

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/broker"
@@ -34,13 +33,10 @@ func (c *conn) poll012(h *Header, body []byte, r *Reply) (later bool, err error)
 		return c.client.Poll(&c.poll.PollMessages, &r.poll, r)
 	}
 	q.Number, r.fetch.reply = h.Request, r
-	if h.Stream != nil {
-		q.MaxWaiting = h.Stream.MaxPending
+	if h.Stream != nil && q.MaxWait > 0 {
+		q.MaxWaiting, q.Ctx = h.Stream.MaxPending, h.Stream.Context() // a client cancels a read by stopping its stream
 	}
-	cancel, err := c.f.Broker.Fetches().Start(c.client, q, &r.fetch.Fetched, &r.fetch)
-	if err == nil && h.Stream != nil && q.MaxWait > 0 {
-		context.AfterFunc(h.Stream.Context(), cancel) // a client cancels a read by stopping its stream
-	}
+	_, err = c.f.Broker.Fetches().Start(c.client, q, &r.fetch.Fetched, &r.fetch)
 	return err == nil, err
 }
 
