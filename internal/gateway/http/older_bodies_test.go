@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Whippet 0.1.0 accepted these bodies, and ignored the named field with a warning.
+// Whippet 0.1.0 accepted these bodies, and ignored the named field.
 func TestIgnoredFieldsStayIgnored(t *testing.T) {
 	t.Parallel()
 	root := startAsRoot(t)
@@ -18,8 +18,10 @@ func TestIgnoredFieldsStayIgnored(t *testing.T) {
 		{"POST /users", `{"username":"bob","password":"secret","status":"active","options":{"a":1}}`, "options.a"},
 		{"POST /streams/s/topics", `{"name":"t","partitions_count":1,"replication_factor":3}`, "replication_factor"},
 		{"POST /streams/s/topics", `{"name":"u","partitions_count":1,"replication_factor":0}`, "replication_factor"},
+		{"PUT /streams/s", `{"name":"s","reset":false}`, "reset"},
+		{"PUT /streams/s", `{"name":"s","reset":null,"options":{}}`, "reset"},
 	} {
-		if a := root.do(c.request, c.body); a.status != 200 || !strings.Contains(a.header.Get("Warning"), "`"+c.field+"`") {
+		if a := root.do(c.request, c.body); a.status > 299 || !strings.Contains(a.header.Get("Warning"), "`"+c.field+"`") {
 			t.Errorf("%s: %d %s, warning %q", c.body, a.status, a.body, a.header.Get("Warning"))
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 // A PUT of a topic, a stream or a user has one of two bodies. The named form is that of Iggy 0.9: it has fixed fields, of which name is
 // required for topics and streams, and ignores others. The flat form is that of Iggy 0.10: every field is an option, and reset lists the
-// options that return to their defaults. A body that is valid in both forms means the same in both.
+// options that return to their defaults. A body with a name and without a reset array is read in the named form.
 
 // update serves a PUT. named decodes the named form.
 func update[Q wire.Request](scope wire.OptionScope, named func(*call) Q) func(*call) error {
@@ -50,7 +50,7 @@ func update[Q wire.Request](scope wire.OptionScope, named func(*call) Q) func(*c
 
 func isFlat(scope wire.OptionScope, fields map[string]json.RawMessage) bool {
 	name, named := fields["name"]
-	return fields["reset"] != nil || scope != wire.ScopeUser && len(fields) > 0 && (!named || string(name) == "null")
+	return bytes.HasPrefix(fields["reset"], []byte("[")) || scope != wire.ScopeUser && len(fields) > 0 && (!named || string(name) == "null")
 }
 
 // readFlat adds the fields of a JSON object to an update.
