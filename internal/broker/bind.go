@@ -45,7 +45,7 @@ func (l *leases) available(cat *metadata.Catalog) bool {
 		return false
 	}
 	if cat.Version() < metadata.LeasedSessions {
-		b.refusals.lines.Log(b.cfg.Logger.Warn, "login refused: the client's protocol is served once all nodes have been upgraded",
+		b.refusals.early.Log(b.cfg.Logger.Warn, "login refused: the client's protocol is served once all nodes have been upgraded",
 			"cluster_version", cat.Version(), "required", metadata.LeasedSessions)
 		return false
 	}

@@ -25,6 +25,7 @@ const (
 // refusals slow down who guesses passwords. Whoever is right never waits, so it harms nobody when addresses share a place.
 type refusals struct {
 	lines   *loglimit.Limit
+	early   *loglimit.Limit // logins that need a newer cluster version, which clients retry several times per second
 	seed    maphash.Seed
 	started time.Time
 	count   atomic.Uint64
@@ -37,7 +38,9 @@ type refusals struct {
 }
 
 func newRefusals() *refusals {
-	return &refusals{lines: loglimit.New(refusalLines, time.Minute), seed: maphash.MakeSeed(), started: time.Now()}
+	return &refusals{
+		lines: loglimit.New(refusalLines, time.Minute), early: loglimit.New(1, time.Minute), seed: maphash.MakeSeed(), started: time.Now(),
+	}
 }
 
 // delay counts a failure and tells how long its answer is to be delayed.
