@@ -39,6 +39,8 @@ func advice(node *kong.Node, err error) string {
 		return "Run \"whippet options topic\" to see the topic options and their values."
 	case errors.Is(err, wire.ErrInvalidTopicSize):
 		return "Set --max-topic-size to at least 1MiB, or to at least the segment size if the topic was created with --set segment_size=SIZE."
+	case errors.Is(err, wire.ErrFeatureUnavailable) && resizesTopic(node): // protocol 0.11 has no code for this
+		return "The partition count of a topic that was created with partition_resize_policy=fixed cannot change."
 	case node != nil && node.Name == "up" && strings.Contains(err.Error(), "address already in use"): // what the node said
 		return "The port is in use. Choose another with --base-port, or use --base-port 0 for any free port."
 	case errors.As(err, new(x509.HostnameError)):
@@ -56,6 +58,11 @@ func advice(node *kong.Node, err error) string {
 		return whatThereIs(node, err)
 	}
 	return ""
+}
+
+// resizesTopic reports whether node is a command that adds or deletes partitions.
+func resizesTopic(node *kong.Node) bool {
+	return node != nil && slices.Contains([]string{"whippet partition create", "whippet partition delete"}, pathOf(node))
 }
 
 // notFoundError names a missing object. It replaces the error of the request, which may repeat "not found" at each layer.

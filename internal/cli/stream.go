@@ -79,7 +79,7 @@ func (c *streamUpdateCmd) Run(inv *invocation) (err error) {
 		return err
 	}
 	if c.Name == "" {
-		return badUsage("nothing to update: specify a new name")
+		return inv.nothingToUpdate("a new name")
 	}
 	inv.out.Executing("update stream with ID: %s and name: %s", c.Stream, c.Name)
 	conn, err := inv.connect()

@@ -277,7 +277,7 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	}
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
 	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && !inv.given["max-topic-size"] {
-		return badUsage("nothing to update: specify a new name, --retention or --max-topic-size")
+		return inv.nothingToUpdate("a new name, --retention or --max-topic-size")
 	}
 	if err := c.checkName(); err != nil && !released {
 		return err

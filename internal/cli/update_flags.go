@@ -35,3 +35,11 @@ func (f *updateFlags) resolve(scope wire.OptionScope, name newName, own wire.Opt
 	}
 	return newName(u.Name), append(u.Set, u.Reset...), nil
 }
+
+// nothingToUpdate reports an update without changes. Iggy's CLI 0.15 renames with -n, which is a global flag here.
+func (inv *invocation) nothingToUpdate(choices string) error {
+	if inv.globals.TokenName != "" {
+		choices += " (-n is short for --token-name; rename with --name)"
+	}
+	return badUsage("nothing to update: specify %s", choices)
+}
