@@ -1,6 +1,6 @@
 """Sends ten orders and reads them as a member of a consumer group, using Apache Iggy's client.
 
-pip install apache-iggy==0.9.0
+pip install apache-iggy==0.9.0  # or the client of Iggy 0.10
 WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 python examples/python/orders.py
 """
 
@@ -8,6 +8,13 @@ import asyncio
 import os
 
 from apache_iggy import AutoCommit, IggyClient, PollingStrategy, SendMessage
+
+try:
+    from apache_iggy import TopicOptions
+
+    THREE_PARTITIONS = TopicOptions(partitions_count=3)  # Iggy 0.10
+except ImportError:
+    THREE_PARTITIONS = 3  # Iggy 0.9
 
 
 async def main():
@@ -17,7 +24,7 @@ async def main():
     if await client.get_stream("shop") is None:
         await client.create_stream("shop")
     if await client.get_topic("shop", "python-orders") is None:
-        await client.create_topic("shop", "python-orders", 3)
+        await client.create_topic("shop", "python-orders", THREE_PARTITIONS)
     for number in range(10):
         await client.send_messages("shop", "python-orders", number % 3, [SendMessage(f"order {number}")])
 
@@ -38,8 +45,10 @@ async def main():
             done.set()
 
     await billing.consume_messages(bill, done)
+    # Otherwise a client of Iggy 0.10 keeps its partitions until its session expires.
+    await client.leave_consumer_group("shop", "python-orders", "billing")
 
 
 asyncio.run(main())
-# This client has no close method, and its threads may abort the process during interpreter shutdown.
+# The client's threads may abort the process during interpreter shutdown.
 os._exit(0)
