@@ -123,6 +123,13 @@ func (c *Client) ExternalGroupLags(ctx context.Context, stream, topic string) ([
 	return slices.DeleteFunc(all, func(l wire.Lag) bool { return l.Kind != wire.ConsumerExternalGroup }), err
 }
 
+// KafkaGroupLags is Lags for the consumer groups of Kafka clients that have committed offsets in a topic (wire.ConsumerKafkaGroup).
+func (c *Client) KafkaGroupLags(ctx context.Context, stream, topic string) ([]wire.Lag, error) {
+	all, err := c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), Kafka: true})
+	// An older server ignores the flag and lists the other consumers.
+	return slices.DeleteFunc(all, func(l wire.Lag) bool { return l.Kind != wire.ConsumerKafkaGroup }), err
+}
+
 func (c *Client) lags(ctx context.Context, req *wire.GetLags) ([]wire.Lag, error) {
 	var all []wire.Lag
 	for {

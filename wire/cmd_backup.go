@@ -99,12 +99,14 @@ func (t *RestoreTopic) Decode(src []byte) error {
 
 // RestoredOffset is how far a consumer was in a partition.
 //
-//	kind u8, id u32, offset u64, name str32
+//	kind u8, id u32, offset u64, name str32, and for a Kafka group metadata str32
 type RestoredOffset struct {
 	Kind   ConsumerKind `json:"kind"`
 	ID     uint32       `json:"id"`             // XXH32 of the name of a single consumer that has one
 	Offset uint64       `json:"offset"`         // may be OffsetBeforeFirst
 	Name   string       `json:"name,omitempty"` // of a single consumer, if it is known
+
+	Metadata string `json:"metadata,omitempty"` // of the offset of a Kafka group
 }
 
 // RestoreMessages appends batches of a backup to a partition, with the offsets and
@@ -127,6 +129,9 @@ func (m *RestoreMessages) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, uint32(len(m.Offsets)))
 	for _, o := range m.Offsets {
 		dst = appendStr32(le.AppendUint64(le.AppendUint32(append(dst, byte(o.Kind)), o.ID), o.Offset), o.Name)
+		if o.Kind == ConsumerKafkaGroup {
+			dst = appendStr32(dst, o.Metadata)
+		}
 	}
 	return append(dst, m.Records...)
 }
@@ -139,6 +144,9 @@ func (m *RestoreMessages) Decode(src []byte) error {
 		m.Offsets = make([]RestoredOffset, n)
 		for i := range m.Offsets {
 			m.Offsets[i] = RestoredOffset{Kind: ConsumerKind(r.u8()), ID: r.u32(), Offset: r.u64(), Name: r.str32("consumer name")}
+			if o := &m.Offsets[i]; o.Kind == ConsumerKafkaGroup {
+				o.Metadata = r.str32("offset metadata")
+			}
 		}
 	}
 	m.Records = r.rest()

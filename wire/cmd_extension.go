@@ -1,5 +1,7 @@
 package wire
 
+import "slices"
+
 // ExtensionVersion is the version of our extension, docs/protocol/extension.md.
 const ExtensionVersion uint32 = 1
 
@@ -407,6 +409,8 @@ type GetLags struct {
 	// External asks for the external groups instead of the other consumers. It is a
 	// trailing byte that older servers ignore.
 	External bool
+	// Kafka asks in the same way for the consumer groups of Kafka clients. It overrides External.
+	Kafka bool
 }
 
 // Code is CodeGetLags.
@@ -415,7 +419,9 @@ func (*GetLags) Code() Code { return CodeGetLags }
 // Append encodes the body.
 func (g *GetLags) Append(dst []byte) []byte {
 	dst = le.AppendUint32(g.Topic.Append(g.Stream.Append(dst)), g.First)
-	if g.External {
+	if g.Kafka {
+		dst = append(dst, 2)
+	} else if g.External {
 		dst = append(dst, 1)
 	}
 	return dst
@@ -425,7 +431,10 @@ func (g *GetLags) Append(dst []byte) []byte {
 func (g *GetLags) Decode(src []byte) error {
 	r := reader{b: src}
 	*g = GetLags{Stream: r.ident("stream id"), Topic: r.ident("topic id"), First: r.u32()}
-	g.External = r.left() > 0 && r.u8() == 1
+	if r.left() > 0 {
+		which := r.u8()
+		g.External, g.Kafka = which == 1, which == 2
+	}
 	return r.err()
 }
 
@@ -444,6 +453,9 @@ type Lag struct {
 	// below the oldest message. Servers before cluster version 8 report neither.
 	Stored bool
 	Offset uint64
+	// Members and Metadata are set only for a Kafka group. The metadata of its offset is reported only to users who may create backups.
+	Members  uint32
+	Metadata string
 }
 
 // Messages that wait for the consumer.
@@ -454,7 +466,8 @@ func (l *Lag) Messages() uint64 { return l.End - min(l.Next, l.End) }
 // have an offset stored there. Behind them are the names of single consumers, where
 // they are known: count u32, and so many (id u32, name str32). Then, if there are any,
 // the stored offsets: count u32, and so many (index of the lag u32, offset u64). Older
-// servers end before the names or the offsets.
+// servers end before the names or the offsets. Last, for each lag of a Kafka group:
+// name str32, members u32, metadata str32.
 type Lags struct {
 	More uint32
 	Lags []Lag
@@ -473,13 +486,19 @@ func (l *Lags) Append(dst []byte) []byte {
 	at := len(dst)
 	dst = le.AppendUint32(dst, 0)
 	for i := range l.Lags {
-		if c := &l.Lags[i]; c.Name != "" && !named[c.ID] {
+		if c := &l.Lags[i]; c.Name != "" && c.Kind != ConsumerKafkaGroup && !named[c.ID] {
 			named[c.ID] = true
 			dst = appendStr32(le.AppendUint32(dst, c.ID), c.Name)
 		}
 	}
 	le.PutUint32(dst[at:], uint32(len(named)))
-	return l.appendStored(dst)
+	dst = l.appendStored(dst)
+	for i := range l.Lags {
+		if c := &l.Lags[i]; c.Kind == ConsumerKafkaGroup {
+			dst = appendStr32(le.AppendUint32(appendStr32(dst, c.Name), c.Members), c.Metadata)
+		}
+	}
+	return dst
 }
 
 func (l *Lags) appendStored(dst []byte) []byte {
@@ -491,7 +510,7 @@ func (l *Lags) appendStored(dst []byte) []byte {
 			count++
 		}
 	}
-	if count == 0 {
+	if count == 0 && !slices.ContainsFunc(l.Lags, func(c Lag) bool { return c.Kind == ConsumerKafkaGroup }) {
 		return dst[:at]
 	}
 	le.PutUint32(dst[at:], count)
@@ -535,6 +554,11 @@ func (l *Lags) Decode(src []byte) error {
 	}
 	if r.left() >= 4 {
 		l.decodeStored(&r)
+	}
+	for i := range l.Lags {
+		if c := &l.Lags[i]; c.Kind == ConsumerKafkaGroup {
+			c.Name, c.Members, c.Metadata = r.str32("group name"), r.u32(), r.str32("offset metadata")
+		}
 	}
 	return r.err()
 }

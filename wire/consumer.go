@@ -11,6 +11,9 @@ const (
 	// store and delete offsets, but not poll. Its offsets may lie beyond the end of a
 	// partition and do not hold back retention.
 	ConsumerExternalGroup ConsumerKind = 3
+	// ConsumerKafkaGroup is a consumer group of Kafka clients. It occurs only in Lag and RestoredOffset, where it has a name and no id,
+	// and its offset is that of the next message to read.
+	ConsumerKafkaGroup ConsumerKind = 128
 )
 
 // Consumer is who polls or stores offsets.

@@ -278,7 +278,7 @@ func TestExtensionCommands(t *testing.T) {
 		&TransferLeader{TransferPartition, ID(1), Name("t"), 3, "node-2", true},
 		&ClusterStatus{ClusterStatusGroups},
 		&GetHolders{ID(1), Name("t")},
-		&GetLags{ID(1), Name("t"), 7, true},
+		&GetLags{ID(1), Name("t"), 7, true, false},
 		&ExportCatalog{},
 		&ExportMessages{1, 2, 3, 4, 5, true},
 		&GetNodeActivity{},
@@ -306,8 +306,8 @@ func TestExtensionCommands(t *testing.T) {
 		},
 		&Holders{[]Holder{{3, ConsumerGroup, 5, 99, 1 << 20}}},
 		&Lags{8, []Lag{
-			{3, ConsumerGroup, 5, 99, 107, 1 << 40, "", false, 0}, {3, ConsumerSingle, 5, 9, 107, 1, "billing", true, 8},
-			{4, ConsumerSingle, 5, 0, 107, 1, "billing", true, OffsetBeforeFirst},
+			{3, ConsumerGroup, 5, 99, 107, 1 << 40, "", false, 0, 0, ""}, {3, ConsumerSingle, 5, 9, 107, 1, "billing", true, 8, 0, ""},
+			{4, ConsumerSingle, 5, 0, 107, 1, "billing", true, OffsetBeforeFirst, 0, ""},
 		}},
 		&MessagesRestored{7},
 		&NodeActivities{1, []NodeActivity{
@@ -328,7 +328,7 @@ func TestExtensionCommands(t *testing.T) {
 			t.Error(d)
 		}
 	}
-	offsets := []RestoredOffset{{ConsumerGroup, 5, 99, ""}, {ConsumerSingle, 6, 98, "billing"}}
+	offsets := []RestoredOffset{{ConsumerGroup, 5, 99, "", ""}, {ConsumerSingle, 6, 98, "billing", ""}}
 	restore, got := &RestoreMessages{1, 2, 3, offsets, []byte("records")}, new(RestoreMessages)
 	if err := got.Decode(restore.Append(nil)); err != nil || !cmp.Equal(restore, got) { // what follows the offsets are records
 		t.Errorf("%+v, %v", got, err)

@@ -21,7 +21,7 @@ func extensionRequests() map[string]Request {
 		"transfer_leader_metadata":  &TransferLeader{Kind: TransferMetadata, Stream: ID(0), Topic: ID(0)},
 		"cluster_status":            &ClusterStatus{ClusterStatusGroups},
 		"get_holders":               &GetHolders{demo, topic},
-		"get_lags":                  &GetLags{demo, topic, 7, false},
+		"get_lags":                  &GetLags{demo, topic, 7, false, false},
 		"await_messages":            &await,
 		"await_messages_on_primary": &AwaitMessagesOnPrimary{await},
 
@@ -46,7 +46,7 @@ func extensionReplies() map[string]Reply {
 			Messages: []uint64{1234, 0}, Conditions: []string{"ready", ""},
 		},
 		"get_holders_reply": &Holders{[]Holder{{3, ConsumerGroup, 5, 99, 1 << 20}}},
-		"get_lags_reply":    &Lags{8, []Lag{{7, ConsumerSingle, 5, 100, 107, 2_500_000, "billing", false, 0}}},
+		"get_lags_reply":    &Lags{8, []Lag{{7, ConsumerSingle, 5, 100, 107, 2_500_000, "billing", false, 0, 0, ""}}},
 	}
 }
 

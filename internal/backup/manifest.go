@@ -26,7 +26,7 @@ const (
 	manifests = "backups"
 	extension = ".json"
 	// format 2 has gaps, encrypted consumer offsets and wire.OffsetBeforeFirst, and its segments were checked before they were stored.
-	// Format 3 may also have packed Kafka batches and offsets of external groups.
+	// Format 3 may also have packed Kafka batches and offsets of external and Kafka groups.
 	format = 3
 )
 

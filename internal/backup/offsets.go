@@ -26,8 +26,14 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 	if err != nil {
 		return nil, err
 	}
+	var kafka []wire.Lag
+	if cat.Coordinators() != nil {
+		if kafka, err = r.client.KafkaGroupLags(ctx, stream, topic); err != nil {
+			return nil, err
+		}
+	}
 	byPartition := map[uint32][]wire.Lag{}
-	for _, l := range append(lags, external...) {
+	for _, l := range slices.Concat(lags, external, kafka) {
 		if !l.Stored && cat.Version() < metadata.RewoundOffsets { // an older node may have answered, which does not tell
 			o, err := r.client.ConsumerOffset(ctx, wire.Consumer{Kind: l.Kind, ID: wire.ID(l.ID)}, stream, topic, l.PartitionID)
 			if err == nil {
@@ -42,10 +48,13 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 }
 
 // clampOffset limits a stored offset to a partition that ends before next. Both it and the result may be wire.OffsetBeforeFirst. The
-// offset of an external group means something only to that group, and is kept.
+// offset of an external group means something only to that group, and is kept. That of a Kafka group is the next one to read.
 func clampOffset(kind wire.ConsumerKind, offset, next uint64) uint64 {
-	if kind == wire.ConsumerExternalGroup {
+	switch kind {
+	case wire.ConsumerExternalGroup:
 		return offset
+	case wire.ConsumerKafkaGroup:
+		return min(offset, next)
 	}
 	return min(offset+1, next) - 1
 }
@@ -55,7 +64,9 @@ func (v *Vault) setOffsets(p *Partition, consumers []wire.Lag) error {
 	var offsets []wire.RestoredOffset
 	for _, l := range consumers {
 		if l.Stored {
-			offsets = append(offsets, wire.RestoredOffset{Kind: l.Kind, ID: l.ID, Offset: clampOffset(l.Kind, l.Offset, p.Next), Name: l.Name})
+			offsets = append(offsets, wire.RestoredOffset{
+				Kind: l.Kind, ID: l.ID, Offset: clampOffset(l.Kind, l.Offset, p.Next), Name: l.Name, Metadata: l.Metadata,
+			})
 		}
 	}
 	if v.Seal == nil || len(offsets) == 0 {

@@ -2,8 +2,10 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -81,5 +83,30 @@ func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Re
 	if err != nil {
 		return nil, err
 	}
-	return part.Restore(c.ctx, bound.origin(), m, c.budget)
+	own := *m // without the offsets that belong to coordinators
+	own.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o wire.RestoredOffset) bool { return o.Kind == wire.ConsumerKafkaGroup })
+	reply, err := part.Restore(c.ctx, bound.origin(), &own, c.budget)
+	for _, o := range m.Offsets {
+		if err == nil && o.Kind == wire.ConsumerKafkaGroup {
+			err = c.b.restoreKafkaOffset(c.ctx, part.Key, o)
+		}
+	}
+	return reply, err
+}
+
+func (b *Broker) restoreKafkaOffset(ctx context.Context, part store.Key, o wire.RestoredOffset) error {
+	if b.cfg.Metadata.Catalog().Version() < metadata.KafkaGroups {
+		return wire.ErrFeatureUnavailable
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	if _, err := b.FindCoordinator(ctx, o.Name); err != nil {
+		return wire.ErrTransientNotAccepted
+	}
+	c := b.cfg.Store.Coordinator(b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(o.Name)])
+	m := &wire.RestoreMessages{StreamID: part.Stream, TopicID: part.Topic, PartitionID: part.ID, Offsets: []wire.RestoredOffset{o}}
+	if code := b.cfg.Router.RestoreOffset(ctx, c, m); code != 0 {
+		return code
+	}
+	return nil
 }

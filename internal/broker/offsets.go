@@ -105,7 +105,13 @@ func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.b.cfg.Store.Lags(c.ctx, t, m, c.budget)
+	reply, err := c.b.cfg.Store.Lags(c.ctx, t, m, c.budget)
+	if lags, ok := reply.(*wire.Lags); ok && m.Kafka && c.b.authorizeBackup(bound) != nil {
+		for i := range lags.Lags {
+			lags.Lags[i].Metadata = "" // it belongs to the group, and the user may only read the topic
+		}
+	}
+	return reply, err
 }
 
 // holders answers 9004.

@@ -91,6 +91,24 @@ func allReaders(ctx context.Context, conn *client.Client, t topicArgs) ([]reader
 	return all, nil
 }
 
+// listedReaders is allReaders followed by the topic's Kafka groups, which can be listed but not changed.
+func listedReaders(ctx context.Context, conn *client.Client, t topicArgs) ([]reader, error) {
+	all, err := allReaders(ctx, conn, t)
+	if err != nil {
+		return nil, err
+	}
+	list, err := conn.KafkaGroupLags(ctx, t.Stream.name(), t.Topic.name())
+	lags := map[string][]wire.Lag{}
+	for _, l := range list {
+		lags[l.Name] = append(lags[l.Name], l)
+	}
+	for _, name := range slices.Sorted(maps.Keys(lags)) {
+		of := lags[name]
+		all = append(all, reader{Consumer: wire.Consumer{Kind: wire.ConsumerKafkaGroup}, name: name, members: of[0].Members, lags: of})
+	}
+	return all, err
+}
+
 // waited writes for how long messages have been waiting, in whole seconds: what waits at all has waited one.
 func waited(us uint64) string { return units.Duration((us + 999_999) / 1e6 * 1e6) }
 
@@ -106,7 +124,7 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	all, err := allReaders(inv.ctx, conn, c.topicArgs)
+	all, err := listedReaders(inv.ctx, conn, c.topicArgs)
 	if err != nil {
 		return failed(err, "list the consumers of %s", c.topicArgs)
 	}

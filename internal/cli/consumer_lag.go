@@ -105,7 +105,7 @@ func lagOf(ctx context.Context, conn *client.Client, topics []topicArgs) ([]topi
 	for i, t := range topics {
 		g.Go(func() error {
 			var err error
-			if found[i], err = allReaders(ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
+			if found[i], err = listedReaders(ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
 				errs[i] = failed(err, "get the lag on topic %s", t.path())
 			}
 			return nil

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/whippettest"
+	"github.com/whippetmq/whippet/wire"
 )
 
 func TestLagOfAllGroups(t *testing.T) {
@@ -29,5 +31,23 @@ func TestLagOfAllGroups(t *testing.T) {
 		if code, out := runLine(t.Context(), connect, "consumer lag "+args); code != exitError || !strings.Contains(out, want) {
 			t.Errorf("lag %s: exit code %d\n%s", args, code, out)
 		}
+	}
+}
+
+func TestLagOfKafkaGroup(t *testing.T) {
+	t.Parallel()
+	connect := whippettest.Start(t).ConnectionString()
+	mustRun(t, connect, "stream create a", "topic create a t 1", "message send a t 1 2 3")
+	c, err := client.Connect(t.Context(), connect)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	offsets := []wire.RestoredOffset{{Kind: wire.ConsumerKafkaGroup, Name: "billing", Offset: 1}}
+	if _, err := c.RestoreMessages(t.Context(), wire.RestoreMessages{Offsets: offsets}); err != nil {
+		t.Fatal(err)
+	}
+	if got := mustRun(t, connect, "consumer lag -l list"); !strings.HasPrefix(got, "a|t|kafka-group|billing|0|2|") {
+		t.Errorf("got %s", got)
 	}
 }

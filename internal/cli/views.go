@@ -125,6 +125,8 @@ func kindText(k wire.ConsumerKind) string {
 		return "group"
 	case wire.ConsumerExternalGroup:
 		return "external-group"
+	case wire.ConsumerKafkaGroup:
+		return "kafka-group"
 	}
 	return "consumer"
 }

@@ -40,6 +40,8 @@ const (
 	CodeLeases wire.Code = 9107
 	// CodeHasLink asks whether the session of the request's client has a connection to the node; status 0 means that it has.
 	CodeHasLink wire.Code = 9108
+	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
+	CodeRestoreOffset wire.Code = 9120
 )
 
 // Request is what one node asks of another.

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -74,7 +75,7 @@ func (l *Leader) activate(id string, user User) *activeGroup {
 	g := &activeGroup{l: l, id: id, owner: user, byID: map[string]*activeMember{}, invited: map[string]time.Duration{}}
 	if stored := l.state.groups[id]; stored != nil {
 		logged := &stored.generation
-		g.owner, g.generation = stored.owner, logged.Number
+		g.owner, g.generation = cmp.Or(stored.owner, user), logged.Number
 		g.protocolType, g.protocol, g.leader = logged.ProtocolType, logged.Protocol, logged.Leader
 		for _, m := range logged.Members {
 			g.touch(g.add(m))

@@ -102,6 +102,9 @@ func (l *Leader) authorize(who Caller, id string) error {
 		return ErrUnauthorized
 	}
 	err := ErrUnauthorized
+	if stored.owner == nobody {
+		err = nil
+	}
 	for _, o := range stored.offsets {
 		if current, allowed := who.Check(o.Key); current && !allowed {
 			return ErrUnauthorized

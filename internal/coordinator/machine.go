@@ -49,6 +49,27 @@ func (m *Machine) Writes() (writes []*Write) {
 	return writes
 }
 
+// Committed is an offset with its group.
+type Committed struct {
+	Offset
+	Group   string
+	Members int
+}
+
+// AppendCommitted appends the selected offsets that this replica has applied, in no particular order. It may be called on any replica.
+func (m *Machine) AppendCommitted(dst []Committed, selected func(Key) bool) []Committed {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, g := range m.state.groups {
+		for _, o := range g.offsets {
+			if selected(o.Key) {
+				dst = append(dst, Committed{o, id, len(g.generation.Members)})
+			}
+		}
+	}
+	return dst
+}
+
 // Write is a record on its way into the log, a [replica.Request].
 type Write struct {
 	leader *Leader

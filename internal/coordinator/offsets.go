@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -28,7 +29,21 @@ func (l *Leader) Commit(who Caller, from Membership, offsets []Offset, reply fun
 		reply(err)
 		return
 	}
-	r := record{kind: recordCommit, group: from.Group, user: who.User, time: l.now, offsets: slices.Clone(offsets)}
+	l.logCommit(who.User, from.Group, offsets, reply)
+}
+
+// Restore stores an offset from a backup, whether or not the group has members.
+func (l *Leader) Restore(group string, o Offset, reply func(error)) {
+	offsets := []Offset{o}
+	if err := cmp.Or(l.authorizeWrite(Caller{Manager: true}, group), CheckMetadata(o.Metadata), l.checkSpace(group, offsets)); err != nil {
+		reply(err)
+		return
+	}
+	l.logCommit(nobody, group, offsets, reply)
+}
+
+func (l *Leader) logCommit(user User, group string, offsets []Offset, reply func(error)) {
+	r := record{kind: recordCommit, group: group, user: user, time: l.now, offsets: slices.Clone(offsets)}
 	for i := range r.offsets {
 		r.offsets[i].committed = l.now
 	}
@@ -50,7 +65,11 @@ func (l *Leader) checkCommit(who Caller, from Membership, offsets []Offset) erro
 			return ErrRebalancing
 		}
 	}
-	growth := 0
+	return l.checkSpace(from.Group, offsets)
+}
+
+func (l *Leader) checkSpace(group string, offsets []Offset) error {
+	stored, growth := l.state.groups[group], 0
 	for _, o := range offsets {
 		growth += o.size()
 		if stored != nil {

@@ -110,3 +110,13 @@ func TestWhoMayUseAGroup(t *testing.T) {
 	want(user(2, func(Key) (bool, bool) { return false, true }), ErrUnauthorized)
 	want(user(alice.User.ID, alice.Check), ErrUnauthorized) // a later user with the same id
 }
+
+func TestRestoredGroupGoesToItsNextUser(t *testing.T) {
+	r := newRig(t)
+	r.want(r.write(func(l *Leader, done func(error)) { l.Restore("g", offset(0, 7), done) }), nil)
+	_, err := r.offsets(alice)
+	r.want(err, ErrUnauthorized)
+	reader := Caller{User: alice.User, Check: func(Key) (bool, bool) { return true, true }}
+	r.want(r.write(func(l *Leader, done func(error)) { l.Commit(reader, outsider, []Offset{offset(1, 1)}, done) }), nil)
+	r.wantOffsets(2)
+}

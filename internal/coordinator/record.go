@@ -35,7 +35,7 @@ var (
 type record struct {
 	kind  recordKind
 	group string
-	user  User          // becomes the owner if the record creates the group
+	user  User          // becomes the owner of a group that has none
 	time  time.Duration // of the change; the cutoff of recordExpire
 
 	generation Generation // of recordGeneration

@@ -13,6 +13,9 @@ type User struct {
 	CreatedAt uint64
 }
 
+// nobody owns a group that has been restored from a backup, until a user commits or joins.
+var nobody User
+
 // Protocol is an assignment strategy that a member supports, with the member's subscription.
 type Protocol struct {
 	Name     string
@@ -114,13 +117,17 @@ func newState() *state { return &state{groups: map[string]*storedGroup{}} }
 
 func (s *state) apply(r *record) {
 	g := s.groups[r.group]
+	creates := r.kind == recordGeneration || r.kind == recordCommit
 	if g == nil {
-		if r.kind != recordGeneration && r.kind != recordCommit {
+		if !creates {
 			return
 		}
-		g = &storedGroup{owner: r.user, changed: r.time, offsets: map[Partition]Offset{}}
+		g = &storedGroup{changed: r.time, offsets: map[Partition]Offset{}}
 		s.groups[r.group] = g
 		s.size += groupOverhead + len(r.group)
+	}
+	if creates && g.owner == nobody {
+		g.owner = r.user
 	}
 	switch r.kind {
 	case recordGeneration:

@@ -63,7 +63,7 @@ func New(cfg Config) *Router {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.handlers = map[wire.Code]Handler{
 		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer, cluster.CodeGroups: r.serveReports,
-		cluster.CodeApplied: r.serveApplied, cluster.CodeFlush: r.serveFlush,
+		cluster.CodeApplied: r.serveApplied, cluster.CodeFlush: r.serveFlush, cluster.CodeRestoreOffset: r.serveRestoreOffset,
 	}
 	return r
 }

@@ -11,7 +11,10 @@ import (
 // maxLags is the number of entries after which a reply ends with the current partition.
 const maxLags = 1 << 14
 
-// Lags returns the lag of every consumer of a topic, or of every external group, from the partition with id q.First on.
+// maxLagText is the same for the names and metadata of Kafka groups, in bytes.
+const maxLagText = 1 << 20
+
+// Lags returns the lag of every consumer of a topic, or of its external or Kafka groups, from the partition with id q.First on.
 func (s *Store) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags, budget *Budget) (wire.Reply, error) {
 	res, err := budget.Reserve(ctx, ShortPoll) // for one message at a time
 	if err != nil {
@@ -25,8 +28,16 @@ func (s *Store) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags, bu
 	if q.External {
 		groups, kind = nil, wire.ConsumerExternalGroup
 	}
+	var kafka map[uint32][]wire.Lag
+	if q.Kafka {
+		groups = nil
+		if kafka, err = s.kafkaLags(ctx, t); err != nil || len(kafka) == 0 {
+			return &out, err
+		}
+	}
+	text := 0
 	for _, mp := range t.Partitions[min(int64(q.First), int64(len(t.Partitions))):] {
-		if len(out.Lags) >= maxLags {
+		if len(out.Lags) >= maxLags || text >= maxLagText {
 			out.More = mp.ID
 			break
 		}
@@ -44,8 +55,13 @@ func (s *Store) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags, bu
 		for _, g := range groups {
 			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerGroup, ID: g.ID})
 		}
-		for _, key := range part.machine.Consumers(kind) {
-			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: kind, ID: key, Name: part.machine.ConsumerName(kind, key)})
+		for _, l := range kafka[mp.ID] {
+			out.Lags, text = append(out.Lags, l), text+len(l.Name)+len(l.Metadata)
+		}
+		if !q.Kafka {
+			for _, key := range part.machine.Consumers(kind) {
+				out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: kind, ID: key, Name: part.machine.ConsumerName(kind, key)})
+			}
 		}
 		for i := range out.Lags[from:] {
 			if err := part.MeasureLag(ctx, &out.Lags[from+i], &res); err != nil {
@@ -60,14 +76,18 @@ func (s *Store) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags, bu
 // after an empty read would count as consumed.
 func setPosition(l *wire.Lag, stats partition.Stats) {
 	l.Next, l.End = stats.FirstOffset, stats.NextOffset
-	if l.Stored {
+	if l.Kind == wire.ConsumerKafkaGroup {
+		l.Next = min(max(l.Next, l.Offset), l.End)
+	} else if l.Stored {
 		l.Next = min(max(l.Next, l.Offset+1), l.End)
 	}
 }
 
 // MeasureLag fills in the position of the consumer that l names, and the age of its next message.
 func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservation) error {
-	l.Offset, l.Stored = p.machine.StoredOffset(l.Kind, l.ID)
+	if l.Kind != wire.ConsumerKafkaGroup { // whose offset comes from its coordinator
+		l.Offset, l.Stored = p.machine.StoredOffset(l.Kind, l.ID)
+	}
 	if setPosition(l, p.machine.Stats()); l.Next == l.End {
 		return nil
 	}
@@ -84,6 +104,12 @@ func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservatio
 		l.Waiting = max(1, now-min(now, wire.Batch(next.Records()[0]).BaseTimestamp())) // the primary's clock may be ahead
 	}
 	return nil
+}
+
+// KafkaGroupLag returns the number of messages from the offset of a Kafka group on.
+func (p *Partition) KafkaGroupLag(l wire.Lag) uint64 {
+	setPosition(&l, p.machine.Stats())
+	return l.Messages()
 }
 
 // GroupLag returns the number of messages that a consumer group has not committed, given the partition's statistics.

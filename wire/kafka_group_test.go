@@ -1,0 +1,32 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/hex"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// The bytes are written out from docs/protocol/extension.md.
+func TestKafkaGroupLayouts(t *testing.T) {
+	type codec interface {
+		Append([]byte) []byte
+		Decode([]byte) error
+	}
+	for text, want := range map[string]codec{
+		"00000000 01000000 02000000 80 00000000 0300000000000000 0400000000000000 0500000000000000" +
+			"00000000 01000000 00000000 0300000000000000 01000000 67 06000000 01000000 6d": &Lags{Lags: []Lag{{
+			PartitionID: 2, Kind: ConsumerKafkaGroup, Next: 3, End: 4, Waiting: 5, Name: "g", Stored: true, Offset: 3, Members: 6, Metadata: "m",
+		}}},
+		"01000000 02000000 03000000 01000000 80 00000000 0400000000000000 01000000 67 01000000 6d ff": &RestoreMessages{
+			1, 2, 3, []RestoredOffset{{Kind: ConsumerKafkaGroup, Offset: 4, Name: "g", Metadata: "m"}}, []byte{0xff},
+		},
+	} {
+		data, _ := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
+		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(codec)
+		if err := got.Decode(data); err != nil || !reflect.DeepEqual(got, want) || !bytes.Equal(want.Append(nil), data) {
+			t.Errorf("decoded %+v, %v; encoded %x", got, err, want.Append(nil))
+		}
+	}
+}
