@@ -81,7 +81,7 @@ func decodeRequest(a *api, version int16, payload []byte) (kmsg.Request, error) 
 	if err := req.ReadFrom(payload); err != nil {
 		return nil, refuse("malformed %s request: %v", a.key.Name(), err)
 	}
-	return req, nil
+	return req, checkEntries(req)
 }
 
 // appendResponse encodes a response with its length and header into dst, which must be empty.
@@ -90,6 +90,7 @@ func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() { // a client must be able to read that one whatever its version
 		dst = append(dst, 0) // no tagged fields
 	}
+	clearNewerTags(resp)
 	dst = resp.AppendTo(dst)
 	be.PutUint32(dst, uint32(len(dst)-lengthSize))
 	return dst

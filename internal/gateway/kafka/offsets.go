@@ -39,12 +39,16 @@ func (c *conn) otherLeader(p broker.KafkaPartition) (_ Node, epoch int32, ok boo
 
 func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	named := partitionSet{}
 	for _, t := range req.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for _, asked := range t.Partitions {
 			out := kmsg.NewListOffsetsResponseTopicPartition()
-			out.Partition = asked.Partition
-			out.ErrorCode = codeOf(c.listOffset(access, t.Topic, &asked, &out))
+			err := named.add(t.Topic, asked.Partition)
+			if err == nil {
+				err = c.listOffset(access, t.Topic, &asked, &out)
+			}
+			out.Partition, out.ErrorCode = asked.Partition, codeOf(err)
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, topic)
@@ -71,11 +75,15 @@ func (c *conn) listOffset(
 
 func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	named := partitionSet{}
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, asked := range t.Partitions {
 			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			p, err := c.ledPartition(access, t.Topic, asked.Partition, asked.CurrentLeaderEpoch)
+			if err == nil {
+				err = named.add(t.Topic, asked.Partition)
+			}
 			if err == nil {
 				out.LeaderEpoch, out.EndOffset, err = endOfEpoch(p, asked.LeaderEpoch)
 			}

@@ -20,8 +20,6 @@ const (
 	unpackedPerRequest = 4
 	// maxFailedStarts bounds conn.failedStarts.
 	maxFailedStarts = 4096
-	// produceHintsSince is the first version whose response can name the leader. kmsg would write those fields into version 9 too.
-	produceHintsSince = 10
 )
 
 // produceCall is a Produce request in progress.
@@ -181,7 +179,7 @@ func (call *produceCall) complete() (first error) {
 			first = fmt.Errorf("produce to partition %d of %.249s: %w", b.producer.partition, b.producer.topic, b.err)
 		}
 		b.out.BaseOffset, b.out.LogAppendTime = -1, -1
-		if b.out.ErrorCode == codeNotLeaderOrFollower && call.resp.Version >= produceHintsSince {
+		if b.out.ErrorCode == codeNotLeaderOrFollower {
 			call.addHint(b)
 		}
 	}

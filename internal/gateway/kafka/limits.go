@@ -1,0 +1,58 @@
+package kafka
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+const (
+	// maxNamed limits the topics or groups that one request names. A size limit alone admits half a million.
+	maxNamed = 1 << 15
+	// maxConfigNames limits the config names of all resources of a request together.
+	maxConfigNames = 4 * maxNamed
+)
+
+// checkEntries refuses a request whose entries would take too long to answer.
+func checkEntries(req kmsg.Request) error {
+	var entries, configNames int
+	switch req := req.(type) {
+	case *kmsg.MetadataRequest:
+		entries = len(req.Topics)
+	case *kmsg.FindCoordinatorRequest:
+		entries = len(req.CoordinatorKeys)
+	case *kmsg.DescribeGroupsRequest:
+		entries = len(req.Groups)
+	case *kmsg.DeleteGroupsRequest:
+		entries = len(req.Groups)
+	case *kmsg.OffsetFetchRequest:
+		entries = len(req.Groups)
+	case *kmsg.DescribeConfigsRequest:
+		entries = len(req.Resources)
+		for i := range req.Resources {
+			configNames += len(req.Resources[i].ConfigNames)
+		}
+	}
+	switch {
+	case entries > maxNamed:
+		return refuse("%s request names %d topics or groups; the limit is %d", kmsg.NameForKey(req.Key()), entries, maxNamed)
+	case configNames > maxConfigNames:
+		return refuse("DescribeConfigs request names %d configs; the limit is %d", configNames, maxConfigNames)
+	}
+	return nil
+}
+
+var errRepeatedPartition = errorf(codeInvalidRequest, "the request names the partition more than once")
+
+type topicPartition struct {
+	topic string
+	id    int32
+}
+
+// partitionSet holds the partitions that a request has named, so that repeating one does not multiply the reads from disk.
+type partitionSet map[topicPartition]bool
+
+// add fails if the partition is in the set already.
+func (s partitionSet) add(topic string, id int32) error {
+	if s[topicPartition{topic, id}] {
+		return errRepeatedPartition
+	}
+	s[topicPartition{topic, id}] = true
+	return nil
+}

@@ -1,0 +1,44 @@
+package kafka_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestRequestsWithTooManyEntriesAreRefused(t *testing.T) {
+	const limit = 1 << 15
+	n := start(t)
+	for _, req := range []kmsg.Request{
+		&kmsg.MetadataRequest{Version: 1, Topics: make([]kmsg.MetadataRequestTopic, limit+1)},
+		&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, limit+1)},
+		&kmsg.DescribeGroupsRequest{Groups: make([]string, limit+1)},
+		&kmsg.DeleteGroupsRequest{Groups: make([]string, limit+1)},
+		&kmsg.OffsetFetchRequest{Version: 8, Groups: make([]kmsg.OffsetFetchRequestGroup, limit+1)},
+		&kmsg.DescribeConfigsRequest{Version: 4, Resources: make([]kmsg.DescribeConfigsRequestResource, limit+1)},
+		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ConfigNames: make([]string, 8*limit)}}},
+	} {
+		c := n.dial()
+		c.send(req)
+		c.wantClosed()
+	}
+}
+
+// Each entry may cost a read from disk, so a repeated partition must not multiply the work.
+func TestRepeatedPartitionIsLookedUpOnce(t *testing.T) {
+	c := start(t).dial()
+	c.mustCreate("t", 1)
+	list := listOffsetsRequest("t", 0)
+	list.Topics = append(list.Topics, list.Topics[0])
+	listed := call[*kmsg.ListOffsetsResponse](c, list).Topics
+	wantCode(t, "ListOffsets, first entry", listed[0].Partitions[0].ErrorCode, nil)
+	wantCode(t, "ListOffsets, repeat", listed[1].Partitions[0].ErrorCode, kerr.InvalidRequest)
+	ends := call[*kmsg.OffsetForLeaderEpochResponse](c, &kmsg.OffsetForLeaderEpochRequest{
+		Version: 4, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+			{Topic: "t", Partitions: make([]kmsg.OffsetForLeaderEpochRequestTopicPartition, 2)},
+		},
+	}).Topics[0].Partitions
+	wantCode(t, "OffsetForLeaderEpoch, first entry", ends[0].ErrorCode, nil)
+	wantCode(t, "OffsetForLeaderEpoch, repeat", ends[1].ErrorCode, kerr.InvalidRequest)
+}
