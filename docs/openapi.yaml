@@ -887,7 +887,7 @@ components:
         client_id: {type: integer, minimum: 0, maximum: 4294967295}
         user_id: {type: integer, minimum: 0, maximum: 4294967295, nullable: true}
         address: {type: string}
-        transport: {type: string, enum: [TCP, QUIC, HTTP, WebSocket, Unknown]}
+        transport: {type: string, enum: [TCP, QUIC, HTTP, WebSocket, Kafka, Unknown]}
         consumer_groups_count: {type: integer, minimum: 0, maximum: 4294967295}
     ClientDetails:
       type: object
@@ -897,7 +897,7 @@ components:
         client_id: {type: integer, minimum: 0, maximum: 4294967295}
         user_id: {type: integer, minimum: 0, maximum: 4294967295, nullable: true}
         address: {type: string}
-        transport: {type: string, enum: [TCP, QUIC, HTTP, WebSocket, Unknown]}
+        transport: {type: string, enum: [TCP, QUIC, HTTP, WebSocket, Kafka, Unknown]}
         consumer_groups_count: {type: integer, minimum: 0, maximum: 4294967295}
         consumer_groups: {type: array, items: {$ref: "#/components/schemas/Membership"}}
     Membership:

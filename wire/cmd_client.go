@@ -51,6 +51,8 @@ const (
 	TransportQUIC      Transport = 2
 	TransportHTTP      Transport = 3
 	TransportWebSocket Transport = 4
+	// TransportKafka is an extension: a client of the Kafka protocol.
+	TransportKafka Transport = 128
 )
 
 // String names the transport.
@@ -64,6 +66,8 @@ func (t Transport) String() string {
 		return "HTTP"
 	case TransportWebSocket:
 		return "WebSocket"
+	case TransportKafka:
+		return "Kafka"
 	}
 	return "transport(" + utoa(uint64(t)) + ")"
 }

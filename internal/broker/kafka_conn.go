@@ -16,7 +16,7 @@ type KafkaConn struct{ c *Conn }
 
 // ConnectKafka registers a connection, which its gateway has to close.
 func (b *Broker) ConnectKafka(address netip.AddrPort) *KafkaConn {
-	return &KafkaConn{b.Connect(Peer{Transport: wire.TransportTCP, Address: address})}
+	return &KafkaConn{b.Connect(Peer{Transport: wire.TransportKafka, Address: address})}
 }
 
 // Close ends the connection and its waits.

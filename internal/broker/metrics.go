@@ -19,6 +19,7 @@ type meters struct {
 	received, delivered traffic
 	codes               []wire.Code // ascending
 	took                []metrics.Histogram
+	kafka               kafkaLatencies
 }
 
 type traffic struct{ messages, bytes metrics.Counter }
@@ -49,7 +50,7 @@ type Figures struct {
 	store.Metrics
 
 	Received, Delivered Traffic // of messages
-	Commands            []Command
+	Commands, KafkaAPIs []Command
 	Memory              *memory.Accounts
 	Held, Parked        int // requests that wait for a primary or are on their way to one, and polls that wait for messages
 	LeadsMetadata       bool
@@ -72,6 +73,7 @@ func (b *Broker) Figures() Figures {
 	f := Figures{
 		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
+		KafkaAPIs: m.kafka.read(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {

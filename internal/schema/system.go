@@ -24,7 +24,8 @@ func clientOf(c *wire.Client) Client {
 func (c *Client) wire() wire.Client {
 	return wire.Client{
 		ID: c.ID, UserID: or(c.UserID, wire.NoUser), Address: c.Address, ConsumerGroupsCount: c.ConsumerGroupsCount,
-		Transport: named(c.Transport, wire.Transport(0), wire.TransportTCP, wire.TransportQUIC, wire.TransportHTTP, wire.TransportWebSocket),
+		Transport: named(c.Transport, wire.Transport(0), wire.TransportTCP, wire.TransportQUIC, wire.TransportHTTP, wire.TransportWebSocket,
+			wire.TransportKafka),
 	}
 }
 

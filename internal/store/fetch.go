@@ -66,7 +66,7 @@ func (p *Partition) Fetch(ctx context.Context, t *metadata.Topic, offset uint64,
 		return err
 	}
 	out.HighWatermark = read.NextOffset
-	res.Charge(read, true)
+	res.Charge(read, false) // the caller counts what it delivers: it may discard the result, or read again
 	converted := int64(out.convert())
 	read.charged += converted
 	budget.add(converted)

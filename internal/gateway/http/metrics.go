@@ -108,6 +108,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		out.durations("whippet_request_duration_seconds",
 			"Request latency, excluding HTTP. Polls include the time spent waiting for messages.", x.Took, "command", x.Name)
 	}
+	for _, x := range f.KafkaAPIs {
+		out.durations("whippet_kafka_request_duration_seconds",
+			"Latency of Kafka requests, including the time that they wait for records or for other group members.", x.Took, "api", x.Name)
+	}
 	for i := range f.Memory {
 		a := &f.Memory[i]
 		out.gauge("whippet_memory_used_bytes", "Bytes in use in a memory budget.", float64(a.Used()), "account", a.Name())

@@ -31,6 +31,7 @@ const (
 // fetchRound is one pass over the partitions of a Fetch request.
 type fetchRound struct {
 	resp  *kmsg.FetchResponse
+	count uint32      // of the records
 	size  int         // of the records
 	read  int         // size, plus what was read and did not fit; the response's limit bounds this work too
 	ready bool        // waiting would not help: a partition has an error, or more records than fit
@@ -49,6 +50,7 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 	for {
 		round := c.readPartitions(access, req)
 		if round.ready || round.size >= int(req.MinBytes) || len(round.ends) == 0 || ctx.Err() != nil {
+			c.client.CountDelivered(round.count, round.size)
 			return round.resp
 		}
 		c.releaseRecords()
@@ -118,7 +120,9 @@ func (c *conn) readPartition(
 	}
 	round.size += fetched.Size
 	out.RecordBatches = c.holdRecords(fetched.Batches, fetched.Size)
-	round.ready = round.ready || endOffset(out.RecordBatches) < out.HighWatermark
+	end := endOffset(out.RecordBatches)
+	round.count += uint32(end - asked.FetchOffset)
+	round.ready = round.ready || end < out.HighWatermark
 	return nil
 }
 

@@ -76,6 +76,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	g := &Gateway{cfg: cfg, listeners: listeners, apis: newAPITable(), warnings: loglimit.New(20, time.Minute)}
 	g.maxBatch = int(min(int64(cfg.Broker.MaxKafkaBatch()), recordbatch.MaxUnpackedSize, bodies/2))
 	g.decompressing = make(chan struct{}, min(int64(runtime.GOMAXPROCS(0)), bodies/int64(2*g.maxBatch)))
+	g.apis.measure(cfg.Broker)
 	aborted, abort := context.WithCancel(context.Background())
 	g.abort = abort
 	g.ctx, g.cancel = context.WithCancel(aborted)
