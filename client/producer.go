@@ -170,6 +170,11 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, e entry) error {
 		return notAdmitted("SendMessages", context.Cause(ctx))
 	}
 	wm := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: m.Headers, HeadersBytes: m.HeadersBytes}
+	if p.cfg.storeKeys {
+		if err := storeKey(&wm, m.Key); err != nil {
+			return fmt.Errorf("message: %w", err)
+		}
+	}
 	if err := p.c.sealer.seal(&wm); err != nil {
 		return fmt.Errorf("message: %w", err)
 	}

@@ -21,6 +21,7 @@ type producerConfig struct {
 	partitioner       Partitioner
 	deliveryTimeout   time.Duration
 	continueOnUnknown bool
+	storeKeys         bool
 }
 
 // WithLinger has a batch wait so long for more messages. Without it a batch leaves at

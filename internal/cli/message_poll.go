@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -456,8 +457,17 @@ func messageRows(messages []wire.MessageView, headers bool, times timeFormats) (
 		}
 		rows = append(rows, row)
 	}
+	if slices.ContainsFunc(messages, func(m wire.MessageView) bool { return storedKey(m) != nil }) {
+		at := slices.Index(header, "Payload")
+		header = slices.Insert(header, at, "Key")
+		for i, m := range messages {
+			rows[i] = slices.Insert(rows[i], at, payloadText(storedKey(m)))
+		}
+	}
 	return header, rows
 }
+
+func storedKey(m wire.MessageView) []byte { return client.Received{MessageView: m}.Key() }
 
 func headerColumn(kv wire.KeyValue) string {
 	return fmt.Sprintf("Header: %s\n%s", headerText(kv.Key), kv.Value.Kind)
@@ -493,8 +503,10 @@ type messageHeaderView struct {
 
 type messageView struct {
 	Header  messageHeaderView `json:"header"`
-	Payload string            `json:"payload"`        // base64
-	Text    *string           `json:"text,omitempty"` // the payload, when it is text
+	Key     *string           `json:"key,omitempty"`      // base64
+	KeyText *string           `json:"key_text,omitempty"` // the key, when it is text
+	Payload string            `json:"payload"`            // base64
+	Text    *string           `json:"text,omitempty"`     // the payload, when it is text
 	Headers any               `json:"user_headers"`
 }
 
@@ -512,6 +524,11 @@ func viewMessage(m wire.MessageView) messageView {
 		},
 		Payload: base64.StdEncoding.EncodeToString(m.Payload),
 		Headers: []headerView{},
+	}
+	if key := storedKey(m); key != nil {
+		if v.Key = new(base64.StdEncoding.EncodeToString(key)); utf8.Valid(key) {
+			v.KeyText = new(string(key))
+		}
 	}
 	if utf8.Valid(m.Payload) {
 		text := string(m.Payload)

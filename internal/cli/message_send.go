@@ -24,7 +24,8 @@ type messageSendCmd struct {
 	topicArgs `embed:""`
 	Messages  []string `arg:"" optional:"" name:"message" help:"Messages to send. Default: one message per line of standard input."`
 	Partition *uint32  `name:"partition-id" short:"p" xor:"where" placeholder:"ID" help:"Send to this partition."`
-	Key       *string  `name:"message-key" short:"m" xor:"where" placeholder:"KEY" help:"Choose the partition by this key; the key is not stored. Without -p or -m, batches are distributed round-robin."`
+	Key       *string  `name:"message-key" short:"m" xor:"where" placeholder:"KEY" help:"Choose the partition by this key. Without -p or -m, batches are distributed round-robin."`
+	StoreKey  bool     `name:"store-key" help:"Store the key with each message, so that consumers, including Kafka clients, receive it."`
 	Headers   []string `name:"headers" short:"H" sep:"none" placeholder:"KEY:KIND:VALUE" help:"Comma-separated headers for every message (escape a comma with a backslash). Kinds: raw, string, bool, int8 to int128, uint8 to uint128, float32, float64."`
 	Input     string   `name:"input-file" xor:"source" placeholder:"FILE" help:"Send the messages in a dump written by \"message poll --output-file\"."`
 	Lines     string   `name:"lines" xor:"source" placeholder:"FILE" help:"Send each line of FILE as a message (- is standard input)."`
@@ -70,6 +71,9 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 	if c.Key != nil && (*c.Key == "" || len(*c.Key) > 255) {
 		return badUsage("--message-key must be 1 to 255 bytes, got %d", len(*c.Key))
 	}
+	if c.StoreKey && c.Key == nil {
+		return badUsage("--store-key requires --message-key")
+	}
 	if len(c.Messages) > 0 && (c.Input != "" || c.Lines != "") {
 		return badUsage("message arguments, --lines and --input-file are mutually exclusive")
 	}
@@ -92,8 +96,7 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 			return failed(err, "send to %s", c.topicArgs)
 		}
 	}
-	producer := conn.Producer(c.Stream.name(), c.Topic.name(), client.WithPartitioner(c.partitioner()), client.ContinueOnUnknown(),
-		client.WithLinger(sendLinger), client.WithBatchMessages(sendBatchMessages), client.WithBatchBytes(sendBatchBytes))
+	producer := conn.Producer(c.Stream.name(), c.Topic.name(), c.producerOptions()...)
 	res := &sendResult{partitions: map[uint32]*sentRange{}}
 	sendErr := c.sendAll(inv.ctx, producer, src, res, headers)
 	// What was handed over is still sent after Ctrl-C: its lines have been read and are nowhere else.
@@ -103,6 +106,17 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 		sendErr = err
 	}
 	return c.report(inv, src, res, sendErr)
+}
+
+func (c *messageSendCmd) producerOptions() []client.ProducerOption {
+	options := []client.ProducerOption{
+		client.WithPartitioner(c.partitioner()), client.ContinueOnUnknown(),
+		client.WithLinger(sendLinger), client.WithBatchMessages(sendBatchMessages), client.WithBatchBytes(sendBatchBytes),
+	}
+	if c.StoreKey {
+		options = append(options, client.WithStoredKeys())
+	}
+	return options
 }
 
 func (c *messageSendCmd) partitioner() client.Partitioner {

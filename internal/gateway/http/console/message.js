@@ -5,7 +5,7 @@ import { h, muted } from './dom.js';
 import { bytes } from './format.js';
 import { highlight } from './highlight.js';
 import { button, placeholder } from './page.js';
-import { asHex, asJSON, asLine, asText, decode, headerList } from './payload.js';
+import { asHex, asJSON, asLine, asText, decode, headerList, storedKey } from './payload.js';
 import { timestamp, zone } from './zone.js';
 
 // messageRows returns a message's row in the table, and the row with its details that a click expands.
@@ -13,6 +13,7 @@ export function messageRows(path, message) {
   const truncated = message.payload_length > decode(message.payload).length;
   const line = asLine(message.payload, truncated);
   const json = truncated ? /^\s*(\{\s*"|\[\s*[[{"\d-])/.test(line) : asJSON(line) !== null;
+  const key = storedKey(message);
   const body = h('td', { colspan: 5, class: 'payload' });
   const details = h('tr', { class: 'details', hidden: true }, body);
   const toggle = button(String(message.offset), null, {
@@ -43,7 +44,8 @@ export function messageRows(path, message) {
   const row = h('tr', { class: 'message', onclick: expand },
     h('th', { scope: 'row', class: 'offset' }, toggle), h('td', { class: 'partition' }, String(message.partition)),
     h('td', { class: 'time' }, timestamp(message.timestamp)), h('td', { class: 'size number' }, bytes(message.payload_length)),
-    h('td', { class: 'preview' }, h('bdi', { dir: json && 'ltr' }, json ? highlight(line) : line || muted('empty'))));
+    h('td', { class: 'preview' }, key !== null && h('bdi', { class: 'key' }, `Key: ${asLine(key, false)}`),
+      h('bdi', { dir: json && 'ltr' }, json ? highlight(line) : line || muted('empty'))));
   return [row, details];
 }
 
@@ -64,9 +66,11 @@ function messageDetails(message) {
   select(0);
   const facts = [`ID ${message.id}`, message.origin_timestamp > 0 && `Producer timestamp ${timestamp(message.origin_timestamp)} ${zone()}`];
   const headers = headerList(message.user_headers);
+  const key = storedKey(message);
   return [
     h('div', { class: 'formats' }, h('div', { role: 'group', 'aria-label': 'Format' }, buttons), h('small', null, facts.filter(Boolean).join(' · '))),
     pre, truncated && h('p', null, muted(`Showing the first ${bytes(payload.length)} of ${bytes(message.payload_length)}.`)),
+    key !== null && h('h3', null, 'Key'), key !== null && h('pre', { tabindex: 0 }, asText(decode(key)) ?? asHex(decode(key))),
     headers && h('h3', null, 'Headers'), headers,
   ].filter(Boolean);
 }

@@ -99,6 +99,18 @@ function headerText({ kind, value }) {
   return numbers[kind] ? String(numbers[kind](new DataView(bytes.buffer))) : asHex(bytes);
 }
 
+// storedKey returns, in base64, the key of a Kafka record or one that a producer stored; null = none. If the payload is truncated within the
+// key, so is the result.
+export function storedKey({ user_headers: headers, payload }) {
+  if (!Array.isArray(headers)) return null;
+  const header = (name) => headers.find(({ key }) => key.kind === 'string' && key.value === btoa(name))?.value.value;
+  if (header('kafka.v') !== btoa('\x01')) return null;
+  if (!header('kafka.envelope')) return header('kafka.key') ?? null;
+  const envelope = decode(payload); // flags, the key's length, the key
+  if (envelope.length < 5 || !(envelope[0] & 1)) return null;
+  return encode(envelope.subarray(5, 5 + new DataView(envelope.buffer).getUint32(1, true)));
+}
+
 // headerList shows the headers of a message; null = it has none.
 export function headerList(headers) {
   if (typeof headers === 'string') return h('pre', null, asHex(decode(headers)));
