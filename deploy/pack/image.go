@@ -138,7 +138,7 @@ func (b *build) manifest(dir, target string, authorities []byte) (descriptor, er
 	c.Config.User = fmt.Sprintf("%d:%d", user, user)
 	c.Config.Env = []string{"IGGY_DEFAULTS_PATH=/" + defaultsFile}
 	c.Config.Entrypoint, c.Config.Cmd, c.Config.WorkingDir = []string{"/whippet"}, []string{"server"}, "/data"
-	c.Config.ExposedPorts = map[string]struct{}{"3000/tcp": {}, "8080/udp": {}, "8090/tcp": {}, "8092/tcp": {}}
+	c.Config.ExposedPorts = map[string]struct{}{"3000/tcp": {}, "8080/udp": {}, "8090/tcp": {}, "8092/tcp": {}, "9092/tcp": {}}
 	c.Config.Volumes = map[string]struct{}{"/data": {}}
 	c.Config.Labels = map[string]string{"org.opencontainers.image.title": "whippet", "org.opencontainers.image.version": b.version}
 	c.RootFS.Type, c.RootFS.DiffIDs = "layers", []string{digest(plain)}

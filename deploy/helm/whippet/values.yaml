@@ -17,6 +17,11 @@ tls:
   # encrypted. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc, where NAME is the StatefulSet's name.
   secretName: ""
 
+kafka:
+  # For Kafka clients outside Kubernetes: the host:port at which they reach each node, in the order of the pods. If set, the pods also listen
+  # on port 9094 (kafka-external) and advertise these addresses there. Route each address to that port of its pod.
+  advertised: []
+
 storage:
   size: 50Gi
   className: "" # default: the cluster's default storage class

@@ -11,6 +11,7 @@ spec:
     - {name: http, port: 3000, targetPort: http}
     - {name: websocket, port: 8092, targetPort: websocket}
     - {name: quic, port: 8080, targetPort: quic, protocol: UDP}
+    - {name: kafka, port: 9092, targetPort: kafka}
 ---
 # The names of the nodes. They find each other before any of them is ready.
 apiVersion: v1
@@ -24,4 +25,5 @@ spec:
   selector: {{- include "whippet.selector" . | nindent 4 }}
   ports:
     - {name: tcp, port: 8090, targetPort: tcp}
+    - {name: kafka, port: 9092, targetPort: kafka}
     - {name: replica, port: 9090, targetPort: replica}

@@ -64,6 +64,10 @@ spec:
             - {name: http, containerPort: 3000}
             - {name: websocket, containerPort: 8092}
             - {name: quic, containerPort: 8080, protocol: UDP}
+            - {name: kafka, containerPort: 9092}
+            {{- if (.Values.kafka).advertised }}
+            - {name: kafka-external, containerPort: 9094}
+            {{- end }}
             - {name: replica, containerPort: 9090}
           # A pod is not ready before this has succeeded once, so a rolling update or a drain goes on only when the restarted node has caught
           # up. That may take hours with an empty volume, and killing the node would not help.

@@ -1,0 +1,30 @@
+package chart
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	core "k8s.io/api/core/v1"
+)
+
+func TestKafkaListeners(t *testing.T) {
+	external := func(m manifests) bool {
+		return slices.ContainsFunc(m.nodes.Spec.Template.Spec.Containers[0].Ports, func(p core.ContainerPort) bool { return p.ContainerPort == 9094 })
+	}
+	m := render(t, nil)
+	if config := m.config.Data["whippet.toml"]; strings.Count(config, "kafka = 9092") != 3 || strings.Contains(config, "9094") || external(m) {
+		t.Errorf("by default each node should have only the main listener:\n%s", config)
+	}
+	m = render(t, map[string]any{
+		"kafka": map[string]any{"advertised": []any{"a:1", "b:2", "c:3"}}, "tls": map[string]any{"secretName": "certificate"},
+	})
+	for _, want := range []string{
+		`kafka.tls = { enabled = true`,
+		`kafka.listeners = [{ name = "external", address = "0.0.0.0:9094", tls = true, advertised = ["a:1","b:2","c:3"] }]`,
+	} {
+		if config := m.config.Data["whippet.toml"]; !strings.Contains(config, want) || !external(m) {
+			t.Errorf("port 9094 or %s is missing:\n%s", want, config)
+		}
+	}
+}
