@@ -139,7 +139,7 @@ sim-mutations: ## plant mistakes that the table of docs/simulation.md lacks, and
 interop: interop-python interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## the released Python and Rust clients and command line, unmodified, against a real node
 
 .PHONY: interop-python
-interop-python: build ## Iggy's Python clients of protocols 0.11 and 0.12
+interop-python: build ## Iggy's Python clients of protocols 0.11 and 0.12, and librdkafka
 	./test/interop/run python
 
 .PHONY: interop-rust
