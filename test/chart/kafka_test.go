@@ -10,7 +10,8 @@ import (
 
 func TestKafkaListeners(t *testing.T) {
 	external := func(m manifests) bool {
-		return slices.ContainsFunc(m.nodes.Spec.Template.Spec.Containers[0].Ports, func(p core.ContainerPort) bool { return p.ContainerPort == 9094 })
+		ports := m.nodes.Spec.Template.Spec.Containers[0].Ports
+		return slices.ContainsFunc(ports, func(p core.ContainerPort) bool { return p.ContainerPort == 9094 })
 	}
 	m := render(t, nil)
 	if config := m.config.Data["whippet.toml"]; strings.Count(config, "kafka = 9092") != 3 || strings.Contains(config, "9094") || external(m) {

@@ -39,7 +39,8 @@ func TestKafkaConsumersSeeStoredKeys(t *testing.T) {
 	must(storing.Send(n.ctx, client.Message{Key: []byte("b"), Payload: []byte("v"), HeadersBytes: encoded}))
 	must(storing.Send(n.ctx, client.Message{Payload: []byte("v"), Headers: headers[1:]}))
 	must(iggy.Producer("kafka", "t").Send(n.ctx, client.Message{Key: []byte("not stored"), Payload: []byte("v"), Headers: headers[1:]}))
-	if _, err := storing.Send(n.ctx, client.Message{Key: make([]byte, 256), Payload: []byte("v")}); !errors.Is(err, wire.ErrInvalidHeaderValue) {
+	_, err := storing.Send(n.ctx, client.Message{Key: make([]byte, 256), Payload: []byte("v")})
+	if !errors.Is(err, wire.ErrInvalidHeaderValue) {
 		t.Errorf("a key of 256 bytes: %v", err)
 	}
 	if !bytes.Equal(headers.Append(nil), encoded) {

@@ -42,8 +42,8 @@ func continueAfter(t *testing.T, change func(node, *client.Client), topicIDs boo
 	if !topicIDs {
 		versions.SetMaxKeyVersion(kmsg.Metadata.Int16(), 9)
 	}
-	c := must(kgo.NewClient(kgo.SeedBrokers(n.KafkaAddr()), kgo.MaxVersions(versions), kgo.ConsumePartitions(consumed), kgo.FetchMaxWait(pause),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(pause),
+	c := must(kgo.NewClient(kgo.SeedBrokers(n.KafkaAddr()), kgo.MaxVersions(versions), kgo.ConsumePartitions(consumed),
+		kgo.FetchMaxWait(pause), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(pause),
 		kgo.RetryBackoffFn(func(int) time.Duration { return pause })))
 	defer c.Close()
 	roundTrip := func(values ...string) {
