@@ -462,6 +462,8 @@ paths:
       - {name: topic_id, in: path, required: true, schema: {type: string}}
     get:
       summary: List the lag of a topic's consumer groups, and of standalone consumers that have committed an offset.
+      parameters:
+        - {name: include, in: query, description: Also list Kafka consumer groups, schema: {type: string, enum: [kafka_group]}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Reader"}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -592,6 +594,7 @@ components:
       properties:
         ready: {type: boolean}
         metadata: {$ref: "#/components/schemas/Condition"}
+        coordinators: {$ref: "#/components/schemas/Condition"} # only while a coordinator of Kafka groups is unfit
         partitions: {type: integer, minimum: 0}
         unfit: {type: integer, minimum: 0}
         first_unfit:
@@ -1328,8 +1331,8 @@ components:
       additionalProperties: false
       required: [kind, id, name, members_count, behind, waiting, partitions]
       properties:
-        kind: {type: string, enum: [consumer, consumer_group]}
-        id: {type: integer, minimum: 0}
+        kind: {type: string, enum: [consumer, consumer_group, kafka_group]}
+        id: {type: integer, minimum: 0, description: 0 for a Kafka group}
         name: {type: string, description: Empty for a consumer that has only a numeric id}
         members_count: {type: integer, minimum: 0}
         behind: {type: integer, minimum: 0, description: Lag in messages}

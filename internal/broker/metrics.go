@@ -96,8 +96,10 @@ type Lag struct {
 	Messages             uint64
 	Waiting              time.Duration // since when the next message is there; 0 = not known, or not of a sum
 
-	part *store.Partition
-	id   uint32 // of the group
+	Kafka bool // the group is one of Kafka clients
+
+	part  *store.Partition
+	group wire.Lag // names the group for MeasureLag
 }
 
 const (
@@ -134,7 +136,7 @@ func (b *Broker) groupLags() (partitions, groups []Lag) {
 		for t := range s.Topics() {
 			first := len(groups)
 			for _, g := range t.Groups() {
-				groups = append(groups, Lag{Stream: s.Name, Topic: t.Name, Group: g.Name, id: g.ID})
+				groups = append(groups, Lag{Stream: s.Name, Topic: t.Name, Group: g.Name, group: wire.Lag{Kind: wire.ConsumerGroup, ID: g.ID}})
 			}
 			partitions = append(partitions, b.lagsOf(t, groups[first:])...)
 			if len(partitions) > 10*lagPartitions {
@@ -142,9 +144,34 @@ func (b *Broker) groupLags() (partitions, groups []Lag) {
 			}
 		}
 	}
-	partitions = largest(partitions, lagPartitions)
+	kafkaPartitions, kafkaGroups := b.kafkaLags(cat)
+	partitions = largest(append(partitions, kafkaPartitions...), lagPartitions)
 	b.date(partitions)
-	return partitions, largest(groups, lagGroups)
+	return partitions, largest(append(groups, kafkaGroups...), lagGroups)
+}
+
+// kafkaLags is groupLags for Kafka groups, from the local replicas of the coordinators.
+func (b *Broker) kafkaLags(cat *metadata.Catalog) (partitions, groups []Lag) {
+	sums := map[[3]string]int{} // indexes of groups
+	for _, o := range b.cfg.Store.KafkaOffsets(cat, nil) {
+		t := store.OffsetTopic(cat, o.Key)
+		part := b.cfg.Store.Partition(t, t.Partitions[o.ID])
+		if part == nil || !part.Running() || !part.Leadership().Elected {
+			continue
+		}
+		l := Lag{Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, Group: o.Group, Kafka: true, group: store.KafkaLag(o)}
+		key := [3]string{l.Stream, l.Topic, l.Group}
+		if _, known := sums[key]; !known {
+			sums[key] = len(groups)
+			groups = append(groups, l)
+		}
+		l.Partition, l.part, l.Messages = o.ID, part, part.KafkaGroupLag(l.group)
+		groups[sums[key]].Messages += l.Messages
+		if partitions = append(partitions, l); len(partitions) > 10*lagPartitions {
+			partitions = largest(partitions, lagPartitions)
+		}
+	}
+	return partitions, groups
 }
 
 // lagsOf tells how far groups are behind in the partitions of their topic, and adds it up in them.
@@ -160,7 +187,7 @@ func (b *Broker) lagsOf(t *metadata.Topic, groups []Lag) (partitions []Lag) {
 		st := part.Stats()
 		for i := range groups {
 			l := groups[i]
-			l.Partition, l.part, l.Messages = mp.ID, part, part.GroupLag(st, l.id)
+			l.Partition, l.part, l.Messages = mp.ID, part, part.GroupLag(st, l.group.ID)
 			groups[i].Messages += l.Messages
 			partitions = append(partitions, l)
 		}
@@ -187,7 +214,7 @@ func (b *Broker) date(lags []Lag) {
 		if l.Messages == 0 || ctx.Err() != nil {
 			return
 		}
-		w := wire.Lag{Kind: wire.ConsumerGroup, ID: l.id}
+		w := l.group
 		if l.part.MeasureLag(ctx, &w, &res) == nil {
 			l.Waiting = time.Duration(w.Waiting) * time.Microsecond
 		}

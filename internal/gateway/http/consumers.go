@@ -31,13 +31,18 @@ type lag struct {
 
 // Kinds of readers in requests and answers.
 const (
-	kindConsumer = "consumer"
-	kindGroup    = "consumer_group"
+	kindConsumer   = "consumer"
+	kindGroup      = "consumer_group"
+	kindKafkaGroup = "kafka_group"
 )
 
-// consumers answers with the groups of a topic, then the single consumers.
+// consumers answers with the groups of a topic, then the single consumers, then on request the Kafka groups.
 func consumers(c *call) error {
-	q := &wire.GetLags{Stream: c.stream(), Topic: c.topic()}
+	q := wire.GetLags{Stream: c.stream(), Topic: c.topic()}
+	withKafka := c.values.Has("include")
+	if include := c.values.Get("include"); withKafka && include != kindKafkaGroup {
+		c.badRequest("include must be %s, got %q", kindKafkaGroup, include)
+	}
 	if c.err != nil {
 		return c.err
 	}
@@ -46,14 +51,55 @@ func consumers(c *call) error {
 		return err
 	}
 	groups := reply.(*wire.Groups).Groups
-	var lags []wire.Lag
-	for again := true; again; again = q.First > 0 {
-		if reply, err = c.get(q); err != nil {
+	lags, err := allLags(c, q)
+	if err != nil {
+		return err
+	}
+	all := listReaders(groups, lags)
+	if withKafka {
+		q.Kafka = true
+		if lags, err = allLags(c, q); err != nil {
 			return err
+		}
+		all = append(all, listKafkaGroups(lags)...)
+	}
+	return c.json(all)
+}
+
+// allLags reads all pages.
+func allLags(c *call, q wire.GetLags) (lags []wire.Lag, _ error) {
+	for again := true; again; again = q.First > 0 {
+		reply, err := c.get(&q)
+		if err != nil {
+			return nil, err
 		}
 		lags, q.First = append(lags, reply.(*wire.Lags).Lags...), reply.(*wire.Lags).More
 	}
-	return c.json(listReaders(groups, lags))
+	return lags, nil
+}
+
+// listKafkaGroups adds up the lags of each Kafka group.
+func listKafkaGroups(lags []wire.Lag) (all []reader) {
+	slices.SortStableFunc(lags, func(a, b wire.Lag) int { return cmp.Compare(a.Name, b.Name) })
+	for i, l := range lags {
+		if i == 0 || l.Name != lags[i-1].Name {
+			all = append(all, reader{Kind: kindKafkaGroup, Members: l.Members})
+		}
+		all[len(all)-1].add(l)
+	}
+	return all
+}
+
+// add includes the reader's lag in one partition.
+func (r *reader) add(l wire.Lag) {
+	r.Name = cmp.Or(r.Name, l.Name)
+	r.Behind += l.Messages()
+	r.Waiting = max(r.Waiting, l.Waiting)
+	p := lag{Partition: l.PartitionID, Next: l.Next, End: l.End, Waiting: l.Waiting}
+	if l.Stored {
+		p.Stored = new(int64(l.Offset))
+	}
+	r.Partitions = append(r.Partitions, p)
 }
 
 // listReaders adds up the lags of each group and single consumer.
@@ -77,15 +123,7 @@ func listReaders(groups []wire.Group, lags []wire.Lag) []reader {
 			at, all = len(all), append(all, reader{Kind: kindConsumer, ID: l.ID})
 			index[key{l.Kind, l.ID}] = at
 		}
-		r := &all[at]
-		r.Name = cmp.Or(r.Name, l.Name)
-		r.Behind += l.Messages()
-		r.Waiting = max(r.Waiting, l.Waiting)
-		p := lag{Partition: l.PartitionID, Next: l.Next, End: l.End, Waiting: l.Waiting}
-		if l.Stored {
-			p.Stored = new(int64(l.Offset))
-		}
-		r.Partitions = append(r.Partitions, p)
+		all[at].add(l)
 	}
 	slices.SortFunc(all[len(groups):], func(a, b reader) int { return cmp.Compare(a.ID, b.ID) })
 	return all

@@ -147,15 +147,24 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, l := range groups {
 		out.gauge("whippet_group_lag_messages",
 			"Consumer group lag in messages, summed over the partitions for which this node is the primary.", float64(l.Messages),
-			"stream", l.Stream, "topic", l.Topic, "group", l.Group)
+			lagLabels(l)...)
 	}
 	for _, l := range partitions {
-		of := []string{"stream", l.Stream, "topic", l.Topic, "partition", strconv.Itoa(int(l.Partition)), "group", l.Group}
+		of := lagLabels(l, "partition", strconv.Itoa(int(l.Partition)))
 		out.gauge("whippet_partition_lag_messages", "Consumer group lag in messages, for the partitions with the largest lag.",
 			float64(l.Messages), of...)
 		out.gauge("whippet_partition_lag_seconds", "Age of a consumer group's oldest unread message, for the partitions with the largest lag.",
 			l.Waiting.Seconds(), of...)
 	}
+}
+
+// lagLabels gives only Kafka groups a protocol, so that the series of other groups stay as they were.
+func lagLabels(l broker.Lag, partition ...string) []string {
+	labels := append(append([]string{"stream", l.Stream, "topic", l.Topic}, partition...), "group", l.Group)
+	if l.Kafka {
+		labels = append(labels, "protocol", "kafka")
+	}
+	return labels
 }
 
 func number(b bool) float64 {

@@ -19,6 +19,8 @@ type readiness struct {
 	Partitions int              `json:"partitions"`
 	Unfit      int              `json:"unfit"`
 	First      []unfit          `json:"first_unfit"`
+
+	Coordinators broker.Condition `json:"coordinators,omitempty"`
 }
 
 type unfit struct {
@@ -29,7 +31,7 @@ type unfit struct {
 }
 
 func viewReadiness(r broker.Readiness) any {
-	v := readiness{r.Ready, r.Metadata, r.Partitions, r.Unfit, make([]unfit, 0, len(r.First))}
+	v := readiness{r.Ready, r.Metadata, r.Partitions, r.Unfit, make([]unfit, 0, len(r.First)), r.Coordinators}
 	for _, u := range r.First {
 		v.First = append(v.First, unfit(u))
 	}

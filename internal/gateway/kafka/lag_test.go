@@ -1,12 +1,32 @@
 package kafka_test
 
 import (
+	"encoding/json"
+	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
+
+// get returns the body of an HTTP route as the root user sees it.
+func (n node) get(path string) string {
+	do := func(method, path, token, body string) []byte {
+		req := must(http.NewRequestWithContext(n.ctx, method, n.URL()+path, strings.NewReader(body)))
+		req.Header, req.Close = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}, true
+		resp := must(http.DefaultClient.Do(req))
+		defer resp.Body.Close()
+		return must(io.ReadAll(resp.Body))
+	}
+	var login struct {
+		Access struct{ Token string } `json:"access_token"`
+	}
+	must(0, json.Unmarshal(do(http.MethodPost, "/users/login", "", `{"username":"iggy","password":"iggy"}`), &login))
+	return string(do(http.MethodGet, path, login.Access.Token, ""))
+}
 
 func TestLagOfKafkaGroups(t *testing.T) {
 	n := start(t)
@@ -27,6 +47,18 @@ func TestLagOfKafkaGroups(t *testing.T) {
 	}
 	if lags := must(iggy.Lags(n.ctx, "kafka", "t")); len(lags) != 0 {
 		t.Errorf("other consumers: %+v", lags)
+	}
+
+	const consumers = "/streams/kafka/topics/t/consumers"
+	for path, want := range map[string]string{
+		"/metrics":                         `whippet_group_lag_messages{group="a",protocol="kafka",stream="kafka",topic="t"} 3`,
+		consumers:                          "[]",
+		consumers + "?include=kafka_group": `"kind":"kafka_group","id":0,"name":"b","members_count":0,"behind":1,`,
+		consumers + "?include=other":       "include must be kafka_group",
+	} {
+		if got := n.get(path); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s:\n%s", path, want, got)
+		}
 	}
 
 	reader := &wire.Permissions{Streams: []wire.StreamPermissions{{Topics: []wire.TopicPermissions{{ReadTopic: true}}}}}

@@ -10,6 +10,8 @@ import { parseTime, zone } from './zone.js';
 
 export const consumerName = (consumer) => consumer.name || `consumer ${consumer.id}`;
 export const isGroup = (consumer) => consumer.kind === 'consumer_group';
+const isKafka = (consumer) => consumer.kind === 'kafka_group';
+const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group', kafka_group: 'Kafka group' };
 export const groupState = (members) => (members > 0 ? badge('good', 'Active') : badge('plain', 'Empty', 'The group has no members'));
 
 // lagAge formats the age of the oldest unconsumed message. The server sends 1 if it could not read that message.
@@ -19,28 +21,30 @@ export const lagAgeColumn = {
   by: (item) => item.waiting, text: (item) => lagAge(item.waiting),
 };
 
-// consumers is the tab with a topic's consumer groups and standalone consumers.
+// consumers is the tab with a topic's consumer groups, standalone consumers and Kafka groups.
 export function consumers(path) {
   const list = table({
-    caption: 'Consumers', key: (consumer) => `${consumer.kind} ${consumer.id}`, empty: 'This topic has no consumer groups and no committed offsets.',
+    caption: 'Consumers', key: (consumer) => `${consumer.kind} ${isKafka(consumer) ? consumer.name : consumer.id}`, empty: 'This topic has no consumer groups and no committed offsets.',
     columns: [
       {
         title: 'Name', class: 'topic', by: consumerName, signature: consumerName,
         render: (consumer) => h('div', { class: 'path' },
-          h('a', { href: `#/${path}/${isGroup(consumer) ? 'groups' : 'consumers'}/${consumer.id}` }, name(consumerName(consumer)))),
+          isKafka(consumer) ? name(consumer.name) : h('a', { href: `#/${path}/${isGroup(consumer) ? 'groups' : 'consumers'}/${consumer.id}` }, name(consumerName(consumer)))),
       },
-      { title: 'Type', minor: true, text: (consumer) => (isGroup(consumer) ? 'Consumer group' : 'Standalone consumer') },
-      { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) ? number(consumer.members_count) : '–') },
+      { title: 'Type', minor: true, text: (consumer) => types[consumer.kind] },
+      { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) || isKafka(consumer) ? number(consumer.members_count) : '–') },
       { title: 'Lag', number: true, by: (consumer) => consumer.behind, text: (consumer) => number(consumer.behind) },
       lagAgeColumn,
       {
         title: unseen('Actions'), class: 'does', signature: consumerName,
-        render: (consumer) => button('Reset offsets', () => resetOffsets(path, consumer, source.reload), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` }),
+        render: (consumer) => (isKafka(consumer)
+          ? unseen('Reset offsets with a Kafka client')
+          : button('Reset offsets', () => resetOffsets(path, consumer, source.reload), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` })),
       },
     ],
   });
   const source = resource({
-    what: 'consumers', permission: 'Read topic', fetch: () => api.get(`${path}/consumers`), show: list.update,
+    what: 'consumers', permission: 'Read topic', fetch: () => api.get(`${path}/consumers?include=kafka_group`), show: list.update,
     interval: 3000, // the server reads one message per partition and consumer
     content: h('section', null, h('header', null, h('small', null, 'Select a name to see its offsets and lag per partition.'), button('New group', add)), list.element),
   });
