@@ -207,3 +207,15 @@ func TestGroupPermissions(t *testing.T) {
 		t.Errorf("alice sees %+v", groups)
 	}
 }
+
+func TestOffsetsSurviveRestarts(t *testing.T) {
+	n := start(t)
+	n.dial().mustCreate("t", 1)
+	for offset := range int64(2) { // the second start follows a search for leftover directories and votes
+		wantCode(t, "commit", n.coordinator(n.dial(), "g").commit("g", "t", 0, offset, ""), nil)
+		n.Restart()
+		if p := n.coordinator(n.dial(), "g").committed(7, "g", "t"); p.Offset != offset {
+			t.Errorf("committed %d, got %+v", offset, p)
+		}
+	}
+}
