@@ -109,9 +109,16 @@ func (o options) Derive(derived wire.Options) {
 	}
 }
 
+// wireDefines reports whether protocol 0.11 has an option. The HTTP API has more, and the Go client returns the same over every transport.
+func wireDefines(key string) bool {
+	return slices.ContainsFunc(wireCatalog, func(o wire.OptionSpec) bool { return o.Key == key })
+}
+
+var wireCatalog = wire.TopicCatalog(wire.DefaultTopicOptions()).Entries
+
 func (o options) wire(explicit bool) (out wire.Options) {
 	for _, key := range slices.Sorted(maps.Keys(o)) {
-		if o[key].Explicit == explicit && o[key].Value != "" {
+		if o[key].Explicit == explicit && o[key].Value != "" && (explicit || wireDefines(key)) {
 			out = append(out, wire.Option{Key: key, Value: wire.StringValue(o[key].Value)})
 		}
 	}

@@ -137,6 +137,7 @@ func CatalogOf(c *wire.OptionCatalog) Catalog { return each(c.Entries, OptionSpe
 
 // Reply is what it was made of.
 func (c Catalog) Reply() wire.Reply {
+	c = slices.DeleteFunc(slices.Clone(c), func(o OptionSpec) bool { return !wireDefines(o.Key) })
 	return &wire.OptionCatalog{Entries: each(c, func(o *OptionSpec) wire.OptionSpec {
 		kind, _ := wire.ParseKind(o.Kind)
 		return wire.OptionSpec{Key: o.Key, Kind: kind, Default: each(o.Default, func(b *uint16) byte { return byte(*b) }),
