@@ -154,6 +154,7 @@ type GroupConfig struct {
 	Persisted      bool     // every append is flushed before it is acknowledged
 	PersistControl bool     // appends that carry control entries of the Machine (consumer offsets) are
 	Preferred      bool     // this node is the preferred leader
+	LargeEntries   bool     // Config.MaxBatchBytes does not apply, as in the metadata group
 	Machine        Machine
 	Labels         []any // what log lines say of the group, beside its id: keys and values
 

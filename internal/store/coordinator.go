@@ -88,7 +88,7 @@ func (c *Coordinator) start(mp metadata.Partition) error {
 		}
 		c.raft, err = s.cfg.Host.StartGroup(s.ctx, replica.GroupConfig{
 			ID: c.id, Dir: dir, Voters: cluster.NodeIDs(mp.Members), Preferred: s.initialLeader(mp) == s.cfg.Peers.Self(),
-			Machine: c.machine, Labels: []any{"coordinator", mp.ID},
+			Machine: c.machine, LargeEntries: true, Labels: []any{"coordinator", mp.ID},
 		})
 		return err
 	})
