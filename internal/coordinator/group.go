@@ -96,7 +96,7 @@ func (g *activeGroup) account() {
 	if g.l.active[g.id] != g {
 		return
 	}
-	g.l.activeSize -= g.size
+	g.l.activeSize.add(g.owner, -g.size)
 	if g.phase == Empty && len(g.invited) == 0 && g.logging == 0 {
 		delete(g.l.active, g.id)
 		return
@@ -108,12 +108,12 @@ func (g *activeGroup) account() {
 	for _, m := range g.members {
 		g.size += m.size()
 	}
-	g.l.activeSize += g.size
+	g.l.activeSize.add(g.owner, g.size)
 }
 
 // fits reports whether the group may grow by a number of bytes.
 func (g *activeGroup) fits(growth int) bool {
-	return growth <= 0 || g.size+growth <= maxGroupBytes && g.l.activeSize+growth <= maxMemberBytes
+	return growth <= 0 || g.size+growth <= maxGroupBytes && g.l.activeSize.fits(g.owner, growth, maxMemberBytes)
 }
 
 func (g *activeGroup) add(m Member) *activeMember {

@@ -19,6 +19,7 @@ const (
 	maxMemberBytes   = 16 << 20 // the same for all groups
 	maxStateBytes    = 16 << 20 // groups and their offsets
 	maxWriteBytes    = 16 << 20 // records without an outcome; beyond it requests are refused (backpressure)
+	maxUserBytes     = 12 << 20 // what the groups of one owner may take of maxMemberBytes, and of maxStateBytes
 	writeOverhead    = 256
 
 	minSessionTimeout = time.Second
@@ -42,7 +43,7 @@ type Leader struct {
 	now     time.Duration
 
 	active     map[string]*activeGroup // the groups that have members or are changing
-	activeSize int
+	activeSize usage
 
 	outbox     []*Write
 	unfinished int // the size of the writes without an outcome

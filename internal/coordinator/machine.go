@@ -115,7 +115,7 @@ func (m *Machine) Admit(r replica.Request) []byte {
 func (m *Machine) Apply(e segment.Entry, rs []replica.Request) error {
 	kind, body, _ := segment.ParseControl(e.Data)
 	if kind == segment.KindLost {
-		return nil // no replica has an intact copy. Later records do not depend on it, and an earlier offset only repeats messages
+		return nil // no replica has an intact copy. Later records do not depend on it; the group keeps its earlier state
 	}
 	if kind != segment.KindCoordinator {
 		return fmt.Errorf("coordinator entry %d has kind %d: %w", e.Index, kind, replica.ErrUnknownEntry)

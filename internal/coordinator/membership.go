@@ -69,7 +69,7 @@ func (l *Leader) checkJoin(who Caller, j *Join) error {
 	case max(len(j.ProtocolType), len(m.Instance)) > maxNameBytes,
 		slices.ContainsFunc(m.Protocols, func(p Protocol) bool { return len(p.Name) > maxNameBytes }):
 		return ErrNameTooLong
-	case l.state.groups[j.Group] == nil && l.state.size >= maxStateBytes:
+	case l.state.groups[j.Group] == nil && !l.state.size.fits(who.User, groupOverhead+len(j.Group), maxStateBytes):
 		return ErrGroupFull
 	}
 	return nil

@@ -92,8 +92,8 @@ func TestRebalance(t *testing.T) {
 			r.wantGroup(tc.want)
 			r.pass(time.Hour)
 			r.pass(time.Hour)
-			if l := r.leader.leader; len(l.active)+l.activeSize+l.unfinished != 0 {
-				t.Errorf("an abandoned group keeps %d bytes, and %d of writes", l.activeSize, l.unfinished)
+			if l := r.leader.leader; len(l.active)+l.activeSize.total+l.unfinished != 0 {
+				t.Errorf("an abandoned group keeps %d bytes, and %d of writes", l.activeSize.total, l.unfinished)
 			}
 		})
 	}

@@ -35,7 +35,8 @@ func (l *Leader) Commit(who Caller, from Membership, offsets []Offset, reply fun
 // Restore stores an offset from a backup, whether or not the group has members.
 func (l *Leader) Restore(group string, o Offset, reply func(error)) {
 	offsets := []Offset{o}
-	if err := cmp.Or(l.authorizeWrite(Caller{Manager: true}, group), CheckMetadata(o.Metadata), l.checkSpace(group, offsets)); err != nil {
+	err := cmp.Or(l.authorizeWrite(Caller{Manager: true}, group), CheckMetadata(o.Metadata), l.checkOffsets(nobody, group, offsets))
+	if err != nil {
 		reply(err)
 		return
 	}
@@ -65,20 +66,32 @@ func (l *Leader) checkCommit(who Caller, from Membership, offsets []Offset) erro
 			return ErrRebalancing
 		}
 	}
-	return l.checkSpace(from.Group, offsets)
+	return l.checkOffsets(who.User, from.Group, offsets)
 }
 
-func (l *Leader) checkSpace(group string, offsets []Offset) error {
-	stored, growth := l.state.groups[group], 0
-	for _, o := range offsets {
+// checkOffsets refuses offsets that exceed the size limits, or that would replace one of a later incarnation. The latter means that this
+// node's catalog lags behind that of the previous leader, so the client has to retry.
+func (l *Leader) checkOffsets(user User, group string, offsets []Offset) error {
+	var stored map[Partition]Offset
+	owner, growth := user, groupOverhead+len(group)
+	if g := l.state.groups[group]; g != nil {
+		stored, owner, growth = g.offsets, cmp.Or(g.owner, user), 0
+	}
+	seen := map[Partition]bool{}
+	for _, o := range slices.Backward(offsets) { // a partition's last offset takes effect
+		if seen[o.Partition] {
+			continue
+		}
+		seen[o.Partition] = true
 		growth += o.size()
-		if stored != nil {
-			if old, ok := stored.offsets[o.Partition]; ok {
-				growth -= old.size()
+		if old, ok := stored[o.Partition]; ok {
+			if old.Incarnation > o.Incarnation {
+				return ErrUnavailable
 			}
+			growth -= old.size()
 		}
 	}
-	if growth > 0 && l.state.size+growth > maxStateBytes {
+	if growth > 0 && len(offsets) > 0 && !l.state.size.fits(owner, growth, maxStateBytes) {
 		return ErrOffsetsFull
 	}
 	return nil

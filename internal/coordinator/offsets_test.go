@@ -48,8 +48,8 @@ func TestExpiry(t *testing.T) {
 	r.expire(1, never)
 	r.wantOffsets(1)
 	r.expire(offsetRetention, never)
-	if r.wantGroup("group not found"); r.leader.state.size != 0 {
-		t.Errorf("%d bytes remain", r.leader.state.size)
+	if r.wantGroup("group not found"); r.leader.state.size.total != 0 {
+		t.Errorf("%d bytes remain", r.leader.state.size.total)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestDelete(t *testing.T) {
 func TestFullCoordinatorStillUpdatesOffsets(t *testing.T) {
 	r := newRig(t)
 	r.want(r.commit(outsider, offset(0, 1)), nil)
-	r.leader.state.size = maxStateBytes
+	r.leader.state.size.total = maxStateBytes
 	r.want(r.commit(outsider, offset(1, 1)), ErrOffsetsFull)
 	r.want(r.commit(outsider, offset(0, 2)), nil)
 	r.want(r.join("", func(j *Join) { j.Group = "other" }).err, ErrGroupFull)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 
@@ -75,8 +76,8 @@ func (r *rig) failover() {
 	r.want(r.leader.Lead(1, false), nil)
 	r.leader = New(func() {})
 	r.want(errors.Join(r.leader.Restore(nil, r.follower.Checkpoint(nil), 0), r.leader.Lead(2, true)), nil)
-	if r.leader.state.size != r.follower.state.size {
-		r.t.Fatalf("size %d after a restore, was %d", r.leader.state.size, r.follower.state.size)
+	if !reflect.DeepEqual(r.leader.state.size, r.follower.state.size) {
+		r.t.Fatalf("size %v after a restore, was %v", r.leader.state.size, r.follower.state.size)
 	}
 }
 

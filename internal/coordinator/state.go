@@ -101,6 +101,7 @@ type storedGroup struct {
 	changed    time.Duration // when the generation was logged, or the group created
 	generation Generation
 	offsets    map[Partition]Offset
+	size       int // as included in state.size
 }
 
 func (g *storedGroup) sortedOffsets() []Offset {
@@ -110,7 +111,7 @@ func (g *storedGroup) sortedOffsets() []Offset {
 // state is the result of the applied records.
 type state struct {
 	groups map[string]*storedGroup
-	size   int // of the groups and their offsets. The leader limits the members
+	size   usage // of the groups and their offsets. The leader limits the members
 }
 
 func newState() *state { return &state{groups: map[string]*storedGroup{}} }
@@ -124,10 +125,12 @@ func (s *state) apply(r *record) {
 		}
 		g = &storedGroup{changed: r.time, offsets: map[Partition]Offset{}}
 		s.groups[r.group] = g
-		s.size += groupOverhead + len(r.group)
+		s.grow(g, groupOverhead+len(r.group))
 	}
 	if creates && g.owner == nobody {
+		s.size.add(nobody, -g.size)
 		g.owner = r.user
+		s.size.add(g.owner, g.size)
 	}
 	switch r.kind {
 	case recordGeneration:
@@ -136,7 +139,7 @@ func (s *state) apply(r *record) {
 		for _, o := range r.offsets {
 			s.deleteOffset(g, o.Partition)
 			g.offsets[o.Partition] = o
-			s.size += o.size()
+			s.grow(g, o.size())
 		}
 	case recordDeleteOffsets:
 		for _, k := range r.keys {
@@ -167,17 +170,20 @@ func (s *state) expire(id string, cutoff time.Duration) {
 	}
 }
 
+func (s *state) grow(g *storedGroup, bytes int) {
+	g.size += bytes
+	s.size.add(g.owner, bytes)
+}
+
 func (s *state) deleteOffset(g *storedGroup, p Partition) {
 	if o, ok := g.offsets[p]; ok {
-		s.size -= o.size()
+		s.grow(g, -o.size())
 		delete(g.offsets, p)
 	}
 }
 
 func (s *state) deleteGroup(id string) {
-	for _, o := range s.groups[id].offsets {
-		s.size -= o.size()
-	}
-	s.size -= groupOverhead + len(id)
+	g := s.groups[id]
+	s.grow(g, -g.size)
 	delete(s.groups, id)
 }
