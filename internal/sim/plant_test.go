@@ -45,6 +45,17 @@ func (m *mutation) finder() finder {
 	return finder{".", ClusterSeeds}
 }
 
+// exercisedBy reports whether a seed runs the workload that the mutation needs. Only some seeds have idempotent producers or leases.
+func (m *mutation) exercisedBy(seed uint64) bool {
+	switch {
+	case strings.Contains(m.name, "producer"):
+		return hasIdempotentProducers(seed)
+	case m.file == "lease/table.go", m.file == "metadata/apply_lease.go":
+		return seed%leaseEvery == 0
+	}
+	return true
+}
+
 // campaign is one run of TestMutations.
 type campaign struct {
 	killers map[string][]uint64 // by package: the seeds that have killed a mutation, in the order of their first kill
@@ -132,8 +143,8 @@ var (
 func (c *campaign) kill(t *testing.T, m *mutation, binary string) {
 	f := m.finder()
 	var order []uint64
-	for _, s := range slices.Concat(c.killers[f.pkg], f.fixed, consecutive(1, mutationSeeds)) {
-		if len(order) < mutationSeeds && !slices.Contains(order, s) {
+	for _, s := range slices.Concat(c.killers[f.pkg], f.fixed, consecutive(1, leaseEvery*mutationSeeds)) {
+		if len(order) < mutationSeeds && m.exercisedBy(s) && !slices.Contains(order, s) {
 			order = append(order, s)
 		}
 	}

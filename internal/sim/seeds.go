@@ -30,7 +30,7 @@ const lastLines = 40
 // mutations that they kill: see docs/simulation.md.
 var (
 	// ClusterSeeds are for the simulation's own clients.
-	ClusterSeeds = []uint64{1, 2, 8, 13, 109, 130, 15, 38, 108, 231, 5}
+	ClusterSeeds = []uint64{1, 2, 8, 13, 109, 130, 15, 38, 108, 231, 5, 61}
 	// ClientSeeds are for the lanes and routes of the package client.
 	ClientSeeds = []uint64{1, 6, 11}
 )
