@@ -100,6 +100,7 @@ func Open(cfg Config) (_ *Dir, err error) {
 		if err = d.meta.save(&cfg); err != nil {
 			return nil, err
 		}
+		_ = d.Suspects.mark.clear() // if it stays, the next start is merely more careful
 	}
 	d.Space = openSpace(&cfg)
 	d.Votes.space = d.Space

@@ -57,6 +57,10 @@ func cacheID(cfg *Config) string {
 func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	path := filepath.Join(cfg.Path, MetaName)
 	boot := cacheID(cfg)
+	distrusted, err := distrustMark{cfg.FS, cfg.Path}.isSet()
+	if err != nil {
+		return nodeMeta{}, Identity{}, err
+	}
 	b, err := vfs.ReadFile(cfg.FS, path, 4096)
 	var m nodeMeta
 	var unflushed, unclean bool
@@ -85,6 +89,9 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 		}
 		unflushed = !m.clean
 		unclean = unflushed && (m.boot != boot || boot == "")
+	}
+	if distrusted {
+		unflushed, unclean = true, true
 	}
 	m.starts++
 	m.clean = false

@@ -95,19 +95,23 @@ func decodeSuspects(path string, b []byte) (suspectTable, error) {
 type Suspects struct {
 	fs   vfs.FS
 	path string
+	mark distrustMark
 
 	saving sync.Mutex // one writer of the file at a time
+	stored uint64     // raised, as of the last successful write
+	marked bool       // mark is set because a write failed
 
-	mu    sync.Mutex
-	table suspectTable
-	there bool // the file is
+	mu     sync.Mutex
+	table  suspectTable
+	raised uint64 // counts new suspicions
+	there  bool   // the file is
 }
 
 // openSuspects reads the table. found are the groups that took part in votes here: after a start that may follow a loss
 // of power the ends of their logs are in doubt.
 func openSuspects(cfg *Config, unclean bool, found []group.ID) (*Suspects, error) {
 	s := &Suspects{
-		fs: cfg.FS, path: filepath.Join(cfg.Path, suspectsName),
+		fs: cfg.FS, path: filepath.Join(cfg.Path, suspectsName), mark: distrustMark{cfg.FS, cfg.Path},
 		table: suspectTable{groups: map[group.ID]Suspicion{}},
 	}
 	b, err := vfs.ReadFile(s.fs, s.path, suspectsMax)
@@ -158,6 +162,7 @@ func (s *Suspects) Add(id group.ID, more Suspicion) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.table.groups[id] = s.table.of(id) | more
+	s.raised++
 }
 
 // addAll raises it for all groups that exist or will be found.
@@ -165,6 +170,7 @@ func (s *Suspects) addAll(more Suspicion) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.table.all |= more
+	s.raised++
 	s.table.bound = 0
 	clear(s.table.groups)
 }
@@ -206,7 +212,7 @@ func (s *Suspects) groups() []group.ID {
 	return slices.Sorted(maps.Keys(s.table.groups))
 }
 
-// Save writes the table durably.
+// Save writes the table durably. If that fails with a new suspicion, the next process suspects all replicas.
 func (s *Suspects) Save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -216,12 +222,17 @@ func (s *Suspects) Save() error {
 		s.mu.Unlock()
 		return nil
 	}
-	b := s.table.encode()
+	b, raised := s.table.encode(), s.raised
 	s.there = true
 	s.mu.Unlock()
 	if err := vfs.ReplaceFile(s.fs, s.path, b); err != nil {
+		if raised != s.stored {
+			s.marked, err = true, errors.Join(err, s.mark.set())
+		}
 		return fmt.Errorf("nodedir: write %s: %w", suspectsName, err)
 	}
+	s.stored = raised
+	s.marked = s.marked && s.mark.clear() != nil
 	return nil
 }
 
