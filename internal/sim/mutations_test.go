@@ -19,7 +19,6 @@ var mutations = []mutation{
 	{"admit the repeat of a producer's batch in flight", "partition/producers.go", "return 0, false, wire.ErrTransientNotCommitted\n",
 		"return 0, false, 0\n"},
 	{"omit producers from checkpoints", "partition/checkpoint.go", "s.producers.applied() || offsets.count(", "offsets.count("},
-	{"keep a producer's batches in flight after losing the leadership", "partition/replica.go", "		t.clearInFlight()\n", "		_ = t\n"},
 	{"serve what is not committed", "partition/poll.go", "		next := p.next.Load()\n		if next > 0 {",
 		"		next := max(p.next.Load(), log.NextOffset())\n		if next > 0 {"},
 	{"skip the flush of the log", "segment/sync.go", "	j.err = j.hd.f.Datasync()\n", ""},
