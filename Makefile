@@ -136,11 +136,11 @@ sim-mutations: ## plant mistakes that the table of docs/simulation.md lacks, and
 	$(GO) test -count=1 -timeout 12h ./internal/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
 .PHONY: interop
-interop: interop-python interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## the released Python and Rust clients and command line, unmodified, against a real node
+interop: interop-python interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## all of Iggy's clients, unmodified, against real nodes
 
 .PHONY: interop-python
 interop-python: build ## Iggy's Python clients of protocols 0.11 and 0.12, and librdkafka
-	./test/interop/run python
+	$(CHECK) ./test/interop/run python
 
 .PHONY: interop-rust
 interop-rust: build ## the released Rust client (builds it first: minutes)
