@@ -132,7 +132,7 @@ sim-night: ## the same for a night
 	./test/sim 50000
 
 .PHONY: sim-mutations
-sim-mutations: ## plant mistakes that the table of docs/simulation.md lacks, and count the seeds until each is found (ALL=1: every one; an hour)
+sim-mutations: ## plant mistakes that the table of docs/simulation.md lacks, and find a seed that kills each (ALL=1: every one; an hour)
 	$(GO) test -count=1 -timeout 12h ./internal/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
 .PHONY: interop

@@ -170,7 +170,7 @@ func (c *campaign) kill(t *testing.T, m *mutation, binary string) {
 	}
 	c.kills[killer]++
 	t.Logf("killed by seed %d after %d seeds: %s", killer.seed, tried, found[1])
-	all.rows[m.name] = fmt.Sprintf("| %s | %d |\n", m.name, tried)
+	all.rows[m.name] = fmt.Sprintf("| %s | %d |\n", m.name, killer.seed)
 }
 
 func join(seeds []uint64, separator string) string {
@@ -183,7 +183,7 @@ func join(seeds []uint64, separator string) string {
 
 const (
 	tablePath = "../../docs/simulation.md"
-	tableHead = "| Mutation | Seeds needed |\n|---|---:|\n"
+	tableHead = "| Mutation | Killed by seed |\n|---|---:|\n"
 )
 
 // table is that of the documentation, between what is around it.
