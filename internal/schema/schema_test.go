@@ -30,7 +30,7 @@ func check[R wire.Reply, V interface{ Reply() wire.Reply }](t *testing.T, reply 
 // What a server writes, with every field set, a client reads as the reply that it was.
 func TestBothEnds(t *testing.T) {
 	t.Parallel()
-	options := wire.Options{{Key: "a", Value: wire.StringValue("x")}, {Key: "b", Value: wire.StringValue("7")}}
+	options := wire.Options{{Key: "a", Value: wire.StringValue("x")}, {Key: wire.OptSegmentSize, Value: wire.StringValue("7")}}
 	stream := wire.Stream{ID: 1, CreatedAt: 2, Name: "s", SizeBytes: 1555, MessagesCount: 4, TopicsCount: 5, Options: options}
 	topic := wire.Topic{
 		ID: 1, CreatedAt: 2, PartitionsCount: 3, MessageExpiry: 4, Compression: wire.CompressionGzip, MaxTopicSize: 5, SizeBytes: 1 << 40,
@@ -97,7 +97,7 @@ func TestBothEnds(t *testing.T) {
 	check(t, &wire.ClientDetails{Client: clients[1], Groups: []wire.Membership{{StreamID: 1, TopicID: 2, GroupID: 3}}}, ClientDetailsOf)
 	check(t, &wire.Roster{Name: "c", Nodes: nodes}, RosterOf)
 	check(t, &wire.OptionCatalog{Entries: []wire.OptionSpec{
-		{Key: "k", Kind: wire.KindUint64, Default: []byte{1, 255}, Description: "d"},
+		{Key: wire.OptSegmentSize, Kind: wire.KindUint64, Default: []byte{1, 255}, Description: "d"},
 	}}, CatalogOf)
 	check(t, &wire.SendConfirmations{Confirmations: []wire.SendConfirmation{
 		{StreamID: 1, TopicID: 2, PartitionID: 3, BaseOffset: 4},
