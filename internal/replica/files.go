@@ -77,7 +77,7 @@ func (f *groupFiles) open() (l loaded, err error) {
 		}
 		return f.load(f.list(), segment.Options{CutDamage: true})
 	}
-	whole, perr := f.load(f.list(), segment.Options{PassDamage: true})
+	whole, perr := f.load(f.list(), segment.Options{PassDamage: true, AwaitsRepair: !l.members.Sole()})
 	switch {
 	case perr == nil:
 		whole.damage.first = damage

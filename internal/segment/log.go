@@ -43,6 +43,10 @@ type Options struct {
 	// PassDamage opens a log also when it is damaged: what is whole is served,
 	// and everything counts as it did. Without it damage is an error of Open.
 	PassDamage bool
+	// AwaitsRepair, with PassDamage, promises that the log is repaired and
+	// reopened before anything is appended. Offsets and sizes after a corrupt
+	// range are estimates, and then none of them is written to disk.
+	AwaitsRepair bool
 	// CutDamage takes damage at the very end, behind the verified index, for a
 	// torn end: who can get the entries again has them cut off.
 	CutDamage bool
