@@ -130,7 +130,7 @@ func TestSignInRefusals(t *testing.T) {
 			}
 		}
 	})
-	// A failed sign-in leaves the connection open.
+	// A failed login leaves the connection open.
 	body := loginBody("iggy", "iggy")
 	var lr wire.LoginReply
 	a := r.must(body, &lr)

@@ -32,7 +32,7 @@ func TestFetchWatchesItsStreamOnlyWhileItRuns(t *testing.T) {
 	p := newRig(t).connect()
 	p.login()
 	q := fetchOf(wire.FromOffset(0), 0)
-	q.Stream, q.Topic = p.topicOf(1)
+	q.Stream, q.Topic = p.topicOf(0) // empty, so that the fetch waits
 	parent, stopStream := context.WithCancel(t.Context())
 	stream := &watchedContext{Context: parent}
 	for i, end := range []func(){func() { p.cancelFetch(7) }, stopStream} {

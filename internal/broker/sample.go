@@ -12,8 +12,8 @@ import (
 
 // Samples for the console's history. They are taken all the time, so they read no log and wake no replica.
 
-// narrowQueries is the cluster version from which nodes answer cluster.CodeTraffic, and cluster.CodeGroups for a single topic.
-const narrowQueries = 9
+// trafficVersion is the cluster version from which nodes answer cluster.CodeTraffic.
+const trafficVersion = 9
 
 // nodeStates lists the nodes in the order of their ids, without their roles.
 func (b *Broker) nodeStates() []wire.NodeState {
@@ -32,7 +32,7 @@ func (b *Broker) nodeStates() []wire.NodeState {
 // SampleTraffic returns the message counters and send latencies of all nodes. Its cost does not depend on the number of partitions.
 func (b *Broker) SampleTraffic(ctx context.Context) []wire.NodeActivity {
 	code := cluster.CodeTraffic
-	if b.cfg.Metadata.Catalog().Version() < narrowQueries {
+	if b.cfg.Metadata.Catalog().Version() < trafficVersion {
 		code = cluster.CodeFigures
 	}
 	return b.collectFigures(ctx, b.nodeStates(), code, b.ownTraffic)

@@ -52,7 +52,7 @@ func TestForwardedPollKeepsToTheRoomOfItsNode(t *testing.T) {
 	}
 }
 
-// An offset write that another node has passed on is answered with its place in the log, as one that came directly.
+// A forwarded offset write is answered with its log index, like a direct one.
 func TestServedOffsetWriteHasItsPlace(t *testing.T) {
 	r := newRig(t)
 	p := r.root()

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Who asks for the last messages and gets none goes on from the first offset. Released clients are told so all the same.
+// A client that polls the last messages and gets none continues from the first offset. Iggy's clients get the empty reply anyway.
 func TestLastOfAPartitionThatStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		goOn := make(chan struct{})

@@ -35,11 +35,7 @@ func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wi
 	if !b.MayReadServers(who) {
 		return status, nil
 	}
-	only := t
-	if b.cfg.Metadata.Catalog().Version() < narrowQueries {
-		only = nil
-	}
-	reports := b.cfg.Router.CollectTopicReports(ctx, only)
+	reports := b.cfg.Router.CollectTopicReports(ctx, t)
 	status.Nodes = b.nodeStates()
 	for _, mp := range t.Partitions {
 		status.Groups = append(status.Groups, b.groupState(t, mp, reports))

@@ -2,7 +2,6 @@ package route
 
 import (
 	"context"
-	"encoding/binary"
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/cluster"
@@ -63,13 +62,9 @@ func (r *Router) CollectReports(ctx context.Context, withOwn bool) map[group.ID]
 	return r.collectReports(ctx, nil, withOwn)
 }
 
-// CollectTopicReports asks all nodes about the partitions of one topic, or of all if t is nil.
+// CollectTopicReports asks all nodes about the partitions of one topic. Older releases ignore the filter and report all.
 func (r *Router) CollectTopicReports(ctx context.Context, t *metadata.Topic) map[group.ID]Report {
-	var filter []byte
-	if t != nil {
-		filter = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, t.Stream), t.ID)
-	}
-	return r.collectReports(ctx, filter, true)
+	return r.collectReports(ctx, le.AppendUint32(le.AppendUint32(nil, t.Stream), t.ID), true)
 }
 
 func (r *Router) collectReports(ctx context.Context, filter []byte, withOwn bool) map[group.ID]Report {
@@ -104,6 +99,6 @@ func (r *Router) serveReports(ctx context.Context, req *cluster.Request) *cluste
 // ownReports applies the filter of cluster.CodeGroups.
 func (r *Router) ownReports(ctx context.Context, filter []byte) []cluster.GroupReport {
 	return r.cfg.Store.Reports(ctx, func(k store.Key) bool {
-		return len(filter) != 8 || k.Stream == binary.LittleEndian.Uint32(filter) && k.Topic == binary.LittleEndian.Uint32(filter[4:])
+		return len(filter) != 8 || k.Stream == le.Uint32(filter) && k.Topic == le.Uint32(filter[4:])
 	})
 }

@@ -15,18 +15,15 @@ func (p *Partition) NeedsConfirmation(code wire.ErrorCode) bool {
 // It does not block, so the group's goroutine may call it.
 func (p *Partition) ConfirmRefusal(code wire.ErrorCode, done func(wire.ErrorCode)) {
 	s, term := p.store, p.Leadership().Term
-	s.mu.Lock()
-	open := s.ctx.Err() == nil
-	if open {
-		s.wg.Go(func() {
-			if !p.VerifyLeader(s.ctx) || p.Leadership().Term != term {
-				code = wire.ErrTransientNotAccepted
-			}
-			done(code)
-		})
-	}
-	s.mu.Unlock()
-	if !open {
+	s.mu.RLock()
+	started := s.spawn(func() {
+		if !p.VerifyLeader(s.ctx) || p.Leadership().Term != term {
+			code = wire.ErrTransientNotAccepted
+		}
+		done(code)
+	})
+	s.mu.RUnlock()
+	if !started {
 		done(wire.ErrTransientNotAccepted)
 	}
 }

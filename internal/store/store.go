@@ -164,10 +164,13 @@ func (s *Store) Running() []*Partition {
 }
 
 // spawn runs f on a goroutine that Close waits for. It requires s.mu, so that Close is not waiting already.
-func (s *Store) spawn(f func()) {
-	if s.ctx.Err() == nil {
-		s.wg.Go(f)
+// It returns false if the store is closed.
+func (s *Store) spawn(f func()) bool {
+	if s.ctx.Err() != nil {
+		return false
 	}
+	s.wg.Go(f)
+	return true
 }
 
 func signal(wake chan<- struct{}) {
