@@ -70,6 +70,7 @@ type scanner struct {
 	base int64 // file position of buf[0]
 	have int   // bytes in buf
 	jump int64 // length of the last record
+	lent bool  // a record in buf was returned, and grow promises that it stays
 }
 
 // headerScanner is for a look at a few headers.
@@ -139,6 +140,7 @@ func (s *scanner) read(r *record) ([]byte, error) {
 		r.generation = le.Uint64(b[controlHeaderSize:])
 	}
 	s.skip(r)
+	s.lent = s.grow != nil
 	return b, nil
 }
 
@@ -208,6 +210,9 @@ func (s *scanner) need(n int64) ([]byte, error) {
 	}
 	at := s.st.pos - s.base
 	if s.base+int64(s.have) < s.st.pos || at < 0 {
+		if s.lent {
+			s.buf, s.lent = s.grow(len(s.buf)), false
+		}
 		s.base, s.have, at = s.st.pos, 0, 0
 	}
 	if int64(s.have)-at >= n {
@@ -231,7 +236,7 @@ func (s *scanner) need(n int64) ([]byte, error) {
 		if s.have > 0 {
 			s.have = copy(next, s.buf[at:s.have])
 		}
-		s.buf, s.base, at = next, s.st.pos, 0
+		s.buf, s.base, s.lent, at = next, s.st.pos, false, 0
 	}
 	for retried := false; int64(s.have)-at < n; {
 		want := min(int64(len(s.buf)-s.have), s.end-s.base-int64(s.have), readChunk)
