@@ -121,7 +121,9 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 		Config: wire.TopicOptionsOf(o.options.explicit, o.options.derived), Explicit: o.options.explicit, Derived: o.options.derived,
 		groupNames: newIndex[Group](c.catalog.streamNames.seed)}
 	t.Kafka.Settings = o.kafkaSettings
-	c.assignKafkaName(t, naturalKafkaName(s.Name, t.Name))
+	if code := c.updateKafkaName(s, t, true); code != 0 {
+		return code
+	}
 	t.Partitions = place(nil, o.partitions, o.candidates, o.members, c.preferred, c.index, c.time)
 	c.putStream(s.with(t))
 	c.catalog.topicCount++
@@ -160,7 +162,7 @@ func (o *updateTopic) precheck(m *Machine, _ *Command) error {
 	if _, t := m.current.Topic(o.stream, o.topic); t != nil && !o.patch.fits(t, m.current.version) {
 		return &StatusError{Code: wire.ErrInvalidTopicSize}
 	}
-	return nil
+	return m.checkKafkaPin(o.patch.explicit)
 }
 
 func (o *updateTopic) apply(c *change) wire.ErrorCode {
@@ -177,8 +179,8 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	next := *t
 	next.Name = o.name
 	o.patch.apply(&next)
-	if next.Name != t.Name {
-		c.assignKafkaName(&next, naturalKafkaName(s.Name, next.Name))
+	if code := c.updateKafkaName(s, &next, next.Name != t.Name); code != 0 {
+		return code
 	}
 	c.putStream(s.with(&next))
 	return 0

@@ -112,6 +112,8 @@ func (u *Update) from(req wire.Request, _ proposer) error {
 	return nil
 }
 
+func (u *Update) precheck(m *Machine, _ *Command) error { return m.checkKafkaPin(u.Set) }
+
 func (u *Update) apply(c *change) wire.ErrorCode {
 	switch u.Scope {
 	case wire.ScopeStream:

@@ -143,11 +143,12 @@ func (c *change) releaseKafkaName(t *Topic) {
 	}
 }
 
-// renameKafkaTopics assigns the Kafka names of topics again, oldest topic first.
+// renameKafkaTopics assigns the Kafka names of topics again, oldest topic first, except for pinned ones.
 func (c *change) renameKafkaTopics(topics []*Topic) {
 	if c.catalog.version < KafkaTopics {
 		return
 	}
+	topics = slices.DeleteFunc(topics, func(t *Topic) bool { return pinnedKafkaName(t.Explicit) != "" })
 	slices.SortStableFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Created, b.Created) })
 	for _, t := range topics {
 		c.releaseKafkaName(t)

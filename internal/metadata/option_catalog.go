@@ -75,7 +75,8 @@ func (v OptionView) topicCatalog() []command.OptionSpec {
 	policy.Default = []byte(resizeMutable)
 	factor := optionSpec(OptReplicationFactor, wire.KindUint32, 0, "Number of nodes that hold each partition, which must be all nodes")
 	factor.Default = wire.Uint32Value(uint32(v.Replicas)).Data
-	return append(catalog, policy, factor)
+	pin := optionSpec(OptKafkaName, wire.KindString, command.OptionUpdatable, "Name of the topic for Kafka clients, which renames then keep")
+	return append(catalog, policy, factor, pin)
 }
 
 // Stream returns the derived options of every stream.

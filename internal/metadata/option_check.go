@@ -121,6 +121,8 @@ func parseTopicOption(o wire.Option) (wire.Value, error) {
 		return wire.Value{}, refuseOption(wire.ErrInvalidOptionValue, o.Key)
 	case OptReplicationFactor:
 		return parseReplicationFactor(o.Value)
+	case OptKafkaName:
+		return parseKafkaName(o.Value)
 	}
 	defaults := wire.DefaultTopicOptions()
 	defaults.SegmentSize = 0 // the size limit is compared with the topic's real segment size later

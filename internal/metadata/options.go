@@ -59,10 +59,10 @@ func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOpt
 	return topicOptions{explicit: t.Explicit, derived: t.Derived}, nil
 }
 
-// splitLayoutOptions separates the resize policy and the replication factor, which package wire does not know, and checks them.
+// splitLayoutOptions separates the options that package wire does not know, and checks them.
 func splitLayoutOptions(sent wire.Options) (rest, layout wire.Options, err error) {
 	for _, o := range sent {
-		if o.Key != OptResizePolicy && o.Key != OptReplicationFactor {
+		if o.Key != OptResizePolicy && o.Key != OptReplicationFactor && o.Key != OptKafkaName {
 			rest = append(rest, o)
 			continue
 		}
@@ -87,7 +87,7 @@ func (m *Machine) checkLayout(explicit wire.Options) error {
 			return refuseOption(wire.ErrInvalidReplicationFactor, OptReplicationFactor)
 		}
 	}
-	return nil
+	return m.checkKafkaPin(explicit)
 }
 
 // fixedSize reports whether a topic's resize policy forbids adding and deleting partitions.
@@ -119,9 +119,16 @@ type optionPatch struct{ topicOptions }
 func newPatch(sent wire.Options) (optionPatch, error) {
 	// The smallest segment size stands for the topic's own, so that 1019 is certain here; fits compares with the real one.
 	base := wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(wire.MinSegmentSize)}}
-	t, err := wire.UpdateTopicOptions(nil, base, sent)
+	t, err := wire.UpdateTopicOptions(nil, base, sent.Clone().Delete(OptKafkaName))
 	if err != nil {
 		return optionPatch{}, refuse(err)
+	}
+	if name, pins := sent.Get(OptKafkaName); pins {
+		if name, err = parseKafkaName(name); err != nil {
+			return optionPatch{}, err
+		}
+		t.Explicit = t.Explicit.Set(OptKafkaName, name)
+		sortOptions(t.Explicit)
 	}
 	return optionPatch{topicOptions{explicit: t.Explicit}}, nil
 }

@@ -110,6 +110,7 @@ func TestH08Catalogue(t *testing.T) {
 		streams, users := 0, 0
 		if s.transport == "http" || speaks012(s.tool) { // HTTP serves the catalog of both protocol versions
 			want["name"], want["partition_resize_policy"], want["replication_factor"] = "string", "string", "uint32"
+			want["kafka_name"] = "string"
 			streams, users = 5, 2
 		}
 		got := map[string]string{}

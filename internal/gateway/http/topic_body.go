@@ -93,7 +93,7 @@ func refusedOption(options wire.Options, code wire.ErrorCode) string {
 		return ""
 	}
 	for _, o := range options {
-		if o.Key == metadata.OptResizePolicy || o.Key == metadata.OptReplicationFactor {
+		if o.Key == metadata.OptResizePolicy || o.Key == metadata.OptReplicationFactor || o.Key == metadata.OptKafkaName {
 			continue // their errors name them
 		}
 		if _, err := wire.ResolveTopicOptions(wire.Options{o}, 0, wire.DefaultTopicOptions()); errors.Is(err, code) {
