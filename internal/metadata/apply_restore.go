@@ -17,7 +17,7 @@ const RewoundOffsets = 8
 // the members of consumer groups. The key's field holds a one-way hash of it, which identifies the cluster: see [Catalog.SameCluster].
 func (c *Catalog) Backup() []byte {
 	kept := *c
-	kept.nodes, kept.streams = nil, vector[Stream]{}
+	kept.nodes, kept.table, kept.streams = nil, new(NodeTable), vector[Stream]{}
 	kept.ticketKey = sha256.Sum256(append([]byte("whippet cluster identity "), c.ticketKey[:]...))
 	for s := range c.streams.all() {
 		next := *s

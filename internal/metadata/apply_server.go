@@ -107,6 +107,7 @@ func (n *NodeStart) apply(c *change) wire.ErrorCode {
 	}
 	c.catalog.nodes = append(nodes, c.catalog.nodes[at:]...)
 	c.changed = true
+	c.activateNode(n)
 	return 0
 }
 
@@ -147,12 +148,15 @@ func (o *SetPreferred) apply(c *change) wire.ErrorCode {
 	case p.Preferred == o.Replica:
 		return 0
 	}
-	s := c.catalog.StreamByID(o.Stream)
-	next := *s.TopicByID(o.Topic)
-	next.Partitions = slices.Clone(next.Partitions)
-	next.Partitions[o.Partition].Preferred = o.Replica
-	c.preferred[p.Preferred]--
-	c.preferred[o.Replica]++
-	c.putStream(s.with(&next))
+	p.Preferred = o.Replica
+	if c.catalog.table.Seeded() {
+		p.pinned = c.index
+	}
+	if p.Moving() && slices.Contains(p.Target(), o.Replica) {
+		a := *p.assigned
+		a.preferred, p.assigned = o.Replica, &a
+	}
+	edit := groupEditor{change: c}
+	edit.put(GroupRef{Stream: o.Stream, Topic: o.Topic, Partition: o.Partition, Created: o.Created}, p)
 	return 0
 }

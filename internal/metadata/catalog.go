@@ -36,6 +36,7 @@ type Catalog struct {
 	userNames   index[User]
 	tokens      index[Token] // by hash
 	nodes       []NodeStart  // by replica id
+	table       *NodeTable
 
 	kafkaNames     index[topicRef]
 	nextProducerID uint64
@@ -50,7 +51,7 @@ type Catalog struct {
 func newCatalog() *Catalog {
 	seed := maphash.MakeSeed()
 	return &Catalog{version: firstVersion, streamNames: newIndex[Stream](seed), userNames: newIndex[User](seed), tokens: newIndex[Token](seed),
-		kafkaNames: newIndex[topicRef](seed)}
+		kafkaNames: newIndex[topicRef](seed), table: new(NodeTable)}
 }
 
 // Index is the log index of the latest change.
@@ -266,6 +267,8 @@ type Topic struct {
 	groups     []*Group // by id
 	groupNames index[Group]
 	nextGroup  uint32
+	// defaultFactor is the default replication factor at its creation; 0 = it was created on all nodes, before the node table.
+	defaultFactor uint8
 }
 
 // Entry is the topic as replies show it, without its counters, which are not metadata.
@@ -298,7 +301,7 @@ func (t *Topic) Group(id wire.Identifier) *Group {
 	return t.groups[at]
 }
 
-// Partition is one partition.
+// Partition is one partition, or the placement of another raft group: a coordinator or the metadata group.
 type Partition struct {
 	ID        uint32
 	CreatedAt uint64 // µs since 1970
@@ -310,12 +313,21 @@ type Partition struct {
 	First uint64
 	// Preferred is the replica id of the preferred primary.
 	Preferred uint8
-	// Members are the replica ids of the nodes that hold the partition, lowest first. The list is shared.
+	// Members are the replica ids of the voters as of the last finished move, lowest first. The list is shared. See assignment.go for
+	// the founders and for a move in progress.
 	Members []uint8
+
+	assigned *assignment // nil = as created
+	pinned   uint64      // log index of an operator's latest decision; see NodeTable.Pinned
 }
 
 // Group is the id of the partition's group of replicas. No other partition ever has it, nor had.
-func (p Partition) Group() replica.GroupID { return replica.PartitionGroup(p.Created, p.ID) }
+func (p Partition) Group() replica.GroupID {
+	if p.ID == metadataID {
+		return replica.MetadataGroup
+	}
+	return replica.PartitionGroup(p.Created, p.ID)
+}
 
 // RootUser is the id of the user that may do everything and cannot be deleted.
 const RootUser uint32 = 0

@@ -71,6 +71,9 @@ func (c *Catalog) appendCoordinators(dst []byte) []byte {
 	dst = appendFlag(dst, c.coordinators != nil)
 	for _, p := range c.coordinators {
 		dst = appendBytes(append(le.AppendUint64(le.AppendUint64(dst, p.CreatedAt), p.Created), p.Preferred), p.Members)
+		if c.version >= Elastic {
+			dst = p.appendAssignment(dst)
+		}
 	}
 	return dst
 }
@@ -83,5 +86,8 @@ func (d *restored) coordinators(r *reader) {
 		d.catalog.coordinators = append(d.catalog.coordinators, Partition{
 			ID: id, CreatedAt: r.u64(), Created: d.entry(r, r.u64()), Preferred: r.u8(), Members: r.replicas("members"),
 		})
+		if d.catalog.version >= Elastic {
+			d.assignment(r, &d.catalog.coordinators[id])
+		}
 	}
 }

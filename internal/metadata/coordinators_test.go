@@ -23,7 +23,7 @@ func TestCoordinatorsAreCreatedOnce(t *testing.T) {
 		t.Errorf("preferred leaders per node: %v; %d partitions", preferred, r.m.Catalog().PartitionCount())
 	}
 	checkCode(t, create(), 0)
-	if d := cmp.Diff(created, r.checkRestorable().Catalog().Coordinators()); d != "" {
+	if d := cmp.Diff(created, r.checkRestorable().Catalog().Coordinators(), cmp.AllowUnexported(Partition{})); d != "" {
 		t.Errorf("-want +got\n%s", d)
 	}
 }

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,6 +33,8 @@ type Config struct {
 	Replica uint8
 	// Nodes are the replica ids of all nodes: new partitions are held by each of them; empty = this node only.
 	Nodes []uint8
+	// DefaultFactor is the replication factor of new topics that set none: a number or [AllNodes]; 0 = [DefaultFactor].
+	DefaultFactor uint8
 	// Placement of the primaries of new partitions.
 	Placement Placement
 	// ClientsMax bounds the client table; 0 = [DefaultClientsMax], at most [MaxClientsMax]. What the leader is configured with counts:
@@ -88,6 +91,7 @@ func New(cfg Config) *Machine {
 	if cfg.TokensMax <= 0 {
 		cfg.TokensMax = 100
 	}
+	cfg.DefaultFactor = cmp.Or(cfg.DefaultFactor, DefaultFactor)
 	members := slices.Clone(cfg.Nodes)
 	if len(members) == 0 {
 		members = []uint8{cfg.Replica}

@@ -31,6 +31,20 @@ const (
 	OpReserveProducerIDs wire.Operation = 203
 	// OpCreateCoordinators creates the coordinators of Kafka consumer groups unless they exist. It has no body.
 	OpCreateCoordinators wire.Operation = 204
+	// OpSeedNodes fills the node table with the founders; body: [SeedNodes.Append].
+	OpSeedNodes wire.Operation = 205
+	// OpAddNode adds a node to the cluster; body: [AddNode.Append].
+	OpAddNode wire.Operation = 206
+	// OpUpdateNode changes a node's zone and addresses; body: [UpdateNode.Append].
+	OpUpdateNode wire.Operation = 207
+	// OpDrainNode starts or cancels the removal of a node; body: [DrainNode.Append].
+	OpDrainNode wire.Operation = 208
+	// OpRemoveNode removes a drained node; body: [RemoveNode.Append].
+	OpRemoveNode wire.Operation = 209
+	// OpSetTargets starts, redirects or cancels moves of replicas; body: [SetTargets.Append].
+	OpSetTargets wire.Operation = 210
+	// OpFinishMoves records that groups have reached their targets; body: [FinishMoves.Append].
+	OpFinishMoves wire.Operation = 211
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -53,6 +67,14 @@ var operations = [256]row{
 	OpDeleteKafkaTopic: {
 		new: func() operation { return new(DeleteKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaTopics,
 	},
+
+	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
+	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},
+	OpUpdateNode:  {new: func() operation { return new(UpdateNode) }, server: true, vital: true, since: Elastic},
+	OpDrainNode:   {new: func() operation { return new(DrainNode) }, server: true, vital: true, since: Elastic},
+	OpRemoveNode:  {new: func() operation { return new(RemoveNode) }, server: true, vital: true, since: Elastic},
+	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, vital: true, since: Elastic},
+	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, vital: true, since: Elastic},
 
 	wire.OpRegister: {new: func() operation { return new(register) }, vital: true},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, vital: true},

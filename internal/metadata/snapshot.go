@@ -26,6 +26,8 @@ import (
 //	    after each topic's groups (from version 9): Kafka name, Kafka settings as options, last deletion of partitions u64
 //	next Kafka producer id u64 (from version 9)
 //	coordinators exist u8 (from version 9); if so, 16 times: time u64, creation index u64, preferred u8, members
+//	from version 10: the node table (node_table.go); each topic ends with its default replication factor u8, before its Kafka name, and
+//	  each partition and coordinator with its assignment (assignment.go)
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -85,6 +87,9 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 	if c.version >= KafkaGroups {
 		dst = c.appendCoordinators(dst)
 	}
+	if c.version >= Elastic {
+		dst = c.table.Append(dst)
+	}
 	return dst
 }
 
@@ -142,6 +147,9 @@ func appendTopic(dst []byte, t *Topic, version uint16) []byte {
 			dst = le.AppendUint64(dst, p.First)
 		}
 		dst = appendBytes(append(dst, p.Preferred), p.Members)
+		if version >= Elastic {
+			dst = p.appendAssignment(dst)
+		}
 	}
 	dst = le.AppendUint32(dst, uint32(len(t.groups)))
 	for _, g := range t.groups {
@@ -158,6 +166,9 @@ func appendTopic(dst []byte, t *Topic, version uint16) []byte {
 				dst = le.AppendUint64(dst, index)
 			}
 		}
+	}
+	if version >= Elastic {
+		dst = append(dst, t.defaultFactor)
 	}
 	return dst
 }
@@ -255,6 +266,9 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	if c.version >= KafkaGroups {
 		d.coordinators(r)
+	}
+	if c.version >= Elastic {
+		c.table = d.nodeTable(r)
 	}
 	d.table(r)
 	r.end()
@@ -369,6 +383,9 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 			p.First = r.u64()
 		}
 		p.Preferred, p.Members = r.u8(), r.replicas("members")
+		if d.catalog.version >= Elastic {
+			d.assignment(r, &p)
+		}
 		if i > 0 && slices.Equal(p.Members, t.Partitions[i-1].Members) {
 			p.Members = t.Partitions[i-1].Members // partitions made together share one list
 		}
@@ -393,6 +410,9 @@ func (d *restored) topic(r *reader, stream uint32) *Topic {
 		}
 		t.groups = append(t.groups, g)
 		t.groupNames = t.groupNames.set(g.Name, g)
+	}
+	if d.catalog.version >= Elastic {
+		t.defaultFactor = r.u8()
 	}
 	return t
 }

@@ -1,0 +1,70 @@
+package metadata
+
+// Default replication factors. A default never exceeds the number of active nodes.
+const (
+	// DefaultFactor applies unless the configuration has another.
+	DefaultFactor = 3
+	// AllNodes puts a replica on every node.
+	AllNodes = maxNodes
+)
+
+// ReplicationFactor returns the number of replicas that each partition of a topic is to have now. A nil topic stands for the
+// coordinators. Groups that were created on all nodes before the node table existed keep at least that many replicas.
+func (c *Catalog) ReplicationFactor(t *Topic) int {
+	table := c.table
+	if factor, explicit := t.ExplicitFactor(); explicit {
+		return factor
+	}
+	if !table.Seeded() {
+		return c.unseededFactor(t)
+	}
+	factor := max(int(table.defaultFactor), len(table.Metadata.Founders()))
+	switch {
+	case t != nil && t.defaultFactor != 0:
+		factor = int(t.defaultFactor)
+	case t != nil:
+	case len(c.coordinators) > 0 && c.coordinators[0].Created < table.seeded:
+		factor = max(DefaultFactor, factor)
+	default:
+		factor = max(DefaultFactor, int(table.defaultFactor))
+	}
+	active := 0
+	for i := range table.Nodes {
+		if table.Nodes[i].State == NodeActive {
+			active++
+		}
+	}
+	return min(factor, active)
+}
+
+// unseededFactor returns the present number of replicas, which cannot change without a node table.
+func (c *Catalog) unseededFactor(t *Topic) int {
+	groups := c.coordinators
+	if t != nil {
+		groups = t.Partitions
+	}
+	if len(groups) > 0 {
+		return len(groups[0].Members)
+	}
+	return max(1, len(c.nodes))
+}
+
+// ExplicitFactor returns the replication factor that a client set. The topic may be nil.
+func (t *Topic) ExplicitFactor() (int, bool) {
+	if t == nil {
+		return 0, false
+	}
+	value, set := t.Explicit.Get(OptReplicationFactor)
+	factor, _ := value.AsUint32()
+	return int(factor), set && factor > 0
+}
+
+// TopicNeedingMoreThan returns a topic whose explicit replication factor exceeds a number of nodes; nil when there is none.
+func (c *Catalog) TopicNeedingMoreThan(nodes int) *Topic {
+	for t := range c.Topics() {
+		if factor, _ := t.ExplicitFactor(); factor > nodes {
+			return t
+		}
+	}
+	return nil
+}
