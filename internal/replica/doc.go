@@ -66,7 +66,9 @@
 //   - A solo group holds its requests, drains its writes and wins a new term with a new raft node. A sleeping leader wakes up, and sends
 //     a removed follower its resignation.
 //   - A recovery election asks all assigned replicas. Learners answer but cannot win. One whose log is ahead of every voter's discards
-//     it and is filled again; in the metadata group it stops the election instead, and logs an error.
+//     it and is filled again; in the metadata group it stops the election instead, and logs an error. A learner with its own promotion
+//     in its log becomes a voter. The election does not wait for the destination of a cancelled move or for a dead node; if such a
+//     replica returns with entries that were overwritten, it discards its log too.
 //
 // The layer above must start a replica with a current assignment after the node's directory was replaced, and must never start one whose
 // deletion has begun. A group that never gets an assignment writes and sends nothing of all this.

@@ -185,21 +185,62 @@ func (m *Mover) handleHint(rn *raft.RawNode, msg side.Message) {
 	if g.state == raft.StateLeader || g.presence.Bound(g.host.cfg.Clock.Mono()) || g.jobs.len() > 0 || !g.quiescent() {
 		return
 	}
-	term, err := g.store.Term(msg.Index)
-	switch shared := err == nil && term == msg.LogTerm; {
-	case shared && m.logged != nil && m.logged.Index() <= msg.Index && m.logged.IsVoter(self):
+	switch {
+	case m.logged != nil && m.logged.IsVoter(self) && m.provesPromotion(msg):
 		// Raft learns the commit index only from a leader, so the sender stands in for one.
 		term, commit := g.term.Load(), m.logged.Index()
 		_ = rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &msg.From, To: &self, Term: &term, Commit: &commit})
 		_ = rn.ForgetLeader()
 	case msg.Kind != side.Overtaken || m.Members().IsVoter(self) || g.log.LastIndex() == 0:
-	case g.cfg.ID == MetadataGroup:
-		g.logger().Error("all metadata voters have lost entries that this node still has; no leader is elected: recover from this node")
 	default:
-		// It may have applied entries that the next leader will overwrite, which raft cannot undo.
-		g.suspend(&segment.DamageError{File: g.cfg.Dir, Index: msg.Index + 1, Reason: "the learner has entries that all voters have lost"})
-		g.damaged.quarantine = true
+		m.discardLog(msg.Index+1, "the learner has entries that all voters have lost")
 	}
+}
+
+// provesPromotion reports whether a hint shows that the logged configuration entry is committed, or is about to be.
+//
+// Overtaken names the last entry of the best voter. Configuration entries are flushed, so if that entry is older, no voter has the
+// promotion. Otherwise this replica may have acknowledged writes as a voter, and must compete in the election: also if the voter's last
+// entry is not in this log, because a deposed leader wrote it.
+func (m *Mover) provesPromotion(msg side.Message) bool {
+	if msg.Kind == side.Committed {
+		term, err := m.g.store.Term(msg.Index)
+		return err == nil && term == msg.LogTerm && m.logged.Index() <= msg.Index
+	}
+	term, err := m.g.store.Term(m.logged.Index())
+	return err == nil && (term < msg.LogTerm || term == msg.LogTerm && m.logged.Index() <= msg.Index)
+}
+
+// discardLog has a replica resynchronized that may have applied entries which a leader overwrites. Raft cannot undo those.
+func (m *Mover) discardLog(index uint64, reason string) {
+	g := m.g
+	if g.cfg.ID == MetadataGroup {
+		g.logger().Error("all metadata voters have lost entries that this node still has: recover from this node")
+		return
+	}
+	g.suspend(&segment.DamageError{File: g.cfg.Dir, Index: index, Reason: reason})
+	g.damaged.quarantine = true
+}
+
+// diverged reports whether a leader's append or snapshot contradicts an applied entry, and then discards the log. That happens to a
+// replica that a recovery election did not wait for. Raft would acknowledge the message without a comparison.
+func (m *Mover) diverged(msg *raftpb.Message) bool {
+	g, index, term := m.g, msg.GetIndex(), msg.GetLogTerm()
+	if meta := msg.GetSnapshot().GetMetadata(); meta != nil {
+		index, term = meta.GetIndex(), meta.GetTerm()
+	}
+	applied := g.applied.Load()
+	if index > applied || m.Members().Epoch() == 0 || msg.GetTerm() < g.term.Load() {
+		return false
+	}
+	if n := min(applied-index, uint64(len(msg.Entries))); n > 0 {
+		index, term = index+n, msg.Entries[n-1].GetTerm()
+	}
+	if own, err := g.store.Term(applied); err != nil || term <= own {
+		return false
+	}
+	m.discardLog(index, "the replica has applied entries that a recovery election has dropped")
+	return true
 }
 
 // accepts reports whether a side message may come from its sender. During a move, two replicas may not know each other yet.

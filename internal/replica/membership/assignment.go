@@ -27,6 +27,7 @@ type Assignment struct {
 	Voters   []uint64 // the desired voters
 	Learners []uint64 // the desired permanent learners
 	Replicas []uint64 // all replicas that keep their files: those above, and those that are being removed
+	Dead     []uint64 // those of Replicas whose nodes were declared dead; it can change within an epoch
 }
 
 // Validate returns an error unless the assignment is one that a group can reach.
@@ -61,7 +62,7 @@ func (a *Assignment) Validate() error {
 
 // Clone returns a copy that shares no memory with a.
 func (a *Assignment) Clone() *Assignment {
-	return &Assignment{a.Epoch, slices.Clone(a.Voters), slices.Clone(a.Learners), slices.Clone(a.Replicas)}
+	return &Assignment{a.Epoch, slices.Clone(a.Voters), slices.Clone(a.Learners), slices.Clone(a.Replicas), slices.Clone(a.Dead)}
 }
 
 // Others returns the replicas other than self.
@@ -74,14 +75,23 @@ func (a *Assignment) wants(id uint64) bool {
 // Electorate returns the other replicas that must answer in a recovery election. These are the assigned replicas, because a deleted one
 // never answers and a replica that has lost its files does not know the new ones. If the assignment is outdated, they are the members of
 // the applied configuration and of the newest logged one, which may be nil.
-func Electorate(applied, logged *Config, a *Assignment) []uint64 {
+//
+// Replicas on nodes that were declared dead are left out. leaving lists the non-voters that the assignment drops, such as the destination
+// of a cancelled move.
+func Electorate(applied, logged *Config, a *Assignment) (all, leaving []uint64) {
 	if logged == nil {
 		logged = applied
 	}
-	if a.Epoch != 0 && a.Epoch >= logged.target.Epoch {
-		return a.Others(applied.self)
+	if a.Epoch == 0 || a.Epoch < logged.target.Epoch {
+		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(applied.peers, logged.peers)))), nil
 	}
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(applied.peers, logged.peers))))
+	all = slices.DeleteFunc(a.Others(applied.self), func(id uint64) bool { return slices.Contains(a.Dead, id) })
+	for _, id := range all {
+		if !a.wants(id) && !applied.IsVoter(id) && !logged.IsVoter(id) {
+			leaving = append(leaving, id)
+		}
+	}
+	return all, leaving
 }
 
 // onNode returns the ID that is on a node, or 0.

@@ -16,5 +16,6 @@
 // durability `replicated` allows. There is no leader until all have answered, because the missing voter may have what the others lost.
 // A node that is permanently gone is replaced by one with an empty directory, which answers.
 //
-// Learners must answer too, but cannot win. The election waits while one of them is ahead of every voter (stopForLearners).
+// Learners must answer too, but cannot win. The election waits while one of them is ahead of every voter (stopForLearners). It does
+// not wait for a learner that is being removed, unless flushed data was lost, nor for a node that was declared dead.
 package recovery

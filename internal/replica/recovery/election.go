@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 
 	"github.com/whippetmq/whippet/internal/nodedir"
@@ -31,6 +33,16 @@ func (e *election) tick() {
 			e.winner = 0
 		}
 	}
+}
+
+// lostFlushedData reports whether a replica has lost more than its tail. It may then have forgotten that a learner was promoted.
+func (e *election) lostFlushedData() bool {
+	for _, r := range e.reports {
+		if nodedir.Suspicion(r.flags)&(nodedir.VotesLost|nodedir.LogLost) != 0 || r.flags&flagDamaged != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // report is what a replica says about its log.
@@ -105,6 +117,9 @@ func (m *Machine) decideElection(st Status) {
 	healthy, winner := 0, uint64(0)
 	for _, id := range append([]uint64{self}, st.Electorate...) {
 		r, answered := c.reports[id]
+		if !answered && slices.Contains(st.Leaving, id) && !c.lostFlushedData() {
+			continue
+		}
 		// A missing voter may have the only copy of an acknowledged entry. If a leader exists, recovery goes through it.
 		if !answered || r.flags&flagHasLeader != 0 {
 			return

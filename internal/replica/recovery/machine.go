@@ -24,6 +24,7 @@ type Status struct {
 	Suspended bool   // it takes no part until its log is repaired
 
 	Electorate []uint64 // the other replicas that must answer in a recovery election
+	Leaving    []uint64 // those of them that the assignment drops, and that are not known as voters
 }
 
 // Replica is the local replica, which performs all I/O for the Machine.
