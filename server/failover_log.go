@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 )
 
@@ -23,21 +24,26 @@ func (s *Server) logFailovers(ctx context.Context) {
 	}
 }
 
-// partitionLeaders yields the leader of each partition that has a running replica on this node. It does not wake sleeping groups.
+// partitionLeaders yields the leader of each partition and coordinator that has a running replica on this node. It does not wake
+// sleeping groups.
 func (s *Server) partitionLeaders(yield func(cluster.PartitionLeader) bool) {
-	for stream := range s.machine.Catalog().Streams() {
-		for topic := range stream.Topics() {
-			for _, p := range topic.Partitions {
-				g := s.host.Group(p.Group())
-				if g == nil || g.Err() != nil { // a fenced replica logs its own failure
-					continue
-				}
-				if !yield(cluster.PartitionLeader{
-					Group: p.Group(), Stream: stream.Name, Topic: topic.Name, Partition: p.ID, Leader: g.Status().Leader,
-				}) {
-					return
-				}
+	each := func(stream, topic string, partitions []metadata.Partition) bool {
+		for _, p := range partitions {
+			g := s.host.Group(p.Group())
+			if g == nil || g.Err() != nil { // a fenced replica logs its own failure
+				continue
+			}
+			if !yield(cluster.PartitionLeader{Group: p.Group(), Stream: stream, Topic: topic, Partition: p.ID, Leader: g.Status().Leader}) {
+				return false
 			}
 		}
+		return true
 	}
+	cat := s.machine.Catalog()
+	for t := range cat.Topics() {
+		if !each(cat.StreamByID(t.Stream).Name, t.Name, t.Partitions) {
+			return
+		}
+	}
+	each("", "", cat.Coordinators())
 }

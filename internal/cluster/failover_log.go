@@ -31,12 +31,15 @@ type Observation struct {
 // PartitionLeader is the leader that a replica knows.
 type PartitionLeader struct {
 	Group         replica.GroupID
-	Stream, Topic string
+	Stream, Topic string // empty for a coordinator of Kafka groups
 	Partition     uint32
 	Leader        uint64 // 0 = unknown
 }
 
 func (p PartitionLeader) String() string {
+	if p.Topic == "" {
+		return fmt.Sprint("coordinator ", p.Partition)
+	}
 	return fmt.Sprintf("%s/%s/%d", p.Stream, p.Topic, p.Partition)
 }
 
@@ -210,7 +213,11 @@ func (f *FailoverLog) forgetDeleted() {
 func (f *FailoverLog) logElections(elected []PartitionLeader) {
 	if len(elected) <= maxElectionLines {
 		for _, p := range elected {
-			f.log.Info("leader elected", "partition", p.String(), "leader", f.names[p.Leader-1])
+			group := slog.String("partition", p.String())
+			if p.Topic == "" {
+				group = slog.Any("coordinator", p.Partition)
+			}
+			f.log.Info("leader elected", group, "leader", f.names[p.Leader-1])
 		}
 		return
 	}

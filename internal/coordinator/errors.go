@@ -6,7 +6,7 @@ import "errors"
 var (
 	ErrNotCoordinator        = errors.New("this node is not the group's coordinator")
 	ErrUnavailable           = errors.New("the group's coordinator is not available")
-	ErrUnauthorized          = errors.New("the group belongs to another user")
+	ErrUnauthorized          = errors.New("the user may not use the group")
 	ErrInvalidGroupID        = errors.New("a group id must have 1 to 1,024 bytes of UTF-8")
 	ErrNameTooLong           = errors.New("instance ids, protocol types and protocol names are limited to 1,024 bytes")
 	ErrGroupNotFound         = errors.New("group not found")

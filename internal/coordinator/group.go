@@ -87,7 +87,7 @@ func (l *Leader) activate(id string, user User) *activeGroup {
 		}
 	}
 	l.active[id] = g
-	l.machine.notify()
+	l.machine.cfg.Notify()
 	return g
 }
 
@@ -170,7 +170,7 @@ func (g *activeGroup) find(id, instance string) (*activeMember, error) {
 func (g *activeGroup) enter(phase Phase) {
 	g.phase, g.deadline = phase, g.l.now
 	for _, m := range g.members {
-		g.deadline = max(g.deadline, g.l.now+m.RebalanceTimeout)
+		g.deadline = max(g.deadline, g.l.now+min(m.RebalanceTimeout, maxRebalanceTimeout))
 	}
 }
 

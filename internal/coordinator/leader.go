@@ -16,14 +16,16 @@ const (
 	maxMembers       = 4096     // of a group, including those that have only been given an id
 	maxProtocols     = 32       // of a member
 	maxGroupBytes    = 8 << 20  // the members of a group, with their subscriptions and assignments
-	maxMemberBytes   = 16 << 20 // the same for all groups
-	maxStateBytes    = 16 << 20 // groups and their offsets
+	maxMemberBytes   = 24 << 20 // the same for all groups
+	maxStateBytes    = 24 << 20 // groups and their offsets
 	maxWriteBytes    = 16 << 20 // records without an outcome; beyond it requests are refused (backpressure)
-	maxUserBytes     = 12 << 20 // what the groups of one owner may take of maxMemberBytes, and of maxStateBytes
 	writeOverhead    = 256
 
 	minSessionTimeout = time.Second
 	maxSessionTimeout = 30 * time.Minute
+	// maxRebalanceTimeout limits how long one member can block its group. A longer timeout is not refused: it is the client's
+	// max.poll.interval.ms, which some applications set to the largest integer.
+	maxRebalanceTimeout = time.Hour
 )
 
 // Caller is the user of a request.
@@ -52,6 +54,7 @@ type Leader struct {
 // newLeader continues the logged generations. Each member gets a full session timeout to find the new coordinator.
 func newLeader(m *Machine, now time.Duration) *Leader {
 	l := &Leader{machine: m, state: m.state, now: now, active: map[string]*activeGroup{}}
+	l.activeSize.chargeTo(m.budget)
 	for id, stored := range l.state.groups {
 		if len(stored.generation.Members) > 0 {
 			l.activate(id, stored.owner).account()
@@ -62,6 +65,7 @@ func newLeader(m *Machine, now time.Duration) *Leader {
 
 // resign fails the requests that are waiting.
 func (l *Leader) resign() {
+	l.activeSize.chargeTo(nil)
 	for _, g := range l.active {
 		for _, m := range g.members {
 			m.abort(ErrNotCoordinator)
@@ -88,19 +92,22 @@ func (l *Leader) log(r record, done func(error)) {
 	w := &Write{l, r.append(segment.AppendControl(nil, segment.KindCoordinator, nil)), done}
 	l.outbox = append(l.outbox, w)
 	l.unfinished += len(w.data) + writeOverhead
-	l.machine.notify()
+	l.machine.cfg.Notify()
 }
 
-// authorize admits a group's first user, managers, and whoever may poll all the topics for which it has offsets, if it has any.
+// authorize admits managers, and whoever may poll all the topics for which a group has offsets, if it has any. The group's first user
+// needs to be allowed to poll only one of them, and none while it has no offsets.
 func (l *Leader) authorize(who Caller, id string) error {
 	stored, active := l.state.groups[id], l.active[id]
 	switch {
 	case id == "" || len(id) > maxNameBytes || !utf8.ValidString(id):
 		return ErrInvalidGroupID
-	case who.Manager, stored == nil && (active == nil || active.owner == who.User), stored != nil && stored.owner == who.User:
+	case who.Manager, stored == nil && (active == nil || active.owner == who.User):
 		return nil
 	case stored == nil:
 		return ErrUnauthorized
+	case stored.owner == who.User:
+		return authorizeOwner(who, stored)
 	}
 	err := ErrUnauthorized
 	if stored.owner == nobody {
@@ -111,6 +118,17 @@ func (l *Leader) authorize(who Caller, id string) error {
 			return ErrUnauthorized
 		} else if current {
 			err = nil
+		}
+	}
+	return err
+}
+
+func authorizeOwner(who Caller, g *storedGroup) (err error) {
+	for _, o := range g.offsets {
+		if current, allowed := who.Check(o.Key); current && allowed {
+			return nil
+		} else if current {
+			err = ErrUnauthorized
 		}
 	}
 	return err

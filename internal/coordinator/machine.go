@@ -9,11 +9,19 @@ import (
 	"github.com/whippetmq/whippet/internal/segment"
 )
 
+// Config configures a Machine. Its functions must not block.
+type Config struct {
+	Notify func()             // called when the leader needs [Leader.Tick] or has Writes
+	Lost   func(index uint64) // called for an entry that is skipped because no replica has an intact copy
+	Budget *Budget            // may be nil
+}
+
 // Machine is the [replica.Machine] of a coordinator. Do and Writes may be called from any goroutine.
 type Machine struct {
-	notify func()
+	cfg Config
 
 	mu      sync.Mutex
+	budget  *Budget // nil after Close
 	state   *state
 	leading bool
 	leader  *Leader // created by the first Do of a term
@@ -21,8 +29,22 @@ type Machine struct {
 
 var _ replica.Machine = (*Machine)(nil)
 
-// New returns an empty machine. It calls notify, which must not block, when its leader needs [Leader.Tick] or has Writes.
-func New(notify func()) *Machine { return &Machine{notify: notify, state: newState()} }
+// New returns an empty machine.
+func New(cfg Config) *Machine {
+	m := &Machine{cfg: cfg, budget: cfg.Budget, state: newState()}
+	m.state.size.chargeTo(m.budget)
+	return m
+}
+
+// Close returns the machine's memory to the budget.
+func (m *Machine) Close() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.budget = nil
+	if m.state.size.chargeTo(nil); m.leader != nil {
+		m.leader.activeSize.chargeTo(nil)
+	}
+}
 
 // Do calls f, which must not block, with the leader at the time now. It returns false if this node does not lead.
 func (m *Machine) Do(now time.Duration, f func(*Leader)) bool {
@@ -115,7 +137,8 @@ func (m *Machine) Admit(r replica.Request) []byte {
 func (m *Machine) Apply(e segment.Entry, rs []replica.Request) error {
 	kind, body, _ := segment.ParseControl(e.Data)
 	if kind == segment.KindLost {
-		return nil // no replica has an intact copy. Later records do not depend on it; the group keeps its earlier state
+		m.cfg.Lost(e.Index)
+		return nil // later records do not depend on it; the group keeps its earlier state
 	}
 	if kind != segment.KindCoordinator {
 		return fmt.Errorf("coordinator entry %d has kind %d: %w", e.Index, kind, replica.ErrUnknownEntry)
@@ -141,7 +164,7 @@ func (m *Machine) Lead(_ uint64, leading bool) error {
 		m.leader.resign()
 	}
 	m.leading, m.leader = leading, nil
-	m.notify()
+	m.cfg.Notify()
 	return nil
 }
 
@@ -151,7 +174,9 @@ func (m *Machine) Restore(_ *segment.Log, checkpoint []byte, _ uint64) error {
 	if err == nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
+		m.state.size.chargeTo(nil)
 		*m.state = *s
+		m.state.size.chargeTo(m.budget)
 	}
 	return err
 }

@@ -108,13 +108,13 @@ func TestWhoMayUseAGroup(t *testing.T) {
 	want(user(2, func(k Key) (bool, bool) { return true, k.ID == 0 }), ErrUnauthorized)
 	want(user(2, func(k Key) (bool, bool) { return k.ID == 0, k.ID == 0 }), nil)
 	want(user(2, func(Key) (bool, bool) { return false, true }), ErrUnauthorized)
-	want(user(alice.User.ID, alice.Check), ErrUnauthorized) // a later user with the same id
+	want(user(alice.User.ID, func(k Key) (bool, bool) { return true, k.ID == 0 }), ErrUnauthorized) // a later user with the same id
 }
 
 func TestRestoredGroupGoesToItsNextUser(t *testing.T) {
 	r := newRig(t)
 	r.want(r.write(func(l *Leader, done func(error)) { l.Restore("g", offset(0, 7), done) }), nil)
-	_, err := r.offsets(alice)
+	_, err := r.offsets(Caller{User: alice.User, Check: func(Key) (bool, bool) { return true, false }})
 	r.want(err, ErrUnauthorized)
 	reader := Caller{User: alice.User, Check: func(Key) (bool, bool) { return true, true }}
 	r.want(r.write(func(l *Leader, done func(error)) { l.Commit(reader, outsider, []Offset{offset(1, 1)}, done) }), nil)

@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	alice = Caller{User: User{1, 100}, Check: func(Key) (bool, bool) { return true, false }}
+	alice = Caller{User: User{1, 100}, Check: func(Key) (bool, bool) { return true, true }}
 
 	errWaiting = errors.New("no reply yet")
 )
@@ -31,8 +31,10 @@ type rig struct {
 	ids              int
 }
 
+func newMachine() *Machine { return New(Config{Notify: func() {}, Lost: func(uint64) {}}) }
+
 func newRig(t *testing.T) *rig {
-	r := &rig{t: t, now: 1000 * time.Hour, leader: New(func() {}), follower: New(func() {})}
+	r := &rig{t: t, now: 1000 * time.Hour, leader: newMachine(), follower: newMachine()}
 	r.want(r.leader.Lead(1, true), nil)
 	return r
 }
@@ -74,7 +76,7 @@ func (r *rig) pass(d time.Duration) {
 func (r *rig) failover() {
 	r.t.Helper()
 	r.want(r.leader.Lead(1, false), nil)
-	r.leader = New(func() {})
+	r.leader = newMachine()
 	r.want(errors.Join(r.leader.Restore(nil, r.follower.Checkpoint(nil), 0), r.leader.Lead(2, true)), nil)
 	if !reflect.DeepEqual(r.leader.state.size, r.follower.state.size) {
 		r.t.Fatalf("size %v after a restore, was %v", r.leader.state.size, r.follower.state.size)

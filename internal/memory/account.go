@@ -20,6 +20,8 @@ const (
 	Indexes
 	Passwords
 	Unpacked
+	Groups
+	Listings
 
 	accounts
 )
@@ -49,9 +51,9 @@ func (p parts) String() string { return [...]string{"", " for each shard", " for
 var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 	Bodies: {"bodies", 10, node, 512 << 20, "large requests being received",
 		"the node pauses reading them, and resumes in arrival order"},
-	Requests: {"requests", 10, node, 1 << 30, "requests awaiting a response",
+	Requests: {"requests", 8, node, 1 << 30, "requests awaiting a response",
 		"the node stops reading from connections, except small requests on connections with none pending"},
-	HTTP: {"http", 5, node, 512 << 20, "HTTP request bodies", "requests are rejected with 503"},
+	HTTP: {"http", 4, node, 512 << 20, "HTTP request bodies", "requests are rejected with 503"},
 	Polls: {"polls", 10, node, 512 << 20, "poll responses that clients have not read",
 		"polls are limited to 1 MiB once it is half full; when it is full they wait 3 s and are rejected with error 58"},
 	Forwards: {"forwards", 5, node, 256 << 20, "requests waiting for a primary or being forwarded to one",
@@ -64,13 +66,17 @@ var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 		"new data is dropped and retransmitted"},
 	Links: {"links", 5, peer, 64 << 20, "outgoing data for another node",
 		"replication data is dropped and retransmitted; requests wait for their primary"},
-	Cache: {"cache", 8, shard, 32 << 20, "recent messages", "the oldest are evicted, and read from disk when needed"},
+	Cache: {"cache", 7, shard, 32 << 20, "recent messages", "the oldest are evicted, and read from disk when needed"},
 	Indexes: {"indexes", 3, node, 64 << 20, "indexes of sealed segments",
 		"the least recently used are evicted, and read from disk when needed"},
 	Passwords: {"passwords", 5, node, 512 << 20, "password hashes being computed, 19 MiB each; one always runs",
 		"logins and password changes wait 5 s and are rejected with error 58"},
 	Unpacked: {"unpacked", 1, node, 64 << 20, "Kafka batches converted for Iggy consumers",
 		"the oldest are evicted, and converted again when needed"},
+	Groups: {"groups", 3, node, 512 << 20, "Kafka consumer groups with their members and offsets; one user can use half of what is free",
+		"new groups, members and offsets are rejected; existing offsets can be updated"},
+	Listings: {"listings", 1, node, 64 << 20, "large Kafka responses that list topics, partitions or configs",
+		"requests wait 30 s, and then their connection is closed"},
 }
 
 // Account counts the bytes of one kind against a size. Its methods may be called from any goroutine.

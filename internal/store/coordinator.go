@@ -65,9 +65,13 @@ func (s *Store) addCoordinator(mp metadata.Partition) *Coordinator {
 	if len(mp.Members) == 1 {
 		c.soleVoter = cluster.NodeID(mp.Members[0])
 	}
-	c.machine = coordinator.New(func() { signal(c.wake) })
+	c.machine = coordinator.New(coordinator.Config{Budget: s.groupBudget, Notify: func() { signal(c.wake) }, Lost: func(index uint64) {
+		s.startLog.Log(s.cfg.Logger.Error, "corrupt coordinator record skipped: a Kafka group may resume from an earlier offset",
+			"coordinator", mp.ID, "index", index)
+	}})
 	s.coordinators[c.id] = c
 	s.spawn(func() {
+		defer c.machine.Close()
 		c.err = c.start(mp)
 		if close(c.started); c.err == nil {
 			c.run()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/loglimit"
 	"github.com/whippetmq/whippet/internal/memory"
@@ -65,6 +66,7 @@ type Store struct {
 	dirs                   sync.Mutex    // held while the parents of partition directories are created or removed
 	retention              retention
 	unpacker               *segment.Unpacker
+	groupBudget            *coordinator.Budget
 
 	startLog, crowdedLog, keyLog, retentionLog *loglimit.Limit
 
@@ -91,6 +93,7 @@ func New(cfg Config) *Store {
 	}
 	s.unpacker = segment.NewUnpacker(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.unpacker.Bytes)
+	s.groupBudget = coordinator.NewBudget(&cfg.Memory[memory.Groups])
 	s.meta = Replica{store: s, id: group.Metadata, raft: cfg.MetadataGroup, started: make(chan struct{})}
 	close(s.meta.started)
 	if len(cfg.Peers.Others()) == 0 {

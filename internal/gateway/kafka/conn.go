@@ -72,6 +72,7 @@ type conn struct {
 	// Owned by the writer.
 	records      []*gateway.Buffer // of the current Fetch response
 	recordBytes  int
+	listingBytes int64                // charged to the listings account for the current response
 	failedStarts map[producerKey]bool // see trackSequenceStart
 }
 
@@ -292,6 +293,7 @@ func (c *conn) release(x exchange) {
 	c.pending.Add(-x.cost)
 	c.finished.Wake()
 	c.releaseRecords()
+	c.releaseListing()
 }
 
 // respond finishes a request and writes its response.

@@ -1,0 +1,89 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/metadata"
+)
+
+// Estimates of the memory of a response, both as structs and encoded.
+const (
+	listedTopicSize     = 512
+	listedPartitionSize = 256
+	listedConfigsSize   = 8 << 10 // of one topic
+)
+
+// onListing is onWriter for a request whose response grows with the cluster rather than with the request. It charges the estimated size
+// to the listings account until the response has been written. A small response never waits.
+func onListing[R kmsg.Request](
+	estimate func(*broker.KafkaAccess, R) int64, handle func(*conn, *broker.KafkaAccess, R) kmsg.Response,
+) func(*conn, kmsg.Request) finisher {
+	return func(c *conn, req kmsg.Request) finisher {
+		return func() (kmsg.Response, error) {
+			access, err := c.client.Access()
+			if err != nil {
+				return nil, err
+			}
+			if !c.reserveListing(estimate(access, req.(R))) {
+				return nil, refuse("%s request: %v", kmsg.NameForKey(req.Key()), c.g.cfg.Memory[memory.Listings].Busy())
+			}
+			access.Refresh()
+			return handle(c, access, req.(R)), nil
+		}
+	}
+}
+
+func (c *conn) reserveListing(size int64) bool {
+	if size <= gateway.SmallBody {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(c.closing, transferTimeout)
+	defer cancel()
+	if !c.g.cfg.Memory[memory.Listings].TakeWhenFree(size, ctx.Done()) {
+		return false
+	}
+	c.listingBytes = size
+	return true
+}
+
+func (c *conn) releaseListing() {
+	if c.listingBytes > 0 {
+		c.g.cfg.Memory[memory.Listings].Give(c.listingBytes)
+		c.listingBytes = 0
+	}
+}
+
+func listedSize(t *metadata.Topic) int64 {
+	if t == nil {
+		return 0
+	}
+	return listedTopicSize + int64(len(t.Partitions))*listedPartitionSize
+}
+
+// allTopicsSize estimates a response with an entry for every partition of the cluster.
+func allTopicsSize[R kmsg.Request](access *broker.KafkaAccess, _ R) int64 {
+	return int64(access.Catalog.TopicCount())*listedTopicSize + int64(access.Catalog.PartitionCount())*listedPartitionSize
+}
+
+func metadataSize(access *broker.KafkaAccess, req *kmsg.MetadataRequest) (size int64) {
+	all := allTopicsSize(access, req)
+	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) {
+		return all
+	}
+	for _, t := range req.Topics {
+		if stringOf(t.Topic) == "" { // named by its id
+			return all
+		}
+		size += listedSize(access.Catalog.KafkaTopic(*t.Topic))
+	}
+	return min(size, all) // a repeated topic is described once
+}
+
+func configsSize(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) int64 {
+	return int64(min(len(req.Resources), access.Catalog.TopicCount())) * listedConfigsSize
+}
