@@ -31,7 +31,7 @@ var floors = [][]string{
 	{"internal/store"},
 	{"internal/route"},
 	{"internal/broker"},
-	{"internal/gateway/v012"},
+	{"internal/gateway/v012", "internal/issuer"},
 	{"internal/gateway"},
 	{"internal/gateway/tcp", "internal/gateway/kafka", "internal/gateway/http"},
 	{"server"},

@@ -75,9 +75,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	}
 	g.unacknowledged = newUnacknowledged()
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	for _, set := range g.tokens.keySets {
-		g.served.Go(func() { set.refreshPeriodically(g.ctx) })
-	}
+	g.served.Go(func() { g.tokens.issuers.Run(g.ctx) })
 	g.registry = newRegistry(g)
 	for _, r := range routes {
 		g.routes.HandleFunc(r.pattern, func(w http.ResponseWriter, q *http.Request) { g.serve(r, w, q) })

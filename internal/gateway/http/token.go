@@ -17,6 +17,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/issuer"
 )
 
 // eternity is the life of a token that never expires: the claim has to have a value.
@@ -27,15 +28,13 @@ type tokens struct {
 	config.JWT
 	encode, decode []byte // from the configuration; nil = the cluster's key
 	broker         *broker.Broker
-	keySets        map[string]*keySet // of the trusted issuers, by URL
+	issuers        *issuer.Verifier
 }
 
 func newTokens(c config.JWT, b *broker.Broker, log *slog.Logger) (t tokens, err error) {
-	t = tokens{JWT: c, broker: b, keySets: map[string]*keySet{}}
-	for _, i := range c.TrustedIssuers {
-		if t.keySets[i.JWKSURL], err = newKeySet(i.JWKSURL, log.With("issuer", i.Issuer)); err != nil {
-			return t, fmt.Errorf("http.jwt.trusted_issuers: %w", err)
-		}
+	t = tokens{JWT: c, broker: b}
+	if t.issuers, err = issuer.New(c, b, log); err != nil {
+		return t, err
 	}
 	if t.encode, t.decode, err = c.Secrets(); err != nil {
 		return t, fmt.Errorf("http.jwt: %w", err)
@@ -99,18 +98,14 @@ func (v *verified) is(token string) bool {
 
 // verify checks a token, which this cluster or a trusted issuer has made.
 func (t *tokens) verify(ctx context.Context, token string) (*verified, error) {
-	var c jwt.RegisteredClaims
-	parsed, _, err := jwt.NewParser().ParseUnverified(token, &c)
-	if err != nil {
+	switch grant, err := t.issuers.Verify(ctx, token); {
+	case errors.Is(err, issuer.ErrNotForeign):
+		return t.own(token)
+	case err != nil:
 		return nil, err
+	default:
+		return &verified{token, grant.Recheck, grant.Identity}, nil
 	}
-	if _, critical := parsed.Header["crit"]; critical { // RFC 7515, section 4.1.11: no extension is supported
-		return nil, jwt.ErrTokenUnverifiable
-	}
-	if slices.Contains(keyPairMethods, parsed.Method.Alg()) {
-		return t.foreign(ctx, token, &c)
-	}
-	return t.own(token)
 }
 
 // own checks a token of this cluster.

@@ -1,4 +1,4 @@
-package http
+package issuer
 
 import (
 	"context"
@@ -29,7 +29,7 @@ type object = map[string]any
 // provider is an identity provider that is reached without a network, and the tokens of a node that trusts it.
 type provider struct {
 	t       *testing.T
-	tokens  tokens
+	tokens  *Verifier
 	keys    atomic.Pointer[[]object] // nil = it does not answer
 	fetches atomic.Int32
 }
@@ -38,7 +38,7 @@ func newProvider(t *testing.T, keys ...object) *provider {
 	p := &provider{t: t}
 	p.publish(keys...)
 	var err error
-	p.tokens, err = newTokens(config.JWT{TrustedIssuers: []config.TrustedIssuer{
+	p.tokens, err = New(config.JWT{TrustedIssuers: []config.TrustedIssuer{
 		{Issuer: "https://sso.test", JWKSURL: "https://sso.test/keys", Audience: "readers", UserID: 1},
 		{Issuer: "https://sso.test", JWKSURL: "https://sso.test/keys", Audience: "writers", UserID: 2},
 	}}, nil, slog.New(slog.DiscardHandler))
@@ -77,14 +77,14 @@ func (p *provider) user(method jwt.SigningMethod, key crypto.PrivateKey, audienc
 	if err != nil {
 		p.t.Error(err)
 	}
-	v, err := p.tokens.verify(context.Background(), signed)
+	v, err := p.tokens.Verify(context.Background(), signed)
 	if err != nil {
 		return 0
 	}
-	if v.until.After(time.Now().Add(keysLife)) {
-		p.t.Errorf("a connection would accept the token until %v although its key may be withdrawn", v.until)
+	if v.Recheck.After(time.Now().Add(keysLife)) {
+		p.t.Errorf("a connection would accept the token until %v although its key may be withdrawn", v.Recheck)
 	}
-	return v.who.User
+	return v.User
 }
 
 func must[T any](v T, err error) T {

@@ -1,0 +1,119 @@
+// Package issuer verifies the JSON Web Tokens of trusted issuers.
+package issuer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/metadata"
+)
+
+// keyPairMethods are those of foreign tokens. Ours are signed with a secret, so that neither can pass for the other.
+//
+//nolint:gochecknoglobals // a table
+var keyPairMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"}
+
+// canonicalIssuer is a URL whose scheme and host are in lower case, where that makes no difference.
+func canonicalIssuer(name string) string {
+	u, err := url.Parse(name)
+	if err != nil || u.Host == "" {
+		return name
+	}
+	u.Scheme, u.Host = strings.ToLower(u.Scheme), strings.ToLower(u.Host)
+	return u.String()
+}
+
+// ErrNotForeign means that a token is not signed with a key pair, so no trusted issuer has made it.
+var ErrNotForeign = errors.New("the token is not signed with an RSA or ECDSA key")
+
+// Verifier verifies tokens. Its methods may be called from any goroutine.
+type Verifier struct {
+	cfg     config.JWT
+	broker  *broker.Broker
+	keySets map[string]*keySet // by URL
+}
+
+// New returns the verifier of the configured issuers. It fetches their keys on first use.
+func New(c config.JWT, b *broker.Broker, log *slog.Logger) (v *Verifier, err error) {
+	v = &Verifier{cfg: c, broker: b, keySets: map[string]*keySet{}}
+	for _, i := range c.TrustedIssuers {
+		if v.keySets[i.JWKSURL], err = newKeySet(i.JWKSURL, log.With("issuer", i.Issuer)); err != nil {
+			return nil, fmt.Errorf("http.jwt.trusted_issuers: %w", err)
+		}
+	}
+	return v, nil
+}
+
+// Run refreshes the keys until ctx ends.
+func (v *Verifier) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	for _, set := range v.keySets {
+		running.Go(func() { set.refreshPeriodically(ctx) })
+	}
+	running.Wait()
+}
+
+// Grant is the result of a valid token.
+type Grant struct {
+	broker.Identity
+
+	Expires time.Time // including the allowed clock skew
+	Recheck time.Time // when a cached grant must be verified again to notice that its key was withdrawn; not after Expires
+}
+
+// Verify checks a token. The first entry of the configuration that matches its issuer, its audience and its signature decides the user.
+// Concurrent callers share a fetch of keys, so ctx must not be that of one request.
+func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
+	var c jwt.RegisteredClaims
+	parsed, _, err := jwt.NewParser().ParseUnverified(token, &c)
+	if err != nil {
+		return Grant{}, err
+	}
+	if _, critical := parsed.Header["crit"]; critical { // no extension of RFC 7515 is supported
+		return Grant{}, jwt.ErrTokenUnverifiable
+	}
+	if !slices.Contains(keyPairMethods, parsed.Method.Alg()) {
+		return Grant{}, ErrNotForeign
+	}
+	err = jwt.ErrTokenInvalidIssuer
+	for _, entry := range v.cfg.TrustedIssuers {
+		if canonicalIssuer(entry.Issuer) != canonicalIssuer(c.Issuer) || !slices.Contains(c.Audience, entry.Audience) {
+			continue
+		}
+		if err = v.verifyWith(ctx, token, v.keySets[entry.JWKSURL]); err != nil {
+			continue
+		}
+		who := broker.Identity{User: entry.UserID}
+		if entry.Username != "" {
+			var found bool
+			if who, found = v.broker.IdentityByName(entry.Username); !found || who.User == metadata.RootUser {
+				return Grant{}, jwt.ErrTokenInvalidSubject
+			}
+		}
+		expires := c.ExpiresAt.Add(v.cfg.ClockSkew)
+		return Grant{who, expires, time.Now().Add(min(time.Until(expires), keysPause))}, nil
+	}
+	return Grant{}, err
+}
+
+// verifyWith checks a token's signature and times. If no cached key fits, the issuer may have a new one.
+func (v *Verifier) verifyWith(ctx context.Context, token string, set *keySet) error {
+	parser := jwt.NewParser(jwt.WithValidMethods(keyPairMethods), jwt.WithLeeway(v.cfg.ClockSkew), jwt.WithExpirationRequired())
+	_, err := parser.ParseWithClaims(token, &jwt.RegisteredClaims{}, set.keys.Keyfunc)
+	if errors.Is(err, jwt.ErrTokenUnverifiable) || errors.Is(err, jwt.ErrTokenSignatureInvalid) {
+		set.refresh(ctx)
+		_, err = parser.ParseWithClaims(token, &jwt.RegisteredClaims{}, set.keys.Keyfunc)
+	}
+	return err
+}
