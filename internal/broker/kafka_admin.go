@@ -31,6 +31,26 @@ func (a *KafkaAccess) GrowTopic(ctx context.Context, t *metadata.Topic, total ui
 		&wire.CreatePartitions{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), PartitionsCount: total - uint32(len(t.Partitions))})
 }
 
+// ConfigureTopic makes a change that was computed from t. It fails with [wire.ErrTransientNotAccepted] if the topic has changed since.
+func (a *KafkaAccess) ConfigureTopic(ctx context.Context, t *metadata.Topic, change metadata.ConfigureKafkaTopic) error {
+	change.KafkaTarget, change.Before = a.target(t), t.ConfigDigest()
+	return a.commit(ctx, metadata.OpConfigureKafkaTopic, change.Append(nil),
+		&wire.UpdateTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), Name: t.Name, Options: change.Set})
+}
+
+// Authorize checks a global permission, with the errors of [KafkaAccess.Topic].
+func (a *KafkaAccess) Authorize(rule metadata.Rule) error {
+	switch {
+	case a.Catalog.Allows(a.user, rule, 0, 0):
+		return nil
+	case !a.SyncCatalog():
+		return wire.ErrTransientNotAccepted
+	case !a.Catalog.Allows(a.user, rule, 0, 0):
+		return wire.ErrUnauthorized
+	}
+	return nil
+}
+
 func (a *KafkaAccess) actor() metadata.Actor {
 	return metadata.Actor{User: a.user, CreatedAt: a.login.Created}
 }

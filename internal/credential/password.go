@@ -141,6 +141,7 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 // Verify reports whether password belongs to the PHC string hash. Errors: [ErrBusy], the context's, [ErrMalformedHash]; with an
 // error the verdict is always false.
 func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error) {
+	hash = WithoutScram(hash)
 	p, err := parsePHC(hash)
 	if err != nil {
 		return false, err

@@ -337,7 +337,7 @@ type User struct {
 	ID        uint32
 	Name      string
 	CreatedAt uint64 // µs since 1970; 1 for the root user
-	// PasswordHash is the Argon2id PHC string.
+	// PasswordHash is the Argon2id PHC string. From version [KafkaAdmin] on, SCRAM credentials may follow it.
 	PasswordHash string
 	// Active users may sign in.
 	Active bool

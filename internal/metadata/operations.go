@@ -31,6 +31,10 @@ const (
 	OpReserveProducerIDs wire.Operation = 203
 	// OpCreateCoordinators creates the coordinators of Kafka consumer groups unless they exist. It has no body.
 	OpCreateCoordinators wire.Operation = 204
+	// OpConfigureKafkaTopic alters the configs of a topic; body: [ConfigureKafkaTopic.Append].
+	OpConfigureKafkaTopic wire.Operation = 230
+	// OpAlterScram changes the SCRAM credentials of a user; body: [AlterScram.Append].
+	OpAlterScram wire.Operation = 231
 	// OpSeedNodes fills the node table with the founders; body: [SeedNodes.Append].
 	OpSeedNodes wire.Operation = 205
 	// OpAddNode adds a node to the cluster; body: [AddNode.Append].
@@ -67,6 +71,10 @@ var operations = [256]row{
 	OpDeleteKafkaTopic: {
 		new: func() operation { return new(DeleteKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaTopics,
 	},
+	OpConfigureKafkaTopic: {
+		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaAdmin,
+	},
+	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, rule: RuleManageUsers, since: KafkaAdmin},
 
 	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
 	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},

@@ -35,6 +35,7 @@ const (
 	codeInvalidCommitOffsetSize     = 28
 	codeTopicAuthorizationFailed    = 29
 	codeGroupAuthorizationFailed    = 30
+	codeClusterAuthorizationFailed  = 31
 	codeUnsupportedSASLMechanism    = 33
 	codeIllegalSASLState            = 34
 	codeUnsupportedVersion          = 35
@@ -49,6 +50,7 @@ const (
 	codeOutOfOrderSequenceNumber    = 45
 	codeInvalidProducerEpoch        = 47
 	codeTransactionalIDUnauthorized = 53
+	codeSecurityDisabled            = 54
 	codeStorageError                = 56
 	codeSASLAuthenticationFailed    = 58
 	codeUnknownProducerID           = 59
@@ -58,10 +60,16 @@ const (
 	codeFencedLeaderEpoch           = 74
 	codeUnknownLeaderEpoch          = 75
 	codeMemberIDRequired            = 79
+	codePreferredLeaderNotAvailable = 80
 	codeGroupMaxSizeReached         = 81
 	codeFencedInstanceID            = 82
+	codeEligibleLeadersNotAvailable = 83
+	codeElectionNotNeeded           = 84
 	codeGroupSubscribedToTopic      = 86
 	codeInvalidRecord               = 87
+	codeResourceNotFound            = 91
+	codeDuplicateResource           = 92
+	codeUnacceptableCredential      = 93
 	codeUnknownTopicID              = 100
 	codeUnsupportedEndpointType     = 115
 )
@@ -98,6 +106,7 @@ var errorCodes = []struct {
 	{command.ErrPartitionResizeDisabled, codePolicyViolation},
 	{wire.ErrTooManyTopics, codePolicyViolation},
 	{wire.ErrTooManyStreams, codePolicyViolation},
+	{wire.ErrFeatureUnavailable, codeUnsupportedVersion}, // until all nodes are upgraded
 	{wire.ErrInvalidOptionValue, codeInvalidConfig},
 	{wire.ErrInvalidTopicSize, codeInvalidConfig},
 	{wire.ErrTooBigMessagePayload, codeMessageTooLarge},

@@ -23,6 +23,8 @@ func checkEntries(req kmsg.Request) error {
 		entries = len(req.Groups)
 	case *kmsg.OffsetFetchRequest:
 		entries = len(req.Groups)
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		entries = len(req.Users)
 	case *kmsg.DescribeConfigsRequest:
 		entries = len(req.Resources)
 		for i := range req.Resources {

@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// DeleteRecords is [store.Partition.DeleteRecords].
+func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64, error) {
+	local := p.local()
+	if local == nil {
+		return 0, wire.ErrTransientNotAccepted
+	}
+	start, err := local.DeleteRecords(ctx, p.Topic, offset)
+	if err == nil {
+		b := p.c.b
+		b.cfg.Logger.Debug("records deleted", "user", b.userName(p.user), "topic", p.Topic.Kafka.Name, "partition", local.ID, "start", start)
+	}
+	return start, err
+}
+
+func (p KafkaPartition) local() *store.Partition { return p.part }
+
+// LogDir describes the node's data directory. The sizes of its disk are -1 if they are unknown.
+func (b *Broker) LogDir() (path string, total, free int64) {
+	usable, all, err := vfs.OS().Free(b.cfg.DataDir)
+	if err != nil {
+		return b.cfg.DataDir, -1, -1
+	}
+	return b.cfg.DataDir, int64(all), int64(usable)
+}
+
+// LogSize returns the size of this node's replica of a partition; ok is false if none is running.
+func (b *Broker) LogSize(t *metadata.Topic, mp metadata.Partition) (size uint64, ok bool) {
+	if part := b.cfg.Store.Partition(t, mp); part != nil {
+		return part.LogSize()
+	}
+	return 0, false
+}
+
+// ElectPreferred makes the preferred replica the leader of a partition.
+func (b *Broker) ElectPreferred(ctx context.Context, mp metadata.Partition) error {
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	return b.cfg.Router.TransferPartition(ctx, mp.Group(), cluster.NodeID(mp.Preferred))
+}

@@ -1,0 +1,197 @@
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxConfigAttempts is how often a change is computed again because the topic was changed concurrently.
+const maxConfigAttempts = 5
+
+// configChange is one operation on a config.
+type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
+
+// configSet holds the configs that were set for a topic, by name.
+type configSet map[string]string
+
+func (c *conn) alterConfigs(access *broker.KafkaAccess, req *kmsg.AlterConfigsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
+	c.changeTopics(len(req.Resources), 0, func(ctx context.Context, i int) error {
+		r := &req.Resources[i]
+		var changes []configChange
+		for _, config := range r.Configs {
+			changes = append(changes, configChange{Name: config.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: config.Value})
+		}
+		return c.g.configure(ctx, access, r.ResourceType, r.ResourceName, req.ValidateOnly, func(configSet) (configSet, error) {
+			return configSet{}.with(changes)
+		})
+	}, func(i int, code int16, message *string) {
+		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
+			ErrorCode: code, ErrorMessage: message, ResourceType: req.Resources[i].ResourceType, ResourceName: req.Resources[i].ResourceName,
+		})
+	})
+	return resp
+}
+
+func (c *conn) incrementalAlterConfigs(access *broker.KafkaAccess, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+	c.changeTopics(len(req.Resources), 0, func(ctx context.Context, i int) error {
+		r := &req.Resources[i]
+		return c.g.configure(ctx, access, r.ResourceType, r.ResourceName, req.ValidateOnly, func(before configSet) (configSet, error) {
+			return before.with(r.Configs)
+		})
+	}, func(i int, code int16, message *string) {
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ErrorCode: code, ErrorMessage: message, ResourceType: req.Resources[i].ResourceType, ResourceName: req.Resources[i].ResourceName,
+		})
+	})
+	return resp
+}
+
+// with returns a changed copy. The values are validated later.
+func (s configSet) with(changes []configChange) (configSet, error) {
+	next, seen := maps.Clone(s), map[string]bool{}
+	for _, change := range changes {
+		i := slices.IndexFunc(topicConfigTable, func(t topicConfig) bool { return t.name == change.Name })
+		switch {
+		case i < 0:
+			return nil, errorf(codeInvalidConfig, "topic config %.100q is unknown", change.Name)
+		case seen[change.Name]:
+			return nil, errorf(codeInvalidRequest, "the request changes %s more than once", change.Name)
+		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
+			delete(next, change.Name)
+		case change.Value == nil:
+			return nil, errorf(codeInvalidRequest, "%s has no value", change.Name)
+		case change.Op == kmsg.IncrementalAlterConfigOpSet:
+			next[change.Name] = *change.Value
+		case change.Op != kmsg.IncrementalAlterConfigOpAppend && change.Op != kmsg.IncrementalAlterConfigOpSubtract:
+			return nil, errorf(codeInvalidRequest, "unknown operation %d on %s", change.Op, change.Name)
+		case topicConfigTable[i].kind != kmsg.ConfigTypeList:
+			return nil, errorf(codeInvalidConfig, "%s is not a list", change.Name)
+		default:
+			list, set := next[change.Name]
+			if !set {
+				list = topicConfigTable[i].fallback
+			}
+			next[change.Name] = editList(list, *change.Value, change.Op == kmsg.IncrementalAlterConfigOpAppend)
+		}
+		seen[change.Name] = true
+	}
+	return next, nil
+}
+
+// editList adds the items of one comma-separated list to another, or removes them.
+func editList(list, items string, add bool) string {
+	split := func(s string) []string {
+		return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' })
+	}
+	have, given := split(list), split(items)
+	if add {
+		return strings.Join(distinct(append(have, given...)), ",")
+	}
+	return strings.Join(slices.DeleteFunc(have, func(item string) bool { return slices.Contains(given, item) }), ",")
+}
+
+// configure replaces the configs of a topic with what edit makes of them.
+func (g *Gateway) configure(
+	ctx context.Context, access *broker.KafkaAccess, kind kmsg.ConfigResourceType, name string, validateOnly bool,
+	edit func(configSet) (configSet, error),
+) error {
+	if kind != kmsg.ConfigResourceTypeTopic {
+		return errorf(codeInvalidRequest, "only topic configs can be altered; a node's settings are in its configuration file")
+	}
+	for range maxConfigAttempts {
+		access.SyncCatalog()
+		t, err := findTopic(access, name, metadata.RuleManageTopic)
+		if err != nil {
+			return err
+		}
+		before := g.explicitConfigs(t)
+		after, err := edit(before)
+		if err != nil {
+			return err
+		}
+		change, err := g.planConfigChange(t, before, after)
+		if err != nil || validateOnly {
+			return err
+		}
+		if err := access.ConfigureTopic(ctx, t, change); !errors.Is(err, wire.ErrTransientNotAccepted) {
+			return err
+		}
+	}
+	return wire.ErrTransientNotAccepted
+}
+
+func (g *Gateway) explicitConfigs(t *metadata.Topic) configSet {
+	set := configSet{}
+	for i := range topicConfigTable {
+		if value, explicit := g.effectiveConfig(t, &topicConfigTable[i]); explicit {
+			set[topicConfigTable[i].name] = value
+		}
+	}
+	return set
+}
+
+func (g *Gateway) translateSet(set configSet) (options, settings wire.Options, err error) {
+	var configs []kmsg.CreateTopicsRequestTopicConfig
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(set[name])})
+	}
+	return g.translateConfigs(configs)
+}
+
+// planConfigChange changes only the options whose translation differs, so those that Iggy clients set stay as they are.
+func (g *Gateway) planConfigChange(t *metadata.Topic, before, after configSet) (change metadata.ConfigureKafkaTopic, err error) {
+	delete(before, configMinISR) // it has no option, and may have become invalid since the number of nodes changed
+	old, _, err := g.translateSet(before)
+	if err != nil {
+		return change, err
+	}
+	options, settings, err := g.translateSet(after)
+	if err != nil {
+		return change, err
+	}
+	change.Settings = settings
+	update := command.UpdateResource{Scope: wire.ScopeTopic}
+	for _, o := range options {
+		was, _ := old.Get(o.Key)
+		switch size, _ := o.Value.AsUint64(); {
+		case bytes.Equal(was.Data, o.Value.Data):
+		case o.Key == wire.OptSegmentSize && size != t.Config.SegmentSize:
+			return change, errorf(codeInvalidConfig, "%s can be set only when a topic is created", configSegmentBytes)
+		case o.Key == wire.OptDurability && t.Config.Durability != wire.DurabilityPersisted:
+			return change, errorf(codeInvalidConfig, "%s and %s can be set only when a topic is created", configFlushMessages, configFlushMs)
+		case o.Key != wire.OptSegmentSize && o.Key != wire.OptDurability:
+			update.Set = update.Set.Set(o.Key, o.Value)
+		}
+	}
+	for _, o := range old {
+		switch _, stays := options.Get(o.Key); {
+		case stays, o.Key == wire.OptDurability: // a persisted topic keeps the promise of any flush setting
+		case o.Key == wire.OptSegmentSize:
+			return change, errorf(codeInvalidConfig, "%s cannot be changed, and must stay %d", configSegmentBytes, t.Config.SegmentSize)
+		default:
+			update.Reset = append(update.Reset, o.Key)
+		}
+	}
+	if len(update.Set)+len(update.Reset) == 0 {
+		return change, nil
+	}
+	checked, err := metadata.NewUpdate(&update)
+	if err != nil {
+		return change, errorf(codeInvalidConfig, "%s", metadata.ExplainRefusal(err))
+	}
+	change.Set, change.Reset = checked.Set, checked.Reset
+	return change, nil
+}

@@ -1,0 +1,55 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxConcurrentPartitions is on how many partitions one administrative request works at a time.
+const maxConcurrentPartitions = 32
+
+func (c *conn) deleteRecords(access *broker.KafkaAccess, req *kmsg.DeleteRecordsRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(req.TimeoutMillis))
+	defer cancel()
+	var running errgroup.Group
+	running.SetLimit(maxConcurrentPartitions)
+	named := partitionSet{}
+	for _, t := range req.Topics {
+		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
+		for i, asked := range t.Partitions {
+			p, err := access.Partition(t.Topic, asked.Partition, metadata.RuleManageTopic)
+			if err == nil {
+				err = named.add(t.Topic, asked.Partition)
+			}
+			if err == nil && !p.Topic.Kafka.Deletes() {
+				err = errorf(codePolicyViolation, "the cleanup.policy of the topic does not include delete")
+			}
+			out := &results[i]
+			if out.Partition, out.LowWatermark, out.ErrorCode = asked.Partition, -1, codeOf(err); err != nil {
+				continue
+			}
+			running.Go(func() error {
+				switch start, err := p.DeleteRecords(ctx, asked.Offset); {
+				case errors.Is(err, wire.ErrInvalidOffset):
+					out.ErrorCode = codeOffsetOutOfRange
+				case err != nil:
+					out.ErrorCode = codeOf(err)
+				default:
+					out.LowWatermark = int64(start)
+				}
+				return nil
+			})
+		}
+		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	_ = running.Wait() // the errors are in the response
+	return resp
+}
