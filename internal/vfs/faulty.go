@@ -294,9 +294,10 @@ func (f *faultyFile) StartWriteback(off, n int64) error {
 	return f.f.StartWriteback(off, n)
 }
 
-func (f *faultyFile) AdviseWillNeed(off, n int64)  { f.f.AdviseWillNeed(off, n) }
-func (f *faultyFile) DropCache(off, n int64) error { return f.f.DropCache(off, n) }
-func (f *faultyFile) Size() (int64, error)         { return f.f.Size() }
+func (f *faultyFile) AwaitWriteback(off, n int64) error { return f.f.AwaitWriteback(off, n) }
+func (f *faultyFile) AdviseWillNeed(off, n int64)       { f.f.AdviseWillNeed(off, n) }
+func (f *faultyFile) DropCache(off, n int64) error      { return f.f.DropCache(off, n) }
+func (f *faultyFile) Size() (int64, error)              { return f.f.Size() }
 
 func (f *faultyFile) Close() error {
 	err := f.fs.inject(Op{Kind: OpClose, Name: f.name})

@@ -81,6 +81,10 @@ type File interface {
 	// StartWriteback asks the system to begin writing a range to the device
 	// and does not wait. It makes nothing durable.
 	StartWriteback(off, n int64) error
+	// AwaitWriteback waits until the device has taken what is being written of
+	// a range. It makes nothing durable, and a write error that it reports is
+	// not reported again by a flush through the same File.
+	AwaitWriteback(off, n int64) error
 	// AdviseWillNeed asks the system to read a range ahead. Errors are of no
 	// interest and not reported.
 	AdviseWillNeed(off, n int64)

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"bytes"
+	"math"
 	"slices"
 )
 
@@ -19,7 +20,19 @@ const (
 // The pages are evicted first, not only overwritten. That shows whether anything is lost, so a sound file is not written to, and it
 // makes the file system map the blocks again: ext4 leaves the extent of a failed write marked as unwritten.
 func RestoreLostWrites(f File, from int64) (restored int64, err error) {
+	return restoreLost(f, from, math.MaxInt64)
+}
+
+// RestoreLostRange is RestoreLostWrites for a range. It goes on to the position that it returns, which is not before the range's end.
+func RestoreLostRange(f File, from, to int64) (end int64, err error) {
+	end = (to + restoreChunk - 1) / restoreChunk * restoreChunk
+	_, err = restoreLost(f, from, end)
+	return end, err
+}
+
+func restoreLost(f File, from, to int64) (restored int64, err error) {
 	size, err := f.Size()
+	size = min(size, to)
 	from -= from % pageSize
 	if err != nil || from >= size {
 		return 0, err

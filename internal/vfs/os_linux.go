@@ -64,6 +64,12 @@ func (f *osFile) StartWriteback(off, n int64) error {
 	})
 }
 
+func (f *osFile) AwaitWriteback(off, n int64) error {
+	return f.retry("sync_file_range", func(fd int) error {
+		return unix.SyncFileRange(fd, off, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE)
+	})
+}
+
 func (f *osFile) DropCache(off, n int64) error {
 	return f.retry("fadvise", func(fd int) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) })
 }

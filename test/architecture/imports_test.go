@@ -20,7 +20,7 @@ var floors = [][]string{
 		"internal/socket", "internal/telemetry", "internal/textfile"},
 	{"internal/command"},
 	{"internal/schema", "internal/units", "internal/recordbatch"},
-	{"internal/carrier", "internal/carrier/rest"},
+	{"internal/carrier", "internal/carrier/rest", "internal/journal"},
 	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor"},
 	{"internal/nodedir", "internal/replica/presence", "internal/replica/membership", "internal/replica/side",
 		"internal/cli/output", "internal/cli/contexts", "internal/localnode", "internal/cli/secrets"},
@@ -47,7 +47,7 @@ var alone = map[string][]string{
 	"internal/carrier/rest": {"wire", "internal/schema"},
 	"internal/schema":       {"wire"},
 	"wire":                  {},
-	"internal/segment":      {"wire", "internal/vfs"},
+	"internal/segment":      {"wire", "internal/journal", "internal/vfs"},
 }
 
 type listed struct {

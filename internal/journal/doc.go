@@ -1,0 +1,16 @@
+// Package journal makes small writes to many files durable with one flush (group commit). It is a redo log of a node: the caller writes
+// to its files first, without flushing them, and then gives a copy of the bytes to [Journal.Append]. The journal is read only by
+// [Replay] after a crash. docs/storage-format.md has the layout.
+//
+// The file is a ring that is filled with zeros once and then overwritten, so that a flush writes no file system metadata. It is created
+// when it would have saved as many flushes as its creation costs, and removed by [Journal.Close].
+//
+// # Invariants
+//
+//   - A batch is written only after the previous one is durable, so only the newest can be torn.
+//   - Space is reused only after the files of its records have been flushed (a checkpoint), and a durable batch says so.
+//   - A record is replayed only while its guard file exists. An owner that truncates or replaces a file flushes it and durably removes
+//     the guard first, which works even when the journal is full or has failed.
+//   - Nobody waits for the journal: when it is missing, full or failed, Append declines and the caller flushes its own files.
+//   - After a failed flush of a file the journal may have the only copy of its data. It is then kept for the next start.
+package journal
