@@ -1,9 +1,11 @@
 package segment
 
 import (
+	"cmp"
 	"sort"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/journal"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -29,9 +31,12 @@ type Options struct {
 	Handles *Handles
 	// Keys decrypt what readers get; nil = there are none.
 	Keys *Keys
-	// Writeback starts the writing of full stretches to the device, shared by
-	// the logs of a node. Nil starts it on the goroutine that writes.
+	// Writeback paces the writing to the device, shared by the logs of a node.
+	// Nil leaves it to the kernel.
 	Writeback *Writeback
+	// Journal, if not nil, lets Flush make small appends durable without a
+	// flush of the log. It requires SyncOnOpen.
+	Journal *journal.Journal
 	// Preallocate reserves the space of a segment when it is made.
 	Preallocate bool
 	// SameBoot says that the machine has not gone down since the log was last
@@ -186,6 +191,8 @@ type Log struct {
 	// dirtyPath tells that directories above the log may not have been flushed
 	// since an earlier process made them.
 	dirtyPath bool
+
+	journaled *journalState // nil = the log has no guard
 
 	// Owner only.
 	committed, applied uint64
@@ -528,8 +535,10 @@ func (l *Log) dropItems(n int) {
 }
 
 // Close writes what is left of the sparse index and closes the files. It does
-// not flush. Owner.
+// not flush, unless the journal has records of the log. Owner.
 func (l *Log) Close() error {
+	journalErr := l.leaveJournal()
+	l.journaled = nil // a guard that is left is removed by the next Open
 	l.mu.Lock()
 	if l.closed {
 		l.mu.Unlock()
@@ -561,5 +570,5 @@ func (l *Log) Close() error {
 		}
 		l.o.Handles.drop(s)
 	}
-	return err
+	return cmp.Or(journalErr, err)
 }

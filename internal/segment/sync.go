@@ -244,8 +244,9 @@ func (l *Log) takePins() (pins []*handle) {
 }
 
 // Flush is one flush round: it does all writes, in order, then flushes every
-// file that they touched once, at most parallel files at a time. Each write's
-// outcome is its Err; the result is the first of them.
+// file that they touched once, at most parallel files at a time, or the journal
+// in their place (journal.go). Each write's outcome is its Err; the result is
+// the first of them.
 func Flush(ws []*Write, parallel int) error {
 	var logs []logSync
 	seen := make(map[*Log]int, len(ws))
@@ -264,7 +265,7 @@ func Flush(ws []*Write, parallel int) error {
 			logs = append(logs, logSync{l: w.l})
 		}
 	}
-	syncLogs(logs, parallel)
+	commitLogs(logs, seen, ws, parallel)
 	var first error
 	for _, w := range ws {
 		if i, ok := seen[w.l]; ok && w.err == nil {

@@ -287,7 +287,7 @@ func (l *Log) write(o *op, vecs [][]byte, idx []indexRec) error {
 		// it is not one of the write.
 		_ = l.saveIndex(s)
 	}
-	l.writeBack(s, hd, o.off+int64(n))
+	l.writeBack(s, o.off+int64(n))
 	return nil
 }
 
@@ -360,6 +360,9 @@ func (l *Log) changed(s *seg, hd *handle, end int64, created bool) {
 // the records that they vouch for, since recovery takes a record that a
 // durable entry vouches for and that is not there as damage.
 func (l *Log) cutFiles(c *cut) error {
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
 	if len(c.remove) > 0 {
 		if err := l.syncInherited(); err != nil {
 			return l.fail(err)

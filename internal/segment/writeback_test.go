@@ -1,100 +1,109 @@
 package segment
 
 import (
+	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// backFS notes what is asked to be brought to the device.
-type backFS struct {
+// pacedFS records the writeback requests. A request completes when the test says so.
+type pacedFS struct {
 	vfs.FS
-	block chan struct{} // nil = calls return at once
+	t        *testing.T
+	complete chan struct{}
 
-	mu    sync.Mutex
-	asked [][2]int64
+	started  map[string]int64 // by file: the end of the requests
+	inFlight int64
 }
 
-type backFile struct {
+type pacedFile struct {
 	vfs.File
-	fs *backFS
+	fs      *pacedFS
+	name    string
+	written bool
 }
 
-func (f *backFS) OpenFile(name string, flag int) (vfs.File, error) {
+func (f *pacedFS) OpenFile(name string, flag int) (vfs.File, error) {
 	file, err := f.FS.OpenFile(name, flag)
 	if err != nil {
 		return nil, err
 	}
-	return &backFile{file, f}, nil
+	return &pacedFile{File: file, fs: f, name: name}, nil
 }
 
-func (f *backFile) StartWriteback(off, n int64) error {
-	f.fs.mu.Lock()
-	f.fs.asked = append(f.fs.asked, [2]int64{off, n})
-	f.fs.mu.Unlock()
-	if f.fs.block != nil {
-		<-f.fs.block
+func (f *pacedFile) WritevAt(bufs [][]byte, off int64) (int, error) {
+	f.written = true
+	return f.File.WritevAt(bufs, off)
+}
+
+func (f *pacedFile) StartWriteback(off, n int64) error {
+	fs := f.fs
+	if off != fs.started[f.name] {
+		fs.t.Errorf("%s: request at %d, the previous one ended at %d", f.name, off, fs.started[f.name])
+	}
+	fs.started[f.name] = off + n
+	if fs.inFlight += n; fs.inFlight > writebackWindow*writebackChunk {
+		fs.t.Errorf("%d bytes are in flight", fs.inFlight)
 	}
 	return nil
 }
 
-// TestWriteback: full stretches are brought to the device one after the other, none twice and none left out, and a device
-// that takes its time holds nobody up who appends.
+func (f *pacedFile) AwaitWriteback(_, n int64) error {
+	if f.written {
+		f.fs.t.Error("waiting on the log's descriptor hides write errors from its next flush")
+	}
+	<-f.fs.complete
+	f.fs.inFlight -= n
+	return nil
+}
+
+// TestWriteback: all logs share one window, each chunk is requested once and in order, and a stalled device does not block appends.
 func TestWriteback(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		own  bool
-	}{{"by who writes", false}, {"by a goroutine that the device blocks", true}} {
-		t.Run(tt.name, func(t *testing.T) {
-			fs := &backFS{FS: vfs.NewMem(1)}
-			o := Options{Group: testGroup, Handles: NewHandles(8, 1<<20)}
-			stop := make(chan struct{})
-			var wg sync.WaitGroup
-			if tt.own {
-				fs.block = make(chan struct{})
-				o.Writeback = NewWriteback()
-				wg.Go(func() { o.Writeback.Run(stop) })
-			}
-			l, _, err := List(fs, testDir).Open(o, 0)
+	synctest.Test(t, func(t *testing.T) {
+		fs := &pacedFS{FS: vfs.NewMem(1), t: t, complete: make(chan struct{}), started: map[string]int64{}}
+		o := Options{Group: testGroup, Handles: NewHandles(8, 1<<20), Writeback: NewWriteback()}
+		stop := make(chan struct{})
+		var wg sync.WaitGroup
+		wg.Go(func() { o.Writeback.Run(stop) })
+		var logs []*Log
+		for i, size := range []int64{2 * writebackMin, writebackTurn + writebackMin, writebackMin / 2} {
+			l, _, err := List(fs, fmt.Sprint(testDir, i)).Open(o, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
-			body := make([]byte, 2<<20)
-			for l.Extent().Bytes < 3*writebackBytes {
+			for body := make([]byte, 600<<10); l.Extent().Bytes < size; {
 				putIn(t, l, Entry{Index: l.LastIndex() + 1, Term: 1, Data: makeBatch(l.NextOffset(), 1, body)})
-				l.Applied(l.LastIndex())
 			}
-			end := l.active().written
-			if tt.own {
-				close(fs.block)
-				for done := false; !done; {
-					o.Writeback.mu.Lock()
-					done = len(o.Writeback.jobs) == 0
-					o.Writeback.mu.Unlock()
-				}
+			logs = append(logs, l)
+		}
+		synctest.Wait()
+		if fs.inFlight != writebackWindow*writebackChunk {
+			t.Errorf("%d bytes are in flight on a stalled device, want a full window", fs.inFlight)
+		}
+		close(fs.complete)
+		synctest.Wait()
+		close(stop)
+		wg.Wait()
+		for _, l := range logs {
+			s := l.Segments()[0]
+			if left := s.FileBytes - fs.started[s.File]; left <= 0 || left >= writebackMin {
+				t.Errorf("%s: requested %d of %d bytes", s.File, fs.started[s.File], s.FileBytes)
 			}
-			close(stop)
-			wg.Wait()
-			if tt.own && o.Writeback.put(writebackJob{}) {
-				t.Error("something was taken after the end")
-			}
-			var next int64
-			for _, a := range fs.asked {
-				if a[0] != next || a[1] < writebackBytes {
-					t.Errorf("asked for %d bytes from %d, after %d", a[1], a[0], next)
-				}
-				next = a[0] + a[1]
-			}
-			if next > end || end-next >= writebackBytes+writebackAlign {
-				t.Errorf("asked up to %d of %d", next, end)
-			}
-			if err := l.Close(); err != nil {
-				t.Error(err)
-			}
-			if err := o.Handles.Close(); err != nil || o.Handles.Open() != 0 {
-				t.Errorf("%d files are open: %v", o.Handles.Open(), err)
-			}
-		})
+		}
+	})
+}
+
+func TestWritebackQueueIsBounded(t *testing.T) {
+	b := NewWriteback()
+	for i := range writebackQueue + 1 {
+		if got := b.add(dirtyRange{path: fmt.Sprint(i), to: writebackMin}); got != (i < writebackQueue) {
+			t.Fatalf("file %d: accepted = %v", i, got)
+		}
+	}
+	if !b.add(dirtyRange{path: "0", from: writebackMin, to: 2 * writebackMin}) {
+		t.Error("the range of a waiting file was not extended")
 	}
 }
