@@ -32,11 +32,15 @@ func (c *debugDumpCmd) Run(inv *invocation) error {
 		return fmt.Errorf("%s is a node's data directory: specify one of its logs, such as %s or %s", c.Dir,
 			filepath.Join(c.Dir, "metadata"), filepath.Join(c.Dir, "streams/0/topics/0/partitions/0-7"))
 	}
+	fs, corruptJournal, err := withJournal(vfs.OS(), c.Dir)
+	if err != nil {
+		return fmt.Errorf("dump %s: %w", c.Dir, err)
+	}
 	// A log can be long: it is written as it is read, with --json a document a line.
 	buffered := bufio.NewWriterSize(inv.out.W, 64<<10)
 	inv.out.W = buffered
 	items, damaged := 0, uint32(0)
-	err := segment.Dump(vfs.OS(), c.Dir, func(i segment.DumpItem) error {
+	err = segment.Dump(fs, c.Dir, func(i segment.DumpItem) error {
 		items++
 		if i.Damaged() {
 			damaged++
@@ -49,6 +53,10 @@ func (c *debugDumpCmd) Run(inv *invocation) error {
 	}
 	if damaged > 0 {
 		return fmt.Errorf("%s is corrupt in %s", c.Dir, plural(damaged, "place"))
+	}
+	if corruptJournal != nil {
+		return fmt.Errorf("the end of the log may be missing, unless the node is running and has overwritten the journal meanwhile: %w",
+			corruptJournal)
 	}
 	if items == 0 {
 		return fmt.Errorf("%s is not a log directory: it has no segments", c.Dir)

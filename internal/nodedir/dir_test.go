@@ -250,8 +250,12 @@ func TestUnknownVersionIsRefused(t *testing.T) {
 			if err == nil {
 				_, err = d.Members()
 			}
+			known := uint8(1)
+			if tt.file == MetaName {
+				known = 2 // with a journal
+			}
 			var version *segment.VersionError
-			if !errors.As(err, &version) || version.Version != newer || version.Known != 1 || !strings.Contains(err.Error(), path) {
+			if !errors.As(err, &version) || version.Version != newer || version.Known != known || !strings.Contains(err.Error(), path) {
 				t.Errorf("error %v, want one that names %s and version %d", err, path, newer)
 			}
 			if b, err := vfs.ReadFile(fs, path, 1<<20); err != nil || string(b) != string(want) {

@@ -9,7 +9,7 @@ import (
 // node.meta says whose directory this is and how the last run ended. It is replaced as a whole (temporary file, flush,
 // rename, flush of the directory) at each start and at each orderly stop.
 //
-//	  0   8  magic "WPNODE\0\1" (last byte = format version)
+//	  0   8  magic "WPNODE\0\1" (last byte = format version; 2 while the journal may need a replay)
 //	  8  16  directory id, random, minted when the directory was made
 //	 24  16  cluster id
 //	 40   8  node id
@@ -20,8 +20,10 @@ import (
 //	120   8  XXH3-64 of bytes 0..119
 const (
 	nodeMetaMagic = 0x01_00_45_44_4f_4e_50_57 // "WPNODE\0\1" read little-endian
-	nodeMetaLen   = 128
-	maxBootID     = 62
+	// journaledVersion has the same layout. Releases that would ignore the journal refuse it.
+	journaledVersion = 2
+	nodeMetaLen      = 128
+	maxBootID        = 62
 )
 
 type nodeMeta struct {
@@ -30,12 +32,16 @@ type nodeMeta struct {
 	node      uint64
 	starts    uint64
 	clean     bool
+	journaled bool
 	boot      string
 }
 
 func (m *nodeMeta) encode() []byte {
 	b := make([]byte, nodeMetaLen)
 	le.PutUint64(b, nodeMetaMagic)
+	if m.journaled {
+		b[7] = journaledVersion
+	}
 	copy(b[8:], m.directory[:])
 	copy(b[24:], m.cluster[:])
 	le.PutUint64(b[40:], m.node)
@@ -55,7 +61,11 @@ func (m *nodeMeta) encode() []byte {
 
 func decodeNodeMeta(path string, b []byte) (nodeMeta, error) {
 	var m nodeMeta
-	if err := CheckMagic(path, b, nodeMetaMagic); err != nil {
+	magic := uint64(nodeMetaMagic)
+	if m.journaled = len(b) > 7 && b[7] >= journaledVersion; m.journaled {
+		magic = magic<<8>>8 | journaledVersion<<56
+	}
+	if err := CheckMagic(path, b, magic); err != nil {
 		return m, err
 	}
 	switch {
