@@ -74,6 +74,12 @@ type Config struct {
 	// VotesBytes is the size from which the log of votes is rewritten, provided that at least half of it is dead. 0 = 1 MiB.
 	VotesBytes int64
 
+	// JournalAllowed reports whether the journal may be created, through which small writes to several persisted partitions share a
+	// flush. Once true it must stay so. nil = never; a journal that an earlier process has left is replayed in any case.
+	JournalAllowed func() bool
+	// JournalBytes is the size of the journal. 0 = 64 MiB.
+	JournalBytes int64
+
 	// TransferDeadline is how long an offer keeps the log from being deleted; a copy that is not done then goes on with a
 	// new offer. 0 = 10 min.
 	TransferDeadline time.Duration
@@ -118,6 +124,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.MaxBatchBytes, maxEntryBytes)
 	setDefault(&c.MaxUncommittedBytes, c.MaxGroupBytes+int64(max(c.MaxBatchBytes, maxEntryBytes)))
 	setDefault(&c.CheckpointBytes, 64<<20)
+	setDefault(&c.JournalBytes, 64<<20)
 	setDefault(&c.TransferDeadline, 10*time.Minute)
 	if c.Bulk == nil {
 		c.Bulk, _ = c.Transport.(Bulk)

@@ -173,11 +173,11 @@ func (m *moves) leader(g *movedGroup) (leader *movedReplica) {
 func (m *moves) open(n *node) error {
 	n.disk.mount()
 	n.disk.fs = vfs.NewFaulty(n.disk.fs, func(op vfs.Op) error { return m.refuse(n, op) })
-	host, err := replica.Open(context.Background(), replica.Config{
+	host, err := replica.Open(context.Background(), n.withJournal(replica.Config{
 		FS: n.disk.fs, Dir: dataDir, NodeID: n.id, ClusterID: [16]byte{1}, BootID: fmt.Sprint(n.boot), Clock: n.clock,
 		Logger: slog.New(&logger{n: n, run: n.run}), Transport: port{n}, Shards: n.settings.shards, Tick: tick, CacheBytes: 256 << 10,
 		CheckpointBytes: n.settings.checkpoint, VotesBytes: votesBytes, BallastBytes: 256 << 10, ReserveBytes: 64 << 10, Manual: true,
-	})
+	}))
 	if err != nil {
 		return err
 	}

@@ -157,14 +157,14 @@ func (n *node) open() error {
 	}
 	n.disk.mount()
 	fs := n.disk.fs
-	host, err := replica.Open(context.Background(), replica.Config{
+	host, err := replica.Open(context.Background(), n.withJournal(replica.Config{
 		FS: fs, Dir: dataDir, NodeID: n.id, ClusterID: [16]byte{1}, BootID: fmt.Sprint(n.boot),
 		Clock: n.clock, Logger: slog.New(&logger{n: n, run: n.run}),
 		Transport: port{n}, Shards: n.settings.shards, Tick: tick,
 		CacheBytes: 256 << 10, MaxOpenFiles: n.settings.files, CheckpointBytes: n.settings.checkpoint,
 		MaxGroupBytes: n.settings.room, VotesBytes: votesBytes,
 		BallastBytes: 256 << 10, ReserveBytes: 64 << 10, Manual: true,
-	})
+	}))
 	if err != nil {
 		return err
 	}

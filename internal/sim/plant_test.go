@@ -45,11 +45,14 @@ func (m *mutation) finder() finder {
 	return finder{".", ClusterSeeds}
 }
 
-// exercisedBy reports whether a seed runs the workload that the mutation needs. Only some seeds have idempotent producers or leases.
+// exercisedBy reports whether a seed runs the workload that the mutation needs. Only some seeds have idempotent producers, leases
+// or a journal.
 func (m *mutation) exercisedBy(seed uint64) bool {
 	switch {
 	case strings.Contains(m.name, "producer"):
 		return hasIdempotentProducers(seed)
+	case strings.Contains(m.name, "journal"):
+		return hasJournal(seed)
 	case m.file == "lease/table.go", m.file == "metadata/apply_lease.go":
 		return seed%leaseEvery == 0
 	}

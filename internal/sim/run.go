@@ -113,6 +113,9 @@ func (c *cluster) run(leased bool) {
 		c.addLeases()
 	}
 	c.trouble()
+	if w.journaled {
+		c.troubleJournals()
+	}
 	c.watch()
 	w.run(trouble)
 	for w.failure == "" && (c.faults < troubles || c.acks < requests) {
@@ -126,7 +129,7 @@ func (c *cluster) run(leased bool) {
 
 func newCluster(w *world) *cluster {
 	c := &cluster{w: w, pipes: map[[2]uint64]*pipe{}, ledgers: map[replica.GroupID]*ledger{}, segment: 4 << 10 << w.rng.IntN(5),
-		persisted: w.chance(4)}
+		persisted: w.chance(4) != w.journaled}
 	c.abandoned = w.between(2*clocksDiffer, 6*clocksDiffer)
 	c.addNodes([...]int{3, 3, 3, 3, 3, 4, 5, 5}[w.rng.IntN(8)])
 	return c

@@ -11,6 +11,8 @@ import (
 // world is simulated time, chance, and the record of what happened. Everything in a run happens in an event, one after the
 // other; an event takes no time.
 type world struct {
+	journaled bool // see hasJournal
+
 	rng    *rand.Rand
 	now    time.Duration
 	events events
@@ -24,7 +26,7 @@ type world struct {
 }
 
 func newWorld(seed uint64) *world {
-	return &world{rng: rand.New(rand.NewPCG(seed, 0)), rotten: map[string]bool{}}
+	return &world{rng: rand.New(rand.NewPCG(seed, 0)), rotten: map[string]bool{}, journaled: hasJournal(seed)}
 }
 
 type event struct {
