@@ -2,25 +2,26 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/store"
 )
 
 // logFailovers observes the cluster once per election timeout, until ctx ends.
 func (s *Server) logFailovers(ctx context.Context) {
-	names := make([]string, len(s.cfg.Cluster.Nodes))
-	for i := range names {
-		names[i] = s.mesh.Name(uint64(i) + 1)
-	}
-	log, alive := cluster.NewFailoverLog(s.log, s.self, names), make([]bool, len(names))
+	log := cluster.NewFailoverLog(s.log, s.self)
 	for store.Sleep(ctx, s.cfg.Cluster.HeartbeatTimeout) {
-		for i := range alive {
-			alive[i] = s.mesh.Alive(uint64(i) + 1)
+		st, voters := s.metadata.Status(), s.metadata.Mover().Members().Voters()
+		o := cluster.Observation{Leader: st.Leader, Term: st.Term, Partitions: s.partitionLeaders}
+		for _, n := range s.mesh.Listed() {
+			id := cluster.NodeID(n.ReplicaID)
+			votes := slices.ContainsFunc(voters, func(v uint64) bool { return membership.Node(v) == id })
+			o.Nodes = append(o.Nodes, cluster.ObservedNode{ID: id, Name: n.Name, Alive: s.mesh.Alive(id), Voter: votes})
 		}
-		st := s.metadata.Status()
-		log.Observe(cluster.Observation{Alive: alive, Leader: st.Leader, Term: st.Term, Partitions: s.partitionLeaders})
+		log.Observe(o)
 	}
 }
 

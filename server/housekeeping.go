@@ -83,7 +83,7 @@ func (s *Server) logFull(told *[len(memory.Accounts{})]uint64) {
 	for i := range s.memory {
 		a := &s.memory[i]
 		if n := a.Full(); n > told[i] {
-			s.log.Warn("memory budget exhausted", "account", a.Name(), "size", config.ByteSize(a.Size), "times", n-told[i], "then",
+			s.log.Warn("memory budget exhausted", "account", a.Name(), "size", config.ByteSize(a.Limit()), "times", n-told[i], "then",
 				a.Effect())
 			told[i] = n
 		}

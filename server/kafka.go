@@ -82,7 +82,8 @@ func (s *Server) serveKafka(limits *gateway.Limits) error {
 	if len(listeners) > 0 {
 		s.kafka = kafka.Serve(kafka.Config{
 			Broker: s.broker, Logger: s.log, Memory: s.memory, Limits: limits, Replica: uint8(s.self - 1),
-			Nodes: len(s.mesh.Others()) + 1, MaxRequest: int(c.Bus.MaxMessage), HandshakeTimeout: c.Bus.HandshakeGrace,
+			Nodes:      func() int { return len(s.mesh.Listed()) },
+			MaxRequest: int(c.Bus.MaxMessage), HandshakeTimeout: c.Bus.HandshakeGrace,
 			AnonymousUser: c.Kafka.AnonymousUser, AutoCreate: c.Kafka.AutoCreate, DefaultPartitions: int32(c.Kafka.DefaultPartitions),
 		}, listeners...)
 	}
@@ -98,7 +99,7 @@ func (s *Server) kafkaNodes(p kafkaPort, client netip.Addr) (nodes []kafka.Node)
 			nodes = append(nodes, kafkaNode(id, address))
 		}
 	case c.Cluster.Enabled:
-		for _, n := range c.Cluster.Nodes {
+		for _, n := range s.mesh.Listed() {
 			nodes = append(nodes, kafka.Node{ID: int32(n.ReplicaID), Host: n.HostFor(client), Port: int32(n.Ports.Kafka)})
 		}
 	default:

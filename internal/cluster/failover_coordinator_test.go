@@ -10,10 +10,11 @@ import (
 func TestFailoverLogNamesCoordinators(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1, []string{"a", "b", "c"})
+	f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1)
+	nodes := []ObservedNode{{1, "a", true, true}, {2, "b", true, true}, {3, "c", true, true}}
 	for _, leader := range append([]uint64{1, 3}, make([]uint64, electionLimit)...) {
 		coordinators := []PartitionLeader{{Group: 9, Partition: 7, Leader: leader}}
-		f.Observe(Observation{Alive: []bool{true, true, true}, Leader: 1, Term: 1, Partitions: slices.Values(coordinators)})
+		f.Observe(Observation{Nodes: nodes, Leader: 1, Term: 1, Partitions: slices.Values(coordinators)})
 	}
 	for _, want := range []string{`"leader elected" coordinator=7 leader=c`, `"partition quorum lost" partitions=1 first="coordinator 7"`} {
 		if !strings.Contains(out.String(), want) {

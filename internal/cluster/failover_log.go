@@ -22,10 +22,18 @@ const (
 
 // Observation is one node's view of the cluster.
 type Observation struct {
-	Alive      []bool // by node ID - 1; true for the node itself
+	Nodes      []ObservedNode
 	Leader     uint64 // of the metadata; 0 = unknown
 	Term       uint64
 	Partitions iter.Seq[PartitionLeader] // those with a running replica on the node
+}
+
+// ObservedNode is a node as the observer sees it. The observer itself is alive.
+type ObservedNode struct {
+	ID    uint64
+	Name  string
+	Alive bool
+	Voter bool // of the metadata
 }
 
 // PartitionLeader is the leader that a replica knows.
@@ -46,16 +54,15 @@ func (p PartitionLeader) String() string {
 // FailoverLog logs the changes between observations: lost peers, elections and loss of quorum. It works from observations rather than
 // from raft's events, because an idle group sleeps and does not notice that it has lost its quorum. It is not safe for concurrent use.
 type FailoverLog struct {
-	log   *slog.Logger
-	self  uint64
-	names []string // by node ID - 1
+	log  *slog.Logger
+	self uint64
 
-	round      uint64 // number of the current observation
-	peers      []peerState
-	term       uint64 // of the last metadata leader that was logged; 0 = there has been none
-	leaderless int    // consecutive observations without a working metadata leader
-	minority   int    // those of them, at the end, without a reachable majority
-	noQuorum   bool   // the loss is logged
+	round      uint64               // number of the current observation
+	peers      map[string]peerState // by name
+	term       uint64               // of the last metadata leader that was logged; 0 = there has been none
+	leaderless int                  // consecutive observations without a working metadata leader
+	minority   int                  // those of them, at the end, without a reachable majority
+	noQuorum   bool                 // the loss is logged
 
 	partitions map[replica.GroupID]*partitionState
 	stuck      bool // partitions without a leader are logged
@@ -75,20 +82,25 @@ type partitionState struct {
 	leaderless int    // consecutive observations without a leader, while the metadata had one
 }
 
-// NewFailoverLog returns the log of node self. names has the name of every node, by node ID - 1.
-func NewFailoverLog(log *slog.Logger, self uint64, names []string) *FailoverLog {
-	return &FailoverLog{
-		log: log, self: self, names: names, peers: make([]peerState, len(names)), partitions: map[replica.GroupID]*partitionState{},
-	}
+// NewFailoverLog returns the log of node self.
+func NewFailoverLog(log *slog.Logger, self uint64) *FailoverLog {
+	return &FailoverLog{log: log, self: self, partitions: map[replica.GroupID]*partitionState{}}
 }
 
 // Observe logs what has changed. It must be called once per election timeout.
 func (f *FailoverLog) Observe(o Observation) {
 	f.round++
-	r := reachability{alive: o.Alive, self: f.self}
-	for _, alive := range o.Alive {
-		if alive {
+	r := reachability{nodes: o.Nodes, byID: make(map[uint64]ObservedNode, len(o.Nodes)), self: f.self}
+	for _, n := range o.Nodes {
+		r.byID[n.ID] = n
+		if n.Alive {
 			r.count++
+		}
+		if n.Voter {
+			r.voters++
+		}
+		if n.Voter && n.Alive {
+			r.liveVoters++
 		}
 	}
 	f.observePeers(r)
@@ -98,31 +110,36 @@ func (f *FailoverLog) Observe(o Observation) {
 
 // reachability says which nodes one node can reach.
 type reachability struct {
-	alive []bool
+	nodes []ObservedNode
+	byID  map[uint64]ObservedNode
 	self  uint64
-	count int
+
+	count, voters, liveVoters int
 }
 
-func (r reachability) majority() bool { return r.count > len(r.alive)/2 }
+func (r reachability) majority() bool { return r.liveVoters > r.voters/2 }
 
-func (r reachability) String() string { return fmt.Sprintf("%d/%d", r.count, len(r.alive)) }
+func (r reachability) String() string { return fmt.Sprintf("%d/%d", r.count, len(r.nodes)) }
 
 // working reports whether a leader can be assumed to commit. A follower does not need to reach a majority itself.
 func (r reachability) working(leader uint64) bool {
-	return leader != 0 && leader <= uint64(len(r.alive)) && r.alive[leader-1] && (leader != r.self || r.majority())
+	return r.byID[leader].Alive && (leader != r.self || r.majority())
 }
 
 func (f *FailoverLog) observePeers(r reachability) {
-	for i, alive := range r.alive {
-		switch was := f.peers[i]; {
-		case alive:
-			f.peers[i] = peerAlive
+	before := f.peers
+	f.peers = make(map[string]peerState, len(r.nodes))
+	for _, n := range r.nodes {
+		f.peers[n.Name] = before[n.Name]
+		switch was := before[n.Name]; {
+		case n.Alive:
+			f.peers[n.Name] = peerAlive
 			if was == peerLost {
-				f.log.Info("peer recovered", "node", f.names[i], "reachable", r.String())
+				f.log.Info("peer recovered", "node", n.Name, "reachable", r.String())
 			}
 		case was == peerAlive:
-			f.peers[i] = peerLost
-			f.log.Warn("peer lost", "node", f.names[i], "reachable", r.String())
+			f.peers[n.Name] = peerLost
+			f.log.Warn("peer lost", "node", n.Name, "reachable", r.String())
 		}
 	}
 }
@@ -131,7 +148,7 @@ func (f *FailoverLog) observeMetadata(r reachability, leader, term uint64) {
 	if r.working(leader) {
 		first := f.term == 0
 		if term != f.term {
-			f.log.Info("leader elected", "group", "metadata", "leader", f.names[leader-1], "term", term)
+			f.log.Info("leader elected", "group", "metadata", "leader", r.byID[leader].Name, "term", term)
 		}
 		if f.noQuorum && first {
 			f.log.Info("quorum established", "reachable", r.String())
@@ -190,7 +207,7 @@ func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[Part
 	if seen < len(f.partitions) {
 		f.forgetDeleted()
 	}
-	f.logElections(elected)
+	f.logElections(r, elected)
 	switch {
 	case len(stuck) > 0 && !f.stuck:
 		f.stuck = true
@@ -210,25 +227,25 @@ func (f *FailoverLog) forgetDeleted() {
 }
 
 // logElections logs a few elections one by one, and more as a count per new leader.
-func (f *FailoverLog) logElections(elected []PartitionLeader) {
+func (f *FailoverLog) logElections(r reachability, elected []PartitionLeader) {
 	if len(elected) <= maxElectionLines {
 		for _, p := range elected {
 			group := slog.String("partition", p.String())
 			if p.Topic == "" {
 				group = slog.Any("coordinator", p.Partition)
 			}
-			f.log.Info("leader elected", group, "leader", f.names[p.Leader-1])
+			f.log.Info("leader elected", group, "leader", r.byID[p.Leader].Name)
 		}
 		return
 	}
-	won := make([]int, len(f.names))
+	won := map[uint64]int{}
 	for _, p := range elected {
-		won[p.Leader-1]++
+		won[p.Leader]++
 	}
 	var leaders []string
-	for i, n := range won {
-		if n > 0 {
-			leaders = append(leaders, fmt.Sprintf("%s:%d", f.names[i], n))
+	for _, n := range r.nodes {
+		if won[n.ID] > 0 {
+			leaders = append(leaders, fmt.Sprintf("%s:%d", n.Name, won[n.ID]))
 		}
 	}
 	f.log.Info("leader elected", "partitions", len(elected), "leaders", strings.Join(leaders, ","))

@@ -59,11 +59,11 @@ func TestFailoverLog(t *testing.T) {
 		"deleted partitions are forgotten": {started, {1, "abc", 2, 1, nil, ""}, {1, "abc", 2, 1, []uint64{3, 3}, ""}},
 	} {
 		var out strings.Builder
-		f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1, []string{"a", "b", "c"})
+		f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1)
 		for i, s := range steps {
 			o := Observation{Leader: s.leader, Term: s.term}
-			for _, node := range f.names {
-				o.Alive = append(o.Alive, strings.Contains(s.alive, node))
+			for i, node := range []string{"a", "b", "c"} {
+				o.Nodes = append(o.Nodes, ObservedNode{ID: uint64(i) + 1, Name: node, Alive: strings.Contains(s.alive, node), Voter: true})
 			}
 			var partitions []PartitionLeader
 			for id, leader := range s.partitions {

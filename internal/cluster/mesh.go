@@ -5,16 +5,15 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
-	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/transport"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // Server answers what other nodes ask. Serve is called on the goroutine that
@@ -27,9 +26,10 @@ type Server interface {
 
 // Config of a Mesh. Everything without a word on zero must be set.
 type Config struct {
-	Name   string // of the cluster
-	Nodes  []config.Node
-	Self   uint8 // replica id
+	Name   string        // of the cluster
+	Nodes  []config.Node // the founders, until SetNodes
+	Self   uint8         // replica id
+	Joined uint64        // of this node
 	Logger *slog.Logger
 
 	// Transport has what concerns secrets, TLS and timeouts; the rest is filled in.
@@ -40,9 +40,11 @@ type Config struct {
 // replicas, which needs it to send, and works from Start on. Its methods may be
 // called from any goroutine.
 type Mesh struct {
-	cfg   Config
-	nodes []config.Node // by replica id
-	self  uint64
+	cfg  Config
+	self uint64
+
+	changing sync.Mutex // orders SetNodes and Start
+	roster   atomic.Pointer[roster]
 
 	host   atomic.Pointer[replica.Host]
 	t      atomic.Pointer[transport.Transport]
@@ -65,8 +67,12 @@ func New(cfg Config) *Mesh {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	m := &Mesh{cfg: cfg, nodes: slices.Clone(cfg.Nodes), self: NodeID(cfg.Self)}
-	slices.SortFunc(m.nodes, func(a, b config.Node) int { return int(a.ReplicaID) - int(b.ReplicaID) })
+	m := &Mesh{cfg: cfg, self: NodeID(cfg.Self)}
+	nodes := make([]Node, len(cfg.Nodes))
+	for i, n := range cfg.Nodes {
+		nodes[i].Node = n
+	}
+	m.roster.Store(newRoster(nodes, m.self))
 	return m
 }
 
@@ -74,22 +80,22 @@ func New(cfg Config) *Mesh {
 // them. What this node says of itself and whom it takes for whom, the host
 // decides.
 func (m *Mesh) Start(host *replica.Host, id [16]byte, listener net.Listener) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
 	c := m.cfg.Transport
 	c.Logger, c.Handler = m.cfg.Logger, &handler{m}
-	c.Hello = transport.Hello{NodeID: m.self, ClusterID: id, Shards: uint16(host.Shards()), Newest: metadata.Newest}
+	c.Hello = transport.Hello{NodeID: m.self, Joined: m.cfg.Joined, ClusterID: id, Shards: uint16(host.Shards()), Newest: metadata.Newest}
 	c.Current = func() transport.Hello {
 		own := host.Self()
 		return transport.Hello{Directory: own.Directory, StartCount: own.Starts, Run: own.Run, Suspect: own.Suspect}
 	}
-	c.Admit = func(h transport.Hello) error { return host.AdmitPeer(peerOf(&h)) }
-	c.Outdated, c.Alive = host.Outdated, host.Alive
-	for _, n := range m.nodes {
-		if NodeID(n.ReplicaID) != m.self {
-			c.Peers = append(c.Peers, transport.Peer{
-				NodeID: NodeID(n.ReplicaID), Name: n.Name, Address: n.PeerAddress(),
-			})
-		}
+	c.Admit = func(h transport.Hello) error {
+		p := peerOf(&h)
+		p.Node = membership.ID(h.Joined, h.NodeID) // the directories of a reused ID's former occupant say nothing about this one
+		return host.AdmitPeer(p)
 	}
+	c.Outdated, c.Alive = host.Outdated, host.Alive
+	c.Peers = m.roster.Load().peers(m.self)
 	t, err := transport.New(c)
 	if err != nil {
 		return fmt.Errorf("peer link: %w", err)
@@ -150,20 +156,6 @@ func (m *Mesh) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 
 // Self is the id of this node.
 func (m *Mesh) Self() uint64 { return m.self }
-
-// Nodes returns the ids of all nodes, in ascending order.
-func (m *Mesh) Nodes() []uint64 {
-	ids := make([]uint64, len(m.nodes))
-	for i, n := range m.nodes {
-		ids[i] = NodeID(n.ReplicaID)
-	}
-	return ids
-}
-
-// Others is Nodes without this node.
-func (m *Mesh) Others() []uint64 {
-	return slices.DeleteFunc(m.Nodes(), func(id uint64) bool { return id == m.self })
-}
 
 // Up reports whether a link to a node is up; it always is to this one.
 func (m *Mesh) Up(node uint64) bool {
@@ -302,43 +294,3 @@ func peerOf(h *transport.Hello) replica.Peer {
 
 // Lost implements transport.Handler.
 func (h *handler) Lost(node uint64) { h.host.Load().Lost(node) }
-
-// Name of a node; empty when there is no such node.
-func (m *Mesh) Name(node uint64) string {
-	if node == 0 || node > uint64(len(m.nodes)) {
-		return ""
-	}
-	return m.nodes[node-1].Name
-}
-
-// Find is the id of a node by its name, 0 = there is none.
-func (m *Mesh) Find(name string) uint64 {
-	for _, n := range m.nodes {
-		if n.Name == name {
-			return NodeID(n.ReplicaID)
-		}
-	}
-	return 0
-}
-
-// Roster is what a client at an address is told of the nodes, in the order of
-// their replica ids. leader is the node that leads the metadata, 0 = none is
-// known. A node that cannot be reached from here is told so, except the leader:
-// released clients look for a leader that is healthy.
-func (m *Mesh) Roster(client netip.Addr, leader uint64) wire.Roster {
-	r := wire.Roster{Name: m.cfg.Name, Nodes: make([]wire.Node, 0, len(m.nodes))}
-	for _, n := range m.nodes {
-		w := wire.Node{
-			Name: n.Name, IP: n.HostFor(client), TCP: n.Ports.TCP, QUIC: n.Ports.QUIC, HTTP: n.Ports.HTTP, WebSocket: n.Ports.WebSocket,
-			Role: wire.RoleFollower, Status: wire.StatusHealthy,
-		}
-		switch id := NodeID(n.ReplicaID); {
-		case id == leader:
-			w.Role = wire.RoleLeader
-		case !m.Alive(id):
-			w.Status = wire.StatusUnreachable
-		}
-		r.Nodes = append(r.Nodes, w)
-	}
-	return r
-}

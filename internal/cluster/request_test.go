@@ -118,7 +118,7 @@ func FuzzBetweenNodes(f *testing.F) {
 	})
 }
 
-func roster() []config.Node {
+func threeNodes() []config.Node {
 	node := func(id uint8, name string) config.Node {
 		return config.Node{Name: name, Host: "10.0.0." + strconv.Itoa(int(id)+1), ReplicaID: id,
 			Ports: config.Ports{TCP: 8090, Replica: 9090, HTTP: 3000}}
@@ -131,7 +131,7 @@ func roster() []config.Node {
 
 // Before the links work there is a roster, and nobody can be reached.
 func TestRoster(t *testing.T) {
-	l := New(Config{Name: "x", Nodes: roster(), Self: 1})
+	l := New(Config{Name: "x", Nodes: threeNodes(), Self: 1})
 	r := l.Roster(netip.MustParseAddr("203.0.113.9"), 3)
 	want := []wire.Node{
 		{Name: "a", IP: "a.example", TCP: 8090, HTTP: 3000, Role: wire.RoleFollower, Status: wire.StatusUnreachable},

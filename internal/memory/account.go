@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 )
@@ -87,6 +88,8 @@ type Account struct {
 	Size, Part int64
 
 	row     *row
+	budget  int64 // of all parts together
+	limit   atomic.Int64
 	used    atomic.Int64
 	full    atomic.Uint64
 	counted []func() int64
@@ -101,12 +104,26 @@ func New(process int64, shards, peers int) *Accounts {
 	all := new(Accounts)
 	for i := range all {
 		r := &table[i]
-		n := int64(max(1, [...]int{1, shards, peers}[r.parts]))
-		part := max(1<<20, min(process/100*r.percent/n, r.most)>>20<<20) // whole MiB, as people read them
-		all[i].row, all[i].Part, all[i].Size = r, part, part*n
+		n := max(1, [...]int{1, shards, peers}[r.parts])
+		all[i].row, all[i].budget = r, process/100*r.percent
+		all[i].Part = all[i].partOf(n)
+		all[i].Size = all[i].Part * int64(n)
 	}
 	return all
 }
+
+// partOf returns one of n parts, in whole MiB.
+func (a *Account) partOf(n int) int64 { return max(1<<20, min(a.budget/int64(n), a.row.most)>>20<<20) }
+
+// Divide divides the account into n parts and returns the size of each. It is for an account whose owner enforces the parts itself.
+func (a *Account) Divide(n int) int64 {
+	n = max(1, n)
+	a.limit.Store(a.partOf(n) * int64(n))
+	return a.partOf(n)
+}
+
+// Limit is Size, or the sum of the parts since Divide.
+func (a *Account) Limit() int64 { return cmp.Or(a.limit.Load(), a.Size) }
 
 // Fits reports whether n more bytes fit into a size of which some is used. Once half is free all do: what is larger than the rest
 // would else wait for ever behind small ones.

@@ -94,6 +94,14 @@ func (h *Host) Lost(node uint64) {
 	})
 }
 
+// ForgetPeer drops what is known of a node that was removed from the cluster.
+func (h *Host) ForgetPeer(node uint64) {
+	h.alive.Lock()
+	delete(h.alive.answered, node)
+	h.alive.Unlock()
+	h.doOnShards(func(s *shard) { s.presence.Forget(node) })
+}
+
 // Alive reports whether a node has answered within the last election timeout; always true for this one.
 func (h *Host) Alive(node uint64) bool {
 	if node == h.cfg.NodeID {

@@ -115,7 +115,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for i := range f.Memory {
 		a := &f.Memory[i]
 		out.gauge("whippet_memory_used_bytes", "Bytes in use in a memory budget.", float64(a.Used()), "account", a.Name())
-		out.gauge("whippet_memory_limit_bytes", "Limit of a memory budget in bytes.", float64(a.Size), "account", a.Name())
+		out.gauge("whippet_memory_limit_bytes", "Limit of a memory budget in bytes.", float64(a.Limit()), "account", a.Name())
 		out.count("whippet_memory_full_total", "Operations that were delayed or rejected because a memory budget was exhausted.",
 			a.Full(), "account", a.Name())
 	}

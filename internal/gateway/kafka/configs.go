@@ -107,7 +107,7 @@ func (t *topicConfig) check(value string) error {
 }
 
 // quorum is how many replicas store a write before it is acknowledged.
-func (g *Gateway) quorum() int64 { return int64(g.cfg.Nodes/2 + 1) }
+func (g *Gateway) quorum() int64 { return int64(g.cfg.Nodes()/2 + 1) }
 
 // translateConfigs turns the configs of a new topic into topic options, and the settings to store for those that have no option.
 func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig) (options, settings wire.Options, err error) {
@@ -126,7 +126,7 @@ func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig
 	}
 	topic := metadata.KafkaTopic{Settings: settings}
 	if n, ok := numericSetting(&topic, configMinISR); ok && n > g.quorum() {
-		return nil, nil, errorf(codeInvalidConfig, "%s cannot exceed %d, the quorum of %d nodes", configMinISR, g.quorum(), g.cfg.Nodes)
+		return nil, nil, errorf(codeInvalidConfig, "%s cannot exceed %d, the quorum of %d nodes", configMinISR, g.quorum(), g.cfg.Nodes())
 	}
 	for _, name := range []string{configFlushMessages, configFlushMs} {
 		if n, ok := numericSetting(&topic, name); ok && n != math.MaxInt64 {
@@ -208,7 +208,7 @@ func (g *Gateway) brokerConfigs() []configEntry {
 	}
 	return []configEntry{
 		entry("auto.create.topics.enable", kmsg.ConfigTypeBoolean, strconv.FormatBool(g.cfg.AutoCreate)),
-		entry("default.replication.factor", kmsg.ConfigTypeInt, strconv.Itoa(g.cfg.Nodes)),
+		entry("default.replication.factor", kmsg.ConfigTypeInt, strconv.Itoa(g.cfg.Nodes())),
 		entry("message.max.bytes", kmsg.ConfigTypeInt, strconv.Itoa(g.maxBatch)),
 		entry(configMinISR, kmsg.ConfigTypeInt, strconv.FormatInt(g.quorum(), 10)),
 		entry("num.partitions", kmsg.ConfigTypeInt, strconv.Itoa(int(g.cfg.DefaultPartitions))),

@@ -54,7 +54,7 @@ type conn struct {
 	g      *Gateway
 	nc     net.Conn
 	remote netip.AddrPort
-	nodes  []Node
+	nodes  func() []Node // as advertised to this client
 	client *broker.KafkaConn
 
 	ctx      context.Context // ends when the connection is closed
@@ -82,7 +82,8 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener) {
 	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.remote = a.AddrPort()
 	}
-	c.nodes, c.authDeadline = ln.Nodes(c.remote.Addr()), time.Now().Add(g.cfg.HandshakeTimeout)
+	c.nodes = func() []Node { return ln.Nodes(c.remote.Addr()) }
+	c.authDeadline = time.Now().Add(g.cfg.HandshakeTimeout)
 	c.client = g.cfg.Broker.ConnectKafka(c.remote)
 
 	var abort, stopReading context.CancelFunc

@@ -39,7 +39,7 @@ func (c *conn) coordinatorNode(ctx context.Context, kind int8, key string) (Node
 		return none, errorf(codeInvalidRequest, "coordinator type %d is not supported", kind)
 	}
 	id, err := c.g.cfg.Broker.FindCoordinator(ctx, key)
-	if n, found := findNode(c.nodes, id); err == nil && found {
+	if n, found := findNode(c.nodes(), id); err == nil && found {
 		return n, nil
 	}
 	return none, coordinator.ErrUnavailable

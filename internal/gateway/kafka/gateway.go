@@ -27,7 +27,7 @@ type Config struct {
 	Limits *gateway.Limits
 
 	Replica          uint8         // this node's replica id, which is its broker id
-	Nodes            int           // the number of nodes, each of which holds every partition
+	Nodes            func() int    // the current number of nodes
 	MaxRequest       int           // the size of the largest Produce request
 	HandshakeTimeout time.Duration // for TLS and authentication together
 

@@ -23,7 +23,7 @@ const (
 
 // liveNodes returns the nodes that clients can use now.
 func (c *conn) liveNodes() []Node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(n Node) bool { return !c.g.cfg.Broker.ReplicaAlive(uint8(n.ID)) })
+	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool { return !c.g.cfg.Broker.ReplicaAlive(uint8(n.ID)) })
 }
 
 func findNode(nodes []Node, id int32) (Node, bool) {

@@ -33,8 +33,11 @@ func (c *conn) otherLeader(p broker.KafkaPartition) (_ Node, epoch int32, ok boo
 		return Node{}, 0, false
 	}
 	leader := p.Leader()
-	node, ok := findNode(c.nodes, leader.Replica)
-	return node, leader.Epoch, ok && node.ID != int32(c.g.cfg.Replica) && c.g.cfg.Broker.ReplicaAlive(uint8(node.ID))
+	if leader.Replica == int32(c.g.cfg.Replica) {
+		return Node{}, leader.Epoch, false
+	}
+	node, ok := findNode(c.nodes(), leader.Replica)
+	return node, leader.Epoch, ok && c.g.cfg.Broker.ReplicaAlive(uint8(node.ID))
 }
 
 func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequest) kmsg.Response {

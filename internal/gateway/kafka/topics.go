@@ -70,7 +70,7 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 		if out.Topic, out.ErrorCode, out.ErrorMessage = req.Topics[i].Topic, code, message; code != 0 {
 			return
 		}
-		out.NumPartitions, out.ReplicationFactor = c.partitionCount(&req.Topics[i]), int16(c.g.cfg.Nodes)
+		out.NumPartitions, out.ReplicationFactor = c.partitionCount(&req.Topics[i]), int16(c.g.cfg.Nodes())
 		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		if t := access.Catalog.KafkaTopic(out.Topic); t != nil {
 			created, out.TopicID = append(created, out.Topic), access.Catalog.KafkaTopicID(t)
@@ -91,7 +91,7 @@ func (c *conn) partitionCount(t *kmsg.CreateTopicsRequestTopic) int32 {
 }
 
 func (c *conn) createTopic(ctx context.Context, access *broker.KafkaAccess, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) error {
-	partitions, replicas, nodes := c.partitionCount(t), int(t.ReplicationFactor), c.g.cfg.Nodes
+	partitions, replicas, nodes := c.partitionCount(t), int(t.ReplicationFactor), c.g.cfg.Nodes()
 	switch {
 	case !metadata.ValidKafkaName(t.Topic):
 		return errInvalidName

@@ -17,11 +17,11 @@ func appendOptions(dst []byte, explicit, derived wire.Options) []byte {
 	return derived.Append(le.AppendUint32(dst, uint32(derived.Size())))
 }
 
-// AppendRoster encodes the reply to GetClusterMetadata. The nodes must be in the order of their replica ids, from 0.
-func AppendRoster(dst []byte, r *wire.Roster) []byte {
+// AppendRoster encodes the reply to GetClusterMetadata. replicaID finds a node by its name.
+func AppendRoster(dst []byte, r *wire.Roster, replicaID func(name string) uint8) []byte {
 	dst = le.AppendUint32(appendBytes32(dst, []byte(r.Name)), uint32(len(r.Nodes)))
 	for i := range r.Nodes {
-		dst = r.Nodes[i].Append(append(dst, byte(i)))
+		dst = r.Nodes[i].Append(append(dst, replicaID(r.Nodes[i].Name)))
 	}
 	return dst
 }

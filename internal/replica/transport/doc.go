@@ -11,6 +11,9 @@
 // with HMAC-SHA-256 over both hellos that it knows the cluster's secret. Whoever fails is refused with a reason and logged;
 // nothing that a stranger sends is looked at before.
 //
+// The set of peers can change (SetPeers). A process that is not a peer, such as a node that wants to join, can make only an
+// exchange: one request and one reply, each preceded by its length (u32), after a hello that proves nothing but the secret.
+//
 // # Frames
 //
 //	[len u32][kind u8][flags u8][shard u16][group u64] body of len bytes, little-endian

@@ -10,6 +10,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
 // Oldest is the oldest version of the link that this build speaks. A version is that of the link's format and of what nodes make of
@@ -25,6 +27,8 @@ type Purpose uint8
 const (
 	Link Purpose = 1 // frames of this package
 	Bulk Purpose = 2 // copying of segments: a byte stream that the receiver of the connection serves
+	// Exchange is one request and its reply, between processes that know the secret. The dialer's hello does not identify it.
+	Exchange Purpose = 3
 )
 
 // Hello is what a node says of itself when a connection starts.
@@ -36,6 +40,7 @@ type Hello struct {
 	Shards     uint16
 	ClusterID  [16]byte
 	NodeID     uint64
+	Joined     uint64   // the metadata index that added the node, 0 for a founder. It tells the occupants of a reused ID apart
 	Directory  [16]byte // minted when the data directory was made
 	StartCount uint64   // raised and flushed at each start
 	Run        uint64   // random, another for every process
@@ -59,7 +64,7 @@ func (h *Hello) append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, h.Newest)
 	dst = binary.LittleEndian.AppendUint32(dst, h.secret)
 	dst = append(dst, h.ClusterID[:]...)
-	dst = binary.LittleEndian.AppendUint64(dst, h.NodeID)
+	dst = binary.LittleEndian.AppendUint64(dst, membership.ID(h.Joined, h.NodeID))
 	dst = append(dst, h.Directory[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, h.StartCount)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Run)
@@ -78,7 +83,8 @@ func decodeHello(src []byte) (Hello, error) {
 	h.Newest = max(h.Oldest, binary.LittleEndian.Uint16(src[10:]))
 	h.secret = binary.LittleEndian.Uint32(src[12:])
 	h.ClusterID = [16]byte(src[16:])
-	h.NodeID = binary.LittleEndian.Uint64(src[32:])
+	id := binary.LittleEndian.Uint64(src[32:])
+	h.NodeID, h.Joined = membership.Node(id), membership.Epoch(id)
 	h.Directory = [16]byte(src[40:])
 	h.StartCount = binary.LittleEndian.Uint64(src[56:])
 	h.Run = binary.LittleEndian.Uint64(src[64:])
@@ -100,6 +106,10 @@ const (
 	ReasonDraining  Reason = 7 // the node stops
 	ReasonMalformed Reason = 8
 	ReasonOutdated  Reason = 9 // the directory is not the newest that was seen of the node
+
+	ReasonRemoved    Reason = 10 // the node was removed from the cluster
+	ReasonNoCluster  Reason = 11 // the acceptor has not joined or founded a cluster yet
+	ReasonClientPort Reason = 12 // the address is a port for clients; the text is the peer port, or empty on a standalone node
 )
 
 // RefusedError says that a connection between nodes was refused, by this side or the other.
@@ -156,11 +166,14 @@ func (t *Transport) handshake(conn net.Conn, want uint64, purpose Purpose) (peer
 		return Hello{}, fmt.Errorf("transport: set handshake deadline: %w", err)
 	}
 	own := t.own()
+	if purpose == Exchange {
+		own = Hello{Oldest: own.Oldest, Newest: own.Newest}
+	}
 	own.Purpose, own.secret = purpose, numberOf(t.cfg.Secret)
 	if _, err := io.ReadFull(rand.Reader, own.nonce[:]); err != nil {
 		return Hello{}, fmt.Errorf("transport: nonce: %w", err)
 	}
-	if want != 0 {
+	if want != 0 || purpose == Exchange {
 		peer, err = t.greet(conn, &own, want)
 	} else {
 		peer, err = t.welcome(conn, &own)
@@ -174,7 +187,7 @@ func (t *Transport) handshake(conn net.Conn, want uint64, purpose Purpose) (peer
 // greet is the dialling side.
 func (t *Transport) greet(conn net.Conn, own *Hello, want uint64) (Hello, error) {
 	mine := own.append(nil)
-	if _, err := conn.Write(mine); err != nil {
+	if _, err := conn.Write(append(mine, own.padding()...)); err != nil {
 		return Hello{}, fmt.Errorf("transport: send hello: %w", err)
 	}
 	if err := readVerdict(conn); err != nil {
@@ -187,12 +200,12 @@ func (t *Transport) greet(conn net.Conn, own *Hello, want uint64) (Hello, error)
 	theirs, theirProof := answer[:helloSize], answer[helloSize:]
 	peer, err := decodeHello(theirs)
 	if err == nil {
-		err = t.check(&peer, want)
+		err = t.check(&peer, want, own.Purpose)
 	}
 	if err == nil && !t.proven(theirProof, sideAcceptor, mine, theirs) {
 		err = t.otherSecret(&peer)
 	}
-	if err == nil {
+	if err == nil && own.Purpose != Exchange {
 		err = t.admit(&peer)
 	}
 	if err != nil {
@@ -216,7 +229,13 @@ func (t *Transport) welcome(conn net.Conn, own *Hello) (Hello, error) {
 	}
 	peer, err := decodeHello(theirs)
 	if err == nil {
-		err = t.check(&peer, 0)
+		_, err = io.ReadFull(conn, peer.padding())
+	}
+	if err == nil {
+		err = t.check(&peer, 0, peer.Purpose)
+	}
+	if err == nil && peer.Purpose == Exchange && t.cfg.Exchange == nil {
+		err = &RefusedError{Reason: ReasonMalformed, Text: "this node answers only its peers"}
 	}
 	if err != nil {
 		return Hello{}, t.refuse(conn, err)
@@ -236,20 +255,27 @@ func (t *Transport) welcome(conn net.Conn, own *Hello) (Hello, error) {
 	if !t.proven(theirProof, sideDialler, theirs, mine) {
 		return Hello{}, t.refuse(conn, t.otherSecret(&peer))
 	}
-	err = t.unique(&peer)
-	if err == nil {
-		err = t.admit(&peer)
-	}
-	if err == nil {
-		err = t.remember(&peer)
-	}
-	if err != nil {
+	if err := t.register(&peer); err != nil {
 		return Hello{}, t.refuse(conn, err)
 	}
 	if _, err := conn.Write([]byte{0, 0}); err != nil {
 		return Hello{}, fmt.Errorf("transport: send handshake result: %w", err)
 	}
 	return peer, nil
+}
+
+// register admits an authenticated peer that has dialed this node.
+func (t *Transport) register(peer *Hello) error {
+	if peer.Purpose == Exchange {
+		return nil
+	}
+	if err := t.unique(peer); err != nil {
+		return err
+	}
+	if err := t.admit(peer); err != nil {
+		return err
+	}
+	return t.remember(peer)
 }
 
 func (t *Transport) otherSecret(peer *Hello) error {
@@ -271,20 +297,27 @@ func (t *Transport) proven(got []byte, side byte, dialler, acceptor []byte) bool
 }
 
 // check looks at what a hello says before any proof.
-func (t *Transport) check(peer *Hello, want uint64) error {
-	switch {
+func (t *Transport) check(peer *Hello, want uint64, purpose Purpose) error {
+	switch p := t.peer(peer.NodeID); {
 	case peer.Newest < t.hello.Oldest || t.hello.Newest < peer.Oldest:
 		return &RefusedError{Reason: ReasonVersion, Text: fmt.Sprintf(
 			"%s supports peer protocol versions %d to %d, this node %d to %d: upgrade through an intermediate release, or all nodes at once",
 			t.name(peer.NodeID), peer.Oldest, peer.Newest, t.hello.Oldest, t.hello.Newest)}
+	case purpose == Exchange:
+	case t.hello.NodeID == 0:
+		return &RefusedError{Reason: ReasonNoCluster, Text: "the node has an empty data directory and is looking for its cluster"}
 	case peer.ClusterID != t.hello.ClusterID:
 		return &RefusedError{Reason: ReasonCluster, Text: t.name(peer.NodeID) + " belongs to another cluster: check cluster.name"}
 	case want != 0 && peer.NodeID != want:
 		return &RefusedError{Reason: ReasonNode, Text: fmt.Sprintf(
 			"expected %s at this address, but reached %s: check cluster.nodes", t.name(want), t.name(peer.NodeID))}
+	case want == 0 && t.cfg.Removed != nil && t.cfg.Removed(peer.NodeID, peer.Joined):
+		return &RefusedError{Reason: ReasonRemoved, Text: fmt.Sprintf("the node with replica ID %d was removed from the cluster", peer.NodeID-1)}
 	case peer.NodeID == t.hello.NodeID:
 		return &RefusedError{Reason: ReasonIdentity, Text: "another process is using this node's --replica-id: each node needs a unique one"}
-	case t.peers[peer.NodeID] == nil:
+	case p == nil && peer.Joined != 0, p != nil && p.joined != peer.Joined:
+		return &RefusedError{Reason: ReasonNode, Text: fmt.Sprintf("the node tables still differ about replica ID %d", peer.NodeID-1)}
+	case p == nil:
 		return &RefusedError{Reason: ReasonNode,
 			Text: fmt.Sprintf("a node with --replica-id %d is not in this node's cluster.nodes", peer.NodeID-1)}
 	case peer.Purpose != Link && peer.Purpose != Bulk:

@@ -29,7 +29,7 @@ func (t *Transport) now() int64 { return int64(time.Since(t.epoch)) + 1 }
 
 // Congested implements replica.Congestion.
 func (t *Transport) Congested(node uint64) (from, to bool) {
-	if p := t.peers[node]; p != nil {
+	if p := t.peer(node); p != nil {
 		return p.traffic.congested(t.now(), t.cfg.SilentTimeout)
 	}
 	return false, false
@@ -38,7 +38,7 @@ func (t *Transport) Congested(node uint64) (from, to bool) {
 // Received grows while a large frame of a node arrives (replica.Controls): nothing behind it can be here yet, so the node's
 // silence means nothing.
 func (t *Transport) Received(node uint64) uint64 {
-	if p := t.peers[node]; p != nil {
+	if p := t.peer(node); p != nil {
 		return p.traffic.received.Load()
 	}
 	return 0

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/memory"
@@ -43,6 +44,7 @@ type Handler interface {
 // Peer is another node of the cluster.
 type Peer struct {
 	NodeID  uint64
+	Joined  uint64 // see Hello
 	Name    string
 	Address string // host:port of its peer link
 }
@@ -61,10 +63,14 @@ type Config struct {
 	// Alive reports whether a node is certain to run. A second process that presents itself under the same node id meanwhile
 	// is refused. nil = nobody is.
 	Alive   func(node uint64) bool
-	Peers   []Peer
+	Peers   []Peer // until SetPeers
 	Handler Handler
 	Logger  *slog.Logger
 	Memory  *memory.Accounts // nil = those of a node of its own
+	// Removed reports whether a node is known to have been removed from the cluster. nil = none is.
+	Removed func(node, joined uint64) bool
+	// Exchange answers the request of a process that knows the secret, but need not be a peer. nil = such requests are refused.
+	Exchange func(ctx context.Context, request []byte) []byte
 
 	Secret         []byte // empty = peers are not authenticated
 	PreviousSecret []byte // also accepted, while secrets are rotated
@@ -90,7 +96,6 @@ func (c *Config) setDefaults() {
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Unlimited, 1, len(c.Peers))
 	}
-	setDefault(&c.QueueBytes, c.Memory[memory.Links].Part)
 	setDefault(&c.MaxFrame, 256<<20+64<<10)
 	setDefault(&c.HandshakeTimeout, 10*time.Second)
 	setDefault(&c.DialTimeout, 2*time.Second)
@@ -128,14 +133,17 @@ var (
 type Transport struct {
 	cfg   Config
 	hello Hello
-	peers map[uint64]*peer
 	epoch time.Time
+
+	peers      atomic.Pointer[map[uint64]*peer] // copied on write, under mu
+	queueBytes atomic.Int64                     // the bound of each peer's queue
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	mu       sync.Mutex
+	started  bool
 	incoming map[net.Conn]struct{}
 	known    map[uint64]Hello // newest hello of each node
 	serving  map[uint64]*incoming
@@ -155,25 +163,32 @@ func New(cfg Config) (*Transport, error) {
 	if cfg.Handler == nil || cfg.Hello.NodeID == 0 {
 		return nil, errors.New("transport: handler and node ID must be set")
 	}
+	t := newTransport(cfg)
+	if err := t.SetPeers(cfg.Peers); err != nil {
+		return nil, err
+	}
+	cfg.Memory[memory.Links].Counted(t.queued)
+	return t, nil
+}
+
+func newTransport(cfg Config) *Transport {
 	t := &Transport{
-		cfg: cfg, hello: cfg.Hello, peers: map[uint64]*peer{}, incoming: map[net.Conn]struct{}{}, known: map[uint64]Hello{},
+		cfg: cfg, hello: cfg.Hello, incoming: map[net.Conn]struct{}{}, known: map[uint64]Hello{},
 		serving: map[uint64]*incoming{}, epoch: time.Now(),
 	}
 	t.hello.Oldest, t.hello.Newest = Oldest, max(Oldest, cfg.Hello.Newest)
-	for _, p := range cfg.Peers {
-		if p.NodeID == 0 || p.NodeID == cfg.Hello.NodeID || t.peers[p.NodeID] != nil {
-			return nil, fmt.Errorf("transport: node ID %d of peer %q is zero, this node's own, or a duplicate", p.NodeID, p.Name)
-		}
-		t.peers[p.NodeID] = newPeer(t, p)
-	}
+	t.peers.Store(&map[uint64]*peer{})
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	return t, nil
+	return t
 }
 
 // Start accepts links on the listener, which it owns from now on, and dials every peer until Close.
 func (t *Transport) Start(listener net.Listener) {
 	t.wg.Go(func() { t.accept(listener) })
-	for _, p := range t.peers {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.started = true
+	for _, p := range *t.peers.Load() {
 		t.wg.Go(p.run)
 	}
 	t.wg.Go(func() {
@@ -189,16 +204,18 @@ func (t *Transport) Start(listener net.Listener) {
 
 // Close cuts all links and waits until nothing runs any more. Calls without an answer end with ErrLinkLost or ErrNotSent.
 func (t *Transport) Close() {
+	t.mu.Lock() // SetPeers starts no goroutine after this
 	t.cancel()
+	t.mu.Unlock()
 	t.wg.Wait()
-	for _, p := range t.peers {
+	for _, p := range *t.peers.Load() {
 		p.drop()
 	}
 }
 
 // Send queues raft messages for a node (replica.Transport).
 func (t *Transport) Send(to uint64, messages []replica.Message) {
-	p := t.peers[to]
+	p := t.peer(to)
 	if p == nil {
 		return
 	}
@@ -210,7 +227,7 @@ func (t *Transport) Send(to uint64, messages []replica.Message) {
 // Control queues a control frame for a node; body is copied. It reports false when no link is up, in which case the frame
 // is dropped: what control frames say is said again.
 func (t *Transport) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
-	p := t.peers[to]
+	p := t.peer(to)
 	return p != nil && p.control(kind, shard, body)
 }
 
@@ -218,7 +235,7 @@ func (t *Transport) Control(to uint64, kind uint8, shard uint16, body []byte) bo
 // or before Call returns, and must not block; an error wraps ErrNotSent, ErrLinkLost or ErrNotTaken. Calls to one node
 // arrive there in the order in which they were made.
 func (t *Transport) Call(to uint64, pieces [][]byte, done func(reply []byte, err error)) {
-	p := t.peers[to]
+	p := t.peer(to)
 	if p == nil {
 		done(nil, fmt.Errorf("%w: node %d is not a peer", ErrNotSent, to))
 		return
@@ -228,7 +245,7 @@ func (t *Transport) Call(to uint64, pieces [][]byte, done func(reply []byte, err
 
 // DialBulk opens a connection for copying to a node.
 func (t *Transport) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
-	p := t.peers[to]
+	p := t.peer(to)
 	if p == nil {
 		return nil, fmt.Errorf("transport: node %d is not a peer", to)
 	}
@@ -238,16 +255,17 @@ func (t *Transport) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 
 // Up reports whether a link to the node is up.
 func (t *Transport) Up(node uint64) bool {
-	p := t.peers[node]
+	p := t.peer(node)
 	return p != nil && p.up()
 }
 
 // Newest is the newest version that a node speaks; 0 = no link to it is up.
 func (t *Transport) Newest(node uint64) uint16 {
-	if !t.Up(node) {
+	p := t.peer(node)
+	if p == nil || !p.up() {
 		return 0
 	}
-	return uint16(t.peers[node].newest.Load())
+	return uint16(p.newest.Load())
 }
 
 // Known gives the newest hello of a node, as far as it ever connected.
@@ -270,8 +288,11 @@ func (t *Transport) own() Hello {
 
 // name is what the roster calls a node.
 func (t *Transport) name(node uint64) string {
-	if p := t.peers[node]; p != nil && p.Name != "" {
-		return p.Name
+	if p := t.peer(node); p != nil && p.name() != "" {
+		return p.name()
+	}
+	if node == 0 {
+		return "the other node"
 	}
 	return fmt.Sprintf("node %d", node)
 }

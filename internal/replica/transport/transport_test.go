@@ -457,8 +457,7 @@ func TestFramesOfAPeerGoneWrongEndTheLink(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := listen(t)
 			a := start(t, 1, []string{l.Addr().String(), "127.0.0.1:1"}, l, nil)
-			b := &Transport{cfg: a.cfg, hello: Hello{Oldest: Oldest, Newest: Oldest, NodeID: 2, ClusterID: [16]byte{1}},
-				peers: map[uint64]*peer{1: {}}}
+			b := secondOf(t, a)
 			conn, err := net.Dial("tcp", a.address)
 			if err != nil {
 				t.Fatal(err)
@@ -496,8 +495,7 @@ func TestAStuckPeerBoundsTheQueue(t *testing.T) {
 		c.QueueBytes = 1 << 20
 		c.SilentTimeout = time.Minute
 	})
-	b := &Transport{cfg: a.cfg, hello: Hello{Oldest: Oldest, Newest: Oldest, NodeID: 2, ClusterID: [16]byte{1}},
-		peers: map[uint64]*peer{1: {}}, known: map[uint64]Hello{}}
+	b := secondOf(t, a)
 	conn, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -514,7 +512,7 @@ func TestAStuckPeerBoundsTheQueue(t *testing.T) {
 	if node := receive(t, "word of dropped messages", a.lost); node != 2 {
 		t.Fatalf("lost to node %d", node)
 	}
-	p := a.peers[2]
+	p := a.peer(2)
 	p.mu.Lock()
 	queued := p.filling.bytes
 	p.mu.Unlock()

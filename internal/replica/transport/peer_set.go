@@ -1,0 +1,61 @@
+package transport
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+
+	"github.com/whippetmq/whippet/internal/memory"
+)
+
+// peer returns nil if the node is not a peer.
+func (t *Transport) peer(node uint64) *peer { return (*t.peers.Load())[node] }
+
+// SetPeers replaces the set of peers. It cuts all connections of a peer that is gone, or whose ID now has another occupant. A new name or
+// address takes effect at the next dial.
+func (t *Transport) SetPeers(peers []Peer) error {
+	wanted := make(map[uint64]Peer, len(peers))
+	for _, p := range peers {
+		if _, twice := wanted[p.NodeID]; twice || p.NodeID == 0 || p.NodeID == t.hello.NodeID {
+			return fmt.Errorf("transport: node ID %d of peer %q is zero, this node's own, or a duplicate", p.NodeID, p.Name)
+		}
+		wanted[p.NodeID] = p
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queueBytes.Store(cmp.Or(t.cfg.QueueBytes, t.cfg.Memory[memory.Links].Divide(len(peers))))
+	next := maps.Clone(*t.peers.Load())
+	for id, p := range next {
+		if w, ok := wanted[id]; !ok || w.Joined != p.joined {
+			p.cancel()
+			delete(next, id)
+			delete(t.known, id)
+		}
+	}
+	for id, w := range wanted {
+		if p := next[id]; p != nil {
+			p.listing.Store(&w)
+			continue
+		}
+		next[id] = newPeer(t, w)
+		if t.started && t.ctx.Err() == nil {
+			t.wg.Go(next[id].run)
+		}
+	}
+	t.peers.Store(&next)
+	return nil
+}
+
+// queued returns the bytes that wait for all peers.
+func (t *Transport) queued() (bytes int64) {
+	for _, p := range *t.peers.Load() {
+		bytes += p.queued()
+	}
+	return bytes
+}
+
+// RemovalReported reports whether a peer refused the last dial with ReasonRemoved. That precedes authentication, so it is only a hint.
+func (t *Transport) RemovalReported(by uint64) bool {
+	p := t.peer(by)
+	return p != nil && p.saysRemoved.Load()
+}
