@@ -43,6 +43,9 @@ type Mover struct {
 // Mover returns the part of the group that changes its membership.
 func (g *Group) Mover() *Mover { return &g.mover }
 
+// MovedBytes returns how many bytes this node has downloaded for moves since it started.
+func (h *Host) MovedBytes() int64 { return h.snapshots.MovedBytes() }
+
 // Assign sets the desired membership. It must be called on every replica whenever the assignment changes, and only when all nodes
 // understand membership records. It does not wait. An assignment with an older epoch than the last one is ignored.
 func (m *Mover) Assign(a membership.Assignment) error {
@@ -51,7 +54,8 @@ func (m *Mover) Assign(a membership.Assignment) error {
 	}
 	m.assigning.Lock()
 	defer m.assigning.Unlock()
-	if a.Epoch == 0 || a.Epoch < m.assignment.Load().Epoch {
+	last := m.assignment.Load()
+	if a.Epoch < last.Epoch || a.Epoch == last.Epoch && slices.Equal(a.Replicas, last.Replicas) && slices.Equal(a.Dead, last.Dead) {
 		return nil
 	}
 	m.assignment.Store(a.Clone())

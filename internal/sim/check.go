@@ -72,8 +72,16 @@ func (c *cluster) leader(id replica.GroupID) *node {
 
 // quorumWell reports whether some majority can elect a leader.
 func (c *cluster) quorumWell(id replica.GroupID) bool {
+	if c.elastic != nil {
+		return c.elastic.quorumWell(id)
+	}
+	return c.majorityWell(id, 1<<len(c.nodes)-1)
+}
+
+// majorityWell is quorumWell for given voters, with a bit for each node.
+func (c *cluster) majorityWell(id replica.GroupID, voters uint) bool {
 	for set := range uint(1) << len(c.nodes) {
-		if bits.OnesCount(set) == len(c.nodes)/2+1 && c.allWell(id, set) {
+		if set&^voters == 0 && bits.OnesCount(set) == bits.OnesCount(voters)/2+1 && c.allWell(id, set) {
 			return true
 		}
 	}
@@ -154,6 +162,7 @@ func (c *cluster) settle() {
 	c.within("every group has a leader", c.leaderless)
 	c.within("the clients' requests are answered", c.unanswered)
 	c.restartFenced()
+	c.elastic.settle()
 	c.within("silent sessions have expired", c.leases.unexpired)
 	c.within("what was purged is gone", c.unpurged)
 	c.within("the replicas are equal", c.unequal)
@@ -171,12 +180,12 @@ func (c *cluster) clear() {
 	}
 	c.within("the topics are deleted", c.unanswered)
 	c.within("nothing is left of them on the disks", c.leftover)
-	if c.w.failure != "" {
+	if c.w.failure != "" || c.elastic != nil && !c.w.chance(10) { // the rest is expensive
 		return
 	}
 	c.w.run(c.w.now + patience + time.Second) // what was planned for them is over
 	runtime.GC()
-	for _, n := range c.nodes {
+	for _, n := range c.present() {
 		var kept []replica.GroupID
 		for _, id := range sortedKeys(n.closed) {
 			if n.closed[id].Value() != nil {
@@ -191,7 +200,7 @@ func (c *cluster) clear() {
 
 // leftover names what a node still has of a deleted partition.
 func (c *cluster) leftover() string {
-	for _, n := range c.nodes {
+	for _, n := range c.present() {
 		if dirs, _ := n.disk.fs.List(partsDir); len(dirs) > 0 {
 			return fmt.Sprintf("%v has %s", n, dirs[0].Name)
 		}
@@ -266,7 +275,7 @@ func (c *cluster) unanswered() string {
 // unequal names a replica that lacks something.
 func (c *cluster) unequal() string {
 	for _, id := range c.groups() {
-		for _, n := range c.nodes {
+		for _, n := range c.holders(id) {
 			g := n.group(id)
 			if g == nil {
 				return n.String() + " does not have group " + id.String()
@@ -284,7 +293,7 @@ func (c *cluster) unequal() string {
 
 // offering names a node that still uses one of its places for offers.
 func (c *cluster) offering() string {
-	for _, n := range c.nodes {
+	for _, n := range c.present() {
 		if offers := n.host.Figures().Offers; offers != 0 {
 			return fmt.Sprintf("%v has %d offers", n, offers)
 		}
@@ -294,18 +303,18 @@ func (c *cluster) offering() string {
 
 // compareAll reads everything from every replica.
 func (c *cluster) compareAll() {
-	for _, n := range c.nodes {
-		if !bytes.Equal(n.meta.Checkpoint(nil), c.nodes[0].meta.Checkpoint(nil)) {
-			c.w.fail("the metadata of %v and of %v differ", c.nodes[0], n)
+	for _, n := range c.present() {
+		if first := c.present()[0]; !bytes.Equal(n.meta.Checkpoint(nil), first.meta.Checkpoint(nil)) {
+			c.w.fail("the metadata of %v and of %v differ", first, n)
 		}
 		if there, want := n.meta.Catalog().PartitionCount(), len(c.partitions()); there != want {
 			c.w.fail("%v has %d partitions, %d were made and not deleted", n, there, want)
 		}
 	}
 	for _, id := range c.partitions() {
-		e := c.ledger(id).now()
+		e, holders := c.ledger(id).now(), c.holders(id)
 		var states [][]byte
-		for _, n := range c.nodes {
+		for _, n := range holders {
 			p := n.parts[id]
 			n.checkPageCache(p.group)
 			states = append(states, p.machine.Checkpoint(nil))
@@ -331,11 +340,11 @@ func (c *cluster) compareAll() {
 				r.Release()
 			}
 			if !bytes.Equal(states[0], states[len(states)-1]) {
-				c.w.fail("group %s: the states of node %d and node %d differ", id, c.nodes[0].id, n.id)
+				c.w.fail("group %s: the states of node %d and node %d differ", id, holders[0].id, n.id)
 			}
 		}
 		for _, q := range c.consumers {
-			offset, there := c.nodes[0].parts[id].machine.Offset(wire.ConsumerSingle, q.key)
+			offset, there := holders[0].parts[id].machine.Offset(wire.ConsumerSingle, q.key)
 			q.compare(id, answer{stored: there, offset: offset, generation: e.generation})
 		}
 	}

@@ -193,10 +193,19 @@ func (n *node) find(id replica.GroupID) (*part, answer) {
 	switch cat := n.meta.Catalog(); {
 	case p != nil && !p.gone && p.group != nil:
 		return p, answer{}
-	case cat.Bootstrapped() && cat.Index() >= id.Created() && (p == nil || p.gone):
+	case cat.Bootstrapped() && cat.Index() >= id.Created() && (p == nil || p.gone) && (n.c.elastic == nil || !hasGroup(cat, id)):
 		return nil, answer{code: wire.ErrResourceNotFound, gone: true}
 	}
 	return nil, answer{code: wire.ErrTransientNotAccepted}
+}
+
+func hasGroup(cat *metadata.Catalog, id replica.GroupID) bool {
+	for mp := range cat.Replicated() {
+		if mp.Group() == id {
+			return true
+		}
+	}
+	return false
 }
 
 // route asks who leads, and lifts the barrier of the connection.

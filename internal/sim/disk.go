@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -113,13 +114,17 @@ func (d *disk) free() {
 	d.mem.SetCapacity(0)
 }
 
+// epochSuffix is where the paths of the copies of a file differ: see replicaDir.
+var epochSuffix = regexp.MustCompile(`@\d+`)
+
 // corrupt flips a bit of a file, or makes a sector of it unreadable, unless another replica has damage in its copy of it.
 func (d *disk) corrupt(name string) bool {
 	info, err := d.mem.Stat(name)
-	if d.w.rotten[name] || err != nil || info.Size == 0 {
+	copies := epochSuffix.ReplaceAllString(name, "")
+	if d.w.rotten[copies] || err != nil || info.Size == 0 {
 		return false
 	}
-	d.w.rotten[name] = true
+	d.w.rotten[copies] = true
 	at := d.w.rng.Int64N(info.Size)
 	if d.w.chance(3) {
 		d.w.say("disk", "the sector with byte %d of %s cannot be read", at, name)

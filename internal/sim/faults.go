@@ -237,7 +237,8 @@ func (c *cluster) trouble() {
 		if c.calm {
 			return
 		}
-		n := c.nodes[c.w.rng.IntN(len(c.nodes))]
+		present := c.present()
+		n := present[c.w.rng.IntN(len(present))]
 		if f := c.pick(); c.w.now >= c.quiet && n.up() && !n.paused && f.strike(n) {
 			c.faults++
 			c.w.say("fault", "%s of node %d", f.name, n.id)
@@ -369,6 +370,9 @@ func (n *node) isolate(cut bool) {
 
 // mayLose reports whether the node may lose what it has on its disk: most nodes have to keep theirs.
 func (n *node) mayLose() bool {
+	if n.c.elastic != nil {
+		return n.c.elastic.mayLose(n)
+	}
 	lost := 1
 	for _, o := range n.c.nodes {
 		if o != n && o.lost && !o.whole() {
@@ -380,7 +384,10 @@ func (n *node) mayLose() bool {
 
 // everywhere reports whether all nodes have an entry, so that one of them may lose it, and others what is not flushed yet.
 func (c *cluster) everywhere(id replica.GroupID, index uint64) bool {
-	for _, n := range c.nodes {
+	if c.elastic != nil && !c.elastic.redundant {
+		return false
+	}
+	for _, n := range c.holders(id) {
 		if g := n.group(id); g == nil || g.Status().Applied < index || n.lost && !n.whole() {
 			return false
 		}
@@ -390,11 +397,12 @@ func (c *cluster) everywhere(id replica.GroupID, index uint64) bool {
 
 // whole reports whether a node that has lost something has everything again.
 func (n *node) whole() bool {
-	if !n.up() || n.paused || n.w.now-n.since < 2*time.Second || n.host.Suspect() || n.disk.changes > 0 {
+	if !n.up() || n.paused || n.w.now-n.since < 2*time.Second || n.host.Suspect() || n.disk.changes > 0 ||
+		n.c.elastic != nil && !n.current {
 		return false
 	}
 	for _, p := range n.c.links {
-		if (p.from == n || p.to == n) && !p.open {
+		if (p.from == n || p.to == n) && !p.open && !p.from.absent && !p.to.absent {
 			return false
 		}
 	}

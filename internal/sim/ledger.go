@@ -118,7 +118,7 @@ func (m *watched) Apply(e segment.Entry, rs []replica.Request) error {
 		return err
 	}
 	k := m.n.known[m.id]
-	m.n.known[m.id] = known{k.term, max(k.applied, e.Index)}
+	m.n.known[m.id] = known{k.term, max(k.applied, e.Index), k.epoch}
 	if e.Index%stateEvery == 0 {
 		l.state(m.n, e.Index, m.Machine)
 	}

@@ -30,7 +30,7 @@ func RunMoves(seed uint64) *Result {
 	m := newMoves(w, nodes)
 	m.persisted, m.lossy, m.c.persisted = mode == 1, mode == 2, !replicated
 	w.say("cluster", "persisted: %v; acknowledged writes may be lost: %v", m.persisted, m.lossy)
-	return m.result(seed, func() {
+	return m.c.result(seed, func() {
 		for _, id := range []replica.GroupID{replica.MetadataGroup, replica.PartitionGroup(1, 0), replica.PartitionGroup(1, 1)} {
 			voters, _ := m.pickNodes(least)
 			g := m.addGroup(id, voters...)
@@ -46,8 +46,8 @@ func RunMoves(seed uint64) *Result {
 }
 
 // result runs a script.
-func (m *moves) result(seed uint64, script func()) *Result {
-	c, w := m.c, m.c.w
+func (c *cluster) result(seed uint64, script func()) *Result {
+	w := c.w
 	func() {
 		defer func() {
 			if p := recover(); p != nil {

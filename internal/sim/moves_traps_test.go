@@ -34,7 +34,7 @@ func play(t *testing.T, id replica.GroupID, founders []uint64, persisted bool, s
 	s.moves = newMoves(s.w, 4)
 	s.persisted, s.lossy = persisted, !persisted
 	s.g = s.addGroup(id, founders...)
-	r := s.result(seed, func() {
+	r := s.c.result(seed, func() {
 		s.start()
 		s.until("a leader", func() bool { return s.leader(s.g) != nil })
 		s.writes(5)

@@ -236,6 +236,9 @@ func (t port) DialBulk(_ context.Context, to uint64) (net.Conn, error) {
 	if w := t.n.w; !t.n.c.calm && w.chance(8) {
 		c.left = w.rng.IntN(2 * int(t.n.c.segment))
 	}
+	if bytes, limited := t.n.throttle(); limited {
+		c.left = min(c.left, bytes)
+	}
 	host, from := p.to.host, t.n.id
 	c.serve, c.stop = iter.Pull(func(yield func(struct{}) bool) {
 		host.ServeBulk(context.Background(), from, &bulkServer{c: c, yield: yield})

@@ -48,6 +48,8 @@ type node struct {
 	since  time.Duration // when it was last disturbed
 	lost   bool          // it lost something of its disk, and may not have it back yet
 
+	tenancy
+
 	settings   settings
 	meta       *metadata.Machine
 	metaRaft   *replica.Group
@@ -78,17 +80,20 @@ type settings struct {
 
 // known is what a replica knows as long as it is not suspect: the newest term in which it told others something that counts, and the log up
 // to what it has applied.
-type known struct{ term, applied uint64 }
+type known struct{ term, applied, epoch uint64 }
 
 // part is a partition on a node.
 type part struct {
-	id         replica.GroupID
-	machine    *partition.Replica
-	group      *replica.Group // nil = it is being started
-	gone       bool
-	cutting    bool
-	ownersTerm uint64                   // see knowsOwners
-	storing    []*partition.OffsetWrite // of members of groups, taken and not yet answered
+	id          replica.GroupID
+	incarnation store.Incarnation
+	previous    *part // the incarnation before it, until that has stopped
+	stopped     bool
+	machine     *partition.Replica
+	group       *replica.Group // nil = it is being started
+	gone        bool
+	cutting     bool
+	ownersTerm  uint64                   // see knowsOwners
+	storing     []*partition.OffsetWrite // of members of groups, taken and not yet answered
 }
 
 // nodeClock runs a little too fast or too slow.
@@ -118,7 +123,7 @@ func (n *node) later(d time.Duration, do func()) {
 
 // start begins a process. When that fails it is tried again, as a supervisor does.
 func (n *node) start() {
-	if n.up() {
+	if n.up() || n.absent {
 		return
 	}
 	w := n.w
@@ -149,6 +154,9 @@ func (n *node) start() {
 		n.retain()
 		n.handOver()
 	}
+	if n.c.elastic != nil {
+		n.runDuties()
+	}
 }
 
 func (n *node) open() error {
@@ -162,7 +170,7 @@ func (n *node) open() error {
 		Clock: n.clock, Logger: slog.New(&logger{n: n, run: n.run}),
 		Transport: port{n}, Shards: n.settings.shards, Tick: tick,
 		CacheBytes: 256 << 10, MaxOpenFiles: n.settings.files, CheckpointBytes: n.settings.checkpoint,
-		MaxGroupBytes: n.settings.room, VotesBytes: votesBytes,
+		MaxGroupBytes: n.settings.room, VotesBytes: votesBytes, TransferDeadline: n.c.offerDeadline,
 		BallastBytes: 256 << 10, ReserveBytes: 64 << 10, Manual: true,
 	}))
 	if err != nil {
@@ -174,20 +182,26 @@ func (n *node) open() error {
 	n.unflushed, n.badVotes = false, false
 	n.host, n.due, n.parts = host, make([]bool, len(host.Workers())), map[replica.GroupID]*part{}
 	n.reconciled, n.swept, n.handing, n.voteless = nil, false, false, false
+	n.current, n.readIndex, n.announced, n.proposing = n.c.elastic == nil, 0, false, false
 	n.closed = map[replica.GroupID]weak.Pointer[segment.Log]{}
 	nodes := make([]uint8, 0, len(n.c.nodes))
-	for _, id := range n.c.ids() {
+	for _, id := range n.c.founders() {
 		nodes = append(nodes, uint8(id-1))
 	}
 	n.meta = metadata.New(metadata.Config{Replica: uint8(n.id - 1), Nodes: nodes, SealedEnd: n.sealedEnd})
-	n.meta.Subscribe(func(*metadata.Catalog) { n.later(0, func() { n.compare() }) })
+	n.meta.Subscribe(func(cat *metadata.Catalog) {
+		if n.c.elastic != nil && !n.disk.dead {
+			n.c.elastic.observe(n, cat)
+		}
+		n.later(0, func() { n.compare() })
+	})
 	if _, err := vfs.MakeDirs(fs, metaDir); err != nil {
 		return err
 	}
-	n.metaRaft, err = host.StartGroup(context.Background(), replica.GroupConfig{
-		ID: replica.MetadataGroup, Dir: metaDir, Voters: n.c.ids(), Persisted: true, Preferred: n.id == 1, SegmentBytes: n.c.segment,
+	n.metaRaft, err = host.StartGroup(context.Background(), n.metadataConfig(replica.GroupConfig{
+		ID: replica.MetadataGroup, Dir: metaDir, Voters: n.c.founders(), Persisted: true, Preferred: n.id == 1, SegmentBytes: n.c.segment,
 		Machine: &watched{Machine: n.meta, n: n, id: replica.MetadataGroup},
-	})
+	}))
 	if err != nil {
 		return err
 	}
@@ -386,7 +400,7 @@ func (n *node) groups() []*replica.Group {
 // beside has a reader poll the partition whose files are being replaced: readers do not wait for that.
 func (n *node) beside(file string) {
 	for _, p := range n.parts {
-		if p.group != nil && !p.gone && strings.HasPrefix(file, partDir(p.id)+"/") {
+		if p.group != nil && !p.gone && strings.HasPrefix(file, replicaDir(p.incarnation)+"/") {
 			n.read(p, partition.PollQuery{Strategy: wire.PollingStrategy{Kind: wire.StrategyFirst}, Count: 10, MaxBytes: 1 << 16})
 			return
 		}
@@ -410,7 +424,7 @@ func (n *node) giveAway() bool {
 func transfer(g *replica.Group, to *node) { _ = g.TransferLeader(doNotWait, to.id) }
 
 // compare executes the result of store.Diff. failed are replicas whose start is to be retried.
-func (n *node) compare(failed ...store.Key) {
+func (n *node) compare(failed ...store.Incarnation) {
 	cat := n.meta.Catalog()
 	if !cat.Bootstrapped() {
 		return
@@ -421,41 +435,66 @@ func (n *node) compare(failed ...store.Key) {
 			n.stir()
 		})
 	}
-	actions := store.Diff(cat, store.Inventory{Reconciled: n.reconciled, Running: n.hasReplica, Unsettled: failed})
-	n.reconciled = cat
-	for _, k := range actions.Start {
-		p, t := &part{id: k.GroupID()}, cat.StreamByID(k.Stream).TopicByID(k.Topic)
-		n.parts[p.id] = p
-		soon(func() { n.startPart(p, t, t.Partitions[k.ID]) })
+	actions := store.Diff(cat, store.Inventory{
+		Node: n.replicaID(), Current: n.current, Reconciled: n.reconciled, Running: n.runningEpoch, Unsettled: failed,
+	})
+	if n.current {
+		n.reconciled = cat
 	}
-	for _, k := range actions.Stop {
-		if p := n.parts[k.GroupID()]; p != nil && !p.gone {
-			p.gone = true
-			soon(func() { n.stopPart(p) })
+	var stops []*part
+	for _, i := range actions.Stop {
+		if p := n.parts[i.Group()]; p != nil && !p.gone {
+			p.gone, stops = true, append(stops, p)
 		}
+	}
+	for _, i := range actions.Start {
+		p, t := &part{id: i.Group(), incarnation: i, previous: n.parts[i.Group()]}, cat.StreamByID(i.Stream).TopicByID(i.Topic)
+		n.parts[p.id] = p
+		soon(func() { n.startPart(p, t, t.Partitions[i.Partition]) })
+	}
+	for _, p := range stops {
+		soon(func() { n.stopPart(p) })
+	}
+	n.assign(cat, metadata.MetadataRef)
+	for _, i := range actions.Changed {
+		n.assign(cat, i.GroupRef)
 	}
 	n.sweep(cat)
 }
 
-func (n *node) hasReplica(id replica.GroupID) bool { return n.parts[id] != nil }
+func (n *node) runningEpoch(id replica.GroupID) (uint64, bool) {
+	if p := n.parts[id]; p != nil {
+		return p.incarnation.Epoch, true
+	}
+	return 0, false
+}
 
 func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 	if p.gone {
 		return // it will be stopped in a moment, and never ran
 	}
+	if p.previous != nil && !p.previous.stopped {
+		n.later(time.Millisecond, func() { n.startPart(p, t, mp) })
+		return
+	}
+	p.previous = nil
+	n.checkStart(p.incarnation)
+	if n.known[p.id].epoch != p.incarnation.Epoch {
+		n.known[p.id] = known{epoch: p.incarnation.Epoch}
+	}
 	n.c.ledger(p.id)
 	p.machine = partition.New(partition.Config{
 		Stream: t.Stream, Topic: t.ID, Partition: mp.ID, Clock: n.clock, OffsetKeys: n.settings.offsetKeys, Position: n.meta.Applied,
 	})
-	dir := partDir(p.id)
+	dir := replicaDir(p.incarnation)
 	_, err := vfs.MakeDirs(n.disk.fs, dir)
 	var g *replica.Group
 	if err == nil {
-		g, err = n.host.StartGroup(context.Background(), replica.GroupConfig{
-			ID: p.id, Dir: dir, Voters: n.c.ids(), SegmentBytes: n.c.segment, ControlBytes: n.c.segment, Persisted: t.Config.Durability != 0,
-			PersistControl: t.Config.ConsumerOffsetDurability != 0, Preferred: mp.Preferred == uint8(n.id-1),
-			Machine: &watched{Machine: p.machine, n: n, id: p.id},
-		})
+		cfg := p.incarnation.GroupConfig(n.meta.Catalog(), mp)
+		cfg.Dir, cfg.SegmentBytes, cfg.ControlBytes, cfg.Preferred = dir, n.c.segment, n.c.segment, mp.Preferred == n.replicaID()
+		cfg.Persisted, cfg.PersistControl = t.Config.Durability != 0, t.Config.ConsumerOffsetDurability != 0
+		cfg.Machine = &watched{Machine: p.machine, n: n, id: p.id}
+		g, err = n.host.StartGroup(context.Background(), cfg)
 	}
 	if err != nil {
 		if n.up() {
@@ -465,12 +504,13 @@ func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 		n.later(5*time.Second, func() {
 			if n.parts[p.id] == p {
 				delete(n.parts, p.id)
-				n.compare(store.KeyOf(t, mp))
+				n.compare(p.incarnation)
 			}
 		})
 		return
 	}
 	p.group = g
+	n.assign(n.meta.Catalog(), p.incarnation.GroupRef)
 	n.remembers(g, t.Config.Durability != 0)
 }
 
@@ -479,7 +519,7 @@ func (n *node) promises(id replica.GroupID, m *raftpb.Message) {
 	counts := m.GetType() == raftpb.MsgVoteResp || m.GetType() == raftpb.MsgAppResp
 	if g := n.group(id); counts && !m.GetReject() && m.Context == nil && g != nil && !g.Suspect() { // with a context it is no answer of raft's
 		k := n.known[id]
-		n.known[id] = known{max(k.term, m.GetTerm()), k.applied}
+		n.known[id] = known{max(k.term, m.GetTerm()), k.applied, k.epoch}
 	}
 }
 
@@ -515,6 +555,11 @@ func (n *node) checkPageCache(g *replica.Group) {
 }
 
 func (n *node) stopPart(p *part) {
+	if p.previous != nil && !p.previous.stopped {
+		n.later(time.Millisecond, func() { n.stopPart(p) })
+		return
+	}
+	n.checkDeletion(p.incarnation)
 	if p.group != nil {
 		n.closed[p.id] = weak.Make(p.group.Log())
 		if err := n.host.StopGroup(context.Background(), p.id, true); err != nil && n.up() {
@@ -524,11 +569,13 @@ func (n *node) stopPart(p *part) {
 	if !n.up() {
 		return
 	}
-	delete(n.parts, p.id)
-	if n.disk.fs.RemoveAll(partDir(p.id)) == nil { // also of one that was never started
-		n.host.Forget(p.id)
-	} else {
+	if p.stopped = true; n.parts[p.id] == p {
+		delete(n.parts, p.id)
+	}
+	if n.disk.fs.RemoveAll(replicaDir(p.incarnation)) != nil { // also of one that was never started
 		n.sweepAgain()
+	} else if n.parts[p.id] == nil {
+		n.host.Forget(p.id)
 	}
 }
 
@@ -542,6 +589,14 @@ func (n *node) sweepAgain() {
 
 func partDir(id replica.GroupID) string {
 	return path.Join(partsDir, fmt.Sprintf("%d-%d", id.Created(), uint64(id)&(1<<20-1)))
+}
+
+// replicaDir returns the directory of a replica. As in the store, its name has the epoch unless that is 0.
+func replicaDir(i store.Incarnation) string {
+	if i.Epoch == 0 {
+		return partDir(i.Group())
+	}
+	return fmt.Sprintf("%s@%d", partDir(i.Group()), i.Epoch)
 }
 
 // sweep deletes what is left of partitions that were deleted while the node was away.
@@ -558,21 +613,26 @@ func (n *node) sweep(cat *metadata.Catalog) {
 	if !n.up() {
 		return
 	}
-	have := store.Inventory{Reconciled: cat, Running: n.hasReplica, Remembered: n.host.Remembered()}
+	have := store.Inventory{Node: n.replicaID(), Current: n.current, Reconciled: cat, Running: n.runningEpoch, Remembered: n.host.Remembered()}
 	for _, d := range dirs {
-		var k store.Key
-		if _, err := fmt.Sscanf(d.Name, "%d-%d", &k.Created, &k.ID); err == nil {
-			have.Directories = append(have.Directories, k)
+		var i store.Incarnation
+		if fields, _ := fmt.Sscanf(d.Name, "%d-%d@%d", &i.Created, &i.Partition, &i.Epoch); fields < 2 {
+			continue
 		}
+		for ref := range cat.Assignments() { // the name lacks the stream and the topic
+			if ref.Group() == i.Group() {
+				i.GroupRef = ref
+			}
+		}
+		have.Directories = append(have.Directories, i)
 	}
 	actions := store.Diff(cat, have)
 	n.swept = !actions.Undecided
-	for _, k := range actions.Delete {
-		if n.disk.fs.RemoveAll(partDir(k.GroupID())) != nil || !n.up() {
+	for _, i := range actions.Delete {
+		if n.checkDeletion(i); n.disk.fs.RemoveAll(replicaDir(i)) != nil || !n.up() {
 			n.sweepAgain()
 			return
 		}
-		n.host.Forget(k.GroupID())
 	}
 	for _, id := range actions.Forget {
 		n.host.Forget(id)

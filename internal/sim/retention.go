@@ -103,8 +103,8 @@ func (c *cluster) needed(id replica.GroupID, cut *partition.Cut) string {
 
 // unpurged names a replica that still has what was to be purged.
 func (c *cluster) unpurged() string {
-	for t, mp := range c.nodes[0].meta.Catalog().Partitions() {
-		for _, n := range c.nodes {
+	for t, mp := range c.present()[0].meta.Catalog().Partitions() {
+		for _, n := range c.holders(mp.Group()) {
 			if p := n.parts[mp.Group()]; p == nil || p.machine == nil || p.machine.Stats().Generation != t.Generation(mp) {
 				return fmt.Sprintf("%v has not purged group %s", n, mp.Group())
 			}
@@ -115,6 +115,9 @@ func (c *cluster) unpurged() string {
 
 // sealedEnd tells the metadata where segments of a partition end.
 func (n *node) sealedEnd(t *metadata.Topic, mp metadata.Partition, segments uint32) (offset uint64, ok bool) {
+	if leader := n.c.leader(mp.Group()); n.c.elastic != nil && leader != nil {
+		n = leader // the broker asks it before the proposal
+	}
 	g := n.group(mp.Group())
 	if g != nil && g.Err() != nil {
 		return 0, true // it will never know: a client gives up in the end, and nothing is deleted

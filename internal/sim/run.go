@@ -13,14 +13,16 @@ import (
 
 // cluster is everything of a run.
 type cluster struct {
-	w       *world
-	nodes   []*node
-	links   []*pipe // in a fixed order
-	pipes   map[[2]uint64]*pipe
-	conns   []*conn
-	ledgers map[replica.GroupID]*ledger
-	segment int64  // size of the segments
-	moves   *moves // not nil = the nodes run the workload of membership changes, without a broker
+	w             *world
+	nodes         []*node
+	links         []*pipe // in a fixed order
+	pipes         map[[2]uint64]*pipe
+	conns         []*conn
+	ledgers       map[replica.GroupID]*ledger
+	segment       int64         // size of the segments
+	moves         *moves        // not nil = the nodes run the workload of membership changes, without a broker
+	elastic       *elastic      // not nil = nodes join and leave, and replicas move
+	offerDeadline time.Duration // replica.Config.TransferDeadline
 	// persisted is a run in which every topic is: then all machines may lose their power.
 	persisted bool
 	abandoned time.Duration // how long a consumer that is not heard of keeps messages

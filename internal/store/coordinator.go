@@ -2,11 +2,8 @@ package store
 
 import (
 	"context"
-	"fmt"
-	"path"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -33,12 +30,13 @@ type Coordinator struct {
 	readIndex readIndexBatch
 }
 
-// Coordinator returns the replica of one of the catalog's coordinators. It starts one that reconcile has not seen yet.
+// Coordinator returns the replica of one of the catalog's coordinators, or nil if this node has none. It starts one that reconcile
+// has not seen yet.
 func (s *Store) Coordinator(mp metadata.Partition) *Coordinator {
 	s.mu.RLock()
 	c := s.coordinators[mp.Group()]
 	s.mu.RUnlock()
-	if c != nil {
+	if c != nil || !mp.Holds(s.node()) {
 		return c
 	}
 	s.mu.Lock()
@@ -46,7 +44,7 @@ func (s *Store) Coordinator(mp metadata.Partition) *Coordinator {
 	if c := s.coordinators[mp.Group()]; c != nil {
 		return c
 	}
-	return s.addCoordinator(mp)
+	return s.addCoordinator(s.Catalog(), metadata.CoordinatorRef(mp))
 }
 
 // FindCoordinator is Coordinator by group id; nil if the group is not a coordinator.
@@ -59,57 +57,32 @@ func (s *Store) FindCoordinator(id group.ID) *Coordinator {
 	return nil
 }
 
-// addCoordinator registers a coordinator and starts it. It requires s.mu.
-func (s *Store) addCoordinator(mp metadata.Partition) *Coordinator {
-	c := &Coordinator{Replica: Replica{store: s, id: mp.Group(), started: make(chan struct{})}, wake: make(chan struct{}, 1)}
-	if len(mp.Members) == 1 {
-		c.soleVoter = cluster.NodeID(mp.Members[0])
+// addCoordinator registers a coordinator and starts it. It returns nil if cat does not assign it to this node. It requires s.mu.
+func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Coordinator {
+	c, labels := &Coordinator{wake: make(chan struct{}, 1)}, []any{"coordinator", ref.Partition}
+	if !s.register(&c.Replica, cat, ref) {
+		return nil
 	}
 	c.machine = coordinator.New(coordinator.Config{Budget: s.groupBudget, Notify: func() { signal(c.wake) }, Lost: func(index uint64) {
 		s.startLog.Log(s.cfg.Logger.Error, "corrupt coordinator record skipped: a Kafka group may resume from an earlier offset",
-			"coordinator", mp.ID, "index", index)
+			"coordinator", ref.Partition, "index", index)
 	}})
 	s.coordinators[c.id] = c
 	s.spawn(func() {
 		defer c.machine.Close()
-		c.err = c.start(mp)
-		if close(c.started); c.err == nil {
+		urgent := make(chan struct{})
+		close(urgent) // consumers must not wait until thousands of partitions have started
+		err := s.startGroup(&c.Replica, urgent, func(cfg *replica.GroupConfig) {
+			cfg.Machine, cfg.LargeEntries, cfg.Labels = c.machine, true, labels
+		})
+		if s.completeStart(&c.Replica, err, "coordinator could not be started", labels); err == nil {
 			c.run()
-		} else if s.ctx.Err() == nil {
-			s.retryCoordinator(c, mp)
 		}
 	})
 	return c
 }
 
-func (c *Coordinator) start(mp metadata.Partition) error {
-	s, urgent := c.store, make(chan struct{})
-	close(urgent) // consumers must not wait until thousands of partitions have started
-	return s.runOnWorker(urgent, func() (err error) {
-		dir := path.Join(s.cfg.Dir, CoordinatorsDir, fmt.Sprintf("%d-%d", mp.ID, mp.Created))
-		if err := s.createDir(dir); err != nil {
-			return err
-		}
-		c.raft, err = s.cfg.Host.StartGroup(s.ctx, replica.GroupConfig{
-			ID: c.id, Dir: dir, Voters: cluster.NodeIDs(mp.Members), Preferred: s.initialLeader(mp) == s.cfg.Peers.Self(),
-			Machine: c.machine, LargeEntries: true, Labels: []any{"coordinator", mp.ID},
-		})
-		return err
-	})
-}
-
-// retryCoordinator has reconcile replace a replica whose start has failed.
-func (s *Store) retryCoordinator(c *Coordinator, mp metadata.Partition) {
-	s.startLog.Log(s.cfg.Logger.Error, "coordinator could not be started", "coordinator", mp.ID, "error", c.err)
-	if Sleep(s.ctx, restartDelay) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.coordinators, c.id)
-		signal(s.wake)
-	}
-}
-
-// run drives the leader's timers and submits its records, until the store closes.
+// run drives the leader's timers and submits its records, until the replica is removed or the store closes.
 func (c *Coordinator) run() {
 	ctx := c.store.ctx
 	expiry := time.NewTicker(expiryInterval)
@@ -118,6 +91,8 @@ func (c *Coordinator) run() {
 	for {
 		select {
 		case <-ctx.Done():
+			return
+		case <-c.removed:
 			return
 		case <-c.wake:
 			if tick == nil {

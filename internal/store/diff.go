@@ -33,27 +33,30 @@ func (k Key) find(cat *metadata.Catalog) (*metadata.Topic, metadata.Partition, b
 
 // Inventory is what a node has.
 type Inventory struct {
-	// Reconciled is the catalog of the previous Diff, or nil. Only the topics that have changed since are compared.
+	// Node is its replica ID.
+	Node uint8
+	// Current means that the catalog has everything that was committed when the node started. An older one may name a replica that has
+	// been deleted since, which would restart empty and without its votes, or from the remains of its directory.
+	Current bool
+	// Reconciled is the catalog of the previous Diff that was Current, or nil. Only the topics that have changed since are compared.
 	Reconciled *metadata.Catalog
-	// Running reports whether a replica is running, starting or stopping.
-	Running func(group.ID) bool
+	// Running reports whether a group has a replica that is running or starting, and the epoch of its incarnation.
+	Running func(group.ID) (epoch uint64, ok bool)
 	// Unsettled replicas are compared in any case: those that were started outside of a Diff, or whose start failed.
-	Unsettled []Key
+	Unsettled []Incarnation
 	// Directories on disk, and the groups whose votes or suspect marks are Remembered, are checked for leftovers.
-	Directories []Key
+	Directories []Incarnation
 	Remembered  []group.ID
 }
 
 // Actions make a node match a catalog. Their order is deterministic.
 type Actions struct {
-	Start   []Key
-	Stop    []Key      // stop the replica, then Delete
-	Delete  []Key      // remove the directory, then Forget
-	Forget  []group.ID // drop the votes and the suspect mark, which would otherwise keep the node suspect forever
-	Changed []Key      // running replicas whose retention may have changed
-	// Coordinators are to be started. They are never stopped.
-	Coordinators []metadata.Partition
-	// Undecided means that a directory or a remembered group is newer than the catalog, and must be checked against a later one.
+	Start   []Incarnation // after the Stop of an earlier incarnation has completed
+	Stop    []Incarnation // stop the replica, remove its directory, and drop its votes
+	Delete  []Incarnation // remove the directory
+	Forget  []group.ID    // drop the votes and the suspect mark, which would otherwise keep the node suspect forever
+	Changed []Incarnation // running replicas whose assignment or retention may have changed
+	// Undecided means that a directory or a remembered group may be newer than the catalog, and must be checked against a later one.
 	Undecided bool
 }
 
@@ -62,11 +65,39 @@ func Diff(cat *metadata.Catalog, have Inventory) (a Actions) {
 	if !cat.Bootstrapped() {
 		return Actions{Undecided: true}
 	}
-	for _, k := range have.Unsettled {
-		if _, _, exists := k.find(cat); !exists {
-			a.Stop = append(a.Stop, k)
-		} else if !have.Running(k.GroupID()) {
-			a.Start = append(a.Start, k)
+	if have.Current {
+		a.compareChanges(cat, have)
+	}
+	if len(have.Directories)+len(have.Remembered) > 0 {
+		a.addLeftovers(cat, have)
+	}
+	return a
+}
+
+// compareChanges compares the groups whose placement may have changed with their replicas.
+func (a *Actions) compareChanges(cat *metadata.Catalog, have Inventory) {
+	compare := func(ref metadata.GroupRef) (unchanged Incarnation, ok bool) {
+		want, _, assigned := IncarnationOf(cat, ref, have.Node)
+		epoch, running := have.Running(ref.Group())
+		if running && assigned && epoch == want.Epoch {
+			return want, true
+		}
+		if running {
+			a.Stop = append(a.Stop, Incarnation{ref, epoch})
+		}
+		if assigned {
+			a.Start = append(a.Start, want)
+		}
+		return want, false
+	}
+	update := func(ref metadata.GroupRef) {
+		if i, keeps := compare(ref); keeps {
+			a.Changed = append(a.Changed, i)
+		}
+	}
+	for _, i := range have.Unsettled {
+		if compare(i.GroupRef); !i.Assigned(cat, have.Node) {
+			a.Stop = append(a.Stop, i)
 		}
 	}
 	for before, after := range cat.ChangedTopics(have.Reconciled) {
@@ -74,55 +105,63 @@ func Diff(cat *metadata.Catalog, have Inventory) (a Actions) {
 			continue
 		}
 		for _, k := range keysOf(before) {
-			if _, _, exists := k.find(cat); !exists && have.Running(k.GroupID()) {
-				a.Stop = append(a.Stop, k)
+			if _, _, exists := k.find(cat); !exists {
+				compare(k.ref())
 			}
 		}
 		for _, k := range keysOf(after) {
-			if have.Running(k.GroupID()) {
-				a.Changed = append(a.Changed, k)
-			} else {
-				a.Start = append(a.Start, k)
-			}
+			update(k.ref())
 		}
 	}
 	for _, mp := range cat.Coordinators() {
-		if !have.Running(mp.Group()) {
-			a.Coordinators = append(a.Coordinators, mp)
+		update(metadata.CoordinatorRef(mp))
+	}
+	if have.Reconciled != nil {
+		for _, mp := range have.Reconciled.Coordinators() {
+			compare(metadata.CoordinatorRef(mp)) // it may have been discarded
+		}
+		if have.Reconciled.NodeTable() != cat.NodeTable() { // a node may have been declared dead
+			for ref, mp := range cat.Assignments() {
+				if mp.Epoch() != 0 {
+					update(ref)
+				}
+			}
 		}
 	}
-	slices.SortFunc(a.Start, func(x, y Key) int {
-		return cmp.Or(cmp.Compare(x.Stream, y.Stream), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.ID, y.ID))
-	})
-	slices.SortFunc(a.Stop, func(x, y Key) int { return cmp.Compare(x.GroupID(), y.GroupID()) })
-	a.Start, a.Stop = slices.Compact(a.Start), slices.Compact(a.Stop)
-	if len(have.Directories)+len(have.Remembered) > 0 {
-		a.addLeftovers(cat, have)
-	}
-	return a
+	a.Start, a.Changed = sortedSet(a.Start, byName), sortedSet(a.Changed, byName)
+	a.Stop = sortedSet(a.Stop, func(x, y Incarnation) int { return cmp.Compare(x.Group(), y.Group()) })
 }
 
-// addLeftovers finds the remains of partitions that were deleted while the node was down, or whose removal was interrupted.
+func byName(x, y Incarnation) int {
+	return cmp.Or(cmp.Compare(x.Stream, y.Stream), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+}
+
+func sortedSet(list []Incarnation, compare func(x, y Incarnation) int) []Incarnation {
+	slices.SortFunc(list, compare)
+	return slices.Compact(list)
+}
+
+// addLeftovers finds the remains of replicas that were deleted or moved while the node was down, or whose removal was interrupted.
 func (a *Actions) addLeftovers(cat *metadata.Catalog, have Inventory) {
-	skip := map[group.ID]bool{group.Metadata: true}
+	for _, i := range have.Directories {
+		switch epoch, running := have.Running(i.Group()); {
+		case i.Assigned(cat, have.Node), running && epoch == i.Epoch:
+		case max(i.Created, i.Epoch) > cat.Index(): // a node that has just started has an old catalog
+			a.Undecided = true
+		default:
+			a.Delete = append(a.Delete, i)
+		}
+	}
+	held := map[group.ID]bool{group.Metadata: true}
 	for mp := range cat.Replicated() {
-		skip[mp.Group()] = true
-	}
-	isLeftover := func(id group.ID) bool {
-		if skip[id] || have.Running(id) {
-			return false
-		}
-		newer := id.Created() > cat.Index() // a node that has just started has an old catalog
-		a.Undecided = a.Undecided || newer
-		return !newer
-	}
-	for _, k := range have.Directories {
-		if isLeftover(k.GroupID()) {
-			a.Delete, skip[k.GroupID()] = append(a.Delete, k), true
-		}
+		held[mp.Group()] = mp.Holds(have.Node)
 	}
 	for _, id := range have.Remembered {
-		if isLeftover(id) {
+		switch _, running := have.Running(id); {
+		case held[id], running:
+		case !have.Current || id.Created() > cat.Index(): // votes carry no epoch, so they may belong to a later incarnation
+			a.Undecided = true
+		default:
 			a.Forget = append(a.Forget, id)
 		}
 	}

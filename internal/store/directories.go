@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"strings"
@@ -13,12 +14,38 @@ import (
 // StreamsDir is the subdirectory of the data directory that holds the partitions' logs.
 const StreamsDir = "streams"
 
-// dirFormat is the path of a partition below StreamsDir, from the fields of its Key.
-const dirFormat = "%d/topics/%d/partitions/%d-%d"
+// The paths of replicas below the data directory. That of a replica which is not a founder ends with its epoch.
+const (
+	partitionDirFormat   = StreamsDir + "/%d/topics/%d/partitions/%d-%d" // stream, topic, partition, creation index
+	coordinatorDirFormat = CoordinatorsDir + "/%d-%d"                    // coordinator, creation index
+	epochFormat          = "-%d"
+)
 
-func (s *Store) dirOf(k Key) string {
-	return path.Join(s.cfg.Dir, StreamsDir, fmt.Sprintf(dirFormat, k.Stream, k.Topic, k.ID, k.Created))
+// relativeDir returns the path of a replica below the data directory.
+func relativeDir(i Incarnation) string {
+	dir := fmt.Sprintf(coordinatorDirFormat, i.Partition, i.Created)
+	if i.IsPartition() {
+		dir = fmt.Sprintf(partitionDirFormat, i.Stream, i.Topic, i.Partition, i.Created)
+	}
+	if i.Epoch != 0 {
+		dir += fmt.Sprintf(epochFormat, i.Epoch)
+	}
+	return dir
 }
+
+// parseDir is the inverse of relativeDir. It returns false for a path that relativeDir would not produce.
+func parseDir(dir string) (i Incarnation, ok bool) {
+	// The scans fail at a missing epoch, so the comparison decides.
+	if strings.HasPrefix(dir, CoordinatorsDir) {
+		i.GroupRef = metadata.CoordinatorRef(metadata.Partition{})
+		_, _ = fmt.Sscanf(dir, coordinatorDirFormat+epochFormat, &i.Partition, &i.Created, &i.Epoch)
+	} else {
+		_, _ = fmt.Sscanf(dir, partitionDirFormat+epochFormat, &i.Stream, &i.Topic, &i.Partition, &i.Created, &i.Epoch)
+	}
+	return i, relativeDir(i) == dir
+}
+
+func (s *Store) dirOf(i Incarnation) string { return path.Join(s.cfg.Dir, relativeDir(i)) }
 
 // createDir excludes pruneDirs: ids are reused, so the parents may be in the process of being removed.
 func (s *Store) createDir(dir string) error {
@@ -50,65 +77,72 @@ func (s *Store) pruneDirs(dir string) {
 	}
 }
 
-// deleteReplica removes the files of a replica that is not running, and then its votes.
-func (s *Store) deleteReplica(k Key) error {
-	err := s.removeDir(s.dirOf(k))
-	if err == nil {
-		s.cfg.Host.Forget(k.GroupID())
+// forget drops the votes of a group that a current catalog has not assigned to this node, unless it has been assigned again since.
+func (s *Store) forget(id group.ID) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.replica(id) == nil {
+		s.cfg.Host.Forget(id)
 	}
-	return err
 }
 
-// deleteLeftovers removes the remains of deleted partitions. It runs after the node starts, until the catalog is as new as the disk.
-func (s *Store) deleteLeftovers(cat *metadata.Catalog) {
+// deleteLeftovers removes the remains of replicas. It runs after the node starts, until the catalog is as new as the disk.
+func (s *Store) deleteLeftovers(cat *metadata.Catalog, current bool) {
 	actions := Diff(cat, Inventory{
-		Reconciled: cat, Directories: s.scanDirs(), Remembered: s.cfg.Host.Remembered(),
-		Running: func(id group.ID) bool { return s.lookup(id) != nil || s.cfg.Host.Group(id) != nil },
+		Node: s.node(), Current: current, Reconciled: cat, Directories: s.scanDirs(), Remembered: s.cfg.Host.Remembered(),
+		Running: func(id group.ID) (uint64, bool) {
+			s.mu.RLock()
+			defer s.mu.RUnlock()
+			if r := cmp.Or(s.stopping[id], s.replica(id)); r != nil {
+				return r.incarnation.Epoch, true
+			}
+			return 0, false
+		},
 	})
-	for _, k := range actions.Delete {
-		if err := s.deleteReplica(k); err != nil {
-			s.cfg.Logger.Warn("leftover of a deleted partition could not be removed", "dir", s.dirOf(k), "error", err)
+	for _, i := range actions.Delete {
+		if err := s.removeDir(s.dirOf(i)); err != nil {
+			s.cfg.Logger.Warn("leftover of a deleted partition could not be removed", "dir", s.dirOf(i), "error", err)
 		} else {
-			s.cfg.Logger.Info("leftover of a deleted partition removed", "dir", s.dirOf(k))
+			s.cfg.Logger.Info("leftover of a deleted partition removed", "dir", s.dirOf(i))
 		}
 	}
 	for _, id := range actions.Forget {
-		s.cfg.Host.Forget(id)
+		s.forget(id)
 	}
 	if actions.Undecided {
 		s.mu.Lock()
 		s.swept = false
 		s.mu.Unlock()
-		if s.Catalog().Index() > cat.Index() {
+		if s.Catalog().Index() > cat.Index() || s.isCurrent() != current {
 			signal(s.wake) // that change found this function still running, and may be the last for a long time
 		}
 	}
 }
 
-// scanDirs returns the partitions that have a directory, and prunes empty parents. It ignores directories that dirOf would not name.
-func (s *Store) scanDirs() (keys []Key) {
-	root := path.Join(s.cfg.Dir, StreamsDir)
+// scanDirs returns the replicas that have a directory, and prunes empty parents. It ignores directories that dirOf would not name.
+func (s *Store) scanDirs() (found []Incarnation) {
 	list := func(dir string) (paths []string) {
-		entries, _ := s.cfg.FS.List(dir) // what cannot be listed is left for the next start
+		entries, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, dir)) // what cannot be listed is left for the next start
 		for _, e := range entries {
 			if e.Dir {
 				paths = append(paths, path.Join(dir, e.Name))
 			}
 		}
 		if len(paths) == 0 {
-			s.pruneDirs(dir)
+			s.pruneDirs(path.Join(s.cfg.Dir, dir))
 		}
 		return paths
 	}
-	for _, stream := range list(root) {
+	dirs := list(CoordinatorsDir)
+	for _, stream := range list(StreamsDir) {
 		for _, topic := range list(path.Join(stream, "topics")) {
-			for _, dir := range list(path.Join(topic, "partitions")) {
-				var k Key
-				if _, err := fmt.Sscanf(dir[len(root)+1:], dirFormat, &k.Stream, &k.Topic, &k.ID, &k.Created); err == nil && s.dirOf(k) == dir {
-					keys = append(keys, k)
-				}
-			}
+			dirs = append(dirs, list(path.Join(topic, "partitions"))...)
 		}
 	}
-	return keys
+	for _, dir := range dirs {
+		if i, ok := parseDir(dir); ok {
+			found = append(found, i)
+		}
+	}
+	return found
 }

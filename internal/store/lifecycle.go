@@ -18,6 +18,44 @@ import (
 // restartDelay is the pause before a failed start is retried.
 const restartDelay = 5 * time.Second
 
+// errUnassigned ends the start of a replica that the catalog has dropped in the meantime.
+var errUnassigned = errors.New("the replica is no longer assigned to this node")
+
+// node returns the replica ID of this node.
+func (s *Store) node() uint8 { return uint8(s.cfg.Peers.Self() - 1) }
+
+// replica returns the registered replica of a partition or coordinator, or nil. It requires s.mu.
+func (s *Store) replica(id group.ID) *Replica {
+	if part := s.parts[id]; part != nil {
+		return &part.Replica
+	}
+	if c := s.coordinators[id]; c != nil {
+		return &c.Replica
+	}
+	return nil
+}
+
+// awaitCurrentCatalog releases the starts of replicas once the catalog is current: see [Inventory.Current]. By then the peers have also
+// told this node if its directory was replaced.
+func (s *Store) awaitCurrentCatalog() {
+	for !s.trySyncMetadata(s.ctx) {
+		if !Sleep(s.ctx, RetryInterval) {
+			return
+		}
+	}
+	close(s.current)
+	signal(s.wake)
+}
+
+func (s *Store) isCurrent() bool {
+	select {
+	case <-s.current:
+		return true
+	default:
+		return false
+	}
+}
+
 func (s *Store) reconcileLoop() {
 	var retry <-chan time.Time
 	for {
@@ -37,63 +75,141 @@ func (s *Store) reconcileLoop() {
 func (s *Store) reconcile() (retry bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cat := s.Catalog() // read under the mutex, so that it contains everything that Partition has added
+	current := s.isCurrent() // before the catalog is read
+	cat := s.Catalog()       // read under the mutex, so that it contains everything that Partition has added
 	if !cat.Bootstrapped() {
 		return false
 	}
+	s.assign(cat, &s.meta)
 	restart := map[group.ID]bool{}
-	have := Inventory{Reconciled: s.reconciled, Running: func(id group.ID) bool {
-		return s.parts[id] != nil && !restart[id] || s.coordinators[id] != nil
+	have := Inventory{Node: s.node(), Current: current, Reconciled: s.reconciled, Running: func(id group.ID) (uint64, bool) {
+		if r := s.replica(id); r != nil && !restart[id] {
+			return r.incarnation.Epoch, true
+		}
+		return 0, false
 	}}
-	for part := range s.starting {
-		have.Unsettled = append(have.Unsettled, part.Key)
+	for r := range s.starting {
+		have.Unsettled = append(have.Unsettled, r.incarnation)
 		switch {
-		case part.Running():
-			delete(s.starting, part)
-		case !part.Failed():
-		case time.Now().Before(part.retryAt):
+		case !current:
+		case r.Running():
+			delete(s.starting, r)
+		case !r.Failed():
+		case time.Now().Before(r.retryAt):
 			retry = true
 		default:
-			restart[part.id] = true
-			delete(s.starting, part)
+			restart[r.id] = true
+			delete(s.starting, r)
 		}
 	}
-	actions := Diff(cat, have)
-	for _, k := range actions.Stop {
-		part := s.parts[k.GroupID()]
-		part.deleted.Store(true)
-		delete(s.parts, part.id)
-		delete(s.starting, part)
-		s.spawn(func() { s.stopPartition(part) })
+	if current {
+		s.reconciled = cat
 	}
-	for _, k := range actions.Start {
-		t, mp, _ := k.find(cat)
-		s.addPartition(t, mp)
-	}
-	for _, mp := range actions.Coordinators {
-		s.addCoordinator(mp)
-	}
-	for _, k := range actions.Changed {
-		s.retention.schedule(s.parts[k.GroupID()])
-	}
-	s.reconciled = cat
+	s.execute(cat, Diff(cat, have))
 	if !s.swept {
 		s.swept = true
-		s.spawn(func() { s.deleteLeftovers(cat) })
+		s.spawn(func() { s.deleteLeftovers(cat, current) })
 	}
 	return retry
 }
 
-// addPartition registers a partition and queues its start. It requires s.mu.
-func (s *Store) addPartition(t *metadata.Topic, mp metadata.Partition) *Partition {
-	part := &Partition{Replica: Replica{store: s, id: mp.Group(), started: make(chan struct{})}, Key: KeyOf(t, mp)}
-	if len(mp.Members) == 1 {
-		part.soleVoter = cluster.NodeID(mp.Members[0])
+// execute starts, stops and updates replicas. It requires s.mu.
+func (s *Store) execute(cat *metadata.Catalog, actions Actions) {
+	for _, i := range actions.Stop {
+		s.stopReplica(s.replica(i.Group()))
 	}
-	part.urgent, part.start = make(chan struct{}), func() { s.startPartition(part, t.Config, mp) }
-	s.parts[part.id], s.starting[part] = part, struct{}{}
+	for _, i := range actions.Start {
+		if i.IsPartition() {
+			s.addPartition(cat, i.GroupRef)
+		} else {
+			s.addCoordinator(cat, i.GroupRef)
+		}
+	}
+	for _, i := range actions.Changed {
+		s.assign(cat, s.replica(i.Group()))
+		if part := s.parts[i.Group()]; part != nil {
+			s.retention.schedule(part)
+		}
+	}
+}
+
+// register prepares the start of a replica. It returns false if cat assigns none to this node. It requires s.mu.
+func (s *Store) register(r *Replica, cat *metadata.Catalog, ref metadata.GroupRef) bool {
+	i, mp, assigned := IncarnationOf(cat, ref, s.node())
+	if assigned {
+		r.store, r.id, r.incarnation, r.startsAlone = s, ref.Group(), i, len(mp.Holders()) == 1
+		r.started, r.removed = make(chan struct{}), make(chan struct{})
+		if previous := s.stopping[r.id]; previous != nil {
+			r.predecessor = previous.removed
+		}
+		s.starting[r] = struct{}{}
+	}
+	return assigned
+}
+
+// addPartition registers a partition and queues its start. It returns nil if cat does not assign it to this node. It requires s.mu.
+func (s *Store) addPartition(cat *metadata.Catalog, ref metadata.GroupRef) *Partition {
+	part := &Partition{Key: Key{ref.Stream, ref.Topic, ref.Partition, ref.Created}, urgent: make(chan struct{})}
+	if !s.register(&part.Replica, cat, ref) {
+		return nil
+	}
+	t, mp, _ := part.find(cat)
+	part.start = func() { s.startPartition(part, t.Config, mp) }
+	s.parts[part.id] = part
 	s.enqueueStart(&s.background, part)
 	return part
+}
+
+// startGroup starts the raft group of a registered replica. configure adds what does not follow from the placement.
+func (s *Store) startGroup(r *Replica, urgent <-chan struct{}, configure func(*replica.GroupConfig)) error {
+	if !s.await(s.current) || r.predecessor != nil && !s.await(r.predecessor) {
+		return s.ctx.Err()
+	}
+	return s.runOnWorker(urgent, func() (err error) {
+		cat := s.Catalog() // the one that registered the replica may not have been current
+		i, mp, assigned := IncarnationOf(cat, r.incarnation.GroupRef, s.node())
+		if !assigned || i != r.incarnation {
+			return errUnassigned
+		}
+		cfg := i.GroupConfig(cat, mp)
+		cfg.Dir, cfg.Preferred = s.dirOf(i), s.initialLeader(mp) == s.cfg.Peers.Self()
+		configure(&cfg)
+		if err := s.createDir(cfg.Dir); err != nil {
+			return err
+		}
+		r.raft, err = s.cfg.Host.StartGroup(s.ctx, cfg)
+		return err
+	})
+}
+
+// await waits until a channel is closed. It returns false if the store closes first.
+func (s *Store) await(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	case <-s.ctx.Done():
+		return false
+	}
+}
+
+// completeStart publishes the outcome of a start. After a failure it stops the group, so that the retry begins from scratch.
+func (s *Store) completeStart(r *Replica, err error, failure string, labels []any) {
+	if r.err = err; err != nil && s.ctx.Err() == nil {
+		if !errors.Is(err, errUnassigned) {
+			s.startLog.Log(s.cfg.Logger.Error, failure, append(labels, "error", err)...)
+		}
+		if r.raft != nil {
+			if err := s.runOnWorker(nil, func() error { return s.cfg.Host.StopGroup(s.ctx, r.id, false) }); err != nil {
+				s.cfg.Logger.Warn("replica could not be stopped", append(labels, "error", err)...)
+			}
+		}
+		r.retryAt = time.Now().Add(restartDelay)
+		defer signal(s.wake) // after the failure has become visible
+	}
+	close(r.started)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.assign(s.Catalog(), r) // reconcile has skipped the changes during the start
 }
 
 func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
@@ -112,43 +228,20 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		},
 		Retain: func() { s.retention.schedule(part) }, Arrived: part.notifyWatcher,
 	})
-	part.err = s.runOnWorker(part.urgent, func() (err error) {
-		dir := s.dirOf(part.Key)
-		if err := s.createDir(dir); err != nil {
-			return err
-		}
-		part.raft, err = s.cfg.Host.StartGroup(s.ctx, replica.GroupConfig{
-			ID: part.id, Dir: dir, Voters: cluster.NodeIDs(mp.Members), SegmentBytes: int64(cfg.SegmentSize), FirstOffset: mp.First,
-			Persisted: cfg.Durability == wire.DurabilityPersisted, PersistControl: cfg.ConsumerOffsetDurability == wire.DurabilityPersisted,
-			Preferred: s.initialLeader(mp) == s.cfg.Peers.Self(), Machine: part.machine, Labels: part.labels(),
-		})
-		return err
+	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
+		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.labels()
+		c.Persisted, c.PersistControl = cfg.Durability == wire.DurabilityPersisted, cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
 	})
-	if part.err == nil && len(mp.Members) == 1 { // a larger group may have no leader for a long time
+	if err == nil && part.raft.Mover().Members().Sole() { // a larger group may have no leader for a long time
 		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
-		part.err = part.raft.WaitReady(ctx)
+		err = part.raft.WaitReady(ctx)
 		cancel()
-		if _, broken := errors.AsType[*partition.InvariantError](part.err); broken {
-			part.err = nil // the group has logged why it is fenced; its messages can be read, and a retry would fail again
+		if _, broken := errors.AsType[*partition.InvariantError](err); broken {
+			err = nil // the group has logged why it is fenced; its messages can be read, and a retry would fail again
 		}
 	}
-	if part.err != nil && s.ctx.Err() == nil {
-		s.abortStart(part)
-		defer signal(s.wake) // after the failure has become visible
-	}
-	close(part.started)
+	s.completeStart(&part.Replica, err, "partition could not be started", part.labels())
 	s.retention.schedule(part) // checks that were scheduled during the start have been ignored
-}
-
-// abortStart logs a failed start and stops the group, so that the retry begins from scratch.
-func (s *Store) abortStart(part *Partition) {
-	s.startLog.Log(s.cfg.Logger.Error, "partition could not be started", part.labels("error", part.err)...)
-	if part.raft != nil {
-		if err := s.runOnWorker(nil, func() error { return s.cfg.Host.StopGroup(s.ctx, part.id, false) }); err != nil {
-			s.cfg.Logger.Warn("partition could not be stopped", part.labels("error", err)...)
-		}
-	}
-	part.retryAt = time.Now().Add(restartDelay)
 }
 
 // initialLeader returns the first live member from the preferred one on, so that a new partition need not wait for an election timeout.
@@ -162,23 +255,45 @@ func (s *Store) initialLeader(mp metadata.Partition) uint64 {
 	return cluster.NodeID(mp.Preferred)
 }
 
-// stopPartition stops a deleted partition and removes its files. What it cannot remove is deleted when the node next starts.
-func (s *Store) stopPartition(part *Partition) {
-	// Wait before taking a worker: the start may need one.
-	select {
-	case <-part.started:
-	case <-s.ctx.Done():
+// stopReplica unregisters a replica that the catalog has dropped, and has it deleted. It requires s.mu.
+func (s *Store) stopReplica(r *Replica) {
+	r.deleted.Store(true)
+	part := s.parts[r.id]
+	delete(s.parts, r.id)
+	delete(s.coordinators, r.id)
+	delete(s.starting, r)
+	delete(s.moving, r.id)
+	s.stopping[r.id] = r
+	s.spawn(func() {
+		if part != nil {
+			part.notifyWatcher()
+		}
+		s.deleteReplica(r)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if close(r.removed); s.stopping[r.id] == r {
+			delete(s.stopping, r.id)
+		}
+	})
+}
+
+// deleteReplica stops a replica and removes its files and votes. What it cannot remove is deleted when the node next starts.
+func (s *Store) deleteReplica(r *Replica) {
+	if !s.await(r.started) { // before taking a worker: the start may need one
 		return
 	}
+	dir := s.dirOf(r.incarnation)
 	err := s.runOnWorker(nil, func() error {
-		if part.err == nil {
-			if err := s.cfg.Host.StopGroup(s.ctx, part.id, true); err != nil {
+		if r.err == nil {
+			if err := s.cfg.Host.StopGroup(s.ctx, r.id, true); err != nil {
 				return err
 			}
 		}
-		return s.deleteReplica(part.Key)
+		return s.removeDir(dir)
 	})
-	if err != nil && s.ctx.Err() == nil {
-		s.cfg.Logger.Warn("files of a deleted partition could not be removed", part.labels("error", err)...)
+	if err == nil {
+		s.forget(r.id)
+	} else if s.ctx.Err() == nil {
+		s.cfg.Logger.Warn("files of a deleted replica could not be removed", "dir", dir, "error", err)
 	}
 }

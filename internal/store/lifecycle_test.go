@@ -41,8 +41,8 @@ func TestDeletedBeforeTheirStart(t *testing.T) {
 	r.parts.mu.Lock()
 	for i := range r.parts.cfg.Workers {
 		part := &Partition{Key: Key{Stream: 9, ID: uint32(i), Created: 1}}
-		part.id, part.started = part.GroupID(), make(chan struct{})
-		r.parts.parts[part.id], r.parts.starting[part] = part, struct{}{}
+		part.id, part.incarnation.GroupRef, part.started, part.removed = part.GroupID(), part.ref(), make(chan struct{}), make(chan struct{})
+		r.parts.parts[part.id], r.parts.starting[&part.Replica] = part, struct{}{}
 		deleted = append(deleted, part)
 	}
 	r.parts.mu.Unlock()
@@ -225,9 +225,9 @@ func TestPartitionThatCannotLeadIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	index, state, err := segment.List(fs, r.parts.dirOf(two.Key)).LoadCheckpoint(uint64(two.id))
+	index, state, err := segment.List(fs, r.parts.dirOf(two.incarnation)).LoadCheckpoint(uint64(two.id))
 	if err == nil {
-		err = segment.WriteCheckpoint(fs, r.parts.dirOf(one.Key), uint64(one.id), index, state)
+		err = segment.WriteCheckpoint(fs, r.parts.dirOf(one.incarnation), uint64(one.id), index, state)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -309,7 +309,7 @@ func TestCloseWaitsForStarts(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	c := &preempted{Context: ctx, looked: make(chan struct{}), goOn: make(chan struct{})}
 	parts := &Store{cfg: r.parts.cfg, ctx: c, cancel: cancel, workers: make(chan struct{}, 1), parts: map[replica.GroupID]*Partition{},
-		starting: map[*Partition]struct{}{}}
+		starting: map[*Replica]struct{}{}}
 	entered := make(chan *Partition)
 	go func() { entered <- parts.Partition(top, top.Partitions[0]) }()
 	<-c.looked

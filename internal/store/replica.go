@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/group"
@@ -12,14 +13,19 @@ import (
 
 // Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Deleted and Sole may be called.
 type Replica struct {
-	store     *Store
-	id        group.ID
-	soleVoter uint64 // the node that has the only replica; 0 = there are several
-	deleted   atomic.Bool
+	store       *Store
+	id          group.ID
+	incarnation Incarnation
+	startsAlone bool // the catalog named no other replica when this one was registered
+	deleted     atomic.Bool
+
+	predecessor <-chan struct{} // removed of the previous incarnation; nil = there was none
+	removed     chan struct{}   // closed when the replica has been stopped and deleted
 
 	started chan struct{}  // closed when the start has succeeded or failed
-	raft    *replica.Group // raft and err are set before started is closed
+	raft    *replica.Group // raft, err and retryAt are set before started is closed
 	err     error
+	retryAt time.Time
 }
 
 // Leadership is a group's leader as this node knows it.
@@ -53,11 +59,16 @@ func (r *Replica) Fenced() bool {
 	return r.Failed() && errors.As(r.err, new(*replica.FencedError)) || r.Running() && r.raft.Err() != nil
 }
 
-// Deleted reports whether the group has been removed from the catalog.
+// Deleted reports whether the replica has been stopped, because its group was deleted or has moved to other nodes.
 func (r *Replica) Deleted() bool { return r.deleted.Load() }
 
 // Sole reports whether this is the group's only replica: it is never stale, and no other node can serve in its place.
-func (r *Replica) Sole() bool { return r.soleVoter == r.store.cfg.Peers.Self() }
+func (r *Replica) Sole() bool {
+	if !r.Running() {
+		return r.startsAlone
+	}
+	return r.raft.Mover().Members().Sole()
+}
 
 // Suspect reports whether the replica may have lost data, and cannot vote until it has resynchronized.
 func (r *Replica) Suspect() bool { return r.raft.Suspect() }

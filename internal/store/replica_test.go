@@ -4,22 +4,20 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // A node that was elected while it was about to ask the primary does not take its own word for what is committed: it may know less than
 // its predecessor has shown. It has to prove that it leads.
 func TestCommittedByANewPrimary(t *testing.T) {
-	r := newRigOn(t, vfs.NewMem(1), "", metadata.Config{}, func(c *Config) { c.Peers = unreachable{c.Peers} })
+	r := newRig(t)
 	p := r.connect()
 	p.login()
 	stream, topic := p.topicOf(1)
 	_, top := r.machine.Catalog().Topic(stream, topic)
 	part := r.parts.Find(top.Partitions[0].Group())
-	part.soleVoter = 0
+	r.addLearner(&part.Replica)
 	if index, ok := part.readIndex.join(t.Context(), &part.Replica); ok {
 		t.Errorf("it says itself that index %d is committed", index)
 	}
@@ -64,7 +62,8 @@ func TestPollOfAClosedLog(t *testing.T) {
 // A primary that cannot tell whether its metadata is current serves no member: the partition may be another one's by now. Once it could,
 // it does not depend on the metadata for the rest of its term.
 func TestPrimaryWithOldMetadata(t *testing.T) {
-	r := newRigOn(t, vfs.NewMem(1), "", metadata.Config{}, func(c *Config) { c.Peers = unreachable{c.Peers} })
+	r := newRig(t)
+	r.addLearner(r.parts.Metadata())
 	p := r.connect()
 	p.login()
 	stream, topic := p.topicOf(1)

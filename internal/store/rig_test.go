@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -32,10 +33,21 @@ type rig struct {
 	maxPoll int
 }
 
-// unreachable adds a node that is never asked, so that the metadata replica does not count as the only one.
-type unreachable struct{ cluster.Peers }
+// noLinks is the transport of a node that reaches nobody.
+type noLinks struct{}
 
-func (unreachable) Others() []uint64 { return []uint64{2} }
+func (noLinks) Send(uint64, []replica.Message) {}
+
+// addLearner gives a group a learner on a node that never answers, so that its replica does not count as the only one.
+func (r *rig) addLearner(to *Replica) {
+	r.t.Helper()
+	learner := membership.ID(1, 2)
+	a := membership.Assignment{Epoch: 1, Voters: []uint64{1}, Learners: []uint64{learner}, Replicas: []uint64{1, learner}}
+	if err := to.raft.Mover().Assign(a); err != nil {
+		r.t.Fatal(err)
+	}
+	until(r.t, "the group has a learner", func() bool { return !to.Sole() })
+}
 
 func newRig(t *testing.T) *rig { return newRigOn(t, vfs.NewMem(1), "", metadata.Config{}, nil) }
 
@@ -43,7 +55,7 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 	t.Helper()
 	clk := clock.System(nil)
 	host, err := replica.Open(t.Context(), replica.Config{
-		FS: fs, Dir: "/node", NodeID: 1, BootID: bootID, Clock: clk, Shards: 1, BallastBytes: -1,
+		FS: fs, Dir: "/node", NodeID: 1, BootID: bootID, Clock: clk, Shards: 1, BallastBytes: -1, Transport: noLinks{},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -62,6 +62,8 @@ type Store struct {
 	wg     sync.WaitGroup
 
 	wake                   chan struct{} // triggers reconciliation; capacity 1
+	current                chan struct{} // closed when the catalog is current: see Inventory.Current
+	moveStarted            chan struct{} // wakes ReportMoves; capacity 1
 	workers, urgentWorkers chan struct{} // semaphores; the second is for partitions that a request waits for
 	dirs                   sync.Mutex    // held while the parents of partition directories are created or removed
 	retention              retention
@@ -73,9 +75,11 @@ type Store struct {
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
 	coordinators map[group.ID]*Coordinator
-	starting     map[*Partition]struct{} // not yet seen running by reconcile
-	reconciled   *metadata.Catalog       // nil before the first reconciliation
-	swept        bool                    // leftovers of earlier runs have been deleted
+	starting     map[*Replica]struct{} // not yet seen running by reconcile
+	stopping     map[group.ID]*Replica // the newest incarnation that is being deleted
+	moving       map[group.ID]*Replica // running replicas of groups with an unfinished move
+	reconciled   *metadata.Catalog     // nil before the first reconciliation
+	swept        bool                  // leftovers of earlier runs have been deleted
 	// A partition that a request waits for is in both queues, and is started by whichever reaches it first.
 	background, urgent startQueue
 }
@@ -88,20 +92,20 @@ func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(),
 		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
-		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Partition]struct{}{},
-		coordinators: map[group.ID]*Coordinator{},
+		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Replica]struct{}{},
+		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
+		current: make(chan struct{}), moveStarted: make(chan struct{}, 1),
 	}
 	s.unpacker = segment.NewUnpacker(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.unpacker.Bytes)
 	s.groupBudget = coordinator.NewBudget(&cfg.Memory[memory.Groups])
 	s.meta = Replica{store: s, id: group.Metadata, raft: cfg.MetadataGroup, started: make(chan struct{})}
 	close(s.meta.started)
-	if len(cfg.Peers.Others()) == 0 {
-		s.meta.soleVoter = cfg.Peers.Self()
-	}
+	s.meta.incarnation.GroupRef = metadata.MetadataRef
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(s.wake) })
 	signal(s.wake)
+	s.wg.Go(s.awaitCurrentCatalog)
 	s.wg.Go(s.reconcileLoop)
 	s.wg.Go(s.retentionLoop)
 	return s
@@ -121,10 +125,10 @@ func (s *Store) Metadata() *Replica { return &s.meta }
 // Catalog returns the metadata as applied on this node.
 func (s *Store) Catalog() *metadata.Catalog { return s.cfg.Metadata.Catalog() }
 
-// Partition returns the replica of a partition, or nil if the partition has been deleted. It starts one that reconcile has not seen yet.
+// Partition returns the replica of a partition, or nil if this node has none. It starts one that reconcile has not seen yet.
 func (s *Store) Partition(t *metadata.Topic, mp metadata.Partition) *Partition {
 	id := mp.Group()
-	if part := s.lookup(id); part != nil {
+	if part := s.lookup(id); part != nil || !mp.Holds(s.node()) {
 		return part
 	}
 	s.mu.Lock()
@@ -132,11 +136,8 @@ func (s *Store) Partition(t *metadata.Topic, mp metadata.Partition) *Partition {
 	if part := s.parts[id]; part != nil {
 		return part
 	}
-	// The caller's catalog may predate the partition's deletion, and nothing would stop the replica a second time.
-	if _, _, exists := KeyOf(t, mp).find(s.Catalog()); !exists {
-		return nil
-	}
-	return s.addPartition(t, mp)
+	// The caller's catalog may predate the replica's deletion, and nothing would stop the replica a second time.
+	return s.addPartition(s.Catalog(), t.Ref(mp))
 }
 
 // Find is Partition by group id.

@@ -239,6 +239,9 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.Piece, f vfs.File)
 	if have == p.Length {
 		return nil
 	}
+	if need := d.later + p.Length - have; d.source.move && !d.leavesHeadroom(need) {
+		return Local(fmt.Errorf("the copy needs %d more bytes: %w", need, segment.ErrDiskFull))
+	}
 	return d.source.FetchSegment(ctx, d.Manifest.Group, p.First, p.Generation, have, p.Length, func(chunk []byte) error {
 		if n, space := int64(len(chunk)), d.service.cfg.Space; !space.Admit(n) && !(d.freesSpace() && space.Lends(n)) {
 			return Local(segment.ErrDiskFull) // the remaining space is reserved for acknowledged writes
@@ -251,6 +254,13 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.Piece, f vfs.File)
 		d.lastProgress = time.Now()
 		return nil
 	})
+}
+
+// leavesHeadroom reports whether the disk stays well above its reserve after n more bytes. A move must not fill the disk, since every
+// other partition on it would then reject writes.
+func (d *Download) leavesHeadroom(n int64) bool {
+	space := d.service.cfg.Space
+	return space.Reserve() < 0 || space.Spares(n+2*space.Reserve()) || d.freesSpace()
 }
 
 // freesSpace reports whether the snapshot is smaller than the log it replaces. That is how a node with a full disk gets rid of data

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -71,7 +72,8 @@ func (s slots) release(move bool) {
 
 // pacer is a token bucket that limits the bytes of all moves in one direction.
 type pacer struct {
-	rate int64 // bytes per second, 0 = unlimited
+	rate  int64        // bytes per second, 0 = unlimited
+	total atomic.Int64 // bytes that have asked to pass
 
 	mu     sync.Mutex
 	paidAt time.Time // when the bytes admitted so far are paid for
@@ -79,7 +81,7 @@ type pacer struct {
 
 // wait returns when n more bytes may pass.
 func (p *pacer) wait(ctx context.Context, n int64) error {
-	if p.rate == 0 {
+	if p.total.Add(n); p.rate == 0 {
 		return nil
 	}
 	p.mu.Lock()

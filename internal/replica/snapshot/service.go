@@ -53,3 +53,6 @@ func NewService(cfg Config) *Service {
 
 // Offers returns the number of offers that are published or being prepared.
 func (s *Service) Offers() int { return len(s.offerSlots.all) }
+
+// MovedBytes returns how many bytes this node has downloaded to fill learners.
+func (s *Service) MovedBytes() int64 { return s.receiving.total.Load() }

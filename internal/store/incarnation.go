@@ -1,0 +1,58 @@
+package store
+
+import (
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/membership"
+)
+
+// Incarnation identifies one replica of a group on a node. A group that moves away and back has a new incarnation, with its own raft ID
+// and directory. Once the catalog has dropped an incarnation, it never names it again.
+type Incarnation struct {
+	metadata.GroupRef
+
+	Epoch uint64 // the metadata index that assigned it to the node; 0 for a founder
+}
+
+// IncarnationOf returns the incarnation that a catalog assigns to a node, given by its replica ID, and the group's placement.
+func IncarnationOf(cat *metadata.Catalog, ref metadata.GroupRef, node uint8) (_ Incarnation, _ metadata.Partition, assigned bool) {
+	mp, exists := cat.Lookup(ref)
+	id, held := mp.RaftID(node)
+	return Incarnation{ref, membership.Epoch(id)}, mp, exists && held
+}
+
+// Assigned reports whether a catalog names the incarnation.
+func (i Incarnation) Assigned(cat *metadata.Catalog, node uint8) bool {
+	named, _, assigned := IncarnationOf(cat, i.GroupRef, node)
+	return assigned && named == i
+}
+
+// GroupConfig returns the part of a replica's configuration that follows from its placement.
+func (i Incarnation) GroupConfig(cat *metadata.Catalog, mp metadata.Partition) replica.GroupConfig {
+	return replica.GroupConfig{
+		ID: i.Group(), Voters: cluster.NodeIDs(mp.Founders()), Epoch: i.Epoch, Assignment: AssignmentOf(cat, mp), FirstOffset: mp.First,
+		RefuseLost: len(cat.NodeTable().Nodes) > 1, // only another node can tell that a directory was replaced
+	}
+}
+
+// AssignmentOf returns the assignment of a group, with the replicas whose nodes were declared dead.
+func AssignmentOf(cat *metadata.Catalog, mp metadata.Partition) membership.Assignment {
+	a := mp.Assignment()
+	for _, id := range a.Replicas {
+		if n := cat.NodeTable().Node(uint8(membership.Node(id) - 1)); n != nil && n.Dead {
+			a.Dead = append(a.Dead, id)
+		}
+	}
+	return a
+}
+
+// FinishedMove returns the report that a group's leader must propose once the group has reached its target.
+func FinishedMove(cat *metadata.Catalog, ref metadata.GroupRef, g *replica.Group) (metadata.FinishedMove, bool) {
+	mp, _ := cat.Lookup(ref)
+	return metadata.FinishedMove{Group: ref, Epoch: mp.Epoch()}, mp.Moving() && g.Status().Ready && g.Mover().Members().Reached(mp.Epoch())
+}
+
+func (k Key) ref() metadata.GroupRef {
+	return metadata.GroupRef{Stream: k.Stream, Topic: k.Topic, Partition: k.ID, Created: k.Created}
+}
