@@ -1,0 +1,16 @@
+package server
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+)
+
+// reportMoves records in the metadata which groups led by this node have reached their targets, until ctx ends.
+func (s *Server) reportMoves(ctx context.Context) {
+	s.store.ReportMoves(ctx, func(ctx context.Context, body []byte) error {
+		ctx, cancel := context.WithTimeout(ctx, readyLimit)
+		defer cancel()
+		return s.router.Commit(ctx, &metadata.Command{Operation: metadata.OpFinishMoves, Body: body, Node: uint8(s.self - 1)}).Err
+	})
+}
