@@ -49,7 +49,7 @@ func (s *Server) startDuties(o options) {
 		return
 	}
 	bc := cluster.BalancerConfig{
-		Self: s.self, Nodes: s.mesh.Nodes(), Host: s.host, Metadata: s.machine,
+		Self: s.self, Nodes: s.mesh.Nodes(), Leader: s.router.Leader, Metadata: s.machine,
 		Leads: func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Up:    s.mesh.Alive, Transfer: s.router.TransferPartition, Logger: s.log,
 	}

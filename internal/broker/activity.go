@@ -11,7 +11,7 @@ import (
 )
 
 // What somebody sees who watches the cluster. It is asked for every few seconds, so it costs little: nothing here reads a log, and
-// only nodeActivity asks the other nodes.
+// the statistics of partitions on other nodes are cached.
 
 // nodeActivity answers 9008.
 func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply, error) {
@@ -76,6 +76,7 @@ func (b *Broker) ownFigures() *wire.NodeFigures {
 func (c *Conn) topicActivity(bound *binding, _ *wire.GetTopicActivity) (wire.Reply, error) {
 	out := &wire.TopicActivities{}
 	cat := c.b.cfg.Metadata.Catalog()
+	c.b.refreshStats(c.ctx, cat.Topics())
 	for s := range cat.Streams() {
 		a := wire.StreamActivity{ID: s.ID, Name: s.Name}
 		for t := range s.Topics() {
@@ -99,21 +100,21 @@ func (b *Broker) activity(t *metadata.Topic, readable bool) wire.TopicActivity {
 		}
 	}
 	for i, mp := range t.Partitions {
-		part := b.cfg.Store.Partition(t, mp)
-		if part == nil || !part.Running() {
-			a.Primaries[i] = wire.NoNode
+		part := b.partition(t, mp)
+		a.Primaries[i] = uint32(part.Leader().Leader) - 1 // nobody is 0, and becomes NoNode
+		if !a.Readable {
 			continue
 		}
-		a.Primaries[i] = uint32(part.Leadership().Leader) - 1 // nobody is 0, and becomes NoNode
-		if !readable {
+		st, err := part.Stats()
+		if err != nil { // a sum without this partition would be too low
+			a = wire.TopicActivity{ID: a.ID, Name: a.Name, Primaries: a.Primaries}
 			continue
 		}
-		st := part.Stats()
 		a.Messages += st.Messages
 		a.Bytes += st.Bytes
 		a.Appended += st.NextOffset
 		for k := range a.Groups {
-			a.Groups[k].Behind += part.GroupLag(st, groups[k].ID)
+			a.Groups[k].Behind += st.GroupLag(groups[k].ID)
 		}
 	}
 	return a

@@ -31,7 +31,7 @@ func (c *Conn) exportCatalog(bound *binding, _ *wire.ExportCatalog) (wire.Reply,
 // everyone stands for who reads without being a consumer.
 var everyone = wire.Consumer{Kind: wire.ConsumerSingle}
 
-// Export answers 9009 into out: whole batches. Any replica has them.
+// Export answers 9009 into out: whole batches.
 func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	bound, err := c.session()
 	if err != nil {
@@ -45,7 +45,7 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	return t.Export(c.ctx, q, int(min(int64(q.MaxBytes), int64(c.maxPoll()))), c.budget, out)
+	return c.b.cfg.Router.Export(c.ctx, t, q, int(min(int64(q.MaxBytes), int64(c.maxPoll()))), c.budget, out)
 }
 
 // restoreUser answers 9010.
@@ -85,7 +85,7 @@ func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Re
 	}
 	own := *m // without the offsets that belong to coordinators
 	own.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o wire.RestoredOffset) bool { return o.Kind == wire.ConsumerKafkaGroup })
-	reply, err := part.Restore(c.ctx, bound.origin(), &own, c.budget)
+	reply, err := c.b.cfg.Router.Restore(c.ctx, part, bound.origin(), &own, c.forwards(), c.budget)
 	for _, o := range m.Offsets {
 		if err == nil && o.Kind == wire.ConsumerKafkaGroup {
 			err = c.b.restoreKafkaOffset(c.ctx, part.Key, o)
@@ -103,7 +103,7 @@ func (b *Broker) restoreKafkaOffset(ctx context.Context, part store.Key, o wire.
 	if _, err := b.FindCoordinator(ctx, o.Name); err != nil {
 		return wire.ErrTransientNotAccepted
 	}
-	c := b.cfg.Store.Coordinator(b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(o.Name)])
+	c := b.cfg.Router.Coordinator(b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(o.Name)])
 	m := &wire.RestoreMessages{StreamID: part.Stream, TopicID: part.Topic, PartitionID: part.ID, Offsets: []wire.RestoredOffset{o}}
 	if code := b.cfg.Router.RestoreOffset(ctx, c, m); code != 0 {
 		return code

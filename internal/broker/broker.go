@@ -136,6 +136,7 @@ func New(cfg Config) *Broker {
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
+	cfg.Router.HandleWatches(b.parking.parkWatch)
 	b.refusals = newRefusals()
 	b.meters.init()
 	cfg.Router.Handle(cluster.CodeTraffic, func(context.Context, *cluster.Request) *cluster.Reply {
@@ -150,6 +151,7 @@ func New(cfg Config) *Broker {
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
 	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)
 	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
+	cfg.Router.Start(cfg.Metadata)
 	b.wg.Go(b.leases.run)
 	b.wg.Go(func() { b.pacer.run(b) })
 	b.wg.Go(b.reconcileGroups)

@@ -112,14 +112,14 @@ func (b *Broker) commitLater(cmd *metadata.Command, done func(metadata.Result)) 
 	})
 }
 
-// afterCuts delays the answer to a purge or a segment deletion until this node shows its effect, so that no later send is purged and
-// the next statistics are right. On a timeout the client gets 57 and retries.
+// afterCuts delays the answer to a purge or a segment deletion until its effect is visible through this node, so that no later send is purged
+// and the next statistics are right. On a timeout the client gets 57 and retries.
 func (b *Broker) afterCuts(op wire.Operation, body []byte, answer func(metadata.Result)) func(metadata.Result) {
 	return func(res metadata.Result) {
 		if res.Err != nil || !b.spawn(func() {
 			ctx, cancel := context.WithTimeout(b.ctx, commitWait)
 			defer cancel()
-			if !b.cfg.Store.AwaitCut(ctx, op, body, res.Index) {
+			if !b.cfg.Router.AwaitCut(ctx, op, body, res.Index) {
 				res.Err = wire.ErrTransientNotCommitted
 			}
 			answer(res)

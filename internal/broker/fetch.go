@@ -49,7 +49,7 @@ func (r *Fetched) Release() {
 }
 
 // fetch is a read of one or more partitions that may wait for messages. It runs in rounds, and has a goroutine only during one. Each round
-// authorizes the request and locates the backlogs on the local replicas. Messages are read and committed only once the reply is due.
+// authorizes the request and locates the backlogs. Messages are read and committed only once the reply is due.
 type fetch struct {
 	waiter
 
@@ -190,8 +190,16 @@ func (f *fetch) round(last bool) (done bool, err error) {
 		return true, err
 	}
 	for i := range f.targets {
-		if t := &f.targets[i]; f.resolve(t, cat, topic) {
+		t := &f.targets[i]
+		before, reusable := t.backlog, t.located && t.section.Status == 0 && t.backlog.Count() == 0 && !last
+		switch {
+		case !f.resolve(t, cat, topic):
+		case t.consumer.Part != nil:
 			f.locate(ctx, t, last)
+		case reusable && f.unchanged(before.End, cat):
+			f.setBacklog(t, before)
+		default:
+			f.locateRemote(ctx, t, last)
 		}
 	}
 	f.begun = true
@@ -271,6 +279,11 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget, last bool) {
 			return
 		}
 	}
+	if !part.Serves() { // it has started as a learner
+		t.consumer.Part = nil
+		f.locateRemote(ctx, t, last)
+		return
+	}
 	leaderless := router.Resolve(part, route.ReadyLeader, new(route.Cursor)).Kind == route.Wait
 	if !f.begun && f.q.MaxWait > 0 && !leaderless && t.Strategy.Kind == wire.StrategyNext && part.Follows() {
 		part.Sync(ctx) // the client may just have moved its offset back, which wakes nobody
@@ -280,15 +293,38 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget, last bool) {
 		t.fail(err)
 		return
 	}
-	t.backlog, t.located = backlog, true
-	t.section.CurrentOffset, t.section.NextOffset = backlog.CurrentOffset(), backlog.Start
-	// The client continues from NextOffset, and the local copy of a committed offset may be stale.
-	t.known = f.q.Single || t.Strategy.Kind != wire.StrategyNext
+	f.setBacklog(t, backlog)
 	// A read that needs the missing primary would delay the other targets, and could not be canceled.
 	needsPrimary := f.q.AutoCommit || t.consumer.Kind == wire.ConsumerGroup || backlog.Count() == 0
 	if leaderless && needsPrimary && (!f.q.Single || f.q.MaxWait > 0) {
 		t.fail(wire.ErrTransientNotAccepted)
 	}
+}
+
+// locateRemote asks the primary for a target's backlog. Only the last round looks for a primary that is not known.
+func (f *fetch) locateRemote(ctx context.Context, t *fetchTarget, last bool) {
+	router := f.conn.b.cfg.Router
+	part := router.Partition(t.consumer.Key)
+	if router.Resolve(part, route.ReadyLeader, new(route.Cursor)).Kind == route.Wait || !last && part.Leader().Leader == 0 {
+		t.fail(wire.ErrTransientNotAccepted)
+	} else if backlog, err := router.Backlog(ctx, &t.consumer, f.q.Consumer, t.Strategy, f.q.Count, f.conn.budget); err != nil {
+		t.fail(err)
+	} else {
+		f.setBacklog(t, backlog)
+	}
+}
+
+// unchanged reports whether the watch of a remote end is still pending. One busy partition then costs no calls for the others.
+func (f *fetch) unchanged(e store.End, cat *metadata.Catalog) bool {
+	next, _ := e.Next()
+	return e.Part == nil && !e.Changed(cat) && f.conn.b.cfg.Router.Partition(e.Key).Watching(next)
+}
+
+func (f *fetch) setBacklog(t *fetchTarget, backlog store.Backlog) {
+	t.backlog, t.located = backlog, true
+	t.section.CurrentOffset, t.section.NextOffset = backlog.CurrentOffset(), backlog.Start
+	// The client continues from NextOffset, and a local copy of a committed offset may be stale.
+	t.known = f.q.Single || t.Strategy.Kind != wire.StrategyNext || backlog.End.Part == nil
 }
 
 // settled reports whether a target has records or an error that the client must handle.
@@ -314,7 +350,7 @@ func (f *fetch) enough(ctx context.Context) bool {
 	left, allFull := f.maxBytes, len(targets) == len(f.targets)
 	for _, t := range targets {
 		limit := min(int(t.MaxBytes), f.maxBytes)
-		size, err := t.size.Measure(ctx, t.backlog, limit, f.conn.budget)
+		size, err := f.conn.b.cfg.Router.Measure(ctx, &t.size, t.backlog, limit, f.conn.budget)
 		if left -= size; err != nil || left <= 0 {
 			return true // the read reports the error
 		}

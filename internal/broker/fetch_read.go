@@ -156,7 +156,7 @@ func (r *fetchReader) readTarget(ctx context.Context, t *fetchTarget, count uint
 func (r *fetchReader) confirmStart(ctx context.Context, t *fetchTarget, current uint64) {
 	t.section.CurrentOffset = current
 	part := t.consumer.Part
-	if t.known || part.Follows() && !part.Sync(ctx) || !part.Follows() && !part.Leadership().Ready {
+	if t.known || !part.Serves() || part.Follows() && !part.Sync(ctx) || !part.Follows() && !part.Leadership().Ready {
 		return
 	}
 	if backlog, err := t.consumer.Backlog(ctx, t.Strategy, r.q.Count, r.conn.budget); err == nil {

@@ -9,7 +9,7 @@ import (
 
 // flushPartition answers 102. Acknowledged messages are already in the file, so a flush without fsync does the same as one with it.
 func (c *Conn) flushPartition(bound *binding, m *wire.FlushUnsavedBuffer) (wire.Reply, error) {
-	t, part, err := c.b.resolvePartition(bound.user, metadata.RuleSend, m.Stream, m.Topic, m.PartitionID)
+	_, part, err := c.b.resolvePartition(bound.user, metadata.RuleSend, m.Stream, m.Topic, m.PartitionID)
 	if err != nil {
 		return nil, err
 	}
@@ -18,5 +18,5 @@ func (c *Conn) flushPartition(bound *binding, m *wire.FlushUnsavedBuffer) (wire.
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
-	return nil, c.b.cfg.Router.Flush(ctx, part, t.Partitions[part.ID].Members)
+	return nil, c.b.cfg.Router.Flush(ctx, part)
 }

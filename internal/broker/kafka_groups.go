@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
 )
 
@@ -17,10 +18,9 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 	if err != nil {
 		return -1, err
 	}
-	for {
-		c := b.cfg.Store.Coordinator(coordinators[metadata.CoordinatorOf(group)])
+	for c := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]); ; {
 		// A broken link shows a crash before the peer times out. Clients that are sent to a dead node repeatedly give up their membership.
-		leader, peers := b.cfg.Router.Leader(&c.Replica).Leader, b.cfg.Peers
+		leader, peers := c.Leader().Leader, b.cfg.Peers
 		if leader == peers.Self() || leader != 0 && peers.Up(leader) && peers.Alive(leader) {
 			return int32(leader - 1), nil
 		}
@@ -74,7 +74,10 @@ func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, c
 	if coordinators == nil {
 		return none, coordinator.ErrNotCoordinator
 	}
-	c := a.c.b.cfg.Store.Coordinator(coordinators[metadata.CoordinatorOf(group)])
+	c := a.c.b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).Local()
+	if c == nil {
+		return none, coordinator.ErrNotCoordinator
+	}
 	result, err := callLeader(ctx, c, a.caller(), call)
 	if !errors.Is(err, coordinator.ErrUnauthorized) {
 		return result, err
@@ -106,23 +109,24 @@ func callLeader[T any](ctx context.Context, c *store.Coordinator, who coordinato
 // nodes together would be incomplete.
 func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
 	for _, mp := range a.Catalog.Coordinators() {
-		c := a.c.b.cfg.Store.Coordinator(mp)
-		if !awaitLeader(ctx, &c.Replica) {
-			return nil, coordinator.ErrUnavailable
+		c := a.c.b.cfg.Router.Coordinator(mp)
+		leader := awaitLeader(ctx, c)
+		if leader != 0 && leader != a.c.b.cfg.Peers.Self() {
+			continue
 		}
-		if !c.Follows() && c.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(a.caller())...) }) != nil {
+		local := c.Local()
+		if leader == 0 || local == nil || local.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(a.caller())...) }) != nil {
 			return nil, coordinator.ErrUnavailable
 		}
 	}
 	return groups, nil
 }
 
-// awaitLeader waits briefly until a replica runs and knows a leader.
-func awaitLeader(ctx context.Context, r *store.Replica) bool {
-	for deadline := time.Now().Add(store.SyncWait); !r.Running() || r.Leadership().Leader == 0; {
-		if time.Now().After(deadline) || !store.Sleep(ctx, store.RetryInterval) {
-			return false
+// awaitLeader waits briefly until a coordinator's leader is known, and returns it; 0 = none.
+func awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
+	for deadline := time.Now().Add(store.SyncWait); ; {
+		if leader := c.Leader().Leader; leader != 0 || time.Now().After(deadline) || !store.Sleep(ctx, store.RetryInterval) {
+			return leader
 		}
 	}
-	return true
 }

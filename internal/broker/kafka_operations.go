@@ -5,14 +5,13 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // DeleteRecords is [store.Partition.DeleteRecords].
 func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64, error) {
-	local := p.local()
+	local := p.part.Local()
 	if local == nil {
 		return 0, wire.ErrTransientNotAccepted
 	}
@@ -23,8 +22,6 @@ func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64
 	}
 	return start, err
 }
-
-func (p KafkaPartition) local() *store.Partition { return p.part }
 
 // LogDir describes the node's data directory. The sizes of its disk are -1 if they are unknown.
 func (b *Broker) LogDir() (path string, total, free int64) {

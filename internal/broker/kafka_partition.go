@@ -6,8 +6,10 @@ import (
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // KafkaLeader is a partition's leader with its epoch, which is the Raft term. An epoch has at most one leader.
@@ -18,18 +20,13 @@ type KafkaLeader struct {
 
 // KafkaLeader returns the leader of a partition as this node knows it.
 func (b *Broker) KafkaLeader(t *metadata.Topic, mp metadata.Partition) KafkaLeader {
-	part := b.cfg.Store.Partition(t, mp)
-	if part == nil {
-		return KafkaLeader{-1, -1}
-	}
-	if !part.Running() {
-		part.PrioritizeStart()
-	}
-	return b.kafkaLeader(part)
+	part := b.partition(t, mp)
+	part.PrioritizeStart()
+	return kafkaLeader(part)
 }
 
-func (b *Broker) kafkaLeader(part *store.Partition) KafkaLeader {
-	hint := b.cfg.Router.Leader(&part.Replica)
+func kafkaLeader(part *route.Partition) KafkaLeader {
+	hint := part.Leader()
 	if hint.Term == 0 {
 		return KafkaLeader{-1, -1}
 	}
@@ -62,7 +59,7 @@ type KafkaPartition struct {
 
 	c    *Conn
 	user uint32
-	part *store.Partition
+	part *route.Partition
 }
 
 // Partition finds a partition of a topic as [KafkaAccess.Topic] does.
@@ -84,12 +81,16 @@ func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
 }
 
 // Leader returns the partition's leader.
-func (p KafkaPartition) Leader() KafkaLeader { return p.c.b.kafkaLeader(p.part) }
+func (p KafkaPartition) Leader() KafkaLeader { return kafkaLeader(p.part) }
 
 // Produce appends a copy of a checked batch, in the order of the calls. Unless it returns an error, to gets the outcome.
 func (p KafkaPartition) Produce(batch recordbatch.Batch, summary recordbatch.Summary, to Answer) error {
+	local := p.part.Local()
+	if local == nil {
+		return wire.ErrTransientNotAccepted
+	}
 	counted := &countedProduce{to, p.c, uint32(batch.Count()), len(batch)}
-	if code := p.part.Produce(p.c.ctx, p.user, batch, summary, store.Submit{Inline: true}, counted); code != 0 {
+	if code := local.Produce(p.c.ctx, p.user, batch, summary, store.Submit{Inline: true}, counted); code != 0 {
 		return code
 	}
 	return nil
@@ -113,10 +114,19 @@ func (p *countedProduce) Done(o Outcome) {
 
 // Fetch is [store.Partition.Fetch].
 func (p KafkaPartition) Fetch(offset uint64, maxBytes int, out *store.Fetched) error {
-	return p.part.Fetch(p.c.ctx, p.Topic, offset, maxBytes, p.c.budget, out)
+	local := p.part.Local()
+	if local == nil {
+		out.Release()
+		return wire.ErrTransientNotAccepted
+	}
+	return local.Fetch(p.c.ctx, p.Topic, offset, maxBytes, p.c.budget, out)
 }
 
 // ListOffsets is [store.Partition.ListOffsets].
 func (p KafkaPartition) ListOffsets(timestamp int64) (store.ListedOffset, error) {
-	return p.part.ListOffsets(p.c.ctx, p.Topic, timestamp, p.c.budget)
+	local := p.part.Local()
+	if local == nil {
+		return store.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}, wire.ErrTransientNotAccepted
+	}
+	return local.ListOffsets(p.c.ctx, p.Topic, timestamp, p.c.budget)
 }

@@ -150,22 +150,23 @@ func (b *Broker) groupLags() (partitions, groups []Lag) {
 	return partitions, largest(append(groups, kafkaGroups...), lagGroups)
 }
 
-// kafkaLags is groupLags for Kafka groups, from the local replicas of the coordinators.
+// kafkaLags is groupLags for Kafka groups. The groups of a coordinator that cannot be reached are absent.
 func (b *Broker) kafkaLags(cat *metadata.Catalog) (partitions, groups []Lag) {
 	sums := map[[3]string]int{} // indexes of groups
-	for _, o := range b.cfg.Store.KafkaOffsets(cat, nil) {
-		t := store.OffsetTopic(cat, o.Key)
-		part := b.cfg.Store.Partition(t, t.Partitions[o.ID])
-		if part == nil || !part.Running() || !part.Leadership().Elected {
+	offsets, _ := b.cfg.Router.KafkaOffsets(b.ctx, nil)
+	for _, o := range offsets {
+		t, _, exists := o.Partition.Find(cat)
+		part := b.cfg.Store.Local(o.Partition)
+		if !exists || part == nil || !part.Running() || !part.Leadership().Elected {
 			continue
 		}
-		l := Lag{Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, Group: o.Group, Kafka: true, group: store.KafkaLag(o)}
+		l := Lag{Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, Group: o.Lag.Name, Kafka: true, group: o.Lag}
 		key := [3]string{l.Stream, l.Topic, l.Group}
 		if _, known := sums[key]; !known {
 			sums[key] = len(groups)
 			groups = append(groups, l)
 		}
-		l.Partition, l.part, l.Messages = o.ID, part, part.KafkaGroupLag(l.group)
+		l.Partition, l.part, l.Messages = part.ID, part, part.KafkaGroupLag(l.group)
 		groups[sums[key]].Messages += l.Messages
 		if partitions = append(partitions, l); len(partitions) > 10*lagPartitions {
 			partitions = largest(partitions, lagPartitions)
@@ -180,7 +181,7 @@ func (b *Broker) lagsOf(t *metadata.Topic, groups []Lag) (partitions []Lag) {
 		return nil
 	}
 	for _, mp := range t.Partitions {
-		part := b.cfg.Store.Partition(t, mp)
+		part := b.cfg.Store.Local(store.KeyOf(t, mp))
 		if part == nil || !part.Running() || !part.Leadership().Elected {
 			continue
 		}

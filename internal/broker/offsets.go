@@ -12,14 +12,21 @@ import (
 func (c *Conn) writeOffset(bound *binding, q store.OffsetRequest, number uint64, to Answer) error {
 	request := c.takeNumber(number)
 	consumer, err := c.resolveOffsetWrite(bound, q.Target())
-	if err == nil && c.forwards() && consumer.Part.Follows() {
-		o, local := c.b.cfg.Router.ForwardOffsetWrite(c.ctx, consumer.Part, c.Routes.expected.origin(bound), request, q)
+	if err == nil && c.forwards() && (consumer.Part == nil || consumer.Part.Follows()) {
+		part := c.b.cfg.Router.Partition(consumer.Key)
+		o, local := c.b.cfg.Router.ForwardOffsetWrite(c.ctx, part, c.Routes.expected.origin(bound), request, q)
 		if err = o.Err; !local && (err == nil || o.Receipt != 0) {
 			c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
 			c.inline.SetCork(true)
 			to.Done(o)
 			return nil
 		}
+		if local { // possibly with a replica that has arrived since
+			consumer, err = c.resolveOffsetWrite(bound, q.Target())
+		}
+	}
+	if err == nil && consumer.Part == nil {
+		err = wire.ErrTransientNotAccepted
 	}
 	if err == nil {
 		a, ok := c.b.offsets.Get().(*offsetAnswer)
@@ -71,7 +78,8 @@ func (c *Conn) resolveOffsetWrite(bound *binding, q wire.GetConsumerOffset) (con
 	}
 	switch consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, q.Consumer, q.Stream, q.Topic, q.Partition.ID); err {
 	case nil:
-		if err = cmp.Or(c.Routes.admit(consumer.Part, member), c.Routes.expected.checkConsumer(&consumer)); err == nil {
+		part := c.b.cfg.Router.Partition(consumer.Key)
+		if err = cmp.Or(c.Routes.admit(part, member), c.Routes.expected.checkConsumer(&consumer)); err == nil {
 			err = consumer.PrepareWrite(c.ctx)
 		}
 	case errNoStream, errNoTopic, errNoPartition:
@@ -96,7 +104,7 @@ func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply
 	if err := c.Routes.expected.checkConsumer(&consumer); err != nil {
 		return nil, err
 	}
-	return consumer.ReadOffset(c.ctx, !c.routing.Load()) // a routing client can ask another node
+	return c.b.cfg.Router.ReadOffset(c.ctx, consumer, m, !c.routing.Load()) // a routing client can ask another node
 }
 
 // lags answers 9005.
@@ -105,13 +113,16 @@ func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	reply, err := c.b.cfg.Store.Lags(c.ctx, t, m, c.budget)
-	if lags, ok := reply.(*wire.Lags); ok && m.Kafka && c.b.authorizeBackup(bound) != nil {
+	lags, err := c.b.cfg.Router.Lags(c.ctx, t, m)
+	if err != nil {
+		return nil, err
+	}
+	if m.Kafka && c.b.authorizeBackup(bound) != nil {
 		for i := range lags.Lags {
 			lags.Lags[i].Metadata = "" // it belongs to the group, and the user may only read the topic
 		}
 	}
-	return reply, err
+	return lags, nil
 }
 
 // holders answers 9004.
@@ -120,5 +131,9 @@ func (c *Conn) holders(bound *binding, m *wire.GetHolders) (wire.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Holders{Holders: c.b.cfg.Store.Holders(t)}, nil
+	holders, err := c.b.cfg.Router.Holders(c.ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	return holders, nil
 }

@@ -342,12 +342,11 @@ func TestNotQuiet(t *testing.T) {
 
 // So is who asks for more partitions than are kept in mind.
 func TestQuietIsBounded(t *testing.T) {
-	parts := make([]store.Partition, quietEnds+1)
 	for _, n := range []int{quietEnds, quietEnds + 1} {
 		var s quiet
 		delayed := false
 		for i := range 3000 {
-			pause := s.next(time.Duration(i)*time.Millisecond, store.End{Part: &parts[i%n]}, func(store.End) bool { return false })
+			pause := s.next(time.Duration(i)*time.Millisecond, store.End{Key: store.Key{ID: uint32(i % n)}}, func(store.End) bool { return false })
 			delayed = delayed || pause > 0
 		}
 		if delayed != (n <= quietEnds) || len(s.ends) > quietEnds {

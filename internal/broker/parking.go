@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
 )
 
@@ -72,11 +74,11 @@ func (c *Conn) Release() {
 type parking struct {
 	b       *Broker
 	nudged  chan struct{}          // capacity 1
-	arrived func(*store.Partition) // watches the partitions in waiting
+	arrived func(*store.Partition) // watches the local replicas of the partitions in waiting
 
 	mu      sync.Mutex // guards the sets of connections, too
 	due     dueHeap
-	waiting map[*store.Partition]parkedSet
+	waiting map[group.ID]parkedSet
 	armed   time.Duration // when due is checked next
 	closed  bool
 	// What the waiters were last compared with.
@@ -85,11 +87,35 @@ type parking struct {
 }
 
 func newParking(b *Broker) *parking {
-	k := &parking{b: b, nudged: make(chan struct{}, 1), armed: math.MaxInt64, waiting: map[*store.Partition]parkedSet{}}
-	k.arrived = func(part *store.Partition) {
-		b.spawn(func() { k.wakeAll(k.take(func() parkedSet { return k.waiting[part] }), wakeArrived) })
-	}
+	k := &parking{b: b, nudged: make(chan struct{}, 1), armed: math.MaxInt64, waiting: map[group.ID]parkedSet{}}
+	k.arrived = func(part *store.Partition) { k.wakePartition(part.Group()) }
 	return k
+}
+
+// wakePartition wakes the waiters of a partition. It does not block.
+func (k *parking) wakePartition(id group.ID) {
+	k.b.spawn(func() { k.wakeAll(k.take(func() parkedSet { return k.waiting[id] }), wakeArrived) })
+}
+
+// watch has the waiters of a partition woken when an end has passed, on the local replica or on another node.
+func (k *parking) watch(e store.End) {
+	if e.Part != nil {
+		e.Part.Watch(&k.arrived)
+		return
+	}
+	next, _ := e.Next()
+	id := e.Key.GroupID()
+	k.b.cfg.Router.Partition(e.Key).Watch(next, func() { k.wakePartition(id) })
+}
+
+// parkWatch is the [route.Parker] of this node.
+func (k *parking) parkWatch(end store.End, done func()) bool {
+	w := &waiter{until: k.deadline(route.WatchTimeout), ends: []store.End{end}, wake: func(wakeReason) { done() }}
+	parked, passed := k.add(w)
+	if passed || parked && end.Part.Follows() && k.takeOne(w) { // a change of leadership before add has woken nobody
+		done()
+	}
+	return parked || passed
 }
 
 // len returns the number of waiters.
@@ -134,10 +160,11 @@ func (k *parking) add(w *waiter) (parked, passed bool) {
 		c.parked.add(w)
 	}
 	for _, e := range w.ends {
-		set := k.waiting[e.Part]
+		id := e.Key.GroupID()
+		set := k.waiting[id]
 		set.add(w)
-		k.waiting[e.Part] = set
-		e.Part.Watch(&k.arrived)
+		k.waiting[id] = set
+		k.watch(e)
 	}
 	// A commit between the read and this point has notified nobody; a later one finds the watcher.
 	cat := b.cfg.Metadata.Catalog()
@@ -174,8 +201,11 @@ func (k *parking) remove(w *waiter) {
 		delete(w.conn.parked, w)
 	}
 	for _, e := range w.ends {
-		if delete(k.waiting[e.Part], w); len(k.waiting[e.Part]) == 0 {
-			delete(k.waiting, e.Part)
+		id := e.Key.GroupID()
+		if delete(k.waiting[id], w); len(k.waiting[id]) > 0 {
+			continue
+		}
+		if delete(k.waiting, id); e.Part != nil { // a remote watch stays for the next waiter
 			e.Part.Watch(nil)
 		}
 	}

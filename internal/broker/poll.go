@@ -63,7 +63,7 @@ func (p *poll) redirected(bound *binding) bool {
 		return false
 	}
 	_, part, err := p.c.b.resolvePartition(bound.user, metadata.RulePoll, p.q.Stream, p.q.Topic, p.q.Partition.ID)
-	return err == nil && p.expected.check(part) == nil && p.c.Routes.redirects(part, bound.client)
+	return err == nil && p.expected.check(part.Key) == nil && p.c.Routes.redirects(part, bound.client)
 }
 
 // resume makes a further attempt, on any goroutine. The connection notices an ended session itself, with its next request.
@@ -106,7 +106,7 @@ func (p *poll) execute(bound *binding, how store.Submit) (later bool, err error)
 	if err != nil {
 		return false, err
 	}
-	p.out.Context = command.Context{Incarnation: q.Part.Created, OwnerGeneration: q.Generation(), MetadataPosition: c.b.position()}
+	p.out.Context = command.Context{Incarnation: q.Key.Created, OwnerGeneration: q.Generation(), MetadataPosition: c.b.position()}
 	forward := !p.onPrimary && !c.routing.Load() && (c.b.cfg.Forwarding || q.ReadOnly()) // reads are forwarded in any case
 	return c.b.cfg.Router.Poll(c.ctx, &q, forward, p.out)
 }

@@ -60,7 +60,7 @@ func (s *quiet) next(now time.Duration, at store.End, passed func(store.End) boo
 	if s.sends {
 		return 0
 	}
-	i := slices.IndexFunc(s.ends, func(e store.End) bool { return e.Part == at.Part })
+	i := slices.IndexFunc(s.ends, func(e store.End) bool { return e.Key == at.Key })
 	if i >= 0 {
 		s.ends[i] = at
 	}

@@ -181,14 +181,17 @@ func (c *Conn) getClients(bound *binding, _ *wire.GetClients) (wire.Reply, error
 	return &list, nil
 }
 
-// topic describes a topic and, when asked, its partitions.
-func (b *Broker) topic(t *metadata.Topic, partitions bool) wire.TopicDetails {
+// topic describes a topic and, when asked, its partitions, after Router.AwaitStats.
+func (b *Broker) topic(t *metadata.Topic, partitions bool) (wire.TopicDetails, error) {
 	d := wire.TopicDetails{Topic: wire.Topic{
 		ID: t.ID, CreatedAt: t.CreatedAt, PartitionsCount: uint32(len(t.Partitions)), MessageExpiry: t.Config.MessageExpiry,
 		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Explicit, Derived: t.Derived,
 	}}
 	for _, mp := range t.Partitions {
-		st := b.cfg.Store.Partition(t, mp).Stats()
+		st, err := b.partition(t, mp).Stats()
+		if err != nil {
+			return d, err
+		}
 		d.SizeBytes += st.Bytes
 		d.MessagesCount += st.Messages
 		if partitions {
@@ -198,21 +201,22 @@ func (b *Broker) topic(t *metadata.Topic, partitions bool) wire.TopicDetails {
 			})
 		}
 	}
-	return d
+	return d, nil
 }
 
-// stream describes a stream and, when asked, its topics.
-func (b *Broker) stream(s *metadata.Stream, topics bool) wire.StreamDetails {
+// stream describes a stream and its topics, after Router.AwaitStats.
+func (b *Broker) stream(s *metadata.Stream) (wire.StreamDetails, error) {
 	d := wire.StreamDetails{Stream: wire.Stream{ID: s.ID, CreatedAt: s.CreatedAt, TopicsCount: uint32(s.TopicCount()), Name: s.Name}}
 	for t := range s.Topics() {
-		td := b.topic(t, false)
+		td, err := b.topic(t, false)
+		if err != nil {
+			return d, err
+		}
 		d.SizeBytes += td.SizeBytes
 		d.MessagesCount += td.MessagesCount
-		if topics {
-			d.Topics = append(d.Topics, td.Topic)
-		}
+		d.Topics = append(d.Topics, td.Topic)
 	}
-	return d
+	return d, nil
 }
 
 func (c *Conn) getStream(bound *binding, m *wire.GetStream) (wire.Reply, error) {
@@ -224,10 +228,13 @@ func (c *Conn) getStream(bound *binding, m *wire.GetStream) (wire.Reply, error) 
 	case !cat.Allows(bound.user, metadata.RuleReadStream, s.ID, 0):
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.b.cfg.Store.AwaitStats(c.ctx, s.Topics()); err != nil {
+	if err := c.b.cfg.Router.AwaitStats(c.ctx, s.Topics()); err != nil {
 		return nil, err
 	}
-	d := c.b.stream(s, true)
+	d, err := c.b.stream(s)
+	if err != nil {
+		return nil, err
+	}
 	return &d, nil
 }
 
@@ -236,12 +243,16 @@ func (c *Conn) getStreams(bound *binding, _ *wire.GetStreams) (wire.Reply, error
 	if !cat.Allows(bound.user, metadata.RuleReadStreams, 0, 0) {
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.b.cfg.Store.AwaitStats(c.ctx, cat.Topics()); err != nil {
+	if err := c.b.cfg.Router.AwaitStats(c.ctx, cat.Topics()); err != nil {
 		return nil, err
 	}
 	var list wire.Streams
 	for s := range cat.Streams() {
-		list.Streams = append(list.Streams, c.b.stream(s, false).Stream)
+		d, err := c.b.stream(s)
+		if err != nil {
+			return nil, err
+		}
+		list.Streams = append(list.Streams, d.Stream)
 	}
 	return &list, nil
 }
@@ -269,34 +280,35 @@ func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
 		return nil, err
 	}
 	for _, mp := range t.Partitions {
-		if part := c.b.cfg.Store.Partition(t, mp); part != nil {
-			part.PrioritizeStart()
-		}
+		c.b.partition(t, mp).PrioritizeStart()
 	}
-	if err := c.b.cfg.Store.AwaitStats(c.ctx, slices.Values([]*metadata.Topic{t})); err != nil {
+	if err := c.b.cfg.Router.AwaitStats(c.ctx, slices.Values([]*metadata.Topic{t})); err != nil {
 		return nil, err
 	}
-	d := c.b.topic(t, true)
+	d, err := c.b.topic(t, true)
+	if err != nil {
+		return nil, err
+	}
 	return &d, nil
 }
 
 func (c *Conn) getTopics(bound *binding, m *wire.GetTopics) (wire.Reply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
 	s := cat.Stream(m.Stream)
-	var list wire.Topics
 	switch {
 	case s == nil:
-		return &list, nil
+		return &wire.Topics{}, nil
 	case !cat.Allows(bound.user, metadata.RuleReadTopics, s.ID, 0):
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.b.cfg.Store.AwaitStats(c.ctx, s.Topics()); err != nil {
+	if err := c.b.cfg.Router.AwaitStats(c.ctx, s.Topics()); err != nil {
 		return nil, err
 	}
-	for t := range s.Topics() {
-		list.Topics = append(list.Topics, c.b.topic(t, false).Topic)
+	d, err := c.b.stream(s)
+	if err != nil {
+		return nil, err
 	}
-	return &list, nil
+	return &wire.Topics{Topics: d.Topics}, nil
 }
 
 func (c *Conn) getStats(bound *binding, _ *wire.GetStats) (wire.Reply, error) {
@@ -304,9 +316,16 @@ func (c *Conn) getStats(bound *binding, _ *wire.GetStats) (wire.Reply, error) {
 	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
 		return nil, wire.ErrUnauthorized
 	}
-	if err := c.b.cfg.Store.AwaitStats(c.ctx, cat.Topics()); err != nil {
+	if err := c.b.cfg.Router.AwaitStats(c.ctx, cat.Topics()); err != nil {
 		return nil, err
 	}
-	st := c.b.Stats()
+	st := c.b.processStats(cat)
+	for t, mp := range cat.Partitions() {
+		p, err := c.b.partition(t, mp).Stats()
+		if err != nil {
+			return nil, err
+		}
+		addPartition(&st, p.Stats)
+	}
 	return &st, nil
 }

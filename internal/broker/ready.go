@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -93,7 +94,7 @@ func (b *Broker) Alive() bool { return !b.meta.Fenced() }
 // DiskStalled reports whether a flush has hung for too long. The node can then commit nothing, not even a login.
 func (b *Broker) DiskStalled() bool { return b.cfg.DiskStalled != nil && b.cfg.DiskStalled() }
 
-// Readiness looks at all replicas of this node.
+// Readiness looks at the metadata and all voters on this node.
 func (b *Broker) Readiness() Readiness {
 	b.ready.turn <- struct{}{}
 	defer func() { <-b.ready.turn }()
@@ -112,36 +113,44 @@ func (b *Broker) look() Readiness {
 	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all partitions together
 	defer cancel()
 	for t, mp := range b.cfg.Metadata.Catalog().Partitions() {
-		part := b.cfg.Store.Partition(t, mp)
-		if part == nil {
-			continue // deleted since
+		part, c := b.cfg.Store.Local(store.KeyOf(t, mp)), Starting
+		if part != nil && (part.Running() || b.votes(mp)) {
+			c = b.condition(ctx, part, reports)
+		} else if _, _, exists := store.KeyOf(t, mp).Find(b.cfg.Metadata.Catalog()); !exists || !b.votes(mp) || mp.Moving() {
+			continue
 		}
 		r.Partitions++
-		c := b.condition(ctx, part, reports)
 		r.Conditions[c]++
 		if c == Fit {
 			continue
 		}
 		// Without other nodes nobody would serve the healthy partitions instead.
-		if !part.Sole() || c == Starting {
+		if c == Starting || !part.Sole() {
 			r.Ready = false
 			r.CaughtUp = r.CaughtUp && c != Starting && !hasPrimary(part, reports)
 		}
 		if r.Unfit++; r.Unfit <= maxUnfit {
-			r.First = append(r.First, Unfit{part.Stream, part.Topic, part.ID, c})
+			r.First = append(r.First, Unfit{t.Stream, t.ID, mp.ID, c})
 		}
 	}
 	b.addCoordinators(&r)
 	return r
 }
 
+// votes reports whether this node is a voter of a group as of its last finished move. A learner does not affect readiness.
+func (b *Broker) votes(mp metadata.Partition) bool { return slices.Contains(mp.Members, b.cfg.Replica) }
+
 // addCoordinators applies the rules for partitions to the coordinators.
 func (b *Broker) addCoordinators(r *Readiness) {
 	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all together
 	defer cancel()
 	for _, mp := range b.cfg.Metadata.Catalog().Coordinators() {
-		g := b.cfg.Store.Coordinator(mp)
-		c := replicaCondition(&g.Replica)
+		g, c := b.cfg.Store.LocalCoordinator(mp), Starting
+		if g != nil && (g.Running() || b.votes(mp)) {
+			c = replicaCondition(&g.Replica)
+		} else if !b.votes(mp) || mp.Moving() {
+			continue
+		}
 		if c == Fit && g.Follows() && !g.Sync(ctx) {
 			c = Lagging
 		}
@@ -149,7 +158,7 @@ func (b *Broker) addCoordinators(r *Readiness) {
 			continue
 		}
 		r.Coordinators = cmp.Or(r.Coordinators, c)
-		if !g.Sole() || c == Starting {
+		if c == Starting || !g.Sole() {
 			r.Ready, r.CaughtUp = false, r.CaughtUp && c == Leaderless
 		}
 	}

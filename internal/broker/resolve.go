@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -33,7 +34,7 @@ func (b *Broker) resolveConsumer(
 // resolvePartition is resolveConsumer for a request that names no consumer.
 func (b *Broker) resolvePartition(
 	user uint32, rule metadata.Rule, stream, topic wire.Identifier, id uint32,
-) (*metadata.Topic, *store.Partition, error) {
+) (*metadata.Topic, *route.Partition, error) {
 	t, err := authorizeTopic(b.cfg.Metadata.Catalog(), user, rule, stream, topic)
 	if err != nil {
 		return nil, nil, err
@@ -46,11 +47,16 @@ func (b *Broker) resolvePartition(
 }
 
 // findPartition returns nil if the partition does not exist.
-func (b *Broker) findPartition(t *metadata.Topic, id uint32) *store.Partition {
+func (b *Broker) findPartition(t *metadata.Topic, id uint32) *route.Partition {
 	if mp, ok := t.Partition(id); ok {
-		return b.cfg.Store.Partition(t, mp)
+		return b.partition(t, mp)
 	}
 	return nil
+}
+
+// partition returns a partition of t, whether or not this node has a replica.
+func (b *Broker) partition(t *metadata.Topic, mp metadata.Partition) *route.Partition {
+	return b.cfg.Router.Partition(store.KeyOf(t, mp))
 }
 
 // readableTopic resolves a topic and checks the permission to read it.

@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -34,7 +35,7 @@ type expectation struct {
 }
 
 // check refuses a request that was made for another incarnation of the partition.
-func (e expectation) check(part *store.Partition) error {
+func (e expectation) check(part store.Key) error {
 	if e.given && e.Incarnation != part.Created {
 		return command.ErrStaleIncarnation
 	}
@@ -43,7 +44,7 @@ func (e expectation) check(part *store.Partition) error {
 
 // checkConsumer is check that also refuses a request made for another ownership of the partition. The primary checks that again.
 func (e expectation) checkConsumer(c *store.Consumer) error {
-	if err := e.check(c.Part); err != nil || e.OwnerGeneration == 0 || e.OwnerGeneration == c.Generation() {
+	if err := e.check(c.Key); err != nil || e.OwnerGeneration == 0 || e.OwnerGeneration == c.Generation() {
 		return err
 	}
 	return wire.ErrConsumerGroupPartitionNotOwned
@@ -104,43 +105,43 @@ func (r *Routes) ExpectOnce(want command.Context, f func() error) error {
 }
 
 // Lookup returns the route of a partition.
-func (r *Routes) Lookup(q command.GetRoute) (route command.Route, err error) {
+func (r *Routes) Lookup(q command.GetRoute) (found command.Route, err error) {
 	c, b := r.c, r.c.b
 	bound, err := c.session()
 	if err != nil {
-		return route, err
+		return found, err
 	}
 	position := b.position() // before the catalog, which is then at least as new
 	t, part, err := b.resolvePartition(bound.user, metadata.RulePollRouting, q.Stream, q.Topic, q.Partition)
 	if err != nil {
-		return route, err
+		return found, err
 	}
 	if !part.AwaitStart(c.ctx, partitionWait) {
-		return route, wire.ErrTransientNotAccepted
+		return found, wire.ErrTransientNotAccepted
 	}
-	l, self := part.Leadership(), b.cfg.Peers.Self()
+	l, self := part.AwaitLeader(c.ctx), b.cfg.Peers.Self()
 	if part.Sole() {
 		l.Leader = self
 	}
 	// Each term has two views, so that its primary supersedes its proxies.
-	route = command.Route{
+	found = command.Route{
 		Incarnation: part.Created, MetadataPosition: position, View: uint32(2*l.Term + 1), Partitions: uint32(len(t.Partitions)),
 	}
 	switch {
 	case l.Leader == self, r.reaches(l.Leader, bound.client):
-		route.Replica = uint8(l.Leader - 1)
+		found.Replica = uint8(l.Leader - 1)
 	case !c.forwards(), l.Leader == 0 && b.meta.Leadership().Leader == 0: // without any leader, this node may be cut off
 		return command.Route{}, wire.ErrTransientNotAccepted
 	default:
-		route.View, route.Replica = route.View-1, uint8(self-1)
-		route.MetadataPosition = max(r.expected.MetadataPosition, 1) - 1
+		found.View, found.Replica = found.View-1, uint8(self-1)
+		found.MetadataPosition = max(r.expected.MetadataPosition, 1) - 1
 	}
-	return route, nil
+	return found, nil
 }
 
 // admit refuses a request for another incarnation of the partition, or one that the client should send to the primary itself.
-func (r *Routes) admit(part *store.Partition, client wire.U128) error {
-	if err := r.expected.check(part); err != nil || !r.expected.given || !r.redirects(part, client) {
+func (r *Routes) admit(part *route.Partition, client wire.U128) error {
+	if err := r.expected.check(part.Key); err != nil || !r.expected.given || !r.redirects(part, client) {
 		return err
 	}
 	return command.ErrNotPrimary
@@ -148,9 +149,9 @@ func (r *Routes) admit(part *store.Partition, client wire.U128) error {
 
 // redirects reports whether the client should be told that this node is not the primary. Otherwise its request is served or forwarded.
 // It may be called from any goroutine, and only for a client that names a context in its requests.
-func (r *Routes) redirects(part *store.Partition, client wire.U128) bool {
+func (r *Routes) redirects(part *route.Partition, client wire.U128) bool {
 	routes := r.c.peer.Transport != wire.TransportHTTP
-	return routes && part.Running() && part.Follows() && r.reaches(part.Leadership().Leader, client)
+	return routes && part.Follows() && r.reaches(part.Leader().Leader, client)
 }
 
 // reaches reports whether the client is to send to another node itself: it has a link to it, or nothing is forwarded.

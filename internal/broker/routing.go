@@ -2,7 +2,7 @@ package broker
 
 import (
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -35,8 +35,8 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 	case t.Kind == wire.ConsumerGroup && !t.Polls:
 		return nil, wire.ErrConsumerGroupPartitionNotOwned
 	}
-	reply, err := c.describeRoute(bound, t.Part)
-	if sends := c.queues[t.Part.Group()]; sends != nil && err == nil {
+	reply, err := c.describeRoute(bound, c.b.cfg.Router.Partition(t.Key))
+	if sends := c.queues[t.Key.GroupID()]; sends != nil && err == nil {
 		sends.lift()
 	}
 	return reply, err
@@ -51,15 +51,15 @@ func (c *Conn) routeOffset(bound *binding, q *wire.GetConsumerOffsetRouting) (wi
 	case t.Kind == wire.ConsumerGroup && !t.Owns:
 		return nil, wire.ErrConsumerGroupPartitionNotOwned
 	}
-	return c.describeRoute(bound, t.Part)
+	return c.describeRoute(bound, c.b.cfg.Router.Partition(t.Key))
 }
 
 // describeRoute names the primary of a partition.
-func (c *Conn) describeRoute(bound *binding, part *store.Partition) (wire.Reply, error) {
+func (c *Conn) describeRoute(bound *binding, part *route.Partition) (wire.Reply, error) {
 	if !part.AwaitStart(c.ctx, partitionWait) {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	leader, nodes := part.Leadership().Leader, c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
+	leader, nodes := part.AwaitLeader(c.ctx).Leader, c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
 	if leader == 0 || leader > uint64(len(nodes)) {
 		return nil, wire.ErrTransientNotAccepted
 	}

@@ -2,8 +2,8 @@ package broker
 
 import (
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,7 +23,7 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 		code = wire.ErrTooBigMessagePayload
 	}
 	refused := wire.ErrTransientNotAccepted
-	var part *store.Partition
+	var part *route.Partition
 	if c.caughtUp(c.watermark.Load()) {
 		part, refused = c.sendTarget(c.b.cfg.Metadata.Catalog(), bound, request, m)
 	}
@@ -48,7 +48,7 @@ func (b *Broker) maxBatch() int { return b.cfg.MaxFrame - wire.HeaderSize - wire
 
 // sendTarget resolves and authorises a send. A code without a partition refuses
 // at once; with one it refuses in the order of the partition's sends.
-func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64, m *wire.SendMessages) (*store.Partition, wire.ErrorCode) {
+func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64, m *wire.SendMessages) (*route.Partition, wire.ErrorCode) {
 	_, t := cat.Topic(m.Stream, m.Topic)
 	if t == nil {
 		return nil, wire.ErrResourceNotFound
@@ -62,12 +62,9 @@ func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64,
 	case !ok || !exists:
 		return nil, wire.ErrResourceNotFound
 	}
-	part := c.b.cfg.Store.Partition(t, mp)
-	switch {
-	case !allowed:
+	part := c.b.partition(t, mp)
+	if !allowed {
 		return part, wire.ErrUnauthorized
-	case part == nil:
-		return nil, wire.ErrResourceNotFound
 	}
 	return part, wire.StatusOf(c.Routes.admit(part, bound.client))
 }
@@ -76,9 +73,7 @@ func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64,
 // to name the same one, so the number decides; sends without one take turns.
 func (b *Broker) balance(t *metadata.Topic, client wire.U128, request uint64) uint32 {
 	if request == 0 {
-		if first := b.cfg.Store.Partition(t, t.Partitions[0]); first != nil {
-			return first.RoundRobin.Add(1)
-		}
+		return b.partition(t, t.Partitions[0]).RoundRobin.Add(1)
 	}
 	var id [16]byte
 	wire.PutU128(id[:], client)

@@ -35,7 +35,7 @@ import (
 // reads replies of a node, and the pacer's, and never over anything that waits.
 type sendQueue struct {
 	c       *Conn
-	part    *store.Partition
+	part    *route.Partition
 	numbers *numbers // of the client whose sends these are
 	// barrier is set when a send was answered with anything but success; what
 	// asked for the send barrier gets 58 from then on.
@@ -70,6 +70,7 @@ type sendOp struct {
 	partition.Send
 
 	queue     *sendQueue
+	local     *store.Partition // the replica that it was last submitted to
 	next      *sendOp
 	to        Answer
 	number    uint64         // that the client gave it
@@ -115,8 +116,8 @@ func sendDone(s *partition.Send) {
 		return
 	}
 	q := op.queue
-	if code := q.part.StatusOf(s.Err); q.part.NeedsConfirmation(code) {
-		q.part.ConfirmRefusal(code, func(code wire.ErrorCode) { q.settle(op, code) })
+	if code := op.local.StatusOf(s.Err); op.local.NeedsConfirmation(code) {
+		op.local.ConfirmRefusal(code, func(code wire.ErrorCode) { q.settle(op, code) })
 	} else {
 		q.settle(op, code)
 	}
@@ -130,15 +131,15 @@ func (op *sendOp) notAdmitted() bool {
 // putSend gives a send back that was answered.
 func (b *Broker) putSend(op *sendOp) {
 	op.Reset()
-	op.queue, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil
+	op.queue, op.local, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil, nil
 	op.code, op.place = 0, waiting
 	op.pipelined, op.forwards, op.used, op.held, op.until = false, false, false, false, 0
 	b.sends.Put(op)
 }
 
 // sendQueue of a connection to a partition.
-func (c *Conn) sendQueue(part *store.Partition) *sendQueue {
-	if q := c.queues[part.Group()]; q != nil && q.part == part {
+func (c *Conn) sendQueue(part *route.Partition) *sendQueue {
+	if q := c.queues[part.GroupID()]; q != nil {
 		return q
 	}
 	if c.queues == nil {
@@ -152,12 +153,7 @@ func (c *Conn) sendQueue(part *store.Partition) *sendQueue {
 		}
 	}
 	q := &sendQueue{c: c, part: part, numbers: c.numbers}
-	if old := c.queues[part.Group()]; old != nil {
-		// The partition was started anew: the barrier stays as it was.
-		q.barrier.Store(old.barrier.Load())
-		q.gate.Store(old.barrier.Load())
-	}
-	c.queues[part.Group()] = q
+	c.queues[part.GroupID()] = q
 	return q
 }
 
@@ -193,7 +189,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		q.tail.next = op
 	}
 	q.tail = op
-	if q.first == nil && !q.pumping && (op.code != 0 || !op.forwards && q.call == nil && !q.back && q.part.Running()) {
+	if q.first == nil && !q.pumping && (op.code != 0 || !op.forwards && q.call == nil && !q.back && q.bind(op)) {
 		// Nothing is before it, and nobody but this goroutine submits.
 		op.place = onItsWay
 		q.away++
@@ -214,7 +210,13 @@ func (q *sendQueue) enter(op *sendOp) {
 	q.pump(true)
 }
 
-// submit hands a send to the partition. A code means that it was not taken.
+// bind chooses the local replica for a send. It returns false if none is running.
+func (q *sendQueue) bind(op *sendOp) bool {
+	op.local = q.part.Local()
+	return op.local != nil && op.local.Running()
+}
+
+// submit hands a send to its replica. A code means that it was not taken.
 // Without one the send may be answered and reused when submit returns.
 func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
 	switch {
@@ -223,9 +225,9 @@ func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
 	case op.pipelined && q.barrier.Load():
 		return wire.ErrTransientNotAccepted
 	case wait:
-		return q.part.Send(q.c.b.ctx, &op.Send, q.c.inline)
+		return op.local.Send(q.c.b.ctx, &op.Send, q.c.inline)
 	}
-	return q.part.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
+	return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine
@@ -321,6 +323,7 @@ func (op *sendOp) renew(q *sendQueue) {
 }
 
 // resolve returns where a send goes now. One that may not be forwarded goes to the local replica, which rejects it unless it leads.
+// Without one it is refused.
 func (q *sendQueue) resolve(op *sendOp) route.Destination {
 	need := route.AnyVoter
 	if op.forwards {
@@ -330,8 +333,12 @@ func (q *sendQueue) resolve(op *sendOp) route.Destination {
 	switch {
 	case dest.Kind == route.Gone:
 		op.code = cmp.Or(op.code, wire.ErrResourceNotFound)
-	case !q.part.Running():
+	case dest.Kind == route.Wait:
 		q.part.PrioritizeStart()
+	case dest.Kind == route.Remote && !op.forwards:
+		op.code = cmp.Or(op.code, wire.ErrTransientNotAccepted)
+	case dest.Kind == route.Local && !q.bind(op): // it has just been stopped
+		return route.Destination{Kind: route.Wait}
 	case op.forwards && dest.Node == q.refused:
 		return route.Destination{Kind: route.Wait}
 	}

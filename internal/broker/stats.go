@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,22 +27,29 @@ type statistics struct {
 // fixedStats do not change while the process lives.
 type fixedStats struct{ hostname, osName, osVersion, kernel string }
 
-// Stats are the figures of this node. CPU usage is since the
-// previous call, the first time since the start.
+// Stats returns the statistics of this node: messages and segments are those of its replicas.
 func (b *Broker) Stats() wire.Stats {
-	cat := b.cfg.Metadata.Catalog()
+	st := b.processStats(b.cfg.Metadata.Catalog())
+	for _, part := range b.cfg.Store.Running() {
+		addPartition(&st, part.Stats())
+	}
+	return st
+}
+
+func addPartition(st *wire.Stats, p partition.Stats) {
+	st.MessagesSizeBytes += p.Bytes
+	st.MessagesCount += p.Messages
+	st.SegmentsCount += p.Segments
+}
+
+// processStats is Stats without messages and segments. CPU usage is since the previous call, the first time since the start.
+func (b *Broker) processStats(cat *metadata.Catalog) wire.Stats {
 	st := wire.Stats{
 		ProcessID: uint32(os.Getpid()), RunTime: uint64(time.Since(b.started).Microseconds()),
 		StartTime:    uint64(b.started.UnixMicro()),
 		StreamsCount: uint32(cat.StreamCount()), TopicsCount: uint32(cat.TopicCount()), PartitionsCount: uint32(cat.PartitionCount()),
 		ConsumerGroupsCount: uint32(cat.GroupCount()), ClientsCount: uint32(b.ConnectionCount()),
 		ServerVersion: b.cfg.Version, ServerSemver: semver(b.cfg.Version),
-	}
-	for t, mp := range cat.Partitions() {
-		f := b.cfg.Store.Partition(t, mp).Stats()
-		st.MessagesSizeBytes += f.Bytes
-		st.MessagesCount += f.Messages
-		st.SegmentsCount += f.Segments
 	}
 	b.stats.process(&st, b.started)
 	st.FreeDiskSpace, st.TotalDiskSpace, _ = vfs.OS().Free(b.cfg.DataDir) // zero when it cannot be told

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
@@ -38,12 +39,28 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 	if m.Flags&wire.ClusterStatusGroups != 0 {
 		out.Conditions = b.conditions(c.ctx, len(out.Nodes))
 		reports := b.cfg.Router.CollectReports(c.ctx, true)
+		b.refreshStats(c.ctx, cat.Topics())
 		for t, mp := range cat.Partitions() {
 			out.Groups = append(out.Groups, b.groupState(t, mp, reports))
-			out.Messages = append(out.Messages, b.cfg.Store.Partition(t, mp).Stats().Messages)
+			if st, err := b.partition(t, mp).Stats(); err == nil {
+				out.Messages = append(out.Messages, st.Messages)
+			}
+		}
+		if len(out.Messages) < len(out.Groups) {
+			out.Messages = nil // the reply cannot mark a single count as unknown
 		}
 	}
 	return &out, nil
+}
+
+// statsAge is how old the statistics of partitions on other nodes may be in monitoring views.
+const statsAge = time.Second
+
+// refreshStats is Router.AwaitStats for a view that must work during failures, and reports unknown statistics as such.
+func (b *Broker) refreshStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) {
+	ctx, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	b.cfg.Router.RefreshStats(ctx, topics, statsAge)
 }
 
 // groupState describes a partition's group: by its primary's report when there
@@ -54,12 +71,13 @@ func (b *Broker) groupState(t *metadata.Topic, mp metadata.Partition, reports ma
 		g.Primary, g.Term, g.Commit, g.Followers = uint32(r.Node-1), r.Term, r.Commit, r.Followers
 		return g
 	}
-	if part := b.cfg.Store.Partition(t, mp); part != nil && part.Running() {
-		l := part.Leadership()
-		g.Term, g.Commit = l.Term, part.CommitIndex()
-		if l.Leader != 0 {
-			g.Primary = uint32(l.Leader - 1)
-		}
+	part := b.partition(t, mp)
+	l := part.Leader()
+	if g.Term = l.Term; l.Leader != 0 {
+		g.Primary = uint32(l.Leader - 1)
+	}
+	if local := part.Local(); local != nil && local.Running() {
+		g.Commit = local.CommitIndex()
 	}
 	return g
 }

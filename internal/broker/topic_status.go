@@ -11,7 +11,7 @@ import (
 
 // TopicStatus describes the partitions of a topic, by id. Nodes and Groups are nil for a user who may not read servers.
 type TopicStatus struct {
-	Stats  []*partition.Stats // of the local replicas; nil = not running
+	Stats  []*partition.Stats // nil = the local replica is not running, or no other can be reached
 	Nodes  []wire.NodeState
 	Groups []wire.GroupState
 }
@@ -25,11 +25,13 @@ func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wi
 	if err != nil {
 		return status, err
 	}
-	_ = b.cfg.Store.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition that is still starting is reported as such
+	_ = b.cfg.Router.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition without statistics is reported as such
 	status.Stats = make([]*partition.Stats, len(t.Partitions))
 	for i, mp := range t.Partitions {
-		if part := b.cfg.Store.Partition(t, mp); part != nil && part.Running() {
-			status.Stats[i] = new(part.Stats())
+		part := b.partition(t, mp)
+		local := part.Local()
+		if st, err := part.Stats(); err == nil && (local == nil || local.Running()) {
+			status.Stats[i] = &st.Stats
 		}
 	}
 	if !b.MayReadServers(who) {

@@ -19,17 +19,19 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
-	g := b.meta
+	id := b.meta.Group()
 	var preferred metadata.SetPreferred
 	if m.Kind == wire.TransferPartition {
 		t, part, err := b.resolvePartition(bound.user, metadata.RuleManageServers, m.Stream, m.Topic, m.Partition)
 		switch {
 		case err != nil:
 			return nil, err
+		case to != 0 && !t.Partitions[part.ID].Holds(uint8(to-1)):
+			return nil, wire.ErrResourceNotFound // the node has no replica
 		case !part.AwaitStart(ctx, partitionWait):
 			return nil, wire.ErrTransientNotAccepted
 		}
-		g, preferred = &part.Replica, metadata.SetPreferred{Stream: t.Stream, Topic: t.ID, Partition: part.ID, Created: part.Created}
+		id, preferred = part.GroupID(), metadata.SetPreferred{Stream: t.Stream, Topic: t.ID, Partition: part.ID, Created: part.Created}
 	}
 	prefer := func(node uint64) wire.ErrorCode {
 		if m.Kind != wire.TransferPartition || !m.Keep || node == 0 {
@@ -45,7 +47,7 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	if code := prefer(to); code != 0 { // first, or the balancer may move the primary back at once
 		return nil, code
 	}
-	leader, code := b.cfg.Router.TransferLeadership(ctx, g, to)
+	leader, code := b.cfg.Router.TransferLeadership(ctx, id, to)
 	if code == 0 && to == 0 {
 		code = prefer(leader.Leader)
 	}

@@ -15,7 +15,7 @@ import (
 type BalancerConfig struct {
 	Self     uint64
 	Nodes    []uint64
-	Host     *replica.Host
+	Leader   func(replica.GroupID) Hint // wherever the group's replicas are
 	Metadata *metadata.Machine
 	Leads    func() bool            // this node leads the metadata
 	Up       func(node uint64) bool // a node can be reached
@@ -30,7 +30,7 @@ type BalancerConfig struct {
 }
 
 // Balancer returns primaries to their preferred nodes after failovers, one group
-// at a time. Every node has one; only that of the metadata leader
+// at a time, and takes them off draining nodes. Every node has one; only that of the metadata leader
 // moves anything, the others watch, so that a new leader knows for how long
 // things have been quiet.
 type Balancer struct {
@@ -96,13 +96,12 @@ func (b *Balancer) look(now time.Time) []move {
 	}
 	primaries := map[uint64]int{}
 	var misplaced []move
+	var evicted []metadata.Partition
+	cat := b.cfg.Metadata.Catalog()
+	draining := drainingNodes(cat.NodeTable())
 	seen := make(map[replica.GroupID]uint64, len(b.led))
-	for p := range b.cfg.Metadata.Catalog().Replicated() {
-		g := b.cfg.Host.Group(p.Group())
-		if g == nil {
-			continue
-		}
-		leader := g.Status().Leader
+	for p := range cat.Replicated() {
+		leader := b.cfg.Leader(p.Group()).Leader
 		before := b.led[p.Group()]
 		if leader == 0 {
 			leader = before
@@ -114,7 +113,9 @@ func (b *Balancer) look(now time.Time) []move {
 		}
 		seen[p.Group()] = leader
 		primaries[leader]++
-		if want := NodeID(p.Preferred); leader != want {
+		if want := NodeID(p.Preferred); draining[leader] {
+			evicted = append(evicted, p)
+		} else if leader != want && !draining[want] && !p.Moving() {
 			misplaced = append(misplaced, move{p.Group(), leader, want})
 		}
 	}
@@ -126,7 +127,12 @@ func (b *Balancer) look(now time.Time) []move {
 		b.quiet = now
 	}
 	b.leads = leads
-	if !leads || now.Sub(b.quiet) < b.cfg.Settle || len(misplaced) == 0 || !b.uneven(primaries, len(seen)) {
+	if leads {
+		if due := b.evict(now, evicted, primaries, draining); len(due) > 0 {
+			return due
+		}
+	}
+	if !leads || now.Sub(b.quiet) < b.cfg.Settle || len(misplaced) == 0 || !b.uneven(primaries, len(seen), draining) {
 		return nil
 	}
 	due := misplaced[:0]
@@ -138,13 +144,39 @@ func (b *Balancer) look(now time.Time) []move {
 	return due
 }
 
+func drainingNodes(table *metadata.NodeTable) map[uint64]bool {
+	draining := map[uint64]bool{}
+	for _, n := range table.Nodes {
+		draining[NodeID(n.ID)] = n.State == metadata.NodeDraining
+	}
+	return draining
+}
+
+// evict returns moves that take groups off draining nodes, each to the reachable voter with the fewest primaries. A group whose only voter
+// is draining stays until its replica moves.
+func (b *Balancer) evict(now time.Time, groups []metadata.Partition, primaries map[uint64]int, draining map[uint64]bool) (due []move) {
+	for _, p := range groups {
+		var to uint64
+		for _, node := range NodeIDs(p.Members) {
+			if !draining[node] && !b.up[node].IsZero() && (to == 0 || primaries[node] < primaries[to]) {
+				to = node
+			}
+		}
+		if to != 0 && !now.Before(b.later[p.Group()]) {
+			primaries[to]++
+			due = append(due, move{p.Group(), b.led[p.Group()], to})
+		}
+	}
+	return due
+}
+
 // uneven reports whether the nodes' shares differ by more than one group and
 // more than a tenth of an even share.
-func (b *Balancer) uneven(primaries map[uint64]int, groups int) bool {
+func (b *Balancer) uneven(primaries map[uint64]int, groups int, draining map[uint64]bool) bool {
 	least, most := groups, 0
 	nodes := 0
 	for _, n := range b.cfg.Nodes {
-		if b.up[n].IsZero() {
+		if b.up[n].IsZero() || draining[n] {
 			continue
 		}
 		nodes++

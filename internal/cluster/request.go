@@ -42,6 +42,21 @@ const (
 	CodeHasLink wire.Code = 9108
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120
+
+	// The following serve nodes that have no replica, from cluster version 10. Package route has their formats.
+
+	// CodeLeaders tells which groups a node has begun or ceased to lead.
+	CodeLeaders wire.Code = 9130
+	// CodeWatch is answered when a partition may have more to read.
+	CodeWatch wire.Code = 9131
+	// CodeQuery runs one operation on several partitions.
+	CodeQuery wire.Code = 9132
+	// CodeKafkaOffsets asks a coordinator's leader for committed offsets.
+	CodeKafkaOffsets wire.Code = 9133
+	// CodeFlushQuorum has a primary flush the replicas of a quorum.
+	CodeFlushQuorum wire.Code = 9134
+	// CodeBacklog locates and measures what a consumer could read.
+	CodeBacklog wire.Code = 9135
 )
 
 // Request is what one node asks of another.
@@ -63,6 +78,8 @@ type Request struct {
 	Body []byte
 	// Batch is the end of the body of a send, in memory of its own. The node that is asked has all of it in Body.
 	Batch []byte
+	// Large means that the request or its reply may take megabytes. It is not transmitted.
+	Large bool
 }
 
 const (

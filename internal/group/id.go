@@ -20,6 +20,9 @@ func Partition(createdIndex uint64, partition uint32) ID {
 // Created is the metadata index of the entry that made the partition of the group; 0 for the metadata itself.
 func (id ID) Created() uint64 { return uint64(id&^Metadata) >> partitionBits }
 
+// Partition is the id of the partition within its topic.
+func (id ID) Partition() uint32 { return uint32(id & (1<<partitionBits - 1)) }
+
 func (id ID) String() string {
 	if id == Metadata {
 		return "metadata"

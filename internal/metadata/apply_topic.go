@@ -382,7 +382,10 @@ func (o *truncatePartition) from(req wire.Request, _ proposer) error {
 	return nil
 }
 
-func (o *truncatePartition) precheck(m *Machine, _ *Command) error {
+// SealedEnd is the offset at which the segments of a deletion end, and the creation and last purge of the partition that it refers to.
+type SealedEnd struct{ Created, Purged, Offset uint64 }
+
+func (o *truncatePartition) precheck(m *Machine, cmd *Command) error {
 	_, t := m.current.Topic(o.stream, o.topic)
 	if t == nil {
 		return nil
@@ -392,7 +395,12 @@ func (o *truncatePartition) precheck(m *Machine, _ *Command) error {
 		return nil
 	}
 	o.created, o.purged = p.Created, t.Purged
-	if o.offset, ok = m.cfg.SealedEnd(t, p, o.segments); !ok {
+	if end := cmd.SealedEnd; end != nil {
+		o.offset, ok = end.Offset, end.Created == o.created && end.Purged == o.purged
+	} else {
+		o.offset, ok = m.cfg.SealedEnd(t, p, o.segments)
+	}
+	if !ok {
 		return wire.ErrTransientNotAccepted
 	}
 	return nil

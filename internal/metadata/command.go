@@ -121,6 +121,8 @@ type Command struct {
 	// Body is read until Proposed or Done is called.
 	Body   []byte
 	Secret Secret
+	// SealedEnd resolves a segment deletion for a leader that has no replica of the partition; nil = [Config.SealedEnd] does.
+	SealedEnd *SealedEnd
 	// Now is the node's time, microseconds since 1970; the entry's time is this or that of the entry before it, whichever is later.
 	Now uint64
 	// Done gets the outcome, exactly once, on the goroutine that runs the group: it must not block. It may be nil.

@@ -27,3 +27,13 @@ func (h *Host) Figures() Figures {
 
 // Elected is Figures.Elected alone, which takes no lock.
 func (h *Host) Elected() uint64 { return h.elected.Load() }
+
+// LeadershipChanged is signaled after a group has become ready to lead here, or has ceased to. It has one receiver.
+func (h *Host) LeadershipChanged() <-chan struct{} { return h.leadership }
+
+func (h *Host) signalLeadership() {
+	select {
+	case h.leadership <- struct{}{}:
+	default:
+	}
+}

@@ -54,8 +54,9 @@ type Host struct {
 
 	others
 
-	elected atomic.Uint64 // leaderships that began here
-	flushes metrics.Histogram
+	elected    atomic.Uint64 // leaderships that began here
+	leadership chan struct{} // capacity 1; see LeadershipChanged
+	flushes    metrics.Histogram
 }
 
 // Open opens the node's directory and starts the shards. Errors about the directory are those of nodedir.Open.
@@ -66,7 +67,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	h = &Host{cfg: cfg, stop: make(chan struct{}), groups: map[GroupID]*Group{}}
+	h = &Host{cfg: cfg, stop: make(chan struct{}), groups: map[GroupID]*Group{}, leadership: make(chan struct{}, 1)}
 	c := &h.cfg
 	h.dir, err = nodedir.Open(nodedir.Config{
 		FS: c.FS, Path: c.Dir, Node: c.NodeID, Cluster: c.ClusterID, BootID: c.BootID, Rand: c.Rand, Logger: c.Logger,

@@ -8,21 +8,49 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Flush returns when everything that was acknowledged in a partition before the call is on the disks of a quorum of its members.
-func (r *Router) Flush(ctx context.Context, part *store.Partition, members []uint8) error {
-	var index uint64
-	switch reply, err := r.callPrimary(ctx, part, store.ReadIndexRequest(part.Group())); {
-	case err != nil:
+// Flush returns when everything that was acknowledged in a partition before the call is on the disks of a quorum of its voters.
+func (r *Router) Flush(ctx context.Context, part *Partition) error {
+	req := store.ReadIndexRequest(part.GroupID())
+	primaryFlushes := r.version() >= proxyVersion // only the primary is certain to know the current voters
+	if primaryFlushes {
+		req.Code = cluster.CodeFlushQuorum
+	}
+	reply, err := r.readPrimary(ctx, part, req)
+	if err != nil || reply != nil && primaryFlushes {
 		return err
+	}
+	switch local := part.Local(); {
+	case local == nil || !local.Running():
+		return wire.ErrTransientNotAccepted
 	case reply != nil:
-		index = reply.Commit
-	case part.VerifyLeader(ctx):
-		index = part.CommitIndex()
+		return r.flushQuorum(ctx, local, reply.Commit)
 	default:
+		return r.flushAsPrimary(ctx, local)
+	}
+}
+
+func (r *Router) flushAsPrimary(ctx context.Context, part *store.Partition) error {
+	if !part.VerifyLeader(ctx) {
 		return wire.ErrTransientNotAccepted
 	}
+	return r.flushQuorum(ctx, part, part.CommitIndex())
+}
+
+func (r *Router) serveFlushQuorum(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	part, rejected := r.ledPartition(ctx, req)
+	if rejected != nil {
+		return rejected
+	}
+	if err := r.flushAsPrimary(ctx, part); err != nil {
+		return rejection(part, err)
+	}
+	return &cluster.Reply{}
+}
+
+func (r *Router) flushQuorum(ctx context.Context, part *store.Partition, index uint64) error {
+	members := part.Voters()
 	outcomes := make(chan wire.ErrorCode, len(members))
-	for _, node := range cluster.NodeIDs(members) {
+	for _, node := range members {
 		flush := func() {
 			if node == r.cfg.Peers.Self() {
 				outcomes <- part.Flush(ctx, index)
@@ -55,8 +83,8 @@ func (r *Router) Flush(ctx context.Context, part *store.Partition, members []uin
 }
 
 func (r *Router) serveFlush(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	part := r.cfg.Store.Find(req.Group)
-	if part == nil || len(req.Body) != 8 || !part.AwaitStart(ctx, store.StartWait) {
+	part, rejected := r.localPartition(ctx, req)
+	if rejected != nil || len(req.Body) != 8 {
 		return cluster.Refusal(cluster.Hint{})
 	}
 	return &cluster.Reply{Status: part.Flush(ctx, le.Uint64(req.Body))}

@@ -11,7 +11,7 @@ import (
 
 // ForwardOffsetWrite has a partition's primary execute q. local means that this node has become the primary, and nothing was written.
 func (r *Router) ForwardOffsetWrite(
-	ctx context.Context, part *store.Partition, from store.Origin, number uint64, q store.OffsetRequest,
+	ctx context.Context, part *Partition, from store.Origin, number uint64, q store.OffsetRequest,
 ) (o store.Outcome, local bool) {
 	reply, err := r.callPrimary(ctx, part, r.clientRequest(part, from, q.Code(), number, q.Append(nil)))
 	if refusal, ok := errors.AsType[*finalRefusal](err); ok {
@@ -53,6 +53,46 @@ func (r *Router) serveOffsetWrite(
 		return rejection(part, err)
 	}
 	return nil
+}
+
+// ReadOffset is [store.Consumer.ReadOffset] on the local replica, or else on the primary. q names the consumer.
+func (r *Router) ReadOffset(ctx context.Context, c store.Consumer, q *wire.GetConsumerOffset, allowStale bool) (wire.Reply, error) {
+	if c.Part != nil {
+		if offset, err := c.ReadOffset(ctx, allowStale); err == nil || c.Part.Serves() {
+			return offset, err
+		}
+	}
+	part := r.Partition(c.Key)
+	reply, err := r.readPrimary(ctx, part, r.clientRequest(part, store.Origin{}, wire.CodeGetConsumerOffset, 0, q.Append(nil)))
+	switch {
+	case reply == nil:
+		return nil, retryLater(err)
+	case len(reply.Payload) == 0:
+		return nil, nil
+	}
+	offset := new(wire.OffsetReply)
+	return offset, offset.Decode(reply.Payload)
+}
+
+func (r *Router) serveOffsetRead(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	var q wire.GetConsumerOffset
+	if q.Decode(req.Body) != nil {
+		return invalidRequest()
+	}
+	c, rejected := r.ledConsumer(ctx, req, q.Consumer)
+	if rejected != nil {
+		return rejected
+	}
+	if q.Consumer.Kind == wire.ConsumerGroup && r.cfg.Store.Catalog().Group(q.Stream, q.Topic, q.Consumer.ID) == nil {
+		return &cluster.Reply{} // deleted since the sender looked
+	}
+	switch offset, err := c.ReadOffset(ctx, false); {
+	case err != nil:
+		return rejection(c.Part, err)
+	case offset != nil:
+		return &cluster.Reply{Payload: offset.Append(nil)}
+	}
+	return &cluster.Reply{}
 }
 
 // offsetAnswer replies to a forwarded offset write.

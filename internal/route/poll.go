@@ -12,9 +12,35 @@ import (
 // strictPollVersion is the cluster version from which a forwarded poll can be [store.Poll.Strict].
 const strictPollVersion = 9
 
-// Poll executes a poll on the local replica or, if it needs the primary and forward is set, on the primary's node.
-// The results are those of [store.Poll.Execute].
+// Poll executes a poll on the local replica. If forward is set, it goes to the primary's node when it needs the primary, or this node has
+// no replica. The results are those of [store.Poll.Execute].
 func (r *Router) Poll(ctx context.Context, q *store.Poll, forward bool, out *store.Polled) (later bool, err error) {
+	for range 2 { // the replica can leave or arrive during the request
+		if q.Part != nil {
+			if later, err = r.pollReplica(ctx, q, forward, out); later || out.Count > 0 || q.Part.Serves() {
+				return later, err
+			}
+			if err != nil && !errors.Is(err, wire.ErrTransientNotAccepted) {
+				return false, err
+			}
+			out.Release()
+			q.Rebind(nil)
+		}
+		if ok, err := q.Prepare(ctx, out); !ok {
+			return false, err
+		}
+		if !forward {
+			break
+		}
+		if local, err := r.forwardPoll(ctx, q, out); !local {
+			return false, err
+		}
+		q.Rebind(r.Partition(q.Key).Local())
+	}
+	return false, wire.ErrTransientNotAccepted
+}
+
+func (r *Router) pollReplica(ctx context.Context, q *store.Poll, forward bool, out *store.Polled) (later bool, err error) {
 	if ok, err := q.Prepare(ctx, out); !ok {
 		return false, err
 	}
@@ -43,18 +69,35 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 	if err != nil {
 		return false, err
 	}
-	body := le.AppendUint32(q.Request.Append(nil), uint32(res.Bytes)) // the reply must fit the reservation
-	if q.Strict && r.cfg.Store.Catalog().Version() >= strictPollVersion {
-		body = le.AppendUint32(body, uint32(q.MaxFirst))
+	part, ask := r.Partition(q.Key), r.callPrimary
+	req := r.clientRequest(part, q.Origin, wire.CodePollMessages, 0, r.appendPollLimits(q.Request.Append(nil), q, res.Bytes))
+	if req.Large = r.version() >= proxyVersion; q.ReadOnly() {
+		ask = r.readPrimary
 	}
-	reply, err := r.callPrimary(ctx, q.Part, r.clientRequest(q.Part, q.Origin, wire.CodePollMessages, 0, body))
+	reply, err := ask(ctx, part, req)
 	if reply == nil {
 		res.Cancel()
 		return err == nil, err
 	}
 	err = out.DecodeRemote(reply.Payload)
 	res.Charge(out, !q.Browse)
+	if q.Part == nil && reply.Commit != 0 {
+		out.End = q.EndAt(reply.Op)
+	}
 	return false, err
+}
+
+// appendPollLimits appends the trailer of a forwarded poll: the size u32 that the reply must fit, then for a strict poll MaxFirst u32.
+// A node without a replica always sends MaxFirst, and then MinBytes u32 and Strict u8.
+func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []byte {
+	body = le.AppendUint32(body, uint32(reserved))
+	switch {
+	case q.Part == nil:
+		return appendFixed(le.AppendUint32(le.AppendUint32(body, uint32(q.MaxFirst)), uint32(q.MinBytes)), q.Strict)
+	case q.Strict && r.version() >= strictPollVersion:
+		return le.AppendUint32(body, uint32(q.MaxFirst))
+	}
+	return body
 }
 
 func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
@@ -76,6 +119,9 @@ func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer fun
 	}
 	if len(trailer) >= 8 {
 		q.Strict, q.MaxFirst = true, int(le.Uint32(trailer[4:]))
+	}
+	if len(trailer) >= 13 {
+		q.MinBytes, q.Strict = int(le.Uint32(trailer[8:])), trailer[12] != 0
 	}
 	var err error
 	var prepared, later bool
@@ -106,10 +152,19 @@ func (a *pollAnswer) Done(o store.Outcome) {
 		a.answer(rejection(a.part, o.Err))
 		return
 	}
+	a.answer(polledReply(p))
+}
+
+// polledReply takes p over. If the poll saw the partition's end, the reply's commit is 1 and its op the next offset.
+func polledReply(p *store.Polled) *cluster.Reply {
 	payload := wire.AppendPollPrefix(make([]byte, 0, wire.PollReplyPrefix+p.Bytes), p.PartitionID, p.CurrentOffset, p.Count)
 	for _, records := range p.Records() {
 		payload = append(payload, records...)
 	}
 	p.PollResult.Release() // the copy stays charged to the budget until it is written
-	a.answer(&cluster.Reply{Payload: payload, Written: p.Release})
+	reply := &cluster.Reply{Payload: payload, Written: p.Release}
+	if next, ok := p.End.Next(); ok {
+		reply.Op, reply.Commit = next, 1
+	}
+	return reply
 }

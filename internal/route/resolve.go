@@ -1,18 +1,27 @@
 package route
 
 import (
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 )
 
-// Group is what this node knows about a Raft group. *store.Replica implements it; Leadership is called only while it is Running.
+// Group is what this node knows about a Raft group: a *Partition, a *Coordinator, or a running *store.Replica.
 type Group interface {
-	Running() bool
-	Deleted() bool
 	Sole() bool
 	Leadership() store.Leadership
+}
+
+// placed is a Group of which this node need not have a replica.
+type placed interface {
+	Group
+	GroupID() group.ID
+	replica() *store.Replica                         // nil = no local voter
+	placement() (mp metadata.Partition, exists bool) // in the current catalog
 }
 
 // Need is the kind of replica that a request needs.
@@ -20,9 +29,9 @@ type Need uint8
 
 // The needs of requests.
 const (
-	AnyVoter    Need = iota
-	Leader           // a new leader queues writes until it is ready
-	ReadyLeader      // a leader that has applied the entries of earlier terms
+	AnyVoter    Need = iota // the local one, or else the leader
+	Leader                  // a new leader queues writes until it is ready
+	ReadyLeader             // a leader that has applied the entries of earlier terms
 )
 
 // Kind is the kind of a Destination.
@@ -44,19 +53,24 @@ type Destination struct {
 
 // Cursor remembers, across the attempts of a request, what rejections have revealed about the leader. The zero value is ready to use.
 type Cursor struct {
-	Hint cluster.Hint
-	term uint64 // the highest term known at the last Resolve
+	Hint     cluster.Hint
+	term     uint64 // the highest term known at the last Resolve
+	refusals int
 }
 
 // Resolve returns the destination of a request. It prefers the cursor's hint if that is newer than this node's own knowledge.
 func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 	self := r.cfg.Peers.Self()
-	switch {
-	case g.Deleted():
-		return Destination{Kind: Gone}
-	case !g.Running():
-		return Destination{Kind: Wait}
-	case need == AnyVoter, g.Sole():
+	if p, ok := g.(placed); ok {
+		local := p.replica()
+		if local == nil {
+			return r.resolveRemote(p, c)
+		}
+		if g = local; !local.Running() {
+			return Destination{Kind: Wait}
+		}
+	}
+	if need == AnyVoter || g.Sole() {
 		return Destination{Local, self}
 	}
 	l := g.Leadership()
@@ -73,9 +87,34 @@ func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 	return Destination{Kind: Wait}
 }
 
+// resolveRemote is Resolve for a group without a local voter. While no leader is known, the assigned nodes take turns, the preferred one
+// first: a follower's refusal names the leader.
+func (r *Router) resolveRemote(g placed, c *Cursor) Destination {
+	mp, exists := g.placement()
+	switch {
+	case !exists:
+		return Destination{Kind: Gone}
+	case r.version() < proxyVersion: // every node has a replica, and this one is about to start
+		return Destination{Kind: Wait}
+	}
+	h := r.directory.get(g.GroupID())
+	if c.Hint.Term > h.Term {
+		h = c.Hint
+	}
+	if c.term = h.Term; r.reachable(h.Leader) {
+		return Destination{Remote, h.Leader}
+	}
+	nodes := slices.DeleteFunc(cluster.NodeIDs(mp.Holders()), func(node uint64) bool { return !r.reachable(node) })
+	if len(nodes) == 0 {
+		return Destination{Kind: Wait}
+	}
+	first := max(0, slices.Index(nodes, cluster.NodeID(mp.Preferred)))
+	return Destination{Remote, nodes[(first+c.refusals)%len(nodes)]}
+}
+
 // Learn takes the hint from a rejection by a node. It returns true if the hint names a new destination, which may be tried at once.
 func (c *Cursor) Learn(h cluster.Hint, by uint64) bool {
-	if h.Leader == 0 || h.Leader == by || h.Term < c.Hint.Term || h == c.Hint {
+	if c.refusals++; h.Leader == 0 || h.Leader == by || h.Term < c.Hint.Term || h == c.Hint {
 		return false
 	}
 	c.Hint = h

@@ -10,12 +10,10 @@ import (
 
 // fakeGroup is a group as node 1 sees it.
 type fakeGroup struct {
-	leadership              store.Leadership
-	starting, deleted, sole bool
+	leadership store.Leadership
+	sole       bool
 }
 
-func (g *fakeGroup) Running() bool                { return !g.starting }
-func (g *fakeGroup) Deleted() bool                { return g.deleted }
 func (g *fakeGroup) Sole() bool                   { return g.sole }
 func (g *fakeGroup) Leadership() store.Leadership { return g.leadership }
 
@@ -25,7 +23,7 @@ func ledBy(node, term uint64) fakeGroup {
 	return fakeGroup{leadership: store.Leadership{Hint: hint(node, term), Elected: node == 1, Ready: node == 1}}
 }
 
-// fakePeers is node 1, whose link to node 4 is down. Calls get the scripted results in order; after the last they get no reply.
+// fakePeers is node 1, whose link to node 4 is down and to which node 5 is silent. Calls get the scripted results in order; after the last they get no reply.
 type fakePeers struct {
 	cluster.Peers
 
@@ -40,6 +38,8 @@ type result struct {
 
 func (*fakePeers) Self() uint64        { return 1 }
 func (*fakePeers) Up(node uint64) bool { return node != 4 }
+
+func (*fakePeers) Alive(node uint64) bool { return node != 5 }
 
 func (p *fakePeers) Call(to uint64, _ *cluster.Request, done func(*cluster.Reply, error)) {
 	if p.called = append(p.called, to); len(p.called) <= len(p.script) {
@@ -76,8 +76,6 @@ func TestResolve(t *testing.T) {
 		"hint during an election": {ledBy(0, 5), Leader, hint(3, 5), Destination{Remote, 3}},
 		"hint names this node":    {ledBy(2, 5), Leader, hint(1, 6), wait},
 		"sole replica":            {fakeGroup{sole: true}, ReadyLeader, hint(0, 0), local},
-		"starting":                {fakeGroup{starting: true, sole: true}, AnyVoter, hint(0, 0), wait},
-		"deleted":                 {fakeGroup{deleted: true}, AnyVoter, hint(0, 0), Destination{Kind: Gone}},
 	} {
 		if got := r.Resolve(&tt.group, tt.need, &Cursor{Hint: tt.hint}); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", name, got, tt.want)

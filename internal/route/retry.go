@@ -7,7 +7,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/replica/transport"
-	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -19,8 +18,9 @@ type call struct {
 	// local makes an attempt on this node, and returns false to have it retried. If it is nil, the caller serves the request afterwards.
 	local func() bool
 	// satisfied, if set, ends the call when its goal has been reached otherwise. Such a call is idempotent, so an unknown outcome is retried.
-	satisfied func() bool
-	counted   bool // in the forwarding counters
+	satisfied  func() bool
+	repeatable bool // it changes nothing, so an unknown outcome is retried
+	counted    bool // in the forwarding counters
 }
 
 // retry makes attempts until a node serves the call. The reply is nil unless that was another node. If ctx ends first the status is 58:
@@ -43,15 +43,17 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 			if c.counted {
 				r.Counters.countForwarded(code)
 			}
-			if code != wire.ErrTransientNotAccepted && (code != wire.ErrTransientNotCommitted || c.satisfied == nil) {
+			if code != wire.ErrTransientNotAccepted && (code != wire.ErrTransientNotCommitted || c.satisfied == nil && !c.repeatable) {
 				return reply, code
 			}
-			if reply != nil && cursor.Learn(reply.Hint(), dest.Node) {
-				continue
+			if reply != nil {
+				if r.learn(c.group, reply.Hint()); cursor.Learn(reply.Hint(), dest.Node) {
+					continue
+				}
 			}
 		case Wait:
 		}
-		if !store.Sleep(ctx, store.RetryInterval) {
+		if !r.directory.await(ctx) {
 			return nil, wire.ErrTransientNotAccepted
 		}
 	}
@@ -106,14 +108,32 @@ func statusOf(reply *cluster.Reply, err error) wire.ErrorCode {
 
 // callPrimary has a partition's primary serve a request, and waits for one for at most the hold time. With neither a reply nor an
 // error, this node is the primary. The peer link may still read the request's body after an error.
-func (r *Router) callPrimary(ctx context.Context, part *store.Partition, req *cluster.Request) (*cluster.Reply, error) {
+func (r *Router) callPrimary(ctx context.Context, part *Partition, req *cluster.Request) (*cluster.Reply, error) {
+	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true})
+}
+
+// readPrimary is callPrimary for a request that changes nothing.
+func (r *Router) readPrimary(ctx context.Context, part *Partition, req *cluster.Request) (*cluster.Reply, error) {
+	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, repeatable: true})
+}
+
+// retryLater returns the error of a call that got no reply. Without one, a replica has arrived on this node during the call.
+func retryLater(err error) error {
+	if err == nil {
+		return wire.ErrTransientNotAccepted
+	}
+	return err
+}
+
+func (r *Router) holdFor(ctx context.Context, c call) (*cluster.Reply, error) {
+	req := c.request
 	if !r.Hold(len(req.Body)) {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	defer r.Release(len(req.Body))
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
 	defer cancel()
-	reply, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, counted: true})
+	reply, code := r.retry(ctx, c)
 	switch {
 	case code == 0:
 		return reply, nil

@@ -40,7 +40,6 @@ func TestRetry(t *testing.T) {
 		"fatal status":       {group: ledBy(2, 5), script: []result{{reply: &cluster.Reply{Status: 4010}}}, want: 4010, called: []uint64{2}},
 		"no leader":          {group: ledBy(0, 5), want: 58, took: limit},
 		"leader elected":     {group: ledBy(0, 5), later: new(ledBy(3, 6)), script: []result{ok}, called: []uint64{3}, took: 2 * pause},
-		"deleted":            {group: ledBy(0, 5), later: &fakeGroup{deleted: true}, want: wire.ErrResourceNotFound, took: 2 * pause},
 		"no reply":           {group: ledBy(2, 5), want: 57, called: []uint64{2}, took: limit + callGrace},
 		"leader replaced":    {group: ledBy(2, 5), later: new(ledBy(3, 6)), want: 57, called: []uint64{2}, took: movedGrace},
 	} {
@@ -81,7 +80,6 @@ func (g *changingGroup) now() *fakeGroup {
 	return &g.fakeGroup
 }
 
-func (g *changingGroup) Deleted() bool                { return g.now().deleted }
 func (g *changingGroup) Leadership() store.Leadership { return g.now().leadership }
 
 func TestServeIsBounded(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -49,6 +50,12 @@ type Router struct {
 	cfg           Config
 	held, serving atomic.Int64 // requests
 	handlers      map[wire.Code]Handler
+	park          Parker
+	version       func() uint16 // of the cluster
+
+	partitions partitions
+	directory  *directory
+	announcer  announcer
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -56,14 +63,21 @@ type Router struct {
 	wg     sync.WaitGroup
 }
 
-// New returns a router.
+// New returns a router, which [Router.Start] completes.
 func New(cfg Config) *Router {
 	cfg.Hold, cfg.MaxFrame = cmp.Or(cfg.Hold, 5*time.Second), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
-	r := &Router{cfg: cfg}
+	r := &Router{
+		cfg: cfg, version: func() uint16 { return cfg.Store.Catalog().Version() }, directory: newDirectory(),
+		partitions: partitions{byID: map[group.ID]*Partition{}},
+		announcer:  announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
+	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.handlers = map[wire.Code]Handler{
 		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer, cluster.CodeGroups: r.serveReports,
 		cluster.CodeApplied: r.serveApplied, cluster.CodeFlush: r.serveFlush, cluster.CodeRestoreOffset: r.serveRestoreOffset,
+		cluster.CodeQuery: r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
+		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
+		wire.CodeRestoreMessages: r.serveRestore,
 	}
 	return r
 }

@@ -25,7 +25,7 @@ type SendCall interface{ Complete(SendResult) }
 
 // ForwardSend makes one attempt to have a node append a batch, which must not change until the call completes.
 func (r *Router) ForwardSend(
-	node uint64, part *store.Partition, from store.Origin, number uint64, batch wire.Batch, wait time.Duration, call SendCall,
+	node uint64, part *Partition, from store.Origin, number uint64, batch wire.Batch, wait time.Duration, call SendCall,
 ) {
 	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
 	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
@@ -38,6 +38,7 @@ func (r *Router) ForwardSend(
 		case err != nil:
 		case res.Status != 0:
 			res.Hint = reply.Hint()
+			r.learn(part, res.Hint)
 		case sent.Decode(reply.Payload) != nil || len(sent.Confirmations) != 1:
 			res.Status = wire.ErrTransientNotCommitted
 		default:

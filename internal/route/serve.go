@@ -20,7 +20,7 @@ type Handler func(ctx context.Context, req *cluster.Request) *cluster.Reply
 func (r *Router) Handle(code wire.Code, h Handler) { r.handlers[code] = h }
 
 // Serve implements cluster.Server.
-func (r *Router) Serve(_ uint64, req *cluster.Request, answer func(*cluster.Reply)) {
+func (r *Router) Serve(from uint64, req *cluster.Request, answer func(*cluster.Reply)) {
 	size, account := int64(len(req.Body)), &r.cfg.Memory[memory.Served]
 	if r.serving.Add(1) > maxServed || !account.Take(size) {
 		r.serving.Add(-1)
@@ -28,13 +28,27 @@ func (r *Router) Serve(_ uint64, req *cluster.Request, answer func(*cluster.Repl
 		answer(nil)
 		return
 	}
-	done := func(reply *cluster.Reply) {
+	release := func() {
 		r.serving.Add(-1)
 		account.Give(size)
+	}
+	done := func(reply *cluster.Reply) {
+		release()
 		answer(reply)
 	}
+	serve := func() { r.dispatch(req, done) }
+	switch req.Code {
+	case cluster.CodeLeaders: // in the order of their arrival
+		done(r.serveLeaders(from, req))
+		return
+	case cluster.CodeWatch: // a parked watch must not take the place of a request
+		serve = func() {
+			defer release()
+			r.dispatch(req, answer)
+		}
+	}
 	r.Counters.Served.Add(1)
-	if !r.spawn(func() { r.dispatch(req, done) }) { // a request may wait, and must not delay the others
+	if !r.spawn(serve) { // a request may wait, and must not delay the others
 		done(nil)
 	}
 }
@@ -53,6 +67,8 @@ func (r *Router) dispatch(req *cluster.Request, answer func(*cluster.Reply)) {
 		reply = r.serveOffsetWrite(ctx, req, new(wire.DeleteConsumerOffset), answer)
 	case op == wire.OpNonReplicated && req.Code == wire.CodePollMessages:
 		reply = r.servePoll(ctx, req, answer)
+	case op == wire.OpNonReplicated && req.Code == cluster.CodeWatch:
+		reply = r.serveWatch(ctx, req, answer)
 	case op == wire.OpNonReplicated && r.handlers[req.Code] != nil:
 		reply = r.handlers[req.Code](ctx, req)
 	case metadata.Accepts(op):
@@ -75,19 +91,41 @@ func rejection(g Group, err error) *cluster.Reply {
 	return cluster.Refusal(g.Leadership().Hint)
 }
 
-// ledPartition returns the partition of a request if this node is its ready primary, and otherwise the rejection.
-func (r *Router) ledPartition(ctx context.Context, req *cluster.Request) (*store.Partition, *cluster.Reply) {
+// localPartition returns the running voter of a request's partition, and otherwise the rejection.
+func (r *Router) localPartition(ctx context.Context, req *cluster.Request) (*store.Partition, *cluster.Reply) {
 	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
 		return nil, cluster.Refusal(cluster.Hint{})
 	}
-	part := r.cfg.Store.Find(req.Group)
-	switch {
-	case part == nil:
+	part, ok := r.find(req.Group).(*Partition)
+	if !ok {
 		return nil, &cluster.Reply{Status: wire.ErrResourceNotFound}
-	case !part.AwaitStart(ctx, store.StartWait):
-		return nil, cluster.Refusal(cluster.Hint{})
+	}
+	if local := part.Local(); local != nil && local.AwaitStart(ctx, store.StartWait) {
+		return local, nil
+	}
+	return nil, cluster.Refusal(part.Leader())
+}
+
+// ledPartition is localPartition that also rejects the request unless this node is the ready primary.
+func (r *Router) ledPartition(ctx context.Context, req *cluster.Request) (*store.Partition, *cluster.Reply) {
+	part, rejected := r.localPartition(ctx, req)
+	if rejected != nil {
+		return nil, rejected
 	}
 	return part, rejectUnlessLeader(ctx, &part.Replica)
+}
+
+// ledConsumer is ledPartition followed by findConsumer.
+func (r *Router) ledConsumer(ctx context.Context, req *cluster.Request, who wire.Consumer) (c store.Consumer, rejected *cluster.Reply) {
+	part, rejected := r.ledPartition(ctx, req)
+	if rejected != nil {
+		return c, rejected
+	}
+	c, err := r.findConsumer(part, who, req.Client)
+	if err != nil {
+		return c, rejection(part, err)
+	}
+	return c, nil
 }
 
 // ledReplica is ledPartition for a request that may also address the metadata group or a coordinator.
@@ -95,9 +133,10 @@ func (r *Router) ledReplica(ctx context.Context, req *cluster.Request) (*store.R
 	if meta := r.cfg.Store.Metadata(); req.Group == meta.Group() {
 		return meta, rejectUnlessLeader(ctx, meta)
 	}
-	if c := r.cfg.Store.FindCoordinator(req.Group); c != nil {
-		if !c.Running() {
-			return nil, cluster.Refusal(cluster.Hint{})
+	if _, ok := r.find(req.Group).(*Coordinator); ok {
+		c, rejected := r.servedCoordinator(ctx, req)
+		if rejected != nil {
+			return nil, rejected
 		}
 		return &c.Replica, rejectUnlessLeader(ctx, &c.Replica)
 	}
@@ -116,11 +155,11 @@ func rejectUnlessLeader(ctx context.Context, g *store.Replica) *cluster.Reply {
 }
 
 // clientRequest builds the request that forwards a client's command. number is the one for deduplication, 0 = none.
-func (r *Router) clientRequest(part *store.Partition, from store.Origin, code wire.Code, number uint64, body []byte) *cluster.Request {
+func (r *Router) clientRequest(part *Partition, from store.Origin, code wire.Code, number uint64, body []byte) *cluster.Request {
 	req := &cluster.Request{
 		Operation: wire.OperationFor(code), Client: from.Client, User: from.User, Session: from.Session, Request: number,
 		Position: max(part.Created, r.cfg.Store.Catalog().Index()), Stream: part.Stream, Topic: part.Topic, Partition: part.ID,
-		Group: part.Group(), OwnerGeneration: from.OwnerGeneration, Body: body,
+		Group: part.GroupID(), OwnerGeneration: from.OwnerGeneration, Body: body,
 	}
 	if req.Operation == wire.OpNonReplicated {
 		req.Code = code

@@ -9,13 +9,27 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// TransferLeadership has a group's leader hand it over to a node, 0 = any other. It returns the new leader and its term.
-func (r *Router) TransferLeadership(ctx context.Context, g *store.Replica, to uint64) (leader cluster.Hint, code wire.ErrorCode) {
+// TransferLeadership has the leader of a partition, a coordinator or the metadata hand it over to a node, 0 = any other. It returns the new
+// leader and its term.
+func (r *Router) TransferLeadership(ctx context.Context, id group.ID, to uint64) (leader cluster.Hint, code wire.ErrorCode) {
+	var g Group = r.cfg.Store.Metadata()
+	replica := r.cfg.Store.Metadata
+	if id != group.Metadata {
+		found := r.find(id)
+		if found == nil {
+			return leader, wire.ErrPartitionNotFound
+		}
+		g, replica = found, found.replica
+	}
 	reply, code := r.retry(ctx, call{
 		group: g, need: Leader,
-		request: &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer, Group: g.Group(), Body: le.AppendUint64(nil, to)},
+		request: &cluster.Request{
+			Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer, Group: id, Position: id.Created(), Body: le.AppendUint64(nil, to),
+		},
 		local: func() (ok bool) {
-			leader, ok = r.transferLocally(ctx, g, to)
+			if local := replica(); local != nil && local.Running() {
+				leader, ok = r.transferLocally(ctx, local, to)
+			}
 			return ok
 		},
 		satisfied: func() bool {
@@ -23,23 +37,16 @@ func (r *Router) TransferLeadership(ctx context.Context, g *store.Replica, to ui
 			return to != 0 && leader.Leader == to
 		},
 	})
-	if reply != nil {
+	if reply != nil && code == 0 {
 		leader = cluster.Hint{Leader: reply.Op, Term: reply.Commit}
+		r.learn(g, leader)
 	}
 	return leader, code
 }
 
-// TransferPartition is TransferLeadership by the group id of a partition or a coordinator, for the balancer.
+// TransferPartition is TransferLeadership for the balancer.
 func (r *Router) TransferPartition(ctx context.Context, id group.ID, to uint64) error {
-	var g *store.Replica
-	if c := r.cfg.Store.FindCoordinator(id); c != nil && c.Running() {
-		g = &c.Replica
-	} else if part := r.cfg.Store.Find(id); part != nil && part.AwaitStart(ctx, store.StartWait) {
-		g = &part.Replica
-	} else {
-		return wire.ErrPartitionNotFound
-	}
-	if _, code := r.TransferLeadership(ctx, g, to); code != 0 {
+	if _, code := r.TransferLeadership(ctx, id, to); code != 0 {
 		return code
 	}
 	return nil

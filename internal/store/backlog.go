@@ -8,12 +8,11 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Backlog is what a consumer could read from the local replica. On a follower it may be out of date.
+// Backlog is what a consumer could read from a replica. On a follower it may be out of date.
 type Backlog struct {
-	Start uint64 // the offset at which a read begins
-	End   End
-
-	generation uint64 // of the last purge
+	Start      uint64 // the offset at which a read begins
+	End        End
+	Generation uint64 // of the last purge
 }
 
 // Count returns the number of messages.
@@ -22,12 +21,16 @@ func (b Backlog) Count() uint64 { return b.End.next - min(b.Start, b.End.next) }
 // CurrentOffset returns the offset of the partition's newest message, or 0 if it has none.
 func (b Backlog) CurrentOffset() uint64 { return b.End.next - min(b.End.next, 1) }
 
+// BacklogAt returns a backlog that has been located.
+func (c *Consumer) BacklogAt(start, next, generation uint64) Backlog {
+	return Backlog{start, c.EndAt(next), generation}
+}
+
 // Backlog locates a read of up to count messages. It reads from the log only to resolve a timestamp.
 func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count uint32, budget *Budget) (Backlog, error) {
 	m := c.Part.machine
 	stats := m.Stats()
-	end := End{Part: c.Part, next: stats.NextOffset, topic: c.topic, member: c.membership, group: c.key}
-	b := Backlog{End: end, generation: stats.Generation}
+	b := c.BacklogAt(0, stats.NextOffset, stats.Generation)
 	switch from.Kind {
 	case wire.StrategyOffset:
 		b.Start = from.Value
@@ -52,26 +55,32 @@ func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count
 
 // BacklogSize measures a backlog as it grows, and reads each message once. The zero value is ready to use.
 type BacklogSize struct {
-	start, next, generation uint64
-	bytes                   int
+	Start, Generation uint64 // of the backlog
+	Next, Bytes       uint64 // how far it has been measured, and the size up to there
 }
 
-// Measure returns the size of a backlog's records, or limit if they do not all fit.
-func (s *BacklogSize) Measure(ctx context.Context, b Backlog, limit int, budget *Budget) (int, error) {
-	if s.start != b.Start || s.generation != b.generation {
-		*s = BacklogSize{start: b.Start, next: b.Start, generation: b.generation}
+// Covers reports whether the size is known for a backlog. It starts over if the backlog begins elsewhere.
+func (s *BacklogSize) Covers(b Backlog, limit int) bool {
+	if s.Start != b.Start || s.Generation != b.Generation {
+		*s = BacklogSize{Start: b.Start, Next: b.Start, Generation: b.Generation}
 	}
-	if s.next < b.End.next && s.bytes < limit {
-		q := partition.PollQuery{Strategy: wire.FromOffset(s.next), Count: math.MaxUint32, MaxBytes: limit - s.bytes}
-		found, err := b.End.Part.peek(ctx, q, budget)
-		if err != nil {
-			return 0, err
-		}
-		if s.next, s.bytes = found.first+uint64(found.count), s.bytes+found.bytes; s.next < b.End.next {
-			s.bytes = limit
-		}
+	return s.Next >= b.End.next || s.Bytes >= uint64(limit)
+}
+
+// Measure sets Bytes to the size of a local backlog's records, or to at least limit if they do not all fit.
+func (s *BacklogSize) Measure(ctx context.Context, b Backlog, limit int, budget *Budget) error {
+	if s.Covers(b, limit) {
+		return nil
 	}
-	return min(s.bytes, limit), nil
+	q := partition.PollQuery{Strategy: wire.FromOffset(s.Next), Count: math.MaxUint32, MaxBytes: limit - int(s.Bytes)}
+	found, err := b.End.Part.peek(ctx, q, budget)
+	if err != nil {
+		return err
+	}
+	if s.Next, s.Bytes = found.first+uint64(found.count), s.Bytes+uint64(found.bytes); s.Next < b.End.next {
+		s.Bytes = uint64(limit)
+	}
+	return nil
 }
 
 // extent describes the result of a read.

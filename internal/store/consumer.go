@@ -11,7 +11,8 @@ import (
 
 // Consumer is a single consumer, an external group or a group member on one partition.
 type Consumer struct {
-	Part *Partition
+	Key  Key
+	Part *Partition // nil = this node has no replica; only package route can serve the consumer then
 	Kind wire.ConsumerKind
 	// Owns means that the partition is assigned to the member. Polls is false while it is being revoked.
 	Owns, Polls bool
@@ -25,13 +26,18 @@ type Consumer struct {
 
 // Consumer resolves a consumer in t, the partition's topic. client is the one whose group membership applies. The partition need not run.
 func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) Consumer {
-	c := Consumer{Part: p, Kind: who.Kind, topic: t, client: client}
+	return NewConsumer(p.Key, p, t, who, client)
+}
+
+// NewConsumer is [Partition.Consumer] for a partition whose local replica may be nil.
+func NewConsumer(k Key, local *Partition, t *metadata.Topic, who wire.Consumer, client wire.U128) Consumer {
+	c := Consumer{Key: k, Part: local, Kind: who.Kind, topic: t, client: client}
 	if who.Kind != wire.ConsumerGroup {
 		c.key, _ = who.OffsetKey()
 		c.name, _ = who.ID.Text()
 	} else if g := t.Group(who.ID); g != nil {
 		c.key, c.membership = g.ID, g.Member(client)
-		c.Owns, c.Polls = c.membership.Owns(p.ID)
+		c.Owns, c.Polls = c.membership.Owns(k.ID)
 	}
 	return c
 }
@@ -41,7 +47,12 @@ func (c *Consumer) Generation() uint64 {
 	if !c.Owns {
 		return 0
 	}
-	return c.topic.Group(wire.ID(c.key)).OwnerGeneration(c.membership, c.Part.ID)
+	return c.topic.Group(wire.ID(c.key)).OwnerGeneration(c.membership, c.Key.ID)
+}
+
+// EndAt returns the end that the consumer has seen at an offset.
+func (c *Consumer) EndAt(next uint64) End {
+	return End{Key: c.Key, Part: c.Part, next: next, topic: c.topic, member: c.membership, group: c.key}
 }
 
 // beginTurn starts a member's operation on the primary. It returns nil if the member has lost the partition, or has lost and regained it

@@ -39,7 +39,7 @@ func (p *Partition) Fetch(ctx context.Context, t *metadata.Topic, offset uint64,
 	if err != nil {
 		return err
 	}
-	out.LogStart, out.HighWatermark, out.End = stats.FirstOffset, stats.NextOffset, End{Part: p, next: stats.NextOffset, topic: t}
+	out.LogStart, out.HighWatermark, out.End = stats.FirstOffset, stats.NextOffset, End{Key: p.Key, Part: p, next: stats.NextOffset, topic: t}
 	switch {
 	case offset < out.LogStart || offset > out.HighWatermark:
 		return wire.ErrInvalidOffset

@@ -1,11 +1,9 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/coordinator"
@@ -13,34 +11,26 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// KafkaOffsets returns the offsets of Kafka groups in a topic, or in all topics if t is nil, as this node has applied them. They are
-// sorted by group. It omits void offsets, and negative ones, which mean that there is none.
-func (s *Store) KafkaOffsets(cat *metadata.Catalog, t *metadata.Topic) (offsets []coordinator.Committed) {
-	selected := func(k coordinator.Key) bool { return t == nil || k.Stream == t.Stream && k.Topic == t.ID }
-	for _, mp := range cat.Coordinators() {
-		offsets = s.Coordinator(mp).machine.AppendCommitted(offsets, selected)
-	}
-	offsets = slices.DeleteFunc(offsets, func(o coordinator.Committed) bool { return o.Offset.Offset < 0 || OffsetTopic(cat, o.Key) == nil })
-	slices.SortFunc(offsets, func(a, b coordinator.Committed) int { return cmp.Compare(a.Group, b.Group) })
-	return offsets
+// KafkaOffset is a committed offset of a Kafka group, as the input of [Partition.MeasureLag].
+type KafkaOffset struct {
+	Partition Key
+	Lag       wire.Lag
 }
 
-// kafkaLags returns the committed offsets of a topic's Kafka groups by partition. A coordinator without a leader reports local values,
-// unless they may be incomplete.
-func (s *Store) kafkaLags(ctx context.Context, t *metadata.Topic) (map[uint32][]wire.Lag, error) {
-	ctx, cancel := context.WithTimeout(ctx, SyncWait)
-	defer cancel()
-	cat := s.Catalog()
-	for _, mp := range cat.Coordinators() {
-		if c := s.Coordinator(mp); !c.awaitApplied(ctx) {
-			return nil, wire.ErrTransientNotAccepted
+// KafkaOffsets returns the offsets in a topic, or in all topics if t is nil. It omits void offsets, and negative ones, which mean that
+// there is none. A coordinator without a leader reports local values, unless they may be incomplete.
+func (c *Coordinator) KafkaOffsets(ctx context.Context, t *metadata.Topic) (offsets []KafkaOffset, err error) {
+	if !c.awaitApplied(ctx) || !c.Serves() {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	cat := c.store.Catalog()
+	selected := func(k coordinator.Key) bool { return t == nil || k.Stream == t.Stream && k.Topic == t.ID }
+	for _, o := range c.machine.AppendCommitted(nil, selected) {
+		if t := OffsetTopic(cat, o.Key); t != nil && o.Offset.Offset >= 0 {
+			offsets = append(offsets, KafkaOffset{KeyOf(t, t.Partitions[o.ID]), kafkaLag(o)})
 		}
 	}
-	lags := map[uint32][]wire.Lag{}
-	for _, o := range s.KafkaOffsets(cat, t) {
-		lags[o.ID] = append(lags[o.ID], KafkaLag(o))
-	}
-	return lags, nil
+	return offsets, nil
 }
 
 // awaitApplied catches up as far as it can, and reports whether the replica's state is usable.
@@ -58,8 +48,7 @@ func (c *Coordinator) awaitApplied(ctx context.Context) bool {
 	return c.Sync(ctx) || !c.Suspect()
 }
 
-// KafkaLag returns an offset as the input of [Partition.MeasureLag].
-func KafkaLag(o coordinator.Committed) wire.Lag {
+func kafkaLag(o coordinator.Committed) wire.Lag {
 	return wire.Lag{
 		PartitionID: o.ID, Kind: wire.ConsumerKafkaGroup, Name: o.Group, Stored: true, Offset: uint64(o.Offset.Offset),
 		Members: uint32(o.Members), Metadata: strings.ToValidUTF8(o.Metadata, "\uFFFD"),

@@ -3,73 +3,28 @@ package store
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// maxLags is the number of entries after which a reply ends with the current partition.
-const maxLags = 1 << 14
-
-// maxLagText is the same for the names and metadata of Kafka groups, in bytes.
-const maxLagText = 1 << 20
-
-// Lags returns the lag of every consumer of a topic, or of its external or Kafka groups, from the partition with id q.First on.
-func (s *Store) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags, budget *Budget) (wire.Reply, error) {
+// Lags completes the lags of the given consumers, and appends those of all consumers of a kind, 0 = none, that have an offset here.
+func (p *Partition) Lags(ctx context.Context, lags []wire.Lag, kind wire.ConsumerKind, budget *Budget) ([]wire.Lag, error) {
 	res, err := budget.Reserve(ctx, ShortPoll) // for one message at a time
 	if err != nil {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	defer res.Cancel()
-	syncing, cancel := context.WithTimeout(ctx, SyncWait) // for all partitions together; those without a primary report local values
-	defer cancel()
-	var out wire.Lags
-	groups, kind := t.Groups(), wire.ConsumerSingle
-	if q.External {
-		groups, kind = nil, wire.ConsumerExternalGroup
-	}
-	var kafka map[uint32][]wire.Lag
-	if q.Kafka {
-		groups = nil
-		if kafka, err = s.kafkaLags(ctx, t); err != nil || len(kafka) == 0 {
-			return &out, err
+	if kind != 0 {
+		for _, key := range p.machine.Consumers(kind) {
+			lags = append(lags, wire.Lag{PartitionID: p.ID, Kind: kind, ID: key, Name: p.machine.ConsumerName(kind, key)})
 		}
 	}
-	text := 0
-	for _, mp := range t.Partitions[min(int64(q.First), int64(len(t.Partitions))):] {
-		if len(out.Lags) >= maxLags || text >= maxLagText {
-			out.More = mp.ID
-			break
-		}
-		part := s.Partition(t, mp)
-		if part == nil {
-			continue
-		}
-		if !part.AwaitStart(ctx, StartWait) {
-			return nil, wire.ErrTransientNotAccepted
-		}
-		if part.Follows() {
-			part.Sync(syncing)
-		}
-		from := len(out.Lags)
-		for _, g := range groups {
-			out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerGroup, ID: g.ID})
-		}
-		for _, l := range kafka[mp.ID] {
-			out.Lags, text = append(out.Lags, l), text+len(l.Name)+len(l.Metadata)
-		}
-		if !q.Kafka {
-			for _, key := range part.machine.Consumers(kind) {
-				out.Lags = append(out.Lags, wire.Lag{PartitionID: mp.ID, Kind: kind, ID: key, Name: part.machine.ConsumerName(kind, key)})
-			}
-		}
-		for i := range out.Lags[from:] {
-			if err := part.MeasureLag(ctx, &out.Lags[from+i], &res); err != nil {
-				return nil, err
-			}
+	for i := range lags {
+		if err := p.MeasureLag(ctx, &lags[i], &res); err != nil {
+			return nil, err
 		}
 	}
-	return &out, nil
+	return lags, nil
 }
 
 // setPosition derives Next and End from the stored offset in l. It must not depend on what a read finds: a message that arrives

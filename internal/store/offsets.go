@@ -16,11 +16,12 @@ type OffsetRequest interface {
 	Target() wire.GetConsumerOffset
 }
 
-// PrepareWrite checks that the consumer may write its offset, and waits for the partition to start.
+// PrepareWrite checks that the consumer may write its offset, and waits for the local replica, if any, to start.
 func (c *Consumer) PrepareWrite(ctx context.Context) error {
 	switch {
 	case c.Kind == wire.ConsumerGroup && !c.Owns:
 		return wire.ErrConsumerGroupPartitionNotOwned
+	case c.Part == nil: // the primary checks the rest
 	case !c.Part.store.supportsKind(c.Kind):
 		return wire.ErrFeatureUnavailable
 	case !c.Part.AwaitStart(ctx, StartWait):
@@ -127,7 +128,7 @@ func (op *offsetOp) complete(code wire.ErrorCode) {
 // ReadOffset returns the committed offset, or nil if there is none. If the primary cannot be reached, it fails unless allowStale is set.
 func (c *Consumer) ReadOffset(ctx context.Context, allowStale bool) (wire.Reply, error) {
 	p := c.Part
-	if !p.AwaitStart(ctx, StartWait) || !p.Sync(ctx) && !allowStale {
+	if !p.AwaitStart(ctx, StartWait) || !p.Serves() || !p.Sync(ctx) && (!allowStale || !p.Serves()) {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	if !p.awaitPurge(ctx, c.topic) {

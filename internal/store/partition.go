@@ -27,15 +27,13 @@ type Partition struct {
 	urgent     chan struct{} // closed by PrioritizeStart
 	urgentOnce sync.Once
 
-	// RoundRobin, in a topic's first partition, counts the topic's balanced sends that have no request number.
-	RoundRobin atomic.Uint32
-
 	watcher       atomic.Pointer[func(*Partition)]
 	readIndex     readIndexBatch
 	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
 	cutting       atomic.Bool   // retention has a cut in progress
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
 	disbanded     uint64        // Catalog.Disbanded at the last DeleteOrphanedOffsets
+	measured      uint64        // the applied index at the last check of the topic's size limit; belongs to retentionLoop
 	caughtUp      bool          // the last result of CaughtUp
 }
 
@@ -67,8 +65,8 @@ func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wir
 }
 
 // SendOutcome describes a send that has been committed.
-func (p *Partition) SendOutcome(s *partition.Send) Outcome {
-	sent := wire.SendConfirmation{StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, BaseOffset: s.BaseOffset}
+func (k Key) SendOutcome(s *partition.Send) Outcome {
+	sent := wire.SendConfirmation{StreamID: k.Stream, TopicID: k.Topic, PartitionID: k.ID, BaseOffset: s.BaseOffset}
 	return Outcome{Term: s.Term, Index: s.Index, Timestamp: s.Timestamp, Receipt: s.Receipt, Sent: sent}
 }
 
@@ -106,7 +104,8 @@ func (p *Partition) notifyWatcher() {
 
 // End is the end of a partition as a poll saw it, with the metadata that the poll relied on.
 type End struct {
-	Part *Partition
+	Key  Key
+	Part *Partition // nil = another node was read
 
 	next   uint64
 	topic  *metadata.Topic
@@ -114,10 +113,13 @@ type End struct {
 	group  uint32           // of the member
 }
 
+// Next returns the offset of the next message. ok is false for the zero value.
+func (e End) Next() (offset uint64, ok bool) { return e.next, e.topic != nil }
+
 // Changed reports whether cat may change the poll's result, for example because the topic was deleted or the partition reassigned.
 // It ignores other members and groups: otherwise every join and leave would wake all consumers of the topic.
 func (e End) Changed(cat *metadata.Catalog) bool {
-	_, t := cat.Topic(wire.ID(e.Part.Stream), wire.ID(e.Part.Topic))
+	_, t := cat.Topic(wire.ID(e.Key.Stream), wire.ID(e.Key.Topic))
 	switch {
 	case t == e.topic:
 		return false
@@ -130,7 +132,7 @@ func (e End) Changed(cat *metadata.Catalog) bool {
 	return g == nil || !slices.Contains(g.Members, e.member) // a member is replaced when its assignment changes
 }
 
-// Passed reports whether repeating the poll may give a different result.
+// Passed reports whether repeating the poll may give a different result. Only the primary knows whether a remote end has moved.
 func (e End) Passed(cat *metadata.Catalog) bool {
-	return e.Part.machine.NextOffset() != e.next || e.Changed(cat)
+	return e.Part != nil && (e.Part.machine.NextOffset() != e.next || !e.Part.Serves()) || e.Changed(cat)
 }

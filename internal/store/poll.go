@@ -83,15 +83,16 @@ func (p *Polled) Release() {
 
 // Empty reports whether messages were requested and there are none yet.
 func (p *Polled) Empty() bool {
-	return p.Count == 0 && p.End.Part != nil && p.PartitionID != wire.PollResync
+	return p.Count == 0 && p.End.topic != nil && p.PartitionID != wire.PollResync
 }
 
 // ReadOnly reports whether the poll neither commits nor was routed by its client.
 func (q *Poll) ReadOnly() bool { return !q.OnPrimary && !q.Request.AutoCommit }
 
 // MayBeEmpty reports whether an empty result may replace a transient error, which would make an Iggy client leave the node.
+// It never replaces a missing replica.
 func (q *Poll) MayBeEmpty() bool {
-	return q.ReadOnly() && !q.Strict && !(q.StrictLast && q.Request.Strategy.Kind == wire.StrategyLast)
+	return q.Part != nil && q.ReadOnly() && !q.Strict && !(q.StrictLast && q.Request.Strategy.Kind == wire.StrategyLast)
 }
 
 // needsPrimary is true for group members too, because the primary serializes their operations.
@@ -100,7 +101,7 @@ func (q *Poll) needsPrimary() bool { return !q.ReadOnly() || q.Kind == wire.Cons
 // releases reports whether a member gives up a partition that is being revoked, which it does by polling for no messages.
 func (q *Poll) releases() bool { return q.Owns && !q.Polls && q.Request.Count == 0 }
 
-// Prepare checks the member's assignment and waits for the partition to start. If it returns false, out and err are the final result.
+// Prepare checks the member's assignment and waits for a local replica to start. If it returns false, out and err are the result.
 func (q *Poll) Prepare(ctx context.Context, out *Polled) (ok bool, err error) {
 	if q.Kind == wire.ConsumerExternalGroup {
 		return false, wire.ErrFeatureUnavailable
@@ -109,15 +110,20 @@ func (q *Poll) Prepare(ctx context.Context, out *Polled) (ok bool, err error) {
 		out.PartitionID = wire.PollResync
 		return false, nil
 	}
-	out.PartitionID = q.Part.ID
-	if !q.Part.AwaitStart(ctx, pollStartWait) {
+	if out.PartitionID = q.Key.ID; q.Part == nil {
+		return true, nil
+	}
+	if !q.Part.AwaitStart(ctx, pollStartWait) || !q.Part.Serves() {
 		return false, q.Part.unavailable(q.MayBeEmpty())
 	}
 	if q.Request.Count > 0 {
-		out.End = End{Part: q.Part, next: q.Part.machine.NextOffset(), topic: q.topic, member: q.membership, group: q.key}
+		out.End = q.EndAt(q.Part.machine.NextOffset())
 	}
 	return true, nil
 }
+
+// Rebind directs the poll to another local replica, or to none.
+func (q *Poll) Rebind(local *Partition) { q.Part, q.servable = local, false }
 
 // Servable reports whether the local replica may execute the poll. It verifies the leadership if the poll needs the primary.
 func (q *Poll) Servable(ctx context.Context) bool {
@@ -211,12 +217,12 @@ func (q *Poll) readMessages(ctx context.Context, out *Polled) error {
 	return p.reportReadError(err)
 }
 
-// unavailable returns the result of a poll that has no log to read. A partition that failed to start must never look empty.
+// unavailable returns the result of a poll that has no log to read. A partition that failed to start or has moved must never look empty.
 func (p *Partition) unavailable(mayBeEmpty bool) error {
 	switch {
 	case p.Failed() && p.Sole():
 		return wire.ErrCannotReadMessage
-	case p.Failed(), !mayBeEmpty:
+	case p.Failed(), !p.Serves(), !mayBeEmpty:
 		return wire.ErrTransientNotAccepted
 	}
 	return nil

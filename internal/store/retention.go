@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -50,60 +51,85 @@ type retentionPlan struct {
 	applied uint64 // index before the partition was measured
 }
 
-// planRetention returns the plan of each running partition of a topic, and the number of segments that it measured.
+// planRetention returns the plan of each running partition of a topic, and the number of segments that it measured. If this node leads
+// one of them, it takes the sizes of partitions on other nodes into account, and tells their primaries when they have to shrink.
+//
+// An unknown size counts as 0, so it never causes a deletion. Remote sizes are not cached: they may have expired or been purged since.
 func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segments int) {
-	var sizes [][]segment.Info
+	sizes := make([][]segment.Info, len(t.Partitions))
+	var elsewhere []Key
+	leads, grown := false, false
 	for _, mp := range t.Partitions {
-		if part := s.Partition(t, mp); part != nil && part.Running() {
+		if part := s.Local(KeyOf(t, mp)); part == nil {
+			elsewhere = append(elsewhere, KeyOf(t, mp))
+		} else if part.Running() {
 			plan := retentionPlan{part, s.cfg.Retention.Policy(t, mp), part.raft.Status().Applied}
-			segs := part.machine.Sizes(plan.want)
-			plans, sizes, segments = append(plans, plan), append(sizes, segs), segments+max(1, len(segs))
+			plans, sizes[mp.ID] = append(plans, plan), part.machine.Sizes(plan.want)
+			if part.Leadership().Ready {
+				leads, grown, part.measured = true, grown || part.measured != plan.applied, plan.applied
+			}
 		}
 	}
-	topic, each := s.cfg.Retention.sizeLimits(t)
-	for i, excess := range partition.Excess(topic, sizes) {
-		plans[i].want.Excess = max(excess, partition.ExcessBeyond(each, sizes[i]))
+	ctx, cancel := context.WithTimeout(s.ctx, SyncWait)
+	defer cancel()
+	remote := s.remote()
+	if limit, _ := s.cfg.Retention.sizeLimits(t); !leads || limit == wire.Unlimited || remote == nil {
+		elsewhere = nil
+	}
+	if len(elsewhere) > 0 {
+		for i, segs := range remote.Sizes(ctx, elsewhere) {
+			sizes[elsewhere[i].ID] = segs
+		}
+	}
+	excess := s.Excess(t, sizes)
+	for i := range plans {
+		plans[i].want.Excess = excess[plans[i].part.ID]
+	}
+	// Only growth is passed on. Otherwise two nodes whose deletions are blocked by consumers would wake each other forever.
+	if elsewhere = slices.DeleteFunc(elsewhere, func(k Key) bool { return excess[k.ID] == 0 }); grown && len(elsewhere) > 0 {
+		remote.CheckRetention(ctx, elsewhere)
+	}
+	for _, segs := range sizes {
+		segments += max(1, len(segs))
 	}
 	return plans, segments
 }
 
-// Holders returns the consumers that keep retention from deleting messages of a topic.
-func (s *Store) Holders(t *metadata.Topic) (holders []wire.Holder) {
-	plans, _ := s.planRetention(t)
-	for _, plan := range plans {
-		for _, h := range plan.part.machine.Holders(plan.want) {
-			holders = append(holders, wire.Holder{PartitionID: plan.part.ID, Kind: h.Kind, ID: h.Key, Offset: h.Offset, Bytes: h.Bytes})
-		}
+// Excess returns, by partition, the offset below which the size limits of a topic delete, given the [Partition.Sizes] of its partitions.
+func (s *Store) Excess(t *metadata.Topic, sizes [][]segment.Info) []uint64 {
+	topic, each := s.cfg.Retention.sizeLimits(t)
+	excess := partition.Excess(topic, sizes)
+	for i := range excess {
+		excess[i] = max(excess[i], partition.ExcessBeyond(each, sizes[i]))
+	}
+	return excess
+}
+
+// Sizes returns the segments that count towards the size limits of t, the partition's topic. It returns none if there is no limit.
+func (p *Partition) Sizes(t *metadata.Topic) []segment.Info {
+	c := p.store.cfg.Retention
+	if topic, each := c.sizeLimits(t); topic == wire.Unlimited && each == wire.Unlimited {
+		return nil
+	}
+	return p.machine.Sizes(c.Policy(t, t.Partitions[p.ID]))
+}
+
+// CheckRetention schedules a check of the partition's limits.
+func (p *Partition) CheckRetention() { p.store.retention.schedule(p) }
+
+// Holders returns the consumers that keep retention from deleting messages, given the partition's topic and its [Store.Excess].
+func (p *Partition) Holders(t *metadata.Topic, excess uint64) (holders []wire.Holder) {
+	want := p.store.cfg.Retention.Policy(t, t.Partitions[p.ID])
+	want.Excess = excess
+	for _, h := range p.machine.Holders(want) {
+		holders = append(holders, wire.Holder{PartitionID: p.ID, Kind: h.Kind, ID: h.Key, Offset: h.Offset, Bytes: h.Bytes})
 	}
 	return holders
 }
 
-// AwaitCut waits until the local replicas show the effect of the purge or segment deletion at a metadata index.
-func (s *Store) AwaitCut(ctx context.Context, op wire.Operation, body []byte, index uint64) bool {
-	if !s.meta.AwaitApplied(ctx, index) {
-		return false
-	}
-	if op == wire.OpDeleteSegments {
-		part := s.truncatedPartition(body)
-		return part == nil || part.awaitCut(ctx)
-	}
-	for t, mp := range s.Catalog().Partitions() {
-		if t.Purged != index {
-			continue
-		}
-		if part := s.Partition(t, mp); part != nil && !part.awaitCut(ctx) {
-			return false
-		}
-	}
-	return true
-}
-
-// awaitCut waits until no requested cut is due. One that a consumer blocks is not due.
-func (p *Partition) awaitCut(ctx context.Context) bool {
-	if !p.AwaitStart(ctx, CommitWait) {
-		return false
-	}
-	for {
+// AwaitCut waits until no requested purge or segment deletion is due. One that a consumer blocks is not due.
+func (p *Partition) AwaitCut(ctx context.Context) bool {
+	for p.AwaitStart(ctx, CommitWait) && p.Serves() {
 		t, mp, exists := p.find(p.store.Catalog())
 		if !exists {
 			return true
@@ -114,9 +140,10 @@ func (p *Partition) awaitCut(ctx context.Context) bool {
 		}
 		p.store.retention.schedule(p) // a repeated request does not change the catalog; a remote primary notices within watchInterval
 		if !p.AwaitApplied(ctx, applied+1) {
-			return false
+			break
 		}
 	}
+	return false
 }
 
 // awaitPurge waits until the replica has applied the last purge of t, which another node may already have acknowledged.
@@ -146,23 +173,51 @@ func SealedEnd(host *replica.Host, t *metadata.Topic, mp metadata.Partition, n u
 	return g.Log().SealedEnd(int(n)), true
 }
 
-// syncSegments waits until the replica that SealedEnd will consult for a segment deletion has all committed segments.
-// With a full disk it cannot catch up before something is deleted.
-func (s *Store) syncSegments(ctx context.Context, body []byte) bool {
-	part := s.truncatedPartition(body)
-	return part == nil || part.Sole() || part.AwaitStart(ctx, SyncWait) && (part.DiskFull() || part.Sync(ctx))
-}
-
-// truncatedPartition returns the partition that a segment deletion names, or nil.
-func (s *Store) truncatedPartition(body []byte) *Partition {
-	var q wire.DeleteSegments
-	if q.Decode(body) != nil {
-		return nil
-	}
-	if _, t := s.Catalog().Topic(q.Stream, q.Topic); t != nil {
-		if mp, ok := t.Partition(q.PartitionID); ok {
-			return s.Partition(t, mp)
+// SealedEnd is the function of that name, after the replica has caught up.
+func (p *Partition) SealedEnd(ctx context.Context, t *metadata.Topic, n uint32) (metadata.SealedEnd, error) {
+	if p.syncSegments(ctx) {
+		if offset, ok := SealedEnd(p.store.cfg.Host, t, t.Partitions[p.ID], n); ok {
+			return metadata.SealedEnd{Created: p.Created, Purged: t.Purged, Offset: offset}, nil
 		}
 	}
-	return nil
+	return metadata.SealedEnd{}, wire.ErrTransientNotAccepted
+}
+
+// syncSegments waits until the replica has all committed segments. With a full disk it cannot catch up before something is deleted.
+func (p *Partition) syncSegments(ctx context.Context) bool {
+	return p.AwaitStart(ctx, SyncWait) && p.Serves() && (p.DiskFull() || p.Sync(ctx))
+}
+
+// prepareTruncation readies the local replica that SealedEnd will consult for a segment deletion, or has the primary resolve it.
+func (s *Store) prepareTruncation(ctx context.Context, cmd *metadata.Command) bool {
+	k, segments, exists := Truncation(s.Catalog(), cmd.Body)
+	if !exists {
+		return true // the metadata reports it
+	}
+	if part := s.Local(k); part != nil {
+		return part.Sole() || part.syncSegments(ctx)
+	}
+	remote := s.remote()
+	if remote == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	defer cancel()
+	end, err := remote.SealedEnd(ctx, k, segments)
+	cmd.SealedEnd = &end
+	return err == nil
+}
+
+// Truncation returns the partition and the number of segments that the body of a segment deletion names.
+func Truncation(cat *metadata.Catalog, body []byte) (k Key, segments uint32, exists bool) {
+	var q wire.DeleteSegments
+	if q.Decode(body) != nil {
+		return k, 0, false
+	}
+	if _, t := cat.Topic(q.Stream, q.Topic); t != nil {
+		if mp, ok := t.Partition(q.PartitionID); ok {
+			return KeyOf(t, mp), q.SegmentsCount, true
+		}
+	}
+	return k, 0, false
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -27,7 +28,8 @@ var errMetadataBehind = errors.New("cannot confirm the topic's current limits: t
 // retention schedules the checks of partitions: of all periodically, and of one when its topic changes, when it seals a segment and
 // when this node becomes its primary.
 type retention struct {
-	wake chan struct{} // capacity 1
+	wake   chan struct{} // capacity 1
+	remote atomic.Pointer[Remote]
 
 	mu  sync.Mutex
 	due map[*Partition]struct{}

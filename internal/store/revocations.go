@@ -54,7 +54,7 @@ func (s *Store) FinishedRevocations(ctx context.Context, timeout time.Duration) 
 	defer cancel()
 	for v := range Revocations(s.Catalog()) {
 		pending = true
-		part := s.Partition(v.Topic, v.Topic.Partitions[v.Partition])
+		part := s.Local(KeyOf(v.Topic, v.Topic.Partitions[v.Partition]))
 		// A deposed leader does not know what the owner has polled since.
 		if part == nil || !part.Running() || !part.VerifyLeader(ctx) || !part.awaitOwners(ctx) {
 			continue

@@ -2,17 +2,15 @@ package store
 
 import (
 	"context"
-	"iter"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/metrics"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Stats returns the statistics of the local replica, which may lag. A partition that is nil or not running has one empty segment.
+// Stats returns the statistics of the local replica, which may lag. One that is not running has one empty segment.
 func (p *Partition) Stats() partition.Stats {
 	if p == nil || !p.Running() {
 		return partition.Stats{Segments: 1}
@@ -20,30 +18,23 @@ func (p *Partition) Stats() partition.Stats {
 	return p.machine.Stats()
 }
 
-// AwaitStats waits up to StartWait until the statistics of topics include everything that was committed before this node started.
-// It fails if a partition is still starting. A failed replica, or a partition without a primary, does not hold up the others.
-func (s *Store) AwaitStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) error {
-	ctx, cancel := context.WithTimeout(ctx, StartWait)
-	defer cancel()
-	for t := range topics {
-		for _, mp := range t.Partitions {
-			part := s.Partition(t, mp)
-			if part == nil || part.statsComplete.Load() {
-				continue
-			}
-			select {
-			case <-part.started: // not prioritized: a listing of all topics must not delay the partitions that are in use
-			case <-ctx.Done():
-				if !part.startEnded() {
-					return wire.ErrTransientNotAccepted
-				}
-			}
-			if part.Running() && !part.Fenced() && (part.AwaitLeadership(ctx).Ready || part.Sync(ctx)) {
-				part.statsComplete.Store(true)
-			}
+// AwaitStats waits until the statistics include everything that was committed before the replica started. It returns false if the replica
+// is still starting when ctx ends. A failed replica, or a partition without a primary, keeps the statistics that it has.
+func (p *Partition) AwaitStats(ctx context.Context) bool {
+	if p.statsComplete.Load() {
+		return true
+	}
+	select {
+	case <-p.started: // not prioritized: a listing of all topics must not delay the partitions that are in use
+	case <-ctx.Done():
+		if !p.startEnded() {
+			return false
 		}
 	}
-	return nil
+	if p.Running() && !p.Fenced() && p.Serves() && (p.AwaitLeadership(ctx).Ready || p.Sync(ctx)) {
+		p.statsComplete.Store(true)
+	}
+	return true
 }
 
 // HasOldestSegments reports whether the replica has its log from the start. A primary that does not serves nothing.

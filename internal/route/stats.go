@@ -1,0 +1,145 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Stats are the statistics of a partition.
+type Stats struct {
+	partition.Stats
+
+	local *store.Partition
+	lags  map[uint32]uint64 // by consumer group, if they come from another node
+}
+
+// GroupLag returns the number of messages that a consumer group has not committed.
+func (s *Stats) GroupLag(id uint32) uint64 {
+	if s.local != nil {
+		return s.local.GroupLag(s.Stats, id)
+	}
+	if lag, ok := s.lags[id]; ok {
+		return lag
+	}
+	return s.Messages // the group is newer than the statistics
+}
+
+// remoteStats are the last statistics that another node has reported.
+type remoteStats struct {
+	Stats
+
+	asked time.Time
+}
+
+// Stats returns the statistics of the local replica, or else those of the last [Router.AwaitStats]. It fails if there are none, or the
+// local replica is starting. A replica that has failed to start, and a deleted partition, have one empty segment.
+func (p *Partition) Stats() (Stats, error) {
+	switch local := p.Local(); {
+	case local == nil:
+	case local.Running():
+		return Stats{Stats: local.Stats(), local: local}, nil
+	case local.Failed():
+		return Stats{Stats: local.Stats()}, nil
+	default:
+		return Stats{}, wire.ErrTransientNotAccepted
+	}
+	if last := p.stats.Load(); last != nil {
+		return last.Stats, nil
+	}
+	if _, exists := p.placement(); !exists {
+		return Stats{Stats: partition.Stats{Segments: 1}}, nil
+	}
+	return Stats{}, wire.ErrTransientNotAccepted
+}
+
+// AwaitStats waits up to store.StartWait until the statistics of topics are known and current. If no replica of a partition can be
+// reached, its last known statistics remain; without any, it fails.
+func (r *Router) AwaitStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
+	defer cancel()
+	for t := range topics {
+		for _, mp := range t.Partitions {
+			if local := r.Partition(store.KeyOf(t, mp)).Local(); local != nil && !local.AwaitStats(ctx) {
+				err = wire.ErrTransientNotAccepted
+			}
+		}
+	}
+	return cmp.Or(r.fetchStats(ctx, topics, 0, true), err)
+}
+
+// RefreshStats fetches those statistics of partitions on other nodes that are older than maxAge. It waits for no node to return.
+func (r *Router) RefreshStats(ctx context.Context, topics iter.Seq[*metadata.Topic], maxAge time.Duration) {
+	_ = r.fetchStats(ctx, topics, maxAge, false) // nothing is required
+}
+
+func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic], maxAge time.Duration, required bool) error {
+	var items []*queryItem
+	asked := time.Now()
+	for t := range topics {
+		for _, mp := range t.Partitions {
+			p := r.Partition(store.KeyOf(t, mp))
+			if p.Local() != nil {
+				continue
+			}
+			last := p.stats.Load()
+			if last != nil && last.Generation < t.Generation(mp) { // purged since
+				p.stats.CompareAndSwap(last, nil)
+				last = nil
+			}
+			if last == nil || asked.Sub(last.asked) >= maxAge {
+				items = append(items, &queryItem{key: p.Key, optional: last != nil || !required})
+			}
+		}
+	}
+	err := r.query(ctx, queryStats, items)
+	for _, it := range items {
+		if it.status == 0 {
+			r.Partition(it.key).keepStats(it.result, asked)
+		}
+	}
+	return err
+}
+
+// keepStats decodes the result of runStats. It keeps the answer to the latest question, which includes what all earlier askers wrote.
+func (p *Partition) keepStats(result []byte, asked time.Time) {
+	s, d := &remoteStats{asked: asked}, decoder{rest: result}
+	for d.fixed(&s.Stats.Stats); d.more(); {
+		var g groupLag
+		if d.fixed(&g); s.lags == nil {
+			s.lags = map[uint32]uint64{}
+		}
+		s.lags[g.Group] = g.Lag
+	}
+	for d.err == nil {
+		if last := p.stats.Load(); last != nil && last.asked.After(asked) || p.stats.CompareAndSwap(last, s) {
+			return
+		}
+	}
+}
+
+type groupLag struct {
+	Group uint32
+	Lag   uint64
+}
+
+// runStats returns partition.Stats, followed by a groupLag for each consumer group.
+func runStats(ctx context.Context, j *queryJob) ([]byte, error) {
+	if !j.part.AwaitStats(ctx) || !j.part.Serves() || j.part.Failed() && !j.part.Sole() {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	stats := j.part.Stats()
+	b := appendFixed(nil, stats)
+	if j.part.Running() {
+		for _, g := range j.topic.Groups() {
+			b = appendFixed(b, groupLag{g.ID, j.part.GroupLag(stats, g.ID)})
+		}
+	}
+	return b, nil
+}
