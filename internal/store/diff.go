@@ -56,7 +56,7 @@ type Actions struct {
 	Delete  []Incarnation // remove the directory
 	Forget  []group.ID    // drop the votes and the suspect mark, which would otherwise keep the node suspect forever
 	Changed []Incarnation // running replicas whose assignment or retention may have changed
-	// Undecided means that a directory or a remembered group may be newer than the catalog, and must be checked against a later one.
+	// Undecided means that the leftovers must be checked again, against a later catalog.
 	Undecided bool
 }
 
@@ -67,6 +67,8 @@ func Diff(cat *metadata.Catalog, have Inventory) (a Actions) {
 	}
 	if have.Current {
 		a.compareChanges(cat, have)
+	} else {
+		a.Undecided = true // a directory that this catalog names may never get a replica, which would have deleted it
 	}
 	if len(have.Directories)+len(have.Remembered) > 0 {
 		a.addLeftovers(cat, have)

@@ -119,9 +119,11 @@ func TestDiffOfMoves(t *testing.T) {
 		"finished":           {left, Inventory{Current: true, Reconciled: leaving}, founder, Actions{Stop: founder}},
 		"away and back":      {back, Inventory{Current: true, Reconciled: leaving}, founder, Actions{Stop: founder, Start: returned}},
 		"node declared dead": {dead, Inventory{Current: true, Reconciled: back}, returned, Actions{Changed: returned}},
-		"stale catalog":      {created, Inventory{Directories: founder}, nil, Actions{}},
+		"stale catalog":      {created, Inventory{Directories: founder}, nil, Actions{Undecided: true}},
 		"newer incarnation":  {left, Inventory{Directories: returned, Remembered: votes}, nil, Actions{Undecided: true}},
-		"older incarnation":  {back, Inventory{Directories: append(founder, second), Remembered: votes}, nil, Actions{Delete: founder}},
+		"older incarnation": {
+			back, Inventory{Directories: append(founder, second), Remembered: votes}, nil, Actions{Delete: founder, Undecided: true},
+		},
 		"moved while down": {
 			left, Inventory{Current: true, Directories: founder, Remembered: votes}, nil, Actions{Delete: founder, Forget: votes},
 		},
