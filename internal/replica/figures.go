@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/whippetmq/whippet/internal/metrics"
+import (
+	"github.com/whippetmq/whippet/internal/journal"
+	"github.com/whippetmq/whippet/internal/metrics"
+)
 
 // Figures are what a host has done since its start, and the room that it keeps.
 type Figures struct {
@@ -11,12 +14,16 @@ type Figures struct {
 	Cached, FromDisk uint64
 	Reserve          int64 // bytes of the disk below which requests are refused; negative = not known
 	DiskFull         bool  // they are
+	Journal          journal.Stats
 }
 
 // Figures may be called from any goroutine.
 func (h *Host) Figures() Figures {
 	f := Figures{Elected: h.Elected(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Reserve(), DiskFull: h.dir.Space.Full()}
 	f.Offers = h.snapshots.Offers()
+	if h.journal.Journal != nil {
+		f.Journal = h.journal.Stats()
+	}
 	for _, s := range h.shards {
 		st := s.cache.Stats()
 		f.Cached += st.Hits

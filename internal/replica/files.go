@@ -116,6 +116,9 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot
 	o.CheckTornEnd = cfg.Persisted && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
 	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl
+	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
+		o.Journal = h.journal.Journal
+	}
 	log, found, err := dir.Open(o, l.index)
 	if err != nil {
 		f.recordFailedFlush(err)
@@ -182,7 +185,9 @@ func (f *groupFiles) quarantine(cause error) (loaded, error) {
 // install replaces a log with the downloaded snapshot at an index, and opens that. Whatever fails, the next start finds either the old
 // or the new files.
 func (f *groupFiles) install(old *segment.Log, index uint64) (loaded, error) {
-	if err := old.Close(); err != nil {
+	if err := old.Close(); errors.Is(err, segment.ErrSyncFailed) {
+		return loaded{}, fmt.Errorf("install snapshot: %w", err) // the journal's records of the old files are still valid
+	} else if err != nil {
 		f.logger().Warn("failed to close the log before installing a snapshot", "error", err)
 	}
 	if err := f.dir().Commit(index); err != nil {

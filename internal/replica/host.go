@@ -31,7 +31,8 @@ type Host struct {
 	run        uint64 // of dir.Identity
 	handles    *segment.Handles
 	writeback  *segment.Writeback // nil in a manual host
-	shards     []*shard           // the first is the metadata's
+	journal    hostJournal
+	shards     []*shard // the first is the metadata's
 	votes      *votesWriter
 	suspicions *backlog[suspicionNote]
 	keeper     *keeper
@@ -76,6 +77,9 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := replayJournal(c, h.dir, h.parallel(flushParallel)); err != nil {
+		return nil, errors.Join(err, h.dir.Close(false))
+	}
 	h.run = h.dir.Identity().Run
 	h.snapshots = snapshot.NewService(snapshot.Config{
 		FS: c.FS, Space: h.dir.Space, Dialer: c.Bulk, Clock: c.Clock, Logger: c.Logger, Tick: c.Tick, ElectionTicks: c.ElectionTicks,
@@ -90,6 +94,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 		h.handles.UseVolume(v)
 	}
 	h.cfg.Memory[memory.Indexes].Counted(h.handles.IndexBytes)
+	h.journal = newHostJournal(h)
 	h.votes = newVotesWriter(h.dir.Votes)
 	h.suspicions = newBacklog[suspicionNote]()
 	h.keeper, h.reaper = newKeeper(h), newKeeper(h)
@@ -112,6 +117,9 @@ func (h *Host) start() {
 		h.workers.Go(func() { s.writer.jobs.work(h.stop, s.writer.run) })
 	}
 	h.workers.Go(func() { h.writeback.Run(h.stop) })
+	if j := h.journal; j.Journal != nil {
+		h.workers.Go(func() { j.due.work(h.stop, j.maintain) })
+	}
 	h.workers.Go(func() { h.votes.turns.work(h.stop, h.votes.run) })
 	h.workers.Go(func() { h.keeper.tasks.work(h.stop, h.keeper.run) })
 	h.workers.Go(func() { h.reaper.tasks.work(h.stop, h.reaper.run) })
@@ -362,6 +370,9 @@ func (h *Host) manualWorkers() []Worker {
 		ws = append(ws, Worker{fmt.Sprintf("shard %d", i), s.turn})
 		writers = append(writers, Worker{fmt.Sprintf("log writer %d", i), func() bool { return drain(s.writer.jobs, s.writer.run) }})
 	}
+	if j := h.journal; j.Journal != nil {
+		writers = append(writers, Worker{"journal", func() bool { return drain(j.due, j.maintain) }})
+	}
 	return append(append(ws, writers...),
 		Worker{"votes writer", func() bool { return drain(h.votes.turns, h.votes.run) }},
 		Worker{"suspicion writer", func() bool { return drain(h.suspicions, h.storeSuspicions) }},
@@ -458,6 +469,11 @@ func (h *Host) Close(ctx context.Context) error {
 	h.serving.Wait()
 	close(h.stop)
 	h.workers.Wait()
+	if j := h.journal; j.Journal != nil {
+		if err := j.Close(); err != nil {
+			errs = append(errs, err)
+		}
+	}
 	errs = append(errs, h.endGroups()...)
 	if err := h.handles.Close(); err != nil {
 		errs = append(errs, err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/journal"
 	"github.com/whippetmq/whippet/internal/metrics"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -79,6 +80,7 @@ type Metrics struct {
 	Cached, FromDisk uint64            // reads of messages
 	Reserve          int64             // free disk space below which writes are rejected; negative = unknown
 	DiskFull         bool
+	Journal          journal.Stats
 	Leads            int // partitions led
 }
 
@@ -86,7 +88,7 @@ type Metrics struct {
 func (s *Store) Metrics() Metrics {
 	f := s.cfg.Host.Figures()
 	leads := len(slices.DeleteFunc(s.Running(), func(part *Partition) bool { return !part.Leadership().Elected }))
-	return Metrics{f.Elected, f.Offers, f.Flushes, f.Cached, f.FromDisk, f.Reserve, f.DiskFull, leads}
+	return Metrics{f.Elected, f.Offers, f.Flushes, f.Cached, f.FromDisk, f.Reserve, f.DiskFull, f.Journal, leads}
 }
 
 // Elections is Metrics.Elected alone, which takes no lock.
