@@ -41,6 +41,9 @@ func (s *Server) startDuties(o options) {
 		s.watchRoot(ctx)
 	})
 	s.duties.wg.Go(func() { s.watchVersion(ctx) })
+	if s.cfg.Cluster.Enabled {
+		s.duties.wg.Go(func() { s.newController().Run(ctx) })
+	}
 	if len(s.mesh.Others()) == 0 {
 		return
 	}

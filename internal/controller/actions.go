@@ -193,7 +193,7 @@ func DrainObstacle(cat *metadata.Catalog, view View, node uint8) string {
 		}
 		possible := 0
 		for _, n := range nodes {
-			if !n.Leaving && (slices.Contains(g.Members, n.ID) || n.CanReceive(view.size(g.Group()))) {
+			if !n.Leaving && n.ID != node && (slices.Contains(g.Members, n.ID) || n.CanReceive(view.size(g.Group()))) {
 				possible++
 			}
 		}

@@ -68,7 +68,10 @@ func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error)
 	if err != nil {
 		return false, err
 	}
-	if q, ok := q.(*wire.GetTopic); ok {
+	switch q := q.(type) {
+	case *wire.GetTopic:
+		r.stream = q.Stream
+	case *wire.GetTopics:
 		r.stream = q.Stream
 	}
 	payload, err := c.client.Get(q)

@@ -25,16 +25,16 @@ func (r *Reply) appendPayload012(payload wire.Reply) {
 		}
 	case *wire.StreamDetails:
 		for i := range p.Topics {
-			completeTopic012(options, &p.Topics[i])
+			completeTopic012(options, wire.ID(p.ID), &p.Topics[i])
 		}
 		r.frame = v012.AppendStreamDetails(r.frame, p, options.Stream())
 	case *wire.Topics:
 		for i := range p.Topics {
-			completeTopic012(options, &p.Topics[i])
+			completeTopic012(options, r.stream, &p.Topics[i])
 		}
 		r.frame = v012.AppendTopics(r.frame, p.Topics)
 	case *wire.TopicDetails:
-		completeTopic012(options, &p.Topic)
+		completeTopic012(options, r.stream, &p.Topic)
 		placements := r.c.f.Broker.Placements
 		if r.code == wire.CodeGetTopic && r.version >= v012.Version2 { // only a read may wait for other nodes
 			placements = r.c.f.Broker.PlacementsInSync
@@ -52,9 +52,9 @@ func (r *Reply) appendPayload012(payload wire.Reply) {
 }
 
 // completeTopic012 gives a topic all options of the catalog, each in the catalog's kind.
-func completeTopic012(options metadata.OptionView, t *wire.Topic) {
+func completeTopic012(options metadata.OptionView, stream wire.Identifier, t *wire.Topic) {
 	t.Options = metadata.CanonicalOptions(t.Options)
-	options.CompleteTopic(t)
+	options.Of(stream, t.ID).CompleteTopic(t)
 }
 
 // appendOutcome012 appends the result of a change of the metadata, which the broker has in the encoding of package wire.

@@ -92,13 +92,12 @@ type RestoreTopic struct {
 	// Topic is nil for a stream without any. One that is there gets these options.
 	Topic *Topic
 
-	candidates []uint8 // see createTopic
-	members    []uint8
+	layout layout
 }
 
 // Append encodes the body of the command. The leader fills in which nodes are to have the partitions.
 func (o *RestoreTopic) Append(dst []byte) []byte {
-	o.candidates, o.members = []uint8{0}, []uint8{0}
+	o.layout = layout{candidates: []uint8{0}, members: [][]uint8{{0}}}
 	return o.append(dst)
 }
 
@@ -108,7 +107,7 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 	if o.Topic != nil {
 		dst = appendTopic(dst, o.Topic, Restorable)
 	}
-	dst = appendBytes(appendBytes(dst, o.candidates), o.members)
+	dst = o.layout.append(dst)
 	if o.hasKafkaPart() {
 		dst = o.Topic.Kafka.append(dst)
 	}
@@ -137,23 +136,24 @@ func (o *RestoreTopic) decode(r *reader) {
 			}
 		}
 	}
-	o.candidates, o.members = r.replicas("candidates"), r.replicas("members")
+	o.layout.decode(r)
 	if o.Topic != nil && r.ok() && r.off < len(r.b) {
 		o.Topic.Kafka.decode(r)
 	}
 }
 
 func (o *RestoreTopic) precheck(m *Machine, _ *Command) error {
-	o.candidates, o.members = m.proposer.candidates, m.proposer.members
+	o.layout = m.proposer.onAllNodes()
 	if o.Topic == nil {
 		return nil
 	}
 	if o.hasKafkaPart() && m.current.version < KafkaTopics {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
-	if _, set := o.Topic.Explicit.Get(OptReplicationFactor); set { // this cluster may have another size
-		o.Topic.Explicit = o.Topic.Explicit.Set(OptReplicationFactor, wire.Uint32Value(uint32(m.Replicas())))
+	if factor, set := o.Topic.ExplicitFactor(); set && (factor > m.NodeCount() || m.current.version < Elastic) { // another cluster size
+		o.Topic.Explicit = o.Topic.Explicit.Set(OptReplicationFactor, wire.Uint32Value(uint32(m.NodeCount())))
 	}
+	o.layout = m.planTopic(o.Topic.Name, o.Topic.Explicit, uint32(len(o.Topic.Partitions)))
 	if err := m.checkLayout(o.Topic.Explicit); err != nil {
 		return err
 	}
@@ -181,10 +181,10 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 	switch {
 	case t == nil && other == nil:
 		next = *o.Topic
-		next.Created, next.Purged = c.index, 0
+		next.Created, next.Purged, next.defaultFactor = c.index, 0, o.layout.defaultFactor
 		next.Kafka = KafkaTopic{Settings: o.Topic.Kafka.Settings}
 		c.assignKafkaName(&next, cmp.Or(o.Topic.Kafka.Name, naturalKafkaName(s.Name, next.Name)))
-		next.Partitions = place(nil, uint32(len(o.Topic.Partitions)), o.candidates, o.members, c.preferred, c.index, 0)
+		next.Partitions = o.layout.place(nil, uint32(len(o.Topic.Partitions)), c.preferred, c.index, 0)
 		for i, p := range o.Topic.Partitions {
 			next.Partitions[i].CreatedAt, next.Partitions[i].First = p.CreatedAt, p.First
 		}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/command"
@@ -52,8 +53,7 @@ type createTopic struct {
 	name       string
 	partitions uint32
 	options    topicOptions
-	candidates []uint8 // replica ids to choose preferred primaries from
-	members    []uint8 // replica ids of the nodes that hold the partitions
+	layout     layout
 
 	kafkaSettings wire.Options // see CreateKafkaTopic; not part of this body
 }
@@ -62,7 +62,7 @@ func (o *createTopic) append(dst []byte) []byte {
 	dst = appendText(appendIdent(dst, o.stream), o.name)
 	dst = le.AppendUint32(dst, o.partitions)
 	dst = o.options.append(dst)
-	return appendBytes(appendBytes(dst, o.candidates), o.members)
+	return o.layout.append(dst)
 }
 
 func (o *createTopic) decode(r *reader) {
@@ -70,8 +70,7 @@ func (o *createTopic) decode(r *reader) {
 	o.name = r.name()
 	o.partitions = r.partitions(0)
 	o.options.decode(r)
-	o.candidates = r.replicas("candidates")
-	o.members = r.replicas("members")
+	o.layout.decode(r)
 }
 
 func (o *createTopic) from(req wire.Request, p proposer) error {
@@ -80,7 +79,7 @@ func (o *createTopic) from(req wire.Request, p proposer) error {
 		return err
 	}
 	o.stream, o.name, o.partitions = q.Stream.Clone(), keep(q.Name), q.PartitionsCount
-	o.candidates, o.members = p.candidates, p.members
+	o.layout = p.onAllNodes()
 	var err error
 	o.options, err = resolveOptions(q.Options, q.PartitionsCount, p.defaults)
 	return err
@@ -90,6 +89,7 @@ func (o *createTopic) precheck(m *Machine, _ *Command) error {
 	if err := m.checkLayout(o.options.explicit); err != nil {
 		return err
 	}
+	o.layout = m.planTopic(o.name, o.options.explicit, o.partitions)
 	return m.roomFor(o.partitions)
 }
 
@@ -116,15 +116,17 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 		return wire.ErrTopicNameAlreadyExists
 	case s.topics.len() >= maxTopicsPerStream:
 		return wire.ErrTooManyTopics
+	case c.exceedsNodes(o.options.explicit):
+		return wire.ErrInvalidReplicationFactor
 	}
 	t := &Topic{Stream: s.ID, ID: s.topics.free(), Name: o.name, CreatedAt: c.time, Created: c.index,
 		Config: wire.TopicOptionsOf(o.options.explicit, o.options.derived), Explicit: o.options.explicit, Derived: o.options.derived,
-		groupNames: newIndex[Group](c.catalog.streamNames.seed)}
+		groupNames: newIndex[Group](c.catalog.streamNames.seed), defaultFactor: o.layout.defaultFactor}
 	t.Kafka.Settings = o.kafkaSettings
 	if code := c.updateKafkaName(s, t, true); code != 0 {
 		return code
 	}
-	t.Partitions = place(nil, o.partitions, o.candidates, o.members, c.preferred, c.index, c.time)
+	t.Partitions = o.layout.place(nil, o.partitions, c.preferred, c.index, c.time)
 	c.putStream(s.with(t))
 	c.catalog.topicCount++
 	c.catalog.partitionCount += len(t.Partitions)
@@ -162,7 +164,7 @@ func (o *updateTopic) precheck(m *Machine, _ *Command) error {
 	if _, t := m.current.Topic(o.stream, o.topic); t != nil && !o.patch.fits(t, m.current.version) {
 		return &StatusError{Code: wire.ErrInvalidTopicSize}
 	}
-	return m.checkKafkaPin(o.patch.explicit)
+	return cmp.Or(m.checkKafkaPin(o.patch.explicit), m.checkFactorChange(&o.patch))
 }
 
 func (o *updateTopic) apply(c *change) wire.ErrorCode {
@@ -175,6 +177,9 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	}
 	if !o.patch.fits(t, c.catalog.version) {
 		return wire.ErrInvalidTopicSize
+	}
+	if c.exceedsNodes(o.patch.explicit) {
+		return wire.ErrInvalidReplicationFactor
 	}
 	next := *t
 	next.Name = o.name
@@ -258,31 +263,33 @@ func (t *Topic) purged(index uint64) *Topic {
 
 type createPartitions struct {
 	topicTarget
-	count      uint32
-	candidates []uint8
-	members    []uint8
+	count  uint32
+	layout layout
 }
 
 func (o *createPartitions) append(dst []byte) []byte {
 	dst = le.AppendUint32(o.topicTarget.append(dst), o.count)
-	return appendBytes(appendBytes(dst, o.candidates), o.members)
+	return o.layout.append(dst)
 }
 
 func (o *createPartitions) decode(r *reader) {
 	o.topicTarget.decode(r)
 	o.count = r.partitions(1)
-	o.candidates = r.replicas("candidates")
-	o.members = r.replicas("members")
+	o.layout.decode(r)
 }
 
 func (o *createPartitions) from(req wire.Request, p proposer) error {
 	q := req.(*wire.CreatePartitions)
 	o.topicTarget, o.count = target(q.Stream, q.Topic), q.PartitionsCount
-	o.candidates, o.members = p.candidates, p.members
+	o.layout = p.onAllNodes()
 	return perRequest(q.PartitionsCount, 1)
 }
 
-func (o *createPartitions) precheck(m *Machine, _ *Command) error { return m.roomFor(o.count) }
+func (o *createPartitions) precheck(m *Machine, _ *Command) error {
+	_, t := m.current.Topic(o.stream, o.topic)
+	o.layout = m.planGrowth(t, o.count)
+	return m.roomFor(o.count)
+}
 
 func (o *createPartitions) apply(c *change) wire.ErrorCode {
 	s, t, code := c.topic(&o.topicTarget)
@@ -296,7 +303,7 @@ func (o *createPartitions) apply(c *change) wire.ErrorCode {
 		return wire.ErrPartitionIdSpaceExhausted
 	}
 	next := *t
-	next.Partitions = place(t.Partitions, o.count, o.candidates, o.members, c.preferred, c.index, c.time)
+	next.Partitions = o.layout.place(t.Partitions, o.count, c.preferred, c.index, c.time)
 	c.resizeGroups(&next, len(t.Partitions))
 	c.putStream(s.with(&next))
 	c.catalog.partitionCount += int(o.count)

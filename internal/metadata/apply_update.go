@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/command"
@@ -112,7 +113,10 @@ func (u *Update) from(req wire.Request, _ proposer) error {
 	return nil
 }
 
-func (u *Update) precheck(m *Machine, _ *Command) error { return m.checkKafkaPin(u.Set) }
+func (u *Update) precheck(m *Machine, _ *Command) error {
+	patch := u.patch()
+	return cmp.Or(m.checkKafkaPin(u.Set), m.checkFactorChange(&patch))
+}
 
 func (u *Update) apply(c *change) wire.ErrorCode {
 	switch u.Scope {

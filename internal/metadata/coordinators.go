@@ -41,27 +41,26 @@ func (c *Catalog) Replicated() iter.Seq[Partition] {
 }
 
 // createCoordinators is the body of [OpCreateCoordinators]. It is empty in the command, and filled in by the leader.
-type createCoordinators struct{ candidates, members []uint8 }
-
-func (o *createCoordinators) append(dst []byte) []byte {
-	return appendBytes(appendBytes(dst, o.candidates), o.members)
-}
+type createCoordinators struct{ layout }
 
 func (o *createCoordinators) decode(r *reader) {
 	if len(r.b) > 0 {
-		o.candidates, o.members = r.replicas("candidates"), r.replicas("members")
+		o.layout.decode(r)
 	}
 }
 
 func (o *createCoordinators) precheck(m *Machine, _ *Command) error {
-	o.candidates, o.members = m.proposer.candidates, m.proposer.members
+	o.layout = m.proposer.onAllNodes()
+	if m.current.table.Seeded() {
+		o.layout = m.planGroups("", nil, CoordinatorCount, m.current.ReplicationFactor(nil))
+	}
 	return nil
 }
 
 // apply succeeds if the coordinators exist already: the first clients race each other.
 func (o *createCoordinators) apply(c *change) wire.ErrorCode {
 	if c.catalog.coordinators == nil {
-		c.catalog.coordinators = place(nil, CoordinatorCount, o.candidates, o.members, new([256]uint32), c.index, c.time)
+		c.catalog.coordinators = o.place(nil, CoordinatorCount, new([256]uint32), c.index, c.time)
 		c.changed = true
 	}
 	return 0

@@ -1,5 +1,7 @@
 package metadata
 
+import "github.com/whippetmq/whippet/wire"
+
 // Default replication factors. A default never exceeds the number of active nodes.
 const (
 	// DefaultFactor applies unless the configuration has another.
@@ -54,9 +56,37 @@ func (t *Topic) ExplicitFactor() (int, bool) {
 	if t == nil {
 		return 0, false
 	}
-	value, set := t.Explicit.Get(OptReplicationFactor)
+	factor := factorOf(t.Explicit)
+	return factor, factor > 0
+}
+
+// factorOf returns the replication factor among checked options, or 0.
+func factorOf(options wire.Options) int {
+	value, set := options.Get(OptReplicationFactor)
+	if !set {
+		return 0
+	}
 	factor, _ := value.AsUint32()
-	return int(factor), set && factor > 0
+	return int(factor)
+}
+
+// exceedsNodes reports whether options set a replication factor above the number of active nodes. The leader has checked that, but a
+// drain may have begun since.
+func (c *change) exceedsNodes(options wire.Options) bool {
+	factor := factorOf(options)
+	return factor > 0 && c.catalog.table.Seeded() && factor > len(c.catalog.table.Active())
+}
+
+// checkFactorChange refuses a change of the replication factor that the cluster cannot carry out.
+func (m *Machine) checkFactorChange(p *optionPatch) error {
+	_, reset := p.derived.Get(OptReplicationFactor)
+	if factorOf(p.explicit) == 0 && !reset {
+		return nil
+	}
+	if c := m.current; c.version < Elastic || !c.table.Seeded() && len(m.proposer.members) > 1 {
+		return refuseOption(wire.ErrFeatureUnavailable, OptReplicationFactor)
+	}
+	return m.checkLayout(p.explicit)
 }
 
 // TopicNeedingMoreThan returns a topic whose explicit replication factor exceeds a number of nodes; nil when there is none.

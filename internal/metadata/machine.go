@@ -31,10 +31,12 @@ const (
 type Config struct {
 	// Replica is this node's replica id.
 	Replica uint8
-	// Nodes are the replica ids of all nodes: new partitions are held by each of them; empty = this node only.
+	// Nodes are the replica ids of all nodes until the node table is seeded; empty = this node only.
 	Nodes []uint8
 	// DefaultFactor is the replication factor of new topics that set none: a number or [AllNodes]; 0 = [DefaultFactor].
 	DefaultFactor uint8
+	// NodeStatus tells whether a node is up, and its free disk space (0 = unknown). It must not block. Nil = all are up.
+	NodeStatus func(replica uint8) (alive bool, freeBytes uint64)
 	// Placement of the primaries of new partitions.
 	Placement Placement
 	// ClientsMax bounds the client table; 0 = [DefaultClientsMax], at most [MaxClientsMax]. What the leader is configured with counts:
@@ -72,6 +74,7 @@ type Machine struct {
 	leading  bool
 	term     uint64
 	inFlight map[wire.U128]struct{}
+	load     replicaLoad
 
 	catalog atomic.Pointer[Catalog]
 	applied atomic.Uint64

@@ -30,14 +30,23 @@ func optionSpec(key string, kind wire.Kind, flags command.OptionFlags, descripti
 
 // OptionView completes replies with the options that follow from the cluster's configuration, and so are not stored.
 type OptionView struct {
-	// Replicas is the number of nodes that hold each partition.
+	// Replicas is the replication factor of a new topic that sets none.
 	Replicas int
+	// Topics has the replication factors of existing topics. It may be nil.
+	Topics *Catalog
 	// Encrypted reports whether new messages are encrypted at rest.
 	Encrypted bool
 }
 
-// Replicas is the number of nodes that hold each partition.
-func (m *Machine) Replicas() int { return len(m.proposer.members) }
+// Of returns the view for an existing topic.
+func (v OptionView) Of(stream wire.Identifier, topic uint32) OptionView {
+	if v.Topics != nil && v.Topics.table.Seeded() {
+		if _, t := v.Topics.Topic(stream, wire.ID(topic)); t != nil {
+			v.Replicas = v.Topics.ReplicationFactor(t)
+		}
+	}
+	return v
+}
 
 // Catalog describes the options of a scope.
 func (v OptionView) Catalog(scope wire.OptionScope) []command.OptionSpec {
@@ -73,7 +82,8 @@ func (v OptionView) topicCatalog() []command.OptionSpec {
 	}
 	policy := optionSpec(OptResizePolicy, wire.KindString, 0, "Whether partitions may be added and deleted: mutable or fixed")
 	policy.Default = []byte(resizeMutable)
-	factor := optionSpec(OptReplicationFactor, wire.KindUint32, 0, "Number of nodes that hold each partition, which must be all nodes")
+	factor := optionSpec(OptReplicationFactor, wire.KindUint32, command.OptionUpdatable|command.OptionResettable,
+		"Number of nodes that hold each partition, at most the number of nodes")
 	factor.Default = wire.Uint32Value(uint32(v.Replicas)).Data
 	pin := optionSpec(OptKafkaName, wire.KindString, command.OptionUpdatable, "Name of the topic for Kafka clients, which renames then keep")
 	return append(catalog, policy, factor, pin)

@@ -82,10 +82,8 @@ func (m *Machine) checkLayout(explicit wire.Options) error {
 			return refuseOption(wire.ErrFeatureUnavailable, key)
 		}
 	}
-	if value, set := explicit.Get(OptReplicationFactor); set {
-		if factor, _ := value.AsUint32(); int(factor) != m.Replicas() {
-			return refuseOption(wire.ErrInvalidReplicationFactor, OptReplicationFactor)
-		}
+	if factor, nodes := factorOf(explicit), m.NodeCount(); factor > nodes || factor != 0 && factor < nodes && m.current.version < Elastic {
+		return refuseOption(wire.ErrInvalidReplicationFactor, OptReplicationFactor)
 	}
 	return m.checkKafkaPin(explicit)
 }
@@ -119,15 +117,19 @@ type optionPatch struct{ topicOptions }
 func newPatch(sent wire.Options) (optionPatch, error) {
 	// The smallest segment size stands for the topic's own, so that 1019 is certain here; fits compares with the real one.
 	base := wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(wire.MinSegmentSize)}}
-	t, err := wire.UpdateTopicOptions(nil, base, sent.Clone().Delete(OptKafkaName))
+	t, err := wire.UpdateTopicOptions(nil, base, sent.Clone().Delete(OptKafkaName).Delete(OptReplicationFactor))
 	if err != nil {
 		return optionPatch{}, refuse(err)
 	}
-	if name, pins := sent.Get(OptKafkaName); pins {
-		if name, err = parseKafkaName(name); err != nil {
+	for _, o := range sent {
+		if o.Key != OptKafkaName && o.Key != OptReplicationFactor {
+			continue
+		}
+		value, err := parseTopicOption(o)
+		if err != nil {
 			return optionPatch{}, err
 		}
-		t.Explicit = t.Explicit.Set(OptKafkaName, name)
+		t.Explicit = t.Explicit.Set(keep(o.Key), value)
 		sortOptions(t.Explicit)
 	}
 	return optionPatch{topicOptions{explicit: t.Explicit}}, nil
@@ -145,7 +147,9 @@ func (p *optionPatch) apply(t *Topic) {
 	}
 	for _, o := range p.derived {
 		explicit = explicit.Delete(o.Key)
-		derived = derived.Set(o.Key, o.Value)
+		if o.Key != OptReplicationFactor { // its default follows the number of nodes
+			derived = derived.Set(o.Key, o.Value)
+		}
 	}
 	sortOptions(explicit)
 	sortOptions(derived)

@@ -139,14 +139,14 @@ func TestT03ResetOption(t *testing.T) {
 	})
 }
 
-// The change feed, stream keys and a replication factor other than the number of nodes are refused.
+// The change feed, stream keys and a replication factor above the number of nodes are refused.
 func TestT04RefusedFeatures(t *testing.T) {
 	each012(t, func(s *Session) {
 		s.Refused(wire.ErrFeatureUnavailable).Do("get_metadata_changes", Args{}, nil)
 		key := map[string]string{"encryption_key": base64.StdEncoding.EncodeToString(make([]byte, 32))}
 		s.Refused(command.ErrStreamEncryptionUnavailable).Do("create_stream", Args{Stream: unique("stream"), Options: key}, nil)
 		stream, nodes := s.NewStream(), len(s.older("tcp").GetClusterMetadata().Nodes)
-		s.Refused(wire.ErrInvalidReplicationFactor).CreateTopic(stream, "t", 1, map[string]string{"replication_factor": "2"})
+		s.Refused(wire.ErrInvalidReplicationFactor).CreateTopic(stream, "t", 1, map[string]string{"replication_factor": fmt.Sprint(nodes + 1)})
 		s.CreateTopic(stream, "t", 1, map[string]string{"replication_factor": fmt.Sprint(nodes)})
 	})
 }

@@ -20,18 +20,22 @@ func (c *call) complete(view any) any {
 		}
 	case schema.StreamDetails:
 		v.Options.Derive(options.Stream())
-		c.complete(v.Topics)
+		deriveTopicOptions(options, wire.ID(v.ID), v.Topics)
 	case schema.Topics:
-		for i := range v {
-			v[i].Options.Derive(options.Topic())
-		}
+		deriveTopicOptions(options, c.stream(), v)
 	case schema.TopicDetails:
-		v.Options.Derive(options.Topic())
+		v.Options.Derive(options.Of(c.stream(), v.ID).Topic())
 		for i, at := range c.g.cfg.Broker.PlacementsInSync(c.stream(), v.Reply().(*wire.TopicDetails)) {
 			setPlacement(&v.Partitions[i], at)
 		}
 	}
 	return view
+}
+
+func deriveTopicOptions(options metadata.OptionView, stream wire.Identifier, topics schema.Topics) {
+	for i := range topics {
+		topics[i].Options.Derive(options.Of(stream, topics[i].ID).Topic())
+	}
 }
 
 // optionCatalog describes the options of a scope.

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/controller"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica"
+)
+
+// newController returns the placement loop. It exists before the metadata machine, which asks it for free disk space, and uses the
+// other parts of the server only once it runs.
+func (s *Server) newController() *controller.Loop {
+	c := s.cfg.Cluster
+	return controller.NewLoop(controller.Config{
+		Policy:    controller.Policy{Balance: true, KeepPrimaries: c.Placement == "leader" || !c.Rebalance},
+		Catalog:   func() *metadata.Catalog { return s.machine.Catalog() },
+		Leads:     func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
+		Alive:     func(id uint8) bool { return s.mesh.Alive(cluster.NodeID(id)) },
+		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.broker.FreeBytes(ctx) },
+		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.broker.GroupSizes(ctx) },
+		Propose:   func(ctx context.Context, c controller.Command) error { return s.command(ctx, c.Operation, c.Body) },
+		Logger:    s.log,
+	})
+}
