@@ -299,14 +299,9 @@ func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog) ([]Part
 }
 
 // partition copies what is committed in a partition now, but for the segments that the store has.
-func (r *copying) partition(ctx context.Context, p *Partition, consumers []wire.Lag) (err error) {
-	if p.First, p.Next, err = r.bounds(ctx, p); err != nil {
+func (r *copying) partition(ctx context.Context, p *Partition, consumers []wire.Lag) error {
+	if err := r.consistently(ctx, p); err != nil {
 		return err
-	}
-	if p.First < p.Next {
-		if err := r.segments(ctx, p); err != nil {
-			return err
-		}
 	}
 	if len(p.Segments) == 0 && len(consumers) > 0 {
 		p.First = max(p.First, consumers[0].End) // a read cannot tell an empty partition that ends at 1 from one that ends at 0
@@ -359,7 +354,7 @@ func (r *copying) reuse(ctx context.Context, p *Partition) (kept []Segment, end 
 	r.mu.Unlock()
 	// The range of a gap is read again: it may have been repaired.
 	kept = slices.DeleteFunc(slices.Clone(stored.Segments), func(s Segment) bool { return s.Gap || s.Next <= p.First })
-	if len(kept) == 0 || stored.Next > p.Next {
+	if len(kept) == 0 || stored.Next > p.Next || stored.Image != p.Image {
 		return nil, end, nil
 	}
 	last, _, err := r.read(ctx, p, stored.Last.Offset, 1)
@@ -421,7 +416,9 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 		switch {
 		case b.Count() == 0 || end <= next:
 			err = fmt.Errorf("the server returned the batch at offset %d when asked for offset %d", b.BaseOffset(), next)
-		case b.BaseOffset() > next: // what was between is removed, and with it all that is older
+		case !p.sameImage(b):
+			return errCompacted
+		case b.BaseOffset() > next: // retention has deleted all that is older; compaction leaves no gap between exported records
 			err = storing.Wait()
 			segment.Reset()
 			p.Segments, p.First, first = nil, b.BaseOffset(), b.BaseOffset()
@@ -463,7 +460,7 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 
 // store stores the messages of p from an offset to its end, and gives its segments with that one.
 func (r *copying) store(ctx context.Context, p Partition, first uint64, content []byte) (_ []Segment, err error) {
-	s := Segment{Object: Object{Name: "the server's reply"}, First: first, Next: p.Next}
+	s := Segment{Object: Object{Name: "the server's reply"}, First: first, Next: p.Next, Compacted: compactedIn(content, p.First)}
 	if _, err := s.check(content); err != nil {
 		return p.Segments, fmt.Errorf("offsets %d to %d: %w", s.First, s.Next-1, err)
 	}
@@ -490,6 +487,7 @@ func (r *copying) finish(ctx context.Context) error {
 		m.Messages += p.Next - p.First
 		for _, s := range p.Segments {
 			m.Bytes += s.Size
+			m.Messages -= min(s.Compacted, s.Next-max(s.First, p.First))
 			if s.Gap {
 				m.Missing += s.Next - s.First
 			}

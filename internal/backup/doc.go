@@ -12,4 +12,6 @@
 //
 // Each partition is as it was at one moment: all messages up to an offset, and no consumer's offset that is behind it. Partitions are
 // not copied at the same moment. Messages that are corrupt in the cluster are recorded as gaps between the segments.
+//
+// A compacted partition begins with the kept records of one pass, which cover their offsets without a gap. They are copied once per pass.
 package backup

@@ -27,7 +27,8 @@ const (
 	extension = ".json"
 	// format 2 has gaps, encrypted consumer offsets and wire.OffsetBeforeFirst, and its segments were checked before they were stored.
 	// Format 3 may also have packed Kafka batches and offsets of external and Kafka groups.
-	format = 3
+	// Format 4 may also have kept records of compacted partitions.
+	format = 4
 )
 
 // Manifest says what a backup consists of.
@@ -63,11 +64,14 @@ type Partition struct {
 	First   uint64                `json:"first"` // offset of the first message
 	Next    uint64                `json:"next"`  // offset behind the last one
 	Last    Mark                  `json:"last"`
+	Image   uint64                `json:"image,omitempty"` // identifies the compaction pass whose kept records come first
 	Offsets []wire.RestoredOffset `json:"offsets,omitempty"`
 	// SealedOffsets replaces Offsets in an encrypted backup: consumer names, and the hashes that are their ids, are confidential.
 	SealedOffsets []byte `json:"sealed_offsets,omitempty"`
 	// Segments follow each other. The first one may begin before First: what is before it was removed since.
 	Segments []Segment `json:"segments"`
+
+	imageUnknown bool // while it is copied: its first record is corrupt, so the first readable one sets Image
 
 	// Of a partition that begins behind its damage: where it began, and what the damage is. See [BehindDamage].
 	began  uint64
@@ -99,6 +103,8 @@ type Segment struct {
 	Next  uint64 `json:"next"`
 	// Gap says that the cluster could not read these messages. There is no object; a restore treats it as a damaged one.
 	Gap bool `json:"gap,omitempty"`
+	// Compacted is the number of offsets in the range whose messages compaction has deleted.
+	Compacted uint64 `json:"compacted,omitempty"`
 }
 
 // Mark tells a batch from every other one that could be at its place.

@@ -29,10 +29,11 @@ func (r *copying) read(ctx context.Context, p *Partition, from uint64, most uint
 // corrupt reports whether a read failed because no replica has an intact copy of the messages.
 func corrupt(err error) bool { return errors.Is(err, wire.ErrCannotReadMessage) }
 
-// bounds returns the offset of the oldest message of a partition and the offset after its newest one.
+// bounds returns the offset of the oldest message of a partition and the offset after its newest one. It sets p.Image.
 func (r *copying) bounds(ctx context.Context, p *Partition) (first, end uint64, err error) {
 	oldest, end, err := r.read(ctx, p, 0, 1)
 	if corrupt(err) {
+		p.imageUnknown = true
 		return r.boundsFromStats(ctx, p)
 	}
 	if err != nil {
@@ -42,6 +43,7 @@ func (r *copying) bounds(ctx context.Context, p *Partition) (first, end uint64, 
 	if oldest.Count == 0 {
 		return end, end, nil
 	}
+	p.Image = imageOf(oldest.Records)
 	return wire.Batch(oldest.Records).BaseOffset(), end, nil
 }
 
@@ -54,10 +56,24 @@ func (r *copying) boundsFromStats(ctx context.Context, p *Partition) (first, end
 	for _, stats := range topic.Partitions {
 		if stats.ID == p.ID {
 			end = stats.CurrentOffset + 1
-			return end - min(end, stats.MessagesCount), end, nil
+			first, err = r.firstCorrupt(ctx, p, end-min(end, stats.MessagesCount))
+			return first, end, err
 		}
 	}
 	return 0, 0, wire.ErrPartitionNotFound
+}
+
+// firstCorrupt returns the offset at which a partition with a corrupt first record begins, given where its message count puts that.
+// Compaction makes the count too low, and leaves no way to find the start, so the gap is recorded from offset 0.
+func (r *copying) firstCorrupt(ctx context.Context, p *Partition, counted uint64) (uint64, error) {
+	cat, _, err := export(ctx, r.client)
+	if err != nil {
+		return 0, err
+	}
+	if _, t := cat.Topic(wire.ID(p.Stream), wire.ID(p.Topic)); t != nil && cat.Compacts(t) {
+		return 0, nil
+	}
+	return counted, nil
 }
 
 // skipCorrupt returns the first readable offset after a corrupt one, or end. The server does not say how far corruption reaches, so
@@ -98,7 +114,7 @@ func (s *segmentBuffer) continues(b wire.Batch) bool {
 
 // add appends a batch, or more of the last one.
 func (s *segmentBuffer) add(b wire.Batch) error {
-	ok := partition.Exported(b).Packed() || b.FirstDelta() == 0
+	ok := partition.Exported(b).Packed() || partition.Exported(b).Kept() || b.FirstDelta() == 0
 	if s.continues(b) {
 		if !ok { // else b repeats the batch from its beginning
 			b, ok = wire.JoinSlices(s.last(), b)

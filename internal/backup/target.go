@@ -136,6 +136,9 @@ func (r *restoring) checkMessages(ctx context.Context, p *Partition, next uint64
 		return err
 	}
 	defer got.Release()
+	if next == p.Next && partition.Exported(got.Records).Kept() && imageOf(got.Records) != p.Image {
+		return nil // they were compacted after a finished restore
+	}
 	if got.Count > 0 && markOf(got.Records) != want { // with none, retention has deleted them after a finished restore
 		return errForeignMessages
 	}

@@ -21,6 +21,7 @@ const (
 	Indexes
 	Passwords
 	Unpacked
+	Compaction
 	Groups
 	Listings
 
@@ -72,8 +73,10 @@ var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 		"the least recently used are evicted, and read from disk when needed"},
 	Passwords: {"passwords", 5, node, 512 << 20, "password hashes being computed, 19 MiB each; one always runs",
 		"logins and password changes wait 5 s and are rejected with error 58"},
-	Unpacked: {"unpacked", 1, node, 64 << 20, "Kafka batches converted for Iggy consumers",
+	Unpacked: {"unpacked", 1, node, 64 << 20, "Kafka batches converted for Iggy consumers, and decompressed records of compacted topics",
 		"the oldest are evicted, and converted again when needed"},
+	Compaction: {"compaction", 1, node, 256 << 20, "the key map of the running compaction pass",
+		"the pass reads the partition several times"},
 	Groups: {"groups", 3, node, 512 << 20, "Kafka consumer groups with their members and offsets; one user can use half of what is free",
 		"new groups, members and offsets are rejected; existing offsets can be updated"},
 	Listings: {"listings", 1, node, 64 << 20, "large Kafka responses that list topics, partitions or configs",

@@ -32,6 +32,8 @@ func (p *Replica) Apply(e segment.Entry, rs []replica.Request) error {
 		return p.applyForget(e, body)
 	case segment.KindForgetProducers:
 		return p.applyForgetProducers(e, body)
+	case segment.KindKept:
+		return p.applyKept(e, body, rs)
 	case segment.KindSeal:
 		completeCuts(e, rs) // the log has ended the segment
 		return nil
@@ -82,9 +84,10 @@ func (p *Replica) applyData(e segment.Entry, rs []replica.Request) error {
 	if b, ok := sequencedOf(e.Data); ok {
 		p.state.table(b.protocol).record(b, p.state.stamp)
 	}
-	if key, encrypted := segment.KeyOf(e.Data); encrypted && !p.cfg.Keys.Has(key) && p.cfg.Unreadable != nil {
-		p.cfg.Unreadable(key)
+	if segment.IsKept(e.Data) {
+		p.setImage(p.state.image.with(keptRecordOf(e.Index, e.Data))) // before the offsets become visible
 	}
+	p.checkKey(e.Data)
 	p.publish()
 	for _, r := range rs {
 		if s, ok := r.(*Send); ok {
@@ -95,6 +98,13 @@ func (p *Replica) applyData(e segment.Entry, rs []replica.Request) error {
 	p.arrived()
 	p.countGrowth(len(e.Data))
 	return nil
+}
+
+// checkKey reports a record that this node cannot decrypt.
+func (p *Replica) checkKey(record []byte) {
+	if key, encrypted := segment.KeyOf(record); encrypted && !p.cfg.Keys.Has(key) && p.cfg.Unreadable != nil {
+		p.cfg.Unreadable(key)
+	}
 }
 
 // advance moves entry time. It never goes back, so that rows stay in order of use even if a primary's clock misled it.

@@ -23,10 +23,15 @@ import (
 // Format 5 is written only when there are idempotent producers or external groups, which need cluster version 9. Its names, of which
 // there may be none, begin with [kind:1] and are ascending by (kind, key). The producer tables follow them (see appendProducers).
 //
+// Format 7 is written only for a compacted partition, which needs cluster version 10: [format:4 = 7][0:4], the image and the image in
+// progress (see appendImage), and then a checkpoint of another format.
+//
 // Format 3 has no names, and is written while there are none: so older releases can read it until all nodes keep names
 // (metadata.NamedConsumers). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
 // never written.
 const (
+	checkpointCompacted = 7
+
 	checkpointWide   = 5 // with producers and external groups
 	checkpointFormat = 4
 	checkpointPlain  = 3 // without names
@@ -46,9 +51,15 @@ type state struct {
 	generation uint64 // of the newest purge
 
 	producers *producers // nil until the first idempotent producer
+
+	image    *Image // the messages below the compaction boundary
+	building *Image // the kept records of a pass that has not finished
 }
 
 func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTable) []byte {
+	if s.image != nil || s.building != nil {
+		dst = appendImage(appendImage(le.AppendUint64(dst, checkpointCompacted), s.image), s.building)
+	}
 	dst = slices.Grow(dst, checkpointFixed+8+len(offsets.stored)*checkpointKey+dedup.kept*(checkpointRow+4*checkpointSeen))
 	keys := offsets.keys()
 	named := 0
@@ -111,6 +122,13 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 
 // decodeCheckpoint fills empty tables. Counts are bounded by the bytes that are there before anything is allocated.
 func decodeCheckpoint(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
+	if len(b) >= 8 && le.Uint64(b) == checkpointCompacted {
+		return decodeCompacted(b, dedup)
+	}
+	return decodeUncompacted(b, dedup)
+}
+
+func decodeUncompacted(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
 	if len(b) < checkpointFixed+4 {
 		return state{}, nil, corrupt("checkpoint of %d bytes", len(b))
 	}

@@ -122,6 +122,7 @@ func (p *Replica) applyTrim(e segment.Entry, body []byte, rs []replica.Request) 
 		if log := p.log.Load(); log != nil {
 			log.Trim(p.state.generation, keep)
 		}
+		p.setImage(p.state.image.trim(keep))
 	}
 	completeCuts(e, rs)
 	return nil
@@ -145,6 +146,8 @@ func (p *Replica) applyPurge(e segment.Entry, body []byte, rs []replica.Request)
 	p.purging = false
 	p.offsets.reset(nil)
 	p.publish()
+	p.state.building = nil
+	p.setImage(nil)
 	completeCuts(e, rs)
 	return nil
 }

@@ -5,16 +5,16 @@
 // Two kinds of state live here and are never mixed:
 //
 //   - Applied state is a function of the committed log alone: the next offset, the newest timestamp, consumer offsets,
-//     dedup rows, idempotent producers, the trim and purge positions. It is equal on every replica that has applied the
-//     same index, and that is all a checkpoint holds. Apply uses no clock, no randomness and no map order.
+//     dedup rows, idempotent producers, the trim and purge positions, the image of a compacted partition. It is equal on every
+//     replica that has applied the same index, and that is all a checkpoint holds. Apply uses no clock, no randomness and no map order.
 //   - Admission state exists only while this node leads: the next offset to give, the newest timestamp given, requests
 //     in flight, offset writes waiting for Fold. It starts at Lead(true) from the applied state, which then holds all
 //     that is older, and is thrown away at Lead(false).
 //
 // Invariants, each with a test that tries to break it:
 //
-//   - Offsets are dense: the base offset of every applied batch is the state's next offset; anything else is an
-//     InvariantError and the replica must stop.
+//   - Offsets are dense in the log, although compaction hides some from readers: the base offset of every applied batch is the
+//     state's next offset; anything else is an InvariantError and the replica must stop.
 //   - One request (client id, user id, number and body) takes effect at most once as long as its row exists; a row goes
 //     only through a committed forget record. Another body under the same number is another request.
 //   - The batches of an idempotent producer's epoch are appended once each and in sequence, as long as its row exists; a row is

@@ -5,13 +5,13 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Exported is a record as a backup holds it (segment.AsExport): an Iggy batch in wire format, or a packed record.
+// Exported is a record as a backup holds it (segment.AsExport): an Iggy batch in wire format, a packed record or a kept record.
 type Exported []byte
 
 // ParseExported cuts the first record off b. It checks only the header's layout.
 func ParseExported(b []byte) (record Exported, rest []byte, err error) {
 	batch, rest, err := wire.ParseStoredBatch(b)
-	if err != nil || !Exported(batch).Packed() {
+	if err != nil || !Exported(batch).Packed() && !Exported(batch).Kept() {
 		batch, rest, err = wire.ParseBatch(b)
 	}
 	return Exported(batch), rest, err
@@ -20,9 +20,12 @@ func ParseExported(b []byte) (record Exported, rest []byte, err error) {
 // Packed reports whether the record holds a Kafka batch.
 func (e Exported) Packed() bool { return len(e) >= segment.HeaderSize && segment.IsPacked(e) }
 
+// Kept reports whether the record holds messages that survived compaction. It covers its whole range of offsets, gaps included.
+func (e Exported) Kept() bool { return segment.IsKept(e) }
+
 // End is the offset after the last message.
 func (e Exported) End() uint64 {
-	if e.Packed() {
+	if e.Packed() || e.Kept() {
 		return segment.BaseOffset(e) + uint64(segment.MessageCount(e))
 	}
 	return wire.Batch(e).LastOffset() + 1
@@ -30,6 +33,9 @@ func (e Exported) End() uint64 {
 
 // Verify checks the record's checksums.
 func (e Exported) Verify() error {
+	if e.Kept() {
+		return segment.VerifyKept(e)
+	}
 	if !e.Packed() {
 		return wire.Batch(e).Verify()
 	}

@@ -68,7 +68,9 @@ func (r *PollResult) Release() {
 	r.CurrentOffset, r.NextOffset, r.Count, r.First, r.Last, r.Bytes = 0, 0, 0, 0, 0, 0
 }
 
-// Poll reads committed messages into out, from any goroutine. Nothing to read is an empty result with the current offset.
+// Poll reads committed messages into out, from any goroutine. It skips the offsets that compaction has deleted, so there may be
+// fewer messages than First and Last suggest.
+// Nothing to read is an empty result with the current offset.
 // It does not store anything: with auto-commit the caller submits an OffsetWrite that raises the offset to out.Last.
 func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 	out.Release()
@@ -87,23 +89,26 @@ func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 		// generation, and the log shows the new generation later still; so an unchanged generation means that the limit
 		// belonged to the messages, and nothing uncommitted was read.
 		generation := p.generation.Load()
-		next := p.next.Load()
-		if next > 0 {
+		next, image := p.next.Load(), p.image.Load()
+		if next = max(next, image.Boundary()); next > 0 {
 			out.CurrentOffset, out.NextOffset = next-1, next
 		}
-		if err := p.poll(log, q, next, out); errors.Is(err, segment.ErrClosed) {
+		err := p.poll(log, image, q, next, out)
+		switch {
+		case errors.Is(err, segment.ErrClosed), p.log.Load() != log:
+			out.Release()
 			return ErrClosed
-		} else if err != nil {
+		case p.image.Load() != image: // the segments that a pass has replaced may have vanished during the read
+		case err != nil:
 			return fmt.Errorf("poll partition %d/%d/%d: %w", p.cfg.Stream, p.cfg.Topic, p.cfg.Partition, err)
-		}
-		if p.generation.Load() == generation {
+		case p.generation.Load() == generation:
 			return nil
 		}
 		out.Release()
 	}
 }
 
-func (p *Replica) poll(log *segment.Log, q PollQuery, next uint64, out *PollResult) error {
+func (p *Replica) poll(log *segment.Log, image *Image, q PollQuery, next uint64, out *PollResult) (err error) {
 	if q.Count == 0 || next == 0 {
 		return nil
 	}
@@ -112,29 +117,37 @@ func (p *Replica) poll(log *segment.Log, q PollQuery, next uint64, out *PollResu
 	case wire.StrategyOffset:
 		from = q.Strategy.Value
 	case wire.StrategyTimestamp:
-		offset, ok, err := log.OffsetAtTime(q.Strategy.Value)
+		offset, ok, err := image.offsetAtTime(log, q.Strategy.Value)
 		if err != nil || !ok {
 			return err
 		}
 		from = offset
 	case wire.StrategyFirst:
 	case wire.StrategyLast:
-		from = next - min(next, uint64(q.Count))
+		if from, err = image.offsetOfLast(log, next, uint64(q.Count)); err != nil {
+			return err
+		}
 	case wire.StrategyNext:
 		if stored, ok := p.offsets.get(offsetKey{q.Kind, q.Key}); ok {
 			from = stored + 1
 		}
 	}
-	from = max(from, p.keep.Load())
-	if from >= next {
+	keep, b, more := p.keep.Load(), &out.buffer, true
+	if from = max(from, keep); from >= next {
 		return nil
 	}
-	out.buffer.MaxBatch, out.buffer.WholeBatches = q.MaxBatch, q.WholeBatches
-	out.buffer.Form, out.buffer.Unpacker = q.Form, p.cfg.Unpacker
-	if err := log.Read(&out.buffer, from, q.Count, q.MaxBytes, next); err != nil {
-		return err
+	b.MaxBatch, b.WholeBatches, b.Form, b.Unpacker, b.Partition = q.MaxBatch, q.WholeBatches, q.Form, p.cfg.Unpacker, p.cfg.Partition
+	if from < image.Boundary() {
+		if more, err = image.read(log, b, keep, from, q); err != nil {
+			return err
+		}
+		from = image.Boundary()
 	}
-	b := &out.buffer
+	if more && from < next {
+		if err := log.Read(b, from, q.Count-b.Count, q.MaxBytes-b.Bytes, next); err != nil && b.Count == 0 {
+			return err
+		}
+	}
 	out.Count, out.First, out.Last, out.Bytes = b.Count, b.First, b.Last, b.Bytes
 	return nil
 }
@@ -178,7 +191,7 @@ type Stats struct {
 	Messages      uint64 // committed and retained
 	Bytes         uint64 // of the batches in the log
 	Segments      uint32 // with data, plus the active one
-	FirstOffset   uint64 // oldest retained message; NextOffset when there is none
+	FirstOffset   uint64 // the log start, which compaction does not move; NextOffset when there is no message
 	NextOffset    uint64 // of the next message to be committed
 	CurrentOffset uint64 // NextOffset-1, 0 in an empty partition
 	Generation    uint64 // of the newest purge
@@ -192,15 +205,22 @@ func (p *Replica) Stats() Stats {
 		Generation:    p.generation.Load(),
 		CurrentOffset: p.CurrentOffset(),
 	}
+	first := s.FirstOffset
 	if log := p.log.Load(); log != nil {
 		// A purge is applied here a moment before the log shows it.
 		if e := log.Extent(); e.Generation == s.Generation {
 			s.Bytes, s.Segments = uint64(e.Bytes), uint32(e.Segments)
-			s.FirstOffset = max(s.FirstOffset, e.FirstOffset)
+			first = max(first, e.FirstOffset)
 		}
+	}
+	// The image is read after the log, which hides the segments that it replaces only later.
+	if image := p.image.Load(); image != nil {
+		s.Messages, s.Bytes, first = image.Messages, s.Bytes+image.Bytes, max(first, image.Boundary())
+	} else {
+		s.FirstOffset = max(first, p.keep.Load())
 	}
 	s.NextOffset = p.next.Load()
 	s.FirstOffset = min(s.FirstOffset, s.NextOffset)
-	s.Messages = s.NextOffset - s.FirstOffset
+	s.Messages = min(s.Messages+s.NextOffset-min(first, s.NextOffset), s.NextOffset-s.FirstOffset)
 	return s
 }

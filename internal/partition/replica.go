@@ -118,6 +118,7 @@ type Replica struct {
 	next       atomic.Uint64 // offset of the next message = first offset that a poll must not see
 	keep       atomic.Uint64 // lowest offset kept by trims
 	generation atomic.Uint64 // stored after next, read before it: see Poll
+	image      atomic.Pointer[Image]
 
 	reportEvery atomic.Uint64 // see ReportGrowth
 
@@ -199,11 +200,14 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 	}
 	if log != nil {
 		log.Trim(s.generation, s.keep)
+		log.SetImage(index, s.logImage())
 	}
 	p.state, p.applied, p.dedup = s, index, dedup
 	p.offsets.reset(stored)
 	p.stopLeading()
 	p.failed = false
+	p.log.Store(nil) // a poll must not look for the new image in the old log
+	p.image.Store(s.image)
 	p.publish()
 	p.log.Store(log) // last: a poll must not read it up to where the one before was committed
 	p.arrived()
@@ -275,6 +279,8 @@ func (p *Replica) Admit(r replica.Request) []byte {
 		p.admitWrite(r)
 	case *Cut:
 		return p.admitCut(r)
+	case *Keep:
+		return p.admitKeep(r)
 	default:
 		r.Fail(replica.ErrNotAdmitted)
 	}
@@ -370,6 +376,9 @@ func (p *Replica) admitRestored(s *Send) []byte {
 	}
 	s.Request, s.BaseOffset, s.Timestamp = 0, base, s.Batch.BaseTimestamp()
 	segment.ClearSequence(s.Batch)
+	if segment.IsKept(s.Batch) {
+		return p.admitRestoredKept(s)
+	}
 	if segment.IsPacked(s.Batch) {
 		p.stampPacked(s) // with this cluster's leader epoch: a higher one would stall Kafka's consumers
 	} else {

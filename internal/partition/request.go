@@ -64,8 +64,11 @@ func (s *Send) Reset() {
 // Verify checks Batch as a server does before it admits one (wire.Batch.Verify) and keeps the frame checksums, so that
 // stamping on the shard's goroutine need not walk the batch again. Whoever has verified it already may leave it out.
 //
-// A packed record, which only a restore submits ready-made, must be verified.
+// A packed or kept record, which only a restore submits ready-made, must be verified.
 func (s *Send) Verify() error {
+	if s.Restored && segment.IsData(s.Batch) && segment.IsKept(s.Batch) {
+		return segment.VerifyKept(s.Batch)
+	}
 	if s.Restored && segment.IsData(s.Batch) && segment.IsPacked(s.Batch) {
 		var ok bool
 		if s.digest, ok = segment.VerifyPacked(s.Batch); !ok {

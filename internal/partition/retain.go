@@ -105,13 +105,25 @@ func (p *Replica) Holders(r Retention) []Holder {
 	return out
 }
 
-// retained are the segments with messages that are kept, up to the one that the next message to be committed is in.
-func (p *Replica) retained(log *segment.Log, generation uint64) (segs []segment.Info) {
-	keep, next := p.keep.Load(), p.next.Load()
+// retained are the segments with messages that are kept, up to the one that the next message to be committed is in. The records of the
+// image come first.
+func (p *Replica) retained(log *segment.Log, generation uint64) []segment.Info {
+	keep, image := p.keep.Load(), p.image.Load()
+	segs := p.segmentsFrom(log, generation, keep, image.Boundary())
+	if len(segs) == 0 || image == nil {
+		return segs
+	}
+	return append(image.segments(keep), segs...)
+}
+
+// segmentsFrom is retained without the image.
+func (p *Replica) segmentsFrom(log *segment.Log, generation, keep, boundary uint64) (segs []segment.Info) {
+	next := p.next.Load()
 	for _, s := range log.Segments() {
-		if s.Generation != generation || s.Sealed && (s.NextOffset <= keep || s.NextOffset == s.BaseOffset) {
+		if s.Generation != generation || s.Sealed && (s.NextOffset <= max(keep, boundary) || s.NextOffset == s.BaseOffset) {
 			continue
 		}
+		s.BaseOffset = max(s.BaseOffset, boundary)
 		segs = append(segs, s)
 		if s.NextOffset > next {
 			break

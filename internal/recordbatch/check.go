@@ -16,6 +16,8 @@ type Summary struct {
 	MaxTimestamp int64
 	// UnpackedSize is the size of the Iggy batch that [AppendMessages] builds.
 	UnpackedSize int
+	// Keyless is the number of records with a null key.
+	Keyless int
 }
 
 // Check validates a batch from a producer: the CRC, the counts and every record. It fails with [ErrTooLarge] if the records exceed limit
@@ -37,7 +39,11 @@ func Check(b Batch, limit int) (Summary, error) {
 	}
 	size, lowest, highest := int64(wire.BatchHeaderSize), int64(math.MaxInt64), int64(math.MinInt64)
 	var names nameSet
+	keyless := 0
 	err = eachRecord(b, data, func(r *record) error {
+		if r.key == nil {
+			keyless++
+		}
 		lowest, highest = min(lowest, r.timestamp), max(highest, r.timestamp)
 		n, _ := measureMessage(r, &names)
 		size += n
@@ -52,7 +58,7 @@ func Check(b Batch, limit int) (Summary, error) {
 	if size > int64(limit) {
 		return Summary{}, tooLarge(limit)
 	}
-	return Summary{MaxTimestamp: highest, UnpackedSize: int(size)}, nil
+	return Summary{MaxTimestamp: highest, UnpackedSize: int(size), Keyless: keyless}, nil
 }
 
 // countClamped returns how many of the valid records in data need a timestamp header.

@@ -155,7 +155,7 @@ func (c *keeperDone) run(s *shard) {
 	}
 }
 
-// keep writes a checkpoint when one is due: a segment was sealed, enough was written, or the configuration changed.
+// keep writes a checkpoint when one is due: a segment was sealed, enough was written, or the configuration or the image changed.
 func (g *Group) keep(force bool) {
 	applied := g.applied.Load()
 	// After a restart the configuration can be ahead of the applied state (members.go).
@@ -163,7 +163,8 @@ func (g *Group) keep(force bool) {
 		return
 	}
 	appended, sealed := g.log.Appended(), g.log.LastSealed()
-	if !force && !g.checkpointDue && appended-g.appended < uint64(g.host.cfg.CheckpointBytes) && (sealed == g.sealed || sealed > applied) {
+	due := force || g.checkpointDue || g.log.AwaitsCheckpoint()
+	if !due && appended-g.appended < uint64(g.host.cfg.CheckpointBytes) && (sealed == g.sealed || sealed > applied) {
 		return
 	}
 	state, err := g.checkpointState()

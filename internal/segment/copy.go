@@ -105,7 +105,7 @@ func (l *Log) Pieces(index uint64) ([]Piece, error) {
 // droppable tells whether a sealed segment has nothing that a reader could
 // want once a checkpoint at an index is there; l.mu is held.
 func (l *Log) droppable(s *seg, index uint64) bool {
-	return s.end.index <= index && (s.start.gen < l.readGen || l.trimmed(s) || s.end.offset == s.start.offset)
+	return s.end.index <= index && (s.start.gen < l.readGen || l.obsolete(s, index))
 }
 
 // repeated tells whether the segment's name has its first index.

@@ -72,6 +72,8 @@ type DumpData struct {
 	// RecordKind is the kind in the stamp, unless that is 1, an Iggy batch.
 	RecordKind uint16        `json:"record_kind,omitempty"`
 	Producer   *DumpProducer `json:"producer,omitempty"`
+	// Survivors is the number of messages in a kept record, whose Offset and Count are the range that it covers.
+	Survivors *uint32 `json:"survivors,omitempty"`
 }
 
 // DumpProducer identifies a batch of an idempotent producer.
@@ -117,6 +119,9 @@ func (r *DumpRecord) String() string {
 			d.Offset, d.Count, d.Timestamp, d.Client, d.Request, d.User, d.Flags)
 		if d.RecordKind != 0 {
 			b = fmt.Appendf(b, " record-kind=%d", d.RecordKind)
+		}
+		if d.Survivors != nil {
+			b = fmt.Appendf(b, " survivors=%d", *d.Survivors)
 		}
 		if p := d.Producer; p != nil {
 			b = fmt.Appendf(b, " producer=%d epoch=%d sequence=%d", p.ID, p.Epoch, p.Sequence)
@@ -253,13 +258,16 @@ func dumpRecord(r *record, b []byte, damage string) *DumpRecord {
 		Type: "record", Position: r.pos, Index: r.index, Term: r.term, Kind: r.kind.String(), Bytes: r.length,
 		Chain: hex64(r.after), Damage: damage,
 	}
-	if r.data() {
+	if r.kind == KindKept && r.bodyLength >= headerSize {
+		b = b[controlHeaderSize:]
+	}
+	if r.data() || r.kind == KindKept && r.bodyLength >= headerSize {
 		o := GetOrigin(b)
 		if r.packed {
 			o.ClientLo, o.ClientHi = 0, 0 // these bytes hold the producer
 		}
 		out.DumpData = &DumpData{
-			Offset: r.offset, Count: r.count, Timestamp: r.ts, Client: hex64(o.ClientHi) + hex64(o.ClientLo),
+			Offset: BaseOffset(b), Count: MessageCount(b), Timestamp: BaseTimestamp(b), Client: hex64(o.ClientHi) + hex64(o.ClientLo),
 			Request: o.Request, User: o.User, Flags: o.Flags,
 		}
 		if id, encrypted := KeyOf(b); encrypted {
@@ -267,6 +275,9 @@ func dumpRecord(r *record, b []byte, damage string) *DumpRecord {
 		}
 		if kind := RecordKind(b); kind != recordBatch {
 			out.RecordKind = kind
+		}
+		if IsKept(b) {
+			out.Survivors = new(KeptOf(b).Messages)
 		}
 		if s, _, ok := SequenceOf(b); ok {
 			out.Producer = &DumpProducer{s.Producer, s.Epoch, s.First}

@@ -220,9 +220,15 @@ func findKey(fs vfs.FS, name string, id KeyID) (file string, offset uint64, err 
 		before := sc.st
 		r, b, err := sc.next()
 		if err == nil {
-			if r.data() {
+			if r.kind == KindKept {
+				b = make([]byte, headerSize)
+				if _, err := f.ReadAt(b, r.pos+controlHeaderSize); err != nil {
+					return "", 0, err
+				}
+			}
+			if r.data() || r.kind == KindKept {
 				if used, encrypted := KeyOf(b); encrypted && used == id {
-					return name, r.offset, nil
+					return name, BaseOffset(b), nil
 				}
 			}
 			continue

@@ -68,15 +68,8 @@ func (l *Log) readEntries(lo, hi uint64, maxBytes int) ([]Entry, error) {
 		return nil, err
 	}
 	defer done()
-	for sc.st.index+1 < lo {
-		before := sc.st
-		if _, _, err := sc.next(); err != nil {
-			if next := l.behind(err, s, sc, before); next != nil && next.st.index < lo {
-				sc = next
-				continue
-			}
-			return nil, asDamage(s.path+logSuffix, unexpectedEnd(sc, err))
-		}
+	if sc, err = l.skipTo(s, sc, lo); err != nil {
+		return nil, err
 	}
 	// From here on everything is kept: fresh memory, at most a chunk at once.
 	budget := min(int64(maxBytes), sc.end-sc.st.pos)
@@ -114,6 +107,21 @@ func (l *Log) readEntries(lo, hi uint64, maxBytes int) ([]Entry, error) {
 		out = append(out, Entry{Index: r.index, Term: r.term, Data: data})
 	}
 	return out, nil
+}
+
+// skipTo returns a scanner that stands before the record of an index. It passes over corrupt records before that one.
+func (l *Log) skipTo(s *seg, sc *scanner, index uint64) (*scanner, error) {
+	for sc.st.index+1 < index {
+		before := sc.st
+		if _, _, err := sc.next(); err != nil {
+			if next := l.behind(err, s, sc, before); next != nil && next.st.index < index {
+				sc = next
+				continue
+			}
+			return nil, asDamage(s.path+logSuffix, unexpectedEnd(sc, err))
+		}
+	}
+	return sc, nil
 }
 
 // entryData turns a record in place into the entry's data as it was placed.

@@ -33,6 +33,8 @@ const (
 	KindSeal Kind = 8
 	// KindForgetProducers expires idempotent producers.
 	KindForgetProducers Kind = 9
+	// KindKept holds a kept record of a compaction pass.
+	KindKept Kind = 11
 	// KindMetadata is a command of the metadata group.
 	KindMetadata Kind = 16
 	// KindCoordinator is a record of a coordinator of Kafka consumer groups.
@@ -62,6 +64,8 @@ func (k Kind) String() string {
 		return "seal"
 	case KindForgetProducers:
 		return "forget-producers"
+	case KindKept:
+		return "kept"
 	case KindMetadata:
 		return "metadata"
 	case KindCoordinator:
@@ -126,6 +130,7 @@ const (
 
 	recordBatch  = 1 // an Iggy batch
 	recordPacked = 2 // a Kafka batch
+	recordKept   = 3 // messages that survived compaction
 	recordKinds  = 16
 
 	versionPlain     = 1
@@ -133,6 +138,7 @@ const (
 
 	stampData   = recordBatch | versionPlain<<16
 	stampPacked = recordPacked | versionPlain<<16
+	stampKept   = recordKept | versionPlain<<16
 )
 
 // Layout of a frame header.
@@ -140,6 +146,7 @@ const (
 	frameHeaderSize = 48
 
 	offFrameDelta   = 24
+	offFrameTime    = 28
 	offFrameHeaders = 32
 	offFramePayload = 36
 )
@@ -194,7 +201,7 @@ func stamped(header []byte) bool {
 func RecordKind(header []byte) uint16 { return le.Uint16(header[offStampKind:]) }
 
 // IsNewerKind reports whether a data record has a kind that this release does not know.
-func IsNewerKind(header []byte) bool { return RecordKind(header) > recordPacked }
+func IsNewerKind(header []byte) bool { return RecordKind(header) > recordKept }
 
 // IsData tells whether an entry is a data batch: a whole header, not the mark
 // of a control entry, and a length that is its own.

@@ -112,6 +112,7 @@ type record struct {
 	count         uint32 // data only
 	unpacked      uint32 // packed only
 	packed        bool   // data only
+	endsImage     bool   // data only: the last kept record of a restored image, which also ends its segment
 	bodyLength    int64  // control only
 	generation    uint64 // purge only
 }
@@ -172,6 +173,8 @@ func dataRecord(b []byte) record {
 		count:    le.Uint32(b[offCount:]),
 		unpacked: UnpackedLength(b),
 		packed:   IsPacked(b),
+
+		endsImage: endsImage(b),
 	}
 }
 
@@ -207,6 +210,12 @@ func verifyBody(b []byte, r *record, scratch *[]byte) string {
 	}
 	if IsNewerKind(b) {
 		return "" // its checksum is unknown; it is never applied or served
+	}
+	if IsKept(b) {
+		if keptChecksum(b) != le.Uint64(b[offChecksum:]) {
+			return "kept record does not match its checksum"
+		}
+		return ""
 	}
 	if r.packed {
 		if _, ok := VerifyPacked(b); !ok {

@@ -182,6 +182,7 @@ type Log struct {
 
 	pins    map[*pin]struct{}
 	trim    trim
+	images  images
 	marked  trim // the start mark when the log was opened
 	cursors *[cursorCount]cursor
 	cursor  uint8 // the next one to replace
@@ -267,6 +268,9 @@ func (l *Log) ended(start, end state) (next state, ended bool) {
 		next.offset = 0
 		return next, true
 	}
+	if end.offset-start.offset >= MaxKeptSpan {
+		return next, true
+	}
 	return next, end.sealed || end.dataBytes() >= l.o.SegmentBytes || end.ctrl >= l.o.ControlBytes
 }
 
@@ -341,7 +345,7 @@ func (l *Log) visible() []*seg {
 	for hi > lo+1 && l.segs[hi-1].start.gen > l.readGen {
 		hi--
 	}
-	for lo < hi-1 && l.trimmed(l.segs[lo]) {
+	for image := l.images.current(); lo < hi-1 && (l.trimmed(l.segs[lo]) || image.replaces(l.segs[lo])); {
 		lo++
 	}
 	return l.segs[lo:hi]
@@ -362,6 +366,14 @@ func (l *Log) SealedEnd(n int) uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	segs := l.visible()
+	if image := l.images.current(); image.FirstIndex != 0 { // it counts as the oldest segment
+		if n == 0 {
+			return 0
+		}
+		if n--; n == 0 {
+			return image.Boundary
+		}
+	}
 	for len(segs) > 1 && n > 0 {
 		if segs[0].end.offset > segs[0].start.offset {
 			n--

@@ -184,7 +184,7 @@ func (w *Write) data(e *Entry, st state) state {
 	}
 	return st.after(&record{
 		index: e.Index, term: e.Term, after: after, length: int64(len(e.Data)),
-		offset: BaseOffset(b), ts: BaseTimestamp(b), count: MessageCount(b),
+		offset: BaseOffset(b), ts: BaseTimestamp(b), count: MessageCount(b), endsImage: endsImage(b),
 	})
 }
 

@@ -11,7 +11,12 @@ import (
 
 // Checkpointed says that a checkpoint at index is durable. Segments before it
 // may then be deleted by Reap. Owner.
-func (l *Log) Checkpointed(index uint64) { l.checkpointed = max(l.checkpointed, index) }
+func (l *Log) Checkpointed(index uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkpointed = max(l.checkpointed, index)
+	l.images.prune(l.checkpointed)
+}
 
 // Trim raises the lowest offset to keep of a purge generation: whole sealed
 // segments below it are served no more, and may be deleted by Reap once a
@@ -28,6 +33,9 @@ func (l *Log) Trim(generation, offset uint64) {
 // TrimBefore is Trim for a place that the log may not have reached, in a later
 // generation too. Owner.
 func (l *Log) TrimBefore(generation, offset uint64) {
+	l.mu.Lock()
+	l.images.abandoned = generation > l.readGen || generation == l.readGen && offset > l.images.current().Boundary
+	l.mu.Unlock()
 	switch {
 	case generation == l.readGen:
 		l.Trim(generation, offset)
@@ -43,6 +51,7 @@ func (l *Log) TrimToFirst() {
 	defer l.mu.Unlock()
 	first := l.visible()[0].start
 	l.trim = trim{generation: first.gen, offset: first.offset}
+	l.images.lost = l.checkImage() != nil
 }
 
 // trimmed tells whether a segment is below the lowest offset to keep; l.mu is
@@ -52,7 +61,7 @@ func (l *Log) trimmed(s *seg) bool {
 }
 
 // Reap takes the segments that may go out of the log: those below the trimmed
-// offset, those of an older purge generation and those without data, as far as
+// offset or the compaction boundary, those of an older purge generation and those without data, as far as
 // a checkpoint covers them and no pin holds them. The caller runs the
 // result's Do, on any goroutine. Nil when there is nothing to do. Owner.
 //
@@ -122,7 +131,7 @@ func (l *Log) reapable(s *seg) bool {
 	case s.start.gen > l.readGen:
 		return false
 	}
-	return l.trimmed(s) || s.end.offset == s.start.offset
+	return l.obsolete(s, l.checkpointed)
 }
 
 func (l *Log) reaped(s *seg) bool {

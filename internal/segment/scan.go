@@ -170,7 +170,7 @@ func (s *scanner) follows(r *record) string {
 
 // after is the state behind a record.
 func (s state) after(r *record) state {
-	s.index, s.term, s.chain, s.sealed = r.index, r.term, r.after, r.kind == KindSeal
+	s.index, s.term, s.chain, s.sealed = r.index, r.term, r.after, r.kind == KindSeal || r.endsImage
 	s.pos += r.length
 	switch {
 	case r.data():

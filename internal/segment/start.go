@@ -58,13 +58,17 @@ func markedStart(files []vfs.DirEntry) (start uint64) {
 func (l *Log) CheckStart() error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+	if err := l.checkImage(); err != nil {
+		return err
+	}
 	return l.checkStart(l.visible()[0])
 }
 
 // checkStart looks at the first visible segment; l.mu is held.
 func (l *Log) checkStart(first *seg) error {
 	var keep uint64
-	for _, t := range [...]trim{l.trim, l.marked} {
+	image := l.images.current()
+	for _, t := range [...]trim{l.trim, l.marked, {image.Generation, image.Boundary}} {
 		if t.generation == first.start.gen {
 			keep = max(keep, t.offset)
 		}

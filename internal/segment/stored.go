@@ -19,6 +19,8 @@ type Record struct {
 	Data []byte
 	// Term is the Raft term of its entry.
 	Term uint64
+	// AppendTime says that the messages were compacted, and that their Kafka batch had the timestamp type LogAppendTime.
+	AppendTime bool
 }
 
 // Stored returns the records of a read in the form AsStored. They are valid until Release.
@@ -52,7 +54,7 @@ func (b *ReadBuffer) takeWhole(data []byte, r *record, shared bool) (more bool, 
 		}
 	}
 	if b.Form == AsStored {
-		b.stored = append(b.stored, Record{data, r.term})
+		b.stored = append(b.stored, Record{Data: data, Term: r.term})
 		b.Bytes += len(data)
 	} else {
 		at := b.alloc(headerSize)

@@ -7,7 +7,7 @@ import (
 )
 
 // Unpacker converts packed records to Iggy batches for reads, and caches the newest results: consumers poll a batch in slices, and
-// several of them poll the same batch. It may be shared by all logs and used from any goroutine.
+// several of them poll the same batch. It caches decompressed kept records too. It may be shared by all logs and used from any goroutine.
 type Unpacker struct {
 	convert func(record []byte) ([]byte, error)
 	limit   int64
@@ -50,10 +50,15 @@ func (u *Unpacker) unpack(key outlineKey, record []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("unpack the Kafka batch at offset %d: %w", BaseOffset(record), err)
 	}
+	u.insert(key, batch)
+	return batch, nil
+}
+
+func (u *Unpacker) insert(key outlineKey, batch []byte) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.batches[key] != nil {
-		return batch, nil // another reader was faster
+		return // another reader was faster
 	}
 	u.batches[key], u.order, u.bytes = batch, append(u.order, key), u.bytes+int64(cap(batch))
 	for u.bytes > u.limit && len(u.order) > 1 {
@@ -61,7 +66,6 @@ func (u *Unpacker) unpack(key outlineKey, record []byte) ([]byte, error) {
 		delete(u.batches, u.order[0])
 		u.order = u.order[1:]
 	}
-	return batch, nil
 }
 
 // takePacked is take for a packed record that is read as messages. load returns the verified record, and is not called if the cache has

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -15,6 +16,9 @@ const (
 
 // supports reports whether all nodes can apply a batch.
 func (s *Store) supports(batch wire.Batch) bool {
+	if segment.IsKept(batch) {
+		return s.Catalog().Version() >= metadata.CompactedTopics
+	}
 	if segment.IsPacked(batch) {
 		return s.Catalog().Version() >= packedRecordsVersion
 	}

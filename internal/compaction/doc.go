@@ -1,0 +1,14 @@
+// Package compaction decides when a partition is compacted and which of its messages survive. It has no clock, no goroutine and no
+// files of its own: the store and the simulation run a pass through a Host.
+//
+// A pass reads everything below a boundary, and appends the newest message of each key to the log as kept records, with its original
+// offset, timestamps and leader epoch. These records are the partition's new image. The last one makes every replica read from the
+// image and delete the segments below the boundary. No file is ever rewritten, so replicas stay byte-identical, and recovery, repair
+// and snapshots work as for any other entry. A pass that is interrupted has no effect; the next one starts again.
+//
+// Invariants:
+//
+//   - An image has at most one message per key. So a tombstone that has been in an image can be deleted without uncovering a value.
+//   - The last offset below the boundary always survives, so every reader reaches the end of the partition.
+//   - Messages without a key, which predate the cleanup policy, always survive.
+package compaction

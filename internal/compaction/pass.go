@@ -1,0 +1,257 @@
+package compaction
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/segment"
+)
+
+// DefaultRecordBytes is the uncompressed size of a kept record. A poll reads a whole one, and a produce may wait for one.
+const DefaultRecordBytes = 512 << 10
+
+// Host performs the effects of a pass. An error of any method ends the pass.
+type Host interface {
+	// Hold is told how much memory the pass holds until it ends.
+	Hold(bytes uint64)
+	// Yield is called before each read, and may wait to pace the pass.
+	Yield() error
+	// Repair is given the error of a read. After nil the read is repeated.
+	Repair(err error) error
+	// Reserve is told the estimated size of the new image before any of it is written.
+	Reserve(bytes uint64) error
+	// Commit submits a kept record and waits until it is applied.
+	Commit(k *partition.Keep) error
+}
+
+// Config describes one pass.
+type Config struct {
+	Policy metadata.Compaction
+	Now    uint64 // µs
+	Term   uint64 // in which the replica leads
+	// Memory bounds the bytes of the key map and of the bitmaps. Only the image's bitmap, with one bit per message, can exceed it.
+	Memory      uint64
+	RecordBytes int // 0 = DefaultRecordBytes
+}
+
+// Result counts the work of a pass, whether it succeeded or not.
+type Result struct {
+	Boundary      uint64 // of the new image; 0 = there was nothing to compact
+	Kept, Deleted uint64 // messages
+	Read, Written uint64 // bytes
+	Scans         int    // of the new messages, to find the superseded ones; more than one if their keys did not fit into memory
+}
+
+// ErrPurged ends a pass whose partition was purged.
+var ErrPurged = errors.New("the partition was purged")
+
+var errMapFull = errors.New("the key map is full")
+
+// pass is one run of Run. The image's messages are numbered in order, and the new ones by their distance from start.
+type pass struct {
+	Config
+	Result
+
+	machine         *partition.Replica
+	host            Host
+	layout          partition.Layout
+	start, boundary uint64 // the range of the new messages
+
+	keys               *keyMap
+	deadOld, deadNew   bitset
+	countOld, countNew uint64 // of the bits that are set
+
+	decoder  recordbatch.MessageDecoder
+	unpacked []byte
+}
+
+// Run compacts the sealed segments of a partition that are old enough, together with its image.
+func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
+	layout, err := machine.Layout()
+	if err != nil {
+		return Result{}, err
+	}
+	p := &pass{Config: cfg, machine: machine, host: host, layout: layout, start: dirtyStart(layout)}
+	if p.RecordBytes == 0 {
+		p.RecordBytes = DefaultRecordBytes
+	}
+	var old partition.Image
+	if layout.Image != nil {
+		old = *layout.Image
+	}
+	end, dirty := cleanable(cfg.Policy, layout, cfg.Now)
+	bits := min(cfg.Memory/4*8, math.MaxUint32-1)
+	if p.boundary = min(end, p.start+max(1, bits/2, bits-min(bits, old.Messages))); p.boundary <= layout.Start {
+		return Result{}, nil
+	}
+	p.deadOld, p.deadNew = newBitset(old.Messages), newBitset(p.boundary-p.start)
+	p.keys = newKeyMap(p.boundary-p.start, cfg.Memory-cfg.Memory/4)
+	host.Hold(uint64(8*(len(p.deadOld)+len(p.deadNew)) + slotBytes*len(p.keys.hashes)))
+	if err := p.markDead(); err != nil {
+		return p.Result, err
+	}
+	p.keys, p.Deleted = nil, p.countOld+p.countNew
+	estimate := share(old.Bytes, old.Messages-p.countOld, old.Messages) + share(dirty, p.boundary-p.start-p.countNew, end-p.start)
+	if err := host.Reserve(estimate); err != nil {
+		return p.Result, err
+	}
+	err = p.copySurvivors()
+	return p.Result, err
+}
+
+func share(bytes, part, whole uint64) uint64 {
+	return uint64(float64(bytes) * float64(part) / float64(max(1, whole)))
+}
+
+// markDead finds the messages to delete. If the new keys do not fit into the map, it divides their hashes into ranges that do, and scans
+// once per range. The image is still written only once.
+func (p *pass) markDead() error {
+	for low, width := uint64(0), uint64(math.MaxUint64); ; {
+		high := low + min(width, math.MaxUint64-low)
+		err := p.markRange(low, high)
+		switch {
+		case errors.Is(err, errMapFull) && width > 0:
+			width /= 2
+		case err != nil || high == math.MaxUint64:
+			return err
+		default:
+			low = high + 1
+		}
+	}
+}
+
+// markRange marks the superseded messages whose key has a hash in a range, and the expired tombstones.
+func (p *pass) markRange(low, high uint64) error {
+	p.Scans++
+	p.keys.reset()
+	hash := func(key []byte) (h xxh3.Uint128, ok bool) {
+		h = xxh3.Hash128Seed(key, p.Now)
+		return h, key != nil && low <= h.Hi && h.Hi <= high
+	}
+	err := p.scanNew(func(r segment.Record) error {
+		return p.eachKey(r, func(offset uint64, key []byte) error {
+			h, ok := hash(key)
+			if !ok || offset < p.start || offset >= p.boundary {
+				return nil
+			}
+			previous, ok := p.keys.put(h, uint32(offset-p.start))
+			if !ok {
+				return errMapFull
+			}
+			if previous >= 0 {
+				p.countNew += p.deadNew.add(uint64(previous))
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return p.scanImage(func(run *segment.Run, position uint64) error {
+		for m := range run.Messages() {
+			f := p.decoder.Decode(&m)
+			h, ok := hash(f.Key)
+			if ok && p.keys.has(h) || f.Tombstone && expired(p.Policy, run.Cleaned, p.Now) && m.Offset != p.boundary-1 {
+				p.countOld += p.deadOld.add(position)
+			}
+			position++
+		}
+		return nil
+	})
+}
+
+// copySurvivors writes the new image.
+func (p *pass) copySurvivors() error {
+	w := writer{pass: p, header: segment.Kept{Base: p.layout.Start, Next: p.layout.Start, Pass: p.Now, First: true}}
+	err := p.scanImage(func(run *segment.Run, position uint64) error {
+		first := run.First()
+		return w.addRun(run, func(offset uint64) bool { return offset >= p.layout.Start && !p.deadOld.has(position+offset-first) })
+	})
+	if err != nil {
+		return err
+	}
+	alive := func(offset uint64) bool {
+		return p.start <= offset && offset < p.boundary && !p.deadNew.has(offset-p.start)
+	}
+	err = p.scanNew(func(r segment.Record) error {
+		base := segment.BaseOffset(r.Data)
+		for offset := range uint64(segment.MessageCount(r.Data)) {
+			if alive(base + offset) {
+				run, err := p.runOf(r)
+				if err != nil {
+					return err
+				}
+				return w.addRun(&run, alive)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if w.header.Next != p.boundary {
+		if p.machine.Stats().FirstOffset >= p.boundary {
+			return nil // retention has deleted everything meanwhile
+		}
+		return fmt.Errorf("the message at offset %d is missing", p.boundary-1)
+	}
+	w.header.Last = true
+	if err := w.flush(); err != nil {
+		return err
+	}
+	p.Boundary = p.boundary
+	return nil
+}
+
+// writer cuts the survivors into kept records.
+type writer struct {
+	*pass
+
+	builder segment.KeptBuilder
+	header  segment.Kept // of the record in progress
+}
+
+func (w *writer) addRun(run *segment.Run, alive func(offset uint64) bool) error {
+	h := &w.header
+	for m, frame := range run.Messages() {
+		if !alive(m.Offset) {
+			continue
+		}
+		for h.Messages > 0 && w.builder.Len()+len(frame) > w.RecordBytes || m.Offset-h.Base >= segment.MaxKeptSpan {
+			if h.Messages == 0 {
+				h.Next = h.Base + segment.MaxKeptSpan // the gap is wider than one record can cover
+			}
+			if err := w.flush(); err != nil {
+				return err
+			}
+		}
+		f := w.decoder.Decode(&m)
+		if h.Messages == 0 || f.Timestamp > h.MaxTimestamp {
+			h.MaxTimestamp = f.Timestamp
+		}
+		if f.Tombstone && m.Offset != w.boundary-1 && (h.Tombstone == 0 || run.Cleaned < h.Tombstone) {
+			h.Tombstone = run.Cleaned
+		}
+		h.Next, h.Time, h.Messages = m.Offset+1, max(h.Time, run.Time), h.Messages+1
+		w.builder.Add(run, frame)
+		w.Kept++
+	}
+	return nil
+}
+
+func (w *writer) flush() error {
+	h := w.header
+	entry := w.builder.Finish(segment.AppendControl(nil, segment.KindKept, nil), w.layout.Partition, h)
+	w.header = segment.Kept{Base: h.Next, Next: h.Next, Pass: h.Pass, Time: h.Time}
+	if err := w.host.Commit(w.machine.NewKeep(entry, w.Term, w.layout.Generation)); err != nil {
+		return err
+	}
+	w.Written += uint64(len(entry))
+	return nil
+}

@@ -1,0 +1,54 @@
+package recordbatch
+
+import "github.com/whippetmq/whippet/wire"
+
+// HasAppendTime reports whether the timestamp type is LogAppendTime.
+func (b Batch) HasAppendTime() bool { return b.attributes()&attrAppendTime != 0 }
+
+// MaxTimestamp returns the highest timestamp according to the header, in milliseconds.
+func (b Batch) MaxTimestamp() int64 { return int64(be.Uint64(b[offMaxTimestamp:])) }
+
+// EachKey calls visit with the offset and the key of each record; a nil key is null. The key is valid during the call. b must have
+// passed [Check].
+func EachKey(b Batch, visit func(offset uint64, key []byte) error) error {
+	d := acquireDecompressor()
+	defer d.release()
+	data, err := d.decompress(b, MaxUnpackedSize)
+	if err != nil {
+		return err
+	}
+	next := uint64(b.BaseOffset())
+	return eachRecord(b, data, func(r *record) error {
+		next++
+		return visit(next-1, r.key)
+	})
+}
+
+// Fields are the parts of a message that compaction needs, as Kafka's consumers see them.
+type Fields struct {
+	Key       []byte // nil = null
+	Tombstone bool   // it has a key and a null value
+	Timestamp int64  // milliseconds
+}
+
+// MessageDecoder reads the Fields of messages. The zero value is ready to use.
+type MessageDecoder struct{ r record }
+
+// Decode returns the fields of m. The key points into m.
+func (d *MessageDecoder) Decode(m *wire.MessageView) Fields {
+	if !d.r.restoreFrom(m) {
+		d.r.convertFrom(m)
+	}
+	return Fields{Key: d.r.key, Tombstone: d.r.key != nil && d.r.value == nil, Timestamp: d.r.timestamp}
+}
+
+// HasKeys reports whether every message of a verified batch has a key.
+func HasKeys(messages wire.Batch) bool {
+	var d MessageDecoder
+	for m := range messages.Messages() {
+		if d.Decode(&m).Key == nil {
+			return false
+		}
+	}
+	return true
+}
