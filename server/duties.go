@@ -41,6 +41,7 @@ func (s *Server) startDuties(o options) {
 		s.watchRoot(ctx)
 	})
 	s.duties.wg.Go(func() { s.watchVersion(ctx) })
+	s.duties.wg.Go(func() { s.reportMoves(ctx) })
 	if s.cfg.Cluster.Enabled {
 		s.duties.wg.Go(func() { s.newController().Run(ctx) })
 	}
