@@ -30,7 +30,7 @@ const lastLines = 40
 // mutations that they kill: see docs/simulation.md.
 var (
 	// ClusterSeeds are for the simulation's own clients.
-	ClusterSeeds = []uint64{1, 5, 8, 40, 61, 130, 231, 118, 24, 108, 9, 26, 20, 16}
+	ClusterSeeds = []uint64{1, 5, 8, 40, 61, 130, 231, 118, 24, 108, 9, 26, 20, 16, 17}
 	// ClientSeeds are for the lanes and routes of the package client.
 	ClientSeeds = []uint64{6, 3, 71, 11}
 )
