@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -164,8 +165,12 @@ func (n *journalNode) checkPowerCuts(when string) {
 // recreated while the journal wraps around. Nothing acknowledged may be lost, and nothing truncated may come back.
 func TestJournalCrash(t *testing.T) {
 	t.Parallel()
+	seeds := uint64(1)
+	if os.Getenv("WHIPPET_SLOW") != "" {
+		seeds = 30
+	}
 	var total journal.Stats
-	for seed := range uint64(3) {
+	for seed := range seeds {
 		n := newJournalNode(t, seed, 3)
 		n.hook = func(op vfs.Op) error {
 			when := fmt.Sprintf("seed %d, before %s %s", seed, op.Kind, op.Name)
@@ -209,7 +214,7 @@ func TestJournalCrash(t *testing.T) {
 		s := n.journal.Stats()
 		total.Records, total.Checkpoints = total.Records+s.Records, total.Checkpoints+s.Checkpoints
 	}
-	if total.Records < 100 || total.Checkpoints < 6 {
+	if total.Records < 30*seeds || total.Checkpoints < 2*seeds {
 		t.Errorf("the journal was hardly used: %+v", total)
 	}
 }
