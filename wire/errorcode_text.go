@@ -162,7 +162,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidTopicId:
 		return "the topic id is invalid"
 	case ErrInvalidReplicationFactor:
-		return "the replication factor is invalid"
+		return "the replication factor must be between 1 and the number of nodes"
 	case ErrInvalidPartitionsCount:
 		return "the topic does not have that many partitions"
 	case ErrTooManyTopics:

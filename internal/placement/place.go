@@ -146,7 +146,9 @@ func (f fitness) compare(g fitness) int {
 func (c *cluster) bestDestination(voters []uint8, g group.ID, size uint64) (best uint8, found bool) {
 	var lowest fitness
 	for _, id := range c.staying {
-		if slices.Contains(voters, id) {
+		// Most nodes are ruled out by their load alone, which is cheaper than their fitness.
+		busier := c.topic[id] > lowest.topic || c.topic[id] == lowest.topic && c.total[id] > lowest.total
+		if found && busier && lowest.unusable+lowest.inZone == 0 || slices.Contains(voters, id) {
 			continue
 		}
 		f := c.fitness(id, voters, size)

@@ -143,22 +143,22 @@ func (g *Gateway) explicitConfigs(t *metadata.Topic) configSet {
 	return set
 }
 
-func (g *Gateway) translateSet(set configSet) (options, settings wire.Options, err error) {
+func (g *Gateway) translateSet(t *metadata.Topic, set configSet) (options, settings wire.Options, err error) {
 	var configs []kmsg.CreateTopicsRequestTopicConfig
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(set[name])})
 	}
-	return g.translateConfigs(configs)
+	return g.translateConfigs(configs, g.factor(t))
 }
 
 // planConfigChange changes only the options whose translation differs, so those that Iggy clients set stay as they are.
 func (g *Gateway) planConfigChange(t *metadata.Topic, before, after configSet) (change metadata.ConfigureKafkaTopic, err error) {
 	delete(before, configMinISR) // it has no option, and may have become invalid since the number of nodes changed
-	old, _, err := g.translateSet(before)
+	old, _, err := g.translateSet(t, before)
 	if err != nil {
 		return change, err
 	}
-	options, settings, err := g.translateSet(after)
+	options, settings, err := g.translateSet(t, after)
 	if err != nil {
 		return change, err
 	}

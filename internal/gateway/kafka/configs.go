@@ -107,10 +107,21 @@ func (t *topicConfig) check(value string) error {
 }
 
 // quorum is how many replicas store a write before it is acknowledged.
-func (g *Gateway) quorum() int64 { return int64(g.cfg.Nodes()/2 + 1) }
+func quorum(factor int) int64 { return int64(factor/2 + 1) }
+
+// defaultFactor returns the replication factor of a new topic that sets none.
+func (g *Gateway) defaultFactor() int { return g.cfg.Broker.Options().Replicas }
+
+// factor returns the replication factor of a topic.
+func (g *Gateway) factor(t *metadata.Topic) int {
+	if factor, explicit := t.ExplicitFactor(); explicit {
+		return factor
+	}
+	return g.cfg.Broker.Options().Of(wire.ID(t.Stream), t.ID).Replicas
+}
 
 // translateConfigs turns the configs of a new topic into topic options, and the settings to store for those that have no option.
-func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig) (options, settings wire.Options, err error) {
+func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig, factor int) (options, settings wire.Options, err error) {
 	for _, c := range configs {
 		i := slices.IndexFunc(topicConfigTable, func(t topicConfig) bool { return t.name == c.Name })
 		if i < 0 || c.Value == nil {
@@ -125,8 +136,8 @@ func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig
 		}
 	}
 	topic := metadata.KafkaTopic{Settings: settings}
-	if n, ok := numericSetting(&topic, configMinISR); ok && n > g.quorum() {
-		return nil, nil, errorf(codeInvalidConfig, "%s cannot exceed %d, the quorum of %d nodes", configMinISR, g.quorum(), g.cfg.Nodes())
+	if n, ok := numericSetting(&topic, configMinISR); ok && n > quorum(factor) {
+		return nil, nil, errorf(codeInvalidConfig, "%s cannot exceed %d, the quorum of %d replicas", configMinISR, quorum(factor), factor)
 	}
 	for _, name := range []string{configFlushMessages, configFlushMs} {
 		if n, ok := numericSetting(&topic, name); ok && n != math.MaxInt64 {
@@ -175,7 +186,10 @@ func (g *Gateway) effectiveConfig(t *metadata.Topic, config *topicConfig) (value
 	case configMaxMessageBytes:
 		value = strconv.Itoa(g.batchLimit(t))
 	case configMinISR:
-		value = cmp.Or(value, strconv.FormatInt(g.quorum(), 10))
+		most := quorum(g.factor(t))
+		if n, ok := numericSetting(&t.Kafka, configMinISR); !ok || n > most { // the factor may have been lowered since
+			value = strconv.FormatInt(most, 10)
+		}
 	case configSegmentBytes:
 		_, explicit = t.Explicit.Get(wire.OptSegmentSize)
 		value = strconv.FormatUint(t.Config.SegmentSize, 10)
@@ -208,9 +222,9 @@ func (g *Gateway) brokerConfigs() []configEntry {
 	}
 	return []configEntry{
 		entry("auto.create.topics.enable", kmsg.ConfigTypeBoolean, strconv.FormatBool(g.cfg.AutoCreate)),
-		entry("default.replication.factor", kmsg.ConfigTypeInt, strconv.Itoa(g.cfg.Nodes())),
+		entry("default.replication.factor", kmsg.ConfigTypeInt, strconv.Itoa(g.defaultFactor())),
 		entry("message.max.bytes", kmsg.ConfigTypeInt, strconv.Itoa(g.maxBatch)),
-		entry(configMinISR, kmsg.ConfigTypeInt, strconv.FormatInt(g.quorum(), 10)),
+		entry(configMinISR, kmsg.ConfigTypeInt, strconv.FormatInt(quorum(g.defaultFactor()), 10)),
 		entry("num.partitions", kmsg.ConfigTypeInt, strconv.Itoa(int(g.cfg.DefaultPartitions))),
 	}
 }

@@ -104,6 +104,7 @@ var errorCodes = []struct {
 	{wire.ErrPartitionIdSpaceExhausted, codeInvalidPartitions},
 	{command.ErrPartitionsLimitReached, codePolicyViolation},
 	{command.ErrPartitionResizeDisabled, codePolicyViolation},
+	{wire.ErrInvalidReplicationFactor, codeInvalidReplicationFactor},
 	{wire.ErrTooManyTopics, codePolicyViolation},
 	{wire.ErrTooManyStreams, codePolicyViolation},
 	{wire.ErrFeatureUnavailable, codeUnsupportedVersion}, // until all nodes are upgraded

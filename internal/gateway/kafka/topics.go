@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -70,7 +71,8 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 		if out.Topic, out.ErrorCode, out.ErrorMessage = req.Topics[i].Topic, code, message; code != 0 {
 			return
 		}
-		out.NumPartitions, out.ReplicationFactor = c.partitionCount(&req.Topics[i]), int16(c.g.cfg.Nodes())
+		out.NumPartitions = c.partitionCount(&req.Topics[i])
+		out.ReplicationFactor = int16(cmp.Or(c.explicitFactor(&req.Topics[i]), c.g.defaultFactor()))
 		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		if t := access.Catalog.KafkaTopic(out.Topic); t != nil {
 			created, out.TopicID = append(created, out.Topic), access.Catalog.KafkaTopicID(t)
@@ -90,6 +92,15 @@ func (c *conn) partitionCount(t *kmsg.CreateTopicsRequestTopic) int32 {
 	return t.NumPartitions
 }
 
+// explicitFactor returns the replication factor to store with a new topic, or 0 for the default. A standalone node accepts a factor
+// that is meant for a cluster, and uses the default, which follows the number of nodes.
+func (c *conn) explicitFactor(t *kmsg.CreateTopicsRequestTopic) int {
+	if factor := int(t.ReplicationFactor); factor > 0 && factor <= c.g.cfg.Nodes() {
+		return factor
+	}
+	return 0
+}
+
 func (c *conn) createTopic(ctx context.Context, access *broker.KafkaAccess, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) error {
 	partitions, replicas, nodes := c.partitionCount(t), int(t.ReplicationFactor), c.g.cfg.Nodes()
 	switch {
@@ -102,7 +113,11 @@ func (c *conn) createTopic(ctx context.Context, access *broker.KafkaAccess, t *k
 	case replicas == 0 || replicas < -1 || replicas > nodes && nodes > 1: // a standalone node stands in for any cluster
 		return errorf(codeInvalidReplicationFactor, "replication factor %d is not possible with %d nodes", replicas, nodes)
 	}
-	options, settings, err := c.g.translateConfigs(t.Configs)
+	factor := c.explicitFactor(t)
+	options, settings, err := c.g.translateConfigs(t.Configs, cmp.Or(factor, c.g.defaultFactor()))
+	if factor != 0 {
+		options = options.Set(metadata.OptReplicationFactor, wire.Uint32Value(uint32(factor)))
+	}
 	switch {
 	case err != nil:
 		return err
