@@ -9,6 +9,15 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// SearchRecordTime is [store.Partition.SearchRecordTime].
+func (p KafkaPartition) SearchRecordTime(ctx context.Context, timestamp int64) (store.ListedOffset, error) {
+	local := p.part.Local()
+	if local == nil {
+		return store.ListedOffset{}, wire.ErrTransientNotAccepted
+	}
+	return local.SearchRecordTime(ctx, p.Topic, timestamp, p.c.budget)
+}
+
 // DeleteRecords is [store.Partition.DeleteRecords].
 func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64, error) {
 	local := p.part.Local()

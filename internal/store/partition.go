@@ -29,6 +29,7 @@ type Partition struct {
 
 	watcher       atomic.Pointer[func(*Partition)]
 	readIndex     readIndexBatch
+	times         recordTimes
 	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
 	cutting       atomic.Bool   // retention has a cut in progress
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded

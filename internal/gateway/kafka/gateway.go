@@ -62,6 +62,7 @@ type Gateway struct {
 
 	maxBatch      int           // limits a batch both as it is stored and unpacked
 	decompressing chan struct{} // a semaphore that bounds the memory of batch validation
+	searching     chan struct{} // the same for searches by record timestamp
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -76,6 +77,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	g := &Gateway{cfg: cfg, listeners: listeners, apis: newAPITable(), warnings: loglimit.New(20, time.Minute)}
 	g.maxBatch = int(min(int64(cfg.Broker.MaxKafkaBatch()), recordbatch.MaxUnpackedSize, bodies/2))
 	g.decompressing = make(chan struct{}, min(int64(runtime.GOMAXPROCS(0)), bodies/int64(2*g.maxBatch)))
+	g.searching = make(chan struct{}, maxTimeSearches)
 	g.apis.measure(cfg.Broker)
 	aborted, abort := context.WithCancel(context.Background())
 	g.abort = abort

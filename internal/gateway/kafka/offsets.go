@@ -1,12 +1,24 @@
 package kafka
 
 import (
+	"context"
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// maxTimeSearches is how many searches by record timestamp a node runs at a time. Each may decompress a batch of the largest size.
+	maxTimeSearches = 2
+	// timeSearchWait limits the searches of one request. Clients retry, and the time index keeps the progress.
+	timeSearchWait = 10 * time.Second
+	// newestRecordSince is the first version of ListOffsets that can ask for the highest timestamp.
+	newestRecordSince = 7
 )
 
 // ledPartition finds a partition to read from, and checks the client's idea of its leader epoch.
@@ -42,14 +54,23 @@ func (c *conn) otherLeader(p broker.KafkaPartition) (_ Node, epoch int32, ok boo
 
 func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	ctx, cancel := context.WithTimeout(c.ctx, timeSearchWait)
+	defer cancel()
+	lowest := int64(store.EarliestOffset)
+	if req.Version >= newestRecordSince {
+		lowest = store.NewestRecord
+	}
 	named := partitionSet{}
 	for _, t := range req.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for _, asked := range t.Partitions {
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			err := named.add(t.Topic, asked.Partition)
+			if asked.Timestamp < lowest {
+				err = errorf(codeUnsupportedVersion, "timestamp %d has no meaning in this version", asked.Timestamp)
+			}
 			if err == nil {
-				err = c.listOffset(access, t.Topic, &asked, &out)
+				err = c.listOffset(ctx, access, t.Topic, &asked, &out)
 			}
 			out.Partition, out.ErrorCode = asked.Partition, codeOf(err)
 			topic.Partitions = append(topic.Partitions, out)
@@ -60,20 +81,33 @@ func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequ
 }
 
 func (c *conn) listOffset(
-	access *broker.KafkaAccess, topic string, asked *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
+	ctx context.Context, access *broker.KafkaAccess, topic string,
+	asked *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
-	if asked.Timestamp < store.EarliestOffset {
-		return errorf(codeUnsupportedVersion, "timestamp %d has no meaning in this version", asked.Timestamp)
-	}
 	p, err := c.ledPartition(access, topic, asked.Partition, asked.CurrentLeaderEpoch)
 	if err != nil {
 		return err
 	}
-	listed, err := p.ListOffsets(asked.Timestamp)
+	listed, err := c.g.findOffset(ctx, p, asked.Timestamp)
 	if err == nil {
 		out.Offset, out.Timestamp, out.LeaderEpoch = listed.Offset, listed.Timestamp, listed.LeaderEpoch
 	}
 	return err
+}
+
+// findOffset searches by the timestamps of the records, or by append time if the topic sets them to that.
+func (g *Gateway) findOffset(ctx context.Context, p broker.KafkaPartition, timestamp int64) (store.ListedOffset, error) {
+	kind, _ := p.Topic.Kafka.Setting(configTimestampType)
+	if kind == logAppendTime || timestamp == store.LatestOffset || timestamp == store.EarliestOffset {
+		return p.ListOffsets(timestamp)
+	}
+	select {
+	case g.searching <- struct{}{}:
+		defer func() { <-g.searching }()
+		return p.SearchRecordTime(ctx, timestamp)
+	case <-ctx.Done():
+		return store.ListedOffset{}, wire.ErrTransientNotCommitted
+	}
 }
 
 func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {

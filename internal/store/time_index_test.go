@@ -1,0 +1,79 @@
+package store
+
+import (
+	"errors"
+	"math/rand/v2"
+	"testing"
+)
+
+// timedLog is a log of timestamps by offset, of which a read returns three. -1 is a record that has been deleted.
+type timedLog struct {
+	stamps []int64
+	start  uint64
+	reads  int
+	failAt int // the number of the read that fails
+}
+
+var errTimedRead = errors.New("read failed")
+
+func (l *timedLog) read(from uint64, visit func(ListedOffset)) (uint64, int, error) {
+	if l.reads++; l.reads == l.failAt {
+		return 0, 0, errTimedRead
+	}
+	next := min(from+3, uint64(len(l.stamps)))
+	for offset := from; offset < next; offset++ {
+		if l.stamps[offset] >= 0 {
+			visit(ListedOffset{Offset: int64(offset), Timestamp: l.stamps[offset]})
+		}
+	}
+	return next, timeSpanBytes / 2, nil
+}
+
+func (l *timedLog) search(x *timeIndex) timeSearch {
+	return x.search(l.start, uint64(len(l.stamps)), l.read)
+}
+
+func TestTimeIndexAgreesWithAScan(t *testing.T) {
+	t.Parallel()
+	random, log, index := rand.New(rand.NewPCG(1, 2)), new(timedLog), new(timeIndex)
+	for range 500 {
+		for range random.IntN(8) {
+			log.stamps = append(log.stamps, int64(len(log.stamps)+random.IntN(200)))
+		}
+		if n := uint64(len(log.stamps)); n > 0 {
+			log.stamps[n-1-random.Uint64N(min(n, 50))] = -1
+			log.start = min(n, log.start+random.Uint64N(6))
+		}
+		asked, first, newest := int64(random.IntN(len(log.stamps)+250)), int64(-1), int64(-1)
+		for offset := int64(log.start); offset < int64(len(log.stamps)); offset++ {
+			if stamp := log.stamps[offset]; stamp >= 0 && (newest < 0 || stamp > log.stamps[newest]) {
+				newest = offset
+			}
+			if first < 0 && log.stamps[offset] >= asked {
+				first = offset
+			}
+		}
+		log.failAt = log.reads + random.IntN(10)
+		if got, err := log.search(index).first(asked); !errors.Is(err, errTimedRead) && (err != nil || got.Offset != first) {
+			t.Fatalf("timestamp %d is at %d, got %d, %v", asked, first, got.Offset, err)
+		}
+		if got, err := log.search(index).newest(); !errors.Is(err, errTimedRead) && (err != nil || got.Offset != newest) {
+			t.Fatalf("the newest is at %d, got %d, %v", newest, got.Offset, err)
+		}
+	}
+}
+
+func TestTimeIndexIsBoundedAndAvoidsReads(t *testing.T) {
+	t.Parallel()
+	log, index := &timedLog{stamps: make([]int64, 20*maxTimeSpans)}, new(timeIndex)
+	for i := range log.stamps {
+		log.stamps[i] = int64(i)
+	}
+	if got, err := log.search(index).newest(); err != nil || got.Offset != int64(len(log.stamps)-1) || len(index.spans) > maxTimeSpans {
+		t.Fatalf("got %+v, %v with %d spans", got, err, len(index.spans))
+	}
+	log.reads = 0
+	if got, err := log.search(index).first(70_000); err != nil || got.Offset != 70_000 || log.reads > 8 {
+		t.Errorf("got %+v, %v after %d reads", got, err, log.reads)
+	}
+}

@@ -1,0 +1,77 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// recordTimes is the time index of a partition.
+type recordTimes struct {
+	mu         sync.Mutex // held during a search, which has a deadline
+	generation uint64
+	index      timeIndex
+}
+
+// SearchRecordTime is [Partition.ListOffsets] by the timestamps that Kafka clients see in the records; [NewestRecord] finds the highest.
+// The first search reads the log up to its result. If ctx ends before that, the error is [wire.ErrTransientNotCommitted], and the next
+// search continues there.
+func (p *Partition) SearchRecordTime(ctx context.Context, t *metadata.Topic, timestamp int64, budget *Budget) (ListedOffset, error) {
+	p.times.mu.Lock()
+	defer p.times.mu.Unlock()
+	stats, err := p.primaryStats(ctx, t)
+	if err != nil {
+		return noOffset(), err
+	}
+	if p.times.generation != stats.Generation {
+		p.times.generation, p.times.index = stats.Generation, timeIndex{}
+	}
+	search := p.times.index.search(stats.FirstOffset, stats.NextOffset, func(from uint64, visit func(ListedOffset)) (uint64, int, error) {
+		return p.readTimestamps(ctx, t, from, budget, visit)
+	})
+	var found ListedOffset
+	if timestamp == NewestRecord {
+		found, err = search.newest()
+	} else {
+		found, err = search.first(timestamp)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return noOffset(), wire.ErrTransientNotCommitted
+	case errors.Is(err, wire.ErrInvalidOffset), p.machine.Generation() != stats.Generation: // trimmed or purged during the search
+		return noOffset(), wire.ErrTransientNotAccepted
+	}
+	return found, err
+}
+
+// readTimestamps is a timeReader.
+func (p *Partition) readTimestamps(
+	ctx context.Context, t *metadata.Topic, from uint64, budget *Budget, visit func(ListedOffset),
+) (next uint64, bytes int, err error) {
+	if err := ctx.Err(); err != nil {
+		return 0, 0, err
+	}
+	var fetched Fetched
+	defer fetched.Release()
+	if err := p.Fetch(ctx, t, from, timeSpanBytes, budget, &fetched); err != nil {
+		return 0, 0, err
+	}
+	for _, data := range fetched.Batches {
+		batch := recordbatch.Batch(data)
+		if recordbatch.EachTimestamp(batch, func(offset, timestamp int64) {
+			if next = uint64(offset) + 1; next > from {
+				visit(ListedOffset{offset, timestamp, batch.LeaderEpoch()})
+			}
+		}) != nil {
+			return 0, 0, wire.ErrCannotReadMessage
+		}
+	}
+	if next <= from {
+		return 0, 0, wire.ErrTransientNotAccepted // the client's memory budget is used up
+	}
+	return next, fetched.Size, nil
+}
