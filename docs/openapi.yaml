@@ -121,6 +121,8 @@ paths:
   /consumer-groups:
     get:
       summary: List the consumer groups of all topics that the caller can read, with their lag.
+      parameters:
+        - {name: include, in: query, description: Also list Kafka consumer groups once per topic, schema: {type: string, enum: [kafka_group]}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/ConsumerGroupSummary"}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -476,6 +478,21 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Reset"}}}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ResetPlaces"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/kafka-group:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: name, in: query, required: true, description: The group id, schema: {type: string}}
+    get:
+      summary: Get the members of a Kafka consumer group, and its offsets and lag on a topic.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/KafkaGroup"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete the offsets of a Kafka consumer group without members on a topic, and the group unless it has offsets on other topics.
+      responses:
+        "204": {description: Success}
         default: {$ref: "#/components/responses/Error"}
   /streams/{stream_id}/topics/{topic_id}/consumer-offsets:
     parameters:
@@ -1258,6 +1275,7 @@ components:
       additionalProperties: false
       required: [stream_id, stream_name, topic_id, topic_name, id, name, members_count, partitions_count, lag]
       properties:
+        kind: {type: string, enum: [kafka_group], description: Absent for an Iggy group}
         stream_id: {type: integer, minimum: 0}
         stream_name: {type: string}
         topic_id: {type: integer, minimum: 0}
@@ -1338,6 +1356,31 @@ components:
         behind: {type: integer, minimum: 0, description: Lag in messages}
         waiting: {type: integer, minimum: 0, description: Age of the oldest unprocessed message in microseconds}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
+    KafkaGroup:
+      type: object
+      description: A Reader with its members. The committed offset of a Kafka group is that of the next message.
+      additionalProperties: false
+      required: [kind, id, name, members_count, behind, waiting, partitions, state, members]
+      properties:
+        kind: {type: string, enum: [kafka_group]}
+        id: {type: integer, enum: [0]}
+        name: {type: string}
+        members_count: {type: integer, minimum: 0}
+        behind: {type: integer, minimum: 0}
+        waiting: {type: integer, minimum: 0}
+        partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
+        state: {type: string, nullable: true, description: "Empty, PreparingRebalance, CompletingRebalance or Stable; null, with no members, if the caller may not use the group"}
+        members:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [id, client_id, host, partitions]
+            properties:
+              id: {type: string}
+              client_id: {type: string}
+              host: {type: string}
+              partitions: {type: array, items: {type: integer, minimum: 0}}
     PartitionLag:
       type: object
       additionalProperties: false
@@ -1353,8 +1396,8 @@ components:
       additionalProperties: false
       required: [kind, id, to]
       properties:
-        kind: {type: string, enum: [consumer, consumer_group]}
-        id: {description: Id or name}
+        kind: {type: string, enum: [consumer, consumer_group, kafka_group]}
+        id: {description: Id or name; the name of a Kafka group}
         to: {type: string, enum: [first, last, offset, timestamp]}
         value: {type: integer, minimum: 0, description: "The offset, or the timestamp in microseconds since the Unix epoch"}
         partition_id: {type: integer, minimum: 0, description: Omit to reset all partitions}

@@ -78,6 +78,9 @@ const (
 	CodeGetNodeActivity        Code = 9013
 	CodeGetTopicActivity       Code = 9014
 	CodeIdentifyTopic          Code = 9015
+	CodeGetKafkaGroup          Code = 9030
+	CodeSetKafkaOffsets        Code = 9031
+	CodeDeleteKafkaGroup       Code = 9032
 )
 
 // String names the command as the protocol's table does.

@@ -22,6 +22,13 @@ func TestKafkaGroupLayouts(t *testing.T) {
 		"01000000 02000000 03000000 01000000 80 00000000 0400000000000000 01000000 67 01000000 6d ff": &RestoreMessages{
 			1, 2, 3, []RestoredOffset{{Kind: ConsumerKafkaGroup, Offset: 4, Name: "g", Metadata: "m"}}, []byte{0xff},
 		},
+		"0104 01000000 020174 01000000 67 01000000 02000000 0300000000000000": &SetKafkaOffsets{
+			KafkaGroupRef{ID(1), Name("t"), "g"}, []KafkaOffset{{2, 3}},
+		},
+		"0104 01000000 020174 01000000 67": &DeleteKafkaGroup{KafkaGroupRef{ID(1), Name("t"), "g"}},
+		"01000000 53 01000000 01000000 6d 01000000 63 01000000 68 01000000 07000000": &KafkaGroup{
+			"S", []KafkaMember{{"m", "c", "h", []uint32{7}}},
+		},
 	} {
 		data, _ := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
 		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(codec)

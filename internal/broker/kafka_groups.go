@@ -43,14 +43,7 @@ func (b *Broker) ensureCoordinators(ctx context.Context) ([]metadata.Partition, 
 }
 
 func (a *KafkaAccess) caller() coordinator.Caller {
-	cat, user := a.Catalog, a.user
-	return coordinator.Caller{
-		User:    coordinator.User{ID: user, CreatedAt: a.login.Created},
-		Manager: cat.Allows(user, metadata.RuleCreateStream, 0, 0), // only managers of all streams may create one
-		Check: func(k coordinator.Key) (current, allowed bool) {
-			return store.OffsetTopic(cat, k) != nil, cat.Allows(user, metadata.RulePoll, k.Stream, k.Topic)
-		},
-	}
+	return store.GroupCaller(a.Catalog, coordinator.User{ID: a.user, CreatedAt: a.login.Created})
 }
 
 // SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.

@@ -98,6 +98,8 @@ func lookup(code wire.Code) read {
 		return row((*Conn).transferLeader, false)
 	case wire.CodeGetHolders:
 		return row((*Conn).holders, false)
+	case wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup:
+		return row(kafkaGroupCommand, false)
 	case wire.CodeGetLags:
 		return row((*Conn).lags, false)
 	case wire.CodeClusterStatus:

@@ -21,6 +21,7 @@ type consumerCmd struct {
 	Get   consumerGetCmd   `cmd:"" name:"get" aliases:"g" help:"Show the assignment and lag of a consumer or group per partition."`
 	Lag   consumerLagCmd   `cmd:"" name:"lag" help:"Show the lag of all groups and consumers, largest first."`
 	Reset consumerResetCmd `cmd:"" name:"reset" aliases:"r" help:"Reset the offsets of a consumer, or of a group without active members."`
+	Copy  consumerCopyCmd  `cmd:"" name:"copy" help:"Copy the positions of a consumer or group to another, for example from an Iggy group to a Kafka group."`
 }
 
 // reader is a consumer or a group, and how far it is in the partitions.
@@ -91,12 +92,18 @@ func allReaders(ctx context.Context, conn *client.Client, t topicArgs) ([]reader
 	return all, nil
 }
 
-// listedReaders is allReaders followed by the topic's Kafka groups, which can be listed but not changed.
+// listedReaders is allReaders followed by the topic's Kafka groups.
 func listedReaders(ctx context.Context, conn *client.Client, t topicArgs) ([]reader, error) {
 	all, err := allReaders(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
+	kafka, err := kafkaReaders(ctx, conn, t)
+	return append(all, kafka...), err
+}
+
+// kafkaReaders returns the Kafka groups that have committed offsets in a topic.
+func kafkaReaders(ctx context.Context, conn *client.Client, t topicArgs) (all []reader, _ error) {
 	list, err := conn.KafkaGroupLags(ctx, t.Stream.name(), t.Topic.name())
 	lags := map[string][]wire.Lag{}
 	for _, l := range list {
@@ -147,12 +154,13 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 type readerArgs struct {
 	topicArgs `embed:""`
 	Consumer  ident  `arg:"" name:"consumer" help:"ID or name of the consumer or group."`
-	Kind      string `name:"kind" short:"k" enum:"any,consumer,c,consumer-group,cg" default:"any" help:"consumer (c) or consumer-group (cg); required only if both have this name."`
+	Kind      string `name:"kind" short:"k" enum:"any,consumer,c,consumer-group,cg,kafka-group,kg" default:"any" help:"consumer (c), consumer-group (cg) or kafka-group (kg); required only if several have this name."`
 }
 
 var consumerKinds = map[string]wire.ConsumerKind{
 	"consumer": wire.ConsumerSingle, "c": wire.ConsumerSingle, "consumer-group": wire.ConsumerGroup, "cg": wire.ConsumerGroup,
 	"external-group": wire.ConsumerExternalGroup, "eg": wire.ConsumerExternalGroup,
+	"kafka-group": wire.ConsumerKafkaGroup, "kg": wire.ConsumerKafkaGroup,
 }
 
 // is reports whether the reader goes by a name or number.
@@ -165,7 +173,7 @@ func (r *reader) is(id wire.Identifier) bool {
 	return r.id == key
 }
 
-// find gives nil when there is none.
+// find gives nil when there is none. Without a kind, it finds a Kafka group only if nothing else has the name.
 func (a *readerArgs) find(ctx context.Context, conn *client.Client) (*reader, error) {
 	all, err := readers(ctx, conn, a.topicArgs)
 	if err != nil {
@@ -177,11 +185,25 @@ func (a *readerArgs) find(ctx context.Context, conn *client.Client) (*reader, er
 	})
 	switch len(all) {
 	case 0:
-		return nil, nil
+		return a.findKafkaGroup(ctx, conn)
 	case 1:
 		return &all[0], nil
 	}
 	return nil, badUsage("%s has both a group and a consumer %s: choose one with --kind", a.topicArgs, a.Consumer)
+}
+
+func (a *readerArgs) findKafkaGroup(ctx context.Context, conn *client.Client) (*reader, error) {
+	if kind := consumerKinds[a.Kind]; kind != 0 && kind != wire.ConsumerKafkaGroup {
+		return nil, nil
+	}
+	all, err := kafkaReaders(ctx, conn, a.topicArgs)
+	if err != nil {
+		return nil, failed(err, "look up Kafka group %s of %s", a.Consumer, a.topicArgs)
+	}
+	if i := slices.IndexFunc(all, func(r reader) bool { return r.name == a.Consumer.String() }); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, nil
 }
 
 type consumerGetCmd struct {
@@ -203,6 +225,9 @@ func (c *consumerGetCmd) Run(inv *invocation) error {
 		inv.out.NotFound("Consumer "+c.Consumer.String(), "Consumer with ID: %s was not found", c.Consumer)
 		return nil
 	}
+	if r.Kind == wire.ConsumerKafkaGroup {
+		return showKafkaGroup(inv, conn, c.topicArgs, r)
+	}
 	owners := map[uint32]uint32{}
 	if r.Kind == wire.ConsumerGroup {
 		g, err := conn.ConsumerGroup(inv.ctx, c.Stream.name(), c.Topic.name(), client.ID(r.id))
@@ -223,10 +248,7 @@ func (c *consumerGetCmd) Run(inv *invocation) error {
 			lag.Member, member = &owner, strconv.FormatUint(uint64(owner), 10)
 		}
 		v.Partitions = append(v.Partitions, lag)
-		partitions = append(partitions, []string{
-			strconv.FormatUint(uint64(l.PartitionID), 10), member, strconv.FormatUint(l.Next, 10), strconv.FormatUint(l.End, 10),
-			strconv.FormatUint(l.Messages(), 10), waited(l.Waiting),
-		})
+		partitions = append(partitions, lagRow(l, member))
 	}
 	inv.out.Details("Property", "Value", [][]string{
 		{"Kind", v.Kind},
@@ -235,9 +257,20 @@ func (c *consumerGetCmd) Run(inv *invocation) error {
 		{"Members count", strconv.FormatUint(uint64(v.Members), 10)},
 		{"Lag", plural(v.Messages, "message")},
 		{"Lag time", waited(v.waiting)},
-		{"Partitions", output.Nested([]string{"Partition id", "Member id", "Next offset", "End offset", "Lag", "Lag time"}, partitions)},
+		{"Partitions", output.Nested(lagHeader(), partitions)},
 	}, v)
 	return nil
+}
+
+func lagHeader() []string {
+	return []string{"Partition id", "Member id", "Next offset", "End offset", "Lag", "Lag time"}
+}
+
+func lagRow(l wire.Lag, member string) []string {
+	return []string{
+		strconv.FormatUint(uint64(l.PartitionID), 10), member, strconv.FormatUint(l.Next, 10), strconv.FormatUint(l.End, 10),
+		strconv.FormatUint(l.Messages(), 10), waited(l.Waiting),
+	}
 }
 
 type consumerResetCmd struct {
@@ -282,20 +315,7 @@ func (c *consumerResetCmd) Run(inv *invocation) error {
 	if c.Partition != nil && len(v.Partitions) == 0 {
 		return fmt.Errorf("%s has no partition %d", c.topicArgs, *c.Partition)
 	}
-	store := func() error {
-		for _, p := range v.Partitions {
-			if err := goOnWith(inv.ctx, conn, r.Consumer, c.topicArgs, p); err != nil {
-				return failed(err, "reset consumer %s of %s, partition %d", c.Consumer, c.topicArgs, p.Partition)
-			}
-		}
-		return nil
-	}
-	if r.Kind == wire.ConsumerGroup {
-		err = asOnlyMember(inv.ctx, conn, c.topicArgs, c.Consumer, store)
-	} else {
-		err = store()
-	}
-	if err != nil {
+	if err := setPositions(inv.ctx, conn, c.topicArgs, r.Consumer, c.Consumer, v.Partitions); err != nil {
 		return err
 	}
 	inv.out.Result(v,
@@ -321,6 +341,25 @@ func (c *consumerResetCmd) next(ctx context.Context, conn *client.Client, partit
 		return 0, fmt.Errorf("offset %d is past the end offset %d: %w", *c.Offset, end, wire.ErrInvalidOffset)
 	}
 	return *c.Offset, nil
+}
+
+// setPositions commits the offsets from which a consumer, or a group without active members, is to continue.
+func setPositions(ctx context.Context, conn *client.Client, t topicArgs, who wire.Consumer, name ident, positions []nextView) error {
+	store := func() error {
+		for _, p := range positions {
+			if err := goOnWith(ctx, conn, who, t, p); err != nil {
+				return failed(err, "reset consumer %s of %s, partition %d", name, t, p.Partition)
+			}
+		}
+		return nil
+	}
+	switch who.Kind {
+	case wire.ConsumerKafkaGroup:
+		return setKafkaPositions(ctx, conn, t, name.String(), positions)
+	case wire.ConsumerGroup:
+		return asOnlyMember(ctx, conn, t, name, store)
+	}
+	return store()
 }
 
 // goOnWith stores the offset before the one that a consumer is to read next.

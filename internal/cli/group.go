@@ -46,6 +46,7 @@ func (c *groupCreateCmd) Run(inv *invocation) error {
 type groupDeleteCmd struct {
 	topicArgs   `embed:""`
 	Group       ident `arg:"" name:"group" help:"Group ID or name."`
+	Kafka       bool  `name:"kafka" help:"Delete a Kafka group's offsets on the topic, and the group unless it has others."`
 	confirmFlag `embed:""`
 }
 
@@ -59,7 +60,11 @@ func (c *groupDeleteCmd) Run(inv *invocation) error {
 	if err := c.confirm(inv, "Delete consumer group %s on %s and its offsets?", c.Group, c.path()); err != nil {
 		return err
 	}
-	if err := conn.DeleteConsumerGroup(inv.ctx, c.Stream.name(), c.Topic.name(), c.Group.name()); err != nil {
+	if name := c.Group.String(); c.Kafka {
+		if err := conn.DeleteKafkaGroup(inv.ctx, c.Stream.name(), c.Topic.name(), name); err != nil {
+			return kafkaGroupError(err, "delete", name, c.topicArgs)
+		}
+	} else if err := conn.DeleteConsumerGroup(inv.ctx, c.Stream.name(), c.Topic.name(), c.Group.name()); err != nil {
 		return failed(err, "delete consumer group %s of %s", c.Group, c.topicArgs)
 	}
 	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Group: c.Group.String()},

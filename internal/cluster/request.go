@@ -42,6 +42,8 @@ const (
 	CodeHasLink wire.Code = 9108
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120
+	// CodeKafkaGroup has a coordinator's leader run a client's command on a Kafka group. Body: the command's code u32 and its body.
+	CodeKafkaGroup wire.Code = 9121
 
 	// The following serve nodes that have no replica, from cluster version 10. Package route has their formats.
 

@@ -17,11 +17,16 @@ type groupSummary struct {
 	Name       string  `json:"name"`
 	Members    uint32  `json:"members_count"`
 	Partitions uint32  `json:"partitions_count"`
-	Lag        *uint64 `json:"lag"` // nil = unknown
+	Lag        *uint64 `json:"lag"`            // nil = unknown
+	Kind       string  `json:"kind,omitempty"` // only of a Kafka group
 }
 
-// allGroups lists the consumer groups of all topics that the caller may read. It reads no log.
+// allGroups lists the consumer groups of all topics that the caller may read. It reads no log, except for Kafka groups.
 func allGroups(c *call) error {
+	withKafka := c.includesKafka()
+	if c.err != nil {
+		return c.err
+	}
 	reply, err := c.get(&wire.GetTopicActivity{})
 	if err != nil {
 		return err
@@ -36,14 +41,24 @@ func allGroups(c *call) error {
 			switch {
 			case err == nil:
 				all = append(all, summarizeGroups(&s, &t, groups.(*wire.Groups).Groups)...)
-			case errors.Is(err, wire.ErrStreamIdNotFound), errors.Is(err, wire.ErrTopicIdNotFound), errors.Is(err, wire.ErrUnauthorized):
-				// The topic or the permission was deleted after the topics were listed.
-			default:
+			case !topicGone(err):
 				return err
 			}
 		}
 	}
+	if withKafka {
+		kafka, err := kafkaGroupSummaries(c, reply.(*wire.TopicActivities).Streams)
+		if err != nil {
+			return err
+		}
+		all = append(all, kafka...)
+	}
 	return c.json(all)
+}
+
+// topicGone reports whether an error means that a topic, or the permission to read it, was deleted after the topics were listed.
+func topicGone(err error) bool {
+	return errors.Is(err, wire.ErrStreamIdNotFound) || errors.Is(err, wire.ErrTopicIdNotFound) || errors.Is(err, wire.ErrUnauthorized)
 }
 
 // summarizeGroups joins a topic's groups with their lag, which is unknown while a partition has no primary.
@@ -55,6 +70,6 @@ func summarizeGroups(s *wire.StreamActivity, t *wire.TopicActivity, groups []wir
 		}
 	}
 	return each(groups, func(g *wire.Group) groupSummary {
-		return groupSummary{s.ID, s.Name, t.ID, t.Name, g.ID, g.Name, g.MembersCount, g.PartitionsCount, lags[g.Name]}
+		return groupSummary{s.ID, s.Name, t.ID, t.Name, g.ID, g.Name, g.MembersCount, g.PartitionsCount, lags[g.Name], ""}
 	})
 }

@@ -3,7 +3,6 @@ package http
 import (
 	"cmp"
 	"errors"
-	"net/http"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/broker"
@@ -39,10 +38,7 @@ const (
 // consumers answers with the groups of a topic, then the single consumers, then on request the Kafka groups.
 func consumers(c *call) error {
 	q := wire.GetLags{Stream: c.stream(), Topic: c.topic()}
-	withKafka := c.values.Has("include")
-	if include := c.values.Get("include"); withKafka && include != kindKafkaGroup {
-		c.badRequest("include must be %s, got %q", kindKafkaGroup, include)
-	}
+	withKafka := c.includesKafka()
 	if c.err != nil {
 		return c.err
 	}
@@ -152,15 +148,15 @@ func resetConsumer(c *call) error {
 	}
 	c.body(&b, "kind", "id", "to")
 	r := reset{c: c, stream: c.stream(), topic: c.topic(), to: b.To, value: b.Value}
-	if c.err == nil {
+	if c.err == nil && b.Kind != kindKafkaGroup {
 		r.consumer = c.consumer(string(b.ID))
 	}
 	switch b.Kind {
-	case kindConsumer:
+	case kindConsumer, kindKafkaGroup:
 	case kindGroup:
 		r.consumer.Kind = wire.ConsumerGroup
 	default:
-		c.badRequest("kind must be consumer or consumer_group, got %q", b.Kind)
+		c.badRequest("kind must be consumer, consumer_group or kafka_group, got %q", b.Kind)
 	}
 	if !slices.Contains([]string{"first", "last", "offset", "timestamp"}, b.To) {
 		c.badRequest("to must be first, last, offset or timestamp, got %q", b.To)
@@ -195,9 +191,12 @@ func resetConsumer(c *call) error {
 		}
 		return nil
 	}
-	if r.consumer.Kind == wire.ConsumerGroup {
+	switch b.Kind {
+	case kindKafkaGroup:
+		err = c.resetKafkaGroup(wire.KafkaGroupRef{Stream: r.stream, Topic: r.topic, Name: string(b.ID)}, places)
+	case kindGroup:
 		err = r.asOnlyMember(store)
-	} else {
+	default:
 		err = store()
 	}
 	if err != nil {
@@ -301,7 +300,7 @@ func (r *reset) only(members int) error {
 		return err
 	}
 	if n := len(reply.(*wire.GroupDetails).Members); n > members {
-		return &problem{http.StatusConflict, "consumer_group_in_use", "the consumer group is active: stop its members first"}
+		return errGroupInUse
 	}
 	return nil
 }

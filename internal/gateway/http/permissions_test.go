@@ -95,6 +95,8 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET" + topic + "/messages/deferred", "", "", 403},
 		{"POST" + topic + "/messages/deferred", "?auto_commit=true", "", 403},
 		{"GET" + topic + "/messages/search", "", "", 403},
+		{"GET" + topic + "/kafka-group", "?name=g", "", 403},
+		{"DELETE" + topic + "/kafka-group", "?name=g", "", 403},
 		{"GET" + topic + "/consumers", "", "", 403},
 		{"POST" + topic + "/consumers/reset", "", `{"kind":"consumer_group","id":0,"to":"last"}`, 403},
 		{"GET" + topic + "/consumer-offsets", "?consumer_id=1", "", 403},

@@ -99,6 +99,8 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET " + ofTopic + "/messages/search", browse, false},
 	{"GET " + ofTopic + "/consumers", consumers, false},
 	{"POST " + ofTopic + "/consumers/reset", resetConsumer, false},
+	{"GET " + ofTopic + "/kafka-group", getKafkaGroup, false},
+	{"DELETE " + ofTopic + "/kafka-group", deleteKafkaGroup, false},
 	{"GET " + ofTopic + "/consumer-offsets", read(func(c *call) *wire.GetConsumerOffset {
 		return &wire.GetConsumerOffset{
 			Consumer: c.queryConsumer(), Stream: c.stream(), Topic: c.topic(),

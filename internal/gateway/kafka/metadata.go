@@ -167,6 +167,9 @@ func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []N
 				out.OfflineReplicas = append(out.OfflineReplicas, int32(member))
 			}
 		}
+		if at := slices.Index(p.Members, p.Preferred); at > 0 { // tools take the first replica for the preferred leader
+			out.Replicas[0], out.Replicas[at] = out.Replicas[at], out.Replicas[0]
+		}
 	}
 	return topic
 }

@@ -11,11 +11,12 @@ import { stream } from './stream.js';
 import { topic } from './topic.js';
 import { password, users } from './users.js';
 
-// Each page has a pattern, a constructor and a link in the navigation bar. Addresses use ids, so any name is safe.
+// Each page has a pattern, a constructor and a link in the navigation bar. Addresses use ids or encoded names, so any name is safe.
 const pages = [
   [/^#\/streams\/(?<stream>\d+)$/, stream, '#/'],
   [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)(?:\/(?<tab>[a-z]+))?$/, topic, '#/'],
   [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/(?<kind>groups|consumers)\/(?<id>\d+)$/, consumerPage, '#/groups'],
+  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/(?<kind>kafka-group)(?<query>\?name=.+)$/, consumerPage, '#/groups'],
   [/^#\/groups$/, groups, '#/groups'],
   [/^#\/users$/, users, '#/users'],
   [/^/, overview, '#/'],

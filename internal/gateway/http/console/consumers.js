@@ -10,7 +10,9 @@ import { parseTime, zone } from './zone.js';
 
 export const consumerName = (consumer) => consumer.name || `consumer ${consumer.id}`;
 export const isGroup = (consumer) => consumer.kind === 'consumer_group';
-const isKafka = (consumer) => consumer.kind === 'kafka_group';
+export const isKafka = (consumer) => consumer.kind === 'kafka_group';
+// pageOf is the address of a consumer's page, relative to that of its topic.
+export const pageOf = (consumer) => (isKafka(consumer) ? `kafka-group?name=${encodeURIComponent(consumer.name)}` : `${isGroup(consumer) ? 'groups' : 'consumers'}/${consumer.id}`);
 const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group', kafka_group: 'Kafka group' };
 export const groupState = (members) => (members > 0 ? badge('good', 'Active') : badge('plain', 'Empty', 'The group has no members'));
 
@@ -24,12 +26,11 @@ export const lagAgeColumn = {
 // consumers is the tab with a topic's consumer groups, standalone consumers and Kafka groups.
 export function consumers(path) {
   const list = table({
-    caption: 'Consumers', key: (consumer) => `${consumer.kind} ${isKafka(consumer) ? consumer.name : consumer.id}`, empty: 'This topic has no consumer groups and no committed offsets.',
+    caption: 'Consumers', key: pageOf, empty: 'This topic has no consumer groups and no committed offsets.',
     columns: [
       {
         title: 'Name', class: 'topic', by: consumerName, signature: consumerName,
-        render: (consumer) => h('div', { class: 'path' },
-          isKafka(consumer) ? name(consumer.name) : h('a', { href: `#/${path}/${isGroup(consumer) ? 'groups' : 'consumers'}/${consumer.id}` }, name(consumerName(consumer)))),
+        render: (consumer) => h('div', { class: 'path' }, h('a', { href: `#/${path}/${pageOf(consumer)}` }, name(consumerName(consumer)))),
       },
       { title: 'Type', minor: true, text: (consumer) => types[consumer.kind] },
       { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) || isKafka(consumer) ? number(consumer.members_count) : '–') },
@@ -37,9 +38,7 @@ export function consumers(path) {
       lagAgeColumn,
       {
         title: unseen('Actions'), class: 'does', signature: consumerName,
-        render: (consumer) => (isKafka(consumer)
-          ? unseen('Reset offsets with a Kafka client')
-          : button('Reset offsets', () => resetOffsets(path, consumer, source.reload), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` })),
+        render: (consumer) => button('Reset offsets', () => resetOffsets(path, consumer, source.reload), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` }),
       },
     ],
   });
@@ -75,7 +74,7 @@ export function resetOffsets(path, consumer, reload) {
   arrange('first');
   dialog({
     title: 'Reset offsets', action: 'Reset offsets',
-    words: [name(consumerName(consumer)), ` will resume from the new position. ${isGroup(consumer) ? 'The group must have no members.' : 'Stop it first.'}`],
+    words: [name(consumerName(consumer)), ` will resume from the new position. ${isGroup(consumer) || isKafka(consumer) ? 'The group must have no members.' : 'Stop it first.'}`],
     fields: [
       field({
         name: 'to', title: 'Reset to', onchange: (event) => arrange(event.target.value),
@@ -85,7 +84,7 @@ export function resetOffsets(path, consumer, reload) {
     ],
     async act({ to, partition, ...values }) {
       const value = to === 'timestamp' ? parseTime(values.time) : to === 'offset' ? Number(values.offset) : 0;
-      const body = { kind: consumer.kind, id: consumer.id, to, value, partition_id: partition === '' ? null : Number(partition) };
+      const body = { kind: consumer.kind, id: isKafka(consumer) ? consumer.name : consumer.id, to, value, partition_id: partition === '' ? null : Number(partition) };
       await api.change('POST', `${path}/consumers/reset`, body);
       await Promise.all([reload(), poll()]);
       return 'Offsets reset.';

@@ -8,31 +8,36 @@ import { breadcrumbs, button, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
+const noMembers = 'This group has no members. Its committed offsets are kept.';
+const memberName = (id) => (typeof id === 'string' ? name(id) : `Member ${id}`);
 const lagOf = (partition) => Math.max(0, partition.end_offset - partition.next_offset);
 
-// consumerPage is the page of a consumer group or of a standalone consumer: members, assignment, committed offsets and lag.
-export function consumerPage({ stream, topic, kind, id }) {
+// consumerPage is the page of a consumer group, a Kafka group or a standalone consumer: members, assignment, committed offsets and lag.
+export function consumerPage({ stream, topic, kind, id, query }) {
   const path = `streams/${stream}/topics/${topic}`;
-  const group = kind === 'groups';
-  const noun = group ? 'Consumer group' : 'Consumer';
+  const kafka = kind === 'kafka-group';
+  const group = kafka || kind === 'groups';
+  const groupPath = kafka ? `${path}/kafka-group${query}` : `${path}/consumer-groups/${id}`;
+  const noun = kafka ? 'Kafka group' : group ? 'Consumer group' : 'Consumer';
   let consumer = null;
   const crumbs = breadcrumbs();
   const heading = h('span', null, noun);
   const state = h('span');
   const totals = summary();
-  const members = memberTable();
-  const offsets = offsetTable(group);
+  const members = memberTable(kafka);
+  const offsets = offsetTable(group, kafka);
   const actions = h('div', { class: 'actions', hidden: true },
     button('Reset offsets', () => resetOffsets(path, consumer, source.reload)), group && button('Delete group', remove));
   const section = (title, list) => h('section', null, h('header', null, h('h2', null, title)), list.element);
   const source = resource({
-    what: `this ${noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
+    what: `this ${kafka ? noun : noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
     content: [totals.element, group && section('Members', members), section('Offsets', offsets)],
   });
 
   async function load() {
     try {
-      const [all, details] = await Promise.all([api.get(`${path}/consumers`), group && api.get(`${path}/consumer-groups/${id}`)]);
+      if (kafka) return await api.get(groupPath);
+      const [all, details] = await Promise.all([api.get(`${path}/consumers`), group && api.get(groupPath)]);
       const found = all.find((one) => one.id === id && isGroup(one) === group);
       if (!found) throw new api.Refusal(404, 'not_found', 'not found');
       return { ...found, members: group ? details.members : [] };
@@ -46,12 +51,14 @@ export function consumerPage({ stream, topic, kind, id }) {
     consumer = loaded;
     actions.hidden = state.hidden = false;
     redraw(heading, consumer.name, () => name(consumerName(consumer), { title: null }));
-    redraw(state, consumer.members.length > 0, () => group && groupState(consumer.members.length));
+    const count = kafka ? consumer.members_count : consumer.members.length; // the members of a Kafka group may be hidden
+    redraw(state, count > 0, () => group && groupState(count));
+    if (kafka) members.setEmpty(consumer.state === null ? 'Only users who may consume in this group can see its members.' : noMembers);
     const lags = new Map(consumer.partitions.map((partition) => [partition.partition_id, lagOf(partition)]));
     const owners = new Map(consumer.members.flatMap((member) => member.partitions.map((partition) => [partition, member.id])));
     const highest = consumer.partitions.reduce((most, partition) => Math.max(most, lagOf(partition)), 100); // a small lag gets a small bar
     totals.update([
-      ...(group ? [['Members', number(consumer.members.length)]] : []),
+      ...(group ? [['Members', number(count)]] : []),
       ['Partitions', number(consumer.partitions.length)], ['Total lag', number(consumer.behind)], ['Time lag', lagAge(consumer.waiting)],
     ]);
     members.update(consumer.members.map((member) => ({ ...member, lag: sum(member.partitions.map((partition) => lags.get(partition) ?? null)) })));
@@ -61,9 +68,11 @@ export function consumerPage({ stream, topic, kind, id }) {
   function remove() {
     dialog({
       title: 'Delete this consumer group?', danger: true, action: 'Delete group',
-      words: ['This deletes ', name(consumer.name), ' and its committed offsets. The messages are kept.'],
+      words: kafka
+        ? ['This deletes the committed offsets of ', name(consumer.name), ' on this topic, and the group unless it has others. The messages are kept.']
+        : ['This deletes ', name(consumer.name), ' and its committed offsets. The messages are kept.'],
       async act() {
-        await api.change('DELETE', `${path}/consumer-groups/${id}`);
+        await api.change('DELETE', groupPath);
         location.hash = '#/groups';
         await poll();
         return 'Consumer group deleted.';
@@ -85,18 +94,19 @@ export function consumerPage({ stream, topic, kind, id }) {
   };
 }
 
-function memberTable() {
+function memberTable(kafka) {
   return table({
-    caption: 'Members', key: (member) => member.id, empty: 'This group has no members. Its committed offsets are kept.',
+    caption: 'Members', key: (member) => member.id, empty: noMembers,
     columns: [
-      { title: 'Member', class: 'nowrap', by: (member) => member.id, text: (member) => `Member ${member.id}` },
+      { title: 'Member', class: kafka ? 'topic' : 'nowrap', by: (member) => member.id, signature: (member) => member.id, render: (member) => memberName(member.id) },
+      ...(kafka ? [{ title: 'Host', minor: true, text: (member) => member.host }] : []),
       { title: 'Assigned partitions', signature: (member) => member.partitions, render: (member) => ranges(member.partitions) || muted('none') },
       { title: 'Lag', number: true, by: (member) => member.lag ?? -1, text: (member) => (member.lag === null ? null : number(member.lag)) },
     ],
   });
 }
 
-function offsetTable(group) {
+function offsetTable(group, kafka) {
   const committed = ({ stored_offset: offset }) => (offset === null ? muted('none') : offset < 0 ? muted('reset to start') : number(offset));
   return table({
     caption: 'Offsets', key: (partition) => partition.partition_id, empty: 'This topic has no partitions.',
@@ -104,10 +114,10 @@ function offsetTable(group) {
       { title: 'Partition', by: (partition) => partition.partition_id, text: (partition) => String(partition.partition_id) },
       group && {
         title: 'Member', minor: true, by: (partition) => partition.owner ?? -1, signature: (partition) => partition.owner,
-        render: ({ owner }) => (owner === null ? muted('unassigned') : `Member ${owner}`),
+        render: ({ owner }) => (owner === null ? muted('unassigned') : memberName(owner)),
       },
       {
-        title: 'Committed offset', number: true, help: 'Offset of the last processed message',
+        title: 'Committed offset', number: true, help: kafka ? 'Offset of the next message to process' : 'Offset of the last processed message',
         signature: (partition) => partition.stored_offset, render: committed,
       },
       {

@@ -1,5 +1,5 @@
 import * as api from './api.js';
-import { groupState } from './consumers.js';
+import { groupState, isKafka, pageOf } from './consumers.js';
 import { h, name, text } from './dom.js';
 import { known, number } from './format.js';
 import { topicLink, topicPath } from './page.js';
@@ -12,11 +12,11 @@ export function groups() {
   const topicName = (group) => `${group.stream_name}/${group.topic_name}`;
   const counted = (title, key, more) => ({ title, number: true, by: (group) => group[key] ?? -1, text: (group) => known(group[key]), ...more });
   const list = table({
-    caption: 'Consumer groups', key: (group) => `${group.stream_id}/${group.topic_id}/${group.id}`, sort: { column: 0, down: false },
+    caption: 'Consumer groups', key: (group) => `${group.stream_id}/${group.topic_id}/${pageOf(group)}`, sort: { column: 0, down: false },
     columns: [
       {
         title: 'Group', class: 'topic', by: (group) => group.name, signature: (group) => group.name,
-        render: (group) => h('div', { class: 'path' }, h('a', { href: `${topicLink(group.stream_id, group.topic_id)}/groups/${group.id}` }, name(group.name))),
+        render: (group) => h('div', { class: 'path' }, h('a', { href: `${topicLink(group.stream_id, group.topic_id)}/${pageOf(group)}` }, name(group.name))),
       },
       {
         title: 'Topic', class: 'topic', by: topicName, signature: (group) => [group.stream_name, group.topic_name],
@@ -26,12 +26,13 @@ export function groups() {
       counted('Members', 'members_count'),
       counted('Partitions', 'partitions_count', { minor: true }),
       counted('Lag', 'lag', { help: 'Messages that the group has not consumed yet' }),
+      { title: 'Protocol', minor: true, text: (group) => (isKafka(group) ? 'Kafka' : 'Iggy') },
     ],
   });
   const count = h('small');
   const filter = h('input', { type: 'search', 'aria-label': 'Filter groups', placeholder: 'Filter by group or topic', oninput: show });
   const source = resource({
-    what: 'consumer groups', content: list.element, fetch: () => api.get('consumer-groups'),
+    what: 'consumer groups', content: list.element, fetch: () => api.get('consumer-groups?include=kafka_group'),
     show(fetched) {
       all = fetched;
       show();

@@ -1,0 +1,50 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// kafkaGroupCommand answers 9030 to 9032 through the group's coordinator.
+func kafkaGroupCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
+	b, cat := c.b, c.b.cfg.Metadata.Catalog()
+	ref, _ := store.KafkaGroupOf(q)
+	t, err := authorizeTopic(cat, bound.user, metadata.RulePoll, ref.Stream, ref.Topic)
+	switch {
+	case err != nil:
+		return nil, err
+	case cat.Version() < metadata.KafkaAdmin:
+		return nil, wire.ErrFeatureUnavailable
+	case cat.Coordinators() == nil && q.Code() != wire.CodeSetKafkaOffsets:
+		return nil, wire.ErrConsumerGroupNameNotFound
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
+	defer cancel()
+	if _, err := b.FindCoordinator(ctx, ref.Name); err != nil {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	mp := b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(ref.Name)]
+	payload, code := b.cfg.Router.Coordinator(mp).RunGroupCommand(ctx, bound.user, q)
+	switch {
+	case code != 0:
+		return nil, code
+	case q.Code() != wire.CodeGetKafkaGroup:
+		b.cfg.Logger.Info("Kafka group changed", "command", q.Code(), "user", b.userName(bound.user), "group", ref.Name, "topic", t.Kafka.Name)
+		return nil, nil
+	}
+	group := new(wire.KafkaGroup)
+	return group, group.Decode(payload)
+}
+
+// TopicsWithKafkaGroups returns the topics in which Kafka groups have offsets, as pairs of stream id and topic id.
+func (b *Broker) TopicsWithKafkaGroups(ctx context.Context) (map[[2]uint32]bool, error) {
+	offsets, err := b.cfg.Router.KafkaOffsets(ctx, nil)
+	topics := map[[2]uint32]bool{}
+	for _, o := range offsets {
+		topics[[2]uint32{o.Partition.Stream, o.Partition.Topic}] = true
+	}
+	return topics, err
+}

@@ -1,0 +1,160 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// GroupCaller returns a user with its permissions on Kafka groups.
+func GroupCaller(cat *metadata.Catalog, user coordinator.User) coordinator.Caller {
+	return coordinator.Caller{
+		User:    user,
+		Manager: cat.Allows(user.ID, metadata.RuleCreateStream, 0, 0), // only managers of all streams may create one
+		Check: func(k coordinator.Key) (current, allowed bool) {
+			return OffsetTopic(cat, k) != nil, cat.Allows(user.ID, metadata.RulePoll, k.Stream, k.Topic)
+		},
+	}
+}
+
+// KafkaGroupOf returns the group that a command of an Iggy client names; ok is false for a command that is not about a Kafka group.
+func KafkaGroupOf(q wire.Request) (ref wire.KafkaGroupRef, ok bool) {
+	switch q := q.(type) {
+	case *wire.GetKafkaGroup:
+		return q.Group, true
+	case *wire.SetKafkaOffsets:
+		return q.Group, true
+	case *wire.DeleteKafkaGroup:
+		return q.Group, true
+	}
+	return ref, false
+}
+
+// groupCommand is a command of an Iggy client on a Kafka group.
+type groupCommand struct {
+	leader *coordinator.Leader
+	who    coordinator.Caller
+	topic  *metadata.Topic
+	group  string
+	reply  func(error)
+}
+
+// RunGroupCommand runs a command of [KafkaGroupOf] on the leader, and returns the payload of its reply. The status is 58 on another node.
+func (c *Coordinator) RunGroupCommand(ctx context.Context, user uint32, q wire.Request) (payload []byte, code wire.ErrorCode) {
+	ref, _ := KafkaGroupOf(q)
+	cat := c.store.Catalog()
+	_, t := cat.Topic(ref.Stream, ref.Topic)
+	switch {
+	case t == nil:
+		return nil, wire.ErrTopicIdNotFound
+	case !cat.Allows(user, metadata.RulePoll, t.Stream, t.ID):
+		return nil, wire.ErrUnauthorized
+	}
+	who, done := GroupCaller(cat, coordinator.User{ID: user, CreatedAt: cat.UserByID(user).CreatedAt}), make(chan error, 1)
+	if c.Do(ctx, func(l *coordinator.Leader) {
+		payload = groupCommand{l, who, t, ref.Name, func(err error) { done <- err }}.run(q)
+	}) != nil {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	select {
+	case err := <-done:
+		return payload, groupStatus(err)
+	case <-ctx.Done():
+		return nil, wire.ErrTransientNotCommitted
+	}
+}
+
+func (g groupCommand) run(q wire.Request) (payload []byte) {
+	d, err := g.leader.Describe(g.who, g.group)
+	set, creates := q.(*wire.SetKafkaOffsets)
+	switch {
+	case err != nil && !(creates && errors.Is(err, coordinator.ErrGroupNotFound)):
+		g.reply(err)
+	case q.Code() == wire.CodeGetKafkaGroup:
+		g.reply(nil)
+		return g.describe(d).Append(nil)
+	case len(d.Members) > 0:
+		g.reply(coordinator.ErrGroupNotEmpty)
+	case creates:
+		g.commit(set.Offsets)
+	default:
+		g.delete()
+	}
+	return nil
+}
+
+func (g groupCommand) describe(d coordinator.Description) *wire.KafkaGroup {
+	text := func(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+	group := &wire.KafkaGroup{State: d.Phase.String()}
+	for _, m := range d.Members {
+		member := wire.KafkaMember{ID: text(m.ID), ClientID: text(m.ClientID), Host: strings.TrimPrefix(m.Host, "/")}
+		if d.Phase == coordinator.Stable && d.ProtocolType == "consumer" {
+			member.Partitions = coordinator.AssignedPartitions(m.Assignment, g.topic.Kafka.Name)
+		}
+		group.Members = append(group.Members, member)
+	}
+	return group
+}
+
+func (g groupCommand) commit(positions []wire.KafkaOffset) {
+	if len(positions) > len(g.topic.Partitions) {
+		g.reply(wire.ErrInvalidPartitionsCount)
+		return
+	}
+	var offsets []coordinator.Offset
+	for _, p := range positions {
+		mp, exists := g.topic.Partition(p.PartitionID)
+		switch {
+		case !exists:
+			g.reply(wire.ErrPartitionNotFound)
+			return
+		case p.Next > math.MaxInt64:
+			g.reply(wire.ErrInvalidOffset)
+			return
+		}
+		offsets = append(offsets, coordinator.Offset{Key: OffsetKey(g.topic, mp), Offset: int64(p.Next), LeaderEpoch: -1})
+	}
+	g.leader.Commit(g.who, coordinator.Membership{Group: g.group, Generation: -1}, offsets, g.reply)
+}
+
+func (g groupCommand) delete() {
+	offsets, err := g.leader.Offsets(g.who, g.group)
+	var keys []coordinator.Key
+	for _, o := range offsets {
+		if o.Stream == g.topic.Stream && o.Topic == g.topic.ID {
+			keys = append(keys, o.Key)
+		}
+	}
+	switch len(keys) {
+	case 0:
+		g.reply(cmp.Or(err, coordinator.ErrGroupNotFound))
+	case len(offsets):
+		g.leader.Delete(g.who, g.group, g.reply)
+	default:
+		g.leader.DeleteOffsets(g.who, g.group, keys, g.reply)
+	}
+}
+
+// groupStatus translates an error of a coordinator. After ErrUnavailable the command may be repeated whatever its outcome.
+func groupStatus(err error) wire.ErrorCode {
+	for cause, code := range map[error]wire.ErrorCode{
+		coordinator.ErrNotCoordinator: wire.ErrTransientNotAccepted,
+		coordinator.ErrUnavailable:    wire.ErrTransientNotAccepted,
+		coordinator.ErrUnauthorized:   wire.ErrUnauthorized,
+		coordinator.ErrInvalidGroupID: wire.ErrInvalidConsumerGroupName,
+		coordinator.ErrGroupNotFound:  wire.ErrConsumerGroupNameNotFound,
+		coordinator.ErrGroupNotEmpty:  wire.ErrConsumerGroupPartitionNotOwned,
+		coordinator.ErrOffsetsFull:    wire.ErrTooManyConsumerOffsets,
+	} {
+		if errors.Is(err, cause) {
+			return code
+		}
+	}
+	return wire.StatusOf(err)
+}
