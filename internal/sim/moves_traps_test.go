@@ -14,10 +14,13 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// scene is a scripted run with one group. A failed step ends the simulated time, and with it all later steps.
+// script has the steps of a scripted run. A failed step ends the simulated time, and with it all later steps.
+type script struct{ w *world }
+
+// scene is a scripted run with one group.
 type scene struct {
+	script
 	*moves
-	w *world
 	g *movedGroup
 }
 
@@ -26,11 +29,11 @@ var partitionGroup = replica.PartitionGroup(1, 0)
 func nodes(ids ...uint64) []uint64 { return ids }
 
 // play runs a script on four nodes, after the founders have committed a few writes.
-func play(t *testing.T, id replica.GroupID, founders []uint64, persisted bool, script func(s *scene)) {
+func play(t *testing.T, id replica.GroupID, founders []uint64, persisted bool, steps func(s *scene)) {
 	t.Helper()
 	seed := chooseSeeds(t, []uint64{1})[0]
 	cryptotest.SetGlobalRandom(t, seed)
-	s := &scene{w: newWorld(seed)}
+	s := &scene{script: script{newWorld(seed)}}
 	s.moves = newMoves(s.w, 4)
 	s.persisted, s.lossy = persisted, !persisted
 	s.g = s.addGroup(id, founders...)
@@ -38,7 +41,7 @@ func play(t *testing.T, id replica.GroupID, founders []uint64, persisted bool, s
 		s.start()
 		s.until("a leader", func() bool { return s.leader(s.g) != nil })
 		s.writes(5)
-		script(s)
+		steps(s)
 	})
 	if r.Failure != "" {
 		t.Fatalf("%s\n%s", r.Failure, strings.Join(r.Trace[max(0, len(r.Trace)-lastLines):], "\n"))
@@ -47,15 +50,15 @@ func play(t *testing.T, id replica.GroupID, founders []uint64, persisted bool, s
 
 func (s *scene) node(id uint64) *node       { return s.c.nodes[id-1] }
 func (s *scene) on(id uint64) *movedReplica { return s.replica(s.g, s.node(id)) }
-func (s *scene) pass(d time.Duration)       { s.w.run(s.w.now + d) }
+func (s script) pass(d time.Duration)       { s.w.run(s.w.now + d) }
 
-func (s *scene) until(what string, ok func() bool) {
+func (s script) until(what string, ok func() bool) {
 	for end := s.w.now + recovery; s.w.failure == "" && !ok(); s.pass(5 * time.Millisecond) {
 		s.expect(s.w.now < end, "timed out waiting for "+what)
 	}
 }
 
-func (s *scene) expect(ok bool, otherwise string) {
+func (s script) expect(ok bool, otherwise string) {
 	if !ok {
 		s.w.fail("%s", otherwise)
 	}
@@ -75,7 +78,7 @@ func (s *scene) move(voters []uint64, learners ...uint64) {
 }
 
 // traced counts the lines of the trace that contain a text.
-func (s *scene) traced(text string) (n int) {
+func (s script) traced(text string) (n int) {
 	for _, line := range s.w.lines {
 		if strings.Contains(line, text) {
 			n++

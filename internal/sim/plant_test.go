@@ -33,7 +33,7 @@ type finder struct {
 }
 
 func (m *mutation) finder() finder {
-	if m.file == "store/diff.go" { // the only file of its package that this simulation runs
+	if m.file == "store/diff.go" || m.file == "store/incarnation.go" { // the only files of their package that this simulation runs
 		return finder{".", ClusterSeeds}
 	}
 	switch path.Dir(m.file) {
