@@ -29,6 +29,8 @@ const (
 	Bulk Purpose = 2 // copying of segments: a byte stream that the receiver of the connection serves
 	// Exchange is one request and its reply, between processes that know the secret. The dialer's hello does not identify it.
 	Exchange Purpose = 3
+	// Proxy carries only calls, those that may be large. It exists from version 10.
+	Proxy Purpose = 4
 )
 
 // Hello is what a node says of itself when a connection starts.
@@ -320,7 +322,7 @@ func (t *Transport) check(peer *Hello, want uint64, purpose Purpose) error {
 	case p == nil:
 		return &RefusedError{Reason: ReasonNode,
 			Text: fmt.Sprintf("a node with --replica-id %d is not in this node's cluster.nodes", peer.NodeID-1)}
-	case peer.Purpose != Link && peer.Purpose != Bulk:
+	case peer.Purpose != Link && peer.Purpose != Bulk && peer.Purpose != Proxy:
 		return &RefusedError{Reason: ReasonMalformed, Text: fmt.Sprintf("%s: unknown connection type %d", t.name(peer.NodeID), peer.Purpose)}
 	}
 	return nil

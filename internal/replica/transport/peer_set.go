@@ -49,7 +49,7 @@ func (t *Transport) SetPeers(peers []Peer) error {
 // queued returns the bytes that wait for all peers.
 func (t *Transport) queued() (bytes int64) {
 	for _, p := range *t.peers.Load() {
-		bytes += p.queued()
+		bytes += p.queued() + p.proxy.queued()
 	}
 	return bytes
 }
