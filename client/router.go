@@ -43,17 +43,17 @@ func newRouter(c *Client) *router {
 	return r
 }
 
-// adopt takes what a new coordinator link brought.
-func (r *router) adopt(l *link) {
-	if r.c.o.NoRouting || l.roster == nil {
+// adopt takes a roster of the session's node, and begins to route once the cluster has several nodes.
+func (r *router) adopt(roster *wire.Roster) {
+	if r.c.o.NoRouting || roster == nil {
 		return
 	}
 	// Where some nodes do not offer the transport, the session's node passes requests on.
 	hidden := func(n wire.Node) bool { return r.c.o.Transport.addressOf(&n) == "" }
-	if (len(l.roster.Nodes) < 2 || slices.ContainsFunc(l.roster.Nodes, hidden)) && !r.on.Load() {
+	if (len(roster.Nodes) < 2 || slices.ContainsFunc(roster.Nodes, hidden)) && !r.on.Load() {
 		return
 	}
-	r.topology.set(l.roster)
+	r.topology.set(roster)
 	if !r.on.Swap(true) {
 		r.c.run(r.janitor)
 	}
@@ -94,6 +94,9 @@ func (r *router) leave(n *node) {
 // rosterPause is the least time between two questions for the roster.
 const rosterPause = 5 * time.Second
 
+// rosterHeartbeats is the number of heartbeats after which the roster is read again, since nodes are added and removed at run time.
+const rosterHeartbeats = 6
+
 // refresh asks for the roster in the background, after something did not fit what
 // is known: a node could not be reached, or one was named that is not in it.
 func (r *router) refresh() {
@@ -120,7 +123,7 @@ func (r *router) checkParent(parent *link) {
 			r.c.session.renew(parent, err)
 		}
 		if err == nil && len(roster.Nodes) > 0 {
-			r.topology.set(roster)
+			r.adopt(roster)
 		}
 	})
 }

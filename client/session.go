@@ -253,7 +253,7 @@ func (s *session) serve(l *link) {
 		<-l.done
 		return
 	}
-	s.router.adopt(l)
+	s.router.adopt(l.roster)
 	s.gen++
 	l.gen, s.lastErr = s.gen, nil
 	s.link, s.fault = l, nil
@@ -266,11 +266,14 @@ func (s *session) serve(l *link) {
 	defer tick.Stop()
 	var pong atomic.Bool
 	pong.Store(true)
-	for {
+	for beats := 1; ; beats++ {
 		select {
 		case <-tick.C:
 			if pong.CompareAndSwap(true, false) {
 				s.ping(l, &pong)
+			}
+			if beats%rosterHeartbeats == 0 && l.caps.whippet && l.roster != nil && !s.o.NoRouting {
+				s.router.checkParent(l)
 			}
 			continue
 		case <-l.closed:

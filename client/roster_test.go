@@ -1,0 +1,41 @@
+package client
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestRouterFollowsTheRoster(t *testing.T) {
+	bubble(t, 3, 1, func(t *testing.T, s *fakeCluster) {
+		all := s.nodes
+		resize := func(n int) {
+			s.set(func() { s.nodes = all[:n] })
+			time.Sleep((rosterHeartbeats + 1) * DefaultHeartbeatInterval) // in virtual time
+		}
+		s.move(0, 0)
+		resize(1)
+		c, w := s.connect(0, func(o *Options) { o.HeartbeatInterval = DefaultHeartbeatInterval })
+		defer s.close(c, w)
+		sendTo(t, c, 0, "alone")
+		session := c.router.coordinator()
+
+		resize(3)
+		s.move(0, 2)
+		sendTo(t, c, 0, "grown")
+		if st := c.RouterStats(); !st.Routing || st.Nodes != 3 || s.refusals() != 0 {
+			t.Errorf("after nodes were added: %+v, %d refusals", st, s.refusals())
+		}
+
+		s.move(0, 1)
+		s.kill(2)
+		resize(2)
+		sendTo(t, c, 0, "shrunk")
+		if got := s.payloads(0); !slices.Equal(got, []string{"alone", "grown", "shrunk"}) || len(c.router.topology.addresses()) != 2 {
+			t.Errorf("sent %q; the client knows %v", got, c.router.topology.addresses())
+		}
+		if c.router.coordinator() != session {
+			t.Error("the client has reconnected")
+		}
+	})
+}
