@@ -112,7 +112,7 @@ func (b *Broker) commitLater(cmd *metadata.Command, done func(metadata.Result)) 
 	})
 }
 
-// afterCuts delays the answer to a purge or a segment deletion until its effect is visible through this node, so that no later send is purged
+// afterCuts delays the answer to a purge or a segment deletion until it has taken effect, so that no later send is purged
 // and the next statistics are right. On a timeout the client gets 57 and retries.
 func (b *Broker) afterCuts(op wire.Operation, body []byte, answer func(metadata.Result)) func(metadata.Result) {
 	return func(res metadata.Result) {

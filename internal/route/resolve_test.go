@@ -23,7 +23,8 @@ func ledBy(node, term uint64) fakeGroup {
 	return fakeGroup{leadership: store.Leadership{Hint: hint(node, term), Elected: node == 1, Ready: node == 1}}
 }
 
-// fakePeers is node 1, whose link to node 4 is down and to which node 5 is silent. Calls get the scripted results in order; after the last they get no reply.
+// fakePeers is node 1, whose link to node 4 is down and to which node 5 is silent.
+// Calls get the scripted results in order; after the last they get no reply.
 type fakePeers struct {
 	cluster.Peers
 

@@ -192,8 +192,8 @@ func TestDeletedPartitionStaysAway(t *testing.T) {
 		if part := r.parts.Find(deleted.Group()); part != nil {
 			t.Errorf("made again %v: found partition %v", again, part.id)
 		}
-		if st := r.parts.Partition(old, deleted).Stats(); st.Messages != 0 || st.Segments != 1 {
-			t.Errorf("made again %v: figures %+v", again, st)
+		if r.parts.Local(KeyOf(old, deleted)) != nil {
+			t.Errorf("recreated %v: the deleted partition has a local replica", again)
 		}
 	}
 }
