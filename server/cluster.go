@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -41,20 +42,9 @@ func (s *Server) metadataConfig() metadata.Config {
 	return mc
 }
 
-// openMesh makes the links to the other nodes and listens for them; they carry
-// nothing before Mesh.Start.
-func (s *Server) openMesh(rc *replica.Config, o options) (net.Listener, error) {
+// openMesh determines the node's identity in its cluster and creates the links to the other nodes, which carry nothing before Mesh.Start.
+func (s *Server) openMesh(ctx context.Context, rc *replica.Config, o options) error {
 	c := s.cfg
-	n, err := s.rosterEntry()
-	if err != nil {
-		return nil, err
-	}
-	ln := o.peers
-	if ln == nil {
-		if ln, err = net.Listen("tcp", n.PeerListen()); err != nil {
-			return nil, fmt.Errorf("cluster.nodes: ports.tcp_replica of %s: %w", n.Name, err)
-		}
-	}
 	tc := transport.Config{
 		Memory: s.memory, Dial: o.dial, HandshakeTimeout: c.Bus.HandshakeGrace, SilentTimeout: c.Cluster.HeartbeatTimeout,
 		RedialMax: min(c.Bus.Reconnect, time.Second),
@@ -62,16 +52,54 @@ func (s *Server) openMesh(rc *replica.Config, o options) (net.Listener, error) {
 	if c.Cluster.AuthEnabled {
 		tc.Secret, tc.PreviousSecret = []byte(c.Cluster.Secret), []byte(c.Cluster.PreviousSecret)
 	}
-	if tc.ServerTLS, tc.ClientTLS, err = s.peerTLS(c.Cluster.TLS); err != nil {
-		_ = ln.Close()
-		return nil, err
+	local, err := s.describeLocal()
+	if err != nil {
+		return err
 	}
-	s.mesh = cluster.New(cluster.Config{Name: c.Cluster.Name, Nodes: offered(c), Self: n.ReplicaID, Logger: s.log, Transport: tc})
-	rc.Transport = s.mesh
+	if tc.ServerTLS, tc.ClientTLS, err = s.peerTLS(c.Cluster.TLS); err != nil {
+		return err
+	}
+	record, err := s.establish(ctx, local, tc)
+	if err != nil {
+		return err
+	}
+	s.id, s.self, local.Self.Name = wire.GetU128(record.Cluster[:]), record.Node, record.Name
+	s.mesh = cluster.New(cluster.Config{
+		Name: record.ClusterName, Self: uint8(s.self - 1), Joined: record.Joined, Logger: s.log, Transport: tc,
+	})
+	if s.membership, err = cluster.NewMembership(local, *record, s.mesh); err != nil {
+		return fmt.Errorf("open data directory %s: %w", c.Path, err)
+	}
+	if s.logs != nil {
+		s.logs.mesh.Store(s.mesh)
+	}
+	rc.NodeID, rc.Transport = s.self, s.mesh
 	rc.Tick = c.Cluster.HeartbeatTimeout / electionTicks
 	rc.ElectionTicks = electionTicks
-	s.warnOfAddresses(n)
-	return ln, nil
+	s.warnOfAddresses(config.Node{Host: local.Self.Endpoints.Host})
+	return nil
+}
+
+// startMesh connects the node to its peers.
+func (s *Server) startMesh(id [16]byte) error {
+	s.membership.Attach(cluster.Metadata{Machine: s.machine, Group: s.metadata, Commit: s.commitAsNode})
+	s.mesh.Serve(s.router)
+	return s.mesh.Start(s.host, id, s.ports.peers)
+}
+
+// commitAsNode has the metadata leader commit a command of this node.
+func (s *Server) commitAsNode(ctx context.Context, op wire.Operation, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel()
+	return s.router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: uint8(s.self - 1)}).Err
+}
+
+// redirectPeers tells a node that joins by this node's TCP address where its peer port is.
+func (s *Server) redirectPeers(header []byte) []byte {
+	if s.ports.peers == nil {
+		return transport.Redirect(header, 0)
+	}
+	return transport.Redirect(header, portOf(s.ports.peers.Addr().String()))
 }
 
 // warnOfAddresses tells of a node that clients of other machines are sent to and cannot reach.
@@ -81,7 +109,7 @@ func (s *Server) warnOfAddresses(n config.Node) {
 		return
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsLoopback() && !n.Loopback() {
-		s.log.Warn("tcp.address is a loopback address, but cluster.nodes has another: remote clients cannot connect", "tcp.address",
+		s.log.Warn("tcp.address is a loopback address, but the node has another for its peers: remote clients cannot connect", "tcp.address",
 			host, "ip", n.Host)
 	}
 }

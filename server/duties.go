@@ -8,7 +8,6 @@ import (
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
-	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -42,18 +41,18 @@ func (s *Server) startDuties(o options) {
 	})
 	s.duties.wg.Go(func() { s.watchVersion(ctx) })
 	s.duties.wg.Go(func() { s.reportMoves(ctx) })
-	if s.cfg.Cluster.Enabled {
-		s.duties.wg.Go(func() { s.newController().Run(ctx) })
-	}
-	if len(s.mesh.Others()) == 0 {
+	if !s.cfg.Cluster.Enabled {
 		return
 	}
+	s.duties.wg.Go(func() { s.newController().Run(ctx) })
+	s.duties.wg.Go(func() { s.membership.Run(ctx) })
+	s.duties.wg.Go(func() { s.watchRemoval(ctx) })
 	s.duties.wg.Go(func() { s.logFailovers(ctx) })
 	if !s.cfg.Cluster.Rebalance {
 		return
 	}
 	bc := cluster.BalancerConfig{
-		Self: s.self, Nodes: s.mesh.Nodes(), Leader: s.router.Leader, Metadata: s.machine,
+		Self: s.self, Nodes: s.mesh.Nodes, Leader: s.router.Leader, Metadata: s.machine,
 		Leads: func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Up:    s.mesh.Alive, Transfer: s.router.TransferPartition, Logger: s.log,
 	}
@@ -66,12 +65,6 @@ func (s *Server) startDuties(o options) {
 // completeStart creates the root user if there is none and this node leads the metadata, records this node's start, and resets the
 // root password if configured.
 func (s *Server) completeStart(ctx context.Context) {
-	commit := func(ctx context.Context, op wire.Operation, body []byte) error {
-		ctx, cancel := context.WithTimeout(ctx, readyLimit)
-		defer cancel()
-		res := s.router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: uint8(s.self - 1)})
-		return res.Err
-	}
 	recorded, reset := false, s.cfg.Root.Reset
 	said := ""
 	for ctx.Err() == nil {
@@ -81,16 +74,16 @@ func (s *Server) completeStart(ctx context.Context) {
 		switch {
 		case !made && st.Leader == s.self && st.Ready:
 			if err = s.undecided(); err == nil {
-				err = s.makeRoot(ctx, commit)
+				err = s.makeRoot(ctx, s.commitAsNode)
 			}
 		case made && !recorded:
 			// The member list is fixed from now on. Until the cluster has worked once, it may still be corrected.
-			if err = s.host.KeepMembers(cluster.Members(s.cfg.Cluster.Nodes)); err == nil {
-				err = commit(ctx, metadata.OpNodeStarted, s.startRecord())
+			if err = s.keepFounders(); err == nil {
+				err = s.commitAsNode(ctx, metadata.OpNodeStarted, s.startRecord())
 			}
 			recorded = err == nil
 		case made && reset:
-			err = s.resetRoot(ctx, commit)
+			err = s.resetRoot(ctx, s.commitAsNode)
 			reset = err != nil
 		}
 		if err != nil && ctx.Err() == nil && err.Error() != said {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"encoding/hex"
 	"fmt"
 	"net"
 	"strconv"
@@ -14,15 +13,15 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// identify determines the node's id, its cluster's id and its TCP address.
+// identify determines the node's id and TCP address as far as the configuration does. establish does the rest for a node of a cluster.
 func (s *Server) identify() error {
 	c := s.cfg
-	name := standaloneCluster
 	if c.Cluster.Enabled {
-		name = c.Cluster.Name
 		if err := s.checkPeerAuth(); err != nil {
 			return err
 		}
+	}
+	if config.Listed(c) || c.Cluster.Enabled && len(c.Cluster.Nodes) > 0 && len(c.Cluster.Join) == 0 {
 		n, err := s.rosterEntry()
 		if err != nil {
 			return err
@@ -35,7 +34,7 @@ func (s *Server) identify() error {
 		}
 		c.TCP.Address = net.JoinHostPort(host, strconv.Itoa(int(n.Ports.TCP)))
 	}
-	s.id = clusterID(name)
+	s.id = clusterID(standaloneCluster)
 	return nil
 }
 
@@ -47,8 +46,6 @@ func clusterID(name string) wire.U128 {
 
 // explainForeignDirectory explains, in terms of the configuration, that the data directory belongs to another node.
 func (s *Server) explainForeignDirectory(err *nodedir.IdentityError) error {
-	var alone [16]byte
-	wire.PutU128(alone[:], clusterID(standaloneCluster))
 	given, owner := fmt.Sprintf("cluster.name: got %q", s.cfg.Cluster.Name), "another cluster"
 	switch {
 	case err.What == "node":
@@ -56,9 +53,11 @@ func (s *Server) explainForeignDirectory(err *nodedir.IdentityError) error {
 		given, owner = fmt.Sprintf("--replica-id: got %d", s.cfg.ReplicaID), fmt.Sprintf("replica %d", id-1)
 	case !s.cfg.Cluster.Enabled:
 		given, owner = "cluster.enabled: got false", "a cluster member"
-	case err.Found == hex.EncodeToString(alone[:]):
-		given, owner = "cluster.enabled: got true", "a standalone node, which cannot join a cluster yet"
 	}
+	return s.foreignDirectory(given, owner)
+}
+
+func (s *Server) foreignDirectory(given, owner string) error {
 	return fmt.Errorf("%s, but the data in %s belongs to %s: restore the original configuration, or choose another "+
 		"data directory (path)",
 		given, s.cfg.Path, owner)

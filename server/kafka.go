@@ -24,7 +24,7 @@ type kafkaPort struct {
 // listenKafka opens the Kafka listeners. A default port that is taken is only a warning.
 func (s *Server) listenKafka(p *ports, o options) error {
 	c := s.cfg
-	address, isDefault := c.KafkaAddress(), c.Kafka.Address == "" && !c.Cluster.Enabled
+	address, isDefault := c.KafkaAddress(), c.Kafka.Address == "" && !config.Listed(c)
 	if isDefault && o.clients != nil {
 		address = "" // the node is not on the TCP port of its configuration
 	}
@@ -94,14 +94,16 @@ func (s *Server) serveKafka(limits *gateway.Limits) error {
 func (s *Server) kafkaNodes(p kafkaPort, client netip.Addr) (nodes []kafka.Node) {
 	c := s.cfg
 	switch {
-	case len(p.config.Advertised) > 0:
-		for id, address := range p.config.Advertised {
-			nodes = append(nodes, kafkaNode(id, address))
-		}
 	case c.Cluster.Enabled:
 		for _, n := range s.mesh.Listed() {
-			nodes = append(nodes, kafka.Node{ID: int32(n.ReplicaID), Host: n.HostFor(client), Port: int32(n.Ports.Kafka)})
+			if address := n.Kafka[p.config.Name]; address != "" {
+				nodes = append(nodes, kafkaNode(int(n.ReplicaID), address))
+			} else if p.config.Name == "" && n.Ports.Kafka != 0 {
+				nodes = append(nodes, kafka.Node{ID: int32(n.ReplicaID), Host: n.HostFor(client), Port: int32(n.Ports.Kafka)})
+			}
 		}
+	case len(p.config.Advertised) > 0:
+		nodes = append(nodes, kafkaNode(0, p.config.Advertised[0]))
 	default:
 		nodes = append(nodes, kafkaNode(0, p.Addr().String()))
 		if p.config.Name == "" && c.Kafka.Address != "" && c.AdvertisedAddress != "" { // the default address is only on loopback

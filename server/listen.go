@@ -18,6 +18,7 @@ import (
 // ports are those that clients connect to. What is not offered is nil.
 type ports struct {
 	tcp, http, webSocket net.Listener
+	peers                net.Listener // for the other nodes; close leaves it open
 	quic                 net.PacketConn
 	kafka                []kafkaPort
 	busy                 []string // what is not offered since another process has the default port
@@ -73,7 +74,25 @@ func (s *Server) listen(o options) (p ports, err error) {
 			"QUIC", "quic", c.QUIC.Enabled, &c.QUIC.Address, usual.QUIC.Address, func(n config.Ports) uint16 { return n.QUIC },
 		})
 	}
+	if err == nil && c.Cluster.Enabled {
+		p.peers, err = s.listenPeers(o)
+	}
 	return p, err
+}
+
+func (s *Server) listenPeers(o options) (net.Listener, error) {
+	if o.peers != nil {
+		return o.peers, nil
+	}
+	setting, address := "cluster.address", config.UnlistedPeerListen(s.cfg)
+	if n, err := s.rosterEntry(); err == nil {
+		setting, address = "cluster.nodes: ports.tcp_replica of "+n.Name, n.PeerListen()
+	}
+	ln, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", setting, err)
+	}
+	return ln, nil
 }
 
 // open opens the port of a transport that is offered unless it is switched off. When another process has the default port,
@@ -83,8 +102,8 @@ func open[L any](s *Server, p *ports, listen func(address string) (L, error), d 
 	if !d.enabled {
 		return none, nil
 	}
-	asked := c.Cluster.Enabled || *d.address != d.usual || c.Origin(d.key+".address").Source != "default"
-	if c.Cluster.Enabled {
+	asked := config.Listed(c) || *d.address != d.usual || c.Origin(d.key+".address").Source != "default"
+	if config.Listed(c) {
 		n, err := s.rosterEntry()
 		port := d.port(n.Ports)
 		if err != nil || port == 0 {
@@ -110,7 +129,7 @@ func open[L any](s *Server, p *ports, listen func(address string) (L, error), d 
 
 // settingOf is what says where a transport listens. In a cluster the host is that of its address, and the port that of the roster.
 func (s *Server) settingOf(transport string) string {
-	if !s.cfg.Cluster.Enabled {
+	if !config.Listed(s.cfg) {
 		return transport + ".address"
 	}
 	return fmt.Sprintf("%s.address, with the port from cluster.nodes (ports.%[1]s of %s)", transport, nodeName(s.cfg))

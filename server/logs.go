@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -9,16 +10,17 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/telemetry"
 )
 
 // logFiles writes the log to the standard output and, when configured, to files
 // with rotation.
 type logFiles struct {
+	mesh      atomic.Pointer[cluster.Mesh] // nil = the node has no peers
 	logger    *slog.Logger
 	file      *rotating
 	telemetry *telemetry.Exporter // nil = nothing is exported
@@ -102,7 +104,7 @@ func openLogs(c *Config, release string) (*logFiles, error) {
 		l.file = f
 		w = io.MultiWriter(os.Stdout, f)
 	}
-	o := &slog.HandlerOptions{Level: level, ReplaceAttr: readable(c.Cluster.Nodes)}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: readable(l.nodeName)}
 	h := lines(c, w, o)
 	if t := c.Telemetry; t.Enabled {
 		export, err := t.Exporter()
@@ -136,16 +138,20 @@ func nodeName(c *Config) string {
 			return n.Name
 		}
 	}
-	return standaloneNode
+	return cmp.Or(c.NodeName, standaloneNode)
+}
+
+// nodeName returns "" for an unknown node.
+func (l *logFiles) nodeName(node uint64) string {
+	if mesh := l.mesh.Load(); mesh != nil {
+		return mesh.Name(node)
+	}
+	return ""
 }
 
 // readable writes the names of nodes for their numbers, which is all that the packages below know, and leaves out errors that there are
 // not.
-func readable(nodes []config.Node) func([]string, slog.Attr) slog.Attr {
-	names := map[uint64]string{}
-	for _, n := range nodes {
-		names[cluster.NodeID(n.ReplicaID)] = n.Name
-	}
+func readable(nameOf func(node uint64) string) func([]string, slog.Attr) slog.Attr {
 	return func(_ []string, a slog.Attr) slog.Attr {
 		switch a.Value.Kind() {
 		case slog.KindAny:
@@ -153,7 +159,7 @@ func readable(nodes []config.Node) func([]string, slog.Attr) slog.Attr {
 				return slog.Attr{}
 			}
 		case slog.KindUint64:
-			if name := names[a.Value.Uint64()]; name != "" && slices.Contains([]string{"node", "from", "to", "leader"}, a.Key) {
+			if name := nameOf(a.Value.Uint64()); name != "" && slices.Contains([]string{"node", "from", "to", "leader"}, a.Key) {
 				a.Value = slog.StringValue(name)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/config"
 )
 
@@ -18,7 +19,7 @@ func TestReadableLines(t *testing.T) {
 	} {
 		c := DefaultConfig()
 		c.Logging.Format = format
-		replace := readable(nodes)
+		replace := readable(cluster.New(cluster.Config{Nodes: nodes}).Name)
 		var out bytes.Buffer
 		log := slog.New(lines(c, &out, &slog.HandlerOptions{ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey {

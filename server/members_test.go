@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -52,7 +53,7 @@ func TestMembersCannotChange(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.old {
-				if err := os.Remove(record); err != nil && !os.IsNotExist(err) {
+				if err := errors.Join(os.RemoveAll(record), os.RemoveAll(filepath.Join(n.dirs[at], "cluster.meta"))); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -120,7 +121,7 @@ func TestDataOfAnotherNode(t *testing.T) {
 		change    func(*Config)
 		want      string
 	}{
-		{"alone, now in a cluster", alone, cluster, "cluster.enabled: got true"},
+		{"alone, now joining", alone, func(c *Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{"127.0.0.1:1"} }, "without --join"},
 		{"in a cluster, now alone", member, func(*Config) {}, "cluster.enabled: got false"},
 		{"in another cluster", member, func(c *Config) { cluster(c); c.Cluster.Name = "other" }, `cluster.name: got "other"`},
 		{"another replica", member, func(c *Config) {

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -22,7 +23,7 @@ func (s *Server) passwordFile() string { return filepath.Join(s.cfg.Path, "root.
 
 // makeRoot makes the root user and the key of tickets.
 func (s *Server) makeRoot(ctx context.Context, commit committer) error {
-	user, hash, err := s.rootCredentials(ctx, s.cfg.Cluster.Enabled)
+	user, hash, err := s.rootCredentials(ctx, config.Listed(s.cfg))
 	if err != nil {
 		return err
 	}

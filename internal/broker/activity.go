@@ -15,31 +15,31 @@ import (
 
 // nodeActivity answers 9008.
 func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply, error) {
-	reply, err := c.clusterStatus(bound, &wire.ClusterStatus{})
-	if err != nil {
-		return nil, err
+	if !c.b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleReadServers, 0, 0) {
+		return nil, wire.ErrUnauthorized
 	}
-	nodes := c.b.collectFigures(c.ctx, reply.(*wire.ClusterStatusReply).Nodes, cluster.CodeFigures, c.b.ownFigures)
-	return &wire.NodeActivities{Answering: uint32(c.b.cfg.Peers.Self() - 1), Nodes: nodes}, nil
+	order := cluster.Positions(c.b.cfg.Peers)
+	nodes := c.b.collectFigures(c.ctx, order, cluster.CodeFigures, c.b.ownFigures)
+	return &wire.NodeActivities{Answering: order.Of(c.b.cfg.Peers.Self()), Nodes: nodes}, nil
 }
 
 // collectFigures calls own on this node, and sends code to the others. A node that does not respond has no figures.
 func (b *Broker) collectFigures(
-	ctx context.Context, nodes []wire.NodeState, code wire.Code, own func() *wire.NodeFigures,
+	ctx context.Context, order cluster.Order, code wire.Code, own func() *wire.NodeFigures,
 ) []wire.NodeActivity {
-	out := make([]wire.NodeActivity, len(nodes))
-	for i, st := range nodes {
+	out := make([]wire.NodeActivity, len(order))
+	for i, st := range b.nodeStates(order) {
 		out[i].NodeState = st
 	}
 	ctx, cancel := context.WithTimeout(ctx, followWait)
 	defer cancel()
 	wait := b.cfg.Router.Broadcast(ctx, cluster.Request{Code: code}, func(node uint64, payload []byte) {
 		var f wire.NodeFigures
-		if f.Decode(payload) == nil { // an older node does not know them
-			out[node-1].Figures = &f
+		if at := order.Of(node); at != wire.NoNode && f.Decode(payload) == nil { // an older node does not know them
+			out[at].Figures = &f
 		}
 	})
-	out[b.cfg.Peers.Self()-1].Figures = own()
+	out[order.Of(b.cfg.Peers.Self())].Figures = own()
 	wait()
 	return out
 }
@@ -75,13 +75,13 @@ func (b *Broker) ownFigures() *wire.NodeFigures {
 // topicActivity answers 9009.
 func (c *Conn) topicActivity(bound *binding, _ *wire.GetTopicActivity) (wire.Reply, error) {
 	out := &wire.TopicActivities{}
-	cat := c.b.cfg.Metadata.Catalog()
+	cat, order := c.b.cfg.Metadata.Catalog(), cluster.Positions(c.b.cfg.Peers)
 	c.b.refreshStats(c.ctx, cat.Topics())
 	for s := range cat.Streams() {
 		a := wire.StreamActivity{ID: s.ID, Name: s.Name}
 		for t := range s.Topics() {
 			if cat.Allows(bound.user, metadata.RulePollRouting, s.ID, t.ID) {
-				a.Topics = append(a.Topics, c.b.activity(t, cat.Allows(bound.user, metadata.RuleReadTopic, s.ID, t.ID)))
+				a.Topics = append(a.Topics, c.b.activity(t, cat.Allows(bound.user, metadata.RuleReadTopic, s.ID, t.ID), order))
 			}
 		}
 		if len(a.Topics) > 0 || cat.Allows(bound.user, metadata.RuleReadTopics, s.ID, 0) {
@@ -91,7 +91,7 @@ func (c *Conn) topicActivity(bound *binding, _ *wire.GetTopicActivity) (wire.Rep
 	return out, nil
 }
 
-func (b *Broker) activity(t *metadata.Topic, readable bool) wire.TopicActivity {
+func (b *Broker) activity(t *metadata.Topic, readable bool, order cluster.Order) wire.TopicActivity {
 	a := wire.TopicActivity{ID: t.ID, Name: t.Name, Primaries: make([]uint32, len(t.Partitions)), Readable: readable}
 	groups := t.Groups()
 	if readable {
@@ -101,7 +101,7 @@ func (b *Broker) activity(t *metadata.Topic, readable bool) wire.TopicActivity {
 	}
 	for i, mp := range t.Partitions {
 		part := b.partition(t, mp)
-		a.Primaries[i] = uint32(part.Leader().Leader) - 1 // nobody is 0, and becomes NoNode
+		a.Primaries[i] = order.Of(part.Leader().Leader)
 		if !a.Readable {
 			continue
 		}

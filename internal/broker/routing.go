@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/wire"
@@ -59,13 +61,14 @@ func (c *Conn) describeRoute(bound *binding, part *route.Partition) (wire.Reply,
 	if !part.AwaitStart(c.ctx, partitionWait) {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	leader, nodes := part.AwaitLeader(c.ctx).Leader, c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
-	if leader == 0 || leader > uint64(len(nodes)) {
+	leader, nodes := c.b.cfg.Peers.Name(part.AwaitLeader(c.ctx).Leader), c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
+	at := slices.IndexFunc(nodes, func(n wire.Node) bool { return n.Name == leader })
+	if at < 0 {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	return &wire.Route{
 		Session: wire.Attachment{ClientID: bound.client, Session: bound.session, Watermark: max(c.watermark.Load(), c.b.position())},
-		Primary: nodes[leader-1],
+		Primary: nodes[at],
 	}, nil
 }
 

@@ -15,15 +15,17 @@ import (
 // trafficVersion is the cluster version from which nodes answer cluster.CodeTraffic.
 const trafficVersion = 9
 
-// nodeStates lists the nodes in the order of their ids, without their roles.
-func (b *Broker) nodeStates() []wire.NodeState {
-	peers := b.cfg.Peers
-	nodes := make([]wire.NodeState, len(peers.Others())+1)
-	for i := range nodes {
-		id := uint64(i) + 1
-		nodes[i] = wire.NodeState{Name: peers.Name(id), Reachable: true, StartCounter: b.cfg.StartCounter}
+// nodeStates describes the nodes of an order.
+func (b *Broker) nodeStates(order cluster.Order) []wire.NodeState {
+	peers, leader := b.cfg.Peers, b.meta.Leadership().Leader
+	nodes := make([]wire.NodeState, len(order))
+	for i, id := range order {
+		nodes[i] = wire.NodeState{Name: peers.Name(id), Role: wire.RoleFollower, Reachable: true, StartCounter: b.cfg.StartCounter}
 		if id != peers.Self() {
 			nodes[i].Reachable, nodes[i].StartCounter = peers.Alive(id), peers.Starts(id)
+		}
+		if id == leader {
+			nodes[i].Role = wire.RoleLeader
 		}
 	}
 	return nodes
@@ -35,7 +37,7 @@ func (b *Broker) SampleTraffic(ctx context.Context) []wire.NodeActivity {
 	if b.cfg.Metadata.Catalog().Version() < trafficVersion {
 		code = cluster.CodeFigures
 	}
-	return b.collectFigures(ctx, b.nodeStates(), code, b.ownTraffic)
+	return b.collectFigures(ctx, cluster.Positions(b.cfg.Peers), code, b.ownTraffic)
 }
 
 // TopicLag is the lag of all consumer groups of a topic.
@@ -48,12 +50,13 @@ type TopicLag struct {
 // SampleLag returns the topics whose lag is unknown or not zero, according to the local replicas. visited measures the work: it counts
 // the topics, and the partitions of each group.
 func (b *Broker) SampleLag() (lags []TopicLag, visited int) {
+	order := cluster.Positions(b.cfg.Peers)
 	for t := range b.cfg.Metadata.Catalog().Topics() {
 		groups := len(t.Groups())
 		if visited += 1 + groups*len(t.Partitions); groups == 0 {
 			continue
 		}
-		a := b.activity(t, true)
+		a := b.activity(t, true, order)
 		l := TopicLag{Topic: t.Created, Unknown: slices.Contains(a.Primaries, wire.NoNode)}
 		for _, g := range a.Groups {
 			l.Messages += g.Behind

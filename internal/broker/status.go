@@ -19,29 +19,18 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
 		return nil, wire.ErrUnauthorized
 	}
-	var out wire.ClusterStatusReply
-	leader := b.meta.Leadership().Leader
-	for i, n := range b.cfg.Roster(c.peer.Address.Addr()).Nodes {
-		id := uint64(i) + 1
-		st := wire.NodeState{Name: n.Name, Role: wire.RoleFollower, Reachable: true, StartCounter: b.cfg.StartCounter}
-		if id != b.cfg.Peers.Self() {
-			st.Reachable, st.StartCounter = b.cfg.Peers.Alive(id), b.cfg.Peers.Starts(id)
-		}
-		if id == leader {
-			st.Role = wire.RoleLeader
-		}
-		out.Nodes = append(out.Nodes, st)
-	}
+	order := cluster.Positions(b.cfg.Peers)
+	out := wire.ClusterStatusReply{Nodes: b.nodeStates(order)}
 	for i := range b.cfg.Memory {
 		a := &b.cfg.Memory[i]
-		out.Memory = append(out.Memory, wire.MemoryAccount{Name: a.Name(), Used: uint64(a.Used()), Size: uint64(a.Size), Full: a.Full()})
+		out.Memory = append(out.Memory, wire.MemoryAccount{Name: a.Name(), Used: uint64(a.Used()), Size: uint64(a.Limit()), Full: a.Full()})
 	}
 	if m.Flags&wire.ClusterStatusGroups != 0 {
-		out.Conditions = b.conditions(c.ctx, len(out.Nodes))
+		out.Conditions = b.conditions(c.ctx, order)
 		reports := b.cfg.Router.CollectReports(c.ctx, true)
 		b.refreshStats(c.ctx, cat.Topics())
 		for t, mp := range cat.Partitions() {
-			out.Groups = append(out.Groups, b.groupState(t, mp, reports))
+			out.Groups = append(out.Groups, b.groupState(t, mp, reports, order))
 			if st, err := b.partition(t, mp).Stats(); err == nil {
 				out.Messages = append(out.Messages, st.Messages)
 			}
@@ -65,17 +54,22 @@ func (b *Broker) refreshStats(ctx context.Context, topics iter.Seq[*metadata.Top
 
 // groupState describes a partition's group: by its primary's report when there
 // is one, else by what this node knows.
-func (b *Broker) groupState(t *metadata.Topic, mp metadata.Partition, reports map[group.ID]route.Report) wire.GroupState {
-	g := wire.GroupState{StreamID: t.Stream, TopicID: t.ID, PartitionID: mp.ID, Primary: wire.NoNode, Preferred: uint32(mp.Preferred)}
+func (b *Broker) groupState(
+	t *metadata.Topic, mp metadata.Partition, reports map[group.ID]route.Report, order cluster.Order,
+) wire.GroupState {
+	g := wire.GroupState{StreamID: t.Stream, TopicID: t.ID, PartitionID: mp.ID, Preferred: order.Of(cluster.NodeID(mp.Preferred))}
 	if r, ok := reports[mp.Group()]; ok {
-		g.Primary, g.Term, g.Commit, g.Followers = uint32(r.Node-1), r.Term, r.Commit, r.Followers
+		g.Primary, g.Term, g.Commit = order.Of(r.Node), r.Term, r.Commit
+		for _, f := range r.Followers {
+			if f.Node = order.Of(cluster.NodeID(uint8(f.Node))); f.Node != wire.NoNode {
+				g.Followers = append(g.Followers, f)
+			}
+		}
 		return g
 	}
 	part := b.partition(t, mp)
 	l := part.Leader()
-	if g.Term = l.Term; l.Leader != 0 {
-		g.Primary = uint32(l.Leader - 1)
-	}
+	g.Primary, g.Term = order.Of(l.Leader), l.Term
 	if local := part.Local(); local != nil && local.Running() {
 		g.Commit = local.CommitIndex()
 	}
@@ -83,16 +77,18 @@ func (b *Broker) groupState(t *metadata.Topic, mp metadata.Partition, reports ma
 }
 
 // conditions are what the nodes say of themselves.
-func (b *Broker) conditions(ctx context.Context, nodes int) []string {
+func (b *Broker) conditions(ctx context.Context, order cluster.Order) []string {
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
-	all := make([]string, nodes)
+	all := make([]string, len(order))
 	wait := b.cfg.Router.Broadcast(ctx, cluster.Request{Code: cluster.CodeCondition}, func(node uint64, payload []byte) {
-		all[node-1] = string(payload)
+		if at := order.Of(node); at != wire.NoNode {
+			all[at] = string(payload)
+		}
 	})
 	own := b.Readiness()
 	wait()
-	all[b.cfg.Peers.Self()-1] = own.String()
+	all[order.Of(b.cfg.Peers.Self())] = own.String()
 	return all
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -38,9 +39,10 @@ func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wi
 		return status, nil
 	}
 	reports := b.cfg.Router.CollectTopicReports(ctx, t)
-	status.Nodes = b.nodeStates()
+	order := cluster.Positions(b.cfg.Peers)
+	status.Nodes = b.nodeStates(order)
 	for _, mp := range t.Partitions {
-		status.Groups = append(status.Groups, b.groupState(t, mp, reports))
+		status.Groups = append(status.Groups, b.groupState(t, mp, reports, order))
 	}
 	return status, nil
 }

@@ -27,15 +27,18 @@ const (
 
 // serverCmd runs a node in this process.
 type serverCmd struct {
-	Config      string  `name:"config" placeholder:"FILE" help:"Configuration file; overrides IGGY_CONFIG_PATH. Default: whippet.toml in the working directory, if it exists."`
-	Data        *string `name:"data" placeholder:"DIR" help:"Data directory; overrides the configuration key path (local_data)."`
-	ReplicaID   *int    `name:"replica-id" placeholder:"N" help:"Replica ID of this node in cluster.nodes."`
-	Fresh       bool    `name:"fresh" short:"f" help:"Delete the node's data before starting. Fails if the directory is not a node's data directory."`
-	DefaultRoot bool    `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are set."`
-	ResetRoot   bool    `name:"reset-root-password" help:"Reset the root password at startup to IGGY_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
-	ListVars    bool    `name:"list-config-env-vars" help:"Print the environment variables that configure a node, and exit."`
-	ReadyFile   string  `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE when it is ready."`
-	Profile     string  `name:"cpu-profile" hidden:"" placeholder:"FILE" help:"Write a CPU profile to FILE on exit."`
+	Config      string   `name:"config" placeholder:"FILE" help:"Configuration file; overrides IGGY_CONFIG_PATH. Default: whippet.toml in the working directory, if it exists."`
+	Data        *string  `name:"data" placeholder:"DIR" help:"Data directory; overrides the configuration key path (local_data)."`
+	ReplicaID   *int     `name:"replica-id" placeholder:"N" help:"Replica ID of this node in cluster.nodes."`
+	Join        []string `name:"join" placeholder:"ADDRESS" help:"Join the cluster of the node at ADDRESS (HOST or HOST:PORT) if the data directory is empty; overrides cluster.join. Repeatable. Set the cluster's secret in IGGY_CLUSTER_AUTH_SHARED_SECRET."`
+	Name        string   `name:"name" placeholder:"NAME" help:"Name of this node in its cluster; overrides node.name. Default: the host name."`
+	Zone        string   `name:"zone" placeholder:"ZONE" help:"Failure domain of this node; overrides node.zone."`
+	Fresh       bool     `name:"fresh" short:"f" help:"Delete the node's data before starting. Fails if the directory is not a node's data directory."`
+	DefaultRoot bool     `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are set."`
+	ResetRoot   bool     `name:"reset-root-password" help:"Reset the root password at startup to IGGY_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
+	ListVars    bool     `name:"list-config-env-vars" help:"Print the environment variables that configure a node, and exit."`
+	ReadyFile   string   `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE when it is ready."`
+	Profile     string   `name:"cpu-profile" hidden:"" placeholder:"FILE" help:"Write a CPU profile to FILE on exit."`
 }
 
 // nodeInfo is a running node, as ready files describe it.
@@ -58,6 +61,9 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 		// A variable of a script that is not set; the default directory is not what was meant, least of all with --fresh.
 		return badUsage("--data must not be empty")
 	}
+	if c.Join != nil && strings.TrimSpace(strings.Join(c.Join, "")) == "" {
+		return badUsage("--join must not be empty") // the node would start on its own
+	}
 	stopProfile, err := startProfile(c.Profile)
 	if err != nil {
 		return err
@@ -65,6 +71,7 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 	defer func() { err = errors.Join(err, stopProfile()) }()
 	server.TuneRuntime()
 	options := server.LoadOptions{File: c.Config, ReplicaID: c.ReplicaID, Fresh: c.Fresh, DefaultRoot: c.DefaultRoot, ResetRoot: c.ResetRoot}
+	options.Join, options.Name, options.Zone = c.Join, c.Name, c.Zone
 	if c.Data != nil {
 		options.Data = *c.Data
 	}
@@ -102,6 +109,9 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 	case <-inv.ctx.Done():
 		return stop(srv)
 	case err := <-srv.Failed():
+		if errors.Is(err, server.ErrRemoved) {
+			return stop(srv) // it has logged why, and a supervisor must not restart it
+		}
 		return errors.Join(fmt.Errorf("the node must be restarted: %w", err), stop(srv))
 	}
 }

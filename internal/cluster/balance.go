@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -14,7 +15,7 @@ import (
 // parentheses; everything else must be set.
 type BalancerConfig struct {
 	Self     uint64
-	Nodes    []uint64
+	Nodes    func() []uint64
 	Leader   func(replica.GroupID) Hint // wherever the group's replicas are
 	Metadata *metadata.Machine
 	Leads    func() bool            // this node leads the metadata
@@ -83,7 +84,9 @@ type move struct {
 
 // look takes notes of nodes and primaries, and gives the moves that are due.
 func (b *Balancer) look(now time.Time) []move {
-	for _, n := range b.cfg.Nodes {
+	nodes := b.cfg.Nodes()
+	maps.DeleteFunc(b.up, func(n uint64, _ time.Time) bool { return !slices.Contains(nodes, n) })
+	for _, n := range nodes {
 		switch since := b.up[n]; {
 		case n == b.cfg.Self || b.cfg.Up(n):
 			if since.IsZero() {
@@ -175,8 +178,8 @@ func (b *Balancer) evict(now time.Time, groups []metadata.Partition, primaries m
 func (b *Balancer) uneven(primaries map[uint64]int, groups int, draining map[uint64]bool) bool {
 	least, most := groups, 0
 	nodes := 0
-	for _, n := range b.cfg.Nodes {
-		if b.up[n].IsZero() || draining[n] {
+	for n, since := range b.up {
+		if since.IsZero() || draining[n] {
 			continue
 		}
 		nodes++

@@ -46,8 +46,9 @@ func CheckMembers(known, roster []nodedir.Member) error {
 	if len(known) == 0 || len(differs) == 0 {
 		return nil
 	}
-	return fmt.Errorf("cluster.nodes: %s. Cluster membership cannot be changed yet: restore the list, which had the nodes %s. "+
-		"A replacement node keeps the replica_id and the name; addresses and ports may change", strings.Join(differs, ", "),
+	return fmt.Errorf("cluster.nodes: %s. The list names the founders and never changes: restore the list, which had the nodes %s. "+
+		"Add nodes with --join, and remove them with \"whippet cluster remove-node\". A replacement node keeps the replica_id and the name; "+
+		"addresses and ports may change", strings.Join(differs, ", "),
 		strings.Join(list, ", "))
 }
 

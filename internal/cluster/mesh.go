@@ -43,6 +43,8 @@ type Mesh struct {
 	cfg  Config
 	self uint64
 
+	membership *Membership // nil = the nodes never change
+
 	changing sync.Mutex // orders SetNodes and Start
 	roster   atomic.Pointer[roster]
 
@@ -90,11 +92,18 @@ func (m *Mesh) Start(host *replica.Host, id [16]byte, listener net.Listener) err
 		return transport.Hello{Directory: own.Directory, StartCount: own.Starts, Run: own.Run, Suspect: own.Suspect}
 	}
 	c.Admit = func(h transport.Hello) error {
+		if m.membership != nil && m.membership.Seeded() && h.Newest < metadata.Elastic {
+			return fmt.Errorf("its release supports cluster version %d, but the cluster needs %d: upgrade it", h.Newest, metadata.Elastic)
+		}
 		p := peerOf(&h)
 		p.Node = membership.ID(h.Joined, h.NodeID) // the directories of a reused ID's former occupant say nothing about this one
 		return host.AdmitPeer(p)
 	}
 	c.Outdated, c.Alive = host.Outdated, host.Alive
+	if ms := m.membership; ms != nil {
+		c.Exchange = ms.serveExchange
+		c.Removed = func(node, joined uint64) bool { return wasRemoved(ms.table.Load(), node, joined) }
+	}
 	c.Peers = m.roster.Load().peers(m.self)
 	t, err := transport.New(c)
 	if err != nil {

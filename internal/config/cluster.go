@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -15,7 +16,7 @@ import (
 var tables = map[string][]string{
 	"cluster.nodes": {
 		"name", "ip", "replica_id", "ports.tcp", "ports.quic", "ports.http", "ports.websocket", "ports.tcp_replica", "ports.kafka",
-		"advertised_address", "advertised_addresses.client_cidr", "advertised_addresses.address", "rack",
+		"advertised_address", "advertised_addresses.client_cidr", "advertised_addresses.address", "rack", "zone",
 	},
 	"kafka.listeners":          {"name", "address", "tls", "advertised"},
 	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id", "username"},
@@ -113,7 +114,10 @@ func (l *loader) nodes() []Node {
 				Kafka:     uint16(e.number("ports.kafka", 1, 65535, false)),
 			},
 			Advertised: e.text("advertised_address"),
-			Rack:       e.text("rack"),
+			Rack:       cmp.Or(e.text("zone"), e.text("rack")),
+		}
+		if rack := e.text("rack"); rack != "" && rack != n.Rack {
+			e.bad("rack", "nothing while zone is set: they mean the same")
 		}
 		if n.Host = e.text("ip"); !advertisable(n.Host) {
 			e.bad("ip", "an IP address or a DNS name of this node without a port, not 0.0.0.0 or ::")
@@ -245,12 +249,12 @@ func (c *Config) checkCluster(l *loader) {
 		}
 		return
 	}
-	if len(nodes) == 0 {
-		bad("cluster.nodes", "nothing", "expected one table per node when cluster.enabled is true")
-	}
-	if c.ReplicaID < 0 {
-		bad("--replica-id", "nothing", "must name this node's entry of cluster.nodes when cluster.enabled is true")
-	} else if _, ok := ids[uint8(c.ReplicaID)]; !ok && len(nodes) > 0 {
+	switch _, ok := ids[uint8(c.ReplicaID)]; {
+	case c.ReplicaID < 0 && len(nodes) > 0 && len(c.Cluster.Join) == 0:
+		bad("--replica-id", "nothing", "must name this node's entry of cluster.nodes when cluster.enabled is true; a new node needs --join")
+	case c.ReplicaID >= 0 && len(nodes) == 0:
+		bad("cluster.nodes", "nothing", "expected one table per node when cluster.enabled is true and --replica-id is given")
+	case c.ReplicaID >= 0 && !ok:
 		bad("--replica-id", strconv.Itoa(c.ReplicaID), "is not in cluster.nodes", "cluster.nodes")
 	}
 	if c.Cluster.Secret != "" && c.Cluster.Secret == c.Cluster.PreviousSecret {

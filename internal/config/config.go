@@ -25,6 +25,8 @@ type Config struct {
 	RuntimeDir string
 	// AdvertisedAddress is the host a standalone node names to clients; empty = the bind address.
 	AdvertisedAddress string
+	// NodeName and Zone are node.name and node.zone; empty = the default, or those of the node's entry in cluster.nodes.
+	NodeName, Zone string
 
 	TCP       TCP
 	HTTP      HTTP
@@ -330,6 +332,10 @@ type Cluster struct {
 	Secret           string
 	PreviousSecret   string
 	TLS              ClusterTLS
+	// Join has addresses of nodes, by which a node with an empty directory joins their cluster.
+	Join []string
+	// Address is the peer address of a node that is not in Nodes; empty = that of TCP, with the port plus 10000.
+	Address string
 	// ReplicationFactor is "all" or the number of nodes, which mean the same.
 	ReplicationFactor string
 }
@@ -353,7 +359,7 @@ type Node struct {
 	Advertised string
 	// PerNetwork overrides Advertised for clients of a network; longest prefix wins.
 	PerNetwork []Advertised
-	// Rack is the node's failure domain. Since every node holds every partition, each partition is in every rack.
+	// Rack is the node's zone: replicas are spread over zones.
 	Rack string
 }
 

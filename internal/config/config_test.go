@@ -113,7 +113,7 @@ func TestProblemsNameTheKey(t *testing.T) {
 		{"not toml", "[tcp\n", nil, []string{"whippet.toml:1"}},
 		{"shards", "[sharding]\ncpu_allocation = \"4..2\"", nil, []string{"sharding.cpu_allocation", "range"}},
 		{"level", "[logging]\nlevel = \"loud\"", nil, []string{"logging.level", "trace"}},
-		{"cluster without id", "[cluster]\nenabled = true", nil, []string{"--replica-id", "cluster.nodes"}},
+		{"cluster without secret", "cluster.enabled = true\ntcp.address = \"0.0.0.0:8090\"", nil, []string{"cluster.auth.shared_secret"}},
 		{"nodes not a table", "[cluster]\nnodes = 5", nil, []string{"cluster.nodes", "array of tables"}},
 		{"wildcard later", "[http.cors]\nallowed_origins = [\"a\", \"*\"]", nil, []string{"http.cors.allowed_origins"}},
 		{"duplicate key", "path = \"a\"\npath = \"b\"", nil, []string{"whippet.toml"}},

@@ -98,12 +98,16 @@ func (c *Config) KafkaAddress() string {
 	switch {
 	case !c.Kafka.Enabled:
 		return ""
-	case c.Cluster.Enabled:
+	case Listed(c):
 		i := slices.IndexFunc(c.Cluster.Nodes, func(n Node) bool { return int(n.ReplicaID) == c.ReplicaID })
 		if i < 0 || c.Cluster.Nodes[i].Ports.Kafka == 0 {
 			return ""
 		}
 		return net.JoinHostPort(hostOf(cmp.Or(c.Kafka.Address, c.TCP.Address)), strconv.Itoa(int(c.Cluster.Nodes[i].Ports.Kafka)))
+	case c.Kafka.Address == "" && c.Cluster.Enabled && !(Node{Host: hostOf(c.TCP.Address)}).Loopback():
+		return "" // the default is on loopback, where the clients of the other nodes cannot connect
+	case c.Kafka.Address == "" && c.Cluster.Enabled && !strings.HasSuffix(c.TCP.Address, ":"+defaultTCPPort):
+		return net.JoinHostPort(hostOf(c.TCP.Address), "0") // clients learn the port from the first node
 	case c.Kafka.Address == "" && strings.HasSuffix(c.TCP.Address, ":"+defaultTCPPort):
 		return DefaultKafkaAddress
 	}
@@ -128,13 +132,13 @@ func (c *Config) unusableKafka() (out []*Problem) {
 	}
 	add := func(key, given, takes string) { out = append(out, &Problem{Key: key, Given: given, Takes: takes}) }
 	nodes := 1
-	if c.Cluster.Enabled {
+	if Listed(c) {
 		nodes = len(c.Cluster.Nodes)
 		without := slices.IndexFunc(c.Cluster.Nodes, func(n Node) bool { return n.Ports.Kafka == 0 })
 		if without >= 0 && (k.Address != "" || slices.ContainsFunc(c.Cluster.Nodes, func(n Node) bool { return n.Ports.Kafka != 0 })) {
 			add(fmt.Sprintf("cluster.nodes.%d.ports.kafka", without), "nothing", "expected a port: Kafka clients connect to every node")
 		}
-	} else if main != "" && isWildcard(main) && c.AdvertisedAddress == "" {
+	} else if !c.Cluster.Enabled && main != "" && isWildcard(main) && c.AdvertisedAddress == "" {
 		add("kafka.address", strconv.Quote(main), "expected a specific host, or node.advertised_address to tell clients where to connect")
 	}
 	addresses, secure := []string{main}, k.TLS.Enabled

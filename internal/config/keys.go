@@ -308,6 +308,7 @@ func table() []key {
 		str("cluster.tls.key_file", "a file", func(c *Config) *string { return &c.Cluster.TLS.KeyFile }),
 		str("cluster.tls.ca_file", "a file", func(c *Config) *string { return &c.Cluster.TLS.CAFile }),
 	)
+	add(joinKeys()...)
 	add(telemetryKeys()...)
 	return ks
 }

@@ -36,6 +36,9 @@ type Options struct {
 	Data string
 	// ReplicaID is --replica-id; nil = not given.
 	ReplicaID *int
+	// Join, Name and Zone are --join, --name and --zone; they win over cluster.join, node.name and node.zone.
+	Join       []string
+	Name, Zone string
 	// Fresh is --fresh.
 	Fresh bool
 	// DefaultRoot is --with-default-root-credentials.
@@ -477,6 +480,14 @@ func (l *loader) flags() {
 		_ = l.merge(map[string]any{"path": l.o.Data})
 		l.origins["path"] = Origin{Source: "flag", Where: "--data"}
 	}
+	for _, f := range []struct{ flag, table, key, value string }{
+		{"--join", "cluster", "join", strings.Join(l.o.Join, ",")}, {"--name", "node", "name", l.o.Name}, {"--zone", "node", "zone", l.o.Zone},
+	} {
+		if f.value != "" {
+			_ = l.merge(map[string]any{f.table: map[string]any{f.key: f.value}})
+			l.origins[f.table+"."+f.key] = Origin{Source: "flag", Where: f.flag}
+		}
+	}
 }
 
 // build converts the merged values.
@@ -505,6 +516,7 @@ func (l *loader) build() *Config {
 		}
 	}
 	c.Cluster.Nodes = l.nodes()
+	c.applyJoinDefaults()
 	c.HTTP.JWT.TrustedIssuers = l.issuers()
 	c.Kafka.Listeners = l.kafkaListeners()
 	if len(l.inert) > 0 {

@@ -167,7 +167,7 @@ var referenceKeys = []struct{ key, usual, other, becomes string }{ //nolint:goch
 	{"message_bus.connections_max", "0", "7", counts},
 	{"message_bus.replica_read_buffer_size", "32 KiB", "1 KiB", idle},
 	{"node.advertised_address", "", "example.org", counts},
-	{"cluster.enabled", "false", "true", refused}, // without nodes
+	{"cluster.enabled", "false", "true", counts},
 	{"cluster.name", "iggy-cluster", "mine", counts},
 	{"cluster.heartbeat_timeout", "5s", "2 s", counts},
 	{"cluster.commit_broadcast_interval", "500ms", "1 s", idle},

@@ -238,6 +238,16 @@ func (c *conn) handshake() error {
 	return err
 }
 
+// answerForeign writes what Config.Foreign has to say to a header that is not a frame's.
+func (c *conn) answerForeign(header []byte) {
+	if c.g.cfg.Foreign == nil {
+		return
+	}
+	if answer := c.g.cfg.Foreign(header); answer != nil && c.nc.SetWriteDeadline(time.Now().Add(lastWords)) == nil {
+		_, _ = c.nc.Write(answer) // the connection is closed next
+	}
+}
+
 // dismiss tells the client that the node stops, once before it asks, and again whatever it asks. It hears that only when it could write
 // its request, so the connection stays open for a moment.
 func (c *conn) dismiss() {
@@ -285,6 +295,7 @@ func (c *conn) next() error {
 	head := c.head[:]
 	size, err := wire.FrameSize(head)
 	if err != nil {
+		c.answerForeign(head)
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if uint64(size) > uint64(c.g.cfg.MaxFrame) {

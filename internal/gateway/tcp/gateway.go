@@ -21,6 +21,9 @@ import (
 
 // Config of a gateway. Zero limits take the defaults in parentheses.
 type Config struct {
+	// Foreign returns the answer to a malformed header that is another protocol's, or nil. It may be nil.
+	Foreign func(header []byte) []byte
+
 	Handler gateway.Handler
 	Logger  *slog.Logger
 	Memory  *memory.Accounts // nil = those of a node of its own

@@ -1,0 +1,11 @@
+package metadata
+
+// DecodeAddNode reads what [AddNode.Append] wrote. The error is a *CorruptError.
+func DecodeAddNode(b []byte) (*AddNode, error) {
+	r, o := &reader{b: b}, new(AddNode)
+	o.decode(r)
+	if r.end(); !r.ok() {
+		return nil, r.err(0)
+	}
+	return o, nil
+}
