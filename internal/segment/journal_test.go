@@ -48,6 +48,9 @@ func newJournalNode(t *testing.T, seed uint64, logs int) *journalNode {
 		Allowed: func() bool { return true }, Mark: func(m bool) error { n.marked = m; return nil },
 		Wake: func() {}, ExpectFlushes: func(int) {},
 	})
+	if err := errors.Join(n.mem.MkdirAll(journalDir), n.mem.SyncDir(".")); err != nil {
+		t.Fatal(err)
+	}
 	n.logs, n.models = make([]*Log, logs), make([]*model, logs)
 	for i := range logs {
 		n.create(i)
