@@ -131,7 +131,7 @@ func TestJournalNeedsPermission(t *testing.T) {
 	}
 }
 
-// TestLostJournalMakesReplicasSuspect: a persisted replica dismisses the loss of its tail, so it must be told that flushed entries are gone.
+// TestLostJournalMakesReplicasSuspect: a persisted replica dismisses the loss of its tail, so it must learn that flushed entries are gone.
 func TestLostJournalMakesReplicasSuspect(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem(1)

@@ -121,7 +121,7 @@ func (r dirtyRange) write() {
 	}
 }
 
-// writeBack gives the pacer the whole chunks of s before end, once they are enough. The page that the next write continues is not among them.
+// writeBack gives the pacer the whole chunks of s before end, once they are enough. That excludes the page of the next write.
 func (l *Log) writeBack(s *seg, end int64) {
 	from, to := s.writeback&^(writebackChunk-1), end&^(writebackChunk-1)
 	if b := l.o.Writeback; b != nil && to-from >= writebackMin && b.add(dirtyRange{l.fs, s.path + logSuffix, from, to}) {
