@@ -218,6 +218,10 @@ func TestPlan(t *testing.T) {
 			},
 			[]Move{{0, ids(0, 1, 4), 0, Redirect}},
 		},
+		"a move back to a dead member is redirected": {
+			func(v *View, g *Group) { v.Nodes[2].Alive, v.Nodes[2].Leaving, g.Target = false, true, ids(0, 1, 2) },
+			[]Move{{0, ids(0, 1, 3), 0, Redirect}},
+		},
 		"a new zone is used":   {func(v *View, _ *Group) { v.Nodes[3].Zone = "b" }, []Move{{0, ids(0, 2, 3), 0, Zone}}},
 		"unless it is pinned":  {change: func(v *View, g *Group) { v.Nodes[3].Zone, g.Pinned = "b", true }},
 		"or a node has failed": {change: func(v *View, _ *Group) { v.Nodes[3].Zone, v.RecentFailure = "b", true }},

@@ -202,9 +202,14 @@ func (p *planner) hasQuorum(g *Group) bool {
 	return 2*alive > len(g.Members)
 }
 
-// lost reports whether a move's destination is no longer worth waiting for.
+// lost reports whether a node in a move's target is no longer worth waiting for. That can be a member: after a cancellation the group
+// may have to fill it again.
 func (p *planner) lost(g *Group, id uint8) bool {
-	return !slices.Contains(g.Members, id) && (p.node[id].Leaving || !p.node[id].Alive && !p.recentFailure)
+	n := &p.node[id]
+	if slices.Contains(g.Members, id) {
+		return n.Leaving && !n.Alive
+	}
+	return n.Leaving || !n.Alive && !p.recentFailure
 }
 
 // need returns why a group must move, or "".

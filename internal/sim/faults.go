@@ -230,7 +230,9 @@ var faults = []fault{
 // trouble has things go wrong again and again, with quiet times between, in which groups fall asleep.
 func (c *cluster) trouble() {
 	pause := 3 * time.Second
-	if c.w.chance(8) {
+	if c.elastic != nil {
+		pause /= 2 // its runs are shorter
+	} else if c.w.chance(8) {
 		pause = 30 * time.Second
 	}
 	c.w.after(c.w.between(0, pause), func() {

@@ -20,8 +20,7 @@ type Partition struct {
 	Replica
 	Key
 
-	machine *partition.Replica // machine and retryAt are set before started is closed
-	retryAt time.Time
+	machine *partition.Replica // set before started is closed
 
 	start      func()        // nil once a goroutine has claimed it; guarded by Store.mu
 	urgent     chan struct{} // closed by PrioritizeStart
