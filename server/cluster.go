@@ -32,6 +32,8 @@ func (s *Server) metadataConfig() metadata.Config {
 		SealedEnd: func(t *metadata.Topic, p metadata.Partition, n uint32) (uint64, bool) {
 			return store.SealedEnd(s.host, t, p, n)
 		},
+		DefaultFactor: s.cfg.Cluster.DefaultFactor(),
+		NodeStatus:    func(id uint8) (bool, uint64) { return s.mesh.Alive(cluster.NodeID(id)), s.placer.FreeBytes(id) },
 	}
 	for _, id := range s.mesh.Nodes() {
 		mc.Nodes = append(mc.Nodes, uint8(id-1))

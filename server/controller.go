@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/controller"
@@ -13,8 +14,9 @@ import (
 // other parts of the server only once it runs.
 func (s *Server) newController() *controller.Loop {
 	c := s.cfg.Cluster
+	voters, _ := strconv.Atoi(c.MetadataVoters) // "auto" is 0
 	return controller.NewLoop(controller.Config{
-		Policy:    controller.Policy{Balance: true, KeepPrimaries: c.Placement == "leader" || !c.Rebalance},
+		Policy:    controller.Policy{Balance: c.AutoBalance, KeepPrimaries: c.Placement == "leader" || !c.Rebalance, MetadataVoters: voters},
 		Catalog:   func() *metadata.Catalog { return s.machine.Catalog() },
 		Leads:     func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Alive:     func(id uint8) bool { return s.mesh.Alive(cluster.NodeID(id)) },

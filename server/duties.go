@@ -44,7 +44,7 @@ func (s *Server) startDuties(o options) {
 	if !s.cfg.Cluster.Enabled {
 		return
 	}
-	s.duties.wg.Go(func() { s.newController().Run(ctx) })
+	s.duties.wg.Go(func() { s.placer.Run(ctx) })
 	s.duties.wg.Go(func() { s.membership.Run(ctx) })
 	s.duties.wg.Go(func() { s.watchRemoval(ctx) })
 	s.duties.wg.Go(func() { s.logFailovers(ctx) })

@@ -183,17 +183,20 @@ func (l *loader) issuers() []TrustedIssuer {
 	return out
 }
 
-// unusableReplicationFactor refuses a factor other than the number of nodes.
-func (c Cluster) unusableReplicationFactor() []*Problem {
-	nodes := strconv.Itoa(max(1, len(c.Nodes)))
-	factor := strings.ToLower(strings.TrimSpace(c.ReplicationFactor))
-	if factor == "" || factor == "all" || factor == nodes || factor == "1" && !c.Enabled {
-		return nil
+// DefaultFactor returns the default replication factor, of which "all" is the highest number of nodes, or 0 if it is invalid.
+func (c Cluster) DefaultFactor() uint8 {
+	text := strings.ToLower(strings.TrimSpace(c.ReplicationFactor))
+	if text == "all" {
+		return 255
 	}
-	return []*Problem{{
-		Key: "cluster.default_replication_factor", Given: strconv.Quote(c.ReplicationFactor), from: []string{"cluster.nodes"},
-		Takes: `expected "all" or the number of nodes (` + nodes + "): every node holds every partition",
-	}}
+	if n, err := strconv.ParseUint(text, 10, 8); err == nil {
+		return uint8(n)
+	}
+	return 0
+}
+
+func replicationFactor() rule[string] {
+	return rule[string]{"all, or an integer from 1 to 255", func(s string) bool { return Cluster{ReplicationFactor: s}.DefaultFactor() != 0 }}
 }
 
 // checkCluster holds the rules over the whole roster.

@@ -336,8 +336,12 @@ type Cluster struct {
 	Join []string
 	// Address is the peer address of a node that is not in Nodes; empty = that of TCP, with the port plus 10000.
 	Address string
-	// ReplicationFactor is "all" or the number of nodes, which mean the same.
+	// ReplicationFactor is the default of new topics: "all" or a number. See DefaultFactor.
 	ReplicationFactor string
+	// AutoBalance lets the controller even out replicas and preferred primaries.
+	AutoBalance bool
+	// MetadataVoters is "auto" or the highest number of voters of the metadata group.
+	MetadataVoters string
 }
 
 // ClusterTLS of the link between nodes.

@@ -85,8 +85,9 @@ func TestIggy010FileLoads(t *testing.T) {
 func TestIggy010KeysAreRefusedWithTheReason(t *testing.T) {
 	for variable, want := range map[string]string{
 		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=2":                 "",
-		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=3":                 `"all" or the number of nodes (2)`,
-		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=most":              `"all" or the number of nodes (2)`,
+		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=3":                 "",
+		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=0":                 "all, or an integer from 1 to 255",
+		"IGGY_CLUSTER_DEFAULT_REPLICATION_FACTOR=most":              "all, or an integer from 1 to 255",
 		"IGGY_EXTERNAL_AUTH_ENABLED=true":                           "callout is not implemented",
 		"IGGY_ENCRYPTION_RETIRED_KEK_FINGERPRINTS=39e4f0f95c3693c7": "keep an old key in encryption.previous_keys",
 		"IGGY_ENCRYPTION_PREVIOUS_KEYS=short":                       "got ******, expected 32 bytes in base64",

@@ -33,7 +33,6 @@ func (c *Config) unusable() []*Problem {
 		})
 	}
 	// To run without what was asked for would break a promise.
-	out = append(out, c.Cluster.unusableReplicationFactor()...)
 	if t := c.Telemetry; t.Enabled {
 		if t.LogsTransport != "http" {
 			out = append(out, &Problem{Key: "telemetry.logs.transport", Given: strconv.Quote(t.LogsTransport),
