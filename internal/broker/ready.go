@@ -109,7 +109,7 @@ func (b *Broker) Readiness() Readiness {
 func (b *Broker) look() Readiness {
 	r := Readiness{Metadata: b.MetadataCondition(), Conditions: map[Condition]int{}}
 	r.Ready, r.CaughtUp = r.Metadata == Fit, r.Metadata == Fit
-	reports := b.cfg.Router.CollectReports(b.ctx, false)
+	reports := b.cfg.Router.CollectFollowedReports(b.ctx)
 	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all partitions together
 	defer cancel()
 	for t, mp := range b.cfg.Metadata.Catalog().Partitions() {

@@ -27,7 +27,7 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 	}
 	if m.Flags&wire.ClusterStatusGroups != 0 {
 		out.Conditions = b.conditions(c.ctx, order)
-		reports := b.cfg.Router.CollectReports(c.ctx, true)
+		reports := b.cfg.Router.CollectReports(c.ctx)
 		b.refreshStats(c.ctx, cat.Topics())
 		for t, mp := range cat.Partitions() {
 			out.Groups = append(out.Groups, b.groupState(t, mp, reports, order))

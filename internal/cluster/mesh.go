@@ -208,14 +208,14 @@ func (m *Mesh) Starts(node uint64) uint64 {
 
 // Call asks a node. done is called once, on another goroutine or before Call
 // returns, and must not block; the request's body must not change before. Calls
-// to one node arrive in the order in which they are made.
+// to one node arrive in the order in which they are made, unless they are Large.
 func (m *Mesh) Call(to uint64, r *Request, done func(*Reply, error)) {
 	t := m.t.Load()
 	if t == nil {
 		done(nil, transport.ErrNotSent)
 		return
 	}
-	t.Call(to, [][]byte{r.header(), r.Body, r.Batch}, func(b []byte, err error) {
+	decode := func(b []byte, err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -227,7 +227,12 @@ func (m *Mesh) Call(to uint64, r *Request, done func(*Reply, error)) {
 			return
 		}
 		done(&reply, nil)
-	})
+	}
+	if pieces := [][]byte{r.header(), r.Body, r.Batch}; r.Large {
+		t.CallLarge(to, pieces, decode)
+	} else {
+		t.Call(to, pieces, decode)
+	}
 }
 
 // Ask is Call that waits, at most as long as ctx allows; then the outcome is

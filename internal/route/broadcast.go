@@ -57,9 +57,14 @@ type Report struct {
 	Node uint64
 }
 
-// CollectReports asks the other nodes, and this one if withOwn is set, about the partitions that they lead. The newest term wins.
-func (r *Router) CollectReports(ctx context.Context, withOwn bool) map[group.ID]Report {
-	return r.collectReports(ctx, nil, withOwn)
+// CollectReports asks all nodes about the partitions that they lead. The newest term wins.
+func (r *Router) CollectReports(ctx context.Context) map[group.ID]Report {
+	return r.collectReports(ctx, nil, true)
+}
+
+// CollectFollowedReports asks the other nodes about the partitions of which this one has a replica. Older releases report all.
+func (r *Router) CollectFollowedReports(ctx context.Context) map[group.ID]Report {
+	return r.collectReports(ctx, []byte{uint8(r.cfg.Peers.Self() - 1)}, false)
 }
 
 // CollectTopicReports asks all nodes about the partitions of one topic. Older releases ignore the filter and report all.
@@ -98,7 +103,12 @@ func (r *Router) serveReports(ctx context.Context, req *cluster.Request) *cluste
 
 // ownReports applies the filter of cluster.CodeGroups.
 func (r *Router) ownReports(ctx context.Context, filter []byte) []cluster.GroupReport {
+	cat := r.cfg.Store.Catalog()
 	return r.cfg.Store.Reports(ctx, func(k store.Key) bool {
+		if len(filter) == 1 { // a replica id
+			_, mp, _ := k.Find(cat)
+			return mp.Holds(filter[0])
+		}
 		return len(filter) != 8 || k.Stream == le.Uint32(filter) && k.Topic == le.Uint32(filter[4:])
 	})
 }

@@ -159,6 +159,9 @@ func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []N
 		if _, live := findNode(nodes, leader.Replica); !live {
 			out.Leader, out.ErrorCode = -1, codeLeaderNotAvailable
 		}
+		if out.Leader >= 0 && !slices.Contains(p.Members, uint8(out.Leader)) { // the destination of a move that is about to finish
+			p.Members = append(slices.Clip(p.Members), uint8(out.Leader))
+		}
 		for _, member := range p.Members {
 			out.Replicas = append(out.Replicas, int32(member))
 			if _, live := findNode(nodes, int32(member)); live {
