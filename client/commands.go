@@ -23,6 +23,9 @@ type TopicConfig struct {
 	// Persisted: a send is acknowledged when a majority has flushed it to disk, not
 	// when a majority has it.
 	Persisted bool
+	// ReplicationFactor is the number of nodes that hold each partition. To change it later, update the
+	// topic's option "replication_factor".
+	ReplicationFactor uint32
 	// Options are further options by key; [Client.DescribeOptions] lists them.
 	Options wire.Options
 }
@@ -41,6 +44,9 @@ func (t *TopicConfig) options() wire.Options {
 	}
 	if t.MaxSize > 0 {
 		o = o.Set(wire.OptMaxTopicSize, wire.Uint64Value(t.MaxSize))
+	}
+	if t.ReplicationFactor > 0 {
+		o = o.Set("replication_factor", wire.Uint32Value(t.ReplicationFactor))
 	}
 	if t.Persisted {
 		o = o.Set(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))

@@ -96,6 +96,28 @@ paths:
       summary: Iggy 0.10's metadata change feed, which Whippet does not offer. Always returns 501.
       responses:
         default: {$ref: "#/components/responses/Error"}
+  /cluster/placement:
+    get:
+      summary: List the nodes with their zones, states and replica counts, and the running replica moves.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Placement"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /cluster/nodes/{node}/removal:
+    parameters:
+      - {name: node, in: path, required: true, schema: {type: string}}
+    put:
+      summary: Drain a node, which then leaves the cluster. A refusal is 409 with the reason.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NodeRemoval"}}}}
+      responses:
+        "202": {description: Started}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Stop draining a node.
+      responses:
+        "202": {description: Accepted}
+        default: {$ref: "#/components/responses/Error"}
   /activity/nodes:
     get:
       summary: Get the counters of all nodes. Compare two responses to compute rates.
@@ -383,6 +405,33 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/PrimaryMove"}}}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Primary"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/partitions/{partition_id}/move:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: partition_id, in: path, required: true, schema: {type: integer, minimum: 0, maximum: 4294967295}}
+    put:
+      summary: Move a partition's replica from one node to another. A refusal is 409 with the reason.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ReplicaMove"}}}}
+      responses:
+        "202": {description: Started}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Cancel a partition's move.
+      responses:
+        "202": {description: Accepted}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/placement:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+    get:
+      summary: Get a topic's replication factor and the nodes that hold each partition.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TopicPlacement"}}}}
         default: {$ref: "#/components/responses/Error"}
   /streams/{stream_id}/topics/{topic_id}/messages:
     parameters:
@@ -1307,6 +1356,74 @@ components:
         primary: {type: boolean}
         reachable: {type: boolean}
         lag: {type: integer, nullable: true, minimum: 0, description: Committed log entries that the replica does not have yet; null if the primary does not know}
+    NodeNames: {type: array, items: {type: string}}
+    Placement:
+      type: object
+      additionalProperties: false
+      required: [nodes, moves, under_replicated]
+      properties:
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodePlacement"}}
+        moves: {type: array, items: {$ref: "#/components/schemas/Move"}}
+        under_replicated: {type: integer, minimum: 0, description: Partitions with fewer replicas on reachable nodes than their replication factor}
+    NodePlacement:
+      type: object
+      additionalProperties: false
+      required: [name, zone, state, reachable, replicas, obstacle]
+      properties:
+        name: {type: string}
+        zone: {type: string}
+        state: {type: string, enum: [joining, active, draining]}
+        reachable: {type: boolean}
+        replicas: {type: integer, minimum: 0, description: Partition replicas on the node}
+        obstacle: {type: string, description: "Why a draining node makes no progress, or empty"}
+    Move:
+      type: object
+      additionalProperties: false
+      required: [kind, stream_id, stream, topic_id, topic, partition_id, from, to, step, bytes_left, stalled]
+      properties:
+        kind: {type: string, enum: [partition, metadata, coordinator]}
+        stream_id: {type: integer, minimum: 0, nullable: true}
+        stream: {type: string, nullable: true, description: Also null if the caller may not read the topic}
+        topic_id: {type: integer, minimum: 0, nullable: true}
+        topic: {type: string, nullable: true}
+        partition_id: {type: integer, minimum: 0, description: "The partition's id, or the coordinator's number"}
+        from: {$ref: "#/components/schemas/NodeNames"}
+        to: {$ref: "#/components/schemas/NodeNames"}
+        step: {type: string}
+        bytes_left: {type: integer, minimum: 0}
+        stalled: {type: boolean, description: No progress for a minute}
+    TopicPlacement:
+      type: object
+      additionalProperties: false
+      required: [replication_factor, partitions]
+      properties:
+        replication_factor: {type: integer, minimum: 1}
+        partitions:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [id, replicas, adding, removing]
+            properties:
+              id: {type: integer, minimum: 0}
+              replicas: {$ref: "#/components/schemas/NodeNames"}
+              adding: {$ref: "#/components/schemas/NodeNames"}
+              removing: {$ref: "#/components/schemas/NodeNames"}
+    ReplicaMove:
+      type: object
+      additionalProperties: false
+      required: [from, to]
+      properties:
+        from: {type: string, description: Name of a node that has a replica}
+        to: {type: string, description: Name of a node that has none}
+      example: {from: node-0, to: node-3}
+    NodeRemoval:
+      type: object
+      additionalProperties: false
+      properties:
+        dead: {type: boolean, description: The node is down and will not return}
+        discard: {type: boolean, description: "With `dead`, partitions whose only replica was on the node start again empty"}
+      example: {dead: false}
     PrimaryMove:
       type: object
       additionalProperties: false

@@ -78,6 +78,11 @@ const (
 	CodeGetNodeActivity        Code = 9013
 	CodeGetTopicActivity       Code = 9014
 	CodeIdentifyTopic          Code = 9015
+	CodeGetPlacement           Code = 9016
+	CodeGetTopicPlacement      Code = 9017
+	CodeMoveReplica            Code = 9018
+	CodeRemoveNode             Code = 9019
+	CodeDiscardPartition       Code = 9020
 	CodeGetKafkaGroup          Code = 9030
 	CodeSetKafkaOffsets        Code = 9031
 	CodeDeleteKafkaGroup       Code = 9032

@@ -27,6 +27,21 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} replicas on {{ $labels.instance }} have been {{ $labels.condition }} for 15 minutes."}
+      - alert: WhippetUnderReplicated
+        expr: sum by (job) (whippet_under_replicated_partitions) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} partitions of {{ $labels.job }} have fewer replicas than their replication factor."}
+      - alert: WhippetMoveStalled
+        expr: sum by (job) (whippet_moves_stalled) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} replica moves of {{ $labels.job }} make no progress."}
+      - alert: WhippetNodeInTransition
+        expr: sum by (job, state) (whippet_nodes{state=~"joining|draining"}) > 0 unless on (job) sum by (job) (rate(whippet_moved_bytes_total[5m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} nodes of {{ $labels.job }} have been {{ $labels.state }} for 30 minutes, and no data is being copied."}
       - alert: WhippetNotReady
         expr: whippet_ready == 0
         for: 10m
@@ -60,6 +75,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "p99 send latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}."}
+      - alert: WhippetSlowKafkaProduce
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(whippet_kafka_request_duration_seconds_bucket{api="Produce"}[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "p99 latency of Kafka Produce requests is {{ $value | humanizeDuration }} on {{ $labels.instance }}."}
       - alert: WhippetGroupBehind
         expr: max by (job, stream, topic, group) (whippet_partition_lag_seconds) > 600
         for: 10m

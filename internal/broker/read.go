@@ -96,6 +96,12 @@ func lookup(code wire.Code) read {
 		return row((*Conn).ticket, false)
 	case wire.CodeTransferLeader:
 		return row((*Conn).transferLeader, false)
+	case wire.CodeGetPlacement:
+		return row((*Conn).getPlacement, false)
+	case wire.CodeGetTopicPlacement:
+		return row((*Conn).getTopicPlacement, false)
+	case wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition:
+		return row((*Conn).changePlacement, false)
 	case wire.CodeGetHolders:
 		return row((*Conn).holders, false)
 	case wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup:

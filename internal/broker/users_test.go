@@ -102,7 +102,12 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{servers, &wire.GetClients{}},
 		{servers, &wire.ClusterStatus{}},
 		{servers, &wire.GetNodeActivity{}},
+		{servers, &wire.GetPlacement{}},
 		{needs{"ManageServers"}, &wire.TransferLeader{}},
+		{needs{"ManageServers"}, &wire.MoveReplica{Stream: s, Topic: tp}},
+		{needs{"ManageServers"}, &wire.RemoveNode{}},
+		{needs{}, &wire.DiscardPartition{Stream: s, Topic: tp}}, // ManageServers and the permission to manage the topic
+		{read, &wire.GetTopicPlacement{Stream: s, Topic: tp}},
 		{readUsers, &wire.GetUser{User: wire.ID(0)}},
 		{readUsers, &wire.GetUsers{}},
 		{users, &wire.CreateUser{Username: "new", Password: "secret"}},

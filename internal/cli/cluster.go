@@ -9,10 +9,12 @@ import (
 
 // clusterCmd groups the commands about the cluster.
 type clusterCmd struct {
-	Metadata clusterMetadataCmd `cmd:"" name:"metadata" aliases:"m" help:"List the nodes advertised to clients."`
-	Status   clusterStatusCmd   `cmd:"" name:"status" aliases:"s" help:"Show node health, and the primary (leader) and replica lag of every partition."`
-	Wait     clusterWaitCmd     `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
-	Transfer clusterTransferCmd `cmd:"" name:"transfer" help:"Temporarily transfer leadership of the metadata or of a partition to another node."`
+	Metadata   clusterMetadataCmd   `cmd:"" name:"metadata" aliases:"m" help:"List the nodes advertised to clients."`
+	Status     clusterStatusCmd     `cmd:"" name:"status" aliases:"s" help:"Show node health, and the primary (leader) and replica lag of every partition."`
+	Wait       clusterWaitCmd       `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
+	Moves      clusterMovesCmd      `cmd:"" name:"moves" help:"List or cancel replica moves."`
+	RemoveNode clusterRemoveNodeCmd `cmd:"" name:"remove-node" help:"Move a node's replicas to the other nodes, and remove it from the cluster."`
+	Transfer   clusterTransferCmd   `cmd:"" name:"transfer" help:"Temporarily transfer leadership of the metadata or of a partition to another node."`
 }
 
 type clusterMetadataCmd struct {

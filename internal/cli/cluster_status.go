@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +28,10 @@ type nodeStateView struct {
 	Starts *uint64 `json:"start_counter"`
 	// Condition is "ready", or what keeps the node from that; null when it has not said.
 	Condition *string `json:"condition"`
+	// Zone, State and Replicas are absent if the server does not report placement.
+	Zone     *string `json:"zone,omitempty"`
+	State    string  `json:"state,omitempty"`
+	Replicas *uint32 `json:"replicas,omitempty"`
 }
 
 type followerView struct {
@@ -53,6 +59,21 @@ type groupStateView struct {
 type clusterStatusView struct {
 	Nodes  []nodeStateView  `json:"nodes"`
 	Groups []groupStateView `json:"groups"`
+	// UnderReplicated and Moves are absent if the server does not report placement.
+	UnderReplicated *uint32 `json:"under_replicated,omitempty"`
+	Moves           *int    `json:"moves,omitempty"`
+}
+
+// addPlacement adds the nodes' zones, states and replica counts.
+func (v *clusterStatusView) addPlacement(p *wire.Placement) {
+	v.UnderReplicated, v.Moves = &p.UnderReplicated, new(len(p.Moves))
+	for _, n := range p.Nodes {
+		at := slices.IndexFunc(v.Nodes, func(known nodeStateView) bool { return known.Name == n.Name })
+		if at < 0 { // a joining node is not advertised yet
+			at, v.Nodes = len(v.Nodes), append(v.Nodes, nodeStateView{Name: n.Name, Role: wire.RoleFollower.String(), Reachable: n.Reachable})
+		}
+		v.Nodes[at].Zone, v.Nodes[at].State, v.Nodes[at].Replicas = &n.Zone, n.State, &n.Replicas
+	}
 }
 
 // How long one look may take, and the pause between two of --watch.
@@ -118,6 +139,11 @@ func lookAtCluster(ctx context.Context, conn *client.Client, names *topicNames) 
 		return nil, err
 	}
 	view := statusView(status)
+	if placement, err := conn.Placement(ctx); err == nil {
+		view.addPlacement(placement)
+	} else if !noExtension(err) {
+		return nil, err
+	}
 	names.fill(ctx, view)
 	return view, nil
 }
@@ -253,9 +279,25 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		if n.Condition != nil {
 			condition = *n.Condition
 		}
-		nodes = append(nodes, []string{n.Name, n.Role, yesNo(n.Reachable), condition, starts, leads})
+		row := []string{n.Name, n.Role, yesNo(n.Reachable), condition, starts, leads}
+		if n.Replicas != nil {
+			row = append(row, strconv.FormatUint(uint64(*n.Replicas), 10), n.State, cmp.Or(*n.Zone, "-"))
+		} else if v.Moves != nil { // it left between the two requests
+			row = append(row, "-", "removed", "-")
+		}
+		nodes = append(nodes, row)
 	}
-	p.Sheet(output.Sheet{Header: []string{"Node", "Role", "Reachable", "Replicas", "Starts", "Primaries"}, Rows: nodes, None: "No nodes."})
+	header := []string{"Node", "Role", "Reachable", "Replicas", "Starts", "Primaries"}
+	if v.Moves != nil {
+		header = append(header, "Partitions", "State", "Zone")
+	}
+	p.Sheet(output.Sheet{Header: header, Rows: nodes, None: "No nodes."})
+	if v.Moves != nil && *v.UnderReplicated > 0 {
+		p.Line("Under-replicated: %s.", plural(*v.UnderReplicated, "partition"))
+	}
+	if v.Moves != nil && *v.Moves > 0 {
+		p.Line("Running: %s; see \"whippet cluster moves\".", plural(uint32(*v.Moves), "replica move"))
+	}
 	if !leader {
 		p.Line("The metadata has no leader: logins and changes to streams and topics are unavailable.")
 	}
@@ -280,6 +322,7 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 
 // statusLegend explains the columns that do not explain themselves.
 const statusLegend = `Replicas: ready, or the number of replicas on the node that are not ready, and why.
+Partitions: the number of partitions of which the node holds a replica.
 Preferred: the node that becomes the primary whenever it can. Term: the election term.
 Followers behind: replica lag in writes; one send is one write.`
 

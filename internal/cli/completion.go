@@ -179,6 +179,8 @@ func (c *completion) existing(argument string) (names []string) {
 		list = []string{"consumer-group", "list", "--", at("stream"), at("topic")}
 	case "user":
 		list = []string{"user", "list"}
+	case "node", "from", "to":
+		list = []string{"cluster", "metadata"}
 	case "name":
 		if c.node.Parent.Name != "context" || c.node.Name == "create" {
 			return nil
@@ -193,7 +195,11 @@ func (c *completion) existing(argument string) (names []string) {
 	p := c.p
 	p.Args, p.Stdin, p.Stdout, p.Stderr = slices.Concat(c.options, []string{"--json"}, list), strings.NewReader(""), &out, io.Discard
 	var found []struct{ Name, Username string }
-	if Run(ctx, p) != exitOK || json.Unmarshal([]byte(out.String()), &found) != nil {
+	var document any = &found
+	if list[0] == "cluster" {
+		document = &struct{ Nodes any }{&found}
+	}
+	if Run(ctx, p) != exitOK || json.Unmarshal([]byte(out.String()), document) != nil {
 		return nil
 	}
 	for _, f := range found {

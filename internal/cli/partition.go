@@ -17,7 +17,9 @@ type partitionCmd struct {
 	Create partitionCreateCmd `cmd:"" name:"create" aliases:"c" help:"Add partitions to a topic."`
 	Delete partitionDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete the partitions with the highest IDs."`
 
-	MovePrimary movePrimaryCmd `cmd:"" name:"move-primary" help:"Move a partition's primary to another node, and make that its preferred node."`
+	Move        partitionMoveCmd    `cmd:"" name:"move" help:"Move a partition's replica from one node to another."`
+	Discard     partitionDiscardCmd `cmd:"" name:"discard" help:"Replace a partition whose replicas are lost by an empty one."`
+	MovePrimary movePrimaryCmd      `cmd:"" name:"move-primary" help:"Move a partition's primary to another node, and make that its preferred node."`
 }
 
 type partitionCreateCmd struct {
@@ -78,6 +80,30 @@ func (c *partitionDeleteCmd) Run(inv *invocation) error {
 	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Partitions: c.Count},
 		fmt.Sprintf("Deleted %s from %s", n, c.path()),
 		"Deleted %s for topic with ID: %s and stream with ID: %s", n, c.Topic, c.Stream)
+	return nil
+}
+
+type partitionDiscardCmd struct {
+	topicArgs   `embed:""`
+	Partition   uint32 `arg:"" name:"partition" help:"Partition ID."`
+	confirmFlag `embed:""`
+}
+
+// Run recreates the partition.
+func (c *partitionDiscardCmd) Run(inv *invocation) error {
+	inv.out.Executing("discard partition %d of %s", c.Partition, c.topicArgs)
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	if err := c.confirm(inv, "Delete all messages and committed offsets of %s/%d?", c.path(), c.Partition); err != nil {
+		return err
+	}
+	if err := conn.DiscardPartition(inv.ctx, c.Stream.name(), c.Topic.name(), c.Partition); err != nil {
+		return placementFailed(err, "discard %s/%d", c.path(), c.Partition)
+	}
+	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Partition: &c.Partition},
+		"Discarded %s/%d; it starts again at offset 0", c.path(), c.Partition)
 	return nil
 }
 

@@ -20,7 +20,7 @@ import (
 type topicCmd struct {
 	Create topicCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a topic."`
 	Delete topicDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a topic and all its messages."`
-	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Change a topic's name, retention or size limit."`
+	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Change a topic's name, retention, size limit or replication factor."`
 	Get    topicGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show a topic."`
 	List   topicListCmd   `cmd:"" name:"list" aliases:"l" help:"List the topics of a stream."`
 	Purge  topicPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages and committed offsets of a topic."`
@@ -85,6 +85,7 @@ type topicCreateCmd struct {
 	Name             newName `arg:"" name:"name" help:"Topic name."`
 	Partitions       uint32  `arg:"" name:"partitions" help:"Number of partitions, 0 to 1000."`
 	topicLimits      `embed:""`
+	factorFlag       `embed:""`
 	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a send is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
 	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
 	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\"). Repeatable."`
@@ -100,6 +101,9 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 		return err
 	}
 	options, err := c.Set.options()
+	if err == nil {
+		options, err = c.addFactor(options)
+	}
 	if err != nil {
 		return err
 	}
@@ -123,7 +127,7 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 		Partitions: partitions, Options: c.options(options, compression, expiry, size),
 	})
 	if err != nil {
-		return failed(err, "create topic %q in stream %s", c.Name, c.Stream)
+		return failed(explainFactor(inv.ctx, conn, err), "create topic %q in stream %s", c.Name, c.Stream)
 	}
 	inv.out.Result(viewTopicDetails(t),
 		fmt.Sprintf("Created topic %s/%s (%s)", c.Stream, c.Name, plural(c.Partitions, "partition")),
@@ -201,6 +205,7 @@ type topicUpdateCmd struct {
 	Name          newName `arg:"" optional:"" name:"name" help:"New name. Default: the current name."`
 	topicLimits   `embed:""`
 	MessageExpiry *string `name:"message-expiry" short:"e" placeholder:"DURATION" help:"Same as --retention."`
+	factorFlag    `embed:""`
 	updateFlags   `embed:""`
 }
 
@@ -241,6 +246,7 @@ func (inv *invocation) changes(was, is *wire.TopicDetails) string {
 		{"compression algorithm", was.Compression.String(), is.Compression.String()},
 		{"message expiry", inv.expiryText(was.MessageExpiry), inv.expiryText(is.MessageExpiry)},
 		{"max topic size", units.SizeLimit(was.MaxTopicSize), units.SizeLimit(is.MaxTopicSize)},
+		{"replication factor", factorText(was), factorText(is)},
 	} {
 		if limit[1] != limit[2] {
 			list = append(list, fmt.Sprintf("%s is %s now, was %s", limit[0], limit[2], limit[1]))
@@ -276,8 +282,8 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 		return err
 	}
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
-	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && !inv.given["max-topic-size"] {
-		return inv.nothingToUpdate("a new name, --retention or --max-topic-size")
+	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && c.Factor == nil && !inv.given["max-topic-size"] {
+		return inv.nothingToUpdate("a new name, --retention, --max-topic-size or --replication-factor")
 	}
 	if err := c.checkName(); err != nil && !released {
 		return err
@@ -288,6 +294,9 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	}
 	keepCompression := c.Name == ""
 	options := limitOptions(nil, compression, expiry, size).Delete(wire.OptCompression)
+	if options, err = c.addFactor(options); err != nil {
+		return err
+	}
 	if c.Name, options, err = c.resolve(wire.ScopeTopic, c.Name, options); err != nil {
 		return err
 	}
@@ -314,7 +323,7 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	}
 	err = conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), options)
 	if err != nil {
-		return failed(err, "update %s", c.topicArgs)
+		return failed(explainFactor(inv.ctx, conn, err), "update %s", c.topicArgs)
 	}
 	changed := ""
 	if is, err := conn.Topic(inv.ctx, c.Stream.name(), string(c.Name)); !released && errors.Join(wasErr, err) == nil {
@@ -365,6 +374,16 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	}
 	view := viewTopicDetails(t)
 	view.Held = held
+	placement, err := topicPlacement(inv.ctx, conn, c.Stream.name(), c.Topic.name())
+	if err != nil {
+		return failed(err, "get the replicas of %s", c.topicArgs)
+	}
+	if placement != nil {
+		view.addPlacement(placement)
+		if inv.out.Terse {
+			rows = append(rows, placementRows(placement)...)
+		}
+	}
 	for _, h := range held {
 		rows = append(rows, []string{"Held back", h.String()})
 	}

@@ -82,18 +82,22 @@ func (l limit) MarshalJSON() ([]byte, error) {
 }
 
 type partitionView struct {
-	ID            uint32 `json:"id"`
-	CreatedAt     uint64 `json:"created_at"`
-	Segments      uint32 `json:"segments_count"`
-	CurrentOffset uint64 `json:"current_offset"`
-	Size          uint64 `json:"size"`
-	Messages      uint64 `json:"messages_count"`
+	ID            uint32   `json:"id"`
+	CreatedAt     uint64   `json:"created_at"`
+	Segments      uint32   `json:"segments_count"`
+	CurrentOffset uint64   `json:"current_offset"`
+	Size          uint64   `json:"size"`
+	Messages      uint64   `json:"messages_count"`
+	Replicas      []string `json:"replicas,omitempty"`
+	Adding        []string `json:"adding,omitempty"`
+	Removing      []string `json:"removing,omitempty"`
 }
 
 type topicDetailsView struct {
 	topicView
-	Partitions []partitionView `json:"partitions"`
-	Held       []holderView    `json:"held_back,omitempty"`
+	ReplicationFactor uint32          `json:"replication_factor,omitempty"`
+	Partitions        []partitionView `json:"partitions"`
+	Held              []holderView    `json:"held_back,omitempty"`
 }
 
 // holderView is a consumer for which messages are kept beyond the topic's limits.

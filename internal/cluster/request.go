@@ -59,6 +59,9 @@ const (
 	CodeFlushQuorum wire.Code = 9134
 	// CodeBacklog locates and measures what a consumer could read.
 	CodeBacklog wire.Code = 9135
+	// CodeMoves asks for the moves of the groups that a node leads. The payload is a sequence of group u64, bytes left u64, stalled u8,
+	// length u8 and the name of the step. It is sent only while a group is moving, and so not before cluster version 10.
+	CodeMoves wire.Code = 9140
 )
 
 // Request is what one node asks of another.

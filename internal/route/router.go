@@ -78,7 +78,7 @@ func New(cfg Config) *Router {
 		cluster.CodeKafkaGroup: r.serveGroupCommand,
 		cluster.CodeQuery:      r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
 		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
-		wire.CodeRestoreMessages: r.serveRestore,
+		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves,
 	}
 	return r
 }

@@ -81,14 +81,15 @@ type Metrics struct {
 	Reserve          int64             // free disk space below which writes are rejected; negative = unknown
 	DiskFull         bool
 	Journal          journal.Stats
-	Leads            int // partitions led
+	Leads            int   // partitions led
+	MovedBytes       int64 // downloaded for moves
 }
 
 // Metrics returns the current values.
 func (s *Store) Metrics() Metrics {
 	f := s.cfg.Host.Figures()
 	leads := len(slices.DeleteFunc(s.Running(), func(part *Partition) bool { return !part.Leadership().Elected }))
-	return Metrics{f.Elected, f.Offers, f.Flushes, f.Cached, f.FromDisk, f.Reserve, f.DiskFull, f.Journal, leads}
+	return Metrics{f.Elected, f.Offers, f.Flushes, f.Cached, f.FromDisk, f.Reserve, f.DiskFull, f.Journal, leads, s.cfg.Host.MovedBytes()}
 }
 
 // Elections is Metrics.Elected alone, which takes no lock.

@@ -142,6 +142,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_primaries", "Partitions for which this node is the primary.", float64(f.Leads))
 	out.gauge("whippet_copy_offers", "Logs that this node currently offers to replicas that catch up by copying.", float64(f.Offers))
 	out.gauge("whippet_metadata_leader", "1 if this node is the metadata leader.", number(f.LeadsMetadata))
+	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))
+	out.placement(b.PlacementMetrics(), f.LeadsMetadata)
 
 	partitions, groups := b.GroupLags()
 	for _, l := range groups {

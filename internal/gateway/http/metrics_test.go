@@ -40,7 +40,7 @@ func (a always) Partition(*client.Message, uint32) uint32 { return uint32(a) }
 
 // inUse is a node with a topic of two partitions, three messages in the second, and a group that has passed one of them. Its caller has
 // the token for scrapes only.
-func inUse(t *testing.T) *caller {
+func inUse(t *testing.T, more ...func(*whippettest.Server)) *caller {
 	t.Helper()
 	srv := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.MetricsToken = scrapeToken }))
 	c, err := client.Connect(t.Context(), srv.ConnectionString())
@@ -64,6 +64,9 @@ func inUse(t *testing.T) *caller {
 	root.want(200, "GET /streams/s/topics/t/messages?consumer_id=1&partition_id=1&count=2", "")
 	must(nil, c.JoinConsumerGroup(t.Context(), "s", "t", "g"))
 	must(nil, c.StoreConsumerOffset(t.Context(), wire.GroupConsumer(wire.Name("g")), "s", "t", 1, 0))
+	for _, use := range more {
+		use(srv)
+	}
 	return visit(t, srv.URL()).as(scrapeToken)
 }
 
@@ -78,6 +81,7 @@ func TestMetrics(t *testing.T) {
 		"whippet_received_messages_total": 3, "whippet_delivered_messages_total": 2, "whippet_refused_sign_ins_total": 2,
 		`whippet_request_duration_seconds_count{command="message.send"}`: 3,
 		"whippet_primaries": 2, "whippet_metadata_leader": 1, "whippet_elections_total": 3, "whippet_ready": 1,
+		`whippet_nodes{state="active"}`: 1, "whippet_under_replicated_partitions": 0, "whippet_moves_running": 0,
 		`whippet_replicas{condition="ok"}`: 2, `whippet_replicas{condition="fenced"}`: 0,
 		`whippet_group_lag_messages{group="g",stream="s",topic="t"}`:                   2,
 		`whippet_partition_lag_messages{group="g",partition="1",stream="s",topic="t"}`: 2,

@@ -7,7 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/whippetmq/whippet/whippettest"
 )
 
 const monitoring = "../../../deploy/monitoring/"
@@ -66,10 +70,30 @@ var (
 	matcher  = regexp.MustCompile(`(\w+)(=~|!=|!~|=)"([^"]*)"`)
 )
 
+// useKafka produces a record and commits an offset, so that the Kafka gateway's series exist.
+func useKafka(t *testing.T) func(*whippettest.Server) {
+	return func(srv *whippettest.Server) {
+		c, err := kgo.NewClient(kgo.SeedBrokers(srv.KafkaAddr()), kgo.AllowAutoTopicCreation())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "events", Value: []byte("hello")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Group = "g"
+		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "events", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}
+		if reply, err := commit.RequestWith(t.Context(), c); err != nil || reply.Topics[0].Partitions[0].ErrorCode != 0 {
+			t.Fatalf("commit: %+v, %v", reply, err)
+		}
+	}
+}
+
 // An alert on a name that no node has would never fire, and nobody would notice.
 func TestMonitoringNamesWhatThereIs(t *testing.T) {
 	t.Parallel()
-	text := "\n" + string(inUse(t).want(200, "GET /metrics", "").body)
+	text := "\n" + string(inUse(t, useKafka(t)).want(200, "GET /metrics", "").body)
 	has := func(name, label, value string) bool {
 		for line := range strings.Lines(text) {
 			if (strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ")) && (label == "" || strings.Contains(line, label+`="`+value+`"`)) {

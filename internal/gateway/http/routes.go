@@ -32,6 +32,9 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	{"GET /options/{scope}", optionCatalog, false},
 	{"POST /snapshot", snapshot, false},
 	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
+	{"GET /cluster/placement", read(func(*call) *wire.GetPlacement { return &wire.GetPlacement{} }, viewPlacement), false},
+	{"PUT /cluster/nodes/{node}/removal", removeNode, false},
+	{"DELETE /cluster/nodes/{node}/removal", cancelRemoval, false},
 	{"GET /metadata/changes", func(*call) error { return wire.ErrFeatureUnavailable }, false}, // Iggy 0.10's change feed
 	{"GET /activity/nodes", read(func(*call) *wire.GetNodeActivity { return &wire.GetNodeActivity{} }, viewNodeActivity), false},
 	{"GET /activity/streams", read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} }, viewTopicActivity), false},
@@ -91,6 +94,11 @@ var routes = []route{ //nolint:gochecknoglobals // a table
 	}), false},
 
 	{"PUT " + ofTopic + "/partitions/{partition_id}/primary", movePrimary, false},
+	{"PUT " + ofTopic + "/partitions/{partition_id}/move", moveReplica, false},
+	{"DELETE " + ofTopic + "/partitions/{partition_id}/move", cancelMove, false},
+	{"GET " + ofTopic + "/placement", read(func(c *call) *wire.GetTopicPlacement {
+		return &wire.GetTopicPlacement{Stream: c.stream(), Topic: c.topic()}
+	}, schema.TopicPlacementOf), false},
 
 	{"POST " + ofTopic + "/messages", produce, false},
 	{"GET " + ofTopic + "/messages", poll, false},

@@ -23,6 +23,11 @@ export const retentionField = (value) => field({
   name: 'message_expiry', title: 'Retention time', value, required: true, help: 'Older messages are deleted. For example 12h, 7d or never.',
 });
 
+export const factorField = (value = '') => field({
+  name: 'replication_factor', title: 'Replication factor', type: 'number', min: 1, value, required: value !== '', placeholder: 'Default',
+  help: 'Number of nodes that hold each partition. The default is three, or all nodes if there are fewer.',
+});
+
 export function newTopic(stream) {
   dialog({
     title: 'New topic', action: 'Create topic',
@@ -32,11 +37,13 @@ export function newTopic(stream) {
         name: 'partitions', title: 'Partitions', type: 'number', min: 1, max: 1000, value: live.nodes.length > 1 ? 2 * live.nodes.length : 1, required: true,
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
+      factorField(),
       retentionField('never'),
     ],
     async act(values) {
       const topic = await api.change('POST', `streams/${stream}/topics`, {
-        name: values.name, partitions_count: Number(values.partitions), options: { message_expiry: values.message_expiry.trim() },
+        name: values.name, partitions_count: Number(values.partitions),
+        options: { message_expiry: values.message_expiry.trim(), replication_factor: values.replication_factor || undefined },
       });
       await poll();
       location.hash = topicLink(stream, topic.id);

@@ -19,6 +19,7 @@ export class Silence extends Error {}
 let session = JSON.parse(store.getItem('whippet') ?? 'null'); // {token, renew, user}; renew is when the token has lived half its life
 let places = [home];
 let current = 0;
+let allowed = null; // the hosts of the nodes when the page was loaded
 export const events = new EventTarget(); // "ended": the session has ended
 
 export const user = () => session?.user;
@@ -83,6 +84,9 @@ export async function comeHome() {
   await ask(home, 'GET', 'readyz', undefined, 1000).then(() => { current = 0; }, () => {});
 }
 
+// outdated reports whether a node has joined since this page was loaded. The page's security policy does not let it fail over to that node.
+export const outdated = () => places[current] === home && places.some((place) => allowed && !allowed.has(place.host));
+
 // learn remembers where the other nodes are.
 async function learn() {
   const { nodes } = await get('cluster/metadata');
@@ -90,6 +94,7 @@ async function learn() {
   const now = places[current];
   const others = nodes.filter((node) => node.endpoints.http).map((node) => new URL(`${home.protocol}//${host(node)}:${node.endpoints.http}/`));
   places = [home, ...others.filter((place) => place.host !== home.host)];
+  allowed ??= new Set(places.map((place) => place.host));
   current = Math.max(0, places.findIndex((place) => place.host === now.host));
 }
 

@@ -28,6 +28,10 @@ const offline = h('p', { class: 'banner', role: 'alert', hidden: true }, 'No nod
 let page = null;
 
 function route() {
+  if (api.outdated() && !live.silent) {
+    location.reload(); // between two pages, nothing that the user has typed is lost
+    return;
+  }
   const [pattern, make, section] = pages.find(([candidate]) => candidate.test(location.hash));
   const parameters = Object.fromEntries(Object.entries(pattern.exec(location.hash).groups ?? {}).map(([key, value]) => [key, /^\d+$/.test(value) ? Number(value) : value]));
   const first = page === null;

@@ -8,6 +8,7 @@ export const span = 15 * 60000; // of the history
 
 const initial = () => ({
   node: null, nodes: [], nodesError: null, streams: null, streamsError: null, now: null, history: [], events: [], silent: false,
+  moves: [], underReplicated: 0,
 });
 
 // live is the latest data. In a point of the history, null means unknown, and undefined that the value was not measured.
@@ -64,9 +65,9 @@ async function fetchActivity() {
   const mine = session;
   const attempt = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
   const missed = Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
-  const [nodes, streams, history] = await Promise.all([
+  const [nodes, streams, history, placement] = await Promise.all([
     attempt(api.get('activity/nodes')), attempt(api.get('activity/streams')), missed ? attempt(api.get('activity/history')) : {},
-    attempt(api.refresh()),
+    attempt(api.get('cluster/placement')), attempt(api.refresh()),
   ]);
   if (mine !== session) return;
   const silent = nodes.error instanceof api.Silence || streams.error instanceof api.Silence;
@@ -77,23 +78,33 @@ async function fetchActivity() {
     live.now = { time, ...unknownTraffic, lag: null };
     return;
   }
-  if (nodes.value) updateNodes(nodes.value, time);
+  const before = nodeNames();
+  if (nodes.value) updateNodes(nodes.value, placement.value, time);
   else live.nodes = [];
-  if (streams.value) updateStreams(streams.value, time);
+  Object.assign(live, { moves: placement.value?.moves ?? [], underReplicated: placement.value?.under_replicated ?? 0 });
+  const reshaped = before !== '' && live.nodes.length > 0 && before !== nodeNames();
+  if (reshaped) api.resume().catch(() => {}); // the next poll finds out if the session has ended
+  if (streams.value) updateStreams(streams.value, time, reshaped);
   if (history.value) mergeHistory(history.value, time);
   record(time);
   polled = time;
 }
 
-function updateNodes(response, time) {
+const nodeNames = () => live.nodes.map((node) => node.name).join('\n');
+
+function updateNodes(response, placement, time) {
   const before = new Map(live.nodes.map((node) => [node.name, node]));
   for (const node of response.nodes) {
     const old = before.get(node.name);
+    node.placement = placement?.nodes.find((one) => one.name === node.name) ?? old?.placement;
+    if (!old && before.size > 0) logEvent(`${node.name} joined the cluster.`);
     if (!old) continue;
+    if (old.placement?.state === 'active' && node.placement?.state === 'draining') logEvent(`${node.name} is draining.`);
     if (old.reachable && !node.reachable) logEvent(`${node.name} is unreachable.`, true);
     else if (node.reachable && (!old.reachable || old.start_counter < node.start_counter)) logEvent(`${node.name} is back online.`);
     if (old.role !== 'leader' && node.role === 'leader') logEvent(`${node.name} was elected metadata leader.`);
   }
+  for (const name of before.keys()) if (!response.nodes.some((node) => node.name === name)) logEvent(`${name} left the cluster.`);
   bounds = response.send_bounds;
   live.node = response.node;
   for (const node of response.nodes) node.rates = counters ? rates(counters.of.get(node.name), node.figures, time - counters.time) : undefined;
@@ -112,7 +123,8 @@ function rates(old, now, ms) {
   };
 }
 
-function updateStreams(streams, time) {
+// Primaries are positions in the node list, so they cannot be compared with the last poll if that list has changed (reshaped).
+function updateStreams(streams, time, reshaped) {
   const moved = new Map();
   const before = lengths;
   lengths = new Map();
@@ -127,7 +139,7 @@ function updateStreams(streams, time) {
       if (appended === null || old?.appended === null) topic.rate = null;
       else if (old) topic.rate = (Math.max(0, appended - old.appended) * 1000) / (time - old.time);
       topic.primaries.forEach((node, partition) => {
-        const from = old?.primaries[partition] ?? node;
+        const from = reshaped ? node : old?.primaries[partition] ?? node;
         if (from !== node) moved.set(`${from} ${node}`, (moved.get(`${from} ${node}`) ?? 0) + 1);
       });
       lengths.set(topic.key, { appended, time, primaries: topic.primaries });
@@ -145,6 +157,14 @@ function updateStreams(streams, time) {
 
 export const topics = () => (live.streams ?? []).flatMap((stream) => stream.topics);
 export const findTopic = (stream, id) => live.streams?.find((one) => one.id === stream)?.topics.find((one) => one.id === id);
+export const findNode = (name) => live.nodes.find((node) => node.name === name);
+
+// nodeLabel is the number in a node's name if all names end in different numbers, so that it stays the same when other nodes leave.
+export function nodeLabel(index) {
+  const numbers = live.nodes.map((node) => /\d{1,3}$/.exec(node.name)?.[0]);
+  return (!numbers.includes(undefined) && new Set(numbers).size === numbers.length && numbers[index]) || String(index);
+}
+
 export const nodeName = (index) => live.nodes[index]?.name ?? `node ${index}`;
 
 const unknownTraffic = { received: null, delivered: null, p50: null, p99: null };

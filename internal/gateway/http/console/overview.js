@@ -2,7 +2,8 @@ import { newStream } from './actions.js';
 import { chart } from './chart.js';
 import { badge, h, keyed, name, redraw, text } from './dom.js';
 import { bytes, duration, known, number, plural, rate } from './format.js';
-import { live, nodeName, topics } from './live.js';
+import { live, nodeLabel, nodeName, topics } from './live.js';
+import { moves } from './moves.js';
 import { button, placeholder, topicLink, topicPath } from './page.js';
 import { table } from './table.js';
 import { timeOfDay, zone } from './zone.js';
@@ -29,6 +30,7 @@ export function overview() {
   const health = h('p', { class: 'health' });
   const charts = createCharts();
   const nodes = nodeTable();
+  const running = moves();
   const nodesState = placeholder();
   const events = h('ol', { class: 'events card', role: 'log' });
   const eventsPart = h('section', null, h('header', null, h('h2', null, 'Events', h('small', null, zone()))), events);
@@ -41,6 +43,7 @@ export function overview() {
     showHealth(health);
     for (const one of charts) one.update();
     nodes.update(live.nodes);
+    running.update();
     nodes.element.hidden = live.nodes.length === 0;
     if (live.nodes.length > 0) nodesState.hide();
     else if (live.nodesError) nodesState.fail('nodes', live.nodesError, 'Read servers');
@@ -71,6 +74,7 @@ export function overview() {
     element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Overview'), health),
       h('div', { class: 'charts' }, charts.map((one) => one.element)),
       h('div', { class: 'beside' }, h('section', null, h('header', null, h('h2', null, 'Nodes')), nodesState.element, nodes.element), eventsPart),
+      running.element,
       h('section', null, h('header', null, h('h2', null, 'Topics', count), filter, button('New stream', newStream)), topicsState.element, list.element)),
     update,
   };
@@ -86,6 +90,7 @@ function showHealth(health) {
   if (down.length > 0) problems.push(`${names(down)} ${down.length === 1 ? 'is' : 'are'} unreachable.`);
   if (offline > 0) problems.push(`${plural(offline, 'partition has', 'partitions have')} no primary and cannot accept sends.`);
   else if (down.length > 0) problems.push('Every partition has a primary.');
+  if (live.underReplicated > 0) problems.push(`${plural(live.underReplicated, 'partition is', 'partitions are')} under-replicated.`);
   if (full.length > 0) problems.push(`Disk full on ${names(full)}: sends are rejected.`);
   health.classList.toggle('bad', problems.length > 0);
   text(health, problems.join(' ') || (live.nodes.length === 1 ? 'The node is up.' : `All ${number(live.nodes.length)} nodes are up.`));
@@ -103,13 +108,16 @@ function nodeTable() {
     caption: 'Nodes', key: (node) => node.name, empty: '',
     columns: [
       {
-        title: 'Node', class: 'nowrap', signature: (node) => node.name,
-        render: (node) => [h('i', { class: 'node', 'aria-hidden': 'true' }, String(live.nodes.indexOf(node))), ' ', name(node.name)],
+        title: 'Node', class: 'nowrap', signature: (node) => [nodeLabel(live.nodes.indexOf(node)), node.placement?.zone],
+        render: (node) => [h('i', { class: 'node', 'aria-hidden': 'true' }, nodeLabel(live.nodes.indexOf(node))), ' ', name(node.name),
+          node.placement?.zone ? [' ', badge('plain', name(node.placement.zone), 'Zone')] : null],
       },
       {
-        title: 'Status', class: 'badges', signature: (node) => [status(node), node.role],
-        render: (node) => [badge(...status(node)), node.role === 'leader' && badge('plain', 'Leader', 'Leader of the cluster metadata')],
+        title: 'Status', class: 'badges', signature: (node) => [status(node), node.role, node.placement?.state, node.placement?.obstacle],
+        render: (node) => [badge(...status(node)), node.role === 'leader' && badge('plain', 'Leader', 'Leader of the cluster metadata'),
+          node.placement?.state === 'draining' && badge('warn', 'Draining', node.placement.obstacle || 'Its replicas are moving to other nodes')],
       },
+      { title: 'Replicas', number: true, help: 'Partitions that the node stores', text: (node) => known(node.placement?.replicas) },
       { title: 'Primaries', number: true, text: gauge('primaries') },
       { title: 'In/s', number: true, minor: true, help: 'Messages received per second', text: perSecond('received') },
       { title: 'Out/s', number: true, minor: true, help: 'Messages delivered per second', text: perSecond('delivered') },
@@ -150,11 +158,12 @@ function drawPrimaries(cell, primaries) {
   if (cell.marked < Date.now() - 10000) for (const old of cell.querySelectorAll('.moved')) old.classList.remove('moved');
   const chip = (node, what, moved) => h('i', {
     class: `node${node < 0 ? ' bad' : ''}${moved ? ' moved' : ''}`, title: `${what}: ${node < 0 ? 'no primary' : nodeName(node)}`,
-  }, node < 0 ? '!' : String(node));
-  redraw(cell, primaries, () => {
+  }, node < 0 ? '!' : nodeLabel(node));
+  const names = primaries.map(nodeName);
+  redraw(cell, names, () => {
     const before = cell.primaries;
-    Object.assign(cell, { primaries, marked: Date.now() });
-    if (primaries.length <= 8) return primaries.map((node, i) => chip(node, `Partition ${i}`, before && before[i] !== node));
+    Object.assign(cell, { primaries: names, marked: Date.now() });
+    if (primaries.length <= 8) return primaries.map((node, i) => chip(node, `Partition ${i}`, before && before[i] !== names[i]));
     const counts = new Map();
     for (const node of primaries) counts.set(node, (counts.get(node) ?? 0) + 1);
     return [...counts].sort((a, b) => a[0] - b[0]).map(([node, count]) => h('span', { class: 'many' }, chip(node, plural(count, 'partition')), `×${count}`));

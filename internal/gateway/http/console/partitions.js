@@ -2,7 +2,7 @@ import * as api from './api.js';
 import { badge, h, muted, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
 import { bytes, known, number, plural } from './format.js';
-import { live, nodeName, poll } from './live.js';
+import { findNode, live, nodeName, poll } from './live.js';
 import { button } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
@@ -13,8 +13,20 @@ function replicaLag({ replicas }) {
   return Math.max(0, ...replicas.map((replica) => replica.lag));
 }
 
-function replicaBadge({ node, reachable, lag }) {
-  const state = lag === null ? 'lag unknown' : lag > 0 ? `${plural(lag, 'entry', 'entries')} behind` : 'in sync';
+// withPlacement marks the replicas that a move adds or removes, and leaves out nodes that hold none.
+function withPlacement(partition, placed) {
+  if (!partition.replicas || !placed) return partition;
+  const replicas = placed.replicas.map((node) => ({
+    reachable: findNode(node)?.reachable ?? true, lag: null, ...partition.replicas.find((replica) => replica.node === node),
+    node, zone: findNode(node)?.placement?.zone, change: ['adding', 'removing'].find((side) => placed[side].includes(node)),
+  }));
+  return { ...partition, replicas };
+}
+
+function replicaBadge({ node, reachable, lag, zone, change }) {
+  const sync = lag === null ? 'lag unknown' : lag > 0 ? `${plural(lag, 'entry', 'entries')} behind` : 'in sync';
+  const state = zone ? `${sync}; zone ${zone}` : sync;
+  if (change && reachable) return badge('plain', [name(node), ` ${change}`], state);
   if (!reachable) return badge('bad', [name(node), ' down'], `Unreachable, ${state}`);
   return badge(lag === null ? 'plain' : lag > 0 ? 'warn' : 'good', [name(node), lag > 0 && ` −${number(lag)}`], state);
 }
@@ -45,25 +57,34 @@ export function partitions(path, find) {
         by: (partition) => replicaLag(partition) ?? -1, text: (partition) => known(replicaLag(partition)),
       },
       {
-        title: unseen('Actions'), class: 'does', signature: () => live.nodes.length > 1,
-        render: ({ id }) => live.nodes.length > 1 && button('Move', () => move(id), { 'aria-label': `Move the primary of partition ${id}` }),
+        title: unseen('Actions'), class: 'does', signature: ({ id, replicas }) => [replicas?.length > 1, destinations(id).length > 0],
+        render: ({ id, replicas }) => [
+          replicas?.length > 1 && button('Move primary', () => move(id), { 'aria-label': `Move the primary of partition ${id}` }),
+          destinations(id).length > 0 && button('Move replica', () => moveReplica(id), { 'aria-label': `Move a replica of partition ${id}` }),
+        ],
       },
     ],
   });
   const note = h('small');
+  let all = [];
+  const holds = (id, node) => all[id]?.replicas?.some((replica) => replica.node === node.name);
+  const destinations = (id) => live.nodes.filter((node) => node.reachable && node.placement?.state === 'active' && !holds(id, node));
   const source = resource({
-    what: 'partitions', permission: 'Read topic', interval: 3000, fetch: () => api.get(`${path}/partitions`),
+    what: 'partitions', permission: 'Read topic', interval: 3000,
+    fetch: () => Promise.all([api.get(`${path}/partitions`), api.get(`${path}/placement`)]),
     content: h('section', null, h('header', null, note, button('Add partitions', add)), list.element),
-    show(all) {
-      note.textContent = all.some((partition) => !partition.replicas) ? 'Viewing replicas requires the permission “Read servers”.'
-        : 'Replica lag is counted in log entries. An entry holds one or more batches or offset commits.';
+    show([states, placement]) {
+      all = states.map((partition) => withPlacement(partition, placement.partitions[partition.id]));
+      note.textContent = `Replication factor ${placement.replication_factor}. ${all.some((partition) => !partition.replicas)
+        ? 'Viewing replicas requires the permission “Read servers”.'
+        : 'Replica lag is counted in log entries. An entry holds one or more batches or offset commits.'}`;
       list.update(all);
     },
   });
   const refresh = () => Promise.all([poll(), source.reload()]);
 
   function move(id) {
-    const targets = live.nodes.filter((node, i) => node.reachable && i !== primary({ id }));
+    const targets = live.nodes.filter((node, i) => node.reachable && i !== primary({ id }) && holds(id, node));
     dialog({
       title: `Move the primary of partition ${id}`, action: 'Move',
       words: 'The node becomes the preferred primary of this partition. Sends and polls continue during the move.',
@@ -72,6 +93,23 @@ export function partitions(path, find) {
         await api.change('PUT', `${path}/partitions/${id}/primary`, { node });
         await refresh();
         return `Moved the primary of partition ${id} to ${node}.`;
+      },
+    });
+  }
+
+  function moveReplica(id) {
+    const choices = (nodes) => nodes.map((node) => [node.name, node.placement?.zone ? `${node.name} (${node.placement.zone})` : node.name]);
+    dialog({
+      title: `Move a replica of partition ${id}`, action: 'Move',
+      words: 'The data is copied before the old replica is deleted. Sends and polls continue during the move.',
+      fields: [
+        field({ name: 'from', title: 'From', required: true, options: choices(live.nodes.filter((node) => holds(id, node))) }),
+        field({ name: 'to', title: 'To', required: true, options: choices(destinations(id)) }),
+      ],
+      async act({ from, to }) {
+        await api.change('PUT', `${path}/partitions/${id}/move`, { from, to });
+        await refresh();
+        return `Started to move partition ${id} from ${from} to ${to}.`;
       },
     });
   }

@@ -1,4 +1,4 @@
-import { purge, remove, retentionField } from './actions.js';
+import { factorField, purge, remove, retentionField } from './actions.js';
 import * as api from './api.js';
 import { badge, h, muted, redraw } from './dom.js';
 import { field, form, tell } from './form.js';
@@ -41,7 +41,10 @@ export function settings(path, find) {
       section('All options', options.element)),
     show([topic, catalog]) {
       const descriptions = new Map(catalog.map((spec) => [spec.key, spec.description]));
-      const current = { name: topic.name, message_expiry: exactDuration(topic.message_expiry), max_topic_size: exactSize(topic.max_topic_size) };
+      const current = {
+        name: topic.name, message_expiry: exactDuration(topic.message_expiry), max_topic_size: exactSize(topic.max_topic_size),
+        replication_factor: String(topic.options.replication_factor.value),
+      };
       options.update(Object.entries(topic.options).map(([key, { value, explicit }]) => (
         { key, explicit, value: current[key] ?? value, description: descriptions.get(key) ?? '' })));
       redraw(editor, current, () => editForm(current));
@@ -59,6 +62,7 @@ export function settings(path, find) {
           name: 'max_topic_size', title: 'Retention size', value: current.max_topic_size, required: true,
           help: 'Limit for all partitions together, at least one segment. For example 10 GB or unlimited.',
         }),
+        factorField(current.replication_factor),
       ],
       async act({ name, ...limits }) {
         const edited = Object.entries(limits).map(([key, value]) => [key, value.trim()]).filter(([key, value]) => value !== current[key]);

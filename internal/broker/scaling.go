@@ -1,0 +1,138 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/controller"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// getPlacement answers 9016.
+func (c *Conn) getPlacement(bound *binding, _ *wire.GetPlacement) (wire.Reply, error) {
+	b := c.b
+	cat := b.cfg.Metadata.Catalog()
+	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
+		return nil, wire.ErrUnauthorized
+	}
+	v := placementView{cat, b.cfg.Peers}
+	out := &wire.Placement{Nodes: v.nodes(), UnderReplicated: v.underReplicated()}
+	moving := v.moving()
+	if len(moving) == 0 {
+		return out, nil
+	}
+	progress, now := b.cfg.Router.CollectMoves(c.ctx), b.cfg.Clock.Now()
+	for _, ref := range moving {
+		m := v.describeMove(ref, progress, now)
+		if ref.IsPartition() && cat.Allows(bound.user, metadata.RuleReadTopic, ref.Stream, ref.Topic) {
+			s, t := cat.Topic(wire.ID(ref.Stream), wire.ID(ref.Topic))
+			m.Stream, m.Topic = s.Name, t.Name
+		}
+		out.Moves = append(out.Moves, m)
+	}
+	return out, nil
+}
+
+// getTopicPlacement answers 9017.
+func (c *Conn) getTopicPlacement(bound *binding, m *wire.GetTopicPlacement) (wire.Reply, error) {
+	cat := c.b.cfg.Metadata.Catalog()
+	t, err := authorizeTopic(cat, bound.user, metadata.RuleReadTopic, m.Stream, m.Topic)
+	if err != nil {
+		return nil, err
+	}
+	return placementView{cat, c.b.cfg.Peers}.topic(t), nil
+}
+
+// changePlacement answers 9018 to 9020. The node that is asked validates the change with its own catalog and view of the other nodes.
+func (c *Conn) changePlacement(bound *binding, q wire.Request) (wire.Reply, error) {
+	b := c.b
+	if !b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleManageServers, 0, 0) {
+		return nil, wire.ErrUnauthorized
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
+	defer cancel()
+	cmd, err := b.planChange(bound.user, q)
+	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
+		return &wire.PlacementChange{Refusal: refusal.Reason}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body})
+	if code := res.Code(); code != 0 {
+		return nil, code
+	}
+	c.audit.logRequest(b.userName(bound.user), q, res.Index)
+	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
+	return &wire.PlacementChange{}, nil
+}
+
+// planChange validates an operator's request, and returns the command that starts it. The error may be a *controller.Refusal.
+func (b *Broker) planChange(user uint32, q wire.Request) (none controller.Command, err error) {
+	cat := b.cfg.Metadata.Catalog()
+	view := placementView{cat, b.cfg.Peers}.liveness()
+	findRef := func(rule metadata.Rule, stream, topic wire.Identifier, id uint32) (metadata.GroupRef, error) {
+		t, err := authorizeTopic(cat, user, rule, stream, topic)
+		if err != nil {
+			return metadata.GroupRef{}, err
+		}
+		p, ok := t.Partition(id)
+		if !ok {
+			return metadata.GroupRef{}, errNoPartition
+		}
+		return t.Ref(p), nil
+	}
+	switch m := q.(type) {
+	case *wire.MoveReplica:
+		ref, err := findRef(metadata.RuleManageServers, m.Stream, m.Topic, m.Partition)
+		switch {
+		case err != nil:
+			return none, err
+		case m.Cancel:
+			return controller.CancelMove(cat, ref)
+		}
+		return controller.StartMove(cat, view, ref, m.From, m.To)
+	case *wire.DiscardPartition:
+		ref, err := findRef(metadata.RuleManageTopic, m.Stream, m.Topic, m.Partition)
+		if err != nil {
+			return none, err
+		}
+		// This also keeps a repeated request from discarding the new partition.
+		if _, led := b.cfg.Router.CollectReports(b.ctx, true)[ref.Group()]; led {
+			return none, &controller.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic"}
+		}
+		return controller.DiscardPartition(cat, view, ref)
+	case *wire.RemoveNode:
+		switch {
+		case m.Undo && (m.Dead || m.Discard):
+			return none, &controller.Refusal{Reason: "undo cannot be combined with dead or discard"}
+		case m.Undo:
+			return controller.UndoRemoveNode(cat, m.Name)
+		}
+		return controller.RemoveNode(cat, view, m.Name, controller.RemoveOptions{Dead: m.Dead, Discard: m.Discard})
+	}
+	return none, wire.ErrInvalidCommand
+}
+
+// PlacementMetrics describes the cluster as this node sees it, and the moves of the groups that it leads.
+type PlacementMetrics struct {
+	Nodes           []wire.NodePlacement
+	UnderReplicated uint32
+	Moving          int // groups in the whole cluster
+
+	Stalled   int
+	BytesLeft int64
+}
+
+// PlacementMetrics asks no other node.
+func (b *Broker) PlacementMetrics() PlacementMetrics {
+	v := placementView{b.cfg.Metadata.Catalog(), b.cfg.Peers}
+	m := PlacementMetrics{Nodes: v.nodes(), UnderReplicated: v.underReplicated(), Moving: len(v.moving())}
+	for _, move := range b.cfg.Store.Moves() {
+		if m.BytesLeft += move.BytesLeft; move.Stalled {
+			m.Stalled++
+		}
+	}
+	return m
+}

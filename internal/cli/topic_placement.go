@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// factorFlag is the replication factor of topic create and topic update.
+type factorFlag struct {
+	Factor *uint32 `name:"replication-factor" placeholder:"N" help:"Number of nodes that hold each partition. Default for a new topic: three, or all nodes if there are fewer."`
+}
+
+// addFactor adds the flag's value to the options of --set.
+func (f factorFlag) addFactor(o wire.Options) (wire.Options, error) {
+	switch _, set := o.Get(metadata.OptReplicationFactor); {
+	case f.Factor == nil:
+		return o, nil
+	case set:
+		return nil, badUsage("--replication-factor and --set %s are mutually exclusive", metadata.OptReplicationFactor)
+	case *f.Factor == 0:
+		return nil, badUsage("--replication-factor must be at least 1")
+	}
+	return o.Set(metadata.OptReplicationFactor, wire.Uint32Value(*f.Factor)), nil
+}
+
+// factorText returns the replication factor that a topic's options set.
+func factorText(t *wire.TopicDetails) string {
+	if v, set := t.Options.Get(metadata.OptReplicationFactor); set {
+		return v.String()
+	}
+	return "the default"
+}
+
+// explainFactor adds the number of nodes to the server's refusal of a replication factor.
+func explainFactor(ctx context.Context, conn *client.Client, err error) error {
+	if !errors.Is(err, wire.ErrInvalidReplicationFactor) {
+		return err
+	}
+	p, placementErr := conn.Placement(ctx)
+	if placementErr != nil {
+		return err
+	}
+	active := slices.DeleteFunc(p.Nodes, func(n wire.NodePlacement) bool { return n.State != "active" })
+	return fmt.Errorf("%w; the cluster has %s", err, plural(uint32(len(active)), "active node"))
+}
+
+// topicPlacement returns nil if the server does not report placement, or the user may not see it.
+func topicPlacement(ctx context.Context, conn *client.Client, stream, topic string) (*wire.TopicPlacement, error) {
+	p, err := conn.TopicPlacement(ctx, stream, topic)
+	if concealed(err) {
+		return nil, nil
+	}
+	return p, err
+}
+
+// addPlacement completes the document of a topic.
+func (v *topicDetailsView) addPlacement(t *wire.TopicPlacement) {
+	v.ReplicationFactor = t.ReplicationFactor
+	for i, p := range t.Partitions {
+		if i < len(v.Partitions) && v.Partitions[i].ID == p.ID {
+			v.Partitions[i].Replicas, v.Partitions[i].Adding, v.Partitions[i].Removing = p.Replicas, p.Adding, p.Removing
+		}
+	}
+}
+
+// placementRows are the rows that topic get shows for the factor and for each partition's replicas.
+func placementRows(t *wire.TopicPlacement) [][]string {
+	var lines []string
+	for _, p := range t.Partitions {
+		names := slices.Clone(p.Replicas)
+		for i, name := range names {
+			if slices.Contains(p.Adding, name) {
+				names[i] += " (adding)"
+			} else if slices.Contains(p.Removing, name) {
+				names[i] += " (removing)"
+			}
+		}
+		lines = append(lines, fmt.Sprintf("%d: %s", p.ID, nodeList(names)))
+	}
+	rows := [][]string{{"Replication factor", strconv.FormatUint(uint64(t.ReplicationFactor), 10)}}
+	if len(lines) > 0 {
+		rows = append(rows, []string{"Replicas by partition", strings.Join(lines, "\n")})
+	}
+	return rows
+}
