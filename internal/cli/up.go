@@ -22,12 +22,15 @@ import (
 // upCmd starts a working server, or a cluster of them, and says how to use it. Each node is a process of its own, which
 // does not depend on this one living: when it dies, its nodes go on.
 type upCmd struct {
-	Asked     *int   `name:"nodes" placeholder:"N" help:"Number of nodes, each in its own process. Default: the number in the data directory, or 1."`
+	Asked     *int   `name:"nodes" placeholder:"N" help:"Number of nodes, each in its own process; a larger number than last time adds nodes. Default: the number in the data directory, or 1."`
 	Data      string `name:"data" default:"local_data" placeholder:"DIR" help:"Data directory (${default})."`
-	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port P of the first node (${default}); 0 picks free ports. Node i of N uses P+i for clients and P+N+i for replication."`
+	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port P of the first node (${default}); 0 picks free ports. Of N founding nodes, node i uses P+i for clients and P+N+i for replication; nodes added later use free ports."`
 	ReadyFile string `name:"ready-file" placeholder:"F" help:"Write the nodes' addresses to F as JSON when all are ready."`
 
 	Nodes int `kong:"-"` // how many there will be
+
+	founders int               // of the cluster; 0 = it began as a standalone node, or is one
+	growth   *localnode.Growth // nil = the nodes are the founders, or there is one standalone node
 }
 
 // upSettings are lines of the nodes' configuration.
@@ -88,14 +91,14 @@ func (c *upCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	kafkaPorts, err := localnode.KafkaPorts(c.BasePort, c.Nodes)
+	kafkaPorts, err := localnode.KafkaPorts(c.BasePort, c.nextNumber())
 	if err != nil {
 		return err
 	}
 	if c.BasePort == localnode.DefaultBasePort && kafkaPorts[0] != localnode.DefaultKafkaPort {
 		_, _ = fmt.Fprintf(inv.Stderr, "Warning: Kafka's default port is in use; using port %d instead.\n", kafkaPorts[0])
 	}
-	if c.Nodes > 1 {
+	if c.clustered() {
 		return c.cluster(inv, exe, kafkaPorts)
 	}
 	node, err := localnode.Start(inv.ctx, localnode.Config{
@@ -127,15 +130,11 @@ func (c *upCmd) check() error {
 	if fi, err := os.Stat(c.Data); err == nil && !fi.IsDir() {
 		return fmt.Errorf("--data: %s is not a directory", c.Data)
 	}
-	held, err := localnode.Held(c.Data)
-	if err != nil {
+	if err := c.planNodes(); err != nil {
 		return err
 	}
-	if c.Nodes = max(held, 1); c.Asked != nil {
-		c.Nodes = *c.Asked
-	}
-	if last := localnode.LastPort(c.BasePort, c.Nodes); last > maxPort {
-		return badUsage("--base-port %d is too high: %d nodes need ports up to %d, and the maximum is %d", c.BasePort, c.Nodes, last, maxPort)
+	if last := localnode.LastPort(c.BasePort, max(c.founders, 1)); last > maxPort {
+		return badUsage("--base-port %d is too high: %d nodes need ports up to %d, and the maximum is %d", c.BasePort, c.founders, last, maxPort)
 	}
 	if v := serverVariable(os.Environ()); v != "" {
 		return fmt.Errorf("%s is set, but whippet up manages the configuration of its nodes itself: unset it, or use whippet server", v)
@@ -143,14 +142,7 @@ func (c *upCmd) check() error {
 	if err := c.checkReadyFile(); err != nil {
 		return err
 	}
-	if held != 0 && held != c.Nodes {
-		what := "a single node"
-		if held > 1 {
-			what = fmt.Sprintf("a cluster of %d nodes", held)
-		}
-		return fmt.Errorf("the data in %s belongs to %s: omit --nodes, or choose another directory with --data", c.Data, what)
-	}
-	return localnode.Running(c.Data, held)
+	return localnode.Running(c.Data)
 }
 
 // serverVariable is the name of a variable that would configure a node, empty when there is none.
@@ -329,6 +321,10 @@ func (c *upCmd) wait(inv *invocation, nodes []*localnode.Node) error {
 		case <-inv.ctx.Done():
 			running = false
 		case e := <-ends:
+			if wasRemoved(e.node) {
+				_, _ = fmt.Fprintf(inv.Stderr, "%s was removed from the cluster and has stopped; %s can be deleted.\n", e.node.Name(), e.node.Data())
+				continue
+			}
 			_, _ = fmt.Fprintf(inv.Stderr,
 				"%s exited (%v); its log is %s. Restart it with:\n\n    %s\n\nCtrl-C stops this command and the restarted node.\n",
 				c.nodeTitle(e.node), e.err, e.node.Log(), e.node.Restart())
@@ -349,7 +345,7 @@ func (c *upCmd) wait(inv *invocation, nodes []*localnode.Node) error {
 }
 
 func (c *upCmd) nodeTitle(n *localnode.Node) string {
-	if c.Nodes == 1 {
+	if !c.clustered() {
 		return "The node"
 	}
 	return n.Name()

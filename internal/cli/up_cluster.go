@@ -11,7 +11,8 @@ import (
 // cluster starts several nodes and waits for Ctrl-C.
 func (c *upCmd) cluster(inv *invocation, exe string, kafkaPorts []int) error {
 	started, err := localnode.StartCluster(inv.ctx, localnode.ClusterConfig{
-		Executable: exe, Dir: c.Data, Nodes: c.Nodes, BasePort: c.BasePort, KafkaPorts: kafkaPorts, Settings: upSettings,
+		Executable: exe, Dir: c.Data, Nodes: c.founders, Growth: c.growth,
+		BasePort: c.BasePort, KafkaPorts: kafkaPorts, Settings: upSettings,
 	})
 	if err != nil {
 		return err
@@ -52,7 +53,7 @@ func (c *upCmd) tellCluster(inv *invocation, doc readyDocument) {
 	connect := fmt.Sprintf("iggy://%s:%s@%s", upUser, upPassword, strings.Join(addresses, ","))
 	w := invokedAs()
 	last := doc.Nodes[len(doc.Nodes)-1]
-	inv.out.Line(`Whippet is running, a cluster of %[1]d nodes:
+	inv.out.Line(`Whippet is running, a cluster of %[1]s:
 
 %[2]s
 Connection string (Iggy's clients accept only one address, and discover the others):
@@ -75,6 +76,6 @@ To try a failover, kill a node, repeat those commands, and restart it:
     kill -9 %[5]d
     %[6]s
 
-Ctrl-C stops the cluster.`, len(doc.Nodes), nodes.String(), connect, w, last.PID, last.Restart,
+Ctrl-C stops the cluster.`, plural(uint32(len(doc.Nodes)), "node"), nodes.String(), connect, w, last.PID, last.Restart,
 		console(&doc.Nodes[0])+"\n"+kafkaBootstrap(doc.Nodes...))
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,22 +42,26 @@ const (
 type ClusterConfig struct {
 	Executable string // the whippet program
 	Dir        string // where everything is kept; it is made
-	Nodes      int    // 2 to MaxNodes
+	Nodes      int    // the founders: 2 to MaxNodes, or 0 with Growth for a cluster that began as a standalone node
 	BasePort   uint16 // 0 takes a block of ports that is free
 	KafkaPorts []int  // by node; nil = the nodes do not serve Kafka clients
 	Settings   string // more lines for the configuration file, with dotted keys: `cluster.rebalance = false`
 	// Flags are more arguments of a node; nil = none.
 	Flags func(node int) []string
+	// Growth says which nodes to start; nil = the founders. Nodes that are not founders take free ports and keep them.
+	Growth *Growth
 }
 
 // Cluster is a started cluster. Its methods are for one goroutine at a time.
 type Cluster struct {
-	cfg   ClusterConfig
-	nodes []*Node
-	other bool
+	cfg     ClusterConfig
+	nodes   []*Node
+	joining int // the number of nodes at the end of nodes that were added by this start
+	base    int // the first port of the founders
+	other   bool
 }
 
-// Held is how many nodes a directory was used for: 0 = it is new, 1 = a node of its own, more = a cluster.
+// Held is how many nodes a directory was created with: 0 = it is new, 1 = a standalone node, more = the founders of a cluster.
 func Held(dir string) (int, error) {
 	b, err := os.ReadFile(filepath.Join(dir, rosterFile))
 	if err == nil {
@@ -65,20 +70,12 @@ func Held(dir string) (int, error) {
 	if !errors.Is(err, os.ErrNotExist) {
 		return 0, fmt.Errorf("inspect %s: %w", dir, err)
 	}
-	if _, err := os.Stat(filepath.Join(dir, NodeName(0))); err == nil {
-		return 1, nil
-	}
-	return 0, nil
+	return min(len(Used(dir)), 1), nil
 }
 
 // Holds reports whether a directory is one in which Start or StartCluster keeps nodes, rather than the data of a node.
 func Holds(dir string) bool {
-	held, err := Held(dir)
-	if err != nil || held == 0 {
-		return false
-	}
-	_, err = os.Stat(filepath.Join(dir, NodeName(0)))
-	return err == nil
+	return len(Used(dir)) > 0
 }
 
 // NodeName is the name of node i, in the roster and in the directory.
@@ -87,7 +84,7 @@ func NodeName(i int) string { return fmt.Sprintf("node-%d", i) }
 // StartCluster starts all nodes at the same time and returns when each of them signs clients in and knows the leader of
 // the metadata. On an error nothing is left running. A directory that was used before starts with its data.
 func StartCluster(ctx context.Context, cfg ClusterConfig) (_ *Cluster, err error) {
-	if cfg.Nodes < 2 || cfg.Nodes > MaxNodes {
+	if cfg.Growth == nil && (cfg.Nodes < 2 || cfg.Nodes > MaxNodes) {
 		return nil, fmt.Errorf("start a cluster: got %d nodes, expected 2 to %d", cfg.Nodes, MaxNodes)
 	}
 	if last := LastPort(cfg.BasePort, cfg.Nodes); last > 65535 {
@@ -96,46 +93,108 @@ func StartCluster(ctx context.Context, cfg ClusterConfig) (_ *Cluster, err error
 	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("start a cluster: %w", err)
 	}
-	c := &Cluster{cfg: cfg}
-	for i := range cfg.Nodes {
-		n, err := newNode(Config{Executable: cfg.Executable, Dir: cfg.Dir, Name: NodeName(i)})
-		if err != nil {
-			return nil, err
-		}
-		n.replica = true
-		if err := n.free(); err != nil {
-			return nil, err
-		}
-		n.args = []string{
-			"server", "--config", filepath.Join(n.dir, rosterFile), "--data", n.Data(), "--replica-id", fmt.Sprint(i),
-			"--with-default-root-credentials", "--ready-file", n.path(".ready"),
-		}
-		if cfg.Flags != nil {
-			n.args = append(n.args, cfg.Flags(i)...)
-		}
-		c.nodes = append(c.nodes, n)
-	}
-	base := int(cfg.BasePort)
-	if base == 0 {
-		guard, free, err := freeBlock(kinds * cfg.Nodes)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = guard.Close() }() // the nodes have the ports by then
-		base = free
-	} else if err := c.portsFree(ctx, base); err != nil {
+	c := &Cluster{cfg: cfg, base: int(cfg.BasePort)}
+	if err := c.prepareNodes(); err != nil {
 		return nil, err
 	}
-	if err := c.configure(base); err != nil {
+	release, err := c.reservePorts(ctx)
+	defer release() // the nodes have the ports by then
+	if err != nil {
 		return nil, err
 	}
-	if err := c.each(func(n *Node) error { return n.StartAgain(ctx) }); err != nil {
-		return nil, errors.Join(err, c.Stop())
+	if err := c.configure(c.base); err != nil {
+		return nil, err
+	}
+	members := len(c.nodes) - c.joining
+	for _, nodes := range [][]*Node{c.nodes[:members], c.nodes[members:]} {
+		if err := each(nodes, func(n *Node) error { return n.StartAgain(ctx) }); err != nil {
+			return nil, errors.Join(err, c.Stop())
+		}
 	}
 	if err := c.Await(ctx); err != nil {
 		return nil, errors.Join(err, c.Stop())
 	}
 	return c, nil
+}
+
+// prepareNodes lists the nodes with their command lines, and checks that none is running.
+func (c *Cluster) prepareNodes() error {
+	var numbers []int
+	if g := c.cfg.Growth; g != nil {
+		numbers, c.joining = slices.Concat(g.Members, g.Joining), len(g.Joining)
+	} else {
+		for i := range c.cfg.Nodes {
+			numbers = append(numbers, i)
+		}
+	}
+	for _, i := range numbers {
+		n, err := newNode(Config{Executable: c.cfg.Executable, Dir: c.cfg.Dir, Name: NodeName(i)})
+		if err != nil {
+			return err
+		}
+		n.replica, n.number = true, i
+		if err := n.free(); err != nil {
+			return err
+		}
+		n.args = []string{"server", "--config", n.path(".toml"), "--data", n.Data()}
+		if c.isFounder(n) {
+			n.args = []string{"server", "--config", filepath.Join(n.dir, rosterFile), "--data", n.Data(), "--replica-id", fmt.Sprint(i)}
+		}
+		n.args = append(n.args, "--with-default-root-credentials", "--ready-file", n.path(".ready"))
+		if c.cfg.Flags != nil {
+			n.args = append(n.args, c.cfg.Flags(i)...)
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	return nil
+}
+
+// reservePorts chooses the ports of all nodes. release must be called, also after an error.
+func (c *Cluster) reservePorts(ctx context.Context) (release func(), err error) {
+	var guards []net.Listener
+	release = func() {
+		for _, guard := range guards {
+			if guard != nil {
+				_ = guard.Close() // nothing connects to it
+			}
+		}
+	}
+	var guard net.Listener
+	for _, n := range c.nodes {
+		if c.isFounder(n) {
+			continue
+		}
+		if n.ports, guard, err = n.reservePorts(); err != nil {
+			return release, err
+		}
+		guards = append(guards, guard)
+		// Until the node starts, its ports must not look free to the next search.
+		defer holdPorts(n.ports.TCP, n.ports.Peer, n.ports.HTTP, n.ports.QUIC, n.ports.WebSocket)()
+		if n.number == 0 {
+			n.ports.keepStandalonePorts(c.cfg.BasePort, c.cfg.Growth.HTTP)
+		}
+	}
+	if c.base != 0 || c.cfg.Nodes == 0 {
+		return release, c.portsFree(ctx, c.base)
+	}
+	guard, c.base, err = freeBlock(kinds * c.cfg.Nodes)
+	guards = append(guards, guard)
+	return release, err
+}
+
+// holdPorts listens on those of the ports that are free, until release is called.
+func holdPorts(ports ...int) (release func()) {
+	var held []net.Listener
+	for _, port := range ports {
+		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
+			held = append(held, l)
+		}
+	}
+	return func() {
+		for _, l := range held {
+			_ = l.Close() // nothing connects to it
+		}
+	}
 }
 
 // kinds of ports that a node has: TCP, other nodes, HTTP, QUIC, WebSocket.
@@ -150,40 +209,52 @@ func LastPort(base uint16, nodes int) int {
 }
 
 // port of a node, kinds in their order.
-func (c *Cluster) port(base, kind, node int) int { return base + kind*len(c.nodes) + node }
+func (c *Cluster) port(base, kind, node int) int { return base + kind*c.cfg.Nodes + node }
 
-// configure writes the configuration that all nodes share.
+// configure writes the configuration that the founders share, and that of each other node.
 func (c *Cluster) configure(base int) error {
 	secret, err := c.secret()
 	if err != nil {
 		return err
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, `# Written at each start by the program that started these nodes. All of them share it; --replica-id says which one a
-# process is.
-cluster.enabled = true
+	// Everybody knows the password: no other page in the user's browser may log in.
+	var origins []string
+	for _, n := range c.nodes {
+		for _, host := range []string{"127.0.0.1", "localhost"} {
+			origins = append(origins, strconv.Quote(fmt.Sprintf("http://%s:%d", host, c.portsOf(n, base).HTTP)))
+		}
+	}
+	shared := fmt.Sprintf(`cluster.enabled = true
 cluster.name = "local"
 cluster.auth.enabled = true
 cluster.auth.shared_secret = %q
-tcp.address = "127.0.0.1:0" # the port is that of cluster.nodes
-`, secret)
-	b.WriteString(c.cfg.Settings)
-	// Everybody knows the password: no other page in the user's browser may sign in.
-	var origins []string
-	for i := range c.nodes {
-		for _, host := range []string{"127.0.0.1", "localhost"} {
-			origins = append(origins, strconv.Quote(fmt.Sprintf("http://%s:%d", host, c.port(base, 2, i))))
+%s
+http.cors.allowed_origins = [%s]
+`, secret, c.cfg.Settings, strings.Join(origins, ", "))
+	for _, n := range c.nodes {
+		if !c.isFounder(n) {
+			if err := c.configureOwn(n, base, shared); err != nil {
+				return err
+			}
 		}
 	}
-	fmt.Fprintf(&b, "\nhttp.cors.allowed_origins = [%s]\ncluster.nodes = [\n", strings.Join(origins, ", "))
-	for i, n := range c.nodes {
+	if c.cfg.Nodes == 0 {
+		return nil
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, `# Written at each start by the program that started these nodes. The founders share it; --replica-id says which one a
+# process is.
+%stcp.address = "127.0.0.1:0" # the port is that of cluster.nodes
+cluster.nodes = [
+`, shared)
+	for i := range c.cfg.Nodes {
 		kafka := ""
 		if c.cfg.KafkaPorts != nil {
 			kafka = fmt.Sprintf(", kafka = %d", c.cfg.KafkaPorts[i])
 		}
 		fmt.Fprintf(&b, "  { name = %q, ip = \"127.0.0.1\", replica_id = %d, "+
 			"ports = { tcp = %d, tcp_replica = %d, http = %d, quic = %d, websocket = %d%s } },\n",
-			n.cfg.Name, i, c.port(base, 0, i), c.port(base, 1, i), c.port(base, 2, i), c.port(base, 3, i), c.port(base, 4, i), kafka)
+			NodeName(i), i, c.port(base, 0, i), c.port(base, 1, i), c.port(base, 2, i), c.port(base, 3, i), c.port(base, 4, i), kafka)
 	}
 	b.WriteString("]\n")
 	if err := os.WriteFile(filepath.Join(c.cfg.Dir, rosterFile), []byte(b.String()), 0o600); err != nil {
@@ -225,8 +296,8 @@ func (c *Cluster) portsFree(ctx context.Context, base int) error {
 		taken := -1
 		var who string
 		for kind, use := range []string{"TCP", "the other nodes", "HTTP", "QUIC", "WebSocket"} {
-			for i, n := range c.nodes {
-				if p := c.port(base, kind, i); taken < 0 && !portFree(p) {
+			for _, n := range c.nodes {
+				if p := c.port(base, kind, n.number); taken < 0 && c.isFounder(n) && !portFree(p) {
 					taken, who = p, fmt.Sprintf("%s for %s", n.cfg.Name, use)
 				}
 			}
@@ -236,7 +307,7 @@ func (c *Cluster) portsFree(ctx context.Context, base int) error {
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("port %d (%s) is used by another process: choose another --base-port; %d consecutive ports must be free",
-				taken, who, kinds*len(c.nodes))
+				taken, who, kinds*c.cfg.Nodes)
 		}
 		select {
 		case <-tick.C:
@@ -299,11 +370,11 @@ func (c *Cluster) Options() client.Options {
 	return client.Options{Addresses: c.Addresses(), Username: Username, Password: Password}
 }
 
-// each does something to all nodes at the same time.
-func (c *Cluster) each(f func(*Node) error) error {
-	errs := make([]error, len(c.nodes))
+// each does something to nodes at the same time.
+func each(nodes []*Node, f func(*Node) error) error {
+	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
-	for i, n := range c.nodes {
+	for i, n := range nodes {
 		wg.Go(func() { errs[i] = f(n) })
 	}
 	wg.Wait()
@@ -313,7 +384,7 @@ func (c *Cluster) each(f func(*Node) error) error {
 // Await returns when every node signs clients in and knows the leader of the metadata.
 func (c *Cluster) Await(ctx context.Context) error {
 	var other atomic.Bool
-	err := c.each(func(n *Node) error {
+	err := each(c.nodes, func(n *Node) error {
 		err := n.Await(ctx)
 		if errors.Is(err, wire.ErrInvalidCredentials) {
 			other.Store(true)
@@ -368,23 +439,15 @@ func (n *Node) Await(ctx context.Context) error {
 }
 
 // Stop asks all nodes to end and waits for them, also for those that were restarted since.
-func (c *Cluster) Stop() error { return c.each((*Node).Stop) }
+func (c *Cluster) Stop() error { return each(c.nodes, (*Node).Stop) }
 
 // StartAgain starts all nodes, after Stop, with other settings.
 func (c *Cluster) StartAgain(ctx context.Context, settings string) error {
 	c.cfg.Settings = settings
-	_, port, err := net.SplitHostPort(c.nodes[0].at.TCP)
-	if err != nil {
+	if err := c.configure(c.base); err != nil {
 		return err
 	}
-	base, err := net.LookupPort("tcp", port)
-	if err != nil {
-		return err
-	}
-	if err := c.configure(base); err != nil {
-		return err
-	}
-	if err := c.each(func(n *Node) error { return n.StartAgain(ctx) }); err != nil {
+	if err := each(c.nodes, func(n *Node) error { return n.StartAgain(ctx) }); err != nil {
 		return err
 	}
 	return c.Await(ctx)

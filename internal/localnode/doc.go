@@ -8,5 +8,6 @@
 // it needs is in its arguments and its configuration, so that one shell line restarts it.
 //
 // A cluster is several such nodes with one configuration, cluster.toml, and a secret that they know each other by,
-// peer.secret; both are readable by their owner only. See ClusterConfig for its ports.
+// peer.secret; both are readable by their owner only. See ClusterConfig for its ports. A node that is not one of the founders
+// listed there has NAME.toml, and NAME.ports, which keeps its ports from one start to the next.
 package localnode

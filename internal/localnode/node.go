@@ -44,6 +44,8 @@ type Node struct {
 	replica bool     // of a cluster
 	process *Process // the last that was started from here; nil = none
 	at      Addresses
+	number  int      // in a cluster
+	ports   ownPorts // in a cluster that it did not found
 }
 
 // Addresses are where a node listens for clients, "host:port"; empty = it does not offer the transport.
@@ -124,13 +126,13 @@ func (n *Node) free() error {
 }
 
 // Running reports as a RunningError which of the nodes of a directory still run.
-func Running(dir string, nodes int) error {
+func Running(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return fmt.Errorf("look for running nodes: %w", err)
 	}
 	all := &RunningError{Dir: dir}
-	for i := range nodes {
+	for _, i := range Used(dir) {
 		n := &Node{cfg: Config{Name: NodeName(i)}, dir: dir}
 		var running *RunningError
 		if errors.As(n.free(), &running) {
