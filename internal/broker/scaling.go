@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/controller"
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -52,7 +53,7 @@ func (c *Conn) changePlacement(bound *binding, q wire.Request) (wire.Reply, erro
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
-	cmd, err := b.planChange(bound.user, q)
+	cmd, err := b.planChange(ctx, bound.user, q)
 	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
 		return &wire.PlacementChange{Refusal: refusal.Reason}, nil
 	}
@@ -69,9 +70,13 @@ func (c *Conn) changePlacement(bound *binding, q wire.Request) (wire.Reply, erro
 }
 
 // planChange validates an operator's request, and returns the command that starts it. The error may be a *controller.Refusal.
-func (b *Broker) planChange(user uint32, q wire.Request) (none controller.Command, err error) {
+func (b *Broker) planChange(ctx context.Context, user uint32, q wire.Request) (none controller.Command, err error) {
 	cat := b.cfg.Metadata.Catalog()
-	view := placementView{cat, b.cfg.Peers}.liveness()
+	view, sizes := placementView{cat, b.cfg.Peers}.liveness(), b.GroupSizes(ctx)
+	view.Size = func(id group.ID) uint64 { return sizes[id] }
+	for node, free := range b.FreeBytes(ctx) {
+		view.Nodes[node] = controller.NodeStatus{Alive: true, FreeBytes: free}
+	}
 	findRef := func(rule metadata.Rule, stream, topic wire.Identifier, id uint32) (metadata.GroupRef, error) {
 		t, err := authorizeTopic(cat, user, rule, stream, topic)
 		if err != nil {
@@ -99,7 +104,7 @@ func (b *Broker) planChange(user uint32, q wire.Request) (none controller.Comman
 			return none, err
 		}
 		// This also keeps a repeated request from discarding the new partition.
-		if _, led := b.cfg.Router.CollectReports(b.ctx, true)[ref.Group()]; led {
+		if _, led := b.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
 			return none, &controller.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic"}
 		}
 		return controller.DiscardPartition(cat, view, ref)
