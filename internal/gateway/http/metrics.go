@@ -125,6 +125,12 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
 
 	out.durations("whippet_flush_duration_seconds", "Latency of disk flushes that acknowledgements wait for.", f.Flushes)
+	out.gauge("whippet_journal_active", "1 while small writes to persisted topics share the journal's flushes.", number(f.Journal.Active))
+	out.count("whippet_journal_flushes_total", "Flushes of the journal.", f.Journal.Commits)
+	out.count("whippet_journal_records_total", "Appends that were made durable through the journal.", f.Journal.Records)
+	out.count("whippet_journal_written_bytes_total", "Bytes written to the journal.", f.Journal.Bytes)
+	out.count("whippet_journal_checkpoints_total", "Flushes of all journaled segments to free journal space.", f.Journal.Checkpoints)
+	out.count("whippet_journal_overflows_total", "Flush rounds that bypassed the journal for lack of space.", f.Journal.Overflows)
 	out.count("whippet_message_reads_total", "Message reads, by source: memory or disk.", f.Cached, "from", "cache")
 	out.count("whippet_message_reads_total", "Message reads, by source: memory or disk.", f.FromDisk, "from", "disk")
 	out.gauge("whippet_disk_free_bytes", "Free space on the data volume in bytes.", float64(st.FreeDiskSpace))
