@@ -13,7 +13,7 @@ import (
 
 // Stats returns the statistics of the local replica, which may lag. One that is not running has one empty segment.
 func (p *Partition) Stats() partition.Stats {
-	if p == nil || !p.Running() {
+	if !p.Running() {
 		return partition.Stats{Segments: 1}
 	}
 	return p.machine.Stats()
@@ -50,7 +50,7 @@ func (p *Partition) CaughtUp(ctx context.Context, commit uint64, reported bool) 
 	return p.caughtUp
 }
 
-// Reports describes the selected partitions that this node leads.
+// Reports describes the selected partitions that this node leads. Learners do not count as followers.
 func (s *Store) Reports(ctx context.Context, selected func(Key) bool) (reports []cluster.GroupReport) {
 	for _, part := range s.Running() {
 		if !selected(part.Key) || part.Follows() {
@@ -63,7 +63,7 @@ func (s *Store) Reports(ctx context.Context, selected func(Key) bool) (reports [
 		}
 		r.Commit = part.CommitIndex()
 		for _, p := range progress {
-			if p.Node != s.cfg.Peers.Self() {
+			if p.Node != s.cfg.Peers.Self() && !p.Learner {
 				r.Followers = append(r.Followers, wire.FollowerState{Node: uint32(p.Node - 1), Match: p.Match})
 			}
 		}
