@@ -303,6 +303,9 @@ func (r *copying) partition(ctx context.Context, p *Partition, consumers []wire.
 	if err := r.consistently(ctx, p); err != nil {
 		return err
 	}
+	if err := r.noteLogStart(ctx, p); err != nil {
+		return err
+	}
 	if len(p.Segments) == 0 && len(consumers) > 0 {
 		p.First = max(p.First, consumers[0].End) // a read cannot tell an empty partition that ends at 1 from one that ends at 0
 		p.Next = p.First

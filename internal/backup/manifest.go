@@ -60,9 +60,10 @@ type Partition struct {
 	Stream  uint32                `json:"stream"`
 	Topic   uint32                `json:"topic"`
 	ID      uint32                `json:"id"`
-	Group   replica.GroupID       `json:"group"` // tells it from others that had the numbers before
-	First   uint64                `json:"first"` // offset of the first message
-	Next    uint64                `json:"next"`  // offset behind the last one
+	Group   replica.GroupID       `json:"group"`           // tells it from others that had the numbers before
+	First   uint64                `json:"first"`           // offset of the first message
+	Next    uint64                `json:"next"`            // offset behind the last one
+	Start   uint64                `json:"start,omitempty"` // the log start, if it is inside the first batch
 	Last    Mark                  `json:"last"`
 	Image   uint64                `json:"image,omitempty"` // identifies the compaction pass whose kept records come first
 	Offsets []wire.RestoredOffset `json:"offsets,omitempty"`
@@ -71,7 +72,8 @@ type Partition struct {
 	// Segments follow each other. The first one may begin before First: what is before it was removed since.
 	Segments []Segment `json:"segments"`
 
-	imageUnknown bool // while it is copied: its first record is corrupt, so the first readable one sets Image
+	firstEnd     uint64 // while it is copied: the offset after its first record
+	imageUnknown bool   // while it is copied: its first record is corrupt, so the first readable one sets Image
 
 	// Of a partition that begins behind its damage: where it began, and what the damage is. See [BehindDamage].
 	began  uint64

@@ -200,6 +200,9 @@ func (r *restoring) partition(ctx context.Context, p *Partition) (next uint64, e
 	if err := r.restoreOffsets(ctx, p, next); err != nil {
 		return next, err
 	}
+	if err := r.restoreLogStart(ctx, p, next); err != nil {
+		return next, err
+	}
 	if damage != nil {
 		return next, damage
 	}

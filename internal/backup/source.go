@@ -29,7 +29,7 @@ func (r *copying) read(ctx context.Context, p *Partition, from uint64, most uint
 // corrupt reports whether a read failed because no replica has an intact copy of the messages.
 func corrupt(err error) bool { return errors.Is(err, wire.ErrCannotReadMessage) }
 
-// bounds returns the offset of the oldest message of a partition and the offset after its newest one. It sets p.Image.
+// bounds returns the offset of the oldest message of a partition and the offset after its newest one. It sets p.Image and p.firstEnd.
 func (r *copying) bounds(ctx context.Context, p *Partition) (first, end uint64, err error) {
 	oldest, end, err := r.read(ctx, p, 0, 1)
 	if corrupt(err) {
@@ -43,7 +43,7 @@ func (r *copying) bounds(ctx context.Context, p *Partition) (first, end uint64, 
 	if oldest.Count == 0 {
 		return end, end, nil
 	}
-	p.Image = imageOf(oldest.Records)
+	p.Image, p.firstEnd = imageOf(oldest.Records), wire.Batch(oldest.Records).BaseOffset()+uint64(wire.Batch(oldest.Records).Count())
 	return wire.Batch(oldest.Records).BaseOffset(), end, nil
 }
 

@@ -30,6 +30,8 @@ type PollQuery struct {
 
 	// WholeBatches asks for a *segment.LargeError also when a slice of the first batch could be served without reading all of it.
 	WholeBatches bool
+	// BeforeStart reads also the deleted messages that the log still holds before its start.
+	BeforeStart bool
 
 	// Form is how records are returned: in PollResult.Records, or with segment.AsStored in PollResult.Stored.
 	Form segment.Form
@@ -133,6 +135,9 @@ func (p *Replica) poll(log *segment.Log, image *Image, q PollQuery, next uint64,
 		}
 	}
 	keep, b, more := p.keep.Load(), &out.buffer, true
+	if q.BeforeStart {
+		keep = 0
+	}
 	if from = max(from, keep); from >= next {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/segment"
@@ -33,6 +34,12 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 		query.MaxBytes = res.Bytes
 		err = p.readLog(ctx, query, &res, &out.PollResult)
 	}
+	if err == nil && out.Count > 0 && out.First == p.machine.Stats().FirstOffset {
+		if first := partition.Exported(out.Records()[0]); !first.Kept() && wire.Batch(first).BaseOffset() < out.First {
+			query.Strategy, query.BeforeStart = wire.FromOffset(wire.Batch(first).BaseOffset()), true // the log starts inside this batch
+			err = p.readLog(ctx, query, &res, &out.PollResult)
+		}
+	}
 	res.Charge(out, true)
 	if err != nil {
 		out.Release()
@@ -52,6 +59,14 @@ func (p *Partition) Restore(ctx context.Context, from Origin, m *wire.RestoreMes
 	}
 	version, outcomes := p.store.Catalog().Version(), make(chan error, len(m.Offsets))
 	for _, o := range m.Offsets {
+		if o.Kind == command.RestoredLogStart {
+			cut := &partition.Cut{Kind: partition.TrimBelow, Value: o.Offset, Generation: p.machine.Generation()}
+			cut.Done = func(c *partition.Cut) { outcomes <- c.Err }
+			if code := p.submit(ctx, cut, Submit{}); code != 0 {
+				return nil, code
+			}
+			continue
+		}
 		if o.Kind < wire.ConsumerSingle || o.Kind > wire.ConsumerExternalGroup {
 			return nil, wire.ErrInvalidCommand
 		}
