@@ -2,8 +2,10 @@ package broker
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/controller"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -48,6 +50,30 @@ func (b *Broker) LogSize(t *metadata.Topic, mp metadata.Partition) (size uint64,
 		return part.LogSize()
 	}
 	return 0, false
+}
+
+// Reassign moves a partition to the replicas, or cancels its move if there are none. A refusal is a [*controller.Refusal].
+func (a *KafkaAccess) Reassign(ctx context.Context, t *metadata.Topic, mp metadata.Partition, replicas []uint8) error {
+	b, view := a.c.b, controller.View{Nodes: map[uint8]controller.NodeStatus{}}
+	for _, n := range a.Catalog.NodeTable().Nodes {
+		view.Nodes[n.ID] = controller.NodeStatus{Alive: b.ReplicaAlive(n.ID)}
+	}
+	cmd, err := controller.CancelMove(a.Catalog, t.Ref(mp))
+	if len(replicas) > 0 {
+		cmd, err = controller.Reassign(a.Catalog, view, t.Ref(mp), replicas)
+	}
+	if err != nil || cmd.Body == nil {
+		return err
+	}
+	defer a.Refresh()
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body, Node: b.cfg.Replica})
+	if res.Err != nil {
+		return res.Code()
+	}
+	b.cfg.Logger.Info("partition reassigned", "user", b.userName(a.user), "topic", t.Kafka.Name, "partition", mp.ID,
+		"replicas", fmt.Sprint(replicas))
+	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
+	return nil
 }
 
 // ElectPreferred makes the preferred replica the leader of a partition.

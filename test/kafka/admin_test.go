@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
@@ -43,6 +44,8 @@ func TestAdministrationOfACluster(t *testing.T) {
 		return err == nil && partition().Leader == preferred
 	})
 
+	r.reassign(admin)
+
 	// The coordinators of these groups are on all nodes, and the client talks to one.
 	for i := range uint64(6) {
 		group := strconv.FormatUint(i, 10)
@@ -56,4 +59,34 @@ func TestAdministrationOfACluster(t *testing.T) {
 			t.Errorf("group %d after its deletion: %v", i, err)
 		}
 	}
+}
+
+// reassign moves the only replica of a topic to another node.
+func (r *rig) reassign(admin *kadm.Client) {
+	const single = "single"
+	must(admin.CreateTopic(r.ctx, 1, 1, nil, single))
+	must(0, r.client().ProduceSync(r.ctx, &kgo.Record{Topic: single}).FirstErr())
+	partition := func() kadm.PartitionDetail { return must(admin.ListTopics(r.ctx, single))[single].Partitions[0] }
+	alter := func(replicas ...int32) error {
+		return must(admin.AlterPartitionAssignments(r.ctx, kadm.AlterPartitionAssignmentsReq{single: {0: replicas}}))[single][0].Err
+	}
+	r.eventually("the node table", func() bool { return alter(partition().Replicas...) == nil })
+	to := (partition().Replicas[0] + 1) % 3
+	for _, replicas := range [][]int32{{0, 1}, {7}, {256 + to}} {
+		if err := alter(replicas...); !errors.Is(err, kerr.InvalidReplicaAssignment) {
+			r.t.Errorf("replicas %v: %v", replicas, err)
+		}
+	}
+	if err := alter(); !errors.Is(err, kerr.NoReassignmentInProgress) {
+		r.t.Errorf("cancellation: %v", err)
+	}
+	must(0, alter(to))
+	r.eventually("the end of the move", func() bool {
+		moving := must(admin.ListPartitionReassignments(r.ctx, kadm.TopicsSet{single: {0: {}}}))
+		if p, ok := moving[single][0]; ok && (len(p.AddingReplicas) != 1 || p.AddingReplicas[0] != to || len(p.RemovingReplicas) != 1) {
+			r.t.Fatalf("the move is listed as %+v", p)
+		}
+		ends, err := admin.ListEndOffsets(r.ctx, single)
+		return len(moving) == 0 && partition().Leader == to && err == nil && ends[single][0].Offset == 1
+	})
 }

@@ -59,6 +59,7 @@ func newAPITable() apiTable {
 		{key: kmsg.DeleteGroups, min: 0, max: 2, start: onWriter((*conn).deleteGroups)},
 		{key: kmsg.ElectLeaders, min: 0, max: 2, start: onWriter((*conn).electLeaders)},
 		{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1, start: onWriter((*conn).incrementalAlterConfigs)},
+		{key: kmsg.AlterPartitionAssignments, min: 0, max: 0, start: onWriter((*conn).alterReassignments)},
 		{key: kmsg.ListPartitionReassignments, min: 0, max: 0, start: onWriter((*conn).listReassignments)},
 		{key: kmsg.OffsetDelete, min: 0, max: 0, start: onWriter((*conn).offsetDelete)},
 		{key: kmsg.DescribeCluster, min: 0, max: 1, start: onWriter((*conn).describeCluster)},

@@ -65,6 +65,7 @@ const (
 	codeFencedInstanceID            = 82
 	codeEligibleLeadersNotAvailable = 83
 	codeElectionNotNeeded           = 84
+	codeNoReassignmentInProgress    = 85
 	codeGroupSubscribedToTopic      = 86
 	codeInvalidRecord               = 87
 	codeResourceNotFound            = 91

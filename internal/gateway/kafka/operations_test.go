@@ -177,4 +177,6 @@ func TestAdministrationNeedsPermissions(t *testing.T) {
 	wantError(t, "ElectLeaders", err, kerr.ClusterAuthorizationFailed)
 	_, err = admin.ListPartitionReassignments(n.ctx, partition)
 	wantError(t, "ListPartitionReassignments", err, kerr.ClusterAuthorizationFailed)
+	_, err = admin.AlterPartitionAssignments(n.ctx, kadm.AlterPartitionAssignmentsReq{"t": {0: {0}}})
+	wantError(t, "AlterPartitionReassignments", err, kerr.ClusterAuthorizationFailed)
 }

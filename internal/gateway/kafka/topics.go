@@ -37,7 +37,7 @@ func requestTimeout(millis int32) time.Duration {
 // changeTopics calls change for each of a request's n topics, and passes the outcomes to report.
 func (c *conn) changeTopics(n int, millis int32, change func(context.Context, int) error, report func(i int, code int16, message *string)) {
 	if n > maxTopicChanges {
-		code, message := describeError(errorf(codePolicyViolation, "more than %d topics", maxTopicChanges))
+		code, message := describeError(errorf(codePolicyViolation, "the request makes more than %d changes", maxTopicChanges))
 		for i := range n {
 			report(i, code, message)
 		}
