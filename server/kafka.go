@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/gateway/kafka"
+	"github.com/whippetmq/whippet/internal/issuer"
 )
 
 // kafkaPort is an open Kafka listener. The main one has no name.
@@ -79,12 +80,20 @@ func (s *Server) serveKafka(limits *gateway.Limits) error {
 		}
 		listeners = append(listeners, l)
 	}
+	var issuers *issuer.Verifier
+	if len(c.HTTP.JWT.TrustedIssuers) > 0 {
+		var err error
+		if issuers, err = issuer.New(c.HTTP.JWT, s.broker, s.log); err != nil {
+			return err
+		}
+	}
 	if len(listeners) > 0 {
 		s.kafka = kafka.Serve(kafka.Config{
 			Broker: s.broker, Logger: s.log, Memory: s.memory, Limits: limits, Replica: uint8(s.self - 1),
 			Nodes:      func() int { return len(s.mesh.Listed()) },
 			MaxRequest: int(c.Bus.MaxMessage), HandshakeTimeout: c.Bus.HandshakeGrace,
 			AnonymousUser: c.Kafka.AnonymousUser, AutoCreate: c.Kafka.AutoCreate, DefaultPartitions: int32(c.Kafka.DefaultPartitions),
+			Scram: c.Kafka.Scram, Issuers: issuers,
 		}, listeners...)
 	}
 	return nil

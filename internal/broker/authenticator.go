@@ -165,6 +165,9 @@ func (a *authenticator) hashPassword(password string) (string, error) {
 	if err != nil {
 		return "", wire.ErrTransientNotAccepted // overload, or the connection ends
 	}
+	if a.cfg.Scram && a.cfg.Metadata.Catalog().Version() >= metadata.KafkaAdmin {
+		return credential.AddScram(hash, password)
+	}
 	return hash, nil
 }
 

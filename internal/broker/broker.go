@@ -62,6 +62,8 @@ type Config struct {
 	// MaxFrame is the frame limit, header included; 0 = 64 MiB.
 	MaxFrame int
 	Peers    cluster.Peers
+	// Scram derives SCRAM credentials from each new password (kafka.scram).
+	Scram bool
 	// Forwarding has writes of clients that cannot route passed on to the node that leads (cluster.forwarding). Sign-in and logout always are.
 	Forwarding bool
 	// Heartbeat is the interval in which clients are expected to be heard of; 0 = nobody is evicted for silence.

@@ -26,6 +26,7 @@ type Kafka struct {
 	AnonymousUser string
 	// AnonymousRemote allows AnonymousUser although a listener is reachable from other hosts.
 	AnonymousRemote   bool
+	Scram             bool // offer SCRAM, and derive its credentials from new passwords
 	AutoCreate        bool
 	DefaultPartitions int64
 	// Listeners are in addition to the main one.
@@ -48,6 +49,7 @@ func kafkaKeys() []key {
 		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optional),
 		str("kafka.anonymous_user", "a user name", func(c *Config) *string { return &c.Kafka.AnonymousUser }),
 		flag("kafka.anonymous_remote", func(c *Config) *bool { return &c.Kafka.AnonymousRemote }),
+		flag("kafka.scram", func(c *Config) *bool { return &c.Kafka.Scram }),
 		flag("kafka.auto_create", func(c *Config) *bool { return &c.Kafka.AutoCreate }),
 		num("kafka.default_partitions", func(c *Config) *int64 { return &c.Kafka.DefaultPartitions }, 1, 1000),
 	}, tlsKeys("kafka.tls", func(c *Config) *TLS { return &c.Kafka.TLS }, true)...)

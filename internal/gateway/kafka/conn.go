@@ -67,7 +67,9 @@ type conn struct {
 	in           *bufio.Reader
 	auth         authState
 	authDeadline time.Time
-	clientID     []byte // of the request that is being started
+	saslStep     saslStep
+	sessionEnd   time.Time // of a login with a bearer token, which must be repeated before then; zero for other logins
+	clientID     []byte    // of the request that is being started
 
 	// Owned by the writer.
 	records      []*gateway.Buffer // of the current Fetch response

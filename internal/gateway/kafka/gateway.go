@@ -14,12 +14,13 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/issuer"
 	"github.com/whippetmq/whippet/internal/loglimit"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 )
 
-// Config configures a Gateway. All fields but AnonymousUser and AutoCreate are required.
+// Config configures a Gateway. The fields from AnonymousUser to AutoCreate are optional.
 type Config struct {
 	Broker *broker.Broker
 	Logger *slog.Logger
@@ -31,8 +32,10 @@ type Config struct {
 	MaxRequest       int           // the size of the largest Produce request
 	HandshakeTimeout time.Duration // for TLS and authentication together
 
-	AnonymousUser     string // the user of connections without SASL; empty = they are refused
-	AutoCreate        bool   // Metadata requests create missing topics
+	AnonymousUser     string           // the user of connections without SASL; empty = they are refused
+	Scram             bool             // SASL/SCRAM is offered
+	Issuers           *issuer.Verifier // for SASL/OAUTHBEARER; nil = it is not offered
+	AutoCreate        bool             // Metadata requests create missing topics
 	DefaultPartitions int32
 }
 
@@ -82,6 +85,9 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	aborted, abort := context.WithCancel(context.Background())
 	g.abort = abort
 	g.ctx, g.cancel = context.WithCancel(aborted)
+	if cfg.Issuers != nil {
+		g.wg.Go(func() { cfg.Issuers.Run(g.ctx) })
+	}
 	for _, ln := range listeners {
 		g.wg.Go(func() { g.accept(aborted, ln) })
 	}

@@ -1,17 +1,16 @@
 package kafka
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/wire"
 )
-
-const mechanismPlain = "PLAIN"
 
 // authState is the progress of a connection's authentication.
 type authState uint8
@@ -24,16 +23,20 @@ const (
 	failed // no further request is read
 )
 
-var errCredentials = errorf(codeSASLAuthenticationFailed, "authentication failed: invalid user name, password or access token")
+var errCredentials = errorf(codeSASLAuthenticationFailed, "authentication failed: invalid user name, password or token")
 
 // checkAuthenticated admits a request to an API. It logs a client that does not use SASL in as the anonymous user.
 func (c *conn) checkAuthenticated(a *api) error {
 	user := c.g.cfg.AnonymousUser
 	switch {
-	case a.public || c.auth == authenticated:
+	case a.public:
+		return nil
+	case !c.sessionEnd.IsZero() && time.Now().After(c.sessionEnd):
+		return refuse("%s request after the session has expired: the client must re-authenticate with a new token", a.key.Name())
+	case c.auth == authenticated:
 		return nil
 	case c.auth != undecided || user == "":
-		return refuse("%s request before authentication: configure SASL/PLAIN in the client, or set kafka.anonymous_user", a.key.Name())
+		return refuse("%s request before authentication: configure SASL in the client, or set kafka.anonymous_user", a.key.Name())
 	}
 	switch err := c.client.LoginAnonymous(user); {
 	case errors.Is(err, wire.ErrUnauthenticated):
@@ -45,39 +48,48 @@ func (c *conn) checkAuthenticated(a *api) error {
 	return nil
 }
 
+// saslHandshake selects a mechanism. A connection that logged in with a bearer token may repeat it to re-authenticate (KIP-368).
 func (c *conn) saslHandshake(req *kmsg.SASLHandshakeRequest) finisher {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	resp.SupportedMechanisms = []string{mechanismPlain}
+	resp.SupportedMechanisms = c.g.mechanisms()
+	again := c.auth == authenticated && !c.sessionEnd.IsZero() && req.Mechanism == mechanismBearer && req.Version > 0
 	switch {
+	case again: // the response may have to wait for earlier requests
+		c.auth, c.authDeadline = expectToken, time.Now().Add(idleTimeout)
 	case c.auth != undecided:
 		resp.ErrorCode, c.auth = codeIllegalSASLState, failed
-	case req.Mechanism != mechanismPlain:
+	case !slices.Contains(resp.SupportedMechanisms, req.Mechanism):
 		resp.ErrorCode, c.auth = codeUnsupportedSASLMechanism, failed
 	case req.Version == 0:
 		c.auth = expectBareToken
 	default:
 		c.auth = expectToken
 	}
+	if c.auth != failed {
+		c.saslStep = c.newExchange(req.Mechanism)
+	}
 	return completed(resp, nil)
 }
 
 func (c *conn) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) finisher {
+	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	err := errorf(codeIllegalSASLState, "SaslAuthenticate must follow SaslHandshake")
 	if c.auth == expectToken {
-		err = c.login(req.SASLAuthBytes)
+		resp.SASLAuthBytes, err = c.continueLogin(req.SASLAuthBytes)
 	}
 	if err != nil {
 		c.auth = failed
+	} else if !c.sessionEnd.IsZero() {
+		resp.SessionLifetimeMillis = max(1, time.Until(c.sessionEnd).Milliseconds())
 	}
 	if errors.Is(err, wire.ErrTransientNotAccepted) {
 		return completed(nil, err) // clients take any error code as final, but reconnect after a disconnect
 	}
-	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	resp.ErrorCode, resp.ErrorMessage = describeError(err)
 	return completed(resp, nil)
 }
 
-// readBareToken reads a token that is framed only by its length, and answers with an empty one.
+// readBareToken reads a token that is framed only by its length, and answers in the same way.
 func (c *conn) readBareToken(size int64) error {
 	if size > maxUnauthenticated {
 		return refuse("SASL token of %d bytes exceeds the limit of %d", size, maxUnauthenticated)
@@ -87,25 +99,25 @@ func (c *conn) readBareToken(size int64) error {
 	if err != nil {
 		return err
 	}
-	if err := c.login(token.B); err != nil {
+	reply, err := c.continueLogin(token.B)
+	if err != nil {
 		return fmt.Errorf("SASL: %w", err)
 	}
-	c.queue <- exchange{finish: func() (kmsg.Response, error) { return nil, c.write(make([]byte, lengthSize)) }}
+	frame := append(be.AppendUint32(nil, uint32(len(reply))), reply...)
+	c.queue <- exchange{finish: func() (kmsg.Response, error) { return nil, c.write(frame) }}
 	return nil
 }
 
-// login checks a PLAIN message (RFC 4616): authorization identity, user name and password, separated by zero bytes.
-func (c *conn) login(message []byte) error {
-	fields := bytes.SplitN(message, []byte{0}, 3)
-	if len(fields) != 3 || len(fields[0]) > 0 && !bytes.Equal(fields[0], fields[1]) {
-		return errorf(codeSASLAuthenticationFailed, "authentication failed: malformed PLAIN message, or one that asks to act as another user")
-	}
-	switch err := c.client.Login(string(fields[1]), string(fields[2])); {
+// continueLogin passes a message to the mechanism, and returns its reply.
+func (c *conn) continueLogin(message []byte) ([]byte, error) {
+	reply, done, err := c.saslStep(message)
+	switch {
 	case errors.Is(err, wire.ErrUnauthenticated):
-		return errCredentials
+		return nil, errCredentials
 	case err != nil:
-		return err
+		return nil, err
+	case done:
+		c.auth, c.saslStep = authenticated, nil
 	}
-	c.auth = authenticated
-	return nil
+	return reply, nil
 }
