@@ -231,11 +231,7 @@ func (w *writer) addRun(run *segment.Run, alive func(offset uint64) bool) error 
 				return err
 			}
 		}
-		f := w.decoder.Decode(&m)
-		if h.Messages == 0 || f.Timestamp > h.MaxTimestamp {
-			h.MaxTimestamp = f.Timestamp
-		}
-		if f.Tombstone && m.Offset != w.boundary-1 && (h.Tombstone == 0 || run.Cleaned < h.Tombstone) {
+		if m.Offset != w.boundary-1 && (h.Tombstone == 0 || run.Cleaned < h.Tombstone) && w.decoder.Decode(&m).Tombstone {
 			h.Tombstone = run.Cleaned
 		}
 		h.Next, h.Time, h.Messages = m.Offset+1, max(h.Time, run.Time), h.Messages+1

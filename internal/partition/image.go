@@ -12,13 +12,12 @@ import (
 
 // KeptRecord locates one record of an image. It covers the offsets from the end of the previous record up to Next.
 type KeptRecord struct {
-	Index        uint64 // of its log entry
-	Next         uint64
-	Time         uint64 // the newest append time up to Next, µs
-	MaxTimestamp int64  // see segment.Kept
-	Tombstone    uint64 // see segment.Kept
-	Messages     uint32
-	Bytes        uint32 // in the log
+	Index     uint64 // of its log entry
+	Next      uint64
+	Time      uint64 // the newest append time up to Next, µs
+	Tombstone uint64 // see segment.Kept
+	Messages  uint32
+	Bytes     uint32 // in the log
 }
 
 // Image lists the kept records that hold a partition's messages below the compaction boundary. It is immutable. Nil is the empty image.
@@ -135,10 +134,7 @@ func (p *Replica) admitRestoredKept(s *Send) []byte {
 
 func keptRecordOf(index uint64, record []byte) KeptRecord {
 	k := segment.KeptOf(record)
-	return KeptRecord{
-		Index: index, Next: k.Next, Time: k.Time, MaxTimestamp: k.MaxTimestamp, Tombstone: k.Tombstone, Messages: k.Messages,
-		Bytes: uint32(len(record)),
-	}
+	return KeptRecord{Index: index, Next: k.Next, Time: k.Time, Tombstone: k.Tombstone, Messages: k.Messages, Bytes: uint32(len(record))}
 }
 
 // applyKept adds a record to the image in progress. The last one of a pass replaces the current image, on all replicas at the same index.
@@ -231,10 +227,10 @@ func (p *Replica) LacksStart() bool {
 
 // An image in a checkpoint:
 //
-//	[trimmed bytes:8][records:4] then per record: [index:8][next:8][time:8][max timestamp:8][tombstone:8][messages:4][bytes:4]
+//	[trimmed bytes:8][records:4] then per record: [index:8][next:8][time:8][tombstone:8][messages:4][bytes:4]
 const (
 	checkpointImage = 12
-	checkpointKept  = 48
+	checkpointKept  = 40
 )
 
 func appendImage(dst []byte, m *Image) []byte {
@@ -243,7 +239,7 @@ func appendImage(dst []byte, m *Image) []byte {
 	}
 	dst = le.AppendUint32(le.AppendUint64(slices.Grow(dst, checkpointImage+len(m.Records)*checkpointKept), m.Trimmed), uint32(len(m.Records)))
 	for _, r := range m.Records {
-		for _, field := range [...]uint64{r.Index, r.Next, r.Time, uint64(r.MaxTimestamp), r.Tombstone} {
+		for _, field := range [...]uint64{r.Index, r.Next, r.Time, r.Tombstone} {
 			dst = le.AppendUint64(dst, field)
 		}
 		dst = le.AppendUint32(le.AppendUint32(dst, r.Messages), r.Bytes)
@@ -258,8 +254,8 @@ func decodeImage(b []byte) (m *Image, rest []byte, err error) {
 	trimmed, n := le.Uint64(b), le.Uint32(b[8:])
 	for b = b[checkpointImage:]; n > 0; n, b = n-1, b[checkpointKept:] {
 		r := KeptRecord{
-			Index: le.Uint64(b), Next: le.Uint64(b[8:]), Time: le.Uint64(b[16:]), MaxTimestamp: int64(le.Uint64(b[24:])),
-			Tombstone: le.Uint64(b[32:]), Messages: le.Uint32(b[40:]), Bytes: le.Uint32(b[44:]),
+			Index: le.Uint64(b), Next: le.Uint64(b[8:]), Time: le.Uint64(b[16:]), Tombstone: le.Uint64(b[24:]),
+			Messages: le.Uint32(b[32:]), Bytes: le.Uint32(b[36:]),
 		}
 		if r.Index == 0 || r.Next <= m.Boundary() {
 			return nil, nil, corrupt("kept records out of order")

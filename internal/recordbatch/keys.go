@@ -28,7 +28,6 @@ func EachKey(b Batch, visit func(offset uint64, key []byte) error) error {
 type Fields struct {
 	Key       []byte // nil = null
 	Tombstone bool   // it has a key and a null value
-	Timestamp int64  // milliseconds
 }
 
 // MessageDecoder reads the Fields of messages. The zero value is ready to use.
@@ -39,7 +38,7 @@ func (d *MessageDecoder) Decode(m *wire.MessageView) Fields {
 	if !d.r.restoreFrom(m) {
 		d.r.convertFrom(m)
 	}
-	return Fields{Key: d.r.key, Tombstone: d.r.key != nil && d.r.value == nil, Timestamp: d.r.timestamp}
+	return Fields{Key: d.r.key, Tombstone: d.r.key != nil && d.r.value == nil}
 }
 
 // HasKeys reports whether every message of a verified batch has a key.

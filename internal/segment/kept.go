@@ -16,7 +16,7 @@ import (
 // records of an image leave no offset uncovered. A pass wraps it in a control entry of KindKept, which takes no offsets. A restore
 // appends it as a data record, which takes the whole range.
 
-// Header fields of a kept record, besides offMaxTimestamp and offUnpacked.
+// Header fields of a kept record, besides offUnpacked.
 const (
 	offKeptPass      = offOriginTime
 	offKeptTombstone = 168
@@ -48,13 +48,12 @@ const (
 
 // Kept describes a kept record. All of it is in the header, which is never encrypted.
 type Kept struct {
-	Base, Next   uint64 // the range of offsets
-	Pass         uint64 // identifies the image: the time at which its pass began
-	Time         uint64 // the newest append time in the image up to Next, µs
-	MaxTimestamp int64  // the highest producer timestamp of its messages, ms
-	Tombstone    uint64 // the earliest Run.Cleaned of the tombstones that a later pass may delete; 0 = there are none
-	Messages     uint32
-	First, Last  bool // record of its image
+	Base, Next  uint64 // the range of offsets
+	Pass        uint64 // identifies the image: the time at which its pass began
+	Time        uint64 // the newest append time in the image up to Next, µs
+	Tombstone   uint64 // the earliest Run.Cleaned of the tombstones that a later pass may delete; 0 = there are none
+	Messages    uint32
+	First, Last bool // record of its image
 }
 
 // IsKept reports whether the header of a data record is that of a kept record.
@@ -65,7 +64,7 @@ func KeptOf(header []byte) Kept {
 	flags := le.Uint32(header[offFlags:])
 	return Kept{
 		Base: BaseOffset(header), Next: BaseOffset(header) + uint64(MessageCount(header)), Pass: le.Uint64(header[offKeptPass:]),
-		Time: BaseTimestamp(header), MaxTimestamp: int64(le.Uint64(header[offMaxTimestamp:])), Tombstone: le.Uint64(header[offKeptTombstone:]),
+		Time: BaseTimestamp(header), Tombstone: le.Uint64(header[offKeptTombstone:]),
 		Messages: le.Uint32(header[offKeptMessages:]), First: flags&keptFirst != 0, Last: flags&keptLast != 0,
 	}
 }
@@ -210,7 +209,6 @@ func (w *KeptBuilder) Finish(dst []byte, partition uint32, k Kept) []byte {
 	le.PutUint64(record[offBatchLength:], uint64(len(record)))
 	le.PutUint32(record[offStampKind:], stampKept)
 	le.PutUint32(record[offFlags:], flags)
-	le.PutUint64(record[offMaxTimestamp:], uint64(k.MaxTimestamp))
 	le.PutUint64(record[offKeptTombstone:], k.Tombstone)
 	le.PutUint32(record[offUnpacked:], uint32(len(w.runs)))
 	le.PutUint32(record[offKeptMessages:], k.Messages)

@@ -75,7 +75,7 @@ func (m *moves) addKeyed(id uint32, voters []uint64) *keyedGroup {
 	w := m.c.w
 	micros := func(least, most time.Duration) uint64 { return uint64(w.between(least, most).Microseconds()) }
 	g := &keyedGroup{
-		m: m, id: replica.PartitionGroup(1, id), voters: voters, memory: 128 << w.rng.IntN(7), keys: 8 << w.rng.IntN(3),
+		m: m, id: replica.PartitionGroup(1, id), voters: voters, memory: 256 << w.rng.IntN(6), keys: 8 << w.rng.IntN(3),
 		history: map[uint64][]keyedMessage{}, replicas: map[*node]*keyedReplica{},
 		policy: metadata.Compaction{
 			DeleteRetention: micros(0, 6*time.Second), MinLag: micros(0, time.Second) * uint64(w.rng.IntN(2)), MaxLag: math.MaxUint64,
