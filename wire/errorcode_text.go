@@ -202,7 +202,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidMessageChecksum:
 		return "a message is corrupt: its checksum does not match"
 	case ErrInvalidKeyValueLength:
-		return "a key must have 1 to 255 bytes"
+		return "a key must have 1 to 255 bytes, and each message of a compacted topic must have one"
 	case ErrInvalidMessageTimestampDelta:
 		return "the timestamps of one batch are more than 71 minutes apart"
 	case ErrInvalidBatchChecksum:
@@ -212,7 +212,7 @@ func errorText(c ErrorCode) string {
 	case ErrUnsupportedOptionKey:
 		return "the option is not known or cannot be changed here"
 	case ErrInvalidOptionValue:
-		return "the value of an option is invalid"
+		return "the value of an option is invalid or conflicts with another option"
 	case ErrOptionsBlockTooLarge:
 		return "there are more than 1024 options or 100,000 bytes of them"
 	case ErrCannotSendMessagesDueToClientDisconnection:

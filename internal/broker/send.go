@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
@@ -30,6 +31,9 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	if code == 0 {
 		code = refused
 	}
+	if code == 0 && lacksKeys(c.b.cfg.Metadata.Catalog(), m) {
+		code = wire.ErrInvalidKeyValueLength
+	}
 	if part == nil {
 		c.b.putSend(op)
 		return c.numbers.tell(number, code, c.routing.Load())
@@ -40,6 +44,12 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	op.pipelined, op.forwards = c.pipelined, c.forwards()
 	c.sendQueue(part).enter(op)
 	return nil
+}
+
+// lacksKeys reports whether a verified send to a compacted topic has a message without a key.
+func lacksKeys(cat *metadata.Catalog, m *wire.SendMessages) bool {
+	_, t := cat.Topic(m.Stream, m.Topic)
+	return t != nil && cat.Compacts(t) && !recordbatch.HasKeys(m.Batch)
 }
 
 // maxBatch is the size of the largest batch that a poll can return within the frame limit. A batch that arrived in a frame is never larger,

@@ -71,14 +71,14 @@ func (c *Catalog) SameCluster(earlier *Catalog) bool {
 	return false
 }
 
-// Unlimited is the topic without limits of age and size, so that nothing goes while its messages are put back.
+// Unlimited is the topic without retention and compaction, so that nothing is deleted while its messages are restored.
 func (t *Topic) Unlimited() *Topic {
 	next := *t
 	none := optionPatch{topicOptions{explicit: wire.Options{
 		{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(wire.Unlimited)}, {Key: wire.OptMessageExpiry, Value: wire.Uint64Value(wire.Never)},
 	}}}
 	none.apply(&next)
-	next.Kafka.Settings = t.Kafka.Settings.Clone().Delete(KafkaRetentionBytes)
+	next.Kafka.Settings = t.Kafka.Settings.Clone().Delete(KafkaRetentionBytes).Delete(KafkaCleanupPolicy)
 	return &next
 }
 

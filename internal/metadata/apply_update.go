@@ -115,7 +115,11 @@ func (u *Update) from(req wire.Request, _ proposer) error {
 
 func (u *Update) precheck(m *Machine, _ *Command) error {
 	patch := u.patch()
-	return cmp.Or(m.checkKafkaPin(u.Set), m.checkFactorChange(&patch))
+	var t *Topic
+	if u.Scope == wire.ScopeTopic {
+		_, t = m.current.Topic(u.Target, u.Topic)
+	}
+	return cmp.Or(m.checkCompaction(t, patch.topicOptions), m.checkKafkaPin(u.Set), m.checkFactorChange(&patch))
 }
 
 func (u *Update) apply(c *change) wire.ErrorCode {

@@ -274,7 +274,7 @@ type Topic struct {
 // Entry is the topic as replies show it, without its counters, which are not metadata.
 func (t *Topic) Entry() wire.Topic {
 	return wire.Topic{ID: t.ID, CreatedAt: t.CreatedAt, PartitionsCount: uint32(len(t.Partitions)), MessageExpiry: t.Config.MessageExpiry,
-		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Explicit, Derived: t.Derived}
+		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Options(), Derived: t.Derived}
 }
 
 // Partition finds a partition.

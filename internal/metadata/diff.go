@@ -1,8 +1,12 @@
 package metadata
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
+	"slices"
+
+	"github.com/whippetmq/whippet/wire"
 )
 
 // ChangedTopics walks the topics that differ from those of an older catalog, as pairs of before and after. Before is nil for a new id and
@@ -21,13 +25,14 @@ func (c *Catalog) ChangedTopics(since *Catalog) iter.Seq2[*Topic, *Topic] {
 	}
 }
 
-// SameStorage reports whether two versions of a topic certainly have the same partitions and retention, as they do when only its name
-// or its consumer groups changed. Either may be nil.
+// SameStorage reports whether two versions of a topic certainly have the same partitions, retention and compaction, as they do when
+// only its name or its consumer groups changed. Either may be nil.
 func (t *Topic) SameStorage(other *Topic) bool {
 	if t == nil || other == nil || t.Config != other.Config || t.Purged != other.Purged || len(t.Partitions) != len(other.Partitions) {
 		return false
 	}
-	if t.Kafka.PartitionSizeLimit() != other.Kafka.PartitionSizeLimit() {
+	sameSetting := func(a, b wire.Option) bool { return a.Key == b.Key && bytes.Equal(a.Value.Data, b.Value.Data) }
+	if !slices.EqualFunc(t.Kafka.Settings, other.Kafka.Settings, sameSetting) {
 		return false
 	}
 	return len(t.Partitions) == 0 || &t.Partitions[0] == &other.Partitions[0] // a list is copied before it is changed

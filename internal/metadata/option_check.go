@@ -113,6 +113,9 @@ func refuseStreamKey(v wire.Value) error {
 
 // parseTopicOption returns the value of a topic's option in the kind of the catalog. The zero Value means that it counts as absent.
 func parseTopicOption(o wire.Option) (wire.Value, error) {
+	if IsCompactionOption(o.Key) {
+		return parseCompactionOption(o)
+	}
 	switch o.Key {
 	case OptResizePolicy:
 		if policy := strings.ToLower(textOf(o.Value)); policy == resizeMutable || policy == resizeFixed {

@@ -39,6 +39,7 @@ const (
 
 // resolveOptions checks what a client sent for a new topic. Without a segment size it derives one from the size limit.
 func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOptions) (topicOptions, error) {
+	sent, settings := splitCompactionOptions(sent)
 	sent, layout, err := splitLayoutOptions(sent)
 	if err != nil {
 		return topicOptions{}, err
@@ -54,9 +55,9 @@ func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOpt
 	if err != nil {
 		return topicOptions{}, refuse(err)
 	}
-	t.Explicit = append(t.Explicit, layout...)
-	sortOptions(t.Explicit)
-	return topicOptions{explicit: t.Explicit, derived: t.Derived}, nil
+	options := topicOptions{explicit: append(t.Explicit, layout...), derived: t.Derived}
+	err = options.addCompactionOptions(settings)
+	return options, err
 }
 
 // splitLayoutOptions separates the options that package wire does not know, and checks them.
@@ -115,6 +116,7 @@ type optionPatch struct{ topicOptions }
 
 // newPatch checks what a client sent for an existing topic, as far as that is possible without the topic.
 func newPatch(sent wire.Options) (optionPatch, error) {
+	sent, settings := splitCompactionOptions(sent)
 	// The smallest segment size stands for the topic's own, so that 1019 is certain here; fits compares with the real one.
 	base := wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(wire.MinSegmentSize)}}
 	t, err := wire.UpdateTopicOptions(nil, base, sent.Clone().Delete(OptKafkaName).Delete(OptReplicationFactor))
@@ -132,7 +134,9 @@ func newPatch(sent wire.Options) (optionPatch, error) {
 		t.Explicit = t.Explicit.Set(keep(o.Key), value)
 		sortOptions(t.Explicit)
 	}
-	return optionPatch{topicOptions{explicit: t.Explicit}}, nil
+	patch := optionPatch{topicOptions{explicit: t.Explicit}}
+	err = patch.addCompactionOptions(settings)
+	return patch, err
 }
 
 // apply changes the options of a copy of a topic, whose lists it does not touch.
@@ -154,6 +158,7 @@ func (p *optionPatch) apply(t *Topic) {
 	sortOptions(explicit)
 	sortOptions(derived)
 	t.Explicit, t.Derived, t.Config = explicit, derived, wire.TopicOptionsOf(explicit, derived)
+	t.storeCompactionOptions()
 }
 
 // fits tells whether a topic can have the size limit that the patch sets, at a cluster version.

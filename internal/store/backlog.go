@@ -15,7 +15,7 @@ type Backlog struct {
 	Generation uint64 // of the last purge
 }
 
-// Count returns the number of messages.
+// Count returns the number of messages, or an upper bound if some have been compacted.
 func (b Backlog) Count() uint64 { return b.End.next - min(b.Start, b.End.next) }
 
 // CurrentOffset returns the offset of the partition's newest message, or 0 if it has none.
@@ -26,7 +26,8 @@ func (c *Consumer) BacklogAt(start, next, generation uint64) Backlog {
 	return Backlog{start, c.EndAt(next), generation}
 }
 
-// Backlog locates a read of up to count messages. It reads from the log only to resolve a timestamp.
+// Backlog locates a read of up to count messages. It reads from the log only to resolve a timestamp, or a count of
+// compacted messages.
 func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count uint32, budget *Budget) (Backlog, error) {
 	m := c.Part.machine
 	stats := m.Stats()
@@ -35,7 +36,13 @@ func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count
 	case wire.StrategyOffset:
 		b.Start = from.Value
 	case wire.StrategyLast:
-		b.Start = stats.NextOffset - min(stats.NextOffset, uint64(count))
+		if b.Start = stats.NextOffset - min(stats.NextOffset, uint64(count)); b.Start < m.Image().Boundary() {
+			found, err := c.Part.peek(ctx, partition.PollQuery{Strategy: from, Count: count, MaxBytes: 1}, budget)
+			if err != nil {
+				return b, err
+			}
+			b.Start = found.first
+		}
 	case wire.StrategyNext:
 		if stored, ok := m.Offset(c.Kind, c.key); ok {
 			b.Start = stored + 1
@@ -77,7 +84,7 @@ func (s *BacklogSize) Measure(ctx context.Context, b Backlog, limit int, budget 
 	if err != nil {
 		return err
 	}
-	if s.Next, s.Bytes = found.first+uint64(found.count), s.Bytes+uint64(found.bytes); s.Next < b.End.next {
+	if s.Next, s.Bytes = max(found.next, s.Next), s.Bytes+uint64(found.bytes); s.Next < b.End.next {
 		s.Bytes = uint64(limit)
 	}
 	return nil
@@ -85,9 +92,9 @@ func (s *BacklogSize) Measure(ctx context.Context, b Backlog, limit int, budget 
 
 // extent describes the result of a read.
 type extent struct {
-	first uint64
-	count uint32
-	bytes int
+	first, next uint64
+	count       uint32
+	bytes       int
 }
 
 // peek reads from the local log without delivering anything. Its error is a status.
@@ -103,5 +110,8 @@ func (p *Partition) peek(ctx context.Context, q partition.PollQuery, budget *Bud
 	if err := p.readLog(ctx, q, &res, &out); err != nil {
 		return extent{}, p.reportReadError(err)
 	}
-	return extent{out.First, out.Count, out.Bytes}, nil
+	if out.Count == 0 {
+		return extent{}, nil
+	}
+	return extent{out.First, out.Last + 1, out.Count, out.Bytes}, nil
 }

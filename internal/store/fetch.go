@@ -13,7 +13,7 @@ import (
 
 // Fetched is the result of a fetch. It borrows memory until Release, after which it can be reused.
 type Fetched struct {
-	// Batches are whole Kafka batches. The first contains the requested offset, and may begin before it.
+	// Batches are whole Kafka batches. The first has the first message from the requested offset on, and may begin before it.
 	Batches [][]byte
 	Size    int // of all batches
 	// LogStart is the offset of the oldest message, and HighWatermark that of the next one to be committed.
@@ -56,8 +56,8 @@ func (p *Partition) Fetch(ctx context.Context, t *metadata.Topic, offset uint64,
 		switch {
 		case p.machine.Generation() != stats.Generation:
 			err = wire.ErrTransientNotAccepted // purged during the read
-		case read.Count == 0 || read.First > offset:
-			err = wire.ErrInvalidOffset // trimmed during the read
+		case read.Count == 0 || read.First > offset && p.machine.Stats().FirstOffset > offset:
+			err = wire.ErrInvalidOffset // trimmed during the read; other gaps are compaction's
 		}
 	}
 	if err != nil {
@@ -84,7 +84,9 @@ func (f *Fetched) convert() int {
 			}
 			at := len(converted)
 			converted = recordbatch.AppendRecords(converted, r.Data, segment.LeaderEpoch(r.Term))
-			batch = converted[at:]
+			if batch = converted[at:]; r.AppendTime {
+				recordbatch.Batch(batch).SetAppendTime(recordbatch.Batch(batch).MaxTimestamp())
+			}
 		}
 		f.Batches, f.Size = append(f.Batches, batch), f.Size+len(batch)
 	}

@@ -15,6 +15,10 @@ func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Res
 	for repaired := false; ; {
 		q.MaxBatch = res.Bytes
 		err := p.machine.Poll(q, out)
+		if err == nil && q.Strategy != wire.FromOffset(out.First) && p.lacksCompacted() {
+			out.Release()
+			err = partition.ErrClosed
+		}
 		if large, ok := errors.AsType[*segment.LargeError](err); ok {
 			out.Release() // hold nothing while waiting
 			err = res.resize(ctx, large.Size)

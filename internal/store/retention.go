@@ -30,7 +30,7 @@ func (c RetentionConfig) requested(t *metadata.Topic, mp metadata.Partition) par
 // Policy returns what a partition is to keep, apart from the size limits, which depend on the sizes of segments.
 func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partition.Retention {
 	r := c.requested(t, mp)
-	if !c.Off {
+	if !c.Off && t.Kafka.Deletes() {
 		r.Expiry, r.SealAt = t.Config.MessageExpiry, t.SealSize()
 	}
 	return r
@@ -38,7 +38,7 @@ func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partit
 
 // sizeLimits returns the limits of a topic and of each of its partitions.
 func (c RetentionConfig) sizeLimits(t *metadata.Topic) (topic, each uint64) {
-	if c.Off {
+	if c.Off || !t.Kafka.Deletes() {
 		return wire.Unlimited, wire.Unlimited
 	}
 	return t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()

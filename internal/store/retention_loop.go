@@ -34,6 +34,8 @@ type retention struct {
 	mu  sync.Mutex
 	due map[*Partition]struct{}
 
+	compactor compactor
+
 	// watched belongs to retentionLoop. It has the partitions of topics with a size limit, led here or not, with the applied index at
 	// their last check: when one grows, another may have to shrink. Those where a consumer blocks a segment deletion have
 	// deletionPending, and are checked until it has moved on.
@@ -117,6 +119,7 @@ func (s *Store) checkRetention() (segments int) {
 
 // enforceRetention starts the next cut of a partition that this node leads, on a goroutine of its own since it may wait for a quorum.
 func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partition.Retention) {
+	s.checkCompaction(t, part)
 	part.machine.ReportGrowth(want.SealAt / 4)
 	if !part.Leadership().Ready || part.cutting.Load() {
 		return

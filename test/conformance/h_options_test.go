@@ -111,6 +111,11 @@ func TestH08Catalogue(t *testing.T) {
 		if s.transport == "http" || speaks012(s.tool) { // HTTP serves the catalog of both protocol versions
 			want["name"], want["partition_resize_policy"], want["replication_factor"] = "string", "string", "uint32"
 			want["kafka_name"] = "string"
+			for _, key := range []string{
+				"cleanup.policy", "delete.retention.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "segment.ms",
+			} {
+				want[key] = "string"
+			}
 			streams, users = 5, 2
 		}
 		got := map[string]string{}

@@ -57,7 +57,7 @@ var topicConfigTable = []topicConfig{
 	{name: "leader.replication.throttled.replicas", kind: kmsg.ConfigTypeList, fixed: true},
 	{name: "local.retention.bytes", kind: kmsg.ConfigTypeLong, fallback: "-2", fixed: true},
 	{name: "local.retention.ms", kind: kmsg.ConfigTypeLong, fallback: "-2", fixed: true},
-	{name: "max.compaction.lag.ms", kind: kmsg.ConfigTypeLong, fallback: unlimited, fixed: true},
+	{name: "max.compaction.lag.ms", kind: kmsg.ConfigTypeLong, fallback: unlimited, min: 1},
 	{name: configMaxMessageBytes, kind: kmsg.ConfigTypeInt},
 	{name: "message.timestamp.after.max.ms", kind: kmsg.ConfigTypeLong, fallback: unlimited, fixed: true},
 	{name: "message.timestamp.before.max.ms", kind: kmsg.ConfigTypeLong, fallback: unlimited, fixed: true},
@@ -136,6 +136,9 @@ func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig
 		}
 	}
 	topic := metadata.KafkaTopic{Settings: settings}
+	if err := topic.CheckCompaction(); err != nil {
+		return nil, nil, errorf(codeInvalidConfig, "%v", err)
+	}
 	if n, ok := numericSetting(&topic, configMinISR); ok && n > quorum(factor) {
 		return nil, nil, errorf(codeInvalidConfig, "%s cannot exceed %d, the quorum of %d replicas", configMinISR, quorum(factor), factor)
 	}

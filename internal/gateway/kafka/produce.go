@@ -126,6 +126,9 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if err != nil {
 		return err
 	}
+	if summary.Keyless > 0 && access.Catalog.Compacts(topic) {
+		return fmt.Errorf("%w: the topic is compacted, and %d of %d records have no key", recordbatch.ErrInvalid, summary.Keyless, batch.Count())
+	}
 	return b.partition.Produce(batch, summary, b)
 }
 
