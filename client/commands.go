@@ -26,6 +26,8 @@ type TopicConfig struct {
 	// ReplicationFactor is the number of nodes that hold each partition. To change it later, update the
 	// topic's option "replication_factor".
 	ReplicationFactor uint32
+	// Compacted keeps only the newest message of each key. Expiry and MaxSize still apply if they are set.
+	Compacted bool
 	// Options are further options by key; [Client.DescribeOptions] lists them.
 	Options wire.Options
 }
@@ -47,6 +49,11 @@ func (t *TopicConfig) options() wire.Options {
 	}
 	if t.ReplicationFactor > 0 {
 		o = o.Set("replication_factor", wire.Uint32Value(t.ReplicationFactor))
+	}
+	if t.Compacted && (t.Expiry > 0 || t.MaxSize > 0) {
+		o = o.Set(wire.OptCleanupPolicy, wire.StringValue("compact,delete"))
+	} else if t.Compacted {
+		o = o.Set(wire.OptCleanupPolicy, wire.StringValue("compact"))
 	}
 	if t.Persisted {
 		o = o.Set(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))

@@ -20,7 +20,8 @@ const (
 )
 
 // WithStoredKeys stores each message's Key in the headers kafka.key and kafka.v. [Received.Key] returns it, and Kafka consumers see it as
-// the record's key unless the client encrypts its messages. A key of more than 255 bytes is refused.
+// the record's key unless the client encrypts its messages. A key of more than 255 bytes is refused. A producer for a compacted topic
+// always stores keys.
 func WithStoredKeys() ProducerOption { return func(o *producerConfig) { o.storeKeys = true } }
 
 // storeKey adds a key to the headers of m, in place of one that they have. The caller's headers are not modified.
@@ -43,8 +44,7 @@ func storeKey(m *wire.Message, key []byte) error {
 	headers = slices.DeleteFunc(headers, func(h wire.KeyValue) bool {
 		return h.Key.Kind == wire.KindString && (string(h.Key.Data) == kafkaVersionHeader || string(h.Key.Data) == kafkaKeyHeader)
 	})
-	m.HeadersBytes, m.Headers = nil, append(headers,
-		wire.Header(kafkaVersionHeader, wire.Uint8Value(kafkaMappingVersion)), wire.Header(kafkaKeyHeader, wire.RawValue(key)))
+	m.HeadersBytes, m.Headers = nil, append(headers, wire.KeyHeaders(key, false)...)
 	return nil
 }
 

@@ -19,7 +19,7 @@ type Message struct {
 	// the encoded form, used when Headers is empty.
 	Headers      wire.Headers
 	HeadersBytes []byte
-	// Key chooses the partition in a [Producer]. It is sent only with [WithStoredKeys].
+	// Key chooses the partition in a [Producer]. It is sent only to a compacted topic, or with [WithStoredKeys].
 	Key []byte
 	// OriginTimestamp is the producer's time in microseconds since 1970; 0 = now.
 	OriginTimestamp uint64

@@ -170,9 +170,13 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, e entry) error {
 		return notAdmitted("SendMessages", context.Cause(ctx))
 	}
 	wm := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: m.Headers, HeadersBytes: m.HeadersBytes}
-	if p.cfg.storeKeys {
-		if err := storeKey(&wm, m.Key); err != nil {
-			return fmt.Errorf("message: %w", err)
+	if len(m.Key) > 0 {
+		if store, err := p.storesKeys(ctx); err != nil {
+			return err
+		} else if store {
+			if err := storeKey(&wm, m.Key); err != nil {
+				return fmt.Errorf("message: %w", err)
+			}
 		}
 	}
 	if err := p.c.sealer.seal(&wm); err != nil {
@@ -227,12 +231,9 @@ func (p *Producer) route(ctx context.Context, m *Message) (*producerPartition, e
 	if p.closed.Load() {
 		return nil, ErrClosed
 	}
-	info := p.info.Load()
-	if !p.c.topics.current(info) {
-		var err error
-		if info, err = p.refresh(ctx); err != nil {
-			return nil, err
-		}
+	info, err := p.topicInfo(ctx)
+	if err != nil {
+		return nil, err
 	}
 	f, isFixed := p.cfg.partitioner.(fixed)
 	if info.partitions == 0 && !isFixed {

@@ -50,6 +50,7 @@ type topicInfo struct {
 	// chooses the partition.
 	partitions uint32
 	readable   bool   // partitions is known
+	compacted  bool   // each message must store its key
 	version    uint64 // metadata position it was read at
 	created    uint64 // microseconds; 0 = not known
 	// born is when each of the partitions was created; nil when created is not known.
@@ -269,7 +270,7 @@ func (t *topicCache) identify(ctx context.Context, info *topicInfo) error {
 		if err == nil {
 			info.stream, info.topic = wire.ID(r.StreamID), wire.ID(r.TopicID)
 			info.partitions, info.readable, info.created, info.born = uint32(len(r.Partitions)), true, r.CreatedAt, r.Partitions
-			info.epoch = r.Epoch
+			info.epoch, info.compacted = r.Epoch, r.Compacted
 		}
 		if !errors.Is(err, wire.ErrInvalidCommand) { // else the session has just moved to a node of an older release
 			return err
@@ -280,6 +281,7 @@ func (t *topicCache) identify(ctx context.Context, info *topicInfo) error {
 		return err
 	}
 	info.topic, info.partitions, info.readable, info.created = wire.ID(details.ID), details.PartitionsCount, true, details.CreatedAt
+	info.compacted = compacts(details.Options)
 	if info.created != 0 {
 		info.born = make([]uint64, len(details.Partitions))
 		for i := range details.Partitions {

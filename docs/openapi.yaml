@@ -1189,8 +1189,9 @@ components:
     NewMessage:
       type: object
       additionalProperties: false
-      required: [payload]
       properties:
+        key: {type: string, format: byte, description: "A key of 1 to 255 bytes to store with the message, as a compacted topic requires"}
+        tombstone: {type: boolean, description: Delete the key from a compacted topic. Every other message needs a payload.}
         id:
           description: |
             An unsigned 128-bit number, bare or as a string, or a UUID (32 hexadecimal digits). A string of decimal digits is always a
@@ -1460,6 +1461,8 @@ components:
         id: {type: string, description: A 128-bit number in decimal}
         payload_length: {type: integer, minimum: 0}
         payload: {type: string, format: byte, description: The first `preview` bytes of the payload}
+        key: {type: string, format: byte, description: The key that is stored with the message}
+        tombstone: {type: boolean, description: The message deletes its key from a compacted topic}
         user_headers: {$ref: "#/components/schemas/Headers"}
     Reader:
       type: object

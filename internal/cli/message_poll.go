@@ -423,7 +423,7 @@ func (c *messagePollCmd) emit(inv *invocation, partition uint32, m wire.MessageV
 		}
 		fields = append(fields, strings.Join(parts, ","))
 	}
-	inv.out.Line("%s", strings.Join(append(fields, strings.ReplaceAll(payloadText(m.Payload), "\n", `\n`)), "|"))
+	inv.out.Line("%s", strings.Join(append(fields, strings.ReplaceAll(valueText(m), "\n", `\n`)), "|"))
 	return nil
 }
 
@@ -451,7 +451,7 @@ func messageRows(messages []wire.MessageView, headers bool, times timeFormats) (
 	for i, m := range messages {
 		row := make([]string, len(header))
 		row[0], row[1], row[2] = strconv.FormatUint(m.Offset, 10), times.localMicros(m.Timestamp), m.ID.String()
-		row[3], row[4] = strconv.Itoa(len(m.Payload)), payloadText(m.Payload)
+		row[3], row[4] = strconv.Itoa(len(m.Payload)), valueText(m)
 		for _, kv := range parsed[i] {
 			row[columns[headerColumn(kv)]] = headerText(kv.Value)
 		}
@@ -468,6 +468,14 @@ func messageRows(messages []wire.MessageView, headers bool, times timeFormats) (
 }
 
 func storedKey(m wire.MessageView) []byte { return client.Received{MessageView: m}.Key() }
+
+// valueText shows the payload of a message, or that it deletes its key.
+func valueText(m wire.MessageView) string {
+	if (client.Received{MessageView: m}).IsTombstone() {
+		return "<tombstone>"
+	}
+	return payloadText(m.Payload)
+}
 
 func headerColumn(kv wire.KeyValue) string {
 	return fmt.Sprintf("Header: %s\n%s", headerText(kv.Key), kv.Value.Kind)
@@ -508,6 +516,8 @@ type messageView struct {
 	Payload string            `json:"payload"`            // base64
 	Text    *string           `json:"text,omitempty"`     // the payload, when it is text
 	Headers any               `json:"user_headers"`
+
+	Tombstone bool `json:"tombstone,omitempty"`
 }
 
 // placedView is a message among those of several partitions.
@@ -530,7 +540,7 @@ func viewMessage(m wire.MessageView) messageView {
 			v.KeyText = new(string(key))
 		}
 	}
-	if utf8.Valid(m.Payload) {
+	if v.Tombstone = (client.Received{MessageView: m}).IsTombstone(); !v.Tombstone && utf8.Valid(m.Payload) {
 		text := string(m.Payload)
 		v.Text = &text
 	}

@@ -25,7 +25,8 @@ type messageSendCmd struct {
 	Messages  []string `arg:"" optional:"" name:"message" help:"Messages to send. Default: one message per line of standard input."`
 	Partition *uint32  `name:"partition-id" short:"p" xor:"where" placeholder:"ID" help:"Send to this partition."`
 	Key       *string  `name:"message-key" short:"m" xor:"where" placeholder:"KEY" help:"Choose the partition by this key. Without -p or -m, batches are distributed round-robin."`
-	StoreKey  bool     `name:"store-key" help:"Store the key with each message, so that consumers, including Kafka clients, receive it."`
+	StoreKey  bool     `name:"store-key" help:"Store the key with each message, so that consumers, including Kafka clients, receive it. This is the default for a compacted topic."`
+	Tombstone bool     `name:"tombstone" help:"Delete --message-key from a compacted topic: send one message with that key and no value."`
 	Headers   []string `name:"headers" short:"H" sep:"none" placeholder:"KEY:KIND:VALUE" help:"Comma-separated headers for every message (escape a comma with a backslash). Kinds: raw, string, bool, int8 to int128, uint8 to uint128, float32, float64."`
 	Input     string   `name:"input-file" xor:"source" placeholder:"FILE" help:"Send the messages in a dump written by \"message poll --output-file\"."`
 	Lines     string   `name:"lines" xor:"source" placeholder:"FILE" help:"Send each line of FILE as a message (- is standard input)."`
@@ -73,6 +74,13 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 	}
 	if c.StoreKey && c.Key == nil {
 		return badUsage("--store-key requires --message-key")
+	}
+	if c.Tombstone {
+		if c.Key == nil || len(c.Messages) > 0 || c.Input != "" || c.Lines != "" {
+			return badUsage("--tombstone requires --message-key, and takes no messages")
+		}
+		tombstone := client.Tombstone([]byte(*c.Key))
+		c.Messages, headers = []string{string(tombstone.Payload)}, append(headers, tombstone.Headers...)
 	}
 	if len(c.Messages) > 0 && (c.Input != "" || c.Lines != "") {
 		return badUsage("message arguments, --lines and --input-file are mutually exclusive")

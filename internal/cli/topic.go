@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -250,6 +251,11 @@ func (inv *invocation) changes(was, is *wire.TopicDetails) string {
 	} {
 		if limit[1] != limit[2] {
 			list = append(list, fmt.Sprintf("%s is %s now, was %s", limit[0], limit[2], limit[1]))
+		}
+	}
+	for _, o := range is.Options {
+		if old, _ := was.Options.Get(o.Key); metadata.IsCompactionOption(o.Key) && string(old.Data) != string(o.Value.Data) {
+			list = append(list, fmt.Sprintf("%s is %s now", o.Key, o.Value.Data))
 		}
 	}
 	if len(list) == 0 {

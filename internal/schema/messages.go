@@ -74,6 +74,27 @@ type Message struct {
 	ID      messageID `json:"id"`
 	Payload []byte    `json:"payload"`
 	Headers headers   `json:"user_headers"`
+
+	Key       []byte `json:"key"`       // stored in the headers, as a compacted topic requires
+	Tombstone bool   `json:"tombstone"` // it deletes the key, and has no payload
+}
+
+// StoreKey moves Key and Tombstone into the headers and the payload.
+func (m *Message) StoreKey() error {
+	switch {
+	case m.Key == nil && !m.Tombstone:
+		return nil
+	case len(m.Key) == 0 || len(m.Key) > 255:
+		return wire.ErrInvalidKeyValueLength
+	case m.Tombstone && len(m.Payload) > 0:
+		return errors.New("a tombstone has no payload")
+	case len(m.Headers.encoded) > 0:
+		return errors.New("a message with a key must have its user_headers as a list")
+	case m.Tombstone:
+		m.Payload = []byte{0}
+	}
+	m.Headers.entries = append(m.Headers.entries, wire.KeyHeaders(m.Key, m.Tombstone)...)
+	return nil
 }
 
 // Wire gives it as the protocol has it.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -48,6 +49,8 @@ type browsed struct {
 	PayloadLength   int             `json:"payload_length"`
 	Payload         []byte          `json:"payload"` // the beginning
 	Headers         json.RawMessage `json:"user_headers"`
+	Key             []byte          `json:"key,omitempty"`
+	Tombstone       bool            `json:"tombstone,omitempty"`
 }
 
 // browse answers with messages that have a text. From an offset or a time on the oldest come first; else the newest do.
@@ -175,12 +178,14 @@ func (b *browser) forward(from wire.PollingStrategy) error {
 }
 
 // backward reads steps, each from its beginning on, and goes from the last to the first. They grow as long as they take little memory.
+// In a compacted partition each step also spans the gaps: its range of offsets doubles while it has too few messages.
 func (b *browser) backward(before uint64) error {
-	for step := uint64(1); before > 0 && !b.over(); {
-		begin, read := before-min(before, step, b.step()), b.read
+	for step, stretch := uint64(1), 0; before > 0 && !b.over(); {
+		wanted := min(step, b.step())
+		begin, read, scanned := before-min(before, wanted<<stretch), b.read, b.scanned
 		var found []browsed
 		first := before
-		for at := begin; at < before; {
+		for at := begin; at < before && b.scanned-scanned <= 2*browseStep; {
 			last := before
 			if err := b.visit(wire.FromOffset(at), before-at, func(m *wire.MessageView) bool {
 				if m.Offset >= before {
@@ -199,12 +204,25 @@ func (b *browser) backward(before uint64) error {
 			}
 			at = last + 1
 		}
+		switch seen := uint64(b.scanned - scanned); {
+		case seen > 2*browseStep: // the range reaches far into a denser part
+			stretch = max(0, stretch-2)
+			continue
+		case seen < wanted:
+			stretch = min(stretch+1, 48)
+		case seen > 2*wanted:
+			stretch--
+		}
 		slices.Reverse(found)
 		b.found = append(b.found, found...)
-		if first > begin { // what was before it is not kept any more
-			before = 0
-		} else {
-			before = begin
+		if before = begin; first > begin { // a gap, or the start of the log
+			oldest := begin
+			if err := b.visit(wire.FromOffset(0), 1, func(m *wire.MessageView) bool { oldest = m.Offset; return false }); err != nil {
+				return err
+			}
+			if oldest >= begin {
+				before = 0
+			}
 		}
 		if read = b.read - read; read < browseChunk {
 			step = min(4*step, browseStep)
@@ -225,8 +243,9 @@ func (b *browser) matches(m *wire.MessageView) bool {
 }
 
 func (b *browser) show(m *wire.MessageView) browsed {
+	fields := new(recordbatch.MessageDecoder).Decode(m)
 	return browsed{
 		m.Offset, m.Timestamp, m.OriginTimestamp, m.ID.String(), len(m.Payload), slices.Clone(m.Payload[:min(len(m.Payload), b.preview)]),
-		schema.AppendHeaders(nil, m.HeadersBytes),
+		schema.AppendHeaders(nil, m.HeadersBytes), slices.Clone(fields.Key[:min(len(fields.Key), max(b.preview, 255))]), fields.Tombstone,
 	}
 }

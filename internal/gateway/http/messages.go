@@ -43,6 +43,11 @@ func batch(list []*schema.Message) (wire.Batch, *gateway.Buffer, error) {
 		if m == nil {
 			return nil, nil, &unreadable{http.StatusUnprocessableEntity, "a message is null"}
 		}
+		if err := m.StoreKey(); errors.Is(err, wire.ErrInvalidKeyValueLength) {
+			return nil, nil, err
+		} else if err != nil {
+			return nil, nil, &unreadable{http.StatusUnprocessableEntity, err.Error()}
+		}
 		messages[i] = m.Wire()
 		messages[i].OriginTimestamp = now
 		size += wire.MessageSize(&messages[i])

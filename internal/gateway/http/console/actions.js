@@ -28,6 +28,13 @@ export const factorField = (value = '') => field({
   help: 'Number of nodes that hold each partition. The default is three, or all nodes if there are fewer.',
 });
 
+export function cleanupField(value) {
+  return field({
+    name: 'cleanup.policy', title: 'Cleanup policy', value, help: 'Compaction keeps only the newest message of each key.',
+    options: [['delete', 'Retention'], ['compact', 'Compaction'], ['compact,delete', 'Compaction and retention']],
+  });
+}
+
 export function newTopic(stream) {
   dialog({
     title: 'New topic', action: 'Create topic',
@@ -38,12 +45,15 @@ export function newTopic(stream) {
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
       factorField(),
-      retentionField('never'),
+      retentionField('never'), cleanupField('delete'),
     ],
     async act(values) {
       const topic = await api.change('POST', `streams/${stream}/topics`, {
         name: values.name, partitions_count: Number(values.partitions),
-        options: { message_expiry: values.message_expiry.trim(), replication_factor: values.replication_factor || undefined },
+        options: {
+          message_expiry: values.message_expiry.trim(), replication_factor: values.replication_factor || undefined,
+          'cleanup.policy': values['cleanup.policy'] === 'delete' ? undefined : values['cleanup.policy'],
+        },
       });
       await poll();
       location.hash = topicLink(stream, topic.id);

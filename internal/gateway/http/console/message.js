@@ -45,7 +45,7 @@ export function messageRows(path, message) {
     h('th', { scope: 'row', class: 'offset' }, toggle), h('td', { class: 'partition' }, String(message.partition)),
     h('td', { class: 'time' }, timestamp(message.timestamp)), h('td', { class: 'size number' }, bytes(message.payload_length)),
     h('td', { class: 'preview' }, key !== null && h('bdi', { class: 'key' }, `Key: ${asLine(key, false)}`),
-      h('bdi', { dir: json && 'ltr' }, json ? highlight(line) : line || muted('empty'))));
+      h('bdi', { dir: json && 'ltr' }, message.tombstone ? muted('tombstone') : json ? highlight(line) : line || muted('empty'))));
   return [row, details];
 }
 
@@ -67,6 +67,7 @@ function messageDetails(message) {
   const facts = [`ID ${message.id}`, message.origin_timestamp > 0 && `Producer timestamp ${timestamp(message.origin_timestamp)} ${zone()}`];
   const headers = headerList(message.user_headers);
   const key = storedKey(message);
+  if (message.tombstone) return [h('p', null, 'This tombstone deletes its key.'), h('h3', null, 'Key'), h('pre', { tabindex: 0 }, asText(decode(key)) ?? asHex(decode(key)))];
   return [
     h('div', { class: 'formats' }, h('div', { role: 'group', 'aria-label': 'Format' }, buttons), h('small', null, facts.filter(Boolean).join(' · '))),
     pre, truncated && h('p', null, muted(`Showing the first ${bytes(payload.length)} of ${bytes(message.payload_length)}.`)),

@@ -159,13 +159,19 @@ export function messages(path, find) {
 }
 
 // sendMessage asks for a message and sends it.
-export function sendMessage(path, it) {
+export async function sendMessage(path, it) {
+  const topic = await api.get(path).catch(() => null); // the user may be allowed to send only
+  const compacted = topic?.options['cleanup.policy']?.value.includes('compact');
   dialog({
     title: 'Send message', action: 'Send',
     fields: [
       field({ name: 'payload', title: 'Payload', type: 'textarea', autofocus: true }),
       field({ name: 'to', title: 'Partition', options: [['any', 'Automatic'], ...it.primaries.map((_, i) => [i, String(i)])] }),
-      field({ name: 'key', title: 'Key', help: 'Messages with the same key go to the same partition. The key is not stored.' }),
+      field({
+        name: 'key', title: 'Key', required: compacted,
+        help: `Messages with the same key go to the same partition. ${compacted ? 'The topic keeps the newest one.' : 'The key is not stored.'}`,
+      }),
+      compacted && field({ name: 'tombstone', title: 'Tombstone: delete this key', type: 'checkbox' }),
       field({ name: 'headers', title: 'Headers', type: 'textarea', rows: 2, placeholder: 'name: value' }),
     ],
     async act(values) {
@@ -181,6 +187,7 @@ export function sendMessage(path, it) {
         return { key: { kind: 'string', value: encodeText(line.slice(0, colon).trim()) }, value: { kind: 'string', value: encodeText(line.slice(colon + 1).trim()) } };
       });
       const message = { id: 0, payload: encodeText(values.payload), user_headers: headers };
+      if (compacted) Object.assign(message, { key: encodeText(values.key), tombstone: 'tombstone' in values });
       const told = await api.change('POST', `${path}/messages`, { partitioning, messages: [message] });
       const { partition_id: partition, base_offset: offset } = told.confirmations[0];
       await poll();

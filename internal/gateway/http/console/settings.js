@@ -1,4 +1,4 @@
-import { factorField, purge, remove, retentionField } from './actions.js';
+import { cleanupField, factorField, purge, remove, retentionField } from './actions.js';
 import * as api from './api.js';
 import { badge, h, muted, redraw } from './dom.js';
 import { field, form, tell } from './form.js';
@@ -44,6 +44,7 @@ export function settings(path, find) {
       const current = {
         name: topic.name, message_expiry: exactDuration(topic.message_expiry), max_topic_size: exactSize(topic.max_topic_size),
         replication_factor: String(topic.options.replication_factor.value),
+        'cleanup.policy': (topic.options['cleanup.policy']?.value ?? 'delete').split(/ *, */).sort().join(','),
       };
       options.update(Object.entries(topic.options).map(([key, { value, explicit }]) => (
         { key, explicit, value: current[key] ?? value, description: descriptions.get(key) ?? '' })));
@@ -57,7 +58,7 @@ export function settings(path, find) {
       action: 'Save',
       fields: [
         field({ name: 'name', title: 'Name', value: current.name, required: true, help: 'After a rename, clients must use the new name.' }),
-        retentionField(current.message_expiry),
+        retentionField(current.message_expiry), cleanupField(current['cleanup.policy']),
         field({
           name: 'max_topic_size', title: 'Retention size', value: current.max_topic_size, required: true,
           help: 'Limit for all partitions together, at least one segment. For example 10 GB or unlimited.',

@@ -1,0 +1,51 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Tombstone returns the message that deletes a key, of 1 to 255 bytes, from a compacted topic. Kafka's consumers see a null value.
+func Tombstone(key []byte) Message {
+	return Message{Key: key, Payload: []byte{0}, Headers: wire.KeyHeaders(key, true)}
+}
+
+// IsTombstone reports whether the message deletes its [Received.Key] from a compacted topic. Its Payload has no meaning.
+func (r Received) IsTombstone() bool {
+	if r.Key() == nil {
+		return false
+	}
+	headers, _ := r.Headers() // Key has decoded them
+	if _, enveloped := headers.Get(kafkaEnvelopeHeader); enveloped {
+		const hasValue = 2
+		return r.Payload[0]&hasValue == 0
+	}
+	value, _ := headers.Get("kafka.value")
+	return string(value.Data) == "null" && bytes.Equal(r.Payload, []byte{0})
+}
+
+// compacts reports whether a topic with these options is compacted.
+func compacts(options wire.Options) bool {
+	policy, _ := options.Get(wire.OptCleanupPolicy)
+	return strings.Contains(string(policy.Data), "compact")
+}
+
+// storesKeys reports whether keys are stored with messages: on request, and in a compacted topic.
+func (p *Producer) storesKeys(ctx context.Context) (bool, error) {
+	if p.cfg.storeKeys || p.closed.Load() {
+		return p.cfg.storeKeys, nil
+	}
+	info, err := p.topicInfo(ctx)
+	return err == nil && info.compacted, err
+}
+
+// topicInfo returns what is known of the topic, which it reads if necessary.
+func (p *Producer) topicInfo(ctx context.Context) (*topicInfo, error) {
+	if info := p.info.Load(); p.c.topics.current(info) {
+		return info, nil
+	}
+	return p.refresh(ctx)
+}
