@@ -193,7 +193,7 @@ func (c *Conn) getClients(bound *binding, _ *wire.GetClients) (wire.Reply, error
 func (b *Broker) topic(t *metadata.Topic, partitions bool) (wire.TopicDetails, error) {
 	d := wire.TopicDetails{Topic: wire.Topic{
 		ID: t.ID, CreatedAt: t.CreatedAt, PartitionsCount: uint32(len(t.Partitions)), MessageExpiry: t.Config.MessageExpiry,
-		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Explicit, Derived: t.Derived,
+		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Options(), Derived: t.Derived,
 	}}
 	for _, mp := range t.Partitions {
 		st, err := b.partition(t, mp).Stats()
@@ -279,7 +279,7 @@ func (c *Conn) identifyTopic(bound *binding, m *wire.IdentifyTopic) (wire.Reply,
 	for i := range t.Partitions {
 		r.Partitions[i] = t.Partitions[i].CreatedAt
 	}
-	return &wire.TopicIdentityWithEpoch{TopicIdentity: r, Epoch: max(t.Created, t.Purged)}, nil
+	return &wire.TopicIdentityWithEpoch{TopicIdentity: r, Epoch: max(t.Created, t.Purged), Compacted: t.Kafka.Compacted()}, nil
 }
 
 func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
