@@ -138,6 +138,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are rejected, in bytes.", float64(max(f.Reserve, 0)))
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
+	out.compaction(b)
+
 	r := b.Readiness()
 	out.gauge("whippet_ready", "1 if the node is ready, as reported by /readyz.", number(r.Ready))
 	for _, x := range broker.Conditions() {
