@@ -169,6 +169,7 @@ func (c *cluster) settle() {
 	c.within("nothing is offered for copying", c.offering)
 	if w.failure == "" {
 		c.compareAll()
+		c.elastic.compareCoordinators()
 	}
 	c.clear()
 }
@@ -201,6 +202,12 @@ func (c *cluster) clear() {
 // leftover names what a node still has of a deleted partition.
 func (c *cluster) leftover() string {
 	for _, n := range c.present() {
+		if c.elastic != nil { // the coordinators stay
+			if left := c.elastic.unassigned(n); left != "" {
+				return left
+			}
+			continue
+		}
 		if dirs, _ := n.disk.fs.List(partsDir); len(dirs) > 0 {
 			return fmt.Sprintf("%v has %s", n, dirs[0].Name)
 		}

@@ -33,11 +33,12 @@ type elastic struct {
 	catalog  *metadata.Catalog // the newest that any node has had
 	policy   controller.Policy
 	// redundant means that every group keeps at least three replicas. Only then may a node lose data that it has flushed.
-	redundant bool
-	rate      int // bytes per second that a node may download; 0 = unlimited
-	failedAt  time.Duration
-	joins     int // AddNode commands that were proposed
-	added     int // and applied
+	redundant  bool
+	rate       int // bytes per second that a node may download; 0 = unlimited
+	committers []*committer
+	failedAt   time.Duration
+	joins      int // AddNode commands that were proposed
+	added      int // and applied
 }
 
 // tenancy is what a node has only in an elastic run.
@@ -84,6 +85,9 @@ func RunElastic(seed uint64, detail bool) *Result {
 		for range 2 {
 			c.addConsumer()
 			c.addMember()
+		}
+		if !c.persisted && w.chance(3) { // coordinators are never persisted, and their 16 groups make a run expensive
+			e.addCoordinators()
 		}
 		e.operate()
 		c.trouble()

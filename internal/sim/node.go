@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
@@ -89,7 +90,8 @@ type part struct {
 	previous    *part // the incarnation before it, until that has stopped
 	stopped     bool
 	machine     *partition.Replica
-	group       *replica.Group // nil = it is being started
+	coordinator *coordinator.Machine // in place of machine
+	group       *replica.Group       // nil = it is being started
 	gone        bool
 	cutting     bool
 	ownersTerm  uint64                   // see knowsOwners
@@ -400,7 +402,7 @@ func (n *node) groups() []*replica.Group {
 // beside has a reader poll the partition whose files are being replaced: readers do not wait for that.
 func (n *node) beside(file string) {
 	for _, p := range n.parts {
-		if p.group != nil && !p.gone && strings.HasPrefix(file, replicaDir(p.incarnation)+"/") {
+		if p.group != nil && p.machine != nil && !p.gone && strings.HasPrefix(file, replicaDir(p.incarnation)+"/") {
 			n.read(p, partition.PollQuery{Strategy: wire.PollingStrategy{Kind: wire.StrategyFirst}, Count: 10, MaxBytes: 1 << 16})
 			return
 		}
@@ -448,9 +450,9 @@ func (n *node) compare(failed ...store.Incarnation) {
 		}
 	}
 	for _, i := range actions.Start {
-		p, t := &part{id: i.Group(), incarnation: i, previous: n.parts[i.Group()]}, cat.StreamByID(i.Stream).TopicByID(i.Topic)
+		p := &part{id: i.Group(), incarnation: i, previous: n.parts[i.Group()]}
 		n.parts[p.id] = p
-		soon(func() { n.startPart(p, t, t.Partitions[i.Partition]) })
+		soon(func() { n.startPart(p, cat) })
 	}
 	for _, p := range stops {
 		soon(func() { n.stopPart(p) })
@@ -469,12 +471,13 @@ func (n *node) runningEpoch(id replica.GroupID) (uint64, bool) {
 	return 0, false
 }
 
-func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
+// startPart starts a replica that cat assigns to the node.
+func (n *node) startPart(p *part, cat *metadata.Catalog) {
 	if p.gone {
 		return // it will be stopped in a moment, and never ran
 	}
 	if p.previous != nil && !p.previous.stopped {
-		n.later(time.Millisecond, func() { n.startPart(p, t, mp) })
+		n.later(time.Millisecond, func() { n.startPart(p, cat) })
 		return
 	}
 	p.previous = nil
@@ -483,17 +486,10 @@ func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 		n.known[p.id] = known{epoch: p.incarnation.Epoch}
 	}
 	n.c.ledger(p.id)
-	p.machine = partition.New(partition.Config{
-		Stream: t.Stream, Topic: t.ID, Partition: mp.ID, Clock: n.clock, OffsetKeys: n.settings.offsetKeys, Position: n.meta.Applied,
-	})
-	dir := replicaDir(p.incarnation)
-	_, err := vfs.MakeDirs(n.disk.fs, dir)
+	cfg := n.configure(p, cat)
+	_, err := vfs.MakeDirs(n.disk.fs, cfg.Dir)
 	var g *replica.Group
 	if err == nil {
-		cfg := p.incarnation.GroupConfig(n.meta.Catalog(), mp)
-		cfg.Dir, cfg.SegmentBytes, cfg.ControlBytes, cfg.Preferred = dir, n.c.segment, n.c.segment, mp.Preferred == n.replicaID()
-		cfg.Persisted, cfg.PersistControl = t.Config.Durability != 0, t.Config.ConsumerOffsetDurability != 0
-		cfg.Machine = &watched{Machine: p.machine, n: n, id: p.id}
 		g, err = n.host.StartGroup(context.Background(), cfg)
 	}
 	if err != nil {
@@ -511,7 +507,29 @@ func (n *node) startPart(p *part, t *metadata.Topic, mp metadata.Partition) {
 	}
 	p.group = g
 	n.assign(n.meta.Catalog(), p.incarnation.GroupRef)
-	n.remembers(g, t.Config.Durability != 0)
+	n.remembers(g, cfg.Persisted)
+}
+
+// configure creates the state machine of a replica, and returns the configuration of its group.
+func (n *node) configure(p *part, cat *metadata.Catalog) replica.GroupConfig {
+	i := p.incarnation
+	mp, _ := cat.Lookup(i.GroupRef)
+	cfg := i.GroupConfig(cat, mp)
+	cfg.Dir, cfg.SegmentBytes, cfg.ControlBytes, cfg.Preferred = replicaDir(i), n.c.segment, n.c.segment, mp.Preferred == n.replicaID()
+	if !i.IsPartition() {
+		p.coordinator = coordinator.New(coordinator.Config{Notify: func() {}, Lost: func(index uint64) {
+			n.w.fail("%v skips entry %d of coordinator %s", n, index, p.id)
+		}})
+		cfg.Machine = &watched{Machine: p.coordinator, n: n, id: p.id}
+		return cfg
+	}
+	t := cat.StreamByID(i.Stream).TopicByID(i.Topic)
+	p.machine = partition.New(partition.Config{
+		Stream: t.Stream, Topic: t.ID, Partition: mp.ID, Clock: n.clock, OffsetKeys: n.settings.offsetKeys, Position: n.meta.Applied,
+	})
+	cfg.Persisted, cfg.PersistControl = t.Config.Durability != 0, t.Config.ConsumerOffsetDurability != 0
+	cfg.Machine = &watched{Machine: p.machine, n: n, id: p.id}
+	return cfg
 }
 
 // promises notes what a replica says in a term. One that is suspect promises nothing.

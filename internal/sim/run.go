@@ -208,8 +208,10 @@ func (c *cluster) partitions() []replica.GroupID {
 	return ids
 }
 
-// groups are these and the metadata's.
-func (c *cluster) groups() []replica.GroupID { return append(c.partitions(), replica.MetadataGroup) }
+// groups are these, the metadata's and the coordinators.
+func (c *cluster) groups() []replica.GroupID {
+	return append(append(c.partitions(), replica.MetadataGroup), c.elastic.coordinators()...)
+}
 
 func (c *cluster) ledger(id replica.GroupID) *ledger {
 	l := c.ledgers[id]
