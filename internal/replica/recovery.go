@@ -68,8 +68,7 @@ func (p *recoveryPort) ForgetLeader() { _ = p.rn.ForgetLeader() } // a local mes
 // Campaign has the rules for the winner of a recovery election. For other elections see presence/campaign.go.
 func (p *recoveryPort) Campaign() {
 	g := (*Group)(p)
-	if g.state != raft.StateCandidate && g.jobs.len() == 0 && !g.host.leaving.Load() && !g.onlyFollows() &&
-		!g.presence.Bound(g.host.cfg.Clock.Mono()) {
+	if g.jobs.len() == 0 && !g.host.leaving.Load() && !g.onlyFollows() && !g.presence.Bound(g.host.cfg.Clock.Mono()) {
 		g.campaign()
 	}
 }

@@ -26,9 +26,10 @@ type moves struct {
 	index  uint64 // of the catalog's newest change
 	views  map[*node]*view
 
-	persisted bool // the groups flush before they acknowledge
-	lossy     bool // they do not, and any number of nodes may lose power, so acknowledged entries may be lost
-	keepOld   bool // the controller finishes no move
+	persisted bool  // the groups flush before they acknowledge
+	lossy     bool  // they do not, and any number of nodes may lose power, so acknowledged entries may be lost
+	keepOld   bool  // the controller finishes no move
+	preferred *node // the preferred leader of all groups, or nil
 	refuse    func(n *node, op vfs.Op) error
 }
 
@@ -250,6 +251,7 @@ func (m *moves) startReplica(n *node, g *movedGroup, id uint64, a membership.Ass
 		r.group, err = n.host.StartGroup(context.Background(), replica.GroupConfig{
 			ID: g.id, Dir: dir, Voters: g.founders, Epoch: membership.Epoch(id), Assignment: a, RefuseLost: true, Machine: r,
 			SegmentBytes: m.c.segment, ControlBytes: m.c.segment, Persisted: m.persisted || g.id == replica.MetadataGroup,
+			Preferred: n == m.preferred,
 		})
 	}
 	switch {

@@ -124,3 +124,39 @@ func TestMoveCancelledStillAsksDestinationAfterDataLoss(t *testing.T) {
 		s.expectNoLeadership(1)
 	})
 }
+
+// The only other voter fails while it stores its vote for the winner.
+func TestMoveRepeatsRecoveryElectionAfterLostVote(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2), false, func(s *scene) {
+		s.settle()
+		for _, n := range s.c.nodes[:2] {
+			n.disk.writeBack(dataDir)
+			n.cutPower()
+			n.start()
+		}
+		n := s.node(2)
+		n.disk.noFlush = dataDir + "/votes.log"
+		s.until("the failed vote", n.fenced)
+		n.died("since its group is fenced")
+		n.disk.evict(dataDir + "/votes.log")
+		n.start()
+		s.settle()
+	})
+}
+
+// The preferred leader of a group campaigns as soon as it starts. Its own vote is a quorum of the founders.
+func TestMoveKeepsWipedPreferredLeaderFromLeading(t *testing.T) {
+	play(t, partitionGroup, nodes(1), true, func(s *scene) {
+		s.move(nodes(1, 2, 3))
+		n := s.node(1)
+		n.died("and loses its directory")
+		s.wipe(n, vfs.NewMem(1))
+		s.preferred = n
+		n.start()
+		s.until("an empty replica", func() bool { return s.on(1) != nil })
+		n.isolate(true)
+		s.expectNoLeadership(1)
+		n.isolate(false)
+		s.settle()
+	})
+}

@@ -29,6 +29,7 @@ func RunMoves(seed uint64) *Result {
 	}
 	m := newMoves(w, nodes)
 	m.persisted, m.lossy, m.c.persisted = mode == 1, mode == 2, !replicated
+	m.preferred = m.c.nodes[0]
 	w.say("cluster", "persisted: %v; acknowledged writes may be lost: %v", m.persisted, m.lossy)
 	return m.c.result(seed, func() {
 		for _, id := range []replica.GroupID{replica.MetadataGroup, replica.PartitionGroup(1, 0), replica.PartitionGroup(1, 1)} {

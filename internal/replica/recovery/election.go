@@ -18,16 +18,18 @@ const (
 
 // election is one replica's view of a recovery election.
 type election struct {
-	sinceStart int // ticks since the last round started
-	reports    map[uint64]report
-	winner     uint64 // the only replica that may be voted for, 0 = none
-	validFor   int    // ticks until winner expires
+	sinceStart    int // ticks since the last round started
+	sinceCampaign int // ticks
+	reports       map[uint64]report
+	winner        uint64 // the only replica that may be voted for, 0 = none
+	validFor      int    // ticks until winner expires
 }
 
 func (e *election) isWinner(id uint64) bool { return e.winner != 0 && e.winner == id }
 
 func (e *election) tick() {
 	e.sinceStart++
+	e.sinceCampaign++
 	if e.validFor > 0 {
 		if e.validFor--; e.validFor == 0 {
 			e.winner = 0
@@ -139,7 +141,9 @@ func (m *Machine) decideElection(st Status) {
 		return
 	}
 	c.winner, c.validFor = winner, 3*m.electionTicks
-	if winner == self {
+	// A campaign is not disturbed while slow disks store its votes. Raft's clock stands still, so only this repeats one that has failed.
+	if winner == self && (st.State != raft.StateCandidate || c.sinceCampaign >= 3*m.electionTicks) {
+		c.sinceCampaign = 0
 		m.replica.Campaign()
 	}
 }

@@ -36,7 +36,7 @@ type Replica interface {
 	Send(m side.Message)
 	// ForgetLeader makes raft forget its leader, so that it grants votes again.
 	ForgetLeader()
-	// Campaign starts an election, unless one is running or the replica must not lead.
+	// Campaign starts an election, unless the replica must not lead.
 	Campaign()
 	// ResetProgress makes the leader forget what a replica has acknowledged. If that is impossible, it steps down and returns false.
 	ResetProgress(node uint64) bool
