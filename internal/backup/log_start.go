@@ -12,7 +12,8 @@ import (
 
 // noteLogStart sets p.Start if the first messages of p have been deleted. An export of kept records omits them by itself.
 func (r *copying) noteLogStart(ctx context.Context, p *Partition) error {
-	if p.Image != 0 || p.firstEnd < p.First+2 {
+	firstEnd := p.firstEnd
+	if p.firstEnd = 0; p.Image != 0 || firstEnd < p.First+2 {
 		return nil
 	}
 	got, err := r.client.Poll(ctx, client.PollRequest{
@@ -26,7 +27,7 @@ func (r *copying) noteLogStart(ctx context.Context, p *Partition) error {
 	defer got.Release()
 	for m := range got.Messages() {
 		// A start beyond the first batch is the work of retention or compaction since that was copied.
-		if m.Offset > p.First && m.Offset < p.firstEnd {
+		if m.Offset > p.First && m.Offset < firstEnd {
 			p.Start = m.Offset
 		}
 	}

@@ -54,7 +54,7 @@ func (c *Catalog) SameCluster(earlier *Catalog) bool {
 	}
 	// Older releases export no identity. The salt of the root password is unique to a cluster too, until that password changes.
 	root := c.UserByID(RootUser)
-	if root.PasswordHash == earlier.UserByID(RootUser).PasswordHash {
+	if credential.WithoutScram(root.PasswordHash) == credential.WithoutScram(earlier.UserByID(RootUser).PasswordHash) {
 		return true
 	}
 	// After that: an object that both have from the same log index, before the change. A restore creates it at an index of its own.

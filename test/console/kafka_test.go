@@ -1,6 +1,7 @@
 package console
 
 import (
+	"os"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -10,6 +11,9 @@ import (
 )
 
 func TestKafkaGroupPage(t *testing.T) {
+	if os.Getenv("WHIPPET_SLOW") == "" {
+		t.Skip("needs WHIPPET_SLOW=1")
+	}
 	const group = "007 <b>/?&#"
 	b := launch(t)
 	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI = true }))
