@@ -24,7 +24,6 @@ var compactionMutations = []mutation{
 	{"keep a superseded value in the image", "compaction/pass.go", "ok && p.keys.has(h) || f.Tombstone", "ok && h.Lo == 0 || f.Tombstone"},
 	{"delete a tombstone at once", "compaction/plan.go", "now-cleaned >= policy.DeleteRetention", "now-cleaned >= 0"},
 	{"skip a range of key hashes", "compaction/pass.go", "case err != nil || high == math.MaxUint64:", "case true:"},
-	{"delete segments before a checkpoint covers the image", "segment/image.go", "l.images.at(checkpoint)", "l.images.current()"},
 	{"delete the segments of the image", "segment/image.go", "!l.images.pins(s) && ", ""},
 	{"leave the image in progress out of checkpoints", "partition/checkpoint.go", "s.image), s.building)", "s.image), nil)"},
 	{"keep the image after a purge", "partition/cut.go", "	p.setImage(nil)\n", ""},

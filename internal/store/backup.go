@@ -29,6 +29,9 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	query := partition.PollQuery{Strategy: wire.FromOffset(q.Offset), Count: math.MaxUint32, WholeBatches: true}
 	if q.Packed {
 		query.Form = segment.AsExport
+	} else if _, compacts := p.compactedTopic(); compacts || p.machine.Image() != nil {
+		res.Cancel()
+		return wire.ErrFeatureUnavailable // an older backup program would take a gap for retention, and drop everything before it
 	}
 	for query.MaxBytes < res.Bytes && err == nil { // repeat if the first batch has enlarged the reservation
 		query.MaxBytes = res.Bytes
@@ -124,6 +127,7 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 		case s.Batch.Count() == 0:
 		case !p.store.supports(s.Batch):
 			return wire.ErrFeatureUnavailable
+		case record.Kept() && record.End() <= p.machine.Image().Boundary(): // a repeated request
 		case record.End() <= next:
 			if err := p.compareBatch(ctx, s.Batch, budget); err != nil {
 				return err
@@ -132,7 +136,12 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 			if code := p.Send(ctx, s, Submit{}); code != 0 {
 				return code
 			}
-			sent++
+			if sent++; record.Kept() { // the next record is admitted only once this one is applied
+				if err := awaitOutcomes(outcomes, sent); err != nil {
+					return err
+				}
+				sent = 0
+			}
 		}
 	}
 	return awaitOutcomes(outcomes, sent)
