@@ -93,6 +93,9 @@ func TestJoinIsRefused(t *testing.T) {
 			f.refused(3, want, joining(1), change)
 		}
 		f.start(3, joining(1)) // the refusals have left nothing behind
+		f.stop(3)
+		delete(f.disks, 3) // as after a crash between its addition and its first write
+		f.start(3, joining(2))
 		f.settle()
 		f.stop(3)
 		f.refused(3, `belongs to node "n3"`, joining(1), func(c *server.Config) { c.NodeName = "x" })
@@ -160,7 +163,7 @@ func TestEmptyNodesDoNotFoundASecondCluster(t *testing.T) {
 	})
 }
 
-// Node 3 is away while all other nodes are replaced and their IDs reused. Node 1 is away while it is removed.
+// Node 1 is away while it is removed and its ID is reused. Node 3 is away while all other nodes are replaced.
 func TestNodesThatWereAway(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		for i := 1; i <= 3; i++ {
@@ -185,12 +188,13 @@ func TestNodesThatWereAway(t *testing.T) {
 		f.stop(3)
 		f.start(6, joining(5))
 		f.start(7, joining(5))
-		f.await("the new nodes", func() bool { return len(f.running[5].Catalog().NodeTable().Active()) == 6 })
-		f.start(3, founder(3, 3)) // it knows neither of them
-		f.settle()
-		f.stop(3)
-		f.disks[8] = f.disks[3]
-		f.start(8, joining(7), func(c *server.Config) { c.NodeName = "n3" }) // at another address, and without cluster.nodes
+		f.start(9, joining(5))
+		f.await("the new nodes", func() bool { return len(f.running[5].Catalog().NodeTable().Active()) == 7 })
+		for _, i := range []int{2, 4, 5} {
+			f.remove(6, i)
+		}
+		f.disks[8] = f.disks[3] // it returns at another address, so only its seed connects it to the cluster
+		f.start(8, joining(7), func(c *server.Config) { c.NodeName = "n3" })
 		f.settle()
 		f.expect(8, "a")
 		if record, err := nodedir.ReadMembership(f.disks[8], dataDir); err != nil || record.Node != 3 {

@@ -343,7 +343,7 @@ func TestWrongConfigurationOpensNothing(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		"cluster of none":   {func(c *Config) { c.Cluster.Enabled = true }, "--replica-id"},
+		"cluster of none":   {func(c *Config) { c.Cluster.Enabled, c.ReplicaID = true, 0 }, "--replica-id"},
 		"not in the roster": {func(c *Config) { clusterOf(c, "127.0.0.1"); c.ReplicaID = 1 }, "--replica-id"},
 		"open to strangers": {func(c *Config) { clusterOf(c, "192.0.2.1") }, "cluster.auth.enabled"},
 		"short secret": {func(c *Config) { clusterOf(c, "192.0.2.1"); c.Cluster.AuthEnabled = true; c.Cluster.Secret = "short" },

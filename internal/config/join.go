@@ -111,7 +111,10 @@ func (c *Config) unusableJoin() (out []*Problem) {
 	for _, seed := range c.Cluster.Join {
 		host, port, err := net.SplitHostPort(SeedAddress(seed))
 		if n, _ := strconv.Atoi(port); err != nil || n < 1 || n > math.MaxUint16 || !advertisable(host) {
-			given := strconv.Quote(seed[strings.LastIndex(seed, "@")+1:]) // a connection string has a password
+			given := strconv.Quote(seed)
+			if at := strings.LastIndex(seed, "@"); at >= 0 { // a connection string has a password
+				given = strconv.Quote(mask + seed[at:])
+			}
 			add("cluster.join", given, "expected the HOST or HOST:PORT of a node's TCP or peer listener")
 		}
 	}

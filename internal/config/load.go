@@ -480,13 +480,22 @@ func (l *loader) flags() {
 		_ = l.merge(map[string]any{"path": l.o.Data})
 		l.origins["path"] = Origin{Source: "flag", Where: "--data"}
 	}
-	for _, f := range []struct{ flag, table, key, value string }{
-		{"--join", "cluster", "join", strings.Join(l.o.Join, ",")}, {"--name", "node", "name", l.o.Name}, {"--zone", "node", "zone", l.o.Zone},
-	} {
-		if f.value != "" {
-			_ = l.merge(map[string]any{f.table: map[string]any{f.key: f.value}})
-			l.origins[f.table+"."+f.key] = Origin{Source: "flag", Where: f.flag}
+	set := func(table, key string, value any) {
+		_ = l.merge(map[string]any{table: map[string]any{key: value}})
+		l.origins[table+"."+key] = Origin{Source: "flag", Where: "--" + key}
+	}
+	if len(l.o.Join) > 0 {
+		var seeds []any
+		for seed := range strings.SplitSeq(strings.Join(l.o.Join, ","), ",") {
+			seeds = append(seeds, strings.TrimSpace(seed))
 		}
+		set("cluster", "join", seeds)
+	}
+	if l.o.Name != "" {
+		set("node", "name", l.o.Name)
+	}
+	if l.o.Zone != "" {
+		set("node", "zone", l.o.Zone)
 	}
 }
 
