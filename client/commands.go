@@ -24,7 +24,7 @@ type TopicConfig struct {
 	// when a majority has it.
 	Persisted bool
 	// ReplicationFactor is the number of nodes that hold each partition. To change it later, update the
-	// topic's option "replication_factor".
+	// topic's option "replication_factor"; a uint32 value of 0 restores the default.
 	ReplicationFactor uint32
 	// Compacted keeps only the newest message of each key. Expiry and MaxSize still apply if they are set.
 	Compacted bool

@@ -106,7 +106,8 @@ func StartCluster(ctx context.Context, cfg ClusterConfig) (_ *Cluster, err error
 		return nil, err
 	}
 	members := len(c.nodes) - c.joining
-	for _, nodes := range [][]*Node{c.nodes[:members], c.nodes[members:]} {
+	// New nodes join one by one, so that the cluster lists them in the order of their names.
+	for _, nodes := range slices.AppendSeq([][]*Node{c.nodes[:members]}, slices.Chunk(c.nodes[members:], 1)) {
 		if err := each(nodes, func(n *Node) error { return n.StartAgain(ctx) }); err != nil {
 			return nil, errors.Join(err, c.Stop())
 		}

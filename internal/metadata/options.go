@@ -110,8 +110,7 @@ func (t *Topic) SealSize() uint64 {
 	return size
 }
 
-// optionPatch is what an entry says of changed options: explicit is set. Entries of earlier releases also have derived, which goes back
-// to these defaults.
+// optionPatch is what an entry says of changed options: explicit is set, and derived goes back to these defaults.
 type optionPatch struct{ topicOptions }
 
 // newPatch checks what a client sent for an existing topic, as far as that is possible without the topic.
@@ -123,8 +122,13 @@ func newPatch(sent wire.Options) (optionPatch, error) {
 	if err != nil {
 		return optionPatch{}, refuse(err)
 	}
+	var reset wire.Options
 	for _, o := range sent {
 		if o.Key != OptKafkaName && o.Key != OptReplicationFactor {
+			continue
+		}
+		if n, err := o.Value.AsUint32(); o.Key == OptReplicationFactor && err == nil && n == 0 {
+			reset = reset.Set(OptReplicationFactor, wire.Uint32Value(0)) // no number stands for the default, which follows the node count
 			continue
 		}
 		value, err := parseTopicOption(o)
@@ -134,7 +138,7 @@ func newPatch(sent wire.Options) (optionPatch, error) {
 		t.Explicit = t.Explicit.Set(keep(o.Key), value)
 		sortOptions(t.Explicit)
 	}
-	patch := optionPatch{topicOptions{explicit: t.Explicit}}
+	patch := optionPatch{topicOptions{explicit: t.Explicit, derived: reset}}
 	err = patch.addCompactionOptions(settings)
 	return patch, err
 }

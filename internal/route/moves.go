@@ -29,6 +29,9 @@ func (r *Router) serveMoves(context.Context, *cluster.Request) *cluster.Reply {
 	var b []byte
 	for _, m := range r.cfg.Store.Moves() {
 		step, stalled := m.Step.Action.String(), byte(0)
+		if step == "none" { // the leader has not taken its first step yet, or is about to report the last one
+			step = "pending"
+		}
 		if m.Stalled {
 			stalled = 1
 		}
