@@ -166,6 +166,10 @@ interop-cluster: ## both of them against clusters of three nodes with split prim
 conformance: ## what the protocol promises, row by row with every client; writes docs/conformance.md (minutes)
 	./test/conformance/run
 
+.PHONY: conformance-proxy
+conformance-proxy: ## the rows that share a node, through a node that holds no replica (minutes)
+	WHIPPET_CONFORMANCE=proxy $(GO) test -count=1 -timeout 60m -parallel 8 ./test/conformance
+
 .PHONY: bench
 bench: build ## the speed targets of the tests, and every figure of docs/benchmarks.md
 	./test/bench

@@ -21,7 +21,7 @@ func dialGo(ctx context.Context, l Login) (Tool, error) {
 	c, err := client.New(client.Options{
 		Addresses: []string{l.Address}, Username: l.Username, Password: l.Password, Token: l.Token,
 		Transport: map[string]client.Transport{"quic": client.QUIC, "websocket": client.WebSocket}[l.Transport],
-		TLS:       tlsOf(l),
+		TLS:       tlsOf(l), NoRouting: l.NoRouting,
 	})
 	if err != nil {
 		return nil, err

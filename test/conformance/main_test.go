@@ -51,7 +51,7 @@ func (r rows) Run() int {
 	if c := common.cluster.Cluster; c != nil {
 		err = errors.Join(err, c.Stop())
 	}
-	err = errors.Join(err, closeTrio(), python.stop(), rust.stop(), python012.stop(), rust012.stop())
+	err = errors.Join(err, closeVacant(), closeTrio(), python.stop(), rust.stop(), python012.stop(), rust012.stop())
 	if err := errors.Join(err, os.RemoveAll(common.dir)); err != nil {
 		fmt.Fprintln(os.Stderr, "end what the rows shared:", err)
 		return 1
@@ -83,21 +83,21 @@ func shared(t *testing.T) server.Bound {
 func sharedCluster(t *testing.T) []server.Bound {
 	t.Helper()
 	c := &common.cluster
-	c.Do(func() { c.Cluster, c.err = startThree(filepath.Join(common.dir, "cluster")) })
+	c.Do(func() { c.Cluster, c.err = startThree(filepath.Join(common.dir, "cluster"), "") })
 	if c.err != nil {
 		t.Fatal(c.err)
 	}
 	return boundOf(c.Cluster)
 }
 
-func startThree(dir string) (*localnode.Cluster, error) {
+func startThree(dir, settings string) (*localnode.Cluster, error) {
 	program, err := harness.Binary("")
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	return localnode.StartCluster(ctx, localnode.ClusterConfig{Executable: program, Dir: dir, Nodes: 3})
+	return localnode.StartCluster(ctx, localnode.ClusterConfig{Executable: program, Dir: dir, Nodes: 3, Settings: settings})
 }
 
 func boundOf(c *localnode.Cluster) (all []server.Bound) {

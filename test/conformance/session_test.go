@@ -58,6 +58,8 @@ type Session struct {
 	at              server.Bound
 	client          Tool
 	refusal         []wire.ErrorCode
+	noRouting       bool
+	vacant          *vacantNode // the session's node, if it is to hold no replica
 }
 
 // eachTool runs a row for every tool.
@@ -77,10 +79,13 @@ func eachTool(t *testing.T, row func(t *testing.T, tool string)) {
 var everything = os.Getenv("WHIPPET_CONFORMANCE") == "all" //nolint:gochecknoglobals // a constant
 
 // each runs a row for every tool, as root, on a node that rows share: it makes its own streams, and counts nothing else. With
-// everything it also runs on one of three nodes, where primaries are spread.
+// everything it also runs on one of three nodes, where primaries are spread. See [eachOnVacantNode] for a third place.
 func each(t *testing.T, row func(*Session)) {
 	t.Helper()
 	eachTool(t, func(t *testing.T, tool string) {
+		if eachOnVacantNode(t, tool, row); withoutReplicas {
+			return
+		}
 		row(connect(t, tool, shared(t), root()))
 		if everything {
 			nodes := sharedCluster(t)
@@ -131,7 +136,7 @@ func dial(t *testing.T, tool string, at server.Bound, l Login) (*Session, error)
 			return nil, err
 		}
 		t.Cleanup(func() { _ = client.Close() })
-		return &Session{T: t, tool: tool, transport: l.Transport, at: at, client: client}, nil
+		return &Session{T: t, tool: tool, transport: l.Transport, at: at, client: client, noRouting: l.NoRouting}, nil
 	}
 	return nil, fmt.Errorf("no tool is called %q", tool)
 }
@@ -142,8 +147,11 @@ func (s *Session) As(l Login) *Session {
 	if l.Transport == "" {
 		l.Transport = s.transport
 	}
+	l.NoRouting = s.noRouting
 	other, err := dial(s.T, s.tool, s.at, l)
-	s.judge("login", err)
+	if s.judge("login", err); other != nil {
+		other.vacant = s.vacant
+	}
 	return other
 }
 
@@ -166,7 +174,10 @@ func (s *Session) Do(command string, args Args, reply any) {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), patience)
 	defer cancel()
-	s.judge(command, s.client.Do(ctx, command, args, reply))
+	err := s.client.Do(ctx, command, args, reply)
+	if s.judge(command, err); err == nil && s.vacant != nil && (command == "create_topic" || command == "create_partitions") {
+		s.vacant.moveReplicasAway(s, args.Stream, args.Topic)
+	}
 }
 
 func (s *Session) judge(command string, err error) {

@@ -37,6 +37,8 @@ type Login struct {
 
 	TLS           string `json:"tls,omitempty"`            // a file with the authority to trust, or anyCertificate; "" = no TLS
 	EncryptionKey string `json:"encryption_key,omitempty"` // base64, of what the client encrypts
+
+	NoRouting bool `json:"-"` // the Go client sends everything over its session
 }
 
 // ID names a stream, topic, group, user or consumer: a string is its name, a uint32 its number. So they are in JSON.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 const pollCount = 5000
 
 // ReadLog reads a partition from its first message to its last as one node has it, with polls that name no group and
-// store no offset. It waits until the node has at least the offsets below atLeast.
+// store no offset. It waits until the node has at least the offsets below atLeast. A node without a replica reads the primary's.
 func ReadLog(ctx context.Context, n *Node, stream, topic wire.Identifier, partition uint32, atLeast uint64) ([]Logged, error) {
 	var log []Logged
 	next, first := uint64(0), true
@@ -47,15 +48,25 @@ func ReadLog(ctx context.Context, n *Node, stream, topic wire.Identifier, partit
 	return log, err
 }
 
-// Verify compares every partition that was sent to with the history, as each node that runs has it. The error joins what
-// every node has wrong.
+// Verify compares every partition that was sent to with the history, as each running node with a replica has it. The error
+// joins what every node has wrong.
 func (c *Checker) Verify(ctx context.Context, cluster *Cluster, stream, topic wire.Identifier) error {
 	var errs []error
+	compared := map[uint32]bool{}
 	for _, n := range cluster.Nodes() {
 		if !n.Running() || n.Paused() {
 			continue
 		}
+		absent, err := n.absentReplicas(ctx, stream, topic)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
 		for _, p := range c.Partitions() {
+			if absent[p] {
+				continue // the node would pass the polls on to the primary, which proves nothing
+			}
+			compared[p] = true
 			log, err := ReadLog(ctx, n, stream, topic, p, c.acknowledged(p))
 			if err != nil {
 				errs = append(errs, err)
@@ -66,7 +77,29 @@ func (c *Checker) Verify(ctx context.Context, cluster *Cluster, stream, topic wi
 			}
 		}
 	}
+	for _, p := range c.Partitions() {
+		if !compared[p] {
+			errs = append(errs, fmt.Errorf("partition %d: no running node has a replica", p))
+		}
+	}
 	return errors.Join(errs...)
+}
+
+// absentReplicas returns the partitions of a topic of which the node has no complete replica.
+func (n *Node) absentReplicas(ctx context.Context, stream, topic wire.Identifier) (map[uint32]bool, error) {
+	var placement wire.TopicPlacement
+	err := Until(ctx, Patience, n.Name+" to describe the placement of the topic", func(ctx context.Context) error {
+		err := n.Call(ctx, &wire.GetTopicPlacement{Stream: stream, Topic: topic}, &placement)
+		if errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrFeatureUnavailable) {
+			return nil // an older release, which has every partition
+		}
+		return err
+	})
+	absent := map[uint32]bool{}
+	for _, p := range placement.Partitions {
+		absent[p.ID] = !slices.Contains(p.Replicas, n.Name) || slices.Contains(p.Adding, n.Name) || slices.Contains(p.Removing, n.Name)
+	}
+	return absent, err
 }
 
 // MustVerify is Verify for a test.
