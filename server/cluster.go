@@ -77,7 +77,7 @@ func (s *Server) openMesh(ctx context.Context, rc *replica.Config, o options) er
 	}
 	rc.NodeID, rc.Transport = s.self, s.mesh
 	rc.Tick = c.Cluster.HeartbeatTimeout / electionTicks
-	rc.ElectionTicks = electionTicks
+	rc.ElectionTicks, rc.MoveRate = electionTicks, int64(c.Cluster.MoveRate)
 	s.warnOfAddresses(config.Node{Host: local.Self.Endpoints.Host})
 	return nil
 }

@@ -340,6 +340,8 @@ type Cluster struct {
 	ReplicationFactor string
 	// AutoBalance lets the controller even out replicas and preferred primaries.
 	AutoBalance bool
+	// MoveRate limits the bytes per second that a node sends, and that it receives, to fill new replicas.
+	MoveRate ByteSize
 	// MetadataVoters is "auto" or the highest number of voters of the metadata group.
 	MetadataVoters string
 }
