@@ -240,7 +240,8 @@ func TestWaitingReadsWithoutReplica(t *testing.T) {
 func TestSizeLimitAcrossNodes(t *testing.T) {
 	const mib = 1 << 20
 	f := startFarTopic(t, func(c *Config) { c.Cleaner.Interval = patience * 10 },
-		wire.Option{Key: wire.OptSegmentSize, Value: wire.Uint64Value(mib)}, wire.Option{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(8 * mib)})
+		wire.Option{Key: wire.OptSegmentSize, Value: wire.Uint64Value(mib)},
+		wire.Option{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(8 * mib)})
 	fill := func(partition uint32, segments int) {
 		for range segments {
 			f.sendLarge(f.stream, f.topic, partition, strings.Repeat("x", mib))
