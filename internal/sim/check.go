@@ -301,6 +301,9 @@ func (c *cluster) unequal() string {
 // offering names a node that still uses one of its places for offers.
 func (c *cluster) offering() string {
 	for _, n := range c.present() {
+		if !n.up() {
+			return n.String() + " is down" // a graceful restart that began before the last fault ended
+		}
 		if offers := n.host.Figures().Offers; offers != 0 {
 			return fmt.Sprintf("%v has %d offers", n, offers)
 		}
