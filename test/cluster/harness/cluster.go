@@ -35,7 +35,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.nodes[:c.Options.Nodes] {
 		if err := n.Start(); err != nil {
 			return nil, errors.Join(err, c.Close(ctx))
 		}
@@ -62,10 +62,11 @@ func Prepare(o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{Options: o, ports: p}
-	for i := range o.Nodes {
+	for i := range o.Nodes + o.Spares {
 		n := &Node{
 			Index: i, Name: NodeName(i), cluster: c, Dir: filepath.Join(o.Dir, NodeName(i)),
 			direct: fmt.Sprintf("127.0.0.1:%d", p.client(i)), log: filepath.Join(o.Dir, NodeName(i)+".log"),
+			unlisted: i >= o.Nodes, joins: i >= o.Nodes,
 		}
 		if dir, ok := o.Data[i]; ok {
 			n.Dir = dir

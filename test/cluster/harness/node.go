@@ -39,9 +39,13 @@ type Node struct {
 	direct  string
 	log     string // path
 
+	unlisted bool // a member of a cluster that is not in cluster.nodes
+	joins    bool // it has the other nodes as seeds
+
 	mu      sync.Mutex
 	process *process // nil = not running
 	died    error    // the process ended although nobody told it to
+	leaving bool     // it may end because it was removed from the cluster
 
 	// adminMu guards admin, and is held while the node answers: mu is not, so that a node that does not answer can still
 	// be killed.
@@ -111,7 +115,7 @@ func (n *Node) Start() error {
 		return fmt.Errorf("configuration of %s: %w", n.Name, err)
 	}
 	args := []string{"server", "--config", config, "--data", n.Dir}
-	if n.cluster.Options.Nodes > 1 {
+	if n.cluster.Options.Nodes > 1 && !n.unlisted {
 		args = append(args, "--replica-id", fmt.Sprint(n.Index))
 	}
 	o := &n.cluster.Options
@@ -151,7 +155,7 @@ func (n *Node) watch(p *process) {
 	<-p.Done()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !p.told {
+	if !p.told && !(n.leaving && strings.Contains(n.tail(reportLines), removalNotice)) {
 		n.died = fmt.Errorf("%s ended although nobody told it to: %w", n.Name, p.Died())
 	}
 	if n.process == p {

@@ -15,6 +15,8 @@ import (
 type Options struct {
 	// Nodes is how many; 0 = 1. A single node runs without [cluster].
 	Nodes int
+	// Spares is the number of further nodes, which are not started. They join the cluster when they are. Proxies do not support them.
+	Spares int
 	// Name of the cluster; default "harness". Nodes are called node-0, node-1, …
 	Name string
 	// Dir is where configurations, data and logs go; New takes a temporary directory of the test.
@@ -30,6 +32,8 @@ type Options struct {
 
 	// HTTP has the nodes of a cluster serve that, too.
 	HTTP bool
+	// Kafka gives a Kafka listener to every node that is not a founder, and lets clients in without SASL.
+	Kafka bool
 	// Network ("10.0.0.0/8") has clients that are told NetworkHost instead of a node's own address.
 	Network, NetworkHost string
 
@@ -85,12 +89,10 @@ func (c *Cluster) writeConfig(n *Node) (string, error) {
 		"tcp.address": quote(n.direct),
 	}
 	file := "whippet.toml"
-	switch {
-	case o.Nodes == 1:
-		if o.Proxies {
-			keys["node.advertised_address"] = quote(advertisedHost(0))
-		}
-	default:
+	if o.Kafka {
+		keys["kafka.address"], keys["kafka.anonymous_user"] = quote(n.KafkaAddr()), quote(Username)
+	}
+	if o.Nodes > 1 || n.unlisted {
 		keys["cluster.enabled"] = "true"
 		keys["cluster.name"] = quote(o.Name)
 		keys["cluster.forwarding"] = strconv.FormatBool(!o.NoForwarding)
@@ -103,6 +105,15 @@ func (c *Cluster) writeConfig(n *Node) (string, error) {
 			keys["cluster.auth.enabled"] = "true"
 			keys["cluster.auth.shared_secret"] = quote(PeerSecret)
 		}
+	}
+	switch {
+	case n.unlisted:
+		maps.Copy(keys, c.unlistedKeys(n))
+	case o.Nodes == 1:
+		if o.Proxies {
+			keys["node.advertised_address"] = quote(advertisedHost(0))
+		}
+	default:
 		keys["tcp.address"] = quote("127.0.0.1:1") // the port is the roster's
 		roster := make([]string, o.Nodes)
 		for i := range roster {
@@ -110,7 +121,7 @@ func (c *Cluster) writeConfig(n *Node) (string, error) {
 		}
 		keys["cluster.nodes"] = "[\n  " + strings.Join(roster, ",\n  ") + ",\n]"
 	}
-	if o.PeerProxies || n.Set != nil || n.EditRoster != nil {
+	if o.PeerProxies || n.unlisted || n.Set != nil || n.EditRoster != nil {
 		file = n.Name + ".toml"
 	}
 	maps.Copy(keys, o.Set)

@@ -57,6 +57,12 @@ func (k Key) message(size int) wire.Message {
 	return wire.Message{ID: k.id(), Payload: b}
 }
 
+// PayloadID returns the message ID that goes with a payload of the checker. It is for clients that cannot set one.
+func PayloadID(payload []byte) wire.U128 {
+	k, _ := readPayload(wire.U128{}, payload) // Check reports a bad payload
+	return k.id()
+}
+
 // readPayload tells which message a payload is.
 func readPayload(id wire.U128, b []byte) (Key, error) {
 	if len(b) < payloadMin || binary.LittleEndian.Uint32(b) != payloadMagic {

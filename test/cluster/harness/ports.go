@@ -54,5 +54,6 @@ func free(base int) bool {
 func (p *ports) client(node int) int { return p.base + 1 + node }
 func (p *ports) http(node int) int   { return p.base + portsBlock/4 + node }
 func (p *ports) peer(node int) int   { return p.base + portsBlock/2 + node }
+func (p *ports) kafka(node int) int  { return p.base + portsBlock*3/4 + node }
 
 func (p *ports) close() { _ = p.guard.Close() } // nothing is lost by it

@@ -17,17 +17,19 @@ const pollCount = 5000
 // ReadLog reads a partition from its first message to its last as one node has it, with polls that name no group and
 // store no offset. It waits until the node has at least the offsets below atLeast. A node without a replica reads the primary's.
 func ReadLog(ctx context.Context, n *Node, stream, topic wire.Identifier, partition uint32, atLeast uint64) ([]Logged, error) {
+	return readLog(ctx, n.Name, n.Call, Partition{stream, topic, partition}, atLeast)
+}
+
+type caller func(context.Context, wire.Request, wire.Reply) error
+
+func readLog(ctx context.Context, node string, call caller, p Partition, atLeast uint64) ([]Logged, error) {
 	var log []Logged
 	next, first := uint64(0), true
-	err := Until(ctx, Patience, fmt.Sprintf("%s to have the offsets of partition %d below %d", n.Name, partition, atLeast),
+	err := Until(ctx, Patience, fmt.Sprintf("%s to have the offsets of partition %d below %d", node, p.ID, atLeast),
 		func(ctx context.Context) error {
 			for {
 				var reply wire.PolledMessages
-				req := &wire.PollMessages{
-					Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(partition),
-					Strategy: wire.FromOffset(next), Count: pollCount,
-				}
-				if err := n.Call(ctx, req, &reply); err != nil {
+				if err := call(ctx, pollRequest(p, next), &reply); err != nil {
 					return err
 				}
 				if reply.Count == 0 {
@@ -46,6 +48,13 @@ func ReadLog(ctx context.Context, n *Node, stream, topic wire.Identifier, partit
 			}
 		})
 	return log, err
+}
+
+func pollRequest(p Partition, offset uint64) *wire.PollMessages {
+	return &wire.PollMessages{
+		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: p.Stream, Topic: p.Topic, Partition: wire.SomePartition(p.ID),
+		Strategy: wire.FromOffset(offset), Count: pollCount,
+	}
 }
 
 // Verify compares every partition that was sent to with the history, as each running node with a replica has it. The error
