@@ -97,8 +97,8 @@ test-short: ## the tests that take seconds, without the race detector
 	$(CHECK) $(GO) test -short $(UNITS)
 
 .PHONY: test-chart
-test-chart: ## the Helm chart with Helm's own code, and its nodes as processes (a module of its own; builds for minutes the first time)
-	cd test/chart && $(GO) vet . && $(GO) test -count=1 -timeout 10m .
+test-chart: ## the Helm chart and compose.yaml, with their nodes as processes (a module of its own; builds for minutes the first time)
+	cd test/chart && $(GO) vet . && $(GO) test -count=1 -timeout 20m .
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck, and go.mod in order
@@ -122,6 +122,10 @@ fmt: ## format the code
 .PHONY: fuzz
 fuzz: ## each decoder's fuzz target for FUZZ_TIME (10s)
 	./test/fuzz $(or $(FUZZ_TIME),10s)
+
+.PHONY: chaos
+chaos: ## grow and shrink a cluster under Iggy and Kafka clients, with random kills and pauses (MINUTES=10, SEED=n)
+	$(CHECK) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
 
 .PHONY: sim
 sim: ## simulated clusters under new seeds, on all cores (SEEDS=500; docs/simulation.md)
@@ -173,6 +177,10 @@ conformance-proxy: ## the rows that share a node, through a node that holds no r
 .PHONY: bench
 bench: build ## the speed targets of the tests, and every figure of docs/benchmarks.md
 	./test/bench
+
+.PHONY: bench-scaling
+bench-scaling: ## the cost per node of six nodes against three, and the cost of moves (two minutes; SECONDS_PER_TURN=5)
+	$(CHECK) $(GO) test -vet=off -count=1 -timeout 30m ./test/scaling -bench Scaling -benchtime 1x -turn $(or $(SECONDS_PER_TURN),5)s
 
 .PHONY: cover
 cover: ## coverage by function in cover.out

@@ -199,7 +199,7 @@ func (r *run) injectFault() {
 	if err == nil {
 		err = n.WaitReady(r.t.Context(), stepLimit)
 	}
-	if n.Running() { // a drained node may have left meanwhile, and the harness reports any other exit
+	if n.Running() { // a drained node may have left meanwhile
 		must(r.t, err)
 	}
 	r.progress()
@@ -233,7 +233,12 @@ func (r *run) duration(limit time.Duration) time.Duration {
 
 func (r *run) await(what string, condition func(context.Context) error) {
 	r.t.Helper()
-	await(r.t, what, condition)
+	await(r.t, what, func(ctx context.Context) error {
+		for _, n := range r.cluster.Nodes() {
+			must(r.t, n.Died())
+		}
+		return condition(ctx)
+	})
 }
 
 func (r *run) logf(format string, args ...any) {

@@ -2,32 +2,39 @@ package compat
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 
+var upgradeNodes = flag.Int("nodes", 3, "size of the cluster of TestRollingUpgrade, at least 3")
+
 // TestRollingUpgrade replaces the binary of a release by this build, one node at a time and under load. One node is rolled back on the way.
+// The upgrade moves nothing, and the cluster can grow afterwards.
 func TestRollingUpgrade(t *testing.T) {
 	if !harness.Slow() {
 		t.Skip("needs WHIPPET_SLOW=1")
 	}
 	current, err := harness.Binary("")
 	must(t, err)
+	nodes := *upgradeNodes
 	eachRelease(t, func(t *testing.T, dir string) {
 		released := releasedBinary(t, filepath.Base(dir))
 		t.Setenv(harness.BinaryVariable, released)
-		c := harness.New(t, harness.Options{Nodes: 3, Set: encryption()})
+		c := harness.New(t, harness.Options{Nodes: nodes, Spares: 1, Set: encryption()})
 		stream, topic := wire.Name("orders"), wire.Name("events")
-		must(t, c.Topic(bounded(t), "orders", "events", 3))
+		must(t, c.Topic(bounded(t), "orders", "events", upgradePartitions))
 		var before int
 		harness.Eventually(t, harness.Patience, "the release's cluster version", func(context.Context) error {
 			if before = clusterVersion(c); before == 0 {
@@ -39,13 +46,18 @@ func TestRollingUpgrade(t *testing.T) {
 		checker := harness.NewChecker()
 		first, _ := c.Client(t, 0)
 		second, _ := c.Client(t, 2)
-		load := harness.Load{Stream: stream, Topic: topic, Partitions: []uint32{0, 1, 2}}.Start(checker, first, second)
-		for i, step := range []struct {
+		load := harness.Load{Stream: stream, Topic: topic, Partitions: []uint32{0, 1, 2, 3, 4, 5}}.Start(checker, first, second)
+		type step struct {
 			node   int
 			binary string
-		}{{0, current}, {1, current}, {1, released}, {1, current}, {2, current}} {
-			// Every node leads a partition, and node 0, the first to be upgraded, the metadata.
-			c.MustPlace(t, stream, topic, 0, 1, 2)
+		}
+		steps := []step{{0, current}, {1, current}, {1, released}}
+		for node := 1; node < nodes; node++ {
+			steps = append(steps, step{node, current})
+		}
+		for i, step := range steps {
+			// The node that is stopped leads a partition, and node 0, the first to be upgraded, the metadata.
+			c.MustPlace(t, stream, topic, 0, 1, 2, step.node)
 			must(t, c.TransferMetadata(bounded(t), 0))
 			must(t, c.Topic(bounded(t), "orders", fmt.Sprint("step-", i), 1))
 			load.MustFlow(t, harness.Patience, 500)
@@ -65,14 +77,41 @@ func TestRollingUpgrade(t *testing.T) {
 			}
 			return nil
 		})
+		t.Logf("cluster version %d to %d", before, metadata.Newest)
+		checkNothingMoves(t, c, nodes)
+
+		must(t, c.Node(nodes).Start())
+		harness.Eventually(t, 3*time.Minute, "the new node's share of the replicas", func(ctx context.Context) error {
+			return c.Balanced(ctx, nodes+1)
+		})
 		load.MustFlow(t, harness.Patience, 500)
 		load.MustStop(t)
 		checker.MustVerify(t, c, stream, topic)
-		for i := range 5 {
+		for i := range steps {
 			must(t, c.WaitTopic(bounded(t), stream, wire.Name(fmt.Sprint("step-", i)), 1))
 		}
-		t.Logf("cluster version %d to %d", before, metadata.Newest)
 	})
+}
+
+const upgradePartitions = 6
+
+// checkNothingMoves watches an upgraded cluster for longer than balancing pauses after a restart.
+func checkNothingMoves(t *testing.T, c *harness.Cluster, nodes int) {
+	const balancingPause = time.Minute
+	for end := time.Now().Add(balancingPause + 10*time.Second); time.Now().Before(end); <-time.After(time.Second) {
+		for _, n := range c.Nodes()[:nodes] {
+			if log := n.Log(); strings.Contains(log, "move started") || strings.Contains(log, "changing membership") {
+				t.Fatalf("%s has logged a move", n.Name)
+			}
+		}
+	}
+	placement, err := c.TopicPlacement(bounded(t), wire.Name("orders"), wire.Name("events"))
+	must(t, err)
+	for _, p := range placement.Partitions {
+		if int(placement.ReplicationFactor) != nodes || len(p.Replicas) != nodes {
+			t.Fatalf("every node should have kept every partition: %+v", placement)
+		}
+	}
 }
 
 // versionLine is what the metadata leader logs when it has raised the cluster version.

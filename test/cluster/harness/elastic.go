@@ -42,6 +42,13 @@ func (n *Node) ExpectRemoval() {
 	n.leaving = true
 }
 
+// Died returns an error if the node has exited unexpectedly.
+func (n *Node) Died() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.died
+}
+
 // MakeSpare empties the directory of a removed node, which then joins as a new node at its next start.
 func (n *Node) MakeSpare() error {
 	n.mu.Lock()
