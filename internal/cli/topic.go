@@ -377,6 +377,9 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	}
 	if inv.out.Terse { // scripts get the rows of Iggy's CLI, and the options with --json
 		rows = append(rows, durabilityRows(slices.Concat(t.Options, t.Derived))...)
+		if policy, set := t.Options.Get(wire.OptCleanupPolicy); set {
+			rows = append(rows, []string{"Cleanup policy", policy.String()})
+		}
 	}
 	view := viewTopicDetails(t)
 	view.Held = held

@@ -47,7 +47,12 @@ func TestReplicaThatMissedPassesRevivesNoKey(t *testing.T) {
 		return err == nil && details.MessagesCount == 3
 	})
 	must(0, away.StartAgain(r.ctx))
-	r.eventually("the first leader's return", func() bool { return r.askLeader(producer) == leader })
+	r.eventually("the first leader's return", func() bool {
+		_, err := iggy.TransferLeader(r.ctx, wire.TransferLeader{
+			Kind: wire.TransferPartition, Stream: wire.Name("kafka"), Topic: wire.Name(topic), Target: away.Name(), Keep: true,
+		})
+		return err == nil
+	})
 
 	consumer, got, epoch := r.client(kgo.ConsumeTopics(topic)), map[string]string{}, int32(0)
 	for got["last"] == "" {

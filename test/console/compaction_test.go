@@ -1,0 +1,38 @@
+package console
+
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/whippettest"
+)
+
+func TestCompactedTopicPage(t *testing.T) {
+	b := launch(t)
+	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI = true }))
+	p := b.open(t, node.URL()+"/ui", 1280, 900)
+	p.logIn(whippettest.Username, whippettest.Password)
+	p.click("New stream")
+	p.fill("Name", "shop")
+	p.press("Enter")
+	p.says("This stream has no topics yet.")
+	p.click("New topic")
+	p.fill("Name", "prices")
+	p.choose("Cleanup policy", "Compaction")
+	p.click("Create topic")
+	p.says("No messages")
+
+	p.click("Send message")
+	p.fill("Key", "tea")
+	p.clickOn(`field('Tombstone: delete this key')`)
+	p.click("Send")
+	p.says("at offset 0.")
+	p.click("Messages")
+	p.wait(`row('Key: tea')?.innerText.includes('tombstone')`)
+
+	p.click("Settings")
+	p.choose("Cleanup policy", "Compaction and retention")
+	p.click("Save")
+	p.cells("*", "compact,delete", "Set")
+	p.sound()
+}
