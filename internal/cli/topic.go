@@ -288,7 +288,8 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 		return err
 	}
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
-	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && c.Factor == nil && !inv.given["max-topic-size"] {
+	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && c.Factor == nil &&
+		!inv.given["max-topic-size"] {
 		return inv.nothingToUpdate("a new name, --retention, --max-topic-size or --replication-factor")
 	}
 	if err := c.checkName(); err != nil && !released {
