@@ -48,6 +48,7 @@ func TestScaling(t *testing.T) {
 	p.says("eu-1b")
 
 	p.click("orders")
+	p.says("Send message")
 	p.click("Partitions")
 	p.says("Replication factor 3.")
 	p.click("Move a replica of partition 0")
@@ -64,6 +65,7 @@ func TestScaling(t *testing.T) {
 	p.check(conn.RemoveNode(ctx, wire.RemoveNode{Name: "node-3"}))
 	p.says("node-3 left the cluster.")
 	p.click("orders")
+	p.says("Send message")
 	p.click("Settings")
 	p.fill("Replication factor", "2")
 	p.click("Save")
