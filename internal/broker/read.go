@@ -97,11 +97,11 @@ func lookup(code wire.Code) read {
 	case wire.CodeTransferLeader:
 		return row((*Conn).transferLeader, false)
 	case wire.CodeGetPlacement:
-		return row((*Conn).getPlacement, false)
+		return row(getPlacement, false)
 	case wire.CodeGetTopicPlacement:
-		return row((*Conn).getTopicPlacement, false)
+		return row(getTopicPlacement, false)
 	case wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition:
-		return row((*Conn).changePlacement, false)
+		return row(changePlacement, false)
 	case wire.CodeGetHolders:
 		return row((*Conn).holders, false)
 	case wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup:

@@ -11,7 +11,7 @@ import (
 )
 
 // getPlacement answers 9016.
-func (c *Conn) getPlacement(bound *binding, _ *wire.GetPlacement) (wire.Reply, error) {
+func getPlacement(c *Conn, bound *binding, _ *wire.GetPlacement) (wire.Reply, error) {
 	b := c.b
 	cat := b.cfg.Metadata.Catalog()
 	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
@@ -36,7 +36,7 @@ func (c *Conn) getPlacement(bound *binding, _ *wire.GetPlacement) (wire.Reply, e
 }
 
 // getTopicPlacement answers 9017.
-func (c *Conn) getTopicPlacement(bound *binding, m *wire.GetTopicPlacement) (wire.Reply, error) {
+func getTopicPlacement(c *Conn, bound *binding, m *wire.GetTopicPlacement) (wire.Reply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
 	t, err := authorizeTopic(cat, bound.user, metadata.RuleReadTopic, m.Stream, m.Topic)
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *Conn) getTopicPlacement(bound *binding, m *wire.GetTopicPlacement) (wir
 }
 
 // changePlacement answers 9018 to 9020. The node that is asked validates the change with its own catalog and view of the other nodes.
-func (c *Conn) changePlacement(bound *binding, q wire.Request) (wire.Reply, error) {
+func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
 	b := c.b
 	if !b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleManageServers, 0, 0) {
 		return nil, wire.ErrUnauthorized
