@@ -4,9 +4,11 @@ import (
 	"errors"
 	"iter"
 	"net/netip"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -62,10 +64,22 @@ func (k *KafkaConn) LoginAnonymous(name string) error {
 	return err
 }
 
-// awaitVersion fails while the cluster is forming, or some of its nodes run a release without Kafka support.
+// A new cluster raises its version about a second after it has a leader. A Kafka login cannot answer "try again", and clients take a closed
+// connection for a wrong configuration, so the login waits.
+const (
+	kafkaVersionWait  = 5 * time.Second
+	kafkaVersionPause = 20 * time.Millisecond
+)
+
+// awaitVersion fails if the cluster does not form in time, or some of its nodes run a release without Kafka support.
 func (k *KafkaConn) awaitVersion() error {
 	ready := func(cat *metadata.Catalog) bool { return cat.Bootstrapped() && cat.Version() >= metadata.KafkaTopics }
-	return k.c.auth.confirm(ready, wire.ErrTransientNotAccepted)
+	for end := time.Now().Add(kafkaVersionWait); !ready(k.c.b.cfg.Metadata.Catalog()); {
+		if time.Now().After(end) || !store.Sleep(k.c.auth.ctx, kafkaVersionPause) {
+			return wire.ErrTransientNotAccepted
+		}
+	}
+	return nil
 }
 
 // KafkaAccess is the catalog and the user's permissions as one request sees them. It is for one goroutine.

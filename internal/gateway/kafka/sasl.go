@@ -41,6 +41,8 @@ func (c *conn) checkAuthenticated(a *api) error {
 	switch err := c.client.LoginAnonymous(user); {
 	case errors.Is(err, wire.ErrUnauthenticated):
 		return refuse("kafka.anonymous_user %q does not exist or is inactive", user)
+	case errors.Is(err, wire.ErrTransientNotAccepted):
+		return refuse("%s request while the cluster has no quorum, or has a node whose release does not support Kafka", a.key.Name())
 	case err != nil:
 		return err
 	}
