@@ -65,6 +65,8 @@ func (s configSet) with(changes []configChange) (configSet, error) {
 	for _, change := range changes {
 		i := slices.IndexFunc(topicConfigTable, func(t topicConfig) bool { return t.name == change.Name })
 		switch {
+		case i < 0 && change.Op == kmsg.IncrementalAlterConfigOpDelete:
+			continue // MirrorMaker deletes every config that has its default at the source, whatever release that runs
 		case i < 0:
 			return nil, errorf(codeInvalidConfig, "topic config %.100q is unknown", change.Name)
 		case seen[change.Name]:
