@@ -40,7 +40,7 @@ func newAPITable() apiTable {
 		{key: kmsg.LeaveGroup, min: 0, max: 5, start: onWriter((*conn).leaveGroup)},
 		{key: kmsg.SyncGroup, min: 0, max: 5, start: onReader((*conn).syncGroup), maxSize: 4 << 20},
 		{key: kmsg.DescribeGroups, min: 0, max: 5, start: onWriter((*conn).describeGroups)},
-		{key: kmsg.ListGroups, min: 0, max: 4, start: onWriter((*conn).listGroups)},
+		{key: kmsg.ListGroups, min: 0, max: 5, start: onWriter((*conn).listGroups)},
 		{key: kmsg.SASLHandshake, min: 0, max: 1, start: onReader((*conn).saslHandshake), public: true},
 		{key: kmsg.ApiVersions, min: 0, max: 4, start: onReader((*conn).apiVersions), public: true},
 		{key: kmsg.CreateTopics, min: 2, max: 7, start: onWriter((*conn).createTopics), maxSize: 4 << 20},

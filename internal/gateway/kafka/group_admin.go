@@ -60,13 +60,19 @@ func (c *conn) listGroups(access *broker.KafkaAccess, req *kmsg.ListGroupsReques
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoadInProgress
 	}
+	const classic = "classic" // the type of all groups
+	if len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, classic) }) {
+		return resp
+	}
 	states := map[string]bool{}
 	for _, state := range req.StatesFilter {
 		states[strings.ToLower(state)] = true
 	}
 	for _, g := range groups {
 		if state := g.Phase.String(); len(states) == 0 || states[strings.ToLower(state)] {
-			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state})
+			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
+				Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state, GroupType: classic,
+			})
 		}
 	}
 	return resp

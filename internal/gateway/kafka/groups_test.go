@@ -91,6 +91,12 @@ func TestGroupRebalancesAndResumes(t *testing.T) {
 			if len(c.listGroups("stable")) != 1 || len(c.listGroups("Empty")) != 0 {
 				t.Errorf("listed as %+v", c.listGroups())
 			}
+			ofType := func(types ...string) []kmsg.ListGroupsResponseGroup {
+				return call[*kmsg.ListGroupsResponse](c, &kmsg.ListGroupsRequest{Version: 5, TypesFilter: types}).Groups
+			}
+			if found := ofType("Consumer", "Classic"); len(found) != 1 || found[0].GroupType != "classic" || len(ofType("share")) != 0 {
+				t.Errorf("listed by type as %+v", found)
+			}
 			wantCode(t, "DeleteGroups", c.deleteGroup("g"), kerr.NonEmptyGroup)
 			wantCode(t, "OffsetDelete", c.deleteOffset("g", "t").Topics[0].Partitions[0].ErrorCode, kerr.GroupSubscribedToTopic)
 			wantCode(t, "commit from outside", c.commit("g", "t", 0, 0, ""), kerr.UnknownMemberID)
