@@ -166,6 +166,14 @@ interop-cli-0.12: ## Iggy's CLI of protocol 0.12, on one node and on three (buil
 interop-cluster: ## both of them against clusters of three nodes with split primaries (minutes; CLIENT=python or rust for one)
 	./test/interop/cluster/run $(or $(CLIENT),all)
 
+.PHONY: interop-kafka
+interop-kafka: build ## Kafka's clients and tools, unmodified, against real nodes (downloads them first; minutes; RUN=Clients/java for one)
+	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
+
+.PHONY: interop-kafka-install
+interop-kafka-install: ## download all programs of interop-kafka now, rather than on first use
+	for set in kafka mirror debezium python node; do ./test/interop/kafka/install $$set || exit; done
+
 .PHONY: conformance
 conformance: ## what the protocol promises, row by row with every client; writes docs/conformance.md (minutes)
 	./test/conformance/run

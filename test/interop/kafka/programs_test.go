@@ -1,0 +1,161 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/localnode"
+)
+
+const (
+	whippet = "../../../bin/whippet"
+	// patience bounds each wait. It allows for starting a JVM on a starved machine.
+	patience = 6 * time.Minute
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// deadline returns the context of one wait.
+func deadline(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// eventually calls try until it succeeds.
+func eventually(t *testing.T, what string, try func(context.Context) error) {
+	t.Helper()
+	ctx := deadline(t)
+	for tick := time.Tick(200 * time.Millisecond); ; {
+		err := try(ctx)
+		if err == nil {
+			return
+		}
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			t.Fatalf("timed out waiting for %s: %v", what, err)
+		}
+	}
+}
+
+// installed returns the directory of a set of programs; see the script install.
+func installed(t *testing.T, set string) string {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "./install", set).CombinedOutput(); err != nil {
+		t.Fatalf("install %s: %v\n%s", set, err, out)
+	}
+	dir, err := filepath.Abs("../../../bin/interop-kafka/" + set)
+	check(t, err)
+	return dir
+}
+
+// java returns the command line of a class, with options that favor a quick start.
+func java(t *testing.T, set, class string, args ...string) []string {
+	t.Helper()
+	dir := installed(t, set)
+	return append([]string{
+		"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData", "-Xms256m", "-Xmx1g",
+		"-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", dir + "/*" + string(os.PathListSeparator) + dir + "/classes", class,
+	}, args...)
+}
+
+var compileOnce sync.Once
+
+// ownJava is java for a class in the directory programs.
+func ownJava(t *testing.T, class string, args ...string) []string {
+	t.Helper()
+	compileOnce.Do(func() {
+		dir := installed(t, "kafka")
+		run(t, "", "javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-cp", dir+"/*", "-d", dir+"/classes",
+			"programs/Workload.java", "programs/WordCount.java")
+	})
+	return java(t, "kafka", class, args...)
+}
+
+// try runs a command to its end and returns its standard output. The error has the end of its standard error.
+func try(ctx context.Context, input string, command ...string) (string, error) {
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%v: %w\n%s%s", command, err, tail(string(out)), tail(stderr.String()))
+	}
+	return string(out), err
+}
+
+func run(t *testing.T, input string, command ...string) string {
+	t.Helper()
+	out, err := try(deadline(t), input, command...)
+	check(t, err)
+	return out
+}
+
+func tail(text string) string { return text[max(0, len(text)-4000):] }
+
+// launch starts a service, and kills it at the end of the test.
+func launch(t *testing.T, name string, command ...string) *localnode.Process {
+	t.Helper()
+	log := filepath.Join(t.ArtifactDir(), name+".log")
+	process, err := localnode.Launch(localnode.Program{Executable: command[0], Args: command[1:], Log: log})
+	check(t, err)
+	t.Cleanup(func() {
+		_ = process.Kill() // it may have ended
+		if text, _ := os.ReadFile(log); t.Failed() {
+			t.Logf("%s:\n%s", log, tail(string(text)))
+		}
+	})
+	return process
+}
+
+// writeFile creates a file among the test's artifacts and returns its path.
+func writeFile(t *testing.T, name string, lines ...string) string {
+	t.Helper()
+	path := filepath.Join(t.ArtifactDir(), name)
+	check(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	return path
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	defer listener.Close()
+	return listener.Addr().String()
+}
+
+// numbered returns the lines from to to-1 of a format with one number.
+func numbered(format string, from, to int) (lines []string) {
+	for i := from; i < to; i++ {
+		lines = append(lines, fmt.Sprintf(format, i))
+	}
+	return lines
+}
+
+func sorted[T cmp.Ordered](s []T) []T { return slices.Sorted(slices.Values(s)) }
+
+// sameSet ignores order and repetitions, which at-least-once delivery allows.
+func sameSet(got, want []string) error {
+	got, want = slices.Compact(sorted(got)), sorted(want)
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("got %d distinct values %.600s, want %d", len(got), fmt.Sprint(got), len(want))
+	}
+	return nil
+}

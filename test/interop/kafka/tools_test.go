@@ -1,0 +1,149 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// franzTests are the tests of franz-go that use the broker in KGO_SEEDS, except those of share groups and transactions, and
+// TestConsumeRegex, which needs the topic __consumer_offsets.
+const franzTests = `TestUnknownGroupOffsetFetchPinned TestPing TestIssue1034 TestIssue325 TestConsumeTopicRetrieval
+	TestConsumeTopicRetrieval_Many Test848RegexBrokerResolves TestIssue337 TestDirectPartitionPurge TestIssue434
+	TestAddRemovePartitions TestPauseIssue489 TestPauseIssueOct2023 TestIssue523 TestIssue648 TestIssue810 TestIssue865
+	TestIssueFetchLargerThanBrokerMaxReadBytes TestPooling TestGroupSimple TestHookPollStart TestConsumeMaxDecompressBatchBytes TestGroupETL
+	TestClient_Produce TestIssue769 TestIssueProduceBrokerTooOldFailsRecords TestIssueProduceSyncManualPartitionNegativeDoesNotPanic
+	TestIssue831 TestClient_ProduceLargeMessages`
+
+func TestFranzGoSuite(t *testing.T) {
+	names := strings.Fields(franzTests)
+	out, err := try(deadline(t), "", "env", "KGO_SEEDS="+startWhippet(t, 1).brokers, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=1000",
+		"KGO_TEST_MAX_TOPIC_PARTS=3", "KGO_LOG_LEVEL=none", "go", "test", "-vet=off", "-count=1", "-v", "-parallel=3",
+		"-run=^("+strings.Join(names, "|")+")$", "github.com/twmb/franz-go/pkg/kgo")
+	if err != nil {
+		t.Fatalf("%v\nall output: %s", err, writeFile(t, "suite.log", out))
+	}
+	passed, skipped := strings.Count(out, "\n--- PASS"), regexp.MustCompile(`\n--- SKIP: \w+`).FindAllString(out, -1)
+	t.Logf("%d passed%s", passed, strings.Join(skipped, ""))
+	if passed+len(skipped) != len(names) || len(skipped) > 2 {
+		t.Errorf("want %d tests, of which at most two skip themselves", len(names))
+	}
+}
+
+func expect(t *testing.T, out string, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			t.Errorf("no match for %s in:\n%s", pattern, out)
+		}
+	}
+}
+
+func TestKcat(t *testing.T) {
+	c := startWhippet(t, 1)
+	var sent []string
+	for _, codec := range allCodecs {
+		lines := numbered(codec+"-%d-"+strings.Repeat("x", 200), 0, 20)
+		run(t, strings.Join(lines, "\n"), "kcat", "-b", c.brokers, "-P", "-t", "kcat", "-z", codec)
+		sent = append(sent, lines...)
+	}
+	check(t, sameSet(values(c.records(t, "kcat")), sent))
+	c.checkCodecs(t, library{name: "kcat", codecs: allCodecs})
+	out := run(t, "", "kcat", "-b", c.brokers, "-G", "g", "-X", "auto.offset.reset=earliest", "-e", "kcat")
+	check(t, sameSet(strings.Fields(out), sent))
+	c.awaitCommitted(t, "g", "kcat")
+	check(t, sameSet(strings.Fields(run(t, "", "kcat", "-b", c.brokers, "-G", "pattern", "-o", "beginning", "-e", "^kc.*")), sent))
+	expect(t, run(t, "", "kcat", "-b", c.brokers, "-L"), `topic "kcat" with 1 partitions`)
+	expect(t, run(t, "", "kcat", "-b", c.brokers, "-Q", "-t", "kcat:0:-1"), `offset 100\b`)
+}
+
+// tool runs one of Kafka's command-line tools. The command is its class and its arguments, separated by spaces.
+func (c *cluster) tool(t *testing.T, input, command string) string {
+	t.Helper()
+	words := strings.Fields(command)
+	return run(t, input, java(t, "kafka", "org.apache.kafka.tools."+words[0], append(words[1:], "--bootstrap-server", c.brokers)...)...)
+}
+
+// Each subtest has a topic of its own, so that it can run alone.
+func TestTools(t *testing.T) {
+	c := startWhippet(t, 1)
+	lines := numbered("line-%d", 0, 10)
+	fill := func(t *testing.T, topic string) {
+		c.createTopic(t, topic, 1)
+		c.produce(t, topic, lines...)
+	}
+	t.Run("topics", func(t *testing.T) {
+		c.tool(t, "", "TopicCommand --create --topic topics --partitions 2 --config retention.ms=3600000")
+		c.tool(t, "", "TopicCommand --alter --topic topics --partitions 3")
+		expect(t, c.tool(t, "", "TopicCommand --describe --topic topics"),
+			`PartitionCount: 3\s+ReplicationFactor: 1`, `retention.ms=3600000`, `Partition: 2\s+Leader: 0\s+Replicas: 0\s+Isr: 0`)
+		c.tool(t, "", "TopicCommand --delete --topic topics")
+		if out := run(t, "", "kcat", "-b", c.brokers, "-L"); strings.Contains(out, `"topics"`) {
+			t.Errorf("the topic still exists: %s", out)
+		}
+	})
+	t.Run("console", func(t *testing.T) {
+		c.tool(t, strings.Join(lines, "\n"), "ConsoleProducer --topic console")
+		check(t, sameSet(values(c.records(t, "console")), lines))
+		out := c.tool(t, "", "consumer.ConsoleConsumer --topic console --from-beginning --max-messages 10")
+		expect(t, out, strings.Join(lines, "\n"))
+	})
+	t.Run("groups", func(t *testing.T) {
+		fill(t, "groups")
+		const tool = "consumer.group.ConsumerGroupCommand --group g "
+		c.tool(t, "", tool+"--reset-offsets --topic groups --to-offset 7 --execute")
+		expect(t, c.tool(t, "", tool+"--describe"), `g\s+groups\s+0\s+7\s+10\s+3\b`)
+		check(t, sameSet(strings.Fields(run(t, "", "kcat", "-b", c.brokers, "-G", "g", "-e", "groups")), lines[7:]))
+		expect(t, c.tool(t, "", "GroupsCommand --list"), `g\s+Classic\s+consumer`)
+		expect(t, c.tool(t, "", tool+"--delete"), `was successful`)
+	})
+	t.Run("configs", func(t *testing.T) {
+		fill(t, "configs")
+		const tool = "ConfigCommand --entity-type topics --entity-name configs "
+		c.tool(t, "", tool+"--alter --add-config max.message.bytes=1000")
+		expect(t, c.tool(t, "", tool+"--describe"), `max.message.bytes=1000 `)
+		_, err := try(deadline(t), strings.Repeat("x", 2000), "kcat", "-b", c.brokers, "-P", "-t", "configs")
+		expect(t, fmt.Sprint(err), `Broker: Message size too large`)
+		expect(t, c.tool(t, "", "ConfigCommand --entity-type brokers --describe --all"), `num.partitions=1 `)
+	})
+	t.Run("log-dirs", func(t *testing.T) {
+		fill(t, "dirs")
+		expect(t, c.tool(t, "", "LogDirsCommand --describe --topic-list dirs"), `"partition":"dirs-0","size":[1-9]`)
+	})
+	t.Run("delete-records", func(t *testing.T) {
+		fill(t, "trimmed")
+		file := writeFile(t, "offsets.json", `{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 4}]}`)
+		expect(t, c.tool(t, "", "DeleteRecordsCommand --offset-json-file "+file), `low_watermark: 4\b`)
+		check(t, sameSet(values(c.records(t, "trimmed")), lines[4:]))
+		expect(t, c.tool(t, "", "GetOffsetShell --topic trimmed --time earliest"), `trimmed:0:4\b`)
+	})
+	t.Run("performance", func(t *testing.T) {
+		c.tool(t, "", "ProducerPerformance --topic performance --num-records 500 --record-size 100 --throughput -1")
+		if n := len(c.records(t, "performance")); n != 500 {
+			t.Errorf("got %d records, want 500", n)
+		}
+		expect(t, c.tool(t, "", "ConsumerPerformance --topic performance --num-records 500 --timeout 300000"), `, 500, `)
+	})
+	t.Run("leader-election", func(t *testing.T) {
+		c := startWhippet(t, 3)
+		c.createTopic(t, "elected", 1)
+		c.produce(t, "elected", lines...)
+		preferred := c.leader(t, "elected")
+		c.nodes[preferred].Kill()
+		c.produce(t, "elected", "after the failover")
+		check(t, c.nodes[preferred].StartAgain(deadline(t)))
+		check(t, c.nodes[preferred].Await(deadline(t)))
+		// The cluster restores preferred leaders by itself after a minute, which a starved JVM can take to start.
+		expect(t, c.tool(t, "", "LeaderElectionCommand --election-type preferred --topic elected --partition 0"),
+			`Successfully completed leader election|Valid replica already elected`)
+		eventually(t, "the preferred leader", func(context.Context) error {
+			if leader := c.leader(t, "elected"); leader != preferred {
+				return fmt.Errorf("broker %d leads", leader)
+			}
+			return nil
+		})
+		check(t, sameSet(values(c.records(t, "elected")), append(lines, "after the failover")))
+	})
+}
