@@ -93,6 +93,29 @@ func Unlisted(c *Config, ports Ports) (Node, error) {
 	return n, nil
 }
 
+// applyOrdinal lets founders and later nodes share one command line and one file, as the pods of a StatefulSet must. With cluster.join,
+// a replica ID past the end of cluster.nodes starts an unlisted node, and only selects its advertised address of each Kafka listener.
+func (l *loader) applyOrdinal(c *Config) {
+	ordinal, founders := c.ReplicaID, len(c.Cluster.Nodes)
+	if ordinal < 0 || founders == 0 || len(c.Cluster.Join) == 0 {
+		return
+	}
+	for i := range c.Kafka.Listeners {
+		switch all := &c.Kafka.Listeners[i].Advertised; {
+		case ordinal < founders:
+			*all = (*all)[:min(founders, len(*all))]
+		case ordinal < len(*all):
+			*all = (*all)[ordinal : ordinal+1]
+		case c.Kafka.Enabled:
+			l.problem(&Problem{Key: fmt.Sprintf("kafka.listeners.%d.advertised", i), Given: fmt.Sprintf("%d addresses", len(*all)),
+				Takes: fmt.Sprintf("expected at least %d, because --replica-id is %d", ordinal+1, ordinal)})
+		}
+	}
+	if ordinal >= founders {
+		c.ReplicaID = -1
+	}
+}
+
 // applyJoinDefaults enables what cluster.join and an unlisted node's secret imply, unless it was disabled explicitly.
 func (c *Config) applyJoinDefaults() {
 	if len(c.Cluster.Join) > 0 && c.Origin("cluster.enabled").Source == "default" {

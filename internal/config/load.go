@@ -525,9 +525,10 @@ func (l *loader) build() *Config {
 		}
 	}
 	c.Cluster.Nodes = l.nodes()
-	c.applyJoinDefaults()
 	c.HTTP.JWT.TrustedIssuers = l.issuers()
 	c.Kafka.Listeners = l.kafkaListeners()
+	l.applyOrdinal(c)
+	c.applyJoinDefaults()
 	if len(l.inert) > 0 {
 		slices.Sort(l.inert)
 		l.rep.note(slog.LevelWarn, "configuration keys have no effect: they do not apply to Whippet",

@@ -94,6 +94,7 @@ func start(t *testing.T) *run {
 	settings := map[string]string{"encryption.enabled": "true", "encryption.key": encryptionKey, "logging.level": `"info"`}
 	if *minutes > 0 {
 		r.faultsPerStep = 3
+		settings["cluster.move_rate"] = `"1 MiB"` // copies last long enough to be interrupted
 	}
 	s := *seed
 	if s == 0 {

@@ -62,11 +62,11 @@ func (w *workload) startGoClient() {
 // supervise restarts a consumer that ends, as its operator would.
 func (w *workload) supervise(name string, consume func() error) {
 	w.consumerTasks.Go(func() {
-		last := ""
+		var logged time.Time
 		for err := consume(); elapse(w.consuming, restartPause); err = consume() {
-			if text := fmt.Sprint(err); text != last {
-				w.t.Logf("%s is restarted: %s", name, text)
-				last = text
+			if time.Since(logged) > slowSend {
+				w.t.Logf("%s is restarted: %v", name, err)
+				logged = time.Now()
 			}
 		}
 	})

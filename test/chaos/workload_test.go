@@ -17,6 +17,7 @@ import (
 const (
 	sendInterval = 20 * time.Millisecond
 	payloadSize  = 300
+	slowSend     = 5 * time.Second
 )
 
 // workload is the producers and consumer groups of all clients, on one topic.
@@ -52,8 +53,9 @@ func startWorkload(t *testing.T, c *harness.Cluster) *workload {
 
 // producer counts the outcomes of one client's messages.
 type producer struct {
-	name           string
-	acked, unacked atomic.Int64
+	name  string
+	id    uint32
+	acked atomic.Int64
 }
 
 // sendFunc sends a message, and calls done with the outcome, at once or later.
@@ -61,14 +63,15 @@ type sendFunc func(partition uint32, send *harness.Send, done func(harness.Recor
 
 // produce sends to the partitions in turn, with at most window messages in flight.
 func (w *workload) produce(name string, window int, send sendFunc) {
-	p, id := &producer{name: name}, w.checker.Producer()
+	p := &producer{name: name, id: w.checker.Producer()}
 	w.producers = append(w.producers, p)
 	slots := make(chan struct{}, window)
 	done := func(r harness.Record) {
 		if r.Outcome == harness.Acknowledged {
 			p.acked.Add(1)
-		} else {
-			p.unacked.Add(1)
+		}
+		if r.Took() > slowSend && window == 1 {
+			w.t.Logf("%s took %v for partition %d: %v", name, r.Took().Round(time.Second), r.Partition, r.Outcome)
 		}
 		<-slots
 		w.producerTasks.Done()
@@ -77,7 +80,7 @@ func (w *workload) produce(name string, window int, send sendFunc) {
 		for i := uint32(0); elapse(w.producing, sendInterval); i++ {
 			slots <- struct{}{} // every send has a timeout
 			w.producerTasks.Add(1)
-			send(i%partitions, w.checker.Begin(id, i%partitions, 1, payloadSize), done)
+			send(i%partitions, w.checker.Begin(p.id, i%partitions, 1, payloadSize), done)
 		}
 	})
 }
@@ -161,7 +164,7 @@ func (w *workload) verify() {
 	w.stopProducing()
 	w.producerTasks.Wait()
 	for _, p := range w.producers {
-		w.t.Logf("producer %s: %d acknowledged, %d not", p.name, p.acked.Load(), p.unacked.Load())
+		w.t.Logf("producer %d, %s: %s", p.id, p.name, w.checker.Summarise(func(r *harness.Record) bool { return r.Producer == p.id }))
 	}
 	if failures := w.checker.Failures(10); failures != "" {
 		w.t.Logf("sends without an acknowledgement:\n%s", failures)

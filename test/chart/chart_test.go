@@ -4,6 +4,7 @@ package chart
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -21,6 +22,12 @@ import (
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 )
 
@@ -35,6 +42,7 @@ type manifests struct {
 	nodes    apps.StatefulSet
 	backup   batch.CronJob
 	check    batch.Job
+	drain    batch.Job
 }
 
 // render gives the objects that Helm would send. A field that Kubernetes does not have fails the test.
@@ -43,9 +51,40 @@ func render(t *testing.T, values map[string]any) manifests {
 	return renderAs(t, "whippet", values)
 }
 
-func renderAs(t *testing.T, releaseName string, values map[string]any) (m manifests) {
+func renderAs(t *testing.T, releaseName string, values map[string]any) manifests {
 	t.Helper()
-	c, err := loader.Load(dir)
+	return renderChart(t, dir, releaseName, values, manifests{})
+}
+
+// renderUpgrade renders the chart with access to an installed release.
+func renderUpgrade(t *testing.T, installed manifests, values map[string]any) manifests {
+	t.Helper()
+	return renderChart(t, dir, "whippet", values, installed)
+}
+
+// GetClientFor serves the chart's lookups from the objects of a release.
+func (m manifests) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	objects := map[string]meta.Object{"ConfigMap": &m.config, "Secret": &m.secret, "StatefulSet": &m.nodes}
+	return resource{object: objects[kind]}, false, nil
+}
+
+type resource struct {
+	dynamic.NamespaceableResourceInterface
+
+	object meta.Object
+}
+
+func (r resource) Get(_ context.Context, name string, _ meta.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
+	if r.object == nil || r.object.GetName() != name {
+		return nil, apierrors.NewNotFound(schema.GroupResource{}, name)
+	}
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(r.object)
+	return &unstructured.Unstructured{Object: fields}, err
+}
+
+func renderChart(t *testing.T, chartDir, releaseName string, values map[string]any, installed manifests) (m manifests) {
+	t.Helper()
+	c, err := loader.Load(chartDir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +93,7 @@ func renderAs(t *testing.T, releaseName string, values map[string]any) (m manife
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := engine.Render(c, v)
+	files, err := engine.RenderWithClientProvider(c, v, installed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +124,9 @@ func renderAs(t *testing.T, releaseName string, values map[string]any) (m manife
 			case "CronJob":
 				into = &m.backup
 			case "Job":
-				into = &m.check
+				if into = &m.check; strings.HasSuffix(name, "/drain.yaml") {
+					into = &m.drain
+				}
 			default:
 				t.Fatalf("%s: a %s", name, kind.Kind)
 			}
@@ -209,7 +250,8 @@ func TestSettings(t *testing.T) {
 		{file, map[string]any{"TCP_ENABLED": "true", "MESSAGE_BUS_MAX_BATCH": "10000000", "QUIC_ENABLED": "false"}},
 	} {
 		got := map[string]any{}
-		for _, e := range render(t, c.given).nodes.Spec.Template.Spec.Containers[0].Env {
+		own := render(t, nil).nodes.Spec.Template.Spec.Containers[0].Env // the settings follow them
+		for _, e := range render(t, c.given).nodes.Spec.Template.Spec.Containers[0].Env[len(own):] {
 			if key, ok := strings.CutPrefix(e.Name, "IGGY_"); ok && e.ValueFrom == nil {
 				got[key] = e.Value
 			}

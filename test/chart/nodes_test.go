@@ -3,44 +3,32 @@ package chart
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
-	"syscall"
+	"sync"
 	"testing"
-	"time"
 
+	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 )
 
-// inside tells the test that it runs in namespaces of its own.
-const inside = "WHIPPET_CHART_NAMESPACES"
-
 // TestNodes runs the processes of the pods, each in a network namespace with its own address, as Kubernetes would: the first start all at
-// once, a rolling restart, a node whose volume was lost, and a backup. Everything is gone when the first process of the namespaces ends.
+// once, a rolling restart, a node whose volume was lost, and a backup.
 func TestNodes(t *testing.T) {
-	if os.Getenv(inside) == "" {
-		if os.Geteuid() != 0 {
-			t.Skip("network namespaces need root")
-		}
-		program := filepath.Join(t.TempDir(), "whippet")
-		build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./cmd/whippet")
-		build.Dir = "../.."
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		again := exec.CommandContext(t.Context(), "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-			os.Args[0], "-test.run=^TestNodes$", "-test.v", "-test.timeout=4m")
-		again.Env = append(os.Environ(), inside+"="+program)
-		if out, err := again.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: TestNodes")) {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	if !isolate(t) {
 		return
 	}
-	pods := startPods(t)
+	pods := newPods(t)
+	pods.apply(render(t, map[string]any{
+		"backup": map[string]any{"place": filepath.Join(pods.dir, "backups")}, "upgradeCheck": map[string]any{"timeoutSeconds": 5},
+	}))
 	pods.whole(0)
 	pods.run(0, "stream", "create", "shop")
 	pods.run(1, "topic", "create", "shop", "orders", "3")
@@ -86,56 +74,79 @@ func TestNodes(t *testing.T) {
 	}
 }
 
+// pods does what Helm, the StatefulSet controller and the kubelets do with a release.
 type pods struct {
-	t     *testing.T
-	m     manifests
-	dir   string
-	nodes []*exec.Cmd
-	args  [][]string
-	env   [][]string
+	*network
+
+	m        manifests
+	program  string // of the pods that are started from now on
+	nodes    []*exec.Cmd
+	restarts int // because the pod template has changed
 }
 
-// startPods lays the network, with the names of the pods in the file hosts, and starts all at once.
-func startPods(t *testing.T) *pods {
-	t.Helper()
-	dir := t.TempDir()
-	m := render(t, map[string]any{
-		"backup": map[string]any{"place": filepath.Join(dir, "backups")}, "upgradeCheck": map[string]any{"timeoutSeconds": 5},
-	})
-	p := &pods{t: t, m: m, dir: dir}
-	p.must("mount", "--make-rprivate", "/")
-	p.must("mount", "-t", "tmpfs", "tmpfs", "/run")
-	p.must("ip", "link", "add", "pods", "type", "bridge")
-	p.must("ip", "link", "set", "pods", "up")
-	config := filepath.Join(p.dir, "whippet.toml")
-	p.write(config, m.config.Data["whippet.toml"])
-	hosts := fmt.Sprintf("127.0.0.1 localhost\n10.77.0.10 %s.logs.svc\n", m.services[0].Name) // a service leads to any node
-	for i := range int(*m.nodes.Spec.Replicas) {
-		name, address := fmt.Sprintf("%s-%d", m.nodes.Name, i), fmt.Sprintf("10.77.0.%d", 10+i)
-		hosts += fmt.Sprintf("%s %s.%s.%s.svc\n", address, name, m.nodes.Spec.ServiceName, "logs")
-		link := fmt.Sprintf("pod%d", i)
-		p.must("ip", "netns", "add", link)
-		p.must("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", link)
-		p.must("ip", "link", "set", link, "master", "pods", "up")
-		p.must("ip", "-n", link, "address", "add", address+"/24", "dev", "eth0")
-		p.must("ip", "-n", link, "link", "set", "eth0", "up")
-		p.must("ip", "-n", link, "link", "set", "lo", "up")
+const maxPods = 6
 
-		c := m.nodes.Spec.Template.Spec.Containers[0]
-		env, variables := p.variables(c, i)
-		args := make([]string, len(c.Args))
-		for k, a := range c.Args {
-			args[k] = strings.NewReplacer("/etc/whippet/whippet.toml", config, "/data", p.data(i)).Replace(expand(a, env))
+func newPods(t *testing.T) *pods {
+	t.Helper()
+	p := &pods{network: newNetwork(t, "10.77.0.1"), program: os.Getenv(inside)}
+	for i := range maxPods {
+		p.addHost(podHost(i), podAddress(i))
+	}
+	t.Cleanup(func() {
+		for i := range p.nodes {
+			p.stop(i)
 		}
-		p.args, p.env, p.nodes = append(p.args, args), append(p.env, variables), append(p.nodes, nil)
-	}
-	p.write(filepath.Join(p.dir, "hosts"), hosts)
-	p.must("mount", "--bind", filepath.Join(p.dir, "hosts"), "/etc/hosts")
-	for i := range p.nodes {
-		p.start(i)
-		t.Cleanup(func() { p.stop(i) })
-	}
+	})
 	return p
+}
+
+func podHost(i int) string    { return fmt.Sprint("pod", i) }
+func podAddress(i int) string { return fmt.Sprintf("10.77.0.%d", 10+i) }
+
+// upgrade is "helm upgrade": the hooks, and then the new objects.
+func (p *pods) upgrade(values map[string]any) {
+	p.t.Helper()
+	m := renderUpgrade(p.t, p.m, values)
+	for _, hook := range []batch.Job{m.check, m.drain} {
+		if out, err := p.job(hook.Spec.Template); err != nil {
+			p.t.Fatalf("%s: %v\n%s", hook.Name, err, out)
+		}
+	}
+	p.apply(m)
+}
+
+// apply scales the pods, and restarts the others one by one if their template has changed.
+func (p *pods) apply(m manifests) {
+	p.t.Helper()
+	replicas := int(*m.nodes.Spec.Replicas)
+	kept, changed := min(len(p.nodes), replicas), !reflect.DeepEqual(m.nodes.Spec.Template, p.m.nodes.Spec.Template)
+	p.m = m
+	p.write(filepath.Join(p.dir, "whippet.toml"), m.config.Data["whippet.toml"])
+	for i := kept; i < len(p.nodes); i++ {
+		p.stop(i)
+		if m.nodes.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled == apps.DeletePersistentVolumeClaimRetentionPolicyType {
+			if err := os.RemoveAll(p.data(i)); err != nil {
+				p.t.Fatal(err)
+			}
+		}
+	}
+	p.nodes = append(p.nodes[:kept], make([]*exec.Cmd, replicas-kept)...)
+
+	names := fmt.Sprintf("%s %s.logs.svc\n", podAddress(0), m.services[0].Name) // a service leads to any node
+	for i := range p.nodes {
+		headless := m.nodes.Spec.ServiceName + ".logs.svc"
+		names += fmt.Sprintf("%s %s-%d.%s %s\n", podAddress(i), m.nodes.Name, i, headless, headless)
+	}
+	p.setNames(names)
+	for i := kept; i < replicas; i++ {
+		p.start(i)
+	}
+	for i := kept - 1; changed && i >= 0; i-- {
+		p.stop(i)
+		p.start(i)
+		p.restarts++
+		p.whole(i)
+	}
 }
 
 // variables are those of a container in pod i.
@@ -157,6 +168,10 @@ func (p *pods) value(e core.EnvVar, env map[string]string, i int) string {
 		return string(p.m.secret.Data[from.SecretKeyRef.Key])
 	case from.FieldRef.FieldPath == "metadata.labels['apps.kubernetes.io/pod-index']":
 		return fmt.Sprint(i)
+	case from.FieldRef.FieldPath == "metadata.name":
+		return fmt.Sprintf("%s-%d", p.m.nodes.Name, i)
+	case from.FieldRef.FieldPath == "metadata.labels['topology.kubernetes.io/zone']":
+		return fmt.Sprint("zone-", i%3)
 	}
 	p.t.Fatalf("%s is not known here", e.Name)
 	return ""
@@ -171,29 +186,27 @@ func expand(text string, env map[string]string) string {
 func (p *pods) data(i int) string { return filepath.Join(p.dir, fmt.Sprintf("data%d", i)) }
 
 func (p *pods) command(ctx context.Context, i int, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "ip", append([]string{"netns", "exec", fmt.Sprintf("pod%d", i), os.Getenv(inside)}, args...)...)
-	cmd.Env = append(os.Environ(), p.env[i]...)
-	cmd.Dir = p.dir
-	return cmd
+	_, env := p.variables(p.m.nodes.Spec.Template.Spec.Containers[0], i)
+	return p.exec(ctx, podHost(i), env, p.program, args...)
 }
 
 func (p *pods) start(i int) {
 	p.t.Helper()
-	cmd := p.command(context.Background(), i, p.args[i]...)
-	cmd.Stdout, cmd.Stderr = p.t.Output(), p.t.Output()
-	if err := cmd.Start(); err != nil {
-		p.t.Fatal(err)
+	c := p.m.nodes.Spec.Template.Spec.Containers[0]
+	env, _ := p.variables(c, i)
+	mounts := strings.NewReplacer("/etc/whippet", p.dir, "/data", p.data(i))
+	var args []string
+	for _, a := range c.Args {
+		args = append(args, mounts.Replace(expand(a, env)))
 	}
-	p.nodes[i] = cmd
+	p.nodes[i] = p.launch(p.command(context.Background(), i, args...))
 }
 
 func (p *pods) stop(i int) {
 	p.t.Helper()
-	if err := p.nodes[i].Process.Signal(syscall.SIGTERM); err != nil {
-		p.t.Fatal(err)
-	}
-	if err := p.nodes[i].Wait(); err != nil {
-		p.t.Fatalf("pod %d: %v", i, err)
+	if p.nodes[i] != nil {
+		p.terminate(p.nodes[i])
+		p.nodes[i] = nil
 	}
 }
 
@@ -207,15 +220,19 @@ func (p *pods) run(i int, args ...string) string {
 	return string(out)
 }
 
-// job runs the pod of a job, in the network of the first node.
+// job runs the containers of a job together, in the network of the first node.
 func (p *pods) job(pod core.PodTemplateSpec) (string, error) {
 	p.t.Helper()
-	c := pod.Spec.Containers[0]
-	cmd := p.command(p.t.Context(), 0, c.Args...)
-	_, env := p.variables(c, 0)
-	cmd.Env = append(cmd.Env, env...)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	outputs, errs := make([][]byte, len(pod.Spec.Containers)), make([]error, len(pod.Spec.Containers))
+	var wg sync.WaitGroup
+	for i, c := range pod.Spec.Containers {
+		_, env := p.variables(c, 0)
+		wg.Go(func() {
+			outputs[i], errs[i] = p.exec(p.t.Context(), podHost(0), env, p.program, c.Args...).CombinedOutput()
+		})
+	}
+	wg.Wait()
+	return string(bytes.Join(outputs, nil)), errors.Join(errs...)
 }
 
 // behind matches followers that lack something, and those that are down.
@@ -224,27 +241,11 @@ var behind = regexp.MustCompile(`(whippet-\d: [1-9?]|\(\w+\))`)
 // whole waits until pod i sees all nodes, each with everything.
 func (p *pods) whole(i int) {
 	p.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	p.await("all nodes to be caught up", func() error {
 		out, err := p.command(p.t.Context(), i, "cluster", "status").CombinedOutput()
 		if err == nil && strings.Count(string(out), "| yes ") == len(p.nodes) && !behind.Match(out) {
-			return
+			return nil
 		}
-		if time.Now().After(deadline) {
-			p.t.Fatalf("not whole within a minute: %v\n%s", err, out)
-		}
-	}
-}
-
-func (p *pods) must(name string, args ...string) {
-	p.t.Helper()
-	if out, err := exec.CommandContext(p.t.Context(), name, args...).CombinedOutput(); err != nil {
-		p.t.Fatalf("%s %v: %v\n%s", name, args, err, out)
-	}
-}
-
-func (p *pods) write(name, text string) {
-	p.t.Helper()
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-		p.t.Fatal(err)
-	}
+		return fmt.Errorf("%v\n%s", err, out)
+	})
 }

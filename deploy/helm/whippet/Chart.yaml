@@ -1,6 +1,6 @@
 apiVersion: v2
 name: whippet
-description: A partitioned, replicated log server, as a cluster of three nodes
+description: A partitioned, replicated log server, as a cluster that grows and shrinks
 type: application
 version: 0.2.0
 appVersion: "0.2.0"

@@ -1,5 +1,12 @@
-# Number of nodes. It cannot be changed after the first start.
+# Number of nodes. Change it with "helm upgrade", which drains nodes before it removes them. The other pods are not restarted.
 nodes: 3
+
+# Number of nodes at the first installation; it never changes. If empty, the chart reads it from the installed release. Set it for tools
+# that render the chart without cluster access (Argo CD), and when you install again over the volumes of a cluster that was scaled.
+founders: ""
+
+# The pod label that names a node's zone. Replicas are spread over zones. Empty = no zones.
+zoneLabel: topology.kubernetes.io/zone
 
 image:
   repository: whippet
@@ -19,7 +26,8 @@ tls:
 
 kafka:
   # For Kafka clients outside Kubernetes: the host:port at which they reach each node, in the order of the pods. If set, the pods also listen
-  # on port 9094 (kafka-external) and advertise these addresses there. Route each address to that port of its pod.
+  # on port 9094 (kafka-external) and advertise these addresses there. Route each address to that port of its pod. The list may be longer than
+  # the number of nodes.
   advertised: []
 
 storage:
@@ -43,6 +51,10 @@ settings: {}
 upgradeCheck:
   enabled: true
   timeoutSeconds: 120
+
+# Before "helm upgrade" removes pods, a job moves their replicas to the other nodes. It fails the upgrade after this long.
+drain:
+  timeoutSeconds: 21600
 
 # Scheduled backups, enabled by setting a backup location in "place". See docs/operations/kubernetes.md.
 backup:

@@ -1,5 +1,10 @@
 {{- $name := include "whippet.name" . }}
 {{- $scheme := ternary "HTTPS" "HTTP" (not (empty .Values.tls.secretName)) }}
+{{- $founders := include "whippet.founders" . | int }}
+{{- $advertised := (.Values.kafka).advertised | default list }}
+{{- $peers := printf "%s-nodes.%s.svc:9090" $name .Release.Namespace }}
+{{- /* "helm upgrade --reuse-values" from an older chart has no zoneLabel at all. */}}
+{{- $zoneLabel := ternary .Values.zoneLabel "topology.kubernetes.io/zone" (hasKey .Values "zoneLabel") }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,15 +13,20 @@ metadata:
 spec:
   replicas: {{ .Values.nodes }}
   serviceName: {{ $name }}-nodes
-  # All at once, since the first start needs a majority. Updates go one by one all the same.
+  # The first start needs all founders, and removed nodes are unready until their pods are deleted. Updates still go one by one.
   podManagementPolicy: Parallel
+  # A removed node's volume cannot be used again. It is deleted only by an upgrade that has drained the node.
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: {{ ternary "Delete" "Retain" (gt (include "whippet.installedNodes" . | int) (int .Values.nodes)) }}
   selector:
     matchLabels: {{- include "whippet.selector" . | nindent 6 }}
+  # Nothing in here may depend on the number of nodes, or scaling would restart every pod.
   template:
     metadata:
       labels: {{- include "whippet.labels" . | nindent 8 }}
       annotations:
-        checksum/config: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
+        checksum/config: {{ include "whippet.config" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) | sha256sum }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -46,14 +56,33 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "whippet.selector" . | nindent 14 }}
+        {{- if $zoneLabel }}
+        - maxSkew: 1
+          topologyKey: {{ $zoneLabel | quote }}
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "whippet.selector" . | nindent 14 }}
+        {{- end }}
       containers:
         - name: whippet
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          # A pod whose index is not in cluster.nodes joins the cluster.
           args: [server, --config, /etc/whippet/whippet.toml, --data, /data, --replica-id, $(POD_INDEX)]
           env:
             - name: POD_INDEX
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- /* These are not in the file, which a pod with the previous image reads if it restarts during an upgrade. */}}
+            - {name: IGGY_NODE_NAME, value: $(POD_NAME)}
+            - {name: IGGY_CLUSTER_ADDRESS, value: "$(POD_NAME).{{ $peers }}"}
+            - {name: IGGY_CLUSTER_JOIN, value: {{ $peers | quote }}}
+            - {name: IGGY_KAFKA_ADDRESS, value: "0.0.0.0:9092"}
+            {{- with $zoneLabel }}
+            - name: IGGY_NODE_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ . }}']"}}
+            {{- end }}
             - name: IGGY_CLUSTER_AUTH_SHARED_SECRET
               valueFrom: {secretKeyRef: {name: {{ .Values.existingSecret | default $name | quote }}, key: cluster-secret}}
             {{- /* The root user of the first start, and of commands that are run in the pod. */}}

@@ -1,0 +1,39 @@
+{{- /* The number of nodes in cluster.nodes, which must never change. Chart 0.1.0 lists all its nodes there in the same form. */}}
+{{- define "whippet.founders" -}}
+{{- if lt (int .Values.nodes) 1 }}{{ fail (printf "nodes is %v, expected at least 1" .Values.nodes) }}{{ end }}
+{{- $config := lookup "v1" "ConfigMap" .Release.Namespace (include "whippet.name" .) | dig "data" "whippet.toml" "" }}
+{{- $installed := regexFindAll "replica_id = " $config -1 | len }}
+{{- .Values.founders | default $installed | default .Values.nodes | int }}
+{{- end }}
+
+{{- /* The number of pods before this upgrade; 0 if it is unknown. */}}
+{{- define "whippet.installedNodes" -}}
+{{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "whippet.name" .) | dig "spec" "replicas" 0 | int }}
+{{- end }}
+
+{{- /* The configuration file of all pods, with the external Kafka addresses in .advertised. */}}
+{{- define "whippet.config" -}}
+tcp.address = "0.0.0.0:8090"
+http.address = "0.0.0.0:3000"
+websocket.address = "0.0.0.0:8092"
+quic.address = "0.0.0.0:8080"
+{{- if .Values.tls.secretName }}
+{{- range list "tcp.tls" "http.tls" "websocket.tls" "kafka.tls" }}
+{{ . }} = { enabled = true, cert_file = "/etc/whippet/tls/tls.crt", key_file = "/etc/whippet/tls/tls.key" }
+{{- end }}
+quic.certificate = { cert_file = "/etc/whippet/tls/tls.crt", key_file = "/etc/whippet/tls/tls.key" }
+cluster.tls = { enabled = true, self_signed = true } # the nodes know each other by the cluster's secret
+{{- end }}
+{{- with .advertised }}
+kafka.listeners = [{ name = "external", address = "0.0.0.0:9094", tls = {{ not (empty $.Values.tls.secretName) }}, advertised = {{ toJson . }} }]
+{{- end }}
+cluster.enabled = true
+cluster.name = "{{ .Release.Namespace }}/{{ include "whippet.name" . }}"
+cluster.auth.enabled = true
+cluster.nodes = [
+{{- range $i := until (include "whippet.founders" . | int) }}
+{{- $name := printf "%s-%d" (include "whippet.name" $) $i }}
+  { name = "{{ $name }}", ip = "{{ $name }}.{{ include "whippet.name" $ }}-nodes.{{ $.Release.Namespace }}.svc", replica_id = {{ $i }}, ports = { tcp = 8090, tcp_replica = 9090, http = 3000, quic = 8080, websocket = 8092, kafka = 9092 } },
+{{- end }}
+]
+{{- end }}
