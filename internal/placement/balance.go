@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math"
 	"slices"
 )
 
@@ -97,7 +98,8 @@ next:
 	}
 }
 
-// bestGroup returns the group to move between two nodes, or -1. It takes one of the topic that is most uneven between them.
+// bestGroup returns the group to move between two nodes, or -1. It takes one of the topic that is most uneven between them, and
+// waits if that topic has no free copy slot. Otherwise small groups would even out the counts while the data stays where it is.
 func (b *balancer) bestGroup(from, to uint8) int {
 	if b.surplus == nil {
 		b.surplus = map[int]int{}
@@ -107,21 +109,28 @@ func (b *balancer) bestGroup(from, to uint8) int {
 			}
 		}
 	}
-	best, counted := -1, false
-	var most int
+	suitable := func(i int) bool {
+		g := &b.groups[i]
+		return b.movable(i) && !slices.Contains(g.Members, to) && b.keepsZones(g, from, to) && b.canReceive(to, g.Size)
+	}
+	if !slices.ContainsFunc(b.held[from], func(i int) bool { return suitable(i) && b.canCopy(&b.groups[i], to) }) {
+		return -1
+	}
+	clear(b.surplus)
+	b.countTopics(from, 1)
+	b.countTopics(to, -1)
+	best, most := -1, math.MinInt
 	for _, i := range b.held[from] {
 		g := &b.groups[i]
-		if !b.movable(i) || slices.Contains(g.Members, to) || !b.keepsZones(g, from, to) || !b.canCopy(g, to) {
+		n := b.surplus[g.Topic]
+		if n < most || !suitable(i) {
 			continue
 		}
-		if !counted {
-			counted = true
-			clear(b.surplus)
-			b.countTopics(from, 1)
-			b.countTopics(to, -1)
+		if n > most {
+			best, most = -1, n
 		}
-		if n := b.surplus[g.Topic]; best < 0 || n > most || n == most && g.ID.Rank(uint64(to)) > b.groups[best].ID.Rank(uint64(to)) {
-			best, most = i, n
+		if b.canCopy(g, to) && (best < 0 || g.ID.Rank(uint64(to)) > b.groups[best].ID.Rank(uint64(to))) {
+			best = i
 		}
 	}
 	return best
