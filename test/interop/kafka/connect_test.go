@@ -110,3 +110,29 @@ func TestConnect(t *testing.T) {
 	w := c.startWorker(t, "mirror", "worker", stringConverters...)
 	c.startFilePipeline(t, w).copyLines(t, w)
 }
+
+// The second worker knows the connectors and their offsets only from Connect's compacted topics.
+func TestConnectFailover(t *testing.T) {
+	c := startWhippet(t, 3)
+	settings := append([]string{"scheduled.rebalance.max.delay.ms=0"}, stringConverters...)
+	for _, topic := range []string{"config", "offset", "status"} {
+		settings = append(settings, topic+".storage.segment.ms=1000", topic+".storage.min.cleanable.dirty.ratio=0.01")
+	}
+	first := c.startWorker(t, "mirror", "first", settings...)
+	p := c.startFilePipeline(t, first)
+	p.copyLines(t, first)
+	c.nodes[c.leader(t, "connect-configs")].Kill()
+	before := len(p.copyLines(t, first))
+	c.awaitRecords(t, "connect-offsets", func(records []*kgo.Record) error {
+		if len(records) != 1 || records[0].Offset == 0 {
+			return fmt.Errorf("%d records for one connector: not compacted yet", len(records))
+		}
+		return nil
+	})
+	check(t, first.Kill())
+
+	second := c.startWorker(t, "mirror", "second", settings...)
+	if added := len(p.copyLines(t, second)) - before; added != 50 {
+		t.Errorf("the second worker added %d records, want 50", added)
+	}
+}

@@ -57,3 +57,23 @@ func TestStreams(t *testing.T) {
 	w.count(t, "to be or not to be", "that is the question")
 	w.count(t, "to sleep")
 }
+
+func TestStreamsRestore(t *testing.T) {
+	const changelog = "wordcount-totals-changelog"
+	w := newWordCount(t, startWhippet(t, 3))
+	// With a static member id the second instance need not wait for the session of the first to expire.
+	settings := []string{"topic.segment.ms=1000", "topic.min.cleanable.dirty.ratio=0.01", "group.instance.id=counter"}
+	first := w.start(t, "first", settings...)
+	w.count(t, append(numbered("to be or not to be %d", 0, 100), "end")...)
+	w.awaitRecords(t, changelog, func(records []*kgo.Record) error {
+		if len(records) != len(w.want) {
+			return fmt.Errorf("%d records for %d keys: not compacted yet", len(records), len(w.want))
+		}
+		return nil
+	})
+	check(t, first.Kill())
+	w.nodes[w.leader(t, changelog)].Kill()
+
+	w.start(t, "second", settings...)
+	w.count(t, "to be or not to be 0 50 99 end")
+}

@@ -94,7 +94,7 @@ func TestTools(t *testing.T) {
 		fill(t, "groups")
 		const tool = "consumer.group.ConsumerGroupCommand --group g "
 		c.tool(t, "", tool+"--reset-offsets --topic groups --to-offset 7 --execute")
-		expect(t, c.tool(t, "", tool+"--describe"), `g\s+groups\s+0\s+7\s+10\s+3\b`)
+		expect(t, c.tool(t, "", "consumer.group.ConsumerGroupCommand --describe --all-groups"), `g\s+groups\s+0\s+7\s+10\s+3\b`)
 		check(t, sameSet(strings.Fields(run(t, "", "kcat", "-b", c.brokers, "-G", "g", "-e", "groups")), lines[7:]))
 		expect(t, c.tool(t, "", "GroupsCommand --list"), `g\s+Classic\s+consumer`)
 		expect(t, c.tool(t, "", tool+"--delete"), `was successful`)
@@ -117,7 +117,7 @@ func TestTools(t *testing.T) {
 		file := writeFile(t, "offsets.json", `{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 4}]}`)
 		expect(t, c.tool(t, "", "DeleteRecordsCommand --offset-json-file "+file), `low_watermark: 4\b`)
 		check(t, sameSet(values(c.records(t, "trimmed")), lines[4:]))
-		expect(t, c.tool(t, "", "GetOffsetShell --topic trimmed --time earliest"), `trimmed:0:4\b`)
+		expect(t, c.tool(t, "", "GetOffsetShell --time earliest"), `trimmed:0:4\b`)
 	})
 	t.Run("performance", func(t *testing.T) {
 		c.tool(t, "", "ProducerPerformance --topic performance --num-records 500 --record-size 100 --throughput -1")

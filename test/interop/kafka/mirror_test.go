@@ -1,0 +1,137 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// startApacheKafka starts one broker that is its own controller.
+func startApacheKafka(t *testing.T) *cluster {
+	broker, controller := freeAddress(t), freeAddress(t)
+	file := writeFile(t, "kafka.properties", "process.roles=broker,controller", "node.id=1", "log.dirs="+t.TempDir(),
+		"listeners=PLAINTEXT://"+broker+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
+		"controller.quorum.voters=1@"+controller, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
+		"initial.broker.registration.timeout.ms=300000", "broker.session.timeout.ms=300000",
+		"log.segment.bytes=1073741824", "log.retention.hours=168") // as in the server.properties that Kafka ships
+	run(t, "", java(t, "kafka", "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", file)...)
+	launch(t, "kafka", java(t, "kafka", "kafka.Kafka", file)...)
+	c := connect(t, broker)
+	eventually(t, "Apache Kafka", c.client.Ping)
+	return c
+}
+
+// mirrorConfig returns the configuration that the docs show, with the test's addresses.
+func mirrorConfig(t *testing.T, from, to *cluster) string {
+	page, err := os.ReadFile("../../../docs/operations/move-from-kafka.md")
+	check(t, err)
+	block := regexp.MustCompile("(?s)```properties\n(.*?)```").FindSubmatch(page)
+	if block == nil {
+		t.Fatal("the page has no configuration file")
+	}
+	addresses := strings.NewReplacer("old.example.com:9092", from.brokers, "new.example.com:9092", to.brokers)
+	return writeFile(t, "mm2.properties", addresses.Replace(string(block[1])))
+}
+
+func TestMirrorMaker(t *testing.T) {
+	from, to := startApacheKafka(t), startWhippet(t, 3)
+	from.createTopic(t, "orders", partitions)
+	_, err := from.admin.CreateTopic(deadline(t), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "prices")
+	check(t, err)
+	headers := []kgo.RecordHeader{{Key: "h", Value: []byte("v")}}
+	check(t, from.client.ProduceSync(deadline(t),
+		&kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte("4.50"), Headers: headers},
+		&kgo.Record{Topic: "prices", Key: []byte("milk")}).FirstErr())
+	// Deleting the first records gives the copies other offsets than the originals.
+	from.produce(t, "orders", numbered("deleted-%d", 0, 30)...)
+	deleted, err := from.admin.DeleteRecords(deadline(t), from.ends(t, "orders"))
+	check(t, errors.Join(err, deleted.Error()))
+	from.produce(t, "orders", numbered("order-%d", 0, 100)...)
+	from.commitEnds(t, "lagging", "orders")
+	from.commitEnds(t, "billing", "orders")
+
+	mirror := launch(t, "mirror", java(t, "mirror", "org.apache.kafka.connect.mirror.MirrorMaker", mirrorConfig(t, from, to))...)
+	awaitCopy(t, from, to, "orders")
+	awaitCopy(t, from, to, "prices")
+	to.awaitConfig(t, "prices", "cleanup.policy", "compact")
+
+	to.nodes[to.leader(t, "orders")].Kill()
+	unread := numbered("order-%d", 100, 200)
+	from.produce(t, "orders", unread...)
+	altered, err := from.admin.AlterTopicConfigs(deadline(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
+	check(t, err)
+	check(t, altered[0].Err)
+	awaitCopy(t, from, to, "orders")
+	to.awaitConfig(t, "orders", "retention.ms", "86400000")
+
+	// The cutover: billing has read everything, and its offsets arrive.
+	from.commitEnds(t, "billing", "orders")
+	to.awaitCommitted(t, "billing", "orders")
+	check(t, mirror.Kill())
+	fresh := numbered("order-%d", 200, 230)
+	to.produce(t, "orders", fresh...)
+	resume := func(group string) []string {
+		return strings.Fields(run(t, "", "kcat", "-b", to.brokers, "-G", group, "-X", "auto.offset.reset=error", "-e", "orders"))
+	}
+	check(t, sameSet(resume("billing"), fresh))
+	read := resume("lagging")
+	for _, value := range slices.Concat(unread, fresh) {
+		if !slices.Contains(read, value) {
+			t.Fatalf("the lagging group skipped %s", value)
+		}
+	}
+	t.Logf("the lagging group read %d records again", len(read)-len(unread)-len(fresh))
+}
+
+// awaitCopy waits until each partition has the same records in the same order.
+func awaitCopy(t *testing.T, from, to *cluster, topic string) {
+	t.Helper()
+	describe := func(records []*kgo.Record) (lines []string) {
+		for _, r := range records {
+			line := fmt.Sprintf("%d %d %q %q %t %q", r.Partition, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Value == nil, r.Headers)
+			lines = append(lines, line)
+		}
+		return lines
+	}
+	want := describe(from.records(t, topic))
+	to.awaitRecords(t, topic, func(records []*kgo.Record) error {
+		if got := describe(records); !slices.Equal(got, want) {
+			return fmt.Errorf("got %d records %.300s, want %d %.300s", len(got), fmt.Sprint(got), len(want), fmt.Sprint(want))
+		}
+		return nil
+	})
+}
+
+func (c *cluster) ends(t *testing.T, topic string) kadm.Offsets {
+	t.Helper()
+	ends, err := c.admin.ListEndOffsets(deadline(t), topic)
+	check(t, errors.Join(err, ends.Error()))
+	return ends.Offsets()
+}
+
+func (c *cluster) commitEnds(t *testing.T, group, topic string) {
+	t.Helper()
+	eventually(t, "a commit", func(ctx context.Context) error { return c.admin.CommitAllOffsets(ctx, group, c.ends(t, topic)) })
+}
+
+func (c *cluster) awaitConfig(t *testing.T, topic, name, want string) {
+	t.Helper()
+	eventually(t, name+" of "+topic, func(ctx context.Context) error {
+		described, err := c.admin.DescribeTopicConfigs(ctx, topic)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == name && c.MaybeValue() == want }) {
+			return errors.Join(described[0].Err, fmt.Errorf("it is not %s", want))
+		}
+		return nil
+	})
+}
