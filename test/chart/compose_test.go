@@ -88,7 +88,8 @@ func TestCompose(t *testing.T) {
 		}
 		node := n.launch(n.exec(context.Background(), name, env, program, service.Command...))
 		t.Cleanup(func() { n.terminate(node) })
-		healthchecks = append(healthchecks, func() error { return n.exec(t.Context(), name, env, program, service.Healthcheck.Test[2:]...).Run() })
+		check := service.Healthcheck.Test[2:] // after CMD and the program
+		healthchecks = append(healthchecks, func() error { return n.exec(t.Context(), name, env, program, check...).Run() })
 	}
 	for _, check := range healthchecks {
 		n.await("a healthy container", check)
@@ -108,7 +109,10 @@ func TestCompose(t *testing.T) {
 		iggy, kafka []string
 	}{
 		{"", []string{"127.0.0.1:8090", "127.0.0.1:8091", "127.0.0.1:8092"}, []string{"127.0.0.1:9092", "127.0.0.1:9093", "127.0.0.1:9094"}},
-		{"client", []string{"whippet-0:8090", "whippet-1:8091", "whippet-2:8092"}, []string{"whippet-0:9092", "whippet-1:9092", "whippet-2:9092"}},
+		{
+			"client", []string{"whippet-0:8090", "whippet-1:8091", "whippet-2:8092"},
+			[]string{"whippet-0:9092", "whippet-1:9092", "whippet-2:9092"},
+		},
 	} {
 		wantAll(t, n.kcat(from.host, from.kafka[0], "iggy", "", "-L"), from.kafka...)
 		roster := whippet(from.host, from.iggy[0], "cluster", "metadata")
