@@ -10,4 +10,9 @@
 // All get the same payloads and batches of 1000 messages, one partition and no compression. None flushes a send before it is
 // acknowledged, as is the default of each. Where a system has several clients the fastest is compared. A consumer reads what
 // is stored already. With one message per send, each waits for its answer.
+//
+//	go run . gateway [-nodes 1,3] [-only 1kb-zstd,...] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The gateway comparison runs the same franz-go client against Whippet's Kafka gateway and against Apache Kafka, on one node and on
+// three, and prints each ratio beside its target. It needs Linux.
 package main

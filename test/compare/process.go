@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // process is a server that was started.
@@ -21,8 +21,8 @@ type process struct {
 	log *os.File
 }
 
-// startProcess starts a server, with its output in a file beside its data, and waits until it accepts connections.
-func startProcess(ctx context.Context, cmd *exec.Cmd, log, address string) (*process, error) {
+// launch starts a server, with its output in a file.
+func launch(cmd *exec.Cmd, log string) (*process, error) {
 	f, err := os.Create(log)
 	if err != nil {
 		return nil, err
@@ -33,6 +33,15 @@ func startProcess(ctx context.Context, cmd *exec.Cmd, log, address string) (*pro
 	cmd.WaitDelay = 20 * time.Second
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, f.Close())
+	}
+	return p, nil
+}
+
+// startProcess launches a server and waits until it accepts connections.
+func startProcess(ctx context.Context, cmd *exec.Cmd, log, address string) (*process, error) {
+	p, err := launch(cmd, log)
+	if err != nil {
+		return nil, err
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -56,19 +65,34 @@ func (p *process) stop() error {
 	return errors.Join(err, p.log.Close())
 }
 
-// cpu is the processor time that the process has taken, as far as the system tells: Linux does, to a hundredth of a second.
+// kill ends the process with SIGKILL.
+func (p *process) kill() {
+	_ = p.cmd.Process.Kill() // it may have exited
+	_ = p.cmd.Wait()
+	_ = p.log.Close()
+}
+
+// cpu returns the CPU time of all threads of the process. It is zero on systems other than Linux.
 func (p *process) cpu() time.Duration {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-	if err != nil {
+	var t unix.Timespec
+	if err := unix.ClockGettime(^int32(p.cmd.Process.Pid)<<3|2, &t); err != nil { // the id that clock_getcpuclockid(3) returns
 		return 0
 	}
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // the name before it may have spaces
-	var ticks time.Duration
-	for _, f := range fields[11:13] {
-		n, _ := strconv.Atoi(f)
-		ticks += time.Duration(n)
+	return time.Duration(t.Nano())
+}
+
+// peakMemory returns the highest resident set size of the process, in bytes. It needs Linux.
+func (p *process) peakMemory() (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	if err != nil {
+		return 0, err
 	}
-	return ticks * 10 * time.Millisecond
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	var kib int64
+	if _, err := fmt.Sscan(rest, &kib); err != nil {
+		return 0, fmt.Errorf("peak memory of process %d: %w", p.cmd.Process.Pid, err)
+	}
+	return kib << 10, nil
 }
 
 // each is a part of a time for one of so many messages, in microseconds.

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"strconv"
+)
+
+// metric is a measured quantity, with the target for Whippet ÷ Kafka: at least Min or at most Max. Both are zero if there is none.
+type metric struct {
+	Name string  `json:"metric"`
+	Unit string  `json:"unit"`
+	Min  float64 `json:"target_min,omitempty"`
+	Max  float64 `json:"target_max,omitempty"`
+}
+
+// samples holds the results of each round, by the name of the cluster.
+type samples map[string][]float64
+
+func (s samples) add(c *cluster, v float64) { s[c.name] = append(s[c.name], v) }
+
+// comparison is a row of the gateway comparison.
+type comparison struct {
+	metric
+
+	Nodes    int     `json:"nodes"`
+	Workload string  `json:"workload,omitempty"`
+	Samples  samples `json:"samples"`
+	Ratio    float64 `json:"ratio,omitempty"` // of the medians; zero if a system has no sample
+}
+
+// report prints each row and rewrites the JSON file as soon as the row is complete, so that an interrupted run keeps its results.
+type report struct {
+	out  io.Writer
+	file string // empty = none
+	rows []comparison
+}
+
+func (r *report) add(nodes int, workload string, m metric, s samples) error {
+	if len(r.rows) == 0 {
+		fmt.Fprint(r.out, "| Nodes | Records | Measurement | Whippet | Kafka | Whippet ÷ Kafka | Target |\n|---:|---|---|---:|---:|---:|---|\n")
+	}
+	row := comparison{metric: m, Nodes: nodes, Workload: workload, Samples: s}
+	cell := func(v []float64) string {
+		if len(v) == 0 {
+			return "n/a"
+		}
+		return threeDigits(median(v)) + " " + m.Unit
+	}
+	ratio, verdict := "n/a", ""
+	if ours, theirs := s["Whippet"], s["Kafka"]; len(ours) > 0 && len(theirs) > 0 && median(theirs) > 0 {
+		row.Ratio = median(ours) / median(theirs)
+		ratio, verdict = fmt.Sprintf("%.3f", row.Ratio), m.verdict(row.Ratio)
+	}
+	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, m.Name, cell(s["Whippet"]), cell(s["Kafka"]), ratio, verdict)
+	if r.rows = append(r.rows, row); r.file == "" {
+		return nil
+	}
+	document, err := json.MarshalIndent(r.rows, "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(r.file, append(document, '\n'), 0o644)
+}
+
+func (m metric) verdict(ratio float64) string {
+	outcome := map[bool]string{true: "met", false: "missed"}
+	switch {
+	case m.Min > 0:
+		return fmt.Sprintf("≥ %g: %s", m.Min, outcome[ratio >= m.Min])
+	case m.Max > 0:
+		return fmt.Sprintf("≤ %g: %s", m.Max, outcome[ratio <= m.Max])
+	}
+	return ""
+}
+
+// threeDigits formats a number with at least three significant digits and no exponent.
+func threeDigits(v float64) string {
+	if v <= 0 {
+		return "0"
+	}
+	return strconv.FormatFloat(v, 'f', max(0, 2-int(math.Floor(math.Log10(v)))), 64)
+}
