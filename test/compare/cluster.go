@@ -14,11 +14,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// stepTimeout limits a start, and each measurement beyond its duration.
-const stepTimeout = 3 * time.Minute
 
 // cluster is a set of local brokers that speak Kafka's protocol. A broker's id is its index.
 type cluster struct {
@@ -27,8 +26,9 @@ type cluster struct {
 	addresses []string
 	command   func(node int) *exec.Cmd
 	processes []*process // nil for a node that is down
-	admin     *kadm.Client
-	topics    int // created so far
+	control   *kgo.Client
+	admin     *kadm.Client // wraps control
+	topics    int          // created so far
 }
 
 // freeAddresses returns distinct loopback addresses: for each of several purposes, one per node.
@@ -124,14 +124,13 @@ log.initial.task.delay.ms=200
 
 func (c *cluster) logFile(node int) string { return filepath.Join(c.dir, fmt.Sprintf("%d.log", node)) }
 
-// start launches the nodes that are down, and waits until a broker lists all of them.
+// start launches the nodes that are down, and waits until each lists all of them.
 func (c *cluster) start(ctx context.Context) (err error) {
 	if c.admin == nil {
-		client, err := c.client(retryEvery(10 * time.Millisecond)...)
-		if err != nil {
+		if c.control, err = c.client(retryEvery(10 * time.Millisecond)...); err != nil {
 			return err
 		}
-		c.admin, c.processes = kadm.NewClient(client), make([]*process, len(c.addresses))
+		c.admin, c.processes = kadm.NewClient(c.control), make([]*process, len(c.addresses))
 	}
 	for i, p := range c.processes {
 		if p == nil {
@@ -141,11 +140,16 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		}
 	}
 	err = retry(ctx, func() error {
-		m, err := c.admin.BrokerMetadata(ctx)
-		if err == nil && len(m.Brokers) < len(c.addresses) {
-			err = fmt.Errorf("%d of %d brokers are up", len(m.Brokers), len(c.addresses))
+		for i, broker := range c.control.SeedBrokers() {
+			m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker) // neither cached nor retried
+			if err != nil {
+				return err
+			}
+			if len(m.Brokers) < len(c.addresses) {
+				return fmt.Errorf("broker %d lists %d of %d brokers", i, len(m.Brokers), len(c.addresses))
+			}
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		log, _ := os.ReadFile(c.logFile(0)) // only for the message
@@ -166,6 +170,7 @@ func (c *cluster) stop(graceful bool) {
 			p.kill()
 		}
 	}
+	c.admin, c.processes = nil, nil
 }
 
 func (c *cluster) client(options ...kgo.Opt) (*kgo.Client, error) {
@@ -177,15 +182,15 @@ func retryEvery(d time.Duration) []kgo.Opt {
 	return []kgo.Opt{kgo.MetadataMinAge(d), kgo.RetryBackoffFn(func(int) time.Duration { return d })}
 }
 
-// retry calls try until it succeeds or ctx ends.
+// retry calls try until it succeeds or ctx ends. It pauses for 1 % of the time so far, so that it hardly disturbs a slow start.
 func retry(ctx context.Context, try func() error) error {
-	for {
+	for start := time.Now(); ; {
 		err := try()
 		if err == nil {
 			return nil
 		}
 		select {
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(max(5*time.Millisecond, time.Since(start)/100)):
 		case <-ctx.Done():
 			return errors.Join(err, ctx.Err())
 		}
@@ -194,10 +199,13 @@ func retry(ctx context.Context, try func() error) error {
 
 // createTopic creates a topic with a replica on every node, and waits until its partitions have leaders.
 func (c *cluster) createTopic(ctx context.Context, partitions int) (topic string, err error) {
+	c.topics++
+	topic = fmt.Sprintf("bench-%d", c.topics)
 	err = retry(ctx, func() error {
-		c.topics++
-		topic = fmt.Sprintf("bench-%d", c.topics)
 		_, err := c.admin.CreateTopic(ctx, int32(partitions), int16(len(c.addresses)), nil, topic)
+		if errors.Is(err, kerr.TopicAlreadyExists) { // by an attempt that timed out
+			return nil
+		}
 		return err
 	})
 	if err != nil {

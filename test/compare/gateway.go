@@ -25,6 +25,7 @@ type gatewayRun struct {
 	partitions        int
 	megabytes         int
 	duration, warmUp  time.Duration
+	timeout           time.Duration
 	rate              float64 // of the latency runs; 0 = half of Kafka's produce throughput
 
 	report   report
@@ -45,6 +46,7 @@ func runGateway(ctx context.Context, args []string) (err error) {
 	flags.IntVar(&g.megabytes, "megabytes", 1000, "most data that one run produces; each node stores that much")
 	flags.DurationVar(&g.duration, "duration", 1500*time.Millisecond, "length of a run")
 	flags.DurationVar(&g.warmUp, "warm-up", 12*time.Second, "time per node under load before Kafka is measured, for its JIT compiler")
+	flags.DurationVar(&g.timeout, "timeout", 90*time.Second, "limit of a start, a failover, and a run beyond its length")
 	flags.Float64Var(&g.rate, "rate", 0, "records per second of the latency runs (default: half of Kafka's produce throughput)")
 	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
 	flags.StringVar(&g.report.file, "json", "", "write the rows to this file")
@@ -141,9 +143,11 @@ func (g *gatewayRun) compare(ctx context.Context, parent string, nodes int) {
 			continue
 		}
 		defer c.stop(g.profiles != "")
-		if took, err := measureStart(ctx, c); g.succeeded(ctx, c.name, err) {
+		if took, err := g.measureStart(ctx, c); g.succeeded(ctx, c.name, err) {
 			clusters = append(clusters, c)
 			starts.add(c, took.Seconds())
+		} else {
+			c.stop(false)
 		}
 	}
 	g.addRow(ctx, nodes, "", metric{Name: "Start until the first acknowledged record", Unit: "s", Max: 0.05}, starts)
@@ -169,14 +173,14 @@ func (g *gatewayRun) compare(ctx context.Context, parent string, nodes int) {
 }
 
 // measureStart returns the time from launching the nodes until a topic is created and its first record is acknowledged.
-func measureStart(ctx context.Context, c *cluster) (took time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+func (g *gatewayRun) measureStart(ctx context.Context, c *cluster) (took time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
 	start := time.Now()
 	if err := c.start(ctx); err != nil {
 		return 0, err
 	}
-	err = c.withTopic(ctx, 1, stepTimeout, func(ctx context.Context, topic string) error {
+	err = c.withTopic(ctx, 1, g.timeout, func(ctx context.Context, topic string) error {
 		s, err := (&turn{workload: singleRecord(), cluster: c, topic: topic, partitions: 1}).newSender(ctx, retryEvery(10*time.Millisecond)...)
 		if took = time.Since(start); err == nil {
 			s.Close()
@@ -191,7 +195,7 @@ func singleRecord() *workload { return &workload{size: 2, values: [][]byte{[]byt
 // runTurn runs one measurement, and reports whether it succeeded.
 func (g *gatewayRun) runTurn(ctx context.Context, c *cluster, w *workload, measure func(context.Context, *turn) error) bool {
 	runtime.GC()
-	err := c.withTopic(ctx, g.partitions, time.Minute+4*g.duration, func(ctx context.Context, topic string) error {
+	err := c.withTopic(ctx, g.partitions, g.timeout+4*g.duration, func(ctx context.Context, topic string) error {
 		return measure(ctx, &turn{w, c, topic, g.partitions, g.duration, g.megabytes * 1e6})
 	})
 	return g.succeeded(ctx, fmt.Sprintf("%s, %d nodes, %s", c.name, len(c.addresses), w.name), err)
@@ -274,7 +278,7 @@ func (g *gatewayRun) compareFailover(ctx context.Context, clusters []*cluster, n
 	order := slices.Clone(clusters)
 	for range g.kills {
 		order = slices.DeleteFunc(order, func(c *cluster) bool {
-			took, err := failOver(ctx, c)
+			took, err := g.failOver(ctx, c)
 			if err == nil {
 				byDefault.add(c, took[0].Seconds())
 				eager.add(c, took[1].Seconds())
@@ -288,8 +292,8 @@ func (g *gatewayRun) compareFailover(ctx context.Context, clusters []*cluster, n
 }
 
 // failOver restarts the node that the previous call killed, and kills a leader.
-func failOver(ctx context.Context, c *cluster) ([]time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+func (g *gatewayRun) failOver(ctx context.Context, c *cluster) ([]time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
 	if err := c.start(ctx); err != nil {
 		return nil, err
