@@ -44,6 +44,29 @@ func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
 	}
 }
 
+// AwaitFailover waits, for each partition whose leader has no connection to this node, until it has a connected leader or ctx ends.
+func (b *Broker) AwaitFailover(ctx context.Context, t *metadata.Topic) {
+	for _, mp := range t.Partitions {
+		if !awaitFailover(ctx, func() uint64 { return b.partition(t, mp).Leader().Leader }, b.cfg.Peers.Up) {
+			return
+		}
+	}
+}
+
+// awaitFailover does not wait for a partition that has no leader to begin with: it may have lost its quorum.
+func awaitFailover(ctx context.Context, leader func() uint64, connected func(node uint64) bool) bool {
+	node := leader()
+	if node == 0 {
+		return true
+	}
+	for ; node == 0 || !connected(node); node = leader() {
+		if !store.Sleep(ctx, store.RetryInterval) {
+			return false
+		}
+	}
+	return true
+}
+
 // ReplicaAlive reports whether a node is this one, or has been heard from recently.
 func (b *Broker) ReplicaAlive(replica uint8) bool {
 	return replica == b.cfg.Replica || b.cfg.Peers.Alive(cluster.NodeID(replica))
@@ -83,14 +106,17 @@ func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
 // Leader returns the partition's leader.
 func (p KafkaPartition) Leader() KafkaLeader { return kafkaLeader(p.part) }
 
-// Produce appends a copy of a checked batch, in the order of the calls. Unless it returns an error, to gets the outcome.
-func (p KafkaPartition) Produce(batch recordbatch.Batch, summary recordbatch.Summary, to Answer) error {
+// Produce appends a checked batch, in the order of the calls, and takes over the caller's reference to record. Unless it returns an error,
+// to gets the outcome.
+func (p KafkaPartition) Produce(record store.RecordBuffer, summary recordbatch.Summary, to Answer) error {
 	local := p.part.Local()
 	if local == nil {
+		record.Release()
 		return wire.ErrTransientNotAccepted
 	}
+	batch := recordbatch.Batch(record.Bytes()[store.RecordHeadroom:])
 	counted := &countedProduce{to, p.c, uint32(batch.Count()), len(batch)}
-	if code := local.Produce(p.c.ctx, p.user, batch, summary, store.Submit{Inline: true}, counted); code != 0 {
+	if code := local.Produce(p.c.ctx, p.user, record, summary, store.Submit{Inline: true}, counted); code != 0 {
 		return code
 	}
 	return nil

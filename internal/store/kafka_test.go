@@ -54,7 +54,7 @@ func (k *kafkaRig) produce(b recordbatch.Batch) error {
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	if code := k.part.Produce(k.t.Context(), 0, b, sum, Submit{}, k); code != 0 {
+	if code := k.part.Produce(k.t.Context(), 0, newCountedRecord(b), sum, Submit{}, k); code != 0 {
 		return code
 	}
 	return <-k.outcomes

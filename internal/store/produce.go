@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/partition"
@@ -11,26 +10,33 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// maxPooledRecord bounds the buffer that a produceOp keeps. Kafka's clients send batches of up to about 1 MiB by default.
-const maxPooledRecord = 2 << 20
+// RecordHeadroom is how many spare bytes precede the batch in a [RecordBuffer].
+const RecordHeadroom = segment.HeaderSize
+
+// RecordBuffer is reference-counted memory that holds RecordHeadroom bytes and then a Kafka batch. The log may keep it without a copy.
+type RecordBuffer interface {
+	segment.Memory
+	Bytes() []byte
+}
 
 // produceOp is a Kafka batch in flight.
 type produceOp struct {
 	partition.Send
 
-	record []byte
-	part   *Partition
-	to     Answer
+	part *Partition
+	to   Answer
 }
 
 var produceOps sync.Pool
 
-// Produce appends a Kafka batch on the primary, in the order of the calls. b must have passed recordbatch.Check, and is copied. If the
-// status is 0, to gets the outcome. A repeated batch of an idempotent producer gets its first offset and no timestamp.
+// Produce appends a Kafka batch on the primary, in the order of the calls. The batch must have passed recordbatch.Check. Produce takes
+// over the caller's reference to record. If the status is 0, to gets the outcome. A repeated batch of an idempotent producer gets its first
+// offset and no timestamp.
 func (p *Partition) Produce(
-	ctx context.Context, user uint32, b recordbatch.Batch, sum recordbatch.Summary, how Submit, to Answer,
+	ctx context.Context, user uint32, record RecordBuffer, sum recordbatch.Summary, how Submit, to Answer,
 ) wire.ErrorCode {
 	if !p.AwaitStart(ctx, StartWait) {
+		record.Release()
 		return wire.ErrTransientNotAccepted
 	}
 	op, ok := produceOps.Get().(*produceOp)
@@ -38,9 +44,8 @@ func (p *Partition) Produce(
 		op = &produceOp{}
 		op.Owner, op.Done = op, func(s *partition.Send) { s.Owner.(*produceOp).complete() }
 	}
-	op.part, op.to, op.User = p, to, user
-	op.record = append(slices.Grow(op.record[:0], segment.HeaderSize+len(b))[:segment.HeaderSize], b...)
-	op.Pack(op.record, packedSummary(sum))
+	op.part, op.to, op.User, op.Memory = p, to, user, record
+	op.Pack(record.Bytes(), packedSummary(sum))
 	code := p.Send(ctx, &op.Send, how)
 	if code != 0 {
 		op.recycle()
@@ -67,11 +72,12 @@ func (op *produceOp) complete() {
 }
 
 func (op *produceOp) recycle() {
+	if !op.Given {
+		op.Memory.Release()
+	}
 	op.Reset()
 	op.part, op.to = nil, nil
-	if cap(op.record) <= maxPooledRecord {
-		produceOps.Put(op)
-	}
+	produceOps.Put(op)
 }
 
 // unpack converts a packed record to the Iggy batch that polls return.

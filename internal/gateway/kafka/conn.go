@@ -18,6 +18,7 @@ import (
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/socket"
 )
 
 const (
@@ -63,6 +64,8 @@ type conn struct {
 	pending  atomic.Int64 // the cost of the started requests
 	finished memory.Waiters
 
+	carriesData atomic.Bool // it has sent a Produce or Fetch request
+
 	// Owned by the reader.
 	in           *bufio.Reader
 	auth         authState
@@ -72,15 +75,16 @@ type conn struct {
 	clientID     []byte    // of the request that is being started
 
 	// Owned by the writer.
-	records      []*gateway.Buffer // of the current Fetch response
-	recordBytes  int
+	out          *socket.Writer
+	records      heldRecords          // of the current Fetch response
 	listingBytes int64                // charged to the listings account for the current response
 	failedStarts map[producerKey]bool // see trackSequenceStart
 }
 
 // serve runs a connection until it ends.
 func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener) {
-	c := &conn{g: g, nc: nc, in: bufio.NewReader(nc), queue: make(chan exchange, maxPipelined)}
+	c := &conn{g: g, nc: nc, in: bufio.NewReader(socket.NewReader(nc)), out: socket.NewWriter(nc), queue: make(chan exchange, maxPipelined)}
+	c.records.account = &g.cfg.Memory[memory.Polls]
 	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.remote = a.AddrPort()
 	}
@@ -295,7 +299,7 @@ func (c *conn) release(x exchange) {
 	c.g.cfg.Memory[memory.Requests].Give(x.cost)
 	c.pending.Add(-x.cost)
 	c.finished.Wake()
-	c.releaseRecords()
+	c.records.release()
 	c.releaseListing()
 }
 
@@ -306,15 +310,18 @@ func (c *conn) respond(x exchange) error {
 	if resp == nil {
 		return err
 	}
-	buf := gateway.GetBuffer(c.recordBytes + slack)
+	buf := gateway.GetBuffer(c.records.inlined + slack)
 	defer buf.Release()
+	if fetched, ok := resp.(*kmsg.FetchResponse); ok {
+		return errors.Join(c.write(encodeFetchResponse(buf.B[:0], x.correlation, fetched, c.records.batches)...), err)
+	}
 	return errors.Join(c.write(appendResponse(buf.B[:0], x.correlation, resp)), err)
 }
 
-func (c *conn) write(frame []byte) error {
-	if err := c.nc.SetWriteDeadline(time.Now().Add(transferTime(len(frame)))); err != nil {
+func (c *conn) write(frame ...[]byte) error {
+	if err := c.nc.SetWriteDeadline(time.Now().Add(transferTime(totalSize(frame)))); err != nil {
 		return err
 	}
-	_, err := c.nc.Write(frame)
+	_, err := c.out.Write((*net.Buffers)(&frame))
 	return err
 }

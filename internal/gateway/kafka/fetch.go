@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/store"
@@ -20,8 +19,6 @@ const (
 	maxFetchBytes = 16 << 20
 	// maxFetchWait limits a long poll.
 	maxFetchWait = time.Minute
-	// fetchCopies is how often a response holds its records: once per partition, and once encoded.
-	fetchCopies = 2
 	// minBytesPause limits how often a fetch rereads records that do not reach its minimum size.
 	minBytesPause = 5 * time.Millisecond
 	// fetchHintsSince is the first version whose response can name the leader.
@@ -40,6 +37,7 @@ type fetchRound struct {
 
 // fetch declines fetch sessions: every response has session id 0, and clients then send complete requests.
 func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Response {
+	c.carriesData.Store(true)
 	if req.SessionEpoch > 0 {
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = codeFetchSessionIDNotFound
@@ -53,7 +51,7 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 			c.client.CountDelivered(round.count, round.size)
 			return round.resp
 		}
-		c.releaseRecords()
+		c.records.release()
 		if round.size > 0 {
 			store.Sleep(ctx, minBytesPause)
 		}
@@ -71,7 +69,7 @@ func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest
 		for j := range t.Partitions {
 			asked, out := &t.Partitions[j], &partitions[j]
 			out.Default()
-			out.Partition, out.HighWatermark, out.RecordBatches = asked.Partition, -1, []byte{} // librdkafka rejects null
+			out.Partition, out.HighWatermark = asked.Partition, -1
 			p, err := c.ledPartition(access, t.Topic, asked.Partition, asked.CurrentLeaderEpoch)
 			if err == nil {
 				err = c.readPartition(&round, p, asked, int(min(req.MaxBytes, maxFetchBytes)), out)
@@ -119,43 +117,12 @@ func (c *conn) readPartition(
 		return nil
 	}
 	round.size += fetched.Size
-	out.RecordBatches = c.holdRecords(fetched.Batches, fetched.Size)
-	end := endOffset(out.RecordBatches)
+	end := endOffset(fetched.Batches[len(fetched.Batches)-1])
+	c.records.take(out, &fetched)
 	round.count += uint32(end - asked.FetchOffset)
 	round.ready = round.ready || end < out.HighWatermark
 	return nil
 }
 
-// endOffset returns the offset after the last of some batches.
-func endOffset(batches []byte) (end int64) {
-	for len(batches) > 0 {
-		b, rest, err := recordbatch.Parse(batches)
-		if err != nil {
-			break
-		}
-		end, batches = b.BaseOffset()+int64(b.Count()), rest
-	}
-	return end
-}
-
-// holdRecords joins pieces in memory that stays valid, and charged to the polls account, until releaseRecords.
-func (c *conn) holdRecords(pieces [][]byte, size int) []byte {
-	buf := gateway.GetBuffer(size)
-	c.records, c.recordBytes = append(c.records, buf), c.recordBytes+size
-	c.g.cfg.Memory[memory.Polls].Add(fetchCopies * int64(size))
-	joined := buf.B[:0]
-	for _, piece := range pieces {
-		joined = append(joined, piece...)
-	}
-	return joined
-}
-
-func (c *conn) releaseRecords() {
-	for _, buf := range c.records {
-		buf.Release()
-	}
-	if c.recordBytes > 0 {
-		c.g.cfg.Memory[memory.Polls].Give(fetchCopies * int64(c.recordBytes))
-	}
-	c.records, c.recordBytes = nil, 0
-}
+// endOffset returns the offset after a batch.
+func endOffset(b recordbatch.Batch) int64 { return b.BaseOffset() + int64(b.Count()) }

@@ -17,7 +17,7 @@ import (
 const (
 	// maxAutoCreated is how many topics one Metadata request creates. The client's next request continues.
 	maxAutoCreated = 16
-	// electionWait is how long a request that created partitions waits for their leaders. Without one a client backs off for much longer.
+	// electionWait is how long a request waits for the leaders of new or failed partitions. Without one a client backs off for much longer.
 	electionWait = 2 * time.Second
 )
 
@@ -45,6 +45,7 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 	if c.g.cfg.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
 		failures = c.autoCreate(access, req.Topics)
 	}
+	c.awaitFailover(access, req.Topics)
 	nodes := c.liveNodes()
 	for _, n := range nodes {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port})
@@ -146,6 +147,30 @@ func (c *conn) awaitLeaders(access *broker.KafkaAccess, topics []string) {
 			c.g.cfg.Broker.AwaitLeaders(ctx, t)
 		}
 	}
+}
+
+// awaitFailover delays a Metadata response, by up to electionWait, that would name a leader whose connection has just been lost. A client
+// asks as soon as its own connection breaks, and after a useless answer franz-go does not ask again for 5 s. A connection that carries
+// records is never delayed, since that would stall the partitions that are healthy.
+func (c *conn) awaitFailover(access *broker.KafkaAccess, topics []kmsg.MetadataRequestTopic) {
+	if c.carriesData.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.closing, electionWait)
+	defer cancel()
+	ids := topicIDs{access: access}
+	awaited := map[string]bool{}
+	for _, asked := range topics {
+		name, err := ids.nameOf(asked.Topic, asked.TopicID)
+		if err != nil || awaited[name] {
+			continue
+		}
+		if t, err := findTopic(access, name, metadata.RulePollRouting); err == nil {
+			awaited[name] = true
+			c.g.cfg.Broker.AwaitFailover(ctx, t)
+		}
+	}
+	access.Refresh()
 }
 
 func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []Node) kmsg.MetadataResponseTopic {

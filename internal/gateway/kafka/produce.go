@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/store"
@@ -64,6 +65,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 		c.auth = failed
 		return completed(nil, err)
 	}
+	c.carriesData.Store(true)
 	count := 0
 	for i := range req.Topics {
 		count += len(req.Topics[i].Partitions)
@@ -129,7 +131,9 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if summary.Keyless > 0 && access.Catalog.Compacts(topic) {
 		return fmt.Errorf("%w: the topic is compacted, and %d of %d records have no key", recordbatch.ErrInvalid, summary.Keyless, batch.Count())
 	}
-	return b.partition.Produce(batch, summary, b)
+	record := gateway.GetBuffer(store.RecordHeadroom + len(batch))
+	copy(record.B[store.RecordHeadroom:], batch)
+	return b.partition.Produce(record, summary, b)
 }
 
 // check validates a batch. It limits how much one request may decompress, and how many requests do so at a time.

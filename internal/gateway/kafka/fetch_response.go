@@ -1,0 +1,181 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/store"
+)
+
+const (
+	// minBorrowed is the size from which a partition's records stay in the memory that they were read into. Fewer are copied, because
+	// they may pin a much larger read buffer.
+	minBorrowed = 64 << 10
+	// minVector is the size from which a batch is passed to writev instead of being copied into the encoded response.
+	minVector = 8 << 10
+)
+
+// partitionBatches holds the record batches of the partitions of a Fetch response, in place of their RecordBatches fields.
+type partitionBatches map[*kmsg.FetchResponseTopicPartition][][]byte
+
+// heldRecords keeps the records of a Fetch response valid, and charged to the polls account, until release.
+type heldRecords struct {
+	account *memory.Account
+	batches partitionBatches
+	inlined int // how many bytes the encoded response will copy
+
+	borrowed []store.Fetched // these are charged through the connection's budget
+	copies   []*gateway.Buffer
+	charged  int64
+}
+
+// take holds the records of one partition. The caller still releases fetched, which may be empty then.
+func (h *heldRecords) take(partition *kmsg.FetchResponseTopicPartition, fetched *store.Fetched) {
+	batches, copied := fetched.Batches, 0
+	if fetched.Size >= minBorrowed {
+		h.borrowed, *fetched = append(h.borrowed, *fetched), store.Fetched{}
+	} else {
+		buf := gateway.GetBuffer(fetched.Size)
+		joined := buf.B[:0]
+		for _, b := range batches {
+			joined = append(joined, b...)
+		}
+		h.copies, batches, copied = append(h.copies, buf), [][]byte{joined}, len(joined)
+	}
+	for _, b := range batches {
+		if len(b) < minVector {
+			h.inlined, copied = h.inlined+len(b), copied+len(b)
+		}
+	}
+	if h.batches == nil {
+		h.batches = partitionBatches{}
+	}
+	h.batches[partition] = batches
+	h.charged += int64(copied)
+	h.account.Add(int64(copied))
+}
+
+func (h *heldRecords) release() {
+	for i := range h.borrowed {
+		h.borrowed[i].Release()
+	}
+	for _, buf := range h.copies {
+		buf.Release()
+	}
+	if h.charged > 0 {
+		h.account.Give(h.charged)
+	}
+	*h = heldRecords{account: h.account}
+}
+
+func totalSize(pieces [][]byte) (n int) {
+	for _, p := range pieces {
+		n += len(p)
+	}
+	return n
+}
+
+// encodeFetchResponse is appendResponse for Fetch versions 4 to 12. Unlike kmsg it does not copy large batches: the result refers to them.
+// It encodes the fields that the gateway sets.
+func encodeFetchResponse(dst []byte, correlation int32, resp *kmsg.FetchResponse, batches partitionBatches) net.Buffers {
+	e := encoder{tail: dst, flexible: resp.IsFlexible()}
+	e.int32(0) // the length
+	e.int32(correlation)
+	e.noTags()
+	e.int32(resp.ThrottleMillis)
+	if resp.Version >= 7 {
+		e.int16(resp.ErrorCode)
+		e.int32(resp.SessionID)
+	}
+	e.length(len(resp.Topics))
+	for _, t := range resp.Topics {
+		e.string(t.Topic)
+		e.length(len(t.Partitions))
+		for i := range t.Partitions {
+			e.fetchedPartition(resp.Version, &t.Partitions[i], batches[&t.Partitions[i]])
+		}
+		e.noTags()
+	}
+	e.noTags()
+	frame := append(e.pieces, e.tail)
+	be.PutUint32(frame[0], uint32(totalSize(frame)-lengthSize))
+	return frame
+}
+
+func (e *encoder) fetchedPartition(version int16, p *kmsg.FetchResponseTopicPartition, batches [][]byte) {
+	e.int32(p.Partition)
+	e.int16(p.ErrorCode)
+	e.int64(p.HighWatermark)
+	e.int64(p.LastStableOffset)
+	if version >= 5 {
+		e.int64(p.LogStartOffset)
+	}
+	e.length(-1) // no aborted transactions
+	if version >= 11 {
+		e.int32(p.PreferredReadReplica)
+	}
+	e.length(totalSize(batches)) // never null, which librdkafka rejects
+	for _, b := range batches {
+		e.bytes(b)
+	}
+	leader := p.CurrentLeader
+	if !e.flexible || leader.LeaderID == -1 && leader.LeaderEpoch == -1 {
+		e.noTags()
+		return
+	}
+	const count, currentLeaderTag, size = 1, 1, 4 + 4 + 1
+	e.tail = append(e.tail, count, currentLeaderTag, size)
+	e.int32(leader.LeaderID)
+	e.int32(leader.LeaderEpoch)
+	e.noTags()
+}
+
+// encoder builds a response as pieces for a vectored write.
+type encoder struct {
+	pieces   net.Buffers
+	tail     []byte // follows the pieces
+	flexible bool
+}
+
+func (e *encoder) int16(v int16) { e.tail = be.AppendUint16(e.tail, uint16(v)) }
+func (e *encoder) int32(v int32) { e.tail = be.AppendUint32(e.tail, uint32(v)) }
+func (e *encoder) int64(v int64) { e.tail = be.AppendUint64(e.tail, uint64(v)) }
+
+// length encodes the length of an array or a byte string; -1 is null.
+func (e *encoder) length(n int) {
+	if e.flexible {
+		e.tail = binary.AppendUvarint(e.tail, uint64(n+1))
+	} else {
+		e.int32(int32(n))
+	}
+}
+
+func (e *encoder) string(s string) {
+	if e.flexible {
+		e.length(len(s))
+	} else {
+		e.int16(int16(len(s)))
+	}
+	e.tail = append(e.tail, s...)
+}
+
+func (e *encoder) bytes(b []byte) {
+	switch {
+	case len(b) < minVector:
+		e.tail = append(e.tail, b...)
+	case len(e.tail) == 0:
+		e.pieces = append(e.pieces, b)
+	default:
+		e.pieces, e.tail = append(e.pieces, e.tail, b), e.tail[len(e.tail):]
+	}
+}
+
+func (e *encoder) noTags() {
+	if e.flexible {
+		e.tail = append(e.tail, 0)
+	}
+}
