@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -15,6 +16,8 @@ const (
 	dutyPause = 50 * time.Millisecond
 	// versionPause is how often the nodes' versions are checked during an upgrade.
 	versionPause = time.Second
+	// founderWait is how long the first leader of a new cluster waits for the remaining founders. It exceeds the pause between two dials.
+	founderWait = 2 * time.Second
 )
 
 // duties are a node's background tasks. In a cluster the first metadata leader creates the root user, every node records its start,
@@ -73,7 +76,7 @@ func (s *Server) completeStart(ctx context.Context) {
 		st := s.metadata.Status()
 		switch {
 		case !made && st.Leader == s.self && st.Ready:
-			if err = s.undecided(); err == nil {
+			if err = cmp.Or(s.seedNewCluster(ctx), s.undecided()); err == nil {
 				err = s.makeRoot(ctx, s.commitAsNode)
 			}
 		case made && !recorded:
@@ -95,6 +98,21 @@ func (s *Server) completeStart(ctx context.Context) {
 		}
 		store.Sleep(ctx, dutyPause)
 	}
+}
+
+// seedNewCluster records the version and the node table before the root user exists, so that the first topics are already placed by
+// their replication factor. Both need all founders. If one is late, the cluster starts without them, like one that is being upgraded.
+func (s *Server) seedNewCluster(ctx context.Context) error {
+	for deadline := time.Now().Add(founderWait); s.mesh.Version() == 0 && time.Now().Before(deadline); {
+		if !store.Sleep(ctx, dutyPause) {
+			return ctx.Err()
+		}
+	}
+	s.raiseVersion(ctx, s.mesh.Version())
+	if cat := s.machine.Catalog(); cat.Version() < metadata.Elastic || cat.NodeTable().Seeded() {
+		return nil
+	}
+	return s.membership.Seed(ctx)
 }
 
 // watchVersion makes the metadata leader raise the cluster version once all nodes support a newer one.

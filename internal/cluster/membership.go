@@ -165,12 +165,17 @@ func (m *Membership) updateCatalog(ctx context.Context, cat *metadata.Catalog) (
 	case cat.Version() < metadata.Elastic || !cat.Bootstrapped():
 		return true
 	case !t.Seeded():
-		return m.leads() && m.meta.Commit(ctx, metadata.OpSeedNodes, (&metadata.SeedNodes{Nodes: m.founders()}).Append(nil)) == nil
+		return m.leads() && m.Seed(ctx) == nil
 	case n == nil || n.Joined != self.Joined || n.Zone == self.Zone && n.Endpoints.Equal(&self.Endpoints):
 		return true
 	}
 	update := metadata.UpdateNode{ID: self.ID, Joined: self.Joined, Zone: self.Zone, Endpoints: self.Endpoints}
 	return m.meta.Commit(ctx, metadata.OpUpdateNode, update.Append(nil)) == nil
+}
+
+// Seed commits the founders as the node table, unless there is one. The cluster version must be metadata.Elastic or newer.
+func (m *Membership) Seed(ctx context.Context) error {
+	return m.meta.Commit(ctx, metadata.OpSeedNodes, (&metadata.SeedNodes{Nodes: m.founders()}).Append(nil))
 }
 
 func (m *Membership) leads() bool {
