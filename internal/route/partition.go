@@ -87,7 +87,8 @@ func (r *Router) find(id group.ID) placed {
 	return nil
 }
 
-// Local returns this node's replica if it [store.Replica.Serves], and otherwise nil. It may still be starting.
+// Local returns this node's replica if it [store.Replica.Serves], and otherwise nil. It may still be starting. One that has failed to start
+// is returned only if no other node can answer in its place.
 func (p *Partition) Local() *store.Partition {
 	if local := p.running.Load(); local != nil {
 		if local.Serves() {
@@ -96,8 +97,12 @@ func (p *Partition) Local() *store.Partition {
 		p.running.Store(nil)
 	}
 	local := p.r.cfg.Store.Local(p.Key)
-	if local != nil && local.Running() { // one that fails to start is replaced
+	switch {
+	case local == nil:
+	case local.Running(): // one that fails to start is replaced
 		p.running.Store(local)
+	case local.Failed() && !local.Sole():
+		return nil
 	}
 	return local
 }

@@ -39,13 +39,13 @@ type remoteStats struct {
 }
 
 // Stats returns the statistics of the local replica, or else those of the last [Router.AwaitStats]. It fails if there are none, or the
-// local replica is starting. A replica that has failed to start, and a deleted partition, have one empty segment.
+// local replica is starting. A sole replica that has failed to start, and a deleted partition, have one empty segment.
 func (p *Partition) Stats() (Stats, error) {
 	switch local := p.Local(); {
 	case local == nil:
 	case local.Running():
 		return Stats{Stats: local.Stats(), local: local}, nil
-	case local.Failed():
+	case local.Failed() && local.Sole():
 		return Stats{Stats: local.Stats()}, nil
 	default:
 		return Stats{}, wire.ErrTransientNotAccepted
