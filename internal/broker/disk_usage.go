@@ -39,6 +39,8 @@ func (b *Broker) FreeBytes(ctx context.Context) map[uint8]uint64 {
 // GroupSizes returns the size of each partition whose statistics are known. An empty one has one byte, since 0 means unknown.
 // Coordinators count as empty: they keep only the latest offsets.
 func (b *Broker) GroupSizes(ctx context.Context) map[group.ID]uint64 {
+	ctx, cancel := context.WithTimeout(ctx, store.SyncWait) // a partition that cannot answer must not use up the caller's time
+	defer cancel()
 	cat := b.cfg.Metadata.Catalog()
 	b.cfg.Router.RefreshStats(ctx, cat.Topics(), time.Second)
 	sizes := make(map[group.ID]uint64, cat.PartitionCount())

@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/internal/controller"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -103,9 +104,11 @@ func (b *Broker) planChange(ctx context.Context, user uint32, q wire.Request) (n
 		if err != nil {
 			return none, err
 		}
-		// This also keeps a repeated request from discarding the new partition.
 		if _, led := b.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
 			return none, &controller.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic"}
+		}
+		view.Lost = func(ref metadata.GroupRef) bool {
+			return b.cfg.Router.AllReplicasLost(ctx, store.Key{Stream: ref.Stream, Topic: ref.Topic, ID: ref.Partition, Created: ref.Created})
 		}
 		return controller.DiscardPartition(cat, view, ref)
 	case *wire.RemoveNode:

@@ -147,21 +147,28 @@ func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 // checkSurvivors refuses to declare a node dead if a group could not be rebuilt from its other replicas.
 func checkSurvivors(cat *metadata.Catalog, n *metadata.Node, discard bool) error {
 	survives := func(id uint8) bool { return id != n.ID && !cat.NodeTable().Node(id).Dead }
+	keepsQuorum := func(members []uint8) bool {
+		return 2*len(slices.DeleteFunc(slices.Clone(members), func(id uint8) bool { return !survives(id) })) > len(members)
+	}
+	const noQuorum = "without node %s there is no quorum for %s: start a node named %[1]s with an empty data directory, and remove it " +
+		"once it has resynchronized"
+	if !keepsQuorum(cat.NodeTable().Metadata.Members) {
+		return refuse(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, groupName(cat, metadata.MetadataRef))
+	}
 	var lost, stuck []metadata.GroupRef
 	for g := range groups(cat) {
-		survivors := len(slices.DeleteFunc(slices.Clone(g.Members), func(id uint8) bool { return !survives(id) }))
 		switch {
 		case !g.Holds(n.ID):
 		case !slices.ContainsFunc(g.Holders(), survives):
 			lost = append(lost, g.ref)
-		case 2*survivors <= len(g.Members):
+		case !keepsQuorum(g.Members):
 			stuck = append(stuck, g.ref)
 		}
 	}
 	switch {
 	case len(stuck) > 0:
-		return refuse(wire.ErrInvalidReplicationFactor, "without node %s there is no quorum for %s: start a node named %s with an empty "+
-			"data directory, and remove it once it has resynchronized", n.Name, listGroups(cat, stuck), n.Name)
+		return refuse(wire.ErrInvalidReplicationFactor, noQuorum+`; or delete such a partition's messages with "whippet partition discard"`,
+			n.Name, listGroups(cat, stuck))
 	case len(lost) > 0 && !discard:
 		return refuse(wire.ErrInvalidReplicationFactor, "node %s has the only replica of %s: bring the node back, or use --discard to "+
 			"lose these messages", n.Name, listGroups(cat, lost))
@@ -282,13 +289,13 @@ func CancelMove(cat *metadata.Catalog, ref metadata.GroupRef) (Command, error) {
 }
 
 // DiscardPartition replaces a group by an empty one, and so deletes its messages and offsets. It is for a group that has lost its
-// quorum for good, or whose only replica was wiped; the caller checks that such a replica has failed.
+// quorum for good, or whose replicas were all lost.
 func DiscardPartition(cat *metadata.Catalog, view View, ref metadata.GroupRef) (Command, error) {
 	p, err := findGroup(cat, ref)
 	if err != nil {
 		return Command{}, err
 	}
-	if len(p.Members) > 1 && 2*view.countAlive(p.Members) > len(p.Members) {
+	if 2*view.countAlive(p.Members) > len(p.Members) && (view.Lost == nil || !view.Lost(ref)) {
 		return Command{}, refuse(wire.ErrInvalidCommand, "%s has a quorum and needs no discarding", groupName(cat, ref))
 	}
 	t := discardTarget(placementNodes(cat.NodeTable(), &view), ref, p, cat.ReplicationFactor(topicOf(cat, ref)))

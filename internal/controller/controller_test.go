@@ -163,7 +163,7 @@ func TestGrowAndShrink(t *testing.T) {
 		t.Errorf("%d groups are under-replicated", n)
 	}
 	r.converge()
-	r.expect(1, 24, 24)
+	r.expect(2, 24, 24)
 	r.join(1)
 	r.converge()
 	r.expect(3, 24, 24, 24)
@@ -285,13 +285,13 @@ func TestManualMovesAreNotUndone(t *testing.T) {
 		r.finish()
 	}
 	r.converge()
-	r.expect(1, 2, 0)
+	r.expect(2, 2, 0)
 	for _, ref := range refs {
 		r.must(StartMove(r.cat(), r.view, ref, "n0", "n1"))
 	}
 	r.refused("already being moved")(StartMove(r.cat(), r.view, refs[0], "n0", "n1"))
 	r.converge()
-	r.expect(1, 0, 2)
+	r.expect(2, 0, 2)
 
 	r.must(r.remove("n1", RemoveOptions{}))
 	r.decide()
@@ -353,4 +353,20 @@ func TestLoop(t *testing.T) {
 			t.Errorf("no %s in the log:\n%s", want, &log)
 		}
 	}
+}
+
+func TestDiscardOfLiveReplicaNeedsItsConfirmation(t *testing.T) {
+	r := newRig(t, 3).seed()
+	single := r.topic("single", 1, 1)
+	r.refused("has a quorum")(DiscardPartition(r.cat(), r.view, single))
+	r.view.Lost = func(metadata.GroupRef) bool { return true }
+	r.must(DiscardPartition(r.cat(), r.view, single))
+}
+
+func TestDeadNodeOfTwoMustBeReplaced(t *testing.T) {
+	r := newRig(t, 1).seed()
+	r.join(1)
+	r.converge()
+	r.view.Nodes[0] = NodeStatus{}
+	r.refused("no quorum for the metadata group: start a node named n0")(r.remove("n0", RemoveOptions{Dead: true}))
 }

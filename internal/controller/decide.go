@@ -18,6 +18,8 @@ type View struct {
 	Nodes map[uint8]NodeStatus
 	// Size returns the bytes of one replica of a group; 0 = unknown. It may be nil.
 	Size func(replica.GroupID) uint64
+	// Lost reports whether all live voters of a group confirm that their replicas are lost. It may be nil.
+	Lost func(metadata.GroupRef) bool
 	// RecentFailure pauses balancing, and makes moves wait for a destination that is down.
 	RecentFailure bool
 }
@@ -164,7 +166,7 @@ func discardTarget(nodes []placement.Node, ref metadata.GroupRef, p metadata.Par
 }
 
 // metadataVoters returns the number of voters that the metadata group is to have. An even number would tolerate no more failures than
-// the odd one below it.
+// the odd one below it. Two nodes both vote nevertheless: a learner cannot be elected, so the loss of a sole voter's disk would be final.
 func metadataVoters(table *metadata.NodeTable, policy Policy) int {
 	founders, limit := len(table.Metadata.Founders()), policy.MetadataVoters
 	switch {
@@ -176,7 +178,11 @@ func metadataVoters(table *metadata.NodeTable, policy Policy) int {
 	default:
 		limit = 3
 	}
-	return (min(limit, len(table.Active())) - 1) | 1
+	voters := min(limit, len(table.Active()))
+	if voters == 2 {
+		return voters
+	}
+	return (voters - 1) | 1
 }
 
 // planMetadata moves the votes of the metadata group. A draining node gives up its vote last.

@@ -167,7 +167,7 @@ type GroupConfig struct {
 
 	Epoch      uint64                // of this node's raft ID; 0 = it is a founder. Otherwise it starts empty, and is filled by the leader
 	Assignment membership.Assignment // as of the start; see Mover.Assign
-	RefuseLost bool                  // fail with ErrReplicaLost rather than restart a group whose only replica was lost
+	RefuseLost bool                  // never restart a group whose replicas were all lost; a sole one fails with ErrReplicaLost
 }
 
 func (c *GroupConfig) validate() error {

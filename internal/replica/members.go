@@ -121,8 +121,13 @@ func (l *loaded) readChanges() error {
 // checkLost returns ErrReplicaLost if the group's only replica is empty because the node's directory was replaced.
 func (f *groupFiles) checkLost(l *loaded) error {
 	alone := !f.hasAssignedPeers() && (l.members.Sole() || f.assignment.Load().Epoch != 0)
-	if f.cfg.RefuseLost && alone && l.log.LastIndex() == 0 && f.host.dir.Suspects.Of(f.cfg.ID)&nodedir.LogLost != 0 {
+	if alone && f.lost(l.log) {
 		return ErrReplicaLost
 	}
 	return nil
+}
+
+// lost reports whether a log is empty because the node's directory was replaced, and the group must not restart from it.
+func (f *groupFiles) lost(log *segment.Log) bool {
+	return f.cfg.RefuseLost && log.LastIndex() == 0 && f.host.dir.Suspects.Of(f.cfg.ID)&nodedir.LogLost != 0
 }

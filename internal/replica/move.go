@@ -71,6 +71,9 @@ func (m *Mover) Assign(a membership.Assignment) error {
 // Members returns the newest configuration that this replica knows to be committed.
 func (m *Mover) Members() *membership.Config { return m.g.members.Load() }
 
+// Lost reports whether the replica is empty because the node's directory was replaced: see GroupConfig.RefuseLost. Any goroutine.
+func (m *Mover) Lost() bool { return m.g.files.lost(m.g.Log()) }
+
 // Status returns the progress as of the last tick.
 func (m *Mover) Status() MoveStatus {
 	if st := m.status.Load(); st != nil && m.g.ready.Load() && m.unfinished() {

@@ -51,6 +51,7 @@ func (p *recoveryPort) Status() recovery.Status {
 	st := recovery.Status{
 		Members: p.members.Load(), State: p.state, Leader: p.leader.Load(), Term: p.term.Load(), VoteTerm: p.vote.Term, LeadTerm: p.leadTerm,
 		LogIndex: p.log.LastIndex(), LastIndex: (*Group)(p).lastIndex(), Suspended: p.phase == phaseSuspended,
+		Lost: p.files.lost(p.log),
 	}
 	st.Electorate, st.Leaving = membership.Electorate(st.Members, p.mover.logged, p.mover.assignment.Load())
 	return st

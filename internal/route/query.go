@@ -28,6 +28,7 @@ const (
 	queryCut
 	querySealedEnd
 	queryCheckRetention
+	queryLost
 )
 
 const (
@@ -149,6 +150,11 @@ func (r *Router) queryLocally(ctx context.Context, kind queryKind, items []*quer
 		t, _, exists := it.key.Find(cat)
 		if !exists {
 			it.status = wire.ErrResourceNotFound
+			continue
+		}
+		if kind == queryLost { // an emptied replica may not know that it is a voter
+			local := r.cfg.Store.Lookup(it.key.GroupID())
+			it.status, it.result = 0, appendFixed(nil, local != nil && local.Lost())
 			continue
 		}
 		p := r.Partition(it.key)

@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Deleted and Sole may be called.
+// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Deleted and Sole may be called.
 type Replica struct {
 	store       *Store
 	id          group.ID
@@ -72,6 +72,11 @@ func (r *Replica) Sole() bool {
 
 // Suspect reports whether the replica may have lost data, and cannot vote until it has resynchronized.
 func (r *Replica) Suspect() bool { return r.raft.Suspect() }
+
+// Lost reports whether the replica has failed, or its log was lost with the node's data directory and nothing has been copied back.
+func (r *Replica) Lost() bool {
+	return r.Failed() || r.Fenced() || r.Running() && r.raft.Mover().Lost()
+}
 
 // Frozen reports whether the replica has stopped applying at an entry from a newer release.
 func (r *Replica) Frozen() bool { return r.raft.Frozen() }

@@ -87,6 +87,9 @@ func (m *Machine) ownReport(st Status) (report, error) {
 	} else if leader != 0 && !st.Suspended {
 		r.flags |= flagHasLeader
 	}
+	if st.Lost {
+		r.flags |= flagNonVoter
+	}
 	if damaged {
 		r.flags |= flagDamaged
 	}

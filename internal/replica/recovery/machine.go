@@ -22,6 +22,7 @@ type Status struct {
 	LogIndex  uint64 // last index of the log on disk
 	LastIndex uint64 // last index of raft's log, which may be ahead
 	Suspended bool   // it takes no part until its log is repaired
+	Lost      bool   // its whole log was lost, and the group must not restart empty: it cannot win a recovery election
 
 	Electorate []uint64 // the other replicas that must answer in a recovery election
 	Leaving    []uint64 // those of them that the assignment drops, and that are not known as voters
