@@ -541,6 +541,7 @@ func (b *batch) told(w *write, o outcome) {
 	pp := b.pp
 	pp.p.c.reportSend(w, &o)
 	b.result = o
+	pp.p.noticeCompaction(o.err)
 	pp.mu.Lock()
 	pp.dequeue(b)
 	if pp.due {

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/whippetmq/whippet/wire"
@@ -40,6 +41,13 @@ func (p *Producer) storesKeys(ctx context.Context) (bool, error) {
 	}
 	info, err := p.topicInfo(ctx)
 	return err == nil && info.compacted, err
+}
+
+// noticeCompaction has the topic read again if the error of a send shows that it has become compacted, so that later sends store keys.
+func (p *Producer) noticeCompaction(err error) {
+	if info := p.info.Load(); err != nil && info != nil && !info.compacted && errors.Is(err, wire.ErrInvalidKeyValueLength) {
+		info.stale.Store(true)
+	}
 }
 
 // topicInfo returns what is known of the topic, which it reads if necessary.
