@@ -356,7 +356,10 @@ func (r *copying) reuse(ctx context.Context, p *Partition) (kept []Segment, end 
 	stored := r.stored[p.Group]
 	r.mu.Unlock()
 	// The range of a gap is read again: it may have been repaired.
-	kept = slices.DeleteFunc(slices.Clone(stored.Segments), func(s Segment) bool { return s.Gap || s.Next <= p.First })
+	// So is a segment of an image in which the log now starts: a restore cannot begin inside a kept record.
+	kept = slices.DeleteFunc(slices.Clone(stored.Segments), func(s Segment) bool {
+		return s.Gap || s.Next <= p.First || p.Image != 0 && s.First < p.First
+	})
 	if len(kept) == 0 || stored.Next > p.Next || stored.Image != p.Image {
 		return nil, end, nil
 	}

@@ -197,16 +197,37 @@ func (l *Log) exportKept(dst *ReadBuffer, index, start uint64) error {
 		}
 		return err
 	}
+	if KeptOf(record).Base < start {
+		if record, err = keptFrom(record, start); err != nil {
+			return err
+		}
+	}
 	if err := dst.admit(len(record)); err != nil {
 		return err
 	}
 	k := KeptOf(record)
-	if k.Base < start {
-		k.Base = start
-		setKeptRange(record, k.Base, k.Next)
-	}
 	clear(record[offTerm:offExtension])
 	dst.add(record)
 	dst.First, dst.Last, dst.Count = k.Base, k.Next-1, max(k.Messages, 1)
 	return nil
+}
+
+// keptFrom returns a decrypted kept record without the messages below an offset.
+func keptFrom(record []byte, start uint64) ([]byte, error) {
+	runs, err := openKept(record)
+	if err != nil {
+		return nil, err
+	}
+	var builder KeptBuilder
+	k := KeptOf(record)
+	k.Base, k.Messages = start, 0
+	for run := range runs.All() {
+		for m, frame := range run.Messages() {
+			if m.Offset >= start {
+				builder.Add(&run, frame)
+				k.Messages++
+			}
+		}
+	}
+	return builder.Finish(nil, uint32(le.Uint64(record[offPartition:])), k), nil
 }
