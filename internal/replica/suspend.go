@@ -180,7 +180,11 @@ func (g *Group) lacksOldest() error {
 
 // checkStart handles a log whose oldest files were deleted externally. It waits until the log has been replayed, because older releases
 // wrote no start marks, and the checkpoint may predate the last trim.
+// It also handles a new image whose first records were deleted to make space for a snapshot that was never installed.
 func (g *Group) checkStart(applied uint64) (suspended bool) {
+	if g.opened == 0 && g.log.AwaitsCheckpoint() && g.log.CheckStart() != nil {
+		g.opened = applied
+	}
 	if g.opened == 0 || !g.phase.active() || applied < min(g.opened, g.log.LastIndex()) {
 		return false
 	}

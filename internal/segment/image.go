@@ -16,15 +16,15 @@ type Image struct {
 type imageSince struct {
 	Image
 
-	index uint64
+	index     uint64
+	abandoned bool // a snapshot was to replace it. The download can fail, so this does not apply to later images.
 }
 
 // images tracks which segments compaction has made obsolete, and which ones it needs although they have no other messages. Files are
 // deleted and copied according to the image of a checkpoint: until one covers the last kept record, a power failure can lose that.
 type images struct {
 	history []imageSince // oldest first; only the first can be at or before the checkpoint
-	// abandoned says that a snapshot is about to replace the log, and lost that the loss of the oldest files was accepted.
-	abandoned, lost bool
+	lost    bool         // the loss of the oldest files was accepted
 }
 
 // at returns the image at an index.
@@ -53,8 +53,8 @@ func (i Image) replaces(s *seg) bool {
 
 // pins reports whether a segment is at or after the first kept record of the image at a checkpoint, or of a later one.
 func (m *images) pins(s *seg) bool {
-	return !m.abandoned && slices.ContainsFunc(m.history, func(h imageSince) bool {
-		return h.FirstIndex != 0 && h.Generation == s.start.gen && s.end.index >= h.FirstIndex
+	return slices.ContainsFunc(m.history, func(h imageSince) bool {
+		return !h.abandoned && h.FirstIndex != 0 && h.Generation == s.start.gen && s.end.index >= h.FirstIndex
 	})
 }
 
@@ -63,7 +63,7 @@ func (l *Log) SetImage(index uint64, image Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if image != l.images.current() {
-		l.images.history = append(l.images.history, imageSince{image, index})
+		l.images.history = append(l.images.history, imageSince{Image: image, index: index})
 		l.images.prune(l.checkpointed)
 	}
 }

@@ -34,7 +34,11 @@ func (l *Log) Trim(generation, offset uint64) {
 // generation too. Owner.
 func (l *Log) TrimBefore(generation, offset uint64) {
 	l.mu.Lock()
-	l.images.abandoned = generation > l.readGen || generation == l.readGen && offset > l.images.current().Boundary
+	if generation > l.readGen || generation == l.readGen && offset > l.images.current().Boundary {
+		for i := range l.images.history {
+			l.images.history[i].abandoned = true
+		}
+	}
 	l.mu.Unlock()
 	switch {
 	case generation == l.readGen:
