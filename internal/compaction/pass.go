@@ -35,7 +35,10 @@ type Config struct {
 	Policy metadata.Compaction
 	Now    uint64 // µs
 	Term   uint64 // in which the replica leads
-	// Memory bounds the bytes of the key map and of the bitmaps. Only the image's bitmap, with one bit per message, can exceed it.
+	// Expired is the newest append time that retention may delete; 0 = none. Retention deletes whole kept records, so expired messages
+	// do not share one with newer messages.
+	Expired uint64
+	// Memory bounds the bytes of the key map and of the bitmaps. Only the bits for the image and for a single batch can exceed it.
 	Memory      uint64
 	RecordBytes int // 0 = DefaultRecordBytes
 }
@@ -87,7 +90,12 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 	}
 	end, dirty := cleanable(cfg.Policy, layout, cfg.Now)
 	bits := min(cfg.Memory/4*8, math.MaxUint32-1)
-	if p.boundary = min(end, p.start+max(1, bits/2, bits-min(bits, old.Messages))); p.boundary <= layout.Start {
+	if p.boundary = min(end, p.start+max(1, bits/2, bits-min(bits, old.Messages))); p.boundary < end {
+		if err := p.alignBoundary(); err != nil {
+			return p.Result, err
+		}
+	}
+	if p.boundary <= layout.Start {
 		return Result{}, nil
 	}
 	p.deadOld, p.deadNew = newBitset(old.Messages), newBitset(p.boundary-p.start)
@@ -223,7 +231,8 @@ func (w *writer) addRun(run *segment.Run, alive func(offset uint64) bool) error 
 		if !alive(m.Offset) {
 			continue
 		}
-		for h.Messages > 0 && w.builder.Len()+len(frame) > w.RecordBytes || m.Offset-h.Base >= segment.MaxKeptSpan {
+		ends := w.builder.Len()+len(frame) > w.RecordBytes || h.Time <= w.Expired && run.Time > w.Expired
+		for h.Messages > 0 && ends || m.Offset-h.Base >= segment.MaxKeptSpan {
 			if h.Messages == 0 {
 				h.Next = h.Base + segment.MaxKeptSpan // the gap is wider than one record can cover
 			}

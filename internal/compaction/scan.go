@@ -28,6 +28,25 @@ func (p *pass) read(end uint64, read func() error) error {
 	return read()
 }
 
+// alignBoundary moves a boundary that is inside a batch to its start, or to its end if it is the first. Fetches and backups read whole
+// batches, so they would get the messages below the boundary twice.
+func (p *pass) alignBoundary() error {
+	var out partition.PollResult
+	defer out.Release()
+	q := partition.PollQuery{Strategy: wire.FromOffset(p.boundary), Count: 1, Form: segment.AsStored}
+	if err := p.read(p.boundary+1, func() error { return p.machine.Poll(q, &out) }); err != nil {
+		return err
+	}
+	switch {
+	case out.Count == 0 || out.First >= p.boundary:
+	case out.First > p.start:
+		p.boundary = out.First
+	default:
+		p.boundary = out.Last + 1
+	}
+	return nil
+}
+
 // scanImage visits the runs of the previous image, each with the position of its first message.
 func (p *pass) scanImage(visit func(run *segment.Run, position uint64) error) error {
 	if p.layout.Image == nil {
@@ -61,11 +80,13 @@ func (p *pass) scanNew(visit func(segment.Record) error) error {
 		if err := p.read(p.boundary, func() error { return p.machine.Poll(q, &out) }); err != nil {
 			return err
 		}
-		// Retention deletes only a prefix, so it cannot take a tombstone and leave an older value. Any other gap could.
+		// Retention deletes only a prefix, so it cannot take a tombstone and leave an older value. Any other gap could, but a sole
+		// replica has to go on without its oldest files.
+		lost := next == p.start && p.machine.LacksStart()
 		switch start := p.machine.Stats().FirstOffset; {
 		case start >= p.boundary:
 			return nil
-		case out.Count == 0 || out.First > max(next, start) || p.machine.Image().Boundary() > p.start:
+		case out.Count == 0 || out.First > max(next, start) && !lost || p.machine.Image().Boundary() > p.start:
 			return fmt.Errorf("the log changed at offset %d: %w", next, partition.ErrClosed)
 		}
 		p.Read += uint64(out.Bytes)

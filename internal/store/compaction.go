@@ -216,8 +216,9 @@ func (p *Partition) compact() (compaction.Result, error) {
 	account := &s.cfg.Memory[memory.Compaction]
 	host := &passHost{part: p, policy: t.Kafka.Compaction(), term: p.Leadership().Term, account: account, resumed: time.Now()}
 	defer func() { account.Give(host.held) }()
+	now, expiry := s.cfg.Clock.Now(), s.cfg.Retention.Policy(t, t.Partitions[p.ID]).Expiry
 	result, err := compaction.Run(p.machine, host, compaction.Config{
-		Policy: host.policy, Now: s.cfg.Clock.Now(), Term: host.term, Memory: uint64(account.Size),
+		Policy: host.policy, Now: now, Expired: now - min(now, expiry), Term: host.term, Memory: uint64(account.Size),
 		RecordBytes: min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})
 	if result.Scans > 1 {
