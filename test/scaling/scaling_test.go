@@ -87,7 +87,8 @@ type cluster struct {
 // startCluster starts three nodes with a topic of the default replication factor, and fills it with 2 MB per partition and second of turn.
 func startCluster(b *testing.B) *cluster {
 	options := harness.Options{
-		Nodes: 3, Spares: 3, HTTP: true, Spread: true, Rebalance: true, Set: map[string]string{"logging.level": `"info"`},
+		Nodes: 3, Spares: 3, HTTP: true, Spread: true, Rebalance: true,
+		Set: map[string]string{"logging.level": `"info"`, "http.metrics.token": `"token-of-the-scaling-benchmark-0123456789"`},
 	}
 	c := &cluster{Cluster: harness.New(b, options), b: b}
 	c.must(c.Topic(b.Context(), streamName, topicName, partitions))

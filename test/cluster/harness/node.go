@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -73,6 +74,7 @@ func (n *Node) Addr() string {
 func (n *Node) Direct() string { return n.direct }
 
 // Get answers with the body of a page that the node serves over HTTP, an error when its status is not 200. It needs Options.HTTP.
+// It sends the http.metrics.token of Options.Set.
 func (n *Node) Get(ctx context.Context, path string) (string, error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d%s", n.cluster.ports.http(n.Index), path)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
@@ -80,6 +82,9 @@ func (n *Node) Get(ctx context.Context, path string) (string, error) {
 		return "", err
 	}
 	req.Close = true // the node may go
+	if token, err := strconv.Unquote(n.cluster.Options.Set["http.metrics.token"]); err == nil {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return "", err
