@@ -159,6 +159,9 @@ func (t *Table) Connected(now time.Duration, p Peer) {
 	if n.shards != p.Shards || again {
 		n.setShards(t, p.Shards)
 	}
+	if n.starts == 0 {
+		n.left = false // a goodbye before the first link came from a removed node that had this ID
+	}
 	n.directory, n.starts = p.Directory, p.Starts
 	for i := range n.from {
 		n.from[i].silent = 0
