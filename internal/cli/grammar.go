@@ -37,7 +37,7 @@ type grammar struct {
 	Stats    statsCmd    `cmd:"" name:"stats" group:"system" help:"Show server statistics."`
 	Client   clientCmd   `cmd:"" name:"client" aliases:"c" group:"system" help:"List client connections."`
 	Top      topCmd      `cmd:"" name:"top" group:"system" help:"Show a live view of nodes, topics, throughput and lag."`
-	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show cluster status and transfer leadership."`
+	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show cluster status, transfer leadership and remove nodes."`
 	Snapshot snapshotCmd `cmd:"" name:"snapshot" group:"system" help:"Download an archive of server diagnostics."`
 	Backup   backupCmd   `cmd:"" name:"backup" group:"system" help:"Back up and restore a cluster."`
 	Options  optionsCmd  `cmd:"" name:"options" group:"system" help:"List the available options of topics, streams and users."`

@@ -56,6 +56,10 @@ func advice(node *kong.Node, err error) string {
 		return "Is a server running at that address? Start one with \"whippet up\", or set the address with --connect or --tcp-server-address."
 	case errors.Is(err, client.ErrNotFound) && node != nil:
 		return whatThereIs(node, err)
+	case errors.Is(err, wire.ErrInvalidKeyValueLength):
+		return "Set the key with --message-key."
+	case errors.Is(err, client.ErrUnavailable) && node != nil && !strings.HasPrefix(pathOf(node), "whippet cluster"):
+		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a primary."
 	}
 	return ""
 }
@@ -138,6 +142,9 @@ func whatThereIs(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrPartitionNotFound):
 		return fmt.Sprintf("Partition IDs start at 0. Run \"whippet topic get %s %s\" to see the partition count.", stream, topic)
 	case errors.Is(err, wire.ErrConsumerGroupIdNotFound), errors.Is(err, wire.ErrConsumerGroupNameNotFound):
+		if cmd, ok := node.Target.Addr().Interface().(*groupDeleteCmd); ok && !cmd.Kafka {
+			return fmt.Sprintf("Run \"whippet consumer-group list %s %s\" to see what exists.\nTo delete a Kafka group, add --kafka.", stream, topic)
+		}
 		list = fmt.Sprintf("whippet consumer-group list %s %s", stream, topic)
 		create = fmt.Sprintf("whippet consumer-group create %s %s NAME", stream, topic)
 	case errors.Is(err, wire.ErrTopicIdNotFound), errors.Is(err, wire.ErrTopicNameNotFound):

@@ -330,6 +330,9 @@ func (c *optionsCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "describe the options of %ss", c.Scope)
 	}
+	if scope == wire.ScopeTopic && inv.Name != referenceName {
+		catalog.Entries = completeTopicCatalog(inv.ctx, conn, catalog.Entries)
+	}
 	views := make([]optionSpecView, 0, len(catalog.Entries))
 	var rows [][]string
 	for _, e := range catalog.Entries {

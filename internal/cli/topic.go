@@ -124,11 +124,10 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	if partitions == 0 {
 		partitions = client.NoPartitions
 	}
-	t, err := conn.CreateTopic(inv.ctx, c.Stream.name(), string(c.Name), client.TopicConfig{
-		Partitions: partitions, Options: c.options(options, compression, expiry, size),
-	})
+	options = c.options(options, compression, expiry, size)
+	t, err := conn.CreateTopic(inv.ctx, c.Stream.name(), string(c.Name), client.TopicConfig{Partitions: partitions, Options: options})
 	if err != nil {
-		return failed(explainFactor(inv.ctx, conn, err), "create topic %q in stream %s", c.Name, c.Stream)
+		return failed(explainFactor(inv.ctx, conn, explainCreateOptions(err, options)), "create topic %q in stream %s", c.Name, c.Stream)
 	}
 	inv.out.Result(viewTopicDetails(t),
 		fmt.Sprintf("Created topic %s/%s (%s)", c.Stream, c.Name, plural(c.Partitions, "partition")),
@@ -330,6 +329,9 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	}
 	err = conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), options)
 	if err != nil {
+		if wasErr == nil {
+			err = explainOptionConflict(err, options, was.Options)
+		}
 		return failed(explainFactor(inv.ctx, conn, err), "update %s", c.topicArgs)
 	}
 	changed := ""
@@ -346,7 +348,7 @@ type topicGetCmd struct {
 	topicArgs `embed:""`
 }
 
-// Run shows the topic.
+// Run shows the topic. If a partition is unavailable, it shows the topic without the consumers that delay retention, and fails.
 func (c *topicGetCmd) Run(inv *invocation) error {
 	inv.out.Executing("get topic with ID: %s from stream with ID: %s", c.Topic, c.Stream)
 	conn, err := inv.connect()
@@ -360,10 +362,6 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	}
 	if err != nil {
 		return failed(err, "get %s", c.topicArgs)
-	}
-	held, err := heldBack(inv.ctx, conn, c.topicArgs)
-	if err != nil {
-		return err
 	}
 	rows := [][]string{
 		{"Topic id", strconv.FormatUint(uint64(t.ID), 10)},
@@ -383,7 +381,6 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		}
 	}
 	view := viewTopicDetails(t)
-	view.Held = held
 	placement, err := topicPlacement(inv.ctx, conn, c.Stream.name(), c.Topic.name())
 	if err != nil {
 		return failed(err, "get the replicas of %s", c.topicArgs)
@@ -394,6 +391,8 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 			rows = append(rows, placementRows(placement)...)
 		}
 	}
+	held, heldErr := heldBack(inv.ctx, conn, c.topicArgs)
+	view.Held = held
 	for _, h := range held {
 		rows = append(rows, []string{"Held back", h.String()})
 	}
@@ -402,7 +401,7 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		inv.out.Line("Unread messages are kept beyond the retention limits; see the server setting %s.",
 			"data_maintenance.messages.keep_unread_for")
 	}
-	return nil
+	return heldErr
 }
 
 // durabilityRows returns the durability options that the server reports for a topic.
@@ -417,6 +416,8 @@ func durabilityRows(o wire.Options) (rows [][]string) {
 
 // heldBack are the consumers for which messages are kept that would be gone otherwise.
 func heldBack(ctx context.Context, conn *client.Client, t topicArgs) ([]holderView, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
 	holders, err := conn.Holders(ctx, t.Stream.name(), t.Topic.name())
 	if errors.Is(err, wire.ErrInvalidCommand) || err == nil && len(holders) == 0 { // a server of another make does not know
 		return nil, nil
