@@ -52,7 +52,8 @@ func (s *Server) explainForeignDirectory(err *nodedir.IdentityError) error {
 		id, _ := strconv.Atoi(err.Found)
 		given, owner = fmt.Sprintf("--replica-id: got %d", s.cfg.ReplicaID), fmt.Sprintf("replica %d", id-1)
 	case !s.cfg.Cluster.Enabled:
-		given, owner = "cluster.enabled: got false", "a cluster member"
+		return fmt.Errorf("cluster.enabled: got false, but the data in %s belongs to a cluster member: set cluster.enabled = true, which "+
+			"--join also implies, or choose another data directory (path)", s.cfg.Path)
 	}
 	return s.foreignDirectory(given, owner)
 }

@@ -117,11 +117,14 @@ func (a *authenticator) recordFailedLogin(pw *wire.LoginRegister, token *wire.Lo
 	if !errors.As(err, &ev) || ticket {
 		return
 	}
-	name := ""
+	name, reason := "", ev.Reason
 	if pw != nil {
 		name = pw.Username
+		if reason == wire.EvictInvalidToken && pw.Password != "" { // a wrong password was also tried as a token
+			reason = wire.EvictInvalidCredentials
+		}
 	}
-	a.penalize(name, ev.Reason.String())
+	a.penalize(name, reason.String())
 }
 
 func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{Reason: reason} }
