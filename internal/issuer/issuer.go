@@ -37,6 +37,9 @@ func canonicalIssuer(name string) string {
 // ErrNotForeign means that a token is not signed with a key pair, so no trusted issuer has made it.
 var ErrNotForeign = errors.New("the token is not signed with an RSA or ECDSA key")
 
+// ErrKeysUnavailable means that a token may be valid: its key is not cached, and the issuer's keys could not be fetched.
+var ErrKeysUnavailable = errors.New("the issuer's keys could not be fetched")
+
 // Verifier verifies tokens. Its methods may be called from any goroutine.
 type Verifier struct {
 	cfg     config.JWT
@@ -114,6 +117,9 @@ func (v *Verifier) verifyWith(ctx context.Context, token string, set *keySet) er
 	if errors.Is(err, jwt.ErrTokenUnverifiable) || errors.Is(err, jwt.ErrTokenSignatureInvalid) {
 		set.refresh(ctx)
 		_, err = parser.ParseWithClaims(token, &jwt.RegisteredClaims{}, set.keys.Keyfunc)
+	}
+	if errors.Is(err, jwt.ErrTokenUnverifiable) && set.failing.Load() {
+		return fmt.Errorf("%w: %w", ErrKeysUnavailable, err)
 	}
 	return err
 }

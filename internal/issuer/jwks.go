@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/MicahParks/jwkset"
@@ -36,7 +37,8 @@ type keySet struct {
 	keys   keyfunc.Keyfunc // never waits for a fetch
 
 	flight  singleflight.Group
-	fetched time.Time // used within flight only
+	fetched time.Time   // used within flight only
+	failing atomic.Bool // the last fetch has failed
 }
 
 func newKeySet(url string, log *slog.Logger) (*keySet, error) {
@@ -70,7 +72,8 @@ func (s *keySet) refresh(ctx context.Context) {
 			return nil, nil
 		}
 		s.fetched = time.Now()
-		if err := s.fetch(ctx); err != nil && ctx.Err() == nil {
+		err := s.fetch(ctx)
+		if s.failing.Store(err != nil); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot fetch the keys of a trusted issuer; the cached keys stay in use", "error", err)
 		}
 		return nil, nil

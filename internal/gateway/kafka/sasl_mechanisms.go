@@ -3,6 +3,7 @@ package kafka
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"strings"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/issuer"
+	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -85,11 +88,17 @@ func (c *conn) loginBearer(message []byte) (reply []byte, done bool, err error) 
 	if !ok {
 		return nil, true, errMalformedSASL
 	}
-	return nil, true, c.client.LoginVerified(user, func() (broker.Identity, error) {
+	keysMissing := false
+	err = c.client.LoginVerified(user, func() (broker.Identity, error) {
 		grant, err := c.g.cfg.Issuers.Verify(c.g.ctx, token)
 		c.sessionEnd = time.Now().Add(min(time.Until(grant.Expires), maxSessionLifetime))
+		keysMissing = errors.Is(err, issuer.ErrKeysUnavailable)
 		return grant.Identity, err
 	})
+	if keysMissing {
+		err = wire.ErrTransientNotAccepted
+	}
+	return nil, true, err
 }
 
 func (c *conn) newScramExchange(m credential.ScramMechanism) saslStep {
