@@ -310,6 +310,9 @@ func (c *conn) respond(x exchange) error {
 	if resp == nil {
 		return err
 	}
+	if err := c.reserveGroupData(resp); err != nil {
+		return err
+	}
 	buf := gateway.GetBuffer(c.records.inlined + slack)
 	defer buf.Release()
 	if fetched, ok := resp.(*kmsg.FetchResponse); ok {

@@ -15,6 +15,7 @@ import (
 const (
 	listedTopicSize     = 512
 	listedPartitionSize = 256
+	listedEntrySize     = 64      // of a group, a member or an offset, without its strings
 	listedConfigsSize   = 8 << 10 // of one topic
 )
 
@@ -86,4 +87,51 @@ func metadataSize(access *broker.KafkaAccess, req *kmsg.MetadataRequest) (size i
 
 func configsSize(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) int64 {
 	return int64(min(len(req.Resources), access.Catalog.TopicCount())) * listedConfigsSize
+}
+
+// groupDataSize estimates how much of a response is stored data of consumer groups, of which a request of a few bytes can ask for
+// megabytes. Until the response is encoded it shares that data with the coordinator.
+func groupDataSize(resp kmsg.Response) int64 {
+	size := 0
+	switch resp := resp.(type) {
+	case *kmsg.JoinGroupResponse:
+		for _, m := range resp.Members {
+			size += listedEntrySize + len(m.MemberID) + len(stringOf(m.InstanceID)) + len(m.ProtocolMetadata)
+		}
+	case *kmsg.SyncGroupResponse:
+		size = listedEntrySize + len(resp.MemberAssignment)
+	case *kmsg.ListGroupsResponse:
+		for _, g := range resp.Groups {
+			size += listedEntrySize + len(g.Group) + len(g.ProtocolType)
+		}
+	case *kmsg.DescribeGroupsResponse:
+		for _, g := range resp.Groups {
+			for _, m := range g.Members {
+				size += listedEntrySize + len(m.MemberID) + len(stringOf(m.InstanceID)) + len(m.ClientID)
+				size += len(m.ProtocolMetadata) + len(m.MemberAssignment)
+			}
+		}
+	case *kmsg.OffsetFetchResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				size += listedEntrySize + len(stringOf(p.Metadata))
+			}
+		}
+		for _, g := range resp.Groups {
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					size += listedEntrySize + len(stringOf(p.Metadata))
+				}
+			}
+		}
+	}
+	return int64(size)
+}
+
+// reserveGroupData charges the group data of a response to the listings account until the response has been written.
+func (c *conn) reserveGroupData(resp kmsg.Response) error {
+	if !c.reserveListing(groupDataSize(resp)) {
+		return refuse("%s request: %v", kmsg.NameForKey(resp.Key()), c.g.cfg.Memory[memory.Listings].Busy())
+	}
+	return nil
 }

@@ -2,7 +2,11 @@ package kafka
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
@@ -29,5 +33,34 @@ func TestListingsAreBounded(t *testing.T) {
 	}
 	if account.Used() != 0 {
 		t.Errorf("%d bytes remain", account.Used())
+	}
+}
+
+// A request of a few bytes can ask for all that a group has stored, and every connection that does not read holds a copy of it.
+func TestLargeGroupResponsesAreCharged(t *testing.T) {
+	data, text := make([]byte, 1<<20), strings.Repeat("x", 1<<10)
+	offsets := slices.Repeat([]kmsg.OffsetFetchResponseTopicPartition{{Metadata: &text}}, 1<<10)
+	groupOffsets := slices.Repeat([]kmsg.OffsetFetchResponseGroupTopicPartition{{Metadata: &text}}, 1<<10)
+	for _, resp := range []kmsg.Response{
+		&kmsg.OffsetFetchResponse{Topics: []kmsg.OffsetFetchResponseTopic{{Partitions: offsets}}},
+		&kmsg.OffsetFetchResponse{
+			Version: 8, Groups: []kmsg.OffsetFetchResponseGroup{{Topics: []kmsg.OffsetFetchResponseGroupTopic{{Partitions: groupOffsets}}}},
+		},
+		&kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{
+			{Members: []kmsg.DescribeGroupsResponseGroupMember{{ProtocolMetadata: data, MemberAssignment: data}}},
+		}},
+		&kmsg.ListGroupsResponse{Groups: slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: text}}, 1<<10)},
+		&kmsg.JoinGroupResponse{Members: []kmsg.JoinGroupResponseMember{{ProtocolMetadata: data}}},
+		&kmsg.SyncGroupResponse{MemberAssignment: data},
+	} {
+		c := &conn{g: &Gateway{cfg: Config{Memory: memory.New(1<<30, 1, 0)}}, closing: t.Context()}
+		account := &c.g.cfg.Memory[memory.Listings]
+		err := c.reserveGroupData(resp)
+		if size := len(appendResponse(nil, 1, resp)); account.Used() < int64(size) {
+			t.Errorf("%T: %d of %d bytes are charged", resp, account.Used(), size)
+		}
+		if c.release(exchange{}); err != nil || account.Used() != 0 {
+			t.Errorf("%T: error %v, and %d bytes remain", resp, err, account.Used())
+		}
 	}
 }
