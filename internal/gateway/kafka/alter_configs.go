@@ -110,6 +110,12 @@ func (g *Gateway) configure(
 	ctx context.Context, access *broker.KafkaAccess, kind kmsg.ConfigResourceType, name string, validateOnly bool,
 	edit func(configSet) (configSet, error),
 ) error {
+	if kind == kmsg.ConfigResourceTypeBroker {
+		// A broker has no dynamic configs, so deleting them succeeds. kafka-reassign-partitions does that to remove its throttles.
+		if after, err := edit(configSet{}); err == nil && len(after) == 0 {
+			return authorizeCluster(access, metadata.RuleManageServers)
+		}
+	}
 	if kind != kmsg.ConfigResourceTypeTopic {
 		return errorf(codeInvalidRequest, "only topic configs can be altered; a node's settings are in its configuration file")
 	}

@@ -10,6 +10,7 @@ import (
 )
 
 // taggedSince has the tagged response fields of the offered APIs, with their first versions in the message schemas of Apache Kafka 4.4.
+// The other APIs have none.
 var taggedSince = map[kmsg.Key]map[string]int16{
 	kmsg.Produce: {"Topics.Partitions.CurrentLeader": 10, "Brokers": 10},
 	kmsg.Fetch: {
