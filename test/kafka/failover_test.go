@@ -51,15 +51,18 @@ type rig struct {
 	acked map[position]string
 }
 
-func startRig(t *testing.T) *rig {
+func startRig(t *testing.T) *rig { return startNodes(t, 3, "") }
+
+// startNodes starts a cluster with additional lines of configuration.
+func startNodes(t *testing.T, nodes int, settings string) *rig {
 	program := must(testbin.Whippet())
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	ports := must(localnode.KafkaPorts(0, 3))
+	ports := must(localnode.KafkaPorts(0, nodes))
 	r := &rig{t: t, ctx: ctx, leaders: map[[2]int32]int32{}, acked: map[position]string{}}
 	r.cluster = must(localnode.StartCluster(ctx, localnode.ClusterConfig{
-		Executable: program, Dir: t.TempDir(), Nodes: 3, KafkaPorts: ports,
-		Settings: "kafka.anonymous_user = \"iggy\"\nkafka.default_partitions = " + strconv.Itoa(partitions),
+		Executable: program, Dir: t.TempDir(), Nodes: nodes, KafkaPorts: ports,
+		Settings: "kafka.anonymous_user = \"iggy\"\nkafka.default_partitions = " + strconv.Itoa(partitions) + "\n" + settings,
 	}))
 	t.Cleanup(func() { _ = r.cluster.Stop() })
 	for _, port := range ports {

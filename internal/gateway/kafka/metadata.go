@@ -89,13 +89,14 @@ func findTopic(access *broker.KafkaAccess, name string, rule metadata.Rule) (*me
 	if !metadata.ValidKafkaName(name) {
 		return nil, errInvalidName
 	}
-	return access.Topic(name, rule)
+	return currentTopic(access, name, rule)
 }
 
 // topicIDs resolves the topics of one request that are given by name or by id.
 type topicIDs struct {
 	access *broker.KafkaAccess
 	names  map[[16]byte]string // built on first use
+	synced bool                // names is from a catalog that has caught up
 }
 
 func (ids *topicIDs) nameOf(name *string, id [16]byte) (string, error) {
@@ -103,15 +104,26 @@ func (ids *topicIDs) nameOf(name *string, id [16]byte) (string, error) {
 		return *name, nil
 	}
 	if ids.names == nil {
-		ids.names = map[[16]byte]string{}
-		for t := range ids.access.Topics(metadata.RulePollRouting) {
-			ids.names[ids.access.Catalog.KafkaTopicID(t)] = t.Kafka.Name
+		ids.index()
+	}
+	if _, known := ids.names[id]; !known && !ids.synced {
+		if !ids.access.SyncCatalog() { // see currentTopic
+			return "", wire.ErrTransientNotAccepted
 		}
+		ids.synced = true
+		ids.index()
 	}
 	if name, ok := ids.names[id]; ok {
 		return name, nil
 	}
 	return "", errUnknownTopicID
+}
+
+func (ids *topicIDs) index() {
+	ids.names = map[[16]byte]string{}
+	for t := range ids.access.Topics(metadata.RulePollRouting) {
+		ids.names[ids.access.Catalog.KafkaTopicID(t)] = t.Kafka.Name
+	}
 }
 
 // autoCreate creates the missing topics that the user may create, and returns the errors by topic.
@@ -196,7 +208,7 @@ func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []N
 			}
 		}
 		if at := slices.Index(p.Members, p.Preferred); at > 0 { // tools take the first replica for the preferred leader
-			out.Replicas[0], out.Replicas[at] = out.Replicas[at], out.Replicas[0]
+			out.Replicas = slices.Concat(out.Replicas[at:], out.Replicas[:at])
 		}
 	}
 	return topic

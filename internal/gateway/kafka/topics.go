@@ -34,6 +34,15 @@ func requestTimeout(millis int32) time.Duration {
 	return min(time.Duration(millis)*time.Millisecond, maxRequestTimeout)
 }
 
+// currentTopic is [broker.KafkaAccess.Topic], but catches up with the metadata leader before it reports a topic as unknown. librdkafka
+// fails the queued records of such a topic, and admin clients take the answer as final.
+func currentTopic(access *broker.KafkaAccess, name string, rule metadata.Rule) (*metadata.Topic, error) {
+	if access.Catalog.KafkaTopic(name) == nil && !access.SyncCatalog() {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return access.Topic(name, rule)
+}
+
 // changeTopics calls change for each of a request's n topics, and passes the outcomes to report.
 func (c *conn) changeTopics(n int, millis int32, change func(context.Context, int) error, report func(i int, code int16, message *string)) {
 	if n > maxTopicChanges {
@@ -147,7 +156,7 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 		if err != nil {
 			return err
 		}
-		t, err := access.Topic(name, metadata.RuleManageTopic)
+		t, err := currentTopic(access, name, metadata.RuleManageTopic)
 		if err != nil {
 			return err
 		}
@@ -169,7 +178,7 @@ func (c *conn) createPartitions(access *broker.KafkaAccess, req *kmsg.CreatePart
 	var grown []string
 	c.changeTopics(len(req.Topics), req.TimeoutMillis, func(ctx context.Context, i int) error {
 		asked := &req.Topics[i]
-		t, err := access.Topic(asked.Topic, metadata.RuleManageTopic)
+		t, err := currentTopic(access, asked.Topic, metadata.RuleManageTopic)
 		if err != nil {
 			return err
 		}

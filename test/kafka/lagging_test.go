@@ -1,0 +1,54 @@
+package kafka
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// librdkafka fails the queued records of a topic that a broker reports as unknown, and admin clients take that answer as final.
+func TestLaggingNodeDoesNotDenyThatATopicExists(t *testing.T) {
+	r := startRig(t)
+	nodes := r.cluster.Nodes()
+	lagging := r.client(kgo.RequestRetries(0)).SeedBrokers()[2]
+	r.eventually("the last node", func() bool { _, err := kmsg.NewPtrMetadataRequest().RequestWith(r.ctx, lagging); return err == nil })
+	must(0, nodes[2].Stop())
+	admin := kadm.NewClient(r.client())
+	var id kadm.TopicID
+	r.eventually("the topic", func() bool {
+		_, _ = admin.CreateTopic(r.ctx, 1, -1, nil, topic)
+		topics, _ := admin.ListTopics(r.ctx, topic)
+		id = topics[topic].ID
+		return topics.Has(topic)
+	})
+	for _, n := range nodes[:2] {
+		n.Kill()
+		<-n.Process().Done()
+	}
+	must(0, nodes[2].StartAgain(r.ctx))
+
+	ask := func(req kmsg.Request) (resp kmsg.Response) {
+		r.eventually("a response", func() bool {
+			var err error
+			resp, err = lagging.Request(r.ctx, req)
+			return err == nil
+		})
+		return resp
+	}
+	described := ask(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}, {TopicID: id}}}).(*kmsg.MetadataResponse)
+	if len(described.Topics) != 2 {
+		t.Errorf("got %+v", described.Topics)
+	}
+	for _, got := range described.Topics {
+		if got.ErrorCode != kerr.LeaderNotAvailable.Code {
+			t.Errorf("Metadata: %v", kerr.ErrorForCode(got.ErrorCode))
+		}
+	}
+	deleted := ask(&kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new(topic)}}})
+	if code := deleted.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != kerr.RequestTimedOut.Code {
+		t.Errorf("DeleteTopics: %v", kerr.ErrorForCode(code))
+	}
+}
