@@ -107,6 +107,9 @@ type group struct {
 	factor int
 }
 
+// coordinatorsTopic is the group.topic of the coordinators.
+const coordinatorsTopic = 0
+
 // groups yields all partitions and coordinators.
 func groups(cat *metadata.Catalog) iter.Seq[*group] {
 	return func(yield func(*group) bool) {
@@ -119,7 +122,7 @@ func groups(cat *metadata.Catalog) iter.Seq[*group] {
 				}
 			}
 		}
-		g.topic, g.factor = 0, cat.ReplicationFactor(nil)
+		g.topic, g.factor = coordinatorsTopic, cat.ReplicationFactor(nil)
 		for _, p := range cat.Coordinators() {
 			if g.Partition, g.ref = p, metadata.CoordinatorRef(p); !yield(&g) {
 				return
@@ -149,9 +152,18 @@ func planGroups(cat *metadata.Catalog, view *View, policy Policy) []metadata.Tar
 	limits := placement.Limits{
 		MovesPerNode: policy.MovesPerNode, BalanceReplicas: policy.Balance, BalancePrimaries: policy.Balance && !policy.KeepPrimaries,
 	}
-	for _, m := range placement.Plan(&v, limits) {
-		p, _ := cat.Lookup(refs[m.Group])
-		targets = append(targets, metadata.Target{Group: refs[m.Group], Epoch: p.Epoch(), Voters: m.Voters, Preferred: m.Preferred})
+	// Coordinators hold almost no data, so they are spread separately and never make up for a node's share of the partitions.
+	all, partitions := v.Groups, len(v.Groups)
+	for partitions > 0 && all[partitions-1].Topic == coordinatorsTopic {
+		partitions--
+	}
+	for _, class := range [...]struct{ first, end int }{{0, partitions}, {partitions, len(all)}} {
+		v.Groups = all[class.first:class.end]
+		for _, m := range placement.Plan(&v, limits) {
+			ref := refs[class.first+m.Group]
+			p, _ := cat.Lookup(ref)
+			targets = append(targets, metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: m.Voters, Preferred: m.Preferred})
+		}
 	}
 	return targets
 }
