@@ -2,15 +2,13 @@ package store
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestKeysExpireWhileAnotherIsUpdated(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		c := newCompacted(t, "cleanup.policy", "compact,delete", "message_expiry", "20s", "max.compaction.lag.ms", "1000")
 		for range 8 {
 			batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("v"), Headers: wire.KeyHeaders([]byte("hot"), false)}})
