@@ -108,17 +108,15 @@ func TestH08Catalogue(t *testing.T) {
 			"size_of_messages_required_to_save": "uint64", "preallocate_segments": "bool",
 		}
 		streams, users := 0, 0
-		complete := s.transport == "http" || speaks012(s.tool) // HTTP serves the catalog of both protocol versions
-		if complete {
-			want["name"], streams, users = "string", 5, 2
-		}
-		if complete || s.tool == "cli" { // the CLI adds the keys that --set takes
-			want["partition_resize_policy"], want["replication_factor"], want["kafka_name"] = "string", "uint32", "string"
+		if s.transport == "http" || speaks012(s.tool) { // HTTP serves the catalog of both protocol versions
+			want["name"], want["partition_resize_policy"], want["replication_factor"] = "string", "string", "uint32"
+			want["kafka_name"] = "string"
 			for _, key := range []string{
 				"cleanup.policy", "delete.retention.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "segment.ms",
 			} {
 				want[key] = "string"
 			}
+			streams, users = 5, 2
 		}
 		got := map[string]string{}
 		for _, o := range s.DescribeOptions("topic") {
