@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"iter"
 	"math"
@@ -172,26 +173,30 @@ func (w *KeptBuilder) Add(of *Run, frame []byte) {
 	le.PutUint32(run[offRunLength:], uint32(len(run)-runHeaderSize))
 }
 
-//nolint:gochecknoglobals // pools
+// Neither may create a channel on first use: that would tie it to one synctest bubble, and crash the next. So the encoders are used as
+// streams, and the decoder, which is safe for concurrent use, is created at startup.
+//
+//nolint:gochecknoglobals // shared codecs
 var (
 	keptEncoders = sync.Pool{New: func() any {
 		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(512<<10),
 			zstd.WithEncoderCRC(false)) // only invalid options fail
 		return e
 	}}
-	keptDecoders = sync.Pool{New: func() any {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
-		return d
-	}}
+	keptDecoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecodeAllCapLimit(true))
 )
 
 // Finish appends the record with the messages that were added to dst, and empties the builder.
 func (w *KeptBuilder) Finish(dst []byte, partition uint32, k Kept) []byte {
 	start := len(dst)
-	dst = append(dst, make([]byte, headerSize)...)
+	out := bytes.NewBuffer(append(dst, make([]byte, headerSize)...))
 	encoder := keptEncoders.Get().(*zstd.Encoder)
-	dst = encoder.EncodeAll(w.runs, dst)
+	encoder.ResetContentSize(out, int64(len(w.runs)))
+	_, _ = encoder.Write(w.runs) // a buffer does not fail
+	_ = encoder.Close()
+	encoder.Reset(nil)
 	keptEncoders.Put(encoder)
+	dst = out.Bytes()
 	flags := uint32(keptCompressed)
 	if len(dst)-start-headerSize >= len(w.runs) {
 		dst, flags = append(dst[:start+headerSize], w.runs...), 0
@@ -255,10 +260,8 @@ func openKept(record []byte) (Runs, error) {
 	if le.Uint32(record[offFlags:])&keptCompressed == 0 {
 		runs = append(runs, record[headerSize:]...)
 	} else {
-		decoder := keptDecoders.Get().(*zstd.Decoder)
-		defer keptDecoders.Put(decoder)
 		var err error
-		if runs, err = decoder.DecodeAll(record[headerSize:], runs); err != nil {
+		if runs, err = keptDecoder.DecodeAll(record[headerSize:], runs); err != nil {
 			return nil, errKept
 		}
 	}
