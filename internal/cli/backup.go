@@ -86,6 +86,7 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.out.Executing("backup to %s", v.Store)
+	inv.globals.EncryptionKey = "" // it encrypts the backup's files; messages are copied as they are stored
 	conn, err := inv.connect()
 	if err != nil {
 		return err
