@@ -68,7 +68,7 @@ func TestUnknownVersionIsRefused(t *testing.T) {
 
 			err = startOn(t, fs)
 			known := byte(1)
-			if tt.name == "state in a checkpoint" {
+			if tt.name == "state in a checkpoint" || tt.file == "node.meta" {
 				known = 2
 			}
 			var version *segment.VersionError
