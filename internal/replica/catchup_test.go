@@ -837,6 +837,7 @@ func TestCopyOfADamagedSegment(t *testing.T) {
 		"rotten":  func(fs *vfs.Mem, s segment.Info) error { fs.Corrupt(s.File, middle(s), 1); return nil },
 		"missing": func(fs *vfs.Mem, s segment.Info) error { return fs.Remove(s.File) },
 		"short":   func(fs *vfs.Mem, s segment.Info) error { return truncate(fs, s.File, middle(s)) },
+		"sector":  func(fs *vfs.Mem, s segment.Info) error { fs.BreakSector(s.File, middle(s)); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, b := copyCluster(t, 3, withData(16<<10, 200))

@@ -30,7 +30,7 @@ import (
 //	               4  1  0 = data follows, 1 = not found, 2 = busy
 //	               5  3  zero
 //	               8  8  number of bytes that follow
-//	chunk  (16+n): 0  4  length of the chunk, at most 64 KiB
+//	chunk  (16+n): 0  4  length of the chunk, at most 64 KiB; 0 = the sender cannot read the file
 //	               4  4  zero
 //	               8  8  XXH3-64 of its bytes
 //	              16  n  bytes
@@ -58,6 +58,7 @@ var (
 	errBulk     = errors.New("snapshot: malformed message")
 	errNotFound = errors.New("snapshot: requested data not found on the peer")
 	errBusy     = errors.New("snapshot: peer is serving too many transfers")
+	errPeerDisk = errors.New("snapshot: peer cannot read the file")
 )
 
 type request struct {
@@ -148,8 +149,9 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 			}
 		}
 		chunk := b[bulkChunk : bulkChunk+n]
-		// The response header is already sent, so only closing the connection can signal a failure.
 		if got, err := source.ReadAt(chunk, at); int64(got) < n {
+			clear(b[:bulkChunk])
+			_, _ = conn.Write(b[:bulkChunk]) // the connection is closed either way
 			return fmt.Errorf("snapshot: read file: %w", err)
 		}
 		le.PutUint32(b, uint32(n))
@@ -239,8 +241,11 @@ func fetch(ctx context.Context, conn net.Conn, q request, take func(chunk []byte
 			return fmt.Errorf("snapshot: read response: %w", err)
 		}
 		n := int64(le.Uint32(head[:]))
+		if n == 0 {
+			return errPeerDisk
+		}
 		// The length comes from another node.
-		if n == 0 || n > min(left, bulkBytes) {
+		if n > min(left, bulkBytes) {
 			return errBulk
 		}
 		chunk := buf[:n]

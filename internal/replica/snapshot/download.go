@@ -86,7 +86,7 @@ func (d *Download) Run() error {
 		}
 		if err := d.retry(ctx, func(ctx context.Context) error { return d.fetchSegment(ctx, p) }); err != nil {
 			// Connections that keep breaking at the same position point to the leader's disk. A single attempt proves nothing.
-			if IsMissing(err) || !d.service.cfg.NoRetry && !errors.Is(err, errBusy) {
+			if sourceDamaged(err) || !d.service.cfg.NoRetry && !errors.Is(err, errBusy) {
 				d.failedSegment = p.First
 			}
 			return err
@@ -95,11 +95,14 @@ func (d *Download) Run() error {
 	return Local(d.dir.Seal(d.Manifest))
 }
 
-// retry repeats a step while the download makes progress. Wrong or missing data is not retried: the leader must hear of it first.
+// sourceDamaged reports whether the leader's data is wrong, missing or unreadable.
+func sourceDamaged(err error) bool { return IsMissing(err) || errors.Is(err, errPeerDisk) }
+
+// retry repeats a step while the download makes progress. A damaged source is not retried: the leader must hear of it first.
 func (d *Download) retry(ctx context.Context, step func(context.Context) error) error {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		err := step(ctx)
-		if err == nil || IsLocal(err) || IsMissing(err) || d.service.cfg.NoRetry || time.Since(d.lastProgress) >= stallTimeout {
+		if err == nil || IsLocal(err) || sourceDamaged(err) || d.service.cfg.NoRetry || time.Since(d.lastProgress) >= stallTimeout {
 			return err
 		}
 		select {
