@@ -81,6 +81,13 @@ func (c *otherCall) confirm(base uint64) {
 // forwardRig is a node of three on which a partition has no leader that it knows
 // of, until the test says who it is.
 func forwardRig(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
+	r, o, p := forwardRigWithSoleMetadata(t, wait)
+	r.addLearner(r.parts.Metadata())
+	return r, o, p
+}
+
+// forwardRigWithSoleMetadata is a forwardRig whose metadata is always known to be current.
+func forwardRigWithSoleMetadata(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 	o := &others{calls: make(chan *otherCall, 64), down: map[uint64]bool{}}
 	r := newRigWith(t, metadata.Config{Nodes: []uint8{0, 1, 2}}, func(c *Config) { c.Peers, c.Forwarding = o, true },
 		func(_ *store.Config, c *route.Config) { c.Hold = wait })

@@ -9,7 +9,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// unled is node 1, which leads, until it follows a node that does not answer.
+// unled is node 1, which leads, until it follows a node that does not answer. It can follow only in groups that are not Sole.
 type unled struct {
 	*others
 
@@ -30,9 +30,12 @@ func (u *unled) Up(uint64) bool { return false }
 func TestStoredOffsetWithoutPrimary(t *testing.T) {
 	u := &unled{others: new(others)}
 	r := newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = u })
+	r.addLearner(r.parts.Metadata())
 	p := r.connect()
 	p.login()
 	stream, topic := p.topicOf(1)
+	_, top := r.machine.Catalog().Topic(stream, topic)
+	r.addLearner(&r.parts.Partition(top, top.Partitions[0]).Replica)
 	as, at := wire.SingleConsumer(wire.ID(1)), wire.SomePartition(0)
 	if _, err := p.do(&wire.StoreConsumerOffset{Consumer: as, Stream: stream, Topic: topic, Partition: at, Ack: wire.AckQuorum}); err != nil {
 		t.Fatal(err)

@@ -55,6 +55,7 @@ func TestPrimaryWithStaleMetadataKeepsMessages(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				peers := &staleFollower{unled: &unled{others: new(others)}}
 				r := retentionRig{newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = peers }, keepUnread(50*time.Second)).connect()}
+				r.r.addLearner(r.r.parts.Metadata())
 				peers.missed = func() { r.mustDo(tt.missed) }
 				r.login()
 				r.mustDo(&wire.CreateStream{Name: "s"})
@@ -76,7 +77,9 @@ func TestPrimaryWithStaleMetadataKeepsMessages(t *testing.T) {
 				peers.follows.Store(true)
 				time.Sleep(45 * time.Second)
 				synctest.Wait()
-				peers.follows.Store(false)
+				if peers.follows.Swap(false) {
+					t.Error("retention did not ask the metadata leader")
+				}
 				_, top := r.r.machine.Catalog().Topic(stream, topic)
 				if st := r.r.parts.Partition(top, top.Partitions[0]).Stats(); st.NextOffset-st.FirstOffset != tt.want {
 					t.Errorf("offsets %d to %d are left, want %d messages", st.FirstOffset, st.NextOffset, tt.want)

@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -123,6 +124,18 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	return r
 }
 
+// addLearner gives a running group a learner on a node that never answers. The group still commits alone, but its replica is not Sole.
+// Fake peers do not have that effect: Sole follows the Raft configuration.
+func (r *rig) addLearner(to *store.Replica) {
+	r.t.Helper()
+	learner := membership.ID(1, 2)
+	a := membership.Assignment{Epoch: 1, Voters: []uint64{1}, Learners: []uint64{learner}, Replicas: []uint64{1, learner}}
+	if err := r.host.Group(to.Group()).Mover().Assign(a); err != nil {
+		r.t.Fatal(err)
+	}
+	until(r.t, "the group has a learner", func() bool { return !to.Sole() })
+}
+
 // peer is a client without a gateway.
 type peer struct {
 	r       *rig
@@ -178,6 +191,15 @@ func (p *peer) do(req wire.Request) ([]byte, error) {
 		}
 		out.Release()
 		return payload, err
+	}
+	if q, ok := req.(*wire.AwaitMessages); ok {
+		var out Polled
+		defer out.Release()
+		later, err := p.conn.Await(q, false, &out, asked{p, 0})
+		if later {
+			err = p.next().Err
+		}
+		return nil, err
 	}
 	if q, ok := req.(*wire.ExportMessages); ok {
 		var out Polled
@@ -251,7 +273,7 @@ func (p *peer) login() {
 }
 
 // until waits for a condition that comes about in the background.
-func until(t *testing.T, what string, holds func() bool) {
+func until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	limit := time.After(10 * time.Second)
 	tick := time.NewTicker(5 * time.Millisecond)

@@ -97,7 +97,8 @@ func TestNoLastMessageWithoutProof(t *testing.T) {
 
 // A commit waits until its node leads again. The new term knows nothing of its turn, and lets the next owner read the offset before it.
 func TestNoCommitFromAnEarlierTerm(t *testing.T) {
-	r, _, p := forwardRig(t, 5*time.Second)
+	// A metadata leader with a lease lets the commit into the queue. The rig has no leases, and would refuse it before it takes a turn.
+	r, _, p := forwardRigWithSoleMetadata(t, 5*time.Second)
 	stream, topic, g := wire.Name("s"), wire.Name("t"), wire.Name("g")
 	e := r.elect(t, topic, 0)
 	p.post("x")

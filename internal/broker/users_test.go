@@ -89,6 +89,7 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		first         = wire.PollingStrategy{Kind: wire.StrategyFirst}
 		polls         = wire.PollMessages{Consumer: cons, Stream: s, Topic: tp, Partition: part, Strategy: first, Count: 1, AutoCommit: true}
 		offset        = wire.GetConsumerOffset{Consumer: cons, Stream: s, Topic: tp, Partition: part}
+		kafkaGroup    = wire.KafkaGroupRef{Stream: s, Topic: tp, Name: "g"}
 	)
 	table := map[wire.Code]needs{}
 	requests := map[wire.Code][]byte{}
@@ -149,6 +150,9 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{poll, &wire.GetConsumerOffsetRouting{GetConsumerOffset: offset}},
 		{poll, &wire.StoreConsumerOffset{Consumer: cons, Stream: s, Topic: tp, Partition: part}},
 		{poll, &wire.DeleteConsumerOffset{Consumer: cons, Stream: s, Topic: tp, Partition: part}},
+		{poll, &wire.GetKafkaGroup{Group: kafkaGroup}},
+		{poll, &wire.SetKafkaOffsets{Group: kafkaGroup, Offsets: []wire.KafkaOffset{{}}}},
+		{poll, &wire.DeleteKafkaGroup{Group: kafkaGroup}},
 		{send, &wire.SendMessages{Stream: s, Topic: tp, Partitioning: wire.PartitionID(0), Batch: batch}},
 		// Backup commands need ManageUsers and ManageStreams together, so no single flag is enough.
 		{needs{}, &wire.ExportCatalog{}},
@@ -161,6 +165,7 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 	}
 
 	r := newRig(t)
+	r.raiseVersion(metadata.Newest) // an older cluster refuses the newer commands
 	root := r.root()
 	type holder struct {
 		*peer
@@ -215,7 +220,10 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 			}
 			_, err := h.do(req)
 			if errors.Is(err, wire.ErrFeatureUnavailable) {
-				break // not offered yet; or a poll on a primary, which takes an attachment before it looks at rights
+				if info.Code != wire.CodePollMessagesOnPrimary && info.Code != wire.CodeAwaitMessagesOnPrimary {
+					t.Errorf("%v is unavailable, so its row is not checked", info.Code)
+				}
+				break // the rig does not serve polls on a primary, which need an attachment; package server tests them
 			}
 			want := slices.Contains(strings.Fields(table[info.Code][h.scope]), h.flag)
 			if allowed := !errors.Is(err, wire.ErrUnauthorized); allowed != want {
