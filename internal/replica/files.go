@@ -24,7 +24,8 @@ type groupFiles struct {
 	cfg   *GroupConfig
 	cache *segment.Cache
 
-	assignment *atomic.Pointer[membership.Assignment]
+	assignment   *atomic.Pointer[membership.Assignment]
+	onFlushError func(error) // for flushes that the group did not begin
 }
 
 // foundDamage is the corruption that was skipped while a log was opened.
@@ -117,7 +118,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	o.CheckTornEnd = cfg.Persisted && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
 	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl
 	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
-		o.Journal = h.journal.Journal
+		o.Journal, o.OnJournalFlushError = h.journal.Journal, f.onFlushError
 	}
 	log, found, err := dir.Open(o, l.index)
 	if err != nil {

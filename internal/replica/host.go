@@ -182,6 +182,7 @@ func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error
 	cfg.Voters = slices.Clone(cfg.Voters)
 	g = &Group{host: h, shard: h.shardOf(cfg.ID), cfg: cfg, machine: cfg.Machine}
 	g.files = groupFiles{host: h, cfg: &g.cfg, cache: g.shard.cache, assignment: &g.mover.assignment}
+	g.files.onFlushError = func(err error) { fenceIfFlushFailed(g, err) }
 	g.mover.g = g
 	g.mover.assignment.Store(cfg.Assignment.Clone())
 	if h.dir.Suspects.Exempt(cfg.ID, cfg.Epoch) {

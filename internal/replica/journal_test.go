@@ -1,14 +1,18 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/journal"
 	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -118,6 +122,26 @@ func TestJournalReplay(t *testing.T) {
 		t.Errorf("version %d, journal %v after a graceful shutdown", version, has)
 	}
 	check("shutdown", fs.CrashClone(1))
+}
+
+// An idle group has no write of its own that would reveal that its log has become unusable.
+func TestFailedJournalCheckpointFencesIdleGroup(t *testing.T) {
+	t.Parallel()
+	failing := ""
+	h := openJournalHost(t, vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+		if failing != "" && strings.HasPrefix(op.Name, failing) && op.Kind == vfs.OpSync {
+			return syscall.EIO
+		}
+		return nil
+	}), testBoot, true)
+	h.startGroups()
+	h.write(5)
+	idle := h.groups[0]
+	failing, h.groups = idle.cfg.Dir+"/", h.groups[1:]
+	h.write(200) // fills the journal
+	if err := idle.Err(); !errors.Is(err, segment.ErrSyncFailed) {
+		t.Errorf("the group has the error %v, and its log %v", err, idle.Log().Err())
+	}
 }
 
 func TestJournalNeedsPermission(t *testing.T) {

@@ -152,10 +152,19 @@ func (l *Log) createGuard() {
 		return
 	}
 	_ = f.Close() // it is empty
-	l.journaled = &journalState{guard: guard, flush: l.Sync}
+	l.journaled = &journalState{guard: guard, flush: l.syncForJournal}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dirsChanged(l.dir)
+}
+
+// syncForJournal flushes the log so that the journal can reuse the space of its records.
+func (l *Log) syncForJournal() error {
+	err := l.Sync()
+	if err != nil && l.o.OnJournalFlushError != nil {
+		l.o.OnJournalFlushError(err)
+	}
+	return err
 }
 
 // leaveJournal voids the log's journal records. If the log cannot be flushed they stay valid, and the next start replays them.

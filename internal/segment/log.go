@@ -37,6 +37,10 @@ type Options struct {
 	// Journal, if not nil, lets Flush make small appends durable without a
 	// flush of the log. It requires SyncOnOpen.
 	Journal *journal.Journal
+	// OnJournalFlushError, if not nil, receives the error of a flush that the
+	// journal began, which the owner of an idle log would otherwise never see.
+	// It is called on any goroutine.
+	OnJournalFlushError func(error)
 	// Preallocate reserves the space of a segment when it is made.
 	Preallocate bool
 	// SameBoot says that the machine has not gone down since the log was last
