@@ -68,10 +68,10 @@ func (m *Membership) announcement() *announcement {
 
 // learn takes the table and the address from an announcement of this node's cluster.
 func (m *Membership) learn(a *announcement) {
-	if a.Cluster != m.record.Cluster {
+	t := a.table()
+	if a.Cluster != m.record.Cluster || t.Foreign(m.table.Load()) {
 		return
 	}
-	t := a.table()
 	if m.adopt(t); t.Seeded() && t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch() {
 		// The catalog may be unable to advance until the recovery election knows whom to ask.
 		_ = m.meta.Group.Mover().Assign(metadataAssignment(t)) // a decoded assignment is valid

@@ -78,7 +78,7 @@ func (o *SeedNodes) apply(c *change) wire.ErrorCode {
 		t.Nodes = append(t.Nodes, Node{ID: n.ID, Directory: start.Directory, Name: n.Name, Zone: n.Zone, Endpoints: n.Endpoints,
 			State: NodeActive})
 	}
-	t.seeded, t.defaultFactor = c.index, o.defaultFactor
+	t.seeded, t.seededAt, t.defaultFactor = c.index, c.time, o.defaultFactor
 	t.Metadata = Partition{ID: metadataID, Members: t.Active()}
 	return 0
 }

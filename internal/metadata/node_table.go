@@ -88,6 +88,7 @@ type NodeTable struct {
 	Metadata Partition
 
 	seeded        uint64 // log index of OpSeedNodes
+	seededAt      uint64 // its timestamp
 	reshaped      uint64 // log index at which the active nodes or their zones last changed; 0 = not since seeding
 	defaultFactor uint8  // the default replication factor at seeding
 }
@@ -97,6 +98,12 @@ func (c *Catalog) NodeTable() *NodeTable { return c.table }
 
 // Seeded reports whether the table is authoritative. Until then the configuration lists the nodes.
 func (t *NodeTable) Seeded() bool { return len(t.Nodes) > 0 }
+
+// Foreign reports whether two tables were seeded separately. Their clusters are then unrelated, even if they have the same name and ID,
+// and their indexes are not comparable.
+func (t *NodeTable) Foreign(other *NodeTable) bool {
+	return t.Seeded() && other.Seeded() && t.seededAt != other.seededAt
+}
 
 // Reshaped reports whether the active nodes or their zones have changed since seeding.
 func (t *NodeTable) Reshaped() bool { return t.reshaped != 0 }
@@ -145,6 +152,7 @@ func (t *NodeTable) Append(dst []byte) []byte {
 		return dst
 	}
 	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, t.Index), t.seeded), t.reshaped)
+	dst = le.AppendUint64(dst, t.seededAt)
 	return t.Metadata.appendAssignment(appendBytes(append(dst, t.defaultFactor), t.Metadata.Members))
 }
 
@@ -163,7 +171,8 @@ func (d *restored) nodeTable(r *reader) *NodeTable {
 	if !t.Seeded() {
 		return t
 	}
-	t.Index, t.seeded, t.reshaped, t.defaultFactor = d.entry(r, r.u64()), d.entry(r, r.u64()), d.entry(r, r.u64()), r.u8()
+	t.Index, t.seeded, t.reshaped = d.entry(r, r.u64()), d.entry(r, r.u64()), d.entry(r, r.u64())
+	t.seededAt, t.defaultFactor = r.u64(), r.u8()
 	t.Metadata = Partition{ID: metadataID, Members: r.replicas("metadata voters")}
 	d.assignment(r, &t.Metadata)
 	return t
