@@ -72,7 +72,7 @@ func (c *Checker) Verify(ctx context.Context, cluster *Cluster, stream, topic wi
 			continue
 		}
 		for _, p := range c.Partitions() {
-			if absent[p] {
+			if absent[p] && len(cluster.Nodes()) > 1 { // a standalone node does not go by the name that the harness gives it
 				continue // the node would pass the polls on to the primary, which proves nothing
 			}
 			compared[p] = true
