@@ -41,7 +41,10 @@ func (c *consumerLagCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "list topics")
 	}
-	views, err := lagOf(inv.ctx, conn, topics)
+	pool := lagPool{inv: inv, idle: make(chan *client.Client, lagConcurrency)}
+	defer pool.close()
+	pool.idle <- conn
+	views, err := lagOf(pool, topics)
 	if err != nil && len(views) == 0 {
 		return err
 	}
@@ -97,15 +100,46 @@ func (c *consumerLagCmd) topics(ctx context.Context, conn *client.Client) ([]top
 // named returns the identifier of a name, which may consist of digits.
 func named(name string) ident { return ident{wire.Name(name), name} }
 
+// lagPool gives each running query its own connection. A node answers the requests of a connection in order, so a topic with an
+// unreachable partition would delay all others until they time out too.
+type lagPool struct {
+	inv  *invocation
+	idle chan *client.Client
+}
+
+// readers is listedReaders on an idle or a new connection. A topic that has been deleted has no readers.
+func (p lagPool) readers(t topicArgs) (all []reader, err error) {
+	var conn *client.Client
+	select {
+	case conn = <-p.idle:
+	default:
+		if conn, err = p.inv.connectAgain(); err != nil {
+			return nil, err
+		}
+	}
+	if all, err = listedReaders(p.inv.ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
+		_ = conn.Close() // the node may still be working on the request
+		return all, err
+	}
+	p.idle <- conn
+	return all, nil
+}
+
+func (p lagPool) close() {
+	for len(p.idle) > 0 {
+		_ = (<-p.idle).Close() // it has only read
+	}
+}
+
 // lagOf returns the lag on those topics that could be queried, and the errors of the others.
-func lagOf(ctx context.Context, conn *client.Client, topics []topicArgs) ([]topicLagView, error) {
+func lagOf(pool lagPool, topics []topicArgs) ([]topicLagView, error) {
 	found, errs := make([][]reader, len(topics)), make([]error, len(topics))
 	var g errgroup.Group
 	g.SetLimit(lagConcurrency)
 	for i, t := range topics {
 		g.Go(func() error {
 			var err error
-			if found[i], err = listedReaders(ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
+			if found[i], err = pool.readers(t); err != nil {
 				errs[i] = failed(err, "get the lag on topic %s", t.path())
 			}
 			return nil

@@ -33,6 +33,8 @@ type invocation struct {
 	conn  *client.Client // nil until connect
 	trace *tracer        // nil without --debug
 
+	dialed client.Options // of conn
+
 	given       given // options that stand on the command line
 	fromSession bool  // the credentials are those of a login session
 }
@@ -104,6 +106,7 @@ func (inv *invocation) connectAnonymous() (*client.Client, error) {
 }
 
 func (inv *invocation) dial(o client.Options) (*client.Client, error) {
+	inv.dialed = o
 	o.Hooks = append(o.Hooks, &patience{
 		ctx: inv.ctx, w: inv.Stderr, all: len(o.Addresses), quiet: inv.globals.Quiet || inv.globals.JSON || o.Reconnect.Retries < 0,
 	})
@@ -114,16 +117,30 @@ func (inv *invocation) dial(o client.Options) (*client.Client, error) {
 		ctx, cancel = context.WithTimeoutCause(ctx, o.RequestTimeout, fmt.Errorf("%w after %v", errNoSignIn, o.RequestTimeout))
 		defer cancel()
 	}
-	c, err := client.New(o)
-	if err == nil {
-		if err = c.Connect(ctx); err != nil {
-			_ = c.Close() // it never connected
-		}
-	}
+	c, err := openClient(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	inv.conn = c
+	return c, nil
+}
+
+// connectAgain opens another connection like that of connect. The caller closes it.
+func (inv *invocation) connectAgain() (*client.Client, error) {
+	ctx, cancel := context.WithTimeout(inv.ctx, inv.dialed.RequestTimeout)
+	defer cancel()
+	return openClient(ctx, inv.dialed)
+}
+
+func openClient(ctx context.Context, o client.Options) (*client.Client, error) {
+	c, err := client.New(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Connect(ctx); err != nil {
+		_ = c.Close() // it never connected
+		return nil, err
+	}
 	return c, nil
 }
 
