@@ -51,7 +51,8 @@ func (s *Server) checkKeys() error {
 			return fmt.Errorf("scan for messages encrypted with key %s: %w", id, err)
 		}
 		if file != "" {
-			return fmt.Errorf("encryption.key: key %s is missing: messages from offset %d in %s are encrypted with it; configured keys: %s",
+			return fmt.Errorf("encryption.key: key %s is missing: messages from offset %d in %s are encrypted with it; configured keys: %s "+
+				"(keep the key until retention has deleted these messages, or a compaction pass has rewritten them)",
 				id, offset, file, cmp.Or(strings.Join(strings.Fields(given.String()), ", "), "none"))
 		}
 	}
