@@ -211,6 +211,9 @@ func (o *GrowKafkaTopic) apply(c *change) wire.ErrorCode {
 // ProducerIDBlock is the number of producer ids that one [OpReserveProducerIDs] reserves.
 const ProducerIDBlock = 1000
 
+// NextProducerID is greater than every producer id that has been reserved.
+func (c *Catalog) NextProducerID() uint64 { return c.nextProducerID }
+
 // reserveProducerIDs is the empty body of [OpReserveProducerIDs].
 type reserveProducerIDs struct{}
 

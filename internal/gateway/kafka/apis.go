@@ -65,6 +65,7 @@ func newAPITable() apiTable {
 		{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, start: onWriter((*conn).describeScram)},
 		{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0, start: onReader((*conn).alterScram)},
 		{key: kmsg.DescribeCluster, min: 0, max: 1, start: onWriter((*conn).describeCluster)},
+		{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, start: onWriter((*conn).consumerGroupHeartbeat)},
 	}
 }
 

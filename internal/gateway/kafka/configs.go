@@ -153,8 +153,8 @@ func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig
 	}
 	millis, expires := numericSetting(&topic, configRetentionMs)
 	switch {
-	case !topic.Deletes():
-		options = options.Set(wire.OptMessageExpiry, wire.Uint64Value(wire.Never)).Set(wire.OptMaxTopicSize, wire.Uint64Value(wire.Unlimited))
+	case !topic.Deletes(): // max_topic_size has no config that could restore it, so it stays; retention ignores it meanwhile
+		options = options.Set(wire.OptMessageExpiry, wire.Uint64Value(wire.Never))
 	case expires:
 		expiry := uint64(wire.Never)
 		if millis >= 0 && millis < math.MaxInt64/1000 {

@@ -45,6 +45,14 @@ func (c *conn) coordinatorNode(ctx context.Context, kind int8, key string) (Node
 	return none, coordinator.ErrUnavailable
 }
 
+// consumerGroupHeartbeat refuses group.protocol=consumer as Kafka does when that is disabled. The API is offered because librdkafka would
+// otherwise look for another coordinator forever, without reporting an error.
+func (*conn) consumerGroupHeartbeat(_ *broker.KafkaAccess, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
+	resp.ErrorCode, resp.ErrorMessage = codeUnsupportedVersion, new("group.protocol=consumer is not supported; set group.protocol=classic")
+	return resp
+}
+
 // initProducerID gives a producer a new id, also when it asks for a new epoch. Kafka does the same without transactions.
 func (c *conn) initProducerID(_ *broker.KafkaAccess, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)

@@ -115,6 +115,9 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if b.partition, err = access.Partition(b.producer.topic, b.producer.partition, metadata.RuleSend); err != nil {
 		return err
 	}
+	if err := checkProducerID(access, b.producer.id); err != nil {
+		return err
+	}
 	topic := b.partition.Topic
 	if limit := b.call.c.g.batchLimit(topic); len(batch) > limit {
 		return errorf(codeMessageTooLarge, "the batch has %d bytes, and %s is %d", len(batch), configMaxMessageBytes, limit)

@@ -9,9 +9,10 @@ import (
 )
 
 // franzTests are the tests of franz-go that use the broker in KGO_SEEDS, except those of share groups and transactions, and
-// TestConsumeRegex, which needs the topic __consumer_offsets.
+// TestConsumeRegex and Test848RegexBrokerResolves, which need the topic __consumer_offsets. The subtests for group.protocol=consumer
+// fall back to the classic protocol.
 const franzTests = `TestUnknownGroupOffsetFetchPinned TestPing TestIssue1034 TestIssue325 TestConsumeTopicRetrieval
-	TestConsumeTopicRetrieval_Many Test848RegexBrokerResolves TestIssue337 TestDirectPartitionPurge TestIssue434
+	TestConsumeTopicRetrieval_Many TestIssue337 TestDirectPartitionPurge TestIssue434
 	TestAddRemovePartitions TestPauseIssue489 TestPauseIssueOct2023 TestIssue523 TestIssue648 TestIssue810 TestIssue865
 	TestIssueFetchLargerThanBrokerMaxReadBytes TestPooling TestGroupSimple TestHookPollStart TestConsumeMaxDecompressBatchBytes TestGroupETL
 	TestClient_Produce TestIssue769 TestIssueProduceBrokerTooOldFailsRecords TestIssueProduceSyncManualPartitionNegativeDoesNotPanic
@@ -21,14 +22,15 @@ func TestFranzGoSuite(t *testing.T) {
 	names := strings.Fields(franzTests)
 	out, err := try(deadline(t), "", "env", "KGO_SEEDS="+startWhippet(t, 1).brokers, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=1000",
 		"KGO_TEST_MAX_TOPIC_PARTS=3", "KGO_LOG_LEVEL=none", "go", "test", "-vet=off", "-count=1", "-v", "-parallel=3",
+		"-skip=TestGroupETL/sticky/848/static", // after the fallback its members do not leave, and it waits for their sessions to expire
 		"-run=^("+strings.Join(names, "|")+")$", "github.com/twmb/franz-go/pkg/kgo")
 	if err != nil {
 		t.Fatalf("%v\nall output: %s", err, writeFile(t, "suite.log", out))
 	}
 	passed, skipped := strings.Count(out, "\n--- PASS"), regexp.MustCompile(`\n--- SKIP: \w+`).FindAllString(out, -1)
 	t.Logf("%d passed%s", passed, strings.Join(skipped, ""))
-	if passed+len(skipped) != len(names) || len(skipped) > 2 {
-		t.Errorf("want %d tests, of which at most two skip themselves", len(names))
+	if passed+len(skipped) != len(names) || len(skipped) > 1 {
+		t.Errorf("want %d tests, of which at most one skips itself", len(names))
 	}
 }
 
