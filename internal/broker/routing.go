@@ -58,10 +58,11 @@ func (c *Conn) routeOffset(bound *binding, q *wire.GetConsumerOffsetRouting) (wi
 
 // describeRoute names the primary of a partition.
 func (c *Conn) describeRoute(bound *binding, part *route.Partition) (wire.Reply, error) {
-	if !part.AwaitStart(c.ctx, partitionWait) {
+	server := part.AwaitServer(c.ctx, partitionWait)
+	if server == 0 {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	leader, nodes := c.b.cfg.Peers.Name(part.AwaitLeader(c.ctx).Leader), c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
+	leader, nodes := c.b.cfg.Peers.Name(server), c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
 	at := slices.IndexFunc(nodes, func(n wire.Node) bool { return n.Name == leader })
 	if at < 0 {
 		return nil, wire.ErrTransientNotAccepted

@@ -237,17 +237,13 @@ func (t *topicNames) fill(ctx context.Context, v *clusterStatusView) {
 
 func (t *topicNames) read(ctx context.Context) {
 	t.streams, t.topics = map[uint32]string{}, map[[2]uint32]string{}
-	streams, err := t.conn.Streams(ctx)
+	streams, err := t.conn.TopicActivity(ctx) // unlike a listing, it works while a partition is lost
 	if err != nil {
 		return
 	}
 	for _, s := range streams {
 		t.streams[s.ID] = s.Name
-		topics, err := t.conn.Topics(ctx, client.ID(s.ID))
-		if err != nil {
-			continue // it may have been deleted just now
-		}
-		for _, topic := range topics {
+		for _, topic := range s.Topics {
 			t.topics[[2]uint32{s.ID, topic.ID}] = topic.Name
 		}
 	}

@@ -103,6 +103,9 @@ func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []by
 func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
 	part, rejected := r.ledPartition(ctx, req)
 	if rejected != nil {
+		if r.wipedHere(req.Group) {
+			return &cluster.Reply{Status: errWiped}
+		}
 		return rejected
 	}
 	a := &pollAnswer{part: part, answer: answer}

@@ -39,12 +39,15 @@ type remoteStats struct {
 }
 
 // Stats returns the statistics of the local replica, or else those of the last [Router.AwaitStats]. It fails if there are none, or the
-// local replica is starting. A sole replica that has failed to start, and a deleted partition, have one empty segment.
+// local replica is starting or was wiped. Any other sole replica that has failed to start, and a deleted partition, have one empty
+// segment.
 func (p *Partition) Stats() (Stats, error) {
 	switch local := p.Local(); {
 	case local == nil:
 	case local.Running():
 		return Stats{Stats: local.Stats(), local: local}, nil
+	case local.Wiped():
+		return Stats{}, errWiped
 	case local.Failed() && local.Sole():
 		return Stats{Stats: local.Stats()}, nil
 	default:
@@ -100,8 +103,12 @@ func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic
 	}
 	err := r.query(ctx, queryStats, items)
 	for _, it := range items {
-		if it.status == 0 {
+		switch it.status {
+		case 0:
 			r.Partition(it.key).keepStats(it.result, asked)
+		case errWiped: // the last known statistics are void
+			r.Partition(it.key).stats.Store(nil)
+			err = errWiped
 		}
 	}
 	return err
@@ -133,6 +140,9 @@ type groupLag struct {
 func runStats(ctx context.Context, j *queryJob) ([]byte, error) {
 	if !j.part.AwaitStats(ctx) || !j.part.Serves() || j.part.Failed() && !j.part.Sole() {
 		return nil, wire.ErrTransientNotAccepted
+	}
+	if j.part.Wiped() {
+		return nil, errWiped
 	}
 	stats := j.part.Stats()
 	b := appendFixed(nil, stats)

@@ -11,7 +11,8 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Deleted and Sole may be called.
+// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Wiped, Deleted and Sole may be
+// called.
 type Replica struct {
 	store       *Store
 	id          group.ID
@@ -77,6 +78,9 @@ func (r *Replica) Suspect() bool { return r.raft.Suspect() }
 func (r *Replica) Lost() bool {
 	return r.Failed() || r.Fenced() || r.Running() && r.raft.Mover().Lost()
 }
+
+// Wiped reports whether this was the group's only replica, and its log was lost with the node's data directory.
+func (r *Replica) Wiped() bool { return r.Failed() && errors.Is(r.err, replica.ErrReplicaLost) }
 
 // Frozen reports whether the replica has stopped applying at an entry from a newer release.
 func (r *Replica) Frozen() bool { return r.raft.Frozen() }
