@@ -53,7 +53,9 @@ func (p *recoveryPort) Status() recovery.Status {
 		LogIndex: p.log.LastIndex(), LastIndex: (*Group)(p).lastIndex(), Suspended: p.phase == phaseSuspended,
 		Lost: p.files.lost(p.log),
 	}
-	st.Electorate, st.Leaving = membership.Electorate(st.Members, p.mover.logged, p.mover.assignment.Load())
+	a := p.mover.assignment.Load()
+	st.Electorate, st.Leaving = membership.Electorate(st.Members, p.mover.logged, a)
+	st.Dead = a.Dead
 	return st
 }
 

@@ -107,6 +107,24 @@ func TestMoveDeadNodeUnblocksRecoveryElection(t *testing.T) {
 	})
 }
 
+// Two healthy voters are a quorum of the three that the suspect one knows, but not of the four that there are.
+func TestMoveElectsAfterMissedPromotionOfDeadNode(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), false, func(s *scene) {
+		s.settle()
+		s.node(2).cutPower()
+		s.assign(s.g, nodes(1, 2, 3, 4))
+		s.until("the promotion", func() bool {
+			return len(s.on(1).group.Mover().Members().Voters()) == 4 && len(s.on(3).group.Mover().Members().Voters()) == 4
+		})
+		s.node(4).died("for good")
+		s.pass(5 * time.Second)
+		s.assign(s.g, nodes(1, 2, 3))
+		s.g.history[len(s.g.history)-1].Dead = nodes(4)
+		s.node(2).start()
+		s.until("the end of the move", func() bool { return s.g.finished(s.g.at(s.index)) })
+	})
+}
+
 // A replica with an old directory does not know that the cancelled destination had become a voter.
 func TestMoveCancelledStillAsksDestinationAfterDataLoss(t *testing.T) {
 	play(t, partitionGroup, nodes(1), true, func(s *scene) {

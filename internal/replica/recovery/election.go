@@ -137,7 +137,7 @@ func (m *Machine) decideElection(st Status) {
 			best, winner = r, id
 		}
 	}
-	if healthy >= st.Members.Quorum() && st.Members.IsVoter(self) || winner == 0 {
+	if healthy >= largestQuorum(st) && st.Members.IsVoter(self) || winner == 0 {
 		return // an ordinary election will succeed, or nobody can lead
 	}
 	if m.stopForLearners(best, st) {
@@ -149,6 +149,17 @@ func (m *Machine) decideElection(st Status) {
 		c.sinceCampaign = 0
 		m.replica.Campaign()
 	}
+}
+
+// largestQuorum is the quorum if every dead replica is a voter. This replica may have missed their promotion, and they cannot report it.
+func largestQuorum(st Status) int {
+	voters := len(st.Members.Voters())
+	for _, id := range st.Dead {
+		if !st.Members.IsVoter(id) {
+			voters++
+		}
+	}
+	return voters/2 + 1
 }
 
 // stopForLearners reports whether a learner's log is ahead of the best voter's, and tells each such learner. It may have applied entries

@@ -26,6 +26,7 @@ type Status struct {
 
 	Electorate []uint64 // the other replicas that must answer in a recovery election
 	Leaving    []uint64 // those of them that the assignment drops, and that are not known as voters
+	Dead       []uint64 // the assigned replicas on nodes that were declared dead
 }
 
 // Replica is the local replica, which performs all I/O for the Machine.
