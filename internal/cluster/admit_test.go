@@ -33,8 +33,11 @@ func TestNameIsReservedForOneProcess(t *testing.T) {
 	t.Parallel()
 	var a admissions
 	first, second, now := wire.U128{Lo: 1}, wire.U128{Lo: 2}, time.Now()
-	if !a.reserve("n", first, now) || !a.reserve("n", first, now) || !a.reserve("m", second, now) {
-		t.Error("a free name, or a retry, was refused")
+	if !a.reserve("n", first, now) || !a.reserve("m", second, now) {
+		t.Error("a free name was refused")
+	}
+	if !a.reserve("n", first, now) {
+		t.Error("a retry was refused")
 	}
 	if a.reserve("n", second, now) || !a.reserve("n", second, now.Add(reservationTime)) {
 		t.Error("the reservation does not hold, or does not expire")

@@ -349,7 +349,7 @@ func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	c.Nodes()[0].Kill()
 	p.says("node-0 is unreachable. Every partition has a primary.")
 	p.says("Failed over to node-")
-	p.cells("0 node-0", "Unreachable", "*", "unknown", "unknown")
+	p.cells("0 node-0", "Unreachable", "6", "unknown", "unknown")
 	p.shots("a node down")
 	p.click("orders")
 	p.click("Partitions")

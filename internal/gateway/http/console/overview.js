@@ -110,7 +110,7 @@ function nodeTable() {
       {
         title: 'Node', class: 'nowrap', signature: (node) => [nodeLabel(live.nodes.indexOf(node)), node.placement?.zone],
         render: (node) => [h('i', { class: 'node', 'aria-hidden': 'true' }, nodeLabel(live.nodes.indexOf(node))), ' ', name(node.name),
-          ' ', node.placement?.zone && badge('plain', name(node.placement.zone), 'Zone')],
+          node.placement?.zone && ' ', node.placement?.zone && badge('plain', name(node.placement.zone), 'Zone')],
       },
       {
         title: 'Status', class: 'badges', signature: (node) => [status(node), node.role, node.placement?.state, node.placement?.obstacle],
