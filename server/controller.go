@@ -24,5 +24,7 @@ func (s *Server) newController() *controller.Loop {
 		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.broker.GroupSizes(ctx) },
 		Propose:   func(ctx context.Context, c controller.Command) error { return s.command(ctx, c.Operation, c.Body) },
 		Logger:    s.log,
+
+		PrepareRemoval: func(ctx context.Context, id uint8) { s.router.PrepareRemoval(ctx, cluster.NodeID(id)) },
 	})
 }

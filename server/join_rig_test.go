@@ -198,6 +198,7 @@ func (f *fleet) awaitRemoved(i int) {
 	case <-time.After(time.Minute):
 		f.t.Fatalf("n%d does not notice its removal", i)
 	}
+	time.Sleep(15 * time.Second) // virtual: the node closes itself, and waiting for that on a mutex would stop the clock
 	f.stop(i)
 }
 

@@ -62,6 +62,8 @@ const (
 	// CodeMoves asks for the moves of the groups that a node leads. The payload is a sequence of group u64, bytes left u64, stalled u8,
 	// length u8 and the name of the step. It is sent only while a group is moving, and so not before cluster version 10.
 	CodeMoves wire.Code = 9140
+	// CodeLeave tells a drained node to stop forwarding sends. It is answered when none is in flight.
+	CodeLeave wire.Code = 9141
 )
 
 // Request is what one node asks of another.

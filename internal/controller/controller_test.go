@@ -312,6 +312,8 @@ func TestLoop(t *testing.T) {
 		Sizes:     func(context.Context) map[replica.GroupID]uint64 { measured++; return nil },
 		Propose:   func(_ context.Context, c Command) error { proposed++; r.must(c, nil); return nil },
 		Logger:    slog.New(slog.NewTextHandler(&log, nil)),
+
+		PrepareRemoval: func(_ context.Context, id uint8) { log.WriteString("prepared " + r.cat().NodeTable().Node(id).Name) },
 	})
 	now := time.Unix(1e9, 0)
 	run := func(d time.Duration) {
@@ -348,7 +350,7 @@ func TestLoop(t *testing.T) {
 		r.finish()
 		run(time.Second)
 	}
-	for _, want := range []string{`"move started" group="partition 0 of kafka/t"`, `"move finished"`, `"node removed" node=n0`} {
+	for _, want := range []string{`"move started" group="partition 0 of kafka/t"`, `"move finished"`, "prepared n0", `"node removed" node=n0`} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("no %s in the log:\n%s", want, &log)
 		}

@@ -70,12 +70,20 @@ func Decide(cat *metadata.Catalog, view View, policy Policy) []Command {
 	if targets := slices.Concat(planMetadata(cat, &view, policy), planGroups(cat, &view, policy)); len(targets) > 0 {
 		commands = append(commands, setTargets(targets...))
 	}
-	for _, n := range table.Nodes {
-		if cat.Drained(n.ID) { // one at a time, since each removal changes the metadata group
-			return append(commands, Command{metadata.OpRemoveNode, (&metadata.RemoveNode{ID: n.ID, Joined: n.Joined}).Append(nil)})
-		}
+	if n := nextRemoval(cat); n != nil {
+		commands = append(commands, Command{metadata.OpRemoveNode, (&metadata.RemoveNode{ID: n.ID, Joined: n.Joined}).Append(nil)})
 	}
 	return commands
+}
+
+// nextRemoval returns a drained node, or nil. Nodes are removed one at a time, since each removal changes the metadata group.
+func nextRemoval(cat *metadata.Catalog) *metadata.Node {
+	for _, n := range cat.NodeTable().Nodes {
+		if cat.Drained(n.ID) {
+			return &n
+		}
+	}
+	return nil
 }
 
 // placementNodes returns the nodes that hold replicas or may get some.

@@ -36,6 +36,8 @@ type Config struct {
 	// FreeBytes asks the nodes for their free disk space, and Sizes the primaries for the sizes of partitions. Both omit what is unknown.
 	FreeBytes func(context.Context) map[uint8]uint64
 	Sizes     func(context.Context) map[replica.GroupID]uint64
+	// PrepareRemoval returns when a live node that is about to be removed has finished the sends that it forwards.
+	PrepareRemoval func(ctx context.Context, replica uint8)
 	// Propose returns once a command is applied.
 	Propose func(context.Context, Command) error
 	Logger  *slog.Logger
@@ -106,6 +108,9 @@ func (l *Loop) reconcile(ctx context.Context, now time.Time) {
 	}
 	l.stale = false
 	for _, command := range l.decide(ctx, cat, now) {
+		if command.Operation == metadata.OpRemoveNode {
+			l.prepareRemoval(ctx, cat)
+		}
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		if err := l.cfg.Propose(ctx, command); err != nil {
 			l.stale = true
@@ -236,5 +241,14 @@ func (l *Loop) logNodes(was, is *metadata.NodeTable) {
 		case n.State != old.State:
 			l.cfg.Logger.Info("node state changed", "node", n.Name, "state", n.State.String())
 		}
+	}
+}
+
+// prepareRemoval notifies the node that [Decide] removes.
+func (l *Loop) prepareRemoval(ctx context.Context, cat *metadata.Catalog) {
+	if n := nextRemoval(cat); n != nil && l.cfg.Alive(n.ID) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		l.cfg.PrepareRemoval(ctx, n.ID)
 	}
 }

@@ -56,6 +56,7 @@ type Router struct {
 	partitions partitions
 	directory  *directory
 	announcer  announcer
+	sends      sendGate
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -78,7 +79,7 @@ func New(cfg Config) *Router {
 		cluster.CodeKafkaGroup: r.serveGroupCommand,
 		cluster.CodeQuery:      r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
 		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
-		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves,
+		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves, cluster.CodeLeave: r.serveLeave,
 	}
 	return r
 }

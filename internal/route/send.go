@@ -27,6 +27,10 @@ type SendCall interface{ Complete(SendResult) }
 func (r *Router) ForwardSend(
 	node uint64, part *Partition, from store.Origin, number uint64, batch wire.Batch, wait time.Duration, call SendCall,
 ) {
+	if !r.sends.enter(r.now) {
+		call.Complete(SendResult{Status: wire.ErrTransientNotAccepted})
+		return
+	}
 	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
 	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
 	req.Wait, req.Position, req.Batch = wait, part.Created, batch
@@ -46,6 +50,7 @@ func (r *Router) ForwardSend(
 			res.Receipt = reply.Commit
 		}
 		call.Complete(res)
+		r.sends.leave()
 	})
 }
 

@@ -133,10 +133,11 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 				return err
 			}
 		default:
+			kept := record.Kept() // admission changes the record
 			if code := p.Send(ctx, s, Submit{}); code != 0 {
 				return code
 			}
-			if sent++; record.Kept() { // the next record is admitted only once this one is applied
+			if sent++; kept { // the next record is admitted only once this one is applied
 				if err := awaitOutcomes(outcomes, sent); err != nil {
 					return err
 				}

@@ -34,7 +34,7 @@ func allGroups(c *call) error {
 	all := []groupSummary{}
 	for _, s := range reply.(*wire.TopicActivities).Streams {
 		for _, t := range s.Topics {
-			if len(t.Groups) == 0 {
+			if t.Readable && len(t.Groups) == 0 { // a topic with an unavailable partition is not readable, but may have groups
 				continue
 			}
 			groups, err := c.get(&wire.GetConsumerGroups{Stream: wire.ID(s.ID), Topic: wire.ID(t.ID)})

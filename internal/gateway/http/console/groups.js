@@ -16,7 +16,7 @@ export function groups() {
     columns: [
       {
         title: 'Group', class: 'topic', by: (group) => group.name, signature: (group) => group.name,
-        render: (group) => h('div', { class: 'path' }, h('a', { href: `${topicLink(group.stream_id, group.topic_id)}/${pageOf(group)}` }, name(group.name))),
+        render: (group) => h('div', { class: 'path' }, h('a', { href: `${topicLink(group.stream_id, group.topic_id)}/${pageOf({ kind: 'consumer_group', ...group })}` }, name(group.name))),
       },
       {
         title: 'Topic', class: 'topic', by: topicName, signature: (group) => [group.stream_name, group.topic_name],

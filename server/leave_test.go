@@ -1,0 +1,48 @@
+package server_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Iggy 0.9's clients repeat a send with an unknown outcome in a new session, which stores it twice.
+func TestRemovalInterruptsNoForwardedSend(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.grow(4)
+		leaving := f.running[4]
+		for i := 1; i <= 3; i++ {
+			f.net.slowDown(hostOf(4), hostOf(i), 100*time.Millisecond) // a send is always in flight
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var senders sync.WaitGroup
+		defer senders.Wait()
+		defer cancel()
+		c, err := client.New(client.Options{
+			Username: "iggy", Password: "iggy", Dialer: dialer(f.net.dialer("127.0.1.1")), Addresses: []string{hostOf(4) + ":8090"}, NoRouting: true,
+		})
+		if err == nil {
+			defer c.Close()
+			err = c.Connect(ctx)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for p := range uint32(joinPartitions) {
+			senders.Go(func() {
+				for err := error(nil); err == nil; {
+					_, err = c.Send(ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte("m")})
+				}
+			})
+		}
+		f.await("forwarded sends", func() bool { succeeded, _ := leaving.ForwardedRequests(); return succeeded > 20 })
+		f.remove(1, 4)
+		if _, unknown := leaving.ForwardedRequests(); unknown != 0 {
+			t.Errorf("%d forwarded sends have an unknown outcome", unknown)
+		}
+	})
+}
