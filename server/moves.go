@@ -9,8 +9,6 @@ import (
 // reportMoves records in the metadata which groups led by this node have reached their targets, until ctx ends.
 func (s *Server) reportMoves(ctx context.Context) {
 	s.store.ReportMoves(ctx, func(ctx context.Context, body []byte) error {
-		ctx, cancel := context.WithTimeout(ctx, readyLimit)
-		defer cancel()
-		return s.router.Commit(ctx, &metadata.Command{Operation: metadata.OpFinishMoves, Body: body, Node: uint8(s.self - 1)}).Err
+		return s.commitAsNode(ctx, metadata.OpFinishMoves, body)
 	})
 }

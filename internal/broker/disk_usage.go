@@ -45,7 +45,7 @@ func (b *Broker) GroupSizes(ctx context.Context) map[group.ID]uint64 {
 	b.cfg.Router.RefreshStats(ctx, cat.Topics(), time.Second)
 	sizes := make(map[group.ID]uint64, cat.PartitionCount())
 	for t, mp := range cat.Partitions() {
-		if stats, err := b.cfg.Router.Partition(store.KeyOf(t, mp)).Stats(); err == nil {
+		if stats, err := b.partition(t, mp).Stats(); err == nil {
 			sizes[mp.Group()] = max(1, stats.Bytes)
 		}
 	}

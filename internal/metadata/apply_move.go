@@ -47,12 +47,6 @@ func (o *SetTargets) decode(r *reader) {
 	}
 }
 
-// DecodeSetTargets reads what [SetTargets.Append] wrote.
-func DecodeSetTargets(body []byte) (*SetTargets, error) {
-	o := new(SetTargets)
-	return o, decodeBody(body, o.decode)
-}
-
 // applicable returns the group that a target is for, unless the target is stale or adds a node that is not active.
 func (t *Target) applicable(cat *Catalog) (Partition, bool) {
 	p, ok := cat.Lookup(t.Group)

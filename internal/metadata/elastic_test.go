@@ -266,7 +266,7 @@ func TestReplicationFactor(t *testing.T) {
 	}
 	r.checkReplay()
 
-	// A restore keeps an explicit factor, and places anew.
+	// A restore keeps an explicit factor, and computes a new placement.
 	backup, err := ReadBackup(r.m.Catalog().Backup())
 	if err != nil || backup.NodeTable().Seeded() {
 		t.Fatalf("the backup has a node table, or %v", err)

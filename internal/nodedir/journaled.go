@@ -1,10 +1,6 @@
 package nodedir
 
-import (
-	"path/filepath"
-
-	"github.com/whippetmq/whippet/internal/vfs"
-)
+import "github.com/whippetmq/whippet/internal/vfs"
 
 // Journaled reports whether the directory's journal must be replayed before any log is opened.
 func (d *Dir) Journaled() bool {
@@ -29,11 +25,6 @@ func (d *Dir) MarkJournaled(journaled bool) error {
 
 // IsJournaled is Dir.Journaled for a directory that is not open.
 func IsJournaled(fs vfs.FS, dir string) (bool, error) {
-	path := filepath.Join(dir, MetaName)
-	b, err := vfs.ReadFile(fs, path, 4096)
-	if err != nil {
-		return false, err
-	}
-	m, err := decodeNodeMeta(path, b)
+	m, err := readNodeMeta(fs, dir)
 	return m.journaled, err
 }

@@ -38,7 +38,7 @@ func (r *record) addHeader(name, value []byte) {
 func eachRecord(b Batch, data []byte, visit func(*record) error) error {
 	var r record
 	in := reader{data: data}
-	base, appendTime := int64(be.Uint64(b[offBaseTimestamp:])), b.attributes()&attrAppendTime != 0
+	base, appendTime := int64(be.Uint64(b[offBaseTimestamp:])), b.HasAppendTime()
 	for i := range b.Count() {
 		if len(in.data) == 0 {
 			return fmt.Errorf("%w: the header declares %d records, and %d are present", ErrInvalid, b.Count(), i)
@@ -51,7 +51,7 @@ func eachRecord(b Batch, data []byte, visit func(*record) error) error {
 			return fmt.Errorf("%w: record %d has offset delta %d", ErrInvalid, i, delta)
 		}
 		if appendTime {
-			r.timestamp = int64(be.Uint64(b[offMaxTimestamp:]))
+			r.timestamp = b.MaxTimestamp()
 		}
 		if err := visit(&r); err != nil {
 			return err

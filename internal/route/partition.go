@@ -88,7 +88,7 @@ func (r *Router) find(id group.ID) placed {
 }
 
 // Local returns this node's replica if it [store.Replica.Serves], and otherwise nil. It may still be starting. One that has failed to start
-// is returned only if no other node can answer in its place.
+// is returned only if no other node can answer instead.
 func (p *Partition) Local() *store.Partition {
 	if local := p.running.Load(); local != nil {
 		if local.Serves() {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/coordinator"
-	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
@@ -45,16 +44,6 @@ func (s *Store) Coordinator(mp metadata.Partition) *Coordinator {
 		return c
 	}
 	return s.addCoordinator(s.Catalog(), metadata.CoordinatorRef(mp))
-}
-
-// FindCoordinator is Coordinator by group id; nil if the group is not a coordinator.
-func (s *Store) FindCoordinator(id group.ID) *Coordinator {
-	for _, mp := range s.Catalog().Coordinators() {
-		if mp.Group() == id {
-			return s.Coordinator(mp)
-		}
-	}
-	return nil
 }
 
 // addCoordinator registers a coordinator and starts it. It returns nil if cat does not assign it to this node. It requires s.mu.

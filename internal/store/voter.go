@@ -25,7 +25,7 @@ func (r *Replica) Voters() (nodes []uint64) {
 }
 
 // Assigned reports whether the catalog names this node among those that keep a replica of a group.
-func (s *Store) Assigned(mp metadata.Partition) bool { return mp.Holds(uint8(s.cfg.Peers.Self() - 1)) }
+func (s *Store) Assigned(mp metadata.Partition) bool { return mp.Holds(s.node()) }
 
 // Local returns the replica of a partition that [Replica.Serves], or nil if this node has none.
 func (s *Store) Local(k Key) *Partition {
