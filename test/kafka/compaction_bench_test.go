@@ -121,7 +121,7 @@ func (n *compactionBench) settledBytes() (total int64) {
 	return total - active
 }
 
-// BenchmarkCompaction prints the ratios that docs/compaction.md gives targets for. With -short it uses 1 % of the data.
+// BenchmarkCompaction prints the ratios that docs/benchmarks.md lists. With -short it uses 1 % of the data.
 func BenchmarkCompaction(b *testing.B) {
 	keys, segmentBytes := 100_000, 16<<20
 	if testing.Short() {
