@@ -192,6 +192,11 @@ func (n *Node) WaitReady(ctx context.Context, limit time.Duration) error {
 		return nil
 	}
 	if err := p.Await(ctx, func(ctx context.Context) error { return Until(ctx, limit, "a sign-in", signIn) }); err != nil {
+		select {
+		case <-p.Done():
+			<-p.ended // so that Running is false when the caller sees the error
+		default:
+		}
 		return fmt.Errorf("%s is not ready: %w", n.Name, err)
 	}
 	return nil
