@@ -130,6 +130,7 @@ func TestWaitingReadsOverStreamTransports(t *testing.T) {
 			producer, link := connect(), connect()
 			producer.login("iggy", "iggy")
 			stream, topic := producer.topic(2)
+			eventually(t, func() bool { return node.broker.Readiness().Ready }) // a fetch does not wait for a partition that is still starting
 			f := newFetcher(t, node)
 			f.session = binary.LittleEndian.Uint64(f.tryLogin(link, rootCredentials).body[8:])
 
