@@ -21,6 +21,7 @@ type storeState struct {
 	started int         // how many of them, from the first on, are with the log writer
 	stalled bool        // the first failed for want of room; tried again by the tick
 	storing storageWork // argument of storeNext
+	acked   sentAck
 }
 
 // job is one MsgStorageAppend that could not be done at once. A group's jobs are done in order: the vote first (votes
@@ -290,7 +291,7 @@ func (g *Group) deliver(m *raftpb.Message) {
 	for _, r := range m.Responses {
 		if r.GetTo() == g.members.Load().Self() {
 			_ = g.rn.Step(r) // about this node's own write, cannot be refused
-		} else {
+		} else if !g.acked.redundant(m, r) {
 			g.shard.post(g, r)
 		}
 	}
