@@ -13,6 +13,8 @@ const (
 	// WantFence asks for the send barrier and allows several writes in flight per
 	// partition.
 	WantFence uint64 = 2
+	// WantCompressed lets poll replies have compressed batches, which PolledMessages.Decode refuses.
+	WantCompressed uint64 = 4
 )
 
 // Flags of a CapabilitiesReply.
@@ -25,6 +27,8 @@ const (
 	CanAwait uint64 = 16
 	// CanIdentify: IdentifyTopic.
 	CanIdentify uint64 = 32
+	// CanCompress: SendMessages may have a compressed batch.
+	CanCompress uint64 = 64
 )
 
 // Capabilities asks what the server can do beyond the released protocol (9000).

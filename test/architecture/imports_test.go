@@ -19,7 +19,7 @@ var floors = [][]string{
 	{"wire", "internal/group", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
 		"internal/socket", "internal/telemetry", "internal/textfile"},
 	{"internal/command"},
-	{"internal/schema", "internal/units", "internal/recordbatch"},
+	{"internal/schema", "internal/units", "internal/recordbatch", "internal/compressed"},
 	{"internal/carrier", "internal/carrier/rest", "internal/journal"},
 	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor"},
 	{"internal/nodedir", "internal/replica/presence", "internal/replica/membership", "internal/replica/side",
@@ -42,12 +42,13 @@ var floors = [][]string{
 
 // alone lists packages with a stricter rule than their floor: all of ours that they may import.
 var alone = map[string][]string{
-	"client":                {"wire", "internal/carrier", "internal/carrier/rest", "internal/textfile", "internal/units"},
+	"client":                {"wire", "internal/carrier", "internal/carrier/rest", "internal/compressed", "internal/textfile", "internal/units"},
 	"internal/carrier":      {"wire"},
 	"internal/carrier/rest": {"wire", "internal/schema"},
+	"internal/compressed":   {"wire"},
 	"internal/schema":       {"wire"},
 	"wire":                  {},
-	"internal/segment":      {"wire", "internal/journal", "internal/vfs"},
+	"internal/segment":      {"wire", "internal/compressed", "internal/journal", "internal/vfs"},
 }
 
 type listed struct {

@@ -1,0 +1,83 @@
+package compressed
+
+import (
+	"fmt"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// ParseBatch is wire.ParseBatch for a batch of either form.
+func ParseBatch(b []byte) (batch wire.Batch, rest []byte, err error) {
+	if !Is(b) {
+		return wire.ParseBatch(b)
+	}
+	if batch, rest, err = wire.ParseStoredBatch(b); err != nil {
+		return nil, b, err
+	}
+	var want [headerSize]byte
+	copy(want[:], b[:offKind])
+	if FieldsOf(b).Put(want[:]); want != [headerSize]byte(b) {
+		return nil, b, fmt.Errorf("%w: the compressed batch has an unknown version, or nonzero reserved bytes", wire.ErrInvalidCommand)
+	}
+	return batch, rest, nil
+}
+
+// DecodeSend is wire.SendMessages.Decode for a batch of either form.
+func DecodeSend(m *wire.SendMessages, body []byte) error {
+	if len(body) < 4 {
+		return m.Decode(body)
+	}
+	b := body[min(4+uint64(le.Uint32(body)), uint64(len(body))):] // after the length of the prefix, and the prefix
+	if !Is(b) {
+		return m.Decode(body)
+	}
+	batch, rest, err := ParseBatch(b)
+	if err != nil {
+		return err
+	}
+	if len(rest) > 0 {
+		return fmt.Errorf("%w: %d bytes follow the compressed batch", wire.ErrInvalidCommand, len(rest))
+	}
+	// Package wire decodes only plain batches, so it is shown the header of one without a body.
+	header := [headerSize]byte(batch)
+	clear(batch.Reserved())
+	le.PutUint64(batch[offLength:], headerSize)
+	err = m.Decode(body[:len(body)-len(batch)+headerSize])
+	copy(batch, header[:])
+	m.Batch = batch
+	return err
+}
+
+// InPoll reports whether a poll reply has a compressed batch.
+func InPoll(reply []byte) bool {
+	for rest := reply[min(len(reply), wire.PollReplyPrefix):]; !Is(rest); {
+		var err error
+		if _, rest, err = wire.ParseStoredBatch(rest); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// ExpandPoll appends a poll reply to dst, with its compressed batches decompressed. It fails if the result has more than limit bytes.
+func ExpandPoll(dst, reply []byte, limit int) ([]byte, error) {
+	start, prefix := len(dst), min(len(reply), wire.PollReplyPrefix)
+	dst = append(dst, reply[:prefix]...)
+	for rest := reply[prefix:]; len(rest) > 0; {
+		batch, after, err := ParseBatch(rest)
+		switch left := limit - (len(dst) - start); {
+		case err != nil:
+		case Is(batch):
+			dst, err = Decompress(dst, batch, left)
+		case len(batch) > left:
+			err = fmt.Errorf("%w: the poll reply decompresses to more than %d bytes", wire.ErrTooBigMessagePayload, limit)
+		default:
+			dst = append(dst, batch...)
+		}
+		if err != nil {
+			return dst[:start], err
+		}
+		rest = after
+	}
+	return dst, nil
+}

@@ -1,0 +1,4 @@
+package metadata
+
+// CompressedBatches is the version from which partitions may hold compressed Iggy batches.
+const CompressedBatches = 10
