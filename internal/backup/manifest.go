@@ -27,7 +27,7 @@ const (
 	extension = ".json"
 	// format 2 has gaps, encrypted consumer offsets and wire.OffsetBeforeFirst, and its segments were checked before they were stored.
 	// Format 3 may also have packed Kafka batches and offsets of external and Kafka groups.
-	// Format 4 may also have kept records of compacted partitions.
+	// Format 4 may also have kept records of compacted partitions, and compressed batches.
 	format = 4
 )
 

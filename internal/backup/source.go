@@ -114,7 +114,7 @@ func (s *segmentBuffer) continues(b wire.Batch) bool {
 
 // add appends a batch, or more of the last one.
 func (s *segmentBuffer) add(b wire.Batch) error {
-	ok := partition.Exported(b).Packed() || partition.Exported(b).Kept() || b.FirstDelta() == 0
+	ok := !partition.Exported(b).Plain() || b.FirstDelta() == 0
 	if s.continues(b) {
 		if !ok { // else b repeats the batch from its beginning
 			b, ok = wire.JoinSlices(s.last(), b)

@@ -83,6 +83,9 @@ func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Re
 	if err != nil {
 		return nil, err
 	}
+	if err := c.b.verifyRestored(c.ctx, m.Records); err != nil {
+		return nil, wire.StatusOf(err)
+	}
 	own := *m // without the offsets that belong to coordinators
 	own.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o wire.RestoredOffset) bool { return o.Kind == wire.ConsumerKafkaGroup })
 	reply, err := c.b.cfg.Router.Restore(c.ctx, part, bound.origin(), &own, c.forwards(), c.budget)

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,10 +21,16 @@ func (c *Conn) capabilities(_ *binding, m *wire.Capabilities) (wire.Reply, error
 	if m.Flags&wire.WantRoutingLink != 0 {
 		c.routing.Store(true)
 	}
+	if m.Flags&wire.WantCompressed != 0 {
+		c.decompresses.Store(true)
+	}
 	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
 	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait | wire.CanIdentify
 	if c.b.cfg.Forwarding {
 		flags |= wire.CanForward
+	}
+	if c.b.cfg.Metadata.Catalog().Version() >= metadata.CompressedBatches {
+		flags |= wire.CanCompress
 	}
 	return &wire.CapabilitiesReply{
 		Version: wire.ExtensionVersion, Flags: flags,

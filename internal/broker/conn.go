@@ -75,15 +75,16 @@ type Conn struct {
 	parked    parkedSet               // under parking.mu
 	lease     leaseLink
 
-	epoch     uint64 // session epoch at which the binding was last found to stand
-	attached  *wire.Attachment
-	routing   atomic.Bool // a routing link: it declared that, or attached a session
-	extended  atomic.Bool // asked what the server can do: no released client
-	pipelined bool        // asked for the send barrier
-	queues    map[group.ID]*sendQueue
-	numbers   *numbers // of the binding's client
-	quiet     quiet
-	delayed   *parked // the newest answer that was delayed for quiet; it may have gone
+	epoch        uint64 // session epoch at which the binding was last found to stand
+	attached     *wire.Attachment
+	routing      atomic.Bool // a routing link: it declared that, or attached a session
+	extended     atomic.Bool // asked what the server can do: no released client
+	decompresses atomic.Bool // asked for compressed batches in poll replies
+	pipelined    bool        // asked for the send barrier
+	queues       map[group.ID]*sendQueue
+	numbers      *numbers // of the binding's client
+	quiet        quiet
+	delayed      *parked // the newest answer that was delayed for quiet; it may have gone
 }
 
 // ID of the connection, as the client list has it.

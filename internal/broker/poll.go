@@ -97,7 +97,7 @@ func (p *poll) execute(bound *binding, how store.Submit) (later bool, err error)
 	}
 	q := store.Poll{
 		Origin: p.expected.origin(bound), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
-		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Submit: how, To: p.to,
+		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Compressed: c.decompresses.Load(), Submit: how, To: p.to,
 	}
 	q.Consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, p.q.Consumer, p.q.Stream, p.q.Topic, p.q.Partition.ID)
 	if err == nil {

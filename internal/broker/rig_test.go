@@ -13,6 +13,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -259,7 +260,7 @@ func (p *peer) send(request uint64, q *wire.SendMessages) error {
 	var m wire.SendMessages
 	in := &body{bytes: q.Append(nil)}
 	in.Retain()
-	if err := m.Decode(in.bytes); err != nil {
+	if err := compressed.DecodeSend(&m, in.bytes); err != nil {
 		p.t.Fatal(err)
 	}
 	return p.conn.Send(&m, in, request, asked{p, request})

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/route"
@@ -19,9 +22,12 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	request := c.takeNumber(number)
 	op := c.b.newSend()
 	op.Batch = m.Batch
-	code := wire.StatusOf(op.Verify())
-	if len(m.Batch) > c.b.maxBatch() {
+	var code wire.ErrorCode
+	switch {
+	case compressed.PlainLength(m.Batch) > int64(c.b.maxBatch()):
 		code = wire.ErrTooBigMessagePayload
+	case !compressed.Is(m.Batch): // a compressed batch is verified only once it is authorized
+		code = wire.StatusOf(op.Verify())
 	}
 	refused := wire.ErrTransientNotAccepted
 	var part *route.Partition
@@ -31,8 +37,8 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	if code == 0 {
 		code = refused
 	}
-	if code == 0 && lacksKeys(c.b.cfg.Metadata.Catalog(), m) {
-		code = wire.ErrInvalidKeyValueLength
+	if code == 0 {
+		code = c.b.checkMessages(c.ctx, m)
 	}
 	if part == nil {
 		c.b.putSend(op)
@@ -46,10 +52,21 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 	return nil
 }
 
-// lacksKeys reports whether a verified send to a compacted topic has a message without a key.
-func lacksKeys(cat *metadata.Catalog, m *wire.SendMessages) bool {
-	_, t := cat.Topic(m.Stream, m.Topic)
-	return t != nil && cat.Compacts(t) && !recordbatch.HasKeys(m.Batch)
+// checkMessages refuses a send to a compacted topic that has a message without a key. It verifies a compressed batch; a plain one must
+// have been verified.
+func (b *Broker) checkMessages(ctx context.Context, m *wire.SendMessages) (code wire.ErrorCode) {
+	cat := b.cfg.Metadata.Catalog()
+	checkKeys := func(plain wire.Batch) {
+		if _, t := cat.Topic(m.Stream, m.Topic); t != nil && cat.Compacts(t) && !recordbatch.HasKeys(plain) {
+			code = wire.ErrInvalidKeyValueLength
+		}
+	}
+	if !compressed.Is(m.Batch) {
+		checkKeys(m.Batch)
+	} else if err := b.verifyCompressed(ctx, m.Batch, checkKeys); err != nil {
+		return wire.StatusOf(err)
+	}
+	return code
 }
 
 // maxBatch is the size of the largest batch that a poll can return within the frame limit. A batch that arrived in a frame is never larger,

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -176,7 +177,7 @@ func (c *conn) serve011(h *Header, body *Buffer, r *Reply) (later bool, err erro
 	case wire.OpNonReplicated:
 		return c.read(h, b, r)
 	case wire.OpSendMessages:
-		if c.send.Decode(b) != nil {
+		if compressed.DecodeSend(&c.send, b) != nil || compressed.Is(c.send.Batch) && !c.client.Extended() {
 			return false, c.invalid(wire.ErrInvalidCommand)
 		}
 		err = c.client.Send(&c.send, body, h.Request, r)

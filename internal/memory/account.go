@@ -24,6 +24,7 @@ const (
 	Compaction
 	Groups
 	Listings
+	Compression
 
 	accounts
 )
@@ -49,7 +50,7 @@ const (
 
 func (p parts) String() string { return [...]string{"", " for each shard", " for each other node"}[p] }
 
-// What waits in queues or forwards is in requests, http or served too; the others add up to less than two thirds of the memory.
+// What waits in queues or forwards is in requests, http or served too; the others add up to about two thirds of the memory.
 var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 	Bodies: {"bodies", 10, node, 512 << 20, "large requests being received",
 		"the node pauses reading them, and resumes in arrival order"},
@@ -73,7 +74,7 @@ var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 		"the least recently used are evicted, and read from disk when needed"},
 	Passwords: {"passwords", 5, node, 512 << 20, "password hashes being computed, 19 MiB each; one always runs",
 		"logins and password changes wait 5 s and are rejected with error 58"},
-	Unpacked: {"unpacked", 1, node, 64 << 20, "Kafka batches converted for Iggy consumers, and decompressed records of compacted topics",
+	Unpacked: {"unpacked", 1, node, 64 << 20, "batches that were converted or decompressed for consumers, and records of compacted topics",
 		"the oldest are evicted, and converted again when needed"},
 	Compaction: {"compaction", 1, node, 256 << 20, "the key map of the running compaction pass",
 		"the pass reads the partition several times"},
@@ -81,6 +82,8 @@ var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 		"new groups, members and offsets are rejected; existing offsets can be updated"},
 	Listings: {"listings", 1, node, 64 << 20, "large Kafka responses that list topics, partitions or configs",
 		"requests wait 30 s, and then their connection is closed"},
+	Compression: {"compression", 1, node, 256 << 20, "batches that are being compressed or decompressed on arrival",
+		"sends wait 5 s and are rejected with error 58"},
 }
 
 // Account counts the bytes of one kind against a size. Its methods may be called from any goroutine.

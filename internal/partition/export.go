@@ -1,18 +1,20 @@
 package partition
 
 import (
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Exported is a record as a backup holds it (segment.AsExport): an Iggy batch in wire format, a packed record or a kept record.
+// Exported is a record as a backup holds it (segment.AsExport): a plain or compressed Iggy batch in wire format, a packed record or a
+// kept record.
 type Exported []byte
 
 // ParseExported cuts the first record off b. It checks only the header's layout.
 func ParseExported(b []byte) (record Exported, rest []byte, err error) {
 	batch, rest, err := wire.ParseStoredBatch(b)
 	if err != nil || !Exported(batch).Packed() && !Exported(batch).Kept() {
-		batch, rest, err = wire.ParseBatch(b)
+		batch, rest, err = compressed.ParseBatch(b)
 	}
 	return Exported(batch), rest, err
 }
@@ -23,9 +25,12 @@ func (e Exported) Packed() bool { return len(e) >= segment.HeaderSize && segment
 // Kept reports whether the record holds messages that survived compaction. It covers its whole range of offsets, gaps included.
 func (e Exported) Kept() bool { return segment.IsKept(e) }
 
+// Plain reports whether the record is an uncompressed Iggy batch, the only kind that can be a slice.
+func (e Exported) Plain() bool { return !e.Packed() && !e.Kept() && !compressed.Is(e) }
+
 // End is the offset after the last message.
 func (e Exported) End() uint64 {
-	if e.Packed() || e.Kept() {
+	if !e.Plain() {
 		return segment.BaseOffset(e) + uint64(segment.MessageCount(e))
 	}
 	return wire.Batch(e).LastOffset() + 1
@@ -35,6 +40,9 @@ func (e Exported) End() uint64 {
 func (e Exported) Verify() error {
 	if e.Kept() {
 		return segment.VerifyKept(e)
+	}
+	if compressed.Is(e) {
+		return compressed.Check(wire.Batch(e))
 	}
 	if !e.Packed() {
 		return wire.Batch(e).Verify()

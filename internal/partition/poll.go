@@ -48,6 +48,7 @@ type PollResult struct {
 	Count         uint32 // messages
 	First, Last   uint64 // offsets of the first and last message, when Count > 0; Last is what auto-commit stores
 	Bytes         int    // length of all records
+	Saved         int    // how much longer they would be without compression
 
 	buffer segment.ReadBuffer
 }
@@ -67,7 +68,7 @@ func (r *PollResult) Stored() []segment.Record { return r.buffer.Stored() }
 // Release gives the memory of the records back. The result is empty then.
 func (r *PollResult) Release() {
 	r.buffer.Release()
-	r.CurrentOffset, r.NextOffset, r.Count, r.First, r.Last, r.Bytes = 0, 0, 0, 0, 0, 0
+	r.CurrentOffset, r.NextOffset, r.Count, r.First, r.Last, r.Bytes, r.Saved = 0, 0, 0, 0, 0, 0, 0
 }
 
 // Poll reads committed messages into out, from any goroutine. It skips the offsets that compaction has deleted, so there may be
@@ -153,7 +154,7 @@ func (p *Replica) poll(log *segment.Log, image *Image, q PollQuery, next uint64,
 			return err
 		}
 	}
-	out.Count, out.First, out.Last, out.Bytes = b.Count, b.First, b.Last, b.Bytes
+	out.Count, out.First, out.Last, out.Bytes, out.Saved = b.Count, b.First, b.Last, b.Bytes, b.Saved
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
@@ -400,9 +401,12 @@ func (p *Replica) refuse(r replica.Request, from identity) {
 
 // stamp writes partition, offset and time into the batch of a send, and renews its checksum.
 func (p *Replica) stamp(s *Send, base, at uint64) {
-	if s.summed {
+	switch {
+	case compressed.Is(s.Batch):
+		compressed.Stamp(s.Batch, p.cfg.Partition, base, at)
+	case s.summed:
 		s.Batch.StampFrom(&s.sums, p.cfg.Partition, base, at)
-	} else {
+	default:
 		s.Batch.Stamp(p.cfg.Partition, base, at)
 	}
 }

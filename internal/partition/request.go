@@ -3,6 +3,7 @@ package partition
 import (
 	"sync/atomic"
 
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -64,8 +65,12 @@ func (s *Send) Reset() {
 // Verify checks Batch as a server does before it admits one (wire.Batch.Verify) and keeps the frame checksums, so that
 // stamping on the shard's goroutine need not walk the batch again. Whoever has verified it already may leave it out.
 //
-// A packed or kept record, which only a restore submits ready-made, must be verified.
+// A packed or kept record, which only a restore submits ready-made, must be verified. Of a compressed batch only the checksums are
+// checked: the node that received it from the client must have run compressed.Verify.
 func (s *Send) Verify() error {
+	if compressed.Is(s.Batch) {
+		return compressed.Check(s.Batch)
+	}
 	if s.Restored && segment.IsData(s.Batch) && segment.IsKept(s.Batch) {
 		return segment.VerifyKept(s.Batch)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -88,12 +89,18 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 }
 
 // appendPollLimits appends the trailer of a forwarded poll: the size u32 that the reply must fit, then for a strict poll MaxFirst u32.
-// A node without a replica always sends MaxFirst, and then MinBytes u32 and Strict u8.
+// A node without a replica, and a poll that takes compressed batches, always send MaxFirst, and then MinBytes u32, Strict u8 and
+// Compressed u8.
 func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []byte {
 	body = le.AppendUint32(body, uint32(reserved))
+	minBytes := q.MinBytes
+	if q.Part != nil {
+		minBytes = 0 // only a node without a replica passes it on
+	}
 	switch {
-	case q.Part == nil:
-		return appendFixed(le.AppendUint32(le.AppendUint32(body, uint32(q.MaxFirst)), uint32(q.MinBytes)), q.Strict)
+	case q.Part == nil, q.Compressed && r.version() >= metadata.CompressedBatches:
+		body = le.AppendUint32(le.AppendUint32(body, uint32(q.MaxFirst)), uint32(minBytes))
+		return appendFixed(appendFixed(body, q.Strict), q.Compressed)
 	case q.Strict && r.version() >= strictPollVersion:
 		return le.AppendUint32(body, uint32(q.MaxFirst))
 	}
@@ -126,6 +133,7 @@ func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer fun
 	if len(trailer) >= 13 {
 		q.MinBytes, q.Strict = int(le.Uint32(trailer[8:])), trailer[12] != 0
 	}
+	q.Compressed = len(trailer) >= 14 && trailer[13] != 0
 	var err error
 	var prepared, later bool
 	if q.Consumer, err = r.findConsumer(part, q.Request.Consumer, req.Client); err == nil {

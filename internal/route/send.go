@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/store"
@@ -64,6 +65,9 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 	if !ok {
 		return invalidRequest()
 	}
+	if compressed.Is(batch) && compressed.PlainLength(batch) > int64(r.cfg.MaxFrame-wire.HeaderSize-wire.PollReplyPrefix) {
+		return rejection(part, wire.ErrTooBigMessagePayload) // the sender's limit may be higher
+	}
 	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: batch}
 	if err := s.Verify(); err != nil {
 		return rejection(part, err)
@@ -97,7 +101,7 @@ func decodeForwardedBatch(body []byte) (wire.Batch, bool) {
 	sequence, _, idempotent := segment.SequenceOf(header)
 	segment.ClearSequence(header)
 	var m wire.SendMessages
-	if m.Decode(body) != nil {
+	if compressed.DecodeSend(&m, body) != nil {
 		return nil, false
 	}
 	if idempotent {

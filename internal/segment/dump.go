@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -74,6 +75,9 @@ type DumpData struct {
 	Producer   *DumpProducer `json:"producer,omitempty"`
 	// Survivors is the number of messages in a kept record, whose Offset and Count are the range that it covers.
 	Survivors *uint32 `json:"survivors,omitempty"`
+	// Codec and PlainBytes describe a compressed batch.
+	Codec      string `json:"codec,omitempty"`
+	PlainBytes uint32 `json:"plain_bytes,omitempty"`
 }
 
 // DumpProducer identifies a batch of an idempotent producer.
@@ -119,6 +123,9 @@ func (r *DumpRecord) String() string {
 			d.Offset, d.Count, d.Timestamp, d.Client, d.Request, d.User, d.Flags)
 		if d.RecordKind != 0 {
 			b = fmt.Appendf(b, " record-kind=%d", d.RecordKind)
+		}
+		if d.Codec != "" {
+			b = fmt.Appendf(b, " codec=%s plain-bytes=%d", d.Codec, d.PlainBytes)
 		}
 		if d.Survivors != nil {
 			b = fmt.Appendf(b, " survivors=%d", *d.Survivors)
@@ -275,6 +282,9 @@ func dumpRecord(r *record, b []byte, damage string) *DumpRecord {
 		}
 		if kind := RecordKind(b); kind != recordBatch {
 			out.RecordKind = kind
+		}
+		if r.compressed {
+			out.Codec, out.PlainBytes = compressed.CodecOf(b).String(), r.unpacked
 		}
 		if IsKept(b) {
 			out.Survivors = new(KeptOf(b).Messages)

@@ -1,6 +1,10 @@
 package segment
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/whippetmq/whippet/internal/compressed"
+)
 
 var le = binary.LittleEndian
 
@@ -131,7 +135,9 @@ const (
 	recordBatch  = 1 // an Iggy batch
 	recordPacked = 2 // a Kafka batch
 	recordKept   = 3 // messages that survived compaction
-	recordKinds  = 16
+	// An Iggy batch whose frames are compressed.
+	recordCompressed = compressed.Kind
+	recordKinds      = 16
 
 	versionPlain     = 1
 	versionEncrypted = 2
@@ -201,7 +207,7 @@ func stamped(header []byte) bool {
 func RecordKind(header []byte) uint16 { return le.Uint16(header[offStampKind:]) }
 
 // IsNewerKind reports whether a data record has a kind that this release does not know.
-func IsNewerKind(header []byte) bool { return RecordKind(header) > recordKept }
+func IsNewerKind(header []byte) bool { return RecordKind(header) > recordCompressed }
 
 // IsData tells whether an entry is a data batch: a whole header, not the mark
 // of a control entry, and a length that is its own.
@@ -239,11 +245,11 @@ type Origin struct {
 }
 
 // PutOrigin writes the origin stamp, with kind and version, into the reserved
-// area of an Iggy batch's header and zeroes the rest of that area, except for
-// the producer fields.
+// area of an Iggy batch's header and zeroes the rest of that area, as ClearStamp does.
 func PutOrigin(header []byte, o Origin) {
-	ClearStamp(header)
-	le.PutUint32(header[offStampKind:], stampData)
+	if ClearStamp(header); !compressed.Is(header) {
+		le.PutUint32(header[offStampKind:], stampData)
+	}
 	le.PutUint64(header[offClient:], o.ClientLo)
 	le.PutUint64(header[offClient+8:], o.ClientHi)
 	le.PutUint64(header[offRequest:], o.Request)
@@ -252,8 +258,11 @@ func PutOrigin(header []byte, o Origin) {
 }
 
 // ClearStamp zeroes the reserved area of an Iggy batch's header, except for the
-// producer fields.
+// producer fields and those of a compressed batch.
 func ClearStamp(header []byte) {
+	if compressed.Is(header) {
+		defer compressed.FieldsOf(header).Put(header)
+	}
 	clear(header[wireHeaderEnd:offProducer])
 	clear(header[offProducer+producerSize : headerSize])
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/whippetmq/whippet/internal/compressed"
 )
 
 const (
@@ -110,8 +112,9 @@ type record struct {
 	before, after uint64 // chain
 	offset, ts    uint64 // data only
 	count         uint32 // data only
-	unpacked      uint32 // packed only
+	unpacked      uint32 // packed and compressed only: the length as a plain Iggy batch
 	packed        bool   // data only
+	compressed    bool   // data only
 	endsImage     bool   // data only: the last kept record of a restored image, which also ends its segment
 	bodyLength    int64  // control only
 	generation    uint64 // purge only
@@ -174,7 +177,8 @@ func dataRecord(b []byte) record {
 		unpacked: UnpackedLength(b),
 		packed:   IsPacked(b),
 
-		endsImage: endsImage(b),
+		compressed: compressed.Is(b),
+		endsImage:  endsImage(b),
 	}
 }
 
@@ -214,6 +218,12 @@ func verifyBody(b []byte, r *record, scratch *[]byte) string {
 	if IsKept(b) {
 		if keptChecksum(b) != le.Uint64(b[offChecksum:]) {
 			return "kept record does not match its checksum"
+		}
+		return ""
+	}
+	if r.compressed {
+		if compressed.Check(b) != nil {
+			return "compressed batch does not match its checksum"
 		}
 		return ""
 	}

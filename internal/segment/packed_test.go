@@ -246,7 +246,7 @@ func TestDumpShowsKindAndProducer(t *testing.T) {
 func TestStoresNewerKind(t *testing.T) {
 	e := newEnv(t, Options{})
 	newer := Entry{Index: 1, Term: 1, Data: makeBatch(0, 5, []byte("x"))}
-	newer.Data[52], newer.Data[256] = 4, ^newer.Data[256]
+	newer.Data[52], newer.Data[256] = 5, ^newer.Data[256]
 	e.put(newer)
 	e.reopen(0)
 	got, err := allEntries(e.l, 1<<20)

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/whippetmq/whippet/internal/compressed"
 )
 
 // Unpacker converts packed records to Iggy batches for reads, and caches the newest results: consumers poll a batch in slices, and
-// several of them poll the same batch. It caches decompressed kept records too. It may be shared by all logs and used from any goroutine.
+// several of them poll the same batch. It caches decompressed batches and kept records too. It may be shared by all logs and used from
+// any goroutine.
 type Unpacker struct {
 	convert func(record []byte) ([]byte, error)
 	limit   int64
@@ -43,6 +46,9 @@ func (u *Unpacker) cached(key outlineKey) []byte {
 }
 
 func (u *Unpacker) unpack(key outlineKey, record []byte) ([]byte, error) {
+	if compressed.Is(record) {
+		return u.decompress(key, record)
+	}
 	if u == nil {
 		return nil, errNoUnpacker
 	}
@@ -51,6 +57,18 @@ func (u *Unpacker) unpack(key outlineKey, record []byte) ([]byte, error) {
 		return nil, fmt.Errorf("unpack the Kafka batch at offset %d: %w", BaseOffset(record), err)
 	}
 	u.insert(key, batch)
+	return batch, nil
+}
+
+func (u *Unpacker) decompress(key outlineKey, record []byte) ([]byte, error) {
+	batch, err := compressed.Decompress(nil, record, maxRecord)
+	if err != nil {
+		// Not wrapped: its status would blame the reader's request.
+		return nil, fmt.Errorf("decompress the batch at offset %d: %s", BaseOffset(record), err.Error())
+	}
+	if u != nil {
+		u.insert(key, batch)
+	}
 	return batch, nil
 }
 
@@ -68,8 +86,8 @@ func (u *Unpacker) insert(key outlineKey, batch []byte) {
 	}
 }
 
-// takePacked is take for a packed record that is read as messages. load returns the verified record, and is not called if the cache has
-// its batch.
+// takePacked is take for a record of which unpacks is true. load returns the verified record, and is not called if the cache has its
+// batch.
 func (b *ReadBuffer) takePacked(key outlineKey, r *record, load func() ([]byte, error)) (more bool, err error) {
 	if r.offset+uint64(r.count) <= b.next {
 		return true, nil
@@ -82,6 +100,13 @@ func (b *ReadBuffer) takePacked(key outlineKey, r *record, load func() ([]byte, 
 		if batch, err = b.unpack(key, r, load); err != nil {
 			return false, err
 		}
+	} else if b.WholeBatches {
+		if err := b.admit(len(batch)); err != nil {
+			return false, err
+		}
+	}
+	if b.Form == AsStored {
+		return b.takeWhole(batch, r, true)
 	}
 	had := b.Count
 	more, err = b.take(batch, nil, 0)

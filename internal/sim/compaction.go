@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/compaction"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/recordbatch"
@@ -168,6 +169,8 @@ func (r *keyedReplica) write() {
 		record := recordbatch.AppendRecords(make([]byte, segment.HeaderSize), s.Batch, 0)
 		sum, _ := recordbatch.Check(record[segment.HeaderSize:], recordbatch.MaxUnpackedSize)
 		s.Pack(record, segment.Summary{MaxTimestamp: sum.MaxTimestamp, Unpacked: uint32(sum.UnpackedSize)})
+	} else if smaller, ok := compressed.Compress(nil, s.Batch, compressed.Codec(g.values%2)); ok { // None or LZ4
+		s.Batch = smaller
 	}
 	_ = r.group.TrySubmit(s)
 }

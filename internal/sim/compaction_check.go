@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/compaction"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/replica"
@@ -30,6 +31,8 @@ func eachKeyed(r segment.Record, visit func(offset uint64, m keyedMessage)) {
 	batch := wire.Batch(r.Data)
 	if segment.IsPacked(batch) {
 		batch, _ = recordbatch.AppendMessages(nil, r.Data[segment.HeaderSize:], 0, batch.BaseTimestamp()) // no messages fail the checks
+	} else if compressed.Is(batch) {
+		batch, _ = compressed.Decompress(nil, batch, partition.MaxPollBytes) // likewise
 	}
 	var d recordbatch.MessageDecoder
 	for m := range batch.Messages() {

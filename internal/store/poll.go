@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,6 +24,8 @@ type Poll struct {
 	Budget             *Budget
 	Browse             bool // the messages do not count as delivered
 	OnPrimary          bool // the client has routed the poll to the primary
+	// Compressed lets the result have compressed batches. MinBytes and MaxBytes apply to their plain length.
+	Compressed bool
 	// StrictLast forbids an empty result for the last messages unless there are none: the client would continue from the first offset.
 	StrictLast bool
 	// Strict never replaces a transient error by an empty result. It also refuses the auto-commit of the next messages, with status 58, if
@@ -65,8 +68,11 @@ func (p *Polled) DecodeRemote(payload []byte) error {
 	var m wire.PolledMessages
 	err := m.DecodeLoose(payload)
 	p.PartitionID, p.CurrentOffset, p.Count, p.remote, p.Bytes = m.PartitionID, m.CurrentOffset, m.Count, m.Records, len(m.Records)
-	for batch := range m.Batches() {
-		p.Last = batch.LastOffset()
+	for rest := m.Records; len(rest) > 0 && err == nil; {
+		var record partition.Exported
+		if record, rest, err = partition.ParseExported(rest); err == nil {
+			p.Last = record.End() - 1
+		}
 	}
 	return err
 }
@@ -183,11 +189,14 @@ func (q *Poll) readMessages(ctx context.Context, out *Polled) error {
 	}
 	atEnd := func() bool { return out.Count < count && (out.Count == 0 || out.Last == out.CurrentOffset) }
 	query := partition.PollQuery{Strategy: q.Request.Strategy, Count: count, MaxBytes: res.Bytes, Kind: q.Kind, Key: q.key}
+	if q.Compressed {
+		query.Form = segment.AsCompressed
+	}
 	err = p.readLog(ctx, query, &res, &out.PollResult)
 	if err == nil && atEnd() && p.Follows() && p.Sync(ctx) { // the primary may have committed more
 		err = p.readLog(ctx, query, &res, &out.PollResult)
 	}
-	if out.Bytes < q.MinBytes && atEnd() {
+	if out.Bytes+out.Saved < q.MinBytes && atEnd() {
 		out.PollResult.Release()
 	}
 	tooLarge := q.MaxFirst > 0 && out.Bytes > q.MaxFirst

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/wire"
@@ -18,6 +19,9 @@ const (
 func (s *Store) supports(batch wire.Batch) bool {
 	if segment.IsKept(batch) {
 		return s.Catalog().Version() >= metadata.CompactedTopics
+	}
+	if compressed.Is(batch) {
+		return s.Catalog().Version() >= metadata.CompressedBatches
 	}
 	if segment.IsPacked(batch) {
 		return s.Catalog().Version() >= packedRecordsVersion

@@ -42,7 +42,9 @@ var floors = [][]string{
 
 // alone lists packages with a stricter rule than their floor: all of ours that they may import.
 var alone = map[string][]string{
-	"client":                {"wire", "internal/carrier", "internal/carrier/rest", "internal/compressed", "internal/textfile", "internal/units"},
+	"client": {
+		"wire", "internal/carrier", "internal/carrier/rest", "internal/compressed", "internal/textfile", "internal/units",
+	},
 	"internal/carrier":      {"wire"},
 	"internal/carrier/rest": {"wire", "internal/schema"},
 	"internal/compressed":   {"wire"},
