@@ -158,6 +158,8 @@ func BenchmarkCompaction(b *testing.B) {
 		}
 		p99 := func(all []time.Duration) float64 { slices.Sort(all); return float64(all[len(all)*99/100]) }
 		b.ReportMetric(p99(during)/p99(without), "p99-during/without")
+		b.ReportMetric(p99(during)/1e3, "µs-p99-during")
+		b.ReportMetric(n.metric("whippet_compaction_last_pass_seconds"), "s/pass")
 	})
 	b.Run("keys", func(b *testing.B) {
 		var seconds [2]float64
