@@ -47,12 +47,17 @@ func BenchmarkScaling(b *testing.B) {
 	three.measure(*turn / 5) // connections and buffers
 	six.measure(*turn / 5)
 
-	var written, busiest, total, latency []float64
+	// Simultaneous sends share system calls and wake-ups, and more so on fewer nodes. Evenly spaced ones do not.
+	var written, latency []float64
+	busiest, total := map[bool][]float64{}, map[bool][]float64{}
 	for range rounds {
-		small, large := three.measure(*turn), six.measure(*turn)
-		written = append(written, large.mostWritten/small.mostWritten)
-		busiest = append(busiest, large.mostCPU/small.mostCPU)
-		total = append(total, large.totalCPU/small.totalCPU)
+		for _, staggered := range []bool{true, false} {
+			three.staggered, six.staggered = staggered, staggered
+			small, large := three.measure(*turn), six.measure(*turn)
+			written = append(written, large.mostWritten/small.mostWritten)
+			busiest[staggered] = append(busiest[staggered], large.mostCPU/small.mostCPU)
+			total[staggered] = append(total[staggered], large.totalCPU/small.totalCPU)
+		}
 	}
 	failed, moves := 0, 0
 	for range rounds {
@@ -67,8 +72,10 @@ func BenchmarkScaling(b *testing.B) {
 		fmt.Printf("%-62s %6.2f   target %s\n", what, value, target)
 	}
 	row("Busiest node of six ÷ of three: bytes written", median(written), "≤ 0.55")
-	row("Busiest node of six ÷ of three: CPU", median(busiest), "≤ 0.65")
-	row("Total CPU per message, six nodes ÷ three", median(total), "≤ 1.25")
+	row("Busiest node of six ÷ of three: CPU", median(busiest[false]), "≤ 0.65")
+	row("  with evenly spaced sends", median(busiest[true]), "≤ 0.65")
+	row("Total CPU per message, six nodes ÷ three", median(total[false]), "≤ 1.25")
+	row("  with evenly spaced sends", median(total[true]), "≤ 1.25")
 	row(fmt.Sprintf("Client errors during %d moves", moves), float64(failed), "0")
 	row("Produce p99 during a move ÷ without", median(latency), "≤ 2")
 	row("Data moved from three nodes to six ÷ the minimum", moved, "≤ 1.1")
@@ -80,8 +87,9 @@ func median(values []float64) float64 { return slices.Sorted(slices.Values(value
 type cluster struct {
 	*harness.Cluster
 
-	b       *testing.B
-	clients []*client.Client
+	b         *testing.B
+	clients   []*client.Client
+	staggered bool
 }
 
 // startCluster starts three nodes with a topic of the default replication factor, and fills it with 2 MB per partition and second of turn.
@@ -169,7 +177,7 @@ type measurement struct {
 }
 
 func (c *cluster) measure(d time.Duration) measurement {
-	load := harness.Load{Stream: stream, Topic: topic, Batch: batch, Size: messageSize, Rate: sendsPerSecond}
+	load := harness.Load{Stream: stream, Topic: topic, Batch: batch, Size: messageSize, Rate: sendsPerSecond, Staggered: c.staggered}
 	for p := range uint32(partitions) {
 		load.Partitions = append(load.Partitions, p)
 	}

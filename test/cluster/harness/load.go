@@ -23,6 +23,8 @@ type Load struct {
 	Batch, Size int
 	// Rate is the sends per second of all producers together; 0 = each sends again as soon as it has its answer.
 	Rate float64
+	// Staggered spreads the producers evenly over the interval of Rate. Otherwise they all send at the same moment.
+	Staggered bool
 	// Pipelined sends through client.Producer, which keeps several requests in flight, instead of client.Send. Batches are
 	// then the client's own and Batch only the number of messages that are enqueued together.
 	Pipelined bool
@@ -141,6 +143,9 @@ func (p *producer) next() uint32 {
 func (p *producer) pace() (<-chan time.Time, func()) {
 	if p.Rate == 0 {
 		return nil, func() {}
+	}
+	if p.Staggered {
+		<-time.After(time.Duration(float64(p.index) / p.Rate * float64(time.Second)))
 	}
 	t := time.NewTicker(time.Duration(float64(p.of) / p.Rate * float64(time.Second)))
 	return t.C, t.Stop
