@@ -187,8 +187,8 @@ bench: build ## the speed targets of the tests, and every figure of docs/benchma
 	./test/bench
 
 .PHONY: bench-scaling
-bench-scaling: ## the cost per node of six nodes against three, and the cost of moves (two minutes; SECONDS_PER_TURN=5)
-	$(CHECK) $(GO) test -vet=off -count=1 -timeout 30m ./test/scaling -bench Scaling -benchtime 1x -turn $(or $(SECONDS_PER_TURN),5)s
+bench-scaling: ## the cost per node of six nodes against three, of moves, and of forwarding (three minutes; SECONDS_PER_TURN=5)
+	$(CHECK) $(GO) test -vet=off -count=1 -timeout 30m ./test/scaling -bench . -benchtime 1x -turn $(or $(SECONDS_PER_TURN),5)s
 
 .PHONY: cover
 cover: ## coverage by function in cover.out
