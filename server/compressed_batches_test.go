@@ -87,7 +87,7 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 		c.Crypt.Enabled = true
 		c.Crypt.Key, _ = testKey(1)
 	})
-	stream, topic := n.topicOn(n.login(0), 1)
+	stream, topic := n.topicOn(n.login(0), 1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
 	primary := n.settled(stream, topic)[0]
 	follower := (primary + 1) % 3
 	local, forwarded := n.login(primary).negotiateCompression(), n.login(follower).negotiateCompression()
@@ -102,7 +102,7 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 	wantOffset(local, first, 0) // a retry may change its form
 	wantOffset(forwarded, compressedForm(t, second, compressed.LZ4), 3)
 
-	n.halt(primary)
+	n.crash(primary)
 	wantOffset(forwarded, compressedForm(t, second, compressed.Zstd), 3)
 	n.restart(primary)
 	for node := range 3 {

@@ -50,7 +50,7 @@ const (
 
 func (p parts) String() string { return [...]string{"", " for each shard", " for each other node"}[p] }
 
-// What waits in queues or forwards is in requests, http or served too; the others add up to about two thirds of the memory.
+// What waits in queues or forwards is in requests, http or served too; the others add up to less than two thirds of the memory.
 var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 	Bodies: {"bodies", 10, node, 512 << 20, "large requests being received",
 		"the node pauses reading them, and resumes in arrival order"},
@@ -70,7 +70,7 @@ var table = [accounts]row{ //nolint:gochecknoglobals // a constant table
 	Links: {"links", 5, peer, 64 << 20, "outgoing data for another node",
 		"replication data is dropped and retransmitted; requests wait for their primary"},
 	Cache: {"cache", 7, shard, 32 << 20, "recent messages", "the oldest are evicted, and read from disk when needed"},
-	Indexes: {"indexes", 3, node, 64 << 20, "indexes of sealed segments",
+	Indexes: {"indexes", 2, node, 64 << 20, "indexes of sealed segments",
 		"the least recently used are evicted, and read from disk when needed"},
 	Passwords: {"passwords", 5, node, 512 << 20, "password hashes being computed, 19 MiB each; one always runs",
 		"logins and password changes wait 5 s and are rejected with error 58"},
