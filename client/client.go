@@ -52,6 +52,9 @@ func New(o Options) (*Client, error) {
 			return nil, err
 		}
 	}
+	if _, err := o.Compression.MarshalText(); err != nil {
+		return nil, err
+	}
 	sealer, err := newSealer(o.EncryptionKey)
 	if err != nil {
 		return nil, err
@@ -179,6 +182,8 @@ type Capabilities struct {
 	Forwarding, SendRight, Tickets bool
 	// Await: polls can wait for messages.
 	Await bool
+	// Compression: it accepts compressed batches.
+	Compression bool
 	// MaxInFlight is the most writes to one partition in flight on a connection,
 	// RememberedIDs how many request ids a partition remembers per client.
 	MaxInFlight, RememberedIDs int
@@ -199,7 +204,7 @@ func (c *Client) Capabilities(ctx context.Context) (Capabilities, error) {
 	return Capabilities{
 		Whippet: k.whippet, Fence: k.barrier, Forwarding: k.forwarding, SendRight: k.sendRouting, Tickets: k.tickets, Await: k.await,
 		MaxInFlight: k.maxInFlight, RememberedIDs: k.remembered, MaxFrame: k.maxFrame,
-		ClusterID: k.cluster, NodeName: k.node,
+		ClusterID: k.cluster, NodeName: k.node, Compression: l.compression.offered.Load(),
 	}, nil
 }
 

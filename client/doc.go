@@ -18,6 +18,7 @@
 //     flight; order within a partition is that of the calls.
 //   - [Consumer]: an iterator over messages of one or many partitions, alone or
 //     as a member of a consumer group, that keeps its place under its name.
+//   - [WithCompression]: batches are sent, stored and replicated compressed.
 //   - [Hook]: small optional interfaces for metrics and tracing.
 //
 // # Invariants

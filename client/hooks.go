@@ -45,6 +45,13 @@ type HookSend interface {
 	OnSend(outcome, path string, messages, bytes int, took time.Duration)
 }
 
+// HookCompression: batches_total{result}, batch_plain_bytes_total, batch_sent_bytes_total.
+type HookCompression interface {
+	// OnCompression is called for every acknowledged batch if [Options.Compression] is set. result is "compressed", or the reason why the
+	// batch was sent plain: "incompressible" (it did not shrink) or "unsupported" (by the server or the transport).
+	OnCompression(result string, plainBytes, sentBytes int)
+}
+
 // HookLane: lanes_ambiguous. The depth of lanes is in [Client.RouterStats].
 type HookLane interface {
 	// OnLaneAmbiguous is called when a lane starts (+1) and stops (-1) holding
@@ -105,6 +112,7 @@ type hooks struct {
 	move         []HookSessionMove
 	refusal      []HookRefusal
 	send         []HookSend
+	compression  []HookCompression
 	lane         []HookLane
 	backpressure []HookBackpressure
 	late         []HookLateReply
@@ -123,6 +131,7 @@ func sortHooks(list []Hook) *hooks {
 		keep(&h.move, v)
 		keep(&h.refusal, v)
 		keep(&h.send, v)
+		keep(&h.compression, v)
 		keep(&h.lane, v)
 		keep(&h.backpressure, v)
 		keep(&h.late, v)
@@ -168,6 +177,12 @@ func (h *hooks) onRefusal(address string, code uint32) {
 func (h *hooks) onSend(outcome, path string, messages, bytes int, took time.Duration) {
 	for _, v := range h.send {
 		v.OnSend(outcome, path, messages, bytes, took)
+	}
+}
+
+func (h *hooks) onCompression(result string, plainBytes, sentBytes int) {
+	for _, v := range h.compression {
+		v.OnCompression(result, plainBytes, sentBytes)
 	}
 }
 

@@ -32,6 +32,8 @@ type outcome struct {
 	payload      []byte
 	err          error
 	path         string // how it got through, for metrics
+	compression  string // the result for HookCompression; "" = the lane does not compress
+	sentBytes    int    // of the batch as it was last written
 }
 
 // toldWrite is a write and who is to be told its outcome.
@@ -45,6 +47,7 @@ type toldWrite struct {
 // but what is fixed when it is pushed.
 type write struct {
 	call
+	batchForms
 	lane  *lane
 	owner writeOwner
 	name  string // for errors and hooks
@@ -101,16 +104,17 @@ func (w *write) path() string {
 type stepKind uint8
 
 const (
-	stepIdle  stepKind = iota // nothing left
-	stepWait                  // for an answer, a link, a push, or until a time
-	stepSend                  // write step.write to the link
-	stepLift                  // ask 103, so that the server lifts the barrier
-	stepCheck                 // find out whether the topic is still the one that was written to
+	stepIdle     stepKind = iota // nothing left
+	stepWait                     // for an answer, a link, a push, or until a time
+	stepSend                     // write step.write to the link
+	stepLift                     // ask 103, so that the server lifts the barrier
+	stepCompress                 // compress the batch of step.write
+	stepCheck                    // find out whether the topic is still the one that was written to
 )
 
 type step struct {
 	kind  stepKind
-	write *write    // with stepSend
+	write *write    // with stepSend and stepCompress
 	until time.Time // the deadline of what is to be done; zero = no limit, only with stepWait
 }
 
@@ -140,6 +144,7 @@ type step struct {
 type laneCore struct {
 	sends  bool // of messages: the server bars the connection after a refusal
 	window int  // in flight on a server with the barrier; else one
+	codec  Compression
 
 	list       []*write
 	inFlight   int
@@ -149,6 +154,8 @@ type laneCore struct {
 	pauseUntil time.Time
 	barred     []*link // where writes are refused until 103 is asked, the newest last
 	on         *link   // what was written to last
+	// compressing is read without the lane's lock. If it is removed meanwhile, its memory is released only afterwards.
+	compressing *write
 
 	verify   bool // before writes of unknown outcome are sent again, the topic is looked at
 	verified bool
@@ -213,6 +220,10 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 			return step{kind: stepCheck, until: w.due}
 		case slices.Contains(k.barred, l):
 			return step{kind: stepLift, until: w.due}
+		}
+		if k.codec != NoCompression && l.compression.offered.Load() && !w.compressTried {
+			w.compressTried, k.compressing = true, w
+			return step{kind: stepCompress, write: w}
 		}
 		return step{kind: stepSend, write: w, until: w.due}
 	}
@@ -334,6 +345,9 @@ func (k *laneCore) sending(w *write, l *link, now time.Time) {
 	}
 	w.cold, k.cold = w.cold || k.cold, false
 	w.deadline = w.due
+	if k.codec != NoCompression {
+		w.bulk, w.compression = w.formFor(l)
+	}
 	w.inFlight, w.on, k.on = true, l, l
 	k.inFlight++
 }
@@ -550,7 +564,7 @@ func (k *laneCore) finish(w *write, o outcome, fx *effects) {
 // tell gives the outcome to everybody who waits for it.
 func (k *laneCore) tell(w *write, o outcome, fx *effects) {
 	if !w.isTold {
-		o.path = w.path()
+		o.path, o.compression, o.sentBytes = w.path(), w.compression, len(w.bulk)
 		w.isTold = true
 		fx.told = append(fx.told, toldWrite{w, w.owner, o})
 	}
@@ -566,7 +580,9 @@ func (k *laneCore) remove(w *write, fx *effects) {
 			copy(k.list[i:], k.list[i+1:])
 			k.list[len(k.list)-1] = nil
 			k.list = k.list[:len(k.list)-1]
-			fx.released = append(fx.released, w)
+			if w != k.compressing {
+				fx.released = append(fx.released, w)
+			}
 			return
 		}
 	}

@@ -117,6 +117,9 @@ func newLane(c *Client, key laneKey, stream, topic wire.Identifier) *lane {
 	ln := &lane{c: c, key: key, links: sessionLinks{c.session}, stream: stream, topic: topic, wake: make(chan struct{}, 1)}
 	ln.core.sends = key.kind == laneSend
 	ln.core.window = 1
+	if key.kind == laneSend {
+		ln.core.codec = c.o.Compression
+	}
 	if key.kind == laneSend && !key.anyPartition {
 		ln.core.window = c.o.InFlight
 	}
@@ -285,6 +288,9 @@ func (ln *lane) apply(fx *effects) {
 		fx.told[i].who.told(fx.told[i].write, fx.told[i].outcome)
 	}
 	for _, w := range fx.released {
+		if w.compressed != nil {
+			w.compressed.release()
+		}
 		w.owner.released(w)
 	}
 }
@@ -356,9 +362,14 @@ func (ln *lane) run() {
 		case stepIdle:
 			return
 		case stepSend:
+			if ln.core.codec != NoCompression {
+				ln.c.recheckCompression(l)
+			}
 			if place != nil {
 				ln.queue(next, l, place)
 			}
+		case stepCompress:
+			ln.compress(next.write)
 		case stepLift:
 			ln.lift(next.until, l)
 		case stepCheck:

@@ -192,6 +192,8 @@ type link struct {
 
 	watermark *atomic.Uint64
 
+	compression compressionSupport
+
 	mu       sync.Mutex
 	lockstep bool // one request at a time, as released servers expect
 	nextRead uint64

@@ -12,6 +12,8 @@ import (
 type linkLog struct {
 	log  *slog.Logger
 	down sync.Map // addresses whose last dial failed: the next failures are details
+
+	uncompressed sync.Once
 }
 
 // OnLinkDial logs a connection that was made, or was not.
@@ -26,6 +28,15 @@ func (l *linkLog) OnLinkDial(address, role string, took time.Duration, err error
 		level = slog.LevelDebug
 	}
 	l.log.Log(context.Background(), level, "cannot connect", "address", address, "role", role, "error", err)
+}
+
+// OnCompression warns of the first batch that was sent plain for lack of support.
+func (l *linkLog) OnCompression(result string, _, _ int) {
+	if result == compressionUnsupported {
+		l.uncompressed.Do(func() {
+			l.log.Warn("the server or transport does not support compression; batches are sent uncompressed")
+		})
+	}
 }
 
 // OnLinkClose logs a connection that ended.

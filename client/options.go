@@ -62,6 +62,13 @@ type Options struct {
 	// two if it has headers. The client does not count them: change the key in time.
 	EncryptionKey []byte
 
+	// Compression is the codec for the batches of [Client.Send], of every [Producer] and of dead letters. The server stores and
+	// replicates them compressed, and every client can read them. Size limits apply to the uncompressed size. Default: none.
+	//
+	// A batch is sent plain if it does not shrink, or if the server does not accept compressed batches: see
+	// [Capabilities] and [HookCompression]. Consumers need no setting.
+	Compression Compression
+
 	// DialTimeout bounds one dial, TLS handshake included; 2 s while several
 	// addresses are known.
 	DialTimeout time.Duration

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -32,6 +33,9 @@ func awaiting(code wire.Code) wire.Code {
 func (c *Client) poll(ctx context.Context, req *wire.PollMessages, waits, views bool, p *Polled) (position uint64, err error) {
 	start := time.Now()
 	got, err := c.pollReply(ctx, req, waits, views)
+	if err == nil && compressed.InPoll(got.payload) {
+		got, err = c.decompressPoll(got)
+	}
 	if err == nil {
 		p.buf = got.buf
 		if err = p.Decode(got.payload); err != nil {

@@ -79,7 +79,7 @@ func (s *sendCall) submit(ctx context.Context, stream, topic wire.Identifier, p 
 		return Confirmation{}, fmt.Errorf("send: topic %v of stream %v: %w", topic, stream, wire.ErrNoPartitions)
 	}
 	req := wire.SendMessages{Stream: stream, Topic: topic, Partitioning: p, Batch: bulk}
-	s.name, s.owner, s.messages = "SendMessages", s, s.builder.Len()
+	s.name, s.owner, s.messages, s.plain = "SendMessages", s, s.builder.Len(), bulk
 	s.op, s.inline, s.meta, s.bulk = wire.OpSendMessages, true, req.AppendPrefix(nil), bulk
 	if limit := c.maxBody() - len(s.meta); len(bulk) > limit {
 		return Confirmation{}, fmt.Errorf("send: batch of %d bytes exceeds the limit of %d: %w", len(bulk), limit, ErrMessageTooLarge)
@@ -90,8 +90,11 @@ func (s *sendCall) submit(ctx context.Context, stream, topic wire.Identifier, p 
 	return s.result.confirmation, nil
 }
 
-// reportSend feeds the send hook.
+// reportSend feeds the hooks of sends.
 func (c *Client) reportSend(w *write, o *outcome) {
+	if o.err == nil && o.compression != "" {
+		c.h.onCompression(o.compression, len(w.plain), o.sentBytes)
+	}
 	if len(c.h.send) == 0 {
 		return
 	}
@@ -107,5 +110,5 @@ func (c *Client) reportSend(w *write, o *outcome) {
 	default:
 		kind = "error"
 	}
-	c.h.onSend(kind, o.path, w.messages, len(w.bulk), time.Since(w.start))
+	c.h.onSend(kind, o.path, w.messages, len(w.plain), time.Since(w.start))
 }

@@ -500,7 +500,7 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 
 // discover asks for the capabilities; any refusal means a released server.
 func (s *session) discover(ctx context.Context, l *link, flags uint64) error {
-	req := wire.Capabilities{Version: wire.ExtensionVersion, Flags: flags}
+	req := wire.Capabilities{Version: wire.ExtensionVersion, Flags: flags | wire.WantCompressed}
 	payload, err := replayUntil(ctx, l, call{op: wire.OpNonReplicated, code: wire.CodeCapabilities, meta: req.Append(nil)})
 	var code wire.ErrorCode
 	if errors.As(err, &code) && l.usable() {
@@ -514,6 +514,8 @@ func (s *session) discover(ctx context.Context, l *link, flags uint64) error {
 		return nil
 	}
 	l.caps = capabilitiesOf(&reply)
+	l.compression.query = req
+	l.compression.offered.Store(reply.Flags&wire.CanCompress != 0)
 	l.pipeline()
 	return nil
 }
