@@ -40,6 +40,7 @@ func clusterCases() []clusterCase {
 		{"cpu", "CPU compared with the floor", (*ClusterFigures).cpu},
 		{"partitions", "many partitions", (*ClusterFigures).partitions},
 		{"persisted", "persisted compared with replicated", (*ClusterFigures).persisted},
+		{"compression", "batches compressed by the client, compared with plain ones", (*ClusterFigures).compression},
 		{"idle", "idle partitions", (*ClusterFigures).idle},
 	}
 }

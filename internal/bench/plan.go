@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -50,6 +51,9 @@ type Plan struct {
 	LimitBytes   uint64 `json:"limit_bytes,omitempty"`
 	// Transport carries the frames to a server that the run starts; "" = TCP.
 	Transport string `json:"transport,omitempty"`
+	// Payload is the kind of payloads; "" = PayloadRepeated.
+	Payload     string             `json:"payload,omitempty"`
+	Compression client.Compression `json:"compression,omitempty"`
 }
 
 // Seconds is a duration that JSON writes in seconds.
@@ -88,6 +92,8 @@ func (p *Plan) Check() error {
 		return fmt.Errorf("at most %d bytes per message", wire.MaxPayloadSize)
 	case batch > wire.DefaultMaxFrame-4096:
 		return fmt.Errorf("a batch of %d bytes exceeds the frame limit of %d", batch, wire.DefaultMaxFrame)
+	case p.Payload == PayloadJSON && p.MessageBytes < minEventBytes:
+		return fmt.Errorf("JSON payloads need at least %d bytes per message", minEventBytes)
 	case p.InFlight > 16:
 		return errors.New("at most 16 requests in flight per connection")
 	case p.Rate < 0:

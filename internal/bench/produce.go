@@ -58,22 +58,11 @@ func (t *partitionTurn) take() uint32 {
 	return p
 }
 
-func payload(n int) []byte {
-	b := make([]byte, n)
-	for i := range b {
-		b[i] = byte('a' + rand.IntN(26)) //nolint:gosec // filler
-	}
-	return b
-}
-
 // sender sends one request after the other.
 func (r *runner) sender(ctx context.Context, c *client.Client, producer int, turn *partitionTurn, schedule *Schedule, rec *recorder) {
 	p := r.plan
 	messages := make([]client.Message, p.BatchMessages)
-	body := payload(p.MessageBytes)
-	for i := range messages {
-		messages[i].Payload = body
-	}
+	bodies := r.payloads.forWorker()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	id := wire.U128{Hi: uint64(producer+1)<<32 | uint64(rand.Uint32())} //nolint:gosec // only distinct
@@ -95,7 +84,7 @@ func (r *runner) sender(ctx context.Context, c *client.Client, producer int, tur
 		origin := uint64(due.UnixMicro())
 		for i := range messages[:n] {
 			id.Lo++
-			messages[i].ID, messages[i].OriginTimestamp = id, origin
+			messages[i].ID, messages[i].OriginTimestamp, messages[i].Payload = id, origin, bodies.next()
 		}
 		var err error
 		if r.plain != nil {
@@ -138,7 +127,7 @@ func (r *runner) batchingProducer(ctx context.Context, c *client.Client, index i
 	}
 	producer := c.Producer(r.stream, r.topic, opts...)
 	slots := make(chan struct{}, p.InFlight)
-	body := payload(p.MessageBytes)
+	bodies := r.payloads.forWorker()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var inARow atomic.Int32 // failures, as the callbacks saw them
@@ -171,10 +160,10 @@ func (r *runner) batchingProducer(ctx context.Context, c *client.Client, index i
 			return
 		}
 		to.partition = turn.take()
-		m := client.Message{Payload: body, OriginTimestamp: uint64(due.UnixMicro())}
+		m := client.Message{OriginTimestamp: uint64(due.UnixMicro())}
 		for i := range n {
 			id.Lo++
-			m.ID = id
+			m.ID, m.Payload = id, bodies.next()
 			var f func(client.Confirmation, error)
 			if i == n-1 {
 				f = func(_ client.Confirmation, err error) {

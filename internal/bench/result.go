@@ -21,6 +21,8 @@ type Result struct {
 	Server *Usage `json:"server,omitempty"`
 	// Files is the most that the files of messages had during the measured part of a run with a limit.
 	Files uint64 `json:"files_bytes,omitempty"`
+	// CompressionRatio is the size of the batches as they were sent, relative to their uncompressed size; 0 = no compression.
+	CompressionRatio float64 `json:"compression_ratio,omitempty"`
 	// Client is what this process used.
 	Client *Usage `json:"client,omitempty"`
 	// Nodes are the processes of a cluster.

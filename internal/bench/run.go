@@ -40,6 +40,9 @@ func Run(ctx context.Context, p Plan, t Target, progress io.Writer) (*Result, er
 		return nil, err
 	}
 	defer r.hangUp(admin)
+	if err := r.checkCompression(ctx, admin); err != nil {
+		return nil, err
+	}
 	if err := r.prepare(ctx, admin); err != nil {
 		return nil, err
 	}
@@ -74,6 +77,9 @@ type runner struct {
 	schedules []*Schedule
 	routing   routingCounter
 
+	payloads    payloads
+	compression compressionCounter
+
 	sending   atomic.Int32 // producing workers that have not ended
 	remaining atomic.Int64 // messages of a counted run that nobody has claimed
 	deadline  time.Time    // of a timed run; zero otherwise
@@ -85,7 +91,8 @@ type runner struct {
 func (r *runner) dial(ctx context.Context) (*client.Client, error) {
 	o := r.target.Options
 	o.InFlight = max(o.InFlight, r.plan.InFlight)
-	o.Hooks = append(slices.Clip(o.Hooks), &r.routing)
+	o.Compression = r.plan.Compression
+	o.Hooks = append(slices.Clip(o.Hooks), &r.routing, &r.compression)
 	c, err := client.New(o)
 	if err != nil {
 		return nil, err
@@ -207,6 +214,7 @@ func (r *runner) measure(ctx context.Context) (*Result, error) {
 	var producing, consuming []*client.Client
 	var err error
 	if p.Kind != Consume {
+		r.payloads = newPayloads(&p)
 		if producing, err = connect(p.Producers); err != nil {
 			return nil, err
 		}
@@ -301,6 +309,7 @@ func (r *runner) watch(begin time.Time, done <-chan struct{}) (*Result, error) {
 func (r *runner) finish(res *Result, from time.Time, serverBefore Usage, serverErr error, clientBefore Usage) (*Result, error) {
 	res.Produce = side(r.producers, from)
 	res.Consume = side(r.consumers, from)
+	res.CompressionRatio = r.compression.ratio()
 	if len(r.endToEnd) > 0 {
 		h, _, _ := r.endToEnd.merged()
 		l := summarize(h, true)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/bench/report"
 	"github.com/whippetmq/whippet/internal/units"
 )
@@ -47,6 +48,9 @@ func (r *Result) Notes() []string {
 	if u := r.Client; u != nil {
 		out = append(out, fmt.Sprintf("client: %.2f s of CPU, resident %s", u.CPUSeconds, units.Size(u.Resident)))
 	}
+	if r.CompressionRatio > 0 {
+		out = append(out, fmt.Sprintf("compression: batches were sent at %.2f of their size", r.CompressionRatio))
+	}
 	if p := r.Produce; p != nil && p.Behind > 0 {
 		out = append(out, fmt.Sprintf("the offered rate was not reached: %d scheduled requests were never sent", p.Behind))
 	}
@@ -70,6 +74,12 @@ func (p Plan) Summary() string {
 	}
 	if p.Kind != Produce {
 		s += fmt.Sprintf(", %d per poll", p.PollMessages)
+	}
+	if p.Payload == PayloadJSON {
+		s += ", JSON"
+	}
+	if p.Compression != client.NoCompression {
+		s += ", " + p.Compression.String()
 	}
 	s += fmt.Sprintf(", %d in flight", p.InFlight)
 	if p.Rate > 0 {

@@ -51,6 +51,9 @@ type benchFlags struct {
 	Report     string `name:"report" placeholder:"FILE" help:"Write an HTML report with plots to FILE."`
 	Profile    string `name:"cpu-profile" placeholder:"FILE" help:"Write a CPU profile of the client to FILE, and of the temporary server to FILE.server (go tool pprof)."`
 
+	Payload     string             `name:"payload" enum:",repeated,json" default:"" placeholder:"KIND" help:"Payloads: repeated (the same letters in every message) or json (distinct order events). Default: json with --compression, otherwise repeated."`
+	Compression client.Compression `name:"compression" default:"none" placeholder:"CODEC" help:"Compress batches in the client: none, zstd or lz4 (${default})."`
+
 	turnFlags `embed:""`
 }
 
@@ -80,7 +83,10 @@ type fillFlags struct {
 func (f benchFlags) plan(kind string) (bench.Plan, error) {
 	p := bench.Plan{
 		Kind: kind, Stream: f.Stream, Topic: f.Topic, Partitions: f.Partitions, Durability: f.Durability,
-		InFlight: f.InFlight, Messages: f.Messages, BatchMessages: 1, API: bench.APIProducer,
+		InFlight: f.InFlight, Messages: f.Messages, BatchMessages: 1, API: bench.APIProducer, Payload: f.Payload, Compression: f.Compression,
+	}
+	if p.Payload == "" && p.Compression != client.NoCompression {
+		p.Payload = bench.PayloadJSON // repeated payloads would compress to almost nothing
 	}
 	size, err := units.ParseSize(f.Size)
 	if err != nil {

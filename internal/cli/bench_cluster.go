@@ -17,7 +17,7 @@ type benchClusterCmd struct {
 	WarmUp   string   `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
 	Rate     float64  `name:"rate" default:"45000" placeholder:"N" help:"Target rate in messages per second during transfers and failovers (${default})."`
 	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"In-flight requests per producer in the throughput rows (${default})."`
-	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: transfer, kill, kill-1000, dead-node, in-flight, cpu, partitions, persisted, idle."`
+	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: transfer, kill, kill-1000, dead-node, in-flight, cpu, partitions, persisted, compression, idle."`
 	Data     string   `name:"data" placeholder:"DIR" help:"Data directory; cleaned up afterwards. Default: a temporary directory."`
 	Report   string   `name:"report" placeholder:"FILE" help:"Write an HTML report to FILE."`
 

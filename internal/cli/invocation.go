@@ -71,7 +71,7 @@ func (inv *invocation) close() {
 }
 
 // connect logs in and resolves the command's arguments, once; the command's other calls get the same client.
-func (inv *invocation) connect() (*client.Client, error) {
+func (inv *invocation) connect(opts ...client.Option) (*client.Client, error) {
 	if inv.conn != nil {
 		return inv.conn, nil
 	}
@@ -81,6 +81,9 @@ func (inv *invocation) connect() (*client.Client, error) {
 	}
 	if o.Token == "" && o.Username == "" {
 		return nil, errMissingCredentials
+	}
+	for _, apply := range opts {
+		apply(&o)
 	}
 	c, err := inv.dial(o)
 	if inv.fromSession && errors.Is(err, wire.ErrInvalidPersonalAccessToken) {

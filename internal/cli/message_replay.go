@@ -22,6 +22,8 @@ type messageReplayCmd struct {
 	Consumer  newName `name:"consumer" short:"c" default:"dead-letter-replay" placeholder:"NAME" help:"Consumer whose offsets record the progress (${default})."`
 	Count     *uint64 `name:"message-count" short:"m" placeholder:"N" help:"Replay at most N messages."`
 	DryRun    bool    `name:"dry-run" help:"Show what would be replayed, and change nothing."`
+
+	compressionFlag `embed:""`
 }
 
 // Help is the long description of the command.
@@ -60,7 +62,7 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 	case c.Count != nil && *c.Count == 0:
 		return badUsage("--message-count must be at least 1")
 	}
-	conn, err := inv.connect()
+	conn, err := c.connect(inv)
 	if err != nil {
 		return err
 	}

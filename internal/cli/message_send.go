@@ -30,6 +30,8 @@ type messageSendCmd struct {
 	Headers   []string `name:"headers" short:"H" sep:"none" placeholder:"KEY:KIND:VALUE" help:"Comma-separated headers for every message (escape a comma with a backslash). Kinds: raw, string, bool, int8 to int128, uint8 to uint128, float32, float64."`
 	Input     string   `name:"input-file" xor:"source" placeholder:"FILE" help:"Send the messages in a dump written by \"message poll --output-file\"."`
 	Lines     string   `name:"lines" xor:"source" placeholder:"FILE" help:"Send each line of FILE as a message (- is standard input)."`
+
+	compressionFlag `embed:""`
 }
 
 // Limits of one batch of lines.
@@ -94,7 +96,7 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer src.close()
-	conn, err := inv.connect()
+	conn, err := c.connect(inv)
 	if err != nil {
 		return err
 	}

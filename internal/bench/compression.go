@@ -1,0 +1,101 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/whippetmq/whippet/client"
+)
+
+// compressionCounter is a client hook that sums the sizes of acknowledged batches.
+type compressionCounter struct{ plain, sent atomic.Int64 }
+
+// OnCompression counts a batch.
+func (c *compressionCounter) OnCompression(_ string, plainBytes, sentBytes int) {
+	c.plain.Add(int64(plainBytes))
+	c.sent.Add(int64(sentBytes))
+}
+
+// ratio returns the bytes sent per uncompressed byte, or 0 without compression.
+func (c *compressionCounter) ratio() float64 {
+	return float64(c.sent.Load()) / float64(max(c.plain.Load(), 1))
+}
+
+// checkCompression fails if the client would fall back to plain batches, so that the run would not measure what was asked for.
+func (r *runner) checkCompression(ctx context.Context, c *client.Client) error {
+	if r.plan.Compression == client.NoCompression {
+		return nil
+	}
+	caps, err := c.Capabilities(ctx)
+	if err == nil && !caps.Compression {
+		return fmt.Errorf("--compression %v: %s does not accept compressed batches", r.plan.Compression, r.target.Name)
+	}
+	return err
+}
+
+// messageCosts are the figures of compression, in the order in which costPerMessage returns them.
+var messageCosts = [...]struct {
+	name string
+	most float64 // target, relative to plain batches
+}{{"bytes stored", 0.35}, {"bytes replicated", 0.35}, {"server CPU per message", 0.5}}
+
+// compression compares what a message costs the nodes when the client compresses it and when it does not.
+func (c *ClusterFigures) compression(ctx context.Context) ([]Figure, error) {
+	codecs := []client.Compression{client.NoCompression, client.Zstd, client.LZ4}
+	runs := make([][len(messageCosts)][]float64, len(codecs))
+	for round := range c.Rounds {
+		for i, codec := range codecs {
+			costs, err := c.costPerMessage(ctx, codec)
+			if err != nil {
+				return nil, fmt.Errorf("round %d, compression %v: %w", round+1, codec, err)
+			}
+			say(c.Progress, "  round %d: compression %v, per message: %.0f B stored, %.0f B replicated, %.2f µs of server CPU",
+				round+1, codec, costs[0], costs[1], costs[2]*1e6)
+			for k, v := range costs {
+				runs[i][k] = append(runs[i][k], v)
+			}
+		}
+	}
+	var out []Figure
+	for i := 1; i < len(codecs); i++ {
+		for k, cost := range messageCosts {
+			plain := median(runs[0][k])
+			if plain <= 0 {
+				return nil, errors.New(cost.name + ": nothing was measured; this row needs Linux's /proc")
+			}
+			what := fmt.Sprintf("JSON of 1 KB, %v ÷ plain: %s", codecs[i], cost.name)
+			out = append(out, newFigure(what, median(runs[i][k])/plain, "", 0, cost.most))
+		}
+	}
+	return out, nil
+}
+
+// costPerMessage does one run on a new cluster and without warm-up, so that the segment files hold exactly the messages that were
+// counted. One node has all primaries: whatever the other two read from their sockets is replication.
+func (c *ClusterFigures) costPerMessage(ctx context.Context, codec client.Compression) (costs [len(messageCosts)]float64, err error) {
+	p := c.plan(func(p *Plan) { p.Compression, p.Payload, p.MessageBytes, p.WarmUp = codec, PayloadJSON, 1000, 0 })
+	err = c.with(ctx, stillPrimaries, func(x *fixture) (err error) {
+		const primary = 0
+		if p.Topic, err = x.newTopic(ctx, p.Durability, make([]int, p.Partitions)); err != nil {
+			return err
+		}
+		res, err := Run(ctx, p, x.target(), nil)
+		if err != nil {
+			return err
+		}
+		var stored, replicated, cpu float64
+		for i, n := range res.Nodes {
+			stored += float64(sizeOfFiles(x.cluster.Nodes()[i].Data()))
+			cpu += n.CPUSeconds
+			if i != primary {
+				replicated += float64(n.ReadCalls)
+			}
+		}
+		messages := float64(res.Produce.Messages)
+		costs = [...]float64{stored / messages, replicated / messages, cpu / messages}
+		return res.Err()
+	})
+	return costs, err
+}
