@@ -68,6 +68,7 @@ type node struct {
 	forgot     bool                                          // it may have started without some of its votes
 	unflushed  bool                                          // it has stopped with a fenced group
 	voteless   bool                                          // a group has found its votes gone
+	freed      freedSpace
 }
 
 // settings are what may change between two starts.
@@ -183,7 +184,7 @@ func (n *node) open() error {
 	}
 	n.unflushed, n.badVotes = false, false
 	n.host, n.due, n.parts = host, make([]bool, len(host.Workers())), map[replica.GroupID]*part{}
-	n.reconciled, n.swept, n.handing, n.voteless = nil, false, false, false
+	n.reconciled, n.swept, n.handing, n.voteless, n.freed.full = nil, false, false, false, false
 	n.current, n.readIndex, n.announced, n.proposing = n.c.elastic == nil, 0, false, false
 	n.closed = map[replica.GroupID]weak.Pointer[segment.Log]{}
 	nodes := make([]uint8, 0, len(n.c.nodes))
@@ -691,9 +692,10 @@ func (l *logger) Handle(_ context.Context, r slog.Record) error {
 	})
 	l.n.say("%s: %s%s", strings.ToLower(r.Level.String()), r.Message, text)
 	l.n.voteless = l.n.voteless || !l.n.replaced && strings.HasPrefix(r.Message, "the votes of a group are lost")
+	l.n.freed.observe(r.Message, l.group)
 	// Of a deleted partition a loss of power can bring back any part.
 	if strings.Contains(text, "the files before it are missing") && !l.n.c.ledger(l.group).deleted &&
-		!slices.Contains(l.n.c.ledger(l.group).lostOn, l.n) {
+		!slices.Contains(l.n.c.ledger(l.group).lostOn, l.n) && !l.n.freed.explains(text, l.group) {
 		l.n.w.fail("node %d misses files that nobody else has deleted:%s", l.n.id, text)
 	}
 	if stack != "" {
