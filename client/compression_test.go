@@ -188,7 +188,7 @@ func TestCompressionStartsAfterUpgradeWithoutReconnecting(t *testing.T) {
 // The lane reads a batch without its lock while it compresses, so the producer must not get the memory back before it has finished.
 func TestCancelDuringCompression(t *testing.T) {
 	t.Parallel()
-	k, l, w := laneCore{sends: true, codec: Zstd}, new(link), new(write)
+	k, l, w := laneCore{sends: true}, new(link), &write{forms: new(batchForms)}
 	l.compression.offered.Store(true)
 	k.push(w)
 	var fx effects

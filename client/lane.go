@@ -32,8 +32,6 @@ type outcome struct {
 	payload      []byte
 	err          error
 	path         string // how it got through, for metrics
-	compression  string // the result for HookCompression; "" = the lane does not compress
-	sentBytes    int    // of the batch as it was last written
 }
 
 // toldWrite is a write and who is to be told its outcome.
@@ -47,7 +45,6 @@ type toldWrite struct {
 // but what is fixed when it is pushed.
 type write struct {
 	call
-	batchForms
 	lane  *lane
 	owner writeOwner
 	name  string // for errors and hooks
@@ -55,6 +52,7 @@ type write struct {
 	// stays unknown. Nil: the lane goes on without a decision.
 	decider  *Producer
 	messages int
+	forms    *batchForms // nil = the lane does not compress, and bulk is fixed
 	start    time.Time
 
 	// From when until when somebody waits for the outcome. The deadline of the call
@@ -144,7 +142,6 @@ type step struct {
 type laneCore struct {
 	sends  bool // of messages: the server bars the connection after a refusal
 	window int  // in flight on a server with the barrier; else one
-	codec  Compression
 
 	list       []*write
 	inFlight   int
@@ -221,8 +218,8 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		case slices.Contains(k.barred, l):
 			return step{kind: stepLift, until: w.due}
 		}
-		if k.codec != NoCompression && l.compression.offered.Load() && !w.compressTried {
-			w.compressTried, k.compressing = true, w
+		if w.forms != nil && !w.forms.compressTried && l.compression.offered.Load() {
+			w.forms.compressTried, k.compressing = true, w
 			return step{kind: stepCompress, write: w}
 		}
 		return step{kind: stepSend, write: w, until: w.due}
@@ -345,8 +342,8 @@ func (k *laneCore) sending(w *write, l *link, now time.Time) {
 	}
 	w.cold, k.cold = w.cold || k.cold, false
 	w.deadline = w.due
-	if k.codec != NoCompression {
-		w.bulk, w.compression = w.formFor(l)
+	if w.forms != nil {
+		w.bulk, w.forms.result = w.forms.choose(l)
 	}
 	w.inFlight, w.on, k.on = true, l, l
 	k.inFlight++
@@ -564,7 +561,7 @@ func (k *laneCore) finish(w *write, o outcome, fx *effects) {
 // tell gives the outcome to everybody who waits for it.
 func (k *laneCore) tell(w *write, o outcome, fx *effects) {
 	if !w.isTold {
-		o.path, o.compression, o.sentBytes = w.path(), w.compression, len(w.bulk)
+		o.path = w.path()
 		w.isTold = true
 		fx.told = append(fx.told, toldWrite{w, w.owner, o})
 	}

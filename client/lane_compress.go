@@ -22,11 +22,11 @@ type batchForms struct {
 	plain         wire.Batch // fixed when the write is pushed
 	compressed    *buffer    // nil = not tried yet, or not smaller
 	compressTried bool
-	compression   string // the result for the link that it was last written to
+	result        string // for the link that it was last written to
 }
 
-// formFor returns the bytes to write to l, and the result for HookCompression.
-func (f *batchForms) formFor(l *link) (bulk []byte, result string) {
+// choose returns the bytes to write to l, and the result for HookCompression.
+func (f *batchForms) choose(l *link) (bulk []byte, result string) {
 	switch {
 	case !f.compressTried || !l.compression.offered.Load():
 		return f.plain, compressionUnsupported
@@ -36,9 +36,13 @@ func (f *batchForms) formFor(l *link) (bulk []byte, result string) {
 	return f.compressed.b, compressionApplied
 }
 
+func (ln *lane) compresses() bool {
+	return ln.key.kind == laneSend && ln.c.o.Compression != NoCompression
+}
+
 // compress carries out stepCompress. ln.mu is not held, so w may be canceled meanwhile.
 func (ln *lane) compress(w *write) {
-	smaller := ln.c.compress(w.plain)
+	smaller := ln.c.compress(w.forms.plain)
 	var fx effects
 	ln.mu.Lock()
 	ln.core.finishCompression(smaller, &fx)
@@ -49,8 +53,16 @@ func (ln *lane) compress(w *write) {
 // finishCompression takes the result of stepCompress.
 func (k *laneCore) finishCompression(smaller *buffer, fx *effects) {
 	w := k.compressing
-	w.compressed, k.compressing = smaller, nil
+	w.forms.compressed, k.compressing = smaller, nil
 	if !slices.Contains(k.list, w) {
 		fx.released = append(fx.released, w)
 	}
+}
+
+// plainBytes returns the uncompressed size of a send's batch. It reads only what was fixed when the write was pushed.
+func (w *write) plainBytes() int {
+	if w.forms != nil {
+		return len(w.forms.plain)
+	}
+	return len(w.bulk)
 }

@@ -117,9 +117,6 @@ func newLane(c *Client, key laneKey, stream, topic wire.Identifier) *lane {
 	ln := &lane{c: c, key: key, links: sessionLinks{c.session}, stream: stream, topic: topic, wake: make(chan struct{}, 1)}
 	ln.core.sends = key.kind == laneSend
 	ln.core.window = 1
-	if key.kind == laneSend {
-		ln.core.codec = c.o.Compression
-	}
 	if key.kind == laneSend && !key.anyPartition {
 		ln.core.window = c.o.InFlight
 	}
@@ -184,6 +181,9 @@ func (c *Client) dropIdleLanes() {
 // calls.
 func (ln *lane) push(w *write) error {
 	w.lane, w.to = ln, w
+	if ln.compresses() {
+		w.forms = &batchForms{plain: w.bulk}
+	}
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	if !ln.start() {
@@ -288,8 +288,8 @@ func (ln *lane) apply(fx *effects) {
 		fx.told[i].who.told(fx.told[i].write, fx.told[i].outcome)
 	}
 	for _, w := range fx.released {
-		if w.compressed != nil {
-			w.compressed.release()
+		if w.forms != nil && w.forms.compressed != nil {
+			w.forms.compressed.release()
 		}
 		w.owner.released(w)
 	}
@@ -362,7 +362,7 @@ func (ln *lane) run() {
 		case stepIdle:
 			return
 		case stepSend:
-			if ln.core.codec != NoCompression {
+			if ln.compresses() {
 				ln.c.recheckCompression(l)
 			}
 			if place != nil {

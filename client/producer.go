@@ -508,7 +508,7 @@ func (pp *producerPartition) push() {
 	req := wire.SendMessages{Stream: p.stream, Topic: p.topic, Partitioning: to, Batch: bulk}
 	b.prefix = req.AppendPrefix(b.prefix[:0])
 	b.op, b.meta, b.bulk, b.inline = wire.OpSendMessages, b.prefix, bulk, true
-	b.name, b.owner, b.messages, b.plain = "SendMessages", b, b.builder.Len(), bulk
+	b.name, b.owner, b.messages = "SendMessages", b, b.builder.Len()
 	if !p.cfg.continueOnUnknown {
 		b.decider = p
 	}

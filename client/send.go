@@ -79,7 +79,7 @@ func (s *sendCall) submit(ctx context.Context, stream, topic wire.Identifier, p 
 		return Confirmation{}, fmt.Errorf("send: topic %v of stream %v: %w", topic, stream, wire.ErrNoPartitions)
 	}
 	req := wire.SendMessages{Stream: stream, Topic: topic, Partitioning: p, Batch: bulk}
-	s.name, s.owner, s.messages, s.plain = "SendMessages", s, s.builder.Len(), bulk
+	s.name, s.owner, s.messages = "SendMessages", s, s.builder.Len()
 	s.op, s.inline, s.meta, s.bulk = wire.OpSendMessages, true, req.AppendPrefix(nil), bulk
 	if limit := c.maxBody() - len(s.meta); len(bulk) > limit {
 		return Confirmation{}, fmt.Errorf("send: batch of %d bytes exceeds the limit of %d: %w", len(bulk), limit, ErrMessageTooLarge)
@@ -92,8 +92,8 @@ func (s *sendCall) submit(ctx context.Context, stream, topic wire.Identifier, p 
 
 // reportSend feeds the hooks of sends.
 func (c *Client) reportSend(w *write, o *outcome) {
-	if o.err == nil && o.compression != "" {
-		c.h.onCompression(o.compression, len(w.plain), o.sentBytes)
+	if w.forms != nil && o.err == nil { // an acknowledged write has left its lane, so nothing of it changes any more
+		c.h.onCompression(w.forms.result, len(w.forms.plain), len(w.bulk))
 	}
 	if len(c.h.send) == 0 {
 		return
@@ -110,5 +110,5 @@ func (c *Client) reportSend(w *write, o *outcome) {
 	default:
 		kind = "error"
 	}
-	c.h.onSend(kind, o.path, w.messages, len(w.plain), time.Since(w.start))
+	c.h.onSend(kind, o.path, w.messages, w.plainBytes(), time.Since(w.start))
 }
