@@ -28,6 +28,8 @@ type TopicConfig struct {
 	ReplicationFactor uint32
 	// Compacted keeps only the newest message of each key. Expiry and MaxSize still apply if they are set.
 	Compacted bool
+	// ServerCompression makes the server compress the batches that arrive plain. To change it later, update [wire.OptCompressionType].
+	ServerCompression Compression
 	// Options are further options by key; [Client.DescribeOptions] lists them.
 	Options wire.Options
 }
@@ -54,6 +56,9 @@ func (t *TopicConfig) options() wire.Options {
 		o = o.Set(wire.OptCleanupPolicy, wire.StringValue("compact,delete"))
 	} else if t.Compacted {
 		o = o.Set(wire.OptCleanupPolicy, wire.StringValue("compact"))
+	}
+	if t.ServerCompression != NoCompression {
+		o = o.Set(wire.OptCompressionType, wire.StringValue(t.ServerCompression.String()))
 	}
 	if t.Persisted {
 		o = o.Set(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))

@@ -1137,7 +1137,7 @@ components:
       properties:
         name: {type: string}
         partitions_count: {type: integer, minimum: 0, maximum: 4294967295}
-        compression_algorithm: {type: string, enum: [none, gzip]}
+        compression_algorithm: {type: string, enum: [none, gzip], description: A hint for clients. See `compression.type` in `options`.}
         message_expiry: {$ref: "#/components/schemas/DurationInput"}
         max_topic_size: {$ref: "#/components/schemas/SizeInput"}
         segment_size: {$ref: "#/components/schemas/SizeInput"}
@@ -1147,7 +1147,7 @@ components:
         size_of_messages_required_to_save: {$ref: "#/components/schemas/SizeInput"}
         preallocate_segments: {type: boolean}
         partition_resize_policy: {type: string, enum: [mutable, fixed], description: "`fixed` forbids adding and deleting partitions."}
-        options: {type: object, additionalProperties: {type: string}}
+        options: {$ref: "#/components/schemas/TopicOptionsInput"}
       example: {name: orders, partitions_count: 3, message_expiry: 7d, max_topic_size: 10GB, durability: persisted}
     TopicUpdate:
       type: object
@@ -1161,8 +1161,17 @@ components:
         compression_algorithm: {type: string, nullable: true}
         message_expiry: {nullable: true, allOf: [{$ref: "#/components/schemas/DurationInput"}]}
         max_topic_size: {nullable: true, allOf: [{$ref: "#/components/schemas/SizeInput"}]}
-        options: {type: object, additionalProperties: {type: string}}
+        options: {$ref: "#/components/schemas/TopicOptionsInput"}
       example: {name: orders, message_expiry: 30d}
+    TopicOptionsInput:
+      type: object
+      description: Topic options by key. `GET /options/topic` lists all of them.
+      properties:
+        compression.type:
+          type: string
+          enum: [none, producer, zstd, lz4]
+          description: The codec with which the server compresses plain batches before replication. `producer` is the same as `none`, the default.
+      additionalProperties: {type: string}
     PartitionsCount:
       type: object
       additionalProperties: false

@@ -119,7 +119,7 @@ func (c *UpdateTopic) Decode(src []byte) error {
 	return r.err()
 }
 
-// CompressionAlgorithm is a topic's hint to clients; the server never compresses.
+// CompressionAlgorithm is a topic's hint to clients. It does not make the server compress; [OptCompressionType] does.
 type CompressionAlgorithm uint8
 
 // Compression algorithms. Released clients refuse any other value.

@@ -20,6 +20,7 @@ type meters struct {
 	codes               []wire.Code // ascending
 	took                []metrics.Histogram
 	kafka               kafkaLatencies
+	compression         compressionMeters
 }
 
 type traffic struct{ messages, bytes metrics.Counter }
@@ -51,6 +52,7 @@ type Figures struct {
 
 	Received, Delivered Traffic // of messages
 	Commands, KafkaAPIs []Command
+	Compression         CompressionStats
 	Memory              *memory.Accounts
 	Held, Parked        int // requests that wait for a primary or are on their way to one, and polls that wait for messages
 	LeadsMetadata       bool
@@ -73,7 +75,7 @@ func (b *Broker) Figures() Figures {
 	f := Figures{
 		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
-		KafkaAPIs: m.kafka.read(),
+		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {

@@ -30,22 +30,29 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 		code = wire.StatusOf(op.Verify())
 	}
 	refused := wire.ErrTransientNotAccepted
+	var cat *metadata.Catalog
+	var topic *metadata.Topic
 	var part *route.Partition
 	if c.caughtUp(c.watermark.Load()) {
-		part, refused = c.sendTarget(c.b.cfg.Metadata.Catalog(), bound, request, m)
+		cat = c.b.cfg.Metadata.Catalog()
+		_, topic = cat.Topic(m.Stream, m.Topic)
+		part, refused = c.sendTarget(cat, topic, bound, request, m.Partitioning)
 	}
 	if code == 0 {
 		code = refused
 	}
 	if code == 0 {
-		code = c.b.checkMessages(c.ctx, m)
+		code = c.b.checkMessages(c.ctx, m.Batch, cat.Compacts(topic))
+	}
+	if code == 0 {
+		op.Batch, code = compressSend(c, m.Batch, cat.Compression(topic))
 	}
 	if part == nil {
 		c.b.putSend(op)
 		return c.numbers.tell(number, code, c.routing.Load())
 	}
 	op.Client, op.User, op.Request = bound.client, bound.user, request
-	op.Memory = memory
+	op.Memory, op.received = memory, len(m.Batch)
 	op.memory, op.session, op.number, op.to, op.code = memory, bound.session, number, to, code
 	op.pipelined, op.forwards = c.pipelined, c.forwards()
 	c.sendQueue(part).enter(op)
@@ -54,16 +61,15 @@ func (c *Conn) Send(m *wire.SendMessages, memory segment.Memory, number uint64, 
 
 // checkMessages refuses a send to a compacted topic that has a message without a key. It verifies a compressed batch; a plain one must
 // have been verified.
-func (b *Broker) checkMessages(ctx context.Context, m *wire.SendMessages) (code wire.ErrorCode) {
-	cat := b.cfg.Metadata.Catalog()
+func (b *Broker) checkMessages(ctx context.Context, batch wire.Batch, needsKeys bool) (code wire.ErrorCode) {
 	checkKeys := func(plain wire.Batch) {
-		if _, t := cat.Topic(m.Stream, m.Topic); t != nil && cat.Compacts(t) && !recordbatch.HasKeys(plain) {
+		if needsKeys && !recordbatch.HasKeys(plain) {
 			code = wire.ErrInvalidKeyValueLength
 		}
 	}
-	if !compressed.Is(m.Batch) {
-		checkKeys(m.Batch)
-	} else if err := b.verifyCompressed(ctx, m.Batch, checkKeys); err != nil {
+	if !compressed.Is(batch) {
+		checkKeys(batch)
+	} else if err := b.verifyCompressed(ctx, batch, checkKeys); err != nil {
 		return wire.StatusOf(err)
 	}
 	return code
@@ -73,15 +79,16 @@ func (b *Broker) checkMessages(ctx context.Context, m *wire.SendMessages) (code 
 // but one that was built from an HTTP request can be.
 func (b *Broker) maxBatch() int { return b.cfg.MaxFrame - wire.HeaderSize - wire.PollReplyPrefix }
 
-// sendTarget resolves and authorises a send. A code without a partition refuses
+// sendTarget authorises a send to t, which is nil if it does not exist, and chooses the partition. A code without a partition refuses
 // at once; with one it refuses in the order of the partition's sends.
-func (c *Conn) sendTarget(cat *metadata.Catalog, bound *binding, request uint64, m *wire.SendMessages) (*route.Partition, wire.ErrorCode) {
-	_, t := cat.Topic(m.Stream, m.Topic)
+func (c *Conn) sendTarget(
+	cat *metadata.Catalog, t *metadata.Topic, bound *binding, request uint64, to wire.Partitioning,
+) (*route.Partition, wire.ErrorCode) {
 	if t == nil {
 		return nil, wire.ErrResourceNotFound
 	}
 	allowed := cat.Allows(bound.user, metadata.RuleSend, t.Stream, t.ID)
-	id, ok := m.Partitioning.Resolve(uint32(len(t.Partitions)), func() uint32 { return c.b.balance(t, bound.client, request) })
+	id, ok := to.Resolve(uint32(len(t.Partitions)), func() uint32 { return c.b.balance(t, bound.client, request) })
 	mp, exists := t.Partition(id)
 	switch {
 	case !allowed && (!ok || !exists):

@@ -77,6 +77,7 @@ type sendOp struct {
 	memory    segment.Memory // nil = it was given back, or away
 	batch     wire.Batch     // in memory
 	count     uint32         // messages in it
+	received  int            // its size on arrival, before any compression
 	session   uint64
 	code      wire.ErrorCode // of a refusal
 	place     place
@@ -432,7 +433,7 @@ func (q *sendQueue) flush() {
 			q.c.b.cfg.Router.Release(len(first.batch))
 		}
 		if first.code == 0 {
-			q.c.b.meters.received.add(q.c.id, first.count, len(first.batch))
+			q.c.b.meters.received.add(q.c.id, first.count, first.received)
 		}
 		to, outcome := first.to, q.outcome(first)
 		q.c.b.putSend(first)

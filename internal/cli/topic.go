@@ -29,7 +29,7 @@ type topicCmd struct {
 
 // topicLimits are what create and update both take.
 type topicLimits struct {
-	Compression string   `arg:"" optional:"" name:"compression" default:"none" help:"none or gzip. This is a hint for clients; the server does not compress."`
+	Compression string   `arg:"" optional:"" name:"compression" default:"none" help:"none or gzip. This is only a hint for clients. To make the server compress, use --set compression.type=zstd or lz4."`
 	Expiry      []string `arg:"" optional:"" name:"expiry" help:"Retention time, such as 7d or 1day 2h; unlimited; or server_default. Unread messages are kept longer (see the server setting data_maintenance.messages.keep_unread_for)."`
 	Retention   *string  `name:"retention" placeholder:"DURATION" help:"How long messages are kept, such as 7d or 12h, or unlimited. Same as the expiry argument."`
 	MaxSize     string   `name:"max-topic-size" short:"m" default:"server_default" placeholder:"SIZE" help:"Retention size, such as 15GB; unlimited; or server_default. Unread messages are kept beyond this limit."`
@@ -41,6 +41,9 @@ func (l topicLimits) parse() (c wire.CompressionAlgorithm, expiry, size uint64, 
 		c = wire.CompressionNone
 	case "gzip":
 		c = wire.CompressionGzip
+	case "zstd", "lz4":
+		return 0, 0, 0, badUsage("invalid compression %q: this argument is a hint for clients, none or gzip. "+
+			"To make the server compress, use --set %s=%[1]s", l.Compression, wire.OptCompressionType)
 	default:
 		return 0, 0, 0, badUsage("invalid compression %q: expected none or gzip. To set the retention time, use --retention 7days", l.Compression)
 	}
@@ -253,7 +256,7 @@ func (inv *invocation) changes(was, is *wire.TopicDetails) string {
 		}
 	}
 	for _, o := range is.Options {
-		if old, _ := was.Options.Get(o.Key); metadata.IsCompactionOption(o.Key) && string(old.Data) != string(o.Value.Data) {
+		if old, _ := was.Options.Get(o.Key); metadata.IsSetting(o.Key) && string(old.Data) != string(o.Value.Data) {
 			list = append(list, fmt.Sprintf("%s is %s now", o.Key, o.Value.Data))
 		}
 	}
@@ -378,6 +381,9 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		rows = append(rows, durabilityRows(slices.Concat(t.Options, t.Derived))...)
 		if policy, set := t.Options.Get(wire.OptCleanupPolicy); set {
 			rows = append(rows, []string{"Cleanup policy", policy.String()})
+		}
+		if codec, set := t.Options.Get(wire.OptCompressionType); set {
+			rows = append(rows, []string{"Server compression", codec.String()})
 		}
 	}
 	view := viewTopicDetails(t)

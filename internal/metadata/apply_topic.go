@@ -89,7 +89,7 @@ func (o *createTopic) precheck(m *Machine, _ *Command) error {
 	if err := m.checkLayout(o.options.explicit); err != nil {
 		return err
 	}
-	if err := m.checkCompaction(nil, o.options); err != nil {
+	if err := m.checkSettings(nil, o.options); err != nil {
 		return err
 	}
 	o.layout = m.planTopic(o.name, o.options.explicit, o.partitions)
@@ -126,7 +126,7 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 		Config: wire.TopicOptionsOf(o.options.explicit, o.options.derived), Explicit: o.options.explicit, Derived: o.options.derived,
 		groupNames: newIndex[Group](c.catalog.streamNames.seed), defaultFactor: o.layout.defaultFactor}
 	t.Kafka.Settings = o.kafkaSettings
-	t.storeCompactionOptions()
+	t.storeSettings()
 	if code := c.updateKafkaName(s, t, true); code != 0 {
 		return code
 	}
@@ -166,7 +166,7 @@ func (o *updateTopic) from(req wire.Request, p proposer) error {
 
 func (o *updateTopic) precheck(m *Machine, _ *Command) error {
 	_, before := m.current.Topic(o.stream, o.topic)
-	if err := m.checkCompaction(before, o.patch.topicOptions); err != nil {
+	if err := m.checkSettings(before, o.patch.topicOptions); err != nil {
 		return err
 	}
 	if _, t := m.current.Topic(o.stream, o.topic); t != nil && !o.patch.fits(t, m.current.version) {

@@ -119,7 +119,7 @@ func (u *Update) precheck(m *Machine, _ *Command) error {
 	if u.Scope == wire.ScopeTopic {
 		_, t = m.current.Topic(u.Target, u.Topic)
 	}
-	return cmp.Or(m.checkCompaction(t, patch.topicOptions), m.checkKafkaPin(u.Set), m.checkFactorChange(&patch))
+	return cmp.Or(m.checkSettings(t, patch.topicOptions), m.checkKafkaPin(u.Set), m.checkFactorChange(&patch))
 }
 
 func (u *Update) apply(c *change) wire.ErrorCode {

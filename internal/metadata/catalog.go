@@ -228,6 +228,7 @@ func (s *Stream) Topic(id wire.Identifier) *Topic {
 
 // with returns the stream with a topic changed or added.
 func (s *Stream) with(t *Topic) *Stream {
+	t.cacheSendSettings()
 	next := *s
 	if old := s.topics.get(t.ID); old != nil && old.Name != t.Name {
 		next.topicNames = next.topicNames.remove(old.Name)
@@ -269,6 +270,7 @@ type Topic struct {
 	nextGroup  uint32
 	// defaultFactor is the default replication factor at its creation; 0 = it was created on all nodes, before the node table.
 	defaultFactor uint8
+	send          sendSettings
 }
 
 // Entry is the topic as replies show it, without its counters, which are not metadata.

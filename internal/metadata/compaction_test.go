@@ -21,7 +21,7 @@ func TestCompactionOptions(t *testing.T) {
 	root.must(&wire.CreateStream{Name: "shop"})
 	r.raise(CompactedTopics - 1)
 	checkCode(t, create(compact), wire.ErrFeatureUnavailable)
-	if stored := (&Topic{Kafka: KafkaTopic{Settings: compact}}); r.m.Catalog().Compacts(stored) {
+	if stored := (&Topic{send: sendSettings{compacted: true}}); r.m.Catalog().Compacts(stored) {
 		t.Error("a topic is compacted before all nodes can do that")
 	}
 

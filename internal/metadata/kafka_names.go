@@ -165,6 +165,7 @@ func (c *change) renameKafkaTopics(topics []*Topic) {
 func (d *restored) kafkaTopic(r *reader, t *Topic) {
 	c := d.catalog
 	t.Kafka.decode(r)
+	t.cacheSendSettings()
 	d.entry(r, t.Kafka.shrunk)
 	if c.kafkaNames.get(t.Kafka.Name) != nil {
 		r.fail("Kafka name %q twice", t.Kafka.Name)

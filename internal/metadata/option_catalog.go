@@ -86,7 +86,7 @@ func (v OptionView) topicCatalog() []command.OptionSpec {
 		"Number of nodes that hold each partition, at most the number of nodes")
 	factor.Default = wire.Uint32Value(uint32(v.Replicas)).Data
 	pin := optionSpec(OptKafkaName, wire.KindString, command.OptionUpdatable, "Name of the topic for Kafka clients, which renames then keep")
-	return append(append(catalog, policy, factor, pin), compactionCatalog()...)
+	return append(append(catalog, policy, factor, pin), settingsCatalog()...)
 }
 
 // Stream returns the derived options of every stream.

@@ -19,6 +19,9 @@ const (
 	streamKeyLength      = 32
 )
 
+// NeedsUpgrade says why an option is refused with [wire.ErrFeatureUnavailable].
+const NeedsUpgrade = "is not available until every node has been upgraded"
+
 // OptionError names the option that a request is refused for. It is the cause of a [StatusError].
 type OptionError struct{ Key string }
 
@@ -113,8 +116,8 @@ func refuseStreamKey(v wire.Value) error {
 
 // parseTopicOption returns the value of a topic's option in the kind of the catalog. The zero Value means that it counts as absent.
 func parseTopicOption(o wire.Option) (wire.Value, error) {
-	if IsCompactionOption(o.Key) {
-		return parseCompactionOption(o)
+	if IsSetting(o.Key) {
+		return parseSetting(o)
 	}
 	switch o.Key {
 	case OptResizePolicy:

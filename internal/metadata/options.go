@@ -39,7 +39,7 @@ const (
 
 // resolveOptions checks what a client sent for a new topic. Without a segment size it derives one from the size limit.
 func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOptions) (topicOptions, error) {
-	sent, settings := splitCompactionOptions(sent)
+	sent, settings := splitSettings(sent)
 	sent, layout, err := splitLayoutOptions(sent)
 	if err != nil {
 		return topicOptions{}, err
@@ -56,7 +56,7 @@ func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOpt
 		return topicOptions{}, refuse(err)
 	}
 	options := topicOptions{explicit: append(t.Explicit, layout...), derived: t.Derived}
-	err = options.addCompactionOptions(settings)
+	err = options.addSettings(settings)
 	return options, err
 }
 
@@ -115,7 +115,7 @@ type optionPatch struct{ topicOptions }
 
 // newPatch checks what a client sent for an existing topic, as far as that is possible without the topic.
 func newPatch(sent wire.Options) (optionPatch, error) {
-	sent, settings := splitCompactionOptions(sent)
+	sent, settings := splitSettings(sent)
 	// The smallest segment size stands for the topic's own, so that 1019 is certain here; fits compares with the real one.
 	base := wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(wire.MinSegmentSize)}}
 	t, err := wire.UpdateTopicOptions(nil, base, sent.Clone().Delete(OptKafkaName).Delete(OptReplicationFactor))
@@ -139,7 +139,7 @@ func newPatch(sent wire.Options) (optionPatch, error) {
 		sortOptions(t.Explicit)
 	}
 	patch := optionPatch{topicOptions{explicit: t.Explicit, derived: reset}}
-	err = patch.addCompactionOptions(settings)
+	err = patch.addSettings(settings)
 	return patch, err
 }
 
@@ -162,7 +162,7 @@ func (p *optionPatch) apply(t *Topic) {
 	sortOptions(explicit)
 	sortOptions(derived)
 	t.Explicit, t.Derived, t.Config = explicit, derived, wire.TopicOptionsOf(explicit, derived)
-	t.storeCompactionOptions()
+	t.storeSettings()
 }
 
 // fits tells whether a topic can have the size limit that the patch sets, at a cluster version.

@@ -110,7 +110,7 @@ func TestH08Catalogue(t *testing.T) {
 		streams, users := 0, 0
 		if s.transport == "http" || speaks012(s.tool) { // HTTP serves the catalog of both protocol versions
 			want["name"], want["partition_resize_policy"], want["replication_factor"] = "string", "string", "uint32"
-			want["kafka_name"] = "string"
+			want["kafka_name"], want["compression.type"] = "string", "string"
 			for _, key := range []string{
 				"cleanup.policy", "delete.retention.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "segment.ms",
 			} {

@@ -19,6 +19,7 @@ func TestCompactedTopicPage(t *testing.T) {
 	p.click("New topic")
 	p.fill("Name", "prices")
 	p.choose("Cleanup policy", "Compaction")
+	p.choose("Server compression", "zstd")
 	p.click("Create topic")
 	p.says("No messages")
 
@@ -31,8 +32,11 @@ func TestCompactedTopicPage(t *testing.T) {
 	p.wait(`row('Key: tea')?.innerText.includes('tombstone')`)
 
 	p.click("Settings")
+	p.cells("*", "zstd", "Set")
 	p.choose("Cleanup policy", "Compaction and retention")
+	p.choose("Server compression", "lz4")
 	p.click("Save")
 	p.cells("*", "compact,delete", "Set")
+	p.cells("*", "lz4", "Set")
 	p.sound()
 }

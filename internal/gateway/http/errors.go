@@ -79,6 +79,9 @@ func (c *call) fail(err error) {
 		}
 		if option, ok := errors.AsType[*metadata.OptionError](err); ok {
 			body.Field = new(option.Key[:min(len(option.Key), 255)])
+			if code == wire.ErrFeatureUnavailable {
+				body.Reason = option.Error() + " " + metadata.NeedsUpgrade
+			}
 		}
 	}
 	if errors.As(err, &busy) {

@@ -104,6 +104,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_delivered_messages_total", "Messages delivered to consumers by this node.", f.Delivered.Messages)
 	out.count("whippet_delivered_bytes_total", "Bytes of messages delivered to consumers by this node.",
 		f.Delivered.Bytes)
+	out.count("whippet_compression_input_bytes_total", "Bytes of plain batches that this node tried to compress for compression.type.",
+		f.Compression.InputBytes)
+	out.count("whippet_compression_output_bytes_total", "Bytes of those batches afterwards, including the ones that stayed plain.",
+		f.Compression.OutputBytes)
 	for _, x := range f.Commands {
 		out.durations("whippet_request_duration_seconds",
 			"Request latency, excluding HTTP. Polls include the time spent waiting for messages.", x.Took, "command", x.Name)

@@ -96,7 +96,7 @@ func refusedOption(options wire.Options, code wire.ErrorCode) string {
 		if o.Key == metadata.OptResizePolicy || o.Key == metadata.OptReplicationFactor || o.Key == metadata.OptKafkaName {
 			continue // their errors name them
 		}
-		if metadata.IsCompactionOption(o.Key) {
+		if metadata.IsSetting(o.Key) {
 			continue
 		}
 		if _, err := wire.ResolveTopicOptions(wire.Options{o}, 0, wire.DefaultTopicOptions()); errors.Is(err, code) {

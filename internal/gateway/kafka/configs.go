@@ -44,8 +44,8 @@ var topicConfigTable = []topicConfig{
 	{name: "compression.gzip.level", kind: kmsg.ConfigTypeInt, fallback: "-1", min: -1},
 	{name: "compression.lz4.level", kind: kmsg.ConfigTypeInt, fallback: "9"},
 	{
-		name: "compression.type", kind: kmsg.ConfigTypeString, fallback: "producer",
-		choices: []string{"producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"},
+		name: wire.OptCompressionType, kind: kmsg.ConfigTypeString, fallback: metadata.KafkaNoCompression,
+		choices: []string{metadata.KafkaNoCompression, "lz4", "zstd"},
 	},
 	{name: "compression.zstd.level", kind: kmsg.ConfigTypeInt, fallback: "3", min: math.MinInt32},
 	{name: "delete.retention.ms", kind: kmsg.ConfigTypeLong, fallback: "86400000"},
@@ -100,10 +100,13 @@ func (t *topicConfig) check(value string) error {
 	default:
 		valid = slices.Contains(t.choices, value)
 	}
-	if !valid {
-		return errorf(codeInvalidConfig, "invalid value %.100q for %s", value, t.name)
+	switch {
+	case valid:
+		return nil
+	case t.choices != nil:
+		return errorf(codeInvalidConfig, "invalid value %.100q for %s; the server supports %s", value, t.name, strings.Join(t.choices, ", "))
 	}
-	return nil
+	return errorf(codeInvalidConfig, "invalid value %.100q for %s", value, t.name)
 }
 
 // quorum is how many replicas store a write before it is acknowledged.
@@ -131,6 +134,9 @@ func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig
 		if err := topicConfigTable[i].check(value); err != nil {
 			return nil, nil, err
 		}
+		if c.Name == wire.OptCompressionType && value == metadata.KafkaNoCompression {
+			value = metadata.NoCompression
+		}
 		if !topicConfigTable[i].fixed {
 			settings = settings.Set(c.Name, wire.StringValue(value))
 		}
@@ -151,11 +157,8 @@ func (g *Gateway) translateConfigs(configs []kmsg.CreateTopicsRequestTopicConfig
 		size = min(max(size-size%wire.SegmentSizeMultiple, wire.MinSegmentSize), wire.MaxSegmentSize)
 		options = options.Set(wire.OptSegmentSize, wire.Uint64Value(uint64(size)))
 	}
-	millis, expires := numericSetting(&topic, configRetentionMs)
-	switch {
-	case !topic.Deletes(): // max_topic_size has no config that could restore it, so it stays; retention ignores it meanwhile
-		options = options.Set(wire.OptMessageExpiry, wire.Uint64Value(wire.Never))
-	case expires:
+	// The limit is stored whatever the cleanup policy, which a client of any protocol may change. Retention ignores it without "delete".
+	if millis, ok := numericSetting(&topic, configRetentionMs); ok {
 		expiry := uint64(wire.Never)
 		if millis >= 0 && millis < math.MaxInt64/1000 {
 			expiry = max(uint64(millis)*1000, 1) // 0 would mean the default
@@ -193,11 +196,16 @@ func (g *Gateway) effectiveConfig(t *metadata.Topic, config *topicConfig) (value
 		if n, ok := numericSetting(&t.Kafka, configMinISR); !ok || n > most { // the factor may have been lowered since
 			value = strconv.FormatInt(most, 10)
 		}
+	case wire.OptCompressionType:
+		if !slices.Contains(config.choices, value) {
+			value = metadata.KafkaNoCompression
+		}
 	case configSegmentBytes:
 		_, explicit = t.Explicit.Get(wire.OptSegmentSize)
 		value = strconv.FormatUint(t.Config.SegmentSize, 10)
 	case configRetentionMs:
-		if _, explicit = t.Explicit.Get(wire.OptMessageExpiry); t.Config.MessageExpiry != wire.Never {
+		_, explicit = t.Explicit.Get(wire.OptMessageExpiry)
+		if value = config.fallback; t.Config.MessageExpiry != wire.Never {
 			value = strconv.FormatUint(t.Config.MessageExpiry/1000, 10)
 		}
 	}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,6 +24,8 @@ const (
 	minBytesPause = 5 * time.Millisecond
 	// fetchHintsSince is the first version whose response can name the leader.
 	fetchHintsSince = 12
+	// fetchZstdSince is the first version whose consumers can read zstd.
+	fetchZstdSince = 10
 )
 
 // fetchRound is one pass over the partitions of a Fetch request.
@@ -108,6 +111,9 @@ func (c *conn) readPartition(
 	}
 	out.HighWatermark, out.LogStartOffset = int64(fetched.HighWatermark), int64(fetched.LogStart)
 	out.LastStableOffset = out.HighWatermark
+	if err == nil && round.resp.Version < fetchZstdSince {
+		err = c.g.decompressZstd(&fetched, limit)
+	}
 	if err != nil {
 		return err
 	}
@@ -122,6 +128,16 @@ func (c *conn) readPartition(
 	round.count += uint32(end - asked.FetchOffset)
 	round.ready = round.ready || end < out.HighWatermark
 	return nil
+}
+
+// decompressZstd is [store.Fetched.DecompressZstd] under the limit on concurrent decompression.
+func (g *Gateway) decompressZstd(fetched *store.Fetched, maxBytes int) error {
+	if !slices.ContainsFunc(fetched.Batches, func(b []byte) bool { return recordbatch.Batch(b).Codec() == recordbatch.Zstd }) {
+		return nil
+	}
+	g.decompressing <- struct{}{} // holders only compute, so the wait is short
+	defer func() { <-g.decompressing }()
+	return fetched.DecompressZstd(maxBytes)
 }
 
 // endOffset returns the offset after a batch.

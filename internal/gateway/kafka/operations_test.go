@@ -106,7 +106,7 @@ func TestAlterConfigs(t *testing.T) {
 	const day = 86_400_000_000
 	wantExpiry("set", alter(set("retention.ms", "86400000"), set("max.message.bytes", "100")), day)
 	wantCode(t, "large batch", c.produce("t", batch(nil, string(make([]byte, 50)))).ErrorCode, kerr.MessageTooLarge)
-	wantExpiry("compact only", alter(set("cleanup.policy", "compact")), wire.Never)
+	wantExpiry("compact only", alter(set("cleanup.policy", "compact")), day)
 	wantExpiry("append", alter(with(kadm.AppendConfig, set("cleanup.policy", "delete"))), day)
 	wantExpiry("subtract", alter(with(kadm.SubtractConfig, set("cleanup.policy", "compact"))), day)
 	wantExpiry("validate only", must(admin.ValidateAlterTopicConfigs(n.ctx, []kadm.AlterConfig{set("retention.ms", "1")}, "t"))[0].Err, day)

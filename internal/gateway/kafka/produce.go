@@ -134,9 +134,14 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if summary.Keyless > 0 && access.Catalog.Compacts(topic) {
 		return fmt.Errorf("%w: the topic is compacted, and %d of %d records have no key", recordbatch.ErrInvalid, summary.Keyless, batch.Count())
 	}
+	received := len(batch)
+	batch, code := b.partition.Compress(batch)
+	if code != 0 {
+		return code
+	}
 	record := gateway.GetBuffer(store.RecordHeadroom + len(batch))
 	copy(record.B[store.RecordHeadroom:], batch)
-	return b.partition.Produce(record, summary, b)
+	return b.partition.Produce(record, summary, received, b)
 }
 
 // check validates a batch. It limits how much one request may decompress, and how many requests do so at a time.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -127,11 +128,13 @@ func (c *conn) createTopic(ctx context.Context, access *broker.KafkaAccess, t *k
 	if factor != 0 {
 		options = options.Set(metadata.OptReplicationFactor, wire.Uint32Value(uint32(factor)))
 	}
-	switch {
+	switch topic := (metadata.KafkaTopic{Name: t.Topic, Settings: settings}); {
 	case err != nil:
 		return err
+	case topic.Codec() != compressed.None && access.Catalog.Version() < metadata.ServerCompression:
+		return errorf(codeInvalidConfig, "%s %s", wire.OptCompressionType, metadata.NeedsUpgrade)
 	case !validateOnly:
-		return access.CreateTopic(ctx, metadata.KafkaTopic{Name: t.Topic, Settings: settings}, uint32(partitions), options)
+		return access.CreateTopic(ctx, topic, uint32(partitions), options)
 	case access.Catalog.KafkaTopic(t.Topic) != nil:
 		return wire.ErrTopicNameAlreadyExists
 	case !access.MayCreate(t.Topic):

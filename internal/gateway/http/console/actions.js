@@ -35,6 +35,13 @@ export function cleanupField(value) {
   });
 }
 
+export function compressionField(value) {
+  return field({
+    name: 'compression.type', title: 'Server compression', value, help: 'The server compresses new batches that arrive uncompressed.',
+    options: [['none', 'None'], ['zstd', 'zstd'], ['lz4', 'lz4']],
+  });
+}
+
 export function newTopic(stream) {
   dialog({
     title: 'New topic', action: 'Create topic',
@@ -45,7 +52,7 @@ export function newTopic(stream) {
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
       factorField(),
-      retentionField('never'), cleanupField('delete'),
+      retentionField('never'), cleanupField('delete'), compressionField('none'),
     ],
     async act(values) {
       const topic = await api.change('POST', `streams/${stream}/topics`, {
@@ -53,6 +60,7 @@ export function newTopic(stream) {
         options: {
           message_expiry: values.message_expiry.trim(), replication_factor: values.replication_factor || undefined,
           'cleanup.policy': values['cleanup.policy'] === 'delete' ? undefined : values['cleanup.policy'],
+          'compression.type': values['compression.type'] === 'none' ? undefined : values['compression.type'],
         },
       });
       await poll();

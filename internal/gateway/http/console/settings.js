@@ -1,4 +1,4 @@
-import { cleanupField, factorField, purge, remove, retentionField } from './actions.js';
+import { cleanupField, compressionField, factorField, purge, remove, retentionField } from './actions.js';
 import * as api from './api.js';
 import { badge, h, muted, redraw } from './dom.js';
 import { field, form, tell } from './form.js';
@@ -45,6 +45,7 @@ export function settings(path, find) {
         name: topic.name, message_expiry: exactDuration(topic.message_expiry), max_topic_size: exactSize(topic.max_topic_size),
         replication_factor: String(topic.options.replication_factor.value),
         'cleanup.policy': (topic.options['cleanup.policy']?.value ?? 'delete').split(/ *, */).sort().join(','),
+        'compression.type': topic.options['compression.type']?.value ?? 'none',
       };
       options.update(Object.entries(topic.options).map(([key, { value, explicit }]) => (
         { key, explicit, value: current[key] ?? value, description: descriptions.get(key) ?? '' })));
@@ -63,7 +64,7 @@ export function settings(path, find) {
           name: 'max_topic_size', title: 'Retention size', value: current.max_topic_size, required: true,
           help: 'Limit for all partitions together, at least one segment. For example 10 GB or unlimited.',
         }),
-        factorField(current.replication_factor),
+        factorField(current.replication_factor), compressionField(current['compression.type']),
       ],
       async act({ name, ...limits }) {
         const edited = Object.entries(limits).map(([key, value]) => [key, value.trim()]).filter(([key, value]) => value !== current[key]);
