@@ -13,6 +13,8 @@ const (
 	readChunk = 1 << 20
 	// headerChunk is read when only headers are wanted and records are small.
 	headerChunk = 64 << 10
+	// minReadAhead is read in addition to the bytes that are needed, so that the next header takes no read of its own.
+	minReadAhead = 8 << 10
 )
 
 // breakError says that a file does not continue with a valid record.
@@ -65,6 +67,8 @@ type scanner struct {
 	// bytes of records that were returned stay in the old one, which the
 	// caller owns. Nil reuses one buffer: bytes are valid until the next call.
 	grow func(need int) []byte
+	// expected is the position up to which the caller expects to need the records. It limits the read-ahead; 0 = no limit.
+	expected int64
 
 	buf  []byte
 	base int64 // file position of buf[0]
@@ -242,6 +246,9 @@ func (s *scanner) need(n int64) ([]byte, error) {
 		want := min(int64(len(s.buf)-s.have), s.end-s.base-int64(s.have), readChunk)
 		if s.headers && s.jump > headerChunk/4 {
 			want = min(want, max(n-int64(s.have), 2*headerSize))
+		}
+		if s.expected > 0 {
+			want = min(want, max(s.expected, s.st.pos+n+minReadAhead)-s.base-int64(s.have))
 		}
 		if retried { // the bad sector may be in the read-ahead only
 			want = min(want, n-(int64(s.have)-at))
