@@ -19,10 +19,10 @@ func (m *Image) read(log *segment.Log, dst *segment.ReadBuffer, start, from uint
 }
 
 // offsetAtTime returns the first offset that was appended at or after a time, in the image or in the log after it.
-func (m *Image) offsetAtTime(log *segment.Log, at uint64) (offset uint64, ok bool, err error) {
+func (m *Image) offsetAtTime(log *segment.Log, cache *segment.Unpacker, at uint64) (offset uint64, ok bool, err error) {
 	if m != nil {
 		for _, r := range m.Records[sort.Search(len(m.Records), func(i int) bool { return m.Records[i].Time >= at }):] {
-			runs, err := log.KeptRuns(r.Index)
+			runs, err := log.CachedRuns(cache, r.Index)
 			if err != nil {
 				return 0, false, err
 			}
@@ -38,7 +38,7 @@ func (m *Image) offsetAtTime(log *segment.Log, at uint64) (offset uint64, ok boo
 }
 
 // offsetOfLast returns the offset from which a partition that ends before next has count messages.
-func (m *Image) offsetOfLast(log *segment.Log, next, count uint64) (uint64, error) {
+func (m *Image) offsetOfLast(log *segment.Log, cache *segment.Unpacker, next, count uint64) (uint64, error) {
 	dense := next - min(next, m.Boundary())
 	if m == nil || count <= dense {
 		return next - min(next, count), nil
@@ -50,7 +50,7 @@ func (m *Image) offsetOfLast(log *segment.Log, next, count uint64) (uint64, erro
 			count -= uint64(r.Messages)
 			continue
 		}
-		runs, err := log.KeptRuns(r.Index)
+		runs, err := log.CachedRuns(cache, r.Index)
 		if err != nil {
 			return 0, err
 		}

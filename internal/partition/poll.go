@@ -120,14 +120,14 @@ func (p *Replica) poll(log *segment.Log, image *Image, q PollQuery, next uint64,
 	case wire.StrategyOffset:
 		from = q.Strategy.Value
 	case wire.StrategyTimestamp:
-		offset, ok, err := image.offsetAtTime(log, q.Strategy.Value)
+		offset, ok, err := image.offsetAtTime(log, p.cfg.Unpacker, q.Strategy.Value)
 		if err != nil || !ok {
 			return err
 		}
 		from = offset
 	case wire.StrategyFirst:
 	case wire.StrategyLast:
-		if from, err = image.offsetOfLast(log, next, uint64(q.Count)); err != nil {
+		if from, err = image.offsetOfLast(log, p.cfg.Unpacker, next, uint64(q.Count)); err != nil {
 			return err
 		}
 	case wire.StrategyNext:

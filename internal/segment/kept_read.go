@@ -108,7 +108,7 @@ func (l *Log) ReadImage(
 			return false, l.exportKept(dst, index, start)
 		}
 		runs, err := l.cachedRuns(dst.Unpacker, index)
-		for run := range runs.All() {
+		for run := range runs.from(dst.next) {
 			if more, err = dst.takeRun(&run); !more {
 				return false, dst.unlessServed(err)
 			}
@@ -128,17 +128,27 @@ func (b *ReadBuffer) unlessServed(err error) error {
 	return err
 }
 
-// cachedRuns is KeptRuns through a cache, which may be nil.
-func (l *Log) cachedRuns(cache *Unpacker, index uint64) (Runs, error) {
+// CachedRuns is KeptRuns through a cache, which may be nil. The result must not be changed.
+func (l *Log) CachedRuns(cache *Unpacker, index uint64) (Runs, error) {
+	indexed, err := l.cachedRuns(cache, index)
+	runs, _ := indexed.split()
+	return runs, err
+}
+
+func (l *Log) cachedRuns(cache *Unpacker, index uint64) (indexedRuns, error) {
 	key := outlineKey{l.o.Group, index} // other keys have a hash in place of the index
 	if runs := cache.cached(key); runs != nil {
 		return runs, nil
 	}
 	runs, err := l.KeptRuns(index)
-	if runs != nil && cache != nil {
-		cache.insert(key, runs)
+	if runs == nil {
+		return nil, err
 	}
-	return runs, err
+	indexed := indexRuns(runs)
+	if cache != nil {
+		cache.insert(key, indexed)
+	}
+	return indexed, err
 }
 
 // takeRun adds the wanted messages of a run as a batch of their own. It reports whether more can follow.
