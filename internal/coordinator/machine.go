@@ -78,18 +78,27 @@ type Committed struct {
 	Members int
 }
 
-// AppendCommitted appends the selected offsets that this replica has applied, in no particular order. It may be called on any replica.
-func (m *Machine) AppendCommitted(dst []Committed, selected func(Key) bool) []Committed {
+// Committed returns the offsets that this replica has applied, in no particular order. It may be called on any replica.
+func (m *Machine) Committed() (offsets []Committed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, g := range m.state.groups {
 		for _, o := range g.offsets {
-			if selected(o.Key) {
-				dst = append(dst, Committed{o, id, len(g.generation.Members)})
-			}
+			offsets = append(offsets, Committed{o, id, len(g.generation.Members)})
 		}
 	}
-	return dst
+	return offsets
+}
+
+// CommittedInTopic is Committed for one topic.
+func (m *Machine) CommittedInTopic(stream, topic uint32) (offsets []Committed) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, ref := range m.state.offsetsIn(topicID{stream, topic}) {
+		g := m.state.groups[ref.group]
+		offsets = append(offsets, Committed{g.offsets[Partition{stream, topic, ref.partition}], ref.group, len(g.generation.Members)})
+	}
+	return offsets
 }
 
 // Write is a record on its way into the log, a [replica.Request].

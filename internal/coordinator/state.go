@@ -112,6 +112,30 @@ func (g *storedGroup) sortedOffsets() []Offset {
 type state struct {
 	groups map[string]*storedGroup
 	size   usage // of the groups and their offsets. The leader limits the members
+	// byTopic is an index for lag queries. It is built on demand, and discarded when an offset is added or deleted.
+	byTopic map[topicID][]offsetRef
+}
+
+type topicID struct{ stream, topic uint32 }
+
+// offsetRef identifies an offset within a topic.
+type offsetRef struct {
+	group     string
+	partition uint32
+}
+
+// offsetsIn returns the offsets that groups have in a topic.
+func (s *state) offsetsIn(t topicID) []offsetRef {
+	if s.byTopic == nil {
+		s.byTopic = map[topicID][]offsetRef{}
+		for id, g := range s.groups {
+			for p := range g.offsets {
+				key := topicID{p.Stream, p.Topic}
+				s.byTopic[key] = append(s.byTopic[key], offsetRef{id, p.ID})
+			}
+		}
+	}
+	return s.byTopic[t]
 }
 
 func newState() *state { return &state{groups: map[string]*storedGroup{}} }
@@ -137,9 +161,7 @@ func (s *state) apply(r *record) {
 		g.generation, g.changed = r.generation, r.time
 	case recordCommit:
 		for _, o := range r.offsets {
-			s.deleteOffset(g, o.Partition)
-			g.offsets[o.Partition] = o
-			s.grow(g, o.size())
+			s.putOffset(g, o)
 		}
 	case recordDeleteOffsets:
 		for _, k := range r.keys {
@@ -175,10 +197,21 @@ func (s *state) grow(g *storedGroup, bytes int) {
 	s.size.add(g.owner, bytes)
 }
 
+func (s *state) putOffset(g *storedGroup, o Offset) {
+	if old, ok := g.offsets[o.Partition]; ok {
+		s.grow(g, -old.size())
+	} else {
+		s.byTopic = nil
+	}
+	g.offsets[o.Partition] = o
+	s.grow(g, o.size())
+}
+
 func (s *state) deleteOffset(g *storedGroup, p Partition) {
 	if o, ok := g.offsets[p]; ok {
 		s.grow(g, -o.size())
 		delete(g.offsets, p)
+		s.byTopic = nil
 	}
 }
 
@@ -186,4 +219,5 @@ func (s *state) deleteGroup(id string) {
 	g := s.groups[id]
 	s.grow(g, -g.size)
 	delete(s.groups, id)
+	s.byTopic = nil
 }

@@ -69,7 +69,7 @@ func (q *committer) coordinator() replica.GroupID {
 // check fails the run if a replica that must be current lacks an acknowledged commit.
 func (q *committer) check(n *node) {
 	var stored int64
-	for _, o := range n.parts[q.coordinator()].coordinator.AppendCommitted(nil, func(coordinator.Key) bool { return true }) {
+	for _, o := range n.parts[q.coordinator()].coordinator.Committed() {
 		if o.Group == q.group {
 			stored = o.Offset.Offset
 		}

@@ -24,8 +24,13 @@ func (c *Coordinator) KafkaOffsets(ctx context.Context, t *metadata.Topic) (offs
 		return nil, wire.ErrTransientNotAccepted
 	}
 	cat := c.store.Catalog()
-	selected := func(k coordinator.Key) bool { return t == nil || k.Stream == t.Stream && k.Topic == t.ID }
-	for _, o := range c.machine.AppendCommitted(nil, selected) {
+	var committed []coordinator.Committed
+	if t == nil {
+		committed = c.machine.Committed()
+	} else {
+		committed = c.machine.CommittedInTopic(t.Stream, t.ID)
+	}
+	for _, o := range committed {
 		if t := OffsetTopic(cat, o.Key); t != nil && o.Offset.Offset >= 0 {
 			offsets = append(offsets, KafkaOffset{KeyOf(t, t.Partitions[o.ID]), kafkaLag(o)})
 		}
