@@ -2,6 +2,7 @@ package broker
 
 import (
 	"encoding/binary"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,11 +40,12 @@ func TestForwardedPollKeepsToTheRoomOfItsNode(t *testing.T) {
 			Wait: time.Minute,
 		}, func(reply *cluster.Reply) { answers <- reply })
 		reply := <-answers
-		if n := len(reply.Payload); reply.Status != 0 || n < limit*9/10 || n > limit+8<<10 {
+		n := len(slices.Concat(reply.Records...))
+		if reply.Status != 0 || n < limit*9/10 || n > limit+8<<10 {
 			t.Fatalf("status %v, %d bytes, want about %d", reply.Status, n, limit)
 		}
-		if used := r.b.cfg.Memory[memory.Polls].Used(); used != int64(len(reply.Payload)-wire.PollReplyPrefix) {
-			t.Fatalf("%d bytes are held while %d are not written", used, len(reply.Payload))
+		if used := r.b.cfg.Memory[memory.Polls].Used(); used != int64(n) {
+			t.Fatalf("%d bytes are held while %d are not written", used, n)
 		}
 		reply.Written()
 	}

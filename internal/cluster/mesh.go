@@ -226,6 +226,9 @@ func (m *Mesh) Call(to uint64, r *Request, done func(*Reply, error)) {
 			done(nil, fmt.Errorf("%w: %w", transport.ErrLinkLost, err))
 			return
 		}
+		if len(b) >= transport.MinRecycled {
+			reply.Recycle = func() { transport.Recycle(b) }
+		}
 		done(&reply, nil)
 	}
 	if pieces := [][]byte{r.header(), r.Body, r.Batch}; r.Large {
@@ -287,7 +290,8 @@ func (h *handler) Call(from uint64, b []byte, answer func(transport.Answer)) {
 			answer(transport.Answer{Refused: true})
 			return
 		}
-		answer(transport.Answer{Bytes: reply.append(make([]byte, 0, replyHeader+len(reply.Payload))), Written: reply.Written})
+		head := reply.append(make([]byte, 0, replyHeader+len(reply.Payload)))
+		answer(transport.Answer{Bytes: head, More: reply.Records, Written: reply.Written})
 	})
 }
 

@@ -156,8 +156,12 @@ type Reply struct {
 	Op, Commit, Timestamp uint64
 	View                  uint32
 	Payload               []byte
+	// Records follow Payload without being copied, and must stay valid until Written. The receiver gets them as part of Payload.
+	Records [][]byte
 	// Written is called once when the reply is written to the node that asked, or given up; nil = nobody has to know.
 	Written func()
+	// Recycle is set in a large reply that has been received. It may be called once, when Payload is no longer used.
+	Recycle func()
 }
 
 func (r *Reply) append(dst []byte) []byte {

@@ -3,6 +3,7 @@ package route
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -12,6 +13,10 @@ import (
 
 // strictPollVersion is the cluster version from which a forwarded poll can be [store.Poll.Strict].
 const strictPollVersion = 9
+
+// minBorrowed is the size from which a reply refers to the memory that its records were read into. Fewer are copied, because they may
+// pin a much larger read buffer.
+const minBorrowed = 64 << 10
 
 // Poll executes a poll on the local replica. If forward is set, it goes to the primary's node when it needs the primary, or this node has
 // no replica. The results are those of [store.Poll.Execute].
@@ -80,7 +85,7 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 		res.Cancel()
 		return err == nil, err
 	}
-	err = out.DecodeRemote(reply.Payload)
+	err, out.Recycle = out.DecodeRemote(reply.Payload), reply.Recycle
 	res.Charge(out, !q.Browse)
 	if q.Part == nil && reply.Commit != 0 {
 		out.End = q.EndAt(reply.Op)
@@ -168,12 +173,13 @@ func (a *pollAnswer) Done(o store.Outcome) {
 
 // polledReply takes p over. If the poll saw the partition's end, the reply's commit is 1 and its op the next offset.
 func polledReply(p *store.Polled) *cluster.Reply {
-	payload := wire.AppendPollPrefix(make([]byte, 0, wire.PollReplyPrefix+p.Bytes), p.PartitionID, p.CurrentOffset, p.Count)
-	for _, records := range p.Records() {
-		payload = append(payload, records...)
+	reply := &cluster.Reply{
+		Payload: wire.AppendPollPrefix(nil, p.PartitionID, p.CurrentOffset, p.Count), Records: p.Records(), Written: p.Release,
 	}
-	p.PollResult.Release() // the copy stays charged to the budget until it is written
-	reply := &cluster.Reply{Payload: payload, Written: p.Release}
+	if p.Bytes < minBorrowed {
+		reply.Records = [][]byte{slices.Concat(reply.Records...)}
+		p.PollResult.Release() // the copy stays charged to the budget until it is written
+	}
 	if next, ok := p.End.Next(); ok {
 		reply.Op, reply.Commit = next, 1
 	}

@@ -49,6 +49,7 @@ type Polled struct {
 	PartitionID uint32
 	Context     command.Context // set by the broker
 	End         End             // before the read; zero if the poll was not waiting for messages
+	Recycle     func()          // if set, Release calls it to return the memory of another node's reply
 
 	remote  []byte  // the records, if another node read them
 	budget  *Budget // nil = nothing is charged
@@ -80,7 +81,10 @@ func (p *Polled) DecodeRemote(payload []byte) error {
 // Release returns the borrowed memory.
 func (p *Polled) Release() {
 	p.PollResult.Release()
-	p.remote, p.End = nil, End{}
+	if p.Recycle != nil {
+		p.Recycle()
+	}
+	p.remote, p.Recycle, p.End = nil, nil, End{}
 	if b := p.budget; b != nil {
 		p.budget = nil
 		b.add(-p.charged)

@@ -18,9 +18,10 @@ import (
 
 // Answer ends a call.
 type Answer struct {
-	Bytes   []byte // must not change until Written
-	Refused bool   // the call was not looked at; there are no bytes
-	Written func() // called once when the bytes are written or given up; nil = nobody has to know
+	Bytes   []byte   // must not change until Written
+	More    [][]byte // follow Bytes, under the same rule
+	Refused bool     // the call was not looked at; there are no bytes
+	Written func()   // called once when the bytes are written or given up; nil = nobody has to know
 }
 
 // Handler takes what peers send. Its methods are called on the goroutine that reads from that peer: in order for one peer,
