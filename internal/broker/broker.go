@@ -189,7 +189,10 @@ func (b *Broker) spawn(f func()) bool {
 	if b.closed {
 		return false
 	}
-	b.wg.Go(f)
+	b.wg.Go(func() {
+		growStack()
+		f()
+	})
 	return true
 }
 

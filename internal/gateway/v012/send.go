@@ -2,6 +2,7 @@ package v012
 
 import (
 	"math"
+	"sync"
 
 	"github.com/zeebo/xxh3"
 
@@ -46,11 +47,7 @@ func DecodeSend(q *wire.SendMessages, body []byte) (p command.Producer, idempote
 	if err := b.CheckFrames(); err != nil {
 		return p, true, err
 	}
-	if producerChecksum(b, p) != b.Checksum() {
-		return p, true, wire.ErrInvalidBatchChecksum
-	}
-	b.Stamp(uint32(b.PartitionID()), b.BaseOffset(), b.BaseTimestamp())
-	return p, true, nil
+	return p, true, replaceChecksum(b, p)
 }
 
 // batchHeader finds the batch header in the body of a send; nil = the body is too short.
@@ -65,14 +62,31 @@ func batchHeader(body []byte) []byte {
 	return body[start : start+wire.BatchHeaderSize]
 }
 
-// producerChecksum computes the checksum of a batch with producer fields. The batch must have passed CheckFrames.
-func producerChecksum(b wire.Batch, p command.Producer) uint64 {
-	sums := make([]byte, 0, offProducerEnd+8*int(b.Count()))
-	sums = append(append(sums, b[:offBatchChecksum]...), b[offBatchCount:offProducerFlags]...)
+// maxPooledSums bounds the buffers that sumsPool keeps.
+const maxPooledSums = 256 << 10
+
+var sumsPool = sync.Pool{New: func() any { return new([]byte) }} //nolint:gochecknoglobals // a free list
+
+// replaceChecksum verifies the checksum of a batch with producer fields, and replaces it by the one without them. The batch must have
+// passed CheckFrames.
+func replaceChecksum(b wire.Batch, p command.Producer) error {
+	buf := sumsPool.Get().(*[]byte)
+	defer sumsPool.Put(buf)
+	sums := append(append((*buf)[:0], b[:offBatchChecksum]...), b[offBatchCount:offProducerFlags]...)
+	plainHeader := len(sums)
 	sums = le.AppendUint32(le.AppendUint16(le.AppendUint64(append(sums, 1), p.ID), p.Epoch), p.Sequence)
+	producerFields := len(sums) - plainHeader
 	for frames := b.Frames(); len(frames) > 0; {
-		sums = append(sums, frames[:8]...)
+		sums = le.AppendUint64(sums, le.Uint64(frames))
 		frames = frames[wire.MessageHeaderSize+int(le.Uint32(frames[offMessageHeaders:]))+int(le.Uint32(frames[offMessagePayload:])):]
 	}
-	return xxh3.Hash(sums)
+	if cap(sums) <= maxPooledSums {
+		*buf = sums
+	}
+	if xxh3.Hash(sums) != b.Checksum() {
+		return wire.ErrInvalidBatchChecksum
+	}
+	copy(sums[producerFields:], sums[:plainHeader]) // the header now directly precedes the frame checksums
+	le.PutUint64(b[offBatchChecksum:], xxh3.Hash(sums[producerFields:]))
+	return nil
 }
