@@ -112,6 +112,19 @@ func (r *reader) varlong() int64 {
 
 // varint rejects padded encodings of more than five bytes, which Kafka's consumers cannot read.
 func (r *reader) varint() int32 {
+	var short int32 // nearly all lengths and deltas take one or two bytes
+	switch d := r.data; {
+	case len(d) > 0 && d[0] < 0x80:
+		short, r.data = int32(d[0]), d[1:]
+	case len(d) > 1 && d[1] < 0x80:
+		short, r.data = int32(d[0]&0x7f)|int32(d[1])<<7, d[2:]
+	default:
+		return r.longVarint()
+	}
+	return short>>1 ^ -(short & 1)
+}
+
+func (r *reader) longVarint() int32 {
 	before := len(r.data)
 	v := r.varlong()
 	if v < math.MinInt32 || v > math.MaxInt32 || before-len(r.data) > binary.MaxVarintLen32 {
