@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -30,5 +32,32 @@ func TestServerCompressionOption(t *testing.T) {
 	sent := wire.Options{{Key: wire.OptCompressionType, Value: wire.StringValue("zstd")}}
 	if err := explainCreateOptions(wire.ErrFeatureUnavailable, sent); !strings.Contains(err.Error(), "until every node has been upgraded") {
 		t.Errorf("during an upgrade: %v", err)
+	}
+}
+
+func TestServerCompressionOfACompactedTopic(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	connect, long := whippettest.Start(t).ConnectionString(), strings.Repeat("x", 10_000)
+	mustRun(t, connect, "stream create s", "topic create s t 1 --set cleanup.policy=compact --set compression.type=zstd",
+		"message send s t -m a old"+long, "message send s t -m b --compression lz4 kept"+long, "message send s t -m a new"+long)
+	if code, out := runLine(ctx, connect, "message send s t "+long); code == 0 || !strings.Contains(out, "compacted topic must have one") {
+		t.Errorf("a message without a key: exit code %d, %.200s", code, out)
+	}
+	c := connectClient(t, connect)
+	if topic, err := c.Topic(ctx, "s", "t"); err != nil || topic.SizeBytes > 5000 {
+		t.Fatalf("%+v, %v", topic, err)
+	}
+	mustRun(t, connect, "topic update s t --set segment.ms=1")
+	for range time.Tick(10 * time.Millisecond) {
+		if topic, err := c.Topic(ctx, "s", "t"); err != nil {
+			t.Fatal(err)
+		} else if topic.MessagesCount == 2 {
+			break
+		}
+	}
+	if got := contents(t, c, "t", 0); len(got) != 2 || !strings.Contains(got[0], "kept"+long) || !strings.Contains(got[1], "new"+long) {
+		t.Errorf("after compaction the topic has %.200q", got)
 	}
 }
