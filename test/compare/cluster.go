@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,14 +20,12 @@ import (
 
 // cluster is a set of local brokers that speak Kafka's protocol. A broker's id is its index.
 type cluster struct {
-	name      string
-	dir       string
-	addresses []string
-	command   func(node int) *exec.Cmd
-	processes []*process // nil for a node that is down
-	control   *kgo.Client
-	admin     *kadm.Client // wraps control
-	topics    int          // created so far
+	servers
+
+	control *kgo.Client
+	admin   *kadm.Client // wraps control
+	topics  int          // created so far
+	native  []string     // the addresses for Whippet's own protocol; nil for Kafka
 }
 
 // freeAddresses returns distinct loopback addresses: for each of several purposes, one per node.
@@ -82,7 +79,8 @@ tcp.address = %q
 		}
 		return exec.CommandContext(ctx, program, args...)
 	}
-	return &cluster{name: "Whippet", dir: dir, addresses: brokers, command: command}, os.WriteFile(file, []byte(config), 0o600)
+	nodeSet := servers{name: "Whippet", dir: dir, addresses: brokers, command: command}
+	return &cluster{servers: nodeSet, native: clients}, os.WriteFile(file, []byte(config), 0o600)
 }
 
 // newKafkaCluster configures and formats nodes that are both broker and controller. The two delays make Kafka remove a deleted topic's
@@ -119,10 +117,8 @@ log.initial.task.delay.ms=200
 		}
 	}
 	command := func(node int) *exec.Cmd { return k.java(ctx, "1g", "kafka.Kafka", file(node)) }
-	return &cluster{name: "Kafka", dir: dir, addresses: brokers, command: command}, nil
+	return &cluster{servers: servers{name: "Kafka", dir: dir, addresses: brokers, command: command}}, nil
 }
-
-func (c *cluster) logFile(node int) string { return filepath.Join(c.dir, fmt.Sprintf("%d.log", node)) }
 
 // start launches the nodes that are down, and waits until each lists all of them.
 func (c *cluster) start(ctx context.Context) (err error) {
@@ -130,16 +126,9 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		if c.control, err = c.client(retryEvery(10 * time.Millisecond)...); err != nil {
 			return err
 		}
-		c.admin, c.processes = kadm.NewClient(c.control), make([]*process, len(c.addresses))
+		c.admin = kadm.NewClient(c.control)
 	}
-	for i, p := range c.processes {
-		if p == nil {
-			if c.processes[i], err = launch(c.command(i), c.logFile(i)); err != nil {
-				return err
-			}
-		}
-	}
-	err = retry(ctx, func() error {
+	return c.launch(ctx, func() error {
 		for i, broker := range c.control.SeedBrokers() {
 			m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker) // neither cached nor retried
 			if err != nil {
@@ -151,26 +140,14 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		}
 		return nil
 	})
-	if err != nil {
-		log, _ := os.ReadFile(c.logFile(0)) // only for the message
-		return fmt.Errorf("start: %w\n%s", err, log[max(0, len(log)-2000):])
-	}
-	return nil
 }
 
-// stop ends the nodes. A graceful shutdown takes longer, and is needed only for profiles.
 func (c *cluster) stop(graceful bool) {
 	if c.admin != nil {
 		c.admin.Close()
+		c.admin = nil
 	}
-	for _, p := range c.processes {
-		if p != nil && graceful {
-			_ = p.stop() // the measurements are complete
-		} else if p != nil {
-			p.kill()
-		}
-	}
-	c.admin, c.processes = nil, nil
+	c.servers.stop(graceful)
 }
 
 func (c *cluster) client(options ...kgo.Opt) (*kgo.Client, error) {
@@ -198,11 +175,11 @@ func retry(ctx context.Context, try func() error) error {
 }
 
 // createTopic creates a topic with a replica on every node, and waits until its partitions have leaders.
-func (c *cluster) createTopic(ctx context.Context, partitions int) (topic string, err error) {
+func (c *cluster) createTopic(ctx context.Context, partitions int, configs map[string]*string) (topic string, err error) {
 	c.topics++
 	topic = fmt.Sprintf("bench-%d", c.topics)
 	err = retry(ctx, func() error {
-		_, err := c.admin.CreateTopic(ctx, int32(partitions), int16(len(c.addresses)), nil, topic)
+		_, err := c.admin.CreateTopic(ctx, int32(partitions), int16(len(c.addresses)), configs, topic)
 		if errors.Is(err, kerr.TopicAlreadyExists) { // by an attempt that timed out
 			return nil
 		}
@@ -226,61 +203,22 @@ func (c *cluster) countRecords(ctx context.Context, topic string) (n int, err er
 
 // withTopic runs a measurement on a new topic. Then it deletes the topic and waits until the disk space is free.
 func (c *cluster) withTopic(ctx context.Context, partitions int, limit time.Duration, measure func(context.Context, string) error) error {
-	const slack, maxLeftOver = 64 << 20, 1 << 30
-	before := c.diskUse()
-	if before > maxLeftOver {
-		return fmt.Errorf("%d MB of deleted topics are still on disk", before/1e6)
+	before, err := c.checkLeftOvers()
+	if err != nil {
+		return err
 	}
 	measuring, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	topic, err := c.createTopic(measuring, partitions)
+	topic, err := c.createTopic(measuring, partitions, nil)
 	if err != nil {
 		return fmt.Errorf("create a topic: %w", err)
 	}
 	err = measure(measuring, topic)
 	deleting, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	_, deleteErr := c.admin.DeleteTopic(deleting, topic)
-	if retry(deleting, func() error {
-		if c.diskUse() > before+slack {
-			return fs.ErrExist
-		}
-		return nil
-	}) != nil {
-		fmt.Fprintf(os.Stderr, "warning: %s has not removed the files of %s (error: %v)\n", c.name, topic, deleteErr)
+	if _, err := c.admin.DeleteTopic(deleting, topic); err != nil {
+		fmt.Fprintf(os.Stderr, "warning: %s has not deleted %s: %v\n", c.name, topic, err)
 	}
+	c.awaitRemoval(deleting, before)
 	return err
-}
-
-// diskUse adds up the sizes of the cluster's files.
-func (c *cluster) diskUse() (size int64) {
-	_ = filepath.Walk(c.dir, func(_ string, info fs.FileInfo, err error) error {
-		if err == nil { // files vanish during the walk
-			size += info.Size()
-		}
-		return nil
-	})
-	return size
-}
-
-// cpu returns the CPU time of the running nodes.
-func (c *cluster) cpu() (total time.Duration) {
-	for _, p := range c.processes {
-		if p != nil {
-			total += p.cpu()
-		}
-	}
-	return total
-}
-
-// peakMemory adds up the peak resident set sizes of the nodes, all of which must be running.
-func (c *cluster) peakMemory() (total int64, err error) {
-	for _, p := range c.processes {
-		size, err := p.peakMemory()
-		if err != nil {
-			return 0, err
-		}
-		total += size
-	}
-	return total, nil
 }

@@ -7,97 +7,62 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
-// gatewayRun compares Whippet's Kafka gateway with Apache Kafka. A measurement that fails is reported, and the run continues.
+// gatewayRun compares Whippet's Kafka gateway with Apache Kafka.
 type gatewayRun struct {
-	program, profiles string
-	kafka             *kafka // nil = Whippet only
-	workloads         []*workload
-	rounds, kills     int
-	partitions        int
-	megabytes         int
-	duration, warmUp  time.Duration
-	timeout           time.Duration
-	rate              float64 // of the latency runs; 0 = half of Kafka's produce throughput
+	run
 
-	report   report
-	failures []error
+	profiles   string
+	kafka      *kafka // nil = Whippet only
+	workloads  []*workload
+	kills      int
+	partitions int
+	rate       float64 // of the latency runs; 0 = half of Kafka's produce throughput
+	report     report
 }
 
 func runGateway(ctx context.Context, args []string) (err error) {
-	g := &gatewayRun{report: report{out: os.Stdout}}
+	g := new(gatewayRun)
 	flags := flag.NewFlagSet("gateway", flag.ExitOnError)
-	flags.StringVar(&g.program, "whippet", "", "the whippet program (default: built from the checkout)")
-	bin := flags.String("bin", "", "directory that keeps Kafka's jars between runs (default: a temporary directory)")
-	nodeList := flags.String("nodes", "1,3", "cluster sizes, separated by commas")
 	only := flags.String("only", "100b,100b-zstd,1kb,1kb-zstd", "workloads, separated by commas; empty for none")
 	withKafka := flags.Bool("kafka", true, "measure Kafka too")
-	flags.IntVar(&g.rounds, "rounds", 3, "runs of each measurement, in turns")
 	flags.IntVar(&g.kills, "kills", 3, "leaders to kill in each cluster of three or more nodes")
 	flags.IntVar(&g.partitions, "partitions", 3, "partitions of a topic")
-	flags.IntVar(&g.megabytes, "megabytes", 1000, "most data that one run produces; each node stores that much")
-	flags.DurationVar(&g.duration, "duration", 1500*time.Millisecond, "length of a run")
-	flags.DurationVar(&g.warmUp, "warm-up", 12*time.Second, "time per node under load before Kafka is measured, for its JIT compiler")
-	flags.DurationVar(&g.timeout, "timeout", 90*time.Second, "limit of a start, a failover, and a run beyond its length")
 	flags.Float64Var(&g.rate, "rate", 0, "records per second of the latency runs (default: half of Kafka's produce throughput)")
 	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
-	flags.StringVar(&g.report.file, "json", "", "write the rows to this file")
-	_ = flags.Parse(args) // it exits on an error
-	if flags.NArg() > 0 || min(g.rounds, g.partitions, g.megabytes) < 1 || g.duration <= 0 || g.rate < 0 {
-		return errors.New("gateway takes only flags, and -rounds, -partitions, -megabytes, -duration and -rate must be positive")
+	if err := g.parse(flags, args); err != nil {
+		return err
+	}
+	if g.partitions < 1 || g.rate < 0 {
+		return errors.New("-partitions and -rate must be positive")
 	}
 	if runtime.GOOS != "linux" {
 		return errors.New("gateway needs Linux, to measure the servers' CPU time and memory")
 	}
-	var sizes []int
-	for field := range strings.SplitSeq(*nodeList, ",") {
-		n, err := strconv.Atoi(field)
-		if err != nil || n < 1 {
-			return fmt.Errorf("-nodes: %q is not a positive number", field)
-		}
-		sizes = append(sizes, n)
-	}
 	if g.workloads, err = selectWorkloads(*only); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "whippet-compare-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if g.program == "" {
-		g.program = filepath.Join(dir, "whippet")
-		if err := build(ctx, filepath.Join("..", ".."), "./cmd/whippet", g.program); err != nil {
-			return err
+	g.report = report{out: os.Stdout, file: g.jsonFile}
+	return g.execute(ctx, func() (err error) {
+		if *withKafka {
+			if g.kafka, err = newKafka(ctx, g.bin); err != nil {
+				return err
+			}
 		}
-	}
-	if *withKafka {
-		jars, err := filepath.Abs(cmp.Or(*bin, dir))
-		if err != nil {
-			return err
+		for _, nodes := range g.sizes {
+			g.compare(ctx, nodes)
 		}
-		if g.kafka, err = newKafka(ctx, ".", jars, dir); err != nil {
-			return err
-		}
-	}
-	debug.SetGCPercent(400) // the client shares the machine with the servers
-	for _, nodes := range sizes {
-		g.compare(ctx, dir, nodes)
-	}
-	return errors.Join(append(g.failures, ctx.Err())...)
+		return nil
+	})
 }
 
 func selectWorkloads(names string) (selected []*workload, err error) {
 	all := workloads()
-	for _, name := range strings.FieldsFunc(names, func(r rune) bool { return r == ',' }) {
+	for _, name := range splitList(names) {
 		i := slices.IndexFunc(all, func(w *workload) bool { return w.name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("-only: unknown workload %q (known: 100b, 100b-zstd, 1kb, 1kb-zstd)", name)
@@ -107,15 +72,6 @@ func selectWorkloads(names string) (selected []*workload, err error) {
 	return selected, nil
 }
 
-// succeeded records an error.
-func (g *gatewayRun) succeeded(ctx context.Context, what string, err error) bool {
-	if err != nil && ctx.Err() == nil {
-		g.failures = append(g.failures, fmt.Errorf("%s: %w", what, err))
-		fmt.Fprintf(os.Stderr, "failed: %s: %v\n", what, err)
-	}
-	return err == nil
-}
-
 func (g *gatewayRun) addRow(ctx context.Context, nodes int, workload string, m metric, s samples) {
 	if len(s) > 0 {
 		g.succeeded(ctx, "write the report", g.report.add(nodes, workload, m, s))
@@ -123,7 +79,7 @@ func (g *gatewayRun) addRow(ctx context.Context, nodes int, workload string, m m
 }
 
 // compare starts one cluster of each system and runs all measurements on them.
-func (g *gatewayRun) compare(ctx context.Context, parent string, nodes int) {
+func (g *gatewayRun) compare(ctx context.Context, nodes int) {
 	configure := []func(dir string) (*cluster, error){
 		func(dir string) (*cluster, error) { return newWhippetCluster(ctx, g.program, dir, g.profiles, nodes) },
 	}
@@ -133,7 +89,7 @@ func (g *gatewayRun) compare(ctx context.Context, parent string, nodes int) {
 	var clusters []*cluster
 	starts := samples{}
 	for _, newCluster := range configure {
-		dir, err := os.MkdirTemp(parent, "cluster-")
+		dir, err := os.MkdirTemp(g.dir, "cluster-")
 		if !g.succeeded(ctx, "create a directory", err) {
 			continue
 		}
@@ -225,13 +181,8 @@ func (g *gatewayRun) warm(ctx context.Context, c *cluster) {
 	}
 }
 
-// inTurns measures each cluster once per round, in alternating order. A cluster that fails is left out of the remaining rounds.
 func (g *gatewayRun) inTurns(ctx context.Context, clusters []*cluster, w *workload, measure func(context.Context, *turn) error) {
-	order := slices.Clone(clusters)
-	for range g.rounds {
-		order = slices.DeleteFunc(order, func(c *cluster) bool { return ctx.Err() != nil || !g.runTurn(ctx, c, w, measure) })
-		slices.Reverse(order)
-	}
+	inTurns(ctx, g.rounds, clusters, func(c *cluster) bool { return g.runTurn(ctx, c, w, measure) })
 }
 
 // compareThroughput returns Kafka's produce throughput, or 0 if it was not measured.
@@ -298,7 +249,7 @@ func (g *gatewayRun) failOver(ctx context.Context, c *cluster) ([]time.Duration,
 	if err := c.start(ctx); err != nil {
 		return nil, err
 	}
-	topic, err := c.createTopic(ctx, 1)
+	topic, err := c.createTopic(ctx, 1, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,7 +42,7 @@ type sender struct {
 
 	turn    *turn
 	sent    tally
-	failure atomic.Pointer[error]
+	failure firstError
 	done    func(*kgo.Record, error)
 }
 
@@ -55,11 +54,7 @@ func (t *turn) newSender(ctx context.Context, options ...kgo.Opt) (*sender, erro
 		return nil, err
 	}
 	s := &sender{Client: client, turn: t}
-	s.done = func(_ *kgo.Record, err error) {
-		if err != nil {
-			s.failure.CompareAndSwap(nil, new(err))
-		}
-	}
+	s.done = func(_ *kgo.Record, err error) { s.failure.set(err) }
 	for i := range t.partitions {
 		s.Produce(ctx, &kgo.Record{Partition: int32(i), Value: t.values[0]}, s.done)
 	}
@@ -80,11 +75,8 @@ func (s *sender) send(ctx context.Context, key []byte) {
 
 // flush waits for all acknowledgements, and returns the first error of a record.
 func (s *sender) flush(ctx context.Context) error {
-	err := s.Flush(ctx)
-	if failure := s.failure.Load(); failure != nil {
-		return *failure
-	}
-	return err
+	s.failure.set(s.Flush(ctx))
+	return s.failure.get()
 }
 
 // read consumes a number of records from offset 1 on.
@@ -100,6 +92,11 @@ func (t *turn) read(ctx context.Context, records int, visit func(*kgo.Record)) (
 		return got, err
 	}
 	defer client.Close()
+	return fetchRecords(ctx, client, records, visit)
+}
+
+// fetchRecords polls a client until it has returned a number of records.
+func fetchRecords(ctx context.Context, client *kgo.Client, records int, visit func(*kgo.Record)) (got tally, err error) {
 	for got.records < records {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {

@@ -1,12 +1,8 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
-	"math"
-	"os"
-	"strconv"
 )
 
 // metric is a measured quantity, with the target for Whippet ÷ Kafka: at least Min or at most Max. Both are zero if there is none.
@@ -56,14 +52,8 @@ func (r *report) add(nodes int, workload string, m metric, s samples) error {
 		ratio, verdict = fmt.Sprintf("%.3f", row.Ratio), m.verdict(row.Ratio)
 	}
 	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, m.Name, cell(s["Whippet"]), cell(s["Kafka"]), ratio, verdict)
-	if r.rows = append(r.rows, row); r.file == "" {
-		return nil
-	}
-	document, err := json.MarshalIndent(r.rows, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(r.file, append(document, '\n'), 0o644)
+	r.rows = append(r.rows, row)
+	return saveJSON(r.file, r.rows)
 }
 
 func (m metric) verdict(ratio float64) string {
@@ -75,12 +65,4 @@ func (m metric) verdict(ratio float64) string {
 		return fmt.Sprintf("≤ %g: %s", m.Max, outcome[ratio <= m.Max])
 	}
 	return ""
-}
-
-// threeDigits formats a number with at least three significant digits and no exponent.
-func threeDigits(v float64) string {
-	if v <= 0 {
-		return "0"
-	}
-	return strconv.FormatFloat(v, 'f', max(0, 2-int(math.Floor(math.Log10(v)))), 64)
 }

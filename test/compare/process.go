@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -35,25 +34,6 @@ func launch(cmd *exec.Cmd, log string) (*process, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return p, nil
-}
-
-// startProcess launches a server and waits until it accepts connections.
-func startProcess(ctx context.Context, cmd *exec.Cmd, log, address string) (*process, error) {
-	p, err := launch(cmd, log)
-	if err != nil {
-		return nil, err
-	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(60 * time.Second); time.Now().Before(deadline) && ctx.Err() == nil; <-tick.C {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err == nil {
-			return p, c.Close()
-		}
-	}
-	_ = p.stop() // it never served
-	end, _ := os.ReadFile(log)
-	return nil, fmt.Errorf("%s does not accept connections at %s:\n%s", filepath.Base(cmd.Path), address, end[max(0, len(end)-2000):])
 }
 
 func (p *process) stop() error {
@@ -98,11 +78,6 @@ func (p *process) peakMemory() (int64, error) {
 // each is a part of a time for one of so many messages, in microseconds.
 func each(d time.Duration, messages int) float64 {
 	return float64(d.Nanoseconds()) / 1000 / float64(messages)
-}
-
-// usedBy is the processor time of a process that has ended.
-func usedBy(cmd *exec.Cmd) time.Duration {
-	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 }
 
 // ownCPU is that of this process.

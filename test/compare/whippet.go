@@ -2,106 +2,191 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"os/exec"
-	"strconv"
-	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/wire"
 )
 
-// whippet runs benchmarks of the whippet program, which starts a server of its own for each.
-type whippet struct {
-	program string
-	// inFlight is how many requests of one connection may be unanswered, except where one message is sent at a time.
-	inFlight int
+const whippetStream = "bench"
+
+// whippetSystem drives Whippet with its own client and protocol.
+type whippetSystem struct {
+	*cluster
+
+	root  *client.Client
+	token string // spares each connection a password hash
 }
 
-func (*whippet) name() string { return "Whippet" }
+func (w *whippetSystem) nodes() *servers { return &w.servers }
 
-func (*whippet) start(context.Context) error { return nil }
+func (*whippetSystem) clients(load) []string { return []string{"client"} }
 
-func (*whippet) stop() error { return nil }
-
-// whippetResult is the part of the program's document that is compared.
-type whippetResult struct {
-	Produce *whippetSide `json:"produce"`
-	Consume *whippetSide `json:"consume"`
-	Server  whippetUsage `json:"server"`
-	Client  whippetUsage `json:"client"`
+func (w *whippetSystem) start(ctx context.Context) (err error) {
+	if err := w.cluster.start(ctx); err != nil {
+		return err
+	}
+	if w.root, err = w.connect(ctx, client.Options{Username: "iggy", Password: "iggy"}); err != nil {
+		return err
+	}
+	if w.token, err = w.root.CreateToken(ctx, "compare", 24*time.Hour); err != nil {
+		return err
+	}
+	_, err = w.root.CreateStream(ctx, whippetStream)
+	return err
 }
 
-type whippetUsage struct {
-	CPU float64 `json:"cpu_seconds"`
+func (w *whippetSystem) stop(graceful bool) {
+	if w.root != nil {
+		_ = w.root.Close() // the measurements are complete
+	}
+	w.cluster.stop(graceful)
 }
 
-// cpu is the processor time of client and server for a message.
-func (r *whippetResult) cpu(s *whippetSide) float64 {
-	return (r.Server.CPU + r.Client.CPU) * 1e6 / float64(s.Messages)
-}
-
-type whippetSide struct {
-	Messages  uint64  `json:"messages"`
-	PerSecond float64 `json:"messages_per_second"`
-	Failures  uint64  `json:"failures"`
-	Latency   struct {
-		P50 float64 `json:"p50_us"`
-	} `json:"latency"`
-}
-
-func (w *whippet) bench(ctx context.Context, l load, args ...string) (r whippetResult, err error) {
-	args = append([]string{"--json", "--quiet", "bench"}, args...)
-	args = append(args, "--duration", l.length.String(), "--warm-up", "1s", "--message-size", strconv.Itoa(l.size), "--partitions", "1",
-		"--no-touch") // the others find the memory as it is, too
-	cmd := exec.CommandContext(ctx, w.program, args...)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+func (w *whippetSystem) connect(ctx context.Context, o client.Options) (*client.Client, error) {
+	o.Addresses = w.native
+	c, err := client.New(o)
 	if err != nil {
-		return r, fmt.Errorf("whippet %s: %w\n%s", strings.Join(args, " "), err, stderr.String())
+		return nil, err
 	}
-	if err := json.Unmarshal(out, &r); err != nil {
-		return r, fmt.Errorf("whippet %s: %w\n%s", strings.Join(args, " "), err, out)
+	if err := c.Connect(ctx); err != nil {
+		_ = c.Close() // it never connected
+		return nil, err
 	}
-	for _, s := range []*whippetSide{r.Produce, r.Consume} {
-		if s != nil && s.Failures > 0 {
-			return r, fmt.Errorf("whippet %s: %d requests failed", strings.Join(args, " "), s.Failures)
+	return c, nil
+}
+
+func (w *whippetSystem) newTopic(ctx context.Context, l load) (topic, error) {
+	w.topics++
+	t := &whippetTopic{w, fmt.Sprintf("bench-%d", w.topics), l}
+	config := client.TopicConfig{Partitions: uint32(l.partitions), Persisted: l.durable, ReplicationFactor: uint32(len(w.addresses))}
+	_, err := w.root.CreateTopic(ctx, whippetStream, t.name, config)
+	return t, err
+}
+
+type whippetTopic struct {
+	system *whippetSystem
+	name   string
+	load   load
+}
+
+func (t *whippetTopic) count(ctx context.Context) (int, error) {
+	details, err := t.system.root.Topic(ctx, whippetStream, t.name)
+	if err != nil {
+		return 0, err
+	}
+	return int(details.MessagesCount), nil
+}
+
+func (t *whippetTopic) remove(ctx context.Context) error {
+	return t.system.root.DeleteTopic(ctx, whippetStream, t.name)
+}
+
+func (t *whippetTopic) connect(ctx context.Context) (*client.Client, error) {
+	return t.system.connect(ctx, client.Options{Token: t.system.token, InFlight: t.load.inFlight})
+}
+
+// whippetProducer uses Send if one batch is in flight, and otherwise the batching producer.
+type whippetProducer struct {
+	client    *client.Client
+	topic     string
+	batcher   *client.Producer // nil with Send
+	partition uint32           // of the batch that is being enqueued
+	messages  []client.Message
+}
+
+func (t *whippetTopic) newProducer(ctx context.Context, _ string) (producer, error) {
+	c, err := t.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &whippetProducer{client: c, topic: t.name}
+	if l, bytes := t.load, t.load.size+wire.MessageHeaderSize; l.inFlight > 1 {
+		p.batcher = c.Producer(whippetStream, t.name, client.WithPartitioner(p), client.WithLinger(100*time.Millisecond),
+			client.WithBatchMessages(l.batch), client.WithBatchBytes(l.batch*bytes+wire.BatchHeaderSize),
+			client.WithMaxBufferedBytes(l.buffered()*bytes))
+	}
+	return p, nil
+}
+
+// Partition implements client.Partitioner.
+func (p *whippetProducer) Partition(*client.Message, uint32) uint32 { return p.partition }
+
+func (p *whippetProducer) send(ctx context.Context, partition int, values [][]byte) error {
+	p.partition, p.messages = uint32(partition), p.messages[:0]
+	for _, value := range values {
+		if p.batcher == nil {
+			p.messages = append(p.messages, client.Message{Payload: value})
+		} else if err := p.batcher.Enqueue(ctx, client.Message{Payload: value}, nil); err != nil {
+			return err
 		}
 	}
-	return r, nil
+	if p.batcher != nil {
+		return nil
+	}
+	_, err := p.client.Send(ctx, whippetStream, p.topic, wire.PartitionID(p.partition), p.messages...)
+	return err
 }
 
-func (w *whippet) produce(ctx context.Context, l load) (figures, error) {
-	r, err := w.bench(ctx, l, "produce", "--in-flight", strconv.Itoa(w.inFlight), "--producers", strconv.Itoa(l.producers),
-		"--batch-messages", strconv.Itoa(batchMessages))
-	if err == nil && r.Produce == nil {
-		err = errors.New("whippet bench produce printed no result")
+func (p *whippetProducer) flush(ctx context.Context) error {
+	if p.batcher == nil {
+		return nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return figures{"producer": {r.Produce.PerSecond, r.cpu(r.Produce)}}, nil
+	return p.batcher.Flush(ctx)
 }
 
-func (w *whippet) consume(ctx context.Context, l load) (figures, error) {
-	r, err := w.bench(ctx, l, "consume", "--fill", strconv.Itoa(l.messages), "--batch-messages", strconv.Itoa(batchMessages),
-		"--poll-messages", strconv.Itoa(batchMessages), "--in-flight", strconv.Itoa(w.inFlight))
-	if err == nil && r.Consume == nil {
-		err = errors.New("whippet bench consume printed no result")
-	}
+func (p *whippetProducer) close() { _ = p.client.Close() } // flush has reported every failure
+
+// read polls consecutive ranges of offsets over one connection, several at a time.
+func (t *whippetTopic) read(ctx context.Context, messages int, begin func()) (got tally, err error) {
+	c, err := t.connect(ctx)
 	if err != nil {
-		return nil, err
+		return got, err
 	}
-	return figures{"consumer": {r.Consume.PerSecond, r.cpu(r.Consume)}}, nil
+	defer c.Close()
+	if err := c.Warm(ctx, whippetStream, t.name); err != nil {
+		return got, err
+	}
+	begin()
+	var claimed atomic.Int64
+	parts, batch := make([]tally, t.load.inFlight), t.load.batch
+	err = concurrently(len(parts), func(i int) (err error) {
+		for err == nil {
+			from := int(claimed.Add(int64(batch))) - batch
+			if from >= messages {
+				break
+			}
+			var part tally
+			part, err = t.poll(ctx, c, from, min(batch, messages-from))
+			parts[i].merge(part)
+		}
+		return err
+	})
+	for _, part := range parts {
+		got.merge(part)
+	}
+	return got, err
 }
 
-func (w *whippet) send(ctx context.Context, l load) (figures, error) {
-	r, err := w.bench(ctx, l, "produce", "--batch-messages", "1", "--api", "send")
-	if err == nil && r.Produce == nil {
-		err = errors.New("whippet bench produce printed no result")
+// poll reads a number of messages from an offset on.
+func (t *whippetTopic) poll(ctx context.Context, c *client.Client, from, messages int) (got tally, err error) {
+	for got.records < messages {
+		offset := uint64(from + got.records)
+		polled, err := c.Poll(ctx, client.PollRequest{
+			Stream: whippetStream, Topic: t.name, Strategy: wire.FromOffset(offset), Count: uint32(messages - got.records),
+		})
+		if err != nil {
+			return got, err
+		}
+		empty := polled.Count == 0
+		for m := range polled.PolledMessages.Messages() {
+			got.add(m.Payload)
+		}
+		if polled.Release(); empty {
+			return got, fmt.Errorf("no message at offset %d", offset)
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return figures{"send": {r.Produce.Latency.P50, r.cpu(r.Produce)}}, nil
+	return got, nil
 }

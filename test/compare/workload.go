@@ -60,6 +60,8 @@ type tally struct {
 	sum     uint64 // of each event's id and length
 }
 
+func (t *tally) merge(other tally) { t.records, t.sum = t.records+other.records, t.sum+other.sum }
+
 func (t *tally) add(value []byte) {
 	const idAt = len(`{"id":"`)
 	t.records++
