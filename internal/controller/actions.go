@@ -147,12 +147,9 @@ func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 // checkSurvivors refuses to declare a node dead if a group could not be rebuilt from its other replicas.
 func checkSurvivors(cat *metadata.Catalog, n *metadata.Node, discard bool) error {
 	survives := func(id uint8) bool { return id != n.ID && !cat.NodeTable().Node(id).Dead }
-	keepsQuorum := func(members []uint8) bool {
-		return 2*len(slices.DeleteFunc(slices.Clone(members), func(id uint8) bool { return !survives(id) })) > len(members)
-	}
 	const noQuorum = "without node %s there is no quorum for %s: start a node named %[1]s with an empty data directory, and remove it " +
 		"once it has resynchronized"
-	if !keepsQuorum(cat.NodeTable().Metadata.Members) {
+	if !isMajority(cat.NodeTable().Metadata.Members, survives) {
 		return refuse(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, groupName(cat, metadata.MetadataRef))
 	}
 	var lost, stuck []metadata.GroupRef
@@ -161,7 +158,7 @@ func checkSurvivors(cat *metadata.Catalog, n *metadata.Node, discard bool) error
 		case !g.Holds(n.ID):
 		case !slices.ContainsFunc(g.Holders(), survives):
 			lost = append(lost, g.ref)
-		case !keepsQuorum(g.Members):
+		case !isMajority(g.Members, survives):
 			stuck = append(stuck, g.ref)
 		}
 	}
@@ -195,7 +192,7 @@ func DrainObstacle(cat *metadata.Catalog, view View, node uint8) string {
 		if !g.Holds(node) {
 			continue
 		}
-		if 2*view.countAlive(g.Members) <= len(g.Members) {
+		if !view.hasQuorum(g.Members) {
 			return groupName(cat, g.ref) + " has no quorum"
 		}
 		possible := 0
@@ -252,7 +249,7 @@ func StartMove(cat *metadata.Catalog, view View, ref metadata.GroupRef, from, to
 		reason = fmt.Sprintf("node %s is unreachable", to)
 	case !(placement.Node{Alive: true, FreeBytes: status.FreeBytes}).CanReceive(view.size(p.Group())):
 		reason = fmt.Sprintf("node %s has too little free disk space for %s", to, name)
-	case 2*view.countAlive(p.Members) <= len(p.Members):
+	case !view.hasQuorum(p.Members):
 		reason = name + " has no quorum"
 	}
 	if reason != "" {
@@ -295,7 +292,7 @@ func DiscardPartition(cat *metadata.Catalog, view View, ref metadata.GroupRef) (
 	if err != nil {
 		return Command{}, err
 	}
-	if 2*view.countAlive(p.Members) > len(p.Members) && (view.Lost == nil || !view.Lost(ref)) {
+	if view.hasQuorum(p.Members) && (view.Lost == nil || !view.Lost(ref)) {
 		return Command{}, refuse(wire.ErrInvalidCommand, "%s has a quorum and needs no discarding", groupName(cat, ref))
 	}
 	t := discardTarget(placementNodes(cat.NodeTable(), &view), ref, p, cat.ReplicationFactor(topicOf(cat, ref)))

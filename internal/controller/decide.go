@@ -240,17 +240,26 @@ func holdsAny(cat *metadata.Catalog, node uint8) bool {
 func UnderReplicated(cat *metadata.Catalog, view View) int {
 	n := 0
 	for g := range groups(cat) {
-		if view.countAlive(g.Members) < g.factor {
+		if countNodes(g.Members, view.alive) < g.factor {
 			n++
 		}
 	}
 	return n
 }
 
-func (v *View) countAlive(nodes []uint8) int {
-	n := 0
+func (v *View) alive(id uint8) bool { return v.Nodes[id].Alive }
+
+// hasQuorum reports whether a majority of a group's voters is alive.
+func (v *View) hasQuorum(voters []uint8) bool { return isMajority(voters, v.alive) }
+
+// isMajority reports whether more than half of the nodes are selected.
+func isMajority(nodes []uint8, selected func(uint8) bool) bool {
+	return 2*countNodes(nodes, selected) > len(nodes)
+}
+
+func countNodes(nodes []uint8, selected func(uint8) bool) (n int) {
 	for _, id := range nodes {
-		if v.Nodes[id].Alive {
+		if selected(id) {
 			n++
 		}
 	}

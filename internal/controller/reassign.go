@@ -24,7 +24,7 @@ func Reassign(cat *metadata.Catalog, view View, ref metadata.GroupRef, replicas 
 		return Command{}, nil
 	case p.Moving():
 		return Command{}, refuse(wire.ErrInvalidCommand, "%s is already being moved", name)
-	case 2*view.countAlive(p.Members) <= len(p.Members):
+	case !view.hasQuorum(p.Members):
 		return Command{}, refuse(wire.ErrInvalidCommand, "%s has no quorum", name)
 	}
 	for _, id := range voters {
