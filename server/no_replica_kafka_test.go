@@ -16,15 +16,13 @@ import (
 
 func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 	var ports [3]uint16
+	var held [3]net.Listener // until their nodes start: other tests run first
 	for i := range ports {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		ports[i] = uint16(ln.Addr().(*net.TCPAddr).Port)
-		_ = ln.Close()
+		held[i] = freePort(t)
+		ports[i] = uint16(held[i].Addr().(*net.TCPAddr).Port)
 	}
 	f := startFarTopic(t, func(c *Config) {
+		_ = held[c.ReplicaID].Close()
 		c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Cluster.ReplicationFactor = true, "iggy", "1"
 		for i := range c.Cluster.Nodes {
 			c.Cluster.Nodes[i].Ports.Kafka = ports[i]

@@ -82,6 +82,10 @@ func (s *Server) start() {
 	if cfg.Kafka.Address == "" && !cfg.Cluster.Enabled { // a cluster has its ports in the roster
 		cfg.Kafka.Address = cmp.Or(s.kafka, "127.0.0.1:0")
 	}
+	if !cfg.Cluster.Enabled {
+		reservePort(s.t, &cfg.TCP.Address)
+		reservePort(s.t, &cfg.Kafka.Address)
+	}
 	log := slog.New(slog.DiscardHandler)
 	if s.opts.log {
 		log = slog.New(slog.NewTextHandler(s.t.Output(), nil))
