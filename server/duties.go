@@ -44,6 +44,7 @@ func (s *Server) startDuties(o options) {
 	})
 	s.duties.wg.Go(func() { s.watchVersion(ctx) })
 	s.duties.wg.Go(func() { s.reportMoves(ctx) })
+	s.duties.wg.Go(func() { s.issuers.Run(ctx) })
 	if !s.cfg.Cluster.Enabled {
 		return
 	}

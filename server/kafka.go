@@ -82,10 +82,7 @@ func (s *Server) serveKafka(limits *gateway.Limits) error {
 	}
 	var issuers *issuer.Verifier
 	if len(c.HTTP.JWT.TrustedIssuers) > 0 {
-		var err error
-		if issuers, err = issuer.New(c.HTTP.JWT, s.broker, s.log); err != nil {
-			return err
-		}
+		issuers = s.issuers
 	}
 	if len(listeners) > 0 {
 		s.kafka = kafka.Serve(kafka.Config{

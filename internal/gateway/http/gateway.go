@@ -17,6 +17,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/issuer"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -38,6 +39,8 @@ type Config struct {
 	Logger *slog.Logger
 	Memory *memory.Accounts
 	TLS    *tls.Config // nil = plain
+	// Issuers verifies the tokens of trusted issuers.
+	Issuers *issuer.Verifier
 	// NodeName is what the roster calls this node.
 	NodeName string
 	Release  string // of Whippet
@@ -70,12 +73,11 @@ type Gateway struct {
 func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	g := &Gateway{cfg: cfg, routes: http.NewServeMux(), closing: make(chan struct{})}
 	var err error
-	if g.tokens, err = newTokens(cfg.JWT, cfg.Broker, cfg.Logger); err != nil {
+	if g.tokens, err = newTokens(cfg.JWT, cfg.Broker, cfg.Issuers); err != nil {
 		return nil, err
 	}
 	g.unacknowledged = newUnacknowledged()
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	g.served.Go(func() { g.tokens.issuers.Run(g.ctx) })
 	g.registry = newRegistry(g)
 	for _, r := range routes {
 		g.routes.HandleFunc(r.pattern, func(w http.ResponseWriter, q *http.Request) { g.serve(r, w, q) })

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strconv"
 	"time"
@@ -31,11 +30,8 @@ type tokens struct {
 	issuers        *issuer.Verifier
 }
 
-func newTokens(c config.JWT, b *broker.Broker, log *slog.Logger) (t tokens, err error) {
-	t = tokens{JWT: c, broker: b}
-	if t.issuers, err = issuer.New(c, b, log); err != nil {
-		return t, err
-	}
+func newTokens(c config.JWT, b *broker.Broker, issuers *issuer.Verifier) (t tokens, err error) {
+	t = tokens{JWT: c, broker: b, issuers: issuers}
 	if t.encode, t.decode, err = c.Secrets(); err != nil {
 		return t, fmt.Errorf("http.jwt: %w", err)
 	}

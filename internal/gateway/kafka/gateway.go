@@ -85,9 +85,6 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	aborted, abort := context.WithCancel(context.Background())
 	g.abort = abort
 	g.ctx, g.cancel = context.WithCancel(aborted)
-	if cfg.Issuers != nil {
-		g.wg.Go(func() { cfg.Issuers.Run(g.ctx) })
-	}
 	for _, ln := range listeners {
 		g.wg.Go(func() { g.accept(aborted, ln) })
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -112,7 +113,9 @@ func TestMechanismsAreOffByDefault(t *testing.T) {
 
 func TestBearerTokens(t *testing.T) {
 	key, other := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	var fetches atomic.Int32
 	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fetches.Add(1)
 		point, text := must(key.PublicKey.Bytes()), base64.RawURLEncoding.EncodeToString
 		must(fmt.Fprintf(w, `{"keys":[{"kty":"EC","crv":"P-256","x":%q,"y":%q}]}`, text(point[1:33]), text(point[33:])))
 	}))
@@ -137,6 +140,12 @@ func TestBearerTokens(t *testing.T) {
 	}
 	valid := sign(key, "alice", 24*time.Hour)
 	wantError(t, "franz-go", n.ping(oauth.Auth{Token: valid, Zid: "alice", Extensions: map[string]string{"k": "v"}}.AsMechanism()), nil)
+	query := must(http.NewRequestWithContext(n.ctx, http.MethodGet, n.URL()+"/personal-access-tokens", nil))
+	query.Header.Set("Authorization", "Bearer "+valid)
+	reply := must(http.DefaultClient.Do(query))
+	if _ = reply.Body.Close(); reply.StatusCode != http.StatusOK || fetches.Load() != 1 {
+		t.Errorf("HTTP does not share the cached keys: status %d after %d fetches", reply.StatusCode, fetches.Load())
+	}
 	wantCode(t, "another key", login(n.dial(), "", sign(other, "alice", time.Hour)).ErrorCode, kerr.SaslAuthenticationFailed)
 	wantCode(t, "expired", login(n.dial(), "", sign(key, "alice", -time.Hour)).ErrorCode, kerr.SaslAuthenticationFailed)
 	wantCode(t, "as another user", login(n.dial(), "a=bob", valid).ErrorCode, kerr.SaslAuthenticationFailed)
