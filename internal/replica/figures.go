@@ -38,7 +38,8 @@ func (h *Host) Elected() uint64 { return h.elected.Load() }
 // LeadershipChanged is signaled after a group has become ready to lead here, or has ceased to. It has one receiver.
 func (h *Host) LeadershipChanged() <-chan struct{} { return h.leadership }
 
-func (h *Host) signalLeadership() {
+// SignalLeadership signals LeadershipChanged.
+func (h *Host) SignalLeadership() {
 	select {
 	case h.leadership <- struct{}{}:
 	default:

@@ -207,6 +207,9 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 		defer signal(s.wake) // after the failure has become visible
 	}
 	close(r.started)
+	if err == nil && r.Leadership().Ready {
+		s.cfg.Host.SignalLeadership() // again: Led omitted the replica when it won its election, because it was still starting
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.assign(s.Catalog(), r) // reconcile has skipped the changes during the start
