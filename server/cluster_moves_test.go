@@ -79,7 +79,7 @@ func TestClusterMovesUnderSends(t *testing.T) {
 	}
 	eventually(t, func() bool {
 		return slices.ContainsFunc(n.s, func(s *Server) bool {
-			inSync, _ := s.store.Find(ref.Group()).InSync(t.Context())
+			inSync, _ := s.store.Lookup(ref.Group()).InSync(t.Context())
 			return len(inSync) == 3 && len(s.store.Moves()) == 0
 		})
 	})

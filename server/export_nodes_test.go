@@ -2,12 +2,37 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // Catalog returns the node's metadata.
 func (s *Server) Catalog() *metadata.Catalog { return s.machine.Catalog() }
+
+// CompactionStats returns the totals of the node's passes.
+func (s *Server) CompactionStats() store.CompactionStats { return s.store.CompactionStats() }
+
+// Primary returns the leader of a partition as this node knows it; 0 = none.
+func (s *Server) Primary(p metadata.Partition) uint64 { return s.router.Leader(p.Group()).Leader }
+
+// CommitIndex returns the commit index of this node's replica of a partition.
+func (s *Server) CommitIndex(p metadata.Partition) uint64 {
+	return s.store.Lookup(p.Group()).CommitIndex()
+}
+
+// UnroutedPoll polls as for a client that cannot route: from the local replica, or else through this node.
+func (s *Server) UnroutedPoll(ctx context.Context, m *wire.PollMessages) (*wire.PolledMessages, error) {
+	_, t := s.Catalog().Topic(m.Stream, m.Topic)
+	part := s.router.Partition(store.KeyOf(t, t.Partitions[m.Partition.ID]))
+	q := store.Poll{Consumer: part.Consumer(t, m.Consumer, wire.U128{}), Request: *m, MaxBytes: 1 << 20, Budget: s.store.NewBudget(nil)}
+	var out store.Polled
+	defer out.Release()
+	_, err := s.router.Poll(ctx, &q, true, &out)
+	return &wire.PolledMessages{Count: out.Count, Records: slices.Concat(out.AppendRecords(nil)...)}, err
+}
 
 // Condition returns what the node reports as its readiness.
 func (s *Server) Condition() string { return s.broker.Readiness().String() }

@@ -119,9 +119,7 @@ func (b *Broker) afterCuts(op wire.Operation, body []byte, answer func(metadata.
 		if res.Err != nil || !b.spawn(func() {
 			ctx, cancel := context.WithTimeout(b.ctx, commitWait)
 			defer cancel()
-			if !b.cfg.Router.AwaitCut(ctx, op, body, res.Index) {
-				res.Err = wire.ErrTransientNotCommitted
-			}
+			res.Err = b.cfg.Router.AwaitCut(ctx, op, body, res.Index)
 			answer(res)
 		}) {
 			answer(res)

@@ -271,7 +271,7 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget, last bool) {
 	if !part.Running() {
 		part.PrioritizeStart()
 		if part.Failed() && part.Sole() {
-			t.fail(wire.ErrCannotReadMessage)
+			t.fail(route.ErrLost)
 			return
 		}
 		if !last || !part.AwaitStart(ctx, partitionWait) {
@@ -306,7 +306,9 @@ func (f *fetch) locateRemote(ctx context.Context, t *fetchTarget, last bool) {
 	router := f.conn.b.cfg.Router
 	part := router.Partition(t.consumer.Key)
 	if router.Resolve(part, route.ReadyLeader, new(route.Cursor)).Kind == route.Wait || !last && part.Leader().Leader == 0 {
-		t.fail(wire.ErrTransientNotAccepted)
+		if t.fail(wire.ErrTransientNotAccepted); part.Lost(ctx) {
+			t.fail(route.ErrLost)
+		}
 	} else if backlog, err := router.Backlog(ctx, &t.consumer, f.q.Consumer, t.Strategy, f.q.Count, f.conn.budget); err != nil {
 		t.fail(err)
 	} else {

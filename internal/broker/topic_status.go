@@ -29,9 +29,7 @@ func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wi
 	_ = b.cfg.Router.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition without statistics is reported as such
 	status.Stats = make([]*partition.Stats, len(t.Partitions))
 	for i, mp := range t.Partitions {
-		part := b.partition(t, mp)
-		local := part.Local()
-		if st, err := part.Stats(); err == nil && (local == nil || local.Running()) {
+		if st, err := b.partition(t, mp).Stats(); err == nil {
 			status.Stats[i] = &st.Stats
 		}
 	}

@@ -38,6 +38,9 @@ func (c *consumerLagCmd) Run(inv *invocation) error {
 		return err
 	}
 	topics, err := c.topics(inv.ctx, conn)
+	if errors.Is(err, wire.ErrCannotReadMessage) && c.Topic.text == "" {
+		topics, err = topicsDespiteLoss(inv.ctx, conn, c.Stream)
+	}
 	if err != nil {
 		return failed(err, "list topics")
 	}

@@ -138,6 +138,7 @@ func (c *streamListCmd) Run(inv *invocation) error {
 	}
 	streams, err := conn.Streams(inv.ctx)
 	if err != nil {
+		inv.listDespiteLoss(conn, err, nil, c.list())
 		return failed(err, "list streams")
 	}
 	views := make([]streamView, 0, len(streams))

@@ -471,6 +471,7 @@ func (c *topicListCmd) Run(inv *invocation) error {
 	}
 	topics, err := conn.Topics(inv.ctx, c.Stream.name())
 	if err != nil {
+		inv.listDespiteLoss(conn, err, &c.Stream, c.list())
 		return failed(err, "list the topics of stream %s", c.Stream)
 	}
 	if len(topics) == 0 && !inv.out.JSON && !inv.out.Quiet {

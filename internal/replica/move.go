@@ -72,7 +72,7 @@ func (m *Mover) Assign(a membership.Assignment) error {
 func (m *Mover) Members() *membership.Config { return m.g.members.Load() }
 
 // Lost reports whether the replica is empty because the node's directory was replaced: see GroupConfig.RefuseLost. Any goroutine.
-func (m *Mover) Lost() bool { return m.g.files.lost(m.g.Log()) }
+func (m *Mover) Lost() bool { return m.g.last.Load() == 0 && m.g.files.lost(m.g.Log()) }
 
 // Status returns the progress as of the last tick.
 func (m *Mover) Status() MoveStatus {

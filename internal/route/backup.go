@@ -12,6 +12,9 @@ import (
 func (r *Router) Export(
 	ctx context.Context, c store.Consumer, q *wire.ExportMessages, maxBytes int, budget *store.Budget, out *store.Polled,
 ) error {
+	if r.lostHere(ctx, c.Key.GroupID()) {
+		return ErrLost
+	}
 	if c.Part != nil {
 		if err := c.Export(ctx, q, maxBytes, budget, out); err == nil || c.Part.Serves() {
 			return err

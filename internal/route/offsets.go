@@ -57,6 +57,9 @@ func (r *Router) serveOffsetWrite(
 
 // ReadOffset is [store.Consumer.ReadOffset] on the local replica, or else on the primary. q names the consumer.
 func (r *Router) ReadOffset(ctx context.Context, c store.Consumer, q *wire.GetConsumerOffset, allowStale bool) (wire.Reply, error) {
+	if r.lostHere(ctx, c.Key.GroupID()) {
+		return nil, ErrLost
+	}
 	if c.Part != nil {
 		if offset, err := c.ReadOffset(ctx, allowStale); err == nil || c.Part.Serves() {
 			return offset, err

@@ -35,6 +35,9 @@ func (r *Router) Poll(ctx context.Context, q *store.Poll, forward bool, out *sto
 		if ok, err := q.Prepare(ctx, out); !ok {
 			return false, err
 		}
+		if r.lostHere(ctx, q.Key.GroupID()) {
+			return false, ErrLost
+		}
 		if !forward {
 			break
 		}
@@ -115,10 +118,7 @@ func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []by
 func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
 	part, rejected := r.ledPartition(ctx, req)
 	if rejected != nil {
-		if r.wipedHere(req.Group) {
-			return &cluster.Reply{Status: errWiped}
-		}
-		return rejected
+		return r.rejectRead(ctx, req, rejected)
 	}
 	a := &pollAnswer{part: part, answer: answer}
 	q := store.Poll{

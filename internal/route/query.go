@@ -49,7 +49,7 @@ type queryJob struct {
 }
 
 func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
-	if k == queryStats { // which a replica that has failed to start answers too
+	if k == queryStats { // which does not hurry the start of a replica
 		return runStats(ctx, j)
 	}
 	if !j.part.AwaitStart(ctx, store.StartWait) || !j.part.Serves() {
@@ -155,6 +155,10 @@ func (r *Router) queryLocally(ctx context.Context, kind queryKind, items []*quer
 		if kind == queryLost { // an emptied replica may not know that it is a voter
 			local := r.cfg.Store.Lookup(it.key.GroupID())
 			it.status, it.result = 0, appendFixed(nil, local != nil && local.Lost())
+			continue
+		}
+		if r.lostHere(ctx, it.key.GroupID()) {
+			it.status, it.result = ErrLost, nil
 			continue
 		}
 		p := r.Partition(it.key)

@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"errors"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/segment"
@@ -10,10 +11,10 @@ import (
 )
 
 // AwaitCut waits until the purge or segment deletion at a metadata index has taken effect in all of its partitions: on the local replica,
-// or else on the primary.
-func (r *Router) AwaitCut(ctx context.Context, op wire.Operation, body []byte, index uint64) bool {
+// or else on the primary. The cut is committed, so its outcome is unknown (57) unless a partition is lost.
+func (r *Router) AwaitCut(ctx context.Context, op wire.Operation, body []byte, index uint64) error {
 	if !r.cfg.Store.Metadata().AwaitApplied(ctx, index) {
-		return false
+		return wire.ErrTransientNotCommitted
 	}
 	var keys []store.Key
 	cat := r.cfg.Store.Catalog()
@@ -28,7 +29,10 @@ func (r *Router) AwaitCut(ctx context.Context, op wire.Operation, body []byte, i
 			}
 		}
 	}
-	return r.query(ctx, queryCut, itemsOf(keys, false)) == nil
+	if err := r.query(ctx, queryCut, itemsOf(keys, false)); err == nil || errors.Is(err, ErrLost) {
+		return err
+	}
+	return wire.ErrTransientNotCommitted
 }
 
 func runCut(ctx context.Context, j *queryJob) ([]byte, error) {

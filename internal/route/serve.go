@@ -115,11 +115,11 @@ func (r *Router) ledPartition(ctx context.Context, req *cluster.Request) (*store
 	return part, rejectUnlessLeader(ctx, &part.Replica)
 }
 
-// ledConsumer is ledPartition followed by findConsumer.
+// ledConsumer is ledPartition followed by findConsumer, for a read.
 func (r *Router) ledConsumer(ctx context.Context, req *cluster.Request, who wire.Consumer) (c store.Consumer, rejected *cluster.Reply) {
 	part, rejected := r.ledPartition(ctx, req)
 	if rejected != nil {
-		return c, rejected
+		return c, r.rejectRead(ctx, req, rejected)
 	}
 	c, err := r.findConsumer(part, who, req.Client)
 	if err != nil {

@@ -39,17 +39,14 @@ type remoteStats struct {
 }
 
 // Stats returns the statistics of the local replica, or else those of the last [Router.AwaitStats]. It fails if there are none, or the
-// local replica is starting or was wiped. Any other sole replica that has failed to start, and a deleted partition, have one empty
-// segment.
+// local replica is not running. A deleted partition has one empty segment.
 func (p *Partition) Stats() (Stats, error) {
 	switch local := p.Local(); {
 	case local == nil:
 	case local.Running():
 		return Stats{Stats: local.Stats(), local: local}, nil
-	case local.Wiped():
-		return Stats{}, errWiped
 	case local.Failed() && local.Sole():
-		return Stats{Stats: local.Stats()}, nil
+		return Stats{}, ErrLost
 	default:
 		return Stats{}, wire.ErrTransientNotAccepted
 	}
@@ -106,9 +103,9 @@ func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic
 		switch it.status {
 		case 0:
 			r.Partition(it.key).keepStats(it.result, asked)
-		case errWiped: // the last known statistics are void
+		case ErrLost: // the last known statistics are void
 			r.Partition(it.key).stats.Store(nil)
-			err = errWiped
+			err = ErrLost
 		}
 	}
 	return err
@@ -138,18 +135,13 @@ type groupLag struct {
 
 // runStats returns partition.Stats, followed by a groupLag for each consumer group.
 func runStats(ctx context.Context, j *queryJob) ([]byte, error) {
-	if !j.part.AwaitStats(ctx) || !j.part.Serves() || j.part.Failed() && !j.part.Sole() {
+	if !j.part.AwaitStats(ctx) || !j.part.Running() || !j.part.Serves() {
 		return nil, wire.ErrTransientNotAccepted
-	}
-	if j.part.Wiped() {
-		return nil, errWiped
 	}
 	stats := j.part.Stats()
 	b := appendFixed(nil, stats)
-	if j.part.Running() {
-		for _, g := range j.topic.Groups() {
-			b = appendFixed(b, groupLag{g.ID, j.part.GroupLag(stats, g.ID)})
-		}
+	for _, g := range j.topic.Groups() {
+		b = appendFixed(b, groupLag{g.ID, j.part.GroupLag(stats, g.ID)})
 	}
 	return b, nil
 }

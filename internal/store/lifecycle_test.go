@@ -189,7 +189,7 @@ func TestDeletedPartitionStaysAway(t *testing.T) {
 		if part := r.parts.Partition(old, deleted); part != nil {
 			t.Errorf("made again %v: partition %v runs", again, part.id)
 		}
-		if part := r.parts.Find(deleted.Group()); part != nil {
+		if part := r.parts.Lookup(deleted.Group()); part != nil {
 			t.Errorf("made again %v: found partition %v", again, part.id)
 		}
 		if r.parts.Local(KeyOf(old, deleted)) != nil {
@@ -250,7 +250,7 @@ func TestPartitionThatCannotLeadIsRead(t *testing.T) {
 	if err != nil || polled.Count != 1 {
 		t.Errorf("%d messages, %v", polled.Count, err)
 	}
-	if again := r.parts.Find(one.id); !again.Running() || !again.Fenced() || !again.Sole() {
+	if again := r.parts.Lookup(one.id); !again.Running() || !again.Fenced() || !again.Sole() {
 		t.Errorf("running %v, fenced %v", again.Running(), again.Fenced())
 	}
 }

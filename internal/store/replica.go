@@ -11,8 +11,8 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Wiped, Deleted and Sole may be
-// called.
+// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Emptied, Wiped, Deleted and Sole
+// may be called.
 type Replica struct {
 	store       *Store
 	id          group.ID
@@ -74,10 +74,11 @@ func (r *Replica) Sole() bool {
 // Suspect reports whether the replica may have lost data, and cannot vote until it has resynchronized.
 func (r *Replica) Suspect() bool { return r.raft.Suspect() }
 
-// Lost reports whether the replica has failed, or its log was lost with the node's data directory and nothing has been copied back.
-func (r *Replica) Lost() bool {
-	return r.Failed() || r.Fenced() || r.Running() && r.raft.Mover().Lost()
-}
+// Lost reports whether the replica has failed, is fenced or was emptied.
+func (r *Replica) Lost() bool { return r.Failed() || r.Fenced() || r.Emptied() }
+
+// Emptied reports whether the replica is running, but its log was lost with the node's data directory and nothing has been copied back.
+func (r *Replica) Emptied() bool { return r.Running() && r.raft.Mover().Lost() }
 
 // Wiped reports whether this was the group's only replica, and its log was lost with the node's data directory.
 func (r *Replica) Wiped() bool { return r.Failed() && errors.Is(r.err, replica.ErrReplicaLost) }

@@ -16,7 +16,7 @@ func TestCommittedByANewPrimary(t *testing.T) {
 	p.login()
 	stream, topic := p.topicOf(1)
 	_, top := r.machine.Catalog().Topic(stream, topic)
-	part := r.parts.Find(top.Partitions[0].Group())
+	part := r.parts.Partition(top, top.Partitions[0])
 	r.addLearner(&part.Replica)
 	if index, ok := part.readIndex.join(t.Context(), &part.Replica); ok {
 		t.Errorf("it says itself that index %d is committed", index)
@@ -33,7 +33,7 @@ func TestPollOfAClosedLog(t *testing.T) {
 	p.login()
 	stream, topic := p.topicOf(1)
 	_, top := r.machine.Catalog().Topic(stream, topic)
-	group := r.parts.Find(top.Partitions[0].Group()).raft
+	group := r.parts.Partition(top, top.Partitions[0]).raft
 	if err := group.Log().Close(); err != nil {
 		t.Fatal(err)
 	}

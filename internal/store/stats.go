@@ -11,16 +11,11 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Stats returns the statistics of the local replica, which may lag. One that is not running has one empty segment.
-func (p *Partition) Stats() partition.Stats {
-	if !p.Running() {
-		return partition.Stats{Segments: 1}
-	}
-	return p.machine.Stats()
-}
+// Stats returns the statistics of the local replica, which may lag.
+func (p *Partition) Stats() partition.Stats { return p.machine.Stats() }
 
 // AwaitStats waits until the statistics include everything that was committed before the replica started. It returns false if the replica
-// is still starting when ctx ends. A failed replica, or a partition without a primary, keeps the statistics that it has.
+// is still starting when ctx ends. A partition without a primary keeps the statistics that it has.
 func (p *Partition) AwaitStats(ctx context.Context) bool {
 	if p.statsComplete.Load() {
 		return true

@@ -140,19 +140,6 @@ func (s *Store) Partition(t *metadata.Topic, mp metadata.Partition) *Partition {
 	return s.addPartition(s.Catalog(), t.Ref(mp))
 }
 
-// Find is Partition by group id.
-func (s *Store) Find(id group.ID) *Partition {
-	if part := s.lookup(id); part != nil || id == group.Metadata {
-		return part
-	}
-	for t, mp := range s.Catalog().Partitions() {
-		if mp.Group() == id {
-			return s.Partition(t, mp)
-		}
-	}
-	return nil
-}
-
 func (s *Store) lookup(id group.ID) *Partition {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

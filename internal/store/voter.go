@@ -7,13 +7,13 @@ import (
 )
 
 // Serves reports whether clients may be served from the replica: it has not been stopped, and is a voter or has yet to start. A learner
-// may lack any part of the log, and a removed replica no longer learns of new entries.
+// may lack any part of the log, an emptied voter lacks all of it, and a removed replica no longer learns of new entries.
 func (r *Replica) Serves() bool {
 	if r.Deleted() || !r.Running() {
 		return !r.Deleted()
 	}
 	members := r.raft.Mover().Members()
-	return members.IsVoter(members.Self())
+	return members.IsVoter(members.Self()) && !r.raft.Mover().Lost()
 }
 
 // Voters returns the nodes of the voters in the replica's applied configuration.
