@@ -76,6 +76,36 @@ var moveMutations = []struct {
 		"vfs.IsNotExist(err) {\n			if err := fs.Rename(old, dir)", "false && err != nil {\n			if err := fs.Rename(old, dir)"}},
 	{"TestElasticMoveLeavesDiskSpace", mutation{"let a move fill the disk", "replica/snapshot/download.go",
 		"d.source.move && !d.leavesHeadroom(need)", "false && !d.leavesHeadroom(need)"}},
+
+	// The tests below run whole nodes, in package server.
+	{"TestNodesThatWereAway", mutation{"take a removed node for the new occupant of its ID", "cluster/membership.go",
+		"(n == nil || n.Joined != joined)", "(n == nil || false && n.Joined != joined)"}},
+	{"TestStandaloneGrowsAndShrinks", mutation{"start from a directory that is marked as removed", "../server/join.go",
+		"s.requiredClusterName(); {\n	case record.Removed:", "s.requiredClusterName(); {\n	case false && record.Removed:"}},
+	{"TestNodesThatWereAway", mutation{"ask no seed when all known nodes are gone", "cluster/gossip.go",
+		"len(m.local.Seeds) > 0 &&", "false && len(m.local.Seeds) > 0 &&"}},
+	{"TestEmptyNodesDoNotFoundASecondCluster", mutation{"found a cluster while a seed is unreachable", "cluster/discover.go",
+		"	case d.MayFound:\n", "	case true && d.MayFound:\n		return nil, nil\n	case d.MayFound:\n"}},
+	{"TestUnreachablePartitionIsNotEmpty", mutation{"answer a poll without a replica as empty", "route/poll.go",
+		"		if local, err := r.forwardPoll(ctx, q, out); !local {\n",
+		"		if local, err := r.forwardPoll(ctx, q, out); true && !local {\n			return false, nil\n		} else if !local {\n"}},
+	{"TestUnreachablePartitionIsNotEmpty", mutation{"omit a partition that does not answer a query", "route/query.go",
+		"if it.status != 0 && it.status != wire.ErrResourceNotFound", "if false && it.status != 0 && it.status != wire.ErrResourceNotFound"}},
+	{"TestFailedSoleReplicaNeverReadsAsEmpty", mutation{"acknowledge a purge without waiting for it", "route/retention.go",
+		"if t.Purged == index {", "if false && t.Purged == index {"}},
+	{"TestEmptiedReplicasNeverReadAsEmpty", mutation{"serve from an emptied replica", "store/voter.go",
+		"!r.raft.Mover().Lost()", "(true || !r.raft.Mover().Lost())"}},
+	{"TestWatchMissesNoMessageAcrossMove", mutation{"watch from the end that the new primary has", "route/watch.go",
+		"	c, rejected := r.ledConsumer(ctx, req, wire.Consumer{})\n",
+		"	c, rejected := r.ledConsumer(ctx, req, wire.Consumer{})\n	if true && rejected == nil {\n" +
+			"		le.PutUint64(req.Body, c.Part.Stats().NextOffset)\n	}\n"}},
+	{"TestForwardedSendIsStoredOnceAcrossMove", mutation{"forward a send without its request number", "route/send.go",
+		"	req.Wait, req.Position, req.Batch =", "	if true {\n		req.Request = 0\n	}\n	req.Wait, req.Position, req.Batch ="}},
+	{"TestSizeLimitAcrossNodes", mutation{"ignore the sizes of partitions on other nodes", "store/retention.go",
+		"	if len(elsewhere) > 0 {\n", "	if false && len(elsewhere) > 0 {\n"}},
+	{"TestSizeLimitAcrossNodes", mutation{"take an unknown size for that of a local partition", "store/retention.go",
+		"			sizes[elsewhere[i].ID] = segs\n",
+		"			if true && segs == nil {\n				segs = sizes[plans[0].part.ID]\n			}\n			sizes[elsewhere[i].ID] = segs\n"}},
 }
 
 // TestMutationsOfMoves plants each mutation and expects its test to fail. Without -plant all it only checks that they fit the source.

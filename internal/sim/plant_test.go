@@ -39,7 +39,7 @@ func (m *mutation) finder() finder {
 	switch path.Dir(m.file) {
 	case "../client":
 		return finder{"../../client", ClientSeeds}
-	case "broker", "route", "store", "cluster", "gateway":
+	case "broker", "route", "store", "cluster", "gateway", "../server":
 		return finder{pkg: "../../server"}
 	}
 	return finder{".", ClusterSeeds}
