@@ -59,8 +59,10 @@ type conn struct {
 	client *broker.KafkaConn
 
 	ctx      context.Context // ends when the connection is closed
+	abort    context.CancelFunc
 	closing  context.Context // ends when no further request will be read; long polls then return
 	queue    chan exchange
+	queued   atomic.Int32 // exchanges that the writer has not finished with
 	pending  atomic.Int64 // the cost of the started requests
 	finished memory.Waiters
 
@@ -73,8 +75,10 @@ type conn struct {
 	saslStep     saslStep
 	sessionEnd   time.Time // of a login with a bearer token, which must be repeated before then; zero for other logins
 	clientID     []byte    // of the request that is being started
+	finishesNow  bool      // its finisher will not wait
+	largestBody  int       // of the requests that have arrived whole
 
-	// Owned by the writer.
+	// Owned by the writer, or by the reader while queued is 0.
 	out          *socket.Writer
 	records      heldRecords          // of the current Fetch response
 	listingBytes int64                // charged to the listings account for the current response
@@ -92,8 +96,8 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener) {
 	c.authDeadline = time.Now().Add(g.cfg.HandshakeTimeout)
 	c.client = g.cfg.Broker.ConnectKafka(c.remote)
 
-	var abort, stopReading context.CancelFunc
-	c.ctx, abort = context.WithCancel(aborted)
+	var stopReading context.CancelFunc
+	c.ctx, c.abort = context.WithCancel(aborted)
 	c.closing, stopReading = context.WithCancel(c.ctx)
 	defer context.AfterFunc(g.ctx, stopReading)()
 	context.AfterFunc(c.closing, func() { _ = nc.SetReadDeadline(time.Now()) })
@@ -111,18 +115,35 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener) {
 		c.logClose(c.recovered(c.readRequests))
 	})
 	for x := range c.queue {
-		if c.ctx.Err() == nil {
-			if err := c.recovered(func() error { return c.respond(x) }); err != nil {
-				c.logClose(err)
-				abort()
-			}
-		}
-		c.release(x)
+		c.answer(x)
+		c.queued.Add(-1)
 	}
 	reader.Wait()
 	_ = nc.Close() // with the closing alert of TLS
-	abort()
+	c.abort()
 	<-closed
+}
+
+// enqueue passes a request to the writer. If the writer is idle and the result is known, the reader responds itself, which saves a wake-up.
+func (c *conn) enqueue(x exchange) {
+	if c.finishesNow && c.queued.Load() == 0 {
+		c.answer(x)
+	} else {
+		c.queued.Add(1)
+		c.queue <- x
+	}
+	c.finishesNow = false
+}
+
+// answer responds to a request unless the connection is closed, and releases its memory.
+func (c *conn) answer(x exchange) {
+	if c.ctx.Err() == nil {
+		if err := c.recovered(func() error { return c.respond(x) }); err != nil {
+			c.logClose(err)
+			c.abort()
+		}
+	}
+	c.release(x)
 }
 
 // rawConn returns the connection below TLS. Closing that never blocks.
@@ -204,6 +225,7 @@ func (c *conn) readRequest() error {
 	if err != nil {
 		return err
 	}
+	c.largestBody = max(c.largestBody, len(body.B))
 	h, payload, err := decodeHeader(a, body.B)
 	if err != nil {
 		return err
@@ -218,7 +240,7 @@ func (c *conn) readRequest() error {
 	}
 	c.g.cfg.Limits.Bodies.Release(&share)
 	x.finish = func() (kmsg.Response, error) { return nil, net.ErrClosed } // stays if start panics
-	defer func() { c.queue <- x }()
+	defer func() { c.enqueue(x) }()
 	x.finish = c.start(a, h, payload)
 	return nil
 }
@@ -243,15 +265,15 @@ func completed(resp kmsg.Response, err error) finisher {
 	return func() (kmsg.Response, error) { return resp, err }
 }
 
-// readBody reads a request into a buffer that grows as the bytes arrive, so that a false length reserves little memory.
-// The caller releases the buffer, also after an error.
+// readBody reads a request into a buffer that grows as the bytes arrive, so that a false length reserves little memory. It begins
+// with up to twice the size of an earlier request, which saves the copies. The caller releases the buffer, also after an error.
 func (c *conn) readBody(size int, share *gateway.BodyShare) (*gateway.Buffer, error) {
 	const firstStep = 1 << 20
 	if _, err := c.in.Discard(lengthSize); err != nil {
 		return nil, err
 	}
 	budget := &c.g.cfg.Limits.Bodies
-	body := gateway.GetBuffer(budget.Begin(share, min(size, firstStep)))
+	body := gateway.GetBuffer(budget.Begin(share, min(size, max(firstStep, 2*c.largestBody))))
 	for have := 0; ; {
 		if err := c.setReadDeadline(transferTime(len(body.B) - have)); err != nil {
 			return body, err

@@ -101,9 +101,9 @@ func (c *conn) readPartition(
 	} else if account.Used() > account.Size/2 {
 		limit = 0
 	}
-	var fetched store.Fetched
-	defer fetched.Release()
-	err := p.Fetch(uint64(asked.FetchOffset), limit, &fetched) // a negative offset is out of range
+	fetched := fetchedPool.Get().(*store.Fetched)
+	defer func() { releaseFetched(fetched) }()
+	err := p.Fetch(uint64(asked.FetchOffset), limit, fetched) // a negative offset is out of range
 	if errors.Is(err, wire.ErrInvalidOffset) {
 		err = errorf(codeOffsetOutOfRange, "offset out of range")
 	} else if err != nil {
@@ -112,7 +112,7 @@ func (c *conn) readPartition(
 	out.HighWatermark, out.LogStartOffset = int64(fetched.HighWatermark), int64(fetched.LogStart)
 	out.LastStableOffset = out.HighWatermark
 	if err == nil && round.resp.Version < fetchZstdSince {
-		err = c.g.decompressZstd(&fetched, limit)
+		err = c.g.decompressZstd(fetched, limit)
 	}
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (c *conn) readPartition(
 	}
 	round.size += fetched.Size
 	end := endOffset(fetched.Batches[len(fetched.Batches)-1])
-	c.records.take(out, &fetched)
+	fetched = c.records.take(out, fetched)
 	round.count += uint32(end - asked.FetchOffset)
 	round.ready = round.ready || end < out.HighWatermark
 	return nil

@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/binary"
 	"net"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,16 +29,24 @@ type heldRecords struct {
 	batches partitionBatches
 	inlined int // how many bytes the encoded response will copy
 
-	borrowed []store.Fetched // these are charged through the connection's budget
+	borrowed []*store.Fetched // these are charged through the connection's budget
 	copies   []*gateway.Buffer
 	charged  int64
 }
 
-// take holds the records of one partition. The caller still releases fetched, which may be empty then.
-func (h *heldRecords) take(partition *kmsg.FetchResponseTopicPartition, fetched *store.Fetched) {
+// fetchedPool recycles the results of reads, which take several kilobytes even if they are empty.
+var fetchedPool = sync.Pool{New: func() any { return new(store.Fetched) }} //nolint:gochecknoglobals // a free list
+
+func releaseFetched(f *store.Fetched) {
+	f.Release()
+	fetchedPool.Put(f)
+}
+
+// take holds the records of one partition. It returns the result that the caller has to release: fetched, or an empty one in its place.
+func (h *heldRecords) take(partition *kmsg.FetchResponseTopicPartition, fetched *store.Fetched) *store.Fetched {
 	batches, copied := fetched.Batches, 0
 	if fetched.Size >= minBorrowed {
-		h.borrowed, *fetched = append(h.borrowed, *fetched), store.Fetched{}
+		h.borrowed, fetched = append(h.borrowed, fetched), fetchedPool.Get().(*store.Fetched)
 	} else {
 		buf := gateway.GetBuffer(fetched.Size)
 		joined := buf.B[:0]
@@ -57,11 +66,12 @@ func (h *heldRecords) take(partition *kmsg.FetchResponseTopicPartition, fetched 
 	h.batches[partition] = batches
 	h.charged += int64(copied)
 	h.account.Add(int64(copied))
+	return fetched
 }
 
 func (h *heldRecords) release() {
-	for i := range h.borrowed {
-		h.borrowed[i].Release()
+	for _, f := range h.borrowed {
+		releaseFetched(f)
 	}
 	for _, buf := range h.copies {
 		buf.Release()

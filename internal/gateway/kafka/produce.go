@@ -89,6 +89,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 			}
 		}
 	}
+	c.finishesNow = len(call.done) == call.inFlight // usually so in a group with one voter
 	deadline, silent := time.Now().Add(requestTimeout(req.TimeoutMillis)), req.Acks == 0
 	return func() (kmsg.Response, error) {
 		call.await(deadline)

@@ -87,13 +87,13 @@ func (n node) consume(topic string, count int, opts ...kgo.Opt) (records []*kgo.
 type rawConn struct {
 	net.Conn
 
-	t              *testing.T
+	t              testing.TB
 	sent, received int32
 }
 
 func (n node) dial() *rawConn { return dial(n.t, n.KafkaAddr()) }
 
-func dial(t *testing.T, address string) *rawConn {
+func dial(t testing.TB, address string) *rawConn {
 	c := &rawConn{Conn: must(net.Dial("tcp", address)), t: t}
 	must(0, c.SetDeadline(time.Now().Add(patience)))
 	t.Cleanup(func() { _ = c.Close() })
@@ -140,7 +140,7 @@ func (c *rawConn) wantClosed() {
 	}
 }
 
-func wantCode(t *testing.T, what string, got int16, want error) {
+func wantCode(t testing.TB, what string, got int16, want error) {
 	t.Helper()
 	if err := kerr.ErrorForCode(got); !errors.Is(err, want) {
 		t.Errorf("%s: got %v, want %v", what, err, want)

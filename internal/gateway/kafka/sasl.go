@@ -106,7 +106,7 @@ func (c *conn) readBareToken(size int64) error {
 		return fmt.Errorf("SASL: %w", err)
 	}
 	frame := append(be.AppendUint32(nil, uint32(len(reply))), reply...)
-	c.queue <- exchange{finish: func() (kmsg.Response, error) { return nil, c.write(frame) }}
+	c.enqueue(exchange{finish: func() (kmsg.Response, error) { return nil, c.write(frame) }})
 	return nil
 }
 

@@ -10,12 +10,9 @@ import (
 )
 
 // taggedSince has the tagged response fields of the offered APIs, with their first versions in the message schemas of Apache Kafka 4.4.
-// The other APIs have none.
+// The other APIs have none, except for Fetch, which has its own encoder.
 var taggedSince = map[kmsg.Key]map[string]int16{
-	kmsg.Produce: {"Topics.Partitions.CurrentLeader": 10, "Brokers": 10},
-	kmsg.Fetch: {
-		"Topics.Partitions.DivergingEpoch": 12, "Topics.Partitions.CurrentLeader": 12, "Topics.Partitions.SnapshotID": 12, "Brokers": 16,
-	},
+	kmsg.Produce:      {"Topics.Partitions.CurrentLeader": 10, "Brokers": 10},
 	kmsg.ApiVersions:  {"SupportedFeatures": 3, "FinalizedFeaturesEpoch": 3, "FinalizedFeatures": 3, "ZkMigrationReady": 3},
 	kmsg.CreateTopics: {"Topics.ConfigErrorCode": 5},
 }
