@@ -48,6 +48,8 @@ type handle struct {
 	pinCount int           // calls of pin without their unpin: a write may pin the file again before the last flush has let go
 	pin      *Log          // whose unflushed bytes are in the file, nil = none
 	pins     *list.Element // in Handles.pinned, nil = there is no such log
+
+	flushing chan struct{} // capacity 1; held during a flush, without Handles.mu
 }
 
 type sealedIndex struct {
@@ -101,7 +103,7 @@ func (h *Handles) add(s *seg, f vfs.File) *handle {
 		_ = f.Close()
 		return hd
 	}
-	hd := &handle{f: f, s: s, refs: 1}
+	hd := &handle{f: f, s: s, refs: 1, flushing: make(chan struct{}, 1)}
 	h.files[s] = hd
 	idle := h.excess()
 	h.mu.Unlock()

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -144,11 +145,18 @@ func (j *syncJob) run() {
 			return
 		}
 	}
+	// The kernel reports a write error once per descriptor. So flushes of a file take turns, and a failure is recorded before the next.
+	j.hd.flushing <- struct{}{}
+	defer func() { <-j.hd.flushing }()
 	j.err = j.hd.f.Datasync()
+	if j.err != nil {
+		_ = j.l.fail(j.err) // end returns it
+	}
 }
 
 // begin collects what has to be flushed. Two flushes of one log at the same
-// time do the same work twice; each vouches for what it flushed itself.
+// time do the same work twice; each vouches for what it flushed itself, unless
+// the other one has failed.
 func (g *logSync) begin(jobs []syncJob) ([]syncJob, error) {
 	l := g.l
 	l.mu.Lock()
@@ -195,6 +203,7 @@ func (g *logSync) end(jobs []syncJob, failed map[string]error) error {
 	}
 	var used, unpin []*handle
 	l.mu.Lock()
+	err = cmp.Or(err, l.fatal) // another flush may have consumed the error of this one's data
 	for i := range jobs {
 		j := &jobs[i]
 		if j.hd != nil {

@@ -274,6 +274,9 @@ func (l *Log) write(o *op, vecs [][]byte, idx []indexRec) error {
 		}
 	}
 	n, err := hd.f.WritevAt(vecs, o.off)
+	if err != nil {
+		n = 0 // it is undone, so a flush before the retry must not count it as durable
+	}
 	l.changed(s, hd, o.off+int64(n), o.create)
 	if err != nil {
 		l.undoWrite(o, hd)
