@@ -41,6 +41,7 @@ type Entry struct {
 // Stats describe a journal since the start of the process.
 type Stats struct {
 	Active      bool   // it accepts records
+	Failed      bool   // an I/O error has disabled it until the next start
 	Commits     uint64 // batches written and flushed
 	Records     uint64 // in those batches; each would have cost a flush
 	Bytes       uint64 // written, with padding
@@ -185,6 +186,7 @@ func (j *Journal) commit() bool {
 	j.mu.Lock()
 	j.writing, b.done, b.durable = false, true, err == nil
 	if err != nil {
+		j.stats.Failed = true
 		if j.state == active {
 			j.state = broken
 			j.wake()

@@ -29,6 +29,9 @@ func (j *Journal) Maintain() {
 	}
 	if err != nil {
 		j.cfg.Logger.Error("journal is disabled; flushing each partition separately until the next start", "error", err)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.stats.Failed = true
 	}
 }
 

@@ -279,6 +279,9 @@ func TestJournalFails(t *testing.T) {
 			if tt.warm {
 				n.warmUp()
 			}
+			if n.journal.Stats().Failed {
+				t.Error("the journal reports a failure before there is one")
+			}
 			failures := 0
 			n.hook = func(op vfs.Op) error {
 				if op.Kind == tt.kind && strings.HasSuffix(op.Name, journal.FileName) {
@@ -294,6 +297,9 @@ func TestJournalFails(t *testing.T) {
 			}
 			if _, err := n.mem.Stat(journalDir + "/" + journal.FileName); failures != 1 || n.marked || !vfs.IsNotExist(err) {
 				t.Errorf("%d failures, marked %v, file: %v; want one failure and no journal", failures, n.marked, err)
+			}
+			if !n.journal.Stats().Failed {
+				t.Error("the failure is not reported")
 			}
 		})
 	}
@@ -321,6 +327,9 @@ func TestJournalOutlivesFailedFlush(t *testing.T) {
 	for range 30 {
 		n.mustRound(0, 20, 1, 2)
 		n.journal.Maintain()
+	}
+	if !n.journal.Stats().Failed {
+		t.Error("the failed checkpoint is not reported")
 	}
 	n.mustRound(30, 20, 1, 2)
 	if err := n.journal.Close(); !errors.Is(err, ErrSyncFailed) || !n.marked {
