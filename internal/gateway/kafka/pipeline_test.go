@@ -17,9 +17,9 @@ func TestCompletedProduceDoesNotOvertakeAWaitingFetch(t *testing.T) {
 	c.mustCreate("second", 1)
 	n.eventually("the partition to open", func() bool { return c.produce("first", batch(nil, "a")).ErrorCode == 0 })
 	n.eventually("the other partition to open", func() bool { return c.produce("second", batch(nil, "a")).ErrorCode == 0 })
-	fetch, other, awaited := fetchRequest("first", 1<<20, 1), produceRequest("second", batch(nil, "b")), produceRequest("first", batch(nil, "c"))
+	fetch := fetchRequest("first", 1<<20, 1)
 	fetch.MinBytes, fetch.MaxWaitMillis = 1, 30_000
-	requests := []kmsg.Request{fetch, other, awaited}
+	requests := []kmsg.Request{fetch, produceRequest("second", batch(nil, "b")), produceRequest("first", batch(nil, "c"))}
 	for _, req := range requests {
 		c.send(req)
 	}
