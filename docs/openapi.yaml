@@ -1133,11 +1133,12 @@ components:
       type: object
       additionalProperties: false
       required: [name, partitions_count]
-      description: Topic options can be given in `options` or, except `replication_factor`, at the top level. Omitted ones have the server's defaults.
+      description: Every topic option can be given in `options`, and those listed here also at the top level. Omitted ones have the server's defaults.
       properties:
         name: {type: string}
         partitions_count: {type: integer, minimum: 0, maximum: 4294967295}
-        compression_algorithm: {type: string, enum: [none, gzip], description: A hint for clients. See `compression.type` in `options`.}
+        compression_algorithm: {type: string, enum: [none, gzip], description: Only a hint for clients. See `compression.type`.}
+        compression.type: {type: string, enum: [none, producer, zstd, lz4], description: The codec with which the server compresses plain batches.}
         message_expiry: {$ref: "#/components/schemas/DurationInput"}
         max_topic_size: {$ref: "#/components/schemas/SizeInput"}
         segment_size: {$ref: "#/components/schemas/SizeInput"}

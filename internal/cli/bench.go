@@ -31,7 +31,7 @@ type benchCmd struct {
 	Wait        benchWaitCmd    `cmd:"" name:"wait" help:"Measure delivery latency to a waiting consumer, and the cost of idle polling."`
 	Group       benchGroupCmd   `cmd:"" name:"group" help:"Compare a consumer group with standalone consumers, and measure rebalance time when a member dies."`
 	Split       benchSplitCmd   `cmd:"" name:"split-primaries" help:"Measure the cost of spreading a topic's primaries over several nodes, on a temporary cluster."`
-	Cluster     benchClusterCmd `cmd:"" name:"cluster" help:"Measure leadership transfer, failover and many partitions, on a temporary cluster."`
+	Cluster     benchClusterCmd `cmd:"" name:"cluster" help:"Measure leadership transfer, failover, many partitions and compression, on a temporary cluster."`
 	FloorServer floorServerCmd  `cmd:"" name:"floor-server" hidden:"" help:"Run the baseline server."`
 }
 

@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/units"
 )
 
 // compressionFlag is embedded in the commands that send messages.
@@ -12,21 +15,38 @@ type compressionFlag struct {
 }
 
 // connect is [invocation.connect] for a client that compresses.
-func (f compressionFlag) connect(inv *invocation) (*client.Client, error) {
-	return inv.connect(client.WithCompression(f.Compression), client.WithHooks(&compressionWarning{inv: inv}))
+func (f compressionFlag) connect(inv *invocation) (*client.Client, *compressionStats, error) {
+	stats := &compressionStats{inv: inv}
+	conn, err := inv.connect(client.WithCompression(f.Compression), client.WithHooks(stats))
+	return conn, stats, err
 }
 
-// compressionWarning is a client hook that warns once if the server does not accept compressed batches.
-type compressionWarning struct {
-	inv  *invocation
-	once sync.Once
+// compressionStats is a client hook that adds up the sizes of batches, and warns once if the server does not accept compressed ones.
+type compressionStats struct {
+	inv         *invocation
+	warned      sync.Once
+	plain, sent atomic.Uint64
 }
 
-// OnCompression checks the result of a batch.
-func (w *compressionWarning) OnCompression(result string, _, _ int) {
+// OnCompression records the result of a batch.
+func (s *compressionStats) OnCompression(result string, plainBytes, sentBytes int) {
 	if result == "unsupported" {
-		w.once.Do(func() {
-			w.inv.warn("the server or transport does not support --compression; messages are sent uncompressed")
+		s.warned.Do(func() {
+			s.inv.warn("the server or transport does not support --compression; messages are sent uncompressed")
 		})
+		return
 	}
+	s.plain.Add(uint64(plainBytes))
+	s.sent.Add(uint64(sentBytes))
+}
+
+// summary returns a suffix for the result line, which is empty if compression was not tried.
+func (s *compressionStats) summary() string {
+	switch plain, sent := s.plain.Load(), s.sent.Load(); {
+	case plain == 0:
+		return ""
+	case sent < plain:
+		return fmt.Sprintf(" (compressed from %s to %s)", units.Size(plain), units.Size(sent))
+	}
+	return " (sent uncompressed: compression saved too little)"
 }

@@ -21,8 +21,15 @@ func TestServerCompressionOption(t *testing.T) {
 	for _, step := range [][2]string{
 		{"topic update s t --set compression.type=lz4", "compression.type is lz4 now"},
 		{"topic update s t --reset compression.type", "compression.type is none now"},
-		{"topic update s t --set compression.type=gzip", `option "compression.type"`},
-		{"topic create s u 1 --set compression.type=snappy", `option "compression.type"`},
+		{"topic update s t --set compression.type=gzip", `option "compression.type": expected none, zstd or lz4`},
+		{"topic create s u 1 --set compression.type=snappy", `option "compression.type": expected none, zstd or lz4`},
+		{"topic update s t --set cleanup.policy=x", "expected delete, compact or compact,delete"},
+		{"topic update s t --set compression=zstd", "set the topic option compression.type"},
+		{"topic update s t --set compression_algorithm=zstd", "set the topic option compression.type"},
+		{"topic update s t --compression zstd", "use --set compression.type=zstd"},
+		{"topic create s u 1 --compression zstd", "use --set compression.type=zstd"},
+		{"topic create s u 1 --set compression_algorithm=zstd", "use --set compression.type=zstd"},
+		{"--json topic create s hinted 1 --set compression_algorithm=gzip", `"compression_algorithm":"gzip"`},
 		{"topic create s u 1 zstd", "use --set compression.type=zstd"},
 	} {
 		if _, out := runLine(t.Context(), connect, step[0]); !strings.Contains(out, step[1]) {

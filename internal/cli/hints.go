@@ -265,6 +265,9 @@ func there(found []string) string {
 
 // flagsLike finds what else a command takes whose name has a word in common with a flag that it does not have.
 func flagsLike(node *kong.Node, flag string) string {
+	if strings.HasPrefix(flag, "compression") && strings.HasPrefix(pathOf(node), "whippet topic ") && flagNamed(node, "set") != nil {
+		return "To make the server compress, use --set " + wire.OptCompressionType + "=zstd or lz4."
+	}
 	words := strings.Split(flag, "-")
 	for _, w := range words {
 		if ours, ok := otherWords[w]; ok {

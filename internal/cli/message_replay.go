@@ -62,7 +62,7 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 	case c.Count != nil && *c.Count == 0:
 		return badUsage("--message-count must be at least 1")
 	}
-	conn, err := c.connect(inv)
+	conn, _, err := c.connect(inv)
 	if err != nil {
 		return err
 	}

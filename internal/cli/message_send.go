@@ -96,7 +96,7 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer src.close()
-	conn, err := c.connect(inv)
+	conn, stats, err := c.connect(inv)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 	if err := producer.Close(flushCtx); err != nil && sendErr == nil {
 		sendErr = err
 	}
-	return c.report(inv, src, res, sendErr)
+	return c.report(inv, src, res, stats, sendErr)
 }
 
 func (c *messageSendCmd) producerOptions() []client.ProducerOption {
@@ -201,7 +201,7 @@ func (r *sendResult) done(conf client.Confirmation, size uint64, err error) {
 	s.Count++
 }
 
-func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, err error) error {
+func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, stats *compressionStats, err error) error {
 	if err == nil {
 		err = res.failure()
 	}
@@ -247,7 +247,7 @@ func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, e
 		text += fmt.Sprintf(" (empty lines left out: %d)", src.empty)
 	}
 	inv.out.Result(view,
-		fmt.Sprintf("Sent %s to %s%s", plural(res.messages, "message"), c.path(), text),
+		fmt.Sprintf("Sent %s to %s%s%s", plural(res.messages, "message"), c.path(), text, stats.summary()),
 		"Sent %s to topic with ID: %s and stream with ID: %s%s", plural(res.messages, "message"), c.Topic, c.Stream, text)
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 type topicCmd struct {
 	Create topicCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a topic."`
 	Delete topicDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a topic and all its messages."`
-	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Change a topic's name, retention, size limit or replication factor."`
+	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Change a topic's name, retention, size limit, replication factor or other options."`
 	Get    topicGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show a topic."`
 	List   topicListCmd   `cmd:"" name:"list" aliases:"l" help:"List the topics of a stream."`
 	Purge  topicPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages and committed offsets of a topic."`
@@ -29,7 +29,7 @@ type topicCmd struct {
 
 // topicLimits are what create and update both take.
 type topicLimits struct {
-	Compression string   `arg:"" optional:"" name:"compression" default:"none" help:"none or gzip. This is only a hint for clients. To make the server compress, use --set compression.type=zstd or lz4."`
+	Compression string   `arg:"" optional:"" name:"compression" default:"none" help:"none or gzip. This is only a hint for clients and compresses nothing. To make the server compress, use --set compression.type=zstd or lz4."`
 	Expiry      []string `arg:"" optional:"" name:"expiry" help:"Retention time, such as 7d or 1day 2h; unlimited; or server_default. Unread messages are kept longer (see the server setting data_maintenance.messages.keep_unread_for)."`
 	Retention   *string  `name:"retention" placeholder:"DURATION" help:"How long messages are kept, such as 7d or 12h, or unlimited. Same as the expiry argument."`
 	MaxSize     string   `name:"max-topic-size" short:"m" default:"server_default" placeholder:"SIZE" help:"Retention size, such as 15GB; unlimited; or server_default. Unread messages are kept beyond this limit."`
@@ -100,14 +100,17 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	if err := c.checkRetention(); err != nil {
 		return err
 	}
-	compression, expiry, size, err := c.parse()
-	if err != nil {
-		return err
-	}
 	options, err := c.Set.options()
 	if err == nil {
 		options, err = c.addFactor(options)
 	}
+	if err != nil {
+		return err
+	}
+	if hint, set := options.Get(wire.OptCompression); set && c.Compression == "none" {
+		c.Compression = hint.String()
+	}
+	compression, expiry, size, err := c.parse()
 	if err != nil {
 		return err
 	}
@@ -131,6 +134,9 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	t, err := conn.CreateTopic(inv.ctx, c.Stream.name(), string(c.Name), client.TopicConfig{Partitions: partitions, Options: options})
 	if err != nil {
 		return failed(explainFactor(inv.ctx, conn, explainCreateOptions(err, options)), "create topic %q in stream %s", c.Name, c.Stream)
+	}
+	if inv.out.Terse && compression == wire.CompressionGzip && serverCompression(options) == metadata.NoCompression {
+		inv.warn("gzip is only a hint for clients; %s", metadata.UseServerCompression)
 	}
 	inv.out.Result(viewTopicDetails(t),
 		fmt.Sprintf("Created topic %s/%s (%s)", c.Stream, c.Name, plural(c.Partitions, "partition")),
@@ -292,7 +298,7 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
 	if c.Name == "" && c.Rename == "" && len(c.Set)+len(c.Reset) == 0 && c.Retention == nil && c.Factor == nil &&
 		!inv.given["max-topic-size"] {
-		return inv.nothingToUpdate("a new name, --retention, --max-topic-size or --replication-factor")
+		return inv.nothingToUpdate("a new name, --retention, --max-topic-size, --replication-factor, --set or --reset")
 	}
 	if err := c.checkName(); err != nil && !released {
 		return err
@@ -366,12 +372,16 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "get %s", c.topicArgs)
 	}
+	hintLabel := "Compression"
+	if inv.out.Terse {
+		hintLabel = "Compression hint"
+	}
 	rows := [][]string{
 		{"Topic id", strconv.FormatUint(uint64(t.ID), 10)},
 		{"Created", inv.times.utc(t.CreatedAt)},
 		{"Topic name", t.Name},
 		{"Topic size", units.Size(t.SizeBytes)},
-		{"Compression", t.Compression.String()},
+		{hintLabel, t.Compression.String()},
 		{"Message expiry", inv.expiryText(t.MessageExpiry)},
 		{"Max topic size", units.SizeLimit(t.MaxTopicSize)},
 		{"Topic message count", strconv.FormatUint(t.MessagesCount, 10)},
@@ -382,9 +392,7 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		if policy, set := t.Options.Get(wire.OptCleanupPolicy); set {
 			rows = append(rows, []string{"Cleanup policy", policy.String()})
 		}
-		if codec, set := t.Options.Get(wire.OptCompressionType); set {
-			rows = append(rows, []string{"Server compression", codec.String()})
-		}
+		rows = append(rows, []string{"Server compression", serverCompression(t.Options)})
 	}
 	view := viewTopicDetails(t)
 	placement, err := topicPlacement(inv.ctx, conn, c.Stream.name(), c.Topic.name())
@@ -481,18 +489,26 @@ func (c *topicListCmd) Run(inv *invocation) error {
 		}
 	}
 	views := make([]topicView, 0, len(topics))
+	codecLabel := "Compression"
+	if inv.out.Terse { // scripts get the column of Iggy's CLI, which is only a hint
+		codecLabel = "Server Compression"
+	}
 	var rows [][]string
 	for _, t := range topics {
 		views = append(views, viewTopic(t))
+		codec := t.Compression.String()
+		if inv.out.Terse {
+			codec = serverCompression(t.Options)
+		}
 		rows = append(rows, []string{
 			strconv.FormatUint(uint64(t.ID), 10), inv.times.utc(t.CreatedAt), t.Name, units.Size(t.SizeBytes),
-			units.SizeLimit(t.MaxTopicSize), t.Compression.String(), inv.expiryText(t.MessageExpiry),
+			units.SizeLimit(t.MaxTopicSize), codec, inv.expiryText(t.MessageExpiry),
 			strconv.FormatUint(t.MessagesCount, 10), strconv.FormatUint(uint64(t.PartitionsCount), 10),
 		})
 	}
 	inv.out.Sheet(output.Sheet{
 		Header: []string{
-			"ID", "Created", "Name", "Size (B)", "Max Topic Size (B)", "Compression", "Message Expiry (s)", "Messages Count", "Partitions Count",
+			"ID", "Created", "Name", "Size (B)", "Max Topic Size (B)", codecLabel, "Message Expiry (s)", "Messages Count", "Partitions Count",
 		},
 		Rows: rows, Doc: views, List: c.list(),
 	})

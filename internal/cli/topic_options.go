@@ -29,10 +29,21 @@ func completeTopicCatalog(ctx context.Context, conn *client.Client, listed []wir
 	return listed
 }
 
+// serverCompression returns the codec with which the server compresses a topic's batches.
+func serverCompression(o wire.Options) string {
+	if codec, set := o.Get(wire.OptCompressionType); set {
+		return codec.String()
+	}
+	return metadata.NoCompression
+}
+
 // explainCreateOptions names the option for which the server refused a new topic. The reply has only an error code.
 func explainCreateOptions(err error, sent wire.Options) error {
 	check := metadata.CheckCreateOptions(wire.ScopeTopic, sent)
 	if option, ok := errors.AsType[*metadata.OptionError](check); ok && errors.Is(err, wire.StatusOf(check)) {
+		if hint := metadata.OptionHint(option.Key, wire.StatusOf(check)); hint != "" {
+			return fmt.Errorf("%w: %v: %s", err, option, hint)
+		}
 		return fmt.Errorf("%w: %v", err, option)
 	}
 	return explainOptionConflict(err, sent, nil)

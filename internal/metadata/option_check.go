@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func refuseOption(code wire.ErrorCode, key string) error {
 func ExplainRefusal(err error) string {
 	_, text := command.Describe(wire.StatusOf(err))
 	if option, ok := errors.AsType[*OptionError](err); ok {
-		return option.Error() + ": " + text
+		return option.Error() + ": " + cmp.Or(OptionHint(option.Key, wire.StatusOf(err)), text)
 	}
 	if status, ok := errors.AsType[*StatusError](err); ok && status.Cause != nil {
 		return status.Cause.Error()

@@ -28,3 +28,22 @@ func TestServerCompression(t *testing.T) {
 		t.Errorf("a poll returns %.200s", polled.body)
 	}
 }
+
+func TestCompressionOfANewTopic(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.want(200, "POST /streams", `{"name":"s"}`)
+	const create, topic = "POST /streams/s/topics", `{"name":"t","partitions_count":1,`
+	for field, want := range map[string]string{
+		`"compression.type":"gzip"`:             "expected none, zstd or lz4",
+		`"options":{"compression.type":"gzip"}`: "expected none, zstd or lz4",
+		`"compression_algorithm":"zstd"`:        "set the topic option compression.type",
+	} {
+		if got := root.want(400, create, topic+field+"}"); !strings.Contains(string(got.body), want) {
+			t.Errorf("%s: %s", field, got.body)
+		}
+	}
+	if got := root.want(200, create, topic+`"compression.type":"lz4"}`); got.at("options", "compression.type", "value") != "lz4" {
+		t.Errorf("the option at the top level: %s", got.body)
+	}
+}

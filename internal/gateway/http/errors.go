@@ -83,6 +83,9 @@ func (c *call) fail(err error) {
 				body.Reason = option.Error() + " " + metadata.NeedsUpgrade
 			}
 		}
+		if body.Field != nil {
+			body.Reason = cmp.Or(metadata.OptionHint(*body.Field, code), body.Reason)
+		}
 	}
 	if errors.As(err, &busy) {
 		body.Reason = busy.Error()

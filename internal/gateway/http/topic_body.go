@@ -37,6 +37,7 @@ type newTopicBody struct {
 	SizeToSave       optionText `json:"size_of_messages_required_to_save"`
 	Preallocate      optionText `json:"preallocate_segments"`
 	ResizePolicy     optionText `json:"partition_resize_policy"`
+	CompressionType  optionText `json:"compression.type"`
 }
 
 func (c *call) topicOptions(b *topicBody) (o wire.Options) {
@@ -68,7 +69,7 @@ func createTopic(c *call) *wire.CreateTopic {
 	for key, text := range map[string]optionText{
 		wire.OptSegmentSize: b.SegmentSize, wire.OptDurability: b.Durability, wire.OptConsumerOffsetDurability: b.OffsetDurability,
 		wire.OptMessagesRequiredToSave: b.MessagesToSave, wire.OptSizeRequiredToSave: b.SizeToSave, wire.OptPreallocateSegments: b.Preallocate,
-		metadata.OptResizePolicy: b.ResizePolicy,
+		metadata.OptResizePolicy: b.ResizePolicy, wire.OptCompressionType: b.CompressionType,
 	} {
 		if nested, ok := b.Options[key]; !ok && text != "" {
 			o = o.Set(key, units.OptionValue(key, string(text)))
