@@ -23,6 +23,8 @@ func (c *compressionCounter) ratio() float64 {
 	return float64(c.sent.Load()) / float64(max(c.plain.Load(), 1))
 }
 
+var errNoCompression = errors.New("does not accept compressed batches")
+
 // checkCompression fails if the client would fall back to plain batches, so that the run would not measure what was asked for.
 func (r *runner) checkCompression(ctx context.Context, c *client.Client) error {
 	if r.plan.Compression == client.NoCompression {
@@ -30,7 +32,7 @@ func (r *runner) checkCompression(ctx context.Context, c *client.Client) error {
 	}
 	caps, err := c.Capabilities(ctx)
 	if err == nil && !caps.Compression {
-		return fmt.Errorf("--compression %v: %s does not accept compressed batches", r.plan.Compression, r.target.Name)
+		return fmt.Errorf("--compression %v: %s %w", r.plan.Compression, r.target.Name, errNoCompression)
 	}
 	return err
 }
@@ -48,6 +50,10 @@ func (c *ClusterFigures) compression(ctx context.Context) ([]Figure, error) {
 	for round := range c.Rounds {
 		for i, codec := range codecs {
 			costs, err := c.costPerMessage(ctx, codec)
+			if errors.Is(err, errNoCompression) {
+				say(c.Progress, "  skipped: %s %v", c.Executable, errNoCompression)
+				return nil, nil
+			}
 			if err != nil {
 				return nil, fmt.Errorf("round %d, compression %v: %w", round+1, codec, err)
 			}
