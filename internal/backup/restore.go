@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -251,14 +252,33 @@ func (r *restoring) appendBatches(ctx context.Context, p *Partition, records []b
 			err = errForeignMessages
 		}
 		if err != nil {
-			return next, err
+			return next, explainRefusal(err, some)
 		}
 		records, next = rest, end
 	}
 }
 
-// cut takes the batches for one request, from an offset on, off the front. end is the offset after them.
+// explainRefusal adds the remedy to the error with which a cluster refused records.
+func explainRefusal(err error, records []byte) error {
+	var largest int64
+	allPlain := true
+	for b, rest, invalid := partition.ParseExported(records); invalid == nil; b, rest, invalid = partition.ParseExported(rest) {
+		largest, allPlain = max(largest, compressed.PlainLength(b)), allPlain && b.Plain()
+	}
+	switch {
+	case errors.Is(err, wire.ErrTooBigMessagePayload):
+		return fmt.Errorf("the backup has a batch of %d bytes when uncompressed; raise message_bus.max_message_size and repeat the restore: %w",
+			largest, err)
+	case !allPlain && (errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrFeatureUnavailable)):
+		return fmt.Errorf("the backup has compressed, compacted or Kafka batches; upgrade every node and repeat the restore: %w", err)
+	}
+	return err
+}
+
+// cut takes the batches for one request, from an offset on, off the front. end is the offset after them. A compressed batch
+// counts with its plain length, since the server decompresses it before it replies.
 func cut(records []byte, from uint64) (some, rest []byte, end uint64, err error) {
+	var size int64
 	for rest = records; len(rest) > 0; {
 		b, behind, err := partition.ParseExported(rest)
 		if err != nil {
@@ -268,7 +288,7 @@ func cut(records []byte, from uint64) (some, rest []byte, end uint64, err error)
 			records, rest = behind, behind
 			continue
 		}
-		if taken := len(records) - len(rest); taken > 0 && taken+len(b) > step {
+		if size += compressed.PlainLength(b); size > step && len(rest) < len(records) {
 			break
 		}
 		rest, end = behind, b.End()
