@@ -92,10 +92,11 @@ func (r *Reservation) Cancel() {
 	r.Bytes = 0
 }
 
-// Charge replaces the reservation by the size of out, which holds that memory until its Release.
+// Charge replaces the reservation by the size of out, which holds that memory until its Release. Compressed batches count with their plain
+// length, because the buffers that they are in can be that large.
 func (r *Reservation) Charge(out *Polled, delivered bool) {
-	out.budget, out.charged = r.budget, int64(out.Bytes)
-	r.budget.add(int64(out.Bytes - r.Bytes))
+	out.budget, out.charged = r.budget, int64(out.Bytes+out.Saved)
+	r.budget.add(out.charged - int64(r.Bytes))
 	if delivered && r.budget.delivered != nil {
 		r.budget.delivered(out.Count, out.Bytes)
 	}
