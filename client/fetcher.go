@@ -310,7 +310,7 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 	}
 	p := new(Polled)
 	asked := time.Now()
-	position, err := k.c.poll(ctx, &req, waited, k.cfg.views, p)
+	position, err := k.c.poll(ctx, &req, pollMode{waits: waited, views: k.cfg.views, aligned: true}, p)
 	if k.group != nil && (err == nil && p.PartitionID == wire.PollResync || errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned)) {
 		// It goes to another member, or the one before has not ended.
 		p.Release()

@@ -512,7 +512,7 @@ func (k *Consumer) handOver(p *position) {
 	for {
 		// Until the primary knows that the partition is to go it answers as it does to any poll for no messages.
 		var answer Polled
-		_, err := k.c.poll(ctx, &req, false, false, &answer)
+		_, err := k.c.poll(ctx, &req, pollMode{}, &answer)
 		if err != nil || answer.PartitionID == wire.PollResync || k.group.has(p.partition) || sleep(ctx, handOverPause) != nil {
 			return
 		}

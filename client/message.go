@@ -132,7 +132,7 @@ func (c *Client) Poll(ctx context.Context, r PollRequest) (*Polled, error) {
 		req.Count = defaultPollCount
 	}
 	p := new(Polled)
-	if _, err := c.poll(ctx, &req, false, true, p); err != nil {
+	if _, err := c.poll(ctx, &req, pollMode{views: true}, p); err != nil {
 		return nil, err
 	}
 	return p, nil

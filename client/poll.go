@@ -26,13 +26,19 @@ func awaiting(code wire.Code) wire.Code {
 	return wire.CodeAwaitMessagesOnPrimary
 }
 
-// poll does one poll. With waits it is answered when there is something to read,
-// if awaits says so. p's memory comes from the client's pool when views is set
-// and is given back by p.Release. position is the metadata position that the
-// messages are no newer than, 0 when it is not told.
-func (c *Client) poll(ctx context.Context, req *wire.PollMessages, waits, views bool, p *Polled) (position uint64, err error) {
+// pollMode selects a variant of a poll.
+type pollMode struct {
+	waits bool // it is answered when there is something to read, if awaits says so
+	views bool // the reply's memory comes from the client's pool, and Polled.Release returns it
+	// aligned lets the reply end early at a batch boundary, so that the server need not decompress a batch that two polls would share.
+	// It is for callers that continue after the last message. A poll that waits is always aligned.
+	aligned bool
+}
+
+// poll does one poll. position is the metadata position that the messages are no newer than, 0 when it is not told.
+func (c *Client) poll(ctx context.Context, req *wire.PollMessages, mode pollMode, p *Polled) (position uint64, err error) {
 	start := time.Now()
-	got, err := c.pollReply(ctx, req, waits, views)
+	got, err := c.pollReply(ctx, req, mode)
 	if err == nil && compressed.InPoll(got.payload) {
 		got, err = c.decompressPoll(got)
 	}
@@ -52,13 +58,15 @@ func (c *Client) poll(ctx context.Context, req *wire.PollMessages, waits, views 
 
 // pollReply polls: on the partition's primary for the session in a cluster, else
 // over the session.
-func (c *Client) pollReply(ctx context.Context, req *wire.PollMessages, waits, views bool) (readReply, error) {
+func (c *Client) pollReply(ctx context.Context, req *wire.PollMessages, mode pollMode) (readReply, error) {
 	q := call{op: wire.OpNonReplicated, code: wire.CodePollMessages, meta: req.Append(nil)}
-	if waits && c.awaits() {
+	if mode.waits && c.awaits() {
 		q.awaits = true
 		q.meta = (&wire.AwaitMessages{PollMessages: *req, Wait: uint32(c.awaitWait().Milliseconds())}).Append(nil)
+	} else if l := c.session.now.Load(); mode.aligned && l != nil && l.caps.whippet {
+		q.meta = compressed.AlignPoll(q.meta)
 	}
-	if views {
+	if mode.views {
 		q.pool = &c.buffers
 	}
 	if !c.router.on.Load() || c.router.noPrimaryPolls.Load() {

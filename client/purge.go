@@ -33,7 +33,7 @@ func (f *fetcher) detectPurge(ctx context.Context, c *cursor, info *topicInfo) (
 		Strategy: wire.FromFirst(), Count: 1,
 	}
 	var first Polled
-	if _, err := k.c.poll(ctx, &req, false, false, &first); err != nil {
+	if _, err := k.c.poll(ctx, &req, pollMode{}, &first); err != nil {
 		return false, err
 	}
 	for m := range first.Messages() {

@@ -19,10 +19,10 @@ type parked struct {
 	quiet bool
 }
 
-// Await is Poll, or PollOnPrimary, that waits for messages when there are none.
+// Await is an aligned poll that waits for messages when there are none.
 func (c *Conn) Await(q *wire.AwaitMessages, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
 	p := c.newPoll(&q.PollMessages, onPrimary, out, to)
-	p.least = int(q.Least)
+	p.least, p.aligned = int(q.Least), true
 	if later, err = p.start(); later || err != nil || !out.Empty() {
 		return later, err
 	}

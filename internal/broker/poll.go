@@ -16,6 +16,7 @@ type poll struct {
 	expected     expectation
 	least, limit int  // bytes of messages
 	browse       bool // the messages do not count as delivered
+	aligned      bool // see PollMode
 	out          *Polled
 	to           Answer
 }
@@ -23,13 +24,19 @@ type poll struct {
 // Poll reads messages into out. later means that the answer goes to to: either the auto-commit is in flight, and out may be delivered
 // when it succeeds, or the result is empty and is being delayed.
 func (c *Conn) Poll(q *wire.PollMessages, out *Polled, to Answer) (later bool, err error) {
-	p := c.newPoll(q, false, out, to)
-	return p.startOrDelay()
+	return c.PollWith(q, PollMode{}, out, to)
 }
 
-// PollOnPrimary is Poll for the attached session, on the partition's primary.
-func (c *Conn) PollOnPrimary(q *wire.PollMessages, out *Polled, to Answer) (later bool, err error) {
-	p := c.newPoll(q, true, out, to)
+// PollMode selects a variant of a poll.
+type PollMode struct {
+	OnPrimary bool // for the attached session, on the partition's primary
+	Aligned   bool // the reply may end early, before a compressed batch that does not fit whole
+}
+
+// PollWith is Poll in a mode.
+func (c *Conn) PollWith(q *wire.PollMessages, mode PollMode, out *Polled, to Answer) (later bool, err error) {
+	p := c.newPoll(q, mode.OnPrimary, out, to)
+	p.aligned = mode.Aligned
 	return p.startOrDelay()
 }
 
@@ -97,7 +104,7 @@ func (p *poll) execute(bound *binding, how store.Submit) (later bool, err error)
 	}
 	q := store.Poll{
 		Origin: p.expected.origin(bound), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
-		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Compressed: c.decompresses.Load(), Submit: how, To: p.to,
+		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Compressed: c.decompresses.Load(), Aligned: p.aligned, Submit: how, To: p.to,
 	}
 	q.Consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, p.q.Consumer, p.q.Stream, p.q.Topic, p.q.Partition.ID)
 	if err == nil {

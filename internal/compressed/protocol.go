@@ -48,6 +48,15 @@ func DecodeSend(m *wire.SendMessages, body []byte) error {
 	return err
 }
 
+// alignedPoll is the byte after a poll request that lets the reply end before a compressed batch that does not fit whole.
+const alignedPoll = 1
+
+// AlignPoll appends that request to the body of a poll.
+func AlignPoll(body []byte) []byte { return append(body, alignedPoll) }
+
+// IsAlignedPoll reports whether a body, which begins with a poll of size bytes, has the request of AlignPoll.
+func IsAlignedPoll(body []byte, size int) bool { return len(body) > size && body[size] == alignedPoll }
+
 // InPoll reports whether a poll reply has a compressed batch.
 func InPoll(reply []byte) bool {
 	for rest := reply[min(len(reply), wire.PollReplyPrefix):]; !Is(rest); {

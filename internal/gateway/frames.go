@@ -210,10 +210,8 @@ func (c *conn) read(h *Header, body []byte, r *Reply) (later bool, err error) {
 			return false, c.invalid(wire.ErrInvalidCommand)
 		}
 		r.polled = true
-		if h.Code == wire.CodePollMessages {
-			return c.client.Poll(q, &r.poll, r)
-		}
-		return c.client.PollOnPrimary(q, &r.poll, r)
+		mode := broker.PollMode{OnPrimary: h.Code == wire.CodePollMessagesOnPrimary, Aligned: compressed.IsAlignedPoll(body, v012.PollSize(q))}
+		return c.client.PollWith(q, mode, &r.poll, r)
 	case wire.CodeAwaitMessages, wire.CodeAwaitMessagesOnPrimary:
 		if c.poll.Decode(body) != nil {
 			return false, c.invalid(wire.ErrInvalidCommand)

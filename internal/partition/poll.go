@@ -35,6 +35,8 @@ type PollQuery struct {
 
 	// Form is how records are returned: in PollResult.Records, or with segment.AsStored in PollResult.Stored.
 	Form segment.Form
+	// Aligned is segment.ReadBuffer.Aligned.
+	Aligned bool
 
 	// Kind and Key name the consumer whose stored offset StrategyNext continues.
 	Kind wire.ConsumerKind
@@ -143,6 +145,7 @@ func (p *Replica) poll(log *segment.Log, image *Image, q PollQuery, next uint64,
 		return nil
 	}
 	b.MaxBatch, b.WholeBatches, b.Form, b.Unpacker, b.Partition = q.MaxBatch, q.WholeBatches, q.Form, p.cfg.Unpacker, p.cfg.Partition
+	b.Aligned = q.Aligned
 	if from < image.Boundary() {
 		if more, err = image.read(log, b, keep, from, q); err != nil {
 			return err

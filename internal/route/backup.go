@@ -84,6 +84,9 @@ func (r *Router) serveRestore(ctx context.Context, req *cluster.Request) *cluste
 	if rejected != nil {
 		return rejected
 	}
+	if r.expandsTooFar(m.Records) {
+		return rejection(part, wire.ErrTooBigMessagePayload)
+	}
 	restored, err := part.Restore(ctx, originOf(req), &m, r.cfg.Store.NewBudget(nil))
 	if err != nil {
 		return rejection(part, err)

@@ -97,8 +97,8 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 }
 
 // appendPollLimits appends the trailer of a forwarded poll: the size u32 that the reply must fit, then for a strict poll MaxFirst u32.
-// A node without a replica, and a poll that takes compressed batches, always send MaxFirst, and then MinBytes u32, Strict u8 and
-// Compressed u8.
+// A node without a replica, and a poll that takes compressed batches, always send MaxFirst, and then MinBytes u32, Strict u8,
+// Compressed u8 and Aligned u8.
 func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []byte {
 	body = le.AppendUint32(body, uint32(reserved))
 	minBytes := q.MinBytes
@@ -108,7 +108,7 @@ func (r *Router) appendPollLimits(body []byte, q *store.Poll, reserved int) []by
 	switch {
 	case q.Part == nil, q.Compressed && r.version() >= metadata.CompressedBatches:
 		body = le.AppendUint32(le.AppendUint32(body, uint32(q.MaxFirst)), uint32(minBytes))
-		return appendFixed(appendFixed(body, q.Strict), q.Compressed)
+		return appendFixed(appendFixed(appendFixed(body, q.Strict), q.Compressed), q.Aligned)
 	case q.Strict && r.version() >= strictPollVersion:
 		return le.AppendUint32(body, uint32(q.MaxFirst))
 	}
@@ -139,6 +139,7 @@ func (r *Router) servePoll(ctx context.Context, req *cluster.Request, answer fun
 		q.MinBytes, q.Strict = int(le.Uint32(trailer[8:])), trailer[12] != 0
 	}
 	q.Compressed = len(trailer) >= 14 && trailer[13] != 0
+	q.Aligned = len(trailer) >= 15 && trailer[14] != 0
 	var err error
 	var prepared, later bool
 	if q.Consumer, err = r.findConsumer(part, q.Request.Consumer, req.Client); err == nil {

@@ -55,6 +55,23 @@ func (r *Router) ForwardSend(
 	})
 }
 
+// expandsTooFar reports whether forwarded records have a compressed batch whose plain length is above this node's limit. The sender's
+// limit may be higher.
+func (r *Router) expandsTooFar(records []byte) bool {
+	limit := int64(r.cfg.MaxFrame - wire.HeaderSize - wire.PollReplyPrefix)
+	for len(records) > 0 {
+		b, rest, err := wire.ParseStoredBatch(records)
+		if err != nil {
+			break // the store refuses it
+		}
+		if compressed.Is(b) && compressed.PlainLength(b) > limit {
+			return true
+		}
+		records = rest
+	}
+	return false
+}
+
 // serveSend has no order to keep: the sender has one send per connection and partition in flight.
 func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
 	part, rejected := r.ledPartition(ctx, req)
@@ -65,8 +82,8 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 	if !ok {
 		return invalidRequest()
 	}
-	if compressed.Is(batch) && compressed.PlainLength(batch) > int64(r.cfg.MaxFrame-wire.HeaderSize-wire.PollReplyPrefix) {
-		return rejection(part, wire.ErrTooBigMessagePayload) // the sender's limit may be higher
+	if r.expandsTooFar(batch) {
+		return rejection(part, wire.ErrTooBigMessagePayload)
 	}
 	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: batch}
 	if err := s.Verify(); err != nil {

@@ -95,6 +95,9 @@ func (b *ReadBuffer) takePacked(key outlineKey, r *record, load func() ([]byte, 
 	if _, want := b.wanted(r.offset, uint64(r.count)); b.Count > 0 && want == uint64(r.count) && int(r.unpacked) > b.room {
 		return false, nil // it is left for the next read
 	}
+	if b.Aligned && r.compressed && b.Count > 0 {
+		return false, nil
+	}
 	batch := b.Unpacker.cached(key)
 	if batch == nil {
 		if batch, err = b.unpack(key, r, load); err != nil {

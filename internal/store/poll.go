@@ -26,6 +26,8 @@ type Poll struct {
 	OnPrimary          bool // the client has routed the poll to the primary
 	// Compressed lets the result have compressed batches. MinBytes and MaxBytes apply to their plain length.
 	Compressed bool
+	// Aligned, with Compressed, lets a result that has messages end early, so that no compressed batch is split at its end.
+	Aligned bool
 	// StrictLast forbids an empty result for the last messages unless there are none: the client would continue from the first offset.
 	StrictLast bool
 	// Strict never replaces a transient error by an empty result. It also refuses the auto-commit of the next messages, with status 58, if
@@ -194,7 +196,7 @@ func (q *Poll) readMessages(ctx context.Context, out *Polled) error {
 	atEnd := func() bool { return out.Count < count && (out.Count == 0 || out.Last == out.CurrentOffset) }
 	query := partition.PollQuery{Strategy: q.Request.Strategy, Count: count, MaxBytes: res.Bytes, Kind: q.Kind, Key: q.key}
 	if q.Compressed {
-		query.Form = segment.AsCompressed
+		query.Form, query.Aligned = segment.AsCompressed, q.Aligned
 	}
 	err = p.readLog(ctx, query, &res, &out.PollResult)
 	if err == nil && atEnd() && p.Follows() && p.Sync(ctx) { // the primary may have committed more

@@ -37,7 +37,7 @@ func DecodeDeferredPoll(q *command.DeferredPoll, body []byte) error {
 		return err
 	}
 	r := reader{rest: body[poll:]}
-	r.require(poll == pollSize(&q.PollMessages), "the body is longer than a deferred poll")
+	r.require(poll == PollSize(&q.PollMessages), "the body is longer than a deferred poll")
 	q.MaxWait, q.MinCount, q.MaxBytes, q.Timeout = r.duration(command.MaxWait), r.u32(), r.u32(), r.duration(command.MaxTimeout)
 	r.checkLimits(q.Wait, q.Count)
 	r.require(q.TimeoutCoversWait(), "the timeout does not cover the wait")
@@ -45,8 +45,8 @@ func DecodeDeferredPoll(q *command.DeferredPoll, body []byte) error {
 	return r.err
 }
 
-// pollSize is the length of the encoding of a poll.
-func pollSize(q *wire.PollMessages) int {
+// PollSize is the length of the encoding of a poll.
+func PollSize(q *wire.PollMessages) int {
 	size := 20 // consumer kind, partition, strategy, count and auto-commit
 	for _, id := range [...]wire.Identifier{q.Consumer.ID, q.Stream, q.Topic} {
 		if name, ok := id.Text(); ok {
