@@ -98,11 +98,11 @@ func (e *entrant) disconnect() {
 	}
 }
 
-// prepare creates a topic, connects the producers, and warms up clients and servers for a fifth of a turn. The durable rows get a
-// whole turn, in which Kafka compiles its flush path and Whippet creates its journal.
+// prepare creates a topic, connects the producers, and warms up clients and servers for a fifth of a turn. Durable and latency
+// rows get a whole turn, in which Kafka compiles more of its request path and Whippet creates its journal.
 func (c *contest) prepare(ctx context.Context, e *entrant) error {
 	fraction := 5
-	if c.row.load.durable {
+	if c.row.load.durable || c.row.Unit == unitLatency {
 		fraction = 1
 	}
 	start := time.Now()

@@ -171,17 +171,27 @@ func (s *systemsRun) compare(ctx context.Context, nodes int) {
 	}
 }
 
-// warm runs the selected loads on Kafka, with few partitions, and discards the results.
+// warm prepares Kafka's JIT compiler, which counts calls and so needs many requests on every broker. It sends single messages for the
+// warm-up time, and then runs each selected load once, with few partitions.
 func (s *systemsRun) warm(ctx context.Context, kafka *deployment, nodes int) {
-	end := time.Now().Add(s.warmUp * time.Duration(nodes))
-	for i := 0; kafka.err == nil && ctx.Err() == nil && time.Now().Before(end); i++ {
-		r := s.selected[len(s.selected)-1-i%len(s.selected)] // the last rows have the most requests, which is what the JIT compiler counts
-		r.Name, r.Nodes, r.load.partitions = "warm-up", nodes, min(r.load.partitions, 8)
-		c := newContest(&s.run, &r)
-		c.enter(columnKafka, kafka, r.load)
+	if kafka.err != nil || s.warmUp <= 0 {
+		return
+	}
+	runFor := func(d time.Duration, l load) bool {
+		settings := run{dir: s.dir, megabytes: s.megabytes, timeout: s.timeout, duration: d}
+		r := &row{Name: "warm-up", Unit: unitRate, Nodes: nodes, load: l}
+		c := newContest(&settings, r)
+		c.enter(columnKafka, kafka, l)
 		c.measure(ctx, 1)
-		if c.removeTopics(ctx, c.entrants...); !r.Systems[columnKafka].measured() {
-			return
-		}
+		c.removeTopics(ctx, c.entrants...)
+		s.failures = append(s.failures, settings.failures...)
+		return r.Systems[columnKafka].measured()
+	}
+	first := s.selected[0].load
+	singles := load{values: first.values, size: first.size, batch: 1, inFlight: 1, producers: 2 * nodes, partitions: 2 * nodes}
+	ok := runFor(s.warmUp*time.Duration(nodes)*5/6, singles) // a turn is preceded by a fifth of its length
+	for _, r := range s.selected {
+		r.load.partitions = min(r.load.partitions, 8)
+		ok = ok && runFor(s.duration/2, r.load)
 	}
 }
