@@ -10,7 +10,8 @@ import (
 )
 
 func main() {
-	debug.SetGCPercent(400) // the clients share the machine with the servers
+	debug.SetGCPercent(400)        // the clients share the machine with the servers
+	signal.Ignore(syscall.SIGPIPE) // a closed output pipe must not leave servers running
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
 	if len(os.Args) > 1 && os.Args[1] == "gateway" {
