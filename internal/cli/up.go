@@ -24,7 +24,7 @@ import (
 type upCmd struct {
 	Asked     *int   `name:"nodes" placeholder:"N" help:"Number of nodes, each in its own process; a larger number than last time adds nodes. Default: the number in the data directory, or 1."`
 	Data      string `name:"data" default:"local_data" placeholder:"DIR" help:"Data directory (${default})."`
-	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port P of the first node (${default}); 0 picks free ports. Of N founding nodes, node i uses P+i for clients and P+N+i for replication; nodes added later use free ports."`
+	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port P of the first node (${default}); 0 picks a free one. Of N founding nodes, node i uses P+i for clients and P+N+i for replication; nodes added later use free ports. A single node keeps the default HTTP, QUIC and WebSocket ports if they are free."`
 	ReadyFile string `name:"ready-file" placeholder:"F" help:"Write the nodes' addresses to F as JSON when all are ready."`
 
 	Nodes int `kong:"-"` // how many there will be
