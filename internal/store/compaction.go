@@ -20,8 +20,9 @@ const (
 	passDelay = time.Second
 	// maxPassRetry bounds the backoff after failed passes, each of which may leave records on disk until one succeeds.
 	maxPassRetry = 10 * time.Minute
-	// passSlice is how long a pass works before it pauses for as long.
-	passSlice = time.Millisecond
+	// passSlice is how long a pass works before it pauses for twice as long. Each time it resumes it may delay a request, so shorter slices
+	// raise the p99 latency.
+	passSlice = 20 * time.Millisecond
 )
 
 var errPolicyChanged = errors.New("the topic's compaction settings have changed")
@@ -243,10 +244,10 @@ func (h *passHost) Hold(bytes uint64) {
 	h.account.Add(int64(bytes))
 }
 
-// Yield limits a pass to half of a core, and ends it when it has become pointless.
+// Yield limits a pass to a third of a core, and ends it when it has become pointless.
 func (h *passHost) Yield() error {
 	if worked := time.Since(h.resumed); worked >= passSlice {
-		Sleep(h.part.store.ctx, min(worked, time.Second))
+		Sleep(h.part.store.ctx, min(2*worked, time.Second))
 		h.resumed = time.Now()
 	}
 	if t, compacts := h.part.compactedTopic(); !compacts || t.Kafka.Compaction() != h.policy {
