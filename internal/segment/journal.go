@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// A flush round with small appends to several logs copies them to the node's journal and flushes only that. Everything else (a new
+// A flush round copies its small appends to the node's journal, if there is one, and flushes only that. Everything else (a new
 // segment, a truncation, a large append) flushes the log itself, so a journal record always extends a durable prefix of a durable file.
 //
 // The records of a log count while its guard file exists. The log is flushed and the guard is removed before the log is truncated or
@@ -60,7 +60,7 @@ func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
 	for i := 0; i < len(logs) && j == nil; i++ {
 		j = logs[i].l.o.Journal
 	}
-	if j == nil || len(logs) < 2 {
+	if j == nil {
 		syncLogs(logs, parallel)
 		return
 	}
@@ -110,7 +110,7 @@ func selectJournaled(j *journal.Journal, logs []logSync, runs []appendRun) (sele
 			small = append(small, i)
 		}
 	}
-	if len(small) < 2 || !j.Ready(len(small)) {
+	if len(small) == 0 || !j.Ready(len(small)) {
 		return nil, nil
 	}
 	selected, entries = small[:0], make([]journal.Entry, 0, len(small))

@@ -230,7 +230,7 @@ func TestJournalFlushCounts(t *testing.T) {
 		syncs, records int
 	}{
 		{"small appends share a flush", []int{0, 1}, 1, 2},
-		{"one log is flushed itself", []int{0, 0}, 1, 0},
+		{"one log uses a journal that exists", []int{0, 0}, 1, 1},
 		{"a log without a guard is flushed itself", []int{0, 1, 2}, 2, 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
