@@ -44,21 +44,34 @@ var messageCosts = [...]struct {
 }{{"bytes stored", 0.35}, {"bytes replicated", 0.35}, {"server CPU per message", 0.5}}
 
 // compression compares what a message costs the nodes when the client compresses it and when it does not.
+// The fixed cost of a request weighs less in a batch of the producer's default size than in a small one, so it measures both.
 func (c *ClusterFigures) compression(ctx context.Context) ([]Figure, error) {
+	var all []Figure
+	for _, batch := range []int{100, 1000} {
+		figures, err := c.compressionOfBatches(ctx, batch)
+		if errors.Is(err, errNoCompression) {
+			say(c.Progress, "  skipped: %s %v", c.Executable, errNoCompression)
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, figures...)
+	}
+	return all, nil
+}
+
+func (c *ClusterFigures) compressionOfBatches(ctx context.Context, batch int) ([]Figure, error) {
 	codecs := []client.Compression{client.NoCompression, client.Zstd, client.LZ4}
 	runs := make([][len(messageCosts)][]float64, len(codecs))
 	for round := range c.Rounds {
 		for i, codec := range codecs {
-			costs, err := c.costPerMessage(ctx, codec)
-			if errors.Is(err, errNoCompression) {
-				say(c.Progress, "  skipped: %s %v", c.Executable, errNoCompression)
-				return nil, nil
-			}
+			costs, err := c.costPerMessage(ctx, codec, batch)
 			if err != nil {
 				return nil, fmt.Errorf("round %d, compression %v: %w", round+1, codec, err)
 			}
-			say(c.Progress, "  round %d: compression %v, per message: %.0f B stored, %.0f B replicated, %.2f µs of server CPU",
-				round+1, codec, costs[0], costs[1], costs[2]*1e6)
+			say(c.Progress, "  round %d: batches of %d, compression %v, per message: %.0f B stored, %.0f B replicated, %.2f µs of server CPU",
+				round+1, batch, codec, costs[0], costs[1], costs[2]*1e6)
 			for k, v := range costs {
 				runs[i][k] = append(runs[i][k], v)
 			}
@@ -71,7 +84,7 @@ func (c *ClusterFigures) compression(ctx context.Context) ([]Figure, error) {
 			if plain <= 0 {
 				return nil, errors.New(cost.name + ": nothing was measured; this row needs Linux's /proc")
 			}
-			what := fmt.Sprintf("JSON of 1 KB, %v ÷ plain: %s", codecs[i], cost.name)
+			what := fmt.Sprintf("%d × 1 KB of JSON, %v ÷ plain: %s", batch, codecs[i], cost.name)
 			out = append(out, newFigure(what, median(runs[i][k])/plain, "", 0, cost.most))
 		}
 	}
@@ -80,8 +93,12 @@ func (c *ClusterFigures) compression(ctx context.Context) ([]Figure, error) {
 
 // costPerMessage does one run on a new cluster and without warm-up, so that the segment files hold exactly the messages that were
 // counted. One node has all primaries: whatever the other two read from their sockets is replication.
-func (c *ClusterFigures) costPerMessage(ctx context.Context, codec client.Compression) (costs [len(messageCosts)]float64, err error) {
-	p := c.plan(func(p *Plan) { p.Compression, p.Payload, p.MessageBytes, p.WarmUp = codec, PayloadJSON, 1000, 0 })
+func (c *ClusterFigures) costPerMessage(
+	ctx context.Context, codec client.Compression, batch int,
+) (costs [len(messageCosts)]float64, err error) {
+	p := c.plan(func(p *Plan) {
+		p.Compression, p.Payload, p.BatchMessages, p.MessageBytes, p.WarmUp = codec, PayloadJSON, batch, 1000, 0
+	})
 	err = c.with(ctx, stillPrimaries, func(x *fixture) (err error) {
 		const primary = 0
 		if p.Topic, err = x.newTopic(ctx, p.Durability, make([]int, p.Partitions)); err != nil {
