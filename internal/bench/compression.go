@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/whippetmq/whippet/client"
 )
@@ -104,21 +107,55 @@ func (c *ClusterFigures) costPerMessage(
 		if p.Topic, err = x.newTopic(ctx, p.Durability, make([]int, p.Partitions)); err != nil {
 			return err
 		}
+		_, before, err := x.replicatedBytes(ctx, primary)
+		if err != nil {
+			return err
+		}
 		res, err := Run(ctx, p, x.target(), nil)
 		if err != nil {
 			return err
 		}
-		var stored, replicated, cpu float64
-		for i, n := range res.Nodes {
-			stored += float64(sizeOfFiles(x.cluster.Nodes()[i].Data()))
+		stored, after, err := x.replicatedBytes(ctx, primary)
+		if err != nil {
+			return err
+		}
+		var cpu float64
+		for _, n := range res.Nodes {
 			cpu += n.CPUSeconds
-			if i != primary {
-				replicated += float64(n.ReadCalls)
-			}
 		}
 		messages := float64(res.Produce.Messages)
-		costs = [...]float64{stored / messages, replicated / messages, cpu / messages}
+		costs = [...]float64{float64(stored) / messages, float64(after-before) / messages, cpu / messages}
 		return res.Err()
 	})
 	return costs, err
+}
+
+// replicatedBytes returns the size of all nodes' segments, and what the nodes other than primary have read since they started. A send is
+// acknowledged by a majority, so it first waits for the slower follower.
+func (x *fixture) replicatedBytes(ctx context.Context, primary int) (stored, received uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, faultLimit)
+	defer cancel()
+	nodes := x.cluster.Nodes()
+	for sizes := make([]uint64, len(nodes)); ; {
+		for i, n := range nodes {
+			sizes[i] = sizeOfFiles(filepath.Join(n.Data(), "streams"))
+		}
+		if slices.Min(sizes) == slices.Max(sizes) {
+			stored = sizes[0] * uint64(len(sizes))
+			break
+		}
+		if err := pause(ctx, 20*time.Millisecond); err != nil {
+			return 0, 0, fmt.Errorf("the nodes store different amounts, %v bytes: %w", sizes, err)
+		}
+	}
+	for i, n := range nodes {
+		u, err := ReadUsage(n.PID())
+		if err != nil {
+			return 0, 0, fmt.Errorf("this row needs Linux's /proc: %w", err)
+		}
+		if i != primary {
+			received += u.ReadCalls
+		}
+	}
+	return stored, received, nil
 }
