@@ -132,10 +132,10 @@ func (c *ClusterFigures) costPerMessage(
 
 // replicatedBytes returns the size of all nodes' segments, and what the nodes other than primary have read since they started. A send is
 // acknowledged by a majority, so it first waits for the slower follower.
-func (x *fixture) replicatedBytes(ctx context.Context, primary int) (stored, received uint64, err error) {
+func (f *fixture) replicatedBytes(ctx context.Context, primary int) (stored, received uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, faultLimit)
 	defer cancel()
-	nodes := x.cluster.Nodes()
+	nodes := f.cluster.Nodes()
 	for sizes := make([]uint64, len(nodes)); ; {
 		for i, n := range nodes {
 			sizes[i] = sizeOfFiles(filepath.Join(n.Data(), "streams"))
