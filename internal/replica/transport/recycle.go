@@ -21,6 +21,9 @@ func Recycle(answer []byte) {
 // answerBuffer returns n bytes with arbitrary content. A recycled buffer that is too small is dropped, so each class converges on the
 // sizes in use.
 func answerBuffer(n int) []byte {
+	if n < MinRecycled {
+		return make([]byte, n)
+	}
 	if b, ok := recycled[bits.Len(uint(n))].Get().(*[]byte); ok && cap(*b) >= n {
 		return (*b)[:n]
 	}
