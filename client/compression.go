@@ -68,9 +68,6 @@ func (c *Client) compress(plain wire.Batch) *buffer {
 	return buf
 }
 
-// decoderHeadroom is the spare capacity that a decoder wants after its output. Without it the last batch would move the whole reply.
-const decoderHeadroom = 64
-
 // decompressPoll turns a poll reply with compressed batches into the reply that a client without compression gets. Like that one it
 // is limited by Options.MaxReply. It releases the buffer of got, and the result has a pooled buffer if got had one.
 func (c *Client) decompressPoll(got readReply) (readReply, error) {
@@ -87,10 +84,10 @@ func (c *Client) decompressPoll(got readReply) (readReply, error) {
 	}
 	plain := readReply{position: got.position}
 	if got.buf != nil {
-		plain.buf = c.buffers.get(int(size) + decoderHeadroom)
+		plain.buf = c.buffers.get(int(size) + compressed.DecodeSlack)
 		plain.payload = plain.buf.b[:0]
 	} else {
-		plain.payload = make([]byte, 0, size+decoderHeadroom)
+		plain.payload = make([]byte, 0, size+compressed.DecodeSlack)
 	}
 	if plain.payload, err = compressed.ExpandPoll(plain.payload, got.payload, int(size)); err != nil {
 		return readReply{}, fmt.Errorf("poll: reply: %w: %w", wire.ErrInvalidFormat, err)

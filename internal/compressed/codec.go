@@ -46,8 +46,8 @@ func ParseCodec(name string) (Codec, error) {
 const (
 	// zstdWindow bounds the history that a pooled encoder keeps.
 	zstdWindow = 1 << 20
-	// decodeSlack is spare capacity after the output, without which the Zstandard decoder takes a slower path.
-	decodeSlack = 64
+	// DecodeSlack is the spare capacity that Decompress needs after its output. Without it the Zstandard decoder takes a slower path.
+	DecodeSlack = 64
 	// maxPooledScratch bounds each buffer that the pool keeps.
 	maxPooledScratch = 8 << 20
 )

@@ -59,8 +59,8 @@ func Decompress(dst []byte, b wire.Batch, limit int) ([]byte, error) {
 		return dst, fmt.Errorf("%w: the batch decompresses to %d bytes, and the limit is %d", wire.ErrTooBigMessagePayload, length, limit)
 	}
 	at, end := len(dst), len(dst)+int(length)
-	dst = slices.Grow(dst, int(length)+decodeSlack)
-	plain := dst[at : end : end+decodeSlack]
+	dst = slices.Grow(dst, int(length)+DecodeSlack)
+	plain := dst[at : end : end+DecodeSlack]
 	clear(plain[copy(plain, b[:offKind]):headerSize])
 	le.PutUint64(plain[offLength:], uint64(length))
 
