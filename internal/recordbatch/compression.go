@@ -29,6 +29,9 @@ const (
 	minBuffer       = 64 << 10
 	maxPooledBuffer = 4 << 20
 
+	// maxZstdBlock is the most that one block decompresses to (RFC 8878).
+	maxZstdBlock = 128 << 10
+
 	// Java's snappy library frames its blocks: a header of this prefix and two version numbers, then each block after its length.
 	xerialPrefix     = "\x82SNAPPY\x00"
 	xerialHeaderSize = 16
@@ -153,8 +156,12 @@ func (d *decompressor) decodeZstd(data []byte, limit int) (err error) {
 	}
 	for d.grow(1, limit); ; d.grow(cap(d.buf)+1, limit) {
 		out, err := d.zstd.DecodeAll(data, d.buf)
-		if !errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+		if err == nil {
 			d.buf = out
+			return nil
+		}
+		// If the buffer fills up within a block, the decoder reports the same error as for a corrupt one.
+		if mayBeFull := cap(d.buf)-len(out) < maxZstdBlock; !mayBeFull && !errors.Is(err, zstd.ErrDecoderSizeExceeded) {
 			return err
 		}
 		if cap(d.buf) > limit {

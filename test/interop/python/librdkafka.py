@@ -8,12 +8,13 @@ import json
 import pathlib
 import sys
 import time
+from collections import Counter
 
 from apache_iggy import Consumer as IggyConsumer
 from apache_iggy import IggyClient, PollingStrategy, SendMessage
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Message, Producer, TopicPartition
 
-CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+CODECS = ["zstd", "lz4", "snappy", "gzip", "none"]  # zstd first, before another codec has grown the server's buffers
 PER_CODEC = 100
 TOPIC = "librdkafka"
 TIMEOUT = 60
@@ -30,16 +31,16 @@ def check(what: str, ok: bool) -> None:
 def produce(servers: str, codec: str) -> list[Record]:
     """Sends compressible records, and checks by librdkafka's own statistics that it compressed them."""
     records: list[Record] = [(f"key {i}".encode(), f"{codec} {i} ".encode() * 100, [("codec", codec.encode())]) for i in range(PER_CODEC)]
-    errors, statistics = [], []
+    outcomes, statistics = [], []
     producer = Producer({
         "bootstrap.servers": servers, "compression.codec": codec, "enable.idempotence": True, "linger.ms": 1000,
         "statistics.interval.ms": 50, "stats_cb": lambda text: statistics.append(json.loads(text)),
     })
     producer.list_topics(TOPIC, TIMEOUT)
     for key, value, headers in records:
-        producer.produce(TOPIC, value, key, headers=headers, on_delivery=lambda error, _: errors.append(error))
+        producer.produce(TOPIC, value, key, headers=headers, on_delivery=lambda error, _: outcomes.append(str(error or "ok")))
     producer.flush(TIMEOUT)
-    check(f"{codec}: all records are acknowledged", errors == [None] * PER_CODEC)
+    check(f"{codec}: all records are acknowledged: {dict(Counter(outcomes))}", outcomes == ["ok"] * PER_CODEC)
     deadline = time.monotonic() + TIMEOUT
     while time.monotonic() < deadline and (not statistics or statistics[-1]["txmsgs"] < PER_CODEC):
         producer.poll(0.05)
