@@ -24,16 +24,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testport"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestConnectErrors(t *testing.T) {
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = closed.Close()
-	nobody := closed.Addr().String()
+	nobody := testport.Reserve(t)
 	t.Run("nobody listens, no retries", func(t *testing.T) {
 		_, err := Connect(within(t, 5*time.Second), "iggy://a:b@"+nobody+"?reconnection_retries=0")
 		var le *LinkError

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
-	"net"
+	"net/netip"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,18 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/testport"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 	var ports [3]uint16
-	var held [3]net.Listener // until their nodes start: other tests run first
 	for i := range ports {
-		held[i] = freePort(t)
-		ports[i] = uint16(held[i].Addr().(*net.TCPAddr).Port)
+		ports[i] = netip.MustParseAddrPort(testport.Reserve(t)).Port()
 	}
 	f := startFarTopic(t, func(c *Config) {
-		_ = held[c.ReplicaID].Close()
 		c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Cluster.ReplicationFactor = true, "iggy", "1"
 		for i := range c.Cluster.Nodes {
 			c.Cluster.Nodes[i].Ports.Kafka = ports[i]

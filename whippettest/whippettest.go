@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/testport"
 	"github.com/whippetmq/whippet/server"
 )
 
@@ -82,9 +83,10 @@ func (s *Server) start() {
 	if cfg.Kafka.Address == "" && !cfg.Cluster.Enabled { // a cluster has its ports in the roster
 		cfg.Kafka.Address = cmp.Or(s.kafka, "127.0.0.1:0")
 	}
-	if !cfg.Cluster.Enabled {
-		reservePort(s.t, &cfg.TCP.Address)
-		reservePort(s.t, &cfg.Kafka.Address)
+	for _, address := range []*string{&cfg.TCP.Address, &cfg.Kafka.Address} {
+		if *address == "127.0.0.1:0" && !cfg.Cluster.Enabled {
+			*address = testport.Reserve(s.t)
+		}
 	}
 	log := slog.New(slog.DiscardHandler)
 	if s.opts.log {

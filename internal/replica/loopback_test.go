@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/transport"
+	"github.com/whippetmq/whippet/internal/testport"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -176,33 +176,11 @@ func newRig(t testing.TB, nodes int, tune func(*replica.Config)) *rig {
 	return r
 }
 
-// reserveAddress returns an address whose port the kernel gives to no other socket while its node is down. An accepted connection keeps
-// the port in use, and SO_REUSEADDR still lets the node listen there.
-func reserveAddress(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	hold := func(c net.Conn, err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-	}
-	if runtime.GOOS != "windows" { // where Go's listeners do not set SO_REUSEADDR
-		hold(net.Dial("tcp", l.Addr().String()))
-		hold(l.Accept())
-	}
-	return l.Addr().String()
-}
-
 func makeRig(t testing.TB, nodes int, tune func(*replica.Config)) *rig {
 	t.Helper()
 	r := &rig{t: t, links: map[[2]uint64]*faults{}, tune: tune}
 	for id := uint64(1); id <= uint64(nodes); id++ {
-		r.nodes = append(r.nodes, &node{rig: r, id: id, address: reserveAddress(t), fs: vfs.NewMem(id), dir: "/data"})
+		r.nodes = append(r.nodes, &node{rig: r, id: id, address: testport.Reserve(t), fs: vfs.NewMem(id), dir: "/data"})
 		for other := uint64(1); other <= uint64(nodes); other++ {
 			r.links[[2]uint64{id, other}] = &faults{conns: map[*faultyConn]struct{}{}}
 		}

@@ -3,7 +3,6 @@ package crash
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/testport"
 	"github.com/whippetmq/whippet/test/testbin"
 )
 
@@ -42,14 +42,7 @@ func newNode(t testing.TB) *node {
 		}
 	}
 	// A port of our own for all starts: clients find the node where it was.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.address = l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	n.address = testport.Reserve(t)
 	n.log = filepath.Join(t.TempDir(), "node.log")
 	t.Cleanup(func() {
 		n.kill()

@@ -3,7 +3,6 @@ package kafka_test
 import (
 	"errors"
 	"fmt"
-	"net"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testport"
 	"github.com/whippetmq/whippet/server"
 )
 
@@ -118,12 +118,11 @@ func TestEveryOfferedVersionIsAnswered(t *testing.T) {
 }
 
 func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
-	probe := must(net.Listen("tcp", "127.0.0.1:0"))
-	must(0, probe.Close())
+	outside := testport.Reserve(t)
 	n := start(t, func(c *server.Config) {
-		c.Kafka.Listeners = []config.KafkaListener{{Name: "outside", Address: probe.Addr().String(), Advertised: []string{"kafka.test:19092"}}}
+		c.Kafka.Listeners = []config.KafkaListener{{Name: "outside", Address: outside, Advertised: []string{"kafka.test:19092"}}}
 	})
-	for address, want := range map[string]string{n.KafkaAddr(): n.KafkaAddr(), probe.Addr().String(): "kafka.test:19092"} {
+	for address, want := range map[string]string{n.KafkaAddr(): n.KafkaAddr(), outside: "kafka.test:19092"} {
 		c := dial(t, address)
 		metadata, cluster := c.metadata(), call[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{})
 		if b := metadata.Brokers[0]; fmt.Sprint(b.Host, ":", b.Port) != want || cluster.Brokers[0].Port != b.Port {

@@ -1,0 +1,33 @@
+// Package testport reserves loopback ports for tests.
+package testport
+
+import (
+	"net"
+	"runtime"
+	"testing"
+)
+
+// Reserve returns a loopback address where nothing listens, and whose port the kernel gives to no other socket until the test ends.
+// Otherwise a parallel test could be given the port before a server listens there, or while it restarts.
+//
+// A connection that was accepted on the port keeps it in use, and SO_REUSEADDR still lets a server listen there. On Windows, where Go's
+// listeners do not set that option, the port is free but not reserved.
+func Reserve(t testing.TB) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatalf("reserve a port: %v", err)
+	}
+	defer l.Close() //nolint:errcheck // nothing was written
+	hold := func(c net.Conn, err error) {
+		if err != nil {
+			t.Fatalf("reserve %s: %v", l.Addr(), err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+	}
+	if runtime.GOOS != "windows" {
+		hold(net.Dial("tcp", l.Addr().String()))
+		hold(l.Accept())
+	}
+	return l.Addr().String()
+}
