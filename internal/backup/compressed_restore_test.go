@@ -21,7 +21,7 @@ func TestRestoreRequestsAreLimitedByPlainLength(t *testing.T) {
 		wire.Batch(plain).Stamp(0, offset, 1)
 		records, _ = compressed.Compress(records, plain, compressed.LZ4)
 	}
-	if _, _, end, err := cut(records, 1); err != nil || end != 3 {
+	if _, _, end, err := cut(records, 1, step); err != nil || end != 3 {
 		t.Errorf("the request ends before offset %d, want 3: %v", end, err)
 	}
 }

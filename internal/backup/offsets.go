@@ -105,8 +105,9 @@ func (r *restoring) restoreOffsets(ctx context.Context, p *Partition, next uint6
 	for i := range offsets {
 		offsets[i].Offset = clampOffset(offsets[i].Kind, offsets[i].Offset, next)
 	}
-	for some := range slices.Chunk(offsets, offsetsAtOnce) {
-		_, err := r.append(ctx, p, wire.RestoreMessages{Offsets: some})
+	for len(offsets) > 0 {
+		n := countFitting(offsets, r.maxBytes)
+		_, err := r.append(ctx, p, wire.RestoreMessages{Offsets: offsets[:n]})
 		if errors.Is(err, wire.ErrInvalidOffset) {
 			return fmt.Errorf("a consumer positioned before offset 0 needs cluster version %d; upgrade all nodes and repeat the restore: %w",
 				metadata.RewoundOffsets, err)
@@ -114,6 +115,18 @@ func (r *restoring) restoreOffsets(ctx context.Context, p *Partition, next uint6
 		if err != nil {
 			return err
 		}
+		offsets = offsets[n:]
 	}
 	return nil
+}
+
+// countFitting returns how many of the first offsets go into a request of maxBytes, which is at least one.
+func countFitting(offsets []wire.RestoredOffset, maxBytes int) int {
+	const fixedBytes = 1 + 4 + 8 + 4 + 4 // kind, id, offset and the lengths of both texts
+	for i, o := range offsets {
+		if maxBytes -= fixedBytes + len(o.Name) + len(o.Metadata); i == offsetsAtOnce || maxBytes < 0 {
+			return max(i, 1)
+		}
+	}
+	return len(offsets)
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,14 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err != nil {
 		return err
 	}
-	r := &restoring{client: c, vault: v, m: m, partitions: map[place]*Partition{}, resume: map[*Partition]uint64{}}
+	caps, err := c.Capabilities(ctx)
+	if err != nil {
+		return err
+	}
+	r := &restoring{
+		client: c, vault: v, m: m, partitions: map[place]*Partition{}, resume: map[*Partition]uint64{},
+		maxBytes: cmp.Or(caps.MaxFrame, wire.DefaultMaxFrame) - restoreOverhead,
+	}
 	for i := range m.Partitions {
 		p := &m.Partitions[i]
 		r.partitions[place{p.Stream, p.Topic, p.ID}] = p
@@ -110,6 +118,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 
 type place struct{ stream, topic, partition uint32 }
 
+// restoreOverhead is the size of a frame with an empty [wire.RestoreMessages].
+const restoreOverhead = wire.HeaderSize + 16
+
 // restoring is one run of Restore.
 type restoring struct {
 	client     *client.Client
@@ -117,6 +128,7 @@ type restoring struct {
 	m          *Manifest
 	partitions map[place]*Partition
 	resume     map[*Partition]uint64 // where the partitions end that an earlier run has created
+	maxBytes   int                   // of the content of one request; the server closes the connection on more
 }
 
 // topics puts streams and topics in place, or gives those that are there their options.
@@ -133,7 +145,11 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 			for i := range t.Partitions {
 				t.Partitions[i].First = r.partitions[place{s.ID, t.ID, uint32(i)}].First
 			}
-			err := r.client.RestoreTopic(ctx, (&metadata.RestoreTopic{Stream: *s, Topic: &t}).Append(nil))
+			entry := (&metadata.RestoreTopic{Stream: *s, Topic: &t}).Append(nil)
+			if len(entry) > r.maxBytes {
+				return fmt.Errorf("topic %s of stream %s: its metadata has %d bytes; %s", t.Name, s.Name, len(entry), raiseLimit(int64(len(entry))))
+			}
+			err := r.client.RestoreTopic(ctx, entry)
 			if errors.Is(err, wire.ErrTooManyPartitions) {
 				err = fmt.Errorf("the backup has %d partitions; raise metadata.partitions_max and repeat the restore: %w", cat.PartitionCount(), err)
 			}
@@ -235,6 +251,9 @@ func restoreUser(ctx context.Context, c *client.Client, u *metadata.User) error 
 }
 
 func (r *restoring) append(ctx context.Context, p *Partition, req wire.RestoreMessages) (next uint64, err error) {
+	if len(req.Records) > r.maxBytes {
+		return 0, wire.ErrTooBigMessagePayload
+	}
 	req.StreamID, req.TopicID, req.PartitionID = p.Stream, p.Topic, p.ID
 	return r.client.RestoreMessages(ctx, req)
 }
@@ -243,7 +262,7 @@ func (r *restoring) append(ctx context.Context, p *Partition, req wire.RestoreMe
 // producer has sent messages meanwhile.
 func (r *restoring) appendBatches(ctx context.Context, p *Partition, records []byte, next uint64) (uint64, error) {
 	for {
-		some, rest, end, err := cut(records, next)
+		some, rest, end, err := cut(records, next, min(step, r.maxBytes))
 		if err != nil || len(some) == 0 {
 			return next, err
 		}
@@ -267,17 +286,21 @@ func explainRefusal(err error, records []byte) error {
 	}
 	switch {
 	case errors.Is(err, wire.ErrTooBigMessagePayload):
-		return fmt.Errorf("the backup has a batch of %d bytes when uncompressed; raise message_bus.max_message_size and repeat the restore: %w",
-			largest, err)
+		return fmt.Errorf("the backup has a batch of %d bytes when uncompressed; %s", largest, raiseLimit(largest))
 	case !allPlain && (errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrFeatureUnavailable)):
 		return fmt.Errorf("the backup has compressed, compacted or Kafka batches; upgrade every node and repeat the restore: %w", err)
 	}
 	return err
 }
 
-// cut takes the batches for one request, from an offset on, off the front. end is the offset after them. A compressed batch
-// counts with its plain length, since the server decompresses it before it replies.
-func cut(records []byte, from uint64) (some, rest []byte, end uint64, err error) {
+// raiseLimit returns the remedy for content of a size that does not fit into one request.
+func raiseLimit(size int64) string {
+	return fmt.Sprintf("raise message_bus.max_message_size to at least %d and repeat the restore", size+restoreOverhead)
+}
+
+// cut takes the batches for one request, from an offset on, off the front: up to maxBytes, but at least one. end is the offset after
+// them. A compressed batch counts with its plain length, since the server decompresses it before it replies.
+func cut(records []byte, from uint64, maxBytes int) (some, rest []byte, end uint64, err error) {
 	var size int64
 	for rest = records; len(rest) > 0; {
 		b, behind, err := partition.ParseExported(rest)
@@ -288,7 +311,7 @@ func cut(records []byte, from uint64) (some, rest []byte, end uint64, err error)
 			records, rest = behind, behind
 			continue
 		}
-		if size += compressed.PlainLength(b); size > step && len(rest) < len(records) {
+		if size += compressed.PlainLength(b); size > int64(maxBytes) && len(rest) < len(records) {
 			break
 		}
 		rest, end = behind, b.End()
