@@ -123,10 +123,15 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if limit := b.call.c.g.batchLimit(topic); len(batch) > limit {
 		return errorf(codeMessageTooLarge, "the batch has %d bytes, and %s is %d", len(batch), configMaxMessageBytes, limit)
 	}
+	unpacked := b.call.unpacked
 	summary, err := b.call.check(batch)
+	if err == nil {
+		err = recordbatch.CheckFraming(batch)
+	}
 	if kind, _ := topic.Kafka.Setting(configTimestampType); err == nil && kind == logAppendTime {
 		b.out.LogAppendTime = time.Now().UnixMilli()
 		batch.SetAppendTime(b.out.LogAppendTime)
+		b.call.unpacked = unpacked // the batch counts once
 		summary, err = b.call.check(batch)
 	}
 	if err != nil {
