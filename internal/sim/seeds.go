@@ -30,9 +30,9 @@ const lastLines = 40
 // mutations that they kill: see docs/simulation.md.
 var (
 	// ClusterSeeds are for the simulation's own clients.
-	ClusterSeeds = []uint64{1, 5, 8, 40, 61, 130, 231, 118, 24, 108, 9, 26, 20, 16, 17}
+	ClusterSeeds = []uint64{1, 5, 8, 40, 61, 130, 231, 118, 24, 108, 9, 26, 20, 16, 17, 29, 101, 23, 111}
 	// ClientSeeds are for the lanes and routes of the package client.
-	ClientSeeds = []uint64{6, 3, 71, 11}
+	ClientSeeds = []uint64{6, 3, 71, 11, 69, 1}
 )
 
 // Seeds runs a cluster for each of the fixed seeds, or for those that the flags name. With -short or under the race detector, which
