@@ -317,15 +317,31 @@ func (p *page) click(name string) {
 	p.clickOn("control(" + quote(name) + ")")
 }
 
+// clickOn clicks with the mouse. A live update can move or replace the element after it was measured; such a click is cancelled and repeated.
 func (p *page) clickOn(element string) {
 	p.t.Helper()
-	p.wait(element + " && !" + element + ".disabled")
-	var at struct{ X, Y float64 }
-	p.check(p.eval(fmt.Sprintf(`(() => { const e = %s; e.scrollIntoView({block: 'center'}); const r = e.getBoundingClientRect();
-		return {x: r.x + r.width / 2, y: r.y + r.height / 2}; })()`, element), &at))
-	for _, kind := range []string{"mousePressed", "mouseReleased"} {
-		p.do("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": at.X, "y": at.Y, "button": "left", "clickCount": 1})
+	const attempts = 10
+	for range attempts {
+		p.wait(element + " && !" + element + ".disabled")
+		var at struct{ X, Y float64 }
+		p.check(p.eval(fmt.Sprintf(`(() => { const e = %s; e.scrollIntoView({block: 'center'}); const r = e.getBoundingClientRect();
+			window.removeEventListener('click', window.guard, true);
+			window.missed = true;
+			window.guard = (click) => {
+				window.missed = !e.contains(click.target);
+				if (window.missed) { click.preventDefault(); click.stopPropagation(); }
+			};
+			window.addEventListener('click', window.guard, {capture: true, once: true});
+			return {x: r.x + r.width / 2, y: r.y + r.height / 2}; })()`, element), &at))
+		for _, kind := range []string{"mousePressed", "mouseReleased"} {
+			p.do("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": at.X, "y": at.Y, "button": "left", "clickCount": 1})
+		}
+		var missed bool
+		if err := p.eval("window.missed === true", &missed); err != nil || !missed { // an error means that the click is loading a page
+			return
+		}
 	}
+	p.t.Fatalf("%d clicks missed %s", attempts, element)
 }
 
 // fill replaces what is in a field.

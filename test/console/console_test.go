@@ -299,6 +299,7 @@ func consume(t *testing.T, o client.Options, stream, topic, group string) {
 
 func movePrimary(p *page) {
 	p.click("orders")
+	p.says("Send message")
 	p.click("Partitions")
 	var target string
 	p.click("Move the primary of partition 0")
@@ -352,6 +353,7 @@ func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	p.cells("0 node-0", "Unreachable", "6", "unknown", "unknown")
 	p.shots("a node down")
 	p.click("orders")
+	p.says("Send message")
 	p.click("Partitions")
 	p.says("node-0 down")
 	p.shot("a replica down")
