@@ -317,7 +317,7 @@ func (p *page) click(name string) {
 	p.clickOn("control(" + quote(name) + ")")
 }
 
-// clickOn clicks with the mouse. A live update can move or replace the element after it was measured; such a click is cancelled and repeated.
+// clickOn clicks with the mouse. If a live update moves or replaces the element meanwhile, the click is cancelled and repeated.
 func (p *page) clickOn(element string) {
 	p.t.Helper()
 	const attempts = 10

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"net"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -43,6 +44,16 @@ func (r *rig) committed(c *kgo.Client) (sum int64) {
 	return sum
 }
 
+// dialRetryably reports a refused connection in a form that franz-go retries. Otherwise a member rejoins its group, whatever the cluster
+// does, if two coordinator lookups in a row happen to go to the killed node. It remains a dial error, which clears the cached coordinator.
+func dialRetryably(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, address)
+	if err != nil && ctx.Err() == nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: net.ErrClosed}
+	}
+	return c, err
+}
+
 func TestKilledCoordinatorKeepsOffsetsAndGeneration(t *testing.T) {
 	r := startRig(t)
 	backoff := kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })
@@ -51,7 +62,7 @@ func TestKilledCoordinatorKeepsOffsetsAndGeneration(t *testing.T) {
 	interrupt := func(context.Context, *kgo.Client, map[string][]int32) { interruptions.Add(1) }
 	member := r.client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.AllowAutoTopicCreation(), kgo.DisableAutoCommit(), backoff,
 		kgo.HeartbeatInterval(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond), kgo.RequestRetries(1000),
-		kgo.OnPartitionsLost(interrupt), kgo.OnPartitionsRevoked(interrupt))
+		kgo.Dialer(dialRetryably), kgo.OnPartitionsLost(interrupt), kgo.OnPartitionsRevoked(interrupt))
 	sent := int64(0)
 	step := func() {
 		t.Helper()
