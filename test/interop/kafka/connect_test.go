@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/testport"
 )
 
 // worker is a Connect worker in distributed mode.
@@ -24,7 +25,7 @@ type worker struct {
 }
 
 func (c *cluster) startWorker(t *testing.T, set, name string, settings ...string) worker {
-	url := "http://" + freeAddress(t)
+	url := "http://" + testport.Reserve(t)
 	settings = append(settings, "bootstrap.servers="+c.brokers, "group.id=connect", "listeners="+url, "plugin.discovery=service_load",
 		"config.storage.topic=connect-configs", "offset.storage.topic=connect-offsets", "status.storage.topic=connect-status",
 		"offset.flush.interval.ms=1000")

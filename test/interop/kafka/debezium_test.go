@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/internal/testport"
 )
 
 // startPostgres starts a server with logical replication, and returns its port and a function that runs SQL.
@@ -26,7 +28,7 @@ func startPostgres(t *testing.T) (port string, sql func(string)) {
 		run(t, "", "chown", "postgres", dir)
 		user = []string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--pdeathsig=keep"}
 	}
-	_, port, err = net.SplitHostPort(freeAddress(t))
+	_, port, err = net.SplitHostPort(testport.Reserve(t))
 	check(t, err)
 	run(t, "", append(user, filepath.Join(bin, "initdb"), "-D", dir, "--username=postgres", "--auth=trust", "--no-sync", "--locale=C")...)
 	server := launch(t, "postgres", append(user, filepath.Join(bin, "postgres"), "-D", dir, "-h", "127.0.0.1", "-p", port, "-k", "", "-F",

@@ -12,11 +12,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/internal/testport"
 )
 
 // startApacheKafka starts one broker that is its own controller.
 func startApacheKafka(t *testing.T) *cluster {
-	broker, controller := freeAddress(t), freeAddress(t)
+	broker, controller := testport.Reserve(t), testport.Reserve(t)
 	file := writeFile(t, "kafka.properties", "process.roles=broker,controller", "node.id=1", "log.dirs="+t.TempDir(),
 		"listeners=PLAINTEXT://"+broker+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
 		"controller.quorum.voters=1@"+controller, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
