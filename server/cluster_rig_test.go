@@ -301,11 +301,11 @@ func (n *nodes) settled(stream, topic wire.Identifier) []int {
 			var here []int
 			for _, p := range t.Partitions {
 				g := s.host.Group(p.Group())
-				if g == nil || g.Status().Leader == 0 {
+				if g == nil {
 					return false
 				}
-				at := int(g.Status().Leader) - 1
-				if at >= len(n.s) || n.s[at] == nil || !n.s[at].host.Group(p.Group()).Status().Ready {
+				at := int(g.Status().Leader) - 1 // read once: it changes during a transfer
+				if at < 0 || at >= len(n.s) || n.s[at] == nil || !n.s[at].host.Group(p.Group()).Status().Ready {
 					return false
 				}
 				here = append(here, at)
