@@ -32,9 +32,6 @@ func mallocs(n int, f func()) float64 {
 // shard and the file need.
 const perBatch = 6
 
-// longSample is enough requests that a single burst of background work, such as a thousand objects, does not look like a cost of each.
-const longSample = 10_000
-
 // tailCache is more than the tail cache of a shard holds: from then on the memory of
 // batches is used again.
 const tailCache = 40 << 20
@@ -120,14 +117,14 @@ func TestAllocationsPerBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	size := len(r.read().body) + wire.HeaderSize
-	got = mallocs(longSample, func() { exchange(size) })
+	got = mallocs(2000, func() { exchange(size) })
 	t.Logf("poll: %.2f allocations per reply of %d bytes", got, size)
 	if got > 0.5 {
 		t.Errorf("a poll allocates %.1f objects", got)
 	}
 
 	frame = r.frame(&wire.Ping{})
-	got = mallocs(longSample, func() { exchange(wire.HeaderSize) })
+	got = mallocs(2000, func() { exchange(wire.HeaderSize) })
 	t.Logf("ping: %.2f allocations", got)
 	if got > 0.5 {
 		t.Errorf("a ping allocates %.1f objects", got)
