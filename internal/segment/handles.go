@@ -29,7 +29,7 @@ type Handles struct {
 
 	mu         sync.Mutex
 	files      map[*seg]*handle
-	idle       list.List // of *handle without a user, most recently used first
+	idle       handle    // head of the ring of handles without a user, most recently used first; a list.List would allocate for each read
 	pinned     list.List // of *handle with unflushed bytes, most recently used first
 	indexes    map[*seg]*list.Element
 	indexLRU   list.List // of *sealedIndex
@@ -40,16 +40,26 @@ type Handles struct {
 // open until it is the least recently used one above the limit. Guarded by
 // Handles.mu.
 type handle struct {
-	f        vfs.File
-	s        *seg
-	refs     int
-	dead     bool          // close with the last user
-	idle     *list.Element // in Handles.idle, nil = it has a user
-	pinCount int           // calls of pin without their unpin: a write may pin the file again before the last flush has let go
-	pin      *Log          // whose unflushed bytes are in the file, nil = none
-	pins     *list.Element // in Handles.pinned, nil = there is no such log
+	f          vfs.File
+	s          *seg
+	refs       int
+	dead       bool          // close with the last user
+	prev, next *handle       // in Handles.idle, nil = it has a user
+	pinCount   int           // calls of pin without their unpin: a write may pin the file again before the last flush has let go
+	pin        *Log          // whose unflushed bytes are in the file, nil = none
+	pins       *list.Element // in Handles.pinned, nil = there is no such log
 
 	flushing chan struct{} // capacity 1; held during a flush, without Handles.mu
+}
+
+func (hd *handle) linkAfter(at *handle) {
+	hd.prev, hd.next = at, at.next
+	at.next.prev, at.next = hd, hd
+}
+
+func (hd *handle) unlink() {
+	hd.prev.next, hd.next.prev = hd.next, hd.prev
+	hd.prev, hd.next = nil, nil
 }
 
 type sealedIndex struct {
@@ -61,10 +71,12 @@ type sealedIndex struct {
 // so that no write error is lost; when all that may be open have some, a log
 // that opens one more has others flushed first, or left to the volume.
 func NewHandles(maxFiles int, indexBytes int64) *Handles {
-	return &Handles{
+	h := &Handles{
 		maxFiles: maxFiles, indexLimit: indexBytes,
 		files: map[*seg]*handle{}, indexes: map[*seg]*list.Element{},
 	}
+	h.idle.prev, h.idle.next = &h.idle, &h.idle
+	return h
 }
 
 // IndexBytes is the memory that the indexes take.
@@ -124,9 +136,8 @@ func (h *Handles) lookup(s *seg) *handle {
 // use adds a user to a handle; h.mu is held.
 func (h *Handles) use(hd *handle) {
 	hd.refs++
-	if hd.idle != nil {
-		h.idle.Remove(hd.idle)
-		hd.idle = nil
+	if hd.next != nil {
+		hd.unlink()
 	}
 	if hd.pins != nil {
 		h.pinned.MoveToFront(hd.pins)
@@ -150,7 +161,7 @@ func (h *Handles) release(hd *handle) {
 	case hd.dead:
 		idle = append(idle, hd.f)
 	default:
-		hd.idle = h.idle.PushFront(hd)
+		hd.linkAfter(&h.idle)
 		idle = h.excess()
 	}
 	h.mu.Unlock()
@@ -207,8 +218,8 @@ func (h *Handles) drop(s *seg) {
 	if hd != nil {
 		delete(h.files, s)
 		hd.dead = true
-		if hd.idle != nil {
-			h.idle.Remove(hd.idle)
+		if hd.next != nil {
+			hd.unlink()
 			idle = append(idle, hd.f)
 		}
 	}
@@ -220,8 +231,9 @@ func (h *Handles) drop(s *seg) {
 // closes them without the lock.
 func (h *Handles) excess() []vfs.File {
 	var idle []vfs.File
-	for len(h.files) > h.maxFiles && h.idle.Len() > 0 {
-		hd := h.idle.Remove(h.idle.Back()).(*handle)
+	for len(h.files) > h.maxFiles && h.idle.prev != &h.idle {
+		hd := h.idle.prev
+		hd.unlink()
 		delete(h.files, hd.s)
 		idle = append(idle, hd.f)
 	}

@@ -1,0 +1,11 @@
+package segment
+
+import "testing"
+
+func TestReuseOfAnIdleHandleDoesNotAllocate(t *testing.T) {
+	h, s := NewHandles(1, 0), new(seg)
+	h.release(h.add(s, nil))
+	if n := testing.AllocsPerRun(100, func() { h.release(h.lookup(s)) }); n > 0 {
+		t.Errorf("%v allocations per use", n)
+	}
+}
