@@ -76,6 +76,15 @@ const (
 	// CodeNodeDetails requests a node's configuration and disk use; the payload is a wire.NodeDetails.
 	CodeNodeDetails wire.Code = 9151
 
+	// The following carry transactions, from cluster version 11. Package route has their formats.
+
+	// CodeGrant asks a transaction's coordinator for a grant.
+	CodeGrant wire.Code = 9160
+	// CodeMarkers ends a transaction in the participants that a node leads.
+	CodeMarkers wire.Code = 9161
+	// CodeOutcome asks a coordinator what has become of a transaction.
+	CodeOutcome wire.Code = 9162
+
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170
 )

@@ -34,6 +34,23 @@ const (
 	ErrStreamEncryptionUnavailable wire.ErrorCode = 4106
 	// ErrCannotModifyRootUser means that the root user cannot be renamed or deactivated.
 	ErrCannotModifyRootUser wire.ErrorCode = 4108
+
+	// ErrProducerMismatch means that a transactional id is unknown, or has another producer id.
+	ErrProducerMismatch wire.ErrorCode = 9201
+	// ErrTransactionState means that the request contradicts the state of the producer's transaction.
+	ErrTransactionState wire.ErrorCode = 9202
+	// ErrNotInTransaction means that the participant has not been added to an open transaction, or that the transaction has ended.
+	ErrNotInTransaction wire.ErrorCode = 9203
+	// ErrTransactionBusy means that the producer's previous transaction has not completed. The request may be repeated.
+	ErrTransactionBusy wire.ErrorCode = 9204
+	// ErrStaleGrant means that a participant cannot tell whether a grant is still valid. The request may be repeated with a new one.
+	ErrStaleGrant wire.ErrorCode = 9205
+	// ErrTooManyTransactions means that a coordinator or a partition has no room for another transaction. The request may be repeated.
+	ErrTooManyTransactions wire.ErrorCode = 9206
+	// ErrTooManyParticipants means that the transaction would exceed its limit of partitions.
+	ErrTooManyParticipants wire.ErrorCode = 9207
+	// ErrOffsetConflict means that a transaction's consumer offset has been changed or prepared by someone else.
+	ErrOffsetConflict wire.ErrorCode = 9208
 )
 
 // Coarse returns the code of package wire that is closest to the given one. Codes of package wire are returned unchanged.
@@ -43,10 +60,14 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrTransientNotCommitted
 	case ErrStaleIncarnation:
 		return wire.ErrResourceNotFound
-	case ErrNotPrimary, ErrTooManyWaits:
+	case ErrNotPrimary, ErrTooManyWaits, ErrTransactionBusy, ErrStaleGrant, ErrTooManyTransactions:
 		return wire.ErrTransientNotAccepted
 	case ErrProducerSequence, ErrProducerFenced, ErrProducerUnknown, ErrProducerPartitionRequired:
 		return wire.ErrInvalidCommand
+	case ErrProducerMismatch, ErrTransactionState, ErrNotInTransaction, ErrTooManyParticipants:
+		return wire.ErrInvalidCommand
+	case ErrOffsetConflict:
+		return wire.ErrInvalidOffset
 	case ErrPartitionsLimitReached:
 		return wire.ErrTooManyPartitions
 	case ErrPartitionResizeDisabled, ErrStreamEncryptionUnavailable:

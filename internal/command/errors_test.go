@@ -7,7 +7,9 @@ import (
 )
 
 func TestCoarseYieldsOnlyCodesOfPackageWire(t *testing.T) {
-	for _, code := range []wire.ErrorCode{85, 87, 89, 90, 92, 93, 94, 95, 2022, 2023, 4103, 4104, 4105, 4106, 4108} {
+	for _, code := range []wire.ErrorCode{
+		85, 87, 89, 90, 92, 93, 94, 95, 2022, 2023, 4103, 4104, 4105, 4106, 4108, 9201, 9202, 9203, 9204, 9205, 9206, 9207, 9208,
+	} {
 		if name, _ := Describe(code); name == code.Snake() {
 			t.Errorf("code %d has no name", code)
 		}

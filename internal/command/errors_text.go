@@ -19,6 +19,14 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrReadOnlyOption:              {"read_only_option", "the option is read-only"},
 	ErrStreamEncryptionUnavailable: {"stream_encryption_unavailable", "streams cannot have their own encryption keys"},
 	ErrCannotModifyRootUser:        {"cannot_modify_root_user", "the root user cannot be renamed or deactivated"},
+	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},
+	ErrTransactionState:            {"invalid_transaction_state", "the request contradicts the state of the transaction"},
+	ErrNotInTransaction:            {"not_in_transaction", "the partition or group is not part of an open transaction"},
+	ErrTransactionBusy:             {"transaction_busy", "the producer's previous transaction has not completed"},
+	ErrStaleGrant:                  {"stale_grant", "the transaction has to be verified again"},
+	ErrTooManyTransactions:         {"too_many_transactions", "the coordinator or the partition has reached its limit of transactions"},
+	ErrTooManyParticipants:         {"too_many_participants", "the transaction has reached its limit of partitions"},
+	ErrOffsetConflict:              {"offset_conflict", "the consumer's offset has been changed by another client"},
 }
 
 // Describe returns the name of any error code in snake case, and its description.

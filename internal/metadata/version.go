@@ -156,6 +156,9 @@ const (
 
 	// Nodes ask each other to describe and change Kafka groups by their name alone. An older node does not know the calls.
 	WholeKafkaGroups Feature = 11
+
+	// Partitions and coordinators may hold transactions, markers and gaps. An older node knows neither their records nor the calls.
+	Transactions Feature = 11
 )
 
 // Version returns the cluster version that introduces f.
