@@ -111,6 +111,7 @@ type Broker struct {
 	lagging  lagging
 	leases   leases
 
+	producerIDs producerIDs
 	selfRevoked selfRevocations
 	// archiving is held while a diagnostic archive is made.
 	archiving sync.Mutex

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"encoding/binary"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -68,15 +67,4 @@ func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte
 	a.c.audit.logRequest(b.userName(a.user), equivalent, res.Index)
 	b.cfg.Router.AwaitAppliedEverywhere(a.c.ctx, res.Index)
 	return nil
-}
-
-// ReserveProducerIDs reserves [metadata.ProducerIDBlock] ids for Kafka producers, and returns the first.
-func (b *Broker) ReserveProducerIDs(ctx context.Context) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, commitWait)
-	defer cancel()
-	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpReserveProducerIDs, Node: b.cfg.Replica})
-	if res.Err != nil {
-		return 0, res.Code()
-	}
-	return int64(binary.LittleEndian.Uint64(res.Payload)), nil
 }

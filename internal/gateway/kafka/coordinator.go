@@ -60,7 +60,7 @@ func (c *conn) initProducerID(_ *broker.KafkaAccess, req *kmsg.InitProducerIDReq
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	if req.TransactionalID != nil {
 		resp.ErrorCode = codeOf(errNoTransactions)
-	} else if id, err := c.g.producerIDs.next(c.ctx, c.g.cfg.Broker); err != nil {
+	} else if id, err := c.g.cfg.Broker.NextProducerID(c.ctx); err != nil {
 		resp.ErrorCode = codeCoordinatorLoadInProgress
 	} else {
 		resp.ProducerID, resp.ProducerEpoch = id, 0

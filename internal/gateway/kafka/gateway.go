@@ -59,8 +59,7 @@ type Gateway struct {
 	apis      apiTable
 	warnings  *loglimit.Limit
 
-	producerIDs producerIDs
-	waits       *waitBudget
+	waits *waitBudget
 
 	maxBatch      int           // limits a batch both as it is stored and unpacked
 	decompressing chan struct{} // a semaphore that bounds the memory of batch validation
