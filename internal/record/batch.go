@@ -42,6 +42,7 @@ const (
 	dataKindPacked     = 2               // a Kafka batch
 	dataKindKept       = 3               // messages that survived compaction
 	dataKindCompressed = compressed.Kind // an Iggy batch whose frames are compressed
+	dataKindMarker     = 5               // the end of a transaction, or a gap
 	dataKinds          = 16              // kinds up to here are reserved for newer releases
 
 	versionPlain     = 1
@@ -50,6 +51,7 @@ const (
 	stampData   = DataKindBatch | versionPlain<<16
 	stampPacked = dataKindPacked | versionPlain<<16
 	stampKept   = dataKindKept | versionPlain<<16
+	stampMarker = dataKindMarker | versionPlain<<16
 )
 
 // Layout of the header of a frame, which holds one message of an Iggy batch.
@@ -79,7 +81,7 @@ func IsStamped(header []byte) bool {
 func DataKind(header []byte) uint16 { return le.Uint16(header[offStampKind:]) }
 
 // IsNewerKind reports whether a data record has a kind that this release does not know.
-func IsNewerKind(header []byte) bool { return DataKind(header) > dataKindCompressed }
+func IsNewerKind(header []byte) bool { return DataKind(header) > dataKindMarker }
 
 // BaseOffset returns the offset of the first message of a data batch.
 func BaseOffset(header []byte) uint64 { return le.Uint64(header[offBaseOffset:]) }
@@ -98,7 +100,7 @@ type Origin struct {
 	Request uint64
 	// User is the authenticated user.
 	User uint32
-	// Flags is stored and not interpreted.
+	// Flags is stored as it is. Its lowest bit belongs to PutTransaction.
 	Flags uint32
 }
 
@@ -157,6 +159,7 @@ func PutExportHeader(dst, header []byte) {
 		compressed.FieldsOf(header).Put(dst)
 	} else {
 		copy(dst[offMaxTimestamp:packedFieldsEnd], header[offMaxTimestamp:])
+		le.PutUint64(dst[offNumber:], 0)
 	}
 }
 

@@ -9,7 +9,7 @@
 //   - A data record is a header of [HeaderSize] bytes and a body, and takes a range of offsets. The body is the frames of an Iggy batch,
 //     those frames compressed, a Kafka batch (a packed record, packed.go), or messages that survived compaction (a kept record, kept.go).
 //     The header is that of Iggy's wire batch, with a stamp in the bytes that the protocol reserves. So a batch is stored without being
-//     re-encoded, and served by clearing the stamp.
+//     re-encoded, and served by clearing the stamp. A marker (transaction.go) is a data record without a body.
 //   - A control record is a header of [ControlHeaderSize] bytes and a body for the state machine, and takes no offsets. See [Kind].
 //
 // A segment is a segment header followed by records. A [State] describes the boundary between two records, and a [Scanner] moves from

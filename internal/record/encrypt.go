@@ -104,10 +104,10 @@ func (k *Keys) IDs() []KeyID { return k.ids }
 // Begin enables Encrypt, and requires a key. Call it only once all replicas support encrypted batches.
 func (k *Keys) Begin() { k.on.Store(true) }
 
-// Encrypt encrypts a stamped batch in place, and does nothing before Begin. It authenticates the wire fields and the origin, so it must
-// come after they are written. It does not authenticate the term, index and chain values, which the log adds later.
+// Encrypt encrypts a stamped batch in place, and does nothing before Begin or to a marker. It authenticates the wire fields and the
+// origin, so it must come after they are written. It does not authenticate the term, index and chain values, which the log adds later.
 func (k *Keys) Encrypt(batch []byte) {
-	if k == nil || !k.on.Load() {
+	if k == nil || !k.on.Load() || IsMarker(batch) {
 		return
 	}
 	n := k.count.Add(1)

@@ -35,10 +35,18 @@ const (
 	KindForgetProducers Kind = 9
 	// KindKept holds a kept record of a compaction pass.
 	KindKept Kind = 11
+	// KindEndTransaction ends a transaction that has no batch in the partition.
+	KindEndTransaction Kind = 12
+	// KindAbortIndex lists aborted transactions, which then leave the applied state.
+	KindAbortIndex Kind = 13
+	// KindPrepareOffset is a consumer offset that the commit of a transaction stores.
+	KindPrepareOffset Kind = 14
 	// KindMetadata is a command of the metadata group.
 	KindMetadata Kind = 16
 	// KindCoordinator is a record of a coordinator of Kafka consumer groups.
 	KindCoordinator Kind = 17
+	// KindCoordinatorFlushed is KindCoordinator, but each replica flushes it before it acknowledges it.
+	KindCoordinatorFlushed Kind = 18
 )
 
 // String is the name of the kind.
@@ -66,10 +74,18 @@ func (k Kind) String() string {
 		return "forget-producers"
 	case KindKept:
 		return "kept"
+	case KindEndTransaction:
+		return "end-transaction"
+	case KindAbortIndex:
+		return "abort-index"
+	case KindPrepareOffset:
+		return "prepare-offset"
 	case KindMetadata:
 		return "metadata"
 	case KindCoordinator:
 		return "coordinator"
+	case KindCoordinatorFlushed:
+		return "coordinator-flushed"
 	default:
 		return "unknown"
 	}

@@ -37,6 +37,9 @@ type Header struct {
 	UnpackedLength     uint32 // of a packed or compressed record: its length as a plain Iggy batch
 	Packed, Compressed bool
 	EndsImage          bool // it is the last kept record of a restored image, which also ends its segment
+	Marker             bool // it has no messages: it ends a transaction, or is a gap
+	Transactional      bool // it is a batch of a transaction of Producer
+	Producer           int64
 
 	// Control records only.
 	BodyLength int64
@@ -104,6 +107,7 @@ func parseControlHeader(b []byte) (h Header, reason string) {
 
 // DataHeader decodes the header of a data record without verifying it. In the data of an entry, term, index and chain values are zero.
 func DataHeader(b []byte) Header {
+	producer, _, transactional := TransactionOf(b)
 	return Header{
 		Kind:           KindData,
 		Length:         int64(le.Uint64(b[offBatchLength:])),
@@ -118,6 +122,9 @@ func DataHeader(b []byte) Header {
 		Packed:         IsPacked(b),
 		Compressed:     compressed.Is(b),
 		EndsImage:      endsImage(b),
+		Marker:         IsMarker(b),
+		Transactional:  transactional,
+		Producer:       producer.ID,
 	}
 }
 

@@ -88,6 +88,7 @@ func StampPacked(record []byte, digest Digest, at Position, user uint32) {
 	le.PutUint64(record[offRequest:], 0)
 	le.PutUint32(record[offUser:], user)
 	clear(record[offFlags:offMaxTimestamp])
+	le.PutUint64(record[offNumber:], 0)
 	clear(record[packedFieldsEnd:HeaderSize])
 	be.PutUint64(record[HeaderSize:], at.Offset)
 	be.PutUint32(record[HeaderSize+kafkaLeaderEpoch:], uint32(LeaderEpoch(at.Term)))

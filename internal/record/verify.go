@@ -19,6 +19,10 @@ func VerifyBody(b []byte, h *Header, scratch *[]byte) (reason string) {
 			return "encrypted body does not match its checksum"
 		}
 	case IsNewerKind(b): // its checksum is unknown; it is never applied or served
+	case h.Marker:
+		if !VerifyMarker(b) {
+			return "marker is malformed"
+		}
 	case IsKept(b):
 		if keptChecksum(b) != le.Uint64(b[offChecksum:]) {
 			return "kept record does not match its checksum"

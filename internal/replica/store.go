@@ -64,8 +64,8 @@ func (g *Group) storeNext() {
 		return
 	}
 	reconfigures := g.mover.noteAppend(m.Entries)
-	flush := g.cfg.Persisted && len(m.Entries) > 0 || g.cfg.PersistControl && slices.ContainsFunc(m.Entries, func(e *raftpb.Entry) bool {
-		return e.GetType() == raftpb.EntryNormal && isControl(e.Data)
+	flush := g.cfg.Persisted && len(m.Entries) > 0 || slices.ContainsFunc(m.Entries, func(e *raftpb.Entry) bool {
+		return e.GetType() == raftpb.EntryNormal && g.flushesEntry(e.Data)
 	}) || reconfigures
 	var w *segment.Write
 	// The usual case needs no job. With one before it, this write would overtake it; with a vote, entries would be acknowledged in a term
@@ -271,11 +271,19 @@ func (g *Group) hasSpaceFor(m *raftpb.Message) bool {
 // messageBytes returns the size of the entries that carry messages: batches, and the kept records of compaction.
 func messageBytes(entries []*raftpb.Entry) (n int64) {
 	for _, e := range entries {
-		if e.GetType() == raftpb.EntryNormal && (!isControl(e.Data) || record.KindOf(e.Data) == record.KindKept) {
+		if e.GetType() == raftpb.EntryNormal && carriesMessages(e.Data) {
 			n += int64(len(e.Data))
 		}
 	}
 	return n
+}
+
+// carriesMessages is false for the marker of a transaction, which must be written on a full disk too.
+func carriesMessages(data []byte) bool {
+	if isControl(data) {
+		return record.KindOf(data) == record.KindKept
+	}
+	return !record.IsMarker(data) || record.IsGap(data)
 }
 
 // stall holds the group's writes until there is free disk space. Raft is not told of them, so none is acknowledged, and new requests are
@@ -306,6 +314,11 @@ func (g *Group) deliver(m *raftpb.Message) {
 
 // isControl tells a control entry of the Machine.
 func isControl(data []byte) bool { return len(data) > 0 && record.KindOf(data) != record.KindData }
+
+// flushesEntry reports whether an entry of the Machine is flushed although the group is not persisted.
+func (g *Group) flushesEntry(data []byte) bool {
+	return isControl(data) && (g.cfg.PersistControl || record.KindOf(data) == record.KindCoordinatorFlushed)
+}
 
 // voting reports whether the votes writer has a job of the group.
 func (g *Group) voting() bool {

@@ -54,9 +54,9 @@ var alone = map[string][]string{
 	"internal/compressed":   {"wire", "internal/bubble"},
 	"internal/schema":       {"wire"},
 	"wire":                  {},
-	"internal/record":       {"wire", "internal/compressed"},
-	"internal/segment":      {"wire", "internal/compressed", "internal/journal", "internal/record", "internal/reader", "internal/vfs"},
-	"internal/reader":       {"internal/compressed", "internal/record"},
+	"internal/record":       {"wire", "internal/compressed", "internal/txn"},
+	"internal/segment":      {"wire", "internal/txn", "internal/compressed", "internal/journal", "internal/record", "internal/reader", "internal/vfs"},
+	"internal/reader":       {"internal/compressed", "internal/record", "internal/txn"},
 }
 
 type listed struct {
