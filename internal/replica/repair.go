@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -147,16 +148,17 @@ func (r *repairer) repairFile(ctx context.Context, log *segment.Log, file string
 	return len(found), errors.Join(errs...)
 }
 
-// repairRange tries each other replica once. It returns ErrNoCopy only if all of them answered.
+// repairRange tries each other replica once. It returns ErrNoCopy only if all of them answered, apart from those that are dead or no
+// longer assigned: a suspended replica applies no membership change, so its configuration names them for ever.
 func (r *repairer) repairRange(ctx context.Context, d *segment.CorruptRange) error {
 	var errs []error
-	nowhere := true
+	nowhere, awaited := true, r.files.otherReplicas()
 	for _, node := range r.members.Load().Peers() {
 		err := r.repairFrom(ctx, node, d)
 		if err == nil || snapshot.IsLocal(err) || ctx.Err() != nil {
 			return err
 		}
-		nowhere = nowhere && snapshot.IsMissing(err)
+		nowhere = nowhere && (snapshot.IsMissing(err) || !slices.Contains(awaited, node))
 		errs = append(errs, err)
 	}
 	if nowhere {

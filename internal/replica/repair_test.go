@@ -11,9 +11,11 @@ import (
 
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/virtualtime"
 )
 
 // untouched checks that a replica was mended where it was: nothing was set aside or copied whole.
@@ -188,6 +190,40 @@ func testNobodyHasIt(t *testing.T) {
 	d.boot(victim)
 	f.send(5, 10)
 	d.waitEqual(upTo(f.next))
+}
+
+// A suspended replica applies no membership change, so its configuration names a removed replica for ever.
+func TestRepairDoesNotWaitForRemovedReplicas(t *testing.T) {
+	for _, how := range []string{"dead", "unassigned"} {
+		t.Run(how, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				d := newDoubtCluster(t, 5, withData(16<<10, 100))
+				f := &filler{t: t, c: d.cluster}
+				f.send(50, 500)
+				d.waitEqual(upTo(f.next))
+				followers := d.others(d.leader())
+				victim, removed := followers[0], followers[1]
+				s := victim.g.Log().Segments()[0]
+				d.kill(victim)
+				hurtFile(t, victim.fs, s.File, 64+20)
+				f.send(300, 500)
+				f.trimmed(s.LastIndex)
+				d.kill(removed)
+				d.nodes = d.others(removed)
+				d.boot(victim)
+				assignment := membership.Assignment{Dead: []uint64{removed.id}}
+				if how == "unassigned" {
+					ids := slices.DeleteFunc([]uint64{1, 2, 3, 4, 5}, func(id uint64) bool { return id == removed.id })
+					assignment = membership.Assignment{Epoch: 1, Voters: ids, Replicas: ids}
+				}
+				if err := victim.g.Mover().Assign(assignment); err != nil {
+					t.Fatal(err)
+				}
+				f.send(5, 10)
+				d.waitEqual(upTo(f.next))
+			})
+		})
+	}
 }
 
 // loseOldest deletes the oldest file of the first node, and the others lose power, with the last values that were sent.
