@@ -55,7 +55,7 @@ var alone = map[string][]string{
 	"internal/schema":       {"wire"},
 	"wire":                  {},
 	"internal/record":       {"wire", "internal/compressed", "internal/txn"},
-	"internal/segment":      {"wire", "internal/txn", "internal/compressed", "internal/journal", "internal/record", "internal/reader", "internal/vfs"},
+	"internal/segment":      {"wire", "internal/compressed", "internal/journal", "internal/record", "internal/reader", "internal/vfs"},
 	"internal/reader":       {"internal/compressed", "internal/record", "internal/txn"},
 }
 
