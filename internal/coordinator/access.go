@@ -14,7 +14,7 @@ const maxGroupUsers = 8
 // Caller is the user of a request.
 type Caller struct {
 	User User
-	// Manager may use every group.
+	// Manager may use every group and transactional id.
 	Manager bool
 	// Check reports whether the topic of an offset still exists, purged or not, and whether the user may poll it.
 	Check func(Key) (exists, allowed bool)
@@ -122,6 +122,11 @@ func (l *Leader) authorizeDelete(who Caller, id string) error {
 	}
 	for topic, t := range g.topics {
 		if exists, allowed := who.Check(t.key(topic)); t.offsets > 0 && exists && !allowed {
+			return ErrUnauthorized
+		}
+	}
+	for _, k := range g.pendingKeys() {
+		if exists, allowed := who.Check(k); exists && !allowed {
 			return ErrUnauthorized
 		}
 	}

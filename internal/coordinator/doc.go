@@ -1,10 +1,15 @@
-// Package coordinator is the state machine of a coordinator, a Raft group that holds Kafka consumer groups and their committed offsets.
-// It has no clock and does no I/O.
+// Package coordinator is the state machine of a coordinator, a Raft group that holds Kafka consumer groups with their committed offsets,
+// and transactional ids. It has no clock and does no I/O.
 //
 // The replicated state (state.go) has each group's latest generation and its offsets, and changes by the records of record.go. The
 // [Leader] keeps joins, syncs and heartbeats in memory. It logs a generation before it answers JoinGroup, and the assignment before it
 // answers SyncGroup, so its successor continues with the same members and only restarts their timers. Subscriptions and assignments are
 // opaque, except for the topics of a static consumer; cooperative rebalancing and other protocol types need nothing from the coordinator.
+//
+// A transactional id (transaction_state.go) has a producer and at most one open transaction. Replies and markers come from applied state
+// only. A request that meets a record in flight, or a transaction whose markers are pending, is held (hold.go). Applying a record repeats
+// the leader's checks, because one whose outcome was unknown may still precede it: the first decision wins. A coordinator is also a
+// participant, in the transactions that commit offsets of its groups (pending_offsets.go).
 //
 // Times are durations since 1970.
 package coordinator

@@ -1,6 +1,10 @@
 package coordinator
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/whippetmq/whippet/wire"
+)
 
 // The errors of a [Leader]. Each has a code in Kafka's protocol.
 var (
@@ -21,4 +25,25 @@ var (
 	ErrFencedInstance        = errors.New("another member has taken over the instance id")
 	ErrIllegalGeneration     = errors.New("the generation is not the current one")
 	ErrRebalancing           = errors.New("the group is rebalancing")
+
+	ErrInvalidTransactionalID = errors.New("a transactional id must have 1 to 1,024 bytes of UTF-8")
 )
+
+// ErrStaleConnection refuses a request that its client may have given up. The connection must be closed.
+var ErrStaleConnection = errors.New("the producer has since used a newer connection")
+
+// errNothingPending is the result of a marker that has found no pending offsets.
+var errNothingPending = errors.New("the transaction has no pending offsets")
+
+// Code returns the code for an error of a request on a transactional id. Most of those errors are codes of package command already.
+func Code(err error) (code wire.ErrorCode) {
+	switch {
+	case err == nil, errors.As(err, &code):
+		return code
+	case errors.Is(err, ErrNotCoordinator):
+		return wire.ErrTransientNotAccepted
+	case errors.Is(err, ErrInvalidTransactionalID):
+		return wire.ErrInvalidCommand
+	}
+	return wire.ErrTransientNotCommitted // the record may yet be applied
+}

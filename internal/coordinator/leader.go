@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/txn"
 )
 
 // Limits of one coordinator.
@@ -40,6 +41,24 @@ type Leader struct {
 	outbox     []*Write
 	unfinished int            // the size of the writes without an outcome
 	widening   map[string]int // by group, how many of them commit for a topic without offsets
+
+	transactionTerm
+}
+
+// transactionTerm is what a leader keeps for transactions, besides each id's termState.
+type transactionTerm struct {
+	began      time.Duration
+	inherited  txn.Number // the highest of earlier terms
+	lastNumber txn.Number // the highest that has been proposed
+
+	changing  map[string]*recordsInFlight
+	reserved  int // the memory that those records will take
+	held      map[string][]heldRequest
+	heldBytes int
+
+	due        []DueMarkers
+	incomplete map[txn.Number]bool // the transactions whose completion has to be logged again
+	markers    recentMarkers       // those that have arrived for pending offsets
 }
 
 // newLeader continues the logged generations. Each member gets a full session timeout to find the new coordinator.
@@ -51,6 +70,8 @@ func newLeader(m *Machine, now time.Duration) *Leader {
 			l.activate(id, stored.owner).account()
 		}
 	}
+	l.began, l.changing, l.held, l.incomplete = now, map[string]*recordsInFlight{}, map[string][]heldRequest{}, map[txn.Number]bool{}
+	l.inheritTransactions()
 	return l
 }
 
@@ -63,6 +84,9 @@ func (l *Leader) resign() {
 		}
 		g.releaseWaiters(ErrNotCoordinator)
 	}
+	for id := range l.held {
+		l.failHeld(id, ErrNotCoordinator)
+	}
 	for len(l.outbox) > 0 {
 		w := l.outbox[0]
 		l.outbox = l.outbox[1:]
@@ -70,17 +94,21 @@ func (l *Leader) resign() {
 	}
 }
 
-// Tick enforces the timeouts of sessions and rebalances. It returns false if none is running.
+// Tick enforces the timeouts of sessions, rebalances, transactions and held requests. It returns false if none is running.
 func (l *Leader) Tick() bool {
 	for _, g := range l.active {
 		g.tick()
 	}
-	return len(l.active) > 0
+	return l.tickTransactions() || len(l.active) > 0
 }
 
 // log queues a record. done runs once the record has been applied, or has failed.
 func (l *Leader) log(r logRecord, done func(error)) {
-	w := &Write{l, r.append(record.AppendControl(nil, record.KindCoordinator, nil)), done}
+	kind := record.KindCoordinator
+	if r.flush {
+		kind = record.KindCoordinatorFlushed
+	}
+	w := &Write{l, r.append(record.AppendControl(nil, kind, nil)), done}
 	l.outbox = append(l.outbox, w)
 	l.unfinished += len(w.data) + writeOverhead
 	l.machine.cfg.Notify()

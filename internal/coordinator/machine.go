@@ -13,13 +13,16 @@ import (
 
 // Config configures a Machine. Its functions must not block.
 type Config struct {
-	Notify func()             // called when the leader needs [Leader.Tick] or has Writes
+	Notify func()             // called when the leader needs [Leader.Tick] or has Writes or Markers
 	Lost   func(index uint64) // called for an entry that is skipped because no replica has an intact copy
 	Budget *Budget            // may be nil
 	Clock  clock.Clock        // for the timestamps and the expiry of records; nil = the time that Do is given
+	Index  int                // the coordinator's number
+	// UserExists reports false for a user who has certainly been deleted, which frees that user's transactional ids. nil = all exist.
+	UserExists func(User) bool
 }
 
-// Machine is the [replica.Machine] of a coordinator. Do and Writes may be called from any goroutine.
+// Machine is the [replica.Machine] of a coordinator. Do, Writes and Markers may be called from any goroutine.
 type Machine struct {
 	cfg Config
 
@@ -27,7 +30,8 @@ type Machine struct {
 	budget  *Budget // nil after Close
 	state   *state
 	leading bool
-	leader  *Leader // created by the first Do of a term
+	leader  *Leader          // created by the first Do of a term
+	decided TransactionStats // only the counters
 }
 
 var _ replica.Machine = (*Machine)(nil)
@@ -35,7 +39,7 @@ var _ replica.Machine = (*Machine)(nil)
 // New returns an empty machine.
 func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg, budget: cfg.Budget, state: newState()}
-	m.state.size.chargeTo(m.budget)
+	m.state.chargeTo(m.budget)
 	return m
 }
 
@@ -44,7 +48,7 @@ func (m *Machine) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.budget = nil
-	if m.state.size.chargeTo(nil); m.leader != nil {
+	if m.state.chargeTo(nil); m.leader != nil {
 		m.leader.activeSize.chargeTo(nil)
 	}
 }
@@ -152,7 +156,7 @@ func (m *Machine) Apply(e record.Entry, rs []replica.Request) error {
 		m.cfg.Lost(e.Index)
 		return nil // later records do not depend on it; the group keeps its earlier state
 	}
-	if kind != record.KindCoordinator {
+	if kind != record.KindCoordinator && kind != record.KindCoordinatorFlushed {
 		return fmt.Errorf("coordinator entry %d has kind %d: %w", e.Index, kind, replica.ErrUnknownEntry)
 	}
 	r, err := decodeRecord(body)
@@ -161,9 +165,16 @@ func (m *Machine) Apply(e record.Entry, rs []replica.Request) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.apply(r)
+	refusal := m.state.apply(r)
+	observed := m.leader != nil && r.kind.ofTransactionalID()
+	if observed && refusal == nil {
+		m.leader.observe(r)
+	}
 	for _, w := range rs {
-		w.(*Write).finish(nil)
+		w.(*Write).finish(refusal)
+	}
+	if observed && len(rs) == 0 {
+		m.leader.resumeHeld(r.group)
 	}
 	return nil
 }
@@ -186,9 +197,9 @@ func (m *Machine) Restore(_ *segment.Log, checkpoint []byte, _ uint64) error {
 	if err == nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.state.size.chargeTo(nil)
+		m.state.chargeTo(nil)
 		*m.state = *s
-		m.state.size.chargeTo(m.budget)
+		m.state.chargeTo(m.budget)
 	}
 	return err
 }

@@ -115,8 +115,10 @@ func (l *Leader) DeleteOffsets(who Caller, group string, keys []Key, reply func(
 	l.log(logRecord{kind: recordDeleteOffsets, group: group, user: who.User, time: l.timestamp(), keys: keys}, reply)
 }
 
-// Expire deletes void offsets, and the offsets and groups whose retention has passed. What fails is left for the next call.
+// Expire deletes void offsets, and the offsets, groups and transactional ids whose retention has passed. What fails is left for the next
+// call.
 func (l *Leader) Expire(void func(Key) bool) {
+	l.expireTransactionalIDs()
 	ignore := func(error) {}
 	offsetCutoff, groupCutoff := l.cutoff(OffsetRetention), l.cutoff(groupRetention)
 	for id, g := range l.state.groups {
@@ -124,10 +126,10 @@ func (l *Leader) Expire(void func(Key) bool) {
 			return
 		}
 		cutoff, expired := offsetCutoff, false
-		if len(g.offsets) == 0 {
+		if len(g.offsets)+len(g.pending) == 0 {
 			cutoff, expired = groupCutoff, true
 		}
-		var keys []Key
+		keys := slices.DeleteFunc(g.pendingKeys(), func(k Key) bool { return !void(k) })
 		for _, o := range g.offsets {
 			if expired = expired || o.committed < cutoff; void(o.Key) {
 				keys = append(keys, o.Key)

@@ -22,9 +22,20 @@ const (
 	recordDeleteOffsets
 	recordDeleteGroup
 	recordExpire
+	recordInit
+	recordAdd
+	recordDecide
+	recordComplete
+	recordForget
+	recordPendingOffsets
+	recordEndOffsets
 )
 
-const checkpointFormat = 1
+const (
+	checkpointFormat = 1
+	// transactionsFormat is written only if there is transaction state, so that older releases can read all other checkpoints.
+	transactionsFormat = 2
+)
 
 var (
 	le = binary.LittleEndian
@@ -32,21 +43,23 @@ var (
 	errCorrupt = errors.New("coordinator record is corrupt")
 )
 
-// logRecord is a change of one group.
+// logRecord is a change of one group or transactional id.
 type logRecord struct {
 	kind  recordKind
 	group string
 	user  User          // becomes the owner of a group that has none
-	time  time.Duration // of the change; the cutoff of recordExpire
+	time  time.Duration // of the change; the cutoff of recordExpire; the last use for recordForget
+	flush bool          // replicas flush the record before they acknowledge it; not part of its body
 
 	generation Generation // of recordGeneration
-	offsets    []Offset   // of recordCommit
+	offsets    []Offset   // of recordCommit and recordPendingOffsets
 	keys       []Key      // of recordDeleteOffsets
+	transactionFields
 }
 
 func (r *logRecord) append(dst []byte) []byte {
 	dst = appendBytes(append(dst, byte(r.kind)), r.group)
-	dst = appendTime(le.AppendUint64(le.AppendUint32(dst, r.user.ID), r.user.CreatedAt), r.time)
+	dst = appendTime(appendUser(dst, r.user), r.time)
 	switch r.kind {
 	case recordGeneration:
 		dst = appendGeneration(dst, &r.generation)
@@ -54,6 +67,8 @@ func (r *logRecord) append(dst []byte) []byte {
 		dst = appendList(dst, r.offsets, appendOffset)
 	case recordDeleteOffsets:
 		dst = appendList(dst, r.keys, appendKey)
+	default:
+		dst = r.appendTransactionFields(dst)
 	}
 	return dst
 }
@@ -61,11 +76,7 @@ func (r *logRecord) append(dst []byte) []byte {
 func appendGeneration(dst []byte, g *Generation) []byte {
 	dst = le.AppendUint32(dst, uint32(g.Number))
 	dst = appendBytes(appendBytes(appendBytes(dst, g.ProtocolType), g.Protocol), g.Leader)
-	assigned := byte(0)
-	if g.Assigned {
-		assigned = 1
-	}
-	return appendList(append(dst, assigned), g.Members, appendMember)
+	return appendList(appendFlag(dst, g.Assigned), g.Members, appendMember)
 }
 
 func appendMember(dst []byte, m Member) []byte {
@@ -84,6 +95,17 @@ func appendOffset(dst []byte, o Offset) []byte {
 	return appendTime(appendBytes(dst, o.Metadata), o.committed)
 }
 
+func appendUser(dst []byte, u User) []byte {
+	return le.AppendUint64(le.AppendUint32(dst, u.ID), u.CreatedAt)
+}
+
+func appendFlag(dst []byte, set bool) []byte {
+	if set {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
+
 func appendTime(dst []byte, t time.Duration) []byte { return le.AppendUint64(dst, uint64(t)) }
 
 func appendBytes[T string | []byte](dst []byte, b T) []byte {
@@ -98,15 +120,19 @@ func appendList[T any](dst []byte, list []T, appendElement func([]byte, T) []byt
 	return dst
 }
 
-// appendCheckpoint encodes the state as the records that rebuild it.
+// appendCheckpoint encodes the transactional ids, and the groups as the records that rebuild them.
 func (s *state) appendCheckpoint(dst []byte) []byte {
-	dst = append(dst, checkpointFormat)
+	if s.transactions.last != 0 || len(s.transactions.byID) > 0 || len(s.pending) > 0 {
+		dst = s.transactions.append(append(dst, transactionsFormat))
+	} else {
+		dst = append(dst, checkpointFormat)
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
 		r := logRecord{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, offsets: g.sortedOffsets()}
 		dst = g.appendAccess(r.append(dst), id)
 		r.kind = recordCommit
-		dst = r.append(dst)
+		dst = s.appendPending(r.append(dst), id, g)
 	}
 	return dst
 }
@@ -116,15 +142,20 @@ func decodeCheckpoint(data []byte) (*state, error) {
 	if len(data) == 0 {
 		return s, nil
 	}
-	if data[0] != checkpointFormat {
+	if data[0] != checkpointFormat && data[0] != transactionsFormat {
 		return nil, fmt.Errorf("coordinator checkpoint format %d: %w", data[0], replica.ErrUnknownEntry)
 	}
-	for d := newDecoder(data[1:]); len(d.Rest()) > 0; {
-		r := d.record()
-		if !d.OK() {
-			return nil, d.Err()
+	d := newDecoder(data[1:])
+	if data[0] == transactionsFormat {
+		d.transactionTable(&s.transactions)
+	}
+	for d.OK() && len(d.Rest()) > 0 {
+		if r := d.record(); d.OK() && s.apply(r) != nil {
+			d.Failf("a record of kind %d does not apply", r.kind)
 		}
-		s.apply(r)
+	}
+	if !d.OK() {
+		return nil, d.Err()
 	}
 	return s, nil
 }
@@ -144,6 +175,7 @@ func newDecoder(data []byte) *decoder {
 }
 
 func (d *decoder) time() time.Duration { return time.Duration(d.U64()) }
+func (d *decoder) user() User          { return User{d.U32(), d.U64()} }
 func (d *decoder) string() string      { return string(d.Take(int(d.U32()))) }
 func (d *decoder) bytes() []byte       { return append([]byte(nil), d.Take(int(d.U32()))...) }
 
@@ -156,10 +188,10 @@ func decodeList[T any](d *decoder, element func() T) (list []T) {
 
 func (d *decoder) record() *logRecord {
 	r := &logRecord{kind: recordKind(d.U8())}
-	if r.kind > recordExpire {
+	if r.kind > recordEndOffsets {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}
-	r.group, r.user, r.time = d.string(), User{d.U32(), d.U64()}, d.time()
+	r.group, r.user, r.time = d.string(), d.user(), d.time()
 	switch r.kind {
 	case 0:
 		d.Failf("kind 0")
@@ -169,6 +201,8 @@ func (d *decoder) record() *logRecord {
 		r.offsets = decodeList(d, d.offset)
 	case recordDeleteOffsets:
 		r.keys = decodeList(d, d.key)
+	default:
+		d.transactionFields(r)
 	}
 	return r
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/txn"
 )
 
 // User identifies a user. Ids are reused; the time of creation is not.
@@ -101,9 +103,10 @@ type storedGroup struct {
 	changed    time.Duration // when the generation was logged, or the group created
 	generation Generation
 	offsets    map[Partition]Offset
-	topics     map[topicID]groupTopic // with owner and users, they decide who may use the group
-	users      []User                 // the latest others who have committed, in the order of their first commit
-	size       int                    // as included in state.size
+	pending    map[Partition][]pendingOffset // in the order of the log; nil if there are none
+	topics     map[topicID]groupTopic        // with owner and users, they decide who may use the group
+	users      []User                        // the latest others who have committed, in the order of their first commit
+	size       int                           // as included in state.size
 }
 
 func (g *storedGroup) sortedOffsets() []Offset {
@@ -118,6 +121,9 @@ type state struct {
 	byTopic map[topicID][]offsetRef
 	// byAssignedTopic is the same for assignments: group ids by Kafka topic name. It is discarded with any generation.
 	byAssignedTopic map[string][]string
+
+	transactions transactionTable
+	pending      map[txn.Number]*pendingTransaction // an index of the groups' pending offsets
 }
 
 type topicID struct{ stream, topic uint32 }
@@ -142,11 +148,31 @@ func (s *state) offsetsIn(t topicID) []offsetRef {
 	return s.byTopic[t]
 }
 
-func newState() *state { return &state{groups: map[string]*storedGroup{}} }
+func newState() *state {
+	return &state{groups: map[string]*storedGroup{}, transactions: newTransactionTable(), pending: map[txn.Number]*pendingTransaction{}}
+}
 
-func (s *state) apply(r *logRecord) {
+// chargeTo moves the state's memory to another budget, or to none.
+func (s *state) chargeTo(b *Budget) {
+	s.size.chargeTo(b)
+	s.transactions.size.chargeTo(b.forTransactions())
+}
+
+// apply returns an error, for the record's request, if the record has had no effect.
+func (s *state) apply(r *logRecord) error {
+	switch {
+	case r.kind.ofTransactionalID():
+		return s.transactions.apply(r)
+	case r.kind == recordEndOffsets:
+		return s.endPending(r)
+	}
+	s.applyToGroup(r)
+	return nil
+}
+
+func (s *state) applyToGroup(r *logRecord) {
 	g := s.groups[r.group]
-	creates := r.kind == recordGeneration || r.kind == recordCommit
+	creates := r.kind == recordGeneration || r.kind == recordCommit || r.kind == recordPendingOffsets
 	if g == nil {
 		if !creates {
 			return
@@ -166,10 +192,17 @@ func (s *state) apply(r *logRecord) {
 	case recordCommit:
 		g.addUser(r.user)
 		for _, o := range r.offsets {
+			s.supersedePending(g, o.Key)
 			s.putOffset(g, o)
+		}
+	case recordPendingOffsets:
+		g.addUser(r.user)
+		for _, o := range r.offsets {
+			s.addPending(g, r.producer, pendingOffset{o, r.number})
 		}
 	case recordDeleteOffsets:
 		for _, k := range r.keys {
+			s.supersedePending(g, k)
 			if g.offsets[k.Partition].Incarnation <= k.Incarnation {
 				s.deleteOffset(g, k.Partition)
 			}
@@ -200,7 +233,7 @@ func (s *state) expire(id string, cutoff time.Duration) {
 			s.releaseTopic(g, topic)
 		}
 	}
-	if len(g.offsets) == 0 {
+	if len(g.offsets)+len(g.pending) == 0 {
 		s.deleteGroup(id)
 	}
 }
@@ -237,6 +270,9 @@ func (s *state) deleteOffset(g *storedGroup, p Partition) {
 
 func (s *state) deleteGroup(id string) {
 	g := s.groups[id]
+	for p := range g.pending {
+		s.dropPending(g, p, func(int, pendingOffset) bool { return true })
+	}
 	s.grow(g, -g.size)
 	delete(s.groups, id)
 	s.byTopic, s.byAssignedTopic = nil, nil

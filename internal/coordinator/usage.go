@@ -6,7 +6,7 @@ import (
 	"github.com/whippetmq/whippet/internal/memory"
 )
 
-// usage counts memory by the owner of the groups that hold it.
+// usage counts memory by the owner of the groups or transactional ids that hold it.
 type usage struct {
 	total   int
 	byOwner map[User]int
@@ -24,11 +24,29 @@ func (u *usage) add(owner User, bytes int) {
 	u.budget.add(owner, bytes)
 }
 
-// fits reports whether a group may grow. An owner may hold only as much as it leaves free, so the first can take half of the limit, the
-// second a quarter, and so on. Only the total limits a restore, whose groups had many owners.
-func (u *usage) fits(owner User, growth, limit int) bool {
+// share is how many times the free memory an owner may hold.
+type share int
+
+const (
+	// fairShare lets the first owner take half of a limit, the second a quarter, and so on.
+	fairShare share = 1
+	// workingShare is for what lasts only as long as a transaction, so that an owner at its limit can still run transactions.
+	workingShare share = 2
+)
+
+// admits reports whether an owner's usage may grow. Only the total limits a restore, whose groups had many owners.
+func (u *usage) admits(owner User, growth, limit int, s share) bool {
 	free := limit - u.total - growth
-	return free >= 0 && (owner == nobody || u.byOwner[owner]+growth <= free) && u.budget.fits(owner, growth)
+	return free >= 0 && (owner == nobody || u.byOwner[owner]+growth <= int(s)*free) && u.budget.admits(owner, growth, s)
+}
+
+// fits is admits with the fair share, for a request that is otherwise refused.
+func (u *usage) fits(owner User, growth, limit int) bool {
+	fits := u.admits(owner, growth, limit, fairShare)
+	if !fits {
+		u.budget.countRefusal(owner, growth, fairShare)
+	}
+	return fits
 }
 
 // chargeTo moves the usage from its budget to another one, or to none.
@@ -42,14 +60,27 @@ func (u *usage) chargeTo(b *Budget) {
 
 // Budget limits the memory of all coordinators of a node, as usage does that of one. It is safe for concurrent use; nil has no limit.
 type Budget struct {
-	account *memory.Account
+	account      *memory.Account
+	limit        int
+	transactions *Budget // the part for transactional ids, which charges this budget in turn
 
 	mu   sync.Mutex
 	used usage
 }
 
 // NewBudget returns a budget that charges an account.
-func NewBudget(account *memory.Account) *Budget { return &Budget{account: account} }
+func NewBudget(account *memory.Account) *Budget {
+	b := &Budget{account: account, limit: int(account.Size)}
+	b.transactions = &Budget{account: account, limit: b.limit / 2, used: usage{budget: b}}
+	return b
+}
+
+func (b *Budget) forTransactions() *Budget {
+	if b == nil {
+		return nil
+	}
+	return b.transactions
+}
 
 func (b *Budget) add(owner User, bytes int) {
 	if b == nil {
@@ -57,19 +88,23 @@ func (b *Budget) add(owner User, bytes int) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used.add(owner, bytes)
-	b.account.Add(int64(bytes))
+	if b.used.add(owner, bytes); b.used.budget == nil {
+		b.account.Add(int64(bytes))
+	}
 }
 
-func (b *Budget) fits(owner User, growth int) bool {
+func (b *Budget) admits(owner User, growth int, s share) bool {
 	if b == nil {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	fits := b.used.fits(owner, growth, int(b.account.Size))
-	if !fits {
+	return b.used.admits(owner, growth, b.limit, s)
+}
+
+// countRefusal records a refused request in the account, unless only the limit of its coordinator was in the way.
+func (b *Budget) countRefusal(owner User, growth int, s share) {
+	if !b.admits(owner, growth, s) {
 		b.account.Refuse()
 	}
-	return fits
 }
