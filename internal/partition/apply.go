@@ -36,12 +36,22 @@ func (p *Replica) Apply(e record.Entry, rs []replica.Request) error {
 		return p.applyKept(e, body, rs)
 	case record.KindSeal:
 		return p.applySeal(e, body, rs)
+	case record.KindEndTransaction:
+		return p.applyEnd(e, body, rs)
+	case record.KindPrepareOffset:
+		return p.applyPrepare(e, body, rs)
+	case record.KindAbortIndex:
+		return p.applyAbortIndex(e, body)
 	case record.KindLost:
 		// Of what was in it only the offsets behind it are known: they are not given again.
 		if len(body) < 8 {
 			return p.broken(e, "lost entry without an offset", nil)
 		}
-		p.state.next = max(p.state.next, binary.LittleEndian.Uint64(body))
+		if next := binary.LittleEndian.Uint64(body); next > p.state.next {
+			if p.state.next = next; p.state.transactions != nil {
+				p.state.transactions.visibleEnd = next // they may have been messages, whose loss a reader must learn of
+			}
+		}
 		p.publish()
 		return nil
 	case record.KindTerm, record.KindConfChange:
@@ -73,8 +83,11 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 		return p.broken(e, fmt.Sprintf("base offset %d, next offset of the partition %d", base, p.state.next), nil)
 	case count == 0 || count > maxOffset-base:
 		return p.broken(e, fmt.Sprintf("batch of %d messages at offset %d", count, base), nil)
+	case record.IsMarker(e.Data) && !record.VerifyMarker(e.Data):
+		return p.broken(e, "malformed marker", nil)
 	}
 	p.advance(record.BaseTimestamp(e.Data))
+	closed := p.trackTransaction(e, base+count)
 	p.state.next = base + count
 	if o := record.GetOrigin(e.Data); o.Request != 0 {
 		from := identity{wire.U128{Lo: o.ClientLo, Hi: o.ClientHi}, o.User}
@@ -94,6 +107,7 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 			s.finish()
 		}
 	}
+	completeMarkers(rs, closed)
 	p.notifyProgress()
 	p.countGrowth(len(e.Data))
 	return nil

@@ -26,11 +26,15 @@ import (
 // Format 7 is written only for a compacted partition, which needs cluster version 10: [format:4 = 7][0:4], the image and the image in
 // progress (see appendImage), and then a checkpoint of another format.
 //
+// Format 8 is written only after a transaction or a gap, which need cluster version 11: [format:4 = 8][0:4], the transaction table (see
+// appendTransactions), and then a checkpoint of another format.
+//
 // Format 3 has no names, and is written while there are none: so older releases can read it until all nodes keep names
 // (metadata.NamedConsumers). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
 // never written.
 const (
-	checkpointCompacted = 7
+	checkpointTransactional = 8
+	checkpointCompacted     = 7
 
 	checkpointWide   = 5 // with producers and external groups
 	checkpointFormat = 4
@@ -50,13 +54,17 @@ type state struct {
 	keep       uint64 // lowest offset kept: the newest trim
 	generation uint64 // of the newest purge
 
-	producers *producers // nil until the first idempotent producer
+	producers    *producers        // nil until the first idempotent producer
+	transactions *transactionTable // nil until the first transaction or gap
 
 	image    *Image // the messages below the compaction boundary
 	building *Image // the kept records of a pass that has not finished
 }
 
 func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTable) []byte {
+	if s.transactions != nil {
+		dst = appendTransactions(le.AppendUint64(dst, checkpointTransactional), s.transactions)
+	}
 	if s.image != nil || s.building != nil {
 		dst = appendImage(appendImage(le.AppendUint64(dst, checkpointCompacted), s.image), s.building)
 	}
@@ -122,6 +130,13 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 
 // decodeCheckpoint fills empty tables. Counts are bounded by the bytes that are there before anything is allocated.
 func decodeCheckpoint(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
+	if len(b) >= 8 && le.Uint64(b) == checkpointTransactional {
+		return decodeTransactional(b, dedup)
+	}
+	return decodeWithoutTransactions(b, dedup)
+}
+
+func decodeWithoutTransactions(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
 	if len(b) >= 8 && le.Uint64(b) == checkpointCompacted {
 		return decodeCompacted(b, dedup)
 	}

@@ -123,6 +123,9 @@ func (p *Replica) applyTrim(e record.Entry, body []byte, rs []replica.Request) e
 			log.Trim(p.state.generation, keep)
 		}
 		p.setImage(p.state.image.trim(keep))
+		if p.state.transactions != nil {
+			p.notifyProgress() // the stable offset may have risen with the log start
+		}
 	}
 	completeCuts(e, rs)
 	return nil
@@ -145,6 +148,9 @@ func (p *Replica) applyPurge(e record.Entry, body []byte, rs []replica.Request) 
 	}
 	p.purging = false
 	p.offsets.reset(nil)
+	if t := p.state.transactions; t != nil {
+		t.evictAll()
+	}
 	p.publish()
 	p.state.building = nil
 	p.setImage(nil)

@@ -5,8 +5,8 @@
 // Two kinds of state live here and are never mixed:
 //
 //   - Applied state is a function of the committed log alone: the next offset, the newest timestamp, consumer offsets,
-//     dedup rows, idempotent producers, the trim and purge positions, the image of a compacted partition. It is equal on every
-//     replica that has applied the same index, and that is all a checkpoint holds. Apply uses no clock, no randomness and no map order.
+//     dedup rows, idempotent producers, transactions, the trim and purge positions, the image of a compacted partition. It is equal on
+//     every replica that has applied the same index, and that is all a checkpoint holds. Apply uses no clock, randomness or map order.
 //   - Admission state exists only while this node leads: the next offset to give, the newest timestamp given, requests
 //     in flight, offset writes waiting for Fold. It starts at Lead(true) from the applied state, which then holds all
 //     that is older, and is thrown away at Lead(false).
@@ -19,6 +19,8 @@
 //     only through a committed forget record. Another body under the same number is another request.
 //   - The batches of an idempotent producer's epoch are appended once each and in sequence, as long as its row exists; a row is
 //     removed only when a committed record is applied.
+//   - No batch or offset of a transaction is admitted after its marker, even if the producer's row has been evicted (see package txn).
+//   - Readable <= Stable <= Next (see Ends), and only a purge lowers one of them.
 //   - Base timestamps never decrease, except after a seal record that carries a time.
 //   - A stored offset never lies above the newest committed offset, except that of an external group.
 //   - Rows, keys, requests in flight and folded writes are bounded.

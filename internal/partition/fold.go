@@ -17,7 +17,6 @@ type folder struct {
 	commands []command
 	lastOf   map[offsetKey]int32 // newest command of a key in commands
 	open     int32               // commands from here on, behind the last deletion, take further writes
-	body     []byte
 	record   []byte
 	results  []wire.ErrorCode // of the entry that is being applied
 }
@@ -201,7 +200,6 @@ func (p *Replica) Fold() ([]byte, []replica.Request) {
 		f.kept = nil
 	}
 
-	f.body = appendCommands(f.body[:0], p.admitTime, p.cfg.OffsetKeys, f.commands)
-	f.record = record.AppendControl(f.record[:0], record.KindCommands, f.body)
+	f.record = appendCommands(record.AppendControl(f.record[:0], record.KindCommands, nil), p.admitTime, p.cfg.OffsetKeys, f.commands)
 	return f.record, f.requests
 }

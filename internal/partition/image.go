@@ -169,6 +169,7 @@ func (p *Replica) applyKept(e record.Entry, rec []byte, rs []replica.Request) er
 func (p *Replica) setImage(m *Image) {
 	p.state.image = m
 	p.image.Store(m)
+	p.dropAborts()
 	if log := p.log.Load(); log != nil {
 		log.SetImage(p.applied, p.state.logImage())
 	}

@@ -361,7 +361,7 @@ func (w *world) expect(a *attempt) (verdict, outcome) {
 		over := len(clients) + 1 - w.replicas[w.leader].cfg.Clients
 		stale := 0
 		for _, r := range o.rows {
-			if r.used+w.replicas[w.leader].forget <= w.now() {
+			if r.used+w.replicas[w.leader].forgetAfter() <= w.now() {
 				stale++
 			}
 		}
@@ -638,7 +638,7 @@ func (w *world) tick(t *rapid.T) {
 		}
 		for _, id := range ids {
 			r := w.oracle.rows[id]
-			if r == nil || r.used+w.replicas[w.leader].forget > w.now() {
+			if r == nil || r.used+w.replicas[w.leader].forgetAfter() > w.now() {
 				t.Fatalf("row %v may not go: %+v", id, r)
 			}
 		}

@@ -68,6 +68,9 @@ func sequencedOf(header []byte) (sequenced, bool) {
 	if !ok {
 		return sequenced{}, false
 	}
+	if record.IsTransactional(header) {
+		protocol = record.Kafka
+	}
 	return sequenced{producerBatch{record.BaseOffset(header), s.First, record.MessageCount(header), s.Epoch}, protocol, s.Producer}, true
 }
 
@@ -228,6 +231,9 @@ func (p *Replica) admitSequence(s *Send) bool {
 	b, ok := sequencedOf(s.Batch)
 	if !ok {
 		return true
+	}
+	if s.Grant.Number != 0 { // the ids of transactional producers come from the same source as Kafka's
+		b.protocol = record.Kafka
 	}
 	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes); {
 	case code != 0:

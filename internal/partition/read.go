@@ -22,6 +22,8 @@ type readState struct {
 	view   *reader.View // empty at first; released after the attempt
 	image  *Image
 	next   uint64 // the committed end
+
+	stable, readable uint64 // see Ends
 }
 
 // restrictView completes a view of the log with what only the state machine knows.
@@ -45,18 +47,24 @@ func (p *Replica) readConsistently(attempt func(readState) error) error {
 		// The purge generation is read before the end and again after the messages. A purge stores next (0) before the generation, and
 		// moves the log's views to the new generation before next grows again. So an unchanged generation means that the end belonged
 		// to the messages, and nothing uncommitted was read.
-		generation := p.generation.Load()
-		next, image := p.next.Load(), p.image.Load()
-		if next > 0 { // otherwise the image may be one that a purge is about to drop
-			next = max(next, image.Boundary())
+		generation, keep := p.generation.Load(), p.keep.Load()
+		ends, image := p.Ends(), p.image.Load()
+		if ends.Next > 0 { // otherwise the image may be one that a purge is about to drop
+			ends.Next, ends.Stable = max(ends.Next, image.Boundary()), max(ends.Stable, image.Boundary())
+			if !p.Transactional() {
+				ends.Readable = ends.Next
+			}
 		}
-		err := attempt(readState{log: log, reader: p.logReader(), view: view, image: image, next: next})
+		err := attempt(readState{
+			log: log, reader: p.logReader(), view: view, image: image, next: ends.Next, stable: ends.Stable, readable: ends.Readable,
+		})
 		view.Release()
 		switch {
 		case errors.Is(err, segment.ErrClosed), p.log.Load() != log:
 			return ErrClosed
 		case p.image.Load() != image: // the view may lack the segments that the new image replaces
 		case p.generation.Load() != generation: // an error is void too: without its image, a purged log seems to have lost its beginning
+		case p.keep.Load() != keep && p.Transactional(): // the trim may have dropped the aborts of batches that were read
 		case errors.Is(err, reader.ErrGone) && gone < maxViews:
 			gone++
 		case err != nil:

@@ -66,6 +66,8 @@ type Config struct {
 	OnRetentionDue func()
 	// OnProgress is called when there may be more to read, and when this node becomes or ceases to be the primary.
 	OnProgress func()
+	// OnSuperseded is called for each request that is refused because an older transaction of its producer has no marker.
+	OnSuperseded func()
 
 	window int // ids a dedup row remembers; RememberedIDs except in tests
 }
@@ -114,15 +116,15 @@ func StatusOf(err error) wire.ErrorCode {
 // Replica is the state machine of one partition on one node (replica.Machine). See the package's doc for who may call what.
 type Replica struct {
 	cfg    Config
-	forget uint64 // Config.ForgetAfter in µs
 	log    atomic.Pointer[segment.Log]
 	reader atomic.Pointer[reader.Reader] // see logReader
 
 	// What other goroutines see of the applied state.
-	next       atomic.Uint64 // offset of the next message = first offset that a poll must not see
-	keep       atomic.Uint64 // lowest offset kept by trims
-	generation atomic.Uint64 // stored after next, read before it: see readConsistently
-	image      atomic.Pointer[Image]
+	next         atomic.Uint64 // offset of the next message = first offset that a poll must not see
+	keep         atomic.Uint64 // lowest offset kept by trims
+	generation   atomic.Uint64 // stored after next, read before it: see readConsistently
+	image        atomic.Pointer[Image]
+	transactions atomic.Pointer[transactionTable] // state.transactions; stored before next
 
 	reportEvery atomic.Uint64 // see ReportGrowth
 
@@ -153,6 +155,7 @@ type Replica struct {
 
 	*primaryTimes // allocated separately, which keeps a Replica in a smaller size class
 	fold          folder
+	admission     *transactionAdmission // nil until the first transactional request of a term
 }
 
 var _ replica.Machine = (*Replica)(nil)
@@ -180,13 +183,16 @@ func New(cfg Config) *Replica {
 	if cfg.window <= 0 {
 		cfg.window = RememberedIDs
 	}
-	p := &Replica{primaryTimes: new(primaryTimes), cfg: cfg, forget: uint64(cfg.ForgetAfter.Microseconds())}
+	p := &Replica{primaryTimes: new(primaryTimes), cfg: cfg}
 	p.dedup = p.emptyTable()
 	return p
 }
 
+// forgetAfter is Config.ForgetAfter in µs.
+func (p *Replica) forgetAfter() uint64 { return uint64(p.cfg.ForgetAfter.Microseconds()) }
+
 func (p *Replica) emptyTable() dedupTable {
-	t := newDedupTable(p.cfg.Clients, p.forget)
+	t := newDedupTable(p.cfg.Clients, p.forgetAfter())
 	t.window = p.cfg.window
 	return t
 }
@@ -233,6 +239,13 @@ func (p *Replica) notifyProgress() {
 
 func (p *Replica) publish() {
 	p.keep.Store(p.state.keep)
+	t := p.state.transactions
+	if t != nil {
+		t.publish(p.state.keep, p.state.next)
+	}
+	if p.transactions.Load() != t {
+		p.transactions.Store(t)
+	}
 	p.next.Store(p.state.next)
 	p.generation.Store(p.state.generation)
 }
@@ -250,7 +263,7 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 		what := fmt.Sprintf("the log ends at offset %d, the state at %d", log.NextOffset(), p.state.next)
 		return p.broken(record.Entry{Index: log.LastIndex(), Term: term}, what, nil)
 	}
-	p.turns.reset(p.cfg.Position(), p.state.next)
+	p.turns.reset(p.cfg.Position(), p.Ends().Readable)
 	p.leading, p.term, p.leadsSince = true, term, p.cfg.Clock.Mono()
 	p.admitNext, p.admitTime = p.state.next, p.state.stamp
 	p.idle = idleWatch{sampled: p.leadsSince, stamp: p.state.stamp}
@@ -264,7 +277,7 @@ func (p *Replica) stopLeading() {
 	for t := range p.state.producers.all {
 		t.clearInFlight()
 	}
-	p.writing = 0
+	p.writing, p.admission = 0, nil
 	p.purging = false
 	p.crowded, p.dating = false, false
 	p.forgotAt, p.expiredAt, p.steppedFrom, p.told = 0, 0, 0, notTold
@@ -285,6 +298,12 @@ func (p *Replica) Admit(r replica.Request) []byte {
 		return p.admitCut(r)
 	case *Keep:
 		return p.admitKeep(r)
+	case *Marker:
+		return p.admitMarker(r)
+	case *Prepare:
+		return p.admitPrepare(r)
+	case *DescribeProducers:
+		p.describeProducers(r)
 	default:
 		r.Fail(replica.ErrNotAdmitted)
 	}
@@ -296,7 +315,7 @@ func (p *Replica) admitSend(s *Send) []byte {
 		s.Fail(replica.ErrNotAdmitted)
 		return nil
 	}
-	if !record.IsData(s.Batch) {
+	if !record.IsData(s.Batch) || record.IsMarker(s.Batch) && !(s.Restored && record.IsGap(s.Batch)) || s.Restored && s.Grant.Number != 0 {
 		s.Fail(wire.ErrInvalidCommand)
 		return nil
 	}
@@ -328,7 +347,7 @@ func (p *Replica) admitSend(s *Send) []byte {
 			return nil
 		}
 	}
-	if !p.admitSequence(s) {
+	if !p.admitProducer(s) {
 		return nil
 	}
 	// Nothing may come between stamp and proposal, so that offsets have no holes.
@@ -339,6 +358,9 @@ func (p *Replica) admitSend(s *Send) []byte {
 	} else {
 		p.stamp(s, s.BaseOffset, now)
 		record.PutOrigin(s.Batch, record.Origin{ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, Request: s.Request, User: s.User})
+	}
+	if s.Grant.Number != 0 {
+		record.PutTransaction(s.Batch, s.Grant.Number)
 	}
 	if s.Request != 0 {
 		s.content = contentOfBatch(s.Batch)
@@ -385,7 +407,7 @@ func (p *Replica) admitRestored(s *Send) []byte {
 	}
 	if record.IsPacked(s.Batch) {
 		p.stampPacked(s) // with this cluster's leader epoch: a higher one would stall Kafka's consumers
-	} else {
+	} else if !record.IsGap(s.Batch) {
 		record.PutOrigin(s.Batch, record.Origin{ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, User: s.User})
 	}
 	p.cfg.Keys.Encrypt(s.Batch)
@@ -452,9 +474,16 @@ func (p *Replica) Rejected(rs []replica.Request) {
 			if b, ok := sequencedOf(r.Batch); ok {
 				p.state.table(b.protocol).undo(b.producer)
 			}
+			if r.Grant.Number != 0 {
+				p.admission.undo(r.Grant.Producer.ID)
+			}
 			if r.Request != 0 {
 				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.content)
 			}
+		case *Marker:
+			p.undoMarker(r)
+		case *Prepare:
+			p.admission.undo(r.Grant.Producer.ID)
 		case *OffsetWrite:
 			p.writing--
 			if r.Request != 0 {

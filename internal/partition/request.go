@@ -5,6 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -26,6 +27,11 @@ type Send struct {
 	Restored bool
 	// Resumes says that the producer has no earlier batch to retry, so Batch may begin its sequence here with any number.
 	Resumes bool
+
+	// Grant, unless it is zero, makes Batch part of a transaction. A packed record must be of the grant's producer. An Iggy batch is
+	// given that producer, and Sequence as the sequence number of its first message.
+	Grant    txn.Grant
+	Sequence int32
 
 	// Barrier, when set, is asked at admission: true refuses the send as not admitted. The submitter raises it in Done after
 	// a refusal, so that no younger send of its connection overtakes the refused one. nil = no barrier.
@@ -67,11 +73,17 @@ func (s *Send) Reset() {
 // Verify checks Batch as a server does before it admits one (wire.Batch.Verify) and keeps the frame checksums, so that
 // stamping on the shard's goroutine need not walk the batch again. Whoever has verified it already may leave it out.
 //
-// A packed or kept record, which only a restore submits ready-made, must be verified. Of a compressed batch only the checksums are
-// checked: the node that received it from the client must have run compressed.Verify.
+// A packed or kept record or a gap, which only a restore submits ready-made, must be verified. Of a compressed batch only the checksums
+// are checked: the node that received it from the client must have run compressed.Verify.
 func (s *Send) Verify() error {
 	if compressed.Is(s.Batch) {
 		return compressed.Check(s.Batch)
+	}
+	if s.Restored && record.IsGap(s.Batch) {
+		if !record.VerifyMarker(s.Batch) {
+			return wire.ErrInvalidBatchChecksum
+		}
+		return nil
 	}
 	if s.Restored && record.IsData(s.Batch) && record.IsKept(s.Batch) {
 		return record.VerifyKept(s.Batch)

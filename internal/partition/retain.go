@@ -50,7 +50,7 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 	if len(segs) == 0 {
 		return nil, nil
 	}
-	low := r.lowest(segs, expired)
+	low := p.capAtStable(r.lowest(segs, expired))
 	for _, s := range p.needs(segs, p.cfg.Clock.Cutoff(r.Abandoned)) {
 		low = min(low, s.offset+1)
 	}
@@ -93,7 +93,7 @@ func (p *Replica) Holders(r Retention) []Holder {
 	if len(segs) == 0 {
 		return nil
 	}
-	wanted := r.lowest(segs, expired)
+	wanted := p.capAtStable(r.lowest(segs, expired))
 	var out []Holder
 	for k, s := range p.needs(segs, p.cfg.Clock.Cutoff(r.Abandoned)) {
 		h := Holder{Kind: k.kind, Key: k.key, Offset: s.offset}
@@ -149,15 +149,27 @@ func (r *Retention) lowest(segs []segment.Info, expired uint64) uint64 {
 	return max(segs[len(segs)-1].BaseOffset, r.Excess)
 }
 
+// capAtStable keeps the batches of open transactions. Without transactions it changes nothing, although low may exceed the committed end.
+func (p *Replica) capAtStable(low uint64) uint64 {
+	if ends := p.Ends(); ends.Stable < ends.Next {
+		return min(low, ends.Stable)
+	}
+	return low
+}
+
 // needs are the stored offsets that keep messages, by consumer. One does until it was written before a time and the first
 // message that its consumer has not passed is older too, or has gone.
 func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]storedOffset {
+	ends := p.Ends()
 	p.offsets.mu.RLock()
 	defer p.offsets.mu.RUnlock()
 	out := map[offsetKey]storedOffset{}
 	for k, s := range p.offsets.stored {
 		if k.kind == external {
 			continue
+		}
+		if s.next() >= ends.Readable && s.next() < ends.Stable {
+			s.offset = ends.Stable - 1 // only markers and aborted batches are in between, which the consumer will never commit
 		}
 		at := segmentOf(segs, s.offset+1)
 		if s.touched == 0 || s.touched > abandoned || s.offset+1 >= segs[0].BaseOffset && segs[at].LastTimestamp > abandoned {

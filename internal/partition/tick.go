@@ -16,7 +16,7 @@ const (
 // notTold is no index of an entry.
 const notTold = math.MaxUint64
 
-// Tick returns control entries to propose: rows and producers that may be forgotten, and a date for offsets that have none.
+// Tick returns control entries to propose: rows and producers that may be forgotten, a date for offsets that have none, and abort indexes.
 // Only the primary decides; replicas follow the records. now is ignored in favour of the partition's own clock, which also stamps entries.
 func (p *Replica) Tick(uint64) [][]byte {
 	if !p.leading {
@@ -36,7 +36,7 @@ func (p *Replica) Tick(uint64) [][]byte {
 	if rec := p.expireProducers(now); rec != nil {
 		out = append(out, rec)
 	}
-	return out
+	return p.indexAborts(out)
 }
 
 func (p *Replica) tellRetain() {
@@ -60,7 +60,7 @@ func (p *Replica) forgetIdle(now uint64) []byte {
 	if p.dedup.kept == 0 {
 		return nil
 	}
-	if cutoff := p.idleCutoff(p.forget); !crowded && (cutoff == 0 || p.dedup.oldest.used > cutoff) {
+	if cutoff := p.idleCutoff(p.forgetAfter()); !crowded && (cutoff == 0 || p.dedup.oldest.used > cutoff) {
 		return nil
 	}
 	idle := p.idleTime()
@@ -72,7 +72,7 @@ func (p *Replica) forgetIdle(now uint64) []byte {
 		return nil
 	}
 	p.forgotAt = now
-	ids, cutoff := p.dedup.idleRows(nil, idle, maxForgetPerTick), ago(idle, p.forget)
+	ids, cutoff := p.dedup.idleRows(nil, idle, maxForgetPerTick), ago(idle, p.forgetAfter())
 	if crowded {
 		ids, cutoff = p.dedup.evictableRows(idle, p.cfg.HasSession, rowsPerArrival*p.dedup.arrivals, maxForgetPerTick)
 		p.dedup.arrivals = 0

@@ -51,9 +51,9 @@ func (w *idleWatch) sample(now, age time.Duration, stamp uint64) {
 
 // idleTime is the time against which the rows of the dedup table are measured.
 func (p *Replica) idleTime() uint64 {
-	watched := min(ago(p.idle.before, 1), ago(p.cfg.Clock.Now(), p.forget)) // the limit covers a step back that is in flight
-	if cutoff := max(p.cfg.Clock.Cutoff(p.forget), watched); cutoff > 0 {
-		return cutoff + p.forget
+	watched := min(ago(p.idle.before, 1), ago(p.cfg.Clock.Now(), p.forgetAfter())) // the limit covers a step back that is in flight
+	if cutoff := max(p.cfg.Clock.Cutoff(p.forgetAfter()), watched); cutoff > 0 {
+		return cutoff + p.forgetAfter()
 	}
 	return 0
 }

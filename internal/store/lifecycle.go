@@ -231,7 +231,8 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 			s.crowdedLog.Log(s.cfg.Logger.Warn, "partition is rejecting new clients: partition.dedup_clients_max reached", part.labels()...)
 		},
 		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher,
-		StepsBack: func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
+		OnSuperseded: func() { signal(s.superseded) },
+		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
 	})
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.labels()

@@ -59,7 +59,10 @@ func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
 
 // Send submits a verified batch. It is the only way in which messages enter a partition. If the status is 0, s.Done gets the outcome.
 func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wire.ErrorCode {
-	if !p.store.supports(s.Batch) {
+	if how.Grant.Number != 0 {
+		s.Grant, s.Sequence = how.Grant, how.Sequence
+	}
+	if !p.store.supports(s.Batch) || s.Grant.Number != 0 && !p.store.Catalog().Supports(metadata.Transactions) {
 		return wire.ErrTransientNotAccepted // until all nodes are upgraded
 	}
 	return p.submit(ctx, s, how)

@@ -8,7 +8,7 @@ import (
 // NeedsConfirmation reports whether a send's status must pass through [Partition.ConfirmRefusal] before its client sees it. A producer
 // gives up its batch or its epoch after these refusals, and a deposed primary may decide them without the producer's latest batches.
 func (p *Partition) NeedsConfirmation(code wire.ErrorCode) bool {
-	return (code == command.ErrProducerSequence || code == command.ErrProducerUnknown) && !p.Sole()
+	return (code == command.ErrProducerSequence || code == command.ErrProducerUnknown || code == command.ErrTransactionState) && !p.Sole()
 }
 
 // ConfirmRefusal calls done with code if this node still leads in the current term, and otherwise with a status that the client retries.

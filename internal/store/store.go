@@ -65,6 +65,7 @@ type Store struct {
 	wake                   chan struct{} // triggers reconciliation; capacity 1
 	current                chan struct{} // closed when the catalog is current: see Inventory.Current
 	moveStarted            chan struct{} // wakes ReportMoves; capacity 1
+	superseded             chan struct{} // see Superseded; capacity 1
 	workers, urgentWorkers chan struct{} // semaphores; the second is for partitions that a request waits for
 	dirs                   sync.Mutex    // held while the parents of partition directories are created or removed
 	durableParent          string        // guarded by dirs; a parent of replica directories whose own path has been flushed
@@ -96,7 +97,7 @@ func New(cfg Config) *Store {
 		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
-		current: make(chan struct{}), moveStarted: make(chan struct{}, 1),
+		current: make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
 	}
 	s.readCache = reader.NewCache(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.readCache.Bytes)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -47,6 +48,9 @@ type Submit struct {
 	Cork func(on bool)
 	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
 	Resumes bool
+	// Grant and Sequence are those of [partition.Send], if Grant is not zero.
+	Grant    txn.Grant
+	Sequence int32
 }
 
 // SetCork calls Cork if it is set.

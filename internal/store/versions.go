@@ -9,6 +9,9 @@ import (
 
 // supports reports whether all nodes can apply a batch.
 func (s *Store) supports(batch wire.Batch) bool {
+	if record.IsMarker(batch) {
+		return s.Catalog().Supports(metadata.Transactions)
+	}
 	if record.IsKept(batch) {
 		return s.Catalog().Supports(metadata.CompactedTopics)
 	}
