@@ -30,8 +30,8 @@ func (c *Connections) Accept(now time.Duration) Connection {
 // Call it before [Leader.Grant] for a request that adds participants, and with ends before [Leader.EndTransaction]. It ignores what those
 // refuse anyway, so that a zombie cannot close its successor's connection.
 func (l *Leader) CheckConnection(who Caller, id string, p txn.Producer, c Connection, ends bool) error {
-	t, _ := l.findTransaction(who, id)
-	if t == nil || t.checkProducer(p) != nil {
+	t, refusal := l.findProducer(who, id, p)
+	if refusal != nil {
 		return nil
 	}
 	newest := t.term.connection

@@ -39,6 +39,15 @@ func (l *Leader) findTransaction(who Caller, id string) (*storedTransaction, err
 	return t, nil
 }
 
+// findProducer is findTransaction for a request that only the current producer may make.
+func (l *Leader) findProducer(who Caller, id string, p txn.Producer) (*storedTransaction, error) {
+	t, err := l.findTransaction(who, id)
+	if err == nil {
+		err = t.checkProducer(p)
+	}
+	return t, err
+}
+
 func (l *Leader) mayUse(who Caller, owner User) bool {
 	return who.User == owner || who.Manager || l.isDeleted(owner)
 }
@@ -157,11 +166,32 @@ func (l *Leader) Grant(who Caller, r txn.GrantRequest, reply func(txn.Number, er
 	l.serve(r.ID, len(r.Participants)*participantOverhead, fail, func() error { return l.tryGrant(who, r, reply) })
 }
 
+// Begin is a [Leader.Grant] that has to begin the transaction. It fails with [command.ErrTransactionState] if another request has done so.
+func (l *Leader) Begin(who Caller, r txn.GrantRequest, reply func(txn.Number, error)) {
+	r.Add = true
+	fail := func(err error) { reply(0, err) }
+	l.serve(r.ID, len(r.Participants)*participantOverhead, fail, func() error {
+		t, err := l.findProducer(who, r.ID, r.Producer)
+		switch {
+		case err != nil:
+			return err
+		case l.isChanging(r.ID):
+			return errHold
+		case t.phase == Ongoing:
+			return command.ErrTransactionState
+		}
+		earlier := l.lastNumber // an addition with an unknown outcome may still precede this one
+		return l.tryGrant(who, r, func(n txn.Number, err error) {
+			if err == nil && n <= earlier {
+				n, err = 0, command.ErrTransactionState
+			}
+			reply(n, err)
+		})
+	})
+}
+
 func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, reply func(txn.Number, error)) error {
-	t, err := l.findTransaction(who, r.ID)
-	if err == nil {
-		err = t.checkProducer(r.Producer)
-	}
+	t, err := l.findProducer(who, r.ID, r.Producer)
 	if err != nil {
 		return err
 	}
@@ -279,7 +309,7 @@ func (l *Leader) tryRepeatedEnd(t *storedTransaction, r EndRequest, reply func(t
 // logAbort aborts the ongoing transaction against its producer's will. Only the instance previous, if any, may recover from that.
 func (l *Leader) logAbort(t *storedTransaction, previous txn.Producer, done func(error)) error {
 	abort := l.transactionRecord(recordDecide, t)
-	abort.number, abort.flush = t.number, t.durable
+	abort.number, abort.flush = t.number, t.durable || l.isChanging(t.id) // an addition in flight may make it durable
 	abort.next, abort.previous = txn.Producer{ID: t.producer.ID, Epoch: t.producer.Epoch + 1}, previous
 	return l.logChange(abort, 0, done)
 }

@@ -1,9 +1,12 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/txn"
 )
 
@@ -119,4 +122,20 @@ func (r *rig) wantTransaction(want string) {
 		r.want(err, nil)
 		wantEqual(r, fmt.Sprintf("%v %d/%d %d", d.Phase, d.Producer.ID, d.Producer.Epoch, len(d.Participants)), want)
 	})
+}
+
+// loseOutcomes proposes the leader's records but fails their requests, and returns the entries, which may still commit.
+func (r *rig) loseOutcomes() (entries []record.Entry) {
+	for _, w := range r.leader.Writes() {
+		entries = append(entries, record.Entry{Data: r.leader.Admit(w)})
+		w.Fail(replica.ErrOutcomeUnknown)
+	}
+	return entries
+}
+
+func (r *rig) applyEntries(entries []record.Entry) {
+	r.t.Helper()
+	for _, e := range entries {
+		r.want(errors.Join(r.leader.Apply(e, nil), r.follower.Apply(e, nil)), nil)
+	}
 }
