@@ -177,6 +177,12 @@ func (c *Catalog) UserCount() int { return c.users.len() }
 // UserByID finds a user; nil when there is none.
 func (c *Catalog) UserByID(id uint32) *User { return c.users.get(id) }
 
+// UserDeleted reports whether the user who was created with an id at a time is known to be gone. An older catalog cannot tell.
+func (c *Catalog) UserDeleted(id uint32, createdAt uint64) bool {
+	u := c.users.get(id)
+	return (u == nil || u.CreatedAt != createdAt) && createdAt < c.time
+}
+
 // UserByName finds a user; nil when there is none.
 func (c *Catalog) UserByName(name string) *User { return c.userNames.get(name) }
 

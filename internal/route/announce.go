@@ -89,12 +89,13 @@ func (a *announcer) signal() {
 	}
 }
 
-// Start begins to announce leaders, and connects the store with the other nodes.
+// Start begins to announce leaders and to check open transactions, and connects the store with the other nodes.
 func (r *Router) Start(meta *metadata.Machine) {
 	r.cfg.Store.SetRemote(remoteStore{r})
 	meta.Subscribe(func(*metadata.Catalog) { r.announcer.signal() }) // the version or the nodes may have changed
 	r.announcer.signal()
 	r.spawn(r.announceLoop)
+	r.spawn(r.outcomeLoop)
 }
 
 func (r *Router) announceLoop() {

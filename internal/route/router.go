@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/loglimit"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
@@ -42,6 +43,7 @@ type Counters struct {
 	Served, Overloaded atomic.Uint64
 	Requeued           atomic.Uint64 // sends that were not admitted and returned to their queue
 	HoldFull           atomic.Uint64 // requests that were rejected because too many were held
+	LostAborts         atomic.Uint64 // transactions that a participant aborted because log entries were lost
 }
 
 // Router routes the requests of one node. Its methods may be called from any goroutine.
@@ -60,7 +62,8 @@ type Router struct {
 	announcer  announcer
 	sends      sendGate
 
-	groupCounts sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
+	groupCounts  sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
+	lostAbortLog *loglimit.Limit
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -73,9 +76,10 @@ func New(cfg Config) *Router {
 	cfg.Hold, cfg.MaxFrame = cmp.Or(cfg.Hold, 5*time.Second), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
 	r := &Router{
 		cfg: cfg, supports: func(f metadata.Feature) bool { return cfg.Store.Catalog().Supports(f) }, directory: newDirectory(),
-		cutOff:     func() bool { return cfg.Store.Metadata().CutOff() },
-		partitions: partitions{byID: map[group.ID]*Partition{}},
-		announcer:  announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
+		cutOff:       func() bool { return cfg.Store.Metadata().CutOff() },
+		partitions:   partitions{byID: map[group.ID]*Partition{}},
+		announcer:    announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
+		lostAbortLog: loglimit.New(10, time.Minute),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.handlers = map[wire.Code]Handler{
@@ -85,7 +89,8 @@ func New(cfg Config) *Router {
 		cluster.CodeQuery: r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
 		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
 		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves, cluster.CodeLeave: r.serveLeave,
-		cluster.CodeDeleteRecords: r.serveDeleteRecords,
+		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
+		cluster.CodeOutcome: r.onCoordinator(serveOutcomes),
 	}
 	return r
 }

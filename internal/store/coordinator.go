@@ -21,7 +21,7 @@ const (
 	expiryInterval = time.Minute
 )
 
-// Coordinator is this node's replica of a coordinator of Kafka consumer groups.
+// Coordinator is this node's replica of a coordinator of Kafka consumer groups and transactions.
 type Coordinator struct {
 	Replica
 
@@ -58,7 +58,10 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		s.startLog.Log(s.cfg.Logger.Error, "corrupt coordinator record skipped: a Kafka group may resume from an earlier offset",
 			"coordinator", ref.Partition, "index", index)
 	}
-	c.machine = coordinator.New(coordinator.Config{Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: lost})
+	c.machine = coordinator.New(coordinator.Config{
+		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: lost,
+		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) },
+	})
 	s.coordinators[c.id] = c
 	s.spawn(func() {
 		defer c.machine.Close()
@@ -74,7 +77,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 	return c
 }
 
-// run drives the leader's timers and submits its records, until the replica is removed or the store closes.
+// run drives the leader's timers, and submits its records and markers, until the replica is removed or the store closes.
 func (c *Coordinator) run() {
 	ctx := c.store.ctx
 	expiry := time.NewTicker(expiryInterval)
@@ -101,6 +104,7 @@ func (c *Coordinator) run() {
 			cat := c.store.Catalog()
 			c.do(func(l *coordinator.Leader) { l.Expire(func(k coordinator.Key) bool { return isVoid(cat, k) }) })
 		}
+		c.deliverMarkers()
 		for _, w := range c.machine.Writes() {
 			if code := c.submit(ctx, w, Submit{}); code != 0 {
 				w.Fail(code)
@@ -121,6 +125,24 @@ func (c *Coordinator) Do(ctx context.Context, f func(*coordinator.Leader)) error
 		return coordinator.ErrNotCoordinator
 	}
 	return nil
+}
+
+// CallLeader is [Coordinator.Do] for an operation that passes its result to a reply function. It waits for that until ctx ends.
+func CallLeader[T any](ctx context.Context, c *Coordinator, call func(l *coordinator.Leader, reply func(T, error))) (none T, err error) {
+	type outcome struct {
+		result T
+		err    error
+	}
+	done := make(chan outcome, 1)
+	if err := c.Do(ctx, func(l *coordinator.Leader) { call(l, func(result T, err error) { done <- outcome{result, err} }) }); err != nil {
+		return none, err
+	}
+	select {
+	case o := <-done:
+		return o.result, o.err
+	case <-ctx.Done():
+		return none, coordinator.ErrUnavailable
+	}
 }
 
 // OffsetKey returns the key of the Kafka offsets of a partition of t.

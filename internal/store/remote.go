@@ -15,10 +15,19 @@ type Remote interface {
 	CheckRetention(ctx context.Context, parts []Key)
 	// SealedEnd is [Partition.SealedEnd] on the primary.
 	SealedEnd(ctx context.Context, part Key, segments uint32) (metadata.SealedEnd, error)
+	// DeliverMarkers sends a decision to its participants in the background, while it is [Decision.Current]. It does not block.
+	DeliverMarkers(d Decision)
 }
 
 // SetRemote connects the store with the other nodes. Until then, partitions without a local replica count as unreachable.
-func (s *Store) SetRemote(r Remote) { s.retention.remote.Store(&r) }
+func (s *Store) SetRemote(r Remote) {
+	s.retention.remote.Store(&r)
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, c := range s.coordinators {
+		signal(c.wake) // its markers may be due
+	}
+}
 
 func (s *Store) remote() Remote {
 	if r := s.retention.remote.Load(); r != nil {

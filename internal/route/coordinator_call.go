@@ -1,0 +1,61 @@
+package route
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// coordinatorHandler answers a call on the local replica of a coordinator. It fails with 58 unless that is the leader.
+type coordinatorHandler func(ctx context.Context, c *store.Coordinator, body []byte) ([]byte, wire.ErrorCode)
+
+// CoordinatorAt returns the coordinator with an index, or nil if this node's catalog has no coordinators yet.
+func (r *Router) CoordinatorAt(index int) *Coordinator {
+	if all := r.cfg.Store.Catalog().Coordinators(); index < len(all) {
+		return r.Coordinator(all[index])
+	}
+	return nil
+}
+
+// call has the coordinator's leader run an idempotent call, on this node or another, and retries until ctx ends. serve must be the
+// handler that is registered for the code with [Router.onCoordinator].
+func (c *Coordinator) call(ctx context.Context, code wire.Code, body []byte, serve coordinatorHandler) ([]byte, wire.ErrorCode) {
+	var payload []byte
+	status := wire.ErrTransientNotAccepted
+	reply, failure := c.r.retry(ctx, call{
+		group: c, need: ReadyLeader, request: c.request(code, body), repeatable: true,
+		local: func() bool {
+			if local := c.Local(); local != nil {
+				payload, status = serve(ctx, local, body)
+			}
+			if status == wire.ErrTransientNotCommitted {
+				status = wire.ErrTransientNotAccepted // the call is idempotent
+			}
+			return status != wire.ErrTransientNotAccepted
+		},
+	})
+	switch {
+	case failure != 0:
+		return nil, failure
+	case reply != nil:
+		return reply.Payload, 0
+	}
+	return payload, status
+}
+
+// onCoordinator returns the handler of the calls that other nodes make with [Coordinator.call].
+func (r *Router) onCoordinator(serve coordinatorHandler) Handler {
+	return func(ctx context.Context, req *cluster.Request) *cluster.Reply {
+		c, rejected := r.servedCoordinator(ctx, req)
+		if rejected != nil {
+			return rejected
+		}
+		payload, code := serve(ctx, c, req.Body)
+		if code != 0 {
+			return rejection(c, code)
+		}
+		return &cluster.Reply{Payload: payload}
+	}
+}
