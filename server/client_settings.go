@@ -41,6 +41,7 @@ func clientSettings(c *Config, p *ports) (settings []cluster.Setting) {
 		add("kafka.scram", k.Scram, k.Scram)
 		add("kafka.auto_create", k.AutoCreate, false)
 		add("kafka.default_partitions", k.DefaultPartitions, false)
+		add("kafka.transaction_max_timeout", config.FormatDuration(k.TransactionMaxTimeout), false)
 	}
 	var issuers []string
 	for _, i := range c.HTTP.JWT.TrustedIssuers {

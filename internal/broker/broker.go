@@ -14,6 +14,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -112,6 +113,7 @@ type Broker struct {
 	leases   leases
 
 	producerIDs producerIDs
+	kafkaOrder  coordinator.Connections
 	selfRevoked selfRevocations
 	// archiving is held while a diagnostic archive is made.
 	archiving sync.Mutex

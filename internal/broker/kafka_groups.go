@@ -10,10 +10,11 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
 )
 
-// FindCoordinator returns the replica id of the node that coordinates a consumer group. It creates the coordinators on first use, and
-// waits for an election until ctx ends.
+// FindCoordinator returns the replica id of the node that coordinates a consumer group or a transactional id. It creates the
+// coordinators on first use, and waits for an election until ctx ends.
 func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, error) {
 	coordinators, err := b.ensureCoordinators(ctx)
 	if err != nil {
@@ -61,8 +62,8 @@ func (a *KafkaAccess) SyncCatalog() bool {
 // GroupCall is an operation on a coordinator's leader, which passes its result to reply.
 type GroupCall[T any] func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error))
 
-// CallCoordinator runs an operation on a consumer group, and waits for the result until ctx ends. It is never forwarded. As in
-// [KafkaAccess.Topic], the node catches up with the metadata leader before it denies access.
+// CallCoordinator runs an operation on a consumer group or a transactional id, and waits for the result until ctx ends. It is never
+// forwarded. As in [KafkaAccess.Topic], the node catches up with the metadata leader before it denies access.
 func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, call GroupCall[T]) (none T, err error) {
 	coordinators := a.Catalog.Coordinators()
 	if coordinators == nil {
@@ -73,7 +74,7 @@ func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, c
 		return none, coordinator.ErrNotCoordinator
 	}
 	result, err := callLeader(ctx, c, a.caller(), call)
-	if !errors.Is(err, coordinator.ErrUnauthorized) {
+	if !errors.Is(err, coordinator.ErrUnauthorized) && !errors.Is(err, wire.ErrUnauthorized) {
 		return result, err
 	}
 	if !a.SyncCatalog() {
@@ -102,18 +103,28 @@ func callLeader[T any](ctx context.Context, c *store.Coordinator, who coordinato
 // Groups lists the user's consumer groups that this node coordinates. It fails while a coordinator has no leader: the lists of all
 // nodes together would be incomplete.
 func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
+	err = a.forLedCoordinators(ctx, func(c *store.Coordinator) error {
+		return c.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(a.caller())...) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return groups, nil
+}
+
+// forLedCoordinators visits the coordinators that this node leads. It fails if a visit does, or a coordinator has no leader.
+func (a *KafkaAccess) forLedCoordinators(ctx context.Context, visit func(*store.Coordinator) error) error {
 	for _, mp := range a.Catalog.Coordinators() {
 		c := a.c.b.cfg.Router.Coordinator(mp)
 		leader := awaitLeader(ctx, c)
 		if leader != 0 && leader != a.c.b.cfg.Peers.Self() {
 			continue
 		}
-		local := c.Local()
-		if leader == 0 || local == nil || local.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(a.caller())...) }) != nil {
-			return nil, coordinator.ErrUnavailable
+		if local := c.Local(); leader == 0 || local == nil || visit(local) != nil {
+			return coordinator.ErrUnavailable
 		}
 	}
-	return groups, nil
+	return nil
 }
 
 // awaitLeader waits briefly until a coordinator's leader is known, and returns it; 0 = none.

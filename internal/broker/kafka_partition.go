@@ -108,8 +108,8 @@ func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
 func (p KafkaPartition) Leader() KafkaLeader { return kafkaLeader(p.part) }
 
 // Produce appends a checked batch, in the order of the calls, and takes over the caller's reference to record. received is the size in
-// which the batch arrived, and resumes is [store.Submit.Resumes]. Unless it returns an error, to gets the outcome.
-func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summary, received int, resumes bool, to Answer) error {
+// which the batch arrived. Unless it returns an error, to gets the outcome.
+func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summary, received int, how store.Submit, to Answer) error {
 	local := p.part.Local()
 	if local == nil {
 		rec.Release()
@@ -117,7 +117,8 @@ func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summ
 	}
 	batch := recordbatch.Batch(rec.Bytes()[store.RecordHeadroom:])
 	counted := &countedProduce{to, p.c, uint32(batch.Count()), received}
-	if code := local.Produce(p.c.ctx, p.user, rec, summary, store.Submit{Inline: true, Resumes: resumes}, counted); code != 0 {
+	how.Inline = true
+	if code := local.Produce(p.c.ctx, p.user, rec, summary, how, counted); code != 0 {
 		return code
 	}
 	return nil

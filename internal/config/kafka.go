@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // DefaultKafkaAddress is where a standalone node on the default TCP port serves Kafka clients unless kafka.address is set.
@@ -29,6 +30,8 @@ type Kafka struct {
 	Scram             bool // offer SCRAM, and derive its credentials from new passwords
 	AutoCreate        bool
 	DefaultPartitions int64
+	// TransactionMaxTimeout limits the transaction.timeout.ms of producers.
+	TransactionMaxTimeout time.Duration
 	// Listeners are in addition to the main one.
 	Listeners []KafkaListener
 }
@@ -52,6 +55,7 @@ func kafkaKeys() []key {
 		flag("kafka.scram", func(c *Config) *bool { return &c.Kafka.Scram }),
 		flag("kafka.auto_create", func(c *Config) *bool { return &c.Kafka.AutoCreate }),
 		num("kafka.default_partitions", func(c *Config) *int64 { return &c.Kafka.DefaultPartitions }, 1, 1000),
+		dur("kafka.transaction_max_timeout", func(c *Config) *time.Duration { return &c.Kafka.TransactionMaxTimeout }, atLeast(time.Second)),
 	}, tlsKeys("kafka.tls", func(c *Config) *TLS { return &c.Kafka.TLS }, true)...)
 }
 

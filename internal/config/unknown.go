@@ -134,6 +134,8 @@ func (l *loader) warnOfKafkaVariable(name string, inDotenv bool) {
 var kafkaProperties = []struct{ prefixes, equivalent string }{
 	{"num_partitions", "kafka.default_partitions"},
 	{"auto_create_topics_enable", "kafka.auto_create"},
+	{"transaction_max_timeout_ms", "kafka.transaction_max_timeout"},
+	{"transaction_state_log", "nothing: transactions are replicated by the coordinators"},
 	{"default_replication_factor", "cluster.default_replication_factor"},
 	{"listeners", "kafka.address or kafka.listeners"},
 	{"advertised_listeners", "node.advertised_address or kafka.listeners"},

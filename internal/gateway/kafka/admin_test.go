@@ -137,9 +137,17 @@ func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 	}
 }
 
-func TestTransactionalClientFails(t *testing.T) {
+func TestTransactionalClientCreatesItsTopic(t *testing.T) {
 	n := start(t)
-	if err := n.franz(kgo.TransactionalID("x")).BeginTransaction(); !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
-		t.Errorf("got %v", err)
+	c := n.franz(kgo.TransactionalID("x"))
+	err := errors.Join(
+		c.BeginTransaction(), c.ProduceSync(n.ctx, &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr(),
+		c.EndTransaction(n.ctx, kgo.TryCommit),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := n.consume("t", 1, kgo.FetchIsolationLevel(kgo.ReadCommitted())); string(got[0].Value) != "a" {
+		t.Errorf("got %q", got[0].Value)
 	}
 }

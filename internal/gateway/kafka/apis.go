@@ -40,7 +40,7 @@ func newAPITable() apiTable {
 		{key: kmsg.Metadata, min: 0, max: 12, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 8, start: onWriter((*conn).offsetCommit)},
 		{key: kmsg.OffsetFetch, min: 1, max: 8, start: onWriter((*conn).offsetFetch)},
-		{key: kmsg.FindCoordinator, min: 0, max: 4, start: onAnyNode(onWriter((*conn).findCoordinator))},
+		{key: kmsg.FindCoordinator, min: 0, max: 5, start: onAnyNode(onWriter((*conn).findCoordinator))},
 		{key: kmsg.JoinGroup, min: 0, max: 9, start: onReader((*conn).joinGroup)},
 		{key: kmsg.Heartbeat, min: 0, max: 4, start: onWriter((*conn).heartbeat)},
 		{key: kmsg.LeaveGroup, min: 0, max: 5, start: onWriter((*conn).leaveGroup)},
@@ -52,8 +52,12 @@ func newAPITable() apiTable {
 		{key: kmsg.CreateTopics, min: 2, max: 7, start: onWriter((*conn).createTopics), maxSize: 4 << 20},
 		{key: kmsg.DeleteTopics, min: 1, max: 6, start: onWriter((*conn).deleteTopics)},
 		{key: kmsg.DeleteRecords, min: 0, max: 2, start: onWriter((*conn).deleteRecords)},
-		{key: kmsg.InitProducerID, min: 0, max: 4, start: onWriter((*conn).initProducerID)},
+		{key: kmsg.InitProducerID, min: 0, max: 5, start: onWriter((*conn).initProducerID)},
 		{key: kmsg.OffsetForLeaderEpoch, min: 2, max: 4, start: onWriter((*conn).offsetForLeaderEpoch)},
+		{key: kmsg.AddPartitionsToTxn, min: 0, max: 3, start: onTransaction((*conn).addPartitionsToTxn)}, // later versions are for brokers
+		{key: kmsg.AddOffsetsToTxn, min: 0, max: 4, start: onTransaction((*conn).addOffsetsToTxn)},
+		{key: kmsg.EndTxn, min: 0, max: 5, start: onTransaction((*conn).endTxn)},
+		{key: kmsg.TxnOffsetCommit, min: 0, max: 5, start: onWriter((*conn).txnOffsetCommit)},
 		{key: kmsg.DescribeACLs, min: 1, max: 3, start: onWriter((*conn).describeACLs)},
 		{key: kmsg.CreateACLs, min: 1, max: 3, start: onWriter((*conn).createACLs)},
 		{key: kmsg.DeleteACLs, min: 1, max: 3, start: onWriter((*conn).deleteACLs)},
@@ -71,6 +75,9 @@ func newAPITable() apiTable {
 		{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, start: onWriter((*conn).describeScram)},
 		{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0, start: onReader((*conn).alterScram)},
 		{key: kmsg.DescribeCluster, min: 0, max: 2, start: onAnyNode(onWriter((*conn).describeCluster))},
+		{key: kmsg.DescribeProducers, start: onWriter((*conn).describeProducers)},
+		{key: kmsg.DescribeTransactions, start: onWriter((*conn).describeTransactions)},
+		{key: kmsg.ListTransactions, min: 0, max: 2, start: onWriter((*conn).listTransactions)},
 		{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, start: onWriter((*conn).consumerGroupHeartbeat)},
 		{key: kmsg.DescribeTopicPartitions, start: onListing(pageSize, (*conn).describeTopicPartitions), maxSize: allTopicsLimit},
 	}
@@ -133,7 +140,9 @@ func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
-	return completed(c.g.apis.versions(req.Version), nil)
+	resp := c.g.apis.versions(req.Version)
+	announceFeatures(resp, c.g.cfg.Broker.KafkaCatalog())
+	return completed(resp, nil)
 }
 
 func (t apiTable) versions(version int16) *kmsg.ApiVersionsResponse {

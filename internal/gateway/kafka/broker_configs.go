@@ -3,6 +3,7 @@ package kafka
 import (
 	"crypto/tls"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -73,6 +74,8 @@ func (c *conn) nodeConfigs(access *broker.KafkaAccess) []brokerConfig {
 		{"num.partitions", kmsg.ConfigTypeInt, static, cfg.Broker.KafkaPartitions(), "The partitions of a new topic that does not state them."},
 		{"sasl.enabled.mechanisms", kmsg.ConfigTypeList, static, strings.Join(c.g.mechanisms(), ","), "The mechanisms that clients can use."},
 		{"socket.request.max.bytes", kmsg.ConfigTypeInt, static, cfg.MaxRequest, "message_bus.max_message_size: the largest Produce request."},
+		{"transaction.max.timeout.ms", kmsg.ConfigTypeInt, static, min(cfg.MaxTransactionTimeout.Milliseconds(), math.MaxInt32),
+			"kafka.transaction_max_timeout: the highest transaction.timeout.ms of a producer."},
 	}
 	if access.Authorize(metadata.RuleReadServers) == nil { // as for DescribeLogDirs
 		dir, _, _ := cfg.Broker.LogDir()
@@ -99,6 +102,11 @@ func fixedConfigs() []brokerConfig {
 			"The partitions in a page of DescribeTopicPartitions."},
 		{"offsets.retention.minutes", kmsg.ConfigTypeInt, fixed, int(coordinator.OffsetRetention / time.Minute),
 			"How long the offsets of an empty group are kept."},
+		{"transaction.partition.verification.enable", kmsg.ConfigTypeBoolean, fixed, true,
+			"A partition accepts a transactional batch only while its transaction is open."},
+		{"transaction.two.phase.commit.enable", kmsg.ConfigTypeBoolean, fixed, false, "Two-phase commit (KIP-939) is not supported."},
+		{"transactional.id.expiration.ms", kmsg.ConfigTypeInt, fixed, coordinator.TransactionalIDRetention.Milliseconds(),
+			"How long an idle transactional id is kept."},
 	}
 }
 

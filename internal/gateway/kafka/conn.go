@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/socket"
@@ -60,6 +61,7 @@ type conn struct {
 	remote netip.AddrPort
 	nodes  func() []Node // as advertised to this client
 	client *broker.KafkaConn
+	order  coordinator.Connection // for connection fencing
 
 	ctx     context.Context // ends when the connection is closed
 	abort   context.CancelFunc
@@ -71,6 +73,7 @@ type conn struct {
 
 	carriesData atomic.Bool // it has sent a Produce or Fetch request
 	unknown     unknownProducers
+	grants      grantCache
 
 	// Owned by the reader.
 	in           *bufio.Reader
@@ -97,8 +100,9 @@ type conn struct {
 // A connection ends in one of two ways. When closing ends, the reader stops, long polls return, and the requests that were read are still
 // answered. When ctx ends, the socket is closed and the remaining requests are dropped. In both cases serve returns only after the reader
 // has exited and all memory has been released.
-func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener) {
+func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order coordinator.Connection) {
 	c := &conn{g: g, nc: nc, in: bufio.NewReader(socket.NewReader(nc)), out: socket.NewWriter(nc), queue: make(chan exchange, maxPipelined)}
+	c.order = order
 	c.records.account = &g.cfg.Memory[memory.Polls]
 	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.remote = a.AddrPort()

@@ -9,21 +9,18 @@ import (
 	"github.com/whippetmq/whippet/internal/coordinator"
 )
 
-// Of the codes that would describe this better, none is final for all clients.
-var errNoTransactions = errorf(codeTransactionalIDUnauthorized, "Whippet does not support transactions: remove transactional.id")
-
 // findCoordinator serves both forms of the request: one key before version 4, and a list from then on. All keys share one electionWait.
-func (c *conn) findCoordinator(_ *broker.KafkaAccess, req *kmsg.FindCoordinatorRequest) kmsg.Response {
+func (c *conn) findCoordinator(access *broker.KafkaAccess, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(c.closing, electionWait)
 	defer cancel()
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if req.Version < 4 {
-		n, err := c.coordinatorNode(ctx, req.CoordinatorType, req.CoordinatorKey)
+		n, err := c.coordinatorNode(ctx, access, req.CoordinatorType, req.CoordinatorKey)
 		resp.NodeID, resp.Host, resp.Port = n.ID, n.Host, n.Port
 		resp.ErrorCode, resp.ErrorMessage = describeError(err)
 	}
 	for _, key := range distinct(req.CoordinatorKeys) {
-		n, err := c.coordinatorNode(ctx, req.CoordinatorType, key)
+		n, err := c.coordinatorNode(ctx, access, req.CoordinatorType, key)
 		found := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: n.ID, Host: n.Host, Port: n.Port}
 		found.ErrorCode, found.ErrorMessage = describeError(err)
 		resp.Coordinators = append(resp.Coordinators, found)
@@ -31,11 +28,13 @@ func (c *conn) findCoordinator(_ *broker.KafkaAccess, req *kmsg.FindCoordinatorR
 	return resp
 }
 
-func (c *conn) coordinatorNode(ctx context.Context, kind int8, key string) (Node, error) {
+func (c *conn) coordinatorNode(ctx context.Context, access *broker.KafkaAccess, kind int8, key string) (Node, error) {
 	const groupCoordinator, transactionCoordinator = 0, 1
 	none := Node{ID: -1, Port: -1}
 	if kind == transactionCoordinator {
-		return none, errNoTransactions
+		if err := checkTransactions(access); err != nil {
+			return none, err
+		}
 	} else if kind != groupCoordinator {
 		return none, errorf(codeInvalidRequest, "coordinator type %d is not supported", kind)
 	}
@@ -51,19 +50,5 @@ func (c *conn) coordinatorNode(ctx context.Context, kind int8, key string) (Node
 func (*conn) consumerGroupHeartbeat(_ *broker.KafkaAccess, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	resp.ErrorCode, resp.ErrorMessage = codeUnsupportedVersion, new("group.protocol=consumer is not supported; set group.protocol=classic")
-	return resp
-}
-
-// initProducerID gives a producer a new id, also when it asks for a new epoch. Kafka does the same without transactions.
-func (c *conn) initProducerID(_ *broker.KafkaAccess, req *kmsg.InitProducerIDRequest) kmsg.Response {
-	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if req.TransactionalID != nil {
-		resp.ErrorCode = codeOf(errNoTransactions)
-	} else if id, err := c.g.cfg.Broker.NextProducerID(c.ctx); err != nil {
-		resp.ErrorCode = codeCoordinatorLoadInProgress
-	} else {
-		resp.ProducerID, resp.ProducerEpoch = id, 0
-	}
 	return resp
 }

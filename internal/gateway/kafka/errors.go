@@ -25,6 +25,7 @@ const (
 	codeCoordinatorNotAvailable     = 15
 	codeNotCoordinator              = 16
 	codeInvalidTopic                = 17
+	codeNotEnoughReplicas           = 19
 	codeInvalidRequiredAcks         = 21
 	codeIllegalGeneration           = 22
 	codeInconsistentGroupProtocol   = 23
@@ -49,8 +50,13 @@ const (
 	codePolicyViolation             = 44
 	codeOutOfOrderSequenceNumber    = 45
 	codeInvalidProducerEpoch        = 47
+	codeInvalidTxnState             = 48
+	codeInvalidProducerIDMapping    = 49
+	codeInvalidTransactionTimeout   = 50
+	codeConcurrentTransactions      = 51
 	codeTransactionalIDUnauthorized = 53
 	codeSecurityDisabled            = 54
+	codeOperationNotAttempted       = 55
 	codeStorageError                = 56
 	codeSASLAuthenticationFailed    = 58
 	codeNonEmptyGroup               = 68
@@ -67,12 +73,17 @@ const (
 	codeNoReassignmentInProgress    = 85
 	codeGroupSubscribedToTopic      = 86
 	codeInvalidRecord               = 87
+	codeUnstableOffsetCommit        = 88
+	codeProducerFenced              = 90
 	codeResourceNotFound            = 91
 	codeDuplicateResource           = 92
 	codeUnacceptableCredential      = 93
 	codeUnknownTopicID              = 100
+	codeTransactionalIDNotFound     = 105
 	codeMismatchedEndpointType      = 114
 	codeUnsupportedEndpointType     = 115
+	codeTransactionAbortable        = 120
+	codeInvalidRegularExpression    = 128
 )
 
 // protocolError is an error that has its Kafka code.
@@ -122,6 +133,14 @@ var errorCodes = []struct {
 	{wire.ErrCannotDecryptData, codeStorageError},
 	{command.ErrProducerSequence, codeOutOfOrderSequenceNumber},
 	{command.ErrProducerFenced, codeInvalidProducerEpoch},
+	{command.ErrProducerMismatch, codeInvalidProducerIDMapping},
+	{command.ErrTransactionState, codeInvalidTxnState},
+	{command.ErrNotInTransaction, codeInvalidTxnState},
+	{command.ErrTooManyParticipants, codeInvalidRequest},
+	// Producers retry this code in Produce, and it costs them no metadata request. The other APIs use transactionCode.
+	{command.ErrTransactionBusy, codeNotEnoughReplicas},
+	{command.ErrStaleGrant, codeNotEnoughReplicas},
+	{command.ErrTooManyTransactions, codeNotEnoughReplicas},
 	{recordbatch.ErrCorrupt, codeCorruptMessage},
 	{recordbatch.ErrInvalid, codeInvalidRecord},
 	{recordbatch.ErrFormat, codeUnsupportedForMessageFormat},
@@ -130,6 +149,7 @@ var errorCodes = []struct {
 	{coordinator.ErrUnavailable, codeCoordinatorNotAvailable},
 	{coordinator.ErrUnauthorized, codeGroupAuthorizationFailed},
 	{coordinator.ErrInvalidGroupID, codeInvalidGroupID},
+	{coordinator.ErrInvalidTransactionalID, codeInvalidRequest},
 	{coordinator.ErrNameTooLong, codeInvalidRequest},
 	{coordinator.ErrGroupNotFound, codeGroupIDNotFound},
 	{coordinator.ErrGroupNotEmpty, codeNonEmptyGroup},

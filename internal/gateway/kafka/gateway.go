@@ -29,6 +29,8 @@ type Config struct {
 	Replica          uint8         // this node's replica id, which is its broker id
 	MaxRequest       int           // the size of the largest Produce request
 	HandshakeTimeout time.Duration // for TLS and authentication together
+	// MaxTransactionTimeout limits the timeout that a transactional producer may ask for.
+	MaxTransactionTimeout time.Duration
 
 	AnonymousUser string           // the user of connections without SASL; empty = they are refused
 	Scram         bool             // SASL/SCRAM is offered
@@ -112,10 +114,11 @@ func (g *Gateway) accept(aborted context.Context, ln Listener) {
 			_ = nc.Close()
 		default:
 			g.active.Add(1)
+			order := g.cfg.Broker.OrderConnection() // here, because goroutines may start in any order
 			g.wg.Go(func() {
 				defer g.active.Add(-1)
 				defer g.cfg.Limits.RemoveConnection()
-				g.serve(aborted, nc, ln)
+				g.serve(aborted, nc, ln, order)
 			})
 		}
 	}

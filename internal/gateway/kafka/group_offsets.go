@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,6 +36,15 @@ func offsetKey(access *broker.KafkaAccess, topic string, partition int32) (coord
 	return find()
 }
 
+// newOffset checks an offset that is to be committed.
+func newOffset(access *broker.KafkaAccess, topic string, id int32, offset int64, epoch int32, text *string) (coordinator.Offset, error) {
+	key, err := offsetKey(access, topic, id)
+	if err == nil {
+		err = coordinator.CheckMetadata(stringOf(text))
+	}
+	return coordinator.Offset{Key: key, Offset: offset, LeaderEpoch: epoch, Metadata: stringOf(text)}, err
+}
+
 // offsetCommit rejects invalid partitions one by one, and commits the others in one coordinator operation, whose result they share.
 func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
@@ -45,14 +53,10 @@ func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRe
 	for _, t := range req.Topics {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			key, err := offsetKey(access, t.Topic, p.Partition)
-			if err == nil {
-				err = coordinator.CheckMetadata(stringOf(p.Metadata))
-			}
+			o, err := newOffset(access, t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
 			results[i].Partition, results[i].ErrorCode = p.Partition, codeOf(err)
 			if err == nil {
-				offsets = append(offsets, coordinator.Offset{Key: key, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: stringOf(p.Metadata)})
-				codes = append(codes, &results[i].ErrorCode)
+				offsets, codes = append(offsets, o), append(codes, &results[i].ErrorCode)
 			}
 		}
 		resp.Topics = append(resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
@@ -74,7 +78,7 @@ func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequ
 		for _, asked := range req.Groups {
 			if !seen[asked.Group] {
 				seen[asked.Group] = true
-				resp.Groups = append(resp.Groups, c.fetchGroupOffsets(access, asked))
+				resp.Groups = append(resp.Groups, c.fetchGroupOffsets(access, asked, req.RequireStable))
 			}
 		}
 		return resp
@@ -86,7 +90,7 @@ func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequ
 	for i, t := range req.Topics {
 		asked.Topics[i] = kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions}
 	}
-	group := c.fetchGroupOffsets(access, asked)
+	group := c.fetchGroupOffsets(access, asked, req.RequireStable)
 	resp.ErrorCode = group.ErrorCode
 	for _, t := range group.Topics {
 		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
@@ -98,14 +102,42 @@ func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequ
 	return resp
 }
 
-// fetchGroupOffsets repeats an error of the group for each partition, because version 1 has no other field for it.
-func (c *conn) fetchGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
-	offsets, err := askGroup(c, access, asked.Group, (*coordinator.Leader).Offsets)
-	// The coordinator may know a partition that this node's catalog lacks. Omitting its offset would make the consumer start over.
-	newer := func(o coordinator.Offset) bool { return o.Incarnation > access.Catalog.Index() }
-	if slices.ContainsFunc(offsets, newer) && !access.SyncCatalog() {
-		offsets, err = nil, coordinator.ErrUnavailable
+// groupOffsets are the committed offsets of a group, which are sorted, and the partitions for which a transaction has a pending one.
+type groupOffsets struct {
+	committed []coordinator.Offset
+	pending   map[coordinator.Key]bool
+}
+
+// readGroupOffsets reads both sets from one state of the coordinator, and the pending ones only if they are needed.
+func (c *conn) readGroupOffsets(access *broker.KafkaAccess, group string, withPending bool) (groupOffsets, error) {
+	offsets, err := askGroup(c, access, group, func(l *coordinator.Leader, who coordinator.Caller, id string) (o groupOffsets, err error) {
+		if o.committed, err = l.Offsets(who, id); err == nil && withPending {
+			o.pending = map[coordinator.Key]bool{}
+			for _, key := range l.PendingOffsets(id) {
+				o.pending[key] = true
+			}
+		}
+		return o, err
+	})
+	var newest uint64
+	for _, o := range offsets.committed {
+		newest = max(newest, o.Incarnation)
 	}
+	for key := range offsets.pending {
+		newest = max(newest, key.Incarnation)
+	}
+	// The coordinator may know a partition that this node's catalog lacks. Omitting its offset would make the consumer start over.
+	if newest > access.Catalog.Index() && !access.SyncCatalog() {
+		return groupOffsets{}, coordinator.ErrUnavailable
+	}
+	return offsets, err
+}
+
+// fetchGroupOffsets repeats an error of the group for each partition, because version 1 has no other field for it.
+func (c *conn) fetchGroupOffsets(
+	access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup, requireStable bool,
+) kmsg.OffsetFetchResponseGroup {
+	offsets, err := c.readGroupOffsets(access, asked.Group, requireStable)
 	group := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: codeOf(err)}
 	// A null list requests all offsets of the group, and an empty list none.
 	if asked.Topics == nil {
@@ -113,8 +145,8 @@ func (c *conn) fetchGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFe
 		return group
 	}
 	committed, answered := map[coordinator.Key]*coordinator.Offset{}, map[coordinator.Key]bool{}
-	for i := range offsets {
-		committed[offsets[i].Key] = &offsets[i]
+	for i, o := range offsets.committed {
+		committed[o.Key] = &offsets.committed[i]
 	}
 	for _, t := range asked.Topics {
 		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
@@ -128,6 +160,8 @@ func (c *conn) fetchGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFe
 			case err != nil: // an unknown partition has no offset
 			case answered[key]:
 				continue
+			case offsets.pending[key]:
+				p.ErrorCode = codeUnstableOffsetCommit
 			case committed[key] != nil:
 				p, answered[key] = fetchedOffset(committed[key]), true
 			}
@@ -144,9 +178,9 @@ func fetchedOffset(o *coordinator.Offset) kmsg.OffsetFetchResponseGroupTopicPart
 	}
 }
 
-// allOffsets lists the offsets, which are sorted, of the topics that the user may poll.
-func allOffsets(access *broker.KafkaAccess, offsets []coordinator.Offset) (topics []kmsg.OffsetFetchResponseGroupTopic) {
-	for i, o := range offsets {
+// allOffsets lists the committed offsets of the topics that the user may poll.
+func allOffsets(access *broker.KafkaAccess, offsets groupOffsets) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for i, o := range offsets.committed {
 		t := store.OffsetTopic(access.Catalog, o.Key)
 		if t == nil {
 			continue
@@ -157,8 +191,12 @@ func allOffsets(access *broker.KafkaAccess, offsets []coordinator.Offset) (topic
 		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Kafka.Name {
 			topics = append(topics, kmsg.OffsetFetchResponseGroupTopic{Topic: t.Kafka.Name})
 		}
+		p := fetchedOffset(&offsets.committed[i])
+		if offsets.pending[o.Key] {
+			p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = -1, -1, new(""), codeUnstableOffsetCommit
+		}
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, fetchedOffset(&offsets[i]))
+		last.Partitions = append(last.Partitions, p)
 	}
 	return topics
 }

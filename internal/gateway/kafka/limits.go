@@ -27,6 +27,8 @@ func checkEntries(req kmsg.Request) error {
 		entries = len(req.Groups)
 	case *kmsg.OffsetFetchRequest:
 		entries = len(req.Groups)
+	case *kmsg.DescribeTransactionsRequest:
+		entries = len(req.TransactionalIDs)
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:
 		entries = len(req.Users)
 	case *kmsg.DescribeConfigsRequest:
@@ -37,7 +39,7 @@ func checkEntries(req kmsg.Request) error {
 	}
 	switch {
 	case entries > limit:
-		return refuse("%s request names %d topics or groups; the limit is %d", kmsg.NameForKey(req.Key()), entries, limit)
+		return refuse("%s request names %d topics, groups or transactional ids; the limit is %d", kmsg.NameForKey(req.Key()), entries, limit)
 	case configNames > maxConfigNames:
 		return refuse("DescribeConfigs request names %d configs; the limit is %d", configNames, maxConfigNames)
 	}

@@ -92,8 +92,8 @@ func metadataSize(access *broker.KafkaAccess, req *kmsg.MetadataRequest) (size i
 	return min(size, all) // a repeated topic is described once
 }
 
-// groupDataSize estimates how much of a response is stored data of consumer groups, of which a request of a few bytes can ask for
-// megabytes. Until the response is encoded it shares that data with the coordinator.
+// groupDataSize estimates how much of a response is stored data of consumer groups and producers, of which a request of a few bytes can
+// ask for megabytes. Until the response is encoded it shares the strings with the coordinator.
 func groupDataSize(resp kmsg.Response) int64 {
 	size := 0
 	switch resp := resp.(type) {
@@ -112,6 +112,22 @@ func groupDataSize(resp kmsg.Response) int64 {
 			for _, m := range g.Members {
 				size += listedEntrySize + len(m.MemberID) + len(stringOf(m.InstanceID)) + len(m.ClientID)
 				size += len(m.ProtocolMetadata) + len(m.MemberAssignment)
+			}
+		}
+	case *kmsg.ListTransactionsResponse:
+		for _, t := range resp.TransactionStates {
+			size += 2*listedEntrySize + len(t.TransactionalID)
+		}
+	case *kmsg.DescribeTransactionsResponse:
+		for _, state := range resp.TransactionStates {
+			for _, t := range state.Topics {
+				size += listedEntrySize + len(t.Topic) + 8*len(t.Partitions)
+			}
+		}
+	case *kmsg.DescribeProducersResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				size += 2 * listedEntrySize * len(p.ActiveProducers)
 			}
 		}
 	case *kmsg.OffsetFetchResponse:

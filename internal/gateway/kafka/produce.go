@@ -35,15 +35,18 @@ type produceCall struct {
 	inFlight int
 	unpacked int // how many more bytes may be decompressed
 	keyless  int // how many such records the response names
+
+	transaction *requestGrants // nil unless the request has a transactional id
 }
 
 // producedBatch is the batch for one partition.
 type producedBatch struct {
-	call      *produceCall
-	out       *kmsg.ProduceResponseTopicPartition
-	partition broker.KafkaPartition
-	producer  producerKey
-	sequence  int32 // of its first record
+	call        *produceCall
+	out         *kmsg.ProduceResponseTopicPartition
+	partition   broker.KafkaPartition
+	producer    producerKey
+	sequence    int32 // of its first record
+	cachedGrant bool  // its grant is from the connection's cache
 
 	err     error         // ErrTransientNotCommitted while it is in flight
 	outcome store.Outcome // may be read once the batch has come through call.done
@@ -74,6 +77,9 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	call := &produceCall{
 		c: c, resp: req.ResponseKind().(*kmsg.ProduceResponse), batches: make([]producedBatch, 0, count),
 		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch,
+	}
+	if req.TransactionID != nil {
+		call.transaction = c.obtainGrants(access, req)
 	}
 	call.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -115,16 +121,21 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 		return fmt.Errorf("%w: a partition takes one batch per request", recordbatch.ErrInvalid)
 	case req.Acks < -1 || req.Acks > 1:
 		return errorf(codeInvalidRequiredAcks, "acks must be -1, 0 or 1")
-	case req.TransactionID != nil || batch.Transactional():
-		return errNoTransactions
+	case req.TransactionID == nil && batch.Transactional():
+		return errorf(codeTransactionalIDUnauthorized, "a transactional batch needs a request with a transactional id")
 	}
 	b.producer.id, b.sequence = batch.ProducerID(), batch.BaseSequence()
-	resumes := b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence) // also if the batch fails below
+	how := store.Submit{Resumes: b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence)} // also if the batch fails below
 	if b.partition, err = access.Partition(b.producer.topic, b.producer.partition, metadata.RuleSend); err != nil {
 		return err
 	}
 	if err := checkProducerID(access, b.producer.id); err != nil {
 		return err
+	}
+	if batch.Transactional() {
+		if how.Grant, b.cachedGrant, err = b.call.transaction.find(b.partition, batch); err != nil {
+			return err
+		}
 	}
 	topic := b.partition.Topic
 	if limit := topicconfig.BatchLimit(topic, b.call.c.g.maxBatch); len(batch) > limit {
@@ -157,7 +168,7 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	// and Produce takes ownership of the buffer.
 	record := gateway.GetBuffer(store.RecordHeadroom + len(batch))
 	copy(record.B[store.RecordHeadroom:], batch)
-	return b.partition.Produce(record, summary, received, resumes, b)
+	return b.partition.Produce(record, summary, received, how, b)
 }
 
 // reportKeyless names the records without a key. The Java client gives only those the error, and the others a general one.
@@ -218,6 +229,7 @@ func (call *produceCall) complete() (first error) {
 	for i := range call.batches {
 		b := &call.batches[i]
 		call.c.trackProducer(b)
+		call.checkGrantRefusal(b)
 		b.out.ErrorCode, b.out.ErrorMessage = describeError(b.err)
 		if b.err == nil {
 			b.out.BaseOffset, b.out.LogStartOffset = int64(b.outcome.Sent.BaseOffset), b.partition.LogStart()
