@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/txn"
 )
 
@@ -156,10 +157,12 @@ func (p *Replica) loadAborts(a *abortTable, x *abortIndex) ([]txn.Abort, error) 
 		return nil, ErrClosed
 	}
 	e, err := log.ReadKept(localReads, x.index)
-	if errors.Is(err, reader.ErrGone) || errors.Is(err, reader.ErrLost) {
+	switch {
+	case errors.Is(err, segment.ErrClosed):
+		return nil, ErrClosed
+	case (errors.Is(err, reader.ErrGone) || errors.Is(err, reader.ErrLost)) && x.lastMarker <= log.FirstOffset():
 		return nil, nil // its segment has been deleted, and so have those with the aborted batches
-	}
-	if err != nil {
+	case err != nil:
 		return nil, err
 	}
 	kind, body, _ := record.ParseControl(e.Data)

@@ -144,6 +144,7 @@ func FuzzCheckpoint(f *testing.F) {
 	f.Add(unhex(f, checkpointHex2))
 	f.Add(unhex(f, checkpointHex4))
 	f.Add(unhex(f, checkpointHex5))
+	f.Add(unhex(f, checkpointHex8))
 	f.Add(unhex(f, checkpointHex1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d := newDedupTable(DefaultClients, testIdle)

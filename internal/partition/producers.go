@@ -269,5 +269,8 @@ func (p *Replica) applyForgetProducers(e record.Entry, body []byte) error {
 	for t := range p.state.producers.all {
 		t.expire(le.Uint64(body))
 	}
+	if t := p.state.transactions; t != nil {
+		t.evictExpired(p.state.table(record.Kafka))
+	}
 	return nil
 }

@@ -192,6 +192,18 @@ func (t *transactionTable) evict(r *transactionRow) {
 	delete(t.rows, r.id)
 }
 
+// evictExpired evicts the longest idle rows as far as their producers have left the producer table.
+func (t *transactionTable) evictExpired(producers *producerTable) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for e := t.idle.Front(); e != nil; e = t.idle.Front() {
+		if r := producers.rows[uint64(e.Value.(*transactionRow).id)]; r != nil && len(r.committed) > 0 {
+			return
+		}
+		t.evict(t.idle.Remove(e).(*transactionRow))
+	}
+}
+
 // evictAll is for a purge. An open transaction may continue, without its earlier batches and offsets.
 func (t *transactionTable) evictAll() {
 	t.mu.Lock()

@@ -161,6 +161,7 @@ type GroupConfig struct {
 	FirstTerm      uint64   // in which a replica without a vote begins; the same on all replicas, and it never changes
 	Persisted      bool     // every append is flushed before it is acknowledged
 	PersistControl bool     // appends that carry control entries of the Machine (consumer offsets) are
+	PersistSome    bool     // the Machine writes record.KindCoordinatorFlushed, so a start flushes what the last process may not have
 	Preferred      bool     // this node is the preferred leader
 	LargeEntries   bool     // Config.MaxBatchBytes does not apply, as in the metadata group
 	Machine        Machine

@@ -158,7 +158,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	o.SameBoot = !h.dir.Identity().Unclean && h.dir.Suspects.Of(cfg.ID) == 0 // or an earlier start may not have opened this log
 	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot
 	o.CheckTornEnd = cfg.Persisted && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
-	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl
+	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl || cfg.PersistSome
 	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
 		o.Journal, o.OnJournalFlushError = h.journal.Journal, f.onFlushError
 	}

@@ -23,6 +23,7 @@ type command struct {
 	answer   bool // answered by Admit
 	pad      int
 	vital    bool
+	flushed  bool // its entry is of record.KindCoordinatorFlushed
 	proposed int
 	outcomes int
 	err      error
@@ -128,7 +129,11 @@ func (m *listMachine) Admit(r Request) []byte {
 		return nil
 	}
 	m.pending++
-	return m.encode(c.pad, c.value)
+	data := m.encode(c.pad, c.value)
+	if _, body, _ := record.ParseControl(data); c.flushed {
+		return record.AppendControl(nil, record.KindCoordinatorFlushed, body)
+	}
+	return data
 }
 
 func (m *listMachine) Fold() ([]byte, []Request) {
@@ -156,7 +161,7 @@ func (m *listMachine) Apply(e record.Entry, rs []Request) error {
 	if ok && kind == record.KindLost {
 		return nil
 	}
-	if !ok || kind != record.KindMetadata {
+	if !ok || kind != record.KindMetadata && kind != record.KindCoordinatorFlushed {
 		return fmt.Errorf("unexpected entry of kind %v", kind)
 	}
 	n := int(binary.LittleEndian.Uint32(body))

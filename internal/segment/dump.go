@@ -74,6 +74,10 @@ type DumpData struct {
 	// RecordKind is the kind in the stamp, unless that is 1, an Iggy batch.
 	RecordKind uint16        `json:"record_kind,omitempty"`
 	Producer   *DumpProducer `json:"producer,omitempty"`
+	// Transaction is the number of the transaction that a batch belongs to, or that a marker ends.
+	Transaction uint64 `json:"transaction,omitempty,string"`
+	// Marker is "commit", "abort" or "gap" for a record without messages.
+	Marker string `json:"marker,omitempty"`
 	// Survivors is the number of messages in a kept record, whose Offset and Count are the range that it covers.
 	Survivors *uint32 `json:"survivors,omitempty"`
 	// Codec and PlainBytes describe a compressed batch.
@@ -81,7 +85,7 @@ type DumpData struct {
 	PlainBytes uint32 `json:"plain_bytes,omitempty"`
 }
 
-// DumpProducer identifies a batch of an idempotent producer.
+// DumpProducer identifies a batch of an idempotent producer, or the producer of a marker, whose sequence is 0.
 type DumpProducer struct {
 	ID       uint64 `json:"id,string"`
 	Epoch    uint16 `json:"epoch"`
@@ -133,6 +137,12 @@ func (r *DumpRecord) String() string {
 		}
 		if p := d.Producer; p != nil {
 			b = fmt.Appendf(b, " producer=%d epoch=%d sequence=%d", p.ID, p.Epoch, p.Sequence)
+		}
+		if d.Transaction != 0 {
+			b = fmt.Appendf(b, " transaction=%d", d.Transaction)
+		}
+		if d.Marker != "" {
+			b = fmt.Appendf(b, " marker=%s", d.Marker)
 		}
 		if d.Key != "" {
 			b = fmt.Appendf(b, " encrypted key=%s", d.Key)
@@ -273,7 +283,7 @@ func dumpRecord(r *record.Header, b []byte, damage string) *DumpRecord {
 	}
 	if r.IsData() || r.Kind == record.KindKept && r.BodyLength >= record.HeaderSize {
 		o := record.GetOrigin(b)
-		if r.Packed {
+		if r.Packed || r.Marker {
 			o.ClientLo, o.ClientHi = 0, 0 // these bytes hold the producer
 		}
 		out.DumpData = &DumpData{
@@ -296,11 +306,28 @@ func dumpRecord(r *record.Header, b []byte, damage string) *DumpRecord {
 		if s, _, ok := record.SequenceOf(b); ok {
 			out.Producer = &DumpProducer{s.Producer, s.Epoch, s.First}
 		}
+		out.describeTransaction(b)
 	}
 	if r.Kind == record.KindPurge {
 		out.Generation = &r.Generation
 	}
 	return out
+}
+
+// describeTransaction fills in the fields of a transactional batch, a marker or a gap.
+func (d *DumpData) describeTransaction(header []byte) {
+	switch _, number, transactional := record.TransactionOf(header); {
+	case transactional:
+		d.Transaction = uint64(number)
+	case record.IsGap(header):
+		d.Marker = "gap"
+	case record.IsMarker(header):
+		m := record.MarkerOf(header)
+		d.Producer = &DumpProducer{ID: uint64(m.Producer.ID), Epoch: uint16(m.Producer.Epoch)}
+		if d.Transaction, d.Marker = uint64(m.Number), "abort"; m.Commit {
+			d.Marker = "commit"
+		}
+	}
 }
 
 func hex64(v uint64) string { return fmt.Sprintf("%016x", v) }

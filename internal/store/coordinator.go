@@ -68,7 +68,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		urgent := make(chan struct{})
 		close(urgent) // consumers must not wait until thousands of partitions have started
 		err := s.startGroup(&c.Replica, urgent, func(cfg *replica.GroupConfig) {
-			cfg.Machine, cfg.LargeEntries, cfg.Labels = c.machine, true, labels
+			cfg.Machine, cfg.LargeEntries, cfg.PersistSome, cfg.Labels = c.machine, true, true, labels
 		})
 		if s.completeStart(&c.Replica, err, "coordinator could not be started", labels); err == nil {
 			c.run()
