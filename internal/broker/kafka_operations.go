@@ -13,12 +13,12 @@ import (
 )
 
 // SearchRecordTime is [store.Partition.SearchRecordTime].
-func (p KafkaPartition) SearchRecordTime(ctx context.Context, timestamp int64) (store.ListedOffset, error) {
+func (p KafkaPartition) SearchRecordTime(ctx context.Context, timestamp int64, level store.Isolation) (store.ListedOffset, error) {
 	local := p.part.Local()
 	if local == nil {
 		return store.ListedOffset{}, wire.ErrTransientNotAccepted
 	}
-	return local.SearchRecordTime(ctx, p.Topic, timestamp, p.c.budget)
+	return local.SearchRecordTime(ctx, p.Topic, timestamp, level, p.c.budget)
 }
 
 // DeleteRecords is [store.Partition.DeleteRecords].

@@ -149,22 +149,22 @@ func (p KafkaPartition) LogStart() int64 {
 }
 
 // Fetch is [store.Partition.Fetch].
-func (p KafkaPartition) Fetch(offset uint64, maxBytes int, out *store.Fetched) error {
+func (p KafkaPartition) Fetch(offset uint64, maxBytes int, level store.Isolation, out *store.Fetched) error {
 	local := p.part.Local()
 	if local == nil {
 		out.Release()
 		return wire.ErrTransientNotAccepted
 	}
-	return local.Fetch(p.c.ctx, p.Topic, offset, maxBytes, p.c.budget, out)
+	return local.Fetch(p.c.ctx, p.Topic, offset, maxBytes, level, p.c.budget, out)
 }
 
 // ListOffsets is [store.Partition.ListOffsets].
-func (p KafkaPartition) ListOffsets(timestamp int64) (store.ListedOffset, error) {
+func (p KafkaPartition) ListOffsets(timestamp int64, level store.Isolation) (store.ListedOffset, error) {
 	local := p.part.Local()
 	if local == nil {
 		return store.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}, wire.ErrTransientNotAccepted
 	}
-	return local.ListOffsets(p.c.ctx, p.Topic, timestamp, p.c.budget)
+	return local.ListOffsets(p.c.ctx, p.Topic, timestamp, level, p.c.budget)
 }
 
 // EndOfEpoch is [store.Partition.EndOfEpoch].

@@ -119,7 +119,7 @@ func (b *Broker) sumKafkaLags(ctx context.Context, groups []wire.KafkaGroupDetai
 			}
 			part := b.partition(t, t.Partitions[o.PartitionID])
 			if st, err := part.Stats(); err == nil && part.Leader().Leader != 0 {
-				o.Start, o.End = int64(st.FirstOffset), int64(st.NextOffset)
+				o.Start, o.End = int64(st.FirstOffset), int64(store.LagEnd(st.Stats, uint64(max(o.Committed, 0))))
 			}
 		}
 		g.Lag, g.Offsets = totalLag(g.Offsets), nil

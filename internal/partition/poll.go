@@ -3,8 +3,10 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/whippetmq/whippet/internal/reader"
+	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,6 +35,7 @@ type PollQuery struct {
 	// BeforeStart reads also the deleted messages that the log still holds before its start.
 	BeforeStart bool
 
+	Isolation Isolation
 	// Form is how records are returned: in PollResult.Records, or with reader.AsStored in PollResult.Stored.
 	Form reader.Form
 	// Aligned is reader.Query.Aligned.
@@ -45,12 +48,18 @@ type PollQuery struct {
 
 // PollResult is the answer to a query, made to be reused: Release, then the next Poll.
 type PollResult struct {
-	CurrentOffset uint64 // newest committed offset, 0 in an empty partition
+	// CurrentOffset is the last offset that the query's isolation level permits, or 0 if there is none. Clients compare their position with
+	// it, so with Visible it is Last if only hidden offsets follow, and in an empty result it is the offset before the poll's own.
+	CurrentOffset uint64
 	NextOffset    uint64 // of the next message to be committed
+	Stable        uint64 // see Ends
+	Next          uint64 // the offset at which to continue, which may be after hidden ones; 0 if nothing was read
 	Count         uint32 // messages
 	First, Last   uint64 // offsets of the first and last message, when Count > 0; Last is what auto-commit stores
 	Bytes         int    // length of all records
 	Saved         int    // how much longer they would be without compression
+	// Aborts are, with ReadCommitted, the aborted transactions that overlap the result and end at or after the poll's offset.
+	Aborts []txn.Abort
 
 	result reader.Result
 }
@@ -71,10 +80,11 @@ func (r *PollResult) Stored() []reader.Record { return r.result.Stored() }
 func (r *PollResult) Release() {
 	r.result.Release()
 	r.CurrentOffset, r.NextOffset, r.Count, r.First, r.Last, r.Bytes, r.Saved = 0, 0, 0, 0, 0, 0, 0
+	r.Stable, r.Next, r.Aborts = 0, 0, nil
 }
 
-// Poll reads committed messages into out, from any goroutine. It skips the offsets that compaction has deleted, so there may be
-// fewer messages than First and Last suggest.
+// Poll reads committed messages into out, from any goroutine. It skips the offsets that are hidden or that compaction has deleted, so there
+// may be fewer messages than First and Last suggest.
 // Nothing to read is an empty result with the current offset.
 // It does not store anything: with auto-commit the caller submits an OffsetWrite that raises the offset to out.Last.
 func (p *Replica) Poll(q PollQuery, out *PollResult) error {
@@ -86,7 +96,7 @@ func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 		q.MaxBytes = MaxPollBytes
 	}
 	err := p.readConsistently(func(s readState) error { return p.poll(s, &q, out) })
-	if errors.Is(err, ErrClosed) {
+	if err != nil {
 		out.Release()
 	}
 	return err
@@ -94,40 +104,81 @@ func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 
 // poll is one attempt of Poll.
 func (p *Replica) poll(s readState, q *PollQuery, out *PollResult) error {
-	if out.Release(); s.next == 0 {
+	if out.Release(); s.Next == 0 {
 		return nil
 	}
-	out.CurrentOffset, out.NextOffset = s.next-1, s.next
+	end := s.Of(q.Isolation)
+	out.CurrentOffset, out.NextOffset, out.Stable = offsetBefore(end), s.Next, s.Stable
 	if q.Count == 0 {
 		return nil
 	}
-	from, err := p.resolveStrategy(s, q)
-	if err != nil {
-		return err
+	var visible *visibleRead
+	table := p.transactions.Load()
+	if table != nil && (q.Isolation == Visible || q.Isolation == Decided) {
+		visible = p.newVisibleRead(s, table)
 	}
 	start := p.keep.Load()
 	if q.BeforeStart {
 		start = 0
 	}
-	if from = max(from, start); from >= s.next {
-		return nil
+	var from uint64
+	var err error
+	if visible != nil && q.Strategy.Kind == wire.StrategyLast {
+		var last offsetRange
+		last, err = visible.findLast(uint64(q.Count), min(start, end), end)
+		from, end = last.from, last.to
+	} else {
+		from, err = p.resolveStrategy(s, q, end)
 	}
-	// The image serves what is below its boundary, and uncommitted entries are of no use.
-	inLog := max(from, s.image.Boundary())
-	if err := s.log.View(s.view, inLog, uint32(min(uint64(q.Count), s.next-inLog)), q.MaxBytes); err != nil {
-		return err
+	if from = max(from, start); err == nil && from < end {
+		err = p.readRange(s, q, visible, offsetRange{from, end}, start, out)
 	}
-	p.restrictView(s, start)
-	r := &out.result
-	err = s.reader.Read(localReads, s.view, reader.Query{
-		From: from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches, Aligned: q.Aligned, Form: q.Form,
-	}, r)
-	out.Count, out.First, out.Last, out.Bytes, out.Saved = r.Count, r.First, r.Last, r.Bytes, r.Saved
+	switch {
+	case err != nil || table == nil:
+	case q.Isolation == Visible && out.Count == 0:
+		out.CurrentOffset = offsetBefore(min(from, s.Next))
+	case q.Isolation == Visible && out.Next >= end:
+		out.CurrentOffset = out.Last
+	case q.Isolation == ReadCommitted && out.Count > 0:
+		// An abort whose marker the consumer does not get would make it drop that producer's next transaction.
+		if from = max(from, s.image.Boundary()); from <= out.Last {
+			out.Aborts, err = p.Aborts(from, out.Last+1)
+		}
+	}
 	return err
 }
 
-// resolveStrategy returns the offset at which a poll begins, which is s.next or more if no message matches.
-func (p *Replica) resolveStrategy(s readState, q *PollQuery) (uint64, error) {
+// readRange reads the messages of a poll. visible is nil if nothing is to be hidden.
+func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r offsetRange, start uint64, out *PollResult) (err error) {
+	query, result := reader.Query{
+		From: r.from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches,
+		Aligned: q.Aligned, Form: q.Form,
+	}, &out.result
+	if visible != nil {
+		err = visible.read(query, start, r.to, q.Isolation == Visible, result)
+	} else if err = p.takeView(s, r.from, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
+		err = s.reader.Read(localReads, s.view, query, result)
+	}
+	if err == nil {
+		out.Count, out.First, out.Last, out.Next = result.Count, result.First, result.Last, result.Next
+		out.Bytes, out.Saved = result.Bytes, result.Saved
+	}
+	return err
+}
+
+// takeView fills s.view for a read of some offsets from a given one on, in a log from start up to end.
+func (p *Replica) takeView(s readState, from, offsets uint64, maxBytes int, start, end uint64) error {
+	// The image serves what is below its boundary, and entries from the end on are of no use.
+	inLog := max(from, s.image.Boundary())
+	if err := s.log.View(s.view, inLog, uint32(min(offsets, end-min(inLog, end), math.MaxUint32)), maxBytes); err != nil {
+		return err
+	}
+	p.restrictView(s, start, end)
+	return nil
+}
+
+// resolveStrategy returns the offset at which a poll begins, which is end or more if no message matches.
+func (p *Replica) resolveStrategy(s readState, q *PollQuery, end uint64) (uint64, error) {
 	switch q.Strategy.Kind {
 	case wire.StrategyOffset:
 		return q.Strategy.Value, nil
@@ -135,17 +186,16 @@ func (p *Replica) resolveStrategy(s readState, q *PollQuery) (uint64, error) {
 		if err := s.log.ViewAtTime(s.view, q.Strategy.Value); err != nil {
 			return 0, err
 		}
-		p.restrictView(s, 0)
+		p.restrictView(s, 0, end)
 		offset, found, err := s.reader.OffsetAtTime(localReads, s.view, q.Strategy.Value, p.horizon())
 		if !found {
-			offset = s.next
+			offset = end
 		}
-		return offset, err
+		return min(offset, end), err
 	case wire.StrategyLast:
-		if err := s.log.View(s.view, 0, 0, 0); err != nil {
+		if err := p.takeView(s, 0, 0, 0, 0, end); err != nil {
 			return 0, err
 		}
-		p.restrictView(s, 0)
 		return s.reader.OffsetOfLast(localReads, s.view, uint64(q.Count))
 	case wire.StrategyNext:
 		if stored, ok := p.offsets.get(offsetKey{q.Kind, q.Key}); ok {
@@ -177,11 +227,10 @@ func (p *Replica) ConsumerName(kind wire.ConsumerKind, key uint32) string {
 // Consumers are those of a kind that have a stored offset, in no order, from any goroutine.
 func (p *Replica) Consumers(kind wire.ConsumerKind) []uint32 { return p.offsets.keysOf(kind) }
 
-// CurrentOffset is the newest committed offset, from any goroutine; 0 in an empty partition, as the protocol has it.
-func (p *Replica) CurrentOffset() uint64 {
-	next := p.next.Load()
-	return next - min(next, 1)
-}
+// CurrentOffset is the last readable offset, from any goroutine; 0 in an empty partition, as the protocol has it.
+func (p *Replica) CurrentOffset() uint64 { return offsetBefore(p.Ends().Readable) }
+
+func offsetBefore(end uint64) uint64 { return end - min(end, 1) }
 
 // Generation is that of the newest purge that was applied, from any goroutine.
 func (p *Replica) Generation() uint64 { return p.generation.Load() }
@@ -189,25 +238,28 @@ func (p *Replica) Generation() uint64 { return p.generation.Load() }
 // NextOffset is the offset of the next message to be committed, from any goroutine.
 func (p *Replica) NextOffset() uint64 { return p.next.Load() }
 
-// Stats are figures of a partition for the statistics of its topic.
+// Stats are figures of a partition for the statistics of its topic. Nodes exchange them in this layout.
 type Stats struct {
-	Messages      uint64 // committed and retained
+	Messages      uint64 // readable and retained; an upper bound if some offsets are hidden
 	Bytes         uint64 // of the batches in the log
 	Segments      uint32 // with data, plus the active one
 	FirstOffset   uint64 // the log start, which compaction does not move; NextOffset when there is no message
 	NextOffset    uint64 // of the next message to be committed
-	CurrentOffset uint64 // NextOffset-1, 0 in an empty partition
+	CurrentOffset uint64 // the last readable offset, 0 in an empty partition
 	Generation    uint64 // of the newest purge
+}
+
+// Readable is Ends.Readable.
+func (s Stats) Readable() uint64 {
+	if s.CurrentOffset == 0 && s.Messages == 0 {
+		return s.FirstOffset
+	}
+	return s.CurrentOffset + 1
 }
 
 // Stats may be called from any goroutine. The fields are read one after the other; they agree while nothing is written.
 func (p *Replica) Stats() Stats {
-	s := Stats{
-		Segments:      1,
-		FirstOffset:   p.keep.Load(),
-		Generation:    p.generation.Load(),
-		CurrentOffset: p.CurrentOffset(),
-	}
+	s := Stats{Segments: 1, FirstOffset: p.keep.Load(), Generation: p.generation.Load()}
 	first := s.FirstOffset
 	if log := p.log.Load(); log != nil {
 		// A purge is applied here a moment before the log shows it.
@@ -222,8 +274,9 @@ func (p *Replica) Stats() Stats {
 	} else {
 		s.FirstOffset = max(first, p.keep.Load())
 	}
-	s.NextOffset = p.next.Load()
-	s.FirstOffset = min(s.FirstOffset, s.NextOffset)
-	s.Messages = min(s.Messages+s.NextOffset-min(first, s.NextOffset), s.NextOffset-s.FirstOffset)
+	ends := p.Ends()
+	s.NextOffset, s.FirstOffset = ends.Next, min(s.FirstOffset, ends.Next)
+	readable := max(ends.Readable, s.FirstOffset)
+	s.CurrentOffset, s.Messages = offsetBefore(readable), min(s.Messages+readable-min(first, readable), readable-s.FirstOffset)
 	return s
 }

@@ -21,14 +21,14 @@ type readState struct {
 	reader *reader.Reader
 	view   *reader.View // empty at first; released after the attempt
 	image  *Image
-	next   uint64 // the committed end
+	Ends
 
-	stable, readable uint64 // see Ends
+	generation uint64
 }
 
 // restrictView completes a view of the log with what only the state machine knows.
-func (p *Replica) restrictView(s readState, start uint64) {
-	s.view.End = min(s.view.End, s.next)
+func (p *Replica) restrictView(s readState, start, end uint64) {
+	s.view.End = min(s.view.End, end)
 	if s.image != nil {
 		s.view.Image.Records, s.view.Image.Start, s.view.Image.Partition = s.image.Records, start, p.cfg.Partition
 	}
@@ -55,9 +55,7 @@ func (p *Replica) readConsistently(attempt func(readState) error) error {
 				ends.Readable = ends.Next
 			}
 		}
-		err := attempt(readState{
-			log: log, reader: p.logReader(), view: view, image: image, next: ends.Next, stable: ends.Stable, readable: ends.Readable,
-		})
+		err := attempt(readState{log: log, reader: p.logReader(), view: view, image: image, Ends: ends, generation: generation})
 		view.Release()
 		switch {
 		case errors.Is(err, segment.ErrClosed), p.log.Load() != log:
@@ -96,8 +94,8 @@ func (p *Replica) OffsetAtTime(at uint64) (offset uint64, err error) {
 			return err
 		}
 		first, found, err := s.reader.OffsetAtTime(localReads, s.view, at, p.horizon())
-		if offset = s.next; found {
-			offset = min(first, s.next)
+		if offset = s.Next; found {
+			offset = min(first, s.Next)
 		}
 		return err
 	})

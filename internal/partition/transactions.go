@@ -76,6 +76,8 @@ type transactionRow struct {
 // transactionTable is the applied state of transactions. It exists from a partition's first transaction or gap on. The shard's goroutine
 // is its only writer; it reads without the lock, everybody else with it.
 type transactionTable struct {
+	hidden hiddenRanges // a cache of readers, with its own lock
+
 	mu       sync.RWMutex
 	rows     map[int64]*transactionRow
 	open     []*transactionRow // those with batches ascend by first offset

@@ -119,5 +119,5 @@ func (p *Replica) Drained(group uint32, member wire.U128, joined uint64) bool {
 		served = t.before
 	}
 	stored, ok := p.Offset(wire.ConsumerGroup, group)
-	return served == 0 || ok && stored+1 >= min(served, p.next.Load()) // a purge takes back what was served
+	return served == 0 || ok && stored+1 >= min(served, p.Ends().Readable) // a purge takes back what was served
 }

@@ -44,11 +44,15 @@ func (rd *read) decrypt(b *batch) error {
 	return rd.reader.keys.Decrypt(b.data)
 }
 
-// addVerbatim adds a whole decrypted record, even if the query begins or ends inside it.
-func (rd *read) addVerbatim(h *record.Header, b *batch) (more bool) {
+// addVerbatim adds a whole decrypted record, even if the query begins or ends inside it. stamped is its header in the log.
+func (rd *read) addVerbatim(h *record.Header, b *batch, stamped []byte) (more bool) {
 	rd.retain(b.mem)
 	if rd.query.Form == AsStored {
-		rd.appendStored(Record{Data: b.data, Term: h.Term})
+		stored := Record{Data: b.data, Term: h.Term, Transactional: h.Transactional}
+		if h.Transactional {
+			stored.Sequence, _, _ = record.SequenceOf(stamped)
+		}
+		rd.appendStored(stored)
 	} else {
 		at := rd.allocate(record.HeaderSize)
 		record.PutExportHeader(rd.arena[at:at+record.HeaderSize], b.data)
@@ -62,6 +66,18 @@ func (rd *read) addVerbatim(h *record.Header, b *batch) (more bool) {
 	}
 	rd.next, rd.countLeft = h.Offset, max(rd.countLeft, h.Count)
 	return rd.advance(h, uint64(h.Count))
+}
+
+// addMarker adds a marker or a gap in the form AsStored. It counts as one message, since a few gaps could overflow the count.
+func (rd *read) addMarker(h *record.Header, b *batch) (more bool) {
+	rd.retain(b.mem)
+	rd.appendStored(Record{Data: b.data, Term: h.Term})
+	if rd.Count == 0 {
+		rd.First = h.Offset
+	}
+	rd.next, rd.Last = h.NextOffset(), h.NextOffset()-1
+	rd.Count, rd.countLeft, rd.bytesLeft = rd.Count+1, rd.countLeft-1, rd.bytesLeft-len(b.data)
+	return rd.wantsMore()
 }
 
 // addMessages adds the wanted messages of a decrypted plain batch as one wire batch.

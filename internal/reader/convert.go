@@ -26,7 +26,7 @@ func (rd *read) addConverted(h *record.Header, at location) (more bool, err erro
 		return false, err
 	}
 	if rd.query.Form == AsStored {
-		return rd.addVerbatim(h, &plain), nil
+		return rd.addVerbatim(h, &plain, at.header(h)), nil
 	}
 	had := rd.Count
 	more, err = rd.addMessages(h, &plain)

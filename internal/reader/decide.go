@@ -55,8 +55,10 @@ func (rd *read) addRecord(h *record.Header, at location) (act action, more bool,
 		if err = rd.load(&b, h, at); err == nil {
 			err = rd.decrypt(&b)
 		}
-		if err == nil && act == actionVerbatim {
-			more = rd.addVerbatim(h, &b)
+		if err == nil && h.Marker {
+			more = rd.addMarker(h, &b)
+		} else if err == nil && act == actionVerbatim {
+			more = rd.addVerbatim(h, &b, b.data)
 		} else if err == nil {
 			more, err = rd.addMessages(h, &b)
 		}
@@ -75,8 +77,8 @@ func (rd *read) decide(h *record.Header, at location) (action, error) {
 		return actionSkip, nil
 	case h.Offset > rd.next:
 		return actionStop, errMissing // offsets are dense; readImage passes over the gaps of compaction itself
-	case q.Filter != nil && !q.Filter(batchOf(h, at)):
-		rd.next, rd.hidden = min(h.NextOffset(), rd.view.End), rd.hidden+h.Length
+	case q.Filter != nil && !q.Filter(batchOf(h, at)), h.Marker && q.Form != AsStored:
+		rd.next, rd.Hidden = min(h.NextOffset(), rd.view.End), rd.Hidden+h.Length
 		return actionSkip, nil
 	case at.run != nil:
 		return actionMessages, nil // what is left of a batch need not stay together

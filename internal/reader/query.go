@@ -33,6 +33,7 @@ const (
 	AsExport
 	// AsStored returns whole records in Result.Stored, beginning with the one that contains the first offset. Compressed batches are
 	// decompressed, and then have no stamp. Compacted messages are returned as Iggy batches, which may be slices.
+	// Only this form returns markers and gaps.
 	AsStored
 	// AsCompressed is AsMessages, except that a compressed batch stays compressed if the read takes all of it. It still counts against
 	// MaxBytes with its plain length.

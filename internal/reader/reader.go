@@ -40,8 +40,7 @@ type read struct {
 
 	next      uint64 // the first offset that has been neither returned nor passed
 	countLeft uint32
-	bytesLeft int   // negative after an oversize first message
-	hidden    int64 // bytes of the batches that the filter has hidden
+	bytesLeft int // negative after an oversize first message
 }
 
 // Read replaces the content of out with the messages that a query selects from a view. Having nothing to read is not an error.
@@ -56,6 +55,17 @@ func (r *Reader) Read(ctx context.Context, v *View, q Query, out *Result) error 
 		return nil
 	}
 	return err
+}
+
+// Continue adds to a starved result that has messages, from a view that was taken for out.Next. q is the query of Read. As there, an
+// error only ends the result.
+func (r *Reader) Continue(ctx context.Context, v *View, q Query, out *Result) {
+	q.From, out.Starved = out.Next, false
+	rd := read{
+		Result: out, reader: r, view: v, query: q, next: q.From, countLeft: q.MaxCount - out.Count, bytesLeft: q.MaxBytes - out.Bytes - out.Saved,
+	}
+	_ = rd.run(ctx)
+	out.Next = rd.next
 }
 
 // run crosses the parts of the view. Each step reports whether the result can take more after it, which is false after an error.
@@ -105,6 +115,7 @@ func (rd *read) readTail() error {
 	if rd.next == rd.query.From {
 		return errNotInView // an empty result would pass for the end of the log
 	}
+	rd.Starved = true
 	return nil
 }
 
@@ -113,7 +124,7 @@ const maxHiddenBytes = 4 << 20
 
 // wantsMore reports whether the read goes on after the messages that it has.
 func (rd *read) wantsMore() bool {
-	return rd.countLeft > 0 && (rd.bytesLeft > 0 || rd.Count == 0) && rd.next < rd.view.End && rd.hidden < maxHiddenBytes
+	return rd.countLeft > 0 && (rd.bytesLeft > 0 || rd.Count == 0) && rd.next < rd.view.End && rd.Hidden < maxHiddenBytes
 }
 
 // wanted returns how many messages of a batch precede the next offset, and how many from there on the query asks for.

@@ -8,12 +8,16 @@ type Result struct {
 	First, Last uint64
 	// Next is the offset at which to continue. An empty result means the end of the log only if Next has reached View.End.
 	Next uint64
-	// Count is the number of messages.
+	// Count is the number of messages. A marker or a gap counts as one.
 	Count uint32
 	// Bytes is the length of all records.
 	Bytes int
 	// Saved is how much longer they would be without compression, in the form AsCompressed.
 	Saved int
+	// Hidden is the length of the hidden batches that the read has passed.
+	Hidden int64
+	// Starved means that the read ended only because the view has no further entries of the tail cache. See Reader.Continue.
+	Starved bool
 
 	chunks [][]byte
 	stored []Record
@@ -41,6 +45,9 @@ type Record struct {
 	Term uint64
 	// AppendTime means that the messages were compacted, and that their Kafka batch had the timestamp type LogAppendTime.
 	AppendTime bool
+	// Transactional means that it is a batch of a transaction, at Sequence. The header of a decompressed batch does not tell.
+	Transactional bool
+	Sequence      record.Sequence
 }
 
 // Records returns the bytes of the records, in chunks that need not end with a record. They are valid until Release, and must not be
@@ -64,6 +71,7 @@ func (r *Result) Release() {
 	r.chunks, r.stored, r.buffers, r.borrowed = emptied(r.chunks), emptied(r.stored), emptied(r.buffers), emptied(r.borrowed)
 	r.arena, r.arenaUsed, r.last = nil, 0, nil
 	r.First, r.Last, r.Next, r.Count, r.Bytes, r.Saved = 0, 0, 0, 0, 0, 0
+	r.Hidden, r.Starved = 0, false
 	if cap(r.scratch) > record.MaxReadSize {
 		r.scratch = nil
 	}

@@ -195,8 +195,9 @@ func (s *Scanner) fill(n int64) ([]byte, error) {
 	at := s.State.Pos - s.bufPos
 	if at < 0 || at > int64(s.filled) {
 		// The scanner has left the buffered range, for instance by skipping a large record.
+		// The unused rest of a lent buffer serves first, so that the memory is proportional to the bytes that are read.
 		if s.bufLent {
-			s.Buf, s.bufLent = s.Grow(len(s.Buf)), false
+			s.Buf, s.bufLent = s.Buf[s.filled:], false
 		}
 		s.bufPos, s.filled, at = s.State.Pos, 0, 0
 	}

@@ -14,7 +14,7 @@ type backlogQuery struct {
 	Size  store.BacklogSize
 }
 
-// backlogReply is the payload of its reply.
+// backlogReply is the payload of its reply. Next is the readable end; if the log ends later, its next offset u64 follows.
 type backlogReply struct {
 	Start, Next, Generation uint64
 	Size                    store.BacklogSize
@@ -27,8 +27,8 @@ func (r *Router) Backlog(
 	if c.Part != nil {
 		return c.Backlog(ctx, from, count, budget)
 	}
-	got, err := r.askBacklog(ctx, c.Key, backlogQuery{}, wire.PollMessages{Consumer: who, Strategy: from, Count: count})
-	return c.BacklogAt(got.Start, got.Next, got.Generation), err
+	got, logEnd, err := r.askBacklog(ctx, c.Key, backlogQuery{}, wire.PollMessages{Consumer: who, Strategy: from, Count: count})
+	return c.BacklogAt(got.Start, got.Next, logEnd, got.Generation), err
 }
 
 // Measure returns the size of a backlog's records, or limit if they do not all fit.
@@ -39,7 +39,7 @@ func (r *Router) Measure(ctx context.Context, size *store.BacklogSize, b store.B
 		}
 	} else if !size.Covers(b, limit) {
 		poll := wire.PollMessages{Consumer: wire.SingleConsumer(wire.ID(0)), Strategy: wire.FromOffset(b.Start)}
-		got, err := r.askBacklog(ctx, b.End.Key, backlogQuery{uint32(limit), *size}, poll)
+		got, _, err := r.askBacklog(ctx, b.End.Key, backlogQuery{uint32(limit), *size}, poll)
 		if err != nil {
 			return 0, err
 		}
@@ -49,20 +49,24 @@ func (r *Router) Measure(ctx context.Context, size *store.BacklogSize, b store.B
 }
 
 // askBacklog waits only briefly for a primary, since the other partitions of the fetch wait too.
-func (r *Router) askBacklog(ctx context.Context, k store.Key, q backlogQuery, poll wire.PollMessages) (got backlogReply, err error) {
+func (r *Router) askBacklog(
+	ctx context.Context, k store.Key, q backlogQuery, poll wire.PollMessages,
+) (got backlogReply, logEnd uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
 	part := r.Partition(k)
 	poll.Stream, poll.Topic, poll.Partition = wire.ID(k.Stream), wire.ID(k.Topic), wire.SomePartition(k.ID)
 	reply, err := r.readPrimary(ctx, part, r.clientRequest(part, store.Origin{}, cluster.CodeBacklog, 0, poll.Append(appendFixed(nil, q))))
 	if err != nil {
-		return got, err
+		return got, 0, err
 	} else if reply == nil {
-		return got, wire.ErrTransientNotAccepted // the next round finds the local replica
+		return got, 0, wire.ErrTransientNotAccepted // the next round finds the local replica
 	}
 	d := decoder{rest: reply.Payload}
-	d.fixed(&got)
-	return got, d.status()
+	if d.fixed(&got); d.more() {
+		d.fixed(&logEnd)
+	}
+	return got, max(logEnd, got.Next), d.status()
 }
 
 func (r *Router) serveBacklog(ctx context.Context, req *cluster.Request) *cluster.Reply {
@@ -85,5 +89,9 @@ func (r *Router) serveBacklog(ctx context.Context, req *cluster.Request) *cluste
 		return rejection(c.Part, err)
 	}
 	next, _ := b.End.Next()
-	return &cluster.Reply{Payload: appendFixed(nil, backlogReply{b.Start, next, b.Generation, q.Size})}
+	payload := appendFixed(nil, backlogReply{b.Start, next, b.Generation, q.Size})
+	if b.LogEnd > next {
+		payload = appendFixed(payload, b.LogEnd)
+	}
+	return &cluster.Reply{Payload: payload}
 }

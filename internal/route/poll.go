@@ -227,7 +227,7 @@ func (a *pollAnswer) Done(o store.Outcome) {
 	a.answer(polledReply(p))
 }
 
-// polledReply takes p over. If the poll saw the partition's end, the reply's commit is 1 and its op the next offset.
+// polledReply takes p over. If the poll saw the partition's end, the reply's commit is 1 and its op the readable end.
 func polledReply(p *store.Polled) *cluster.Reply {
 	reply := &cluster.Reply{
 		Payload: wire.AppendPollPrefix(nil, p.PartitionID, p.CurrentOffset, p.Count), Records: p.Records(), Written: p.Release,

@@ -17,7 +17,7 @@ const (
 	watchRetry = 50 * time.Millisecond
 )
 
-// remoteWatch is a partition's one call of cluster.CodeWatch, whose body is the next offset u64.
+// remoteWatch is a partition's one call of cluster.CodeWatch, whose body is the readable end u64.
 type remoteWatch struct {
 	mu      sync.Mutex
 	pending *watchCall // nil = none

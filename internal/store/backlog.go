@@ -12,31 +12,34 @@ import (
 type Backlog struct {
 	Start      uint64 // the offset at which a read begins
 	End        End
+	LogEnd     uint64 // the next offset, which is above End if the last offsets are hidden or undecided
 	Generation uint64 // of the last purge
 }
 
-// Count returns the number of messages, or an upper bound if some have been compacted.
+// Count returns the number of messages, or an upper bound if some offsets are compacted or hidden.
 func (b Backlog) Count() uint64 { return b.End.next - min(b.Start, b.End.next) }
 
-// CurrentOffset returns the offset of the partition's newest message, or 0 if it has none.
-func (b Backlog) CurrentOffset() uint64 { return b.End.next - min(b.End.next, 1) }
+// CurrentOffset returns the partition's last readable offset, or 0 if it has none. A reader that is beyond it but within the log gets the
+// offset before its own, as from an empty poll.
+func (b Backlog) CurrentOffset() uint64 { return max(b.End.next, min(b.Start, b.LogEnd), 1) - 1 }
 
 // BacklogAt returns a backlog that has been located.
-func (c *Consumer) BacklogAt(start, next, generation uint64) Backlog {
-	return Backlog{start, c.EndAt(next), generation}
+func (c *Consumer) BacklogAt(start, readable, logEnd, generation uint64) Backlog {
+	return Backlog{start, c.EndAt(readable), logEnd, generation}
 }
 
 // Backlog locates a read of up to count messages. It reads from the log only to resolve a timestamp, or a count of
-// compacted messages.
+// messages among compacted or hidden offsets.
 func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count uint32, budget *Budget) (Backlog, error) {
 	m := c.Part.machine
 	stats := m.Stats()
-	b := c.BacklogAt(0, stats.NextOffset, stats.Generation)
+	end := stats.Readable()
+	b := c.BacklogAt(0, end, stats.NextOffset, stats.Generation)
 	switch from.Kind {
 	case wire.StrategyOffset:
 		b.Start = from.Value
 	case wire.StrategyLast:
-		if b.Start = stats.NextOffset - min(stats.NextOffset, uint64(count)); b.Start < m.Image().Boundary() {
+		if b.Start = end - min(end, uint64(count)); b.Start < m.Image().Boundary() || m.Transactional() {
 			found, err := c.Part.peek(ctx, partition.PollQuery{Strategy: from, Count: count, MaxBytes: 1}, budget)
 			if err != nil {
 				return b, err
@@ -52,7 +55,7 @@ func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count
 		if err != nil {
 			return b, err
 		}
-		if b.Start = stats.NextOffset; found.count > 0 {
+		if b.Start = end; found.count > 0 {
 			b.Start = found.first
 		}
 	}
@@ -111,7 +114,7 @@ func (p *Partition) peek(ctx context.Context, q partition.PollQuery, budget *Bud
 		return extent{}, p.reportReadError(err)
 	}
 	if out.Count == 0 {
-		return extent{}, nil
+		return extent{next: out.Next}, nil
 	}
-	return extent{out.First, out.Last + 1, out.Count, out.Bytes}, nil
+	return extent{out.First, out.Next, out.Count, out.Bytes}, nil
 }

@@ -157,7 +157,7 @@ func (p *Partition) compareBatch(ctx context.Context, batch wire.Batch, budget *
 	defer res.Cancel()
 	var found partition.PollResult
 	defer found.Release()
-	err = p.readStored(ctx, wire.FromOffset(batch.BaseOffset()), 1, &res, &found)
+	err = p.readStored(ctx, wire.FromOffset(batch.BaseOffset()), 1, ReadUncommitted, &res, &found)
 	if err != nil || found.Count == 0 || found.First > batch.BaseOffset() {
 		return err // nil if retention has deleted the batch
 	}

@@ -61,7 +61,7 @@ func (p *Partition) epochSpanAt(ctx context.Context, offset uint64, budget *Budg
 	defer res.Cancel()
 	var found partition.PollResult
 	defer found.Release()
-	if err := p.readStored(ctx, wire.FromOffset(offset), 1, &res, &found); err != nil || found.Count == 0 {
+	if err := p.readStored(ctx, wire.FromOffset(offset), 1, ReadUncommitted, &res, &found); err != nil || found.Count == 0 {
 		return epochSpan{}, err
 	}
 	return epochSpan{found.First, found.Last + 1, record.LeaderEpoch(found.Stored()[0].Term)}, nil

@@ -9,7 +9,17 @@ import (
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
+)
+
+// Isolation is the isolation level of a Kafka consumer: ReadCommitted or ReadUncommitted.
+type Isolation = partition.Isolation
+
+// The isolation levels of Kafka's protocol.
+const (
+	ReadCommitted   = partition.ReadCommitted
+	ReadUncommitted = partition.ReadUncommitted
 )
 
 // Fetched is the result of a fetch. It borrows memory until Release, after which it can be reused.
@@ -19,7 +29,11 @@ type Fetched struct {
 	Size    int // of all batches
 	// LogStart is the offset of the oldest message, and HighWatermark that of the next one to be committed.
 	LogStart, HighWatermark uint64
-	End                     End // before the read
+	// LastStable is the first offset of the oldest open transaction, or HighWatermark.
+	LastStable uint64
+	// Aborts are, with ReadCommitted, the aborted transactions that may have batches in the result, by first offset.
+	Aborts []txn.Abort
+	End    End // before the read
 
 	read Polled
 }
@@ -29,23 +43,28 @@ func (f *Fetched) Release() {
 	f.read.Release()
 	clear(f.Batches)
 	f.Batches, f.Size, f.LogStart, f.HighWatermark, f.End = f.Batches[:0], 0, 0, 0, End{}
+	f.LastStable, f.Aborts = 0, nil
 }
 
 // Fetch reads committed messages on the primary as Kafka batches: up to maxBytes, but at least one batch. It does not wait for messages.
 // It returns only the positions if maxBytes is not positive or the budget is used up, and also with wire.ErrInvalidOffset, which means
 // that the offset is out of range. t is the partition's topic.
-func (p *Partition) Fetch(ctx context.Context, t *metadata.Topic, offset uint64, maxBytes int, budget *Budget, out *Fetched) error {
+func (p *Partition) Fetch(
+	ctx context.Context, t *metadata.Topic, offset uint64, maxBytes int, level Isolation, budget *Budget, out *Fetched,
+) error {
 	out.Release()
 	stats, err := p.primaryStats(ctx, t)
 	if err != nil {
 		return err
 	}
-	out.LogStart, out.HighWatermark, out.End = stats.FirstOffset, stats.NextOffset, End{Key: p.Key, Part: p, next: stats.NextOffset, topic: t}
+	ends := p.endsOf(stats)
+	out.LogStart, out.HighWatermark, out.LastStable = stats.FirstOffset, ends.Next, ends.Stable
+	out.End = End{Key: p.Key, Part: p, next: ends.Of(level), level: level, topic: t}
 	switch {
 	case offset < out.LogStart || offset > out.HighWatermark:
 		return wire.ErrInvalidOffset
 	// One request reads many partitions before its reply is written, so waiting for the client's own budget would never end.
-	case offset == out.HighWatermark, maxBytes <= 0, budget.held.Load() >= MaxUnwritten:
+	case offset >= out.End.next, maxBytes <= 0, budget.held.Load() >= MaxUnwritten:
 		return nil
 	}
 	res, err := budget.Reserve(ctx, min(maxBytes, MaxUnwritten))
@@ -53,12 +72,14 @@ func (p *Partition) Fetch(ctx context.Context, t *metadata.Topic, offset uint64,
 		return err
 	}
 	read := &out.read
-	if err = p.readStored(ctx, wire.FromOffset(offset), res.Bytes, &res, &read.PollResult); err == nil {
+	if err = p.readStored(ctx, wire.FromOffset(offset), res.Bytes, level, &res, &read.PollResult); err == nil {
 		switch {
 		case p.machine.Generation() != stats.Generation:
 			err = wire.ErrTransientNotAccepted // purged during the read
-		case read.Count == 0 || read.First > offset && p.machine.Stats().FirstOffset > offset:
+		case (read.Count == 0 || read.First > offset) && p.machine.Stats().FirstOffset > offset:
 			err = wire.ErrInvalidOffset // trimmed during the read; other gaps are compaction's
+		case read.Count == 0 && !p.machine.Transactional():
+			err = wire.ErrInvalidOffset // the rest of the log was lost
 		}
 	}
 	if err != nil {
@@ -66,9 +87,13 @@ func (p *Partition) Fetch(ctx context.Context, t *metadata.Topic, offset uint64,
 		read.Release()
 		return err
 	}
-	out.HighWatermark = read.NextOffset
+	out.HighWatermark, out.LastStable, out.Aborts = read.NextOffset, read.Stable, read.Aborts
 	res.Charge(read, false) // the caller counts what it delivers: it may discard the result, or read again
 	converted := int64(out.convert())
+	if read.Count == 0 && read.Next > offset { // a consumer advances only by what it gets
+		gap := recordbatch.AppendMarker(nil, recordbatch.Marker{Offset: int64(read.Next - 1), Timestamp: -1, LeaderEpoch: -1, Commit: true})
+		out.Batches, out.Size = append(out.Batches, gap), len(gap)
+	}
 	read.charged += converted
 	budget.add(converted)
 	return nil
@@ -81,22 +106,52 @@ func (f *Fetched) convert() int {
 		batch := r.Data[record.HeaderSize:]
 		if !record.IsPacked(r.Data) {
 			if converted == nil {
-				converted = make([]byte, 0, f.read.Bytes-f.Size) // usually enough: an Iggy batch has the larger headers
+				converted = make([]byte, 0, f.unpackedBytes()) // usually enough: they have the larger headers
 			}
 			at := len(converted)
-			converted = recordbatch.AppendRecords(converted, r.Data, record.LeaderEpoch(r.Term))
-			if batch = converted[at:]; r.AppendTime {
-				recordbatch.Batch(batch).SetAppendTime(recordbatch.Batch(batch).MaxTimestamp())
-			}
+			converted = appendConverted(converted, r)
+			batch = converted[at:]
 		}
 		f.Batches, f.Size = append(f.Batches, batch), f.Size+len(batch)
 	}
 	return cap(converted)
 }
 
+// unpackedBytes returns the length of the stored records that are not Kafka batches.
+func (f *Fetched) unpackedBytes() (n int) {
+	for _, r := range f.read.Stored() {
+		if !record.IsPacked(r.Data) {
+			n += len(r.Data)
+		}
+	}
+	return n
+}
+
+// appendConverted appends the Kafka batch of an Iggy batch, a marker or a gap. A gap becomes a commit marker at its last offset, which
+// consumers skip.
+func appendConverted(dst []byte, r reader.Record) []byte {
+	if record.IsMarker(r.Data) {
+		m := record.MarkerOf(r.Data)
+		return recordbatch.AppendMarker(dst, recordbatch.Marker{
+			Offset:    int64(record.BaseOffset(r.Data)) + int64(record.MessageCount(r.Data)) - 1,
+			Timestamp: int64(record.BaseTimestamp(r.Data) / 1000), LeaderEpoch: record.LeaderEpoch(r.Term),
+			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Commit: m.Commit || record.IsGap(r.Data),
+		})
+	}
+	at := len(dst)
+	dst = recordbatch.AppendRecords(dst, r.Data, record.LeaderEpoch(r.Term))
+	switch batch := recordbatch.Batch(dst[at:]); {
+	case r.AppendTime:
+		batch.SetAppendTime(batch.MaxTimestamp())
+	case r.Transactional:
+		batch.SetTransactional(int64(r.Sequence.Producer), int16(r.Sequence.Epoch), int32(r.Sequence.First))
+	}
+	return dst
+}
+
 // Special timestamps of ListOffsets.
 const (
-	LatestOffset   = -1 // the high watermark
+	LatestOffset   = -1 // the high watermark, or the last stable offset
 	EarliestOffset = -2 // the log start
 	NewestRecord   = -3 // the record that was appended last
 )
@@ -110,7 +165,9 @@ type ListedOffset struct {
 
 // ListOffsets returns, on the primary, the first offset that was appended at or after a timestamp in milliseconds, or the offset that a
 // special timestamp stands for. t is the partition's topic.
-func (p *Partition) ListOffsets(ctx context.Context, t *metadata.Topic, timestamp int64, budget *Budget) (ListedOffset, error) {
+func (p *Partition) ListOffsets(
+	ctx context.Context, t *metadata.Topic, timestamp int64, level Isolation, budget *Budget,
+) (ListedOffset, error) {
 	none := ListedOffset{-1, -1, -1}
 	stats, err := p.primaryStats(ctx, t)
 	from := wire.PollingStrategy{Kind: wire.StrategyTimestamp, Value: uint64(min(timestamp, math.MaxInt64/1000)) * 1000}
@@ -118,7 +175,7 @@ func (p *Partition) ListOffsets(ctx context.Context, t *metadata.Topic, timestam
 	case err != nil:
 		return none, err
 	case timestamp == LatestOffset:
-		return ListedOffset{int64(stats.NextOffset), -1, record.LeaderEpoch(p.Leadership().Term)}, nil
+		return p.latestOffset(stats, level), nil
 	case timestamp == EarliestOffset: // without an epoch: the current one may be above those of the batches that follow
 		return ListedOffset{int64(stats.FirstOffset), -1, -1}, nil
 	case timestamp == NewestRecord:
@@ -133,7 +190,7 @@ func (p *Partition) ListOffsets(ctx context.Context, t *metadata.Topic, timestam
 	defer res.Cancel()
 	var found partition.PollResult
 	defer found.Release()
-	if err := p.readStored(ctx, from, 1, &res, &found); err != nil || found.Count == 0 {
+	if err := p.readStored(ctx, from, 1, partition.Visible, &res, &found); err != nil || found.Count == 0 {
 		return none, err
 	}
 	rec, offset := found.Stored()[0], max(found.First, stats.FirstOffset)
@@ -141,6 +198,22 @@ func (p *Partition) ListOffsets(ctx context.Context, t *metadata.Topic, timestam
 		offset = found.Last
 	}
 	return ListedOffset{int64(offset), int64(record.BaseTimestamp(rec.Data) / 1000), record.LeaderEpoch(rec.Term)}, nil
+}
+
+// latestOffset returns the end of an isolation level, with the leader epoch from which a consumer continues there.
+func (p *Partition) latestOffset(stats partition.Stats, level Isolation) ListedOffset {
+	end, epoch := p.endsOf(stats).Of(level), record.LeaderEpoch(p.Leadership().Term)
+	if end < stats.NextOffset {
+		epoch = -1 // the current one may be above those of the batches that follow
+	}
+	return ListedOffset{int64(end), -1, epoch}
+}
+
+// endsOf completes the ends of stats. Stable is read later, and so is limited to their range.
+func (p *Partition) endsOf(stats partition.Stats) partition.Ends {
+	return partition.Ends{
+		Next: stats.NextOffset, Stable: min(max(p.machine.Ends().Stable, stats.FirstOffset), stats.NextOffset), Readable: stats.Readable(),
+	}
 }
 
 // primaryStats fails unless this node is the confirmed primary. Kafka's clients reset their position if the end of a partition is below it,
@@ -162,9 +235,9 @@ func (p *Partition) LogStart() int64 {
 
 // readStored reads whole records. Its error is a status.
 func (p *Partition) readStored(
-	ctx context.Context, from wire.PollingStrategy, maxBytes int, res *Reservation, out *partition.PollResult,
+	ctx context.Context, from wire.PollingStrategy, maxBytes int, level Isolation, res *Reservation, out *partition.PollResult,
 ) error {
-	query := partition.PollQuery{Strategy: from, Count: math.MaxUint32, MaxBytes: maxBytes, Form: reader.AsStored}
+	query := partition.PollQuery{Strategy: from, Count: math.MaxUint32, MaxBytes: maxBytes, Isolation: level, Form: reader.AsStored}
 	if err := p.readLog(ctx, query, res, out); err != nil {
 		return p.reportReadError(err)
 	}

@@ -20,7 +20,7 @@ func (p *Partition) LogBounds(ctx context.Context, t *metadata.Topic, timestamp 
 	if err != nil || timestamp < 0 {
 		return b, err
 	}
-	found, err := p.SearchRecordTime(ctx, t, timestamp, p.store.NewBudget(nil))
+	found, err := p.SearchRecordTime(ctx, t, timestamp, ReadUncommitted, p.store.NewBudget(nil))
 	if err == nil && found.Offset >= 0 {
 		b.AtTime = min(found.Offset, b.End)
 	}

@@ -77,7 +77,7 @@ func (k *kafkaRig) fill() (first, last recordbatch.Batch) {
 func (k *kafkaRig) fetch(offset uint64, maxBytes int) (*Fetched, error) {
 	out := new(Fetched)
 	k.t.Cleanup(out.Release)
-	return out, k.part.Fetch(k.t.Context(), k.topic, offset, maxBytes, k.budget, out)
+	return out, k.part.Fetch(k.t.Context(), k.topic, offset, maxBytes, ReadUncommitted, k.budget, out)
 }
 
 func TestNewRecordsNeedClusterVersion9(t *testing.T) {
@@ -172,14 +172,14 @@ func TestListOffsets(t *testing.T) {
 	check := func(want map[int64]int64) {
 		t.Helper()
 		for timestamp, offset := range want {
-			if got, err := k.part.ListOffsets(t.Context(), k.topic, timestamp, k.budget); err != nil || got.Offset != offset {
+			if got, err := k.part.ListOffsets(t.Context(), k.topic, timestamp, ReadUncommitted, k.budget); err != nil || got.Offset != offset {
 				t.Errorf("timestamp %d: %+v, %v; want offset %d", timestamp, got, err, offset)
 			}
 		}
 	}
 	check(map[int64]int64{LatestOffset: 0, EarliestOffset: 0, NewestRecord: -1, 0: -1})
 	k.fill()
-	newest, _ := k.part.ListOffsets(t.Context(), k.topic, NewestRecord, k.budget)
+	newest, _ := k.part.ListOffsets(t.Context(), k.topic, NewestRecord, ReadUncommitted, k.budget)
 	check(map[int64]int64{LatestOffset: 11, EarliestOffset: 0, NewestRecord: 10, 0: 0, newest.Timestamp + 1: -1, 1 << 62: -1})
 }
 

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -30,12 +31,19 @@ func (p *Partition) Lags(ctx context.Context, lags []wire.Lag, kind wire.Consume
 // setPosition derives Next and End from the stored offset in l. It must not depend on what a read finds: a message that arrives
 // after an empty read would count as consumed.
 func setPosition(l *wire.Lag, stats partition.Stats) {
-	l.Next, l.End = stats.FirstOffset, stats.NextOffset
+	l.Next = stats.FirstOffset
 	if l.Kind == wire.ConsumerKafkaGroup {
-		l.Next = min(max(l.Next, l.Offset), l.End)
+		l.Next = min(max(l.Next, l.Offset), stats.NextOffset)
 	} else if l.Stored {
-		l.Next = min(max(l.Next, l.Offset+1), l.End)
+		l.Next = min(max(l.Next, l.Offset+1), stats.NextOffset)
 	}
+	l.End = LagEnd(stats, l.Next)
+}
+
+// LagEnd returns the offset up to which the lag of a consumer at a position counts: the readable end, so that markers and open
+// transactions are no lag, or the position if that is further on in the log.
+func LagEnd(stats partition.Stats, position uint64) uint64 {
+	return max(stats.Readable(), min(position, stats.NextOffset))
 }
 
 // MeasureLag fills in the position of the consumer that l names, and the age of its next message.
@@ -46,17 +54,19 @@ func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservatio
 	if setPosition(l, p.machine.Stats()); l.Next == l.End {
 		return nil
 	}
-	l.Waiting = 1 // if the message is corrupt, or has just been deleted
+	l.Waiting = 1 // if the message is corrupt, has just been deleted, or follows much aborted data
 	var next partition.PollResult
 	defer next.Release()
 	query := partition.PollQuery{Strategy: wire.FromOffset(l.Next), Count: 1, MaxBytes: res.Bytes}
 	if err := p.readLog(ctx, query, res, &next); err != nil {
-		if code := p.reportReadError(err); code != wire.ErrCannotReadMessage {
+		if code := p.reportReadError(err); code != wire.ErrCannotReadMessage && !errors.Is(err, partition.ErrSkipping) {
 			return code
 		}
 	} else if next.Count > 0 {
 		now := p.store.cfg.Clock.Now()
 		l.Waiting = max(1, now-min(now, wire.Batch(next.Records()[0]).BaseTimestamp())) // the primary's clock may be ahead
+	} else if next.Next >= l.End && p.machine.Transactional() { // only hidden offsets precede an open transaction
+		l.End, l.Waiting = l.Next, 0
 	}
 	return nil
 }

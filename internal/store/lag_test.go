@@ -21,7 +21,7 @@ func TestLagPosition(t *testing.T) {
 		{"its next message was deleted", wire.Lag{Stored: true, Offset: 1}, 4, 10, 4},
 		{"purged during the query", wire.Lag{Stored: true, Offset: 9}, 0, 0, 0},
 	} {
-		setPosition(&c.lag, partition.Stats{FirstOffset: c.first, NextOffset: c.end})
+		setPosition(&c.lag, partition.Stats{FirstOffset: c.first, NextOffset: c.end, CurrentOffset: max(c.end, 1) - 1, Messages: c.end - c.first})
 		if c.lag.Next != c.next || c.lag.End != c.end {
 			t.Errorf("%s: next %d, end %d; want %d, %d", c.name, c.lag.Next, c.lag.End, c.next, c.end)
 		}

@@ -112,12 +112,13 @@ type End struct {
 	Part *Partition // nil = another node was read
 
 	next   uint64
+	level  partition.Isolation // which end next is
 	topic  *metadata.Topic
 	member *metadata.Member // nil for a single consumer
 	group  uint32           // of the member
 }
 
-// Next returns the offset of the next message. ok is false for the zero value.
+// Next returns the first offset that the reader could not get. ok is false for the zero value.
 func (e End) Next() (offset uint64, ok bool) { return e.next, e.topic != nil }
 
 // Changed reports whether cat may change the poll's result, for example because the topic was deleted or the partition reassigned.
@@ -138,5 +139,5 @@ func (e End) Changed(cat *metadata.Catalog) bool {
 
 // Passed reports whether repeating the poll may give a different result. Only the primary knows whether a remote end has moved.
 func (e End) Passed(cat *metadata.Catalog) bool {
-	return e.Part != nil && (e.Part.machine.NextOffset() != e.next || !e.Part.Serves()) || e.Changed(cat)
+	return e.Part != nil && (e.Part.machine.Ends().Of(e.level) != e.next || !e.Part.Serves()) || e.Changed(cat)
 }

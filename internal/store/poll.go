@@ -135,7 +135,7 @@ func (q *Poll) Prepare(ctx context.Context, out *Polled) (ok bool, err error) {
 		return false, q.Part.unavailable(q.MayBeEmpty())
 	}
 	if q.Request.Count > 0 {
-		out.End = q.EndAt(q.Part.machine.NextOffset())
+		out.End = q.EndAt(q.Part.machine.Ends().Readable)
 	}
 	return true, nil
 }
@@ -241,7 +241,7 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 	switch {
 	case tooLarge:
 		return wire.ErrInvalidSizeBytes
-	case errors.Is(err, partition.ErrClosed):
+	case errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrSkipping):
 		return p.unavailable(q.MayBeEmpty() && !p.Fenced())
 	case errors.Is(err, wire.ErrTransientNotAccepted):
 		return err

@@ -44,6 +44,8 @@ func (p *Partition) reportReadError(err error) wire.ErrorCode {
 		return wire.ErrCannotReadMessage
 	case errors.Is(err, partition.ErrClosed), errors.Is(err, wire.ErrTransientNotAccepted), errors.Is(err, replica.ErrRepair):
 		return wire.ErrTransientNotAccepted
+	case errors.Is(err, partition.ErrSkipping):
+		return wire.ErrTransientNotAccepted
 	case errors.As(err, new(*record.CorruptionError)) && p.Follows():
 		return wire.ErrTransientNotAccepted // files are missing here, and the primary could not be reached
 	}

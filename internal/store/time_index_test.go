@@ -86,7 +86,8 @@ func TestQueuedSearchByTimeEndsWithItsContext(t *testing.T) {
 	p.times.searching.Store(true)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := p.SearchRecordTime(ctx, nil, 0, nil); !errors.Is(err, wire.ErrTransientNotCommitted) || !p.times.searching.Load() {
+	_, err := p.SearchRecordTime(ctx, nil, 0, ReadUncommitted, nil)
+	if !errors.Is(err, wire.ErrTransientNotCommitted) || !p.times.searching.Load() {
 		t.Errorf("got %v; the running search keeps its turn: %t", err, p.times.searching.Load())
 	}
 }

@@ -23,8 +23,10 @@ type recordTimes struct {
 
 // SearchRecordTime is [Partition.ListOffsets] by the timestamps that Kafka clients see in the records; [NewestRecord] finds the highest.
 // The first search reads the log up to its result. If ctx ends before that, the error is [wire.ErrTransientNotCommitted], and the next
-// search continues there.
-func (p *Partition) SearchRecordTime(ctx context.Context, t *metadata.Topic, timestamp int64, budget *Budget) (ListedOffset, error) {
+// search continues there. Markers are never found, and aborted records are, as in Kafka.
+func (p *Partition) SearchRecordTime(
+	ctx context.Context, t *metadata.Topic, timestamp int64, level Isolation, budget *Budget,
+) (ListedOffset, error) {
 	if !p.times.queued.Wait(ctx.Done(), func() bool { return p.times.searching.CompareAndSwap(false, true) }) {
 		return noOffset(), wire.ErrTransientNotCommitted
 	}
@@ -51,6 +53,8 @@ func (p *Partition) SearchRecordTime(ctx context.Context, t *metadata.Topic, tim
 		return noOffset(), wire.ErrTransientNotCommitted
 	case errors.Is(err, wire.ErrInvalidOffset), p.machine.Generation() != stats.Generation: // trimmed or purged during the search
 		return noOffset(), wire.ErrTransientNotAccepted
+	case level == ReadCommitted && found.Offset >= int64(p.endsOf(stats).Stable):
+		return noOffset(), err
 	}
 	return found, err
 }
@@ -64,12 +68,14 @@ func (p *Partition) readTimestamps(
 	}
 	var fetched Fetched
 	defer fetched.Release()
-	if err := p.Fetch(ctx, t, from, timeSpanBytes, budget, &fetched); err != nil {
+	if err := p.Fetch(ctx, t, from, timeSpanBytes, ReadUncommitted, budget, &fetched); err != nil {
 		return 0, 0, err
 	}
 	for _, data := range fetched.Batches {
 		batch := recordbatch.Batch(data)
-		if recordbatch.EachTimestamp(batch, func(offset, timestamp int64) {
+		if batch.Control() {
+			next = uint64(batch.BaseOffset()) + 1
+		} else if recordbatch.EachTimestamp(batch, func(offset, timestamp int64) {
 			if next = uint64(offset) + 1; next > from {
 				visit(ListedOffset{offset, timestamp, batch.LeaderEpoch()})
 			}

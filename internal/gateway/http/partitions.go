@@ -44,7 +44,7 @@ func listPartitions(c *call) error {
 			p.Messages, p.Bytes, p.Segments = &st.Messages, &st.Bytes, &st.Segments
 			p.Start, p.End = &st.FirstOffset, &st.NextOffset
 			if st.Messages > 0 {
-				p.First, p.Last = &st.FirstOffset, new(st.NextOffset-1)
+				p.First, p.Last = &st.FirstOffset, &st.CurrentOffset
 			}
 		}
 		if status.Groups != nil {

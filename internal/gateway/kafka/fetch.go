@@ -25,6 +25,8 @@ const (
 	minBytesPause = 5 * time.Millisecond
 	// fetchEntrySize estimates the memory of a topic or partition during a long poll: decoded, with its response and its watch.
 	fetchEntrySize = 512
+	// abortEntrySize is the memory of an aborted transaction in a response, decoded and encoded.
+	abortEntrySize = 48
 	// fetchHintsSince is the first version whose response can name the leader.
 	fetchHintsSince = 12
 	// fetchZstdSince is the first version whose consumers can read zstd.
@@ -34,11 +36,22 @@ const (
 // fetchRound is one pass over the partitions of a Fetch request.
 type fetchRound struct {
 	resp  *kmsg.FetchResponse
+	level store.Isolation
 	count uint32      // of the records
 	size  int         // of the records
 	read  int         // size, plus what was read and did not fit; the response's limit bounds this work too
 	ready bool        // waiting would not help: a partition has an error, or more records than fit
 	ends  []store.End // what a long poll waits for
+}
+
+type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+// isolationOf decodes the isolation level of a request. An unknown one is taken for the stricter.
+func isolationOf(level int8) store.Isolation {
+	if level == 0 {
+		return store.ReadUncommitted
+	}
+	return store.ReadCommitted
 }
 
 // startFetch drops the parts of a request that are not used, so that a long poll retains only its topics and partitions.
@@ -100,7 +113,7 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 // readPartitions builds a complete response. Its records stay in c.records, keyed by the address of each partition's entry, so the slices
 // of the response must not be reallocated afterwards.
 func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest) fetchRound {
-	round := fetchRound{resp: req.ResponseKind().(*kmsg.FetchResponse)}
+	round := fetchRound{resp: req.ResponseKind().(*kmsg.FetchResponse), level: isolationOf(req.IsolationLevel)}
 	round.resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		partitions := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
@@ -140,15 +153,18 @@ func (c *conn) readPartition(
 	}
 	fetched := fetchedPool.Get().(*store.Fetched)
 	defer func() { releaseFetched(fetched) }()
-	err := p.Fetch(uint64(asked.FetchOffset), limit, fetched) // a negative offset is out of range
+	err := p.Fetch(uint64(asked.FetchOffset), limit, round.level, fetched) // a negative offset is out of range
 	if errors.Is(err, wire.ErrInvalidOffset) {
 		err = errorf(codeOffsetOutOfRange, "offset out of range")
 	} else if err != nil {
 		return err
 	}
 	out.HighWatermark, out.LogStartOffset = int64(fetched.HighWatermark), int64(fetched.LogStart)
-	// There are no transactions, so every committed record is stable.
-	out.LastStableOffset = out.HighWatermark
+	out.LastStableOffset = int64(fetched.LastStable)
+	readable := out.HighWatermark
+	if round.level == store.ReadCommitted {
+		readable, out.AbortedTransactions = out.LastStableOffset, []abortedTransaction{}
+	}
 	if err == nil && round.resp.Version < fetchZstdSince {
 		err = c.g.decompressZstd(fetched, limit)
 	}
@@ -158,14 +174,19 @@ func (c *conn) readPartition(
 	round.ends, round.read = append(round.ends, fetched.End), round.read+fetched.Size
 	if fetched.Size == 0 || round.size > 0 && fetched.Size > limit {
 		// Nothing was read, or the batch does not fit. If records were left out, the consumer should get this response and fetch again.
-		round.ready = round.ready || round.size > 0 && asked.FetchOffset < out.HighWatermark
+		round.ready = round.ready || round.size > 0 && asked.FetchOffset < readable
 		return nil
 	}
 	round.size += fetched.Size
+	out.AbortedTransactions = slices.Grow(out.AbortedTransactions, len(fetched.Aborts))
+	for _, a := range fetched.Aborts {
+		out.AbortedTransactions = append(out.AbortedTransactions, abortedTransaction{ProducerID: a.ProducerID, FirstOffset: int64(a.FirstOffset)})
+	}
+	round.read += len(fetched.Aborts) * abortEntrySize
+	round.count += countMessages(fetched.Batches, asked.FetchOffset)
 	end := endOffset(fetched.Batches[len(fetched.Batches)-1])
 	fetched = c.records.take(out, fetched)
-	round.count += uint32(end - asked.FetchOffset)
-	round.ready = round.ready || end < out.HighWatermark
+	round.ready = round.ready || end < readable
 	return nil
 }
 
@@ -177,6 +198,16 @@ func (g *Gateway) decompressZstd(fetched *store.Fetched, maxBytes int) error {
 	g.decompressing <- struct{}{} // holders only compute, so the wait is short
 	defer func() { <-g.decompressing }()
 	return fetched.DecompressZstd(maxBytes)
+}
+
+// countMessages returns the number of records from an offset on, without markers.
+func countMessages(batches [][]byte, from int64) (n uint32) {
+	for _, data := range batches {
+		if b := recordbatch.Batch(data); !b.Control() {
+			n += uint32(endOffset(b) - max(b.BaseOffset(), from))
+		}
+	}
+	return n
 }
 
 // endOffset returns the offset after a batch.

@@ -128,7 +128,16 @@ func (e *encoder) fetchedPartition(version int16, p *kmsg.FetchResponseTopicPart
 	if version >= 5 {
 		e.int64(p.LogStartOffset)
 	}
-	e.length(-1) // no aborted transactions
+	if p.AbortedTransactions == nil {
+		e.length(-1)
+	} else {
+		e.length(len(p.AbortedTransactions))
+	}
+	for _, a := range p.AbortedTransactions {
+		e.int64(a.ProducerID)
+		e.int64(a.FirstOffset)
+		e.noTags()
+	}
 	if version >= 11 {
 		e.int32(p.PreferredReadReplica)
 	}

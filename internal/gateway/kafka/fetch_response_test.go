@@ -23,6 +23,7 @@ func TestFetchResponseEncoding(t *testing.T) {
 				p := &partitions[i]
 				p.Default()
 				p.Partition, p.ErrorCode, p.HighWatermark, p.LastStableOffset, p.LogStartOffset = int32(i), int16(i), 1<<40, 9, 7
+				p.AbortedTransactions = [][]abortedTransaction{nil, {}, {{ProducerID: 1 << 33, FirstOffset: 8}, {ProducerID: 2, FirstOffset: 9}}}[i%3]
 				batches[p] = [][][]byte{{large, large, small, large}, nil, {small, small}, nil, {large}}[i]
 				if p.RecordBatches = append([]byte{}, bytes.Join(batches[p], nil)...); i == 3 {
 					p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = 2, 11

@@ -84,7 +84,7 @@ func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequ
 				err = errorf(codeUnsupportedVersion, "timestamp %d has no meaning in this version", asked.Timestamp)
 			}
 			if err == nil {
-				err = c.listOffset(ctx, access, t.Topic, &asked, &out)
+				err = c.listOffset(ctx, access, t.Topic, isolationOf(req.IsolationLevel), &asked, &out)
 			}
 			out.Partition, out.ErrorCode = asked.Partition, codeOf(err)
 			topic.Partitions = append(topic.Partitions, out)
@@ -95,14 +95,14 @@ func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequ
 }
 
 func (c *conn) listOffset(
-	ctx context.Context, access *broker.KafkaAccess, topic string,
+	ctx context.Context, access *broker.KafkaAccess, topic string, level store.Isolation,
 	asked *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
 	p, err := c.ledPartition(access, topic, asked.Partition, asked.CurrentLeaderEpoch)
 	if err != nil {
 		return err
 	}
-	listed, err := c.g.findOffset(ctx, p, asked.Timestamp)
+	listed, err := c.g.findOffset(ctx, p, asked.Timestamp, level)
 	if err == nil {
 		out.Offset, out.Timestamp, out.LeaderEpoch = listed.Offset, listed.Timestamp, listed.LeaderEpoch
 	}
@@ -111,14 +111,16 @@ func (c *conn) listOffset(
 
 // findOffset searches by the timestamps that consumers see. The index of append times does not serve even with LogAppendTime: a batch is
 // stamped before it is appended, and may come from an Iggy client or from before the topic had that type.
-func (g *Gateway) findOffset(ctx context.Context, p broker.KafkaPartition, timestamp int64) (store.ListedOffset, error) {
+func (g *Gateway) findOffset(
+	ctx context.Context, p broker.KafkaPartition, timestamp int64, level store.Isolation,
+) (store.ListedOffset, error) {
 	if timestamp == store.LatestOffset || timestamp == store.EarliestOffset {
-		return p.ListOffsets(timestamp)
+		return p.ListOffsets(timestamp, level)
 	}
 	select {
 	case g.searching <- struct{}{}:
 		defer func() { <-g.searching }()
-		return p.SearchRecordTime(ctx, timestamp)
+		return p.SearchRecordTime(ctx, timestamp, level)
 	case <-ctx.Done():
 		return store.ListedOffset{}, wire.ErrTransientNotCommitted
 	}

@@ -133,7 +133,7 @@ func TestQueuedSearchByTime(t *testing.T) {
 			if cost <= gateway.SmallBody && r.account.Used() != 0 {
 				t.Errorf("a small search holds %d bytes", r.account.Used())
 			}
-			if _, err := c.g.findOffset(ctx, broker.KafkaPartition{}, 0); err == nil || time.Since(began) != want {
+			if _, err := c.g.findOffset(ctx, broker.KafkaPartition{}, 0, isolationOf(0)); err == nil || time.Since(began) != want {
 				t.Errorf("with %d bytes: %v after %v, want an error after %v", cost, err, time.Since(began), want)
 			}
 			if end(); r.account.Used() != cost || len(r.waits.byUser) != 0 {

@@ -1,0 +1,140 @@
+package partition
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/whippetmq/whippet/internal/reader"
+	"github.com/whippetmq/whippet/internal/record"
+)
+
+const (
+	// minLastWindow is the least number of offsets that the search for the last messages examines first.
+	minLastWindow = 64
+	// headerScanBytes sizes the reads of that search.
+	headerScanBytes = 256 << 10
+)
+
+// visibleRead is one attempt of a poll that hides batches. Only partitions with transactions have one.
+type visibleRead struct {
+	abortFilter
+
+	s      readState
+	hidden *hiddenRanges
+}
+
+func (p *Replica) newVisibleRead(s readState, t *transactionTable) *visibleRead {
+	return &visibleRead{abortFilter: abortFilter{p: p}, s: s, hidden: &t.hidden}
+}
+
+// check returns the error of a read. One that overlaps a pass or a purge may have passed over segments that were replaced, which must not
+// be remembered as hidden.
+func (v *visibleRead) check(err error) error {
+	if v.p.image.Load() != v.s.image || v.p.generation.Load() != v.s.generation {
+		return reader.ErrGone
+	}
+	return cmp.Or(v.err, err)
+}
+
+// read answers a query from the offsets below end. With untilVisible the result is empty only if they are all hidden.
+func (v *visibleRead) read(q reader.Query, start, end uint64, untilVisible bool, out *reader.Result) error {
+	q.Filter = v.visible
+	for run := (hiddenRun{}); ; q.From = out.Next {
+		from := q.From
+		if q.From = v.hidden.skip(v.s.generation, from); q.From >= end {
+			out.Release()
+			out.Next = end
+			return nil
+		}
+		if err := v.check(v.fill(q, start, end, out)); err != nil || out.Count > 0 || !untilVisible || out.Next <= q.From {
+			return err
+		}
+		if err := run.extend(v, offsetRange{from, out.Next}, out.Hidden); err != nil && out.Next < end {
+			return err
+		}
+	}
+}
+
+// fill is Reader.Read, with further views if hidden batches have used up the entries that a view took from the tail cache.
+func (v *visibleRead) fill(q reader.Query, start, end uint64, out *reader.Result) error {
+	offsets := 2*uint64(q.MaxCount) + minLastWindow // each message may have a marker
+	if err := v.p.takeView(v.s, q.From, offsets, q.MaxBytes, start, end); err != nil {
+		return err
+	}
+	err := v.s.reader.Read(localReads, v.s.view, q, out)
+	for err == nil && out.Count > 0 && out.Starved {
+		offsets = min(2*offsets, math.MaxUint32)
+		if err = v.p.takeView(v.s, out.Next, offsets, q.MaxBytes, start, end); err == nil {
+			v.s.reader.Continue(localReads, v.s.view, q, out)
+		}
+	}
+	return err
+}
+
+// findLast returns the range from the first to the last of the newest count visible messages from start up to end. It examines windows
+// of doubling size, from the end backward.
+func (v *visibleRead) findLast(count, start, end uint64) (found offsetRange, err error) {
+	if count >= end-start {
+		return offsetRange{start, end}, nil
+	}
+	low := max(start, v.s.image.Boundary())
+	for to, size := end, max(2*count, minLastWindow); to > low; size *= 2 {
+		window, visible := offsetRange{to - min(size, to-low), to}, uint64(0)
+		if err := v.eachVisible(window, func(r offsetRange) { visible, found.to = visible+r.to-r.from, max(found.to, r.to) }); err != nil {
+			return found, err
+		}
+		if visible >= count {
+			surplus := visible - count
+			err := v.eachVisible(window, func(r offsetRange) {
+				if surplus < r.to-r.from {
+					found.from, surplus = r.from+surplus, math.MaxUint64
+				} else {
+					surplus -= r.to - r.from
+				}
+			})
+			return found, err
+		}
+		count, to = count-visible, window.from
+	}
+	if found.to == 0 {
+		found.to = min(low, end)
+	}
+	if err := v.p.takeView(v.s, 0, 0, 0, 0, min(v.s.image.Boundary(), end)); err != nil {
+		return found, err
+	}
+	found.from, err = v.s.reader.OffsetOfLast(localReads, v.s.view, count)
+	return found, err
+}
+
+// eachVisible passes the offsets of the visible batches in a window above the compaction boundary to visit. It reads only headers.
+func (v *visibleRead) eachVisible(window offsetRange, visit func(offsetRange)) error {
+	var out reader.Result
+	defer out.Release()
+	var run hiddenRun
+	q := reader.Query{MaxCount: math.MaxUint32, MaxBytes: headerScanBytes}
+	anyVisible := false
+	q.Filter = func(b reader.Batch) bool {
+		if v.visible(b) {
+			anyVisible = true
+			visit(offsetRange{max(b.BaseOffset, q.From), min(b.BaseOffset+uint64(record.MessageCount(b.Header)), window.to)})
+		}
+		return false
+	}
+	for from := window.from; from < window.to; from = out.Next {
+		if q.From, anyVisible = v.hidden.skip(v.s.generation, from), false; q.From >= window.to {
+			break
+		}
+		if err := v.p.takeView(v.s, q.From, math.MaxUint32, q.MaxBytes, 0, window.to); err != nil {
+			return err
+		}
+		if err := v.check(v.s.reader.Read(localReads, v.s.view, q, &out)); err != nil || out.Next <= q.From {
+			return err
+		}
+		if anyVisible {
+			run = hiddenRun{}
+		} else if err := run.extend(v, offsetRange{from, out.Next}, out.Hidden); err != nil {
+			return err
+		}
+	}
+	return nil
+}
