@@ -54,9 +54,11 @@ func (l *Leader) queueMarkers(t *storedTransaction) {
 // unknown outcome.
 func (l *Leader) observe(r *logRecord) {
 	t := l.state.transactions.byID[r.group]
+	if (r.kind == recordInit || r.kind == recordDecide) && r.next != r.producer {
+		t.term.connection = 0 // the epoch fences the earlier requests
+		t.term.issued = t.term.issued || r.next.ID != r.producer.ID
+	}
 	switch {
-	case r.kind == recordInit:
-		t.term.connection, t.term.issued = 0, t.term.issued || r.next.ID != r.producer.ID
 	case r.kind == recordAdd && t.number == r.number:
 		t.term.deadline = l.now + t.timeout
 		l.machine.cfg.Notify()

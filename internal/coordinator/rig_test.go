@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"reflect"
+	"maps"
 	"testing"
 	"time"
 
@@ -78,8 +78,8 @@ func (r *rig) failover() {
 	r.want(r.leader.Lead(1, false), nil)
 	r.leader = newMachine()
 	r.want(errors.Join(r.leader.Restore(nil, r.follower.Checkpoint(nil), 0), r.leader.Lead(2, true)), nil)
-	if !reflect.DeepEqual(r.leader.state.size, r.follower.state.size) {
-		r.t.Fatalf("size %v after a restore, was %v", r.leader.state.size, r.follower.state.size)
+	if got, want := r.leader.state.size, r.follower.state.size; got.total != want.total || !maps.Equal(got.byOwner, want.byOwner) {
+		r.t.Fatalf("size %v after a restore, was %v", got, want)
 	}
 }
 
