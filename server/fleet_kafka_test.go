@@ -21,17 +21,23 @@ func withKafka(c *Config) {
 // kafkaClient returns a franz-go client on the simulated network, with one node as its seed.
 func (f *fleet) kafkaClient(seed int, opts ...kgo.Opt) *kgo.Client {
 	f.t.Helper()
+	c, err := kgo.NewClient(f.kafkaOptions(seed, opts...)...)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return c
+}
+
+// kafkaOptions returns the options of a kafkaClient.
+func (f *fleet) kafkaOptions(seed int, opts ...kgo.Opt) []kgo.Opt {
+	f.t.Helper()
 	tagged := func(s debug.BuildSetting) bool { return s.Key == "-tags" && strings.Contains(s.Value, "synctests") }
 	if info, ok := debug.ReadBuildInfo(); !raceEnabled && (!ok || !slices.ContainsFunc(info.Settings, tagged)) {
 		f.t.Skip("franz-go needs -tags synctests: otherwise it holds mutexes across requests, which stops the virtual time")
 	}
 	dial := f.net.Dialer("127.0.1.3")
-	c, err := kgo.NewClient(append([]kgo.Opt{
+	return append([]kgo.Opt{
 		kgo.SeedBrokers(hostOf(seed) + ":9092"),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }),
-	}, opts...)...)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	return c
+	}, opts...)
 }
