@@ -73,31 +73,15 @@ func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, c
 	if c == nil {
 		return none, coordinator.ErrNotCoordinator
 	}
-	result, err := callLeader(ctx, c, a.caller(), call)
+	asUser := func(l *coordinator.Leader, reply func(T, error)) { call(l, a.caller(), reply) }
+	result, err := store.CallLeader(ctx, c, asUser)
 	if !errors.Is(err, coordinator.ErrUnauthorized) && !errors.Is(err, wire.ErrUnauthorized) {
 		return result, err
 	}
 	if !a.SyncCatalog() {
 		return none, coordinator.ErrUnavailable
 	}
-	return callLeader(ctx, c, a.caller(), call)
-}
-
-func callLeader[T any](ctx context.Context, c *store.Coordinator, who coordinator.Caller, call GroupCall[T]) (none T, err error) {
-	type outcome struct {
-		result T
-		err    error
-	}
-	done := make(chan outcome, 1)
-	if err := c.Do(ctx, func(l *coordinator.Leader) { call(l, who, func(result T, err error) { done <- outcome{result, err} }) }); err != nil {
-		return none, err
-	}
-	select {
-	case o := <-done:
-		return o.result, o.err
-	case <-ctx.Done():
-		return none, coordinator.ErrUnavailable
-	}
+	return store.CallLeader(ctx, c, asUser)
 }
 
 // Groups lists the user's consumer groups that this node coordinates. It fails while a coordinator has no leader: the lists of all

@@ -57,6 +57,16 @@ func (a *KafkaAccess) GrantsFor(
 	return a.c.b.cfg.Router.GrantFor(ctx, a.caller().User, id, producer, add, locals)
 }
 
+// TransactionalIDCount returns how many ids of all users this node coordinates.
+func (a *KafkaAccess) TransactionalIDCount() (count int) {
+	for _, mp := range a.Catalog.Coordinators() {
+		if c := a.c.b.cfg.Router.Coordinator(mp).Local(); c != nil {
+			count += c.TransactionStats().IDs
+		}
+	}
+	return count
+}
+
 // Transactions visits the user's transactional ids that this node coordinates. It fails as [KafkaAccess.Groups] does.
 func (a *KafkaAccess) Transactions(ctx context.Context, visit func(*coordinator.Transaction)) error {
 	return a.forLedCoordinators(ctx, func(c *store.Coordinator) error {

@@ -75,9 +75,9 @@ func newAPITable() apiTable {
 		{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, start: onWriter((*conn).describeScram)},
 		{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0, start: onReader((*conn).alterScram)},
 		{key: kmsg.DescribeCluster, min: 0, max: 2, start: onAnyNode(onWriter((*conn).describeCluster))},
-		{key: kmsg.DescribeProducers, start: onWriter((*conn).describeProducers)},
+		{key: kmsg.DescribeProducers, start: onListing(producersSize, (*conn).describeProducers)},
 		{key: kmsg.DescribeTransactions, start: onWriter((*conn).describeTransactions)},
-		{key: kmsg.ListTransactions, min: 0, max: 2, start: onWriter((*conn).listTransactions)},
+		{key: kmsg.ListTransactions, min: 0, max: 2, start: onListing(transactionsSize, (*conn).listTransactions)},
 		{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, start: onWriter((*conn).consumerGroupHeartbeat)},
 		{key: kmsg.DescribeTopicPartitions, start: onListing(pageSize, (*conn).describeTopicPartitions), maxSize: allTopicsLimit},
 	}

@@ -21,6 +21,7 @@ func TestRequestsWithTooManyEntriesAreRefused(t *testing.T) {
 		&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: make([]string, limit+1)},
 		&kmsg.DescribeGroupsRequest{Groups: make([]string, limit+1)},
 		&kmsg.DeleteGroupsRequest{Groups: make([]string, limit+1)},
+		&kmsg.DescribeTransactionsRequest{TransactionalIDs: make([]string, limit+1)},
 		&kmsg.OffsetFetchRequest{Version: 8, Groups: make([]kmsg.OffsetFetchRequestGroup, limit+1)},
 		&kmsg.DescribeConfigsRequest{Version: 4, Resources: make([]kmsg.DescribeConfigsRequestResource, 2*limit+1)},
 		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ConfigNames: make([]string, 8*limit)}}},

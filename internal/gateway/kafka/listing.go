@@ -16,6 +16,7 @@ const (
 	listedTopicSize     = 512
 	listedPartitionSize = 256
 	listedEntrySize     = 64       // of a group, a member or an offset, without its strings
+	listedProducerSize  = 128      // of a producer in a partition, or a transactional id without its name
 	listedConfigsSize   = 16 << 10 // of one topic, as structs
 	encodedConfigsSize  = 3 << 10  // of one topic, without synonyms and documentation, in a buffer that has grown
 )
@@ -41,7 +42,7 @@ func onListing[R kmsg.Request](
 	}
 }
 
-// reserveListing charges size to the listings account, and waits up to transferTimeout for it. A response makes at most one such
+// reserveListing charges size to the listings account, and waits up to transferTimeout for it. A response holds at most one such
 // reservation, which releaseListing returns after the write.
 func (c *conn) reserveListing(size int64) bool {
 	if size <= gateway.SmallBody {
@@ -92,6 +93,22 @@ func metadataSize(access *broker.KafkaAccess, req *kmsg.MetadataRequest) (size i
 	return min(size, all) // a repeated topic is described once
 }
 
+// transactionsSize assumes ids of a usual length. reserveGroupData corrects a low estimate.
+func transactionsSize(access *broker.KafkaAccess, _ *kmsg.ListTransactionsRequest) int64 {
+	const usualName = 64
+	return int64(access.TransactionalIDCount()) * (listedProducerSize + usualName)
+}
+
+// producersSize assumes a usual number of producers, because only a partition's shard can count them.
+func producersSize(access *broker.KafkaAccess, req *kmsg.DescribeProducersRequest) int64 {
+	const usualProducers = 64
+	partitions := 0
+	for _, t := range req.Topics {
+		partitions += len(t.Partitions)
+	}
+	return int64(min(partitions, access.Catalog.PartitionCount())) * usualProducers * listedProducerSize
+}
+
 // groupDataSize estimates how much of a response is stored data of consumer groups and producers, of which a request of a few bytes can
 // ask for megabytes. Until the response is encoded it shares the strings with the coordinator.
 func groupDataSize(resp kmsg.Response) int64 {
@@ -116,7 +133,7 @@ func groupDataSize(resp kmsg.Response) int64 {
 		}
 	case *kmsg.ListTransactionsResponse:
 		for _, t := range resp.TransactionStates {
-			size += 2*listedEntrySize + len(t.TransactionalID)
+			size += listedProducerSize + len(t.TransactionalID)
 		}
 	case *kmsg.DescribeTransactionsResponse:
 		for _, state := range resp.TransactionStates {
@@ -127,7 +144,7 @@ func groupDataSize(resp kmsg.Response) int64 {
 	case *kmsg.DescribeProducersResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				size += 2 * listedEntrySize * len(p.ActiveProducers)
+				size += listedProducerSize * len(p.ActiveProducers)
 			}
 		}
 	case *kmsg.OffsetFetchResponse:
@@ -147,9 +164,14 @@ func groupDataSize(resp kmsg.Response) int64 {
 	return int64(size)
 }
 
-// reserveGroupData charges the group data of a response to the listings account until the response has been written.
+// reserveGroupData charges the group data of a response to the listings account until the response has been written. It replaces a
+// lower estimate.
 func (c *conn) reserveGroupData(resp kmsg.Response) error {
-	if !c.reserveListing(groupDataSize(resp)) {
+	size := groupDataSize(resp)
+	if size <= c.listingBytes {
+		return nil
+	}
+	if c.releaseListing(); !c.reserveListing(size) {
 		return refuse("%s request: %v", kmsg.NameForKey(resp.Key()), c.g.cfg.Memory[memory.Listings].Busy())
 	}
 	return nil

@@ -52,9 +52,19 @@ func TestLargeGroupResponsesAreCharged(t *testing.T) {
 		&kmsg.ListGroupsResponse{Groups: slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: text}}, 1<<10)},
 		&kmsg.JoinGroupResponse{Members: []kmsg.JoinGroupResponseMember{{ProtocolMetadata: data}}},
 		&kmsg.SyncGroupResponse{MemberAssignment: data},
+		&kmsg.ListTransactionsResponse{
+			TransactionStates: slices.Repeat([]kmsg.ListTransactionsResponseTransactionState{{TransactionalID: text}}, 1<<10),
+		},
+		&kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{
+			{Topics: []transactionTopic{{Partitions: make([]int32, 1<<15)}}},
+		}},
+		&kmsg.DescribeProducersResponse{Topics: []kmsg.DescribeProducersResponseTopic{
+			{Partitions: []kmsg.DescribeProducersResponseTopicPartition{{ActiveProducers: make([]activeProducer, 1<<12)}}},
+		}},
 	} {
 		c := &conn{g: &Gateway{cfg: Config{Memory: memory.New(1<<30, 1, 0)}}, closing: t.Context()}
 		account := &c.g.cfg.Memory[memory.Listings]
+		c.reserveListing(gateway.SmallBody + 1) // an estimate that is too low
 		err := c.reserveGroupData(resp)
 		if size := len(appendResponse(nil, 1, resp)); account.Used() < int64(size) {
 			t.Errorf("%T: %d of %d bytes are charged", resp, account.Used(), size)
