@@ -58,7 +58,7 @@ func TestBadRequestsCloseTheConnection(t *testing.T) {
 		"no header":           "\x00\x00\x00\x00\x00\x03",
 		"false topic count":   "\x00\x00\x00\x0e\x00\x03\x00\x01\x00\x00\x00\x01\xff\xff\x7f\xff\xff\xff",
 		"100 MB Produce":      "\x05\xf5\xe1\x00\x00\x00",
-		"2 MiB Metadata":      "\x00\x20\x00\x00\x00\x03",
+		"5 MiB Metadata":      "\x00\x50\x00\x00\x00\x03",
 		"1 MiB before log-in": "\x00\x10\x00\x00\x00\x12",
 		"HTTP":                "GET / HTTP/1.1\r\n\r\n",
 	} {
