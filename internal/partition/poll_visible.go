@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"math"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
@@ -13,6 +14,8 @@ const (
 	minLastWindow = 64
 	// headerScanBytes sizes the reads of that search.
 	headerScanBytes = 256 << 10
+	// maxReadOverhead is the memory in read buffers from which a result with messages is not continued after a long run of hidden batches.
+	maxReadOverhead = 12 << 20
 )
 
 // visibleRead is one attempt of a poll that hides batches. Only partitions with transactions have one.
@@ -55,20 +58,43 @@ func (v *visibleRead) read(q reader.Query, start, end uint64, untilVisible bool,
 	}
 }
 
-// fill is Reader.Read, with further views if hidden batches have used up the entries that a view took from the tail cache.
+// fill is Reader.Read, continued where hidden batches have ended it early: they may use up the entries that a view took from the tail
+// cache, or what one read may skip. So a result has fewer messages than asked for only if more would take much time or memory.
 func (v *visibleRead) fill(q reader.Query, start, end uint64, out *reader.Result) error {
 	offsets := 2*uint64(q.MaxCount) + minLastWindow // each message may have a marker
 	if err := v.p.takeView(v.s, q.From, offsets, q.MaxBytes, start, end); err != nil {
 		return err
 	}
-	err := v.s.reader.Read(localReads, v.s.view, q, out)
-	for err == nil && out.Count > 0 && out.Starved {
-		offsets = min(2*offsets, math.MaxUint32)
-		if err = v.p.takeView(v.s, out.Next, offsets, q.MaxBytes, start, end); err == nil {
-			v.s.reader.Continue(localReads, v.s.view, q, out)
-		}
+	if err := v.s.reader.Read(localReads, v.s.view, q, out); err != nil || out.Count == 0 {
+		return err
 	}
-	return err
+	var deadline time.Duration
+	for out.Next < end && (out.Starved || out.Skipping()) {
+		if out.Starved {
+			offsets = min(2*offsets, math.MaxUint32)
+		} else if now := v.p.cfg.Clock.Mono(); deadline != 0 && now >= deadline || out.Overhead() > maxReadOverhead {
+			break
+		} else if next, err := v.nextVisible(offsetRange{out.Next, end}); err != nil {
+			break // the next poll begins here
+		} else if out.Next, deadline = next, cmp.Or(deadline, now+maxSkipTime); next == end {
+			break
+		}
+		if err := v.p.takeView(v.s, out.Next, offsets, q.MaxBytes, start, end); err != nil {
+			return err
+		}
+		v.s.reader.Continue(localReads, v.s.view, q, out)
+	}
+	return nil
+}
+
+// nextVisible returns the first visible offset of a window above the compaction boundary, or its end.
+func (v *visibleRead) nextVisible(window offsetRange) (uint64, error) {
+	first := window.to
+	err := v.eachVisible(window, func(r offsetRange) bool {
+		first = r.from
+		return false
+	})
+	return first, err
 }
 
 // findLast returns the range from the first to the last of the newest count visible messages from start up to end. It examines windows
@@ -80,17 +106,21 @@ func (v *visibleRead) findLast(count, start, end uint64) (found offsetRange, err
 	low := max(start, v.s.image.Boundary())
 	for to, size := end, max(2*count, minLastWindow); to > low; size *= 2 {
 		window, visible := offsetRange{to - min(size, to-low), to}, uint64(0)
-		if err := v.eachVisible(window, func(r offsetRange) { visible, found.to = visible+r.to-r.from, max(found.to, r.to) }); err != nil {
+		if err := v.eachVisible(window, func(r offsetRange) bool {
+			visible, found.to = visible+r.to-r.from, max(found.to, r.to)
+			return true
+		}); err != nil {
 			return found, err
 		}
 		if visible >= count {
 			surplus := visible - count
-			err := v.eachVisible(window, func(r offsetRange) {
+			err := v.eachVisible(window, func(r offsetRange) bool {
 				if surplus < r.to-r.from {
-					found.from, surplus = r.from+surplus, math.MaxUint64
-				} else {
-					surplus -= r.to - r.from
+					found.from = r.from + surplus
+					return false
 				}
+				surplus -= r.to - r.from
+				return true
 			})
 			return found, err
 		}
@@ -106,21 +136,22 @@ func (v *visibleRead) findLast(count, start, end uint64) (found offsetRange, err
 	return found, err
 }
 
-// eachVisible passes the offsets of the visible batches in a window above the compaction boundary to visit. It reads only headers.
-func (v *visibleRead) eachVisible(window offsetRange, visit func(offsetRange)) error {
+// eachVisible passes the offsets of the visible batches in a window above the compaction boundary to visit, until that returns false.
+// It reads only headers.
+func (v *visibleRead) eachVisible(window offsetRange, visit func(offsetRange) bool) error {
 	var out reader.Result
 	defer out.Release()
 	var run hiddenRun
 	q := reader.Query{MaxCount: math.MaxUint32, MaxBytes: headerScanBytes}
-	anyVisible := false
+	anyVisible, more := false, true
 	q.Filter = func(b reader.Batch) bool {
-		if v.visible(b) {
+		if more && v.visible(b) {
 			anyVisible = true
-			visit(offsetRange{max(b.BaseOffset, q.From), min(b.BaseOffset+uint64(record.MessageCount(b.Header)), window.to)})
+			more = visit(offsetRange{max(b.BaseOffset, q.From), min(b.BaseOffset+uint64(record.MessageCount(b.Header)), window.to)})
 		}
 		return false
 	}
-	for from := window.from; from < window.to; from = out.Next {
+	for from := window.from; more && from < window.to; from = out.Next {
 		if q.From, anyVisible = v.hidden.skip(v.s.generation, from), false; q.From >= window.to {
 			break
 		}

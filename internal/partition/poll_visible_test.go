@@ -251,8 +251,8 @@ func TestLongAbortedRangeIsSkippedInSteps(t *testing.T) {
 	l.p.cfg.Clock = slowClock{l.clock}
 	for _, c := range []struct {
 		from wire.PollingStrategy
-		want uint64
-	}{{wire.FromOffset(1), 102}, {wire.FromLast(), 0}} {
+		want []uint64
+	}{{wire.FromOffset(1), []uint64{102}}, {wire.FromLast(), []uint64{0, 102}}} {
 		l.p.state.transactions.hidden.ranges = nil
 		attempts := func() (n int) {
 			var out PollResult
@@ -260,7 +260,7 @@ func TestLongAbortedRangeIsSkippedInSteps(t *testing.T) {
 			for n = 1; n < 20; n++ {
 				// MaxBatch fails a poll that loads an aborted batch.
 				if err := l.p.Poll(PollQuery{Strategy: c.from, Count: 2, MaxBytes: 4096, MaxBatch: 4096}, &out); !errors.Is(err, ErrSkipping) {
-					if err != nil || out.Count == 0 || out.First != c.want {
+					if err != nil || !slices.Equal(out.offsets(t), c.want) {
 						t.Fatalf("%+v: %d messages from %d, %v", c.from, out.Count, out.First, err)
 					}
 					break
@@ -272,6 +272,11 @@ func TestLongAbortedRangeIsSkippedInSteps(t *testing.T) {
 			t.Errorf("%+v took %d attempts, and then %d", c.from, first, second)
 		}
 	}
+
+	l.p.state.transactions.hidden.ranges = nil
+	l.want(wire.FromFirst(), 2, []uint64{0}) // what it has is delivered when the time is up
+	l.p.state.transactions.hidden.ranges, l.p.cfg.Clock = nil, l.clock
+	l.want(wire.FromFirst(), 2, []uint64{0, 102})
 
 	l.run(&Cut{Kind: PurgeAll, Value: 1})
 	l.committed = nil
@@ -292,15 +297,15 @@ func TestHiddenRangesAreBounded(t *testing.T) {
 	}
 }
 
-// Each skipped batch used to cost a buffer of the size of the whole read.
+// A skipped batch must not cost a buffer of the size of the whole read.
 func TestSkippingTakesLittleMemory(t *testing.T) {
-	l := newTransactionalLog(newShelfWith(t, segment.Options{SegmentBytes: 64 << 20, Cache: segment.NewCache(0)}))
+	l := newTransactionalLog(newShelfWith(t, segment.Options{SegmentBytes: 128 << 20, Cache: segment.NewCache(0)}))
 	for range 200 {
 		l.plain(1, 10)
 		l.write(1, 1, 16<<10)
 	}
 	l.end(1, false)
-	for range 50 { // records this large are read one at a time
+	for range 60 { // records this large are read one at a time
 		l.plain(1, 1<<20)
 	}
 	var out PollResult

@@ -57,10 +57,12 @@ func (r *Reader) Read(ctx context.Context, v *View, q Query, out *Result) error 
 	return err
 }
 
-// Continue adds to a starved result that has messages, from a view that was taken for out.Next. q is the query of Read. As there, an
-// error only ends the result.
+// Continue adds to a result that has messages and is starved or skipping, from a view that was taken for out.Next. q is the query of
+// Read. As there, an error only ends the result.
 func (r *Reader) Continue(ctx context.Context, v *View, q Query, out *Result) {
-	q.From, out.Starved = out.Next, false
+	if q.From, out.Starved = out.Next, false; out.Skipping() {
+		out.Hidden = 0
+	}
 	rd := read{
 		Result: out, reader: r, view: v, query: q, next: q.From, countLeft: q.MaxCount - out.Count, bytesLeft: q.MaxBytes - out.Bytes - out.Saved,
 	}
@@ -124,7 +126,7 @@ const maxHiddenBytes = 4 << 20
 
 // wantsMore reports whether the read goes on after the messages that it has.
 func (rd *read) wantsMore() bool {
-	return rd.countLeft > 0 && (rd.bytesLeft > 0 || rd.Count == 0) && rd.next < rd.view.End && rd.Hidden < maxHiddenBytes
+	return rd.countLeft > 0 && (rd.bytesLeft > 0 || rd.Count == 0) && rd.next < rd.view.End && !rd.Skipping()
 }
 
 // wanted returns how many messages of a batch precede the next offset, and how many from there on the query asks for.

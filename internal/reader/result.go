@@ -57,6 +57,17 @@ func (r *Result) Records() [][]byte { return r.chunks }
 // Stored returns the records of a read in the form AsStored. They are valid until Release.
 func (r *Result) Stored() []Record { return r.stored }
 
+// Skipping reports whether the read ended among hidden batches, because it had passed as many as one read may.
+func (r *Result) Skipping() bool { return r.Hidden >= maxHiddenBytes }
+
+// Overhead returns the memory that the result holds beyond its records.
+func (r *Result) Overhead() (bytes int) {
+	for _, b := range r.buffers {
+		bytes += len(b.Bytes)
+	}
+	return max(0, bytes-r.Bytes)
+}
+
 // maxKeptChunks bounds the capacity that a released result keeps for its next use.
 const maxKeptChunks = 1 << 16
 
