@@ -9,6 +9,8 @@
 // Invariants:
 //
 //   - An image has at most one message per key. So a tombstone that has been in an image can be deleted without uncovering a value.
-//   - The last offset below the boundary always survives, so every reader reaches the end of the partition.
+//   - A pass sees decided transactions only. Markers and aborted messages neither survive nor supersede a key.
+//   - The last visible message below the boundary always survives, and the last kept record ends at the boundary. So every reader reaches
+//     the end of the partition: if the last offset is hidden, a Kafka consumer gets a marker for it.
 //   - Messages without a key, which predate the cleanup policy, always survive.
 package compaction

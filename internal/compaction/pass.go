@@ -1,6 +1,7 @@
 package compaction
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -60,7 +61,7 @@ var ErrPurged = errors.New("the partition was purged")
 
 var errMapFull = errors.New("the key map is full")
 
-// pass is one run of Run. The image's messages are numbered in order, and the new ones by their distance from start.
+// pass is one run of Run. The image's messages are numbered in order, and so are the new ones.
 type pass struct {
 	Config
 	Result
@@ -69,10 +70,13 @@ type pass struct {
 	host            Host
 	layout          partition.Layout
 	start, boundary uint64 // the range of the new messages
+	gaps            gapList
+	visibleEnd      uint64 // the offset after the last visible message below the boundary, once markDead has found one
 
 	keys               *keyMap
 	deadOld, deadNew   bitset
 	countOld, countNew uint64 // of the bits that are set
+	visibleNew         uint64 // number of new messages that are not hidden, by the last scan
 
 	unpacked []byte
 }
@@ -96,22 +100,21 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 		end, dirty = p.start, 0
 	}
 	bits := min(cfg.Memory/4*8, math.MaxUint32-1)
-	if p.boundary = min(end, p.start+max(1, bits/2, bits-min(bits, old.Messages))); p.boundary < end {
-		if err := p.alignBoundary(); err != nil {
-			return p.Result, err
-		}
+	if err := p.chooseBoundary(end, max(1, bits/2, bits-min(bits, old.Messages))); err != nil {
+		return p.Result, err
 	}
 	if p.boundary <= layout.Start {
 		return Result{}, nil
 	}
-	p.deadOld, p.deadNew = newBitset(old.Messages), newBitset(p.boundary-p.start)
-	p.keys = newKeyMap(p.boundary-p.start, cfg.Memory-cfg.Memory/4)
-	host.Hold(uint64(8*(len(p.deadOld)+len(p.deadNew)) + slotBytes*len(p.keys.hashes)))
+	positions := p.position(p.boundary)
+	p.deadOld, p.deadNew = newBitset(old.Messages), newBitset(positions)
+	p.keys = newKeyMap(positions, cfg.Memory-cfg.Memory/4)
+	host.Hold(uint64(8*(len(p.deadOld)+len(p.deadNew)) + gapBits/8*len(p.gaps) + slotBytes*len(p.keys.hashes)))
 	if err := p.markDead(); err != nil {
 		return p.Result, err
 	}
 	p.keys, p.Deleted = nil, p.countOld+p.countNew
-	estimate := share(old.Bytes, old.Messages-p.countOld, old.Messages) + share(dirty, p.boundary-p.start-p.countNew, end-p.start)
+	estimate := share(old.Bytes, old.Messages-p.countOld, old.Messages) + share(dirty, p.visibleNew-p.countNew, end-p.boundary+positions)
 	if err := host.Reserve(estimate); err != nil {
 		return p.Result, err
 	}
@@ -144,17 +147,22 @@ func (p *pass) markDead() error {
 func (p *pass) markRange(low, high uint64) error {
 	p.Scans++
 	p.keys.reset()
+	p.visibleNew = 0
 	hash := func(key []byte) (h xxh3.Uint128, ok bool) {
 		h = xxh3.Hash128Seed(key, p.Now)
 		return h, key != nil && low <= h.Hi && h.Hi <= high
 	}
 	err := p.scanNew(func(r reader.Record) error {
 		return p.eachKey(r, func(offset uint64, key []byte) error {
-			h, ok := hash(key)
-			if !ok || offset < p.start || offset >= p.boundary {
+			if offset < p.start || offset >= p.boundary {
 				return nil
 			}
-			previous, ok := p.keys.put(h, uint32(offset-p.start))
+			p.visibleNew, p.visibleEnd = p.visibleNew+1, offset+1
+			h, ok := hash(key)
+			if !ok {
+				return nil
+			}
+			previous, ok := p.keys.put(h, uint32(p.position(offset)))
 			if !ok {
 				return errMapFull
 			}
@@ -169,9 +177,12 @@ func (p *pass) markRange(low, high uint64) error {
 	}
 	return p.scanImage(func(run *record.Run, position uint64) error {
 		for m := range run.Messages() {
+			if position+1 == p.layout.Image.Messages {
+				p.visibleEnd = max(p.visibleEnd, m.Offset+1)
+			}
 			f := kafkarecord.Decode(&m)
 			h, ok := hash(f.Key)
-			if ok && p.keys.has(h) || f.Tombstone() && expired(p.Policy, run.Cleaned, p.Now) && m.Offset != p.boundary-1 {
+			if ok && p.keys.has(h) || f.Tombstone() && expired(p.Policy, run.Cleaned, p.Now) && m.Offset+1 != p.visibleEnd {
 				p.countOld += p.deadOld.add(position)
 			}
 			position++
@@ -191,7 +202,7 @@ func (p *pass) copySurvivors() error {
 		return err
 	}
 	alive := func(offset uint64) bool {
-		return p.start <= offset && offset < p.boundary && !p.deadNew.has(offset-p.start)
+		return p.start <= offset && offset < p.boundary && !p.deadNew.has(p.position(offset))
 	}
 	err = p.scanNew(func(r reader.Record) error {
 		base := record.BaseOffset(r.Data)
@@ -210,10 +221,18 @@ func (p *pass) copySurvivors() error {
 		return err
 	}
 	if w.header.Next != p.boundary {
-		if p.machine.Stats().FirstOffset >= p.boundary {
+		end, hidden, err := p.hiddenEnd()
+		switch {
+		case err != nil:
+			return err
+		case p.machine.Stats().FirstOffset >= p.boundary:
 			return nil // retention has deleted everything meanwhile
+		case !hidden:
+			return fmt.Errorf("the message at offset %d is missing", p.boundary-1)
 		}
-		return fmt.Errorf("the message at offset %d is missing", p.boundary-1)
+		if err := w.addHiddenEnd(end); err != nil {
+			return err
+		}
 	}
 	w.header.Last = true
 	if err := w.flush(); err != nil {
@@ -250,7 +269,7 @@ func (w *writer) addRun(run *record.Run, alive func(offset uint64) bool) error {
 		if stepsBack {
 			h.Time = 0
 		}
-		if m.Offset != w.boundary-1 && (h.Tombstone == 0 || run.Cleaned < h.Tombstone) && kafkarecord.Decode(&m).Tombstone() {
+		if m.Offset+1 != w.visibleEnd && (h.Tombstone == 0 || run.Cleaned < h.Tombstone) && kafkarecord.Decode(&m).Tombstone() {
 			h.Tombstone = run.Cleaned
 		}
 		h.Next, h.Time, h.Messages = m.Offset+1, max(h.Time, run.Time), h.Messages+1
@@ -258,6 +277,21 @@ func (w *writer) addRun(run *record.Run, alive func(offset uint64) bool) error {
 		w.Kept++
 	}
 	return nil
+}
+
+// addHiddenEnd extends the image from its last message to the boundary. end is the record that has the last offset.
+func (w *writer) addHiddenEnd(end record.Header) error {
+	h := &w.header
+	h.Time = cmp.Or(h.Time, end.Timestamp) // an image without messages must expire too
+	for {
+		next := min(w.boundary, h.Base+record.MaxKeptSpan)
+		if h.Hidden, h.EndTerm, h.Next = uint32(next-h.Next), end.Term, next; next == w.boundary {
+			return nil
+		}
+		if err := w.flush(); err != nil {
+			return err
+		}
+	}
 }
 
 func (w *writer) flush() error {

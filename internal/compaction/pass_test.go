@@ -367,7 +367,8 @@ func (r *rig) export() (records []partition.Exported) {
 	var out partition.PollResult
 	defer out.Release()
 	for from := uint64(0); from < r.p.NextOffset(); from = records[len(records)-1].End() {
-		must(0, r.p.Poll(partition.PollQuery{Strategy: wire.FromOffset(from), Count: math.MaxUint32, Form: reader.AsExport}, &out))
+		q := partition.PollQuery{Strategy: wire.FromOffset(from), Count: math.MaxUint32, Isolation: partition.Decided, Form: reader.AsExport}
+		must(0, r.p.Poll(q, &out))
 		stored, _, err := partition.ParseExported(slices.Concat(out.Records()...))
 		records = append(records, must(stored, errors.Join(err, stored.Verify())))
 	}

@@ -84,12 +84,13 @@ func SealCut(l partition.Layout) *partition.Cut {
 // dirtyStart is the first offset that no pass has seen.
 func dirtyStart(l partition.Layout) uint64 { return max(l.Start, l.Image.Boundary()) }
 
-// cleanable returns the end and the size of the sealed segments whose messages are all committed and old enough.
+// cleanable returns the end and the size of the sealed segments whose messages are all committed and old enough, and belong to no
+// open transaction.
 func cleanable(policy metadata.Compaction, l partition.Layout, now uint64) (boundary, bytes uint64) {
 	boundary = dirtyStart(l)
 	for _, s := range l.Segments {
 		// Without a lag the clock is not consulted: append times can be ahead of it.
-		if !s.Sealed || s.NextOffset > l.Next || policy.MinLag > 0 && (s.LastTimestamp > now || now-s.LastTimestamp < policy.MinLag) {
+		if !s.Sealed || s.NextOffset > l.Stable || policy.MinLag > 0 && (s.LastTimestamp > now || now-s.LastTimestamp < policy.MinLag) {
 			break
 		}
 		boundary, bytes = s.NextOffset, bytes+uint64(s.DataBytes)

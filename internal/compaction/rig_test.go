@@ -18,6 +18,7 @@ import (
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -49,6 +50,7 @@ type rig struct {
 	before func() error // runs before each step of a pass
 
 	history []keyValue // everything that was appended
+	writer  *producer  // sends in its transaction; nil = none
 }
 
 func must[T any](v T, err error) T {
@@ -142,6 +144,9 @@ func textOf(b []byte) string {
 func (r *rig) produce(pairs ...string) {
 	n := int32(len(pairs) / 2)
 	b := kmsg.RecordBatch{Magic: 2, LastOffsetDelta: n - 1, NumRecords: n, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}
+	if w := r.writer; w != nil {
+		b.Attributes, b.ProducerID, b.ProducerEpoch, b.FirstSequence = 0x10, w.id, 0, w.sequence
+	}
 	for i := range n {
 		rec := kmsg.Record{OffsetDelta: i, Key: bytesOf(pairs[2*i]), Value: bytesOf(pairs[2*i+1])}
 		rec.Length = int32(len(rec.AppendTo(nil)) - 1)
@@ -173,10 +178,15 @@ func (r *rig) send(pairs ...string) {
 }
 
 func (r *rig) append(s *partition.Send, pairs []string) {
+	history := &r.history
+	if w := r.writer; w != nil {
+		s.Grant, s.Sequence = txn.Grant{Producer: txn.Producer{ID: w.id}, Number: w.number}, w.sequence
+		w.sequence, history = w.sequence+int32(len(pairs)/2), &w.pending
+	}
 	r.submit(s)
 	must(0, s.Err)
 	for i := 0; i < len(pairs); i += 2 {
-		r.history = append(r.history, keyValue{s.BaseOffset + uint64(i/2), pairs[i], pairs[i+1], int32(r.term)})
+		*history = append(*history, keyValue{s.BaseOffset + uint64(i/2), pairs[i], pairs[i+1], int32(r.term)})
 	}
 }
 

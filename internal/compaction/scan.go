@@ -1,14 +1,17 @@
 package compaction
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/kafkarecord"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,25 +31,6 @@ func (p *pass) read(end uint64, read func() error) error {
 		return err
 	}
 	return read()
-}
-
-// alignBoundary moves a boundary that is inside a batch to its start, or to its end if it is the first. Fetches and backups read whole
-// batches, so they would get the messages below the boundary twice.
-func (p *pass) alignBoundary() error {
-	var out partition.PollResult
-	defer out.Release()
-	q := partition.PollQuery{Strategy: wire.FromOffset(p.boundary), Count: 1, Form: reader.AsStored}
-	if err := p.read(p.boundary+1, func() error { return p.machine.Poll(q, &out) }); err != nil {
-		return err
-	}
-	switch {
-	case out.Count == 0 || out.First >= p.boundary:
-	case out.First > p.start:
-		p.boundary = out.First
-	default:
-		p.boundary = out.Last + 1
-	}
-	return nil
 }
 
 // scanImage visits the runs of the previous image, each with the position of its first message.
@@ -73,35 +57,84 @@ func (p *pass) scanImage(visit func(run *record.Run, position uint64) error) err
 	return nil
 }
 
-// scanNew visits the records that have messages from start up to the boundary.
+// scanNew visits the batches that have visible messages from start up to the boundary.
 func (p *pass) scanNew(visit func(reader.Record) error) error {
-	var out partition.PollResult
+	return p.scanRecords(p.boundary, func(r reader.Record, hidden bool) error {
+		if hidden {
+			return nil
+		}
+		return visit(r)
+	})
+}
+
+// scanRecords visits all records from start up to end, which must not exceed the stable offset. Markers, gaps and aborted batches are
+// hidden.
+func (p *pass) scanRecords(end uint64, visit func(r reader.Record, hidden bool) error) error {
+	var out storedRecords
 	defer out.Release()
-	for next := p.start; next < p.boundary; next = out.Last + 1 {
-		q := partition.PollQuery{Strategy: wire.FromOffset(next), Count: math.MaxUint32, MaxBytes: p.RecordBytes, Form: reader.AsStored}
-		if err := p.read(p.boundary, func() error { return p.machine.Poll(q, &out) }); err != nil {
+	for next := p.start; next < end; next = out.Last + 1 {
+		if err := p.read(end, func() error { return out.read(p.machine, next, p.RecordBytes) }); err != nil {
 			return err
 		}
 		// Retention deletes only a prefix, so it cannot take a tombstone and leave an older value. Any other gap could, but a sole
 		// replica has to go on without its oldest files.
 		lost := next == p.start && p.machine.LacksStart()
 		switch start := p.machine.Stats().FirstOffset; {
-		case start >= p.boundary:
+		case start >= end:
 			return nil
 		case out.Count == 0 || out.First > max(next, start) && !lost || p.machine.Image().Boundary() > p.start:
 			return fmt.Errorf("the log changed at offset %d: %w", next, partition.ErrClosed)
 		}
 		p.Read += uint64(out.Bytes)
 		for _, r := range out.Stored() {
-			if record.BaseOffset(r.Data) >= p.boundary {
+			if record.BaseOffset(r.Data) >= end {
 				return nil
 			}
-			if err := visit(r); err != nil {
+			if err := visit(r, out.hidden(r)); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// hiddenEnd returns the header of the record with the last offset below the boundary, if that record is hidden.
+func (p *pass) hiddenEnd() (h record.Header, hidden bool, err error) {
+	var out storedRecords
+	defer out.Release()
+	if err := p.read(p.boundary, func() error { return out.read(p.machine, p.boundary-1, 1) }); err != nil || out.Count == 0 {
+		return h, false, err
+	}
+	r := out.Stored()[0]
+	h = record.DataHeader(r.Data)
+	h.Term = r.Term
+	return h, h.Offset < p.boundary && out.hidden(r), nil
+}
+
+// storedRecords is the result of one read of decided records.
+type storedRecords struct{ partition.PollResult }
+
+// read replaces the result, and sorts its Aborts for hidden.
+func (s *storedRecords) read(machine *partition.Replica, from uint64, maxBytes int) error {
+	err := machine.Poll(partition.PollQuery{
+		Strategy: wire.FromOffset(from), Count: math.MaxUint32, MaxBytes: maxBytes, Isolation: partition.ReadCommitted, Form: reader.AsStored,
+	}, &s.PollResult)
+	slices.SortFunc(s.Aborts, compareAborts)
+	return err
+}
+
+func compareAborts(a, b txn.Abort) int {
+	return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), cmp.Compare(a.MarkerOffset, b.MarkerOffset))
+}
+
+// hidden reports whether a record of the result is a marker, a gap or an aborted batch.
+func (s *storedRecords) hidden(r reader.Record) bool {
+	if !r.Transactional {
+		return record.IsMarker(r.Data)
+	}
+	producer, offset := int64(r.Sequence.Producer), record.BaseOffset(r.Data)
+	i, _ := slices.BinarySearchFunc(s.Aborts, txn.Abort{ProducerID: producer, MarkerOffset: offset + 1}, compareAborts)
+	return i < len(s.Aborts) && s.Aborts[i].ProducerID == producer && s.Aborts[i].FirstOffset <= offset
 }
 
 // eachKey visits the key of each message of a record; nil = it has none.

@@ -187,6 +187,7 @@ type Layout struct {
 	Partition   uint32
 	Generation  uint64
 	Start, Next uint64 // the offsets of retained and committed messages are in this range
+	Stable      uint64 // all transactions below this offset are decided
 	Image       *Image
 	// Segments hold the messages from the boundary on. The last one has the next message to be committed.
 	Segments []segment.Info
@@ -202,7 +203,8 @@ func (p *Replica) Layout() (Layout, error) {
 		l.Segments = p.segmentsFrom(log, l.Generation, l.Start, l.Image.Boundary())
 		l.ControlBytes = controlBytes(log, l.Generation, l.Image)
 	}
-	if l.Next = p.next.Load(); len(l.Segments) == 0 || p.generation.Load() != l.Generation {
+	ends := p.Ends()
+	if l.Next, l.Stable = ends.Next, ends.Stable; len(l.Segments) == 0 || p.generation.Load() != l.Generation {
 		return Layout{}, ErrClosed
 	}
 	return l, nil

@@ -93,6 +93,10 @@ func (p *Replica) trackTransaction(e record.Entry, next uint64) (closed bool) {
 		p.transactionTable()
 	case record.IsMarker(e.Data):
 		return p.endTransaction(record.MarkerOf(e.Data), e.Index)
+	case record.IsKept(e.Data) && record.KeptOf(e.Data).Hidden > 0:
+		if t, k := p.transactionTable(), record.KeptOf(e.Data); k.Messages > 0 {
+			t.visibleEnd = next - uint64(k.Hidden)
+		}
 	case p.state.transactions != nil:
 		p.state.transactions.visibleEnd = next
 	}

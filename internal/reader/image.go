@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sort"
@@ -67,11 +68,36 @@ func (rd *read) readImage(ctx context.Context) (more bool, err error) {
 				return false, err
 			}
 		}
+		if rd.query.Form == AsStored && runs != nil && rd.next < kept.Next && kept.Next == rd.view.Image.Boundary() {
+			if more, err := rd.addImageEnd(ctx, kept); !more {
+				return false, err
+			}
+		}
 		if !rd.skipGap(kept.Next) {
 			return false, nil
 		}
 	}
 	return true, nil
+}
+
+// addImageEnd adds a gap record for the last offset of an image that ends in hidden offsets. A Kafka consumer advances only over batches,
+// so it would otherwise never reach the end of a partition that has nothing after the image.
+func (rd *read) addImageEnd(ctx context.Context, last KeptRecord) (more bool, err error) {
+	if !rd.skipGap(last.Next - 1) {
+		return false, nil
+	}
+	kept, restoredIn, err := rd.reader.loadKept(ctx, rd.view.Image.Source, last.Index)
+	if err != nil {
+		return false, err
+	}
+	gap := Cached{
+		Data: record.AppendGap(nil, record.Position{Partition: rd.view.Image.Partition, Offset: last.Next - 1, Timestamp: last.Time}, 1),
+		Term: cmp.Or(restoredIn, record.KeptOf(kept).EndTerm),
+	}
+	h := record.DataHeader(gap.Data)
+	h.Term = gap.Term
+	_, more, err = rd.addRecord(&h, location{cached: &gap})
+	return more, err
 }
 
 // skipGap passes over the offsets up to next, which compaction has deleted, and reports whether the read goes on.

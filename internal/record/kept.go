@@ -20,8 +20,10 @@ import (
 // Header fields of a kept record, besides offUnpacked.
 const (
 	offKeptPass      = offOriginTime
+	offKeptEndTerm   = 160
 	offKeptTombstone = 168
 	offKeptMessages  = 216
+	offKeptHidden    = 220
 
 	keptFirst      = 1 // flags
 	keptLast       = 2
@@ -55,6 +57,10 @@ type Kept struct {
 	Tombstone   uint64 // the earliest Run.Cleaned of the tombstones that a later pass may delete; 0 = there are none
 	Messages    uint32
 	First, Last bool // record of its image
+	// Hidden is the number of offsets at the end of the range that follow the last message of the whole image: markers, gaps and aborted
+	// messages. If there are any, EndTerm is the term in which the image's last offset was appended.
+	Hidden  uint32
+	EndTerm uint64
 }
 
 // IsKept reports whether the header of a data record is that of a kept record.
@@ -67,6 +73,7 @@ func KeptOf(header []byte) Kept {
 		Base: BaseOffset(header), Next: BaseOffset(header) + uint64(MessageCount(header)), Pass: le.Uint64(header[offKeptPass:]),
 		Time: BaseTimestamp(header), Tombstone: le.Uint64(header[offKeptTombstone:]),
 		Messages: le.Uint32(header[offKeptMessages:]), First: flags&keptFirst != 0, Last: flags&keptLast != 0,
+		Hidden: le.Uint32(header[offKeptHidden:]), EndTerm: le.Uint64(header[offKeptEndTerm:]),
 	}
 }
 
@@ -228,6 +235,8 @@ func (w *KeptBuilder) Finish(dst []byte, partition uint32, k Kept) []byte {
 	le.PutUint64(record[offKeptTombstone:], k.Tombstone)
 	le.PutUint32(record[offUnpacked:], uint32(len(w.runs)))
 	le.PutUint32(record[offKeptMessages:], k.Messages)
+	le.PutUint32(record[offKeptHidden:], k.Hidden)
+	le.PutUint64(record[offKeptEndTerm:], k.EndTerm)
 	setKeptRange(record, k.Base, k.Next)
 	w.runs = w.runs[:0]
 	return dst
@@ -266,7 +275,7 @@ func VerifyKept(record []byte) error {
 // checksums of the frames, which are not stored.
 func DecodeKept(record []byte) (Runs, error) {
 	k, size := KeptOf(record), int(UnpackedLength(record))
-	if size > MaxSize || k.Next <= k.Base || k.Next-k.Base > MaxKeptSpan {
+	if size > MaxSize || k.Next <= k.Base || k.Next-k.Base > MaxKeptSpan || uint64(k.Hidden) > k.Next-k.Base {
 		return nil, ErrMalformedKept
 	}
 	runs := make(Runs, 0, size)
@@ -281,7 +290,7 @@ func DecodeKept(record []byte) (Runs, error) {
 	var next uint64
 	left, messages := len(runs), uint32(0)
 	for run := range runs.All() {
-		if FrameLength(run.Frames) < 0 || run.First() < next || run.Next() > k.Next || run.Next() <= run.Base {
+		if FrameLength(run.Frames) < 0 || run.First() < next || run.Next() > k.Next-uint64(k.Hidden) || run.Next() <= run.Base {
 			return nil, ErrMalformedKept
 		}
 		next, left = run.First(), left-runHeaderSize
@@ -316,6 +325,7 @@ func ExportKept(record []byte, start uint64, keep func(*Run) bool) ([]byte, erro
 	}
 	var builder KeptBuilder
 	k.Base, k.Messages = max(k.Base, start), 0
+	k.Hidden = uint32(min(uint64(k.Hidden), k.Next-k.Base))
 	for run := range runs.All() {
 		if keep != nil && !keep(&run) {
 			continue
