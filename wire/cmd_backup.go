@@ -36,7 +36,18 @@ type ExportMessages struct {
 	// Packed requests Kafka's batches as they are stored, which RestoreMessages accepts, instead of converted to messages. Such a reply
 	// needs PolledMessages.DecodeLoose. It is a trailing byte that older servers ignore.
 	Packed bool
+	// Gaps accepts gap records in place of transaction markers and aborted batches, and requires Packed. Without it, a partition that has
+	// had a transaction is refused with ErrFeatureUnavailable. An export ends before the oldest open transaction.
+	Gaps bool
+	// Bounds requests no messages: the reply's Records are an encoded PartitionBounds. It requires Packed and cluster version 11.
+	Bounds bool
 }
+
+// Flags in the second trailing byte of ExportMessages.
+const (
+	exportGaps   = 1
+	exportBounds = 2
+)
 
 // Code is CodeExportMessages.
 func (*ExportMessages) Code() Code { return CodeExportMessages }
@@ -45,8 +56,18 @@ func (*ExportMessages) Code() Code { return CodeExportMessages }
 func (e *ExportMessages) Append(dst []byte) []byte {
 	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, e.StreamID), e.TopicID), e.PartitionID)
 	dst = le.AppendUint32(le.AppendUint64(dst, e.Offset), e.MaxBytes)
-	if e.Packed {
-		dst = append(dst, 1)
+	if !e.Packed {
+		return dst
+	}
+	var flags byte
+	if e.Gaps {
+		flags |= exportGaps
+	}
+	if e.Bounds {
+		flags |= exportBounds
+	}
+	if dst = append(dst, 1); flags != 0 {
+		dst = append(dst, flags)
 	}
 	return dst
 }
@@ -55,7 +76,37 @@ func (e *ExportMessages) Append(dst []byte) []byte {
 func (e *ExportMessages) Decode(src []byte) error {
 	r := reader{b: src}
 	*e = ExportMessages{StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32(), Offset: r.u64(), MaxBytes: r.u32()}
-	e.Packed = r.left() > 0 && r.u8() == 1
+	if e.Packed = r.left() > 0 && r.u8() == 1; e.Packed && r.left() > 0 {
+		flags := r.u8()
+		e.Gaps, e.Bounds = flags&exportGaps != 0, flags&exportBounds != 0
+	}
+	return r.err()
+}
+
+// PartitionBounds is the result of ExportMessages with Bounds.
+//
+//	start u64, stable u64, next u64, transactional u8
+type PartitionBounds struct {
+	Start  uint64 // the log start
+	Stable uint64 // the first offset of the oldest open transaction, or Next
+	Next   uint64 // the offset that the next message will get
+	// Transactional says that the partition has had a transaction or a gap, so not every offset is a visible message.
+	Transactional bool
+}
+
+// Append encodes the bounds.
+func (b *PartitionBounds) Append(dst []byte) []byte {
+	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, b.Start), b.Stable), b.Next)
+	if b.Transactional {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
+
+// Decode reads the bounds.
+func (b *PartitionBounds) Decode(src []byte) error {
+	r := reader{b: src}
+	*b = PartitionBounds{Start: r.u64(), Stable: r.u64(), Next: r.u64(), Transactional: r.u8() == 1}
 	return r.err()
 }
 

@@ -44,7 +44,8 @@ func (p *Partition) sameImage(rec wire.Batch) bool {
 	return image == 0 || image == p.Image
 }
 
-// compactedIn returns how many offsets, from first on, the kept records among some records cover without a message.
+// compactedIn returns how many offsets, from first on, the kept records among some records cover without a message. It omits
+// those that hiddenIn counts.
 func compactedIn(records []byte, first uint64) (n uint64) {
 	for len(records) > 0 {
 		rec, rest, err := partition.ParseExported(records)
@@ -52,7 +53,8 @@ func compactedIn(records []byte, first uint64) (n uint64) {
 			break
 		}
 		k := record.KeptOf(rec)
-		span := k.Next - min(max(k.Base, first), k.Next)
+		end := k.Next - uint64(k.Hidden)
+		span := end - min(max(k.Base, first), end)
 		n, records = n+span-min(span, uint64(k.Messages)), rest
 	}
 	return n

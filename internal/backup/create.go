@@ -44,6 +44,8 @@ const (
 type Options struct {
 	Release string
 	Rate    uint64 // bytes per second that are read from the cluster, for the sake of its users; 0 = as fast as it goes
+	// Warn is told of each partition whose newest messages are omitted because of an open transaction. It may be nil.
+	Warn func(message string)
 
 	full   int                                                                // tests have smaller segments
 	export func(context.Context, wire.ExportMessages) (*client.Polled, error) // tests slice and corrupt what is read
@@ -59,6 +61,8 @@ type copying struct {
 	pace     pace
 	copied   atomic.Int64
 	manifest *Manifest // its catalog does not change while partitions are copied
+	// transactions says that the cluster supports them, and so reports the bounds of partitions.
+	transactions bool
 
 	noting atomic.Bool // who sets it may write what is unfinished
 	noteAt int64       // copied bytes; of who set noting
@@ -109,7 +113,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 			return nil, err
 		}
 		// All offsets are read first, then the catalog, then the messages. So the backup has whatever a consumer had read, or had
-		// written to any topic, when it committed.
+		// written to any topic, when it committed. If it wrote in a transaction, that requires the wait for the stable offsets.
 		offsets, missed := r.allOffsets(ctx, cat)
 		if missed != nil && !gone(missed) {
 			return nil, missed
@@ -121,6 +125,9 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 		}
 		if missed != nil {
 			return nil, missed
+		}
+		if err = r.awaitStable(ctx, cat); err != nil {
+			return nil, err
 		}
 		if m.Catalog, err = r.vault.put(ctx, path.Join(r.cluster, "catalog")+"/", encoded); err != nil {
 			return nil, err
@@ -226,6 +233,7 @@ func (r *copying) note(ctx context.Context) error {
 	r.mu.Lock()
 	m.Partitions = slices.Collect(maps.Values(r.stored))
 	r.mu.Unlock()
+	m.Format = formatOf(m.Partitions)
 	b, err := m.encode()
 	if err != nil {
 		return err
@@ -307,9 +315,10 @@ func (r *copying) partition(ctx context.Context, p *Partition, consumers []wire.
 	if err := r.noteLogStart(ctx, p); err != nil {
 		return err
 	}
-	if len(p.Segments) == 0 && len(consumers) > 0 {
-		p.First = max(p.First, consumers[0].End) // a read cannot tell an empty partition that ends at 1 from one that ends at 0
-		p.Next = p.First
+	if len(p.Segments) == 0 {
+		if err := r.noteEmptyStart(ctx, p, consumers); err != nil {
+			return err
+		}
 	}
 	if err := r.vault.setOffsets(p, consumers); err != nil {
 		return err
@@ -357,9 +366,10 @@ func (r *copying) reuse(ctx context.Context, p *Partition) (kept []Segment, end 
 	stored := r.stored[p.Group]
 	r.mu.Unlock()
 	// The range of a gap is read again: it may have been repaired.
-	// So is a segment of an image in which the log now starts: a restore cannot begin inside a kept record.
+	// So is a segment of an image in which the log now starts: a restore cannot begin inside a kept record. With hidden offsets, the
+	// number of its messages from the log start on is unknown.
 	kept = slices.DeleteFunc(slices.Clone(stored.Segments), func(s Segment) bool {
-		return s.Gap || s.Next <= p.First || p.Image != 0 && s.First < p.First
+		return s.Gap || s.Next <= p.First || (p.Image != 0 || s.Hidden > 0) && s.First < p.First
 	})
 	if len(kept) == 0 || stored.Next > p.Next || stored.Image != p.Image {
 		return nil, end, nil
@@ -467,7 +477,10 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 
 // store stores the messages of p from an offset to its end, and returns its segments including the new one.
 func (r *copying) store(ctx context.Context, p Partition, first uint64, content []byte) (_ []Segment, err error) {
-	s := Segment{Object: Object{Name: "the server's reply"}, First: first, Next: p.Next, Compacted: compactedIn(content, p.First)}
+	s := Segment{
+		Object: Object{Name: "the server's reply"}, First: first, Next: p.Next,
+		Compacted: compactedIn(content, p.First), Hidden: hiddenIn(content),
+	}
 	if _, err := s.check(content); err != nil {
 		return p.Segments, fmt.Errorf("offsets %d to %d: %w", s.First, s.Next-1, err)
 	}
@@ -489,12 +502,12 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 func (r *copying) finish(ctx context.Context) error {
 	m := r.manifest
 	m.Copied = r.copied.Add(m.Catalog.Size)
-	m.Bytes = m.Catalog.Size
+	m.Format, m.Bytes = formatOf(m.Partitions), m.Catalog.Size
 	for _, p := range m.Partitions {
 		m.Messages += p.Next - p.First
 		for _, s := range p.Segments {
 			m.Bytes += s.Size
-			m.Messages -= min(s.Compacted, s.Next-max(s.First, p.First))
+			m.Messages -= min(s.Compacted+s.Hidden, s.Next-max(s.First, p.First))
 			if s.Gap {
 				m.Missing += s.Next - s.First
 			}

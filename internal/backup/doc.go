@@ -14,4 +14,7 @@
 // not copied at the same moment. Messages that are corrupt in the cluster are recorded as gaps between the segments.
 //
 // A compacted partition begins with the kept records of one pass, which cover their offsets without a gap. They are copied once per pass.
+//
+// A partition is copied up to its oldest open transaction. Committed batches become plain ones, and markers and aborted batches become gap
+// records, so offsets stay dense and a restore needs no transaction state. Segment.Hidden counts their offsets; Segment.Gap is corruption.
 package backup

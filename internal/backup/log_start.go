@@ -16,6 +16,12 @@ func (r *copying) noteLogStart(ctx context.Context, p *Partition) error {
 	if p.firstEnd = 0; p.Image != 0 || firstEnd < p.First+2 {
 		return nil
 	}
+	if b, err := r.partitionBounds(ctx, p); err != nil || b.Transactional { // a poll would skip hidden offsets
+		if b.Start > p.First && b.Start < firstEnd {
+			p.Start = b.Start
+		}
+		return err
+	}
 	got, err := r.client.Poll(ctx, client.PollRequest{
 		Stream: client.ID(p.Stream), Topic: client.ID(p.Topic), Partition: p.ID, Strategy: wire.FromOffset(p.First), Count: 1,
 	})
@@ -31,6 +37,23 @@ func (r *copying) noteLogStart(ctx context.Context, p *Partition) error {
 			p.Start = m.Offset
 		}
 	}
+	return nil
+}
+
+// noteEmptyStart sets the offset at which a partition without messages begins. A read cannot tell one that ends at 1 from one that ends
+// at 0.
+func (r *copying) noteEmptyStart(ctx context.Context, p *Partition, consumers []wire.Lag) error {
+	switch b, err := r.partitionBounds(ctx, p); {
+	case err != nil:
+		return err
+	case b.Transactional: // a consumer's end may include an open transaction
+		p.First = max(p.First, b.Start)
+	case len(consumers) > 0:
+		p.First = max(p.First, consumers[0].End)
+	default:
+		return nil
+	}
+	p.Next = p.First
 	return nil
 }
 

@@ -29,6 +29,8 @@ const (
 	// Format 3 may also have packed Kafka batches and offsets of external and Kafka groups.
 	// Format 4 may also have kept records of compacted partitions, and compressed batches.
 	format = 4
+	// formatHidden also has records for transaction markers and aborted messages. Other backups keep the format that older releases read.
+	formatHidden = 5
 )
 
 // Manifest says what a backup consists of.
@@ -107,6 +109,8 @@ type Segment struct {
 	Gap bool `json:"gap,omitempty"`
 	// Compacted is the number of offsets in the range whose messages compaction has deleted.
 	Compacted uint64 `json:"compacted,omitempty"`
+	// Hidden is the number of offsets in the range that transaction markers and aborted messages took, besides those in Compacted.
+	Hidden uint64 `json:"hidden,omitempty"`
 }
 
 // Mark distinguishes a batch from any other batch that could have the same offset.
@@ -137,10 +141,9 @@ func decodeManifest(name string, b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(text, m); err != nil {
 		return nil, &CorruptError{name, err.Error()}
 	}
-	if m.Format > format {
+	if m.Format > formatHidden {
 		return nil, fmt.Errorf("%s was created by release %s in format %d, but this release supports format %d: upgrade whippet",
-			name, m.Release, m.Format,
-			format)
+			name, m.Release, m.Format, formatHidden)
 	}
 	return m, nil
 }

@@ -80,6 +80,11 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err != nil {
 		return err
 	}
+	if m.Format >= formatHidden {
+		if err := requireTransactions(ctx, c, there); err != nil {
+			return err
+		}
+	}
 	caps, err := c.Capabilities(ctx)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 // A record is a batch, or a slice of one.
 func (r *copying) read(ctx context.Context, p *Partition, from uint64, most uint32) (got *client.Polled, end uint64, err error) {
 	got, err = r.export(ctx, wire.ExportMessages{
-		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: from, MaxBytes: most, Packed: true,
+		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: from, MaxBytes: most, Packed: true, Gaps: true,
 	})
 	if err != nil {
 		return nil, 0, err
@@ -49,6 +49,9 @@ func (r *copying) bounds(ctx context.Context, p *Partition) (first, end uint64, 
 
 // boundsFromStats is bounds for a partition whose oldest message is corrupt.
 func (r *copying) boundsFromStats(ctx context.Context, p *Partition) (first, end uint64, err error) {
+	if b, err := r.partitionBounds(ctx, p); err != nil || b.Transactional {
+		return b.Start, b.Stable, err // the statistics do not count hidden offsets
+	}
 	topic, err := r.client.Topic(ctx, client.ID(p.Stream), client.ID(p.Topic))
 	if err != nil {
 		return 0, 0, err

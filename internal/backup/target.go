@@ -130,7 +130,7 @@ func (r *restoring) checkMessages(ctx context.Context, p *Partition, next uint64
 		return err
 	}
 	got, err := r.client.ExportMessages(ctx, wire.ExportMessages{
-		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: want.Offset, MaxBytes: 1, Packed: true,
+		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: want.Offset, MaxBytes: 1, Packed: true, Gaps: true,
 	})
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	return c.b.cfg.Router.Export(c.ctx, t, q, int(min(int64(q.MaxBytes), int64(c.maxPoll()))), c.budget, out)
+	return c.b.cfg.Router.Export(c.ctx, t, q, int(min(max(1, int64(q.MaxBytes)), int64(c.maxPoll()))), c.budget, out)
 }
 
 // restoreUser answers 9010.

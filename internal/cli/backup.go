@@ -91,7 +91,9 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	m, err := backup.Create(inv.ctx, conn, v, backup.Options{Release: inv.Version, Rate: rate})
+	m, err := backup.Create(inv.ctx, conn, v, backup.Options{
+		Release: inv.Version, Rate: rate, Warn: func(message string) { inv.warn("%s", message) },
+	})
 	if errors.As(err, new(*backup.IncompleteError)) {
 		return fmt.Errorf("backup %s is incomplete: %w", m.ID, err)
 	}

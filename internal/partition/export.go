@@ -2,18 +2,19 @@ package partition
 
 import (
 	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Exported is a record as a backup holds it (reader.AsExport): a plain or compressed Iggy batch in wire format, a packed record or a
-// kept record.
+// Exported is a record as a backup holds it (reader.AsExport): a plain or compressed Iggy batch in wire format, a packed record, a
+// kept record or a gap. No batch in it is transactional.
 type Exported []byte
 
 // ParseExported cuts the first record off b. It checks only the header's layout.
 func ParseExported(b []byte) (rec Exported, rest []byte, err error) {
 	batch, rest, err := wire.ParseStoredBatch(b)
-	if err != nil || !Exported(batch).Packed() && !Exported(batch).Kept() {
+	if err != nil || !Exported(batch).Packed() && !Exported(batch).Kept() && !Exported(batch).Gap() {
 		batch, rest, err = compressed.ParseBatch(b)
 	}
 	return Exported(batch), rest, err
@@ -25,8 +26,23 @@ func (e Exported) Packed() bool { return len(e) >= record.HeaderSize && record.I
 // Kept reports whether the record holds messages that survived compaction. It covers its whole range of offsets, gaps included.
 func (e Exported) Kept() bool { return record.IsKept(e) }
 
+// Gap reports whether the record stands for transaction markers or aborted messages.
+func (e Exported) Gap() bool { return record.IsGap(e) }
+
+// Hidden returns the number of offsets at the end of the record that stand for transaction markers or aborted messages. Only a cluster
+// that supports transactions can restore a record with any.
+func (e Exported) Hidden() uint32 {
+	switch {
+	case e.Gap():
+		return record.MessageCount(e)
+	case e.Kept():
+		return record.KeptOf(e).Hidden
+	}
+	return 0
+}
+
 // Plain reports whether the record is an uncompressed Iggy batch, the only kind that can be a slice.
-func (e Exported) Plain() bool { return !e.Packed() && !e.Kept() && !compressed.Is(e) }
+func (e Exported) Plain() bool { return !e.Packed() && !e.Kept() && !e.Gap() && !compressed.Is(e) }
 
 // End is the offset after the last message.
 func (e Exported) End() uint64 {
@@ -38,16 +54,20 @@ func (e Exported) End() uint64 {
 
 // Verify checks the record's checksums.
 func (e Exported) Verify() error {
-	if e.Kept() {
+	var ok bool
+	switch {
+	case e.Kept():
 		return record.VerifyKept(e)
-	}
-	if compressed.Is(e) {
+	case compressed.Is(e):
 		return compressed.Check(wire.Batch(e))
-	}
-	if !e.Packed() {
+	case e.Gap():
+		ok = record.VerifyMarker(e)
+	case e.Packed():
+		_, ok = record.VerifyPacked(e)
+	default:
 		return wire.Batch(e).Verify()
 	}
-	if _, ok := record.VerifyPacked(e); !ok {
+	if !ok {
 		return wire.ErrInvalidBatchChecksum
 	}
 	return nil
@@ -59,4 +79,12 @@ func (e Exported) Fingerprint() uint64 {
 		return record.PackedFingerprint(e)
 	}
 	return wire.Batch(e).Checksum()
+}
+
+// export reads records with a gap in place of each hidden one. So unlike read, it cannot pass over ranges that are known to be hidden.
+func (v *visibleRead) export(q reader.Query, start, end uint64, out *reader.Result) error {
+	if q.From >= v.s.image.Boundary() { // a filter would have kept records encoded again
+		q.Filter = v.visible
+	}
+	return v.check(v.fill(q, start, end, out))
 }

@@ -17,7 +17,8 @@ const (
 	// Visible returns plain and committed messages up to Ends.Readable. Markers, gaps and aborted batches are hidden. The result is empty
 	// only if no visible message follows.
 	Visible Isolation = iota
-	// Decided hides the same up to Ends.Stable, for a scan that continues at PollResult.Next. Any of its results may be empty.
+	// Decided hides the same up to Ends.Stable, for a scan that continues at PollResult.Next. Any of its results may be empty,
+	// except in the form reader.AsExport.
 	Decided
 	// ReadCommitted returns every record up to Ends.Stable, and PollResult.Aborts, with which the consumer filters. It needs the form
 	// reader.AsStored.

@@ -154,7 +154,9 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 		From: r.from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches,
 		Aligned: q.Aligned, Form: q.Form,
 	}, &out.result
-	if visible != nil {
+	if visible != nil && q.Form == reader.AsExport {
+		err = visible.export(query, start, r.to, result)
+	} else if visible != nil {
 		err = visible.read(query, start, r.to, q.Isolation == Visible, result)
 	} else if err = p.takeView(s, r.from, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
 		err = s.reader.Read(localReads, s.view, query, result)

@@ -53,6 +53,8 @@ func (rd *read) addVerbatim(h *record.Header, b *batch, stamped []byte) (more bo
 			stored.Sequence, _, _ = record.SequenceOf(stamped)
 		}
 		rd.appendStored(stored)
+	} else if h.Packed && h.Transactional {
+		rd.appendChunk(record.AppendCommitted(rd.newBuffer(len(b.data))[:0], b.data))
 	} else {
 		at := rd.allocate(record.HeaderSize)
 		record.PutExportHeader(rd.arena[at:at+record.HeaderSize], b.data)
@@ -72,11 +74,24 @@ func (rd *read) addVerbatim(h *record.Header, b *batch, stamped []byte) (more bo
 func (rd *read) addMarker(h *record.Header, b *batch) (more bool) {
 	rd.retain(b.mem)
 	rd.appendStored(Record{Data: b.data, Term: h.Term})
+	return rd.advanceOverMarker(h)
+}
+
+// addGap adds the gap record that stands for a hidden record in an export.
+func (rd *read) addGap(h *record.Header, header []byte) (more bool) {
+	at := rd.allocate(record.HeaderSize)
+	record.AppendHidden(rd.arena[at:at], header)
+	rd.appendOwned(rd.arena, at, at+record.HeaderSize)
+	return rd.advanceOverMarker(h)
+}
+
+// advanceOverMarker is advance for a record that has entered the result without a body.
+func (rd *read) advanceOverMarker(h *record.Header) (more bool) {
 	if rd.Count == 0 {
 		rd.First = h.Offset
 	}
 	rd.next, rd.Last = h.NextOffset(), h.NextOffset()-1
-	rd.Count, rd.countLeft, rd.bytesLeft = rd.Count+1, rd.countLeft-1, rd.bytesLeft-len(b.data)
+	rd.Count, rd.countLeft, rd.bytesLeft = rd.Count+1, rd.countLeft-1, rd.bytesLeft-record.HeaderSize
 	return rd.wantsMore()
 }
 

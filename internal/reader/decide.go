@@ -12,6 +12,7 @@ type action uint8
 const (
 	actionStop     action = iota // nothing, and the read ends before it
 	actionSkip                   // nothing: it precedes the query, or is hidden
+	actionGap                    // a gap record in its place: it is hidden, and the read is an export
 	actionVerbatim               // the whole record, in its stored format
 	actionConvert                // its messages, after conversion to a plain Iggy batch
 	actionMessages               // its messages, all or a slice
@@ -42,6 +43,8 @@ func (rd *read) addRecord(h *record.Header, at location) (act action, more bool,
 	case err != nil, act == actionStop:
 	case act == actionSkip:
 		more = rd.wantsMore()
+	case act == actionGap:
+		more = rd.addGap(h, at.header(h))
 	case at.run != nil:
 		more, err = rd.addRun(h, at.run)
 	case act == actionConvert:
@@ -78,6 +81,9 @@ func (rd *read) decide(h *record.Header, at location) (action, error) {
 	case h.Offset > rd.next:
 		return actionStop, errMissing // offsets are dense; readImage passes over the gaps of compaction itself
 	case q.Filter != nil && !q.Filter(batchOf(h, at)), h.Marker && q.Form != AsStored:
+		if q.Form == AsExport {
+			return actionGap, nil
+		}
 		rd.next, rd.Hidden = min(h.NextOffset(), rd.view.End), rd.Hidden+h.Length
 		return actionSkip, nil
 	case at.run != nil:

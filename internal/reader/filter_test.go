@@ -8,6 +8,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/record/recordtest"
+	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/txn"
 )
 
 // filterLog has batches of 4 messages on every path of a read: two in the image, then a plain, a compressed, a packed and a large one,
@@ -70,18 +72,68 @@ func TestFilterHidesBatchesOnEveryPath(t *testing.T) {
 func TestReadOfOnlyHiddenBatchesAdvances(t *testing.T) {
 	eachHolder(t, func(t *testing.T, keys *record.Keys, cached bool) {
 		l, _ := filterLog(t, keys, cached)
-		for _, form := range []Form{AsMessages, AsStored, AsCompressed, AsExport} {
+		for _, form := range []Form{AsMessages, AsStored, AsCompressed} {
 			var seen []uint64
 			// MaxBatch fails the read if it touches a body.
 			c := consumer{Query: Query{Form: form, MaxBatch: 1, Filter: func(b Batch) bool { seen = append(seen, b.BaseOffset); return false }}}
-			from, want := uint64(1), []uint64{0, 4, 8, 12, 16, 20}
-			if form == AsExport { // which returns a kept record even if it is empty
-				from, want = 9, want[2:]
-			}
-			if err := c.read(l, from, 1, 1, 24); err != nil || c.Count != 0 || c.Next != 24 || !slices.Equal(seen, want) {
+			want := []uint64{0, 4, 8, 12, 16, 20}
+			if err := c.read(l, 1, 1, 1, 24); err != nil || c.Count != 0 || c.Next != 24 || !slices.Equal(seen, want) {
 				t.Errorf("form %d: %d messages, next offset %d, filtered %v: %v", form, c.Count, c.Next, seen, err)
 			}
 			c.Release()
+		}
+	})
+}
+
+func TestExportHasAGapForEachHiddenBatch(t *testing.T) {
+	eachHolder(t, func(t *testing.T, keys *record.Keys, cached bool) {
+		l, _ := filterLog(t, keys, cached)
+		c := consumer{Query: Query{Form: AsExport, MaxBatch: 1, Filter: func(Batch) bool { return false }}} // it must not touch a body
+		defer c.Release()
+		var want []byte
+		for i := uint64(2); i < 6; i++ {
+			want = append(want, recordtest.Gap(4*i, 1000+i, 4)...)
+		}
+		if err := c.read(l, 9, 100, 1<<20, 24); err != nil || c.First != 8 || c.Next != 24 || !bytes.Equal(slices.Concat(c.Records()...), want) {
+			t.Errorf("%d bytes for the offsets from %d up to %d: %v", c.Bytes, c.First, c.Next, err)
+		}
+	})
+}
+
+func TestExportHasNoTransactions(t *testing.T) {
+	eachHolder(t, func(t *testing.T, keys *record.Keys, cached bool) {
+		text := bytes.Repeat([]byte("v"), 100)
+		l, producer := &sliceLog{cached: cached, segmentBytes: 2000}, txn.Producer{ID: 5, Epoch: 1}
+		for _, batch := range [][]byte{
+			recordtest.Batch(0, 1000, text), recordtest.Compress(t, recordtest.Batch(1, 1000, text)),
+			recordtest.Pack(recordtest.Batch(2, 1000, text)),
+		} {
+			batch = recordtest.Transactional(batch, producer, 16, 0)
+			keys.Encrypt(batch)
+			l.append(1, batch)
+		}
+		l.append(1, recordtest.Marker(3, 1000, producer, 16, true))
+		c := consumer{Query: Query{Form: AsExport}}
+		defer c.Release()
+		if err := c.read(l, 0, 100, 1<<20, 4); err != nil || c.Count != 4 {
+			t.Fatalf("%d records: %v", c.Count, err)
+		}
+		for rest := slices.Concat(c.Records()...); len(rest) > 0; {
+			h := record.DataHeader(rest)
+			rec := rest[:h.Length]
+			_, _, hasProducer := record.SequenceOf(rec)
+			reason := record.VerifyBody(rec, &h, new([]byte))
+			if reason != "" || h.Transactional || hasProducer || record.IsGap(rec) != (h.Offset == 3) {
+				t.Errorf("%+v: %s", h, reason)
+			}
+			if h.Packed && recordbatch.Batch(rec[record.HeaderSize:]).Transactional() {
+				t.Error("the Kafka batch is transactional")
+			}
+			rest = rest[h.Length:]
+		}
+		c.Form = AsStored // the export has not changed shared memory
+		if err := c.read(l, 2, 1, 1<<20, 4); err != nil || !recordbatch.Batch(c.Stored()[0].Data[record.HeaderSize:]).Transactional() {
+			t.Errorf("the stored batch is no longer transactional: %v", err)
 		}
 	})
 }

@@ -29,11 +29,11 @@ const (
 	// AsMessages returns Iggy batches, sliced to the query, in Result.Records. Packed and compressed records are converted.
 	AsMessages Form = iota
 	// AsExport is AsMessages, except that packed, compressed and kept records stay as they are, and whole. Their headers omit who
-	// produced them. A result with a kept record has nothing else.
+	// produced them. A result with a kept record has nothing else. No batch is transactional, and each hidden one becomes a gap record.
 	AsExport
 	// AsStored returns whole records in Result.Stored, beginning with the one that contains the first offset. Compressed batches are
 	// decompressed, and then have no stamp. Compacted messages are returned as Iggy batches, which may be slices.
-	// Only this form returns markers and gaps.
+	// Only this form returns markers.
 	AsStored
 	// AsCompressed is AsMessages, except that a compressed batch stays compressed if the read takes all of it. It still counts against
 	// MaxBytes with its plain length.

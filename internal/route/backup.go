@@ -35,7 +35,11 @@ func (r *Router) Export(
 		res.Cancel()
 		return retryLater(err)
 	}
-	err = out.DecodeRemote(reply.Payload)
+	if q.Bounds {
+		out.SetBounds(q.PartitionID, reply.Payload)
+	} else {
+		err = out.DecodeRemote(reply.Payload)
+	}
 	res.Charge(out, true)
 	return err
 }
@@ -52,6 +56,9 @@ func (r *Router) serveExport(ctx context.Context, req *cluster.Request) *cluster
 	out := new(store.Polled)
 	if err := c.Export(ctx, &q, int(min(q.MaxBytes, store.MaxUnwritten)), r.cfg.Store.NewBudget(nil), out); err != nil {
 		return rejection(c.Part, err)
+	}
+	if q.Bounds {
+		return &cluster.Reply{Payload: out.AppendRecords(nil)[0]}
 	}
 	return polledReply(out)
 }

@@ -22,11 +22,15 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	if !p.authoritative() && !p.catchUp(ctx) {
 		return ErrNotCurrent
 	}
+	if q.Bounds {
+		out.SetBounds(p.ID, p.bounds().Append(nil))
+		return nil
+	}
 	res, err := budget.Reserve(ctx, maxBytes)
 	if err != nil {
 		return err
 	}
-	query := partition.PollQuery{Strategy: wire.FromOffset(q.Offset), Count: math.MaxUint32, WholeBatches: true}
+	query := partition.PollQuery{Strategy: wire.FromOffset(q.Offset), Count: math.MaxUint32, WholeBatches: true, Isolation: partition.Decided}
 	if q.Packed {
 		query.Form = reader.AsExport
 	} else if _, compacts := p.compactedTopic(); compacts || p.machine.Image() != nil {
@@ -48,8 +52,24 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 		out.Release()
 		return p.reportReadError(err)
 	}
+	if !q.Gaps && p.machine.Transactional() { // only now: the first transaction may have begun during the read
+		out.Release()
+		return wire.ErrFeatureUnavailable // an older backup program cannot parse a gap record
+	}
 	out.PartitionID = p.ID
 	return nil
+}
+
+func (p *Partition) bounds() *wire.PartitionBounds {
+	start, ends := p.machine.Stats().FirstOffset, p.machine.Ends()
+	return &wire.PartitionBounds{
+		Start: min(start, ends.Stable), Stable: ends.Stable, Next: ends.Next, Transactional: p.machine.Transactional(),
+	}
+}
+
+// SetBounds makes an encoded wire.PartitionBounds the result of an export.
+func (p *Polled) SetBounds(partition uint32, bounds []byte) {
+	p.PartitionID, p.remote, p.Bytes = partition, bounds, len(bounds)
 }
 
 // Restore writes the messages and offsets of a backup on the primary, and returns when they are committed.

@@ -3,13 +3,14 @@ package store
 import (
 	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // supports reports whether all nodes can apply a batch.
 func (s *Store) supports(batch wire.Batch) bool {
-	if record.IsMarker(batch) {
+	if record.IsMarker(batch) || partition.Exported(batch).Hidden() > 0 {
 		return s.Catalog().Supports(metadata.Transactions)
 	}
 	if record.IsKept(batch) {

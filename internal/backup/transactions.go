@@ -1,0 +1,131 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// stableWait is how long a backup waits for open transactions. It is the default transaction timeout of Kafka's producers.
+	stableWait = time.Minute
+	// recheckInterval is the pause between two queries while a backup or a restore waits for the cluster.
+	recheckInterval = 100 * time.Millisecond
+)
+
+// partitionBounds returns the zero value if the cluster does not support transactions.
+func (r *copying) partitionBounds(ctx context.Context, p *Partition) (b wire.PartitionBounds, err error) {
+	if !r.transactions {
+		return b, nil
+	}
+	got, err := r.client.ExportMessages(ctx, wire.ExportMessages{
+		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, MaxBytes: 1, Packed: true, Bounds: true,
+	})
+	if err != nil {
+		return b, err
+	}
+	defer got.Release()
+	err = b.Decode(got.Records)
+	return b, err
+}
+
+// unstable is a partition whose stable offset has not yet reached the end that it had when the wait began.
+type unstable struct {
+	Partition
+
+	stable, end uint64
+}
+
+// awaitStable waits until the transactions that are open now have ended, and warns about those that have not after stableWait.
+//
+// An export ends at the stable offset. The consumer offsets that were read before may have been committed with messages above it: their
+// marker is still on its way, or an older transaction is open. A restored pipeline would skip the input of those messages.
+func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) (err error) {
+	if r.transactions = cat.Supports(metadata.Transactions); !r.transactions {
+		return nil
+	}
+	var waiting []unstable
+	for t, p := range cat.Partitions() {
+		waiting = append(waiting, unstable{Partition: Partition{Stream: t.Stream, Topic: t.ID, ID: p.ID}, end: math.MaxUint64})
+	}
+	waiting, err = r.stillUnstable(ctx, cat, waiting)
+	for deadline := time.Now().Add(stableWait); err == nil && len(waiting) > 0 && time.Now().Before(deadline); {
+		if !clock.Sleep(ctx, recheckInterval) {
+			return context.Cause(ctx)
+		}
+		waiting, err = r.stillUnstable(ctx, cat, waiting)
+	}
+	if err != nil || r.Warn == nil {
+		return err
+	}
+	for _, u := range waiting {
+		r.Warn(fmt.Sprintf("%s has a transaction that is still open after %v: the backup may omit offsets %d to %d, "+
+			"but include consumer offsets that were committed with them", u.describe(cat), stableWait, u.stable, u.end-1))
+	}
+	return nil
+}
+
+// stillUnstable queries partitions, and drops those that have become stable or were deleted.
+func (r *copying) stillUnstable(ctx context.Context, cat *metadata.Catalog, waiting []unstable) ([]unstable, error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for i := range waiting {
+		g.Go(func() error {
+			u := &waiting[i]
+			b, err := r.partitionBounds(ctx, &u.Partition)
+			if err != nil && !gone(err) {
+				return fmt.Errorf("%s: %w", u.describe(cat), err)
+			}
+			u.stable, u.end = b.Stable, min(u.end, b.Next) // a purge lowers the end
+			return nil
+		})
+	}
+	err := g.Wait()
+	return slices.DeleteFunc(waiting, func(u unstable) bool { return u.stable >= u.end }), err
+}
+
+// hiddenIn returns how many offsets of some records stand for transaction markers and aborted messages.
+func hiddenIn(records []byte) (n uint64) {
+	for rec, rest, err := partition.ParseExported(records); err == nil; rec, rest, err = partition.ParseExported(rest) {
+		n += uint64(rec.Hidden())
+	}
+	return n
+}
+
+// formatOf returns the format of a manifest with these partitions.
+func formatOf(partitions []Partition) int {
+	for _, p := range partitions {
+		if slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Hidden > 0 }) {
+			return formatHidden
+		}
+	}
+	return format
+}
+
+// requireTransactions refuses a cluster that cannot store gap records. there is its catalog. A cluster that has just started is given
+// the time to raise its version.
+func requireTransactions(ctx context.Context, c *client.Client, there *metadata.Catalog) (err error) {
+	for deadline := time.Now().Add(agreement); !there.Supports(metadata.Transactions); {
+		if !time.Now().Before(deadline) {
+			return fmt.Errorf("the backup has transactions, which need cluster version %d; upgrade every node and repeat the restore: %w",
+				metadata.Transactions.Version(), wire.ErrFeatureUnavailable)
+		}
+		if !clock.Sleep(ctx, recheckInterval) {
+			return context.Cause(ctx)
+		}
+		if there, _, err = export(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
