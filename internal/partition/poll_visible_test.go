@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,6 +42,36 @@ func newTransactionalLog(s *shelf) *transactionalLog {
 
 func (l *transactionalLog) plain(count, payload int) {
 	l.committed = append(l.committed, seq(l.send(count, payload).BaseOffset, uint64(count))...)
+}
+
+// compact replaces the log from start up to the stable offset with two thirds of its visible messages, including the last.
+func (l *transactionalLog) compact(start uint64) {
+	visible, boundary := l.visible(start), l.p.Ends().Stable
+	if len(visible) == 0 {
+		return
+	}
+	deleted := func(offset uint64) bool { return offset%3 == 0 && offset < visible[len(visible)-1] }
+	var out PollResult
+	defer out.Release()
+	if err := l.p.Poll(PollQuery{Strategy: wire.FromFirst(), Count: math.MaxUint32, Form: reader.AsStored}, &out); err != nil {
+		l.t.Fatal(err)
+	}
+	var builder record.KeptBuilder
+	k := record.Kept{Base: start, Next: boundary, First: true, Last: true}
+	for _, r := range out.Stored() {
+		run := record.Run{Base: record.BaseOffset(r.Data), Time: record.BaseTimestamp(r.Data), Origin: 1, Term: 1}
+		for _, m := range recordtest.Messages(r.Data) {
+			if m.Offset >= start && !deleted(m.Offset) {
+				builder.Add(&run, []byte(m.Frame))
+				k.Messages, k.Time = k.Messages+1, run.Time
+			}
+		}
+	}
+	l.committed = slices.DeleteFunc(l.committed, deleted)
+	l.applyEntry(l.place(builder.Finish(record.AppendControl(nil, record.KindKept, nil), 3, k), nil), nil)
+	if got := l.p.Image().Boundary(); got != boundary {
+		l.t.Fatalf("the boundary is %d, want %d", got, boundary)
+	}
 }
 
 func (l *transactionalLog) write(producer int64, count, payload int) {
@@ -161,6 +193,8 @@ func TestPollsAgainstAModelOfTransactions(t *testing.T) {
 				if step%500 == 499 {
 					start += rng.Uint64N(l.p.NextOffset() - start)
 					l.run(&Cut{Kind: TrimBelow, Value: start})
+				} else if step%350 == 349 {
+					l.compact(start)
 				}
 
 				count, from := 1+rng.Uint32N(1<<rng.IntN(9)), rng.Uint64N(l.p.NextOffset()+2)
@@ -332,5 +366,47 @@ func TestRebalanceDoesNotWaitForAMarker(t *testing.T) {
 		if got := l.p.Drained(7, wire.U128{Lo: 1}, 0); got != want {
 			t.Errorf("after the commit of %d: drained %v", offset, got)
 		}
+	}
+}
+
+// Trims and purges drop aborts while polls are reading the batches that they describe.
+func TestConcurrentPollsNeverSeeAbortedMessages(t *testing.T) {
+	t.Parallel()
+	const committedSize, abortedSize = 10, 20
+	l := newTransactionalLog(newShelf(t, 20_000))
+	var done atomic.Bool
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	defer done.Store(true)
+	for _, from := range []wire.PollingStrategy{wire.FromFirst(), wire.FromLast()} {
+		readers.Go(func() {
+			var out PollResult
+			defer out.Release()
+			for !done.Load() {
+				if err := l.p.Poll(PollQuery{Strategy: from, Count: 50}, &out); err != nil {
+					t.Error(err)
+					return
+				}
+				for m := range (&wire.PolledMessages{Records: slices.Concat(out.Records()...)}).Messages() {
+					if len(m.Payload) != committedSize {
+						t.Errorf("%+v got the aborted message at offset %d", from, m.Offset)
+						return
+					}
+				}
+				runtime.Gosched()
+			}
+		})
+	}
+	for round := range uint64(600) {
+		l.write(1, 2, abortedSize)
+		l.write(2, 1, committedSize)
+		l.end(2, true)
+		l.end(1, false)
+		if round%100 == 99 {
+			l.run(&Cut{Kind: PurgeAll, Value: round})
+		} else if round%10 == 9 {
+			l.run(&Cut{Kind: TrimBelow, Value: l.p.NextOffset() - 7})
+		}
+		runtime.Gosched()
 	}
 }
