@@ -81,6 +81,7 @@ CONCURRENT = ./server ./internal/segment ./internal/cli ./client ./test/simulati
 SWEEP_NAMES = BufferClasses CommandsOfTheReference Complete ConnectionLevels ConnectionRefusals ConsoleFormatsJSON Crash FlippedBits \
               HelpOfEveryCommand InputForms InstallCrashes KeysGoWhereKafkaProducersPutThem ListManyReaders \
               ParserHasAllCommandsUnlessOneIsSelected Readme ReconnectLevels ReplaySendsKeysToTheirPartitions Scripts SearchGoesOn \
+              LongAbortedRangeIsSkippedInSteps PollsAgainstAModelOfTransactions SkippingTakesLittleMemory \
               SimulatedClusters UsageErrors WorkersOfThePage
 SWEEPS      = ^Test($(subst $() ,|,$(strip $(SWEEP_NAMES))))$$
 
