@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -59,6 +61,26 @@ func (s *Server) UnroutedExport(ctx context.Context, partition uint32) error {
 	var out store.Polled
 	defer out.Release()
 	return s.router.Export(ctx, c, &wire.ExportMessages{PartitionID: partition}, 1<<20, s.store.NewBudget(nil), &out)
+}
+
+// UnroutedBounds returns the bounds of a topic's first partition, and the number of gap records in an export from its start.
+func (s *Server) UnroutedBounds(ctx context.Context, stream, topic string) (bounds wire.PartitionBounds, gaps int, err error) {
+	_, t := s.Catalog().Topic(wire.Name(stream), wire.Name(topic))
+	c := s.router.Partition(store.KeyOf(t, t.Partitions[0])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
+	export := func(q wire.ExportMessages) []byte {
+		var out store.Polled
+		defer out.Release()
+		err = errors.Join(err, s.router.Export(ctx, c, &q, 1<<20, s.store.NewBudget(nil), &out))
+		return slices.Concat(out.AppendRecords(nil)...)
+	}
+	records := export(wire.ExportMessages{Packed: true, Gaps: true})
+	for rec, rest, invalid := partition.ParseExported(records); invalid == nil; rec, rest, invalid = partition.ParseExported(rest) {
+		if rec.Gap() {
+			gaps++
+		}
+	}
+	invalid := bounds.Decode(export(wire.ExportMessages{Packed: true, Bounds: true}))
+	return bounds, gaps, errors.Join(err, invalid)
 }
 
 // LocalKafkaOffsets returns the offsets that this node's replica of a coordinator reports.

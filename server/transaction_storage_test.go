@@ -1,0 +1,500 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// ledger is the Kafka topic "ledger", with one partition, as clients of both protocols see it through one node. The key of a message is the
+// first letter of its value.
+type ledger struct {
+	*fleet
+
+	node  int
+	iggy  *client.Client
+	admin *kadm.Client
+}
+
+const ledgerTopic = "ledger"
+
+func (l *ledger) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *ledger) kafka(opts ...kgo.Opt) *kgo.Client {
+	c := l.kafkaClient(l.node, opts...)
+	l.t.Cleanup(c.Close)
+	return c
+}
+
+// openLedger connects to a running node.
+func openLedger(f *fleet, node int) *ledger {
+	l := &ledger{fleet: f, node: node, iggy: f.connect(node)}
+	l.admin = kadm.NewClient(l.kafka())
+	return l
+}
+
+// create creates the topic with configs of the form name=value.
+func (l *ledger) create(configs ...string) *ledger {
+	l.t.Helper()
+	set := map[string]*string{}
+	for _, c := range configs {
+		name, value, _ := strings.Cut(c, "=")
+		set[name] = &value
+	}
+	l.must(errorOf(l.admin.CreateTopic(l.t.Context(), 1, -1, set, ledgerTopic)))
+	return l
+}
+
+// startLedger starts a standalone node with the topic.
+func startLedger(f *fleet, configs ...string) *ledger {
+	f.start(1, withKafka)
+	return openLedger(f, 1).create(configs...)
+}
+
+// offsets returns the log start, the last stable offset and the high watermark.
+func (l *ledger) offsets() (o [3]int64) {
+	l.t.Helper()
+	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){
+		l.admin.ListStartOffsets, l.admin.ListCommittedOffsets, l.admin.ListEndOffsets,
+	} {
+		l.await("the offsets", func() bool {
+			listed, err := list(l.t.Context(), ledgerTopic)
+			found, ok := listed.Lookup(ledgerTopic, 0)
+			o[i] = found.Offset
+			return err == nil && ok && found.Err == nil
+		})
+	}
+	return o
+}
+
+func (l *ledger) awaitOffsets(start, stable, end int64) {
+	l.t.Helper()
+	want := [3]int64{start, stable, end}
+	defer func() {
+		if l.t.Failed() {
+			l.t.Log("the offsets are", l.offsets())
+		}
+	}()
+	l.await(fmt.Sprint("the offsets ", want), func() bool { return l.offsets() == want })
+}
+
+// ledgerWriter is a transactional producer.
+type ledgerWriter struct {
+	*ledger
+
+	producer *kgo.Client
+	open     bool
+}
+
+func (l *ledger) writer(id string, opts ...kgo.Opt) *ledgerWriter {
+	return &ledgerWriter{ledger: l, producer: l.kafka(append(opts,
+		kgo.TransactionalID(id), kgo.TransactionTimeout(time.Hour), kgo.DefaultProduceTopic(ledgerTopic), kgo.ManualFlushing())...)}
+}
+
+// write sends one batch, and begins a transaction if none is open.
+func (w *ledgerWriter) write(values ...string) *ledgerWriter {
+	w.t.Helper()
+	if !w.open {
+		w.must(w.producer.BeginTransaction())
+		w.open = true
+	}
+	sent := kgo.AbortingFirstErrPromise(w.producer)
+	for _, v := range values {
+		w.producer.Produce(w.t.Context(), &kgo.Record{Key: []byte(v[:1]), Value: []byte(v)}, sent.Promise())
+	}
+	w.must(w.producer.Flush(w.t.Context()))
+	w.must(sent.Err())
+	return w
+}
+
+// end ends the transaction, and waits for its marker.
+func (w *ledgerWriter) end(how kgo.TransactionEndTry) {
+	w.t.Helper()
+	before := w.offsets()[2]
+	w.must(w.producer.EndTransaction(w.t.Context(), how))
+	w.open = false
+	w.await("the marker", func() bool { return w.offsets()[2] > before })
+}
+
+func (w *ledgerWriter) commit() { w.t.Helper(); w.end(kgo.TryCommit) }
+func (w *ledgerWriter) abort()  { w.t.Helper(); w.end(kgo.TryAbort) }
+
+// consume returns "offset:value" of the messages that a Kafka consumer gets until its position has reached an offset.
+func (l *ledger) consume(level kgo.IsolationLevel, start, end int64) string {
+	l.t.Helper()
+	c := l.kafkaClient(l.node, kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{ledgerTopic: {0: kgo.NewOffset().At(start)}}),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
+	defer cancel()
+	var got []string
+	for position := start; position < end; {
+		fetches := c.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			l.t.Fatalf("the consumer is at offset %d of %d after %v: %v", position, end, got, err)
+		}
+		for r := range fetches.RecordsAll() {
+			if position = r.Offset + 1; !r.Attrs.IsControl() {
+				got = append(got, fmt.Sprintf("%d:%s", r.Offset, r.Value))
+			}
+		}
+	}
+	return strings.Join(got, " ")
+}
+
+// poll is consume for an Iggy consumer, which commits what it reads.
+func (l *ledger) poll() string {
+	l.t.Helper()
+	var got []string
+	for next := uint64(0); ; {
+		polled, err := l.iggy.Poll(l.t.Context(), client.PollRequest{Stream: "kafka", Topic: ledgerTopic, Strategy: wire.FromOffset(next)})
+		if l.must(err); polled.Count == 0 {
+			return strings.Join(got, " ")
+		}
+		for m := range polled.Messages() {
+			got, next = append(got, fmt.Sprintf("%d:%s", m.Offset, m.Payload)), m.Offset+1
+		}
+		l.must(l.iggy.StoreConsumerOffset(l.t.Context(), wire.SingleConsumer(wire.ID(1)), "kafka", ledgerTopic, 0, next-1))
+	}
+}
+
+// want checks that consumers of both protocols get the same committed messages and reach the end.
+func (l *ledger) want(messages string) {
+	l.t.Helper()
+	o := l.offsets()
+	if got := l.consume(kgo.ReadCommitted(), o[0], o[1]); got != messages {
+		l.t.Fatalf("a Kafka consumer got %q, want %q", got, messages)
+	}
+	if got := l.poll(); got != messages {
+		l.t.Fatalf("an Iggy consumer got %q, want %q", got, messages)
+	}
+	lags, err := l.iggy.Lags(l.t.Context(), "kafka", ledgerTopic)
+	l.must(err)
+	for _, lag := range lags {
+		if o[1] == o[2] && lag.Messages() != 0 {
+			l.t.Fatalf("an Iggy consumer that has read everything has lag: %+v", lag)
+		}
+	}
+}
+
+// awaitStored waits until the log has only these messages, committed or not.
+func (l *ledger) awaitStored(messages string) {
+	l.t.Helper()
+	l.await("a log with "+messages, func() bool {
+		o := l.offsets()
+		return l.consume(kgo.ReadUncommitted(), o[0], o[2]) == messages
+	})
+}
+
+func (l *ledger) deleteRecords(below int64) {
+	l.t.Helper()
+	var offsets kadm.Offsets
+	offsets.AddOffset(ledgerTopic, 0, below, -1)
+	deleted, err := l.admin.DeleteRecords(l.t.Context(), offsets)
+	l.must(err)
+	l.must(deleted.Error())
+}
+
+// backUp creates and verifies a backup, and returns its warnings too.
+func (l *ledger) backUp(v *backup.Vault) (m *backup.Manifest, warnings []string) {
+	l.t.Helper()
+	m, err := backup.Create(l.t.Context(), l.iggy, v, backup.Options{Warn: func(w string) { warnings = append(warnings, w) }})
+	l.must(err)
+	l.must(backup.Verify(l.t.Context(), v, m))
+	return m, warnings
+}
+
+// restore restores a backup into a new standalone node, twice, and restarts that.
+func (l *ledger) restore(node int, v *backup.Vault, m *backup.Manifest, changes ...func(*Config)) *ledger {
+	l.t.Helper()
+	changes = append(changes, withKafka)
+	l.start(node, changes...)
+	for range 2 {
+		l.with(node, func(ctx context.Context, c *client.Client) error { return backup.Restore(ctx, c, v, m) })
+	}
+	l.stop(node)
+	l.start(node, changes...)
+	return openLedger(l.fleet, node)
+}
+
+func ledgerVault() *backup.Vault {
+	return &backup.Vault{Store: backup.Directory(vfs.NewMem(1), "/backups")}
+}
+
+func wantManifest(t *testing.T, m *backup.Manifest, format int, messages uint64) {
+	t.Helper()
+	if m.Format != format || m.Messages != messages {
+		t.Fatalf("the manifest has format %d and %d messages, want %d and %d", m.Format, m.Messages, format, messages)
+	}
+}
+
+var compactedLedger = []string{"cleanup.policy=compact", "max.compaction.lag.ms=1000"}
+
+func TestCompactionOfTransactions(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		l := startLedger(f, compactedLedger...)
+		w, slow := l.writer("w"), l.writer("slow")
+
+		w.write("a0", "b1").abort()
+		l.awaitStored("")
+		l.awaitOffsets(0, 3, 3)
+		l.want("")
+
+		w.write("a3", "b4", "a5").commit()
+		w.write("a7", "c8").abort()
+		l.awaitStored("4:b4 5:a5")
+		l.want("4:b4 5:a5")
+
+		// Nothing from an open transaction on is compacted, and nothing there supersedes a key.
+		slow.write("b10")
+		w.write("a11", "a12").commit()
+		time.Sleep(time.Minute)
+		l.awaitStored("4:b4 5:a5 10:b10 11:a11 12:a12")
+		l.want("4:b4 5:a5")
+
+		slow.abort()
+		l.awaitStored("4:b4 12:a12")
+		f.kill(1)
+		f.start(1, withKafka)
+		l.awaitOffsets(0, 15, 15)
+		l.want("4:b4 12:a12")
+
+		slow.write("b15").commit() // no entry of its aborted transaction may hide this one
+		if got := l.consume(kgo.ReadCommitted(), 0, 17); !strings.HasSuffix(got, "12:a12 15:b15") {
+			t.Fatalf("a Kafka consumer got %q", got)
+		}
+		l.awaitStored("12:a12 15:b15")
+		l.want("12:a12 15:b15")
+	})
+}
+
+func TestBackupOfTransactions(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		key, _ := testKey('k')
+		encrypted := func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
+		f.start(1, withKafka, encrypted)
+		l, v := openLedger(f, 1).create(), ledgerVault()
+		l.must(v.Encrypt(bytes.Repeat([]byte{7}, 32)))
+		w, slow := l.writer("w", kgo.ProducerBatchCompression(kgo.NoCompression())), l.writer("slow")
+
+		slow.write("open")
+		m, warnings := l.backUp(v)
+		if wantManifest(t, m, 4, 0); len(warnings) != 1 || !strings.Contains(warnings[0], "may omit offsets 0 to 0") {
+			t.Fatalf("warnings: %q", warnings)
+		}
+
+		// The backup waits for a transaction that holds committed messages back.
+		w.write("a confidential value", "b").commit()
+		w.write("x", "y").abort()
+		ended := make(chan error, 1)
+		time.AfterFunc(30*time.Second, func() { ended <- slow.producer.EndTransaction(t.Context(), kgo.TryAbort) })
+		first, warnings := l.backUp(v)
+		l.must(<-ended)
+		if wantManifest(t, first, 5, 2); len(warnings) > 0 {
+			t.Fatalf("warnings: %q", warnings)
+		}
+		l.awaitOffsets(0, 8, 8)
+		l.want("1:a confidential value 2:b")
+
+		w.write("c").commit()
+		w.write("open")
+		second, _ := l.backUp(v)
+		wantManifest(t, second, 5, 3)
+		if again, _ := l.backUp(v); again.Copied != again.Catalog.Size {
+			t.Errorf("%d bytes were copied although nothing is new", again.Copied-again.Catalog.Size)
+		}
+
+		restored := l.restore(2, v, second, encrypted)
+		restored.awaitOffsets(0, 10, 10)
+		restored.awaitStored("1:a confidential value 2:b 8:c")
+		restored.want("1:a confidential value 2:b 8:c")
+		restored.writer("w").write("d").commit()
+		restored.want("1:a confidential value 2:b 8:c 10:d")
+		m, _ = restored.backUp(ledgerVault())
+		wantManifest(t, m, 5, 4)
+		for node, disk := range f.disks {
+			if holds(t, disk, dataDir, "confidential") {
+				t.Errorf("n%d has stored a message unencrypted", node)
+			}
+		}
+	})
+}
+
+func TestBackupOfCompactedTransactions(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		key, _ := testKey('k')
+		encrypted := func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
+		f.start(1, withKafka, encrypted)
+		l, v := openLedger(f, 1).create(compactedLedger...), ledgerVault()
+		w := l.writer("w")
+
+		w.write("a0").abort()
+		l.awaitStored("")
+		m, _ := l.backUp(v)
+		wantManifest(t, m, 5, 0)
+		restored := l.restore(2, v, m, encrypted)
+		restored.awaitOffsets(0, 2, 2)
+		restored.want("")
+
+		w.write("a2", "b3", "a4").commit()
+		w.write("b6").abort()
+		l.awaitStored("3:b3 4:a4")
+		m, _ = l.backUp(v)
+		wantManifest(t, m, 5, 2)
+		restored = l.restore(3, v, m)
+		restored.awaitOffsets(0, 8, 8)
+		restored.want("3:b3 4:a4")
+		restored.writer("w").write("a8").commit()
+		restored.awaitStored("3:b3 8:a8")
+		restored.want("3:b3 8:a8")
+	})
+}
+
+// The log start may be inside a committed batch, inside an aborted one, or above the stable offset.
+func TestDeleteRecordsOfTransactions(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		l, v := startLedger(f), ledgerVault()
+		w := l.writer("w")
+		w.write("a", "b").commit()
+		w.write("x", "y", "z").abort()
+		w.write("c").commit()
+		l.backUp(v)
+		for i, step := range []struct {
+			start    int64
+			count    uint64
+			messages string
+		}{{1, 2, "1:b 7:c"}, {4, 1, "7:c"}, {8, 0, ""}} {
+			l.deleteRecords(step.start)
+			l.want(step.messages)
+			m, _ := l.backUp(v)
+			if step.start > 1 { // the count includes deleted messages of the first batch
+				wantManifest(t, m, 5, step.count)
+			}
+			restored := l.restore(2+i, v, m)
+			restored.awaitOffsets(step.start, 9, 9)
+			restored.want(step.messages)
+		}
+
+		w.write("x", "y", "z")
+		l.deleteRecords(10)
+		l.awaitOffsets(10, 10, 12)
+		l.want("")
+		w.abort()
+		w.write("d", "e")
+		l.deleteRecords(11)
+		l.want("")
+		l.deleteRecords(14)
+		w.commit()
+		l.want("14:e")
+	})
+}
+
+func TestPurgeDuringATransaction(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		l := startLedger(f)
+		w, other := l.writer("w"), l.writer("other")
+		other.write("x", "y", "z").abort()
+		w.write("a")
+		l.must(l.iggy.PurgeTopic(t.Context(), "kafka", ledgerTopic))
+		l.awaitOffsets(0, 0, 0)
+
+		other.write("b").commit() // at the offsets of its aborted transaction
+		w.write("c")
+		l.awaitOffsets(0, 2, 3)
+		l.want("0:b")
+		w.commit()
+		l.want("0:b 2:c")
+	})
+}
+
+func TestRetentionStopsAtAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		l := startLedger(f, "retention.ms=300000", "segment.ms=1000")
+		w, slow := l.writer("w"), l.writer("slow")
+		w.write("a").commit()
+		w.write("x").abort()
+		time.Sleep(2 * time.Minute) // the segment is sealed
+		slow.write("b")
+		w.write("y").abort()
+		time.Sleep(10 * time.Minute)
+		l.awaitOffsets(4, 4, 7)
+
+		slow.commit()
+		time.Sleep(10 * time.Minute)
+		l.awaitOffsets(8, 8, 8)
+		w.write("c").commit()
+		l.want("8:c")
+	})
+}
+
+// With one replica, two of the three nodes forward what a backup asks for.
+func TestBackupOfTransactionsInACluster(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3), withKafka, func(c *Config) { c.Cluster.ReplicationFactor = "1" })
+		}
+		f.awaitReady()
+		l, v := openLedger(f, 1).create(), ledgerVault()
+		w := l.writer("w")
+		w.write("x", "y").abort()
+		w.write("a").commit()
+		w.write("open")
+		for i, s := range f.running {
+			bounds, gaps, err := s.UnroutedBounds(t.Context(), "kafka", ledgerTopic)
+			if want := (wire.PartitionBounds{Stable: 5, Next: 6, Transactional: true}); err != nil || bounds != want || gaps != 3 {
+				t.Errorf("n%d reports %+v and exports %d gaps: %v", i, bounds, gaps, err)
+			}
+		}
+		m, _ := l.backUp(v)
+		l.restore(4, v, m).want("3:a")
+	})
+}
+
+func TestRestoreOfTransactionsNeedsTheClusterVersion(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.start(4, withKafka)
+		l, v := openLedger(f, 4).create(), ledgerVault()
+		l.writer("w").write("a").commit()
+		m, _ := l.backUp(v)
+
+		f.start(1, founder(1, 3), withKafka) // the version does not rise while a founder is missing
+		f.start(2, founder(2, 3), withKafka)
+		to := f.connect(1)
+		err := backup.Restore(t.Context(), to, v, m)
+		if !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), "transactions, which need cluster version 11") {
+			t.Fatalf("restore: %v", err)
+		}
+		if streams, err := to.Streams(t.Context()); err != nil || len(streams) > 0 {
+			t.Fatalf("the refused restore has left %v: %v", streams, err)
+		}
+		f.start(3, founder(3, 3), withKafka)
+		l.must(backup.Restore(t.Context(), to, v, m))
+		openLedger(f, 1).want("0:a")
+	})
+}
