@@ -21,7 +21,7 @@ import (
 var upgradeNodes = flag.Int("nodes", 3, "size of the cluster of TestRollingUpgrade, at least 3")
 
 // TestRollingUpgrade replaces the binary of a release by this build, one node at a time and under load. One node is rolled back on the way.
-// The upgrade moves nothing, and the cluster can grow afterwards.
+// The upgrade moves nothing, and the cluster can grow afterwards. Transactions begin to work with the new cluster version.
 func TestRollingUpgrade(t *testing.T) {
 	if !harness.Slow() {
 		t.Skip("needs WHIPPET_SLOW=1")
@@ -36,7 +36,8 @@ func TestRollingUpgrade(t *testing.T) {
 		if nodes > 3 && !isFirstRelease(dir) { // each step needs a replica on the node that it stops
 			settings["cluster.default_replication_factor"] = `"all"`
 		}
-		c := harness.New(t, harness.Options{Nodes: nodes, Spares: 1, Set: settings})
+		kafka := !isFirstRelease(dir)
+		c := harness.New(t, harness.Options{Nodes: nodes, Spares: 1, Kafka: kafka, KafkaFounders: kafka, Set: settings})
 		stream, topic := wire.Name("orders"), wire.Name("events")
 		must(t, c.Topic(bounded(t), "orders", "events", upgradePartitions))
 		var before int
@@ -65,6 +66,11 @@ func TestRollingUpgrade(t *testing.T) {
 			must(t, c.TransferMetadata(bounded(t), 0))
 			must(t, c.Topic(bounded(t), "orders", fmt.Sprint("step-", i), 1))
 			load.MustFlow(t, harness.Patience, 500)
+			if kafka && before < int(metadata.Transactions.Version()) {
+				for _, n := range c.Nodes()[:nodes] {
+					checkTransactionsRefused(t, n.KafkaAddr())
+				}
+			}
 			n := c.Node(step.node)
 			must(t, n.Stop(bounded(t)))
 			load.MustFlow(t, harness.Patience, 500)
@@ -82,6 +88,9 @@ func TestRollingUpgrade(t *testing.T) {
 			return nil
 		})
 		t.Logf("cluster version %d to %d", before, metadata.Newest)
+		if kafka {
+			writeTransactions(t, c.Node(0).KafkaAddr(), "orders.step-0") // the release has created this topic
+		}
 		checkNothingMoves(t, c, nodes)
 
 		must(t, c.Node(nodes).Start())
@@ -91,6 +100,9 @@ func TestRollingUpgrade(t *testing.T) {
 		load.MustFlow(t, harness.Patience, 500)
 		load.MustStop(t)
 		checker.MustVerify(t, c, stream, topic)
+		if kafka {
+			checkTransactions(t, c.Node(nodes).KafkaAddr(), "orders.step-0")
+		}
 		for i := range steps {
 			must(t, c.WaitTopic(bounded(t), stream, wire.Name(fmt.Sprint("step-", i)), 1))
 		}

@@ -34,6 +34,8 @@ type Options struct {
 	HTTP bool
 	// Kafka gives a Kafka listener to every node that is not a founder, and lets clients in without SASL.
 	Kafka bool
+	// KafkaFounders extends Kafka to the founders.
+	KafkaFounders bool
 	// Network ("10.0.0.0/8") has clients that are told NetworkHost instead of a node's own address.
 	Network, NetworkHost string
 
@@ -150,6 +152,7 @@ type RosterEntry struct {
 	Name, IP, Advertised string
 	ReplicaID            int
 	TCP, Replica, HTTP   int // ports; 0 = none
+	Kafka                int
 	Network, NetworkHost string
 }
 
@@ -161,12 +164,15 @@ func (e *RosterEntry) toml() string {
 	if e.Network != "" {
 		advertised += fmt.Sprintf(`, advertised_addresses = [{ client_cidr = "%s", address = "%s" }]`, e.Network, e.NetworkHost)
 	}
-	http := ""
+	ports := ""
 	if e.HTTP != 0 {
-		http = fmt.Sprintf(", http = %d", e.HTTP)
+		ports = fmt.Sprintf(", http = %d", e.HTTP)
+	}
+	if e.Kafka != 0 {
+		ports += fmt.Sprintf(", kafka = %d", e.Kafka)
 	}
 	return fmt.Sprintf(`{ name = "%s", ip = "%s", replica_id = %d, ports = { tcp = %d, tcp_replica = %d%s }%s }`,
-		e.Name, e.IP, e.ReplicaID, e.TCP, e.Replica, http, advertised)
+		e.Name, e.IP, e.ReplicaID, e.TCP, e.Replica, ports, advertised)
 }
 
 // RosterEntry is what the configuration of a cluster without proxies says of a node.
@@ -177,6 +183,9 @@ func (c *Cluster) RosterEntry(node int) RosterEntry {
 	}
 	if c.Options.HTTP {
 		e.HTTP = c.ports.http(node)
+	}
+	if c.Options.KafkaFounders {
+		e.Kafka = c.ports.kafka(node)
 	}
 	return e
 }
