@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/record/recordtest"
 	"github.com/whippetmq/whippet/internal/txn"
@@ -54,6 +56,28 @@ func TestGapRecords(t *testing.T) {
 	_, err := from.ExportMessages(t.Context(), wire.ExportMessages{StreamID: 1, Packed: true})
 	if !errors.Is(err, wire.ErrFeatureUnavailable) {
 		t.Errorf("the export of an older release: %v", err)
+	}
+}
+
+// The statistics of a partition end at its last message, so they cannot give its bounds.
+func TestCorruptFirstBatchBeforeAGapRecord(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	shop(t, c)
+	send(t, c, "orders", 0, 2)
+	gap := record.AppendGap(nil, record.Position{Offset: 20, Timestamp: 1}, 5)
+	_, err := c.RestoreMessages(t.Context(), wire.RestoreMessages{StreamID: 1, Records: gap})
+	must(t, err)
+	o := small
+	o.export = func(ctx context.Context, q wire.ExportMessages) (*client.Polled, error) {
+		if q.TopicID == 0 && q.PartitionID == 0 && q.Offset < 10 {
+			return nil, wire.ErrCannotReadMessage
+		}
+		return c.ExportMessages(ctx, q)
+	}
+	m, err := Create(t.Context(), c, inDirectory(t), o)
+	if !errors.As(err, new(*IncompleteError)) || m.Missing != 10 || m.Messages != 10 || m.Partitions[0].Next != 25 {
+		t.Fatalf("%+v: %v", m, err)
 	}
 }
 
