@@ -26,10 +26,12 @@ func TestGapRecords(t *testing.T) {
 	}
 	var next uint64
 	appendGap := func(count uint32) {
-		var err error
 		gap := record.AppendGap(nil, record.Position{Offset: next, Timestamp: 1}, count)
-		next, err = from.RestoreMessages(t.Context(), wire.RestoreMessages{StreamID: 1, Records: gap})
-		must(t, err)
+		for range 2 { // a client may repeat the request
+			var err error
+			next, err = from.RestoreMessages(t.Context(), wire.RestoreMessages{StreamID: 1, Records: gap})
+			must(t, err)
+		}
 	}
 	appendGap(record.MaxGap)
 	appendGap(record.MaxGap)
