@@ -63,6 +63,9 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		{&wire.DescribeKafkaGroups{}, 0},
 		{&wire.SeekKafkaGroup{Name: "g", To: wire.SeekStart}, 0},
 		{&wire.RemoveKafkaGroup{Name: "g"}, 0},
+		{&wire.InitTransactor{ID: "x"}, 0},
+		{&wire.CommitTransaction{ID: "x"}, 0}, // its sends and offsets need permissions
+		{&wire.ResolveTransaction{ID: "x"}, 0},
 		{&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: root.client, Session: root.session}}, wire.ErrStaleClient},
 		// Polls on the primary check permissions only after an attachment.
 		{&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: alice.client, Session: alice.session}}, 0},

@@ -94,6 +94,9 @@ const (
 	CodeSeekKafkaGroup         Code = 9038
 	CodeRemoveKafkaGroup       Code = 9039
 	CodeGetConnections         Code = 9040
+	CodeInitTransactor         Code = 9041
+	CodeCommitTransaction      Code = 9042
+	CodeResolveTransaction     Code = 9043
 )
 
 // String returns the command's name in the protocol's table.

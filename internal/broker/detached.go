@@ -139,6 +139,7 @@ func asksOthers(code wire.Code) bool {
 		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeTransferLeader,
 		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,
 		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeExportCatalog,
+		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction,
 		wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup,
 		wire.CodeDescribeKafkaGroups, wire.CodeSeekKafkaGroup, wire.CodeRemoveKafkaGroup, wire.CodeGetConnections:
 		return true

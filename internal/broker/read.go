@@ -122,6 +122,8 @@ func lookup(code wire.Code) read {
 		return row(changeKafkaGroup, false)
 	case wire.CodeGetConnections:
 		return row(getConnections, false)
+	case wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction:
+		return row(transactorCommand, false)
 	case wire.CodeGetLags:
 		return row((*Conn).lags, false)
 	case wire.CodeClusterStatus:

@@ -84,6 +84,12 @@ const (
 	CodeMarkers wire.Code = 9161
 	// CodeOutcome asks a coordinator what has become of a transaction.
 	CodeOutcome wire.Code = 9162
+	// CodeTransactorInit, CodeTransactionBegin and CodeTransactionEnd are the steps of a client's transaction on its coordinator.
+	CodeTransactorInit   wire.Code = 9163
+	CodeTransactionBegin wire.Code = 9164
+	CodeTransactionEnd   wire.Code = 9165
+	// CodeTransactionWrite has a primary add offsets and a batch to such a transaction.
+	CodeTransactionWrite wire.Code = 9166
 
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170

@@ -90,7 +90,10 @@ func New(cfg Config) *Router {
 		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
 		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves, cluster.CodeLeave: r.serveLeave,
 		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
-		cluster.CodeOutcome: r.onCoordinator(serveOutcomes),
+		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),
+		cluster.CodeTransactorInit: r.onCoordinator(r.serveTransactorInit), cluster.CodeTransactionWrite: r.serveTransactionWrite,
+		cluster.CodeTransactionBegin: r.onCoordinator(r.serveTransactionBegin),
+		cluster.CodeTransactionEnd:   r.onCoordinator(r.serveTransactionEnd),
 	}
 	return r
 }

@@ -1,0 +1,210 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/txn"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// A client sends a whole transaction in one request, which any node runs: it begins the transaction, writes to the partitions in parallel,
+// and has the coordinator commit, or abort after any failure. Two rules make it safe to repeat a request, on any node and at any time:
+//
+//   - Every decision raises the producer's epoch, and the coordinator remembers the outcome of the previous one.
+//   - Only the request that has begun a transaction writes to it and commits it. Another one aborts it, or learns its outcome.
+//
+// So two executions never mix their writes, even if they choose different partitions for a key.
+
+const (
+	// transactionWait bounds the writes of a transaction.
+	transactionWait = 20 * time.Second
+	// transactionTimeout is when the coordinator aborts a transaction whose node has failed, unless the client has resolved it.
+	transactionTimeout = transactionWait + 2*commitWait
+	// parallelWrites limits the partitions that one transaction writes to at a time.
+	parallelWrites = 64
+)
+
+// Transaction is [Conn.Get] for the commands of a transactor, in two steps. The returned function may run on any goroutine.
+func (c *Conn) Transaction(q wire.Request) (run func() (wire.Reply, error), err error) {
+	bound, err := c.session()
+	if err == nil && !c.caughtUp(c.watermark.Load()) {
+		err = wire.ErrTransientNotAccepted
+	}
+	return func() (wire.Reply, error) { return transactorCommand(c, bound, q) }, err
+}
+
+// transactorCommand answers 9041 to 9043. It does not end with the connection: an abandoned transaction would hold consumers back.
+func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
+	b, cat := c.b, c.b.cfg.Metadata.Catalog()
+	user := bound.login.user(cat)
+	switch {
+	case !cat.Supports(metadata.Transactions):
+		return nil, wire.ErrFeatureUnavailable
+	case user == nil || user.ID != bound.user:
+		return nil, wire.ErrUnauthorized
+	}
+	t := route.Transactor{User: coordinator.User{ID: user.ID, CreatedAt: user.CreatedAt}, Producer: txn.NoProducer}
+	var run func() (wire.Reply, error)
+	switch q := q.(type) {
+	case *wire.InitTransactor:
+		if t.ID = q.ID; q.Current != nil {
+			t.Producer = txn.Producer(*q.Current)
+		}
+		run = func() (wire.Reply, error) { return b.initTransactor(t) }
+	case *wire.CommitTransaction:
+		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
+		run = func() (wire.Reply, error) { return c.commitTransaction(t, q) }
+	case *wire.ResolveTransaction:
+		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
+		run = func() (wire.Reply, error) {
+			return b.endTransaction(t, transientAbort("the transaction was aborted on request"))
+		}
+	default:
+		return nil, wire.ErrInvalidCommand
+	}
+	if b.cfg.Router.Stranded() || !b.awaitCoordinator(t.ID) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return run()
+}
+
+func (b *Broker) initTransactor(t route.Transactor) (wire.Reply, error) {
+	fresh, ok := b.freshProducerID()
+	if !ok {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	switch producer, code := b.cfg.Router.InitTransactor(b.ctx, t, transactionTimeout, fresh); code {
+	case 0:
+		return &wire.TransactorReply{Producer: wire.TransactionProducer(producer)}, nil
+	case command.ErrProducerFenced:
+		return &wire.TransactorReply{Refusal: fencedRefusal()}, nil
+	case command.ErrTooManyTransactions:
+		return &wire.TransactorReply{Refusal: wire.Refusal{
+			Code: wire.ErrTransientNotAccepted, Reason: "the memory budget for transactional ids is exhausted (account groups): reuse an id",
+		}}, nil
+	default:
+		return nil, command.Coarse(code)
+	}
+}
+
+// awaitCoordinator creates the coordinators on first use, and waits until that of an id has a leader.
+func (b *Broker) awaitCoordinator(id string) bool {
+	ctx, cancel := context.WithTimeout(b.ctx, commitWait)
+	defer cancel()
+	_, err := b.FindCoordinator(ctx, id)
+	return err == nil
+}
+
+func (b *Broker) freshProducerID() (id int64, ok bool) {
+	ctx, cancel := context.WithTimeout(b.ctx, commitWait)
+	defer cancel()
+	id, err := b.NextProducerID(ctx)
+	return id, err == nil
+}
+
+func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
+	b := c.b
+	plan, refusal := c.planTransaction(t, q)
+	if refusal != nil {
+		return b.endTransaction(t, refusal) // an earlier request may have been valid, and the reply has to be final for that too
+	}
+	number, code := b.cfg.Router.BeginTransaction(b.ctx, t, plan.participants(), plan.durable)
+	switch {
+	case command.Coarse(code) == wire.ErrTransientNotAccepted:
+		return nil, wire.ErrTransientNotAccepted // if it has begun, it is empty
+	case code != 0:
+		return b.endTransaction(t, transientAbort("another request has begun or ended the producer's transaction"))
+	}
+	if refusal := b.writeTransaction(t, number, plan); refusal != nil {
+		return b.endTransaction(t, refusal)
+	}
+	for _, s := range plan.received {
+		b.meters.received.add(c.id, s.count, s.bytes)
+	}
+	return b.endTransaction(t, nil)
+}
+
+// writeTransaction writes to all participants, and returns the first failure.
+func (b *Broker) writeTransaction(t route.Transactor, number txn.Number, plan *transactionPlan) *wire.Refusal {
+	ctx, cancel := context.WithTimeout(b.ctx, transactionWait)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelWrites)
+	for _, p := range plan.partitions {
+		g.Go(func() error {
+			w := route.TransactionWrite{Number: number, Offsets: p.offsets}
+			for i := range max(1, len(p.batches)) {
+				if len(p.batches) > 0 {
+					w.Batch = p.batches[i]
+				}
+				if ctx.Err() != nil {
+					return p.refusal(wire.ErrTransientNotAccepted)
+				}
+				count := w.Batch.Count()
+				if code := b.cfg.Router.WriteTransaction(ctx, p.part, t, w); code != 0 {
+					return p.refusal(code)
+				}
+				w.Offsets, w.Sequence = nil, w.Sequence+int32(count)
+			}
+			return nil
+		})
+	}
+	refusal, _ := g.Wait().(*wire.Refusal)
+	return refusal
+}
+
+// endTransaction commits a transaction, or aborts it if there is a refusal, and reports the decision that came first.
+func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire.Reply, error) {
+	var fresh int64
+	if (coordinator.EndRequest{Producer: t.Producer, RaiseEpoch: true}).NeedsFresh() {
+		var ok bool
+		if fresh, ok = b.freshProducerID(); !ok {
+			return nil, wire.ErrTransientNotAccepted
+		}
+	}
+	commit := refusal == nil
+	next, code := b.cfg.Router.EndTransaction(b.ctx, t, commit, fresh)
+	overruled := code == command.ErrTransactionState
+	if overruled {
+		next, code = b.cfg.Router.EndTransaction(b.ctx, t, !commit, fresh) // for the next producer
+	}
+	result := &wire.TransactionResult{Next: wire.TransactionProducer(next)}
+	switch {
+	case code != 0 && (commit || overruled):
+		// Even a refusal proves nothing: the router may have repeated a call that had been applied.
+		return nil, wire.ErrTransientNotCommitted
+	case code == command.ErrProducerFenced:
+		result = &wire.TransactionResult{Outcome: wire.OutcomeFenced, Refusal: fencedRefusal()}
+	case code == command.ErrProducerMismatch:
+		result = &wire.TransactionResult{Outcome: wire.OutcomeExpired, Refusal: wire.Refusal{
+			Code: wire.ErrResourceNotFound, Reason: "the transactional id is unknown or has another producer id: initialize it",
+		}}
+	case code != 0:
+		return nil, command.Coarse(code)
+	case commit != overruled:
+		result.Outcome, result.Duplicate = wire.OutcomeCommitted, overruled
+	case overruled:
+		result.Outcome, result.Refusal = wire.OutcomeAborted, *transientAbort("a timeout or another request has aborted the transaction")
+	case refusal.Code == command.ErrOffsetConflict:
+		result.Outcome, result.Refusal = wire.OutcomeConflict, wire.Refusal{Code: wire.ErrInvalidOffset, Reason: refusal.Reason}
+	default:
+		result.Outcome, result.Refusal = wire.OutcomeAborted, *refusal
+	}
+	return result, nil
+}
+
+// transientAbort is the reason for an abort after which the client may send the same contents again.
+func transientAbort(reason string) *wire.Refusal {
+	return &wire.Refusal{Code: wire.ErrTransientNotAccepted, Reason: reason}
+}
+
+func fencedRefusal() wire.Refusal {
+	return wire.Refusal{Code: wire.ErrInvalidClientId, Reason: "the transactional id has a newer producer"}
+}
