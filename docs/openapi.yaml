@@ -582,6 +582,35 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TopicPlacement"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /transactions/init:
+    post:
+      summary: |
+        Take over a transactional id, fence its earlier producers, and get the producer for the first transaction. After the outcome
+        `expired`, pass the old `producer_id` and `epoch`: the request then fences nobody, and is refused if the id has another producer.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Transactor"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
+        "409": {description: The producer is fenced or there is no memory for another id, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions:
+    post:
+      summary: |
+        Commit sends and consumer offsets, all or none. A producer commits at most once, so the request may be repeated on any node. After a
+        504 or a lost response, repeat or resolve it before sending other contents. Unknown fields are refused.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NewTransaction"}}}}
+      responses:
+        "200": {description: Committed, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
+        "409": {description: Not committed, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /transactions/resolve:
+    post:
+      summary: |
+        Abort a producer's transaction unless it has committed, and report the outcome. Requires `producer_id` and `epoch`.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Transactor"}}}}
+      responses:
+        "200": {description: Committed, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
+        "409": {description: Not committed, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /streams/{stream_id}/topics/{topic_id}/messages:
     parameters:
       - {name: stream_id, in: path, required: true, schema: {type: string}}
@@ -1395,6 +1424,73 @@ components:
         offset: {type: integer, minimum: 0}
         context: {$ref: "#/components/schemas/Context"}
       example: {consumer_id: 1, partition_id: 0, offset: 41}
+    Reference: {description: "An id as a number, or a name as a string", oneOf: [{type: integer, minimum: 0, maximum: 4294967295}, {type: string}]}
+    Transactor:
+      type: object
+      additionalProperties: false
+      required: [transactional_id]
+      properties:
+        transactional_id: {type: string, minLength: 1, maxLength: 255}
+        producer_id: {type: integer, minimum: 0}
+        epoch: {type: integer, minimum: 0, maximum: 32767}
+      example: {transactional_id: billing-1}
+    NewTransaction:
+      type: object
+      additionalProperties: false
+      required: [transactional_id, producer_id, epoch]
+      properties:
+        transactional_id: {type: string, minLength: 1, maxLength: 255}
+        producer_id: {type: integer, minimum: 0, description: From the previous response}
+        epoch: {type: integer, minimum: 0, maximum: 32767, description: From the previous response}
+        sends:
+          type: array
+          maxItems: 4096
+          items:
+            type: object
+            additionalProperties: false
+            required: [stream_id, topic_id, partitioning, messages]
+            properties:
+              stream_id: {$ref: "#/components/schemas/Reference"}
+              topic_id: {$ref: "#/components/schemas/Reference"}
+              partitioning: {$ref: "#/components/schemas/Partitioning"}
+              messages: {type: array, items: {$ref: "#/components/schemas/NewMessage"}}
+        offsets:
+          type: array
+          maxItems: 4096
+          items:
+            type: object
+            additionalProperties: false
+            required: [stream_id, topic_id, consumer_id, partition_id, offset]
+            properties:
+              stream_id: {$ref: "#/components/schemas/Reference"}
+              topic_id: {$ref: "#/components/schemas/Reference"}
+              consumer_id: {$ref: "#/components/schemas/Reference"}
+              consumer_kind: {$ref: "#/components/schemas/ConsumerKind"}
+              partition_id: {type: integer, minimum: 0, maximum: 4294967295}
+              offset: {type: integer, minimum: 0, description: Of the last processed message}
+              expected_offset: {type: integer, minimum: 0, nullable: true, description: "The committed offset; null or omitted if there is none"}
+      example:
+        transactional_id: billing-1
+        producer_id: 1798431467000000
+        epoch: 0
+        sends: [{stream_id: shop, topic_id: invoices, partitioning: {kind: balanced, value: ""}, messages: [{payload: aGVsbG8=}]}]
+        offsets: [{stream_id: shop, topic_id: orders, consumer_id: billing, partition_id: 0, offset: 41, expected_offset: 40}]
+    TransactionResult:
+      type: object
+      additionalProperties: false
+      required: [transactional_id]
+      properties:
+        outcome:
+          type: string
+          enum: [committed, aborted, conflict, fenced, expired]
+          description: The last two mean that this request has committed nothing, and that the outcome of an earlier one is no longer known.
+        duplicate: {type: boolean, description: An earlier request of this producer has committed the transaction}
+        transactional_id: {type: string}
+        producer_id: {type: integer, minimum: 0, description: For the next transaction}
+        epoch: {type: integer, minimum: 0, description: For the next transaction}
+        id: {type: integer, description: "As in an Error. After `aborted` with 58, the same contents may be sent with the next producer"}
+        code: {type: string}
+        reason: {type: string}
     SnapshotRequest:
       type: object
       additionalProperties: false

@@ -134,6 +134,9 @@ func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte
 		return nil, err
 	}
 	reply, err := e.read(answer)
+	if err != nil && e.transactional {
+		return nil, wire.ErrTransientNotCommitted
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w: %w", e.method, e.path, wire.ErrInvalidFormat, err)
 	}
@@ -175,6 +178,8 @@ type exchange struct {
 	body         any                              // JSON; []byte is sent as it is
 	read         func([]byte) (wire.Reply, error) // nil = the answer says nothing
 	optional     bool                             // 404 is an answer
+	// transactional says that 409 is an answer, and that a server error leaves the outcome unknown unless it says otherwise.
+	transactional bool
 }
 
 // errAbsent says that what was asked for does not exist.
@@ -214,20 +219,31 @@ func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.StatusCode < http.StatusMultipleChoices {
+	if r.StatusCode < http.StatusMultipleChoices || e.transactional && r.StatusCode == http.StatusConflict {
 		return answer, nil
+	}
+	if e.transactional && r.StatusCode >= http.StatusInternalServerError && codeOf(answer) == 0 {
+		return nil, wire.ErrTransientNotCommitted // a proxy may have lost the reply
 	}
 	return nil, refusal(r.StatusCode, answer)
 }
 
-// refusal is what an answer other than success says.
-func refusal(status int, answer []byte) error {
+// codeOf returns the protocol's error code in an answer, or 0.
+func codeOf(answer []byte) wire.ErrorCode {
 	var b struct {
 		ID   wire.ErrorCode
 		Code string
 	}
 	if json.Unmarshal(answer, &b) == nil && b.ID.Known() && b.ID.Snake() == b.Code {
 		return b.ID
+	}
+	return 0
+}
+
+// refusal is what an answer other than success says.
+func refusal(status int, answer []byte) error {
+	if code := codeOf(answer); code != 0 {
+		return code
 	}
 	switch status { // an id that repeats the status, or no JSON at all
 	case http.StatusUnauthorized:

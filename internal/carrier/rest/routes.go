@@ -145,6 +145,12 @@ func translateMessages(q wire.Request) (exchange, error) {
 		e := remove(topicPath(q.Stream, q.Topic, "consumer-offsets", consumerID(q.Consumer)))
 		e.query = url.Values{"partition_id": {number(q.Partition.ID)}}
 		return single(e, q.Consumer)
+	case *wire.InitTransactor:
+		return transact("/transactions/init", schema.TransactorOf(q.ID, q.Current)), nil
+	case *wire.CommitTransaction:
+		return transact("/transactions", schema.AppendCommitTransaction(nil, q)), nil
+	case *wire.ResolveTransaction:
+		return transact("/transactions/resolve", schema.TransactorOf(q.ID, &q.Producer)), nil
 	case *wire.GetMe, *wire.FlushUnsavedBuffer, *wire.JoinConsumerGroup, *wire.LeaveConsumerGroup, *wire.SyncConsumerGroup:
 		return exchange{}, wire.ErrFeatureUnavailable
 	}
@@ -172,6 +178,10 @@ func find(path string, read reader) exchange {
 
 func create(path string, body any, read reader) exchange {
 	return exchange{method: http.MethodPost, path: path, body: body, read: read}
+}
+
+func transact(path string, body any) exchange {
+	return exchange{method: http.MethodPost, path: path, body: body, read: as[schema.TransactionResult], transactional: true}
 }
 
 func update(path string, body any) exchange {

@@ -35,23 +35,31 @@ func (c *call) produceBody() (b schema.Produce) {
 	return b
 }
 
-// batch encodes the messages into pooled memory, which the log may keep.
-func batch(list []*schema.Message, at time.Time) (wire.Batch, *gateway.Buffer, error) {
+// wireMessages converts messages, and returns the size of their batch.
+func wireMessages(list []*schema.Message, at time.Time) (messages []wire.Message, size int, err error) {
 	now := uint64(at.UnixMicro())
-	messages := make([]wire.Message, len(list))
-	size := wire.BatchHeaderSize
+	messages, size = make([]wire.Message, len(list)), wire.BatchHeaderSize
 	for i, m := range list {
 		if m == nil {
-			return nil, nil, &unreadable{http.StatusUnprocessableEntity, "a message is null"}
+			return nil, 0, &unreadable{http.StatusUnprocessableEntity, "a message is null"}
 		}
 		if err := m.StoreKey(); errors.Is(err, wire.ErrInvalidKeyValueLength) {
-			return nil, nil, err
+			return nil, 0, err
 		} else if err != nil {
-			return nil, nil, &unreadable{http.StatusUnprocessableEntity, err.Error()}
+			return nil, 0, &unreadable{http.StatusUnprocessableEntity, err.Error()}
 		}
 		messages[i] = m.Wire()
 		messages[i].OriginTimestamp = now
 		size += wire.MessageSize(&messages[i])
+	}
+	return messages, size, nil
+}
+
+// batch encodes the messages into pooled memory, which the log may keep.
+func batch(list []*schema.Message, at time.Time) (wire.Batch, *gateway.Buffer, error) {
+	messages, size, err := wireMessages(list, at)
+	if err != nil {
+		return nil, nil, err
 	}
 	memory := gateway.GetBuffer(size)
 	b, err := wire.BuildBatch(memory.B[:0], messages)
@@ -60,6 +68,14 @@ func batch(list []*schema.Message, at time.Time) (wire.Batch, *gateway.Buffer, e
 		return nil, nil, err
 	}
 	return b, memory, nil
+}
+
+func partitioning(p *schema.Partitioning) (wire.Partitioning, error) {
+	to, err := p.Wire()
+	if _, known := errors.AsType[wire.ErrorCode](err); err != nil && !known {
+		err = &unreadable{http.StatusUnprocessableEntity, err.Error()}
+	}
+	return to, err
 }
 
 func produce(c *call) error {
@@ -76,10 +92,7 @@ func produce(c *call) error {
 		return c.err
 	}
 	var err error
-	if q.Partitioning, err = body.Partitioning.Wire(); err != nil {
-		if _, known := errors.AsType[wire.ErrorCode](err); !known {
-			err = &unreadable{http.StatusUnprocessableEntity, err.Error()}
-		}
+	if q.Partitioning, err = partitioning(body.Partitioning); err != nil {
 		return err
 	}
 	if body.Context != nil && q.Partitioning.Kind != wire.PartitioningPartitionID {

@@ -121,6 +121,9 @@ var routes = []route{
 		return &wire.GetTopicPlacement{Stream: c.stream(), Topic: c.topic()}
 	}, schema.TopicPlacementOf), false},
 
+	{"POST /transactions", commitTransaction, false},
+	{"POST /transactions/init", initTransactor, false},
+	{"POST /transactions/resolve", resolveTransaction, false},
 	{"POST " + ofTopic + "/messages", produce, false},
 	{"POST " + ofTopic + "/records", produceRecord, false},
 	{"GET " + ofTopic + "/messages", poll, false},
