@@ -62,6 +62,10 @@ type position struct {
 	due       time.Time     // of the next poll
 	attempts  int           // that failed to handle the message at next
 	tenure    tenure        // of a member, in which a message was handed out last
+
+	run     *run // with CommitManually
+	rewound bool // a transaction has failed, so none of its messages may be committed in another
+	after   *run // the failed run that this position repeats, until it delivers a message
 }
 
 // Consumer creates a consumer of a topic. Offsets are committed under the given name, so the consumer resumes after the last message that a
@@ -189,23 +193,31 @@ func (k *Consumer) Commit(ctx context.Context, m Received) error {
 	err := k.storeOffset(ctx, m.Partition, m.Offset, m.tenure)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	leaving := k.leaving[m.Partition]
-	for _, p := range [...]*position{k.positions[m.Partition], leaving} {
-		if p == nil || p.born.differs(m.born) {
+	if err == nil && m.run != nil && m.run.k == k {
+		m.run.commit(m.Offset)
+	}
+	k.noteCommit(m.Partition, m.born, m.Offset, err == nil)
+	return err
+}
+
+// noteCommit records the program's attempt to commit an offset. It requires k.mu.
+func (k *Consumer) noteCommit(partition uint32, born incarnation, offset uint64, stored bool) {
+	leaving := k.leaving[partition]
+	for _, p := range [...]*position{k.positions[partition], leaving} {
+		if p == nil || p.born.differs(born) {
 			continue
 		}
-		if p.tried = max(p.tried, m.Offset+1); err != nil {
+		if p.tried = max(p.tried, offset+1); !stored {
 			continue
 		}
-		p.dirty = p.dirty && p.handled > m.Offset
-		if p.known && p.next == m.Offset {
+		p.dirty = p.dirty && p.handled > offset
+		if p.known && p.next == offset {
 			p.next++ // handled, also when the loop is left at it
 		}
 	}
 	if leaving != nil {
 		k.c.run(func() { k.handOver(leaving) })
 	}
-	return err
 }
 
 // storeOffset stores an offset; in a group it was read in a tenure of the member.
@@ -223,6 +235,7 @@ func (k *Consumer) Seek(partition uint32, offset uint64) {
 	defer k.mu.Unlock()
 	p := k.position(partition)
 	p.next, p.known, p.dirty, p.sought, p.unsure = offset, true, false, true, false
+	k.beginRun(p)
 }
 
 // lately is how old what is known of the topic may be when an offset is stored.
@@ -292,6 +305,7 @@ func (k *Consumer) position(partition uint32) *position {
 	if !ok {
 		p = &position{partition: partition, live: true, stores: make(chan struct{}, 1)}
 		k.positions[partition] = p
+		k.beginRun(p)
 	}
 	return p
 }
@@ -390,7 +404,9 @@ func (it *iteration) take(ch *chunk, m *Received) (passed, ours bool) {
 	if k.group != nil {
 		p.tenure = tenure{k.group.present(), k.group.followed.Load()}
 	}
-	m.born, m.tenure = p.born, p.tenure
+	if m.born, m.tenure, m.run = p.born, p.tenure, ch.run; m.run != nil {
+		m.run.deliver(m.Offset)
+	}
 	k.current, k.failed = p, nil
 	return false, true
 }

@@ -74,7 +74,7 @@ var errTimeout = fmt.Errorf("%w: %w", ErrUnavailable, context.DeadlineExceeded)
 type OutcomeUnknownError struct {
 	// Operation is the name of the command, for example "SendMessages".
 	Operation string
-	// Client and Request are the client ID and the request ID of the write.
+	// Client and Request are the client ID and the request ID of the write. A transaction has neither.
 	Client  wire.U128
 	Request uint64
 	// Cause is the last failure: a lost connection, error 57 or a deadline.
@@ -83,6 +83,9 @@ type OutcomeUnknownError struct {
 
 // Error describes the write.
 func (e *OutcomeUnknownError) Error() string {
+	if e.Client.IsZero() && e.Request == 0 {
+		return fmt.Sprintf("%s: outcome unknown: %v", e.Operation, e.Cause)
+	}
 	return fmt.Sprintf("%s (request %d of client %s): outcome unknown: %v", e.Operation, e.Request, e.Client.Hex(), e.Cause)
 }
 

@@ -15,6 +15,7 @@ import (
 type chunk struct {
 	pos    *position
 	life   int // of pos, when it was polled
+	run    *run
 	polled *Polled
 	err    error
 }
@@ -57,6 +58,7 @@ type ended struct {
 type cursor struct {
 	pos    *position
 	life   int
+	run    *run
 	next   uint64
 	known  bool
 	anew   bool // the committed offset is ignored, or has been read
@@ -282,7 +284,7 @@ func (f *fetcher) cursor(info *topicInfo, id uint32) *cursor {
 		if p.rests || f.k.givesUp(id) {
 			return nil
 		}
-		c = &cursor{pos: p, life: p.life, next: p.next, known: p.known && !p.unsure, anew: p.anew, due: p.due}
+		c = &cursor{pos: p, life: p.life, run: p.run, next: p.next, known: p.known && !p.unsure, anew: p.anew, due: p.due}
 		f.cursors[id] = c
 	}
 	if !c.busy && !c.known {
@@ -316,13 +318,14 @@ func (f *fetcher) still(c *cursor, info *topicInfo) bool {
 // neither a commit nor a reconnection in between moves it.
 func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy, error) {
 	if !c.known && !c.anew && f.k.named {
-		r, err := f.k.c.storedOffset(ctx, f.k.as, f.k.stream, f.k.topic, c.pos.partition)
-		if err != nil && (!errors.Is(err, ErrNotFound) || errors.Is(err, wire.ErrPartitionNotFound)) {
+		committed, err := f.k.readCommitted(ctx, c.pos.partition)
+		if err != nil {
 			return wire.PollingStrategy{}, err
 		}
-		if err == nil {
-			c.next, c.known = max(c.next, r.StoredOffset+1), true
+		if committed.exists {
+			c.next, c.known = max(c.next, committed.offset+1), true
 		}
+		f.k.rebaseRun(c, committed)
 		f.k.resume(c)
 		c.anew, c.reread = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
 	}
@@ -433,7 +436,7 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		c.next, c.known, c.appended = max(c.next, b.LastOffset()+1), true, b.BaseTimestamp()
 	}
 	c.waits = c.next > p.CurrentOffset && k.c.awaits()
-	return chunk{pos: c.pos, life: c.life, polled: p}
+	return chunk{pos: c.pos, life: c.life, run: c.run, polled: p}
 }
 
 // overtaken reports whether a group's committed offset has advanced between being read and the first poll that returned messages. The

@@ -59,6 +59,7 @@ type Received struct {
 
 	born   incarnation // of the partition that a Consumer read it from
 	tenure tenure      // of a member of a group, in which it did
+	run    *run        // of a consumer with CommitManually
 }
 
 // Clone returns a copy of the message that does not point into the reply.

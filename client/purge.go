@@ -18,6 +18,9 @@ func (k *Consumer) restartAfterPurge(old *position, born incarnation) {
 	}
 	p := k.position(old.partition)
 	p.born, p.anew = born, true
+	if p.run != nil {
+		p.run.known = true // a purge deletes the offsets
+	}
 	p.known = k.cfg.start.Kind != wire.StrategyTimestamp // a start time may still be in the future
 }
 

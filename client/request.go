@@ -42,7 +42,7 @@ type readReply struct {
 }
 
 // readCall is read for an encoded request. With repeat unset it is not sent again
-// once it may have been executed; the error is then ErrAutoCommitLost.
+// once it may have been executed; the error is then that of lostReply.
 func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repeat bool) (readReply, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -60,7 +60,7 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 		got, err := l.roundTrip(ctx, req)
 		if err != nil {
 			if !repeat && got.wrote == wroteAll {
-				return readReply{}, fmt.Errorf("%v: %w: %w", req.code, ErrAutoCommitLost, err)
+				return readReply{}, lostReply(req.code, err)
 			}
 			if ctx.Err() != nil {
 				return readReply{}, readError(req.code, context.Cause(ctx), last)
@@ -88,7 +88,7 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 			refusals++
 		case reactUnknown:
 			if !repeat {
-				return readReply{}, fmt.Errorf("%v: %w: %w", req.code, ErrAutoCommitLost, err)
+				return readReply{}, lostReply(req.code, err)
 			}
 			pause = replayPause
 		case reactReconnect:
@@ -105,6 +105,14 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 			return readReply{}, readError(req.code, err, last)
 		}
 	}
+}
+
+// lostReply is the error of a request that may have been executed.
+func lostReply(code wire.Code, cause error) error {
+	if code == wire.CodeCommitTransaction || code == wire.CodeResolveTransaction {
+		return &OutcomeUnknownError{Operation: code.String(), Cause: cause}
+	}
+	return fmt.Errorf("%v: %w: %w", code, ErrAutoCommitLost, cause)
 }
 
 func readError(code wire.Code, err, last error) error {
