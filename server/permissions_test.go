@@ -60,6 +60,10 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		{&wire.GetKafkaTopics{}, 0},
 		{&wire.GetClusterInfo{}, 0},
 		// The permissions on a Kafka group follow from its topics.
+		{&wire.ListTransactions{}, 0},
+		{&wire.DescribeTransaction{ID: "none"}, wire.ErrResourceNotFound},
+		{&wire.AbortTransaction{ID: "none"}, wire.ErrResourceNotFound},
+		{&wire.GetBlockedPartitions{}, 0},
 		{&wire.DescribeKafkaGroups{}, 0},
 		{&wire.SeekKafkaGroup{Name: "g", To: wire.SeekStart}, 0},
 		{&wire.RemoveKafkaGroup{Name: "g"}, 0},

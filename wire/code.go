@@ -97,6 +97,10 @@ const (
 	CodeInitTransactor         Code = 9041
 	CodeCommitTransaction      Code = 9042
 	CodeResolveTransaction     Code = 9043
+	CodeListTransactions       Code = 9044
+	CodeDescribeTransaction    Code = 9045
+	CodeAbortTransaction       Code = 9046
+	CodeGetBlockedPartitions   Code = 9047
 )
 
 // String returns the command's name in the protocol's table.

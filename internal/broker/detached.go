@@ -137,6 +137,7 @@ func asksOthers(code wire.Code) bool {
 	case wire.CodeGetStats, wire.CodeGetStream, wire.CodeGetStreams, wire.CodeGetTopic, wire.CodeGetTopics, wire.CodeFlushUnsavedBuffer,
 		wire.CodeGetHolders, wire.CodeGetLags, wire.CodeClusterStatus, wire.CodeGetNodeActivity, wire.CodeGetTopicActivity,
 		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeTransferLeader,
+		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
 		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,
 		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeExportCatalog,
 		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction,

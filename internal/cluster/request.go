@@ -91,6 +91,11 @@ const (
 	// CodeTransactionWrite has a primary add offsets and a batch to such a transaction.
 	CodeTransactionWrite wire.Code = 9166
 
+	// CodeListTransactions, CodeDescribeTransaction and CodeAbortTransaction are an operator's calls to a coordinator.
+	CodeListTransactions    wire.Code = 9167
+	CodeDescribeTransaction wire.Code = 9168
+	CodeAbortTransaction    wire.Code = 9169
+
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170
 )

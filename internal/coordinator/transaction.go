@@ -334,7 +334,8 @@ func (l *Leader) AwaitCompletion(id string, reply func(error)) {
 }
 
 // AbortTransaction aborts an ongoing transaction for an operator, and fences its producer. It replies once the decision has been applied.
-func (l *Leader) AbortTransaction(who Caller, id string, reply func(error)) {
+// Unless number is 0, it affects only that transaction, and also succeeds if that has been aborted before.
+func (l *Leader) AbortTransaction(who Caller, id string, number txn.Number, reply func(error)) {
 	l.serve(id, 0, reply, func() error {
 		t, err := l.findTransaction(who, id)
 		switch {
@@ -342,9 +343,11 @@ func (l *Leader) AbortTransaction(who Caller, id string, reply func(error)) {
 			return err
 		case l.isChanging(id):
 			return errHold
+		case number != 0 && number != t.number:
+			return command.ErrTransactionState
 		case t.phase == Ongoing:
 			return l.logAbort(t, txn.NoProducer, reply)
-		case t.currentPhase() != PrepareAbort:
+		case t.commit, number == 0 && t.currentPhase() != PrepareAbort:
 			return command.ErrTransactionState
 		}
 		reply(nil)
@@ -368,11 +371,15 @@ type Transaction struct {
 }
 
 func (t *storedTransaction) describe() Transaction {
-	d := Transaction{t.id, t.owner, t.producer, t.currentPhase(), t.timeout, t.number, t.start, t.used, t.durable, nil}
+	d := t.describeWithoutParticipants()
 	if d.Phase.Open() {
 		d.Participants = slices.Clone(t.participants)
 	}
 	return d
+}
+
+func (t *storedTransaction) describeWithoutParticipants() Transaction {
+	return Transaction{t.id, t.owner, t.producer, t.currentPhase(), t.timeout, t.number, t.start, t.used, t.durable, nil}
 }
 
 // DescribeTransaction returns a transactional id, or [command.ErrProducerMismatch] if it is unknown.

@@ -87,7 +87,7 @@ func (m *model) request(l *Leader) {
 		l.InitProducer(alice, InitRequest{id, 5 * time.Second, p, m.fresh()}, expect(m, remember))
 	case op < 4:
 		done := expect(m, func(bool) {})
-		l.AbortTransaction(alice, id, func(err error) { done(true, err) })
+		l.AbortTransaction(alice, id, 0, func(err error) { done(true, err) })
 	case op < 14:
 		participant := txn.Participant{Partition: m.random.Uint32N(4), Created: m.random.Uint64N(2)}
 		request := txn.GrantRequest{ID: id, Producer: p, Participants: []txn.Participant{participant}, Add: op < 12, Durable: op == 5}

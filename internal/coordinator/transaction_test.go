@@ -104,7 +104,7 @@ func TestEndTransactionInEachState(t *testing.T) {
 }
 
 func (r *rig) abort(who Caller) error {
-	return r.write(func(l *Leader, done func(error)) { l.AbortTransaction(who, "t", done) })
+	return r.write(func(l *Leader, done func(error)) { l.AbortTransaction(who, "t", 0, done) })
 }
 
 func TestRaisingTheEpochKeepsTheLastOutcome(t *testing.T) {

@@ -22,13 +22,18 @@ func (r *Router) CoordinatorAt(index int) *Coordinator {
 // call has the coordinator's leader run an idempotent call, on this node or another, and retries until ctx ends. serve must be the
 // handler that is registered for the code with [Router.onCoordinator].
 func (c *Coordinator) call(ctx context.Context, code wire.Code, body []byte, serve coordinatorHandler) ([]byte, wire.ErrorCode) {
+	return c.callWith(ctx, c.request(code, body), serve)
+}
+
+// callWith is call for a prepared request.
+func (c *Coordinator) callWith(ctx context.Context, req *cluster.Request, serve coordinatorHandler) ([]byte, wire.ErrorCode) {
 	var payload []byte
 	status := wire.ErrTransientNotAccepted
 	reply, failure := c.r.retry(ctx, call{
-		group: c, need: ReadyLeader, request: c.request(code, body), repeatable: true,
+		group: c, need: ReadyLeader, request: req, repeatable: true,
 		local: func() bool {
 			if local := c.Local(); local != nil {
-				payload, status = serve(ctx, local, body)
+				payload, status = serve(ctx, local, req.Body)
 			}
 			if status == wire.ErrTransientNotCommitted {
 				status = wire.ErrTransientNotAccepted // the call is idempotent

@@ -30,6 +30,7 @@ const (
 	queryCheckRetention
 	queryLost
 	queryKafkaLag // from cluster version 11
+	queryBlockage // from cluster version 11
 )
 
 const (
@@ -61,6 +62,8 @@ func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
 		return runLags(ctx, j)
 	case queryKafkaLag:
 		return runKafkaLag(ctx, j)
+	case queryBlockage:
+		return runBlockage(j)
 	case querySizes:
 		return appendSizes(nil, j.part.Sizes(j.topic)), nil
 	case queryHolders:

@@ -89,6 +89,10 @@ func New(cfg Config) *Router {
 		cluster.CodeQuery: r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
 		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
 		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves, cluster.CodeLeave: r.serveLeave,
+		cluster.CodeListTransactions:    r.onCoordinator(r.serveListTransactions),
+		cluster.CodeDescribeTransaction: r.onCoordinator(r.serveDescribeTransaction),
+		cluster.CodeAbortTransaction:    r.onCoordinator(r.serveAbortTransaction),
+
 		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
 		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),
 		cluster.CodeTransactorInit: r.onCoordinator(r.serveTransactorInit), cluster.CodeTransactionWrite: r.serveTransactionWrite,

@@ -31,6 +31,9 @@ func NextNumber(last Number, coordinator int, now time.Duration) Number {
 // Coordinator returns the index of the coordinator that decides the transaction.
 func (n Number) Coordinator() int { return int(n & (1<<coordinatorBits - 1)) }
 
+// Time returns when the transaction began, since 1970. It is too late if the coordinator's clock has stepped back.
+func (n Number) Time() time.Duration { return time.Duration(n>>coordinatorBits) * time.Microsecond }
+
 // Participant is a partition that a transaction writes to, or the coordinator of a group whose offsets it commits.
 type Participant struct {
 	Stream, Topic, Partition uint32

@@ -1,0 +1,182 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/txn"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// inspectWait is how long each of the two steps of an inspection waits for coordinators or partitions. Both fit in the console's timeout.
+const inspectWait = 2 * time.Second
+
+// transactionAdminCommand answers 9044 to 9047.
+func transactionAdminCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
+	b, cat := c.b, c.b.cfg.Metadata.Catalog()
+	u := cat.UserByID(bound.user)
+	if u == nil {
+		return nil, wire.ErrUnauthorized
+	}
+	user := coordinator.User{ID: bound.user, CreatedAt: u.CreatedAt}
+	if q, ok := q.(*wire.GetBlockedPartitions); ok {
+		return b.blockedPartitions(c.ctx, user, q)
+	}
+	if !cat.Supports(metadata.Transactions) {
+		return nil, wire.ErrFeatureUnavailable
+	}
+	switch q := q.(type) {
+	case *wire.ListTransactions:
+		ctx, cancel := context.WithTimeout(c.ctx, store.ReadWait)
+		defer cancel()
+		return b.cfg.Router.ListTransactions(ctx, user, q)
+	case *wire.DescribeTransaction:
+		return b.describeTransaction(c.ctx, user, q.ID)
+	}
+	return b.abortTransaction(c.ctx, user, q.(*wire.AbortTransaction))
+}
+
+func (b *Broker) describeTransaction(ctx context.Context, user coordinator.User, id string) (wire.Reply, error) {
+	asking, cancel := context.WithTimeout(ctx, inspectWait)
+	defer cancel()
+	details, participants, err := b.cfg.Router.DescribeTransaction(asking, user, id)
+	if err != nil {
+		return nil, err
+	}
+	cat := b.cfg.Metadata.Catalog()
+	var keys []store.Key
+	for _, p := range participants {
+		key := route.KeyOfParticipant(p)
+		allows := func(rule metadata.Rule) bool { return cat.Allows(user.ID, rule, p.Stream, p.Topic) }
+		if _, _, exists := key.Find(cat); exists && !p.IsCoordinator() && (allows(metadata.RuleReadTopic) || allows(metadata.RulePollRouting)) {
+			keys = append(keys, key)
+		}
+	}
+	for i, blockage := range b.blockages(ctx, keys, txn.Number(details.Number)) {
+		details.Partitions = append(details.Partitions, transactionPartition(cat, keys[i], blockage))
+	}
+	return details, nil
+}
+
+func (b *Broker) blockages(ctx context.Context, keys []store.Key, number txn.Number) []*store.Blockage {
+	ctx, cancel := context.WithTimeout(ctx, inspectWait)
+	defer cancel()
+	return b.cfg.Router.Blockages(ctx, keys, number)
+}
+
+// transactionPartition describes a partition that exists in cat. blockage is nil if it is unavailable.
+func transactionPartition(cat *metadata.Catalog, key store.Key, blockage *store.Blockage) wire.TransactionPartition {
+	s, t := cat.Topic(wire.ID(key.Stream), wire.ID(key.Topic))
+	p := wire.TransactionPartition{
+		Stream: s.Name, Topic: t.Name, KafkaName: t.Kafka.Name, StreamID: key.Stream, TopicID: key.Topic, PartitionID: key.ID,
+		FirstOffset: wire.UnknownOffset, End: wire.UnknownOffset,
+	}
+	if blockage != nil {
+		if p.End = int64(blockage.End); blockage.Number != 0 {
+			p.FirstOffset = int64(blockage.First)
+		}
+	}
+	return p
+}
+
+func (b *Broker) abortTransaction(ctx context.Context, user coordinator.User, q *wire.AbortTransaction) (wire.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	t, _, err := b.cfg.Router.DescribeTransaction(ctx, user, q.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Number == 0 && !t.Open():
+		return &wire.TransactionAbort{Reason: "no transaction is open (the state is " + t.State + ")"}, nil
+	case q.Number != 0 && q.Number != t.Number:
+		return &wire.TransactionAbort{Reason: "that transaction is not open: the id's latest transaction has another number"}, nil
+	}
+	switch code := b.cfg.Router.AbortTransaction(ctx, user, q.ID, txn.Number(t.Number)); code {
+	case 0:
+	case command.ErrTransactionState:
+		return &wire.TransactionAbort{Reason: "its producer has already ended the transaction"}, nil
+	case wire.ErrTransientNotAccepted, command.ErrTransactionBusy:
+		return nil, wire.ErrTransientNotCommitted
+	default:
+		return nil, code
+	}
+	if t.State == coordinator.Ongoing.String() {
+		b.cfg.Logger.Info("transaction aborted", "user", b.userName(user.ID), "transactional_id", q.ID, "producer_id", t.ProducerID,
+			"age", time.Duration(t.Age)*time.Microsecond, "partitions", t.PartitionsCount)
+	}
+	return &wire.TransactionAbort{Aborted: true}, nil
+}
+
+// blockedPartitions asks the partitions, not the coordinators, so it also finds the transactions of other users and forgotten ones.
+func (b *Broker) blockedPartitions(ctx context.Context, user coordinator.User, q *wire.GetBlockedPartitions) (wire.Reply, error) {
+	cat, reply := b.cfg.Metadata.Catalog(), new(wire.BlockedPartitions)
+	keys, err := readablePartitions(cat, user.ID, q)
+	if err != nil || !cat.Supports(metadata.Transactions) || cat.Coordinators() == nil {
+		return reply, err
+	}
+	blockages := b.blockages(ctx, keys, 0)
+	var blocked []int
+	for i, blockage := range blockages {
+		if blockage == nil {
+			reply.Unavailable++
+		} else if blockage.Number != 0 {
+			blocked = append(blocked, i)
+		}
+	}
+	slices.SortStableFunc(blocked, func(i, j int) int { return cmp.Compare(blockages[i].Number, blockages[j].Number) })
+	reply.Total, blocked = uint32(len(blocked)), blocked[:min(len(blocked), wire.MaxTransactionList)]
+	var numbers []txn.Number
+	for _, i := range blocked {
+		numbers = append(numbers, blockages[i].Number)
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectWait)
+	defer cancel()
+	found, unreachable := b.cfg.Router.FindTransactions(ctx, user, slices.Compact(numbers))
+	for _, i := range blocked {
+		number := blockages[i].Number
+		reply.Partitions = append(reply.Partitions, wire.BlockedPartition{
+			TransactionPartition: transactionPartition(cat, keys[i], blockages[i]), ProducerID: blockages[i].ProducerID,
+			Age:        cmp.Or(found[number].Age, uint64(b.cfg.Store.Since(number.Time()).Microseconds())),
+			Incomplete: unreachable[number.Coordinator()], TransactionalID: found[number].ID,
+		})
+	}
+	return reply, nil
+}
+
+// readablePartitions returns the partitions that a request selects and that the user may read.
+func readablePartitions(cat *metadata.Catalog, user uint32, q *wire.GetBlockedPartitions) (keys []store.Key, _ error) {
+	add := func(t *metadata.Topic) {
+		for _, mp := range t.Partitions {
+			keys = append(keys, store.KeyOf(t, mp))
+		}
+	}
+	streams := cat.Streams()
+	switch {
+	case q.Stream == nil:
+	case q.Topic != nil:
+		t, err := authorizeTopic(cat, user, metadata.RuleReadTopic, *q.Stream, *q.Topic)
+		if err == nil {
+			add(t)
+		}
+		return keys, err
+	case cat.Stream(*q.Stream) == nil:
+		return nil, errNoStream
+	default:
+		streams = slices.Values([]*metadata.Stream{cat.Stream(*q.Stream)})
+	}
+	for s := range streams {
+		for t := range s.Topics() {
+			if cat.Allows(user, metadata.RuleReadTopic, t.Stream, t.ID) {
+				add(t)
+			}
+		}
+	}
+	return keys, nil
+}
