@@ -231,6 +231,43 @@ paths:
       responses:
         "204": {description: Success}
         default: {$ref: "#/components/responses/Error"}
+  /transaction:
+    get:
+      summary: Get a transactional id with the partitions of its open transaction. Requires its owner, or the global manage_streams.
+      parameters:
+        - {name: id, in: query, required: true, description: The transactional id, schema: {type: string}}
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionDetails"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /transaction/abort:
+    post:
+      summary: Abort an open transaction and fence its producer. Returns 409 if it is not open, or is committing.
+      parameters:
+        - {name: id, in: query, required: true, description: The transactional id, schema: {type: string}}
+        - {name: number, in: query, required: false, description: "The transaction's number, which makes the request safe to repeat. Default: the open one", schema: {type: string}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /blocked-partitions:
+    get:
+      summary: List the partitions in which an open transaction holds consumers back, in all topics that the caller may read.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/BlockedPartitions"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/blocked-partitions:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+    get:
+      summary: List the partitions of a topic in which an open transaction holds consumers back.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/BlockedPartitions"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /connections:
     get:
       summary: List the client connections of all nodes, with their users, software and consumer groups.
@@ -593,6 +630,17 @@ paths:
         "409": {description: The producer is fenced or there is no memory for another id, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
         default: {$ref: "#/components/responses/Error"}
   /transactions:
+    get:
+      summary: List the open transactions that the caller may use, oldest first, or all transactional ids, by id.
+      parameters:
+        - {name: state, in: query, required: false, schema: {type: string, enum: [open, all], default: open}}
+        - {name: prefix, in: query, required: false, description: Of the transactional ids, schema: {type: string}}
+        - {name: after, in: query, required: false, description: The previous page's next, schema: {type: string}}
+        - {name: limit, in: query, required: false, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionList"}}}}
+        default: {$ref: "#/components/responses/Error"}
     post:
       summary: |
         Commit sends and consumer offsets, all or none. A producer commits at most once, so the request may be repeated on any node. After a
@@ -2025,6 +2073,89 @@ components:
         behind: {type: integer, minimum: 0, description: Lag in messages}
         waiting: {type: integer, minimum: 0, description: Age of the oldest unprocessed message in microseconds}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
+    TransactionList:
+      type: object
+      additionalProperties: false
+      required: [complete, total, next, transactions]
+      properties:
+        complete: {type: boolean, description: False if a coordinator is unreachable and its transactions are missing}
+        total: {type: integer, minimum: 0, description: On all pages}
+        next: {type: string, nullable: true, description: Null on the last page}
+        transactions: {type: array, items: {$ref: "#/components/schemas/TransactionSummary"}}
+    TransactionSummary:
+      type: object
+      additionalProperties: false
+      required: [transactional_id, state, user, coordinator, producer_id, producer_epoch, number, timeout, started_at, age, partitions_count]
+      properties:
+        transactional_id: {type: string}
+        state: {type: string, enum: [Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort]}
+        user: {type: string, nullable: true, description: The owner; null if that user has been deleted}
+        coordinator: {type: string, description: The name of the node}
+        producer_id: {type: integer, minimum: 0}
+        producer_epoch: {type: integer, minimum: 0}
+        number: {type: string, description: Identifies the open or last transaction; 0 if none has begun}
+        timeout: {type: integer, minimum: 0, description: Microseconds}
+        started_at: {type: integer, minimum: 0, nullable: true, description: Microseconds since 1970}
+        age: {type: integer, minimum: 0, nullable: true, description: Microseconds; null unless the transaction is open}
+        partitions_count: {type: integer, minimum: 0}
+    TransactionDetails:
+      type: object
+      additionalProperties: false
+      required: [transactional_id, state, user, coordinator, producer_id, producer_epoch, number, timeout, started_at, age, partitions_count, group_offsets, partitions]
+      properties:
+        transactional_id: {type: string}
+        state: {type: string, enum: [Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort]}
+        user: {type: string, nullable: true, description: The owner; null if that user has been deleted}
+        coordinator: {type: string, description: The name of the node}
+        producer_id: {type: integer, minimum: 0}
+        producer_epoch: {type: integer, minimum: 0}
+        number: {type: string, description: Identifies the open or last transaction; 0 if none has begun}
+        timeout: {type: integer, minimum: 0, description: Microseconds}
+        started_at: {type: integer, minimum: 0, nullable: true, description: Microseconds since 1970}
+        age: {type: integer, minimum: 0, nullable: true, description: Microseconds; null unless the transaction is open}
+        partitions_count: {type: integer, minimum: 0}
+        group_offsets: {type: boolean, description: The transaction commits offsets of Kafka groups}
+        partitions: {type: array, items: {$ref: "#/components/schemas/TransactionPartition"}, description: Omits deleted partitions and topics on which the caller has no permission}
+    TransactionPartition:
+      type: object
+      additionalProperties: false
+      required: [stream_id, stream_name, topic_id, topic_name, kafka_name, partition_id, first_offset, end_offset, blocked_offsets]
+      properties:
+        stream_id: {type: integer, minimum: 0}
+        stream_name: {type: string}
+        topic_id: {type: integer, minimum: 0}
+        topic_name: {type: string}
+        kafka_name: {type: string}
+        partition_id: {type: integer, minimum: 0}
+        first_offset: {type: integer, minimum: 0, nullable: true, description: Of the transaction's first message; null if it has no uncommitted one here}
+        end_offset: {type: integer, minimum: 0, nullable: true, description: Null while the partition is unavailable}
+        blocked_offsets: {type: integer, minimum: 0, nullable: true}
+    BlockedPartitions:
+      type: object
+      additionalProperties: false
+      required: [unavailable_partitions, total, partitions]
+      properties:
+        unavailable_partitions: {type: integer, minimum: 0, description: Partitions that could not be checked}
+        total: {type: integer, minimum: 0}
+        partitions: {type: array, items: {$ref: "#/components/schemas/BlockedPartition"}, description: "At most 1,000, the oldest transaction first"}
+    BlockedPartition:
+      type: object
+      additionalProperties: false
+      required: [stream_id, stream_name, topic_id, topic_name, kafka_name, partition_id, first_offset, end_offset, blocked_offsets, transactional_id, coordinator_reachable, producer_id, age]
+      properties:
+        stream_id: {type: integer, minimum: 0}
+        stream_name: {type: string}
+        topic_id: {type: integer, minimum: 0}
+        topic_name: {type: string}
+        kafka_name: {type: string}
+        partition_id: {type: integer, minimum: 0}
+        first_offset: {type: integer, minimum: 0, nullable: true, description: Of the transaction's first message; null if it has no uncommitted one here}
+        end_offset: {type: integer, minimum: 0, nullable: true, description: Null while the partition is unavailable}
+        blocked_offsets: {type: integer, minimum: 0, nullable: true}
+        transactional_id: {type: string, nullable: true, description: Null if the caller may not use the id or the coordinator does not name it}
+        coordinator_reachable: {type: boolean}
+        producer_id: {type: integer, minimum: 0}
+        age: {type: integer, minimum: 0, description: Of the transaction in microseconds}
     KafkaGroupList:
       type: object
       additionalProperties: false

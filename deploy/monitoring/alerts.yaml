@@ -95,6 +95,15 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Group {{ $labels.group }} on {{ $labels.stream }}/{{ $labels.topic }} has a lag of {{ $value | humanizeDuration }}."}
+      - alert: WhippetTransactionBlocksConsumers
+        expr: max by (job, stream, topic) (whippet_partition_blocked_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A transaction that has been open for {{ $value | humanizeDuration }} holds back the consumers of {{ $labels.stream }}/{{ $labels.topic }}."}
+      - alert: WhippetTransactionLost
+        expr: increase(whippet_transaction_lost_aborts_total[1h]) > 0 or (whippet_transaction_lost_aborts_total > 0 unless whippet_transaction_lost_aborts_total offset 1h)
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} aborted a transaction after log entries were lost: it may be committed in other partitions."}
       - alert: WhippetSignInsRefused
         expr: rate(whippet_refused_sign_ins_total[5m]) > 0.2
         for: 10m

@@ -43,6 +43,7 @@ func TestKafkaPages(t *testing.T) {
 	u.resetGroup(member)
 	u.deleteRecords()
 	u.deleteGroups()
+	u.abortTransaction()
 	u.viewIncompleteData()
 	u.sound()
 }
@@ -297,6 +298,8 @@ func (u *kafkaUser) viewIncompleteData() {
 		const edits = {
 			'/kafka/groups': () => ({complete: false, groups: []}),
 			'/connections': () => ({unreachable_nodes: ['far'], connections: []}),
+			'/transactions': () => ({complete: false, total: 0, next: null, transactions: []}),
+			'/blocked-partitions': () => ({unavailable_partitions: 2, total: 0, partitions: []}),
 			'/activity/streams': ([stream]) => [{...stream, topics: Array.from({length: %d}, (_, id) => (
 				{id, name: 't' + id, kafka_name: 't' + id, primaries: [0], figures: {...stream.topics[0].figures, groups: [], lag_unknown: true}}))}],
 		};
@@ -313,6 +316,8 @@ func (u *kafkaUser) viewIncompleteData() {
 	u.says("The group’s coordinator is unavailable.")
 	u.click("Connections")
 	u.wait(`says('No response from far') && !says('No clients')`)
+	u.click("Transactions")
+	u.wait(`says('some transactions may be missing') && says('Could not check 2 partitions') && !says('No open transaction')`)
 	u.click("Overview")
 	u.refresh()
 	u.says("Show 100 more of 50,000")

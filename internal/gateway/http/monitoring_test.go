@@ -70,7 +70,7 @@ var (
 	matcher  = regexp.MustCompile(`(\w+)(=~|!=|!~|=)"([^"]*)"`)
 )
 
-// useKafka produces a record and commits an offset, so that the Kafka gateway's series exist.
+// useKafka produces a record, opens a transaction and commits an offset, so that the Kafka gateway's series exist.
 func useKafka(t *testing.T) func(*whippettest.Server) {
 	return func(srv *whippettest.Server) {
 		c, err := kgo.NewClient(kgo.SeedBrokers(srv.KafkaAddr()), kgo.AllowAutoTopicCreation())
@@ -81,6 +81,7 @@ func useKafka(t *testing.T) func(*whippettest.Server) {
 		if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "events", Value: []byte("hello")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
+		leaveOpen(t, srv, "t")
 		commit := kmsg.NewPtrOffsetCommitRequest()
 		commit.Group = "g"
 		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "events", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}

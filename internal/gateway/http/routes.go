@@ -52,6 +52,11 @@ var routes = []route{
 	{"POST /kafka/group/seek", seekWholeGroup, false},
 	{"DELETE /kafka/group", deleteWholeGroup, false},
 	{"DELETE /kafka/group/offsets", deleteGroupOffsets, false},
+	{"GET /transactions", listTransactions, false},
+	{"GET /transaction", describeTransaction, false},
+	{"POST /transaction/abort", abortTransaction, false},
+	{"GET /blocked-partitions", listBlocked, false},
+	{"GET " + ofTopic + "/blocked-partitions", listBlockedOfTopic, false},
 	{"GET /connections", read(func(*call) *wire.GetConnections { return &wire.GetConnections{} }, viewConnections), false},
 	{"GET /clients", read(func(*call) *wire.GetClients { return &wire.GetClients{} }, schema.ClientsOf), false},
 	{"GET /clients/{client_id}", read(func(c *call) *wire.GetClient {

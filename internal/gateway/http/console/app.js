@@ -14,6 +14,7 @@ import { schemas, schemasLink } from './schemas.js';
 import { stream } from './stream.js';
 import { topic, topicByName } from './topic.js';
 import { topicsPage } from './topics.js';
+import { transactionPage, transactionsPage } from './transactions.js';
 import { password, users } from './users.js';
 
 // Each page has a pattern, a constructor and a link in the navigation bar. Addresses use ids or encoded names, so any name is safe.
@@ -28,6 +29,8 @@ const pages = [
   [/^#\/nodes\/(?<node>[^/]+)$/, nodePage, '#/'],
   [/^#\/connections(?<query>\?.*)?$/, connectionsPage, '#/connections'],
   [/^#\/groups$/, groups, '#/groups'],
+  [/^#\/transactions$/, transactionsPage, '#/transactions'],
+  [/^#\/transaction(?<query>\?id=.+)$/, transactionPage, '#/transactions'],
   [/^#\/schemas(?<query>\?.*)?$/, schemas, '#/schemas'],
   [/^#\/users$/, users, '#/users'],
   [/^/, overview, '#/'],
@@ -117,7 +120,7 @@ function enter() {
     h('header', { class: 'bar' }, brand(),
       h('nav', { class: 'pages', 'aria-label': 'Pages' },
         h('a', { href: '#/' }, 'Overview'), h('a', { href: '#/topics' }, 'Topics'), h('a', { href: '#/groups' }, 'Consumer groups'),
-        h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users')),
+        h('a', { href: '#/transactions' }, 'Transactions'), h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users')),
       from, themes,
       h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null,
         h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),

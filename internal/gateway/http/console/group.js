@@ -8,6 +8,7 @@ import { inKafkaStream } from './names.js';
 import { breadcrumbs, button, groupLink, section, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
+import { blockedNotice } from './transactions.js';
 
 const noMembers = 'This group has no members. Its committed offsets are kept.';
 const memberName = (id) => `Member ${id}`;
@@ -26,6 +27,7 @@ export function consumerPage({ stream, topic, kind, id, query }) {
   const heading = h('span', null, noun);
   const state = h('span');
   const totals = summary();
+  const blocked = blockedNotice(`${path}/`);
   const members = memberTable();
   if (kafka) members.setEmpty('Only users who may consume in this group can see its members.');
   const offsets = offsetTable(kind === 'groups', kafka);
@@ -33,7 +35,7 @@ export function consumerPage({ stream, topic, kind, id, query }) {
     button('Reset offsets', () => resetOffsets(path, consumer, source.reload)), group && button('Delete group', remove));
   const source = resource({
     what: `this ${kafka ? noun : noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
-    content: [totals.element, group && section('Members', members.element), section('Offsets', offsets.element)],
+    content: [totals.element, blocked.element, group && section('Members', members.element), section('Offsets', offsets.element)],
   });
 
   async function load() {
@@ -55,6 +57,7 @@ export function consumerPage({ stream, topic, kind, id, query }) {
       return;
     }
     consumer = loaded;
+    blocked.update();
     actions.hidden = state.hidden = false;
     redraw(heading, consumer.name, () => name(consumerName(consumer), { title: null }));
     const count = kafka ? consumer.members_count : consumer.members.length; // the members of a Kafka group may be hidden

@@ -9,6 +9,7 @@ import { breadcrumbs, button, filterInput, nameLink, section, summary, topicLink
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
+import { blockedNotice } from './transactions.js';
 
 const states = {
   Stable: ['good', 'Stable', 'Every member has its assignment'],
@@ -34,6 +35,7 @@ export function kafkaGroupPage({ query }) {
   const crumbs = breadcrumbs();
   const state = h('span');
   const totals = summary();
+  const blocked = blockedNotice('', (row) => group.topics.includes(row.kafka_name));
   const members = memberTable();
   const offsets = offsetTable();
   const filter = filterInput('Filter by topic or client', showOffsets);
@@ -42,7 +44,7 @@ export function kafkaGroupPage({ query }) {
     button('Delete offsets', deleteOffsets), button('Delete group', remove));
   const source = resource({
     what: 'this group', permission: 'Poll messages', scope: 'on all of the group’s topics', missing: 'Consumer group not found', interval: 3000, show,
-    content: [totals.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
+    content: [totals.element, blocked.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
     fetch: () => api.get(path).catch((error) => {
       actions.hidden = state.hidden = true;
       throw error instanceof api.Silence && !live.silent ? new Error('the group’s coordinator is unavailable') : error;
@@ -51,6 +53,7 @@ export function kafkaGroupPage({ query }) {
 
   function show(loaded) {
     group = loaded;
+    blocked.update();
     actions.hidden = state.hidden = false;
     redraw(state, group.state, () => kafkaGroupState(group.state));
     const byID = new Map(group.members.map((member) => [member.id, member]));

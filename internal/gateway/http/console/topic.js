@@ -9,6 +9,7 @@ import { breadcrumbs, button, placeholder, showPresence, summary, topicLink } fr
 import { partitions } from './partitions.js';
 import { settings } from './settings.js';
 import { topicLag } from './topics.js';
+import { blockedNotice } from './transactions.js';
 
 const tabs = { messages, consumers, partitions, configuration: configs, settings };
 
@@ -23,7 +24,8 @@ export function topic({ stream, topic: id, tab }) {
   const send = button('Send message', () => sendMessage(path, find()), { class: 'main' });
   const state = placeholder();
   const totals = summary();
-  const body = h('div', { class: 'stack' }, totals.element,
+  const blocked = blockedNotice(`${path}/`);
+  const body = h('div', { class: 'stack' }, totals.element, blocked.element,
     h('nav', { class: 'tabs', 'aria-label': 'Topic' }, Object.keys(tabs).map((one) => (
       h('a', { href: `#/${path}/${one}`, 'aria-current': one === tab && 'page' }, one.charAt(0).toUpperCase() + one.slice(1))))),
     content.element);
@@ -41,6 +43,7 @@ export function topic({ stream, topic: id, tab }) {
       ['Partitions', number(found.primaries.length)], ['Messages', known(found.stats?.messages)], ['Size', known(found.stats?.bytes, bytes)],
       ['Messages/s', measuredRate(found.rate)], ['Consumer lag', topicLag(found)],
     ]);
+    if (found.stats) blocked.update();
     content.update(found);
   }
 
