@@ -151,7 +151,7 @@ func (c *completion) candidates(pending *kong.Flag, last string) (out []string) 
 	}
 	if len(c.given) < len(c.node.Positional) {
 		argument := c.node.Positional[len(c.given)]
-		for _, v := range append(argument.EnumSlice(), slices.DeleteFunc(c.existing(argument.Name), unsafeName)...) {
+		for _, v := range append(argument.EnumSlice(), slices.DeleteFunc(c.existing(argument.Name, last), unsafeName)...) {
 			add(v, "")
 		}
 	}
@@ -168,7 +168,7 @@ func unsafeName(name string) bool {
 const completeTimeout = time.Second
 
 // existing asks the server, with the options on the command line, for the names that an argument may have.
-func (c *completion) existing(argument string) (names []string) {
+func (c *completion) existing(argument, prefix string) (names []string) {
 	var list []string
 	switch at := c.argument; argument {
 	case "stream":
@@ -181,6 +181,10 @@ func (c *completion) existing(argument string) (names []string) {
 		list = []string{"consumer-group", "list", "--", at("stream"), at("topic")}
 	case "user":
 		list = []string{"user", "list"}
+	case "transactional-id":
+		if list = []string{"transaction", "list", "--prefix=" + prefix}; c.node.Name != "abort" {
+			list = append(list, "--all")
+		}
 	case "node", "from", "to":
 		list = []string{"cluster", "metadata"}
 	case "name":
@@ -196,16 +200,22 @@ func (c *completion) existing(argument string) (names []string) {
 	var out strings.Builder
 	p := c.p
 	p.Args, p.Stdin, p.Stdout, p.Stderr = slices.Concat(c.options, []string{"--json"}, list), strings.NewReader(""), &out, io.Discard
-	var found []struct{ Name, Username string }
+	var found []struct {
+		Name, Username string
+		ID             string `json:"transactional_id"`
+	}
 	var document any = &found
-	if list[0] == "cluster" {
+	switch list[0] {
+	case "cluster":
 		document = &struct{ Nodes any }{&found}
+	case "transaction":
+		document = &struct{ Transactions any }{&found}
 	}
 	if Run(ctx, p) != exitOK || json.Unmarshal([]byte(out.String()), document) != nil {
 		return nil
 	}
 	for _, f := range found {
-		names = append(names, f.Name+f.Username)
+		names = append(names, f.Name+f.Username+f.ID)
 	}
 	return names
 }

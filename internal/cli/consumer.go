@@ -147,6 +147,7 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 	}
 	header := []string{"Kind", "ID", "Name", "Members Count", "Lag", "Lag Time"}
 	inv.out.Sheet(output.Sheet{Header: header, Rows: rows, Doc: views, List: c.list()})
+	inv.warnOfBlocked(c.Stream, c.Topic, nil)
 	return nil
 }
 
@@ -225,6 +226,7 @@ func (c *consumerGetCmd) Run(inv *invocation) error {
 		inv.out.NotFound("Consumer "+c.Consumer.String(), "Consumer with ID: %s was not found", c.Consumer)
 		return nil
 	}
+	defer inv.warnOfBlocked(c.Stream, c.Topic, nil)
 	if r.Kind == wire.ConsumerKafkaGroup {
 		return showKafkaGroup(inv, conn, c.topicArgs, r)
 	}

@@ -61,6 +61,9 @@ func (c *consumerLagCmd) Run(inv *invocation) error {
 	inv.out.Sheet(output.Sheet{
 		Header: []string{"Stream", "Topic", "Kind", "Name", "Members", "Lag", "Lag Time"}, Rows: rows, Doc: views, List: c.list(),
 	})
+	if err == nil {
+		inv.warnOfBlocked(c.Stream, c.Topic, nil)
+	}
 	return err
 }
 

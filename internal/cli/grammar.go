@@ -34,6 +34,7 @@ type grammar struct {
 	Group          kafkaGroupCmd     `cmd:"" name:"group" group:"data" help:"List, describe, seek and delete Kafka consumer groups."`
 	ConsumerOffset consumerOffsetCmd `cmd:"" name:"consumer-offset" aliases:"o,offset" group:"data" help:"Get, set and delete committed offsets."`
 	ConsumerGroup  consumerGroupCmd  `cmd:"" name:"consumer-group" aliases:"g" group:"data" help:"Create, list and delete consumer groups."`
+	Transaction    transactionCmd    `cmd:"" name:"transaction" aliases:"txn" group:"data" help:"List, inspect and abort transactions."`
 
 	Ping     pingCmd     `cmd:"" name:"ping" group:"system" help:"Measure the round-trip time to the server."`
 	Me       meCmd       `cmd:"" name:"me" group:"system" help:"Show the current connection and user."`

@@ -142,6 +142,7 @@ func (c *kafkaGroupDescribeCmd) Run(inv *invocation) error {
 			inv.out.Sheet(s)
 		}
 	}
+	inv.warnOfBlocked(ident{}, ident{}, func(p *wire.TransactionPartition) bool { return slices.Contains(g.Topics, p.KafkaName) })
 	if skipped > 0 {
 		inv.warn("%s after the committed offsets have been deleted from the log", plural(uint64(skipped), "record"))
 	}
