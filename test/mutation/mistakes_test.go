@@ -24,6 +24,19 @@ var mistakes = []bug{
 		after("internal/replica/recovery/leader.go", "handleSuspect(msg side.Message, st Status) {", "if planted { return }"),
 	}},
 
+	// A partition accepts the grant of a transaction whose marker it has applied.
+	{"grant-after-marker", []edit{
+		{"internal/partition/transactions.go", "if g.Number <= s.ended {", "if g.Number <= s.ended && !planted {"},
+	}},
+	// A partition accepts an old grant once it has forgotten the producer, and so the marker.
+	{"grant-after-eviction", []edit{
+		{"internal/partition/transactions.go", "if g.Seen < forgotten {", "if g.Seen < forgotten && !planted {"},
+	}},
+	// A delayed EndTxn request of version 1 ends the next transaction (KAFKA-17754).
+	{"no-connection-fencing", []edit{
+		{"internal/coordinator/connection.go", "if c < newest {", "if c < newest && !planted {"},
+	}},
+
 	// A restore reports success, but creates no topic.
 	{"restore-creates-nothing", []edit{
 		before("internal/backup/restore.go", "there, _, err := export(ctx, c)", "if planted { return nil }"),

@@ -28,9 +28,12 @@ const (
 	restoredPipeline    = "backup: it had the committed offset of a pipeline"
 	readsCompacted      = "read: compaction had left a gap"
 	readsTrimmed        = "read: retention had deleted the start"
+	requestDelayed      = "transaction: a request arrived after its connection had broken"
 
 	overlapPrefix = "overlap: "
 )
+
+const lostMarkerMessage = "aborted a transaction that its coordinator no longer knows"
 
 // loggedConditions maps conditions to the log messages that show them.
 var loggedConditions = map[string]string{
@@ -42,13 +45,14 @@ var loggedConditions = map[string]string{
 	"log: a torn write was truncated":      "torn write",
 	"log: a wall clock step was noticed":   "clock",
 	"log: a standalone node was clustered": "the standalone node is now the first node",
+	"log: a lost marker was replaced":      lostMarkerMessage,
 }
 
 // conditions lists everything that must sometimes occur.
 func conditions() []string {
 	all := slices.AppendSeq([]string{
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
-		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline,
+		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {
 		for _, c := range sometimes {

@@ -16,16 +16,19 @@ type FileKind string
 
 // The kinds of files.
 const (
-	AllFiles        FileKind = "all"
-	MetadataFiles   FileKind = "metadata"
-	PartitionFiles  FileKind = "partition"
-	NewReplicaFiles FileKind = "new replica" // of a replica that a move has added
+	AllFiles         FileKind = "all"
+	MetadataFiles    FileKind = "metadata"
+	PartitionFiles   FileKind = "partition"
+	NewReplicaFiles  FileKind = "new replica" // of a replica that a move has added
+	CoordinatorFiles FileKind = "coordinator"
 )
 
 func (k FileKind) includes(file string) bool {
 	switch _, replica, inPartition := strings.Cut(file, "/partitions/"); k {
 	case MetadataFiles:
 		return strings.HasPrefix(file, dataDir+"/metadata")
+	case CoordinatorFiles:
+		return strings.HasPrefix(file, dataDir+"/coordinators/")
 	case PartitionFiles:
 		return inPartition
 	case NewReplicaFiles:

@@ -18,7 +18,7 @@ func Generate(seed uint64) Plan {
 	}
 	busy := oneIn(rng, 10)
 	for _, w := range workloads {
-		if rng.IntN(5) < 2 {
+		if !w.transactional && rng.IntN(5) < 2 {
 			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: rng.IntN(len(p.Topics)), Busy: busy, Seed: rng.Uint32()})
 		}
 	}
@@ -53,11 +53,34 @@ func Generate(seed uint64) Plan {
 		}
 		p.Steps, previous = append(p.Steps, s), &s
 	}
-	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	outage := generateStep(rng, &p, pick(rng, outages...), nil)
 	outage.At, outage.Lasts, outage.PeersDown, outage.Trigger, outage.Stays = 0, 0, 0, nil, true
 	p.Outage = &outage
+	if oneIn(rng, 2) {
+		addTransactions(rng, &p, busy)
+	}
+	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return p
+}
+
+// addTransactions adds transactional workloads, and steps that are aimed at them. The steps of a transaction are over within
+// milliseconds, so a fault that is to fall between two of them waits for a write to a log.
+func addTransactions(rng *rand.Rand, p *Plan, busy bool) {
+	for _, w := range workloads {
+		if w.transactional && rng.IntN(5) < 3 {
+			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: mostlyFirst(rng, len(p.Topics)), Busy: busy, Seed: rng.Uint32()})
+		}
+	}
+	for range rng.IntN(4) {
+		r := findRow(pick(rng, "kill", "kill", "power loss", "hang", "isolation", "purge topic"))
+		if r.needs != nil && !r.needs(p.Cluster) {
+			continue
+		}
+		s := generateStep(rng, p, *r, nil)
+		s.Target, s.Lasts, s.Stays = Triggering, s.Lasts/4, false
+		s.Trigger = &Trigger{Files: pick(rng, CoordinatorFiles, CoordinatorFiles, PartitionFiles), Nth: 1 + rng.IntN(15)}
+		p.Steps = append(p.Steps, s)
+	}
 }
 
 func generateCluster(rng *rand.Rand) Cluster {

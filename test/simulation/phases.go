@@ -36,6 +36,9 @@ func (w *world) run() {
 	close(w.livenessOver)
 	w.phase("3: recovery", w.recoverCluster)
 	w.endClients(stopClients)
+	if w.history.HasTransactions() {
+		w.phase("4: open transactions", w.awaitTransactions)
+	}
 	w.phase("4: final reads", w.readEverything)
 	w.rec.violated(w.history.Check())
 	w.phase("4: deletion", w.deleteEverything)
@@ -196,8 +199,11 @@ func (w *world) recoverCluster() {
 		w.applyRemedies()
 	}
 	w.waiting.Store(false)
-	recovered := w.now()
-	if why := w.await(2*time.Minute, func() string { return w.stuckClient(recovered) }); why != "" {
+	recovered, limit := w.now(), 2*time.Minute
+	if w.history.MayHaveLostMarkers() {
+		limit += outcomeLimit
+	}
+	if why := w.await(limit, func() string { return w.stuckClient(recovered) }); why != "" {
 		w.fail(model.ClientsRecover, "%s", why)
 	}
 }

@@ -30,7 +30,7 @@ var (
 func seedsChosen() bool { return *seedFlag != 0 || *seedsFlag > 0 }
 
 // gateSeeds run when no flag names others. Each costs about two CPU seconds; other seeds cost up to ten times as much.
-var gateSeeds = []uint64{7001, 7009, 7021, 7038}
+var gateSeeds = []uint64{7001, 7009, 7021, 7038, 2741}
 
 // TestSimulatedSeeds runs the plans of seeds.
 func TestSimulatedSeeds(t *testing.T) {

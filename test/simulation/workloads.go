@@ -27,9 +27,13 @@ type workload struct {
 	follows bool
 	// neverReads is set for clients that leave responses unread, and so may use up the memory for polls.
 	neverReads bool
+	// uncommitted is set for consumers with Kafka's isolation level read_uncommitted.
+	uncommitted bool
 	// restartable workloads may be killed. A successor continues with the same deliveries.
 	restartable bool
-	sometimes   []string // coverage conditions, which run reports with actor.saw
+	// transactional workloads run in half of the plans, because an open transaction excuses a late delivery of any message after it.
+	transactional bool
+	sometimes     []string // coverage conditions, which run reports with actor.saw
 }
 
 // workloads is the table of clients.
@@ -51,11 +55,23 @@ var workloads = []workload{
 	{name: "Kafka producer", run: produceWithKafka, restartable: true},
 	{name: "minimal Kafka producer", run: produceInOneSequence},
 	{name: "misbehaving Kafka client", run: misbehaveWithKafka, neverReads: true},
-	{name: "Kafka probe", run: probeWithKafka, follows: true},
+	{name: "Kafka probe", run: probeWithKafka, follows: true, uncommitted: true},
 	{name: "Kafka offsets", run: commitWithKafka, follows: true},
-	{name: "Kafka group", run: consumeWithKafka, restartable: true, follows: true, sometimes: []string{"redelivery"}},
+	{name: "Kafka group", run: consumeWithKafka, restartable: true, follows: true, uncommitted: true, sometimes: []string{"redelivery"}},
 	{name: "Kafka group admin", run: manageKafkaGroups, follows: true, sometimes: []string{"deletion"}},
+
+	{name: "transactions v1", run: transactWithKafka(version1), transactional: true, restartable: true, sometimes: endings},
+	{name: "transactions v2", run: transactWithKafka(version2), transactional: true, restartable: true, sometimes: endings},
+	{
+		name: "Kafka processor", run: processWithKafka, transactional: true, restartable: true, follows: true,
+		sometimes: []string{"redelivery", "aborted by a rebalance"},
+	},
+	{name: "Go transactions", run: transactWithGo, transactional: true, restartable: true, sometimes: []string{"zombie", "resolved"}},
+	{name: "Go processor", run: processWithGo, transactional: true, restartable: true, follows: true, sometimes: []string{"conflict"}},
+	{name: "committed Kafka reader", run: readCommittedWithKafka, transactional: true},
 }
+
+var endings = []string{"timed out", "zombie", "second client"}
 
 // probes run in every plan. They write to and read from every partition, and measure the stalls.
 var probes = workload{name: "probe", run: probe}
@@ -153,10 +169,14 @@ func (a *actor) try(what string, f func(context.Context) error) error {
 	return a.call(a.ctx, a.name, what, f)
 }
 
-// newSend records the start of a send. In a compacted topic, each key gets a few values and half of them a tombstone.
 func (a *actor) newSend(p model.Partition, timed bool) *model.Send {
-	s := model.Send{Producer: a.name, Partition: p, Timed: timed}
-	if a.world.topic(p.Topic).Cleanup == model.Compacted {
+	return a.recordSend(model.Send{Partition: p, Timed: timed})
+}
+
+// recordSend records the start of a send. In a compacted topic, each key gets a few values and half of them a tombstone.
+func (a *actor) recordSend(s model.Send) *model.Send {
+	p := s.Partition
+	if s.Producer = a.name; a.world.topic(p.Topic).Cleanup == model.Compacted {
 		if a.keys[p] == "" || oneIn(a.rng, 4) {
 			a.keys[p], a.retired = fmt.Sprint(a.name, "/", a.retired), a.retired+1
 		} else {
@@ -188,7 +208,7 @@ func (d *deliveries) record(a *actor, p model.Partition, m model.Record) {
 	}
 	a.history.Read(model.Read{
 		Reader: a.name, Partition: p, Span: a.since(a.now()), From: min(d.next[p], m.Offset), Records: []model.Record{m},
-		Checks: model.NoSilentLoss,
+		Checks: model.NoSilentLoss, Uncommitted: a.row.uncommitted,
 	})
 	d.next[p] = max(d.next[p], m.Offset+1)
 	a.wasServed(p, delivery)

@@ -26,6 +26,15 @@ func (a *actor) newKafkaClient(options ...kgo.Opt) *kgo.Client {
 }
 
 func (w *world) newKafkaClientWith(from simnet.Dialer, options []kgo.Opt) *kgo.Client {
+	c, err := kgo.NewClient(w.withCluster(from, options)...)
+	if err != nil {
+		panic(err) // the options are the simulation's own
+	}
+	return c
+}
+
+// withCluster adds the options that connect a client to the cluster.
+func (w *world) withCluster(from simnet.Dialer, options []kgo.Opt) []kgo.Opt {
 	const service = "cluster:9092"
 	var turn atomic.Uint32
 	dial := func(ctx context.Context, _, to string) (net.Conn, error) {
@@ -34,16 +43,12 @@ func (w *world) newKafkaClientWith(from simnet.Dialer, options []kgo.Opt) *kgo.C
 		}
 		return from(ctx, to)
 	}
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(service), kgo.Dialer(dial))...)
-	if err != nil {
-		panic(err) // the options are the simulation's own
-	}
-	return c
+	return append(options, kgo.SeedBrokers(service), kgo.Dialer(dial))
 }
 
 // callKafka makes a call with franz-go, which may return after its deadline.
 func (w *world) callKafka(ctx context.Context, who, what string, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, w.stretch(patience))
 	defer cancel()
 	err := f(ctx)
 	if err != nil {
@@ -112,16 +117,21 @@ func (a *actor) fetchWithKafka(ctx context.Context, c *kgo.Client) {
 	}
 }
 
-// produceRecord hands a message to franz-go, which retries without limit, so an error leaves the outcome unknown.
-func (a *actor) produceRecord(c *kgo.Client, s *model.Send, failed func(error)) {
-	r := &kgo.Record{Topic: a.topic.kafkaName(), Partition: int32(s.Partition.ID)}
+func (w *world) kafkaMessage(s *model.Send) *kgo.Record {
+	t := w.topic(s.Partition.Topic)
+	r := &kgo.Record{Topic: t.kafkaName(), Partition: int32(s.Partition.ID)}
 	if s.Key != "" {
 		r.Key = []byte(s.Key)
 	}
 	if !s.Tombstone {
-		r.Value = a.topic.payload(s.ID)
+		r.Value = t.payload(s.ID)
 	}
-	c.Produce(context.Background(), r, func(r *kgo.Record, err error) {
+	return r
+}
+
+// produceRecord hands a message to franz-go, which retries without limit, so an error leaves the outcome unknown.
+func (a *actor) produceRecord(c *kgo.Client, s *model.Send, failed func(error)) {
+	c.Produce(context.Background(), a.kafkaMessage(s), func(r *kgo.Record, err error) {
 		if err != nil {
 			a.debug(a.name, "produce: %v", err)
 			a.history.Finish(s, model.Unknown, 0)
@@ -139,16 +149,20 @@ func (w *world) readEverythingWithKafka() {
 		if !w.history.Intact(t.name) {
 			continue
 		}
-		if err := w.readTopicWithKafka(t); err != nil {
+		err := w.readTopicWithKafka(t, kgo.ReadUncommitted())
+		if err == nil && w.history.HasTransactions() {
+			err = w.readTopicWithKafka(t, kgo.ReadCommitted())
+		}
+		if err != nil {
 			w.fail(model.NoLoss, "%s cannot be read with Kafka's protocol: %v", t.name, err)
 		}
 	}
 }
 
-func (w *world) readTopicWithKafka(t *topic) error {
+func (w *world) readTopicWithKafka(t *topic, level kgo.IsolationLevel) error {
 	ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
 	defer cancel()
-	c := w.newKafkaClient(kgo.ConsumeTopics(t.kafkaName()))
+	c := w.newKafkaClient(kgo.ConsumeTopics(t.kafkaName()), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
 	defer c.Close()
 	began, admin := w.now(), kadm.NewClient(c)
 	starts, err := admin.ListStartOffsets(ctx, t.kafkaName())
@@ -175,7 +189,9 @@ func (w *world) readTopicWithKafka(t *topic) error {
 			return fmt.Errorf("the ends %v were not reached: %w", unread, fetches.Err())
 		}
 		for _, r := range fetches.Records() {
-			records[uint32(r.Partition)] = append(records[uint32(r.Partition)], w.kafkaRecord(t, r))
+			if !r.Attrs.IsControl() {
+				records[uint32(r.Partition)] = append(records[uint32(r.Partition)], w.kafkaRecord(t, r))
+			}
 			if r.Offset+1 >= unread[r.Partition] {
 				delete(unread, r.Partition)
 			}
@@ -184,7 +200,7 @@ func (w *world) readTopicWithKafka(t *topic) error {
 	for id := range t.partitions.Load() {
 		w.history.Read(model.Read{
 			Reader: "the final Kafka reader", Partition: t.partition(id), Span: w.since(began), Records: records[id],
-			EndAsOf: began, Checks: model.NoLoss,
+			EndAsOf: began, Checks: model.NoLoss, Uncommitted: level == kgo.ReadUncommitted(),
 		})
 	}
 	return nil

@@ -19,10 +19,13 @@ const (
 	Backups      Invariant = "S6 backups"
 	Access       Invariant = "S7 access"
 	Timestamps   Invariant = "S7 timestamps"
+	Atomicity    Invariant = "S8 atomicity"
+	ExactlyOnce  Invariant = "S9 exactly once"
 	NoStall      Invariant = "L1 no stall"
 
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
+	TransactionsEnd Invariant = "L4 transactions end"
 	ResourcesReturn Invariant = "R1 resources return"
 	NoPanic         Invariant = "R2 no panic or deadlock"
 )
@@ -43,25 +46,30 @@ type entry struct {
 	*Send
 	at     uint64
 	stored Span // from the start of the send until the first evidence
+	seen   Time // when a reader of committed messages first got it
 }
 
 // checker holds the state of one Check.
 type checker struct {
 	*History
 	logs map[Partition][]*entry // by offset, then by time
-	// unlocated has the messages that were acknowledged without an offset, and never read.
+	// unlocated has the messages that were acknowledged without an offset, or belong to a committed transaction, and were never read.
 	unlocated []*Send
 	first     *Violation
+
+	witnessed          map[*Transaction]bool // a reader of committed messages got one of its messages
+	firstTransactional map[Partition]Time    // the start of the first send in a transaction
 }
 
 // Check returns the earliest violation in the history, or nil.
 func (h *History) Check() *Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	c := &checker{History: h, logs: map[Partition][]*entry{}}
+	c := &checker{History: h, logs: map[Partition][]*entry{}, witnessed: map[*Transaction]bool{}, firstTransactional: map[Partition]Time{}}
 	c.buildLogs()
 	for p, log := range c.logs {
 		c.checkOneHistory(p, log)
+		c.checkIsolation(log)
 	}
 	for _, r := range h.reads {
 		c.checkRead(r)
@@ -76,6 +84,7 @@ func (h *History) Check() *Violation {
 	for _, u := range h.uses {
 		c.checkUse(u)
 	}
+	c.checkTransactions()
 	c.checkOffsets()
 	c.checkTimestamps()
 	for _, w := range h.windows {
@@ -93,16 +102,20 @@ func (c *checker) report(invariant Invariant, at Time, format string, args ...an
 // buildLogs derives each partition's log from the acknowledgements and the reads.
 func (c *checker) buildLogs() {
 	entries, located := map[Record]*entry{}, map[*Send]bool{}
-	add := func(s *Send, offset uint64, seen Time) {
+	add := func(s *Send, offset uint64, known Time) *entry {
 		located[s] = true
-		if e := entries[Record{offset, s.ID}]; e != nil {
-			e.stored.To = min(e.stored.To, seen)
-			return
+		e := entries[Record{offset, s.ID}]
+		if e == nil {
+			e = &entry{s, offset, Span{s.span.From, known}, forever}
+			entries[Record{offset, s.ID}], c.logs[s.Partition] = e, append(c.logs[s.Partition], e)
 		}
-		e := &entry{s, offset, Span{s.span.From, seen}}
-		entries[Record{offset, s.ID}], c.logs[s.Partition] = e, append(c.logs[s.Partition], e)
+		e.stored.To = min(e.stored.To, known)
+		return e
 	}
-	for _, s := range c.sends {
+	for _, s := range slices.Backward(c.sends) {
+		if s.Transaction != nil {
+			c.firstTransactional[s.Partition] = s.span.From
+		}
 		if s.outcome == Acknowledged && s.offset != NoOffset {
 			add(s, s.offset, s.span.To)
 		}
@@ -113,10 +126,18 @@ func (c *checker) buildLogs() {
 				c.report(OneHistory, r.Span.To, "%v: %s read a message at offset %d that nobody sent there", r.Partition, r.Reader, m.Offset)
 				continue
 			}
-			add(c.sends[m.Send], m.Offset, r.Span.To)
+			switch s := c.sends[m.Send]; {
+			case !r.Uncommitted:
+				e := add(s, m.Offset, r.Span.To)
+				e.seen, c.witnessed[s.Transaction] = min(e.seen, r.Span.To), true
+			case s.Transaction == nil || !s.Transaction.Resends:
+				add(s, m.Offset, r.Span.To)
+			}
 		}
 	}
-	c.unlocated = slices.DeleteFunc(slices.Clone(c.sends), func(s *Send) bool { return s.outcome != Acknowledged || located[s] })
+	c.unlocated = slices.DeleteFunc(slices.Clone(c.sends), func(s *Send) bool {
+		return located[s] || s.Transaction == nil && s.outcome != Acknowledged || !c.visible(&entry{Send: s, seen: forever})
+	})
 	for _, log := range c.logs {
 		slices.SortFunc(log, func(a, b *entry) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.stored.To, b.stored.To)) })
 	}

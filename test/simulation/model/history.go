@@ -64,6 +64,8 @@ type Send struct {
 	Key       string
 	Tombstone bool
 	Timed     bool // the stall bound applies
+	// Transaction is nil for a plain message. Otherwise the send's own outcome says only that the message is in the log.
+	Transaction *Transaction
 
 	span    Span
 	outcome Outcome
@@ -72,7 +74,12 @@ type Send struct {
 	readAt  Time // when that was first read; 0 = never
 }
 
-func (s *Send) String() string { return fmt.Sprintf("message %d of %s", s.ID, s.Producer) }
+func (s *Send) String() string {
+	if s.Transaction != nil {
+		return fmt.Sprintf("message %d in %v", s.ID, s.Transaction)
+	}
+	return fmt.Sprintf("message %d of %s", s.ID, s.Producer)
+}
 
 // Record is a message that was read.
 type Record struct {
@@ -90,6 +97,8 @@ type Read struct {
 	// EndAsOf is not zero if the read reported the end of the partition. It must then include what was committed before that time.
 	EndAsOf Time
 	Checks  Invariant // what a missing message violates
+	// Uncommitted is set for Kafka's isolation level read_uncommitted, which includes open and aborted transactions.
+	Uncommitted bool
 }
 
 // Offset is a consumer's committed offset, as it was stored or read.
@@ -118,6 +127,7 @@ type History struct {
 	discards     []discard
 	uses         []use
 	promise
+	transactions
 
 	pollsExhausted []Span
 }
@@ -133,6 +143,7 @@ type topic struct {
 // New returns an empty history.
 func New(now func() Time) *History {
 	h := &History{now: now, topics: map[string]*topic{}, byKey: map[string][]*Send{}, promise: newPromise()}
+	h.initialized, h.allEnded = map[string]Time{}, forever
 	h.AddTopic(Metadata.Topic, KeepAll, true)
 	h.AddTopic(Coordinators.Topic, KeepAll, false)
 	return h
@@ -151,6 +162,9 @@ func (h *History) Send(s Send) *Send {
 	defer h.mu.Unlock()
 	s.ID, s.span = len(h.sends), Span{h.now(), forever}
 	h.sends = append(h.sends, &s)
+	if t := s.Transaction; t != nil {
+		t.sends = append(t.sends, &s)
+	}
 	if s.Key != "" {
 		h.byKey[s.Key] = append(h.byKey[s.Key], &s)
 	}

@@ -54,7 +54,7 @@ func (c *checker) checkStalls(w window) {
 				s.Partition, s, s.span.From, StallBound, describeEnd(s))
 			continue
 		}
-		deadline = s.span.To + StallBound
+		deadline = min(max(s.span.To, c.releasedAt(s)), w.span.To) + StallBound
 		lostHistory := c.excused(s.Partition, forever, Span{0, deadline}) // the reader may be beyond the end
 		backpressure := slices.ContainsFunc(c.pollsExhausted, Span{s.span.To, deadline}.overlaps)
 		if deadline > w.span.To || s.offset == NoOffset || lostHistory || backpressure {

@@ -9,8 +9,8 @@ import (
 // Metadata stands for the metadata group, and for everything else that is replicated on its scale.
 var Metadata = Partition{Topic: "(metadata)"}
 
-// Coordinators stands for the groups that store the offsets of Kafka consumers. Any node may have a replica, and they have as many as the
-// metadata has voters.
+// Coordinators stands for the groups that store transactions and the offsets of Kafka consumers. Any node may have a replica, and they
+// have as many as the metadata has voters.
 var Coordinators = Partition{Topic: "(coordinators)"}
 
 // AllPartitions as a partition's ID names all of its topic.
@@ -51,6 +51,8 @@ type excuse struct {
 	deliberate bool // an operator asked for it
 	total      bool // it includes settled messages
 	permanent  bool
+	// onlyUnflushed is set if what was flushed is still on a majority.
+	onlyUnflushed bool
 }
 
 // trim is an operator's deletion of the messages before an offset.
@@ -128,7 +130,10 @@ func (h *History) assess(p Partition) {
 	}
 	corrupt := count(copies, Corrupt) > 0
 	h.mayFail[p] = h.mayFail[p] || corrupt || count(copies, Lost) >= factor
-	h.excuses = append(h.excuses, excuse{partition: p, span: Span{h.now(), forever}, total: corrupt, permanent: corrupt})
+	h.excuses = append(h.excuses, excuse{
+		partition: p, span: Span{h.now(), forever}, total: corrupt, permanent: corrupt,
+		onlyUnflushed: len(copies)-count(copies, Unflushed) <= factor/2,
+	})
 }
 
 // LimitFactor records that a topic's partitions may have as few as so many replicas from now on.

@@ -55,10 +55,17 @@ func (c *checker) checkRead(r Read) {
 		if e.at >= next && r.EndAsOf == 0 {
 			return
 		}
-		if returned[e.at] || e.at >= next && e.stored.To >= r.EndAsOf {
+		if returned[e.at] || !r.Uncommitted && !c.visible(e) {
 			continue
 		}
-		if !c.mayBeCleanedUp(e, r) && !c.excused(r.Partition, e.stored.To, span.union(e.stored)) {
+		committed := e.stored.To
+		if e.at >= next || e.Transaction != nil { // it also depends on markers
+			committed = c.readableAt(e, r)
+		}
+		if e.at >= next && committed >= r.EndAsOf {
+			continue
+		}
+		if !c.mayBeCleanedUp(e, r) && !c.excused(r.Partition, committed, span.union(e.stored)) {
 			c.report(r.Checks, r.Span.To, "%v: %s read %d messages from offset %d at %v, but not %v at offset %d, committed by %v",
 				r.Partition, r.Reader, len(r.Records), r.From, r.Span.From, e, e.at, e.stored.To)
 			return
@@ -70,11 +77,12 @@ func (c *checker) checkRead(r Read) {
 // answers a send that it takes for a duplicate. Only a reader that has recorded the whole partition may report its end with NoLoss.
 func (c *checker) checkUnlocated(r Read) {
 	for _, s := range c.unlocated {
-		if r.Checks != NoLoss || s.Partition != r.Partition || s.span.To >= r.EndAsOf {
+		if r.Checks != NoLoss || s.Partition != r.Partition {
 			continue
 		}
-		mayBeGone := c.mayBeCleanedUp(&entry{Send: s, stored: s.span}, Read{Span: r.Span})
-		if !mayBeGone && !c.excused(s.Partition, s.span.To, s.span.union(r.Span)) {
+		e := &entry{Send: s, stored: s.span, seen: forever}
+		committed := c.readableAt(e, Read{})
+		if committed < r.EndAsOf && !c.mayBeCleanedUp(e, Read{Span: r.Span}) && !c.excused(s.Partition, committed, s.span.union(r.Span)) {
 			c.report(NoLoss, r.Span.To, "%v: %s did not find %v, acknowledged without an offset at %v", s.Partition, r.Reader, s, s.span.To)
 		}
 	}
@@ -93,9 +101,9 @@ func (c *checker) mayBeCleanedUp(e *entry, r Read) bool {
 	case ByAge:
 		return inPrefix && c.mayHaveExpired(e.stored, r.Span.To)
 	case Compacted:
-		return e.Tombstone || slices.ContainsFunc(c.byKey[e.Key], func(s *Send) bool {
+		return e.Tombstone || !c.visible(e) || slices.ContainsFunc(c.byKey[e.Key], func(s *Send) bool {
 			mayFollow := s.ID > e.ID || s.outcome == Unknown
-			return s != e.Send && mayFollow && s.outcome != Refused && s.span.From <= r.Span.To
+			return s != e.Send && mayFollow && c.mayBeVisible(s) && s.span.From <= r.Span.To
 		})
 	default:
 		return false
@@ -120,8 +128,13 @@ func (c *checker) checkScan(r Read) {
 		}
 		last := sends[len(sends)-1]
 		span := value.span.union(last.span).union(r.Span)
-		passed := last.Tombstone && last.outcome == Acknowledged && last.offset < end
-		if passed && !c.excused(r.Partition, last.span.To, span) && !c.mayHaveExpired(span, span.To) {
+		tombstone := &entry{Send: last, stored: last.span, seen: forever}
+		passed := last.Tombstone && last.outcome == Acknowledged && last.offset < end && c.visible(tombstone)
+		committed := last.span.To
+		if last.Transaction != nil { // its marker may be much younger
+			committed = forever
+		}
+		if passed && !c.excused(r.Partition, committed, span) && !c.mayHaveExpired(span, span.To) {
 			c.report(Compaction, r.Span.To, "%v: %s read up to offset %d and has a value for key %s, which was deleted at offset %d",
 				r.Partition, r.Reader, end, key, last.offset)
 		}
