@@ -105,10 +105,12 @@ controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
 controller.quorum.voters=%[4]s
 min.insync.replicas=%[5]d
+transaction.state.log.min.isr=%[5]d
+transaction.state.log.replication.factor=%[7]d
 log.dirs=%[6]s
 log.segment.delete.delay.ms=200
 log.initial.task.delay.ms=200
-`, i, brokers[i], controllers[i], strings.Join(voters, ","), nodes/2+1, filepath.Join(dir, strconv.Itoa(i)))
+`, i, brokers[i], controllers[i], strings.Join(voters, ","), nodes/2+1, filepath.Join(dir, strconv.Itoa(i)), nodes)
 		if err := os.WriteFile(file(i), []byte(config), 0o600); err != nil {
 			return nil, err
 		}

@@ -13,6 +13,11 @@
 // The gateway comparison runs the same franz-go client against Whippet's Kafka gateway and against Apache Kafka, on one node and on
 // three, and prints each ratio beside its target. It needs Linux.
 //
+//	go run . transactions [-nodes 1,3] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The transaction comparison uses the same client and clusters. It measures back-to-back transactions, their commits, and a read_committed
+// consumer against an ordinary one.
+//
 // This is a module of its own, so that its dependencies never enter the product's. go.mod pins NATS's server, kafka/pom.xml pins Kafka's
 // jars (java and mvn must be on the path), and Whippet is built from the checkout unless -whippet names a binary. The servers keep their
 // data under $TMPDIR.

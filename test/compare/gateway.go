@@ -17,6 +17,7 @@ type gatewayRun struct {
 	run
 
 	profiles   string
+	withKafka  bool
 	kafka      *kafka // nil = Whippet only
 	workloads  []*workload
 	kills      int
@@ -29,32 +30,50 @@ func runGateway(ctx context.Context, args []string) (err error) {
 	g := new(gatewayRun)
 	flags := flag.NewFlagSet("gateway", flag.ExitOnError)
 	only := flags.String("only", "100b,100b-zstd,1kb,1kb-zstd", "workloads, separated by commas; empty for none")
-	withKafka := flags.Bool("kafka", true, "measure Kafka too")
 	flags.IntVar(&g.kills, "kills", 3, "leaders to kill in each cluster of three or more nodes")
-	flags.IntVar(&g.partitions, "partitions", 3, "partitions of a topic")
 	flags.Float64Var(&g.rate, "rate", 0, "records per second of the latency runs (default: half of Kafka's produce throughput)")
-	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
 	if err := g.parse(flags, args); err != nil {
 		return err
 	}
-	if g.partitions < 1 || g.rate < 0 {
-		return errors.New("-partitions and -rate must be positive")
-	}
-	if runtime.GOOS != "linux" {
-		return errors.New("gateway needs Linux, to measure the servers' CPU time and memory")
+	if g.rate < 0 {
+		return errors.New("-rate must be positive")
 	}
 	if g.workloads, err = selectWorkloads(*only); err != nil {
 		return err
 	}
+	return g.compareSizes(ctx, g.compare)
+}
+
+// parse adds the flags of the comparisons that use Kafka's protocol, and reads the command line.
+func (g *gatewayRun) parse(flags *flag.FlagSet, args []string) error {
+	flags.BoolVar(&g.withKafka, "kafka", true, "measure Kafka too")
+	flags.IntVar(&g.partitions, "partitions", 3, "partitions of a topic")
+	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
+	if err := g.run.parse(flags, args); err != nil {
+		return err
+	}
+	if g.partitions < 1 {
+		return errors.New("-partitions must be positive")
+	}
+	if runtime.GOOS != "linux" {
+		return fmt.Errorf("%s needs Linux, to measure the servers' CPU time and memory", flags.Name())
+	}
+	return nil
+}
+
+// clusterComparison measures the running clusters of one size. starts has the seconds that each took to start.
+type clusterComparison func(ctx context.Context, clusters []*cluster, nodes int, starts samples)
+
+func (g *gatewayRun) compareSizes(ctx context.Context, compare clusterComparison) error {
 	g.report = report{out: os.Stdout, file: g.jsonFile}
 	return g.execute(ctx, func() (err error) {
-		if *withKafka {
+		if g.withKafka {
 			if g.kafka, err = newKafka(ctx, g.bin); err != nil {
 				return err
 			}
 		}
 		for _, nodes := range g.sizes {
-			g.compare(ctx, nodes)
+			g.withClusters(ctx, nodes, compare)
 		}
 		return nil
 	})
@@ -78,8 +97,8 @@ func (g *gatewayRun) addRow(ctx context.Context, nodes int, workload string, m m
 	}
 }
 
-// compare starts one cluster of each system and runs all measurements on them.
-func (g *gatewayRun) compare(ctx context.Context, nodes int) {
+// withClusters starts one cluster of each system for the length of a comparison.
+func (g *gatewayRun) withClusters(ctx context.Context, nodes int, compare clusterComparison) {
 	configure := []func(dir string) (*cluster, error){
 		func(dir string) (*cluster, error) { return newWhippetCluster(ctx, g.program, dir, g.profiles, nodes) },
 	}
@@ -106,6 +125,10 @@ func (g *gatewayRun) compare(ctx context.Context, nodes int) {
 			c.stop(false)
 		}
 	}
+	compare(ctx, clusters, nodes, starts)
+}
+
+func (g *gatewayRun) compare(ctx context.Context, clusters []*cluster, nodes int, starts samples) {
 	g.addRow(ctx, nodes, "", metric{Name: "Start until the first acknowledged record", Unit: "s", Max: 0.05}, starts)
 	for _, c := range clusters {
 		g.warm(ctx, c)

@@ -46,8 +46,7 @@ type sender struct {
 	done    func(*kgo.Record, error)
 }
 
-// newSender connects to every leader by sending the record at offset 0, which is not measured.
-func (t *turn) newSender(ctx context.Context, options ...kgo.Opt) (*sender, error) {
+func (t *turn) newIdleSender(options ...kgo.Opt) (*sender, error) {
 	client, err := t.cluster.client(append(options, kgo.DefaultProduceTopic(t.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchCompression(t.codec))...)
 	if err != nil {
@@ -55,9 +54,22 @@ func (t *turn) newSender(ctx context.Context, options ...kgo.Opt) (*sender, erro
 	}
 	s := &sender{Client: client, turn: t}
 	s.done = func(_ *kgo.Record, err error) { s.failure.set(err) }
-	for i := range t.partitions {
-		s.Produce(ctx, &kgo.Record{Partition: int32(i), Value: t.values[0]}, s.done)
+	return s, nil
+}
+
+func (s *sender) sendFirstRecords(ctx context.Context) {
+	for i := range s.turn.partitions {
+		s.Produce(ctx, &kgo.Record{Partition: int32(i), Value: s.turn.values[0]}, s.done)
 	}
+}
+
+// newSender connects to every leader by sending the record at offset 0, which is not measured.
+func (t *turn) newSender(ctx context.Context, options ...kgo.Opt) (*sender, error) {
+	s, err := t.newIdleSender(options...)
+	if err != nil {
+		return nil, err
+	}
+	s.sendFirstRecords(ctx)
 	if err := s.flush(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -80,14 +92,14 @@ func (s *sender) flush(ctx context.Context) error {
 }
 
 // read consumes a number of records from offset 1 on.
-func (t *turn) read(ctx context.Context, records int, visit func(*kgo.Record)) (got tally, err error) {
+func (t *turn) read(ctx context.Context, records int, visit func(*kgo.Record), options ...kgo.Opt) (got tally, err error) {
 	from := map[int32]kgo.Offset{}
 	for i := range t.partitions {
 		from[int32(i)] = kgo.NewOffset().At(1)
 	}
 	// With the default of 5 s, a fetch for partitions that are exhausted would delay the rest of another partition on the same broker.
-	client, err := t.cluster.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: from}),
-		kgo.FetchMaxWait(500*time.Millisecond))
+	client, err := t.cluster.client(append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: from}),
+		kgo.FetchMaxWait(500*time.Millisecond))...)
 	if err != nil {
 		return got, err
 	}

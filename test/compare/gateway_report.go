@@ -11,6 +11,8 @@ type metric struct {
 	Unit string  `json:"unit"`
 	Min  float64 `json:"target_min,omitempty"`
 	Max  float64 `json:"target_max,omitempty"`
+	// Absolute applies the target to Whippet's own figure, which is itself a ratio.
+	Absolute bool `json:"target_absolute,omitempty"`
 }
 
 // samples holds the results of each round, by the name of the cluster.
@@ -50,6 +52,9 @@ func (r *report) add(nodes int, workload string, m metric, s samples) error {
 	if ours, theirs := s["Whippet"], s["Kafka"]; len(ours) > 0 && len(theirs) > 0 && median(theirs) > 0 {
 		row.Ratio = median(ours) / median(theirs)
 		ratio, verdict = fmt.Sprintf("%.3f", row.Ratio), m.verdict(row.Ratio)
+	}
+	if ours := s["Whippet"]; m.Absolute && len(ours) > 0 {
+		verdict = "Whippet " + m.verdict(median(ours))
 	}
 	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, m.Name, cell(s["Whippet"]), cell(s["Kafka"]), ratio, verdict)
 	r.rows = append(r.rows, row)

@@ -43,6 +43,7 @@ func TestReportSavesEachRow(t *testing.T) {
 		{metric{Name: "rate", Unit: "/s", Min: 1.5}, both, "| 3 | 1kb | rate | 3.00 /s | 2.00 /s | 1.500 | ≥ 1.5: met |\n"},
 		{metric{Name: "CPU", Unit: "µs", Max: 0.5}, both, "| 3 | 1kb | CPU | 3.00 µs | 2.00 µs | 1.500 | ≤ 0.5: missed |\n"},
 		{metric{Name: "CPU", Unit: "µs", Max: 0.5}, samples{"Kafka": {0.05}}, "| 3 | 1kb | CPU | n/a | 0.0500 µs | n/a |  |\n"},
+		{metric{Name: "gain", Unit: "×", Min: 2, Absolute: true}, both, "| 3 | 1kb | gain | 3.00 × | 2.00 × | 1.500 | Whippet ≥ 2: met |\n"},
 	} {
 		if err := r.add(3, "1kb", c.metric, c.samples); err != nil || !strings.HasSuffix(out.String(), c.want) {
 			t.Errorf("error %v, output:\n%s\nwant it to end with:\n%s", err, out.String(), c.want)

@@ -14,9 +14,12 @@ func main() {
 	signal.Ignore(syscall.SIGPIPE) // a closed output pipe must not leave servers running
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
-	if len(os.Args) > 1 && os.Args[1] == "gateway" {
+	switch {
+	case len(os.Args) > 1 && os.Args[1] == "gateway":
 		err = runGateway(ctx, os.Args[2:])
-	} else {
+	case len(os.Args) > 1 && os.Args[1] == "transactions":
+		err = runTransactions(ctx, os.Args[2:])
+	default:
 		err = runSystems(ctx, os.Args[1:])
 	}
 	stop()

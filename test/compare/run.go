@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// run holds the settings and the state that both comparisons have. A measurement that fails is recorded, and the run continues.
+// run holds the settings and the state that all comparisons have. A measurement that fails is recorded, and the run continues.
 type run struct {
 	program, bin      string
 	jsonFile          string
