@@ -18,6 +18,12 @@
 // The transaction comparison uses the same client and clusters. It measures back-to-back transactions, their commits, and a read_committed
 // consumer against an ordinary one.
 //
+//	go run . tools [-nodes 1,3] [-only 1kb,2000-partitions,...] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The tools comparison loads the same clusters with Kafka's ProducerPerformance and ConsumerPerformance, and with librdkafka (kcat must be
+// on the path). Besides the servers' CPU time it reports that of the whole machine less the clients', so the machine must be otherwise
+// idle. In these three comparisons, -before FILE measures another build of Whippet in place of Kafka.
+//
 // This is a module of its own, so that its dependencies never enter the product's. go.mod pins NATS's server, kafka/pom.xml pins Kafka's
 // jars (java and mvn must be on the path), and Whippet is built from the checkout unless -whippet names a binary. The servers keep their
 // data under $TMPDIR.

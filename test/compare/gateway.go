@@ -17,6 +17,7 @@ type gatewayRun struct {
 	run
 
 	profiles   string
+	before     string
 	withKafka  bool
 	kafka      *kafka // nil = Whippet only
 	workloads  []*workload
@@ -44,16 +45,25 @@ func runGateway(ctx context.Context, args []string) (err error) {
 	return g.compareSizes(ctx, g.compare)
 }
 
-// parse adds the flags of the comparisons that use Kafka's protocol, and reads the command line.
+// parse is parseCommon for the comparisons whose topics all have the same number of partitions.
 func (g *gatewayRun) parse(flags *flag.FlagSet, args []string) error {
-	flags.BoolVar(&g.withKafka, "kafka", true, "measure Kafka too")
 	flags.IntVar(&g.partitions, "partitions", 3, "partitions of a topic")
-	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
-	if err := g.run.parse(flags, args); err != nil {
+	if err := g.parseCommon(flags, args); err != nil {
 		return err
 	}
 	if g.partitions < 1 {
 		return errors.New("-partitions must be positive")
+	}
+	return nil
+}
+
+// parseCommon adds the flags of the comparisons that use Kafka's protocol, and reads the command line.
+func (g *gatewayRun) parseCommon(flags *flag.FlagSet, args []string) error {
+	flags.BoolVar(&g.withKafka, "kafka", true, "measure Kafka too")
+	flags.StringVar(&g.before, "before", "", "another whippet program, which is measured in place of Kafka")
+	flags.StringVar(&g.profiles, "profiles", "", "directory for CPU profiles of Whippet's nodes")
+	if err := g.run.parse(flags, args); err != nil {
+		return err
 	}
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("%s needs Linux, to measure the servers' CPU time and memory", flags.Name())
@@ -65,9 +75,9 @@ func (g *gatewayRun) parse(flags *flag.FlagSet, args []string) error {
 type clusterComparison func(ctx context.Context, clusters []*cluster, nodes int, starts samples)
 
 func (g *gatewayRun) compareSizes(ctx context.Context, compare clusterComparison) error {
-	g.report = report{out: os.Stdout, file: g.jsonFile}
+	g.report = report{out: os.Stdout, file: g.jsonFile, builds: g.before != ""}
 	return g.execute(ctx, func() (err error) {
-		if g.withKafka {
+		if g.withKafka && g.before == "" {
 			if g.kafka, err = newKafka(ctx, g.bin); err != nil {
 				return err
 			}
@@ -105,6 +115,15 @@ func (g *gatewayRun) withClusters(ctx context.Context, nodes int, compare cluste
 	if g.kafka != nil {
 		configure = append(configure, func(dir string) (*cluster, error) { return newKafkaCluster(ctx, g.kafka, dir, nodes) })
 	}
+	if g.before != "" {
+		configure = append(configure, func(dir string) (*cluster, error) {
+			c, err := newWhippetCluster(ctx, g.before, dir, "", nodes)
+			if err == nil {
+				c.name = "Before"
+			}
+			return c, err
+		})
+	}
 	var clusters []*cluster
 	starts := samples{}
 	for _, newCluster := range configure {
@@ -139,6 +158,13 @@ func (g *gatewayRun) compare(ctx context.Context, clusters []*cluster, nodes int
 			g.compareLatency(ctx, clusters, nodes, w, rate)
 		}
 	}
+	g.comparePeakMemory(ctx, clusters, nodes)
+	if nodes >= 3 {
+		g.compareFailover(ctx, clusters, nodes)
+	}
+}
+
+func (g *gatewayRun) comparePeakMemory(ctx context.Context, clusters []*cluster, nodes int) {
 	peaks := samples{}
 	for _, c := range clusters {
 		if size, err := c.peakMemory(); g.succeeded(ctx, c.name, err) {
@@ -146,9 +172,6 @@ func (g *gatewayRun) compare(ctx context.Context, clusters []*cluster, nodes int
 		}
 	}
 	g.addRow(ctx, nodes, "", metric{Name: "Peak resident memory, all nodes", Unit: "MB", Max: 0.2}, peaks)
-	if nodes >= 3 {
-		g.compareFailover(ctx, clusters, nodes)
-	}
 }
 
 // measureStart returns the time from launching the nodes until a topic is created and its first record is acknowledged.

@@ -35,11 +35,18 @@ type report struct {
 	out  io.Writer
 	file string // empty = none
 	rows []comparison
+
+	builds bool // two builds of Whippet are compared, so no target applies
 }
 
 func (r *report) add(nodes int, workload string, m metric, s samples) error {
+	other := "Kafka"
+	if r.builds {
+		other, m.Min, m.Max = "Before", 0, 0
+	}
 	if len(r.rows) == 0 {
-		fmt.Fprint(r.out, "| Nodes | Records | Measurement | Whippet | Kafka | Whippet ÷ Kafka | Target |\n|---:|---|---|---:|---:|---:|---|\n")
+		fmt.Fprintf(r.out, "| Nodes | Records | Measurement | Whippet | %s | Whippet ÷ %[1]s | Target |\n", other)
+		fmt.Fprintln(r.out, "|---:|---|---|---:|---:|---:|---|")
 	}
 	row := comparison{metric: m, Nodes: nodes, Workload: workload, Samples: s}
 	cell := func(v []float64) string {
@@ -49,14 +56,14 @@ func (r *report) add(nodes int, workload string, m metric, s samples) error {
 		return threeDigits(median(v)) + " " + m.Unit
 	}
 	ratio, verdict := "n/a", ""
-	if ours, theirs := s["Whippet"], s["Kafka"]; len(ours) > 0 && len(theirs) > 0 && median(theirs) > 0 {
+	if ours, theirs := s["Whippet"], s[other]; len(ours) > 0 && len(theirs) > 0 && median(theirs) > 0 {
 		row.Ratio = median(ours) / median(theirs)
 		ratio, verdict = fmt.Sprintf("%.3f", row.Ratio), m.verdict(row.Ratio)
 	}
 	if ours := s["Whippet"]; m.Absolute && len(ours) > 0 {
 		verdict = "Whippet " + m.verdict(median(ours))
 	}
-	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, m.Name, cell(s["Whippet"]), cell(s["Kafka"]), ratio, verdict)
+	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, m.Name, cell(s["Whippet"]), cell(s[other]), ratio, verdict)
 	r.rows = append(r.rows, row)
 	return saveJSON(r.file, r.rows)
 }
