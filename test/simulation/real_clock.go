@@ -38,10 +38,21 @@ func RunOnRealClock(plan Plan, verbose bool) Result {
 	close(w.livenessOver)
 	w.phase("3: recovery", w.recoverCluster)
 	w.endClients(stopClients)
+	w.phase("4: open transactions", w.abortTransactions)
 	w.phase("4: final reads", w.readEverythingToMarkers)
 	rec.violated(w.history.Check())
 	w.stopNodes()
 	return rec.result(false)
+}
+
+// abortTransactions takes over all transactional ids, which saves waiting for the timeouts.
+func (w *world) abortTransactions() {
+	for _, id := range w.history.TransactionalIDs() {
+		w.insist("take over "+id, func(ctx context.Context, c *client.Client) error {
+			_, err := c.Transactor(ctx, id)
+			return err
+		})
+	}
 }
 
 // readEverythingToMarkers is readEverything without a bound on the lag of a replica, or on the time of a single request. It believes no

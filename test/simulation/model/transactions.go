@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -113,6 +114,13 @@ func (h *History) HasTransactions() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.begun) > 0
+}
+
+// TransactionalIDs returns the ids that producers have initialized.
+func (h *History) TransactionalIDs() []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Sorted(maps.Keys(h.initialized))
 }
 
 // MayHaveLostMarkers reports whether a transaction may stay open until its participants ask for the outcome.
