@@ -225,3 +225,22 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 		login(t, f.running[2]).wantOutcome(q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
 	})
 }
+
+// The node of the session reaches the second one only through the third. The ids select different coordinators.
+func TestTransactorOverARelayedLink(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startWithTopic(client.TopicConfig{Partitions: 3})
+		raw := login(t, f.running[1])
+		var producers []*wire.ResolveTransaction
+		for i := range 12 {
+			producers = append(producers, raw.initTransactor(fmt.Sprint("id-", i)))
+		}
+		f.cutLinks(true, 1, 2)
+		time.Sleep(10 * time.Second)
+		raw = login(t, f.running[1])
+		for _, p := range producers {
+			raw.wantOutcome(raw.transaction(p, "a", 0, 1, 2), wire.OutcomeCommitted, 0)
+		}
+		f.cutLinks(false, 1, 2)
+	})
+}

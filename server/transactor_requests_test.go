@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -198,5 +200,41 @@ func TestTransactorPermissions(t *testing.T) {
 		_, err := r.Transactor(r.ctx, "root's")
 		r.fails(err, client.ErrUnauthorized)
 		root.has("t", "a", "b")
+	})
+}
+
+func TestTransactorUsesUpItsEpochs(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		raw := login(t, f.startStandalone())
+		r := newTxRig(t, f.connect(1), "reader")
+		r.topic("t", client.TopicConfig{})
+		producer := raw.initTransactor("x")
+		for producer.Producer.Epoch < math.MaxInt16-1 {
+			producer.Producer = raw.wantOutcome(producer, wire.OutcomeAborted, wire.ErrTransientNotAccepted).Next
+		}
+		last := raw.transaction(producer, "a", 0)
+		next := raw.wantOutcome(last, wire.OutcomeCommitted, 0).Next
+		if again := raw.wantOutcome(last, wire.OutcomeCommitted, 0); next.ID == last.Producer.ID || again.Next != next {
+			t.Fatalf("producer %v follows %v, and %v after a retry", next, last.Producer, again.Next)
+		}
+		producer.Producer = next
+		raw.wantOutcome(raw.transaction(producer, "b", 0), wire.OutcomeCommitted, 0)
+		r.has("t", "a", "b")
+	})
+}
+
+func TestTransactionTakesItsMemoryAtOnce(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startWithTopic(client.TopicConfig{Partitions: 6})
+		raw, account := login(t, f.running[1]), &f.running[1].memory[memory.Forwards]
+		account.Size = 4000
+		q := raw.transaction(raw.initTransactor("x"), strings.Repeat("x", 2000), 0, 1, 2, 3, 4, 5)
+		account.Add(3000)
+		raw.want(q, wire.ErrTransientNotAccepted)
+		account.Give(3000)
+		if raw.wantOutcome(q, wire.OutcomeCommitted, 0); account.Used() != 0 {
+			t.Errorf("%d bytes are still held", account.Used())
+		}
 	})
 }

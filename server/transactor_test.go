@@ -302,3 +302,38 @@ func TestTransactorOverEveryTransport(t *testing.T) {
 		})
 	}
 }
+
+// Over HTTP, a user who may only send cannot learn the number of partitions.
+func TestServerPartitionsTheTransactionOfASender(t *testing.T) {
+	t.Parallel()
+	at := start(t, func(c *Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" }).Bound()
+	connect := func(login string) *txRig {
+		c, err := client.Connect(t.Context(), "iggy+http://"+login+"@"+at.HTTP)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		return newTxRig(t, c, "")
+	}
+	root := connect("iggy:iggy")
+	root.topic("t", client.TopicConfig{Partitions: 5})
+	_, err := root.CreateUser(root.ctx, wire.CreateUser{
+		Username: "sender", Password: "password", Status: wire.UserActive,
+		Permissions: &wire.Permissions{Global: wire.GlobalPermissions{SendMessages: true}},
+	})
+	root.must(err)
+	sender, keys := connect("sender:password"), strings.Split("abcdefgh", "")
+	root.must(sender.tr.Do(root.ctx, func(tx *client.Tx) error {
+		for _, key := range keys {
+			tx.Send("s", "t", client.Message{Key: []byte(key), Payload: []byte(key)})
+		}
+		return nil
+	}))
+	slices.SortStableFunc(keys, func(a, b string) int { return int(wire.KeyPartition([]byte(a), 5)) - int(wire.KeyPartition([]byte(b), 5)) })
+	eventually(t, func() bool { return len(root.read("t")) >= len(keys) })
+	root.has("t", keys...)
+	root.fails(sender.tr.Do(root.ctx, func(tx *client.Tx) error {
+		tx.SendWith(client.Murmur2Partitioner(), "s", "t", client.Message{Key: []byte("k"), Payload: []byte("v")})
+		return nil
+	}), client.ErrUnauthorized)
+}

@@ -115,6 +115,11 @@ func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) 
 	if refusal != nil {
 		return b.endTransaction(t, refusal) // an earlier request may have been valid, and the reply has to be final for that too
 	}
+	// All at once: a large transaction whose writes were refused one by one would never succeed.
+	if !b.cfg.Router.Hold(plan.bytes) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	defer b.cfg.Router.Release(plan.bytes)
 	number, code := b.cfg.Router.BeginTransaction(b.ctx, t, plan.participants(), plan.durable)
 	switch {
 	case command.Coarse(code) == wire.ErrTransientNotAccepted:

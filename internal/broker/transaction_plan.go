@@ -18,6 +18,7 @@ type transactionPlan struct {
 	partitions []*plannedPartition
 	byPart     map[*route.Partition]*plannedPartition
 	durable    bool
+	bytes      int // of the batches
 	received   []receivedBatch
 }
 
@@ -87,7 +88,7 @@ func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t route.Tr
 		return code
 	}
 	p := plan.add(topic, part, s.Stream, s.Topic)
-	p.batches = append(p.batches, batch)
+	p.batches, plan.bytes = append(p.batches, batch), plan.bytes+len(batch)
 	return nil
 }
 

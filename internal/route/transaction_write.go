@@ -37,17 +37,14 @@ type preparedOffset struct {
 
 // WriteTransaction has a partition's primary prepare offsets and append a batch, for a transaction that has the partition as a
 // participant. It waits for a primary for at most the hold time, and repeats only what no log has admitted. After a failure the caller
-// must abort the transaction, and must not modify the batch, which a log or a link may still read.
+// must abort the transaction, and must not modify the batch, which a log or a link may still read. The caller accounts for the batch
+// with [Router.Hold].
 func (r *Router) WriteTransaction(ctx context.Context, part *Partition, t Transactor, w TransactionWrite) wire.ErrorCode {
 	body := appendFixed(nil, transactionWriteHeader{t.User, t.Producer, w.Number, w.Sequence, uint32(len(w.Offsets))})
 	body = appendBlock(body, []byte(t.ID))
 	for _, o := range w.Offsets {
 		body = appendBlock(appendFixed(body, preparedOffset{o.Kind, o.Key, o.Expected, o.Offset}), []byte(o.Name))
 	}
-	if !r.Hold(len(body) + len(w.Batch)) {
-		return wire.ErrTransientNotAccepted
-	}
-	defer r.Release(len(body) + len(w.Batch))
 	req := r.clientRequest(part, store.Origin{User: t.User.ID}, cluster.CodeTransactionWrite, 0, body)
 	req.Batch = w.Batch
 	held, cancel := context.WithTimeout(ctx, r.cfg.Hold)

@@ -101,7 +101,7 @@ func (c *call) transactionSend(b *schema.TransactionSend) (send wire.Transaction
 	}
 	// The memory is not pooled, because a write that has timed out may read it after the reply.
 	q.Batch, err = wire.BuildBatch(make([]byte, 0, size), messages)
-	return wire.TransactionSend{Stream: q.Stream, Topic: q.Topic, Partitioning: q.Partitioning, Batch: q.Batch}, err
+	return wire.TransactionSend(q), err
 }
 
 // transact runs a command of a transactor. A refusal has status 409, whatever its cause: repeating the request would not change it.

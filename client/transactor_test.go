@@ -1,0 +1,21 @@
+package client
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestTransactorOnAServerWithoutTransactions(t *testing.T) {
+	c := newFake(t, 1).connect(t)
+	ctx := within(t, time.Minute)
+	if _, err := c.Transactor(ctx, "x"); !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), "Whippet 0.3") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := c.Transactor(ctx, strings.Repeat("x", 256)); !errors.Is(err, wire.ErrInvalidIdentifier) {
+		t.Errorf("long id: %v", err)
+	}
+}
