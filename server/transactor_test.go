@@ -329,7 +329,9 @@ func TestServerPartitionsTheTransactionOfASender(t *testing.T) {
 		}
 		return nil
 	}))
-	slices.SortStableFunc(keys, func(a, b string) int { return int(wire.KeyPartition([]byte(a), 5)) - int(wire.KeyPartition([]byte(b), 5)) })
+	slices.SortStableFunc(keys, func(a, b string) int {
+		return int(wire.KeyPartition([]byte(a), 5)) - int(wire.KeyPartition([]byte(b), 5))
+	})
 	eventually(t, func() bool { return len(root.read("t")) >= len(keys) })
 	root.has("t", keys...)
 	root.fails(sender.tr.Do(root.ctx, func(tx *client.Tx) error {
