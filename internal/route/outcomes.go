@@ -20,7 +20,7 @@ import (
 //	reply:                          a txn.Outcome for each
 const (
 	// outcomeInterval is how long a transaction must have been open, at least, and how often it is asked about.
-	outcomeInterval = time.Minute
+	outcomeInterval = 10 * time.Second
 	// outcomePause limits the rate of the checks that superseded transactions cause.
 	outcomePause = 100 * time.Millisecond
 )
