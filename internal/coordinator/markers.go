@@ -38,7 +38,7 @@ func (l *Leader) inheritTransactions() {
 	l.inherited = table.last
 	for _, number := range slices.Sorted(maps.Keys(table.open)) {
 		if t := table.open[number]; t.phase == Ongoing {
-			t.term.deadline = l.now + max(failoverGrace, t.timeout-max(0, l.timestamp()-t.start))
+			t.term.deadline = l.now + max(failoverGrace, t.timeout) // see hasTimedOut
 		} else {
 			l.queueMarkers(t)
 		}
@@ -114,7 +114,7 @@ func (l *Leader) tickTransactions() (running bool) {
 	var due []txn.Number
 	for n, t := range l.state.transactions.open {
 		running = running || t.phase == Ongoing
-		if l.incomplete[n] || t.phase == Ongoing && l.now >= t.term.deadline && !l.isDeciding(t.id) {
+		if l.incomplete[n] || t.phase == Ongoing && l.hasTimedOut(t) && !l.isDeciding(t.id) {
 			due = append(due, n)
 		}
 	}
@@ -128,6 +128,12 @@ func (l *Leader) tickTransactions() (running bool) {
 		}
 	}
 	return running || len(l.held) > 0
+}
+
+// hasTimedOut goes by the monotonic clock. Only the wall clock knows the age of an inherited transaction, and it counts only as far as it
+// is trusted: a step must not abort a transaction that its producer is about to commit.
+func (l *Leader) hasTimedOut(t *storedTransaction) bool {
+	return l.now >= t.term.deadline || t.number <= l.inherited && l.now >= l.began+failoverGrace && t.start <= l.cutoff(t.timeout)
 }
 
 func (l *Leader) countTimeout(err error) {

@@ -56,6 +56,25 @@ func TestTimeoutIgnoresStepsOfTheWallClock(t *testing.T) {
 	}
 }
 
+// steppedClock has stepped forward, which does not advance its cutoff.
+type steppedClock struct {
+	*clock.Manual
+
+	step time.Duration
+}
+
+func (c steppedClock) Now() uint64 { return c.Manual.Now() + uint64(c.step.Microseconds()) }
+
+// Flink loses the data of a transaction that is aborted between a checkpoint and its commit.
+func TestInheritedTimeoutIgnoresAStepOfTheWallClock(t *testing.T) {
+	r, wall := newRig(t), clock.NewManual(1e15)
+	r.leader.cfg.Clock = wall
+	r.begin()
+	r.failover()
+	r.leader.cfg.Clock = steppedClock{wall, time.Hour}
+	r.wantTimeoutAfter(transactionTimeout)
+}
+
 func TestTimeoutYieldsToACommitAndRepeatsAfterAFailure(t *testing.T) {
 	r := newRig(t)
 	p, n := r.begin()
