@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
@@ -20,8 +21,10 @@ import (
 const (
 	// markerRound is how long a node may take before the participants that it was asked about are resolved again.
 	markerRound = 2 * time.Second
-	// maxMarkerPause limits the pause between rounds, which grows while a participant has no leader. Thousands of transactions may wait.
-	maxMarkerPause = 250 * time.Millisecond
+	// markerPause is the pause between the attempts for a participant that is unavailable.
+	markerPause = 250 * time.Millisecond
+	// maxDeliveries limits the transactions that have a goroutine. The markers of further ones go to the backlog.
+	maxDeliveries = 1024
 )
 
 // markerResult is the outcome of a marker in one participant.
@@ -38,26 +41,56 @@ type markerTarget struct {
 	cursor  Cursor
 }
 
-// DeliverMarkers implements store.Remote.
-func (s remoteStore) DeliverMarkers(d store.Decision) { s.r.spawn(func() { s.r.deliverMarkers(d) }) }
+// delivery is a decision whose markers are on their way.
+type delivery struct {
+	store.Decision
 
-// deliverMarkers retries until every participant has applied the marker. It ends early with the coordinator's term, since the next leader
-// starts over.
-func (r *Router) deliverMarkers(d store.Decision) {
-	targets := make([]*markerTarget, len(d.Participants))
-	for i, p := range d.Participants {
-		targets[i] = &markerTarget{Participant: p}
+	remaining atomic.Int32 // the participants that have not applied the marker
+}
+
+// DeliverMarkers implements store.Remote. A participant that is known to be unavailable gets its marker from the backlog.
+func (s remoteStore) DeliverMarkers(decision store.Decision) {
+	r, d := s.r, &delivery{Decision: decision}
+	d.remaining.Store(int32(len(d.Participants)))
+	overloaded := r.delivering.Load() >= maxDeliveries
+	var targets []*markerTarget
+	for _, p := range d.Participants {
+		if overloaded || r.markerBacklog.isStalled(p) {
+			r.postponeMarker(p, d)
+		} else {
+			targets = append(targets, &markerTarget{Participant: p})
+		}
 	}
-	for pause := time.Duration(0); ; pause = min(2*pause+time.Millisecond, maxMarkerPause) {
-		r.markerRound(d.Marker, targets)
-		if targets = slices.DeleteFunc(targets, func(t *markerTarget) bool { return t.applied }); len(targets) == 0 {
-			d.Complete()
+	if len(targets) > 0 {
+		r.delivering.Add(1)
+		r.spawn(func() {
+			defer r.delivering.Add(-1)
+			r.deliverMarkers(d, targets)
+		})
+	}
+}
+
+// deliverMarkers retries for as long as a transfer of leadership may take, and leaves the rest to the backlog.
+func (r *Router) deliverMarkers(d *delivery, targets []*markerTarget) {
+	deadline := time.Now().Add(markerPause)
+	for pause := time.Duration(0); time.Now().Before(deadline); pause = 2*pause + time.Millisecond {
+		if targets = r.attemptDelivery(d, targets); len(targets) == 0 || !clock.Sleep(r.ctx, pause) {
 			return
 		}
-		if !clock.Sleep(r.ctx, pause) || !d.Current() {
-			return
-		}
 	}
+	for _, t := range targets {
+		r.postponeMarker(t.Participant, d)
+	}
+}
+
+// attemptDelivery runs one round, and returns the targets that remain. The last marker completes the transaction.
+func (r *Router) attemptDelivery(d *delivery, targets []*markerTarget) []*markerTarget {
+	r.markerRound(d.Marker, targets)
+	rest := slices.DeleteFunc(targets, func(t *markerTarget) bool { return t.applied })
+	if d.remaining.Add(int32(len(rest)-len(targets))) == 0 {
+		d.Complete()
+	}
+	return rest
 }
 
 // participant returns the group of a participant. It is nil if this node's catalog is too old to know it, which is not a deletion.

@@ -124,14 +124,9 @@ func (r *Router) applyOutcome(ctx context.Context, t openTransaction, outcome tx
 			return
 		}
 		r.Counters.LostAborts.Add(1)
-		p := t.participant
-		where := []any{"stream", p.Stream, "topic", p.Topic, "partition", p.Partition}
-		if p.IsCoordinator() {
-			where = []any{"coordinator", p.Partition}
-		}
 		r.lostAbortLog.Log(r.cfg.Logger.Error,
 			"aborted a transaction that its coordinator no longer knows: log entries were lost, and it may be committed elsewhere",
-			append(where, "producer_id", t.producer.ID)...)
+			participantLabels(t.participant, "producer_id", t.producer.ID)...)
 	})
 }
 

@@ -62,6 +62,10 @@ type Router struct {
 	announcer  announcer
 	sends      sendGate
 
+	delivering    atomic.Int32 // transactions, see maxDeliveries
+	markerBacklog markerBacklog
+	backlogLog    *loglimit.Limit
+
 	groupCounts  sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
 	lostAbortLog *loglimit.Limit
 
@@ -79,7 +83,7 @@ func New(cfg Config) *Router {
 		cutOff:       func() bool { return cfg.Store.Metadata().CutOff() },
 		partitions:   partitions{byID: map[group.ID]*Partition{}},
 		announcer:    announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
-		lostAbortLog: loglimit.New(10, time.Minute),
+		lostAbortLog: loglimit.New(10, time.Minute), backlogLog: loglimit.New(10, time.Minute),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.handlers = map[wire.Code]Handler{

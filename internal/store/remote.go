@@ -15,7 +15,7 @@ type Remote interface {
 	CheckRetention(ctx context.Context, parts []Key)
 	// SealedEnd is [Partition.SealedEnd] on the primary.
 	SealedEnd(ctx context.Context, part Key, segments uint32) (metadata.SealedEnd, error)
-	// DeliverMarkers sends a decision to its participants in the background, while it is [Decision.Current]. It does not block.
+	// DeliverMarkers sends a decision to its participants in the background, at least while it is [Decision.Current]. It does not block.
 	DeliverMarkers(d Decision)
 }
 
