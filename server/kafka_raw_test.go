@@ -187,8 +187,13 @@ func (k *rawKafka) createTopic(name string) {
 // fetch reads a partition from its start with read_committed.
 func (k *rawKafka) fetch(topic string, partition int32) kmsg.FetchResponseTopicPartition {
 	k.t.Helper()
+	return k.fetchFrom(topic, partition, 0)
+}
+
+func (k *rawKafka) fetchFrom(topic string, partition int32, offset int64) kmsg.FetchResponseTopicPartition {
+	k.t.Helper()
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.PartitionMaxBytes = partition, 1<<20
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 	req.Version, req.IsolationLevel = 12, 1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	fetched := routed(k, k.leader(topic, partition), req, func(r *kmsg.FetchResponse) int16 {
@@ -208,27 +213,39 @@ func (k *rawKafka) wantCommitted(topic string, partition int32, want ...string) 
 		fetched = k.fetch(topic, partition)
 		return fetched.LastStableOffset == fetched.HighWatermark
 	})
-	var got []string
-	aborting := map[int64]bool{}
+	got, next := k.committedValues(fetched)
+	for end := fetched.HighWatermark; len(fetched.RecordBatches) > 0 && next < end; {
+		var more []string
+		fetched = k.fetchFrom(topic, partition, next)
+		more, next = k.committedValues(fetched)
+		got = append(got, more...)
+	}
+	if !slices.Equal(got, want) {
+		k.t.Errorf("partition %d of %s has %q, want %q", partition, topic, got, want)
+	}
+}
+
+// committedValues filters a response as a consumer does, and returns the offset after it.
+func (k *rawKafka) committedValues(fetched kmsg.FetchResponseTopicPartition) (values []string, next int64) {
+	k.t.Helper()
+	aborts, aborting := fetched.AbortedTransactions, map[int64]bool{}
 	for data := fetched.RecordBatches; len(data) > 0; {
 		var b kmsg.RecordBatch
 		if err := b.ReadFrom(data); err != nil {
 			k.t.Fatal(err)
 		}
-		data = data[12+b.Length:]
-		for _, a := range fetched.AbortedTransactions {
-			aborting[a.ProducerID] = aborting[a.ProducerID] || a.FirstOffset == b.FirstOffset
+		data, next = data[12+b.Length:], b.FirstOffset+int64(b.LastOffsetDelta)+1
+		for ; len(aborts) > 0 && aborts[0].FirstOffset < next; aborts = aborts[1:] {
+			aborting[aborts[0].ProducerID] = true
 		}
 		var r kmsg.Record
 		if b.Attributes&controlBatch != 0 {
 			delete(aborting, b.ProducerID)
 		} else if r.ReadFrom(b.Records) == nil && !aborting[b.ProducerID] {
-			got = append(got, string(r.Value))
+			values = append(values, string(r.Value))
 		}
 	}
-	if !slices.Equal(got, want) {
-		k.t.Errorf("partition %d of %s has %q, want %q", partition, topic, got, want)
-	}
+	return values, next
 }
 
 // oneRecordBatch encodes a batch of a producer.

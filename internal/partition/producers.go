@@ -75,12 +75,13 @@ func sequencedOf(header []byte) (sequenced, bool) {
 }
 
 // check decides whether a batch may be appended. If it was committed before, it returns the offset that it got then.
-func (t *producerTable) check(b sequenced, resumes bool) (offset uint64, repeated bool, code wire.ErrorCode) {
+func (t *producerTable) check(b sequenced, resumes, transactional bool) (offset uint64, repeated bool, code wire.ErrorCode) {
 	r := t.rows[b.producer]
 	if r == nil {
 		// Without this rule a producer's second batch could overtake its refused first. Kafka's ids are given in ascending order, so one
 		// that may have been forgotten can be told from a new one, and may continue. Iggy's clients continue with a new epoch instead.
-		if b.first != 0 && !resumes && (b.protocol != record.Kafka || b.producer >= t.forgotten) {
+		// A transactional producer may not: its first batch is refused whenever its grant is late, and it could commit without that batch.
+		if b.first != 0 && !resumes && (b.protocol != record.Kafka || b.producer >= t.forgotten || transactional) {
 			return 0, false, cmd.ErrProducerUnknown
 		}
 		return 0, false, 0
@@ -235,7 +236,7 @@ func (p *Replica) admitSequence(s *Send) bool {
 	if s.Grant.Number != 0 { // the ids of transactional producers come from the same source as Kafka's
 		b.protocol = record.Kafka
 	}
-	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes); {
+	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes, s.Grant.Number != 0); {
 	case code != 0:
 		s.Fail(code)
 		return false

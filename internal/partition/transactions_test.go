@@ -221,7 +221,7 @@ func TestRowEvictedBetweenGrantAndAppend(t *testing.T) {
 			r.expect(markerFor(old, true), 0) // recreates the row with a lower number
 			r.expect(sendUnder(g, 1, 1), cmd.ErrStaleGrant)
 			r.expect(prepareUnder(g, 1, NoOffset, 0), cmd.ErrStaleGrant)
-			r.expect(sendUnder(grantTo(r.p, 1, 0, 48), 1, 1), 0)
+			r.expect(resumed(sendUnder(grantTo(r.p, 1, 0, 48), 1, 1)), 0)
 			r.expect(sendUnder(g, 2, 1), cmd.ErrNotInTransaction)
 		})
 	}
@@ -240,7 +240,7 @@ func TestOpenTransactionOutlivesEvictions(t *testing.T) {
 	}
 	r.clock.Advance(25 * time.Hour)
 	r.tick()
-	r.expect(sendUnder(g, 1, 1), 0)
+	r.expect(resumed(sendUnder(g, 1, 1)), 0)
 	r.expect(markerFor(g, false), 0)
 	expectAborts(t, r.p, 0, 3, abortOf(1, 0, 2))
 }
@@ -265,6 +265,12 @@ func TestTooManyOpenTransactions(t *testing.T) {
 	r.expect(sendUnder(grantTo(r.p, 9002, 0, 16), 0, 1), 0)
 }
 
+// resumed marks a batch as the oldest that its producer retries.
+func resumed(s *Send) *Send {
+	s.Resumes = true
+	return s
+}
+
 func TestPurgeWithAnOpenTransaction(t *testing.T) {
 	r := newRig(t, Config{})
 	aborted := grantTo(r.p, 1, 0, 16)
@@ -277,7 +283,8 @@ func TestPurgeWithAnOpenTransaction(t *testing.T) {
 	expectEnds(t, r.p, Ends{})
 
 	r.send(client(1), 0, 4)
-	r.expect(sendUnder(g, 5, 1), 0)
+	r.expect(sendUnder(g, 5, 1), cmd.ErrProducerUnknown) // an earlier batch may have been refused
+	r.expect(resumed(sendUnder(g, 5, 1)), 0)
 	expectEnds(t, r.p, Ends{5, 4, 4})
 	expectAborts(t, r.p, 0, 5)
 	r.expect(markerFor(g, true), 0)

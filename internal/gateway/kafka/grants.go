@@ -131,7 +131,13 @@ func (c *conn) obtainGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest
 
 // askForGrants fills in the entries of r for some partitions.
 func (c *conn) askForGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest, r *requestGrants, partitions []broker.KafkaPartition) {
-	ctx, cancel := context.WithTimeout(c.closing, min(grantWait, requestTimeout(req.TimeoutMillis)))
+	// The coordinator holds the request for as long as a participant of the previous transaction is down, so its memory counts as waiting.
+	wait, share := shortWait, waitShare{c.client.User(), c.retained}
+	if c.g.waits.replace(waitShare{}, share) {
+		defer c.g.waits.replace(share, waitShare{})
+		wait = grantWait
+	}
+	ctx, cancel := context.WithTimeout(c.closing, min(wait, requestTimeout(req.TimeoutMillis)))
 	defer cancel()
 	var grants []txn.Grant
 	err := checkTransactions(access)

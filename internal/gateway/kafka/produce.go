@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -41,12 +42,13 @@ type produceCall struct {
 
 // producedBatch is the batch for one partition.
 type producedBatch struct {
-	call        *produceCall
-	out         *kmsg.ProduceResponseTopicPartition
-	partition   broker.KafkaPartition
-	producer    producerKey
-	sequence    int32 // of its first record
-	cachedGrant bool  // its grant is from the connection's cache
+	call          *produceCall
+	out           *kmsg.ProduceResponseTopicPartition
+	partition     broker.KafkaPartition
+	producer      producerKey
+	sequence      int32 // of its first record
+	transactional int32 // the number of its records, if they belong to a transaction
+	cachedGrant   bool  // its grant is from the connection's cache
 
 	err     error         // ErrTransientNotCommitted while it is in flight
 	outcome store.Outcome // may be read once the batch has come through call.done
@@ -133,6 +135,7 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 		return err
 	}
 	if batch.Transactional() {
+		b.transactional = int32(batch.Count())
 		if how.Grant, b.cachedGrant, err = b.call.transaction.find(b.partition, batch); err != nil {
 			return err
 		}
@@ -269,6 +272,8 @@ var errUnknownProducer = errorf(codeNotLeaderOrFollower, "the partition does not
 func (c *conn) trackProducer(b *producedBatch) {
 	switch {
 	case b.producer.id < 0:
+	case b.err == nil && b.transactional > 0:
+		c.unknown.expect(b.producer, (b.sequence+b.transactional)&math.MaxInt32)
 	case b.err == nil:
 		c.unknown.accept(b.producer)
 	case errors.Is(b.err, command.ErrProducerUnknown):

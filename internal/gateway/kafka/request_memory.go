@@ -8,7 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/memory"
 )
 
-// shortWait limits a long poll or a search by time on a connection that holds too much memory to wait.
+// shortWait limits a long poll, a search by time or the wait for a grant on a connection that holds too much memory to wait.
 const shortWait = 50 * time.Millisecond
 
 // requestMemory is what the started requests of one connection hold of the requests account.

@@ -23,7 +23,7 @@ type producerKey struct {
 // The zero value is empty. It is safe for the reader and the writer of a connection.
 type unknownProducers struct {
 	mu   sync.Mutex
-	last map[producerKey]int32 // the sequence number that each refused producer has sent last
+	last map[producerKey]int32 // the sequence number that each refused producer has sent last, or the expected one
 }
 
 // resumes notes a batch that has arrived, and reports whether a refused producer goes back with it.
@@ -44,6 +44,20 @@ func (u *unknownProducers) refuse(p producerKey, sequence int32) {
 	if _, refused := u.last[p]; refused {
 		return // the retries may have begun
 	}
+	u.add(p, sequence)
+}
+
+// expect notes that all batches of a producer below a sequence number are acknowledged, so that the one with this number has no predecessor
+// left. It spares a transactional producer the refusal after a partition has forgotten it.
+func (u *unknownProducers) expect(p producerKey, sequence int32) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.last, p)
+	u.add(p, sequence)
+}
+
+// add requires u.mu.
+func (u *unknownProducers) add(p producerKey, sequence int32) {
 	if u.last == nil {
 		u.last = map[producerKey]int32{}
 	}
