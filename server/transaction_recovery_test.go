@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -222,7 +223,8 @@ func TestTransactionsEndOnTheFullDisksOfACluster(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		for i := range 3 {
-			f.disks[i] = smallDisk(uint64(i))
+			f.disks[i] = vfs.NewMem(uint64(i))
+			f.disks[i].SetCapacity(8 << 20)
 		}
 		_, k := startRawKafka(f)
 		committed, aborted, timedOut := k.producer("committed"), k.producer("aborted"), k.producer("timed out")
@@ -230,7 +232,7 @@ func TestTransactionsEndOnTheFullDisksOfACluster(t *testing.T) {
 			k.want("produce", p.produce(12, 0, 0, p.name), nil)
 		}
 		k.want("offset", committed.sendOffset(5, "g", 1), nil)
-		code, value := int16(0), strings.Repeat("x", 512<<10)
+		code, value := int16(0), strings.Repeat("x", 256<<10)
 		for sequence := int32(0); code == 0; sequence++ {
 			code = aborted.produce(12, 1, sequence, value)
 		}
