@@ -85,6 +85,9 @@ func (tx *Tx) SendWith(p Partitioner, stream, topic string, msgs ...Message) {
 // Commit adds the offset of a message that k has delivered, which marks it and all earlier messages of its partition as processed. Call it
 // for every message whose results the transaction sends. k must have a name and the option [CommitManually].
 //
+// Commit the messages of a partition in order, so give each partition to one goroutine. A message that a later one overtakes counts as
+// processed: its own transaction fails, and it is not redelivered.
+//
 // The transaction fails with [ErrConflict] if anyone else has changed the committed offset since k read it, or if the message has
 // already been committed or rewound. So no message is processed twice, even if a group's partition moves to another member.
 func (tx *Tx) Commit(k *Consumer, m Received) {

@@ -30,7 +30,8 @@ type Transactor struct {
 	producer wire.TransactionProducer
 	// unresolved says that a request of producer may have been committed. No other contents may be sent with it.
 	unresolved bool
-	expired    bool // the server has forgotten the id
+	doubt      *inDoubtError // what Do has returned for that request
+	expired    bool          // the server has forgotten the id
 	fenced     bool
 }
 
@@ -111,7 +112,12 @@ func (t *Transactor) Do(ctx context.Context, fn func(tx *Tx) error) error {
 	defer cancel()
 	if err = t.lock(ctx); err == nil {
 		defer t.unlock()
-		err = t.commit(ctx, tx)
+		if err = t.commit(ctx, tx); errors.Is(err, ErrOutcomeUnknown) {
+			doubt := &inDoubtError{error: err, t: t, failure: err}
+			if err = doubt; t.unresolved {
+				t.doubt = doubt
+			}
+		}
 	}
 	for _, o := range tx.offsets {
 		if err == nil {
@@ -126,17 +132,24 @@ func (t *Transactor) Do(ctx context.Context, fn func(tx *Tx) error) error {
 	return nil
 }
 
-// Resolve finds out whether the transaction for which Do has returned [ErrOutcomeUnknown] was committed. If it was not, it is aborted and
-// may be repeated. Without such a transaction Resolve returns false. Every Do resolves its predecessor, but does not report the outcome.
+// Resolve finds out whether a transaction was committed, given the [ErrOutcomeUnknown] error that Do has returned for it. If it was not,
+// it is aborted and may be repeated. Other transactions may have run in between.
 //
-// After ErrOutcomeUnknown Resolve may be called again, unless the error also matches [ErrFenced] or [ErrNotFound]: the server then no
-// longer knows the outcome.
-func (t *Transactor) Resolve(ctx context.Context) (committed bool, err error) {
+// If Resolve fails with ErrOutcomeUnknown, it may be called again with the same argument, unless the error also matches [ErrFenced] or
+// [ErrNotFound]: the server then no longer knows the outcome.
+func (t *Transactor) Resolve(ctx context.Context, unknown error) (committed bool, err error) {
+	doubt, ok := errors.AsType[*inDoubtError](unknown)
+	if !ok || doubt.t != t {
+		return false, fmt.Errorf("resolve: the error is not an unknown outcome from Do of transactor %q: %w", t.id, wire.ErrInvalidCommand)
+	}
 	ctx, cancel := t.c.bound(ctx)
 	defer cancel()
 	if err = t.lock(ctx); err == nil {
 		defer t.unlock()
-		committed, err = t.resolve(ctx)
+		if t.doubt == doubt {
+			_ = t.resolve(ctx) // recorded in doubt
+		}
+		committed, err = doubt.committed, doubt.failure
 	} else {
 		err = &OutcomeUnknownError{Operation: wire.CodeResolveTransaction.String(), Cause: context.Cause(ctx)}
 	}
@@ -145,6 +158,19 @@ func (t *Transactor) Resolve(ctx context.Context) (committed bool, err error) {
 	}
 	return committed, nil
 }
+
+// inDoubtError is an unknown outcome of Do. It receives the outcome from whichever call resolves the transaction, because the server
+// forgets that when the next one ends.
+type inDoubtError struct {
+	error
+
+	t *Transactor
+	// Guarded by t.turn.
+	committed bool
+	failure   error // why the outcome is still unknown
+}
+
+func (e *inDoubtError) Unwrap() error { return e.error }
 
 func (t *Transactor) lock(ctx context.Context) error {
 	select {
@@ -157,18 +183,23 @@ func (t *Transactor) lock(ctx context.Context) error {
 
 func (t *Transactor) unlock() { <-t.turn }
 
-func (t *Transactor) resolve(ctx context.Context) (committed bool, err error) {
-	if !t.unresolved {
-		return false, nil
+// resolve ends the transaction that is in doubt, if there is one, and records its outcome.
+func (t *Transactor) resolve(ctx context.Context) error {
+	if t.doubt == nil {
+		return nil
 	}
 	result, err := t.exchange(ctx, &wire.ResolveTransaction{ID: t.id, Producer: t.producer})
-	return result.Outcome == wire.OutcomeCommitted, err
+	t.doubt.committed, t.doubt.failure = result.Outcome == wire.OutcomeCommitted, err
+	if !t.unresolved {
+		t.doubt = nil
+	}
+	return err
 }
 
 // commit sends a transaction until it is committed, or fails for a reason that is not transient.
 func (t *Transactor) commit(ctx context.Context, tx *Tx) error {
 	// The cause is not wrapped with its unknown outcome, which is that of the previous transaction.
-	if _, err := t.resolve(ctx); err != nil && t.unresolved && !t.fenced {
+	if err := t.resolve(ctx); err != nil && t.unresolved && !t.fenced {
 		if unknown, ok := errors.AsType[*OutcomeUnknownError](err); ok {
 			err = unknown.Cause
 		}

@@ -84,7 +84,7 @@ func checkLostTransaction(t *testing.T, f *fleet, delivered bool) {
 	want := []string{"doomed 1"}
 	r.has("out", want...)
 
-	inDoubt := func(payload string) {
+	inDoubt := func(payload string) error {
 		t.Helper()
 		lossy.fault.Store(&lossyFault{delivered: delivered, lasting: true})
 		err := r.commit("out", payload)
@@ -94,27 +94,36 @@ func checkLostTransaction(t *testing.T, f *fleet, delivered bool) {
 		if delivered {
 			want = append(want, payload)
 		}
+		return err
 	}
-	inDoubt("doomed 2")
-	_, err := r.tr.Resolve(r.ctx)
+	resolves := func(unknown error) {
+		t.Helper()
+		if committed, err := r.tr.Resolve(r.ctx, unknown); err != nil || committed != delivered {
+			t.Fatalf("resolved to %v, %v", committed, err)
+		}
+	}
+	second := inDoubt("doomed 2")
+	_, err := r.tr.Resolve(r.ctx, second)
 	r.fails(err, client.ErrOutcomeUnknown)
 	r.fails(r.commit("out", "never sent"), client.ErrUnavailable)
 	lossy.down.Store(false)
-	if committed, err := r.tr.Resolve(r.ctx); err != nil || committed != delivered {
-		t.Fatalf("resolved to %v, %v", committed, err)
-	}
+	resolves(second)
+	_, err = r.tr.Resolve(r.ctx, client.ErrOutcomeUnknown)
+	r.fails(err, wire.ErrInvalidCommand)
 
 	// The next transaction is not taken for a copy of the unresolved one.
-	inDoubt("doomed 3")
+	third := inDoubt("doomed 3")
 	lossy.down.Store(false)
 	r.must(r.commit("out", "next"))
 	want = append(want, "next")
+	resolves(third) // although another transaction has resolved it
 
-	inDoubt("doomed 4")
+	fourth := inDoubt("doomed 4")
+	resolves(second)
 	newTxRig(t, f.connect(1), "x")
 	lossy.down.Store(false)
 	r.fails(r.commit("out", "zombie"), client.ErrFenced)
-	_, err = r.tr.Resolve(r.ctx)
+	_, err = r.tr.Resolve(r.ctx, fourth)
 	r.fails(err, client.ErrFenced, client.ErrOutcomeUnknown)
 	r.has("out", want...)
 }

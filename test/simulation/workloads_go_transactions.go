@@ -64,7 +64,7 @@ func (a *actor) commitWithGo(transactor *client.Transactor, t *model.Transaction
 		outcome = model.Acknowledged
 		a.succeeded()
 	case errors.Is(err, client.ErrOutcomeUnknown):
-		outcome = a.resolve(transactor)
+		outcome = a.resolve(transactor, err)
 	case errors.Is(err, client.ErrConflict):
 		a.saw("conflict")
 	}
@@ -80,10 +80,10 @@ func (a *actor) commitWithGo(transactor *client.Transactor, t *model.Transaction
 }
 
 // resolve asks for the outcome of the last transaction, or leaves that to the next one.
-func (a *actor) resolve(transactor *client.Transactor) model.Outcome {
+func (a *actor) resolve(transactor *client.Transactor, unknown error) model.Outcome {
 	committed := false
 	if oneIn(a.rng, 2) || a.try("resolve", func(ctx context.Context) (err error) {
-		committed, err = transactor.Resolve(ctx)
+		committed, err = transactor.Resolve(ctx, unknown)
 		return err
 	}) != nil {
 		return model.Unknown
