@@ -94,10 +94,14 @@ func TestEveryOfferedVersionIsAnswered(t *testing.T) {
 	}
 	n := start(t)
 	c := n.dial()
-	// A newer client is told the range in version 0.
+	// A newer client is told in version 0 which versions of ApiVersions to use, and nothing else, so that it asks again.
 	c.send(&kmsg.ApiVersionsRequest{Version: 5})
 	offer := c.receive(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse)
 	wantCode(t, "ApiVersions 5", offer.ErrorCode, kerr.UnsupportedVersion)
+	if keys := offer.ApiKeys; len(keys) != 1 || keys[0].ApiKey != 18 || keys[0].MinVersion != 0 || keys[0].MaxVersion != 4 {
+		t.Fatalf("the refusal offers %+v", keys)
+	}
+	offer = call[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{Version: 4})
 	c.mustCreate("t", 1)
 	requests := map[kmsg.Key]kmsg.Request{
 		kmsg.Produce: produceRequest("t", batch(nil, "x")), kmsg.Fetch: fetchRequest("t", 1, 0), kmsg.ListOffsets: listOffsetsRequest("t", -1),

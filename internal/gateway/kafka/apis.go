@@ -154,9 +154,11 @@ func (t apiTable) versions(version int16) *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// unsupportedVersion tells a client with a newer ApiVersions request, in version 0, which versions it can use.
+// unsupportedVersion tells a client with a newer ApiVersions request, in version 0, which versions of that request it can repeat (KIP-511).
+// Given the whole table, franz-go would not repeat it, and so would neither learn the features nor name its software.
 func (t apiTable) unsupportedVersion() *kmsg.ApiVersionsResponse {
-	resp := t.versions(0)
+	own, _ := t.find(kmsg.ApiVersions.Int16())
+	resp := apiTable{*own}.versions(0)
 	resp.ErrorCode = codeUnsupportedVersion
 	return resp
 }
