@@ -3,9 +3,11 @@ package server
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -60,6 +62,36 @@ func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 			if resp, err := create.RequestWith(t.Context(), c.SeedBrokers()[0]); err != nil || resp.Topics[0].ErrorCode != want {
 				t.Errorf("replicas %d while node 2 is down: %+v, %v", replicas, resp, err)
 			}
+		}
+	})
+}
+
+// librdkafka finds a group's new coordinator only while Metadata still lists the old one.
+func TestMetadataListsAFailedNodeForLibrdkafkaForAWhile(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3), withKafka)
+		}
+		f.settle()
+		brokers := func(software, version string) int {
+			c := f.kafkaClient(1, kgo.SoftwareNameAndVersion(software, version))
+			defer c.Close()
+			resp, err := (&kmsg.MetadataRequest{}).RequestWith(t.Context(), c.SeedBrokers()[0])
+			if err != nil {
+				t.Fatal(err)
+			}
+			return len(resp.Brokers)
+		}
+		f.stop(3)
+		eventually(t, func() bool { return brokers("apache-kafka-java", "4.4.0") == 2 })
+		for _, want := range []int{3, 3, 2} {
+			for software, version := range map[string]string{"librdkafka": "2.16.0", "confluent-kafka-go": "2.16.0", "binding": "1-rdkafka-2"} {
+				if got := brokers(software, version); got != want {
+					t.Errorf("%s sees %d brokers, want %d", software, got, want)
+				}
+			}
+			time.Sleep(20 * time.Second)
 		}
 	})
 }

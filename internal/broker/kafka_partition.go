@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
@@ -71,6 +72,11 @@ func awaitFailover(ctx context.Context, leader func() uint64, connected func(nod
 // ReplicaAlive reports whether a node is this one, or has been heard from recently.
 func (b *Broker) ReplicaAlive(replica uint8) bool {
 	return replica == b.cfg.Replica || b.cfg.Peers.Alive(cluster.NodeID(replica))
+}
+
+// ReplicaAnsweredWithin reports whether a node was alive during the last period.
+func (b *Broker) ReplicaAnsweredWithin(replica uint8, period time.Duration) bool {
+	return b.cfg.Peers.AnsweredWithin(cluster.NodeID(replica), period)
 }
 
 // MaxKafkaBatch returns the size of the largest record batch, packed or unpacked, that still fits into a frame for an Iggy client.

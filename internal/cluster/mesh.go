@@ -189,6 +189,12 @@ func (m *Mesh) Alive(node uint64) bool {
 	return h != nil && h.Alive(node)
 }
 
+// AnsweredWithin is [Mesh.Alive] for another period.
+func (m *Mesh) AnsweredWithin(node uint64, period time.Duration) bool {
+	h := m.host.Load()
+	return node == m.self || h != nil && h.AnsweredWithin(node, period)
+}
+
 // Unreachable reports whether there is no link to a node, and its machine does not answer a dial, not even with a refusal.
 func (m *Mesh) Unreachable(node uint64) bool {
 	t := m.t.Load()

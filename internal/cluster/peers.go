@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/config"
 )
@@ -12,6 +13,7 @@ type Peers interface {
 	Others() []uint64
 	Up(node uint64) bool
 	Alive(node uint64) bool
+	AnsweredWithin(node uint64, period time.Duration) bool
 	Unreachable(node uint64) bool
 	Starts(node uint64) uint64
 	Name(node uint64) string

@@ -106,14 +106,17 @@ func (h *Host) ForgetPeer(node uint64) {
 }
 
 // Alive reports whether a node has answered within the last election timeout; always true for this one.
-func (h *Host) Alive(node uint64) bool {
+func (h *Host) Alive(node uint64) bool { return h.AnsweredWithin(node, h.cfg.electionTimeout()) }
+
+// AnsweredWithin is [Host.Alive] for another period.
+func (h *Host) AnsweredWithin(node uint64, period time.Duration) bool {
 	if node == h.cfg.NodeID {
 		return true
 	}
 	h.alive.Lock()
 	at, ever := h.alive.answered[node]
 	h.alive.Unlock()
-	return ever && h.cfg.Clock.Mono()-at < h.cfg.electionTimeout()
+	return ever && h.cfg.Clock.Mono()-at < period
 }
 
 func (h *Host) answered(node uint64, sent time.Duration) {

@@ -139,6 +139,7 @@ func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
 	}
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
+		c.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
 	}
 	resp := c.g.apis.versions(req.Version)
 	announceFeatures(resp, c.g.cfg.Broker.KafkaCatalog())

@@ -72,6 +72,7 @@ type conn struct {
 	requests requestMemory
 
 	carriesData atomic.Bool // it has sent a Produce or Fetch request
+	librdkafka  atomic.Bool // its ApiVersions request named that library
 	unknown     unknownProducers
 	grants      grantCache
 

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,8 @@ const (
 	maxAutoCreated = 16
 	// electionWait is how long a request waits for the leaders of new or failed partitions. Without one a client backs off for much longer.
 	electionWait = 2 * time.Second
+	// failedNodeGrace is how long Metadata lists a failed node for librdkafka; see metadataBrokers.
+	failedNodeGrace = 30 * time.Second
 	// nullNamesSince is the first version of Metadata whose response can omit the name of an unknown topic id.
 	nullNamesSince = 12
 )
@@ -35,6 +38,27 @@ func (c *conn) listedNodes(live []Node) []Node {
 		return live
 	}
 	return c.nodes()
+}
+
+// metadataBrokers is listedNodes, plus the nodes that have just failed if the client is librdkafka.
+//
+// Since version 2.10 its producer stops dialing a broker that Metadata omits, but keeps it as a group's coordinator. Only a failed dial
+// makes it look for the new one, so send_offsets_to_transaction would block until that node returns (librdkafka issue 5511). Other clients
+// are better off without the node, because requests to all brokers would fail or wait.
+func (c *conn) metadataBrokers(live []Node) []Node {
+	listed := c.listedNodes(live)
+	if !c.librdkafka.Load() {
+		return listed
+	}
+	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool {
+		_, found := findNode(listed, n.ID)
+		return !found && !c.g.cfg.Broker.ReplicaAnsweredWithin(uint8(n.ID), failedNodeGrace)
+	})
+}
+
+// isLibrdkafka recognizes the library, and the bindings that report a software name of their own.
+func isLibrdkafka(name, version string) bool {
+	return strings.Contains(name, "rdkafka") || strings.Contains(version, "rdkafka") || strings.HasPrefix(name, "confluent-kafka-")
 }
 
 func findNode(nodes []Node, id int32) (Node, bool) {
@@ -59,7 +83,7 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 	c.awaitFailover(access, req.Topics)
 	// One list serves the whole response, so that every leader that it names is also among its brokers.
 	nodes := c.liveNodes()
-	for _, n := range c.listedNodes(nodes) {
+	for _, n := range c.metadataBrokers(nodes) {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: nullIfEmpty(n.Rack)})
 	}
 	// A null list requests all topics. Version 0 has no null, and uses the empty list instead.
