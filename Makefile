@@ -216,7 +216,7 @@ interop-kafka: build ## Kafka's clients and tools, unmodified, against real node
 
 .PHONY: interop-kafka-install
 interop-kafka-install: ## download all programs of interop-kafka now, rather than on first use
-	for set in kafka mirror debezium python node; do ./test/interop/kafka/install $$set || exit; done
+	for set in kafka mirror debezium flink spring iceberg python node; do ./test/interop/kafka/install $$set || exit; done
 
 .PHONY: conformance
 conformance: ## what the protocol promises, row by row with every client; writes docs/conformance.md (minutes)

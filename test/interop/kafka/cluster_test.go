@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,6 +68,12 @@ func (c *cluster) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(c.brokers, ",")...))...)
 }
 
+func (c *cluster) restart(t *testing.T, broker int32) {
+	t.Helper()
+	check(t, c.nodes[broker].Relaunch(deadline(t)))
+	check(t, c.nodes[broker].Await(deadline(t)))
+}
+
 func (c *cluster) createTopic(t *testing.T, topic string, partitions int32) {
 	t.Helper()
 	_, err := c.admin.CreateTopic(deadline(t), partitions, -1, nil, topic)
@@ -83,9 +90,21 @@ func (c *cluster) produce(t *testing.T, topic string, values ...string) {
 	check(t, c.client.ProduceSync(deadline(t), records...).FirstErr())
 }
 
-// fetchAll returns the records that a topic has now, ordered by partition and offset.
+// beginTransaction sends a record with a new producer, and leaves its transaction open.
+func (c *cluster) beginTransaction(t *testing.T, id, topic, value string) *kgo.Client {
+	t.Helper()
+	producer, err := c.newClient(kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute))
+	check(t, err)
+	t.Cleanup(producer.Close)
+	check(t, producer.BeginTransaction())
+	check(t, producer.ProduceSync(deadline(t), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
+	return producer
+}
+
+// fetchAll returns the records that a topic has now, ordered by partition and offset. That includes uncommitted records, but no
+// transaction markers.
 func (c *cluster) fetchAll(ctx context.Context, topic string) (records []*kgo.Record, err error) {
-	consumer, err := c.newClient(kgo.ConsumeTopics(topic))
+	consumer, err := c.newClient(kgo.ConsumeTopics(topic), kgo.KeepControlRecords())
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +125,10 @@ func (c *cluster) fetchAll(ctx context.Context, topic string) (records []*kgo.Re
 			return nil, fmt.Errorf("read %s: %w", topic, err)
 		}
 		for record := range fetches.RecordsAll() {
-			if records = append(records, record); record.Offset+1 >= unread[record.Partition].Offset {
+			if !record.Attrs.IsControl() {
+				records = append(records, record)
+			}
+			if record.Offset+1 >= unread[record.Partition].Offset {
 				delete(unread, record.Partition)
 			}
 		}
@@ -186,6 +208,38 @@ func (c *cluster) coordinator(t *testing.T, group string) (broker int32) {
 		return found.Err
 	})
 	return broker
+}
+
+// transactions returns the transactional ids in the given states, or in any.
+func (c *cluster) transactions(ctx context.Context, states ...string) ([]kadm.ListedTransaction, error) {
+	listed, err := c.admin.ListTransactions(ctx, nil, states)
+	return listed.Sorted(), err
+}
+
+// heldBack returns the number of offsets of a topic that open transactions hide from read_committed consumers.
+func (c *cluster) heldBack(ctx context.Context, topic string) (offsets int64, err error) {
+	ends, endsErr := c.admin.ListEndOffsets(ctx, topic)
+	stable, err := c.admin.ListCommittedOffsets(ctx, topic)
+	ends.Each(func(end kadm.ListedOffset) { offsets += max(0, end.Offset-stable[topic][end.Partition].Offset) })
+	return offsets, errors.Join(err, endsErr, ends.Error(), stable.Error())
+}
+
+func (c *cluster) awaitStable(t *testing.T, topic string) {
+	t.Helper()
+	eventually(t, "the end of all transactions in "+topic, func(ctx context.Context) error {
+		held, err := c.heldBack(ctx, topic)
+		if held > 0 {
+			err = errors.Join(err, fmt.Errorf("%d offsets are held back", held))
+		}
+		return err
+	})
+}
+
+// committedValues reads a topic with kcat, up to its first open transaction.
+func (c *cluster) committedValues(t *testing.T, topic string) []string {
+	t.Helper()
+	return strings.Fields(run(t, "", "kcat", "-b", c.brokers, "-C", "-t", topic, "-e", "-X", "check.crcs=true",
+		"-X", "isolation.level=read_committed"))
 }
 
 // moveLeader reassigns partition 0 to the three brokers after its leader, and elects the first of them. With more than three nodes that

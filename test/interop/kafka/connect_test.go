@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,11 +38,7 @@ func (c *cluster) startWorker(t *testing.T, set, name string, settings ...string
 func (w worker) request(t *testing.T, method, path string, body []byte, want string) {
 	t.Helper()
 	eventually(t, method+" "+path, func(ctx context.Context) error {
-		select {
-		case <-w.Done():
-			t.Fatalf("the worker ended: %v", w.WaitUnexpectedExit())
-		default:
-		}
+		failIfEnded(t, w.Process)
 		req, err := http.NewRequestWithContext(ctx, method, w.url+path, bytes.NewReader(body))
 		check(t, err)
 		req.Header.Set("Content-Type", "application/json")
@@ -84,9 +81,7 @@ func (c *cluster) startFilePipeline(t *testing.T, w worker) *filePipeline {
 	return p
 }
 
-// copyLines appends to the source, and waits until the topic and the sink have all lines and both connectors have stored their offsets.
-// It returns the records of the topic.
-func (p *filePipeline) copyLines(t *testing.T, w worker) []*kgo.Record {
+func (p *filePipeline) appendLines(t *testing.T) {
 	t.Helper()
 	lines := numbered("line-%d", len(p.lines), len(p.lines)+50)
 	p.lines = append(p.lines, lines...)
@@ -95,11 +90,23 @@ func (p *filePipeline) copyLines(t *testing.T, w worker) []*kgo.Record {
 	defer file.Close()
 	_, err = fmt.Fprintln(file, strings.Join(lines, "\n"))
 	check(t, err)
+}
+
+func (p *filePipeline) awaitSourceOffset(t *testing.T, w worker) {
+	t.Helper()
+	w.request(t, http.MethodGet, "/connectors/source/offsets", nil, fmt.Sprintf(`"position":%d}`, len(strings.Join(p.lines, "\n"))+1))
+}
+
+// copyLines appends to the source, and waits until the topic and the sink have all lines and both connectors have stored their offsets.
+// It returns the records of the topic.
+func (p *filePipeline) copyLines(t *testing.T, w worker) []*kgo.Record {
+	t.Helper()
+	p.appendLines(t)
 	eventually(t, "the sink", func(context.Context) error {
 		text, _ := os.ReadFile(p.sink) // it is empty until the connector starts
 		return sameSet(strings.Fields(string(text)), p.lines)
 	})
-	w.request(t, http.MethodGet, "/connectors/source/offsets", nil, fmt.Sprintf(`"position":%d}`, len(strings.Join(p.lines, "\n"))+1))
+	p.awaitSourceOffset(t, w)
 	p.awaitCommitted(t, "connect-sink", "file")
 	records := p.records(t, "file")
 	check(t, sameSet(values(records), p.lines))
@@ -110,6 +117,31 @@ func TestConnect(t *testing.T) {
 	c := startWhippet(t, 1)
 	w := c.startWorker(t, "mirror", "worker", stringConverters...)
 	c.startFilePipeline(t, w).copyLines(t, w)
+}
+
+// The worker writes its configuration in transactions, and the task commits records together with their source offsets. The second worker
+// fences the producers of the first.
+func TestConnectExactlyOnce(t *testing.T) {
+	c := startWhippet(t, 3)
+	settings := append([]string{"exactly.once.source.support=enabled", "scheduled.rebalance.max.delay.ms=0"}, stringConverters...)
+	p := &filePipeline{cluster: c, source: filepath.Join(t.ArtifactDir(), "source.txt")}
+	check(t, os.WriteFile(p.source, nil, 0o600))
+	for _, name := range []string{"first", "second"} {
+		w := c.startWorker(t, "mirror", name, settings...)
+		w.createConnector(t, "source", map[string]string{
+			"connector.class": "FileStreamSource", "file": p.source, "topic": "file", "exactly.once.support": "required", "batch.size": "10",
+		})
+		p.appendLines(t)
+		p.awaitSourceOffset(t, w)
+		check(t, w.Kill())
+	}
+	c.awaitStable(t, "file")
+	if got := c.committedValues(t, "file"); !slices.Equal(got, p.lines) {
+		t.Errorf("got %q, want %q", got, p.lines)
+	}
+	if slices.ContainsFunc(c.records(t, "file"), func(r *kgo.Record) bool { return !r.Attrs.IsTransactional() }) {
+		t.Error("the connector wrote outside a transaction")
+	}
 }
 
 // The second worker knows the connectors and their offsets only from Connect's compacted topics.

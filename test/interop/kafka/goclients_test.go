@@ -82,16 +82,6 @@ func franzWorkload(ctx context.Context, brokers, topic string, input <-chan reco
 	return errors.Join(context.Cause(ctx), consumer.CommitUncommittedOffsets(ctx))
 }
 
-func franzTransact(ctx context.Context, brokers string) error {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.TransactionalID("t"))
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-	_, _, err = producer.ProducerID(ctx)
-	return err
-}
-
 func saramaConfig() *sarama.Config {
 	config := sarama.NewConfig()
 	config.Producer.Idempotent, config.Producer.RequiredAcks, config.Net.MaxOpenRequests = true, sarama.WaitForAll, 1
@@ -164,16 +154,6 @@ func (m *saramaMember) ConsumeClaim(session sarama.ConsumerGroupSession, claim s
 		m.mu.Unlock()
 	}
 	return nil
-}
-
-func saramaTransact(_ context.Context, brokers string) error {
-	config := saramaConfig()
-	config.Producer.Transaction.ID = "t"
-	producer, err := sarama.NewSyncProducer([]string{brokers}, config)
-	if err != nil {
-		return err
-	}
-	return producer.Close()
 }
 
 func kafkaGoWorkload(ctx context.Context, brokers, topic string, input <-chan record, h *history) error {

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -68,17 +67,16 @@ func java(t *testing.T, set, class string, args ...string) []string {
 	}, args...)
 }
 
-var compileOnce sync.Once
-
-// ownJava is java for a class in the directory programs.
-func ownJava(t *testing.T, class string, args ...string) []string {
+// ownJava is java for a class in the directory programs, which it compiles if the source has changed.
+func ownJava(t *testing.T, set, class string, args ...string) []string {
 	t.Helper()
-	compileOnce.Do(func() {
-		dir := installed(t, "kafka")
-		run(t, "", "javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-cp", dir+"/*", "-d", dir+"/classes",
-			"programs/Workload.java", "programs/WordCount.java")
-	})
-	return java(t, "kafka", class, args...)
+	dir, file := installed(t, set), "programs/"+class+".java"
+	source, err := os.Stat(file)
+	check(t, err)
+	if compiled, err := os.Stat(dir + "/classes/" + class + ".class"); err != nil || compiled.ModTime().Before(source.ModTime()) {
+		run(t, "", "javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-cp", dir+"/*", "-d", dir+"/classes", file)
+	}
+	return java(t, set, class, args...)
 }
 
 // try runs a command to its end and returns its standard output. The error has the end of its standard error.
@@ -115,6 +113,34 @@ func launch(t *testing.T, name string, command ...string) *localnode.Process {
 		}
 	})
 	return process
+}
+
+// readLog returns the output of the service that was launched under a name.
+func readLog(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(t.ArtifactDir(), name+".log"))
+	check(t, err)
+	return string(text)
+}
+
+func failIfEnded(t *testing.T, process *localnode.Process) {
+	t.Helper()
+	select {
+	case <-process.Done():
+		t.Fatalf("the program ended: %v", process.WaitUnexpectedExit())
+	default:
+	}
+}
+
+// awaitExit returns nil for exit status 0.
+func awaitExit(t *testing.T, process *localnode.Process) error {
+	t.Helper()
+	select {
+	case <-process.Done():
+	case <-deadline(t).Done():
+		t.Fatal("the program did not end")
+	}
+	return process.Wait()
 }
 
 // writeFile creates a file among the test's artifacts and returns its path.

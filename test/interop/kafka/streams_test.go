@@ -27,7 +27,7 @@ func newWordCount(t *testing.T, c *cluster) *wordCount {
 func (w *wordCount) start(t *testing.T, name string, settings ...string) *localnode.Process {
 	settings = append(settings, "application.id=wordcount", "bootstrap.servers="+w.brokers, "state.dir="+t.TempDir(),
 		"statestore.cache.max.bytes=0", "commit.interval.ms=1000")
-	return launch(t, name, ownJava(t, "WordCount", writeFile(t, name+".properties", settings...))...)
+	return launch(t, name, ownJava(t, "kafka", "WordCount", writeFile(t, name+".properties", settings...))...)
 }
 
 // count sends lines and waits for the exact counts.

@@ -2,13 +2,18 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// franzTests are the tests of franz-go that use the broker in KGO_SEEDS, except those of share groups and transactions, and
+// franzTests are the tests of franz-go that use the broker in KGO_SEEDS, except those of share groups, TestTxnEtl (below), and
 // TestConsumeRegex and Test848RegexBrokerResolves, which need the topic __consumer_offsets. The subtests for group.protocol=consumer
 // fall back to the classic protocol.
 const franzTests = `TestUnknownGroupOffsetFetchPinned TestPing TestIssue1034 TestIssue325 TestConsumeTopicRetrieval
@@ -18,12 +23,21 @@ const franzTests = `TestUnknownGroupOffsetFetchPinned TestPing TestIssue1034 Tes
 	TestClient_Produce TestIssue769 TestIssueProduceBrokerTooOldFailsRecords TestIssueProduceSyncManualPartitionNegativeDoesNotPanic
 	TestIssue831 TestClient_ProduceLargeMessages`
 
+// franzSuite returns the command line that runs tests of franz-go against the cluster.
+func (c *cluster) franzSuite(t *testing.T, names ...string) []string {
+	suite := filepath.Join(t.TempDir(), "kgo.test")
+	run(t, "", "go", "test", "-vet=off", "-c", "-o", suite, "github.com/twmb/franz-go/pkg/kgo")
+	return []string{
+		"env", "KGO_SEEDS=" + c.brokers, fmt.Sprint("KGO_TEST_RF=", len(c.nodes)), "KGO_TEST_RECORDS=1000", "KGO_TEST_MAX_TOPIC_PARTS=3",
+		"KGO_LOG_LEVEL=none", suite, "-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(names, "|") + ")$",
+		// After the fallback its members do not leave, and it waits for their sessions to expire.
+		"-test.skip=(TestGroupETL|TestTxnEtl)/sticky/848/static",
+	}
+}
+
 func TestFranzGoSuite(t *testing.T) {
 	names := strings.Fields(franzTests)
-	out, err := try(deadline(t), "", "env", "KGO_SEEDS="+startWhippet(t, 1).brokers, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=1000",
-		"KGO_TEST_MAX_TOPIC_PARTS=3", "KGO_LOG_LEVEL=none", "go", "test", "-vet=off", "-count=1", "-v", "-parallel=3",
-		"-skip=TestGroupETL/sticky/848/static", // after the fallback its members do not leave, and it waits for their sessions to expire
-		"-run=^("+strings.Join(names, "|")+")$", "github.com/twmb/franz-go/pkg/kgo")
+	out, err := try(deadline(t), "", startWhippet(t, 1).franzSuite(t, names...)...)
 	if err != nil {
 		t.Fatalf("%v\nall output: %s", err, writeFile(t, "suite.log", out))
 	}
@@ -32,6 +46,27 @@ func TestFranzGoSuite(t *testing.T) {
 	if passed+len(skipped) != len(names) || len(skipped) > 1 {
 		t.Errorf("want %d tests, of which at most one skips itself", len(names))
 	}
+}
+
+// TestTxnEtl passes records through a chain of three transactional consumer groups whose members come and go. One node is killed meanwhile.
+func TestFranzGoTxnEtl(t *testing.T) {
+	c := startWhippet(t, 3)
+	suite := launch(t, "suite", c.franzSuite(t, "TestTxnEtl")...)
+	var victim int32
+	eventually(t, "the transactions of the first group", func(ctx context.Context) error {
+		failIfEnded(t, suite)
+		listed, err := c.transactions(ctx, "CompleteCommit")
+		if len(listed) < 2 {
+			return errors.Join(err, fmt.Errorf("%d producers have committed", len(listed)))
+		}
+		victim = listed[0].Coordinator
+		return nil
+	})
+	c.nodes[victim].Kill()
+	failIfEnded(t, suite)
+	c.restart(t, victim)
+	check(t, awaitExit(t, suite))
+	expect(t, readLog(t, "suite"), `\n--- PASS: TestTxnEtl `)
 }
 
 func expect(t *testing.T, out string, patterns ...string) {
@@ -66,6 +101,29 @@ func (c *cluster) tool(t *testing.T, input, command string) string {
 	t.Helper()
 	words := strings.Fields(command)
 	return run(t, input, java(t, "kafka", "org.apache.kafka.tools."+words[0], append(words[1:], "--bootstrap-server", c.brokers)...)...)
+}
+
+func testTransactionsTool(t *testing.T, c *cluster) {
+	tool := func(command string) string { // this tool takes the brokers before its subcommand
+		args := append([]string{"--bootstrap-server", c.brokers}, strings.Fields(command)...)
+		return run(t, "", java(t, "kafka", "org.apache.kafka.tools.TransactionsCommand", args...)...)
+	}
+	c.createTopic(t, "orders", 1)
+	check(t, c.beginTransaction(t, "done", "orders", "committed").EndTransaction(deadline(t), kgo.TryCommit))
+	open := c.beginTransaction(t, "open", "orders", "aborted")
+	id, epoch, err := open.ProducerID(deadline(t))
+	check(t, err)
+	expect(t, tool("list"), `done\s+\d\s+\d+\s+CompleteCommit`, fmt.Sprintf(`open\s+\d\s+%d\s+Ongoing`, id))
+	expect(t, tool("describe --transactional-id open"), fmt.Sprintf(`open\s+%d\s+%d\s+Ongoing\s+900000\s+\d+\s+\d+\s+orders-0`, id, epoch))
+	expect(t, tool("describe-producers --topic orders --partition 0"), fmt.Sprintf(`(?m)^%d\s+%d\s+-?\d+\s+0\s+\d+\s+2\s*$`, id, epoch))
+	// With a limit of 0 the open transaction is a candidate, and its coordinator must vouch for it. Only the heading is printed.
+	expect(t, tool("find-hanging --topic orders --partition 0 --max-transaction-timeout 0"), `^Topic\s.*\n$`)
+	tool("forceTerminateTransaction --transactionalId open")
+	c.awaitStable(t, "orders")
+	if err := open.EndTransaction(deadline(t), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {
+		t.Errorf("the commit of the terminated transaction returned %v", err)
+	}
+	check(t, sameSet(c.committedValues(t, "orders"), []string{"committed"}))
 }
 
 // Each subtest has a topic of its own, so that it can run alone.
@@ -122,6 +180,7 @@ func TestTools(t *testing.T) {
 		check(t, sameSet(values(c.records(t, "trimmed")), lines[4:]))
 		expect(t, c.tool(t, "", "GetOffsetShell --time earliest"), `trimmed:0:4\b`)
 	})
+	t.Run("transactions", func(t *testing.T) { testTransactionsTool(t, startWhippet(t, 3)) })
 	t.Run("performance", func(t *testing.T) {
 		c.tool(t, "", "ProducerPerformance --topic performance --num-records 500 --record-size 100 --throughput -1")
 		if n := len(c.records(t, "performance")); n != 500 {
@@ -136,8 +195,7 @@ func TestTools(t *testing.T) {
 		preferred := c.leader(t, "elected")
 		c.nodes[preferred].Kill()
 		c.produce(t, "elected", "after the failover")
-		check(t, c.nodes[preferred].Relaunch(deadline(t)))
-		check(t, c.nodes[preferred].Await(deadline(t)))
+		c.restart(t, preferred)
 		// The cluster restores preferred leaders by itself after a minute, which a starved JVM can take to start.
 		expect(t, c.tool(t, "", "LeaderElectionCommand --election-type preferred --topic elected --partition 0"),
 			`Successfully completed leader election|Valid replica already elected`)

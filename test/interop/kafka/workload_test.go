@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,9 +24,8 @@ type workload func(ctx context.Context, brokers, topic string, input <-chan reco
 type library struct {
 	name   string
 	codecs []string
-	// A Go library has functions. The others have a program in the directory programs; see external.
+	// A Go library has a function. The others have a program in the directory programs; see external.
 	workload workload
-	transact func(ctx context.Context, brokers string) error // nil if the library has no transactional producer
 	program  func(t *testing.T) []string
 }
 
@@ -39,27 +37,31 @@ func python(script string) func(*testing.T) []string {
 	}
 }
 
+func nodeJS(script string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		return []string{"env", "NODE_PATH=" + installed(t, "node") + "/node_modules", "node", "programs/" + script}
+	}
+}
+
 var (
-	javaClient = library{name: "java", codecs: allCodecs, program: func(t *testing.T) []string { return ownJava(t, "Workload") }}
+	javaClient = library{name: "java", codecs: allCodecs, program: func(t *testing.T) []string { return ownJava(t, "kafka", "Workload") }}
 	librdkafka = library{name: "librdkafka", codecs: allCodecs, program: python("workload_librdkafka.py")}
-	franzGo    = library{name: "franz-go", codecs: allCodecs, workload: franzWorkload, transact: franzTransact}
+	franzGo    = library{name: "franz-go", codecs: allCodecs, workload: franzWorkload}
 
 	libraries = []library{
 		franzGo,
-		{name: "sarama", codecs: allCodecs, workload: saramaWorkload, transact: saramaTransact},
+		{name: "sarama", codecs: allCodecs, workload: saramaWorkload},
 		{name: "kafka-go", codecs: allCodecs, workload: kafkaGoWorkload},
 		librdkafka,
 		{name: "kafka-python", codecs: allCodecs, program: python("workload_kafka_python.py")},
 		{name: "aiokafka", codecs: allCodecs, program: python("workload_aiokafka.py")},
-		{name: "kafkajs", codecs: []string{"none", "gzip"}, program: func(t *testing.T) []string {
-			return []string{"env", "NODE_PATH=" + installed(t, "node") + "/node_modules", "node", "programs/workload_kafkajs.cjs"}
-		}},
+		{name: "kafkajs", codecs: []string{"none", "gzip"}, program: nodeJS("workload_kafkajs.cjs")},
 		javaClient,
 	}
 )
 
 // external runs a workload as a program. With the arguments BROKERS TOPIC it reads lines "CODEC KEY VALUE HEADER", and prints
-// "acked PARTITION OFFSET KEY" and "read PARTITION OFFSET KEY VALUE HEADER". With BROKERS alone it begins a transaction.
+// "acked PARTITION OFFSET KEY" and "read PARTITION OFFSET KEY VALUE HEADER".
 func external(command []string, logFile string) workload {
 	return func(ctx context.Context, brokers, topic string, input <-chan record, h *history) error {
 		log, err := os.Create(logFile)
@@ -198,7 +200,6 @@ func TestClients(t *testing.T) {
 			go w.feed(l.codecs, func(sent int) bool { return sent < 300 })
 			w.verify(t)
 			c.checkCodecs(t, l)
-			c.checkTransactionRefused(t, l)
 		})
 	}
 }
@@ -211,24 +212,6 @@ func (c *cluster) checkCodecs(t *testing.T, l library) {
 	}
 	check(t, sameSet(used, l.codecs))
 }
-
-// checkTransactionRefused expects the broker's error, which a client that retried until a timeout would not report.
-func (c *cluster) checkTransactionRefused(t *testing.T, l library) {
-	var err error
-	switch {
-	case l.program != nil:
-		_, err = try(deadline(t), "", append(l.program(t), c.brokers)...)
-	case l.transact != nil:
-		err = l.transact(deadline(t), c.brokers)
-	default:
-		return
-	}
-	if !transactionRefused.MatchString(fmt.Sprint(err)) {
-		t.Errorf("a transaction ended with: %v", err)
-	}
-}
-
-var transactionRefused = regexp.MustCompile(`(?i)transactional.?id.?authorization`)
 
 func TestFaults(t *testing.T) {
 	for _, l := range []library{franzGo, librdkafka, javaClient} {
@@ -252,12 +235,11 @@ func runWithFaults(t *testing.T, l library, nodes int) {
 	for _, victim := range []func(*testing.T, string) int32{w.leader, w.coordinator} {
 		w.moveLeader(t, w.topic)
 		w.awaitProgress(t)
-		node := w.nodes[victim(t, w.topic)]
-		t.Logf("killing %s", node.Name())
-		node.Kill()
+		broker := victim(t, w.topic)
+		t.Logf("killing %s", w.nodes[broker].Name())
+		w.nodes[broker].Kill()
 		w.awaitProgress(t)
-		check(t, node.Relaunch(deadline(t)))
-		check(t, node.Await(deadline(t)))
+		w.restart(t, broker)
 		w.awaitProgress(t)
 	}
 	stop()

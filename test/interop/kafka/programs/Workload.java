@@ -19,12 +19,6 @@ import org.apache.kafka.common.serialization.StringSerializer;
 public class Workload {
     public static void main(String[] args) throws Exception {
         String brokers = args[0];
-        if (args.length == 1) {
-            try (var producer = producer(Map.of("bootstrap.servers", brokers, "transactional.id", "t"))) {
-                producer.initTransactions();
-            }
-            return;
-        }
         String topic = args[1];
         try (var admin = Admin.create(Map.of("bootstrap.servers", brokers))) {
             admin.createTopics(List.of(new NewTopic(topic, Optional.of(3), Optional.empty()))).all().get();

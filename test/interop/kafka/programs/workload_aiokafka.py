@@ -7,10 +7,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
 
-async def main(brokers: str, topic: str | None = None) -> None:
-    if topic is None:
-        await AIOKafkaProducer(bootstrap_servers=brokers, transactional_id="t").start()
-        return
+async def main(brokers: str, topic: str) -> None:
     admin = AIOKafkaAdminClient(bootstrap_servers=brokers)
     await admin.start()
     await admin.create_topics([NewTopic(topic, 3, 1)])

@@ -6,10 +6,7 @@ from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from kafka.admin import NewTopic
 
 
-def main(brokers: str, topic: str | None = None) -> None:
-    if topic is None:
-        KafkaProducer(bootstrap_servers=brokers, transactional_id="t").init_transactions()
-        return
+def main(brokers: str, topic: str) -> None:
     admin = KafkaAdminClient(bootstrap_servers=brokers)
     admin.create_topics([NewTopic(topic, 3, -1)])
     admin.close()

@@ -7,12 +7,8 @@ const codecs = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP };
 async function main(brokers, topic) {
   const logCreator = () => (entry) => console.error(JSON.stringify(entry.log)); // the default writes to standard output
   const kafka = new Kafka({ brokers: brokers.split(","), logCreator });
-  const producer = kafka.producer({ idempotent: true, transactionalId: topic ? undefined : "t" });
+  const producer = kafka.producer({ idempotent: true });
   await producer.connect();
-  if (!topic) {
-    await producer.transaction();
-    return producer.disconnect();
-  }
   const admin = kafka.admin();
   await admin.createTopics({ topics: [{ topic, numPartitions: 3 }] });
   await admin.disconnect();

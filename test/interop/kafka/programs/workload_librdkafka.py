@@ -38,11 +38,8 @@ def produce(settings: dict[str, str], topic: str) -> int:
     return sent
 
 
-def main(brokers: str, topic: str | None = None) -> None:
+def main(brokers: str, topic: str) -> None:
     settings = {"bootstrap.servers": brokers}
-    if topic is None:
-        Producer(settings | {"transactional.id": "t"}).init_transactions()
-        return
     admin = AdminClient(settings)
     admin.create_topics([NewTopic(topic, 3)])[topic].result()
     sent = ThreadPoolExecutor().submit(produce, settings, topic)
