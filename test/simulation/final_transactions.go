@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// timeoutLimit is how long an abandoned transaction may stay open. The longest timeout is the Go client's, 15 s, and a new
+	// timeoutLimit is how long an abandoned transaction may stay open. The longest timeout is the Go client's, 30 s, and a new
 	// coordinator aborts nothing in its first 10 s.
-	timeoutLimit = 30 * time.Second
-	// outcomeLimit is how much longer it may take after lost log entries. Participants ask once a minute about what is a minute old,
-	// and a new primary starts over.
-	outcomeLimit = 4 * time.Minute
+	timeoutLimit = 45 * time.Second
+	// outcomeLimit is how much longer it may take after lost log entries. Participants ask every 10 s about what is that old, and a
+	// new primary starts over.
+	outcomeLimit = time.Minute
 )
 
 // transactionLimit returns how long an open transaction may hold consumers back in a healthy cluster.
@@ -67,7 +67,8 @@ func (w *world) checkNothingOpen(ctx context.Context, admin *kadm.Client) error 
 		for id := range t.partitions.Load() {
 			s, found := stable.Lookup(t.kafkaName(), int32(id))
 			end, _ := ends.Lookup(t.kafkaName(), int32(id))
-			if p := t.partition(id); !w.history.MayFail(p) && (!found || s.Err != nil || s.Offset != end.Offset) {
+			p, failed := t.partition(id), !found || s.Err != nil || end.Err != nil
+			if failed && !w.history.MayFail(p) || !failed && s.Offset != end.Offset {
 				return errors.Join(fmt.Errorf("%v is stable up to %d, and ends at %d", p, s.Offset, end.Offset), stableErr, err, s.Err, end.Err)
 			}
 		}

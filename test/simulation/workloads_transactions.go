@@ -48,6 +48,7 @@ type kafkaTransactor struct {
 	protocol protocol
 	timeout  time.Duration
 	dialer   simnet.Dialer
+	failure  error // of the last write
 }
 
 func (a *actor) newKafkaTransactor(id string, v protocol) *kafkaTransactor {
@@ -90,7 +91,7 @@ func (k *kafkaTransactor) begin(c *kgo.Client) *model.Transaction {
 
 // write sends a message to each of some partitions, and reports whether all were acknowledged.
 func (k *kafkaTransactor) write(c *kgo.Client, t *model.Transaction, partitions ...model.Partition) bool {
-	return nil == k.callKafka(k.ctx, k.name, "produce", func(ctx context.Context) error {
+	k.failure = k.callKafka(k.ctx, k.name, "produce", func(ctx context.Context) error {
 		results := make(chan error, len(partitions))
 		for _, p := range partitions {
 			s := k.recordSend(model.Send{Partition: p, Transaction: t})
@@ -114,6 +115,7 @@ func (k *kafkaTransactor) write(c *kgo.Client, t *model.Transaction, partitions 
 		}
 		return errors.Join(errs...)
 	})
+	return k.failure == nil
 }
 
 // end commits or aborts a transaction by calling request, and reports whether that succeeded.
@@ -172,8 +174,9 @@ func (k *kafkaTransactor) transact(c *kgo.Client) bool {
 		ok = k.write(c, t, k.somePartitions()...)
 	}
 	if !ok {
-		// Only a new epoch keeps a batch that the client has given up out of the next transaction.
-		return k.protocol == version2 && c.BufferedProduceRecords() == 0 && k.endBy(c, t, false)
+		// Only a new epoch keeps a batch that the client has given up out of the next transaction. franz-go leaves it to the
+		// application to accept a topic with a new ID.
+		return k.protocol == version2 && c.BufferedProduceRecords() == 0 && k.endBy(c, t, false) && !errors.Is(k.failure, kerr.UnknownTopicID)
 	}
 	switch choice := k.rng.IntN(30); {
 	case choice < 17:
