@@ -57,7 +57,7 @@ type checker struct {
 	unlocated []*Send
 	first     *Violation
 
-	witnessed          map[*Transaction]bool // a reader of committed messages got one of its messages
+	witnessed          map[*Transaction]Time // when a reader of committed messages first got one of its messages
 	firstTransactional map[Partition]Time    // the start of the first send in a transaction
 }
 
@@ -65,7 +65,7 @@ type checker struct {
 func (h *History) Check() *Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	c := &checker{History: h, logs: map[Partition][]*entry{}, witnessed: map[*Transaction]bool{}, firstTransactional: map[Partition]Time{}}
+	c := &checker{History: h, logs: map[Partition][]*entry{}, witnessed: map[*Transaction]Time{}, firstTransactional: map[Partition]Time{}}
 	c.buildLogs()
 	for p, log := range c.logs {
 		c.checkOneHistory(p, log)
@@ -129,7 +129,8 @@ func (c *checker) buildLogs() {
 			switch s := c.sends[m.Send]; {
 			case !r.Uncommitted:
 				e := add(s, m.Offset, r.Span.To)
-				e.seen, c.witnessed[s.Transaction] = min(e.seen, r.Span.To), true
+				e.seen = min(e.seen, r.Span.To)
+				c.witnessed[s.Transaction] = min(cmp.Or(c.witnessed[s.Transaction], forever), e.seen)
 			case s.Transaction == nil || !s.Transaction.Resends:
 				add(s, m.Offset, r.Span.To)
 			}

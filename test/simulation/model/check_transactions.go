@@ -3,12 +3,20 @@ package model
 import "slices"
 
 // committed reports whether a transaction is known to be committed: its producer was told so, or a reader has seen one of its messages.
-func (c *checker) committed(t *Transaction) bool { return t.outcome == Acknowledged || c.witnessed[t] }
+func (c *checker) committed(t *Transaction) bool {
+	return t.outcome == Acknowledged || c.witnessed[t] != 0
+}
 
 // visible reports whether readers of committed messages must get a message once all earlier transactions have ended.
 func (c *checker) visible(e *entry) bool {
 	t := e.Transaction
 	return t == nil || e.seen != forever || c.committed(t) && !c.mayBeTorn(t, forever)
+}
+
+// visibleAt is visible for a reader at a time. A transaction that was aborted then may be committed later, if its coordinator loses the
+// decision.
+func (c *checker) visibleAt(e *entry, at Time) bool {
+	return c.visible(e) && (e.Transaction == nil || e.seen <= at || !c.mayBeTorn(e.Transaction, e.seen))
 }
 
 // mayBeVisible is false for a message that was certainly refused or aborted.
@@ -113,7 +121,7 @@ func (c *checker) checkProcessor(own []*Transaction) {
 				continue
 			}
 			if other := consumedBy[in]; other != nil {
-				if at := min(max(t.ended, other.ended), c.now()); !c.offsetsMayBeLost(own, in.partition, at) {
+				if at := max(c.knownBy(t), c.knownBy(other)); !c.offsetsMayBeLost(own, in.partition, at) {
 					c.report(ExactlyOnce, at, "%v: %s processed offset %d twice, in %v and %v", in.partition, t.processor, in.Offset, other, t)
 				}
 			}
@@ -130,11 +138,19 @@ func (c *checker) checkProcessor(own []*Transaction) {
 		}
 		for _, e := range c.logs[p] {
 			skipped := e.at < last.Offset && e.stored.To <= at && !mayBeConsumed[input{p, Record{e.at, e.ID}}]
-			if skipped && c.visible(e) && !c.mayBeCleanedUp(e, Read{Span: Span{at, at}}) {
+			if skipped && c.visibleAt(e, at) && !c.mayBeCleanedUp(e, Read{Span: Span{at, at}}) {
 				c.report(ExactlyOnce, at, "%v: %s processed offset %d in %v, but never %v at offset %d", p, t.processor, last.Offset, t, e, e.at)
 			}
 		}
 	}
+}
+
+// knownBy returns a time by which a committed transaction had its outcome.
+func (c *checker) knownBy(t *Transaction) Time {
+	if t.outcome == Acknowledged {
+		return t.ended
+	}
+	return c.witnessed[t]
 }
 
 // mayHaveCommitted reports whether a transaction has an unknown outcome, and no message that would have revealed a commit.

@@ -61,6 +61,19 @@ func committedAndLost(damage func(*script)) func(*script) {
 	}
 }
 
+// skippedAndLaterRead has a reader pass a transaction with an unknown outcome, which is committed after some damage.
+func skippedAndLaterRead(damage func(*script)) func(*script) {
+	return func(s *script) {
+		t := s.begin()
+		m := s.write(t, 0)
+		s.commit(t, Unknown)
+		later := s.ack(2)
+		s.readAll(later)
+		damage(s)
+		s.readFinally(m, later)
+	}
+}
+
 // heldBack sends a timed message after that of a transaction, which then ends or not. No reader gets the message.
 func heldBack(end func(*script, *Transaction)) func(*script) {
 	return func(s *script) {
@@ -147,6 +160,8 @@ func TestVerdictsOnTransactions(t *testing.T) {
 			s.commit(t, Unknown)
 			s.readFinally(m)
 		}, NoLoss},
+		{"skipped and later read", KeepAll, skippedAndLaterRead(func(*script) {}), NoLoss},
+		{"abort lost", KeepAll, skippedAndLaterRead(func(s *script) { s.damageCoordinators(Lost) }), ""},
 		{"zombie commits", KeepAll, func(s *script) { t := s.begin(); s.write(t, 0); s.Initialized("id"); s.commit(t, Acknowledged) }, Atomicity},
 		{"taken over during the commit", KeepAll, func(s *script) {
 			t := s.begin()
