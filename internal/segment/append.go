@@ -232,6 +232,7 @@ func (l *Log) publish(w *Write, c *cut) {
 	l.mu.Unlock()
 	l.appended += uint64(w.bytes)
 	l.o.Cache.used.Add(added - freed)
+	l.noteAppend(added)
 	l.evictTo(e)
 }
 

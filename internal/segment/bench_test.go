@@ -63,7 +63,7 @@ func TestAllocations(t *testing.T) {
 		batches[i] = append([]byte(nil), data...)
 	}
 	i := 0
-	put := testalloc.PerRun(t, 2000, func() {
+	appendBatch := func() {
 		// More batches than the cache holds, so that none is used twice.
 		b := batches[i%len(batches)]
 		i++
@@ -78,7 +78,12 @@ func TestAllocations(t *testing.T) {
 		}
 		l.Applied(w.Last())
 		w.Release()
-	})
+	}
+	put := testalloc.PerRun(t, 2000, appendBatch) // without readers, and then with one
+	put = max(put, testalloc.PerRun(t, 2000, func() {
+		l.noteRead()
+		appendBatch()
+	}))
 	end := l.NextOffset()
 	var buf consumer
 	read := func(from uint64) float64 {

@@ -13,9 +13,12 @@ const itemOverhead = 160
 // same memory that the caller appended. One limit holds for all logs together,
 // and the entries that became evictable (written and applied) first go first,
 // whichever log they belong to.
+//
+// A log without readers, such as a follower's, bypasses the cache: see [Log.unread].
 type Cache struct {
 	limit       int64
 	used        atomic.Int64
+	appended    atomic.Int64 // by all logs, ever
 	hits        atomic.Uint64
 	misses      atomic.Uint64
 	entryMisses atomic.Uint64
@@ -65,7 +68,39 @@ func (c *Cache) release(l *Log, index uint64) {
 		clear(c.runs[n:])
 		c.runs, c.head = c.runs[:n], 0
 	}
+	if len(c.runs) == cap(c.runs) {
+		// Logs that lose their readers evict their own entries, so reclaim may never come to remove their runs. Growing by as much as
+		// remains keeps the cost constant per run.
+		c.runs, c.head = slices.DeleteFunc(c.runs, cacheRun.done), 0
+		c.runs = slices.Grow(c.runs, len(c.runs))
+	}
 	c.runs = append(c.runs, cacheRun{l, index})
+}
+
+// done reports whether the run has been taken from the queue, or its entries have left the memory.
+func (r cacheRun) done() bool { return r.l == nil || r.index <= r.l.bypassed.Load() }
+
+// noteRead records that the log has a reader. Checking first spares concurrent readers a write to shared memory.
+func (l *Log) noteRead() {
+	if !l.read.Load() {
+		l.read.Store(true)
+	}
+}
+
+// noteAppend counts new entries. Owner.
+func (l *Log) noteAppend(cost int64) {
+	total := l.o.Cache.appended.Add(cost)
+	if l.read.Load() {
+		l.read.Store(false)
+		l.unreadSince = total
+	}
+}
+
+// unread reports whether an entry of the log has had no reader for as long as the cache could have kept it. Such a log evicts its entries
+// at once, until it is read again. Their buffers are then reused while they are still in the processor's cache, and the logs that do have
+// readers get the memory. Owner.
+func (l *Log) unread() bool {
+	return !l.read.Load() && l.o.Cache.appended.Load()-l.unreadSince > l.o.Cache.limit
 }
 
 // forget takes a log that was closed out of the queue, which would keep it in memory.

@@ -23,6 +23,7 @@ func (l *Log) Entries(lo, hi uint64, maxBytes int) ([]record.Entry, error) {
 	case lo == hi:
 		return nil, nil
 	}
+	l.noteRead()
 	// The cache may evict for another log's sake at any time.
 	l.mu.RLock()
 	items := l.items

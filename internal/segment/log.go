@@ -3,9 +3,11 @@ package segment
 import (
 	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"github.com/whippetmq/whippet/internal/journal"
 	"github.com/whippetmq/whippet/internal/reader"
@@ -213,12 +215,19 @@ type Log struct {
 
 	journaled *journalState // nil = the log has no guard
 
+	read     atomic.Bool   // since the last append
+	bypassed atomic.Uint64 // the last index that was evicted for lack of readers
+
 	// Owner only.
+	unreadSince        int64 // Cache.appended at the first append after the last read
 	committed, applied uint64
 	evictable          uint64 // told to the cache
 	checkpointed       uint64
 	appended           uint64
 }
+
+// smallItems is the capacity up to which a log keeps its list of items for reuse.
+const smallItems = 8
 
 // item is an entry in memory.
 type item struct {
@@ -550,7 +559,12 @@ func (l *Log) showPurges(applied uint64) {
 func (l *Log) evictTo(index uint64) {
 	if index > l.evictable {
 		l.evictable = index
-		l.o.Cache.release(l, index)
+		if l.unread() {
+			l.evict(index, math.MaxInt64)
+			l.bypassed.Store(index)
+		} else {
+			l.o.Cache.release(l, index)
+		}
 	}
 	l.o.Cache.reclaim()
 }
@@ -578,17 +592,20 @@ func (l *Log) evict(index uint64, enough int64) (more bool) {
 }
 
 // dropItems forgets the oldest n entries in memory; l.mu is held. An empty list
-// gives its memory back.
+// gives its memory back, unless it is small: a log without readers empties it after every append.
 func (l *Log) dropItems(n int) {
 	if n > 0 {
 		l.beforeItems = boundaryOf(l.items[n-1].st)
 	}
-	if n == len(l.items) {
+	switch {
+	case n >= len(l.items)-n && cap(l.items) <= smallItems:
+		l.items = slices.Delete(l.items, 0, n)
+	case n == len(l.items):
 		l.items = nil
-		return
+	default:
+		clear(l.items[:n])
+		l.items = l.items[n:]
 	}
-	clear(l.items[:n])
-	l.items = l.items[n:]
 }
 
 // Close writes what is left of the sparse index and closes the files. It does

@@ -19,6 +19,7 @@ func (l *Log) View(dst *reader.View, from uint64, maxCount uint32, maxBytes int)
 	if err != nil || maxCount == 0 {
 		return err
 	}
+	l.noteRead()
 	if from = max(from, dst.Start); from >= dst.TailStart.Offset {
 		l.o.Cache.hits.Add(1)
 	} else {
