@@ -2,22 +2,42 @@ package server
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
+	"sync"
 
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/memory"
 )
 
 // TuneRuntime configures the garbage collector for a process that only runs a node. It sets a memory limit, so that the collector works
-// harder as the process approaches its cgroup's limit. GOMEMLIMIT in the environment takes precedence. GOGC keeps Go's default: the live
-// heap is mostly tail caches, which contain no pointers to scan, so collections are cheap, while a larger heap is more memory for the
-// operating system to zero.
+// harder as the process approaches its cgroup's limit. It also lets a small heap grow by up to 48 MiB between collections. GOMEMLIMIT and
+// GOGC in the environment take precedence.
 func TuneRuntime() {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		// The rest is for page tables, the kernel's buffers, and what the collector is late with.
 		debug.SetMemoryLimit(memory.Limit(os.DirFS("/")) / 10 * 8)
 	}
+	if os.Getenv("GOGC") == "" {
+		pacing.Do(func() { paceCollector(uint64(min(48<<20, processMemory()/32))) })
+	}
 }
+
+var pacing sync.Once
+
+// paceCollector sets GOGC now, and again after each collection. A replica allocates every batch that it receives, so with Go's default a
+// node with a small live heap would collect many times a second, and return pages to the operating system only to fault them in again.
+func paceCollector(growth uint64) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	debug.SetGCPercent(gcPercent(live[0].Value.Uint64(), growth))
+	runtime.AddCleanup(new([64]byte), paceCollector, growth) // too large to share its allocation with other objects
+}
+
+// gcPercent returns the GOGC that lets a heap grow by growth, or by Go's default if that is more. The runtime treats a heap as at least
+// 4 MiB.
+func gcPercent(live, growth uint64) int { return int(max(100, 100*growth/max(live, 4<<20))) }
 
 // processMemory is what the process may take: less than there is when GOMEMLIMIT is lower than TuneRuntime would set it.
 func processMemory() int64 {
