@@ -123,7 +123,9 @@ func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summ
 	}
 	batch := recordbatch.Batch(rec.Bytes()[store.RecordHeadroom:])
 	counted := &countedProduce{to, p.c, uint32(batch.Count()), received}
-	how.Inline = true
+	// A Kafka producer pipelines its requests. With followers, the reader continues with the next ones, and the shard replicates together
+	// whatever has arrived. Without them there is nothing to share.
+	how.Inline = local.Sole()
 	if code := local.Produce(p.c.ctx, p.user, rec, summary, how, counted); code != 0 {
 		return code
 	}
