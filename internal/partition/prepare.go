@@ -115,6 +115,24 @@ func (p *Replica) prepareOffset(rec prepareRecord) wire.ErrorCode {
 	return 0
 }
 
+// PreparedConsumers lists the consumers of a kind whose offset an open transaction has prepared. It may be called from any goroutine.
+func (p *Replica) PreparedConsumers(kind wire.ConsumerKind) (keys []uint32) {
+	t := p.transactions.Load()
+	if t == nil {
+		return nil
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, r := range t.open {
+		for _, o := range r.prepared {
+			if o.Kind == kind {
+				keys = append(keys, o.Key)
+			}
+		}
+	}
+	return keys
+}
+
 // offsetIs reports whether a consumer's committed offset is the expected one, which may be NoOffset.
 func (p *Replica) offsetIs(target offsetKey, expected uint64) bool {
 	if stored, ok := p.offsets.stored[target]; ok {

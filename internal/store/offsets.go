@@ -158,6 +158,11 @@ func (s *Store) DeleteOrphanedOffsets(ctx context.Context) {
 			continue
 		}
 		part.disbanded = cat.LastGroupDeletion()
+		for _, id := range part.machine.PreparedConsumers(wire.ConsumerGroup) {
+			if t.Group(wire.ID(id)) == nil {
+				part.disbanded = 0 // the transaction may yet store it
+			}
+		}
 		for _, id := range part.machine.Consumers(wire.ConsumerGroup) {
 			w := &partition.OffsetWrite{Op: partition.DeleteOffset, Kind: wire.ConsumerGroup, Key: id}
 			if t.Group(wire.ID(id)) == nil && part.submit(ctx, w, Submit{}) != 0 {

@@ -53,6 +53,9 @@ func (p *Partition) EndTransaction(ctx context.Context, m txn.Marker, done func(
 
 // PrepareOffset adds a consumer's offset to a transaction on the primary: see [partition.Prepare]. An error is a [wire.ErrorCode].
 func (p *Partition) PrepareOffset(ctx context.Context, grant txn.Grant, o partition.PreparedOffset) error {
+	if t, _, exists := p.find(p.store.Catalog()); exists && o.Kind == wire.ConsumerGroup && t.Group(wire.ID(o.Key)) == nil {
+		return wire.ErrConsumerGroupIdNotFound // DeleteOrphanedOffsets may already have passed
+	}
 	result := make(chan error, 1)
 	req := &partition.Prepare{Grant: grant, Offset: o, Done: func(q *partition.Prepare) { result <- q.Err }}
 	if code := p.submitTransactional(ctx, req); code != 0 {

@@ -111,3 +111,33 @@ func TestMarkerOnAFullDisk(t *testing.T) {
 		t.Errorf("ends %+v after %d batches", got, sequence)
 	}
 }
+
+// The offset of a deleted group would hold back retention for ever.
+func TestGroupDeletedDuringATransaction(t *testing.T) {
+	k := newKafkaRig(t).upgrade()
+	stream, topic := wire.ID(k.part.Stream), wire.ID(k.part.Topic)
+	if _, err := k.do(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"}); err != nil {
+		t.Fatal(err)
+	}
+	group := k.r.parts.Catalog().Group(stream, topic, wire.Name("g"))
+	g := txn.Grant{Producer: txn.Producer{ID: 7}, Number: 16}
+	offset := partition.PreparedOffset{Kind: wire.ConsumerGroup, Key: group.ID, Expected: partition.NoOffset}
+	if err := errors.Join(k.sendGranted(g, 0), k.part.PrepareOffset(t.Context(), g, offset)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := k.do(&wire.DeleteConsumerGroup{Stream: stream, Topic: topic, Group: wire.Name("g")}); err != nil {
+		t.Fatal(err)
+	}
+	k.r.parts.DeleteOrphanedOffsets(t.Context())
+	if _, err := k.endGranted(g, true); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the offset is deleted", func() bool {
+		k.r.parts.DeleteOrphanedOffsets(t.Context())
+		return len(k.part.machine.Consumers(wire.ConsumerGroup)) == 0
+	})
+	g.Number = 32
+	if err := k.part.PrepareOffset(t.Context(), g, offset); !errors.Is(err, wire.ErrConsumerGroupIdNotFound) {
+		t.Errorf("an offset of the deleted group: %v", err)
+	}
+}
