@@ -66,6 +66,8 @@ type position struct {
 	run     *run // with CommitManually
 	rewound bool // a transaction has failed, so none of its messages may be committed in another
 	after   *run // the failed run that this position repeats, until it delivers a message
+
+	retried uint64 // the message that inherited attempts belong to; a rewind may redeliver earlier ones first
 }
 
 // Consumer creates a consumer of a topic. Offsets are committed under the given name, so the consumer resumes after the last message that a
@@ -418,12 +420,15 @@ func (it *iteration) done(p *position, m *Received) (again, more bool) {
 	k.mu.Lock()
 	if f := k.failed; f != nil {
 		k.mu.Unlock()
-		if again, more = it.retry(p, m, f); again || !more {
+		again, more = it.retry(p, m, f)
+		if k.transferRetry(p, m, again); again || !more {
 			return again, more
 		}
 		k.mu.Lock()
 	}
-	p.attempts = 0
+	if m.Offset >= p.retried {
+		p.attempts = 0
+	}
 	if p.next <= m.Offset { // else it was committed by the program
 		p.next = m.Offset + 1
 		if k.named && policy.kind != commitOnPoll {

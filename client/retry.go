@@ -34,8 +34,11 @@ func (it *iteration) retry(p *position, m *Received, f *failure) (again, more bo
 		return true, false // it may have failed because of that
 	}
 	k.mu.Lock()
+	if m.Offset < p.retried {
+		p.attempts, p.retried = 0, 0
+	}
 	p.attempts++
-	attempts, behind := p.attempts, p.dirty
+	attempts, behind := p.attempts, p.dirty && !m.run.failedAt(m.Offset)
 	k.mu.Unlock()
 	more = true
 	if dead := k.cfg.dead; dead.attempts > 0 && attempts >= dead.attempts {

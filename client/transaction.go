@@ -83,7 +83,8 @@ func (tx *Tx) SendWith(p Partitioner, stream, topic string, msgs ...Message) {
 }
 
 // Commit adds the offset of a message that k has delivered, which marks it and all earlier messages of its partition as processed. Call it
-// for every message whose results the transaction sends. k must have a name and the option [CommitManually].
+// for every message whose results the transaction sends, and before anything that can fail: a failed transaction rewinds only the
+// partitions that it knows. k must have a name and the option [CommitManually].
 //
 // Commit the messages of a partition in order, so give each partition to one goroutine. A message that a later one overtakes counts as
 // processed: its own transaction fails, and it is not redelivered.
@@ -114,6 +115,25 @@ func (tx *Tx) Commit(k *Consumer, m Received) {
 	}
 	o = &txOffset{k: k, run: m.run, first: m.Offset, last: m.Offset}
 	tx.byInput[input], tx.offsets = o, append(tx.offsets, o)
+}
+
+// collect runs the program's function, and rewinds the consumers if it fails or panics.
+func (tx *Tx) collect(fn func(*Tx) error) error {
+	failed := true
+	defer func() {
+		if tx.done = true; failed {
+			tx.rewind()
+		}
+	}()
+	err := fn(tx)
+	failed = err != nil
+	return err
+}
+
+func (tx *Tx) rewind() {
+	for _, o := range tx.offsets {
+		o.k.rewindRun(o.run, o.first)
+	}
 }
 
 func (tx *Tx) checkOpen() {

@@ -21,6 +21,10 @@ type run struct {
 	known     bool // committed is valid; after a Seek it is read by the first transaction
 	// The messages from next to before end have been delivered and not committed. Both are 0 before the first one.
 	next, end uint64
+
+	left        bool   // a Seek has followed its last message, so a failure must not move the position
+	failed      bool   // a transaction has failed, so none of its messages may be committed in another
+	firstFailed uint64 // the first message of that transaction
 }
 
 // committedOffset is a committed offset, or its absence.
@@ -44,6 +48,9 @@ func (k *Consumer) readCommitted(ctx context.Context, partition uint32) (committ
 // beginRun gives a position a run whose committed offset is not known yet. It requires k.mu.
 func (k *Consumer) beginRun(p *position) {
 	if k.cfg.commit.kind == commitManually {
+		if p.run != nil {
+			p.run.left = true
+		}
 		p.run = &run{k: k, pos: p}
 	}
 }
@@ -71,7 +78,7 @@ func (r *run) deliver(offset uint64) {
 	if r.end == 0 {
 		r.next, r.pos.after = offset, nil
 	}
-	r.end = max(r.end, offset+1)
+	r.end, r.left = max(r.end, offset+1), false
 }
 
 // commit records that an offset has been stored. It requires Consumer.mu.
@@ -79,13 +86,17 @@ func (r *run) commit(offset uint64) {
 	r.committed, r.known, r.next = committedOffset{offset, true}, true, offset+1
 }
 
+// failedAt reports whether a failed transaction began with a message, so that the program was done with all earlier ones. It requires
+// Consumer.mu; r may be nil.
+func (r *run) failedAt(offset uint64) bool { return r != nil && r.failed && r.firstFailed == offset }
+
 // conditionalOffset returns the offset with which a transaction commits the messages from first to last of a run.
 func (k *Consumer) conditionalOffset(ctx context.Context, r *run, first, last uint64) (o wire.TransactionOffset, err error) {
 	k.mu.Lock()
 	now, partition, born, rewound := *r, r.pos.partition, r.pos.born, r.pos.rewound
 	k.mu.Unlock()
 	switch {
-	case rewound:
+	case rewound, now.failed:
 		return o, fmt.Errorf("%w: partition %d was rewound after message %d was delivered", ErrConflict, partition, first)
 	case first < now.next:
 		return o, fmt.Errorf("%w: message %d of partition %d is already committed", ErrConflict, first, partition)
@@ -121,10 +132,13 @@ func (k *Consumer) advanceRun(r *run, offset uint64) {
 }
 
 // rewindRun has the uncommitted messages of a run delivered again, after a pause. It replaces the position, which discards the messages
-// that have been fetched ahead.
-func (k *Consumer) rewindRun(r *run) {
+// that have been fetched ahead. A later Seek takes precedence.
+func (k *Consumer) rewindRun(r *run, firstFailed uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if r.failed, r.firstFailed = true, firstFailed; r.left {
+		return
+	}
 	old := r.pos
 	old.rewound, old.tried = true, math.MaxUint64 // a hand-over must not wait for these messages
 	if k.leaving[old.partition] == old {
@@ -140,5 +154,22 @@ func (k *Consumer) rewindRun(r *run) {
 		p.after = &run{committed: r.committed, next: r.next}
 	} else {
 		p.next, p.known, p.sought = r.next, true, true
+	}
+}
+
+// transferRetry applies the result of [Consumer.Retry] to the successor of a position that was rewound while the loop had its message.
+// Without again the message went to the dead-letter topic, so the successor only has to read the committed offset once more.
+func (k *Consumer) transferRetry(old *position, m *Received, again bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	p := k.positions[old.partition]
+	if !old.rewound || p == nil {
+		return
+	}
+	if p.life++; !again {
+		return
+	}
+	if p.due = old.due; m.run.failedAt(m.Offset) {
+		p.attempts, p.retried = old.attempts, m.Offset
 	}
 }

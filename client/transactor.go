@@ -73,7 +73,7 @@ func (t *Transactor) initProducer(ctx context.Context, current *wire.Transaction
 	case errors.Is(err, wire.ErrInvalidCommand), errors.Is(err, wire.ErrFeatureUnavailable), errors.Is(err, ErrNotFound): // 404 over HTTP
 		return fmt.Errorf("transactions require Whippet 0.3 or later on all nodes: %w", wire.ErrFeatureUnavailable)
 	case errors.Is(err, wire.ErrUnauthorized):
-		return fmt.Errorf("the id belongs to another user: %w", err)
+		return fmt.Errorf("the id belongs to another user, or this client's user has been deleted: %w", err)
 	case err != nil:
 		return err
 	}
@@ -92,19 +92,19 @@ func (t *Transactor) initProducer(ctx context.Context, current *wire.Transaction
 }
 
 // Do calls fn once, and commits the sends and offsets that it has added to tx: all of them or none. Nothing is sent while fn runs, so
-// it may take any time. If it returns an error, Do returns that error and does nothing else. A transaction must fit into one request,
+// it may take any time. If it returns an error, Do sends nothing and returns that error. A transaction must fit into one request,
 // 64 MiB by default. Its messages become visible in each partition separately, normally before Do returns.
 //
 // Do retries transient failures until ctx is done or for Options.RequestTimeout, and never commits twice. [ErrOutcomeUnknown] means that
 // the transaction may have been committed; see [Transactor.Resolve]. After any other error it has not been and never will be. These
 // include [ErrConflict], [ErrFenced] and the errors of [Client.Send].
 //
-// If the commit fails or its outcome is unknown, the partitions that were passed to [Tx.Commit] are rewound: their consumer redelivers all
-// messages after the committed offset. So a processing loop can log the error and continue, and no message is skipped or duplicated.
+// After any error, and if fn panics, the partitions that were passed to [Tx.Commit] are rewound: their consumer redelivers all messages
+// after the committed offset. So a processing loop can log the error and continue, and no message is skipped or duplicated, provided that
+// fn calls Commit before anything that can fail. [Consumer.Retry] adds a backoff and a dead-letter topic for a message that keeps failing.
 func (t *Transactor) Do(ctx context.Context, fn func(tx *Tx) error) error {
 	tx := &Tx{t: t, ctx: ctx}
-	err := fn(tx)
-	tx.done = true
+	err := tx.collect(fn)
 	if err != nil {
 		return err
 	}
@@ -119,15 +119,12 @@ func (t *Transactor) Do(ctx context.Context, fn func(tx *Tx) error) error {
 			}
 		}
 	}
-	for _, o := range tx.offsets {
-		if err == nil {
-			o.k.advanceRun(o.run, o.last)
-		} else {
-			o.k.rewindRun(o.run)
-		}
-	}
 	if err != nil {
+		tx.rewind()
 		return fmt.Errorf("transaction of %q: %w", t.id, err)
+	}
+	for _, o := range tx.offsets {
+		o.k.advanceRun(o.run, o.last)
 	}
 	return nil
 }

@@ -154,6 +154,7 @@ func TestTransactorCommitsAllOrNothing(t *testing.T) {
 		_, err := r.ConsumerOffset(r.ctx, beyond.Consumer, "s", "in", 0)
 		r.fails(err, client.ErrNotFound)
 
+		first = r.take(k, "a")[0]
 		r.must(r.tr.Do(r.ctx, func(tx *client.Tx) error { fill(tx); return nil }))
 		r.has("t", "0", "1", "2")
 		r.has("out", large, "old", "new")

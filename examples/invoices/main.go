@@ -51,9 +51,9 @@ func run(ctx context.Context, instance string) error {
 			continue
 		}
 		err := t.Do(ctx, func(tx *client.Tx) error {
+			tx.Commit(orders, order) // first, so that any failure redelivers the order
 			tx.Send("shop", "invoices", client.Message{Payload: fmt.Appendf(nil, "invoice for %s", order.Payload)})
 			tx.Send("shop", "ledger", client.Message{Payload: fmt.Appendf(nil, "sold %s", order.Payload)})
-			tx.Commit(orders, order)
 			return nil
 		})
 		switch {
