@@ -28,6 +28,9 @@ func (l *kafkaLatencies) read() (used []CommandLatency) {
 	return used
 }
 
+// CountFetchSessions adds n to the number of open fetch sessions.
+func (b *Broker) CountFetchSessions(n int64) { b.meters.fetchSessions.Add(n) }
+
 // CountDelivered adds the records of a Fetch response to the node's metrics.
 func (k *KafkaConn) CountDelivered(records uint32, bytes int) {
 	k.c.b.meters.delivered.add(k.c.id, records, bytes)

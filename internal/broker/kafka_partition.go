@@ -110,6 +110,17 @@ func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
 	a.c.b.parking.await(ctx, ends)
 }
 
+// AwaitSignal is AwaitRecords for a fetch whose subscriptions send to signal.
+func (a *KafkaAccess) AwaitSignal(ctx context.Context, signal <-chan struct{}) {
+	subscribed := &a.c.b.parking.subscribed
+	subscribed.Add(1)
+	defer subscribed.Add(-1)
+	select {
+	case <-signal:
+	case <-ctx.Done():
+	}
+}
+
 // Leader returns the partition's leader.
 func (p KafkaPartition) Leader() KafkaLeader { return kafkaLeader(p.part) }
 
@@ -164,6 +175,16 @@ func (p KafkaPartition) Fetch(offset uint64, maxBytes int, level store.Isolation
 		return wire.ErrTransientNotAccepted
 	}
 	return local.Fetch(p.c.ctx, p.Topic, offset, maxBytes, level, p.c.budget, out)
+}
+
+// Subscribe is [store.Partition.Subscribe].
+func (p KafkaPartition) Subscribe(s *store.Subscription) error {
+	local := p.part.Local()
+	if local == nil {
+		return wire.ErrTransientNotAccepted
+	}
+	local.Subscribe(s)
+	return nil
 }
 
 // ListOffsets is [store.Partition.ListOffsets].

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/memory"
@@ -20,6 +21,7 @@ type meters struct {
 	codes               []wire.Code // ascending
 	took                []metrics.Histogram
 	kafka               kafkaLatencies
+	fetchSessions       atomic.Int64
 	compression         compressionMeters
 }
 
@@ -56,7 +58,8 @@ type NodeMetrics struct {
 	Memory              *memory.Accounts
 	Held, Parked        int // requests that wait for a primary or are on their way to one, and polls that wait for messages
 	LeadsMetadata       bool
-	Sessions            int // of connections to this node
+	Sessions            int   // of connections to this node
+	FetchSessions       int64 // of Kafka consumers
 	Refused             uint64
 }
 
@@ -75,7 +78,7 @@ func (b *Broker) Metrics() NodeMetrics {
 	f := NodeMetrics{
 		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
-		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(),
+		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/group"
@@ -85,6 +86,8 @@ type parking struct {
 	nudged  chan struct{}          // capacity 1
 	arrived func(*store.Partition) // watches the local replicas of the partitions in waiting
 
+	subscribed atomic.Int64 // Kafka fetches that wait for the subscriptions of their session instead
+
 	mu      sync.Mutex // guards the sets of connections, too
 	due     dueHeap
 	waiting map[group.ID]parkedSet
@@ -127,11 +130,11 @@ func (k *parking) parkWatch(end store.End, done func()) bool {
 	return parked || passed
 }
 
-// len returns the number of waiters.
+// len returns the number of waiting reads.
 func (k *parking) len() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return len(k.due)
+	return len(k.due) + int(k.subscribed.Load())
 }
 
 // deadline returns the deadline of a wait that begins now.

@@ -25,6 +25,7 @@ const (
 	Groups
 	Listings
 	Compression
+	Fetches
 
 	accounts
 )
@@ -69,7 +70,7 @@ var table = [accounts]row{
 		"new data is dropped and retransmitted"},
 	Links: {"links", 5, peer, 64 << 20, "outgoing data for another node",
 		"replication data is dropped and retransmitted; requests wait for their primary"},
-	Cache: {"cache", 7, shard, 32 << 20, "recent messages", "the oldest are evicted, and read from disk when needed"},
+	Cache: {"cache", 6, shard, 32 << 20, "recent messages", "the oldest are evicted, and read from disk when needed"},
 	Indexes: {"indexes", 2, node, 64 << 20, "indexes of sealed segments",
 		"the least recently used are evicted, and read from disk when needed"},
 	Passwords: {"passwords", 5, node, 512 << 20, "password hashes being computed, 19 MiB each; one always runs",
@@ -84,6 +85,8 @@ var table = [accounts]row{
 		"requests wait 30 s, and then their connection is closed"},
 	Compression: {"compression", 1, node, 256 << 20, "batches that are being compressed or decompressed on arrival",
 		"sends wait 5 s and are rejected with error 58"},
+	Fetches: {"fetches", 1, node, 256 << 20, "Kafka fetch sessions; one user can use three quarters of what is free",
+		"consumers get no session, and name all their partitions in each request"},
 }
 
 // Account counts the bytes of one kind against a size. Its methods may be called from any goroutine.

@@ -53,6 +53,7 @@ func (p *Replica) Apply(e record.Entry, rs []replica.Request) error {
 			}
 		}
 		p.publish()
+		p.notifyProgress()
 		return nil
 	case record.KindTerm, record.KindConfChange:
 		return nil // the host's own

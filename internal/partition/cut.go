@@ -123,9 +123,7 @@ func (p *Replica) applyTrim(e record.Entry, body []byte, rs []replica.Request) e
 			log.Trim(p.state.generation, keep)
 		}
 		p.setImage(p.state.image.trim(keep))
-		if p.state.transactions != nil {
-			p.notifyProgress() // the stable offset may have risen with the log start
-		}
+		p.notifyProgress() // the log start has risen, and the stable offset may have
 	}
 	completeCuts(e, rs)
 	return nil
@@ -157,6 +155,7 @@ func (p *Replica) applyPurge(e record.Entry, body []byte, rs []replica.Request) 
 	if log := p.log.Load(); log != nil {
 		log.PurgeApplied(e.Index) // before next grows again: see readConsistently
 	}
+	p.notifyProgress()
 	completeCuts(e, rs)
 	return nil
 }

@@ -64,7 +64,7 @@ type Config struct {
 	// OnRetentionDue is called on the primary when Due may return something: it has become the primary, a segment was sealed, or the
 	// partition has grown (ReportGrowth).
 	OnRetentionDue func()
-	// OnProgress is called when there may be more to read, and when this node becomes or ceases to be the primary.
+	// OnProgress is called when there may be more to read or the log start has moved, and when this node becomes or ceases to be the primary.
 	OnProgress func()
 	// OnSuperseded is called for each request that is refused because an older transaction of its producer has no marker.
 	OnSuperseded func()

@@ -27,6 +27,7 @@ type Partition struct {
 	urgentOnce sync.Once
 
 	watcher       atomic.Pointer[func(*Partition)]
+	subscriptions subscriptions
 	readIndex     readIndexBatch
 	fresh         freshness
 	times         recordTimes
@@ -98,6 +99,7 @@ func (p *Partition) Flush(ctx context.Context, index uint64) wire.ErrorCode {
 func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
 
 func (p *Partition) notifyWatcher() {
+	p.subscriptions.notify()
 	if p.watcher.Load() == nil {
 		return
 	}

@@ -125,6 +125,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 	out.gauge("whippet_held_requests", "Requests waiting for a primary or being forwarded to one.", float64(f.Held))
 	out.gauge("whippet_waiting_polls", "Long polls waiting for messages.", float64(f.Parked))
+	out.gauge("whippet_kafka_fetch_sessions", "Open fetch sessions of Kafka consumers.", float64(f.FetchSessions))
 	out.gauge("whippet_sessions", "Authenticated connections to this node.", float64(f.Sessions))
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
 

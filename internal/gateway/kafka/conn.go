@@ -71,10 +71,11 @@ type conn struct {
 	queued   atomic.Int32 // exchanges that the writer has not finished with
 	requests requestMemory
 
-	carriesData atomic.Bool // it has sent a Produce or Fetch request
-	librdkafka  atomic.Bool // its ApiVersions request named that library
-	unknown     unknownProducers
-	grants      grantCache
+	carriesData  atomic.Bool // it has sent a Produce or Fetch request
+	librdkafka   atomic.Bool // its ApiVersions request named that library
+	unknown      unknownProducers
+	grants       grantCache
+	fetchSession sessionSlot
 
 	// Owned by the reader.
 	in           *bufio.Reader
@@ -112,6 +113,8 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	c.authDeadline = time.Now().Add(g.cfg.HandshakeTimeout)
 	c.client = g.cfg.Broker.ConnectKafka(c.remote)
 	c.requests.account, c.requests.waits, c.requests.user = &g.cfg.Memory[memory.Requests], g.waits, c.client.User
+	c.fetchSession.g, c.fetchSession.user = g, c.client.User
+	defer c.fetchSession.close()
 
 	var stopReading context.CancelFunc
 	c.ctx, c.abort = context.WithCancel(aborted)

@@ -62,6 +62,7 @@ const (
 	codeNonEmptyGroup               = 68
 	codeGroupIDNotFound             = 69
 	codeFetchSessionIDNotFound      = 70
+	codeInvalidFetchSessionEpoch    = 71
 	codeFencedLeaderEpoch           = 74
 	codeUnknownLeaderEpoch          = 75
 	codeMemberIDRequired            = 79

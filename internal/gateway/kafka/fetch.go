@@ -37,11 +37,17 @@ const (
 type fetchRound struct {
 	resp  *kmsg.FetchResponse
 	level store.Isolation
+	limit int         // of read
 	count uint32      // of the records
 	size  int         // of the records
 	read  int         // size, plus what was read and did not fit; the response's limit bounds this work too
 	ready bool        // waiting would not help: a partition has an error, or more records than fit
-	ends  []store.End // what a long poll waits for
+	ends  []store.End // what a long poll without a session waits for
+}
+
+func newFetchRound(req *kmsg.FetchRequest) fetchRound {
+	resp := req.ResponseKind().(*kmsg.FetchResponse)
+	return fetchRound{resp: resp, level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes))}
 }
 
 type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
@@ -57,7 +63,14 @@ func isolationOf(level int8) store.Isolation {
 // startFetch drops the parts of a request that are not used, so that a long poll retains only its topics and partitions.
 func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 	size := fetchEntrySize
-	req.ForgottenTopics, req.Rack, req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = nil, "", nil, kmsg.Tags{}, kmsg.Tags{}
+	req.Rack, req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = "", nil, kmsg.Tags{}, kmsg.Tags{}
+	if req.SessionEpoch == epochOpensSession || req.SessionEpoch == epochWithoutSession {
+		req.ForgottenTopics = nil
+	}
+	for i := range req.ForgottenTopics {
+		t := &req.ForgottenTopics[i]
+		t.UnknownTags, size = kmsg.Tags{}, size+fetchEntrySize+len(t.Topic)+4*len(t.Partitions)
+	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		t.UnknownTags, size = kmsg.Tags{}, size+len(t.Topic)+(1+len(t.Partitions))*fetchEntrySize
@@ -75,22 +88,34 @@ func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 	}
 }
 
-// fetch declines fetch sessions: every response has session id 0, and clients then send complete requests.
+// fetch answers a request, with the connection's fetch session if it uses one.
 //
-// A long poll runs in rounds. Each round reads all partitions again, with current permissions, and its records are released before the
+// A long poll runs in rounds. Each round reads the partitions again, with current permissions, and its records are released before the
 // wait, so an idle consumer holds nothing of the polls account. The round after the timeout is returned whatever its size.
 func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Response {
 	c.carriesData.Store(true)
-	if req.SessionEpoch > 0 {
+	session, code := c.fetchSession.acquire(req)
+	if code != 0 {
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
-		resp.ErrorCode = codeFetchSessionIDNotFound
+		resp.ErrorCode = code
 		return resp
+	}
+	if session != nil {
+		defer c.fetchSession.release()
 	}
 	ctx, cancel := context.WithTimeout(c.closing, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer cancel()
 	for {
-		round := c.readPartitions(access, req)
-		if round.ready || round.size >= int(req.MinBytes) || len(round.ends) == 0 || ctx.Err() != nil {
+		var round fetchRound
+		if session != nil {
+			round = c.readSession(access, req, session)
+		} else {
+			round = c.readPartitions(access, req)
+		}
+		if round.ready || round.size >= int(req.MinBytes) || ctx.Err() != nil {
+			if session != nil {
+				session.markReported()
+			}
 			c.client.CountDelivered(round.count, round.size)
 			return round.resp
 		}
@@ -99,7 +124,11 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 			clock.Sleep(ctx, minBytesPause)
 		}
 		if c.requests.beginWait(cancel) {
-			access.AwaitRecords(ctx, round.ends)
+			if session != nil {
+				access.AwaitSignal(ctx, session.wake)
+			} else {
+				access.AwaitRecords(ctx, round.ends)
+			}
 			c.requests.endWait()
 		} else {
 			// The connection holds too much memory to wait. The pause keeps the client from polling in a tight loop.
@@ -113,38 +142,58 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 // readPartitions builds a complete response. Its records stay in c.records, keyed by the address of each partition's entry, so the slices
 // of the response must not be reallocated afterwards.
 func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest) fetchRound {
-	round := fetchRound{resp: req.ResponseKind().(*kmsg.FetchResponse), level: isolationOf(req.IsolationLevel)}
+	round := newFetchRound(req)
 	round.resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		partitions := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
 		round.resp.Topics[i] = kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: partitions}
 		for j := range t.Partitions {
-			asked, out := &t.Partitions[j], &partitions[j]
-			out.Default()
-			out.Partition, out.HighWatermark = asked.Partition, -1
-			p, err := c.ledPartition(access, t.Topic, asked.Partition, asked.CurrentLeaderEpoch)
-			if err == nil {
-				err = c.readPartition(&round, p, asked, int(min(req.MaxBytes, maxFetchBytes)), out)
-			}
-			out.ErrorCode, round.ready = codeOf(err), round.ready || err != nil
-			if req.Version < fetchHintsSince || out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
-				continue
-			}
-			if node, epoch, ok := c.otherLeader(p); ok {
-				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = node.ID, epoch
-			}
+			c.answerPartition(&round, access, t.Topic, &t.Partitions[j], nil, &partitions[j])
 		}
 	}
+	round.ready = round.ready || len(round.ends) == 0
 	return round
 }
 
-// readPartition adds one partition's records to a response that may have maxBytes. The response's first batch may exceed all limits, so
-// that a consumer always makes progress.
+// answerPartition fills in the entry of one partition. Unless it gets an error, a long poll learns of its next change through the
+// subscription, or without one through round.ends.
+func (c *conn) answerPartition(
+	round *fetchRound, access *broker.KafkaAccess, topic string, asked *kmsg.FetchRequestTopicPartition, subscription *store.Subscription,
+	out *kmsg.FetchResponseTopicPartition,
+) {
+	out.Default()
+	out.Partition, out.HighWatermark = asked.Partition, -1
+	p, err := c.ledPartition(access, topic, asked.Partition, asked.CurrentLeaderEpoch)
+	if err == nil && subscription != nil {
+		err = p.Subscribe(subscription)
+	}
+	if err == nil {
+		err = c.readPartition(round, p, asked, out)
+	}
+	out.ErrorCode, round.ready = codeOf(err), round.ready || err != nil
+	if round.resp.Version < fetchHintsSince || out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
+		return
+	}
+	if node, epoch, ok := c.otherLeader(p); ok {
+		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = node.ID, epoch
+	}
+}
+
+// readableEnd returns the offset up to which a consumer can read a partition.
+func readableEnd(p *kmsg.FetchResponseTopicPartition, level store.Isolation) int64 {
+	if level == store.ReadCommitted {
+		return p.LastStableOffset
+	}
+	return p.HighWatermark
+}
+
+// readPartition adds one partition's records to a response. The response's first batch may exceed all limits, so that a consumer always
+// makes progress.
 func (c *conn) readPartition(
-	round *fetchRound, p broker.KafkaPartition, asked *kmsg.FetchRequestTopicPartition, maxBytes int, out *kmsg.FetchResponseTopicPartition,
+	round *fetchRound, p broker.KafkaPartition, asked *kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
 ) error {
 	account := &c.g.cfg.Memory[memory.Polls]
-	limit := min(int(asked.PartitionMaxBytes), maxBytes-round.read)
+	limit := min(int(asked.PartitionMaxBytes), round.limit-round.read)
 	if round.size == 0 {
 		limit = max(limit, 1)
 	} else if account.Used() > account.Size/2 {
@@ -161,9 +210,9 @@ func (c *conn) readPartition(
 	}
 	out.HighWatermark, out.LogStartOffset = int64(fetched.HighWatermark), int64(fetched.LogStart)
 	out.LastStableOffset = int64(fetched.LastStable)
-	readable := out.HighWatermark
+	readable := readableEnd(out, round.level)
 	if round.level == store.ReadCommitted {
-		readable, out.AbortedTransactions = out.LastStableOffset, []abortedTransaction{}
+		out.AbortedTransactions = []abortedTransaction{}
 	}
 	if err == nil && round.resp.Version < fetchZstdSince {
 		err = c.g.decompressZstd(fetched, limit)
@@ -171,7 +220,9 @@ func (c *conn) readPartition(
 	if err != nil {
 		return err
 	}
-	round.ends, round.read = append(round.ends, fetched.End), round.read+fetched.Size
+	if round.read += fetched.Size; round.resp.SessionID == 0 {
+		round.ends = append(round.ends, fetched.End)
+	}
 	if fetched.Size == 0 || round.size > 0 && fetched.Size > limit {
 		// Nothing was read, or the batch does not fit. If records were left out, the consumer should get this response and fetch again.
 		round.ready = round.ready || round.size > 0 && asked.FetchOffset < readable

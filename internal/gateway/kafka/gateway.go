@@ -61,7 +61,9 @@ type Gateway struct {
 	apis      apiTable
 	warnings  *loglimit.Limit
 
-	waits *waitBudget
+	waits           *waitBudget
+	fetchSessions   *waitBudget // divides the fetches account among users
+	fetchSessionIDs atomic.Uint32
 
 	maxBatch      int           // limits a batch both as it is stored and unpacked
 	decompressing chan struct{} // a semaphore that bounds the memory of batch validation
@@ -83,6 +85,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	g.decompressing = make(chan struct{}, min(int64(runtime.GOMAXPROCS(0)), bodies/int64(2*g.maxBatch)))
 	g.searching = make(chan struct{}, maxTimeSearches)
 	g.waits = newWaitBudget(&cfg.Memory[memory.Requests])
+	g.fetchSessions = &waitBudget{free: cfg.Memory[memory.Fetches].Size, byUser: map[uint32]int64{}}
 	g.apis.measure(cfg.Broker)
 	// Shutdown has two stages: the end of g.ctx stops reading, and the end of aborted also drops the requests in progress.
 	aborted, abort := context.WithCancel(context.Background())

@@ -142,7 +142,7 @@ func (m *requestMemory) updateCharges() bool {
 	return true
 }
 
-// waitBudget limits how much of the requests account all waiting connections hold together.
+// waitBudget divides memory among users: the part of the requests account that waiting connections may hold, or the fetches account.
 type waitBudget struct {
 	mu     sync.Mutex
 	free   int64
