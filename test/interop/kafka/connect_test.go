@@ -129,7 +129,7 @@ func TestConnectExactlyOnce(t *testing.T) {
 	for _, name := range []string{"first", "second"} {
 		w := c.startWorker(t, "mirror", name, settings...)
 		w.createConnector(t, "source", map[string]string{
-			"connector.class": "FileStreamSource", "file": p.source, "topic": "file", "exactly.once.support": "required", "batch.size": "10",
+			"connector.class": "FileStreamSource", "file": p.source, "topic": "file", "exactly.once.support": "required",
 		})
 		p.appendLines(t)
 		p.awaitSourceOffset(t, w)

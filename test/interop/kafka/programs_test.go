@@ -30,9 +30,17 @@ func check(t *testing.T, err error) {
 	}
 }
 
+// waitLimit is patience, but ends before the test binary's timeout. That one panics without cleanups, and would leave the nodes running.
+func waitLimit(t *testing.T) time.Duration {
+	if end, limited := t.Deadline(); limited {
+		return min(patience, time.Until(end)-20*time.Second)
+	}
+	return patience
+}
+
 // deadline returns the context of one wait.
 func deadline(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit(t))
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -41,7 +49,7 @@ func deadline(t *testing.T) context.Context {
 func eventually(t *testing.T, what string, try func(context.Context) error) {
 	t.Helper()
 	poller := testwait.Poller{MinPause: 200 * time.Millisecond, MaxPause: 200 * time.Millisecond}
-	if err := poller.Until(t.Context(), patience, what, try); err != nil {
+	if err := poller.Until(t.Context(), waitLimit(t), what, try); err != nil {
 		t.Fatal(err)
 	}
 }
