@@ -11,6 +11,7 @@ import (
 )
 
 // The sink's task reports its data files on a control topic, in a transaction with the offsets of their records.
+// It does not load on Connect 4.4.0, which has moved the class AppInfoParser.
 func TestIceberg(t *testing.T) {
 	c := startWhippet(t, 3)
 	c.createTopic(t, "events", partitions)
@@ -18,7 +19,7 @@ func TestIceberg(t *testing.T) {
 	plugins, warehouse := t.TempDir(), t.TempDir()
 	check(t, os.Symlink(installed(t, "iceberg"), filepath.Join(plugins, "iceberg")))
 	scan := ownJava(t, "iceberg", "IcebergScan", filepath.Join(warehouse, "shop", "events"))
-	w := c.startWorker(t, "kafka", "worker", "plugin.path="+plugins, "key.converter=org.apache.kafka.connect.storage.StringConverter",
+	w := c.startWorker(t, "mirror", "worker", "plugin.path="+plugins, "key.converter=org.apache.kafka.connect.storage.StringConverter",
 		"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=false")
 	w.createConnector(t, "lake", map[string]string{
 		"connector.class": "org.apache.iceberg.connect.IcebergSinkConnector", "topics": "events", "iceberg.tables": "shop.events",
