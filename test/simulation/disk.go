@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
@@ -114,6 +115,40 @@ func listFiles(disk *vfs.Mem, dir string) (files []string) {
 		}
 	}
 	return files
+}
+
+// detectableTruncation returns the size below which a node can tell that a segment has been truncated. The end of a log that no checkpoint
+// covers looks like a torn write, and a node that stops before its replicas have started writes no checkpoint.
+func detectableTruncation(disk *vfs.Mem, file string, size int64) (limit int64) {
+	dir := path.Dir(path.Dir(file))
+	checkpoint, current := newestCheckpoint(disk, dir), ""
+	_ = segment.Dump(disk, dir, func(item segment.DumpItem) error { // what it cannot read is corrupt anyway
+		switch item := item.(type) {
+		case *segment.DumpSegment:
+			if current == file {
+				limit = size // the next segment's header reveals it
+			}
+			current = path.Join(dir, item.File)
+		case *segment.DumpRecord:
+			if current == file && item.Index <= checkpoint {
+				limit = item.Position + item.Bytes
+			}
+		}
+		return nil
+	})
+	return limit
+}
+
+// newestCheckpoint returns the index of the newest checkpoint in a group's directory, or 0.
+func newestCheckpoint(disk *vfs.Mem, dir string) (newest uint64) {
+	entries, _ := disk.List(dir)
+	for _, e := range entries {
+		var index uint64
+		if _, err := fmt.Sscanf(e.Name, "state-%d", &index); err == nil && e.Name == segment.CheckpointName(index) {
+			newest = max(newest, index)
+		}
+	}
+	return newest
 }
 
 // replicaDirs returns the directories of the plan's partitions on the node's disk.

@@ -158,6 +158,13 @@ func (s *step) corrupt(file, how string) {
 			return
 		}
 		at := s.rng.Int64N(info.Size)
+		if how == "truncation" && path.Ext(file) == ".log" {
+			limit := detectableTruncation(disk, file, info.Size)
+			if limit == 0 {
+				return
+			}
+			at %= limit
+		}
 		s.log(n.name, "has a %s at byte %d of %d in %s", how, at, info.Size, file)
 		switch how {
 		case "flipped bit":

@@ -11,6 +11,9 @@ import (
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
+// committedSnapshot is the subdirectory of a replica from which a snapshot's files move into place.
+const committedSnapshot = "/incoming-complete"
+
 // watchDisposal runs before a file operation. If that takes messages which no disk of the cluster has otherwise, it tells the model.
 func (n *node) watchDisposal(op vfs.Op) {
 	destroys := op.Kind == vfs.OpRemove || op.Kind == vfs.OpRename || op.Kind == vfs.OpTruncate
@@ -19,7 +22,8 @@ func (n *node) watchDisposal(op vfs.Op) {
 	}
 	for dir, p := range n.replicaDirs() {
 		retention := n.w.topic(p.Topic).Cleanup == model.BySize && op.Kind != vfs.OpRename
-		if !isBelow(op.Name, dir) || retention || n.w.history.Resetting(p) {
+		installs := op.Kind == vfs.OpRename && path.Dir(path.Dir(op.Name)) == dir+committedSnapshot // the segment stays in the replica
+		if !isBelow(op.Name, dir) || retention || installs || n.w.history.Resetting(p) {
 			continue
 		}
 		taken, kept := map[uint64]bool{}, map[uint64]bool{}
@@ -73,7 +77,7 @@ func (w *world) dropCopied(offsets map[uint64]bool, p model.Partition, owner *no
 func (n *node) visitOffsets(replica string, visit func(file string, end int64, offset uint64)) error {
 	var disk *vfs.Mem
 	n.withDisk(func(d *vfs.Mem) { disk = d })
-	for _, dir := range []string{replica + "/incoming-complete", replica} { // in the direction in which files move
+	for _, dir := range []string{replica + committedSnapshot, replica} { // in the direction in which files move
 		if _, err := disk.Stat(dir); vfs.IsNotExist(err) {
 			continue
 		}
