@@ -22,6 +22,9 @@ type NodeCost struct {
 	Groups     int           // consumer groups before a third one; 0 leaves it out
 	Progress   io.Writer     // nil = none
 
+	TopicPartitions uint32 // how many of Partitions each topic has; at least 1
+	Kafka           bool   // Executable serves the Kafka protocol
+
 	rights float64 // see comparePermissions
 }
 
@@ -51,7 +54,10 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 	}
 	add("start", "start to first accepted request, empty directory", median(starts), 100, "ms", "100 ms")
 
-	own := &LocalServer{Executable: c.Executable, Parent: c.Dir}
+	own := c.server()
+	if c.Kafka {
+		own.Settings += kafkaSettings
+	}
 	defer func() {
 		if serr := own.Stop(); err == nil {
 			err = serr
@@ -76,11 +82,14 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 		}
 		// The targets are for 20,000 partitions, and grow in proportion.
 		n, scale := c.Partitions, max(1, float64(c.Partitions)/20_000)
+		note := func(name, what string, value float64, unit string) {
+			rows = append(rows, NodeRow{Name: name, What: what, Value: value, Unit: unit, Met: true})
+		}
 		addWritable := func(name, since string, w writable, most float64) {
 			add(name, since+" until the last of each topic takes a message", w.last.Seconds(), most, "s", fmt.Sprintf("%g s", most))
 			add(name+"-open", since+" until all are open", w.open.Seconds(), most, "s", fmt.Sprintf("%g s", most))
-			rows = append(rows, NodeRow{Name: name + "-all", What: since + " until each has taken one",
-				Value: w.all.Seconds(), Unit: "s", Met: true})
+			note(name+"-all", since+" until each has taken one", w.all.Seconds(), "s")
+			note(name+"-cpu", since+", CPU time until then", w.cpu, "s")
 		}
 		addWritable("partitions-create", fmt.Sprintf("creation of %d partitions", n), m.created, 5*scale)
 		addWritable("partitions-restart", "restart after kill -9", m.restarted, 3*scale)
@@ -88,6 +97,9 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 		add("partitions-cpu", fmt.Sprintf("CPU, %d idle partitions", n), 100*m.cores, scale, "% of a core", fmt.Sprintf("%g %% of a core", scale))
 		add("partitions-memory", fmt.Sprintf("memory of each of %d idle partitions", n),
 			max(m.resident-resident, 0)/float64(n)/1000, 10, "KB", "10 KB")
+		note("partitions-peak", "peak resident memory", m.peak/1e6, "MB")
+		note("partitions-poll", "one poll of each partition", m.polled.Seconds(), "s")
+		rows = append(rows, m.listings...)
 	}
 	if c.Segments > 0 {
 		d, err := c.timeRestart(ctx, c.fill)
@@ -119,9 +131,15 @@ func (c *NodeCost) Run(ctx context.Context) (rows []NodeRow, err error) {
 	return rows, nil
 }
 
+// server returns a node on a temporary directory. It leaves the default ports to other programs.
+func (c *NodeCost) server() *LocalServer {
+	settings := transports[HTTP].settings + transports[QUIC].settings + transports[WebSocket].settings
+	return &LocalServer{Executable: c.Executable, Parent: c.Dir, Settings: settings}
+}
+
 // timeStart starts a node on an empty directory.
 func (c *NodeCost) timeStart(ctx context.Context) (d time.Duration, err error) {
-	own := &LocalServer{Executable: c.Executable, Parent: c.Dir}
+	own := c.server()
 	defer func() {
 		if serr := own.Stop(); err == nil {
 			err = serr
@@ -178,7 +196,7 @@ func (c *NodeCost) watch(ctx context.Context, pid int) (resident, cores float64,
 
 // timeRestart fills a node, kills it without warning, and times its way back.
 func (c *NodeCost) timeRestart(ctx context.Context, fill func(context.Context, Target) (ready, error)) (d time.Duration, err error) {
-	own := &LocalServer{Executable: c.Executable, Parent: c.Dir}
+	own := c.server()
 	defer func() {
 		if serr := own.Stop(); err == nil {
 			err = serr

@@ -155,16 +155,20 @@ func (c *NodeCost) makeGroups(ctx context.Context, t Target) (ready, error) {
 	return c.lastTopic(ctx, t, topics-1)
 }
 
-func (c *NodeCost) makeUsersAndTopics(ctx context.Context, t Target, users, topics int) error {
-	err := c.make(ctx, t, "streams", (topics-1)/topicsOfStream+1, func(ctx context.Context, conn *client.Client, i int) error {
+// makeStreams creates the streams that place names for a number of topics.
+func (c *NodeCost) makeStreams(ctx context.Context, t Target, topics int) error {
+	return c.make(ctx, t, "streams", (topics-1)/topicsOfStream+1, func(ctx context.Context, conn *client.Client, i int) error {
 		stream, _ := place(i * topicsOfStream)
 		_, err := conn.CreateStream(ctx, stream)
 		return err
 	})
-	if err != nil {
+}
+
+func (c *NodeCost) makeUsersAndTopics(ctx context.Context, t Target, users, topics int) error {
+	if err := c.makeStreams(ctx, t, topics); err != nil {
 		return err
 	}
-	err = c.make(ctx, t, "users", users, func(ctx context.Context, conn *client.Client, i int) error {
+	err := c.make(ctx, t, "users", users, func(ctx context.Context, conn *client.Client, i int) error {
 		_, err := conn.CreateUser(ctx, wire.CreateUser{Username: fmt.Sprintf("user%d", i), Password: "secret", Status: wire.UserActive,
 			Permissions: &wire.Permissions{}})
 		return err

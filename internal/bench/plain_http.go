@@ -51,7 +51,11 @@ func (h *plainHTTP) post(ctx context.Context, path string, body any) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	q, err := http.NewRequestWithContext(ctx, http.MethodPost, h.base+path, bytes.NewReader(text))
+	return h.do(ctx, http.MethodPost, path, text)
+}
+
+func (h *plainHTTP) do(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	q, err := http.NewRequestWithContext(ctx, method, h.base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/bench"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // benchNodeCmd measures the resource usage of an idle node.
@@ -15,6 +16,7 @@ type benchNodeCmd struct {
 	Starts     int    `name:"starts" default:"5" placeholder:"N" help:"Number of times to start an empty node (${default})."`
 	Idle       string `name:"idle" default:"10s" placeholder:"TIME" help:"How long to observe an idle node (${default})."`
 	Partitions uint32 `name:"partitions" default:"1000" placeholder:"N" help:"Number of idle partitions; 0 skips the measurement (${default})."`
+	PerTopic   uint32 `name:"partitions-per-topic" default:"1000" placeholder:"N" help:"Number of those partitions in each topic, up to 1000 (${default})."`
 	Segments   string `name:"segments" default:"10GB" placeholder:"SIZE" help:"Number of messages in the crash recovery measurement; 0 skips it (${default})."`
 	Topics     int    `name:"topics" default:"10000" placeholder:"N" help:"Number of topics, with a tenth as many users, in the metadata recovery measurement; 0 skips it (${default})."`
 	Groups     int    `name:"groups" default:"10000" placeholder:"N" help:"Number of consumer groups in the group recovery measurement; 0 skips it (${default})."`
@@ -36,6 +38,9 @@ func (c *benchNodeCmd) Run(inv *invocation) error {
 	if c.Starts < 1 {
 		return badUsage("--starts must be 1 or more")
 	}
+	if c.PerTopic < 1 || c.PerTopic > wire.MaxPartitionsPerRequest {
+		return badUsage("--partitions-per-topic must be from 1 to %d", wire.MaxPartitionsPerRequest)
+	}
 	rounds, err := c.turns()
 	if err != nil {
 		return err
@@ -46,7 +51,8 @@ func (c *benchNodeCmd) Run(inv *invocation) error {
 	}
 	n := &bench.NodeCost{
 		Executable: exe, Dir: c.Data, Starts: c.Starts, Idle: time.Duration(idle) * time.Microsecond, Partitions: c.Partitions,
-		Segments: segments, Topics: c.Topics, Groups: c.Groups, Progress: inv.progress(),
+		Segments: segments, Topics: c.Topics, Groups: c.Groups, Progress: inv.progress(), TopicPartitions: c.PerTopic,
+		Kafka: c.Program == "", // the other build may be too old for it
 	}
 	if c.Program != "" {
 		return inv.compare("bench node", c.nodeFlags, rounds, nil, func(executable string) ([]bench.Metric, error) {
