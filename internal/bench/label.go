@@ -8,7 +8,7 @@ func label(name string) string { return rewording.Replace(name) }
 
 var rewording = strings.NewReplacer(
 	"their orderly stop", "graceful shutdown with these partitions",
-	"until the last of each topic takes a message", "until each topic's last partition accepts a send",
+	"until the last of each topic takes a message", "until every 1,000th partition accepts a send",
 	"until each has taken one", "until every partition has accepted a send",
 	"by one with rights for", "as a user with permissions on",
 	"÷ by root", "÷ as root",

@@ -24,7 +24,7 @@ type partitionsCost struct {
 
 // writable is how long it took until partitions had taken a message.
 type writable struct {
-	last time.Duration // the last one of each topic, or one in a thousand if topics are small
+	last time.Duration // one partition in a thousand: by default the last one of each topic
 	open time.Duration // all are available: the node has reported its statistics
 	all  time.Duration
 	cpu  float64 // seconds of the node, until all
@@ -97,7 +97,11 @@ func (c *NodeCost) makePartitions(ctx context.Context, t Target) error {
 	return c.make(ctx, t, what, topics, func(ctx context.Context, conn *client.Client, i int) error {
 		stream, topic := place(i)
 		n := min(c.Partitions-uint32(i)*c.TopicPartitions, c.TopicPartitions)
-		_, err := conn.CreateTopic(ctx, stream, topic, client.TopicConfig{Partitions: n})
+		const step = wire.MaxPartitionsPerRequest
+		_, err := conn.CreateTopic(ctx, stream, topic, client.TopicConfig{Partitions: min(n, step)})
+		for have := uint32(step); err == nil && have < n; have += step {
+			err = conn.CreatePartitions(ctx, stream, topic, min(n-have, step))
+		}
 		return err
 	})
 }

@@ -16,7 +16,7 @@ type benchNodeCmd struct {
 	Starts     int    `name:"starts" default:"5" placeholder:"N" help:"Number of times to start an empty node (${default})."`
 	Idle       string `name:"idle" default:"10s" placeholder:"TIME" help:"How long to observe an idle node (${default})."`
 	Partitions uint32 `name:"partitions" default:"1000" placeholder:"N" help:"Number of idle partitions; 0 skips the measurement (${default})."`
-	PerTopic   uint32 `name:"partitions-per-topic" default:"1000" placeholder:"N" help:"Number of those partitions in each topic, up to 1000 (${default})."`
+	PerTopic   uint32 `name:"partitions-per-topic" default:"1000" placeholder:"N" help:"Number of those partitions in each topic (${default})."`
 	Segments   string `name:"segments" default:"10GB" placeholder:"SIZE" help:"Number of messages in the crash recovery measurement; 0 skips it (${default})."`
 	Topics     int    `name:"topics" default:"10000" placeholder:"N" help:"Number of topics, with a tenth as many users, in the metadata recovery measurement; 0 skips it (${default})."`
 	Groups     int    `name:"groups" default:"10000" placeholder:"N" help:"Number of consumer groups in the group recovery measurement; 0 skips it (${default})."`
@@ -38,8 +38,8 @@ func (c *benchNodeCmd) Run(inv *invocation) error {
 	if c.Starts < 1 {
 		return badUsage("--starts must be 1 or more")
 	}
-	if c.PerTopic < 1 || c.PerTopic > wire.MaxPartitionsPerRequest {
-		return badUsage("--partitions-per-topic must be from 1 to %d", wire.MaxPartitionsPerRequest)
+	if c.PerTopic < 1 || c.PerTopic > wire.MaxPartitionsPerTopic {
+		return badUsage("--partitions-per-topic must be from 1 to %d", wire.MaxPartitionsPerTopic)
 	}
 	rounds, err := c.turns()
 	if err != nil {
