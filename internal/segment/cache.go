@@ -26,11 +26,18 @@ type Cache struct {
 	mu   sync.Mutex
 	runs []cacheRun // queue: runs[head:] is in use
 	head int
+	dead int // runs in use whose log is closed
+}
+
+// cacheOwner links the runs of a log to it, so that closing the log need not search the queue. Guarded by Cache.mu.
+type cacheOwner struct {
+	l    *Log // nil once it is closed
+	runs int  // in the queue
 }
 
 // cacheRun says that a log's entries up to an index may go.
 type cacheRun struct {
-	l     *Log
+	owner *cacheOwner
 	index uint64
 }
 
@@ -59,7 +66,10 @@ func (c *Cache) Stats() CacheStats {
 func (c *Cache) release(l *Log, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.runs); n > c.head && c.runs[n-1].l == l {
+	if l.cacheOwner == nil {
+		l.cacheOwner = &cacheOwner{l: l}
+	}
+	if n := len(c.runs); n > c.head && c.runs[n-1].owner == l.cacheOwner {
 		c.runs[n-1].index = index
 		return
 	}
@@ -71,14 +81,27 @@ func (c *Cache) release(l *Log, index uint64) {
 	if len(c.runs) == cap(c.runs) {
 		// Logs that lose their readers evict their own entries, so reclaim may never come to remove their runs. Growing by as much as
 		// remains keeps the cost constant per run.
-		c.runs, c.head = slices.DeleteFunc(c.runs, cacheRun.done), 0
+		c.dropDoneRuns()
 		c.runs = slices.Grow(c.runs, len(c.runs))
 	}
-	c.runs = append(c.runs, cacheRun{l, index})
+	c.runs = append(c.runs, cacheRun{l.cacheOwner, index})
+	c.count(l.cacheOwner, 1)
 }
 
-// done reports whether the run has been taken from the queue, or its entries have left the memory.
-func (r cacheRun) done() bool { return r.l == nil || r.index <= r.l.bypassed.Load() }
+// dropDoneRuns removes the runs that have been taken from the queue, or whose entries have left the memory. It requires c.mu.
+func (c *Cache) dropDoneRuns() {
+	c.runs = slices.DeleteFunc(c.runs, func(r cacheRun) bool {
+		if r.owner == nil {
+			return true
+		}
+		done := r.owner.l == nil || r.index <= r.owner.l.bypassed.Load()
+		if done {
+			c.count(r.owner, -1)
+		}
+		return done
+	})
+	c.head = 0
+}
 
 // noteRead records that the log has a reader. Checking first spares concurrent readers a write to shared memory.
 func (l *Log) noteRead() {
@@ -103,12 +126,25 @@ func (l *Log) unread() bool {
 	return !l.read.Load() && l.o.Cache.appended.Load()-l.unreadSince > l.o.Cache.limit
 }
 
-// forget takes a log that was closed out of the queue, which would keep it in memory.
+// count records that n runs of an owner have entered the queue, or left it if n is negative. It requires c.mu.
+func (c *Cache) count(o *cacheOwner, n int) {
+	if o.runs += n; o.l == nil {
+		c.dead += n
+	}
+}
+
+// forget unlinks a closed log from the queue, which would keep it in memory. Its runs are removed once half of the queue is dead, so
+// closing all logs takes linear time.
 func (c *Cache) forget(l *Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.runs = slices.DeleteFunc(c.runs[c.head:], func(r cacheRun) bool { return r.l == l })
-	c.head = 0
+	if l.cacheOwner == nil {
+		return
+	}
+	l.cacheOwner.l = nil
+	if c.dead += l.cacheOwner.runs; 2*c.dead >= len(c.runs)-c.head {
+		c.dropDoneRuns()
+	}
 }
 
 // reclaim evicts until the limit holds or nothing more may go. No log's lock is
@@ -128,9 +164,12 @@ func (c *Cache) reclaim() {
 		run := c.runs[c.head]
 		c.runs[c.head] = cacheRun{}
 		c.head++
+		c.count(run.owner, -1)
+		l := run.owner.l
 		c.mu.Unlock()
-		if more := run.l.evict(run.index, excess); more {
+		if l != nil && l.evict(run.index, excess) {
 			c.mu.Lock()
+			c.count(run.owner, 1)
 			if c.head > 0 {
 				c.head--
 				c.runs[c.head] = run

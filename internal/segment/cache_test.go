@@ -34,9 +34,12 @@ func TestCacheForgetsClosedLogs(t *testing.T) {
 		}
 	}
 	for _, run := range c.runs[c.head:] {
-		if run.l != stays {
+		if run.owner.l != stays && run.owner.l != nil {
 			t.Fatal("a closed log is still queued")
 		}
+	}
+	if live := stays.cacheOwner.runs; len(c.runs)-c.head > 2*live {
+		t.Errorf("%d runs are queued, of which %d are live", len(c.runs)-c.head, live)
 	}
 	if len(c.runs) == 0 || c.runs[len(c.runs)-1].index != stays.LastIndex() {
 		t.Error("the open log is not queued any more")
@@ -46,5 +49,38 @@ func TestCacheForgetsClosedLogs(t *testing.T) {
 	}
 	if left := c.Stats().Bytes; left != 0 || len(c.runs) != 0 {
 		t.Errorf("%d bytes left, %d times queued", left, len(c.runs))
+	}
+}
+
+// Closing a log must not search the queue: a shutdown would take quadratic time. Only a search changes the queue's length.
+func TestClosingAllLogsVisitsTheQueueFewTimes(t *testing.T) {
+	c, logs := NewCache(1<<20), make([]Log, 2000)
+	for index := range uint64(3) {
+		for i := range logs {
+			c.release(&logs[i], index+1)
+		}
+	}
+	queued, visited := len(c.runs), 0
+	for i := range logs {
+		before := len(c.runs)
+		if c.forget(&logs[i]); len(c.runs) != before {
+			visited += before
+		}
+	}
+	if visited > 2*queued || len(c.runs) != 0 {
+		t.Errorf("%d visits of %d runs, %d left", visited, queued, len(c.runs))
+	}
+}
+
+func TestEvictionSkipsClosedLogs(t *testing.T) {
+	c, logs := NewCache(0), make([]Log, 3)
+	for i := range logs {
+		logs[i].o.Cache = c
+		c.release(&logs[i], 1)
+	}
+	c.forget(&logs[1])
+	c.used.Store(1)
+	if c.reclaim(); len(c.runs) != 0 || c.dead != 0 || logs[0].cacheOwner.runs != 0 {
+		t.Errorf("%d runs left, %d counted as dead", len(c.runs), c.dead)
 	}
 }

@@ -221,7 +221,8 @@ type Log struct {
 	// Owner only.
 	unreadSince        int64 // Cache.appended at the first append after the last read
 	committed, applied uint64
-	evictable          uint64 // told to the cache
+	evictable          uint64      // told to the cache
+	cacheOwner         *cacheOwner // guarded by Cache.mu
 	checkpointed       uint64
 	appended           uint64
 }
