@@ -135,8 +135,10 @@ func (a *Actions) compareChanges(cat *metadata.Catalog, have Inventory) {
 		}
 	}
 	a.Start, a.Changed = sortedSet(a.Start, byName), sortedSet(a.Changed, byName)
-	a.Stop = sortedSet(a.Stop, func(x, y Incarnation) int { return cmp.Compare(x.Group(), y.Group()) })
+	a.Stop = sortedSet(a.Stop, byGroup)
 }
+
+func byGroup(x, y Incarnation) int { return cmp.Compare(x.Group(), y.Group()) }
 
 func byName(x, y Incarnation) int {
 	return cmp.Or(cmp.Compare(x.Stream, y.Stream), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))

@@ -109,11 +109,30 @@ func (s *Store) pruneDirs(dir string) {
 	s.durableParent = ""
 	top := path.Join(s.cfg.Dir, StreamsDir)
 	for up := dir; up != top && strings.HasPrefix(up, top); up = path.Dir(up) {
-		entries, err := s.cfg.FS.List(up)
-		if !vfs.IsNotExist(err) && (err != nil || len(entries) > 0 || s.cfg.FS.Remove(up) != nil) {
+		if !s.removeIfEmpty(up) {
 			break
 		}
 	}
+}
+
+// removeIfEmpty reports whether dir is gone. It lists dir only if the entry that it remembers has disappeared: a listing for each deleted
+// partition would make deleting a large topic or stream quadratic. It requires s.dirs.
+func (s *Store) removeIfEmpty(dir string) bool {
+	if name, known := s.occupants[dir]; known {
+		if _, err := s.cfg.FS.Stat(path.Join(dir, name)); err == nil {
+			return false
+		}
+		delete(s.occupants, dir)
+	}
+	entries, err := s.cfg.FS.List(dir)
+	if len(entries) > 0 {
+		if s.occupants == nil {
+			s.occupants = map[string]string{}
+		}
+		s.occupants[dir] = entries[len(entries)-1].Name // replicas are deleted in ascending order
+		return false
+	}
+	return vfs.IsNotExist(err) || err == nil && s.cfg.FS.Remove(dir) == nil
 }
 
 // forget drops the votes of a group that a current catalog has not assigned to this node, unless it has been assigned again since.

@@ -89,21 +89,16 @@ func (s *Store) reconcile() (retry bool) {
 		}
 		return 0, false
 	}}
-	for r := range s.starting {
-		have.Unreconciled = append(have.Unreconciled, r.incarnation)
-		switch {
-		case !current:
-		case r.Running():
-			delete(s.starting, r)
-		case !r.Failed():
-		case time.Now().Before(r.retryAt):
-			retry = true
-		default:
-			restart[r.id] = true
-			delete(s.starting, r)
-		}
-	}
 	if current {
+		for r := range s.unreconciled {
+			have.Unreconciled = append(have.Unreconciled, r.incarnation)
+			restart[r.id] = r.Failed() && !time.Now().Before(r.retryAt)
+			if r.Failed() && !restart[r.id] {
+				retry = true
+			} else {
+				delete(s.unreconciled, r)
+			}
+		}
 		s.reconciled = cat
 	}
 	s.execute(cat, Diff(cat, have))
@@ -119,12 +114,16 @@ func (s *Store) execute(cat *metadata.Catalog, actions Actions) {
 	for _, i := range actions.Stop {
 		s.stopReplica(s.replica(i.Group()))
 	}
+	// A shard lists its groups by id, and inserts in constant time only at the end.
+	slices.SortFunc(actions.Start, byGroup)
 	for _, i := range actions.Start {
 		if i.IsPartition() {
 			s.addPartition(cat, i.GroupRef)
 		} else {
 			s.addCoordinator(cat, i.GroupRef)
 		}
+		// Later changes of its topic are compared anyway. Otherwise each new topic would cost a visit of all queued starts.
+		delete(s.unreconciled, s.replica(i.Group()))
 	}
 	for _, i := range actions.Changed {
 		s.assign(cat, s.replica(i.Group()))
@@ -143,7 +142,7 @@ func (s *Store) register(r *Replica, cat *metadata.Catalog, ref metadata.GroupRe
 		if previous := s.stopping[r.id]; previous != nil {
 			r.predecessor = previous.removed
 		}
-		s.starting[r] = struct{}{}
+		s.unreconciled[r] = struct{}{}
 	}
 	return assigned
 }
@@ -213,6 +212,9 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err != nil && s.replica(r.id) == r {
+		s.unreconciled[r] = struct{}{}
+	}
 	s.assign(s.Catalog(), r) // reconcile has skipped the changes during the start
 }
 
@@ -267,7 +269,7 @@ func (s *Store) stopReplica(r *Replica) {
 	part := s.parts[r.id]
 	delete(s.parts, r.id)
 	delete(s.coordinators, r.id)
-	delete(s.starting, r)
+	delete(s.unreconciled, r)
 	delete(s.moving, r.id)
 	s.stopping[r.id] = r
 	s.spawn(func() {

@@ -42,7 +42,7 @@ func TestDeletedBeforeTheirStart(t *testing.T) {
 	for i := range r.parts.cfg.Workers {
 		part := &Partition{Key: Key{Stream: 9, ID: uint32(i), Created: 1}}
 		part.id, part.incarnation.GroupRef, part.started, part.removed = part.GroupID(), part.ref(), make(chan struct{}), make(chan struct{})
-		r.parts.parts[part.id], r.parts.starting[&part.Replica] = part, struct{}{}
+		r.parts.parts[part.id], r.parts.unreconciled[&part.Replica] = part, struct{}{}
 		deleted = append(deleted, part)
 	}
 	r.parts.mu.Unlock()
@@ -316,7 +316,7 @@ func TestCloseWaitsForStarts(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	c := &preempted{Context: ctx, looked: make(chan struct{}), goOn: make(chan struct{})}
 	parts := &Store{cfg: r.parts.cfg, ctx: c, cancel: cancel, workers: make(chan struct{}, 1), parts: map[replica.GroupID]*Partition{},
-		starting: map[*Replica]struct{}{}}
+		unreconciled: map[*Replica]struct{}{}}
 	entered := make(chan *Partition)
 	go func() { entered <- parts.Partition(top, top.Partitions[0]) }()
 	<-c.looked

@@ -145,28 +145,43 @@ func (c *Consumer) ReadOffset(ctx context.Context, allowStale bool) (wire.Reply,
 	return &wire.OffsetReply{PartitionID: p.ID, CurrentOffset: p.machine.CurrentOffset(), StoredOffset: stored}, nil
 }
 
+// orphanScan is the state of the node at a scan that left nothing to do. Only a deletion or an election can change that.
+type orphanScan struct{ deletion, elections uint64 }
+
 // DeleteOrphanedOffsets deletes the offsets of deleted consumer groups, which would use up keys and hold back retention.
 // It must not be called concurrently.
 func (s *Store) DeleteOrphanedOffsets(ctx context.Context) {
 	cat := s.Catalog()
-	if cat.LastGroupDeletion() == 0 {
-		return // no group has ever been deleted
+	scan := orphanScan{cat.LastGroupDeletion(), s.Elections()}
+	if scan.deletion == 0 || scan == s.orphans {
+		return
 	}
-	for _, part := range s.Running() {
+	s.orphans = scan
+	for _, part := range s.registered() {
 		t, _, exists := part.find(cat)
-		if !exists || part.disbanded == cat.LastGroupDeletion() || !part.Leadership().Ready {
+		if !exists || part.disbanded == scan.deletion || part.Failed() {
 			continue
 		}
-		part.disbanded = cat.LastGroupDeletion()
+		if !part.Running() {
+			s.orphans = orphanScan{} // it may have won its election already
+			continue
+		}
+		if l := part.Leadership(); !l.Ready {
+			if l.Elected {
+				s.orphans = orphanScan{}
+			}
+			continue
+		}
+		part.disbanded = scan.deletion
 		for _, id := range part.machine.PreparedConsumers(wire.ConsumerGroup) {
 			if t.Group(wire.ID(id)) == nil {
-				part.disbanded = 0 // the transaction may yet store it
+				part.disbanded, s.orphans = 0, orphanScan{} // the transaction may yet store it
 			}
 		}
 		for _, id := range part.machine.Consumers(wire.ConsumerGroup) {
 			w := &partition.OffsetWrite{Op: partition.DeleteOffset, Kind: wire.ConsumerGroup, Key: id}
 			if t.Group(wire.ID(id)) == nil && part.submit(ctx, w, Submit{}) != 0 {
-				part.disbanded = 0 // retry on the next call
+				part.disbanded, s.orphans = 0, orphanScan{} // retry on the next call
 			}
 		}
 	}

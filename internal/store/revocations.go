@@ -1,12 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // Revocation is a partition that a member of a consumer group has to give up.
@@ -19,11 +22,12 @@ type Revocation struct {
 
 // Revocations yields the pending revocations of a catalog.
 func Revocations(cat *metadata.Catalog) iter.Seq[Revocation] {
+	return revocationsOf(cat.Topics())
+}
+
+func revocationsOf(topics iter.Seq[*metadata.Topic]) iter.Seq[Revocation] {
 	return func(yield func(Revocation) bool) {
-		if cat.GroupCount() == 0 {
-			return // an idle node does not walk its topics every second
-		}
-		for t := range cat.Topics() {
+		for t := range topics {
 			for _, g := range t.Groups() {
 				for _, m := range g.Members {
 					for i := 0; m != nil && i < len(m.Revocations); i++ {
@@ -52,6 +56,33 @@ func (v Revocation) HandOver() metadata.HandOver {
 // The zero value is ready to use. It is not safe for concurrent use.
 type RevocationStarts struct {
 	at map[revocationID]time.Duration
+
+	catalog *metadata.Catalog // of the previous call
+	topics  []*metadata.Topic // those of its topics that have revocations, in order of their ids
+}
+
+// pendingIn is Revocations, but visits only the topics that have changed or had revocations. It runs after every change of the metadata.
+func (r *RevocationStarts) pendingIn(cat *metadata.Catalog) iter.Seq[Revocation] {
+	r.topics = slices.DeleteFunc(r.topics, func(t *metadata.Topic) bool {
+		_, now := cat.Topic(wire.ID(t.Stream), wire.ID(t.ID))
+		return now != t
+	})
+	for _, t := range cat.ChangedTopics(r.catalog) {
+		if t != nil && hasRevocations(t) {
+			r.topics = append(r.topics, t)
+		}
+	}
+	slices.SortFunc(r.topics, func(a, b *metadata.Topic) int {
+		return cmp.Or(cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.ID, b.ID))
+	})
+	r.catalog = cat
+	return revocationsOf(slices.Values(r.topics))
+}
+
+func hasRevocations(t *metadata.Topic) bool {
+	return slices.ContainsFunc(t.Groups(), func(g *metadata.Group) bool {
+		return slices.ContainsFunc(g.Members, func(m *metadata.Member) bool { return m != nil && len(m.Revocations) > 0 })
+	})
 }
 
 type revocationID struct {
@@ -68,7 +99,7 @@ func (s *Store) FinishedRevocations(ctx context.Context, starts *RevocationStart
 	defer cancel()
 	known := starts.at
 	starts.at = map[revocationID]time.Duration{}
-	for v := range Revocations(s.Catalog()) {
+	for v := range starts.pendingIn(s.Catalog()) {
 		pending = true
 		id := revocationID{v.HandOver(), v.CreatedAt}
 		began, ok := known[id]

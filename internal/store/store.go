@@ -62,14 +62,16 @@ type Store struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	wake                   chan struct{} // triggers reconciliation; capacity 1
-	current                chan struct{} // closed when the catalog is current: see Inventory.Current
-	moveStarted            chan struct{} // wakes ReportMoves; capacity 1
-	superseded             chan struct{} // see Superseded; capacity 1
-	workers, urgentWorkers chan struct{} // semaphores; the second is for partitions that a request waits for
-	dirs                   sync.Mutex    // held while the parents of partition directories are created or removed
-	durableParent          string        // guarded by dirs; a parent of replica directories whose own path has been flushed
+	wake                   chan struct{}     // triggers reconciliation; capacity 1
+	current                chan struct{}     // closed when the catalog is current: see Inventory.Current
+	moveStarted            chan struct{}     // wakes ReportMoves; capacity 1
+	superseded             chan struct{}     // see Superseded; capacity 1
+	workers, urgentWorkers chan struct{}     // semaphores; the second is for partitions that a request waits for
+	dirs                   sync.Mutex        // held while the parents of partition directories are created or removed
+	durableParent          string            // guarded by dirs; a parent of replica directories whose own path has been flushed
+	occupants              map[string]string // guarded by dirs; by parent directory, an entry that kept pruneDirs from removing it
 	retention              retention
+	orphans                orphanScan // belongs to DeleteOrphanedOffsets
 	readCache              *reader.Cache
 	groupBudget            *coordinator.Budget
 
@@ -78,7 +80,7 @@ type Store struct {
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
 	coordinators map[group.ID]*Coordinator
-	starting     map[*Replica]struct{} // not yet seen running by reconcile
+	unreconciled map[*Replica]struct{} // see Inventory.Unreconciled
 	stopping     map[group.ID]*Replica // the newest incarnation that is being deleted
 	moving       map[group.ID]*Replica // running replicas of groups with an unfinished move
 	reconciled   *metadata.Catalog     // nil before the first reconciliation
@@ -95,7 +97,7 @@ func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(),
 		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
-		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, starting: map[*Replica]struct{}{},
+		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
 		current: make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
 	}
@@ -151,10 +153,14 @@ func (s *Store) lookup(id group.ID) *Partition {
 
 // Running returns the running partitions, in no particular order.
 func (s *Store) Running() []*Partition {
+	return slices.DeleteFunc(s.registered(), func(part *Partition) bool { return !part.Running() })
+}
+
+// registered is Running, with the partitions that are starting or have failed to.
+func (s *Store) registered() []*Partition {
 	s.mu.RLock()
-	all := slices.AppendSeq(make([]*Partition, 0, len(s.parts)), maps.Values(s.parts))
-	s.mu.RUnlock()
-	return slices.DeleteFunc(all, func(part *Partition) bool { return !part.Running() })
+	defer s.mu.RUnlock()
+	return slices.AppendSeq(make([]*Partition, 0, len(s.parts)), maps.Values(s.parts))
 }
 
 // spawn runs f on a goroutine that Close waits for. It requires s.mu, so that Close is not waiting already.
