@@ -139,7 +139,7 @@ func (o *RestoreTopic) decode(r *reader) {
 	}
 }
 
-func (o *RestoreTopic) precheck(m *Machine, _ *Command) error {
+func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 	o.layout = m.proposer.onAllNodes()
 	if o.Topic == nil {
 		return nil
@@ -157,7 +157,7 @@ func (o *RestoreTopic) precheck(m *Machine, _ *Command) error {
 	if _, t := m.current.Topic(wire.ID(o.Stream.ID), wire.ID(o.Topic.ID)); t != nil {
 		return nil // it gets no new partitions
 	}
-	return m.roomFor(uint32(len(o.Topic.Partitions)))
+	return m.reservePartitions(cmd, uint32(len(o.Topic.Partitions)))
 }
 
 func (o *RestoreTopic) apply(c *change) wire.ErrorCode {

@@ -128,3 +128,23 @@ func TestLimitOfPartitions(t *testing.T) {
 		t.Errorf("%d partitions", n)
 	}
 }
+
+func TestLimitOfPartitionsCountsProposedCommands(t *testing.T) {
+	r, root := newRig(t, Config{PartitionsMax: 5})
+	other := r.login(2, RootUser)
+	check(t, root.do(&wire.CreateStream{Name: "s"}), "")
+	create := func(c *client, name string, n uint32) *Result {
+		res, _ := r.propose(c.command(wire.OpCreateTopic, (&wire.CreateTopic{Stream: wire.ID(0), Name: name, PartitionsCount: n}).Append(nil)))
+		return res
+	}
+	first, second := create(root, "a", 3), create(other, "b", 3)
+	r.settle()
+	check(t, *first, "")
+	check(t, *second, "status 2015")
+
+	create(root, "a", 2) // fails when it is applied, and releases its partitions
+	r.settle()
+	last := create(other, "b", 2)
+	r.settle()
+	check(t, *last, "")
+}

@@ -88,7 +88,7 @@ func (o *createTopic) from(req wire.Request, p proposer) error {
 	return err
 }
 
-func (o *createTopic) precheck(m *Machine, _ *Command) error {
+func (o *createTopic) precheck(m *Machine, cmd *Command) error {
 	if err := m.checkLayout(o.options.explicit); err != nil {
 		return err
 	}
@@ -96,13 +96,21 @@ func (o *createTopic) precheck(m *Machine, _ *Command) error {
 		return err
 	}
 	o.layout = m.planTopic(o.name, o.options.explicit, o.partitions)
-	return m.roomFor(o.partitions)
+	return m.reservePartitions(cmd, o.partitions)
 }
 
-// roomFor refuses partitions beyond the bound of the configuration.
-func (m *Machine) roomFor(partitions uint32) error {
-	switch most := m.cfg.PartitionsMax; {
-	case most <= 0, m.current.PartitionCount()+int(partitions) <= most:
+// reservePartitions refuses partitions beyond the bound of the configuration. Those of commands that are not applied yet count too.
+func (m *Machine) reservePartitions(cmd *Command, partitions uint32) error {
+	if m.cfg.PartitionsMax <= 0 {
+		return nil
+	}
+	total := m.current.PartitionCount() + int(partitions)
+	for _, n := range m.reserved {
+		total += int(n)
+	}
+	switch {
+	case total <= m.cfg.PartitionsMax:
+		m.reserved[cmd] = partitions
 		return nil
 	case !m.current.Supports(ResourceOptions): // an older node would pass the newer code on to its client
 		return &StatusError{Code: wire.ErrTooManyPartitions}
@@ -301,10 +309,10 @@ func (o *createPartitions) from(req wire.Request, p proposer) error {
 	return perRequest(q.PartitionsCount, 1)
 }
 
-func (o *createPartitions) precheck(m *Machine, _ *Command) error {
+func (o *createPartitions) precheck(m *Machine, cmd *Command) error {
 	_, t := m.current.Topic(o.stream, o.topic)
 	o.layout = m.planGrowth(t, o.count)
-	return m.roomFor(o.count)
+	return m.reservePartitions(cmd, o.count)
 }
 
 func (o *createPartitions) apply(c *change) wire.ErrorCode {

@@ -75,6 +75,7 @@ type Machine struct {
 	leading  bool
 	term     uint64
 	inFlight map[wire.U128]struct{}
+	reserved map[*Command]uint32 // partitions that proposed commands will create, if PartitionsMax is set
 	load     replicaLoad
 
 	// Published state, for other goroutines.
@@ -113,6 +114,7 @@ func New(cfg Config) *Machine {
 		proposer: proposer{defaults: wire.DefaultTopicOptions(), candidates: candidates, members: members},
 		sessions: newSessions(),
 		inFlight: make(map[wire.U128]struct{}),
+		reserved: make(map[*Command]uint32),
 	}
 	if cfg.Defaults != nil {
 		m.proposer.defaults = *cfg.Defaults
@@ -187,6 +189,7 @@ func (m *Machine) Admit(r replica.Request) []byte {
 		err = o.precheck(m, cmd)
 	}
 	if err != nil {
+		delete(m.reserved, cmd)
 		cmd.done(Result{Err: err, ReplyOperation: replyOperation(cmd.Operation)})
 		return nil
 	}
@@ -235,7 +238,11 @@ func (m *Machine) Rejected(rs []replica.Request) {
 }
 
 func (m *Machine) settled(r replica.Request) {
-	if cmd, ok := r.(*Command); ok && remembered(cmd.Operation) {
+	cmd, ok := r.(*Command)
+	if !ok {
+		return
+	}
+	if delete(m.reserved, cmd); remembered(cmd.Operation) {
 		delete(m.inFlight, cmd.Client)
 	}
 }
@@ -247,6 +254,7 @@ func (m *Machine) Lead(term uint64, leading bool) error {
 	}
 	m.term, m.leading = term, leading
 	clear(m.inFlight)
+	clear(m.reserved)
 	return nil
 }
 

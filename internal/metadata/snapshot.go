@@ -109,6 +109,7 @@ func (m *Machine) Restore(_ *segment.Log, checkpoint []byte, index uint64) error
 	m.time, m.preferred = d.time, d.preferred
 	m.current, m.sessions = d.catalog, d.sessions
 	clear(m.inFlight)
+	clear(m.reserved)
 	m.advanceTo(index)
 	return nil
 }
