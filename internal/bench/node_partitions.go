@@ -147,7 +147,8 @@ func (c *NodeCost) timePolls(ctx context.Context, t Target) (time.Duration, erro
 	defer func() { _ = conn.Close() }() // all answers are in
 	begin := time.Now()
 	err = c.forEvery(ctx, 1, func(ctx context.Context, stream, topic string, partition uint32) error {
-		polled, err := conn.Poll(ctx, client.PollRequest{Stream: stream, Topic: topic, Partition: partition, Strategy: wire.FromFirst(), Count: 2})
+		q := client.PollRequest{Stream: stream, Topic: topic, Partition: partition, Strategy: wire.FromFirst(), Count: 2}
+		polled, err := conn.Poll(ctx, q)
 		if err != nil {
 			return err
 		}
