@@ -19,7 +19,7 @@ const lagConcurrency = 8
 
 // consumerLagCmd lists the lag of every group and consumer in the cluster, in a stream or in a topic.
 type consumerLagCmd struct {
-	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name. Default: all streams."`
+	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name, or a Kafka topic name. Default: all streams."`
 	Topic    ident `arg:"" optional:"" name:"topic" help:"Topic ID or name. Default: all topics."`
 	listMode `embed:""`
 }
@@ -37,6 +37,7 @@ func (c *consumerLagCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.resolveScope(conn, &c.Stream, &c.Topic)
 	topics, err := c.topics(inv.ctx, conn)
 	if errors.Is(err, wire.ErrCannotReadMessage) && c.Topic.text == "" {
 		topics, err = topicsDespiteLoss(inv.ctx, conn, c.Stream)

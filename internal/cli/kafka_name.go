@@ -103,6 +103,20 @@ func (inv *invocation) resolveKafkaName(conn *client.Client, stream, topic *iden
 	return err
 }
 
+// resolveScope handles the optional arguments [<stream> [<topic>]]. A single name that no stream has may be a Kafka topic name, which it
+// replaces by the topic's stream and its name there. It leaves any failure to the command's own request.
+func (inv *invocation) resolveScope(conn *client.Client, stream, topic *ident) {
+	if stream.text == "" || topic.text != "" {
+		return
+	}
+	if _, err := conn.Stream(inv.ctx, stream.name()); !errors.Is(err, client.ErrNotFound) {
+		return
+	}
+	if t, err := inv.kafkaTopic(conn, stream.text); err == nil {
+		*stream, *topic = t.Stream, t.Topic
+	}
+}
+
 // kafkaTopic finds the topic with a Kafka name.
 func (inv *invocation) kafkaTopic(conn *client.Client, name string) (topicArgs, error) {
 	t, err := conn.KafkaTopic(inv.ctx, name)

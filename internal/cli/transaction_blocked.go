@@ -13,13 +13,18 @@ import (
 )
 
 type transactionBlockedCmd struct {
-	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name. Default: all streams."`
+	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name, or a Kafka topic name. Default: all streams."`
 	Topic    ident `arg:"" optional:"" name:"topic" help:"Topic ID or name. Default: all topics."`
 	listMode `embed:""`
 }
 
 // Run lists the blocked partitions. If a partition is unavailable, it prints the others and fails.
 func (c *transactionBlockedCmd) Run(inv *invocation) error {
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	inv.resolveScope(conn, &c.Stream, &c.Topic)
 	blocked, err := inv.blockedPartitions(inv.ctx, c.Stream, c.Topic)
 	if err != nil {
 		return failed(needsKafkaNames(err), "list the blocked partitions")

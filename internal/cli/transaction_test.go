@@ -48,14 +48,17 @@ func TestTransactionCommands(t *testing.T) {
 	prints(exitOK, "--json transaction get <script>", `"transactional_id":"<script>"`)
 	prints(exitOK, "--json transaction blocked a t", `"blocked_offsets":6,"transactional_id":".."`)
 	prints(exitOK, "transaction blocked --list-mode list", "a|t|0|0|6|6|")
+	prints(exitOK, "transaction blocked a --list-mode list", "a|t|0|0|6|6|")
+	prints(exitOK, "transaction blocked a.t --list-mode list", "a|t|0|0|6|6|")
 	prints(exitError, "transaction blocked a none", "not found")
+	prints(exitError, "transaction blocked a.none", "not found")
 	prints(exitError, "transaction get 7", `transactional id "7" not found`)
 	prints(exitUsage, "transaction get \xff", "not UTF-8")
 	prints(exitOK, "__complete transaction abort a", "a/b\t")
 
 	const warning = `Warning: transaction "..", open for `
 	testwait.For(t, "the warning", func() bool { return strings.Contains(mustRun(t, connect, "consumer lag"), warning) })
-	for _, line := range []string{"consumer lag a t", "consumer list a t", "consumer get a t g", "group describe g"} {
+	for _, line := range []string{"consumer lag a t", "consumer lag a.t", "consumer list a t", "consumer get a t g", "group describe g"} {
 		prints(exitOK, line, warning)
 	}
 	for _, id := range ids {
