@@ -32,13 +32,15 @@ const (
 	step = 1 << 20
 	// full is the size at which a segment is closed. The whole segment is held in memory.
 	full = 32 << 20
-	// passes limits how often a backup restarts because topics were deleted or purged.
+	// passes limits how often a backup restarts because topics were deleted or purged, or partitions ended early.
 	passes = 10
 	// unfinished is the name of the manifest that records what the latest backup has copied so far. Each one replaces the previous one.
 	unfinished = "unfinished"
 	// noteEvery is how much more is copied than the manifest is long before it is written again.
 	noteEvery = 50
 )
+
+var errOtherCluster = errors.New("a different cluster has begun to answer during the backup: check whether nodes have lost their data")
 
 // Options of [Create].
 type Options struct {
@@ -63,6 +65,8 @@ type copying struct {
 	manifest *Manifest // its catalog does not change while partitions are copied
 	// transactions says that the cluster supports them, and so reports the bounds of partitions.
 	transactions bool
+	// awaited has the stable offsets that awaitStable saw last. The copy of a partition must reach its own.
+	awaited map[replica.GroupID]uint64
 
 	noting atomic.Bool // who sets it may write what is unfinished
 	noteAt int64       // copied bytes; of who set noting
@@ -108,6 +112,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	if err == nil {
 		err = r.survey(ctx, cat)
 	}
+	var short error // of the latest pass
 	for range passes {
 		if err != nil {
 			return nil, err
@@ -119,8 +124,9 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 			return nil, missed
 		}
 		was := cat
+		short = nil
 		var encoded []byte
-		if cat, encoded, err = export(ctx, c); err != nil || r.lost(was, cat) {
+		if cat, encoded, err = exportAgain(ctx, c, was); err != nil || r.lost(was, cat) {
 			continue
 		}
 		if missed != nil {
@@ -137,9 +143,12 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 		}
 		// What was deleted or purged meanwhile may be half of what it was.
 		missed, was = err, cat
-		if cat, _, err = export(ctx, c); err == nil && !r.lost(was, cat) {
+		if cat, _, err = exportAgain(ctx, c, was); err == nil && !r.lost(was, cat) {
 			if missed != nil {
 				return nil, missed
+			}
+			if short = r.checkEnds(was); short != nil {
+				continue
 			}
 			if err := r.finish(ctx); err != nil {
 				return nil, err
@@ -147,10 +156,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 			return m, incomplete(m, was)
 		}
 	}
-	if err == nil {
-		err = errors.New("topics are deleted or purged faster than they can be copied")
-	}
-	return nil, err
+	return nil, cmp.Or(err, short, errors.New("topics are deleted or purged faster than they can be copied"))
 }
 
 // survey finds the segments that need not be copied: those that still exist from the newest backup, complete or interrupted, of the same
@@ -253,6 +259,16 @@ func export(ctx context.Context, c *client.Client) (*metadata.Catalog, []byte, e
 	}
 	cat, err := readCatalog(b)
 	return cat, b, err
+}
+
+// exportAgain is export for a backup that is under way. The client may have reconnected to another cluster of the same name, such as
+// one that nodes with empty directories have founded. Its missing topics must not be taken for deleted ones.
+func exportAgain(ctx context.Context, c *client.Client, was *metadata.Catalog) (*metadata.Catalog, []byte, error) {
+	cat, encoded, err := export(ctx, c)
+	if err == nil && !cat.SameCluster(was) {
+		return nil, nil, errOtherCluster
+	}
+	return cat, encoded, err
 }
 
 // lost reports whether partitions were deleted or purged between two catalogs, and forgets what it has of them.

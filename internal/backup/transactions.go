@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -43,7 +44,7 @@ func (r *copying) partitionBounds(ctx context.Context, p *Partition) (b wire.Par
 type unstable struct {
 	Partition
 
-	stable, end uint64
+	start, stable, end uint64
 }
 
 // awaitStable waits until the transactions that are open now have ended, and warns about those that have not after stableWait.
@@ -54,9 +55,10 @@ func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) (err e
 	if r.transactions = cat.Supports(metadata.Transactions); !r.transactions {
 		return nil
 	}
+	r.awaited = map[replica.GroupID]uint64{}
 	var waiting []unstable
 	for t, p := range cat.Partitions() {
-		waiting = append(waiting, unstable{Partition: Partition{Stream: t.Stream, Topic: t.ID, ID: p.ID}, end: math.MaxUint64})
+		waiting = append(waiting, unstable{Partition: Partition{Stream: t.Stream, Topic: t.ID, ID: p.ID, Group: p.Group()}, end: math.MaxUint64})
 	}
 	waiting, err = r.stillUnstable(ctx, cat, waiting)
 	for deadline := time.Now().Add(stableWait); err == nil && len(waiting) > 0 && time.Now().Before(deadline); {
@@ -86,12 +88,30 @@ func (r *copying) stillUnstable(ctx context.Context, cat *metadata.Catalog, wait
 			if err != nil && !gone(err) {
 				return fmt.Errorf("%s: %w", u.describe(cat), err)
 			}
-			u.stable, u.end = b.Stable, min(u.end, b.Next) // a purge lowers the end
+			u.start, u.stable, u.end = b.Start, b.Stable, min(u.end, b.Next) // a purge lowers the end
 			return nil
 		})
 	}
 	err := g.Wait()
+	for _, u := range waiting {
+		delete(r.awaited, u.Group)
+		if u.stable > max(u.start, 1) { // it has messages, and a read can tell its end from 0
+			r.awaited[u.Group] = u.stable
+		}
+	}
 	return slices.DeleteFunc(waiting, func(u unstable) bool { return u.stable >= u.end }), err
+}
+
+// checkEnds returns an error if the copy of a partition ends before the stable offset that was awaited. A partition that loses a marker,
+// for example to a power failure or an old volume, has that transaction open again. It hides the later messages until the next wait.
+func (r *copying) checkEnds(cat *metadata.Catalog) error {
+	for _, p := range r.manifest.Partitions {
+		if awaited := r.awaited[p.Group]; p.Next < awaited {
+			return fmt.Errorf("%s ended at offset %d before it was copied, but its copy ends at %d: it lost messages during the backup",
+				p.describe(cat), awaited, p.Next)
+		}
+	}
+	return nil
 }
 
 // hiddenIn returns how many offsets of some records stand for transaction markers and aborted messages.

@@ -3,10 +3,12 @@ package simulation
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
@@ -16,13 +18,13 @@ import (
 func backUp(s *step) bool {
 	vault, c := newVault(), s.newClientWith([]*node{s.node}, client.WithRouting(oneIn(s.rng, 2)))
 	defer s.closeClient(c)
-	manifest, taken, err := s.createBackup(s.ctx, c, vault, pick[uint64](s.rng, 0, 10<<10, 10<<10, 100<<10))
+	verify, err := s.createBackup(s.ctx, c, vault, pick[uint64](s.rng, 0, 10<<10, 10<<10, 100<<10))
 	if err != nil {
 		s.log("operator", "back up: %v", err)
 		s.saw("failed")
 		return false
 	}
-	s.afterRecovery(func() { s.verifyBackup(vault, manifest, taken) })
+	s.afterRecovery(verify)
 	return true
 }
 
@@ -33,14 +35,14 @@ func backUpRegularly(a *actor) {
 	defer closeAll()
 	vault, verify := newVault(), func() {}
 	for count := 0; sleep(a.ctx, upTo(a.rng, 5*time.Second)); {
-		manifest, taken, err := a.createBackup(a.ctx, pick(a.rng, clients...), vault, pick[uint64](a.rng, 0, 0, 100<<10))
+		verifyThis, err := a.createBackup(a.ctx, pick(a.rng, clients...), vault, pick[uint64](a.rng, 0, 0, 100<<10))
 		if err != nil {
 			a.debug(a.name, "%v", err)
 			continue
 		}
 		a.succeeded()
 		if count++; oneIn(a.rng, count) {
-			verify = func() { a.verifyBackup(vault, manifest, taken) }
+			verify = verifyThis
 		}
 	}
 	a.afterRecovery(verify)
@@ -50,27 +52,84 @@ func newVault() *backup.Vault {
 	return &backup.Vault{Store: backup.Directory(vfs.NewMem(0), "/backup")}
 }
 
-// createBackup takes a backup at a rate in bytes per second, and records where its partitions end.
-func (w *world) createBackup(ctx context.Context, c *client.Client, v *backup.Vault, rate uint64) (*backup.Manifest, model.Span, error) {
+// createBackup takes a backup at a rate in bytes per second, and records where its partitions end. verify restores and reads it.
+func (w *world) createBackup(ctx context.Context, c *client.Client, v *backup.Vault, rate uint64) (verify func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
 	began := w.now()
 	if err := c.Connect(ctx); err != nil {
-		return nil, model.Span{}, err
+		return nil, err
 	}
 	manifest, err := backup.Create(ctx, c, v, backup.Options{Rate: rate})
 	if err != nil {
-		return nil, model.Span{}, err
+		return nil, err
 	}
 	taken := w.since(began)
+	if !w.foundersEmptied() {
+		w.recordEnds(manifest, taken)
+		return func() { w.verifyBackup(v, manifest, taken) }, nil
+	}
+	checked := sync.OnceValue(func() bool { return !w.isOfSecondCluster(v, manifest) })
+	w.afterRecovery(func() {
+		if checked() {
+			w.recordEnds(manifest, taken)
+		}
+	})
+	return func() {
+		if checked() {
+			w.verifyBackup(v, manifest, taken)
+		}
+	}, nil
+}
+
+// foundersEmptied reports whether enough founders have lost their disks to found a second cluster.
+func (w *world) foundersEmptied() bool {
+	founders, emptied := w.plan.Cluster.Founders, 0
+	for _, n := range w.members() {
+		if n.index < founders && w.history.Damaged(n.name, model.Metadata) == model.Lost {
+			emptied++
+		}
+	}
+	return emptied > founders/2
+}
+
+// isOfSecondCluster reports whether a backup comes from another cluster than the recovered one. The manual tells operators to take such
+// a backup, and it cannot have the first cluster's messages.
+func (w *world) isOfSecondCluster(v *backup.Vault, manifest *backup.Manifest) (second bool) {
+	c := w.newClientWith(w.reachable())
+	defer w.closeClient(c)
+	err := w.call(w.ctx, "restore", "identify the cluster of a backup", connected(c, func(ctx context.Context, c *client.Client) error {
+		exported, exportErr := c.ExportCatalog(ctx)
+		stored, getErr := v.Store.Get(ctx, manifest.Catalog.Name)
+		if err := errors.Join(exportErr, getErr); err != nil {
+			return err
+		}
+		now, nowErr := metadata.ReadBackup(exported)
+		then, thenErr := metadata.ReadBackup(stored)
+		if err := errors.Join(nowErr, thenErr); err != nil {
+			return err
+		}
+		second = !now.SameCluster(then)
+		return nil
+	}))
+	if err != nil {
+		w.fail(model.Backups, "the cluster of backup %s cannot be identified: %v", manifest.ID, err)
+	} else if second {
+		w.log("restore", "backup %s is of a second cluster", manifest.ID)
+	}
+	return second
+}
+
+// recordEnds records that a backup has read its partitions to their ends.
+func (w *world) recordEnds(manifest *backup.Manifest, taken model.Span) {
 	for _, p := range manifest.Partitions {
 		if p.Stream == 0 && int(p.Topic) < len(w.topics) {
 			w.history.Read(model.Read{
-				Reader: "a backup", Partition: w.topics[p.Topic].partition(p.ID), Span: taken, From: p.Next, EndAsOf: began, Checks: model.Backups,
+				Reader: "a backup", Partition: w.topics[p.Topic].partition(p.ID), Span: taken, From: p.Next, EndAsOf: taken.From,
+				Checks: model.Backups,
 			})
 		}
 	}
-	return manifest, taken, nil
 }
 
 // verifyBackup restores a backup into a new standalone node, and records its contents as reads at the time of the backup.
