@@ -54,17 +54,7 @@ func (c *grantCache) get(key grantKey) (txn.Grant, bool) {
 func (c *grantCache) put(key grantKey, grant txn.Grant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.grants == nil {
-		c.grants = map[grantKey]txn.Grant{}
-	}
-	delete(c.grants, key)
-	for other := range c.grants { // in random order
-		if len(c.grants) < maxCachedGrants {
-			break
-		}
-		delete(c.grants, other)
-	}
-	c.grants[key] = grant
+	c.grants = putBounded(c.grants, maxCachedGrants, key, grant)
 }
 
 func (c *grantCache) remove(key grantKey) {

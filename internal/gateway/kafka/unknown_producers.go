@@ -44,7 +44,7 @@ func (u *unknownProducers) refuse(p producerKey, sequence int32) {
 	if _, refused := u.last[p]; refused {
 		return // the retries may have begun
 	}
-	u.add(p, sequence)
+	u.last = putBounded(u.last, maxUnknownProducers, p, sequence)
 }
 
 // expect notes that all batches of a producer below a sequence number are acknowledged, so that the one with this number has no predecessor
@@ -52,22 +52,7 @@ func (u *unknownProducers) refuse(p producerKey, sequence int32) {
 func (u *unknownProducers) expect(p producerKey, sequence int32) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	delete(u.last, p)
-	u.add(p, sequence)
-}
-
-// add requires u.mu.
-func (u *unknownProducers) add(p producerKey, sequence int32) {
-	if u.last == nil {
-		u.last = map[producerKey]int32{}
-	}
-	for other := range u.last { // in random order, so that most entries last until their retry
-		if len(u.last) < maxUnknownProducers {
-			break
-		}
-		delete(u.last, other)
-	}
-	u.last[p] = sequence
+	u.last = putBounded(u.last, maxUnknownProducers, p, sequence)
 }
 
 // accept notes that the partition knows the producer.
