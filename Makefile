@@ -55,7 +55,8 @@ ALL_PACKAGES = $(shell $(GO) list ./... | sed 's|^github.com/whippetmq/whippet|.
 # Packages that only compute and have no deadlines. They use idle time, at a low priority. Those in SAMPLED run with -short.
 SAMPLED = ./internal/segment
 COMPUTE = ./test/simulation ./internal/sim $(SAMPLED) ./internal/compaction ./internal/partition ./internal/metadata ./internal/recordbatch \
-          ./internal/config ./internal/placement ./internal/vfs ./wire ./test/architecture ./test/simulation/model ./internal/record ./internal/reader
+          ./internal/config ./internal/placement ./internal/vfs ./wire ./test/architecture ./test/simulation/model ./internal/record ./internal/reader \
+          ./internal/assignor
 
 # Packages that build and run programs. They need -count=1, because Go does not see that a program under test has changed.
 # The slowest packages of a list come first.
@@ -73,7 +74,7 @@ SEQUENTIAL = ./deploy/pack ./examples/% ./internal/bench/report ./internal/cli/%
              ./internal/controller ./internal/coordinator ./internal/gateway/v012 ./internal/keyhash ./internal/lease ./internal/placement \
              ./internal/recordbatch ./internal/replica/membership ./internal/replica/presence ./internal/replica/side ./internal/schema \
              ./internal/sim ./internal/testport ./internal/textfile ./internal/units ./wire ./cmd/% \
-             ./internal/record ./internal/record/recordtest ./internal/cursor ./internal/testalloc ./internal/testwait
+             ./internal/record ./internal/record/recordtest ./internal/cursor ./internal/testalloc ./internal/testwait ./internal/assignor
 CONCURRENT = ./server ./internal/segment ./internal/cli ./client ./test/simulation ./whippettest \
              $(filter-out $(SEQUENTIAL) ./test/%,$(ALL_PACKAGES))
 
