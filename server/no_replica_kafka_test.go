@@ -44,7 +44,11 @@ func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 		fetch.Topics = []kmsg.FetchRequestTopic{
 			{Topic: name, TopicID: described.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}},
 		}
-		fetched := ask(seed, fetch).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		answer := ask(seed, fetch).(*kmsg.FetchResponse)
+		if len(answer.Brokers) != 1 || answer.Brokers[0].NodeID != int32(f.far[0]) {
+			t.Errorf("fetch: endpoints %+v, want the leader's", answer.Brokers)
+		}
+		fetched := answer.Topics[0].Partitions[0]
 		if fetched.ErrorCode != kerr.NotLeaderForPartition.Code || fetched.CurrentLeader.LeaderID != int32(f.far[0]) {
 			t.Errorf("fetch: error %d, leader %+v", fetched.ErrorCode, fetched.CurrentLeader)
 		}

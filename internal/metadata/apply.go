@@ -104,6 +104,7 @@ func (m *Machine) finish(c *change, code wire.ErrorCode) Result {
 	if c.changed {
 		next := c.catalog
 		next.index, next.time = c.index, c.time
+		next.indexKafkaIDs(m.current)
 		m.publish(&next)
 	}
 	r := reply{operation: c.op, index: c.index, time: c.time, payload: c.payload, partitions: c.partitions}

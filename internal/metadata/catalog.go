@@ -50,6 +50,7 @@ type Catalog struct {
 	table       *NodeTable
 
 	kafkaNames     index[topicRef]
+	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs
 	nextProducerID uint64
 	retired        []retiredName // oldest first
 	coordinators   []Partition
@@ -63,7 +64,7 @@ type Catalog struct {
 func newCatalog() *Catalog {
 	seed := maphash.MakeSeed()
 	return &Catalog{version: firstVersion, streamNames: newIndex[Stream](seed), userNames: newIndex[User](seed), tokens: newIndex[Token](seed),
-		kafkaNames: newIndex[topicRef](seed), table: new(NodeTable)}
+		kafkaNames: newIndex[topicRef](seed), kafkaIDs: newIndex[topicRef](seed), table: new(NodeTable)}
 }
 
 // Index is the log index of the latest change.

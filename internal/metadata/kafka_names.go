@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -94,21 +93,6 @@ func (c *Catalog) KafkaTopic(name string) *Topic {
 		return nil
 	}
 	return c.streams.get(ref.stream).topics.get(ref.topic)
-}
-
-// KafkaClusterID identifies the cluster to Kafka clients. It derives from the ticket key, so it is fixed at the bootstrap and survives a
-// change of the cluster's name or nodes.
-func (c *Catalog) KafkaClusterID() [16]byte {
-	sum := sha256.Sum256(append([]byte("whippet Kafka cluster id "), c.ticketKey[:]...))
-	return [16]byte(sum[:16])
-}
-
-// KafkaTopicID returns the id of a topic. It changes when the topic is purged or loses partitions: both restart offsets, which Kafka
-// clients expect only of a new topic.
-func (c *Catalog) KafkaTopicID(t *Topic) [16]byte {
-	cluster := c.KafkaClusterID()
-	sum := sha256.Sum256(le.AppendUint64(le.AppendUint64(cluster[:], t.Created), max(t.Purged, t.Kafka.shrunk)))
-	return [16]byte(sum[:16])
 }
 
 // naturalKafkaName is the Kafka name of a topic unless it is taken or invalid.

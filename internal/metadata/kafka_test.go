@@ -145,6 +145,17 @@ func TestKafkaTopicIDChangesWhenOffsetsRestart(t *testing.T) {
 		if after := id(r.m); (after != before) != step.changes || after != id(r.checkRestorable()) {
 			t.Errorf("%T: the id was %x and is %x", step.request, before, after)
 		}
+		for _, c := range []*Catalog{r.m.Catalog(), r.checkRestorable().Catalog()} {
+			if c.KafkaTopicByID(id(r.m)) != c.KafkaTopic("t") || (c.KafkaTopicByID(before) == nil) != step.changes {
+				t.Errorf("%T: the index by id is out of date", step.request)
+			}
+		}
+	}
+	last := id(r.m)
+	root.must(&wire.DeleteStream{Stream: stream})
+	checkCode(t, r.createKafkaTopic(r.actor(RootUser), "t"), 0)
+	if c := r.m.Catalog(); c.KafkaTopicByID(last) != nil || c.KafkaTopicByID(id(r.m)) != c.KafkaTopic("t") {
+		t.Error("the index by id is out of date after the topic was recreated")
 	}
 }
 

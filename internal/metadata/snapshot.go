@@ -264,6 +264,7 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	d.users(r)
 	d.streams(r)
+	c.indexKafkaIDs(nil)
 	if c.Supports(KafkaTopics) {
 		c.nextProducerID = r.U64()
 	}

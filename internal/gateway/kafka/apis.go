@@ -35,9 +35,9 @@ func newAPITable() apiTable {
 	return apiTable{
 		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
 		{key: kmsg.Produce, min: 0, max: 12, start: onReader((*conn).produce)},
-		{key: kmsg.Fetch, min: 4, max: 12, start: onReader((*conn).startFetch)},
+		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch)},
 		{key: kmsg.ListOffsets, min: 1, max: 7, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
-		{key: kmsg.Metadata, min: 0, max: 12, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
+		{key: kmsg.Metadata, min: 0, max: 13, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 8, start: onWriter((*conn).offsetCommit)},
 		{key: kmsg.OffsetFetch, min: 1, max: 8, start: onWriter((*conn).offsetFetch)},
 		{key: kmsg.FindCoordinator, min: 0, max: 5, start: onAnyNode(onWriter((*conn).findCoordinator))},

@@ -81,6 +81,7 @@ const (
 	codeUnacceptableCredential      = 93
 	codeUnknownTopicID              = 100
 	codeTransactionalIDNotFound     = 105
+	codeFetchSessionTopicIDError    = 106
 	codeMismatchedEndpointType      = 114
 	codeUnsupportedEndpointType     = 115
 	codeTransactionAbortable        = 120

@@ -31,6 +31,10 @@ const (
 	fetchHintsSince = 12
 	// fetchZstdSince is the first version whose consumers can read zstd.
 	fetchZstdSince = 10
+	// fetchByIDSince is the first version that addresses topics by id instead of by name.
+	fetchByIDSince = 13
+	// fetchEndpointsSince is the first version whose response has the addresses of the leaders that it names.
+	fetchEndpointsSince = 16
 )
 
 // fetchRound is one pass over the partitions of a Fetch request.
@@ -50,6 +54,19 @@ func newFetchRound(req *kmsg.FetchRequest) fetchRound {
 	return fetchRound{resp: resp, level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes))}
 }
 
+// fetchedTopic returns the entry of a topic, given its key. The encoder writes either the name or the id.
+func fetchedTopic(key string, partitions []kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopic {
+	return kmsg.FetchResponseTopic{Topic: key, TopicID: topicIDOf(key), Partitions: partitions}
+}
+
+func (r *fetchRound) addEndpoint(node Node) {
+	listed := func(b kmsg.FetchResponseBroker) bool { return b.NodeID == node.ID }
+	if r.resp.Version >= fetchEndpointsSince && !slices.ContainsFunc(r.resp.Brokers, listed) {
+		r.resp.Brokers = append(r.resp.Brokers,
+			kmsg.FetchResponseBroker{NodeID: node.ID, Host: node.Host, Port: node.Port, Rack: nullIfEmpty(node.Rack)})
+	}
+}
+
 type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
 
 // isolationOf decodes the isolation level of a request. An unknown one is taken for the stricter.
@@ -61,6 +78,8 @@ func isolationOf(level int8) store.Isolation {
 }
 
 // startFetch drops the parts of a request that are not used, so that a long poll retains only its topics and partitions.
+//
+// It also stores each topic's id, if the version has ids, in place of its name. Sessions and rounds then have one key for a topic.
 func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 	size := fetchEntrySize
 	req.Rack, req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = "", nil, kmsg.Tags{}, kmsg.Tags{}
@@ -69,10 +88,16 @@ func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 	}
 	for i := range req.ForgottenTopics {
 		t := &req.ForgottenTopics[i]
+		if req.Version >= fetchByIDSince {
+			t.Topic = string(t.TopicID[:])
+		}
 		t.UnknownTags, size = kmsg.Tags{}, size+fetchEntrySize+len(t.Topic)+4*len(t.Partitions)
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
+		if req.Version >= fetchByIDSince {
+			t.Topic = string(t.TopicID[:])
+		}
 		t.UnknownTags, size = kmsg.Tags{}, size+len(t.Topic)+(1+len(t.Partitions))*fetchEntrySize
 		for j := range t.Partitions {
 			t.Partitions[j].UnknownTags = kmsg.Tags{}
@@ -146,7 +171,7 @@ func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest
 	round.resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		partitions := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
-		round.resp.Topics[i] = kmsg.FetchResponseTopic{Topic: t.Topic, Partitions: partitions}
+		round.resp.Topics[i] = fetchedTopic(t.Topic, partitions)
 		for j := range t.Partitions {
 			c.answerPartition(&round, access, t.Topic, &t.Partitions[j], nil, &partitions[j])
 		}
@@ -163,7 +188,7 @@ func (c *conn) answerPartition(
 ) {
 	out.Default()
 	out.Partition, out.HighWatermark = asked.Partition, -1
-	p, err := c.ledPartition(access, topic, asked.Partition, asked.CurrentLeaderEpoch)
+	p, err := c.fetchedPartition(access, round.resp.Version, topic, asked)
 	if err == nil && subscription != nil {
 		err = p.Subscribe(subscription)
 	}
@@ -176,7 +201,33 @@ func (c *conn) answerPartition(
 	}
 	if node, epoch, ok := c.otherLeader(p); ok {
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = node.ID, epoch
+		round.addEndpoint(node)
 	}
+}
+
+// fetchedPartition is ledPartition for the key of a topic.
+func (c *conn) fetchedPartition(
+	access *broker.KafkaAccess, version int16, key string, asked *kmsg.FetchRequestTopicPartition,
+) (broker.KafkaPartition, error) {
+	if version < fetchByIDSince {
+		return c.ledPartition(access, key, asked.Partition, asked.CurrentLeaderEpoch)
+	}
+	id := topicIDOf(key)
+	t, err := topicByID(access, id)
+	if err != nil {
+		return broker.KafkaPartition{}, err
+	}
+	cat := access.Catalog
+	p, err := c.ledPartition(access, t.Kafka.Name, asked.Partition, asked.CurrentLeaderEpoch)
+	if access.Catalog != cat { // the permission check has caught up, once per request, and the name may be another topic's now
+		return c.fetchedPartition(access, version, key, asked)
+	}
+	return p, err
+}
+
+func topicIDOf(key string) (id [16]byte) {
+	copy(id[:], key)
+	return id
 }
 
 // readableEnd returns the offset up to which a consumer can read a partition.

@@ -93,7 +93,7 @@ func totalSize(pieces [][]byte) (n int) {
 	return n
 }
 
-// encodeFetchResponse is appendResponse for Fetch versions 4 to 12. Unlike kmsg it does not copy large batches: the result refers to them.
+// encodeFetchResponse is appendResponse for Fetch versions 4 to 16. Unlike kmsg it does not copy large batches: the result refers to them.
 // It encodes the fields that the gateway sets.
 func encodeFetchResponse(dst []byte, correlation int32, resp *kmsg.FetchResponse, batches partitionBatches) net.Buffers {
 	e := encoder{tail: dst, flexible: resp.IsFlexible()}
@@ -107,17 +107,44 @@ func encodeFetchResponse(dst []byte, correlation int32, resp *kmsg.FetchResponse
 	}
 	e.length(len(resp.Topics))
 	for _, t := range resp.Topics {
-		e.string(t.Topic)
+		if resp.Version >= fetchByIDSince {
+			e.tail = append(e.tail, t.TopicID[:]...)
+		} else {
+			e.string(t.Topic)
+		}
 		e.length(len(t.Partitions))
 		for i := range t.Partitions {
 			e.fetchedPartition(resp.Version, &t.Partitions[i], batches[&t.Partitions[i]])
 		}
 		e.noTags()
 	}
-	e.noTags()
+	e.nodeEndpoints(resp.Brokers)
 	frame := append(e.pieces, e.tail)
 	be.PutUint32(frame[0], uint32(totalSize(frame)-lengthSize))
 	return frame
+}
+
+// nodeEndpoints encodes the tagged fields of a Fetch response.
+func (e *encoder) nodeEndpoints(nodes []kmsg.FetchResponseBroker) {
+	if len(nodes) == 0 {
+		e.noTags()
+		return
+	}
+	field := encoder{flexible: true}
+	field.length(len(nodes))
+	for _, n := range nodes {
+		field.int32(n.NodeID)
+		field.string(n.Host)
+		field.int32(n.Port)
+		if n.Rack == nil {
+			field.length(-1)
+		} else {
+			field.string(*n.Rack)
+		}
+		field.noTags()
+	}
+	const count, nodeEndpointsTag = 1, 0
+	e.tail = append(binary.AppendUvarint(append(e.tail, count, nodeEndpointsTag), uint64(len(field.tail))), field.tail...)
 }
 
 func (e *encoder) fetchedPartition(version int16, p *kmsg.FetchResponseTopicPartition, batches [][]byte) {

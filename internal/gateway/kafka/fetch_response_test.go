@@ -29,7 +29,10 @@ func TestFetchResponseEncoding(t *testing.T) {
 					p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = 2, 11
 				}
 			}
-			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: name, Partitions: partitions})
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: name, TopicID: [16]byte{1, 15: 2}, Partitions: partitions})
+		}
+		if version >= 16 {
+			resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: 2, Host: "two", Port: 9092}, {NodeID: 3, Host: "three", Port: 1, Rack: new("east")}}
 		}
 		want := appendResponse(nil, 42, resp)
 		for _, capacity := range []int{0, 100, len(want)} {

@@ -24,6 +24,7 @@ const sessionRecheckInterval = time.Second
 // topics that are deleted, recreated or renamed.
 type fetchSession struct {
 	id, epoch  int32 // epoch is that of the next request
+	byID       bool  // its topics are keyed by id; see startFetch
 	partitions map[topicPartition]*sessionPartition
 	size       int64 // estimated memory
 	lastTurn   uint64
@@ -178,7 +179,7 @@ func (c *conn) readSession(access *broker.KafkaAccess, req *kmsg.FetchRequest, s
 			}
 		}
 		if topics := round.resp.Topics; len(topics) == 0 || topics[len(topics)-1].Topic != p.topic {
-			round.resp.Topics = append(topics, kmsg.FetchResponseTopic{Topic: p.topic, Partitions: entries[used:used]})
+			round.resp.Topics = append(topics, fetchedTopic(p.topic, entries[used:used]))
 		}
 		t := &round.resp.Topics[len(round.resp.Topics)-1]
 		t.Partitions, used = t.Partitions[:len(t.Partitions)+1], used+1

@@ -53,6 +53,7 @@ func (l *sessionSlot) acquire(req *kmsg.FetchRequest) (_ *fetchSession, code int
 	case req.SessionEpoch == epochOpensSession:
 		l.drop()
 		l.session = newFetchSession(int32(l.g.fetchSessionIDs.Add(1)%math.MaxInt32) + 1)
+		l.session.byID = req.Version >= fetchByIDSince
 		l.g.cfg.Broker.CountFetchSessions(1)
 		if !l.reserve(req) {
 			l.drop()
@@ -63,6 +64,8 @@ func (l *sessionSlot) acquire(req *kmsg.FetchRequest) (_ *fetchSession, code int
 		return nil, codeFetchSessionIDNotFound
 	case req.SessionEpoch != l.session.epoch:
 		return nil, codeInvalidFetchSessionEpoch
+	case l.session.byID != (req.Version >= fetchByIDSince):
+		return nil, codeFetchSessionTopicIDError
 	case !l.reserve(req):
 		l.drop()
 		return nil, codeFetchSessionIDNotFound

@@ -93,10 +93,9 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 		}
 		return resp
 	}
-	ids := topicIDs{access: access}
 	described := map[string]bool{} // a repeated name must not multiply the response
 	for _, asked := range req.Topics {
-		name, err := ids.nameOf(asked.Topic, asked.TopicID)
+		name, err := topicName(access, asked.Topic, asked.TopicID)
 		if err == nil && described[name] {
 			continue
 		}
@@ -125,40 +124,34 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 	return resp
 }
 
-// topicIDs resolves the topics of one request that are given by name or by id.
-type topicIDs struct {
-	access *broker.KafkaAccess
-	names  map[[16]byte]string // built on first use
-	synced bool                // names is from a catalog that has caught up
-}
-
-// nameOf prefers the name if both are given. It resolves only the ids of topics that the user may see, and catches up with the metadata
-// leader once before it reports an id as unknown.
-func (ids *topicIDs) nameOf(name *string, id [16]byte) (string, error) {
+// topicName resolves a topic given by name or by id, and prefers the name. It resolves only the ids of topics that the user may see.
+func topicName(access *broker.KafkaAccess, name *string, id [16]byte) (string, error) {
 	if name != nil && (*name != "" || id == [16]byte{}) {
 		return *name, nil
 	}
-	if ids.names == nil {
-		ids.index()
+	t, err := topicByID(access, id)
+	if err == nil {
+		t, err = access.Topic(t.Kafka.Name, metadata.RulePollRouting)
 	}
-	if _, known := ids.names[id]; !known && !ids.synced {
-		if !ids.access.SyncCatalog() { // see KafkaAccess.CurrentTopic
-			return "", wire.ErrTransientNotAccepted
-		}
-		ids.synced = true
-		ids.index()
+	switch {
+	case errors.Is(err, wire.ErrTransientNotAccepted):
+		return "", err
+	case err != nil || access.Catalog.KafkaTopicByID(id) != t: // the permission check may have switched to a newer catalog
+		return "", errUnknownTopicID
 	}
-	if name, ok := ids.names[id]; ok {
-		return name, nil
-	}
-	return "", errUnknownTopicID
+	return t.Kafka.Name, nil
 }
 
-func (ids *topicIDs) index() {
-	ids.names = map[[16]byte]string{}
-	for t := range ids.access.Topics(metadata.RulePollRouting) {
-		ids.names[ids.access.Catalog.KafkaTopicID(t)] = t.Kafka.Name
+// topicByID checks no permission. It catches up with the metadata leader before it reports an id as unknown, like
+// [broker.KafkaAccess.CurrentTopic].
+func topicByID(access *broker.KafkaAccess, id [16]byte) (*metadata.Topic, error) {
+	if access.Catalog.KafkaTopicByID(id) == nil && !access.SyncCatalog() {
+		return nil, wire.ErrTransientNotAccepted
 	}
+	if t := access.Catalog.KafkaTopicByID(id); t != nil {
+		return t, nil
+	}
+	return nil, errUnknownTopicID
 }
 
 // autoCreate creates the missing topics that the user may create, and returns the errors by topic.
@@ -206,10 +199,9 @@ func (c *conn) awaitFailover(access *broker.KafkaAccess, topics []kmsg.MetadataR
 	}
 	ctx, cancel := context.WithTimeout(c.closing, electionWait)
 	defer cancel()
-	ids := topicIDs{access: access}
 	awaited := map[string]bool{}
 	for _, asked := range topics {
-		name, err := ids.nameOf(asked.Topic, asked.TopicID)
+		name, err := topicName(access, asked.Topic, asked.TopicID)
 		if err != nil || awaited[name] {
 			continue
 		}

@@ -131,7 +131,6 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 	for _, t := range req.Topics {
 		resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID})
 	}
-	ids := topicIDs{access: access}
 	type target struct {
 		name string
 		id   [16]byte
@@ -143,7 +142,7 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 			return errRepeated
 		}
 		out := &resp.Topics[i]
-		name, err := ids.nameOf(out.Topic, out.TopicID)
+		name, err := topicName(access, out.Topic, out.TopicID)
 		if err != nil {
 			return err
 		}
