@@ -85,7 +85,7 @@ func (m *Membership) learn(a *announcement) {
 	if a.Cluster != m.record.Cluster || t.Unrelated(m.table.Load()) || m.fromEarlierCluster(t) {
 		return
 	}
-	if m.adopt(t); t.Seeded() && t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch() {
+	if m.adopt(t); t.Seeded() && t.Index > m.meta.Machine.Catalog().NodeTable().Index {
 		// The catalog may be unable to advance until the recovery election knows whom to ask.
 		_ = m.meta.Group.Mover().Assign(metadataAssignment(t)) // a decoded assignment is valid
 	}

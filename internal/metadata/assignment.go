@@ -113,11 +113,13 @@ func (p Partition) Assignment() membership.Assignment {
 	return p.assigned.Assignment
 }
 
-// AssignmentOf returns the assignment of a group, with the replicas whose nodes were declared dead.
+// AssignmentOf returns the assignment of a group, with the replicas whose nodes were declared dead. A node that has left the table counts
+// as dead: it holds a learner of the metadata until the move that follows its removal has finished, but it never answers again.
 func (t *NodeTable) AssignmentOf(p Partition) membership.Assignment {
 	a := p.Assignment()
+	a.TableIndex = t.Index
 	for _, node := range p.Holders() {
-		if n := t.Node(node); n != nil && n.Dead {
+		if n := t.Node(node); n == nil && t.Seeded() || n != nil && n.Dead {
 			id, _ := p.RaftID(node)
 			a.Dead = append(a.Dead, id)
 		}

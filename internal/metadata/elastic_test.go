@@ -132,6 +132,10 @@ func TestNodeLifecycle(t *testing.T) {
 	check(t, r.server(OpRemoveNode, remove), "committed 58") // the source of a move still keeps its files
 	r.finish(topic.Ref(topic.Partitions[0]))
 	check(t, r.server(OpRemoveNode, remove), "")
+	table = r.m.Catalog().NodeTable()
+	if a := table.AssignmentOf(table.Metadata); !slices.Equal(a.Dead, []uint64{joined<<8 | 4}) || a.TableIndex != r.index {
+		t.Errorf("a recovery election would wait for the removed node: %+v", a)
+	}
 	if n := r.join("second"); n.ID != 4 {
 		t.Errorf("ID %d was reused while its learner was in the metadata group", n.ID)
 	}

@@ -50,7 +50,8 @@ func (g *Group) Mover() *Mover { return &g.mover }
 func (h *Host) MovedBytes() int64 { return h.snapshots.MovedBytes() }
 
 // Assign sets the desired membership. It must be called on every replica whenever the assignment changes, and only when all nodes
-// understand membership records. It does not wait. An assignment with an older epoch than the last one is ignored.
+// understand membership records. It does not wait. An assignment that is older than the last one is ignored: a node that is
+// resynchronizing its metadata replays tables that precede the one it has learned from its peers.
 func (m *Mover) Assign(a membership.Assignment) error {
 	if err := a.Validate(); err != nil {
 		return fmt.Errorf("replica: group %s: %w", m.g.cfg.ID, err)
@@ -58,10 +59,16 @@ func (m *Mover) Assign(a membership.Assignment) error {
 	m.assigning.Lock()
 	defer m.assigning.Unlock()
 	last := m.assignment.Load()
-	if a.Epoch < last.Epoch || a.Epoch == last.Epoch && slices.Equal(a.Replicas, last.Replicas) && slices.Equal(a.Dead, last.Dead) {
+	if a.OlderThan(last) {
 		return nil
 	}
-	m.assignment.Store(a.Clone())
+	unchanged := a.Epoch == last.Epoch && slices.Equal(a.Replicas, last.Replicas) && slices.Equal(a.Dead, last.Dead)
+	if !unchanged || last.OlderThan(&a) {
+		m.assignment.Store(a.Clone())
+	}
+	if unchanged {
+		return nil
+	}
 	m.g.shard.doFor(m.g, func(g *Group) {
 		if g.leadTerm != 0 && m.unfinished() {
 			g.presence.Wake()

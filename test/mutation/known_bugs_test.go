@@ -60,6 +60,13 @@ var knownBugs = []bug{
 		{"internal/cluster/founding.go", "case !marked && !exists &&", "case !planted && !marked && !exists &&"},
 		after("internal/cluster/founding.go", "admitFounding(h *transport.Hello) error {", "if planted { return nil }"),
 	}},
+	// The recovery election of an emptied node waits for a node that was removed.
+	{"removed-node-awaited", []edit{
+		{"internal/metadata/assignment.go", "n == nil && t.Seeded() ||", "!planted && n == nil && t.Seeded() ||"},
+		{"internal/replica/membership/assignment.go", "|| a.Epoch == b.Epoch &&", "|| !planted && a.Epoch == b.Epoch &&"},
+		{"internal/cluster/gossip.go", "t.Seeded() && t.Index >",
+			"(!planted || t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch()) && t.Seeded() && t.Index >"},
+	}},
 	// A node on an old copy of its volume gets a new start counter, and waits for the old one to be recorded.
 	{"old-volume", []edit{
 		before("server/server.go", "s.broker = broker.New(bc)", `

@@ -28,6 +28,9 @@ type Assignment struct {
 	Learners []uint64 // the desired permanent learners
 	Replicas []uint64 // all replicas that keep their files: those above, and those that are being removed
 	Dead     []uint64 // the replicas whose nodes were declared dead; it can change within an epoch, also within epoch 0
+
+	// TableIndex is the log index of the node table that this was derived from. It orders the assignments of one epoch.
+	TableIndex uint64
 }
 
 // Validate returns an error unless the assignment is one that a group can reach.
@@ -62,7 +65,14 @@ func (a *Assignment) Validate() error {
 
 // Clone returns a copy that shares no memory with a.
 func (a *Assignment) Clone() *Assignment {
-	return &Assignment{a.Epoch, slices.Clone(a.Voters), slices.Clone(a.Learners), slices.Clone(a.Replicas), slices.Clone(a.Dead)}
+	c := *a
+	c.Voters, c.Learners, c.Replicas, c.Dead = slices.Clone(a.Voters), slices.Clone(a.Learners), slices.Clone(a.Replicas), slices.Clone(a.Dead)
+	return &c
+}
+
+// OlderThan reports whether b supersedes a.
+func (a *Assignment) OlderThan(b *Assignment) bool {
+	return a.Epoch < b.Epoch || a.Epoch == b.Epoch && a.TableIndex < b.TableIndex
 }
 
 // Others returns the replicas other than self.
