@@ -30,6 +30,10 @@ type announcement struct {
 	// Founding says that the sender's cluster has not been seen by all founders (founding.go).
 	Founding bool `json:"founding,omitempty"`
 
+	// AskQuorum requests HasQuorum, which says that the sender has just reached a metadata leader with a quorum (confirm_copy.go).
+	AskQuorum bool `json:"ask_quorum,omitempty"`
+	HasQuorum bool `json:"has_quorum,omitempty"`
+
 	Join    *joinRequest `json:"join,omitempty"`
 	Check   *joinRequest `json:"check,omitempty"` // asks only for the refusal that Join would get for its settings
 	Refusal *joinRefusal `json:"refusal,omitempty"`

@@ -113,6 +113,6 @@ func (m *Membership) serveExchange(ctx context.Context, b []byte) []byte {
 		m.learn(&request)
 	}
 	reply := m.announcement()
-	reply.Refusal = refusal
+	reply.Refusal, reply.HasQuorum = refusal, request.AskQuorum && m.meta.Sync(ctx)
 	return reply.encode()
 }

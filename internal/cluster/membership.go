@@ -108,6 +108,7 @@ func (m *Membership) Prepare(host *replica.Host, cfg *replica.GroupConfig) error
 			return err
 		}
 	}
+	cfg.ConfirmCopy = m.confirmCopy
 	if t := m.table.Load(); t.Seeded() {
 		id, _ := t.Metadata.RaftID(m.local.Self.ID)
 		cfg.Voters, cfg.Epoch, cfg.Assignment = NodeIDs(t.Metadata.Founders()), membership.Epoch(id), metadataAssignment(t)

@@ -28,6 +28,10 @@ func (m *Membership) RecoveryObstacle() string {
 		return fmt.Sprintf("the recovery needs an answer from every node: start %s, with an empty data directory if its own is lost",
 			strings.Join(missing, " and "))
 	}
+	if g.Mover().AllEmpty() {
+		return `no node has a copy of the metadata: put back the files of a node's "metadata/damaged" directory, or restore a backup ` +
+			"into a new cluster (see docs/operations/lost-quorum.md)"
+	}
 	learner := g.Mover().LearnerAhead()
 	if learner == 0 || !t.Seeded() {
 		return ""

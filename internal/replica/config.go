@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -170,6 +171,10 @@ type GroupConfig struct {
 	Epoch      uint64                // of this node's raft ID; 0 = it is a founder. Otherwise it starts empty, and is filled by the leader
 	Assignment membership.Assignment // as of the start; see Mover.Assign
 	RefuseLost bool                  // never restart a group whose replicas were all lost; a sole one fails with ErrReplicaLost
+
+	// ConfirmCopy reports whether other nodes have every committed entry of the metadata group. It must work without links, and return
+	// within seconds. If it is nil, an unreadable log is always kept.
+	ConfirmCopy func(context.Context) bool
 }
 
 func (c *GroupConfig) validate() error {

@@ -24,6 +24,9 @@ const (
 var errCopyUnconfirmed = errors.New("no other replica has confirmed a copy, so the files are kept: restore them, " +
 	"start the other replicas, or remove the replica's directory to give them up")
 
+var errMetadataUnconfirmed = errors.New("the other nodes have not confirmed a quorum without this one, so the files are kept: " +
+	"fix the disk, start the other nodes, or replace this node (see docs/operations/lost-quorum.md)")
+
 // otherReplicas returns the other assigned replicas whose nodes were not declared dead.
 func (f *groupFiles) otherReplicas() []uint64 {
 	a := f.assignment.Load()
@@ -41,15 +44,21 @@ func (f *groupFiles) onlyAssignedVoter() bool {
 
 // findCopies asks the other replicas for their logs, until all have answered or the answers prove enough. It must not run on a shard.
 //
-// A manual host cannot ask, because it must not wait, and neither can the metadata group, which opens before the links do. In those cases
-// another replica counts as a copy, except a learner of the metadata: its node may never have received an entry.
+// A manual host cannot ask, because it must not wait, so another replica counts as a copy. The metadata group opens before the links do.
+// Another voter is enough to give up its corrupt bytes, which are lost anyway, but a learner is not: it may never have received an entry.
+// A complete copy needs GroupConfig.ConfirmCopy.
 func (f *groupFiles) findCopies(checkpoint uint64, enough recovery.Copies) recovery.Copies {
 	h, others := f.host, f.otherReplicas()
 	switch {
 	case len(others) == 0, f.cfg.ID == MetadataGroup && !h.cfg.Manual && f.onlyAssignedVoter():
 		return recovery.NoCopy
-	case h.cfg.Manual || f.cfg.ID == MetadataGroup:
+	case h.cfg.Manual:
 		return recovery.CompleteCopy
+	case f.cfg.ID == MetadataGroup:
+		if enough == recovery.CompleteCopy && f.cfg.ConfirmCopy != nil && f.cfg.ConfirmCopy(h.life) {
+			return recovery.CompleteCopy
+		}
+		return recovery.VoterCopy
 	case h.cfg.Transport == nil:
 		return recovery.CopiesUnknown
 	}

@@ -128,8 +128,11 @@ func (f *groupFiles) quarantineIfCopied(cause error, checkpoint uint64, enough r
 
 // unconfirmed explains why a group with other replicas does not recover from them.
 func (f *groupFiles) unconfirmed(cause error) error {
-	if len(f.otherReplicas()) == 0 || f.cfg.ID == MetadataGroup {
+	switch {
+	case len(f.otherReplicas()) == 0, f.cfg.ID == MetadataGroup && f.onlyAssignedVoter():
 		return cause
+	case f.cfg.ID == MetadataGroup:
+		return fmt.Errorf("%w; %w", cause, errMetadataUnconfirmed)
 	}
 	return fmt.Errorf("%w; %w", cause, errCopyUnconfirmed)
 }

@@ -87,6 +87,9 @@ func (m *Mover) Lost() bool { return m.g.last.Load() == 0 && m.g.files.lost(m.g.
 // LearnerAhead returns the node of the learner that stops this replica's recovery election because its log is the longest, or 0.
 func (m *Mover) LearnerAhead() uint64 { return membership.Node(m.g.recovery.LearnerAhead()) }
 
+// AllEmpty reports whether this replica's recovery election cannot finish because no replica has a log.
+func (m *Mover) AllEmpty() bool { return m.g.recovery.AllEmpty() }
+
 // Status returns the progress as of the last tick.
 func (m *Mover) Status() MoveStatus {
 	if st := m.status.Load(); st != nil && m.g.ready.Load() && m.unfinished() {

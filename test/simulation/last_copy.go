@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
@@ -16,6 +17,7 @@ const committedSnapshot = "/incoming-complete"
 
 // watchDisposal runs before a file operation. If that takes messages which no disk of the cluster has otherwise, it tells the model.
 func (n *node) watchDisposal(op vfs.Op) {
+	n.watchQuarantine(op)
 	destroys := op.Kind == vfs.OpRemove || op.Kind == vfs.OpRename || op.Kind == vfs.OpTruncate
 	if ext := path.Ext(op.Name); !destroys || ext != "" && ext != ".log" || !PartitionFiles.includes(op.Name) || n.gone.Load() {
 		return
@@ -51,6 +53,18 @@ func (n *node) watchDisposal(op vfs.Op) {
 		offsets := slices.Sorted(maps.Keys(taken))
 		n.w.log(n.name, "%s offsets %d to %d, which have no other copy: %s", how, offsets[0], offsets[len(offsets)-1], op.Name)
 		n.w.history.Discard(n.name, how, p, offsets)
+	}
+}
+
+// watchQuarantine tells the model when the log of the metadata or of a coordinator is set aside. That leaves one copy less, even if the
+// cause was a transient error.
+func (n *node) watchQuarantine(op vfs.Op) {
+	switch {
+	case op.Kind != vfs.OpMkdir || path.Base(op.Name) != snapshot.QuarantineName || n.gone.Load():
+	case MetadataFiles.includes(op.Name):
+		n.w.history.Damage(n.name, model.Lost, model.Metadata)
+	case CoordinatorFiles.includes(op.Name):
+		n.w.history.Damage(n.name, model.Lost, model.Coordinators)
 	}
 }
 

@@ -137,6 +137,8 @@ func (m *Machine) decideElection(st Status) {
 			best, winner = r, id
 		}
 	}
+	// Without a winner no replica can lead, and an operator must know whether a learner has a log.
+	m.allEmpty.Store(winner == 0 && !m.stopForLearners(report{}, st))
 	if healthy >= largestQuorum(st) && st.Members.IsVoter(self) || winner == 0 {
 		return // an ordinary election will succeed, or no replica can lead
 	}
@@ -187,3 +189,6 @@ func (m *Machine) stopForLearners(best report, st Status) bool {
 
 // LearnerAhead returns the learner with the longest log if learners have stopped the last round of the recovery election, or else 0.
 func (m *Machine) LearnerAhead() uint64 { return m.learnerAhead.Load() }
+
+// AllEmpty reports whether the last round of the recovery election found no replica that can lead, and no learner with a log.
+func (m *Machine) AllEmpty() bool { return m.allEmpty.Load() }

@@ -47,13 +47,14 @@ type Replica interface {
 }
 
 // Machine holds the suspicion of one replica and, while that leads, what it knows of suspect followers. It is not safe for concurrent
-// use, except for Suspicion and LearnerAhead.
+// use, except for Suspicion, LearnerAhead and AllEmpty.
 type Machine struct {
 	replica       Replica
 	electionTicks int
 	nonce         uint64        // the last one used; a late reply to an earlier request must not end the suspicion
 	suspicion     atomic.Uint32 // nodedir.Suspicion; cleared here only after it was cleared on disk
 	learnerAhead  atomic.Uint64
+	allEmpty      atomic.Bool
 	clearing      bool         // Replica.Clear is in progress
 	embargo       int          // ticks until a replica that has reached its goal may vote
 	granted       nodedir.Vote // the last vote granted while suspect
@@ -120,6 +121,7 @@ func (m *Machine) startContact(leader, term uint64) {
 	m.nonce++
 	m.contact = contact{nonce: m.nonce, leader: leader, term: term}
 	m.learnerAhead.Store(0)
+	m.allEmpty.Store(false)
 }
 
 // AllowIncoming reports whether a raft message may be stepped.
