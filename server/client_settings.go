@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -43,12 +44,32 @@ func clientSettings(c *Config, p *ports) (settings []cluster.Setting) {
 		add("kafka.default_partitions", k.DefaultPartitions, false)
 		add("kafka.transaction_max_timeout", config.FormatDuration(k.TransactionMaxTimeout), false)
 	}
-	var issuers []string
+	for _, l := range p.kafka {
+		security, of := c.KafkaSecurityOf(l.config), fmt.Sprintf(" of the Kafka listener %q", cmp.Or(l.config.Name, "main"))
+		add("client_auth"+of, security.ClientAuth, security.ClientAuth != config.ClientAuthNone)
+		if security.CertificatesLogIn() {
+			add("principal_rules"+of, security.PrincipalRules, true)
+		}
+		if l.config.Mechanisms == nil && c.Kafka.Mechanisms == nil {
+			add("mechanisms"+of, "default", false) // kafka.scram and the issuers are compared by themselves
+		} else {
+			add("mechanisms"+of, slices.Sorted(slices.Values(security.Mechanisms)), true)
+		}
+		if l.config.Name != "" {
+			add("anonymous_user"+of, strconv.Quote(security.AnonymousUser), security.AnonymousUser == "")
+		}
+	}
+	var issuers, claims []string
 	for _, i := range c.HTTP.JWT.TrustedIssuers {
 		issuers = append(issuers, i.Issuer)
+		if i.UsernameClaim != "" {
+			claims = append(claims, fmt.Sprintf("%s: %s<%s>", i.Issuer, i.UsernamePrefix, i.UsernameClaim))
+		}
 	}
 	slices.Sort(issuers)
 	add("http.jwt.trusted_issuers", issuers, false)
+	slices.Sort(claims)
+	add("http.jwt.trusted_issuers: username_prefix and username_claim", claims, false)
 	add("message_bus.max_message_size", uint64(c.Bus.MaxMessage), false)
 	add("cluster.forwarding", c.Cluster.Forwarding, false)
 	return settings

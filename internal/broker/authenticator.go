@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/netip"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -18,6 +17,9 @@ type authenticator struct {
 	refusals *refusals
 	ctx      context.Context // ends with the connection
 	address  netip.AddrPort
+
+	transport wire.Transport
+	listener  string // the name of a Kafka listener
 }
 
 // authenticate returns the identity that the credentials prove. An error other than an eviction is transient.
@@ -79,7 +81,7 @@ func (a *authenticator) checkCredentials(cat *metadata.Catalog, pw *wire.LoginRe
 
 // verifyPassword returns the user, or nil if name or password is wrong. Every outcome takes the same time.
 func (a *authenticator) verifyPassword(cat *metadata.Catalog, name, password string) (*metadata.User, error) {
-	if !credential.ValidUsername(name) || !credential.ValidPassword(password) {
+	if name == "" || len(name) > credential.MaxExternalName || !credential.ValidPassword(password) {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, loginWait)
@@ -110,36 +112,7 @@ func (a *authenticator) verifyTicket(cat *metadata.Catalog, token string) (Ident
 	return who, who.renewable(cat, now)
 }
 
-// recordFailedLogin calls penalize if a login failed because of its credentials.
-func (a *authenticator) recordFailedLogin(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat, err error) {
-	var ev *metadata.EvictionError
-	ticket := token != nil && credential.IsTicket(token.Token) // tickets expire every minute, and cannot be guessed
-	if !errors.As(err, &ev) || ticket {
-		return
-	}
-	name, reason := "", ev.Reason
-	if pw != nil {
-		name = pw.Username
-		if reason == wire.EvictInvalidToken && pw.Password != "" { // a wrong password was also tried as a token
-			reason = wire.EvictInvalidCredentials
-		}
-	}
-	a.penalize(name, reason.String())
-}
-
 func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{Reason: reason} }
-
-// penalize logs and counts rejected credentials, and delays the reply.
-func (a *authenticator) penalize(user, reason string) {
-	r, address := a.refusals, a.address
-	r.count.Add(1)
-	r.lines.Log(a.cfg.Logger.Warn, "credentials refused",
-		"user", user[:min(len(user), loggedName)], "address", address.String(), "reason", reason)
-	select {
-	case <-time.After(r.delay(address.Addr(), time.Since(r.started))):
-	case <-a.ctx.Done():
-	}
-}
 
 // extractSecret removes the passwords from a request and returns what the log stores instead, so that no plaintext leaves this node.
 // token is the text of a new access token, which only its owner receives.
@@ -192,9 +165,11 @@ func (a *authenticator) changePassword(caller uint32, q *wire.ChangePassword) (s
 		return secret, wire.ErrTransientNotAccepted
 	}
 	if !secret.Verified {
-		a.penalize(user.Name, "wrong current password")
+		a.penalize(mechanismPassword, user.Name, "wrong current password")
+	} else if user.External() { // it stays so, or Kafka's tools could no longer change its password
+		secret.Hash, err = credential.AddScram("", q.NewPassword)
 	}
-	return secret, nil
+	return secret, err
 }
 
 // confirm returns refusal unless valid holds. A login on another node may be newer than this node's metadata, so it catches up

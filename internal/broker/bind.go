@@ -35,6 +35,7 @@ func (c *Conn) LoginLeased(
 		return nil, err
 	}
 	c.raise(res.Index)
+	c.auth.recordSuccess(c.auth.mechanismOf(pw, token, who), who)
 	return c.b.leases.join(c, client, res.Session, who), nil
 }
 
@@ -63,7 +64,7 @@ func (c *Conn) Bind(q command.Bind) (*wire.LoginReply, error) {
 		return nil, wire.ErrUnauthenticated
 	}
 	if !s.Lease.Verify(q.Secret) {
-		c.auth.penalize("", "wrong bind secret")
+		c.auth.penalize(mechanismBindSecret, "", "wrong bind secret")
 		return nil, wire.ErrUnauthenticated
 	}
 	if q.Session != 0 && q.Session != s.ID {
@@ -83,6 +84,7 @@ func (c *Conn) Bind(q command.Bind) (*wire.LoginReply, error) {
 		return nil, wire.ErrUnauthenticated
 	}
 	c.raise(q.MetadataPosition)
+	c.auth.recordSuccess(mechanismBindSecret, who)
 	return c.b.leases.join(c, q.Client, s.ID, who), nil
 }
 

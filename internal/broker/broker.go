@@ -115,6 +115,8 @@ type Broker struct {
 	producerIDs producerIDs
 	kafkaOrder  coordinator.Connections
 	selfRevoked selfRevocations
+
+	userCreation userCreation
 	// archiving is held while a diagnostic archive is made.
 	archiving sync.Mutex
 	// regrouped wakes reconcileGroups; capacity 1.
@@ -153,6 +155,7 @@ func New(cfg Config) *Broker {
 	cfg.Router.HandleWatches(b.parking.parkWatch)
 	cfg.Router.Handle(cluster.CodeNodeDetails, b.serveNodeDetails)
 	b.refusals = newRefusals()
+	b.userCreation.turn = make(chan struct{}, 1)
 	b.meters.init()
 	cfg.Router.Handle(cluster.CodeTraffic, func(context.Context, *cluster.Request) *cluster.Reply {
 		return &cluster.Reply{Payload: b.ownTraffic().Append(nil)}
@@ -217,7 +220,7 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers)}
 	c.ctx, c.cancel = context.WithCancel(b.ctx)
 	c.Routes.c, c.Detached.c = c, c
-	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address}
+	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
 	c.audit = auditor{b.cfg.Logger, p.Address, b.spawn}
 	c.inline = store.Submit{Inline: true, Cork: p.Cork}
 	c.budget = b.cfg.Store.NewBudget(func(messages uint32, bytes int) { b.meters.delivered.add(c.id, messages, bytes) })

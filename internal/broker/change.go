@@ -32,6 +32,9 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	if q.Code() == wire.CodeCreatePersonalAccessToken && bound.login.revoked(c.b.cfg.Metadata.Catalog()) { // in its grace period
 		return wire.ErrUnauthenticated
 	}
+	if q.Code() == wire.CodeCreatePersonalAccessToken && bound.login.Delegated {
+		return wire.ErrUnauthorized
+	}
 	if q.Code() == wire.CodeChangePassword && !c.caughtUp(c.watermark.Load()) {
 		return wire.ErrTransientNotAccepted
 	}

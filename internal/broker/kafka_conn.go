@@ -1,13 +1,11 @@
 package broker
 
 import (
-	"errors"
 	"iter"
 	"net/netip"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -21,48 +19,11 @@ func (b *Broker) ConnectKafka(address netip.AddrPort) *KafkaConn {
 	return &KafkaConn{b.Connect(Peer{Transport: wire.TransportKafka, Address: address})}
 }
 
+// SetListener names the listener that accepted the connection, for the records of its login. It is called before that.
+func (k *KafkaConn) SetListener(name string) { k.c.auth.listener = name }
+
 // Close ends the connection and its waits.
 func (k *KafkaConn) Close() { k.c.Close() }
-
-// Login authenticates a user by the password or one of the user's access tokens. It fails with [wire.ErrUnauthenticated], or with
-// [wire.ErrTransientNotAccepted] if this node cannot tell.
-func (k *KafkaConn) Login(name, secret string) error {
-	if err := k.awaitVersion(); err != nil {
-		return err
-	}
-	var token *wire.LoginRegisterWithPat
-	if !credential.IsTicket(secret) { // failed tickets are not rate limited, and a password may look like one
-		token = &wire.LoginRegisterWithPat{Token: secret}
-	}
-	who, err := k.c.Authenticate(&wire.LoginRegister{Username: name, Password: secret}, token)
-	if _, rejected := errors.AsType[*metadata.EvictionError](err); rejected {
-		return wire.ErrUnauthenticated
-	} else if err != nil {
-		return err
-	}
-	if user := k.c.b.user(who); user == nil || user.Name != name {
-		k.c.auth.penalize(name, "access token of another user")
-		return wire.ErrUnauthenticated
-	}
-	k.c.ActAs(who)
-	return nil
-}
-
-// LoginAnonymous makes the connection act as a user without a credential. Its errors are those of Login.
-func (k *KafkaConn) LoginAnonymous(name string) error {
-	if err := k.awaitVersion(); err != nil {
-		return err
-	}
-	var user *metadata.User
-	err := k.c.auth.confirm(func(cat *metadata.Catalog) bool {
-		user = cat.UserByName(name)
-		return user != nil && user.Active
-	}, wire.ErrUnauthenticated)
-	if err == nil {
-		k.c.ActAs(identityOf(user, ""))
-	}
-	return err
-}
 
 // A new cluster raises its version about a second after it has a leader. A Kafka login cannot answer "try again", and clients take a closed
 // connection for a wrong configuration, so the login waits.

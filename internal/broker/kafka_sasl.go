@@ -10,12 +10,88 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// Login authenticates a user by the password or one of the user's access tokens. It fails with [wire.ErrUnauthenticated], or with
+// [wire.ErrTransientNotAccepted] if this node cannot tell.
+func (k *KafkaConn) Login(name, secret string) error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	pw := &wire.LoginRegister{Username: name, Password: secret}
+	var token *wire.LoginRegisterWithPat
+	if !credential.IsTicket(secret) { // failed tickets are not rate limited, and a password may look like one
+		token = &wire.LoginRegisterWithPat{Token: secret}
+	}
+	who, err := k.c.auth.authenticate(k.c.b.cfg.Metadata.Catalog(), pw, token)
+	if _, rejected := errors.AsType[*metadata.EvictionError](err); rejected {
+		k.c.auth.recordFailedLogin(pw, token, err)
+		return wire.ErrUnauthenticated
+	} else if err != nil {
+		return err
+	}
+	if user := k.c.b.user(who); user == nil || user.Name != name {
+		k.c.auth.penalize(mechanismPlain, name, "access token of another user")
+		return wire.ErrUnauthenticated
+	}
+	k.completeLogin(mechanismPlain, who)
+	return nil
+}
+
+// completeLogin ends every successful login of a Kafka client.
+func (k *KafkaConn) completeLogin(mechanism string, who Identity) {
+	k.c.ActAs(who)
+	k.c.auth.recordSuccess(mechanism, who)
+}
+
+// LoginAnonymous makes the connection act as a user without a credential. Its errors are those of Login.
+func (k *KafkaConn) LoginAnonymous(name string) error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	var user *metadata.User
+	err := k.c.auth.confirm(func(cat *metadata.Catalog) bool {
+		user = cat.UserByName(name)
+		return user != nil && user.Active
+	}, wire.ErrUnauthenticated)
+	if err == nil {
+		k.completeLogin(mechanismAnonymous, identityOf(user, ""))
+	} else if errors.Is(err, wire.ErrUnauthenticated) {
+		k.c.auth.recordLogin(mechanismAnonymous, name, "the user does not exist or is inactive")
+	}
+	return err
+}
+
+// LoginCertificate logs the connection in as the user that its verified certificate names, who is created at the first login. Its errors
+// are or wrap those of Login.
+func (k *KafkaConn) LoginCertificate(name string) error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	who, err := k.c.b.ExternalIdentity(k.c.ctx, name)
+	if err == nil {
+		err = k.c.auth.confirm(func(*metadata.Catalog) bool { return k.c.b.Active(who) }, errors.New("the user is inactive"))
+	}
+	switch {
+	case errors.Is(err, wire.ErrTransientNotAccepted):
+		return err
+	case err != nil:
+		k.c.auth.reportRefusal(mechanismCertificate, name, err.Error())
+		return wire.ErrUnauthenticated
+	}
+	k.completeLogin(mechanismCertificate, who)
+	return nil
+}
+
+// RefuseCertificate reports a login that has failed before the certificate named a user.
+func (k *KafkaConn) RefuseCertificate(reason string) {
+	k.c.auth.reportRefusal(mechanismCertificate, "", reason)
+}
+
 // ScramLogin is a SCRAM exchange in progress.
 type ScramLogin struct {
 	// Scram is the credential that the client has to prove. If the user has none, it is a fake that no proof matches, with a stable salt.
 	credential.Scram
 
-	c       *Conn
+	k       *KafkaConn
 	name    string
 	current bool // the node had caught up with the metadata leader
 }
@@ -28,7 +104,7 @@ func (k *KafkaConn) BeginScram(m credential.ScramMechanism, name string) (*Scram
 	b := k.c.b
 	ctx, cancel := context.WithTimeout(k.c.ctx, followWait)
 	defer cancel()
-	login := &ScramLogin{c: k.c, name: name, current: b.cfg.Store.SyncMetadata(ctx)}
+	login := &ScramLogin{k: k, name: name, current: b.cfg.Store.SyncMetadata(ctx)}
 	login.Scram = credential.UnknownScram(m, b.TokenKey("whippet salt "+string(m)+" "+name))
 	if user, stored := login.find(); user != nil {
 		login.Scram = stored
@@ -38,7 +114,7 @@ func (k *KafkaConn) BeginScram(m credential.ScramMechanism, name string) (*Scram
 
 // find returns the user and its credential, or nil if it cannot log in with the mechanism.
 func (s *ScramLogin) find() (*metadata.User, credential.Scram) {
-	if user := s.c.b.cfg.Metadata.Catalog().UserByName(s.name); user != nil && user.Active {
+	if user := s.k.c.b.cfg.Metadata.Catalog().UserByName(s.name); user != nil && user.Active {
 		if stored, found := credential.FindScram(user.PasswordHash, s.Mechanism); found {
 			return user, stored
 		}
@@ -53,10 +129,10 @@ func (s *ScramLogin) Finish(failure error) error {
 	case user == nil || stored.String() != s.String():
 		failure = errors.New("the user does not exist, is inactive or has no such credential")
 	case failure == nil:
-		s.c.ActAs(identityOf(user, ""))
+		s.k.completeLogin(string(s.Mechanism), identityOf(user, ""))
 		return nil
 	}
-	if s.c.auth.penalize(s.name, fmt.Sprintf("%s: %.200v", s.Mechanism, failure)); !s.current {
+	if s.k.c.auth.penalize(string(s.Mechanism), s.name, fmt.Sprintf("%s: %.200v", s.Mechanism, failure)); !s.current {
 		return wire.ErrTransientNotAccepted
 	}
 	return wire.ErrUnauthenticated
@@ -71,20 +147,23 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 	var user *metadata.User
 	reason := "the user of the bearer token does not exist, is inactive or is not the expected one"
 	bound := k.c.bound.Load()
-	err := k.c.auth.confirm(func(cat *metadata.Catalog) bool {
+	err := k.c.auth.confirm(func(*metadata.Catalog) bool {
 		who, err := verify()
 		if err != nil {
 			reason = fmt.Sprintf("bearer token: %.200v", err)
 			return false
 		}
+		cat := k.c.b.cfg.Metadata.Catalog() // verify may have created the user
 		user = who.user(cat)
 		return user != nil && user.Active && (name == "" || name == user.Name) && (bound == nil || bound.login.user(cat) == user)
 	}, wire.ErrUnauthenticated)
 	switch {
 	case err != nil:
-		k.c.auth.penalize(name, reason)
+		k.c.auth.penalize(mechanismOAuthBearer, name, reason)
 	case bound == nil:
-		k.c.ActAs(identityOf(user, ""))
+		k.completeLogin(mechanismOAuthBearer, identityOf(user, ""))
+	default:
+		k.completeLogin(mechanismOAuthBearer, bound.login)
 	}
 	return err
 }

@@ -32,6 +32,7 @@ func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.Login
 		c.auth.recordFailedLogin(pw, token, err)
 		return nil, err
 	}
+	c.auth.recordSuccess(c.auth.mechanismOf(pw, token, who), who)
 	if pw != nil {
 		c.info.setSoftware(pw.Version.SDKName, pw.Version.SDKVersion)
 	} else if token != nil {

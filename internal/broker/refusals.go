@@ -18,8 +18,8 @@ const (
 	refusalMemory = time.Minute
 	// refusalLines is how many failures are logged in a minute; a guesser must not wash everything else out of the log.
 	refusalLines = 1000
-	// loggedName is how many bytes of a refused user name are logged. Valid names are shorter; over HTTP one may fill the body.
-	loggedName = 64
+	// loggedName is how many bytes of a refused user name are logged. No valid name is longer; over HTTP one may fill the body.
+	loggedName = 255
 )
 
 // refusals slows down password guessing. A correct login never waits, so addresses can share a table slot without harm.

@@ -22,6 +22,8 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 	who, err := c.auth.authenticate(cat, pw, token)
 	if err != nil {
 		c.auth.recordFailedLogin(pw, token, err)
+	} else {
+		c.auth.recordSuccess(c.auth.mechanismOf(pw, token, who), who)
 	}
 	return who, err
 }

@@ -18,8 +18,11 @@ var tables = map[string][]string{
 		"name", "ip", "replica_id", "ports.tcp", "ports.quic", "ports.http", "ports.websocket", "ports.tcp_replica", "ports.kafka",
 		"advertised_address", "advertised_addresses.client_cidr", "advertised_addresses.address", "rack", "zone",
 	},
-	"kafka.listeners":          {"name", "address", "tls", "advertised"},
-	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id", "username"},
+	"kafka.listeners": {
+		"name", "address", "tls", "advertised", "mechanisms", "cert_file", "key_file", "client_auth", "client_ca_file", "principal_rules",
+		"anonymous_user", "anonymous_remote", "connections_max",
+	},
+	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id", "username", "username_claim", "username_prefix"},
 }
 
 // nestedField splits a field of an inner array of tables.
@@ -160,9 +163,16 @@ func (l *loader) issuers() []TrustedIssuer {
 	for _, e := range l.elements("http.jwt.trusted_issuers") {
 		t := TrustedIssuer{
 			Issuer: e.text("issuer"), JWKSURL: e.text("jwks_url"), Audience: e.text("audience"),
-			UserID: uint32(e.number("user_id", 1, 1<<32-1, e.get("username") == nil)), Username: e.text("username"),
+			Username: e.text("username"), UsernameClaim: e.text("username_claim"), UsernamePrefix: e.text("username_prefix"),
 		}
+		t.UserID = uint32(e.number("user_id", 1, 1<<32-1, e.get("username") == nil && t.UsernameClaim == ""))
 		switch {
+		case t.UsernameClaim != "" && (e.get("username") != nil || e.get("user_id") != nil):
+			e.bad("username_claim", "nothing while user_id or username is set: give one of the three")
+		case t.UsernamePrefix != "" && t.UsernameClaim == "":
+			e.bad("username_prefix", "nothing without username_claim")
+		case len(t.UsernamePrefix) > maxUsername:
+			e.bad("username_prefix", fmt.Sprintf("at most %d bytes", maxUsername))
 		case e.get("username") == nil:
 		case e.get("user_id") != nil:
 			e.bad("username", "nothing while user_id is set: give one of the two")

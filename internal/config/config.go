@@ -137,6 +137,9 @@ type TrustedIssuer struct {
 	// UserID or Username names the user that the tokens authenticate as.
 	UserID   uint32
 	Username string
+	// UsernameClaim, in their place, is the claim that names the user of each token, after UsernamePrefix.
+	UsernameClaim  string
+	UsernamePrefix string
 }
 
 // QUIC is the binary protocol over QUIC.

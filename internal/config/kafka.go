@@ -21,7 +21,7 @@ type Kafka struct {
 	Enabled bool
 	// Address is that of the main listener; see [Config.KafkaAddress].
 	Address string
-	// TLS.Enabled applies to the main listener, and the certificate to all listeners.
+	// TLS.Enabled applies to the main listener, and the certificate to all listeners without their own.
 	TLS TLS
 	// AnonymousUser is the user of connections without SASL; empty = they are refused.
 	AnonymousUser string
@@ -32,6 +32,15 @@ type Kafka struct {
 	DefaultPartitions int64
 	// TransactionMaxTimeout limits the transaction.timeout.ms of producers.
 	TransactionMaxTimeout time.Duration
+	// Mechanisms are those of SASL. An empty list turns SASL off, and nil is PLAIN with those that Scram and trusted issuers add.
+	Mechanisms []string
+	// ClientAuth is "none" (or empty), "requested" or "required". ClientCAFile has the CAs that sign client certificates.
+	ClientAuth   string
+	ClientCAFile string
+	// PrincipalRules map the subject of a client certificate to a user, on a listener without SASL; empty = "DEFAULT".
+	PrincipalRules string
+	// ConnectionsMax limits the connections of each listener; 0 = only the node's limit applies.
+	ConnectionsMax int64
 	// Listeners are in addition to the main one.
 	Listeners []KafkaListener
 }
@@ -43,11 +52,22 @@ type KafkaListener struct {
 	TLS     bool
 	// Advertised has the host:port of each node, by replica id. A standalone node without one advertises Address.
 	Advertised []string
+
+	// The other fields override those of [Kafka], unless they are nil or an empty string.
+	Mechanisms      []string
+	CertFile        string
+	KeyFile         string
+	ClientAuth      string
+	ClientCAFile    string
+	PrincipalRules  string
+	AnonymousUser   *string
+	AnonymousRemote *bool
+	ConnectionsMax  *int64
 }
 
 func kafkaKeys() []key {
 	optional := rule[string]{address().takes + ", or nothing", func(s string) bool { return s == "" || address().ok(s) }}
-	return append([]key{
+	return slices.Concat([]key{
 		flag("kafka.enabled", func(c *Config) *bool { return &c.Kafka.Enabled }),
 		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optional),
 		str("kafka.anonymous_user", "a user name", func(c *Config) *string { return &c.Kafka.AnonymousUser }),
@@ -56,7 +76,7 @@ func kafkaKeys() []key {
 		flag("kafka.auto_create", func(c *Config) *bool { return &c.Kafka.AutoCreate }),
 		num("kafka.default_partitions", func(c *Config) *int64 { return &c.Kafka.DefaultPartitions }, 1, 1000),
 		dur("kafka.transaction_max_timeout", func(c *Config) *time.Duration { return &c.Kafka.TransactionMaxTimeout }, atLeast(time.Second)),
-	}, tlsKeys("kafka.tls", func(c *Config) *TLS { return &c.Kafka.TLS }, true)...)
+	}, tlsKeys("kafka.tls", func(c *Config) *TLS { return &c.Kafka.TLS }, true), kafkaSecurityKeys())
 }
 
 func (l *loader) kafkaListeners() []KafkaListener {
@@ -80,6 +100,7 @@ func (l *loader) kafkaListeners() []KafkaListener {
 				e.bad("advertised", "a list of addresses such as kafka.example.com:9092")
 			}
 		}
+		k.readSecurity(e)
 		out = append(out, k)
 	}
 	return out
@@ -93,7 +114,9 @@ func invalidEndpoint(s string) bool {
 
 func (k *Kafka) renderListeners() (out []map[string]any) {
 	for _, l := range k.Listeners {
-		out = append(out, map[string]any{"name": l.Name, "address": l.Address, "tls": l.TLS, "advertised": append([]string{}, l.Advertised...)})
+		fields := map[string]any{"name": l.Name, "address": l.Address, "tls": l.TLS, "advertised": append([]string{}, l.Advertised...)}
+		l.renderSecurity(fields)
+		out = append(out, fields)
 	}
 	return out
 }
@@ -147,21 +170,11 @@ func (c *Config) unusableKafka() (out []*Problem) {
 	} else if !c.Cluster.Enabled && main != "" && isWildcard(main) && c.AdvertisedAddress == "" {
 		add("kafka.address", strconv.Quote(main), "expected a specific host, or node.advertised_address to tell clients where to connect")
 	}
-	addresses, secure := []string{main}, k.TLS.Enabled
 	for i, l := range k.Listeners {
-		addresses, secure = append(addresses, l.Address), secure || l.TLS
 		if len(l.Advertised) != nodes && (len(l.Advertised) > 0 || c.Cluster.Enabled || isWildcard(l.Address)) {
 			add(fmt.Sprintf("kafka.listeners.%d.advertised", i), fmt.Sprintf("%d addresses", len(l.Advertised)),
 				fmt.Sprintf("expected %d, one for each node", nodes))
 		}
 	}
-	remote := slices.IndexFunc(addresses, func(a string) bool { return a != "" && !(Node{Host: hostOf(a)}).Loopback() })
-	if k.AnonymousUser != "" && !k.AnonymousRemote && remote >= 0 {
-		add("kafka.anonymous_user", strconv.Quote(k.AnonymousUser),
-			"requires kafka.anonymous_remote = true, because other hosts can connect to "+addresses[remote])
-	}
-	if secure {
-		out = append(out, k.TLS.unusable("kafka.tls", "TLS on a Kafka listener")...)
-	}
-	return out
+	return append(out, c.unusableKafkaSecurity()...)
 }

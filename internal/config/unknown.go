@@ -14,7 +14,7 @@ import (
 var (
 	// securityKey matches the known keys that protect a node, and the unknown ones in their sections.
 	securityKey = regexp.MustCompile(`^(system_)?encryption(_|$)|^(tcp|http|websocket|quic|kafka|cluster|telemetry)_(.*_)?` +
-		`(m?tls|ssl|sasl|scram|auth|security|certificate|jwt|cors|anonymous|metrics_token)(_|$)`)
+		`(m?tls|ssl|sasl|scram|auth|security|certificate|mechanisms?|principal|client_ca|jwt|cors|anonymous|metrics_token)(_|$)`)
 	// securityWord matches keys of a file that ask for protection outside these sections.
 	securityWord = regexp.MustCompile(`(^|_)(m?tls|ssl|sasl|scram|auth|authentication|authorizer|security|encryption|metrics_token)(_|$)`)
 	listIndex    = regexp.MustCompile(`_\d+_`)
@@ -147,7 +147,11 @@ var kafkaProperties = []struct{ prefixes, equivalent string }{
 	{"controller_quorum zookeeper_connect", "cluster.nodes or cluster.join"},
 	{"log_retention log_segment_bytes log_cleanup_policy", "the options of each topic"},
 	{"ssl_keystore listener_security_protocol_map security_protocol", "kafka.tls.enabled, kafka.tls.cert_file and kafka.tls.key_file"},
-	{"sasl_enabled_mechanisms", "kafka.scram; SASL is required unless kafka.anonymous_user is set"},
+	{"sasl_enabled_mechanisms", "kafka.scram or kafka.mechanisms; SASL is required unless kafka.anonymous_user is set"},
+	{"ssl_client_auth", "kafka.tls.client_auth"},
+	{"ssl_truststore", "kafka.tls.client_ca_file"},
+	{"ssl_principal_mapping_rules", "kafka.tls.principal_rules"},
+	{"sasl_oauthbearer", "http.jwt.trusted_issuers"},
 }
 
 // kafkaEquivalent returns what replaces a broker property. The property may be in the table kafka, or have the form of a variable.

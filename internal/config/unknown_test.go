@@ -20,7 +20,7 @@ func TestMistypedSecurityKeyIsRefused(t *testing.T) {
 		"encrytion.enabled = true":                     "the closest is encryption.enabled",
 		"http.metrics.tokn = 'hunter2'":                "the closest is http.metrics.token",
 		"http.cors.allowed_origin = ['a']":             "the closest is http.cors.allowed_origins",
-		"kafka.tls.client_auth = 'required'":           "kafka.tls.client_auth (",
+		"kafka.tls.client_cert = 'required'":           "kafka.tls.client_cert (",
 		"[tls]\nenabled = true":                        "tls.enabled (",
 		"[logging]\nencryption.enabled = true":         "logging.encryption.enabled (",
 		"ssl.keystore.password = 'hunter2'":            "use kafka.tls.enabled",

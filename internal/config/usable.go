@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/textfile"
 )
@@ -107,7 +108,7 @@ func (t TLS) unusable(prefix, on string) []*Problem {
 	if certificate == nil && !t.named() {
 		out = out[:1] // the missing key is not reported either
 	}
-	if certificate == nil && prefix != "http.tls" {
+	if certificate == nil && prefix != "http.tls" && !strings.HasPrefix(prefix, "kafka.listeners.") {
 		out[0].Takes += "; without " + prefix + ".cert_file, " + prefix + ".self_signed = true generates one at each start"
 	}
 	if len(out) > 0 {

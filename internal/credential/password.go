@@ -139,8 +139,11 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 }
 
 // Verify reports whether password belongs to the PHC string hash. Errors: [ErrBusy], the context's, [ErrMalformedHash]; with an
-// error the verdict is always false.
+// error the verdict is always false. Without a PHC string, the SCRAM credentials in hash decide.
 func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error) {
+	if WithoutScram(hash) == "" {
+		return h.verifyExternal(ctx, hash, password)
+	}
 	hash = WithoutScram(hash)
 	p, err := parsePHC(hash)
 	if err != nil {

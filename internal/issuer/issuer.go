@@ -74,7 +74,8 @@ type Grant struct {
 }
 
 // Verify checks a token. The first entry of the configuration that matches its issuer, its audience and its signature decides the user.
-// Concurrent callers share a fetch of keys, so ctx must not be that of one request.
+// Concurrent callers share a fetch of keys, so ctx must not be that of one request. An error that wraps wire.ErrTransientNotAccepted
+// means that the user of a claim could not be created.
 func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	var c jwt.RegisteredClaims
 	parsed, _, err := jwt.NewParser().ParseUnverified(token, &c)
@@ -95,17 +96,37 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 		if err = v.verifyWith(ctx, token, v.keySets[entry.JWKSURL]); err != nil {
 			continue
 		}
-		who := broker.Identity{User: entry.UserID}
-		if entry.Username != "" {
-			var found bool
-			if who, found = v.broker.IdentityByName(entry.Username); !found || who.User == metadata.RootUser {
-				return Grant{}, jwt.ErrTokenInvalidSubject
-			}
+		who, err := v.identify(ctx, &entry, token)
+		if err != nil {
+			return Grant{}, err
 		}
 		expires := c.ExpiresAt.Add(v.cfg.ClockSkew)
 		return Grant{who, expires, time.Now().Add(min(time.Until(expires), keysPause))}, nil
 	}
 	return Grant{}, err
+}
+
+// identify returns the user of a token whose signature has been verified.
+func (v *Verifier) identify(ctx context.Context, entry *config.TrustedIssuer, token string) (broker.Identity, error) {
+	switch {
+	case entry.UsernameClaim != "":
+		claims := jwt.MapClaims{}
+		if _, _, err := jwt.NewParser().ParseUnverified(token, claims); err != nil {
+			return broker.Identity{}, err
+		}
+		name, _ := claims[entry.UsernameClaim].(string)
+		if name == "" {
+			return broker.Identity{}, fmt.Errorf("the claim %q is missing, empty or not a string", entry.UsernameClaim)
+		}
+		return v.broker.ExternalIdentity(ctx, entry.UsernamePrefix+name)
+	case entry.Username != "":
+		who, found := v.broker.IdentityByName(entry.Username)
+		if !found || who.User == metadata.RootUser {
+			return broker.Identity{}, jwt.ErrTokenInvalidSubject
+		}
+		return who, nil
+	}
+	return broker.Identity{User: entry.UserID}, nil
 }
 
 // verifyWith checks a token's signature and times. If no cached key fits, the issuer may have a new one.

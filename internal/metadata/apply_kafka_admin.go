@@ -58,7 +58,8 @@ func (o *ConfigureKafkaTopic) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
-// AlterScram is the body of [OpAlterScram]. Only the root user may change the credentials of the root user.
+// AlterScram is the body of [OpAlterScram]. Only the root user may change the credentials of the root user. An unknown user is
+// created as an external one.
 type AlterScram struct {
 	Actor   Actor
 	User    string
@@ -98,6 +99,9 @@ func (o *AlterScram) decode(r *reader) {
 func (o *AlterScram) apply(c *change) wire.ErrorCode {
 	c.actAs(o.Actor)
 	u, code := c.other(wire.Name(o.User))
+	if code == wire.ErrResourceNotFound && c.catalog.Supports(ExternalUsers) { // the permission has been checked
+		u, code = c.newExternalUser(o.User)
+	}
 	if code != 0 {
 		return code
 	}
@@ -111,13 +115,18 @@ func (o *AlterScram) apply(c *change) wire.ErrorCode {
 		}
 		next.PasswordHash = credential.ReplaceScram(next.PasswordHash, change.Mechanism, change.Stored)
 	}
-	c.putUser(&next)
+	if next.External() {
+		c.putExternalUser(&next)
+	} else {
+		c.putUser(&next)
+	}
 	return 0
 }
 
-// precheck refuses a user with SCRAM credentials while some nodes could not verify its password.
+// precheck refuses an external user, or one with SCRAM credentials, while some nodes could not verify its password.
 func (o *RestoreUser) precheck(m *Machine, _ *Command) error {
-	if hash := o.User.PasswordHash; hash != credential.WithoutScram(hash) && !m.current.Supports(KafkaAdmin) {
+	hash := o.User.PasswordHash
+	if hash != credential.WithoutScram(hash) && !m.current.Supports(KafkaAdmin) || o.User.External() && !m.current.Supports(ExternalUsers) {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	return nil

@@ -360,7 +360,8 @@ type User struct {
 	ID        uint32
 	Name      string
 	CreatedAt uint64 // µs since 1970; 1 for the root user
-	// PasswordHash is the Argon2id PHC string. From version [KafkaAdmin] on, SCRAM credentials may follow it.
+	// PasswordHash is the Argon2id PHC string. From version [KafkaAdmin] on, SCRAM credentials may follow it. An
+	// external user has only those, if any.
 	PasswordHash string
 	// Active users may log in.
 	Active bool

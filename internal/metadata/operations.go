@@ -35,6 +35,8 @@ const (
 	OpConfigureKafkaTopic wire.Operation = 230
 	// OpAlterScram changes the SCRAM credentials of a user; body: [AlterScram.Append].
 	OpAlterScram wire.Operation = 231
+	// OpEnsureUser creates an external user unless the name is taken; body: [EnsureUser.Append].
+	OpEnsureUser wire.Operation = 215
 	// OpSeedNodes fills the node table with the founders; body: [SeedNodes.Append].
 	OpSeedNodes wire.Operation = 205
 	// OpAddNode adds a node to the cluster; body: [AddNode.Append].
@@ -75,6 +77,8 @@ var operations = [256]row{
 		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaAdmin,
 	},
 	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, rule: RuleManageUsers, since: KafkaAdmin},
+
+	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, vital: true, since: ExternalUsers},
 
 	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
 	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},

@@ -148,7 +148,11 @@ func (c *client) do(req wire.Request) Result {
 	if err := Validate(op, body); err != nil {
 		return Result{Err: err}
 	}
-	return c.r.do(c.command(op, body))
+	cmd := c.command(op, body)
+	if op == wire.OpCreateUser {
+		cmd.Secret.Hash = rootHash
+	}
+	return c.r.do(cmd)
 }
 
 // later runs an operation that is complete in the log and not yet offered to clients.

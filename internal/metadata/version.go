@@ -151,6 +151,9 @@ const (
 	// A node announces its client settings. An older node omits them, so this is checked against the peer's version.
 	AnnouncedSettings Feature = 11
 
+	// Users can be [User.External]. An older node does not know [OpEnsureUser], and would refuse SCRAM credentials for an unknown user.
+	ExternalUsers Feature = 11
+
 	// A node relays a cut link between two others. An older node rejects the connection, so this is checked against the relay's version.
 	RelayedLinks Feature = 11
 

@@ -20,7 +20,7 @@ var floors = [][]string{
 		"internal/socket", "internal/textfile", "internal/testport", "internal/simnet", "internal/virtualtime",
 		"internal/testalloc", "internal/testseed", "internal/testwait", "internal/acl"},
 	{"internal/command", "internal/txn", "internal/machine", "internal/simprocess", "internal/bubble", "internal/telemetry", "internal/cursor",
-		"internal/assignor", "internal/kafkarecord", "internal/quota"},
+		"internal/assignor", "internal/principal", "internal/kafkarecord", "internal/quota"},
 	{"internal/schema", "internal/units", "internal/recordbatch", "internal/compressed", "internal/keyhash", "internal/recordview"},
 	{"internal/carrier", "internal/carrier/rest", "internal/journal", "internal/record"},
 	{"internal/reader", "internal/record/recordtest"},

@@ -76,11 +76,13 @@ func (c *call) identify() (err error) {
 	if strings.Count(token, ".") == 2 { // a personal access token has no dot
 		last := c.client.last.Load()
 		if last == nil || !last.is(token) {
-			if last, err = c.g.tokens.verify(c.g.ctx, token); errors.Is(err, errNoKey) {
+			if last, err = c.g.tokens.verify(c.g.ctx, token); errors.Is(err, errNoKey) || errors.Is(err, wire.ErrTransientNotAccepted) {
 				return wire.ErrTransientNotAccepted
 			} else if err != nil {
+				c.client.broker.RecordBearerLogin(broker.Identity{}, err)
 				return wire.ErrUnauthenticated
 			}
+			c.client.broker.RecordBearerLogin(last.who, nil)
 			c.client.last.Store(last)
 		}
 		c.who = last.who

@@ -134,7 +134,7 @@ func (a *api) sizeLimit(maxRequest int) int64 {
 }
 
 func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
-	if c.g.cfg.AnonymousUser != "" && c.auth == undecided {
+	if c.listener.AnonymousUser != "" && c.auth == undecided {
 		c.authDeadline = time.Now().Add(idleTimeout) // an anonymous client may stay idle after its greeting
 	}
 	if req.ClientSoftwareName != "" {

@@ -74,7 +74,7 @@ func (c *conn) nodeConfigs(access *broker.KafkaAccess) []brokerConfig {
 			"Each connection can have one fetch session, within the memory account fetches."},
 		{"node.id", kmsg.ConfigTypeInt, static, cfg.Replica, "The node's replica id."},
 		{"num.partitions", kmsg.ConfigTypeInt, static, cfg.Broker.KafkaPartitions(), "The partitions of a new topic that does not state them."},
-		{"sasl.enabled.mechanisms", kmsg.ConfigTypeList, static, strings.Join(c.g.mechanisms(), ","), "The mechanisms that clients can use."},
+		{"sasl.enabled.mechanisms", kmsg.ConfigTypeList, static, strings.Join(c.listener.Mechanisms, ","), "The mechanisms of this listener."},
 		{"socket.request.max.bytes", kmsg.ConfigTypeInt, static, cfg.MaxRequest, "message_bus.max_message_size: the largest Produce request."},
 		{"transaction.max.timeout.ms", kmsg.ConfigTypeInt, static, min(cfg.MaxTransactionTimeout.Milliseconds(), math.MaxInt32),
 			"kafka.transaction_max_timeout: the highest transaction.timeout.ms of a producer."},
@@ -117,7 +117,7 @@ func (c *conn) securityProtocol() string {
 	if _, secure := c.nc.(*tls.Conn); secure {
 		protocol = "SSL"
 	}
-	if c.g.cfg.AnonymousUser == "" {
+	if c.listener.AnonymousUser == "" && len(c.listener.Mechanisms) > 0 {
 		return "SASL_" + protocol
 	}
 	return protocol

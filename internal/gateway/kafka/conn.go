@@ -63,6 +63,9 @@ type conn struct {
 	client *broker.KafkaConn
 	order  coordinator.Connection // for connection fencing
 
+	listener       *Listener
+	certificateEnd time.Time // when the client certificate expires; zero without one. Owned by the reader
+
 	ctx     context.Context // ends when the connection is closed
 	abort   context.CancelFunc
 	closing context.Context // ends when no further request will be read; long polls then return
@@ -104,7 +107,7 @@ type conn struct {
 // has exited and all memory has been released.
 func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order coordinator.Connection) {
 	c := &conn{g: g, nc: nc, in: bufio.NewReader(socket.NewReader(nc)), out: socket.NewWriter(nc), queue: make(chan exchange, maxPipelined)}
-	c.order = order
+	c.order, c.listener = order, &ln
 	c.records.account = &g.cfg.Memory[memory.Polls]
 	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.remote = a.AddrPort()
@@ -112,6 +115,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	c.nodes = func() []Node { return ln.Nodes(c.remote.Addr()) }
 	c.authDeadline = time.Now().Add(g.cfg.HandshakeTimeout)
 	c.client = g.cfg.Broker.ConnectKafka(c.remote)
+	c.client.SetListener(ln.Name)
 	c.requests.account, c.requests.waits, c.requests.user = &g.cfg.Memory[memory.Requests], g.waits, c.client.User
 	c.fetchSession.g, c.fetchSession.user = g, c.client.User
 	defer c.fetchSession.close()
@@ -209,7 +213,10 @@ func (c *conn) setReadDeadline(after time.Duration) error {
 // readRequests is the reader goroutine. In the state failed it stops without an error, so that the response that explains the failure is
 // still written.
 func (c *conn) readRequests() error {
-	if err := c.nc.SetWriteDeadline(c.authDeadline); err != nil { // the first read performs the TLS handshake
+	if err := c.nc.SetWriteDeadline(c.authDeadline); err != nil {
+		return err
+	}
+	if err := c.shakeHands(); err != nil {
 		return err
 	}
 	for c.auth != failed {

@@ -17,9 +17,10 @@ import (
 	"github.com/whippetmq/whippet/internal/issuer"
 	"github.com/whippetmq/whippet/internal/loglimit"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/principal"
 )
 
-// Config configures a Gateway. The fields from AnonymousUser to AutoCreate are optional.
+// Config configures a Gateway. The fields from Scram to AutoCreate are optional.
 type Config struct {
 	Broker *broker.Broker
 	Logger *slog.Logger
@@ -32,10 +33,9 @@ type Config struct {
 	// MaxTransactionTimeout limits the timeout that a transactional producer may ask for.
 	MaxTransactionTimeout time.Duration
 
-	AnonymousUser string           // the user of connections without SASL; empty = they are refused
-	Scram         bool             // SASL/SCRAM is offered
-	Issuers       *issuer.Verifier // for SASL/OAUTHBEARER; nil = it is not offered
-	AutoCreate    bool             // Metadata requests create missing topics
+	Scram      bool             // SCRAM credentials can be set
+	Issuers    *issuer.Verifier // for SASL/OAUTHBEARER
+	AutoCreate bool             // Metadata requests create missing topics
 }
 
 // Node is the address of a node as the clients of one listener are told it.
@@ -52,6 +52,12 @@ type Listener struct {
 
 	// Nodes returns the addresses to advertise to a client.
 	Nodes func(client netip.Addr) []Node
+
+	Name           string           // for logs
+	Mechanisms     []string         // of SASL
+	AnonymousUser  string           // the user of connections without SASL or a certificate that logs in; empty = they are refused
+	Principals     *principal.Rules // name the user of a client certificate, which TLS has verified; nil = certificates do not log in
+	MaxConnections int64            // 0 = only the node's limit applies
 }
 
 // Gateway is a set of running listeners and their connections.
@@ -100,6 +106,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 // accept serves one listener until it is closed. The limit on connections is shared with the node's other gateways.
 func (g *Gateway) accept(aborted context.Context, ln Listener) {
 	const retry = 100 * time.Millisecond
+	var open atomic.Int64 // connections of this listener
 	for {
 		nc, err := ln.Accept()
 		switch {
@@ -112,14 +119,20 @@ func (g *Gateway) accept(aborted context.Context, ln Listener) {
 			case <-g.ctx.Done():
 				return
 			}
+		case ln.MaxConnections > 0 && open.Load() >= ln.MaxConnections:
+			g.warnings.Log(g.cfg.Logger.Warn, "connection refused: connections_max of the Kafka listener reached",
+				"listener", ln.Name, "limit", ln.MaxConnections)
+			_ = nc.Close()
 		case !g.cfg.Limits.AddConnection():
 			g.warnings.Log(g.cfg.Logger.Warn, "connection refused: message_bus.connections_max reached", "limit", g.cfg.Limits.MaxConnections)
 			_ = nc.Close()
 		default:
 			g.active.Add(1)
+			open.Add(1)
 			order := g.cfg.Broker.OrderConnection() // here, because goroutines may start in any order
 			g.wg.Go(func() {
 				defer g.active.Add(-1)
+				defer open.Add(-1)
 				defer g.cfg.Limits.RemoveConnection()
 				g.serve(aborted, nc, ln, order)
 			})

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/principal"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -27,14 +28,19 @@ var errCredentials = errorf(codeSASLAuthenticationFailed, "authentication failed
 
 // checkAuthenticated admits a request to an API. It logs a client that does not use SASL in as the anonymous user.
 func (c *conn) checkAuthenticated(a *api) error {
-	user := c.g.cfg.AnonymousUser
+	user := c.listener.AnonymousUser
 	switch {
+	case !c.certificateEnd.IsZero() && time.Now().After(c.certificateEnd):
+		return refuse("%s request after the client certificate expired at %s", a.key.Name(), c.certificateEnd.UTC().Format(time.RFC3339))
 	case a.public:
 		return nil
 	case !c.sessionEnd.IsZero() && time.Now().After(c.sessionEnd):
 		return refuse("%s request after the session has expired: the client must re-authenticate with a new token", a.key.Name())
 	case c.auth == authenticated:
 		return nil
+	case user == "" && len(c.listener.Mechanisms) == 0:
+		c.client.RefuseCertificate(principal.ErrNoCertificate.Error())
+		return principal.ErrNoCertificate
 	case c.auth != undecided || user == "":
 		return refuse("%s request before authentication: configure SASL in the client, or set kafka.anonymous_user", a.key.Name())
 	}
@@ -53,7 +59,7 @@ func (c *conn) checkAuthenticated(a *api) error {
 // saslHandshake selects a mechanism. A connection that logged in with a bearer token may repeat it to re-authenticate (KIP-368).
 func (c *conn) saslHandshake(req *kmsg.SASLHandshakeRequest) finisher {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	resp.SupportedMechanisms = c.g.mechanisms()
+	resp.SupportedMechanisms = c.listener.Mechanisms
 	again := c.auth == authenticated && !c.sessionEnd.IsZero() && req.Mechanism == mechanismBearer && req.Version > 0
 	switch {
 	case again: // the response may have to wait for earlier requests

@@ -28,18 +28,6 @@ var errMalformedSASL = errorf(codeSASLAuthenticationFailed, "authentication fail
 // saslStep processes a client's message. Once it is done without an error, the connection is logged in.
 type saslStep func(message []byte) (reply []byte, done bool, err error)
 
-// mechanisms returns the names of the enabled mechanisms.
-func (g *Gateway) mechanisms() []string {
-	names := []string{mechanismPlain}
-	if g.cfg.Scram {
-		names = append(names, string(credential.ScramSHA256), string(credential.ScramSHA512))
-	}
-	if g.cfg.Issuers != nil {
-		names = append(names, mechanismBearer)
-	}
-	return names
-}
-
 // newExchange starts the exchange of an enabled mechanism.
 func (c *conn) newExchange(mechanism string) saslStep {
 	switch mechanism {
@@ -88,14 +76,14 @@ func (c *conn) loginBearer(message []byte) (reply []byte, done bool, err error) 
 	if !ok {
 		return nil, true, errMalformedSASL
 	}
-	keysMissing := false
+	transient := false
 	err = c.client.LoginVerified(user, func() (broker.Identity, error) {
 		grant, err := c.g.cfg.Issuers.Verify(c.g.ctx, token)
 		c.sessionEnd = time.Now().Add(min(time.Until(grant.Expires), maxSessionLifetime))
-		keysMissing = errors.Is(err, issuer.ErrKeysUnavailable)
+		transient = errors.Is(err, issuer.ErrKeysUnavailable) || errors.Is(err, wire.ErrTransientNotAccepted)
 		return grant.Identity, err
 	})
-	if keysMissing {
+	if transient {
 		err = wire.ErrTransientNotAccepted
 	}
 	return nil, true, err

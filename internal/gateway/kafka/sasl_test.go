@@ -61,7 +61,8 @@ func TestScram(t *testing.T) {
 	sha512 := kadm.DeleteSCRAM{User: "a,b=c", Mechanism: kadm.ScramSha512}
 	wantError(t, "alter", alter(admin, "a,b=c", 4097, sha512), nil)
 	wantError(t, "deleted twice", alter(admin, "a,b=c", 5000, sha512), kerr.ResourceNotFound)
-	wantError(t, "unknown user", alter(admin, "nobody", 4096), kerr.ResourceNotFound)
+	unknown := kadm.DeleteSCRAM{User: "nobody", Mechanism: kadm.ScramSha512}
+	wantError(t, "deletion for an unknown user", alter(admin, "nobody", 4096, unknown), kerr.ResourceNotFound)
 	sha256 := kadm.DeleteSCRAM{User: "a,b=c", Mechanism: kadm.ScramSha256}
 	wantError(t, "same mechanism", alter(admin, "a,b=c", 4096, sha256), kerr.DuplicateResource)
 	user := n.admin(kgo.SASL(with("for Kafka").AsSha256Mechanism()))

@@ -16,7 +16,7 @@ import (
 // scramMechanisms are numbered from 1 in requests.
 var scramMechanisms = []credential.ScramMechanism{credential.ScramSHA256, credential.ScramSHA512}
 
-var errNoScramCredential = errorf(codeResourceNotFound, "the user or its SCRAM credential does not exist; create users with the CLI")
+var errNoScramCredential = errorf(codeResourceNotFound, "the user or its SCRAM credential does not exist")
 
 func (c *conn) describeScram(access *broker.KafkaAccess, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
@@ -79,8 +79,8 @@ func (a *scramAlteration) add(mechanism int8, derive func(credential.ScramMechan
 	switch {
 	case slices.ContainsFunc(a.changes, func(other metadata.ScramChange) bool { return other.Mechanism == change.Mechanism }):
 		a.err = errorf(codeDuplicateResource, "the request changes a credential more than once")
-	case !credential.ValidUsername(a.user):
-		a.err = errNoScramCredential
+	case !credential.ValidExternalName(a.user):
+		a.err = errorf(codeUnacceptableCredential, "the user name must have 1 to %d bytes of UTF-8", credential.MaxExternalName)
 	case derive != nil:
 		change.Stored, a.err = derive(change.Mechanism)
 	}
@@ -142,6 +142,8 @@ func (a *scramAlteration) commit(ctx context.Context, access *broker.KafkaAccess
 	switch err := access.AlterScram(ctx, a.user, a.changes); {
 	case errors.Is(err, wire.ErrResourceNotFound):
 		return errNoScramCredential
+	case errors.Is(err, wire.ErrUsersLimitReached):
+		return errorf(codePolicyViolation, "the cluster has reached its limit of users")
 	case errors.Is(err, wire.ErrUnauthorized):
 		return errorf(codeClusterAuthorizationFailed, "only the root user may change its own credentials")
 	default:

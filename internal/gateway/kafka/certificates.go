@@ -1,0 +1,52 @@
+package kafka
+
+import (
+	"crypto/tls"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/principal"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// shakeHands completes the handshake of a TLS connection, in which the listener verifies the client's certificate. On a listener without
+// SASL, that certificate logs the connection in.
+func (c *conn) shakeHands() error {
+	secure, ok := c.nc.(*tls.Conn)
+	if !ok {
+		return nil
+	}
+	if err := c.setReadDeadline(0); err != nil {
+		return err
+	}
+	if err := secure.Handshake(); err != nil {
+		return c.reportCertificate(err)
+	}
+	chain := secure.ConnectionState().PeerCertificates
+	if len(chain) == 0 {
+		return nil
+	}
+	c.certificateEnd = chain[0].NotAfter
+	if c.listener.Principals == nil {
+		return nil
+	}
+	user, err := c.listener.Principals.UserOf(chain[0])
+	if err != nil {
+		return c.reportCertificate(err)
+	}
+	switch err := c.client.LoginCertificate(user); {
+	case errors.Is(err, wire.ErrTransientNotAccepted):
+		return refuse("the certificate of user %q cannot log in now: %v", user, err)
+	case err != nil:
+		return err
+	}
+	c.auth = authenticated
+	return nil
+}
+
+// reportCertificate counts a rejected certificate as a failed login, and returns err.
+func (c *conn) reportCertificate(err error) error {
+	if rejection, ok := errors.AsType[*principal.Rejection](err); ok {
+		c.client.RefuseCertificate(rejection.Error())
+	}
+	return err
+}
