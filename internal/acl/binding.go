@@ -27,6 +27,8 @@ const (
 type Resource struct {
 	Type ResourceType
 	Name string
+	// Unnamed stands for a resource that could have any name: every deny of its type denies it, and only the wildcard allows it.
+	Unnamed bool
 }
 
 func (r Resource) String() string { return r.Type.String() + ":" + r.Name }

@@ -1,6 +1,9 @@
 package acl
 
-import "net/netip"
+import (
+	"iter"
+	"net/netip"
+)
 
 // Client is who makes a request.
 type Client struct {
@@ -36,7 +39,7 @@ func (s *Set) Decide(c Client, op Operation, r Resource) *Binding {
 }
 
 func (s *Set) decideAll(c *Client, r Resource, v *verdicts) {
-	s.visitUser(c.User, r, func(e *entry) {
+	consider := func(e *entry) {
 		if !c.matchesHost(e) {
 			return
 		}
@@ -45,8 +48,19 @@ func (s *Set) decideAll(c *Client, r Resource, v *verdicts) {
 				v[op] = &e.Binding
 			}
 		}
-	})
+	}
+	if !r.Unnamed {
+		s.visitUser(c.User, r, consider)
+		return
+	}
+	for e := range s.ofUser(c.User, r.Type) {
+		if e.Permission == Deny || e.isWildcard() {
+			consider(e)
+		}
+	}
 }
+
+func (e *entry) isWildcard() bool { return e.Pattern == Literal && e.Name == Wildcard }
 
 // visitUser visits the bindings of a user and of all users that cover a resource, for any host.
 func (s *Set) visitUser(user string, r Resource, visit func(*entry)) {
@@ -94,11 +108,14 @@ func (l list) visitCovering(k key, compare func(a, b *key) int, visit func(*entr
 	}
 }
 
-// Claims reports whether an allow binding of any principal covers a resource other than by the wildcard.
+// Claims reports whether an allow binding of any principal covers a group or a transactional id other than by the wildcard.
 func (s *Set) Claims(r Resource) bool {
+	if r.Unnamed || r.Type != Group && r.Type != TransactionalID {
+		return false
+	}
 	claimed := false
 	s.visitResource(r, func(e *entry) {
-		claimed = claimed || e.Permission == Allow && (e.Pattern == Prefixed || e.Name != Wildcard)
+		claimed = claimed || e.Permission == Allow && !e.isWildcard()
 	})
 	return claimed
 }
@@ -112,59 +129,47 @@ func (s *Set) visitResource(r Resource, visit func(*entry)) {
 // SameForNames reports whether the same bindings cover two names of a resource type.
 func (s *Set) SameForNames(t ResourceType, a, b string) bool {
 	same := true
-	s.visitResource(Resource{t, a}, func(e *entry) { same = same && e.Covers(b) })
-	s.visitResource(Resource{t, b}, func(e *entry) { same = same && e.Covers(a) })
+	s.visitResource(Resource{Type: t, Name: a}, func(e *entry) { same = same && e.Covers(b) })
+	s.visitResource(Resource{Type: t, Name: b}, func(e *entry) { same = same && e.Covers(a) })
 	return same
 }
 
-// NamesUser reports whether a binding has the user as its principal.
-func (s *Set) NamesUser(user string) bool {
-	if s == nil {
-		return false
-	}
-	last := s.byUser.before(s.byUser.search(func(e *entry) bool { return e.user > user }))
-	return last != nil && last.user == user
-}
-
-// find returns the first binding of a resource type that applies to a client and an operation, and that accept accepts.
-func (s *Set) find(c *Client, op Operation, t ResourceType, accept func(*entry) bool) *Binding {
-	if s == nil {
-		return nil
-	}
-	for _, user := range [...]string{c.User, Wildcard} {
-		first := key{user: user, kind: t}
-		for e := range s.byUser.from(s.byUser.search(func(e *entry) bool { return e.compare(&first) >= 0 })) {
-			if e.user != user || e.kind != t {
-				break
-			}
-			if e.decides(op) && c.matchesHost(e) && accept(e) {
-				return &e.Binding
+// ofUser iterates over the bindings of a user and of all users that have a resource type.
+func (s *Set) ofUser(user string, t ResourceType) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		if s == nil {
+			return
+		}
+		for _, user := range [...]string{user, Wildcard} {
+			first := key{user: user, kind: t}
+			for e := range s.byUser.from(s.byUser.search(func(e *entry) bool { return e.compare(&first) >= 0 })) {
+				if e.user != user || e.kind != t {
+					break
+				}
+				if !yield(e) {
+					return
+				}
 			}
 		}
 	}
-	return nil
-}
-
-// DecideEvery decides an operation on a resource that could have any name: every deny of the type denies it, and only the wildcard allows.
-func (s *Set) DecideEvery(c Client, op Operation, t ResourceType) *Binding {
-	if deny := s.find(&c, op, t, func(e *entry) bool { return e.Permission == Deny }); deny != nil {
-		return deny
-	}
-	return s.find(&c, op, t, func(e *entry) bool { return e.Pattern == Literal && e.Name == Wildcard })
 }
 
 // AllowsSome returns a binding that allows an operation on some resource of a type that no other binding denies, or nil.
 func (s *Set) AllowsSome(c Client, op Operation, t ResourceType) *Binding {
-	return s.find(&c, op, t, func(allow *entry) bool {
-		if allow.Permission != Allow {
-			return false
+	applies := func(e *entry, p Permission) bool { return e.Permission == p && e.decides(op) && c.matchesHost(e) }
+	for allow := range s.ofUser(c.User, t) {
+		if !applies(allow, Allow) {
+			continue
 		}
 		denied := false
-		s.visitUser(c.User, Resource{t, allow.Name}, func(e *entry) {
+		s.visitUser(c.User, Resource{Type: t, Name: allow.Name}, func(e *entry) {
 			// The deny of one name leaves the other names with that prefix allowed.
-			coversAll := e.Pattern == Prefixed || e.Name == Wildcard || allow.Pattern == Literal
-			denied = denied || e.Permission == Deny && coversAll && e.decides(op) && c.matchesHost(e)
+			coversAll := e.isWildcard() || !allow.isWildcard() && (e.Pattern == Prefixed || allow.Pattern == Literal)
+			denied = denied || coversAll && applies(e, Deny)
 		})
-		return !denied
-	})
+		if !denied {
+			return &allow.Binding
+		}
+	}
+	return nil
 }

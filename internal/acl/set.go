@@ -13,7 +13,7 @@ type Set struct {
 	byResource list
 	byUser     list
 	count      int
-	// identity lets a cache recognize the set without keeping it alive.
+	// identity lets a [Cache] recognize the set without keeping it alive.
 	identity *byte
 }
 

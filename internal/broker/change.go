@@ -48,6 +48,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	cmd := &metadata.Command{
 		Client: bound.client, Session: bound.session, Request: number, Stamp: stamp, User: bound.user,
 		Node: c.b.cfg.Replica, Operation: metadata.OperationFor(q), Body: q.Append(nil), Secret: secret, Now: c.b.cfg.Clock.Now(),
+		Address: c.peer.Address.Addr(),
 	}
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err
@@ -55,7 +56,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	user := c.b.userName(bound.user)
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
 	answer := func(res metadata.Result) {
-		if res.Err == nil {
+		if c.observeResult(cmd.User, &res); res.Err == nil {
 			c.audit.logCommand(user, cmd.Operation, cmd.Body, res.Index)
 			if revokesSelf {
 				c.b.selfRevoked.add(bound.login, time.Now())

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
@@ -79,6 +80,7 @@ type Conn struct {
 	parked    parkedSet               // under parking.mu
 	lease     leaseLink
 	info      clientInfo
+	verdicts  acl.Cache
 
 	epoch        uint64 // session epoch at which the binding was last found to stand
 	attached     *wire.Attachment

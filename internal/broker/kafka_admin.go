@@ -8,7 +8,9 @@ import (
 )
 
 // MayCreate reports whether the user may create a topic with a Kafka name.
-func (a *KafkaAccess) MayCreate(name string) bool { return a.Catalog.MayCreateKafkaTopic(a.user, name) }
+func (a *KafkaAccess) MayCreate(name string) bool {
+	return a.Catalog.AuthorizeCreate(a.c.subject(a.user), name).Allowed()
+}
 
 // DeleteTopic deletes a topic.
 func (a *KafkaAccess) DeleteTopic(ctx context.Context, t *metadata.Topic) error {
@@ -56,15 +58,23 @@ func (a *KafkaAccess) target(t *metadata.Topic) metadata.KafkaTarget {
 
 // commit makes a change, logs it as the equivalent request of an Iggy client, and returns when all live nodes have applied it.
 func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
+	res, err := a.commitEntry(ctx, op, body)
+	if err == nil {
+		a.c.audit.logRequest(a.c.b.userName(a.user), equivalent, res.Index)
+	}
+	return err
+}
+
+// commitEntry makes a change, and returns when all live nodes have applied it.
+func (a *KafkaAccess) commitEntry(ctx context.Context, op wire.Operation, body []byte) (metadata.Result, error) {
 	b := a.c.b
 	defer a.Refresh()
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
-	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: b.cfg.Replica})
-	if res.Err != nil {
-		return res.Code()
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: b.cfg.Replica, Address: a.c.peer.Address.Addr()})
+	if a.c.observeResult(a.user, &res); res.Err != nil {
+		return res, res.Code()
 	}
-	a.c.audit.logRequest(b.userName(a.user), equivalent, res.Index)
 	b.cfg.Router.AwaitAppliedEverywhere(a.c.ctx, res.Index)
-	return nil
+	return res, nil
 }

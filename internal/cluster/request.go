@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
@@ -115,6 +116,8 @@ type Request struct {
 	Group                    replica.GroupID
 	// OwnerGeneration is that of a group member's request, or 0. Only clients that need cluster version 9 name one.
 	OwnerGeneration uint64
+	// Address is the client's, if the asked node authorizes the request. It is zero before cluster version 11.
+	Address netip.Addr
 	// Body and what follows it must not change until the call has ended.
 	Body []byte
 	// Batch is the end of the body of a send, in memory of its own. The node that is asked has all of it in Body.
@@ -129,6 +132,8 @@ const (
 	firstHop      = 1
 	// withOwner replaces firstHop when an owner generation follows the header.
 	withOwner = 0x81
+	// withAddress is added to either when an address of 16 bytes follows.
+	withAddress = 0x40
 )
 
 var errMalformed = errors.New("cluster: malformed request between nodes")
@@ -152,6 +157,11 @@ func (r *Request) header() []byte {
 		b[4] = withOwner
 		b = le.AppendUint64(b, r.OwnerGeneration)
 	}
+	if r.Address.IsValid() {
+		address := r.Address.As16()
+		b[4] |= withAddress
+		b = append(b, address[:]...)
+	}
 	return b
 }
 
@@ -160,7 +170,8 @@ func (r *Request) decode(b []byte) error {
 	if len(b) < requestHeader {
 		return fmt.Errorf("%w: %d bytes", errMalformed, len(b))
 	}
-	if b[4] != firstHop && (b[4] != withOwner || len(b) < requestHeader+8 || le.Uint64(b[requestHeader:]) == 0) {
+	hop := b[4] &^ withAddress
+	if hop != firstHop && (hop != withOwner || len(b) < requestHeader+8 || le.Uint64(b[requestHeader:]) == 0) {
 		return fmt.Errorf("%w: hop %d", errMalformed, b[4])
 	}
 	*r = Request{
@@ -178,8 +189,14 @@ func (r *Request) decode(b []byte) error {
 		Group:     replica.GroupID(le.Uint64(b[66:])),
 		Body:      b[requestHeader:],
 	}
-	if b[4] == withOwner {
+	if hop == withOwner {
 		r.OwnerGeneration, r.Body = le.Uint64(r.Body), r.Body[8:]
+	}
+	if b[4]&withAddress != 0 {
+		if len(r.Body) < 16 {
+			return fmt.Errorf("%w: address of %d bytes", errMalformed, len(r.Body))
+		}
+		r.Address, r.Body = netip.AddrFrom16([16]byte(r.Body)).Unmap(), r.Body[16:]
 	}
 	return nil
 }

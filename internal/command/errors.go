@@ -51,6 +51,11 @@ const (
 	ErrTooManyParticipants wire.ErrorCode = 9207
 	// ErrOffsetConflict means that a transaction's consumer offset has been changed or prepared by someone else.
 	ErrOffsetConflict wire.ErrorCode = 9208
+
+	// ErrInvalidACL means that an ACL or a filter is malformed.
+	ErrInvalidACL wire.ErrorCode = 9210
+	// ErrTooManyACLs means that the cluster or the request would exceed its limit of ACLs.
+	ErrTooManyACLs wire.ErrorCode = 9211
 )
 
 // Coarse returns the code of package wire that is closest to the given one. Codes of package wire are returned unchanged.
@@ -65,6 +70,8 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 	case ErrProducerSequence, ErrProducerFenced, ErrProducerUnknown, ErrProducerPartitionRequired:
 		return wire.ErrInvalidCommand
 	case ErrProducerMismatch, ErrTransactionState, ErrNotInTransaction, ErrTooManyParticipants:
+		return wire.ErrInvalidCommand
+	case ErrInvalidACL, ErrTooManyACLs:
 		return wire.ErrInvalidCommand
 	case ErrOffsetConflict:
 		return wire.ErrInvalidOffset

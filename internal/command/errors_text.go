@@ -19,6 +19,8 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrReadOnlyOption:              {"read_only_option", "the option is read-only"},
 	ErrStreamEncryptionUnavailable: {"stream_encryption_unavailable", "streams cannot have their own encryption keys"},
 	ErrCannotModifyRootUser:        {"cannot_modify_root_user", "the root user cannot be renamed or deactivated"},
+	ErrInvalidACL:                  {"invalid_acl", "the ACL or filter is malformed"},
+	ErrTooManyACLs:                 {"too_many_acls", "the limit of ACLs has been reached"},
 	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},
 	ErrTransactionState:            {"invalid_transaction_state", "the request contradicts the state of the transaction"},
 	ErrNotInTransaction:            {"not_in_transaction", "the partition or group is not part of an open transaction"},

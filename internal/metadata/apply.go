@@ -20,6 +20,8 @@ type change struct {
 	// payload of the reply, and how many entries of fresh partitions follow it.
 	payload    []byte
 	partitions uint32
+	// denial is the check that has refused the operation.
+	denial *Check
 	// preferred and sessions are the state's own. They are changed at once: by an operation that is certain to succeed.
 	preferred *[256]uint32
 	sessions  *sessions
@@ -99,7 +101,7 @@ func (m *Machine) apply(index uint64, h *header, body operation) Result {
 // finish makes a change the state, or drops it when the operation was refused.
 func (m *Machine) finish(c *change, code wire.ErrorCode) Result {
 	if code != 0 {
-		return Result{Err: code, Index: c.index, Timestamp: c.time, ReplyOperation: c.op}
+		return Result{Err: code, Index: c.index, Timestamp: c.time, ReplyOperation: c.op, Denial: c.denial}
 	}
 	if c.changed {
 		next := c.catalog
@@ -109,9 +111,4 @@ func (m *Machine) finish(c *change, code wire.ErrorCode) Result {
 	}
 	r := reply{operation: c.op, index: c.index, time: c.time, payload: c.payload, partitions: c.partitions}
 	return r.result()
-}
-
-// allowed checks the right that the operation needs, against the state at this entry.
-func (c *change) allowed(stream, topic uint32) bool {
-	return c.catalog.Allows(c.user, operations[c.op].rule, stream, topic)
 }

@@ -29,8 +29,10 @@ func (o *createGroup) from(req wire.Request, _ proposer) error {
 // precheck refuses a group beyond the bound of the configuration. Other refusals take precedence, and are left to apply.
 func (o *createGroup) precheck(m *Machine, cmd *Command) error {
 	_, t := m.current.Topic(o.stream, o.topic)
-	if t == nil || m.cfg.GroupsMax <= 0 || len(t.groups) < m.cfg.GroupsMax || t.groupNames.get(o.name) != nil ||
-		!m.current.Allows(m.sessions.find(cmd.Client).User, operations[cmd.Operation].rule, t.Stream, t.ID) {
+	if t == nil || m.cfg.GroupsMax <= 0 || len(t.groups) < m.cfg.GroupsMax || t.groupNames.get(o.name) != nil {
+		return nil
+	}
+	if c := m.preview(cmd); !c.allowed(TopicResource(t)) || !c.allowedGroup(t, wire.Name(o.name)) {
 		return nil
 	}
 	return &StatusError{Code: wire.ErrCannotCreateConsumerGroupInfo}
@@ -40,6 +42,9 @@ func (o *createGroup) apply(c *change) wire.ErrorCode {
 	s, t, code := c.topic(&o.topicTarget)
 	if code != 0 {
 		return code
+	}
+	if !c.allowedGroup(t, wire.Name(o.name)) {
+		return wire.ErrUnauthorized
 	}
 	if t.groupNames.get(o.name) != nil {
 		return wire.ErrConsumerGroupNameAlreadyExists
@@ -71,11 +76,14 @@ func (o *groupTarget) decode(r *reader) {
 	o.group = r.ident()
 }
 
-// group finds a group and checks a permission on its topic.
+// group finds a group and authorizes the operation on it and its topic.
 func (c *change) group(target *groupTarget) (*Stream, *Topic, *Group, wire.ErrorCode) {
 	s, t, code := c.topic(&target.topicTarget)
 	if code != 0 {
 		return nil, nil, nil, code
+	}
+	if !c.allowedGroup(t, target.group) {
+		return nil, nil, nil, wire.ErrUnauthorized
 	}
 	g := t.Group(target.group)
 	if g == nil {

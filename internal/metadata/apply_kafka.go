@@ -40,15 +40,6 @@ func (c *Catalog) locateKafkaTopic(name string) (*Stream, string) {
 	return c.streamNames.get(KafkaStream), name
 }
 
-// MayCreateKafkaTopic reports whether a user has the permission to create a topic with a Kafka name.
-func (c *Catalog) MayCreateKafkaTopic(user uint32, name string) bool {
-	s, _ := c.locateKafkaTopic(name)
-	if s == nil {
-		s = &Stream{ID: c.streams.free(), Name: KafkaStream}
-	}
-	return c.Allows(user, RuleCreateTopic, s.ID, 0) && c.mayUseKafkaName(user, s, name)
-}
-
 // CreateKafkaTopic is the body of [OpCreateKafkaTopic].
 type CreateKafkaTopic struct {
 	Actor Actor

@@ -46,7 +46,7 @@ func (o *ConfigureKafkaTopic) apply(c *change) wire.ErrorCode {
 	switch {
 	case t == nil:
 		return wire.ErrTopicIdNotFound
-	case !c.allowed(t.Stream, t.ID):
+	case !c.allowed(TopicResource(t)):
 		return wire.ErrUnauthorized
 	case t.ConfigDigest() != o.Before:
 		return wire.ErrTransientNotAccepted

@@ -43,7 +43,7 @@ func (o *createStream) from(req wire.Request, _ proposer) error {
 
 func (o *createStream) apply(c *change) wire.ErrorCode {
 	switch {
-	case !c.allowed(0, 0):
+	case !c.allowed(AllStreams()):
 		return wire.ErrUnauthorized
 	case c.catalog.streamNames.get(o.name) != nil:
 		return wire.ErrStreamNameAlreadyExists
@@ -81,7 +81,7 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	if s == nil {
 		return wire.ErrStreamIdNotFound
 	}
-	if !c.allowed(s.ID, 0) {
+	if !c.allowed(StreamResource(s)) {
 		return wire.ErrUnauthorized
 	}
 	if other := c.catalog.streamNames.get(o.name); other != nil && other.ID != s.ID {
@@ -95,6 +95,9 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	c.putStream(&next)
 	if next.Name != s.Name {
 		c.renameKafkaTopics(slices.Collect(s.Topics()))
+		if !c.mayRename(slices.Collect(s.Topics())...) {
+			return wire.ErrUnauthorized
+		}
 	}
 	return 0
 }
@@ -114,7 +117,7 @@ func (o *deleteStream) apply(c *change) wire.ErrorCode {
 	if s == nil {
 		return wire.ErrStreamIdNotFound
 	}
-	if !c.allowed(s.ID, 0) {
+	if !c.mayEmptyStream(s) {
 		return wire.ErrUnauthorized
 	}
 	for t := range s.topics.all() {
@@ -137,7 +140,7 @@ func (o *purgeStream) apply(c *change) wire.ErrorCode {
 	if s == nil {
 		return wire.ErrStreamIdNotFound
 	}
-	if !c.allowed(s.ID, 0) {
+	if !c.mayEmptyStream(s) {
 		return wire.ErrUnauthorized
 	}
 	for t := range s.topics.all() {

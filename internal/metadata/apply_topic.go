@@ -34,7 +34,7 @@ func (o *topicTarget) decode(r *reader) {
 	o.topic = r.ident()
 }
 
-// topic finds a topic and checks a permission on it.
+// topic finds a topic and authorizes the operation on it.
 func (c *change) topic(target *topicTarget) (*Stream, *Topic, wire.ErrorCode) {
 	s, t := c.catalog.Topic(target.stream, target.topic)
 	switch {
@@ -42,7 +42,7 @@ func (c *change) topic(target *topicTarget) (*Stream, *Topic, wire.ErrorCode) {
 		return nil, nil, wire.ErrStreamIdNotFound
 	case t == nil:
 		return nil, nil, wire.ErrTopicIdNotFound
-	case !c.allowed(s.ID, t.ID):
+	case !c.allowed(TopicResource(t)):
 		return nil, nil, wire.ErrUnauthorized
 	}
 	return s, t, 0
@@ -123,8 +123,9 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	if s == nil {
 		return wire.ErrStreamIdNotFound
 	}
+	kafkaName := cmp.Or(pinnedKafkaName(o.options.explicit), naturalKafkaName(s.Name, o.name))
 	switch {
-	case !c.allowed(s.ID, 0):
+	case !c.mayCreateTopic(s, o.name, kafkaName):
 		return wire.ErrUnauthorized
 	case s.topicNames.get(o.name) != nil:
 		return wire.ErrTopicNameAlreadyExists
@@ -140,6 +141,9 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	t.storeSettings()
 	if code := c.updateKafkaName(s, t, true); code != 0 {
 		return code
+	}
+	if t.Kafka.Name != kafkaName && !c.mayCreateTopic(s, o.name, t.Kafka.Name) { // the name was taken
+		return wire.ErrUnauthorized
 	}
 	t.Partitions = o.layout.place(nil, o.partitions, c.preferred, c.index, c.time)
 	c.impose(o.replicas, t.Partitions)
@@ -208,7 +212,9 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	if code := c.updateKafkaName(s, &next, next.Name != t.Name); code != 0 {
 		return code
 	}
-	c.putStream(s.with(&next))
+	if c.putStream(s.with(&next)); !c.mayRename(t) {
+		return wire.ErrUnauthorized
+	}
 	return 0
 }
 

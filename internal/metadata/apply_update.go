@@ -135,14 +135,14 @@ func (u *Update) apply(c *change) wire.ErrorCode {
 
 func (u *Update) applyToUser(c *change) wire.ErrorCode {
 	o := &updateUser{user: u.Target, hasName: u.Name != "", name: u.Name, hasActive: u.Status != 0, active: u.Status == wire.UserActive}
-	if user := c.catalog.User(u.Target); user != nil && user.ID == RootUser && c.catalog.Allows(c.user, RuleManageUsers, 0, 0) &&
-		(o.hasName && o.name != user.Name || u.Status == wire.UserInactive) {
+	if user := c.catalog.User(u.Target); user != nil && user.ID == RootUser &&
+		(o.hasName && o.name != user.Name || u.Status == wire.UserInactive) && c.authorize(ActionManageUsers, ClusterResource()) {
 		return command.ErrCannotModifyRootUser
 	}
 	return c.applyAs(wire.OpUpdateUser, o)
 }
 
-// applyAs applies a mutation under the permission rule of its own operation.
+// applyAs applies a mutation under the action of its own operation.
 func (c *change) applyAs(op wire.Operation, o mutation) wire.ErrorCode {
 	own := c.op
 	c.op = op

@@ -31,7 +31,7 @@ func (c *change) other(id wire.Identifier) (*User, wire.ErrorCode) {
 	switch {
 	case u == nil:
 		return nil, c.missingUser()
-	case !c.allowed(0, 0):
+	case !c.allowed(ClusterResource()):
 		return nil, wire.ErrUnauthorized
 	}
 	return u, 0
@@ -39,25 +39,10 @@ func (c *change) other(id wire.Identifier) (*User, wire.ErrorCode) {
 
 // missingUser is the refusal of an operation on a user that does not exist.
 func (c *change) missingUser() wire.ErrorCode {
-	if c.catalog.Supports(StrictAccess) && !c.allowed(0, 0) {
+	if c.catalog.Supports(StrictAccess) && !c.allowed(ClusterResource()) {
 		return wire.ErrUnauthorized
 	}
 	return wire.ErrResourceNotFound
-}
-
-// leaveForbiddenGroups removes a user's sessions from the consumer groups that it may no longer join. They could not leave by
-// themselves, and would keep their partitions from the other members.
-func (c *change) leaveForbiddenGroups(user uint32) {
-	if !c.catalog.Supports(StrictAccess) {
-		return
-	}
-	for _, client := range c.sessions.ofUser(user) {
-		for _, at := range c.sessions.memberships(client) {
-			if !c.catalog.Allows(user, operations[wire.OpJoinConsumerGroup].rule, at.StreamID, at.TopicID) {
-				c.removeMember(client, at)
-			}
-		}
-	}
 }
 
 // refuseLarge refuses a large request before the log if check does. A refusal is otherwise committed with its whole request, and a list
@@ -66,8 +51,7 @@ func (m *Machine) refuseLarge(cmd *Command, check func(*change) wire.ErrorCode) 
 	if len(cmd.Body) <= maxRefusedBody {
 		return nil
 	}
-	c := &change{header: header{op: cmd.Operation, user: m.sessions.find(cmd.Client).User}, catalog: *m.current}
-	if code := check(c); code != 0 {
+	if code := check(m.preview(cmd)); code != 0 {
 		return &StatusError{Code: code}
 	}
 	return nil
@@ -114,7 +98,7 @@ func (o *createUser) precheck(m *Machine, cmd *Command) error { return m.refuseL
 
 func (o *createUser) check(c *change) wire.ErrorCode {
 	switch {
-	case !c.allowed(0, 0):
+	case !c.allowed(ClusterResource()):
 		return wire.ErrUnauthorized
 	case !credential.ValidUsername(o.name):
 		return wire.ErrInvalidUsername
@@ -308,7 +292,7 @@ func (o *changePassword) apply(c *change) wire.ErrorCode {
 	switch {
 	case u == nil:
 		return c.missingUser()
-	case u.ID == c.user && !u.Active, u.ID != c.user && !c.allowed(0, 0):
+	case u.ID == c.user && !u.Active, u.ID != c.user && !c.allowed(ClusterResource()):
 		return wire.ErrUnauthorized
 	case !o.verified, o.revision != u.Revision:
 		return wire.ErrInvalidCredentials

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
@@ -48,6 +49,7 @@ type Catalog struct {
 	tokens      index[Token] // by hash
 	nodes       []NodeStart  // by replica id
 	table       *NodeTable
+	acls        *acl.Set
 
 	kafkaNames     index[topicRef]
 	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs
@@ -200,8 +202,8 @@ func (c *Catalog) User(id wire.Identifier) *User {
 // caller's to check.
 func (c *Catalog) TokenByHash(hash string) *Token { return c.tokens.get(hash) }
 
-// Allows reports whether a user may do what a rule stands for, on a stream and a topic as far as the rule looks at them; others are
-// ignored. Root may do everything. Grants are a union. A user that does not exist or is not active may do nothing.
+// Allows reports whether a user's permissions satisfy a rule, on a stream and a topic as far as the rule looks at them. Root has all
+// permissions, and an inactive user none. It ignores ACLs: requests are decided by [Catalog.Authorize].
 func (c *Catalog) Allows(user uint32, rule Rule, stream, topic uint32) bool {
 	u := c.users.get(user)
 	if u == nil || !u.Active {

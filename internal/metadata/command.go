@@ -3,6 +3,7 @@ package metadata
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
@@ -66,6 +67,8 @@ type Result struct {
 	Session uint64
 	// User is the user of that session.
 	User uint32
+	// Denial says why Err is [wire.ErrUnauthorized], if that is known.
+	Denial *Check
 }
 
 // Code is the error code of Err, 0 for a success and for an eviction.
@@ -115,6 +118,8 @@ type Command struct {
 	User uint32
 	// Node is the replica id of the node that the client is connected to.
 	Node uint8
+	// Address is the client's, which ACLs are matched against.
+	Address netip.Addr
 	// Operation is what to do.
 	Operation wire.Operation
 	// Body is read until Proposed or Done is called.

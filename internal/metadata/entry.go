@@ -1,6 +1,10 @@
 package metadata
 
-import "github.com/whippetmq/whippet/wire"
+import (
+	"net/netip"
+
+	"github.com/whippetmq/whippet/wire"
+)
 
 // A log entry is a header and one operation's body, little-endian:
 //
@@ -16,11 +20,14 @@ import "github.com/whippetmq/whippet/wire"
 //	56  8  node time at admission, µs
 //	64     body, to the end
 //
+// Format 2, from version [ACLs] on, has the client's address before the body: 16 bytes, with IPv4 mapped to IPv6.
+//
 // Texts and byte strings have a u32 length in front. The bodies are what the append methods in the apply files write.
 // CreateTopic and CreatePartitions are logged under 64 and 65, the values their replies carry, because they hold more than the client sent.
 const (
-	entryFormat = 1
-	entryHeader = 64
+	entryFormat   = 1
+	addressFormat = 2
+	entryHeader   = 64
 )
 
 type header struct {
@@ -32,21 +39,31 @@ type header struct {
 	request uint64
 	stamp   wire.U128
 	now     uint64
+	address netip.Addr
 }
 
 func (h *header) append(dst []byte) []byte {
-	dst = append(dst, entryFormat, byte(h.op), h.node, 0)
+	format := byte(entryFormat)
+	if h.address.IsValid() {
+		format = addressFormat
+	}
+	dst = append(dst, format, byte(h.op), h.node, 0)
 	dst = le.AppendUint32(dst, h.user)
 	dst = wire.AppendU128(dst, h.client)
 	dst = le.AppendUint64(dst, h.session)
 	dst = le.AppendUint64(dst, h.request)
 	dst = wire.AppendU128(dst, h.stamp)
-	return le.AppendUint64(dst, h.now)
+	if dst = le.AppendUint64(dst, h.now); format == addressFormat {
+		address := h.address.As16()
+		dst = append(dst, address[:]...)
+	}
+	return dst
 }
 
 func (h *header) decode(r *reader) {
-	if v := r.U8(); v != entryFormat {
-		r.Failf("entry format %d", v)
+	format := r.U8()
+	if format != entryFormat && format != addressFormat {
+		r.Failf("entry format %d", format)
 	}
 	h.op = wire.Operation(r.U8())
 	h.node = r.U8()
@@ -59,6 +76,9 @@ func (h *header) decode(r *reader) {
 	h.request = r.U64()
 	h.stamp = r.U128()
 	h.now = r.U64()
+	if format == addressFormat {
+		h.address, _ = netip.AddrFromSlice(r.Take(16))
+	}
 	switch {
 	case h.client.IsZero() != serverOperation(h.op):
 		r.Failf("operation %d of client %s", h.op, h.client.Hex())
@@ -80,7 +100,7 @@ func decodeEntry(index uint64, data []byte) (header, operation, error) {
 	// Checked first, since the rest has an unknown layout otherwise. The log has verified the bytes, so this is not corruption.
 	format, op := data[0], wire.Operation(data[1])
 	body := newOperation(op)
-	if format > entryFormat || body == nil {
+	if format > addressFormat || body == nil {
 		return h, nil, unknown("operation %d in format %d", op, format)
 	}
 	h.decode(r)

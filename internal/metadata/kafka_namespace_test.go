@@ -59,8 +59,9 @@ func TestKafkaNameNeedsPermissionInTheStreamThatItDenotes(t *testing.T) {
 	checkCode(t, create(plain, kafka, "shop.orders", nil), wire.ErrUnauthorized)
 	checkCode(t, plain.do(&wire.UpdateTopic{Stream: wire.ID(kafka), Topic: wire.ID(0), Name: "shop.orders"}), wire.ErrUnauthorized)
 	checkCode(t, r.createKafkaTopic(r.actor(plainID), "my_shop.orders"), wire.ErrUnauthorized)
-	if cat := r.m.Catalog(); cat.MayCreateKafkaTopic(plainID, "my_shop.orders") || !cat.MayCreateKafkaTopic(plainID, "db.other") {
-		t.Error("MayCreateKafkaTopic disagrees with the operation")
+	if cat := r.m.Catalog(); cat.AuthorizeCreate(Subject{User: plainID}, "my_shop.orders").Allowed() ||
+		!cat.AuthorizeCreate(Subject{User: plainID}, "db.other").Allowed() {
+		t.Error("AuthorizeCreate disagrees with the operation")
 	}
 	r.checkKafkaNames(t, map[string]string{"orders": "future/mine", "db.table": "kafka/db.table"})
 }

@@ -31,12 +31,12 @@ func (c *change) updateKafkaName(s *Stream, t *Topic, renamed bool) wire.ErrorCo
 	switch pinned := pinnedKafkaName(t.Explicit); {
 	case pinned == "" && renamed:
 		name := naturalKafkaName(s.Name, t.Name)
-		if !c.catalog.mayUseKafkaName(c.user, s, name) {
+		if !c.mayTakeKafkaName(s, name) {
 			return wire.ErrUnauthorized
 		}
 		c.assignKafkaName(t, name)
 	case pinned == "", pinned == t.Kafka.Name:
-	case !c.catalog.mayUseKafkaName(c.user, s, pinned):
+	case !c.mayTakeKafkaName(s, pinned):
 		return wire.ErrUnauthorized
 	case c.catalog.kafkaNames.get(pinned) != nil:
 		return wire.ErrTopicNameAlreadyExists

@@ -198,6 +198,9 @@ func (m *Machine) Admit(r replica.Request) []byte {
 	}
 	h := header{op: replyOperation(cmd.Operation), node: cmd.Node, user: cmd.User, client: cmd.Client, session: cmd.Session,
 		request: cmd.Request, stamp: cmd.Stamp, now: cmd.Now}
+	if m.current.Supports(ACLs) {
+		h.address = cmd.Address
+	}
 	if cmd.Operation == wire.OpLogout {
 		h.request = LogoutAtDisconnect
 	}

@@ -1,6 +1,9 @@
 package metadata
 
-import "github.com/whippetmq/whippet/wire"
+import (
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/wire"
+)
 
 // Operations of the metadata log that no client and no reply ever names. They stand beside the protocol's own, whose values end at
 // 162.
@@ -51,6 +54,10 @@ const (
 	OpSetTargets wire.Operation = 210
 	// OpFinishMoves records that groups have reached their targets; body: [FinishMoves.Append].
 	OpFinishMoves wire.Operation = 211
+	// OpCreateACLs adds ACLs; body: [CreateACLs.Append].
+	OpCreateACLs wire.Operation = 212
+	// OpDeleteACLs deletes ACLs; body: [DeleteACLs.Append].
+	OpDeleteACLs wire.Operation = 213
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -66,17 +73,22 @@ var operations = [256]row{
 
 	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, vital: true, since: LeasedSessions},
 
-	OpCreateKafkaTopic:   {new: func() operation { return new(CreateKafkaTopic) }, server: true, rule: RuleCreateTopic, since: KafkaTopics},
-	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, rule: RuleManageTopic, since: KafkaTopics},
+	OpCreateKafkaTopic: {
+		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic, since: KafkaTopics,
+	},
+	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, action: ActionGrowTopic, since: KafkaTopics},
 	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, vital: true, since: KafkaTopics},
 	OpCreateCoordinators: {new: func() operation { return new(createCoordinators) }, server: true, vital: true, since: KafkaGroups},
 	OpDeleteKafkaTopic: {
-		new: func() operation { return new(DeleteKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaTopics,
+		new: func() operation { return new(DeleteKafkaTopic) }, server: true, action: ActionDeleteTopic, vital: true, since: KafkaTopics,
 	},
 	OpConfigureKafkaTopic: {
-		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, rule: RuleManageTopic, vital: true, since: KafkaAdmin,
+		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, action: ActionConfigureTopic, vital: true, since: KafkaAdmin,
 	},
-	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, rule: RuleManageUsers, since: KafkaAdmin},
+	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, since: KafkaAdmin},
+
+	OpCreateACLs: {new: func() operation { return new(CreateACLs) }, server: true, action: ActionManageUsers, vital: true, since: ACLs},
+	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, vital: true, since: ACLs},
 
 	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, vital: true, since: ExternalUsers},
 
@@ -91,35 +103,39 @@ var operations = [256]row{
 	wire.OpRegister: {new: func() operation { return new(register) }, vital: true},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, vital: true},
 
-	wire.OpCreateStream: {new: func() operation { return new(createStream) }, rule: RuleCreateStream},
-	wire.OpUpdateStream: {new: func() operation { return new(updateStream) }, rule: RuleManageStream},
-	wire.OpDeleteStream: {new: func() operation { return new(deleteStream) }, rule: RuleManageStream, vital: true},
-	wire.OpPurgeStream:  {new: func() operation { return new(purgeStream) }, rule: RuleManageStream, vital: true},
+	wire.OpCreateStream: {new: func() operation { return new(createStream) }, action: ActionCreateStream},
+	wire.OpUpdateStream: {new: func() operation { return new(updateStream) }, action: actionManageStream},
+	wire.OpDeleteStream: {new: func() operation { return new(deleteStream) }, action: actionManageStream, vital: true},
+	wire.OpPurgeStream:  {new: func() operation { return new(purgeStream) }, action: actionManageStream, vital: true},
 
-	wire.OpCreateTopicWithAssignments: {new: func() operation { return new(createTopic) }, rule: RuleCreateTopic},
-	wire.OpUpdateTopic:                {new: func() operation { return new(updateTopic) }, rule: RuleManageTopic, vital: true},
-	wire.OpDeleteTopic:                {new: func() operation { return new(deleteTopic) }, rule: RuleManageTopic, vital: true},
-	wire.OpPurgeTopic:                 {new: func() operation { return new(purgeTopic) }, rule: RuleManageTopic, vital: true},
+	wire.OpCreateTopicWithAssignments: {new: func() operation { return new(createTopic) }, action: actionCreateTopic},
+	wire.OpUpdateTopic:                {new: func() operation { return new(updateTopic) }, action: ActionConfigureTopic, vital: true},
+	wire.OpDeleteTopic:                {new: func() operation { return new(deleteTopic) }, action: ActionDeleteTopic, vital: true},
+	wire.OpPurgeTopic:                 {new: func() operation { return new(purgeTopic) }, action: ActionDeleteTopic, vital: true},
 
-	wire.OpCreatePartitionsWithAssignments: {new: func() operation { return new(createPartitions) }, rule: RuleManageTopic},
-	wire.OpDeletePartitions:                {new: func() operation { return new(deletePartitions) }, rule: RuleManageTopic, vital: true},
-	wire.OpTruncatePartition:               {new: func() operation { return new(truncatePartition) }, rule: RuleManageTopic, vital: true},
+	wire.OpCreatePartitionsWithAssignments: {new: func() operation { return new(createPartitions) }, action: ActionGrowTopic},
+	wire.OpDeletePartitions:                {new: func() operation { return new(deletePartitions) }, action: ActionDeleteTopic, vital: true},
+	wire.OpTruncatePartition: {
+		new: func() operation { return new(truncatePartition) }, action: ActionDeleteTopic, vital: true,
+	},
 
-	wire.OpCreateUser:        {new: func() operation { return new(createUser) }, rule: RuleManageUsers},
-	wire.OpUpdateUser:        {new: func() operation { return new(updateUser) }, rule: RuleManageUsers},
-	wire.OpDeleteUser:        {new: func() operation { return new(deleteUser) }, rule: RuleManageUsers, vital: true},
-	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, rule: RuleManageUsers},
-	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, rule: RuleManageUsers},
+	wire.OpCreateUser:        {new: func() operation { return new(createUser) }, action: ActionManageUsers},
+	wire.OpUpdateUser:        {new: func() operation { return new(updateUser) }, action: ActionManageUsers},
+	wire.OpDeleteUser:        {new: func() operation { return new(deleteUser) }, action: ActionManageUsers, vital: true},
+	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, action: ActionManageUsers},
+	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, action: ActionManageUsers},
 
-	OpUpdateResource: {new: func() operation { return new(Update) }, vital: true, since: ResourceOptions}, // see applyAs for the rule
+	OpUpdateResource: {new: func() operation { return new(Update) }, vital: true, since: ResourceOptions}, // see applyAs for the action
 
 	wire.OpCreatePersonalAccessToken: {new: func() operation { return new(createToken) }},
 	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, vital: true},
 
-	wire.OpCreateConsumerGroup: {new: func() operation { return new(createGroup) }, rule: RuleReadTopic},
-	wire.OpDeleteConsumerGroup: {new: func() operation { return new(deleteGroup) }, rule: RuleReadTopic, vital: true},
-	wire.OpJoinConsumerGroup:   {new: func() operation { return new(joinGroup) }, rule: RuleReadTopic, vital: true},
-	wire.OpLeaveConsumerGroup:  {new: func() operation { return new(leaveGroup) }, rule: RuleReadTopic, vital: true},
+	wire.OpCreateConsumerGroup: {new: func() operation { return new(createGroup) }, action: actionJoin},
+	wire.OpDeleteConsumerGroup: {
+		new: func() operation { return new(deleteGroup) }, action: ActionDescribeTopic, onGroup: acl.Delete, vital: true,
+	},
+	wire.OpJoinConsumerGroup:  {new: func() operation { return new(joinGroup) }, action: actionJoin, vital: true},
+	wire.OpLeaveConsumerGroup: {new: func() operation { return new(leaveGroup) }, action: actionJoin, vital: true},
 
 	wire.OpCompleteConsumerGroupRevocation: {new: func() operation { return new(HandedOver) }, server: true, vital: true},
 }
@@ -127,8 +143,10 @@ var operations = [256]row{
 type row struct {
 	// new makes an empty body; nil while the log has no such entries: clients are refused with 5.
 	new func() operation
-	// rule is the permission that apply requires; none for operations that any user may apply to itself.
-	rule Rule
+	// action is what apply authorizes; none for operations that any user may apply to itself.
+	action Action
+	// onGroup is the operation on a consumer group, if it differs from that on its topic.
+	onGroup acl.Operation
 	// server: the server itself proposes it, and no client may. The command's body is the entry's.
 	server bool
 	// vital operations are admitted while the disk is full, because they begin or end a session, which polls need, or free disk space, or

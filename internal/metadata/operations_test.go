@@ -76,8 +76,8 @@ func TestEveryOperationAsksForItsRight(t *testing.T) {
 			needed := info.Auth == wire.AuthPermission
 			op = replyOperation(op)
 			got := outcome(r.login(2, 1).later(op, body))
-			if (got == "committed 41") != needed || (operations[op].rule != ruleNone) != needed {
-				t.Errorf("outcome %q with rule %d; a right is needed: %v", got, operations[op].rule, needed)
+			if (got == "committed 41") != needed || (operations[op].action.Rule != ruleNone) != needed {
+				t.Errorf("outcome %q with rule %d; a right is needed: %v", got, operations[op].action.Rule, needed)
 			}
 		})
 	}

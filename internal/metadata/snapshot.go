@@ -29,6 +29,7 @@ import (
 //	coordinators exist u8 (from version 9); if so, 16 times: time u64, creation index u64, preferred u8, members
 //	from version 10: the node table (node_table.go); each topic ends with its default replication factor u8, before its Kafka name, and
 //	  each partition and coordinator with its assignment (assignment.go)
+//	ACLs (from version 11; acl.go)                                          by resource
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -93,6 +94,9 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 	}
 	if c.Supports(Elastic) {
 		dst = c.table.Append(dst)
+	}
+	if c.Supports(ACLs) {
+		dst = c.appendACLs(dst)
 	}
 	return dst
 }
@@ -276,6 +280,9 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	if c.Supports(Elastic) {
 		c.table = d.nodeTable(r)
+	}
+	if c.Supports(ACLs) {
+		c.acls = r.acls()
 	}
 	d.table(r)
 	r.End()

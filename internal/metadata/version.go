@@ -162,6 +162,9 @@ const (
 
 	// Partitions and coordinators may hold transactions, markers and gaps. An older node knows neither their records nor the calls.
 	Transactions Feature = 11
+
+	// The catalog has ACLs, and entries and forwarded requests carry the client's address. An older node can read neither.
+	ACLs Feature = 11
 )
 
 // Version returns the cluster version that introduces f.

@@ -3,6 +3,7 @@ package route
 import (
 	"context"
 	"errors"
+	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/group"
@@ -15,8 +16,10 @@ import (
 // Commit has the metadata leader commit a command, and waits for the result. If ctx ends first, the status is 58 if no log admitted the
 // command and 57 otherwise. cmd.Done is not used. The body must not change before Commit returns or, after 57, at all.
 func (r *Router) Commit(ctx context.Context, cmd *metadata.Command) (res metadata.Result) {
+	req := encodeCommand(cmd)
+	req.Address = r.forwardedAddress(cmd.Address)
 	reply, code := r.retry(ctx, call{
-		group: r.cfg.Store.Metadata(), need: Leader, request: encodeCommand(cmd),
+		group: r.cfg.Store.Metadata(), need: Leader, request: req,
 		local: func() bool {
 			res = r.commitLocally(ctx, cmd)
 			return !store.NotAdmitted(res.Err)
@@ -31,10 +34,18 @@ func (r *Router) Commit(ctx context.Context, cmd *metadata.Command) (res metadat
 	return res
 }
 
+// forwardedAddress returns a client's address for a request to another node, or none if that node might not understand it.
+func (r *Router) forwardedAddress(a netip.Addr) netip.Addr {
+	if !r.supports(metadata.ACLs) {
+		return netip.Addr{}
+	}
+	return a
+}
+
 func (r *Router) commitLocally(ctx context.Context, cmd *metadata.Command) metadata.Result {
 	done := make(chan metadata.Result, 1)
 	err := r.cfg.Store.Propose(ctx, &metadata.Command{
-		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request, Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node,
+		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request, Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Address: cmd.Address,
 		Operation: cmd.Operation, Body: cmd.Body, Secret: cmd.Secret, Now: r.cfg.Clock.Now(), Done: func(res metadata.Result) { done <- res },
 	})
 	if errors.Is(err, wire.ErrTransientNotAccepted) {
@@ -63,9 +74,12 @@ func (r *Router) serveCommand(ctx context.Context, req *cluster.Request, answer 
 	cmd.Done = func(res metadata.Result) {
 		if store.NotAdmitted(res.Err) {
 			answer(rejection(meta, wire.ErrTransientNotAccepted))
-		} else {
-			answer(encodeResult(&res, meta.Leadership().Term))
+			return
 		}
+		if res.Denial != nil && req.Address.IsValid() { // an older node would take it for the reply
+			res.Payload = res.Denial.Append(nil)
+		}
+		answer(encodeResult(&res, meta.Leadership().Term))
 	}
 	if err := r.cfg.Store.Propose(ctx, cmd); err != nil {
 		return rejection(meta, err)
@@ -89,7 +103,7 @@ func encodeCommand(cmd *metadata.Command) *cluster.Request {
 	body = append(append(body, cmd.Secret.Hash...), cmd.Body...)
 	return &cluster.Request{
 		Operation: cmd.Operation, Client: cmd.Client, User: cmd.User, Session: cmd.Session, Request: cmd.Request,
-		Group: group.Metadata, Body: body,
+		Group: group.Metadata, Body: body, Large: cmd.Operation == metadata.OpCreateACLs || cmd.Operation == metadata.OpDeleteACLs,
 	}
 }
 
@@ -101,7 +115,7 @@ func decodeCommand(req *cluster.Request) (*metadata.Command, bool) {
 	end := commandPrefix + le.Uint32(b[26:])
 	return &metadata.Command{
 		Client: req.Client, Session: req.Session, Request: req.Request, User: req.User, Operation: req.Operation,
-		Stamp: wire.GetU128(b), Node: b[16], Body: b[end:],
+		Stamp: wire.GetU128(b), Node: b[16], Body: b[end:], Address: req.Address,
 		Secret: metadata.Secret{Verified: b[17]&1 != 0, Revision: le.Uint64(b[18:]), Hash: string(b[commandPrefix:end])},
 	}, true
 }
@@ -145,7 +159,9 @@ func decodeResult(reply *cluster.Reply) (metadata.Result, wire.ErrorCode) {
 	}
 	switch code := le.Uint32(b[2:]); b[0] {
 	case resultRejected:
-		res.Err = wire.ErrorCode(code)
+		if res.Err = wire.ErrorCode(code); len(res.Payload) > 0 {
+			res.Denial, res.Payload = metadata.DecodeCheck(res.Payload), nil
+		}
 	case resultStatus:
 		res.Err = &metadata.StatusError{Code: wire.ErrorCode(code)}
 	case resultEvicted:

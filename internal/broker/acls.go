@@ -1,0 +1,148 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Clients of every protocol manage ACLs through these methods. A refusal with a reason is a [*topicconfig.Error].
+
+var (
+	errACLsNeedUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "access control with ACLs %s", metadata.NeedsUpgrade)
+	errTooManyACLs     = topicconfig.Errorf(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
+	errLargeACLChange  = topicconfig.Errorf(command.ErrTooManyACLs,
+		"one request can create or delete at most %d MiB of ACLs: split it", metadata.MaxACLBytes>>20)
+)
+
+// authorizeACLs catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
+func (a *KafkaAccess) authorizeACLs(action metadata.Action) error {
+	switch {
+	case !a.SyncCatalog():
+		return wire.ErrTransientNotAccepted
+	case !a.Catalog.Supports(metadata.ACLs):
+		return errACLsNeedUpgrade
+	}
+	return caller{a.c, a.Catalog, a.user}.cluster(action)
+}
+
+// ListACLs returns the ACLs that a filter selects, sorted by resource.
+func (a *KafkaAccess) ListACLs(filter acl.Filter) ([]acl.Binding, error) {
+	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
+		return nil, err
+	}
+	if err := checkFilter(filter); err != nil {
+		return nil, err
+	}
+	return slices.Collect(a.Catalog.ACLs().Filter(filter)), nil
+}
+
+func checkFilter(f acl.Filter) error {
+	if err := f.Validate(); err != nil {
+		return topicconfig.Errorf(command.ErrInvalidACL, "%v", err)
+	}
+	if !utf8.ValidString(f.Name) || !utf8.ValidString(f.Principal) || !utf8.ValidString(f.Host) {
+		return topicconfig.Errorf(command.ErrInvalidACL, "the resource name, principal and host of a filter must be UTF-8")
+	}
+	return nil
+}
+
+// CreateACLs adds all bindings or none. Those that exist are no error. Without bindings it only authorizes the user.
+func (a *KafkaAccess) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
+	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(bindings) == 0 {
+		return err
+	}
+	for _, b := range bindings {
+		if err := b.Validate(); err != nil {
+			return topicconfig.Errorf(command.ErrInvalidACL, "%v", err)
+		}
+	}
+	body := (&metadata.CreateACLs{Actor: a.actor(), Bindings: bindings}).Append(nil)
+	if len(body) > metadata.MaxACLBytes {
+		return errLargeACLChange
+	}
+	res, err := a.commitEntry(ctx, metadata.OpCreateACLs, body)
+	if errors.Is(err, command.ErrTooManyACLs) {
+		return errTooManyACLs
+	} else if err == nil {
+		a.logACLs("CreateACLs", bindings, res.Index)
+	}
+	return err
+}
+
+// DeleteACLs deletes the ACLs that any filter selects, and returns them for each filter. Without filters it only authorizes the user.
+func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
+	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(filters) == 0 {
+		return nil, err
+	}
+	for _, f := range filters {
+		if err := checkFilter(f); err != nil {
+			return nil, err
+		}
+	}
+	body := (&metadata.DeleteACLs{Actor: a.actor(), Filters: filters}).Append(nil)
+	if len(body) > metadata.MaxACLBytes {
+		return nil, errLargeACLChange
+	}
+	res, err := a.commitEntry(ctx, metadata.OpDeleteACLs, body)
+	if errors.Is(err, command.ErrTooManyACLs) {
+		return nil, errLargeACLChange
+	} else if err != nil {
+		return nil, err
+	}
+	deleted, err := metadata.DeletedACLs(res.Payload)
+	if err != nil || len(deleted) != len(filters) {
+		return nil, wire.ErrTransientNotCommitted
+	}
+	a.logACLs("DeleteACLs", slices.Concat(deleted...), res.Index)
+	return deleted, nil
+}
+
+// loggedACLs is how many bindings of one change the node's log shows.
+const loggedACLs = 10
+
+func (a *KafkaAccess) logACLs(name string, bindings []acl.Binding, index uint64) {
+	var shown []string
+	for _, b := range bindings[:min(len(bindings), loggedACLs)] {
+		shown = append(shown, b.String())
+	}
+	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", name,
+		"index", index, "count", len(bindings), "acls", shown)
+}
+
+// CheckACL returns the decision that a user would get. See [acl.Client] for a zero address.
+func (a *KafkaAccess) CheckACL(user string, address netip.Addr, op acl.Operation, r acl.Resource) (d metadata.Decision, err error) {
+	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
+		return d, err
+	}
+	cat := a.Catalog
+	u := cat.UserByName(user)
+	switch {
+	case u == nil:
+		return d, topicconfig.Errorf(wire.ErrResourceNotFound, "user %q not found", user)
+	case !slices.Contains(r.Type.Operations(), op):
+		return d, topicconfig.Errorf(command.ErrInvalidACL, "operation %v does not apply to resource type %v", op, r.Type)
+	}
+	who, action := metadata.Subject{User: u.ID, Address: address}, metadata.ActionOf(r.Type, op)
+	switch {
+	case r.Type == acl.Topic && op == acl.Create:
+		return cat.AuthorizeCreate(who, r.Name), nil
+	case r.Type == acl.Topic && op == acl.Delete:
+		return cat.AuthorizeDelete(who, cat.KafkaTopicResource(r.Name)), nil
+	case r.Type == acl.Topic:
+		return cat.Authorize(who, action, cat.KafkaTopicResource(r.Name)), nil
+	case r.Type == acl.Cluster:
+		return cat.Authorize(who, action, metadata.ClusterResource()), nil
+	case r.Type == acl.Group:
+		return cat.Authorize(who, action, metadata.GroupResource(r.Name)), nil
+	}
+	return cat.Authorize(who, action, metadata.TransactionResource(r.Name)), nil
+}
