@@ -31,7 +31,7 @@ type cached struct {
 
 // Decide returns the results of [Set.Decide] and [Set.Claims] for a set that is not empty. A nil cache computes them each time.
 func (c *Cache) Decide(s *Set, client *Client, op Operation, r Resource) (deciding *Binding, claimed bool) {
-	if c == nil {
+	if c == nil || len(r.Name) > MaxText { // a client chooses the name, and must not fill the memory with it
 		return s.Decide(*client, op, r), s.Claims(r)
 	}
 	t := c.table.Load()

@@ -17,8 +17,8 @@ import (
 
 // nodeActivity answers 9008.
 func (c *Conn) nodeActivity(bound *binding, _ *wire.GetNodeActivity) (wire.Reply, error) {
-	if !c.b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	order := cluster.Positions(c.b.cfg.Peers)
 	nodes := c.b.collectMetrics(c.ctx, order, cluster.CodeMetrics, c.b.localMetrics)
@@ -81,19 +81,20 @@ func (b *Broker) localMetrics() *wire.NodeFigures {
 // topicActivity answers 9009.
 func (c *Conn) topicActivity(bound *binding, _ *wire.GetTopicActivity) (wire.Reply, error) {
 	out := &wire.TopicActivities{}
-	cat, order := c.b.cfg.Metadata.Catalog(), cluster.Positions(c.b.cfg.Peers)
+	who, order := c.caller(bound.user), cluster.Positions(c.b.cfg.Peers)
+	cat := who.cat
 	kafka, kafkaErr := c.b.sampleKafkaOffsets(c.ctx)
 	c.b.refreshStats(c.ctx, cat.Topics())
 	for s := range cat.Streams() {
 		a := wire.StreamActivity{ID: s.ID, Name: s.Name}
 		for t := range s.Topics() {
-			if cat.Allows(bound.user, metadata.RulePollRouting, s.ID, t.ID) {
-				topic := c.b.activity(t, cat.Allows(bound.user, metadata.RuleReadTopic, s.ID, t.ID), order, kafka.in(t))
+			if who.mayTopic(metadata.ActionRoute, t) {
+				topic := c.b.activity(t, who.mayTopic(metadata.ActionDescribeTopic, t), order, kafka.in(t))
 				topic.LagUnknown = kafkaErr != nil
 				a.Topics = append(a.Topics, topic)
 			}
 		}
-		if len(a.Topics) > 0 || cat.Allows(bound.user, metadata.RuleReadTopics, s.ID, 0) {
+		if len(a.Topics) > 0 || who.may(metadata.Action{Rule: metadata.RuleReadTopics}, metadata.StreamResource(s)) {
 			out.Streams = append(out.Streams, a)
 		}
 	}

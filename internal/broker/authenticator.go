@@ -154,8 +154,8 @@ func (a *authenticator) changePassword(caller uint32, q *wire.ChangePassword) (s
 		return secret, err
 	}
 	cat := a.cfg.Metadata.Catalog()
-	user := cat.User(q.User)
-	if user == nil || user.ID != caller && !cat.Allows(caller, metadata.RuleManageUsers, 0, 0) {
+	user, who := cat.User(q.User), metadata.Subject{User: caller, Address: a.address.Addr()}
+	if user == nil || user.ID != caller && !cat.Authorize(who, metadata.ActionManageUsers, metadata.ClusterResource()).Allowed() {
 		return secret, nil // the state machine rejects it
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, loginWait)

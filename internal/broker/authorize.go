@@ -73,14 +73,11 @@ func (a caller) cluster(action metadata.Action) error {
 
 // topic resolves a topic and authorizes an action on it. A missing stream or topic is reported before a denial.
 func (a caller) topic(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	s, t := a.cat.Topic(stream, topic)
-	switch {
-	case s == nil:
-		return nil, errNoStream
-	case t == nil:
-		return nil, errNoTopic
+	t, err := findTopic(a.cat, stream, topic)
+	if err == nil {
+		err = a.authorize(action, metadata.TopicResource(t))
 	}
-	if err := a.authorize(action, metadata.TopicResource(t)); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -88,8 +85,8 @@ func (a caller) topic(action metadata.Action, stream, topic wire.Identifier) (*m
 
 // consumer authorizes an operation on a consumer or consumer group of a topic that the user may poll or describe.
 func (a caller) consumer(op acl.Operation, t *metadata.Topic, who wire.Consumer) error {
-	if a.cat.ACLs() == nil {
-		return nil // the permission on the topic covers its consumers
+	if op == noGroupCheck || a.cat.ACLs() == nil { // without ACLs, the permission on the topic covers its consumers
+		return nil
 	}
 	return a.authorize(metadata.Action{Rule: metadata.RulePoll, Operation: op}, metadata.ConsumerResource(t, who))
 }

@@ -4,24 +4,29 @@ import (
 	"context"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// authorizeBackup checks the permissions of all backup commands: the global manage_users and manage_streams. The commands reveal
-// password hashes and every name, and write ids and timestamps that the caller chooses.
-func (b *Broker) authorizeBackup(bound *binding) error {
-	cat := b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleManageUsers, 0, 0) || !cat.Allows(bound.user, metadata.RuleCreateStream, 0, 0) {
-		return wire.ErrUnauthorized
+// authorizeBackup authorizes all backup commands, which need the management of users and of all streams. The commands reveal password
+// hashes and every name, and write ids and timestamps that the caller chooses.
+func (a caller) authorizeBackup() error {
+	if err := a.cluster(metadata.ActionManageUsers); err != nil {
+		return err
 	}
-	return nil
+	return a.authorize(metadata.ActionCreateStream, metadata.AllStreams())
+}
+
+// mayBackUp is authorizeBackup for the contents of a reply.
+func (a caller) mayBackUp() bool {
+	return a.may(metadata.ActionManageUsers, metadata.ClusterResource()) && a.may(metadata.ActionCreateStream, metadata.AllStreams())
 }
 
 // exportCatalog answers 9008.
 func (c *Conn) exportCatalog(bound *binding, _ *wire.ExportCatalog) (wire.Reply, error) {
-	if err := c.b.authorizeBackup(bound); err != nil {
+	if err := c.caller(bound.user).authorizeBackup(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, store.ReadWait)
@@ -29,8 +34,14 @@ func (c *Conn) exportCatalog(bound *binding, _ *wire.ExportCatalog) (wire.Reply,
 	if !c.b.cfg.Store.SyncMetadata(ctx) { // or the backup would silently lack the newest topics
 		return nil, wire.ErrTransientNotAccepted
 	}
+	a := c.caller(bound.user)
+	for t := range a.cat.Topics() { // a backup fails on a denied topic, even an empty one, and never skips it
+		if err := a.authorize(metadata.ActionPoll, metadata.TopicResource(t)); err != nil {
+			return nil, err
+		}
+	}
 	c.b.cfg.Logger.Info("catalog exported for a backup", "user", c.b.userName(bound.user), "address", c.peer.Address.String())
-	return &wire.CatalogExport{Catalog: c.b.cfg.Metadata.Catalog().Backup()}, nil
+	return &wire.CatalogExport{Catalog: a.cat.Backup()}, nil
 }
 
 // everyone stands for who reads without being a consumer.
@@ -42,10 +53,10 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	if err := c.b.authorizeBackup(bound); err != nil {
+	if err := c.caller(bound.user).authorizeBackup(); err != nil {
 		return err
 	}
-	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePoll, everyone,
+	t, err := c.caller(bound.user).resolveConsumer(bound.client, metadata.ActionPoll, noGroupCheck, everyone,
 		wire.ID(q.StreamID), wire.ID(q.TopicID), q.PartitionID)
 	if err != nil {
 		return err
@@ -60,12 +71,18 @@ func (c *Conn) restoreUser(bound *binding, m *wire.RestoreUser) (wire.Reply, err
 
 // restoreTopic answers 9011.
 func (c *Conn) restoreTopic(bound *binding, m *wire.RestoreTopic) (wire.Reply, error) {
+	a := c.caller(bound.user)
+	if action, topic, named := a.cat.RestoreAction(m.Entry); named && a.mayBackUp() {
+		if err := a.authorize(action, topic); err != nil {
+			return nil, err
+		}
+	}
 	return nil, c.restoreEntry(bound, metadata.OpRestoreTopic, m.Entry)
 }
 
 // restoreEntry has an entry of a backup committed, and returns when all nodes that are up have it.
 func (c *Conn) restoreEntry(bound *binding, op wire.Operation, entry []byte) error {
-	if err := c.b.authorizeBackup(bound); err != nil {
+	if err := c.caller(bound.user).authorizeBackup(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
@@ -81,10 +98,11 @@ func (c *Conn) restoreEntry(bound *binding, op wire.Operation, entry []byte) err
 
 // restoreMessages answers 9012 on the partition's primary.
 func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Reply, error) {
-	if err := c.b.authorizeBackup(bound); err != nil {
+	if err := c.caller(bound.user).authorizeBackup(); err != nil {
 		return nil, err
 	}
-	_, part, err := c.b.resolvePartition(bound.user, metadata.RuleManageTopic, wire.ID(m.StreamID), wire.ID(m.TopicID), m.PartitionID)
+	write := metadata.Action{Rule: metadata.RuleManageTopic, Operation: acl.Write}
+	_, part, err := c.caller(bound.user).resolvePartition(write, wire.ID(m.StreamID), wire.ID(m.TopicID), m.PartitionID)
 	if err != nil {
 		return nil, err
 	}

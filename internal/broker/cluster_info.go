@@ -7,17 +7,29 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
+// actionReadConfiguration is that of requests whose reply has a node's configuration.
+var actionReadConfiguration = metadata.ActionOf(acl.Cluster, acl.DescribeConfigs)
+
 // getClusterInfo answers 9036. Without health and details it tells what any Kafka client learns from a Metadata request.
 func getClusterInfo(c *Conn, bound *binding, q *wire.GetClusterInfo) (wire.Reply, error) {
-	b, cat := c.b, c.b.cfg.Metadata.Catalog()
-	if (q.Health || q.Node != "") && !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	a := c.caller(bound.user)
+	b, cat := c.b, a.cat
+	if q.Health || q.Node != "" {
+		if err := a.cluster(metadata.ActionReadServers); err != nil {
+			return nil, err
+		}
+	}
+	if q.Node != "" {
+		if err := a.cluster(actionReadConfiguration); err != nil {
+			return nil, err
+		}
 	}
 	client := c.peer.Address.Addr()
 	roster, view := b.cfg.Roster(client), placementView{cat, b.cfg.Peers}
@@ -39,7 +51,7 @@ func getClusterInfo(c *Conn, bound *binding, q *wire.GetClusterInfo) (wire.Reply
 		out.Nodes = append(out.Nodes, info)
 	}
 	if q.Health {
-		out.Health = b.health(c.ctx, cat, bound.user)
+		out.Health = b.health(c.ctx, a)
 	}
 	if q.Node != "" {
 		i := slices.IndexFunc(out.Nodes, func(n wire.NodeInfo) bool { return n.Name == q.Node })
@@ -47,15 +59,15 @@ func getClusterInfo(c *Conn, bound *binding, q *wire.GetClusterInfo) (wire.Reply
 			return nil, wire.ErrResourceNotFound
 		}
 		if out.Details = b.nodeDetails(c.ctx, uint8(out.Nodes[i].BrokerID)); out.Details != nil {
-			out.Details.Topics = readableUsage(cat, bound.user, out.Details.Topics)
+			out.Details.Topics = readableUsage(a, out.Details.Topics)
 		}
 	}
 	return out, nil
 }
 
 // health checks every partition and coordinator by what this node knows, and asks the nodes whether they are ready.
-func (b *Broker) health(ctx context.Context, cat *metadata.Catalog, user uint32) *wire.ClusterHealth {
-	h := new(wire.ClusterHealth)
+func (b *Broker) health(ctx context.Context, a caller) *wire.ClusterHealth {
+	h, cat := new(wire.ClusterHealth), a.cat
 	order := cluster.Positions(b.cfg.Peers)
 	for i, condition := range b.conditions(ctx, order) {
 		if b.ReplicaAlive(uint8(order[i]-1)) && condition != wire.NodeReady {
@@ -71,7 +83,7 @@ func (b *Broker) health(ctx context.Context, cat *metadata.Catalog, user uint32)
 	}
 	for t, mp := range cat.Partitions() {
 		name := ""
-		if cat.Allows(user, metadata.RulePollRouting, t.Stream, t.ID) {
+		if a.mayTopic(metadata.ActionRoute, t) {
 			name = t.Kafka.Name
 		}
 		count(name, mp, b.partition(t, mp).Leader().Leader, cat.ReplicationFactor(t))
@@ -143,10 +155,10 @@ func (b *Broker) serveNodeDetails(context.Context, *cluster.Request) *cluster.Re
 }
 
 // readableUsage names the topics that a user may read, drops the others, and puts the largest first.
-func readableUsage(cat *metadata.Catalog, user uint32, all []wire.TopicUsage) []wire.TopicUsage {
+func readableUsage(a caller, all []wire.TopicUsage) []wire.TopicUsage {
 	kept := all[:0]
 	for _, u := range all {
-		if _, t := cat.Topic(wire.ID(u.StreamID), wire.ID(u.TopicID)); t != nil && cat.Allows(user, metadata.RuleReadTopic, t.Stream, t.ID) {
+		if _, t := a.cat.Topic(wire.ID(u.StreamID), wire.ID(u.TopicID)); t != nil && a.mayTopic(metadata.ActionDescribeTopic, t) {
 			u.Name = t.Kafka.Name
 			kept = append(kept, u)
 		}

@@ -114,8 +114,8 @@ func (b *Broker) localConnections() *wire.Connections {
 // getConnections answers 9040.
 func getConnections(c *Conn, bound *binding, _ *wire.GetConnections) (wire.Reply, error) {
 	b, peers := c.b, c.b.cfg.Peers
-	if !b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, followWait)
 	defer cancel()

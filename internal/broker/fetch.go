@@ -254,7 +254,10 @@ func (f *fetch) authorize() (from store.Origin, cat *metadata.Catalog, t *metada
 		b.logoutIfRevoked(bound)
 		return from, nil, nil, err
 	}
-	t, err = authorizeTopic(cat, current.user, metadata.RulePoll, f.q.Stream, f.q.Topic)
+	a := caller{c, cat, current.user}
+	if t, err = a.topic(metadata.ActionPoll, f.q.Stream, f.q.Topic); err == nil {
+		err = a.consumer(pollOperation(f.q.Consumer, f.q.AutoCommit), t, f.q.Consumer)
+	}
 	return current.origin(), cat, t, err
 }
 

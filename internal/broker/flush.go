@@ -9,7 +9,7 @@ import (
 
 // flushPartition answers 102. Acknowledged messages are already in the file, so a flush without fsync does the same as one with it.
 func (c *Conn) flushPartition(bound *binding, m *wire.FlushUnsavedBuffer) (wire.Reply, error) {
-	_, part, err := c.b.resolvePartition(bound.user, metadata.RuleSend, m.Stream, m.Topic, m.PartitionID)
+	_, part, err := c.caller(bound.user).resolvePartition(metadata.ActionSend, m.Stream, m.Topic, m.PartitionID)
 	if err != nil {
 		return nil, err
 	}

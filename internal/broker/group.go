@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -10,7 +11,11 @@ func groupEntry(t *metadata.Topic, g *metadata.Group) wire.Group {
 }
 
 func (c *Conn) getGroup(bound *binding, m *wire.GetConsumerGroup) (wire.Reply, error) {
-	t, err := c.b.readableTopic(bound, m.Stream, m.Topic)
+	a := c.caller(bound.user)
+	t, err := a.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err == nil {
+		err = a.consumer(acl.Describe, t, wire.Consumer{Kind: wire.ConsumerGroup, ID: m.Group})
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -28,13 +33,16 @@ func (c *Conn) getGroup(bound *binding, m *wire.GetConsumerGroup) (wire.Reply, e
 }
 
 func (c *Conn) getGroups(bound *binding, m *wire.GetConsumerGroups) (wire.Reply, error) {
-	t, err := c.b.readableTopic(bound, m.Stream, m.Topic)
+	a := c.caller(bound.user)
+	t, err := a.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if err != nil {
 		return nil, err
 	}
 	var list wire.Groups
 	for _, g := range t.Groups() {
-		list.Groups = append(list.Groups, groupEntry(t, g))
+		if a.mayListGroup(t, g) {
+			list.Groups = append(list.Groups, groupEntry(t, g))
+		}
 	}
 	return &list, nil
 }

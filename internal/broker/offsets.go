@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -139,7 +140,12 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 		}
 		member = w.attached.ClientID
 	}
-	switch consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, q.Consumer, q.Stream, q.Topic, q.Partition.ID); err {
+	op := acl.Read
+	if w.q.Code() == wire.CodeDeleteConsumerOffset {
+		op = acl.Delete
+	}
+	consumer, err = c.caller(bound.user).resolveConsumer(member, metadata.ActionPoll, op, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	switch err {
 	case nil:
 		part := c.b.cfg.Router.Partition(consumer.Key)
 		err = cmp.Or(c.Routes.admit(w.expected, part, member), w.expected.checkConsumer(&consumer))
@@ -153,7 +159,8 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 
 // readOffset answers 120.
 func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply, error) {
-	consumer, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePoll, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
+	a, describe := c.caller(bound.user), metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}
+	consumer, err := a.resolveConsumer(bound.client, describe, acl.Describe, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
 	switch {
 	case err == errNoStream, err == errNoTopic:
 		return nil, nil
@@ -176,7 +183,7 @@ func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply
 
 // lags answers 9005.
 func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
-	t, err := c.b.readableTopic(bound, m.Stream, m.Topic)
+	t, err := c.caller(bound.user).topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +191,7 @@ func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.Kafka && c.b.authorizeBackup(bound) != nil {
+	if m.Kafka && !c.caller(bound.user).mayBackUp() {
 		for i := range lags.Lags {
 			lags.Lags[i].Metadata = "" // it belongs to the group, and the user may only read the topic
 		}
@@ -194,7 +201,7 @@ func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
 
 // holders answers 9004.
 func (c *Conn) holders(bound *binding, m *wire.GetHolders) (wire.Reply, error) {
-	t, err := c.b.readableTopic(bound, m.Stream, m.Topic)
+	t, err := c.caller(bound.user).topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if err != nil {
 		return nil, err
 	}

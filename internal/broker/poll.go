@@ -98,8 +98,13 @@ func (p *poll) redirected(bound *binding) bool {
 	if !p.expected.given {
 		return false
 	}
-	_, part, err := p.c.b.resolvePartition(bound.user, metadata.RulePoll, p.q.Stream, p.q.Topic, p.q.Partition.ID)
-	return err == nil && p.expected.check(part.Key) == nil && p.c.Routes.redirects(part, bound.client)
+	a := p.c.caller(bound.user)
+	_, t := a.cat.Topic(p.q.Stream, p.q.Topic)
+	if t == nil || !a.mayTopic(metadata.ActionPoll, t) {
+		return false
+	}
+	part := p.c.b.findPartition(t, p.q.Partition.ID)
+	return part != nil && p.expected.check(part.Key) == nil && p.c.Routes.redirects(part, bound.client)
 }
 
 // resume makes a further attempt, on any goroutine. The connection notices an ended session itself, with its next request.
@@ -135,7 +140,8 @@ func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, ma
 		Origin: p.expected.origin(bound), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
 		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Compressed: c.decompresses.Load(), Aligned: p.aligned, Submit: how, To: p.to,
 	}
-	q.Consumer, err = c.b.resolveConsumer(bound.user, member, metadata.RulePoll, p.q.Consumer, p.q.Stream, p.q.Topic, p.q.Partition.ID)
+	a, op := c.caller(bound.user), pollOperation(p.q.Consumer, p.q.AutoCommit)
+	q.Consumer, err = a.resolveConsumer(member, metadata.ActionPoll, op, p.q.Consumer, p.q.Stream, p.q.Topic, p.q.Partition.ID)
 	if err == nil {
 		err = p.expected.checkConsumer(&q.Consumer)
 	}

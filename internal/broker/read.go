@@ -183,9 +183,8 @@ func (c *Conn) getMe(_ *binding, _ *wire.GetMe) (wire.Reply, error) {
 }
 
 func (c *Conn) getClient(bound *binding, m *wire.GetClient) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	c.b.mu.RLock()
 	other := c.b.conns[m.ClientID]
@@ -198,9 +197,8 @@ func (c *Conn) getClient(bound *binding, m *wire.GetClient) (wire.Reply, error) 
 }
 
 func (c *Conn) getClients(bound *binding, _ *wire.GetClients) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	var list wire.Clients
 	for _, other := range c.b.connections() {
@@ -232,34 +230,13 @@ func (b *Broker) topic(t *metadata.Topic, partitions bool) (wire.TopicDetails, e
 	return d, nil
 }
 
-// stream describes a stream and its topics, after Router.AwaitStats.
-func (b *Broker) stream(s *metadata.Stream) (wire.StreamDetails, error) {
-	d := wire.StreamDetails{Stream: wire.Stream{ID: s.ID, CreatedAt: s.CreatedAt, TopicsCount: uint32(s.TopicCount()), Name: s.Name}}
-	for t := range s.Topics() {
-		td, err := b.topic(t, false)
-		if err != nil {
-			return d, err
-		}
-		d.SizeBytes += td.SizeBytes
-		d.MessagesCount += td.MessagesCount
-		d.Topics = append(d.Topics, td.Topic)
-	}
-	return d, nil
-}
-
 func (c *Conn) getStream(bound *binding, m *wire.GetStream) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	s := cat.Stream(m.Stream)
-	switch {
-	case s == nil:
+	a := c.caller(bound.user)
+	s := a.cat.Stream(m.Stream)
+	if s == nil {
 		return nil, nil
-	case !cat.Allows(bound.user, metadata.RuleReadStream, s.ID, 0):
-		return nil, wire.ErrUnauthorized
 	}
-	if err := c.b.cfg.Router.AwaitStats(c.ctx, s.Topics()); err != nil {
-		return nil, err
-	}
-	d, err := c.b.stream(s)
+	d, err := a.describeStream(metadata.RuleReadStream, s)
 	if err != nil {
 		return nil, err
 	}
@@ -267,33 +244,37 @@ func (c *Conn) getStream(bound *binding, m *wire.GetStream) (wire.Reply, error) 
 }
 
 func (c *Conn) getStreams(bound *binding, _ *wire.GetStreams) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadStreams, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	a := c.caller(bound.user)
+	topics, err := a.listTopics(metadata.RuleReadStreams, metadata.AllStreams(), a.cat.Topics())
+	if err == nil {
+		err = c.b.cfg.Router.AwaitStats(c.ctx, slices.Values(topics))
 	}
-	if err := c.b.cfg.Router.AwaitStats(c.ctx, cat.Topics()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	var list wire.Streams
-	for s := range cat.Streams() {
-		d, err := c.b.stream(s)
+	all := a.may(metadata.Action{Rule: metadata.RuleReadStreams}, metadata.AllStreams())
+	for s := range a.cat.Streams() {
+		n := 0
+		for n < len(topics) && topics[n].Stream == s.ID {
+			n++
+		}
+		d, err := a.describeTopics(s, topics[:n])
 		if err != nil {
 			return nil, err
 		}
-		list.Streams = append(list.Streams, d.Stream)
+		if topics = topics[n:]; all || n > 0 {
+			list.Streams = append(list.Streams, d.Stream)
+		}
 	}
 	return &list, nil
 }
 
 // identifyTopic also answers users who may only send or poll: their clients need it to notice that a topic was purged or recreated.
 func (c *Conn) identifyTopic(bound *binding, m *wire.IdentifyTopic) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	_, t := cat.Topic(m.Stream, m.Topic)
+	t, err := c.caller(bound.user).topicOrNone(metadata.ActionRoute, m.Stream, m.Topic)
 	if t == nil {
-		return nil, nil
-	}
-	if !cat.Allows(bound.user, metadata.RulePollRouting, t.Stream, t.ID) {
-		return nil, wire.ErrUnauthorized
+		return nil, err
 	}
 	r := wire.TopicIdentity{StreamID: t.Stream, TopicID: t.ID, CreatedAt: t.CreatedAt, Partitions: make([]uint64, len(t.Partitions))}
 	for i := range t.Partitions {
@@ -303,7 +284,8 @@ func (c *Conn) identifyTopic(bound *binding, m *wire.IdentifyTopic) (wire.Reply,
 }
 
 func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
-	t, err := c.b.topicOrNone(bound, m.Stream, m.Topic)
+	a := c.caller(bound.user)
+	t, err := a.topicOrNone(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if t == nil {
 		return nil, err
 	}
@@ -313,7 +295,7 @@ func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
 	if err := c.b.cfg.Router.AwaitStats(c.ctx, slices.Values([]*metadata.Topic{t})); err != nil {
 		return nil, err
 	}
-	d, err := c.b.topic(t, true)
+	d, err := a.describeTopic(t, true)
 	if err != nil {
 		return nil, err
 	}
@@ -321,18 +303,12 @@ func (c *Conn) getTopic(bound *binding, m *wire.GetTopic) (wire.Reply, error) {
 }
 
 func (c *Conn) getTopics(bound *binding, m *wire.GetTopics) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	s := cat.Stream(m.Stream)
-	switch {
-	case s == nil:
+	a := c.caller(bound.user)
+	s := a.cat.Stream(m.Stream)
+	if s == nil {
 		return &wire.Topics{}, nil
-	case !cat.Allows(bound.user, metadata.RuleReadTopics, s.ID, 0):
-		return nil, wire.ErrUnauthorized
 	}
-	if err := c.b.cfg.Router.AwaitStats(c.ctx, s.Topics()); err != nil {
-		return nil, err
-	}
-	d, err := c.b.stream(s)
+	d, err := a.describeStream(metadata.RuleReadTopics, s)
 	if err != nil {
 		return nil, err
 	}
@@ -341,8 +317,8 @@ func (c *Conn) getTopics(bound *binding, m *wire.GetTopics) (wire.Reply, error) 
 
 func (c *Conn) getStats(bound *binding, _ *wire.GetStats) (wire.Reply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	if err := c.b.cfg.Router.AwaitStats(c.ctx, cat.Topics()); err != nil {
 		return nil, err

@@ -21,9 +21,3 @@ func (b *Broker) PartitionEpoch(stream, topic wire.Identifier, id uint32) (uint6
 	}
 	return 0, errNoPartition
 }
-
-// MayReadStreams reports whether a user has the permission to read all streams.
-func (b *Broker) MayReadStreams(who Identity) bool {
-	cat := b.cfg.Metadata.Catalog()
-	return who.user(cat) != nil && cat.Allows(who.User, metadata.RuleReadStreams, 0, 0)
-}

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
@@ -16,15 +17,26 @@ const (
 	errNoPartition = wire.ErrPartitionNotFound
 )
 
-// resolveConsumer resolves the names in a request and checks the user's permission. A missing stream or topic is reported before a
-// missing permission, and a missing partition after it. member is the client whose group membership applies.
-func (b *Broker) resolveConsumer(
-	user uint32, member wire.U128, rule metadata.Rule, who wire.Consumer, stream, topic wire.Identifier, id uint32,
-) (c store.Consumer, err error) {
-	if who.Kind == wire.ConsumerGroup && rule == metadata.RulePollRouting { // a member's route is of no use to a sender
-		rule = metadata.RulePoll
+// noGroupCheck is for a request that neither acts as a member of a group nor reads or changes a stored offset.
+const noGroupCheck acl.Operation = 0
+
+// pollOperation returns what a poll does to the group resource of its consumer.
+func pollOperation(who wire.Consumer, autoCommit bool) acl.Operation {
+	if who.Kind == wire.ConsumerGroup || autoCommit {
+		return acl.Read
 	}
-	t, part, err := b.resolvePartition(user, rule, stream, topic, id)
+	return noGroupCheck
+}
+
+// resolveConsumer resolves the names in a request, and authorizes an action on the topic and an operation on the consumer. A missing
+// stream or topic is reported before a denial, and a missing partition after it. member is the client whose group membership applies.
+func (a caller) resolveConsumer(
+	member wire.U128, action metadata.Action, op acl.Operation, who wire.Consumer, stream, topic wire.Identifier, id uint32,
+) (c store.Consumer, err error) {
+	t, part, err := a.resolvePartition(action, stream, topic, id)
+	if err == nil {
+		err = a.consumer(op, t, who)
+	}
 	if err != nil {
 		return c, err
 	}
@@ -32,18 +44,30 @@ func (b *Broker) resolveConsumer(
 }
 
 // resolvePartition is resolveConsumer for a request that names no consumer.
-func (b *Broker) resolvePartition(
-	user uint32, rule metadata.Rule, stream, topic wire.Identifier, id uint32,
+func (a caller) resolvePartition(
+	action metadata.Action, stream, topic wire.Identifier, id uint32,
 ) (*metadata.Topic, *route.Partition, error) {
-	t, err := authorizeTopic(b.cfg.Metadata.Catalog(), user, rule, stream, topic)
+	t, err := a.topic(action, stream, topic)
 	if err != nil {
 		return nil, nil, err
 	}
-	part := b.findPartition(t, id)
+	part := a.c.b.findPartition(t, id)
 	if part == nil {
 		return nil, nil, errNoPartition
 	}
 	return t, part, nil
+}
+
+// findTopic resolves a topic without authorization.
+func findTopic(cat *metadata.Catalog, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	s, t := cat.Topic(stream, topic)
+	switch {
+	case s == nil:
+		return nil, errNoStream
+	case t == nil:
+		return nil, errNoTopic
+	}
+	return t, nil
 }
 
 // findPartition returns nil if the partition does not exist.
@@ -57,11 +81,6 @@ func (b *Broker) findPartition(t *metadata.Topic, id uint32) *route.Partition {
 // partition returns a partition of t, whether or not this node has a replica.
 func (b *Broker) partition(t *metadata.Topic, mp metadata.Partition) *route.Partition {
 	return b.cfg.Router.Partition(store.KeyOf(t, mp))
-}
-
-// readableTopic resolves a topic and checks the permission to read it.
-func (b *Broker) readableTopic(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	return authorizeTopic(b.cfg.Metadata.Catalog(), bound.user, metadata.RuleReadTopic, stream, topic)
 }
 
 // authorizeTopic resolves a topic and checks the user's permission on it.
@@ -78,9 +97,9 @@ func authorizeTopic(cat *metadata.Catalog, user uint32, rule metadata.Rule, stre
 	return t, nil
 }
 
-// topicOrNone is readableTopic for commands that answer nothing when there is none.
-func (b *Broker) topicOrNone(bound *binding, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	t, err := b.readableTopic(bound, stream, topic)
+// topicOrNone is topic for commands that answer nothing when there is none.
+func (a caller) topicOrNone(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	t, err := a.topic(action, stream, topic)
 	if errors.Is(err, errNoStream) || errors.Is(err, errNoTopic) {
 		return nil, nil
 	}

@@ -112,7 +112,7 @@ func (r *Routes) Lookup(q command.GetRoute, done func(command.Route, error)) (fo
 		return found, err
 	}
 	position := b.position() // before the catalog, which is then at least as new
-	t, part, err := b.resolvePartition(bound.user, metadata.RulePollRouting, q.Stream, q.Topic, q.Partition)
+	t, part, err := c.caller(bound.user).resolvePartition(metadata.ActionRoute, q.Stream, q.Topic, q.Partition)
 	if err != nil {
 		return found, err
 	}

@@ -31,7 +31,11 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 	case q.Consumer.Kind == wire.ConsumerGroup && !q.Partition.Given:
 		return nil, wire.ErrInvalidIdentifier
 	}
-	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePollRouting, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	action := metadata.ActionRoute
+	if q.Consumer.Kind == wire.ConsumerGroup { // a member's route is of no use to a sender
+		action = metadata.ActionPoll
+	}
+	t, err := c.caller(bound.user).resolveConsumer(bound.client, action, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
 	switch {
 	case err != nil:
 		return nil, err
@@ -52,7 +56,8 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 
 // routeOffset answers 123: the node that stores a consumer's offset.
 func (c *Conn) routeOffset(bound *binding, q *wire.GetConsumerOffsetRouting) (wire.Reply, error) {
-	t, err := c.b.resolveConsumer(bound.user, bound.client, metadata.RulePoll, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	a := c.caller(bound.user)
+	t, err := a.resolveConsumer(bound.client, metadata.ActionPoll, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
 	switch {
 	case err != nil:
 		return nil, err

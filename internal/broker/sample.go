@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/cluster"
@@ -71,33 +70,4 @@ func (b *Broker) SampleLag() (lags []TopicLag, visited int) {
 		}
 	}
 	return lags, visited
-}
-
-// Visibility is which samples a user may see.
-type Visibility struct {
-	Servers   bool
-	AllTopics bool            // including deleted ones
-	Topics    map[uint64]bool // otherwise the readable ones, by TopicLag.Topic
-}
-
-// VisibleTo evaluates a user's current permissions.
-func (b *Broker) VisibleTo(who Identity) Visibility {
-	cat := b.cfg.Metadata.Catalog()
-	if who.user(cat) == nil {
-		return Visibility{}
-	}
-	const noStream = math.MaxUint32 // only a global permission covers it
-	v := Visibility{
-		Servers:   cat.Allows(who.User, metadata.RuleReadServers, 0, 0),
-		AllTopics: cat.Allows(who.User, metadata.RuleReadTopic, noStream, 0),
-		Topics:    map[uint64]bool{},
-	}
-	if !v.AllTopics {
-		for t := range cat.Topics() {
-			if cat.Allows(who.User, metadata.RuleReadTopic, t.Stream, t.ID) {
-				v.Topics[t.Created] = true
-			}
-		}
-	}
-	return v
 }

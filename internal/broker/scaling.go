@@ -22,8 +22,8 @@ const reconnectWait = 2 * time.Second
 func getPlacement(c *Conn, bound *binding, _ *wire.GetPlacement) (wire.Reply, error) {
 	b := c.b
 	cat := b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	v := placementView{cat, b.cfg.Peers}
 	out := &wire.Placement{Nodes: v.nodes(), UnderReplicated: v.underReplicated()}
@@ -42,8 +42,8 @@ func getPlacement(c *Conn, bound *binding, _ *wire.GetPlacement) (wire.Reply, er
 	}
 	for _, ref := range moving {
 		m := v.describeMove(ref, progress, now)
-		if ref.IsPartition() && cat.Allows(bound.user, metadata.RuleReadTopic, ref.Stream, ref.Topic) {
-			s, t := cat.Topic(wire.ID(ref.Stream), wire.ID(ref.Topic))
+		s, t := cat.Topic(wire.ID(ref.Stream), wire.ID(ref.Topic))
+		if ref.IsPartition() && (caller{c, cat, bound.user}).mayTopic(metadata.ActionDescribeTopic, t) {
 			m.Stream, m.Topic = s.Name, t.Name
 		}
 		out.Moves = append(out.Moves, m)
@@ -67,7 +67,7 @@ func progressOf(cat *metadata.Catalog, reports map[group.ID]route.MoveReport, no
 // getTopicPlacement answers 9017.
 func getTopicPlacement(c *Conn, bound *binding, m *wire.GetTopicPlacement) (wire.Reply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
-	t, err := authorizeTopic(cat, bound.user, metadata.RuleReadTopic, m.Stream, m.Topic)
+	t, err := caller{c, cat, bound.user}.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +77,8 @@ func getTopicPlacement(c *Conn, bound *binding, m *wire.GetTopicPlacement) (wire
 // changePlacement answers 9018 to 9020. The node that is asked validates the change with a current catalog and its view of the other nodes.
 func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
 	b := c.b
-	if !b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleManageServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionManageServers); err != nil {
+		return nil, err
 	}
 	// An outdated catalog could permit a removal that loses a partition.
 	if !b.syncCatalogFor(c.ctx, q) {
@@ -86,7 +86,7 @@ func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
-	cmd, err := b.planChange(ctx, bound.user, q)
+	cmd, err := b.planChange(ctx, c.caller(bound.user), q)
 	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
 		return &wire.PlacementChange{Refusal: refusal.Reason}, nil
 	}
@@ -132,15 +132,15 @@ func (b *Broker) addDiskUsage(ctx context.Context, view *controller.View) {
 }
 
 // planChange validates an operator's request, and returns the command that starts it. The error may be a *controller.Refusal.
-func (b *Broker) planChange(ctx context.Context, user uint32, q wire.Request) (none controller.Command, err error) {
-	cat := b.cfg.Metadata.Catalog()
+func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none controller.Command, err error) {
+	cat := a.cat
 	v := placementView{cat, b.cfg.Peers}
 	view := v.liveness()
 	if b.addDiskUsage(ctx, &view); len(v.moving()) > 0 {
 		view.Moves = b.MoveProgress(ctx)
 	}
-	findRef := func(rule metadata.Rule, stream, topic wire.Identifier, id uint32) (metadata.GroupRef, error) {
-		t, err := authorizeTopic(cat, user, rule, stream, topic)
+	findRef := func(stream, topic wire.Identifier, id uint32) (metadata.GroupRef, error) {
+		t, err := findTopic(cat, stream, topic)
 		if err != nil {
 			return metadata.GroupRef{}, err
 		}
@@ -152,7 +152,7 @@ func (b *Broker) planChange(ctx context.Context, user uint32, q wire.Request) (n
 	}
 	switch m := q.(type) {
 	case *wire.MoveReplica:
-		ref, err := findRef(metadata.RuleManageServers, m.Stream, m.Topic, m.Partition)
+		ref, err := findRef(m.Stream, m.Topic, m.Partition)
 		switch {
 		case err != nil:
 			return none, err
@@ -161,7 +161,10 @@ func (b *Broker) planChange(ctx context.Context, user uint32, q wire.Request) (n
 		}
 		return controller.StartMove(cat, view, ref, m.From, m.To)
 	case *wire.DiscardPartition:
-		ref, err := findRef(metadata.RuleManageTopic, m.Stream, m.Topic, m.Partition)
+		if _, err := a.topic(metadata.ActionDeleteTopic, m.Stream, m.Topic); err != nil {
+			return none, err
+		}
+		ref, err := findRef(m.Stream, m.Topic, m.Partition)
 		if err != nil {
 			return none, err
 		}

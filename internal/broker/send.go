@@ -87,7 +87,7 @@ func (c *Conn) sendTarget(
 	if t == nil {
 		return nil, wire.ErrResourceNotFound
 	}
-	allowed := cat.Allows(bound.user, metadata.RuleSend, t.Stream, t.ID)
+	allowed := caller{c, cat, bound.user}.authorize(metadata.ActionSend, metadata.TopicResource(t)) == nil
 	id, ok := to.Resolve(uint32(len(t.Partitions)), func() uint32 { return c.b.balance(t, bound.client, request) })
 	mp, exists := t.Partition(id)
 	switch {

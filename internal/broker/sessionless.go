@@ -86,19 +86,6 @@ func (b *Broker) Active(who Identity) bool {
 	return user != nil && user.Active
 }
 
-// MayReadServers reports whether a user has the permission to read servers.
-func (b *Broker) MayReadServers(who Identity) bool {
-	cat := b.cfg.Metadata.Catalog()
-	return who.user(cat) != nil && cat.Allows(who.User, metadata.RuleReadServers, 0, 0)
-}
-
-// MayReadTopic reports whether a topic of these names exists and a user has the permission to read it.
-func (b *Broker) MayReadTopic(who Identity, stream, topic string) bool {
-	cat := b.cfg.Metadata.Catalog()
-	_, t := cat.Topic(wire.Name(stream), wire.Name(topic))
-	return t != nil && who.user(cat) != nil && cat.Allows(who.User, metadata.RuleReadTopic, t.Stream, t.ID)
-}
-
 // UserCount is the number of users.
 func (b *Broker) UserCount() int { return b.cfg.Metadata.Catalog().UserCount() }
 

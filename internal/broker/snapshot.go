@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -71,9 +70,9 @@ func (c *Conn) getSnapshot(bound *binding, m *wire.GetSnapshot) (wire.Reply, err
 	b := c.b
 	all := slices.Contains(m.Types, wire.SnapshotAll)
 	method, packs := map[wire.SnapshotCompression]uint16{wire.SnapshotStored: zip.Store, wire.SnapshotDeflated: zip.Deflate}[m.Compression]
-	switch {
-	case !b.cfg.Metadata.Catalog().Allows(bound.user, metadata.RuleReadServers, 0, 0):
-		return nil, wire.ErrUnauthorized
+	switch err := c.caller(bound.user).cluster(actionReadConfiguration); {
+	case err != nil:
+		return nil, err
 	case all && len(m.Types) > 1:
 		return nil, wire.ErrInvalidCommand
 	case !packs:

@@ -16,8 +16,8 @@ import (
 func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply, error) {
 	b := c.b
 	cat := b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadServers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
+		return nil, err
 	}
 	order := cluster.Positions(b.cfg.Peers)
 	out := wire.ClusterStatusReply{Nodes: b.nodeStates(order)}

@@ -17,12 +17,13 @@ type TopicStatus struct {
 	Groups []wire.GroupState
 }
 
-// TopicStatus returns the status of a topic that the user may read.
-func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wire.Identifier) (status TopicStatus, err error) {
-	if b.user(who) == nil {
+// TopicStatus returns the status of a topic that the user may read. Any goroutine may call it.
+func (c *Conn) TopicStatus(ctx context.Context, who Identity, stream, topic wire.Identifier) (status TopicStatus, err error) {
+	b, a := c.b, c.callerOf(who)
+	if a.user == metadata.NoUser {
 		return status, wire.ErrUnauthorized
 	}
-	t, err := b.readableTopic(&binding{user: who.User}, stream, topic)
+	t, err := a.topic(metadata.ActionDescribeTopic, stream, topic)
 	if err != nil {
 		return status, err
 	}
@@ -33,7 +34,7 @@ func (b *Broker) TopicStatus(ctx context.Context, who Identity, stream, topic wi
 			status.Stats[i] = &st.Stats
 		}
 	}
-	if !b.MayReadServers(who) {
+	if !a.may(metadata.ActionReadServers, metadata.ClusterResource()) {
 		return status, nil
 	}
 	reports := b.cfg.Router.CollectTopicReports(ctx, t)

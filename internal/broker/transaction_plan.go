@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -58,7 +59,7 @@ func (c *Conn) planTransaction(t route.Transactor, q *wire.CommitTransaction) (*
 }
 
 func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t route.Transactor, s *wire.TransactionSend) error {
-	topic, err := authorizeTopic(cat, t.User.ID, metadata.RuleSend, s.Stream, s.Topic)
+	topic, err := caller{c, cat, t.User.ID}.topic(metadata.ActionSend, s.Stream, s.Topic)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,11 @@ func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t route.Tr
 
 // planOffset does not ask for membership in a group. The comparison with the expected offset fences a previous owner instead.
 func (c *Conn) planOffset(plan *transactionPlan, cat *metadata.Catalog, user uint32, o *wire.TransactionOffset) error {
-	topic, err := authorizeTopic(cat, user, metadata.RulePoll, o.Stream, o.Topic)
+	a := caller{c, cat, user}
+	topic, err := a.topic(metadata.ActionPoll, o.Stream, o.Topic)
+	if err == nil {
+		err = a.consumer(acl.Read, topic, o.Consumer)
+	}
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 // transferLeader answers 9002 once the other node leads.
 func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Reply, error) {
 	b := c.b
-	cat, to := b.cfg.Metadata.Catalog(), b.cfg.Peers.Find(m.Target)
-	switch {
-	case !cat.Allows(bound.user, metadata.RuleManageServers, 0, 0):
-		return nil, wire.ErrUnauthorized
+	a, to := c.caller(bound.user), b.cfg.Peers.Find(m.Target)
+	switch err := a.cluster(metadata.ActionManageServers); {
+	case err != nil:
+		return nil, err
 	case m.Target != "" && to == 0:
 		return nil, wire.ErrResourceNotFound
 	}
@@ -22,10 +22,14 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	id := b.meta.Group()
 	var preferred metadata.SetPreferred
 	if m.Kind == wire.TransferPartition {
-		t, part, err := b.resolvePartition(bound.user, metadata.RuleManageServers, m.Stream, m.Topic, m.Partition)
-		switch {
-		case err != nil:
+		t, err := findTopic(a.cat, m.Stream, m.Topic)
+		if err != nil {
 			return nil, err
+		}
+		part := b.findPartition(t, m.Partition)
+		switch {
+		case part == nil:
+			return nil, errNoPartition
 		case to != 0 && !t.Partitions[part.ID].Holds(uint8(to-1)):
 			return nil, wire.ErrResourceNotFound // the node has no replica
 		case !part.AwaitStart(ctx, partitionWait):

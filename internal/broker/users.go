@@ -7,10 +7,10 @@ import (
 )
 
 func (c *Conn) getUser(bound *binding, m *wire.GetUser) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	u := cat.User(m.User)
+	a := c.caller(bound.user)
+	u := a.cat.User(m.User)
 	switch {
-	case (u == nil || u.ID != bound.user) && !cat.Allows(bound.user, metadata.RuleReadUsers, 0, 0):
+	case (u == nil || u.ID != bound.user) && a.cluster(metadata.ActionReadUsers) != nil:
 		return nil, wire.ErrUnauthorized
 	case u == nil:
 		return nil, nil
@@ -20,8 +20,8 @@ func (c *Conn) getUser(bound *binding, m *wire.GetUser) (wire.Reply, error) {
 
 func (c *Conn) getUsers(bound *binding, _ *wire.GetUsers) (wire.Reply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
-	if !cat.Allows(bound.user, metadata.RuleReadUsers, 0, 0) {
-		return nil, wire.ErrUnauthorized
+	if err := c.caller(bound.user).cluster(metadata.ActionReadUsers); err != nil {
+		return nil, err
 	}
 	var list wire.Users
 	for u := range cat.Users() {

@@ -200,6 +200,19 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
+// RestoreAction returns what the body of an [OpRestoreTopic] does to its topic; named is false if it has none or is malformed.
+func (c *Catalog) RestoreAction(body []byte) (action Action, topic Resource, named bool) {
+	var o RestoreTopic
+	if decodeBody(body, o.decode) != nil || o.Topic == nil {
+		return action, topic, false
+	}
+	if _, t := c.Topic(wire.ID(o.Stream.ID), wire.ID(o.Topic.ID)); t != nil {
+		return ActionConfigureTopic, TopicResource(t), true
+	}
+	o.Topic.Kafka.Name = cmp.Or(o.Topic.Kafka.Name, naturalKafkaName(o.Stream.Name, o.Topic.Name))
+	return actionCreateTopic, TopicResource(o.Topic), true
+}
+
 // RestoreUser is the body of [OpRestoreUser]. The root user is there already, and keeps its name and password: it gets its tokens.
 type RestoreUser struct{ User User }
 

@@ -35,21 +35,20 @@ func (g *Gateway) scrapes(r *http.Request) bool {
 	return want != "" && subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+want)) == 1
 }
 
-// scrape answers in the text format of Prometheus. The metrics token and users who may read servers get all series. Other active users
-// get a series that names a stream only if they may read its topic.
+// scrape answers in the text format of Prometheus. The metrics token gets all series. An active user gets a series that names a stream
+// only if it may monitor the topic.
 func scrape(c *call) error {
 	b, all := c.g.cfg.Broker, c.g.scrapes(c.r)
 	if !all && !b.Active(c.who) {
 		return wire.ErrUnauthorized
 	}
-	all = all || b.MayReadServers(c.who)
 	families, err := c.g.registry.Gather()
 	if err != nil {
 		return err
 	}
 	hidden := func(m *dto.Metric) bool {
 		stream := label(m, "stream")
-		return !all && stream != "" && !b.MayReadTopic(c.who, stream, label(m, "topic"))
+		return !all && stream != "" && !c.client.broker.MayMonitorTopic(c.who, stream, label(m, "topic"))
 	}
 	var text bytes.Buffer
 	for _, f := range families {

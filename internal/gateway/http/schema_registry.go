@@ -6,7 +6,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/recordview"
 	"github.com/whippetmq/whippet/internal/schemaregistry"
-	"github.com/whippetmq/whippet/wire"
 )
 
 var errNoRegistry = &problem{http.StatusNotFound, "not_found", recordview.ErrNoRegistry.Error()}
@@ -21,8 +20,8 @@ func (g *Gateway) newDecoder() recordview.Decoder {
 
 // listSubjects requires the permission to read all streams, because subjects are named after topics.
 func listSubjects(c *call) error {
-	if !c.g.cfg.Broker.MayReadStreams(c.who) {
-		return wire.ErrUnauthorized
+	if err := c.client.broker.AuthorizeReadStreams(c.who); err != nil {
+		return err
 	}
 	subjects := []string{}
 	if c.g.schemas != nil {
@@ -42,9 +41,9 @@ func getSubject(c *call) error {
 	if c.values.Has("version") && c.values.Get("version") != "latest" {
 		version = int(c.query("version", 31))
 	}
-	switch {
-	case !c.g.cfg.Broker.MayReadStreams(c.who):
-		return wire.ErrUnauthorized
+	switch err := c.client.broker.AuthorizeReadStreams(c.who); {
+	case err != nil:
+		return err
 	case c.err != nil:
 		return c.err
 	case c.g.schemas == nil:
