@@ -8,10 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/telemetry"
@@ -44,12 +41,11 @@ func (l *logFiles) tail(w io.Writer, limit int64) error {
 		_, err := io.WriteString(w, "file logging is disabled\n")
 		return err
 	}
-	files, err := filepath.Glob(filepath.Join(l.file.dir, logPrefix+"*.log"))
+	files, err := l.file.rotated()
 	if err != nil {
 		return err
 	}
-	slices.Sort(files)
-	files = append(files, filepath.Join(l.file.dir, logName)) // the newest
+	files = append(files, l.file.path) // the newest
 	first := len(files)
 	var skip int64
 	for left := limit; first > 0 && skip == 0; {
@@ -93,11 +89,7 @@ func openLogs(c *Config, release string) (*logFiles, error) {
 		if err := os.MkdirAll(c.Path, 0o750); err != nil {
 			return nil, fmt.Errorf("path: %w", err)
 		}
-		dir := c.Logging.Path
-		if !filepath.IsAbs(dir) {
-			dir = filepath.Join(c.Path, dir)
-		}
-		f, err := openRotating(dir, int64(c.Logging.MaxFileSize), int64(c.Logging.MaxTotalSize), c.Logging.Retention)
+		f, err := openRotating(logPath(c), int64(c.Logging.MaxFileSize), int64(c.Logging.MaxTotalSize), c.Logging.Retention)
 		if err != nil {
 			return nil, fmt.Errorf("open the log files (logging.path): %w", err)
 		}
@@ -167,115 +159,13 @@ func readable(nameOf func(node uint64) string) func([]string, slog.Attr) slog.At
 	}
 }
 
-const (
-	logName   = "whippet.log"
-	logPrefix = "whippet-"
-)
+// logPath is the path of the newest log file.
+func logPath(c *Config) string { return filepath.Join(inDataDir(c, c.Logging.Path), "whippet.log") }
 
-// rotating is the log file. A write that would make it too large renames it
-// first; old files go by age and by the size of all. A write that fails is
-// dropped: the log must not stop the node.
-type rotating struct {
-	dir       string
-	maxFile   int64 // 0 = no rotation
-	maxTotal  int64 // 0 = no limit
-	retention time.Duration
-
-	mu   sync.Mutex
-	f    *os.File
-	size int64
-}
-
-func openRotating(dir string, maxFile, maxTotal int64, retention time.Duration) (*rotating, error) {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return nil, err
+// inDataDir resolves a configured path, which is relative to the data directory unless it is absolute.
+func inDataDir(c *Config, path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
 	}
-	r := &rotating{dir: dir, maxFile: maxFile, maxTotal: maxTotal, retention: retention}
-	return r, r.open()
-}
-
-func (r *rotating) open() error {
-	f, err := os.OpenFile(filepath.Join(r.dir, logName), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
-	if err != nil {
-		return err
-	}
-	st, err := f.Stat()
-	if err != nil {
-		_ = f.Close()
-		return err
-	}
-	r.f, r.size = f, st.Size()
-	r.prune()
-	return nil
-}
-
-// Write implements io.Writer.
-func (r *rotating) Write(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.f == nil {
-		return len(p), nil
-	}
-	if r.maxFile > 0 && r.size > 0 && r.size+int64(len(p)) > r.maxFile {
-		r.rotate()
-	}
-	if r.f != nil {
-		n, _ := r.f.Write(p)
-		r.size += int64(n)
-	}
-	return len(p), nil
-}
-
-func (r *rotating) rotate() {
-	_ = r.f.Close()
-	r.f = nil
-	name := logPrefix + time.Now().UTC().Format("20060102T150405.000000000") + ".log"
-	_ = os.Rename(filepath.Join(r.dir, logName), filepath.Join(r.dir, name))
-	_ = r.open()
-}
-
-// prune deletes rotated files that are too old or too many.
-func (r *rotating) prune() {
-	entries, err := os.ReadDir(r.dir)
-	if err != nil {
-		return
-	}
-	type old struct {
-		name string
-		size int64
-		at   time.Time
-	}
-	var olds []old
-	total := r.size
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), logPrefix) || !strings.HasSuffix(e.Name(), ".log") {
-			continue
-		}
-		if info, err := e.Info(); err == nil {
-			olds = append(olds, old{e.Name(), info.Size(), info.ModTime()})
-			total += info.Size()
-		}
-	}
-	slices.SortFunc(olds, func(a, b old) int { return strings.Compare(a.name, b.name) })
-	for _, o := range olds {
-		expired := r.retention > 0 && time.Since(o.at) > r.retention
-		if !expired && (r.maxTotal == 0 || total <= r.maxTotal) {
-			continue
-		}
-		if os.Remove(filepath.Join(r.dir, o.name)) == nil {
-			total -= o.size
-		}
-	}
-}
-
-// Close ends the file; later writes are dropped.
-func (r *rotating) Close() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.f == nil {
-		return nil
-	}
-	err := r.f.Close()
-	r.f = nil
-	return err
+	return filepath.Join(c.Path, path)
 }

@@ -94,7 +94,7 @@ func TestSnapshot(t *testing.T) {
 
 // TestLogTail: of several log files the end is taken, whatever the limit cuts.
 func TestLogTail(t *testing.T) {
-	f, err := openRotating(t.TempDir(), 10, 0, 0)
+	f, err := openRotating(t.TempDir()+"/whippet.log", 10, 0, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

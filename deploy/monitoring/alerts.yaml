@@ -109,3 +109,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} rejects {{ $value | humanize }} logins per second."}
+      - alert: WhippetAuditEventsDropped
+        expr: increase(whippet_audit_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The audit log of {{ $labels.instance }} is incomplete: its file is too slow or cannot be written."}

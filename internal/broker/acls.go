@@ -106,16 +106,26 @@ func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][
 	return deleted, nil
 }
 
-// loggedACLs is how many bindings of one change the node's log shows.
-const loggedACLs = 10
+const (
+	// loggedACLs is how many bindings of one change the node's log shows.
+	loggedACLs = 10
+	// auditedACLs is how many bindings share a line of the audit log, which shows them all.
+	auditedACLs = 50
+)
 
 func (a *KafkaAccess) logACLs(name string, bindings []acl.Binding, index uint64) {
-	var shown []string
-	for _, b := range bindings[:min(len(bindings), loggedACLs)] {
-		shown = append(shown, b.String())
-	}
 	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", name,
-		"index", index, "count", len(bindings), "acls", shown)
+		"index", index, "count", len(bindings), "acls", describeACLs(bindings[:min(len(bindings), loggedACLs)]))
+	for some := range slices.Chunk(bindings, auditedACLs) {
+		a.c.audit.adminAt(index, a.user, name, metadata.ClusterResource(), "acls", describeACLs(some))
+	}
+}
+
+func describeACLs(bindings []acl.Binding) (texts []string) {
+	for _, b := range bindings {
+		texts = append(texts, b.String())
+	}
+	return texts
 }
 
 // CheckACL returns the decision that a user would get. See [acl.Client] for a zero address.

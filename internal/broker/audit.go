@@ -1,98 +1,137 @@
 package broker
 
 import (
-	"fmt"
+	"encoding/json"
 	"log/slog"
-	"net/netip"
-	"reflect"
-	"slices"
-	"strconv"
+	"sync"
 
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/audit"
 	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/wire"
 )
 
-// auditor logs the metadata changes of one client.
+// maxAccesses is how many accesses a connection remembers. Beyond that it starts over, and records an access again.
+const maxAccesses = 1024
+
+// auditor records the actions of one connection in the audit log. Any goroutine may use it.
 type auditor struct {
-	log     *slog.Logger
-	address netip.AddrPort
-	spawn   func(func()) bool
+	c *Conn
+
+	mu        sync.Mutex
+	mechanism string // of the last successful login
+	accessed  map[access]bool
 }
 
-// logCommand is logRequest for a committed body, which has no secrets. A retried change is logged again with the same index.
-func (a *auditor) logCommand(user string, op wire.Operation, body []byte, index uint64) {
-	write := func() {
-		q, _ := metadata.NewRequest(op)
-		_ = q.Decode(body) // it was proposed
-		a.logRequest(user, q, index)
+type access struct {
+	user      uint32
+	operation acl.Operation
+	topic     string
+}
+
+// record completes an event with what the connection knows about its client.
+func (a *auditor) record(e audit.Event) {
+	c := a.c
+	e.Protocol, e.Listener = c.peer.Transport.String(), c.auth.listener
+	if address := c.peer.Address.Addr(); address.IsValid() {
+		e.Address = address.Unmap().String()
 	}
-	if !a.spawn(write) { // a group's goroutine must not wait for the log, but at the end it may
-		write()
+	c.info.mu.Lock()
+	e.ClientID = c.info.clientID
+	c.info.mu.Unlock()
+	a.mu.Lock()
+	switch {
+	case e.Kind != audit.Login:
+		e.Mechanism = a.mechanism
+	case e.Result == audit.Success:
+		a.mechanism = e.Mechanism
+	}
+	a.mu.Unlock()
+	c.b.cfg.Audit.Record(e)
+}
+
+// login records the outcome of a login. failure is empty for a success.
+func (a *auditor) login(mechanism, user, failure string) {
+	if a.c.b.cfg.Audit != nil { // even if logins are not selected: other events name the mechanism
+		a.record(audit.Event{Kind: audit.Login, User: user, Mechanism: mechanism, Result: resultOf(failure == ""), Reason: failure})
 	}
 }
 
-// auditView returns the name of a request's command, and the value whose fields are logged.
-func auditView(q wire.Request) (name string, fields any) {
-	u, ok := q.(*metadata.Update)
-	if !ok {
-		return q.Code().String(), q
+// decision records a denial, or the connection's first read or write of a topic.
+func (a *auditor) decision(user uint32, check metadata.Check) {
+	log, allowed, kind := a.c.b.cfg.Audit, check.Decision.Allowed(), audit.Denied
+	if allowed {
+		kind = audit.Access
 	}
-	view := struct {
-		Stream, Topic, User *wire.Identifier
-		Name                string
-		Status              *wire.UserStatus
-		Set, Reset          wire.Options
-	}{Stream: &u.Target, Name: u.Name, Set: u.Set, Reset: u.Reset}
-	switch u.Scope {
-	case wire.ScopeTopic:
-		view.Topic = &u.Topic
-	case wire.ScopeUser:
-		view.Stream, view.User = nil, &u.Target
+	if !log.Wants(kind) || allowed && !a.firstAccess(user, check) {
+		return
 	}
-	if u.Status != 0 {
-		view.Status = &u.Status
+	e := audit.Event{
+		Kind: kind, User: a.c.b.userName(user), Resource: check.Resource.String(), Result: resultOf(allowed), Reason: check.Decision.String(),
 	}
-	return "UpdateResource", view
+	if op := check.Action.Operation; op != 0 {
+		e.Operation = op.String()
+	}
+	a.record(e)
 }
 
-// logRequest logs who made a change, from where, and what it is.
-func (a *auditor) logRequest(user string, q wire.Request, index uint64) {
-	name, fields := auditView(q)
-	a.log.Info("metadata changed", "user", user, "address", a.address.String(), "command", name, "index", index,
-		"request", describe(reflect.ValueOf(fields)))
+func (a *auditor) firstAccess(user uint32, check metadata.Check) bool {
+	key := access{user, check.Action.Operation, check.Resource.Name}
+	if check.Resource.Type != acl.Topic || key.operation != acl.Read && key.operation != acl.Write {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.accessed[key] {
+		return false
+	}
+	if a.accessed == nil || len(a.accessed) == maxAccesses {
+		a.accessed = map[access]bool{}
+	}
+	a.accessed[key] = true
+	return true
 }
 
-// userName is how the log calls a user.
-func (b *Broker) userName(id uint32) string {
-	if u := b.cfg.Metadata.Catalog().UserByID(id); u != nil {
-		return u.Name
-	}
-	return strconv.FormatUint(uint64(id), 10)
+// admin records a successful act of administration. details are pairs of a name and a value, as for [slog.Logger.Info], without secrets.
+func (a *auditor) admin(user uint32, operation string, resource metadata.Resource, details ...any) {
+	a.adminAt(0, user, operation, resource, details...)
 }
 
-// describe gives the fields of a request that say something.
-func describe(v reflect.Value) slog.Value {
-	if text, ok := v.Interface().(fmt.Stringer); ok {
-		return slog.StringValue(text.String())
+// adminAt is admin for a change of the metadata, with its index.
+func (a *auditor) adminAt(index uint64, user uint32, operation string, resource metadata.Resource, details ...any) {
+	if a.c.b.cfg.Audit.Wants(audit.Admin) {
+		a.record(audit.Event{
+			Kind: audit.Admin, User: a.c.b.userName(user), Operation: operation, Resource: resource.String(), Result: audit.Success,
+			Index: index, Details: detailsJSON(slog.Group("", details...).Value),
+		})
 	}
-	var attrs []slog.Attr
-	switch v.Kind() {
-	case reflect.Pointer:
-		return describe(v.Elem())
-	case reflect.Struct:
-		for i := range v.NumField() {
-			f := v.Field(i)
-			if f.IsZero() && slices.Contains([]reflect.Kind{reflect.Bool, reflect.String, reflect.Slice, reflect.Pointer}, f.Kind()) {
-				continue // but id 0 is one
-			}
-			attrs = append(attrs, slog.Attr{Key: v.Type().Field(i).Name, Value: describe(f)})
-		}
-	case reflect.Slice:
-		for i := range v.Len() {
-			attrs = append(attrs, slog.Attr{Key: strconv.Itoa(i), Value: describe(v.Index(i))})
-		}
-	default:
-		return slog.AnyValue(v.Interface())
+}
+
+func resultOf(success bool) audit.Result {
+	if success {
+		return audit.Success
 	}
-	return slog.GroupValue(attrs...)
+	return audit.Failure
+}
+
+// detailsJSON encodes a group as an object. The result is empty for an empty group.
+func detailsJSON(group slog.Value) string {
+	if group.Kind() != slog.KindGroup || len(group.Group()) == 0 {
+		return ""
+	}
+	text, err := json.Marshal(plainValue(group))
+	if err != nil {
+		return ""
+	}
+	return string(text)
+}
+
+func plainValue(v slog.Value) any {
+	if v.Kind() != slog.KindGroup {
+		return v.Any()
+	}
+	fields := map[string]any{}
+	for _, attr := range v.Group() {
+		fields[attr.Key] = plainValue(attr.Value)
+	}
+	return fields
 }

@@ -15,6 +15,7 @@ import (
 type authenticator struct {
 	cfg      *Config
 	refusals *refusals
+	audit    *auditor
 	ctx      context.Context // ends with the connection
 	address  netip.AddrPort
 

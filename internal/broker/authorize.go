@@ -18,6 +18,9 @@ func (c *Conn) observeDecision(user uint32, check metadata.Check) {
 	if !check.Decision.Allowed() {
 		c.b.meters.denied.Add(1)
 	}
+	if c.b.cfg.Audit != nil {
+		c.audit.decision(user, check)
+	}
 }
 
 // observeResult observes the denial of a metadata operation, which is decided when its entry is applied.

@@ -41,6 +41,7 @@ func (c *Conn) exportCatalog(bound *binding, _ *wire.ExportCatalog) (wire.Reply,
 		}
 	}
 	c.b.cfg.Logger.Info("catalog exported for a backup", "user", c.b.userName(bound.user), "address", c.peer.Address.String())
+	c.audit.admin(bound.user, "Backup", metadata.ClusterResource())
 	return &wire.CatalogExport{Catalog: a.cat.Backup()}, nil
 }
 

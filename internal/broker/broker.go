@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/whippetmq/whippet/internal/audit"
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/coordinator"
@@ -45,6 +46,7 @@ type Config struct {
 	Hasher   *credential.Hasher
 	Clock    clock.Clock
 	Logger   *slog.Logger // nil = nothing is logged
+	Audit    *audit.Log   // nil = there is no audit log
 	Memory   *memory.Accounts
 
 	Replica   uint8
@@ -221,7 +223,7 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c.ctx, c.cancel = context.WithCancel(b.ctx)
 	c.Routes.c, c.Detached.c = c, c
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
-	c.audit = auditor{b.cfg.Logger, p.Address, b.spawn}
+	c.audit.c, c.auth.audit = c, &c.audit
 	c.inline = store.Submit{Inline: true, Cork: p.Cork}
 	c.budget = b.cfg.Store.NewBudget(func(messages uint32, bytes int) { b.meters.delivered.add(c.id, messages, bytes) })
 	c.BeginRequest()

@@ -53,14 +53,13 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err
 	}
-	user := c.b.userName(bound.user)
+	by := c.caller(bound.user)
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
 	answer := func(res metadata.Result) {
-		if c.observeResult(cmd.User, &res); res.Err == nil {
-			c.audit.logCommand(user, cmd.Operation, cmd.Body, res.Index)
-			if revokesSelf {
-				c.b.selfRevoked.add(bound.login, time.Now())
-			}
+		c.observeResult(cmd.User, &res)
+		by.logCommand(cmd.Operation, cmd.Body, &res)
+		if res.Err == nil && revokesSelf {
+			c.b.selfRevoked.add(bound.login, time.Now())
 		}
 		if token != "" {
 			reveal(&res, token)

@@ -58,10 +58,9 @@ func (a *KafkaAccess) target(t *metadata.Topic) metadata.KafkaTarget {
 
 // commit makes a change, logs it as the equivalent request of an Iggy client, and returns when all live nodes have applied it.
 func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
+	by := caller{a.c, a.Catalog, a.user}
 	res, err := a.commitEntry(ctx, op, body)
-	if err == nil {
-		a.c.audit.logRequest(a.c.b.userName(a.user), equivalent, res.Index)
-	}
+	by.logRequest(equivalent, &res)
 	return err
 }
 

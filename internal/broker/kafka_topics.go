@@ -187,5 +187,5 @@ func (a *KafkaAccess) CreatePlanned(ctx context.Context, plan *TopicPlan) error 
 	body := plan.body
 	body.Actor = a.actor()
 	return a.commit(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),
-		&wire.CreateTopic{Name: body.Topic.Name, PartitionsCount: body.Partitions, Options: body.Options})
+		kafkaCreation{&wire.CreateTopic{Name: body.Topic.Name, PartitionsCount: body.Partitions, Options: body.Options}})
 }

@@ -26,6 +26,7 @@ const (
 // recordLogin is the one place that the outcome of every login passes, on all protocols. failure is empty for a success. The user of a
 // failure is the name that the client gave, of any length, or empty.
 func (a *authenticator) recordLogin(mechanism, user, failure string) {
+	a.audit.login(mechanism, user, failure)
 	if log := a.cfg.Logger; log.Enabled(a.ctx, slog.LevelDebug) {
 		log.Debug("login", "user", user[:min(len(user), loggedName)], "mechanism", mechanism, "transport", a.transport,
 			"listener", a.listener, "address", a.address.String(), "failure", failure)

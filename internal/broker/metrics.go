@@ -62,7 +62,9 @@ type NodeMetrics struct {
 	Sessions            int   // of connections to this node
 	FetchSessions       int64 // of Kafka consumers
 	Refused             uint64
-	Denied              uint64 // requests, by authorization
+	// AuditDropped counts the events that the audit log has lost.
+	AuditDropped uint64
+	Denied       uint64 // requests, by authorization
 }
 
 // Traffic is a number of messages with their size.
@@ -80,7 +82,8 @@ func (b *Broker) Metrics() NodeMetrics {
 	f := NodeMetrics{
 		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
-		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
+		AuditDropped: b.cfg.Audit.Dropped(),
+		KafkaAPIs:    m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {

@@ -94,10 +94,10 @@ func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error
 		return nil, err
 	}
 	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body})
+	c.caller(bound.user).logRequest(q, &res)
 	if code := res.Code(); code != 0 {
 		return nil, code
 	}
-	c.audit.logRequest(b.userName(bound.user), q, res.Index)
 	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
 	return &wire.PlacementChange{}, nil
 }

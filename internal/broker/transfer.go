@@ -19,7 +19,7 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
-	id := b.meta.Group()
+	id, resource := b.meta.Group(), metadata.ClusterResource()
 	var preferred metadata.SetPreferred
 	if m.Kind == wire.TransferPartition {
 		t, err := findTopic(a.cat, m.Stream, m.Topic)
@@ -36,6 +36,7 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 			return nil, wire.ErrTransientNotAccepted
 		}
 		id, preferred = part.GroupID(), metadata.SetPreferred{Stream: t.Stream, Topic: t.ID, Partition: part.ID, Created: part.Created}
+		resource = metadata.TopicResource(t)
 	}
 	prefer := func(node uint64) wire.ErrorCode {
 		if m.Kind != wire.TransferPartition || !m.Keep || node == 0 {
@@ -43,9 +44,7 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 		}
 		preferred.Replica = uint8(node - 1)
 		res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpSetPreferred, Body: preferred.Append(nil)})
-		if res.Err == nil {
-			c.audit.logRequest(b.userName(bound.user), m, res.Index)
-		}
+		c.caller(bound.user).logRequest(m, &res)
 		return res.Code()
 	}
 	if code := prefer(to); code != 0 { // first, or the balancer may move the primary back at once
@@ -58,5 +57,6 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	if code != 0 {
 		return nil, code
 	}
+	c.audit.admin(bound.user, "TransferLeader", resource, "partition", m.Partition, "leader", b.cfg.Peers.Name(leader.Leader))
 	return &wire.TransferLeaderReply{Term: leader.Term, Node: b.cfg.Peers.Name(leader.Leader)}, nil
 }

@@ -63,6 +63,9 @@ func (c *Config) check(l *loader) {
 	if c.Logging.MaxTotalSize != 0 && c.Logging.MaxTotalSize < c.Logging.MaxFileSize {
 		l.limit("logging.max_file_size", "at most", "logging.max_total_size", "at least")
 	}
+	if c.Audit.MaxTotalSize != 0 && c.Audit.MaxTotalSize < c.Audit.MaxFileSize {
+		l.limit("audit.max_file_size", "at most", "audit.max_total_size", "at least")
+	}
 	if c.QUIC.StreamReceiveWindow > c.QUIC.ReceiveWindow {
 		l.limit("quic.stream_receive_window", "at most", "quic.receive_window", "at least")
 	}

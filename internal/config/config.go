@@ -47,6 +47,7 @@ type Config struct {
 	Cluster   Cluster
 
 	SchemaRegistry SchemaRegistry
+	Audit          Audit
 
 	// Root says with which credentials the root user is made on an empty data directory.
 	Root Root

@@ -314,6 +314,7 @@ func table() []key {
 	)
 	add(joinKeys()...)
 	add(telemetryKeys()...)
+	add(auditKeys()...)
 	return ks
 }
 

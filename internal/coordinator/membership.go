@@ -35,12 +35,6 @@ func (l *Leader) Join(who Caller, j Join, reply func(Joined, error)) {
 	}
 	g := l.activate(j.Group, who.User)
 	defer g.advance()
-	if g.dropEmptyConsumers(); g.consumers != nil {
-		if err := g.consumers.joinClassic(who.User, &j, reply); err != nil {
-			reply(Joined{}, err)
-		}
-		return
-	}
 	m, err := g.admit(&j)
 	switch {
 	case err != nil:
@@ -75,13 +69,7 @@ func (l *Leader) checkJoin(who Caller, j *Join) error {
 	case max(len(j.ProtocolType), len(m.Instance)) > maxNameBytes,
 		slices.ContainsFunc(m.Protocols, func(p Protocol) bool { return len(p.Name) > maxNameBytes }):
 		return ErrNameTooLong
-	}
-	return l.checkNewGroup(who, j.Group)
-}
-
-// checkNewGroup refuses a join of either protocol that would create a group beyond the limits.
-func (l *Leader) checkNewGroup(who Caller, id string) error {
-	if l.state.groups[id] == nil && !l.state.size.fits(who.User, groupOverhead+len(id), maxStateBytes) {
+	case l.state.groups[j.Group] == nil && !l.state.size.fits(who.User, groupOverhead+len(j.Group), maxStateBytes):
 		return ErrGroupFull
 	}
 	return nil
@@ -120,7 +108,9 @@ func (m *activeMember) update(from Member) {
 // rejoin handles the join of a current member. One that has only missed the reply gets it again. The leader of a stable group joins to
 // change the assignment, for example for new partitions.
 func (g *activeGroup) rejoin(m *activeMember, j *Join, reply func(Joined, error)) {
-	unchanged := sameProtocols(m.Protocols, j.Member.Protocols)
+	unchanged := slices.EqualFunc(m.Protocols, j.Member.Protocols, func(a, b Protocol) bool {
+		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
+	})
 	m.abort(ErrRebalancing)
 	m.update(j.Member)
 	m.join = reply
@@ -129,10 +119,6 @@ func (g *activeGroup) rejoin(m *activeMember, j *Join, reply func(Joined, error)
 	} else {
 		g.rebalance()
 	}
-}
-
-func sameProtocols(a, b []Protocol) bool {
-	return slices.EqualFunc(a, b, func(p, q Protocol) bool { return p.Name == q.Name && bytes.Equal(p.Metadata, q.Metadata) })
 }
 
 // replaceInstance gives a static member that has restarted a new id, which fences its predecessor. A stable group does not rebalance,
@@ -177,8 +163,7 @@ func (g *activeGroup) answerJoin(m *activeMember, result Joined) {
 type Membership struct {
 	Group              string
 	MemberID, Instance string
-	Generation         int32 // in a consumer group, the member's epoch
-	KnowsEpochs        bool  // the version of a commit allows for a member epoch
+	Generation         int32
 }
 
 // member checks that a request comes from a member of the current generation, and extends the member's session.
@@ -188,7 +173,7 @@ func (l *Leader) member(from Membership) (*activeGroup, *activeMember, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if from.Generation != g.generation && (m.epoch == 0 || from.Generation != m.epoch) {
+	if from.Generation != g.generation {
 		return nil, nil, ErrIllegalGeneration
 	}
 	g.touch(m)
@@ -212,12 +197,6 @@ type Synced struct {
 func (l *Leader) Sync(who Caller, s Sync, reply func(Synced, error)) {
 	if err := l.authorizeWrite(who, s.Group); err != nil {
 		reply(Synced{}, err)
-		return
-	}
-	if c := l.activeConsumers(s.Group); c != nil {
-		if err := c.syncClassic(who.User, &s, reply); err != nil {
-			reply(Synced{}, err)
-		}
 		return
 	}
 	g, m, err := l.member(s.Membership)
@@ -272,9 +251,6 @@ func (l *Leader) Heartbeat(who Caller, from Membership) error {
 	if err := l.authorize(who, from.Group); err != nil {
 		return err
 	}
-	if c := l.activeConsumers(from.Group); c != nil {
-		return c.heartbeatClassic(who.User, from)
-	}
 	g, _, err := l.member(from)
 	if err == nil && g.phase == PreparingRebalance {
 		return ErrRebalancing
@@ -295,9 +271,6 @@ func (l *Leader) Leave(who Caller, group string, leavers []Leaver) ([]error, err
 	}
 	g := l.activate(group, who.User)
 	defer g.advance()
-	if g.consumers != nil {
-		return g.consumers.removeLeavers(leavers), nil
-	}
 	results, leaving := make([]error, len(leavers)), map[*activeMember]bool{}
 	for i, leaver := range leavers {
 		if _, invited := g.invited[leaver.MemberID]; invited {

@@ -102,7 +102,6 @@ type storedGroup struct {
 	owner      User          // its first user
 	changed    time.Duration // when the generation was logged, or the group created
 	generation Generation
-	consumers  *consumerTable // nil in a classic group
 	offsets    map[Partition]Offset
 	pending    map[Partition][]pendingOffset // in the order of the log; nil if there are none
 	topics     map[topicID]groupTopic        // with owner and users, they decide who may use the group
@@ -120,7 +119,7 @@ type state struct {
 	size   usage // of the groups and their offsets. The leader limits the members
 	// byTopic is an index for lag queries. It is built on demand, and discarded when an offset is added or deleted.
 	byTopic map[topicID][]offsetRef
-	// byAssignedTopic is the same for assignments: group ids by Kafka topic name. It is discarded with any change of members.
+	// byAssignedTopic is the same for assignments: group ids by Kafka topic name. It is discarded with any generation.
 	byAssignedTopic map[string][]string
 
 	transactions transactionTable
@@ -173,7 +172,7 @@ func (s *state) apply(r *logRecord) error {
 
 func (s *state) applyToGroup(r *logRecord) {
 	g := s.groups[r.group]
-	creates := r.kind == recordGeneration || r.kind == recordCommit || r.kind == recordPendingOffsets || r.kind.ofConsumerGroup()
+	creates := r.kind == recordGeneration || r.kind == recordCommit || r.kind == recordPendingOffsets
 	if g == nil {
 		if !creates {
 			return
@@ -189,9 +188,7 @@ func (s *state) applyToGroup(r *logRecord) {
 	}
 	switch r.kind {
 	case recordGeneration:
-		g.generation, g.consumers, g.changed, s.byAssignedTopic = r.generation, nil, r.time, nil
-	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:
-		s.applyToConsumers(g, r)
+		g.generation, g.changed, s.byAssignedTopic = r.generation, r.time, nil
 	case recordCommit:
 		g.addUser(r.user)
 		for _, o := range r.offsets {
@@ -223,7 +220,7 @@ func (s *state) applyToGroup(r *logRecord) {
 // expire deletes the offsets from before cutoff if the group has been empty since then, and the group if none remain.
 func (s *state) expire(id string, cutoff time.Duration) {
 	g := s.groups[id]
-	if g.memberCount() > 0 || g.changed >= cutoff {
+	if len(g.generation.Members) > 0 || g.changed >= cutoff {
 		return
 	}
 	for p, o := range g.offsets {

@@ -127,6 +127,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_kafka_fetch_sessions", "Open fetch sessions of Kafka consumers.", float64(f.FetchSessions))
 	out.gauge("whippet_sessions", "Authenticated connections to this node.", float64(f.Sessions))
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
+	out.count("whippet_audit_dropped_total", "Events missing from the audit log, because its file was too slow or failed.", f.AuditDropped)
 	out.count("whippet_authorization_denied_total", "Requests denied by an ACL or for lack of a permission.", f.Denied)
 
 	out.durations("whippet_flush_duration_seconds", "Latency of disk flushes that acknowledgements wait for.", f.Flushes)

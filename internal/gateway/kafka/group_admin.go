@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -9,9 +10,6 @@ import (
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
 )
-
-// groupNotFoundSince is the first version of DescribeGroups that reports an unknown group by an error, and not only by its state.
-const groupNotFoundSince = 6
 
 // distinct drops repeated names, which must not multiply a response.
 func distinct(names []string) []string {
@@ -28,15 +26,10 @@ func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGrou
 	for _, id := range distinct(req.Groups) {
 		group := kmsg.NewDescribeGroupsResponseGroup()
 		group.Group = id
-		d, err := askGroup(c, access, id, (*coordinator.Leader).Describe)
-		if d.Consumer != nil {
-			err = errConsumerGroup
-		}
-		switch {
-		case codeOf(err) == codeGroupIDNotFound:
-			if group.State = "Dead"; req.Version >= groupNotFoundSince {
-				group.ErrorCode, group.ErrorMessage = describeError(err)
-			}
+		switch d, err := askGroup(c, access, id, (*coordinator.Leader).Describe); {
+		case errors.Is(err, coordinator.ErrGroupNotFound):
+			// Kafka reports an unknown group by this state, without an error.
+			group.State = "Dead"
 		case err != nil:
 			group.ErrorCode = codeOf(err)
 		default:
@@ -68,24 +61,22 @@ func (c *conn) listGroups(access *broker.KafkaAccess, req *kmsg.ListGroupsReques
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoadInProgress
 	}
-	hasType, hasState := nameFilter(req.TypesFilter), nameFilter(req.StatesFilter)
+	const classic = "classic" // the type of all groups
+	if len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, classic) }) {
+		return resp
+	}
+	states := map[string]bool{}
+	for _, state := range req.StatesFilter {
+		states[strings.ToLower(state)] = true
+	}
 	for _, g := range groups {
-		if state := g.Phase.String(); hasType(g.Type()) && hasState(state) {
+		if state := g.Phase.String(); len(states) == 0 || states[strings.ToLower(state)] {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
-				Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state, GroupType: g.Type(),
+				Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state, GroupType: classic,
 			})
 		}
 	}
 	return resp
-}
-
-// nameFilter matches any of the names, ignoring case, or everything if there are none.
-func nameFilter(names []string) func(string) bool {
-	set := map[string]bool{}
-	for _, name := range names {
-		set[strings.ToLower(name)] = true
-	}
-	return func(name string) bool { return len(set) == 0 || set[strings.ToLower(name)] }
 }
 
 func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRequest) kmsg.Response {

@@ -1,0 +1,29 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/audit"
+)
+
+// openAudit starts the audit log, if one is configured.
+func (s *Server) openAudit() error {
+	c := s.cfg
+	if c.Audit.File == "" {
+		return nil
+	}
+	path := inDataDir(c, c.Audit.File)
+	if path == logPath(c) {
+		return fmt.Errorf("audit.file: %s is the node's own log file; choose another", path)
+	}
+	file, err := openRotating(path, int64(c.Audit.MaxFileSize), int64(c.Audit.MaxTotalSize), 0)
+	if err != nil {
+		return fmt.Errorf("open the audit log (audit.file): %w", err)
+	}
+	cfg := audit.Config{File: file, Node: s.mesh.Name(s.self), Logger: s.log}
+	for _, name := range c.Audit.Events {
+		cfg.Kinds = append(cfg.Kinds, audit.Kind(name))
+	}
+	s.audit = audit.Start(cfg)
+	return nil
+}

@@ -1,0 +1,98 @@
+package server
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// auditFile is an audit log in a real file, which a test reads after the node has stopped.
+type auditFile string
+
+func newAuditFile(t *testing.T) auditFile {
+	return auditFile(filepath.Join(t.TempDir(), "audit.jsonl"))
+}
+
+func (a auditFile) configure(c *Config) {
+	c.Audit.File, c.Audit.Events = string(a), []string{"login", "denied", "admin", "access"}
+}
+
+// want checks that each pattern, such as `event=login user=ann`, matches a line, and that no line has a secret. A value is a substring.
+func (a auditFile) want(t *testing.T, secrets []string, patterns ...string) {
+	t.Helper()
+	text, err := os.ReadFile(string(a))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, secret := range secrets {
+		if bytes.Contains(text, []byte(secret)) {
+			t.Errorf("the audit log contains %q", secret)
+		}
+	}
+	var lines []map[string]json.RawMessage
+	for line := range bytes.Lines(text) {
+		lines = append(lines, nil)
+		if err := json.Unmarshal(line, &lines[len(lines)-1]); err != nil {
+			t.Fatalf("%q: %v", line, err)
+		}
+	}
+	for _, pattern := range patterns {
+		found := false
+		for _, line := range lines {
+			matches := true
+			for _, condition := range strings.Fields(pattern) {
+				field, value, _ := strings.Cut(condition, "=")
+				matches = matches && strings.Contains(string(line[field]), value)
+			}
+			found = found || matches
+		}
+		if !found {
+			t.Errorf("no line matches %s", pattern)
+		}
+	}
+	if t.Failed() {
+		t.Logf("%s", text)
+	}
+}
+
+func TestAuditOfIggyClients(t *testing.T) {
+	t.Parallel()
+	file := newAuditFile(t)
+	s := start(t, file.configure)
+	root := login(t, s)
+	stream, topic := root.topic(1)
+	root.send(stream, topic, wire.Balanced(), "private payload")
+	root.must(&wire.CreateUser{Username: "ann", Password: "secret of ann", Status: wire.UserActive}, nil)
+	dial(t, s).do(loginBody("a\n\"b", "wrong secret"))
+	ann := dial(t, s)
+	ann.login("ann", "secret of ann")
+	ann.want(pollRequest(stream, topic, 0, 0, 1), wire.ErrUnauthorized)
+	ann.want(&wire.DeleteTopic{Stream: stream, Topic: topic}, wire.ErrUnauthorized)
+	root.must(&wire.DeleteTopic{Stream: stream, Topic: topic}, nil)
+	root.must(&wire.ExportCatalog{}, nil)
+	stop(t, s)
+	file.want(t, []string{"secret of ann", "wrong secret", "private payload", "argon2"},
+		`event=login user=iggy mechanism=password protocol=TCP result=success address=127.0. node=iggy-node`,
+		`event=login user=a\n\"b result=failure reason=InvalidCredentials`,
+		`event=admin user=iggy operation=CreateUser resource=USER:ann result=success mechanism=password`,
+		`event=admin operation=CreateTopic resource=.t" details=PartitionsCount":1`,
+		`event=admin operation=DeleteTopic resource=.t"`,
+		`event=access user=iggy operation=WRITE resource=.t" reason=root`,
+		`event=denied user=ann operation=READ resource=.t" result=failure reason=ACL`,
+		`event=denied user=ann operation=DELETE resource=.t"`,
+		`event=admin operation=Backup`,
+	)
+}
+
+func TestUnusableAuditFileIsRefused(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.refused(1, "audit.file", func(c *Config) { c.Audit.File = t.TempDir() })
+		f.refused(2, "the node's own log file", func(c *Config) { c.Audit.File = "logs/whippet.log" })
+	})
+}
