@@ -29,3 +29,22 @@ func TestKafkaListeners(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkaClientCertificates(t *testing.T) {
+	m := render(t, map[string]any{
+		"kafka": map[string]any{"clientCASecretName": "clients"}, "tls": map[string]any{"secretName": "certificate"},
+	})
+	config, pod := m.config.Data["whippet.toml"], m.nodes.Spec.Template.Spec
+	for _, want := range []string{
+		`tls.key", client_auth = "required", client_ca_file = "/etc/whippet/client-ca/ca.crt" }`, "\nkafka.mechanisms = []\n",
+	} {
+		if strings.Count(config, want) != 1 {
+			t.Errorf("%s is missing or repeated:\n%s", want, config)
+		}
+	}
+	mounts := pod.Containers[0].VolumeMounts
+	mounted := slices.ContainsFunc(mounts, func(m core.VolumeMount) bool { return m.MountPath == "/etc/whippet/client-ca" })
+	if !mounted || !slices.ContainsFunc(pod.Volumes, func(v core.Volume) bool { return v.Secret != nil && v.Secret.SecretName == "clients" }) {
+		t.Errorf("the secret is not mounted: %+v", pod.Volumes)
+	}
+}

@@ -29,6 +29,9 @@ kafka:
   # on port 9094 (kafka-external) and advertise these addresses there. Route each address to that port of its pod. The list may be longer than
   # the number of nodes.
   advertised: []
+  # A Secret whose ca.crt has the CAs that sign client certificates. If set, Kafka clients must present such a certificate, and log in with it
+  # instead of SASL. It needs tls.secretName. The settings kafka.tls.principal_rules, kafka.tls.client_auth and kafka.mechanisms refine this.
+  clientCASecretName: ""
 
 storage:
   size: 50Gi

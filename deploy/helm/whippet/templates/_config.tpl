@@ -19,10 +19,15 @@ websocket.address = "0.0.0.0:8092"
 quic.address = "0.0.0.0:8080"
 {{- if .Values.tls.secretName }}
 {{- range list "tcp.tls" "http.tls" "websocket.tls" "kafka.tls" }}
-{{ . }} = { enabled = true, cert_file = "/etc/whippet/tls/tls.crt", key_file = "/etc/whippet/tls/tls.key" }
+{{ . }} = { enabled = true, cert_file = "/etc/whippet/tls/tls.crt", key_file = "/etc/whippet/tls/tls.key"
+{{- if and (eq . "kafka.tls") ($.Values.kafka).clientCASecretName }}, client_auth = "required", client_ca_file = "/etc/whippet/client-ca/ca.crt"{{ end }} }
 {{- end }}
 quic.certificate = { cert_file = "/etc/whippet/tls/tls.crt", key_file = "/etc/whippet/tls/tls.key" }
 cluster.tls = { enabled = true, self_signed = true } # the nodes know each other by the cluster's secret
+{{- end }}
+{{- if (.Values.kafka).clientCASecretName }}
+{{- if not .Values.tls.secretName }}{{ fail "kafka.clientCASecretName needs tls.secretName" }}{{ end }}
+kafka.mechanisms = []
 {{- end }}
 {{- with .advertised }}
 kafka.listeners = [{ name = "external", address = "0.0.0.0:9094", tls = {{ not (empty $.Values.tls.secretName) }}, advertised = {{ toJson . }} }]

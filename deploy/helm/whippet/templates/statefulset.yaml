@@ -125,12 +125,19 @@ spec:
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /etc/whippet/tls}
             {{- end }}
+            {{- if (.Values.kafka).clientCASecretName }}
+            - {name: client-ca, mountPath: /etc/whippet/client-ca}
+            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
         {{- with .Values.tls.secretName }}
         - name: tls
           secret: {secretName: {{ . | quote }}}
+        {{- end }}
+        {{- with (.Values.kafka).clientCASecretName }}
+        - name: client-ca
+          secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

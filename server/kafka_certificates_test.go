@@ -1,0 +1,79 @@
+package server
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/binary"
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/testca"
+)
+
+// answersMetadata reports whether a Kafka connection is served.
+func answersMetadata(c net.Conn) bool {
+	var size int32
+	_, _ = c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.MetadataRequest{Version: 1}, 1))
+	if binary.Read(c, binary.BigEndian, &size) != nil {
+		return false
+	}
+	_, err := io.CopyN(io.Discard, c, int64(size))
+	return err == nil
+}
+
+func TestClientCertificatesInACluster(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		ca := testca.New(t, "ca")
+		own := ca.Issue(pkix.Name{CommonName: "node"})
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3), withKafka, func(c *Config) {
+				c.Kafka.TLS.Enabled, c.Kafka.TLS.CertFile, c.Kafka.TLS.KeyFile = true, own.CertFile, own.KeyFile
+				c.Kafka.ClientAuth, c.Kafka.ClientCAFile, c.Kafka.Mechanisms = "required", ca.CertFile, []string{}
+			})
+		}
+		f.settle()
+		connect := func(node int, certificate *testca.Certificate) net.Conn {
+			c, err := f.dialer()(t.Context(), hostOf(node)+":9092")
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() })
+			return tls.Client(c, ca.Client(certificate))
+		}
+		app := ca.Issue(pkix.Name{CommonName: "app"})
+		var logins sync.WaitGroup
+		for i := 1; i <= 3; i++ {
+			c := connect(i, app)
+			logins.Go(func() {
+				if !answersMetadata(c) {
+					t.Errorf("the first login on node %d failed", i)
+				}
+			})
+		}
+		if logins.Wait(); f.running[1].Catalog().UserCount() != 2 {
+			t.Errorf("there are %d users, want root and one more", f.running[1].Catalog().UserCount())
+		}
+
+		brief := connect(2, ca.Issue(pkix.Name{CommonName: "app"}, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(3 * time.Second) }))
+		lasting := connect(2, app)
+		if !answersMetadata(brief) || !answersMetadata(lasting) {
+			t.Error("a valid certificate is refused")
+		}
+		if time.Sleep(4 * time.Second); answersMetadata(brief) || !answersMetadata(lasting) {
+			t.Error("a connection outlives its certificate, or ends before it")
+		}
+
+		f.kill(2)
+		f.kill(3)
+		if !answersMetadata(connect(1, app)) || answersMetadata(connect(1, ca.Issue(pkix.Name{CommonName: "new"}))) {
+			t.Error("without a quorum, exactly the existing users should log in")
+		}
+	})
+}
