@@ -354,7 +354,7 @@ func (o *createToken) displaced(c *change, u *User) []*Token {
 // whether the token is the one that it drew, or that of an earlier attempt, whose secret is lost.
 func (o *createToken) apply(c *change) wire.ErrorCode {
 	u := c.catalog.users.get(c.user)
-	if u == nil || !u.Active {
+	if u == nil || !u.Active || u.PasswordHash == "" { // an external user's tokens end with its last credential
 		return wire.ErrUnauthorized
 	}
 	if old := u.Token(o.name); old != nil && !old.Expired(c.time) {

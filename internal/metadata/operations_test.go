@@ -63,7 +63,7 @@ func TestEveryOperationAsksForItsRight(t *testing.T) {
 			r, root := newRig(t, Config{})
 			root.must(&wire.CreateStream{Name: "a"})
 			root.must(&wire.CreateTopic{Stream: wire.ID(0), Name: "a", PartitionsCount: 1})
-			check(t, root.later(wire.OpCreateUser, &createUser{name: "nobody", active: true}), "")
+			check(t, root.later(wire.OpCreateUser, &createUser{name: "nobody", hash: rootHash, active: true}), "")
 			op := wire.OperationFor(req.Code())
 			body, err := decode(op, req.Append(nil), r.proposer())
 			if err != nil {
