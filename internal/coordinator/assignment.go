@@ -1,9 +1,6 @@
 package coordinator
 
-import (
-	"encoding/binary"
-	"slices"
-)
+import "slices"
 
 // TopicPartitions are the partitions of one topic in an assignment.
 type TopicPartitions struct {
@@ -14,25 +11,9 @@ type TopicPartitions struct {
 // DecodeAssignment decodes an assignment of Kafka's consumer protocol: a version (int16) and an array of topics, each a name and an array
 // of partitions. The group's leader wrote it, so it may be malformed; then it is empty. Topics without partitions are omitted.
 func DecodeAssignment(assignment []byte) (assigned []TopicPartitions) {
-	be, failed := binary.BigEndian, false
-	take := func(n uint64) (b []byte) {
-		if failed = failed || n > uint64(len(assignment)); failed {
-			return make([]byte, 4)
-		}
-		b, assignment = assignment[:n], assignment[n:]
-		return b
-	}
-	take(2)
-	for topics := be.Uint32(take(4)); topics > 0 && !failed; topics-- {
-		t := TopicPartitions{Topic: string(take(uint64(be.Uint16(take(2)))))}
-		for ids := take(4 * uint64(be.Uint32(take(4)))); len(ids) > 0; ids = ids[4:] {
-			t.Partitions = append(t.Partitions, be.Uint32(ids))
-		}
-		if len(t.Partitions) > 0 {
-			assigned = append(assigned, t)
-		}
-	}
-	if failed {
+	r := protocolReader{rest: assignment}
+	r.uint16()
+	if assigned = r.partitions(); r.failed {
 		return nil
 	}
 	return assigned
@@ -79,7 +60,13 @@ func (m *Machine) AssignedInTopic(name string) (groups []AssignedGroup) {
 }
 
 // assignedMembers returns the members of a consumer group whose assignment is logged.
-func (g *storedGroup) assignedMembers() []Member {
+func (g *storedGroup) assignedMembers() (members []Member) {
+	if g.consumers != nil {
+		for _, m := range g.consumers.sorted() {
+			members = append(members, m.inClassicForm(nil))
+		}
+		return members
+	}
 	if !g.generation.Assigned || g.generation.ProtocolType != consumerProtocol {
 		return nil
 	}
@@ -114,5 +101,9 @@ func (m *Machine) GroupCount() int {
 func (m *Machine) HasMember(group, member string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.leader != nil && m.leader.active[group] != nil && m.leader.active[group].byID[member] != nil
+	if m.leader == nil {
+		return false
+	}
+	g := m.leader.active[group]
+	return g != nil && (g.byID[member] != nil || g.consumers != nil && g.consumers.byID[member] != nil)
 }

@@ -6,6 +6,11 @@
 // answers SyncGroup, so its successor continues with the same members and only restarts their timers. Subscriptions and assignments are
 // opaque, except for the topics of a static consumer; cooperative rebalancing and other protocol types need nothing from the coordinator.
 //
+// A consumer group (KIP-848, consumer_group.go) logs each change of a member, and replies only from logged state. Its target assignment is
+// computed outside the machine's lock and is not logged (target.go). Each heartbeat takes its member one step towards the target
+// (reconcile.go), and a partition gets a new owner only after the previous one has released it or has been removed. A group with members of
+// both protocols is a consumer group (classic_member.go, conversion.go).
+//
 // A transactional id (transaction_state.go) has a producer and at most one open transaction. Replies and markers come from applied state
 // only. A request that meets a record in flight, or a transaction whose markers are pending, is held (hold.go). Applying a record repeats
 // the leader's checks, because one whose outcome was unknown may still precede it: the first decision wins. A coordinator is also a

@@ -12,7 +12,7 @@ var (
 	ErrUnavailable           = errors.New("the group's coordinator is not available")
 	ErrUnauthorized          = errors.New("the user may not use the group")
 	ErrInvalidGroupID        = errors.New("a group id must have 1 to 1,024 bytes of UTF-8")
-	ErrNameTooLong           = errors.New("instance ids, protocol types and protocol names are limited to 1,024 bytes")
+	ErrNameTooLong           = errors.New("member ids, instance ids, racks, protocol types and protocol names are limited to 1,024 bytes")
 	ErrGroupNotFound         = errors.New("group not found")
 	ErrGroupNotEmpty         = errors.New("the group has members")
 	ErrGroupFull             = errors.New("the group or its coordinator has reached its size limit")
@@ -25,6 +25,14 @@ var (
 	ErrFencedInstance        = errors.New("another member has taken over the instance id")
 	ErrIllegalGeneration     = errors.New("the generation is not the current one")
 	ErrRebalancing           = errors.New("the group is rebalancing")
+
+	ErrFencedEpoch        = errors.New("the member epoch is not the current one: the member must give up its partitions and join again")
+	ErrStaleEpoch         = errors.New("the member epoch is stale")
+	ErrUnreleasedInstance = errors.New("the instance id belongs to a member that has not left")
+	ErrNotStatic          = errors.New("only a member with an instance id can leave with epoch -2")
+	ErrCommitVersion      = errors.New("a member of a consumer group must use OffsetCommit version 9 or later")
+	ErrInvalidPattern     = errors.New("invalid regular expression")
+	ErrNotConvertible     = errors.New("the group has classic members that are not plain consumers, so it cannot use group.protocol=consumer")
 
 	ErrInvalidTransactionalID = errors.New("a transactional id must have 1 to 1,024 bytes of UTF-8")
 )

@@ -16,11 +16,13 @@ const (
 	PreparingRebalance        // it waits for its members to join
 	CompletingRebalance       // it waits for the assignment
 	Stable
+	Assigning   // a consumer group waits for its target assignment
+	Reconciling // its members move towards the target
 )
 
 // String returns Kafka's name for the phase.
 func (p Phase) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}[p]
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Assigning", "Reconciling"}[p]
 }
 
 // InitialDelay postpones the first generation of an empty group, so that members that start together rebalance once.
@@ -30,6 +32,7 @@ const InitialDelay = 100 * time.Millisecond
 type activeMember struct {
 	Member
 
+	epoch   int32         // its last one in a consumer group, which is valid until the next generation; 0 = none
 	expires time.Duration // ignored while a request waits
 	join    func(Joined, error)
 	sync    func(Synced, error)
@@ -63,8 +66,17 @@ type activeGroup struct {
 
 	notBefore, deadline time.Duration // of the end of the phase
 
-	logging int           // generation records without an outcome
-	waiters []func(error) // replies that wait for them
+	consumers *consumerGroup // nil in a classic group
+
+	logging int // membership records without an outcome
+	logged  int // those with one
+	waiters []logWaiter
+}
+
+// logWaiter is a reply that waits for the records that were logged before it.
+type logWaiter struct {
+	logged int
+	reply  func(error)
 }
 
 // activate returns the active form of a group, which the caller must pass to account or advance.
@@ -84,6 +96,12 @@ func (l *Leader) activate(id string, user User) *activeGroup {
 			if g.enter(CompletingRebalance); logged.Assigned {
 				g.phase = Stable
 			}
+			if g.leader == "" { // it has just been converted from a consumer group
+				g.rebalance()
+			}
+		}
+		if stored.consumers != nil {
+			g.adoptConsumers(stored.consumers.clone())
 		}
 	}
 	l.active[id] = g
@@ -97,11 +115,11 @@ func (g *activeGroup) account() {
 		return
 	}
 	g.l.activeSize.add(g.owner, -g.size)
-	if g.phase == Empty && len(g.invited) == 0 && g.logging == 0 {
+	if g.phase == Empty && len(g.invited) == 0 && g.logging == 0 && g.consumers.isIdle() {
 		delete(g.l.active, g.id)
 		return
 	}
-	g.size = groupOverhead + len(g.id)
+	g.size = groupOverhead + len(g.id) + g.consumers.size()
 	for id := range g.invited {
 		g.size += memberOverhead + len(id)
 	}
@@ -114,6 +132,11 @@ func (g *activeGroup) account() {
 // fits reports whether the group may grow by a number of bytes.
 func (g *activeGroup) fits(growth int) bool {
 	return growth <= 0 || g.size+growth <= maxGroupBytes && g.l.activeSize.fits(g.owner, growth, maxMemberBytes)
+}
+
+// hasMembers reports whether g, which may be nil, has members of either protocol.
+func (g *activeGroup) hasMembers() bool {
+	return g != nil && (len(g.members) > 0 || g.consumers != nil && len(g.consumers.byID) > 0)
 }
 
 func (g *activeGroup) add(m Member) *activeMember {
@@ -193,6 +216,10 @@ func (g *activeGroup) rebalance() {
 }
 
 func (g *activeGroup) tick() {
+	if g.consumers != nil {
+		g.consumers.tick()
+		return
+	}
 	now, invited := g.l.now, len(g.invited)
 	maps.DeleteFunc(g.invited, func(_ string, expires time.Duration) bool { return now >= expires })
 	unassigned := g.phase == CompletingRebalance && now >= g.deadline
@@ -205,6 +232,9 @@ func (g *activeGroup) tick() {
 // advance starts the next generation if all members have joined or the time is up. It ends every change of the group.
 func (g *activeGroup) advance() {
 	defer g.account()
+	if g.consumers.hasOnlyClassicMembers() {
+		g.consumers.convertToClassic()
+	}
 	if g.phase != PreparingRebalance {
 		return
 	}
@@ -234,7 +264,7 @@ func (g *activeGroup) startGeneration(leader *activeMember) {
 	g.protocol, g.leader = g.selectProtocol(), leader.ID
 	g.enter(CompletingRebalance)
 	for _, m := range g.members {
-		m.Assignment = nil
+		m.Assignment, m.epoch = nil, 0
 	}
 	g.logGeneration()
 	for _, m := range g.members {
@@ -282,25 +312,32 @@ func (g *activeGroup) snapshot() Generation {
 	return s
 }
 
-// logGeneration logs the group as it is. If that fails, the group rebalances, which logs it again.
 func (g *activeGroup) logGeneration() {
+	g.log(logRecord{kind: recordGeneration, generation: g.snapshot()})
+}
+
+// log logs a change of the membership. If that fails, the group is logged again as a whole, which for a classic one takes a rebalance.
+func (g *activeGroup) log(r logRecord) {
+	r.group, r.user, r.time = g.id, g.owner, g.l.timestamp()
 	g.logging++
-	g.l.log(logRecord{kind: recordGeneration, group: g.id, user: g.owner, time: g.l.timestamp(), generation: g.snapshot()}, func(err error) {
-		if g.logging--; err != nil || g.logging == 0 {
-			g.releaseWaiters(err)
-		}
-		if err != nil {
+	g.l.log(r, func(err error) {
+		g.logging, g.logged = g.logging-1, g.logged+1
+		g.releaseWaiters(err)
+		if err != nil && g.consumers != nil {
+			g.consumers.unlogged = true
+		} else if err != nil {
 			g.rebalance()
 		}
 		g.account()
 	})
 }
 
+// releaseWaiters sends the replies whose records have been applied, or fails all.
 func (g *activeGroup) releaseWaiters(err error) {
-	for _, reply := range g.waiters {
-		reply(err)
+	for len(g.waiters) > 0 && (err != nil || g.waiters[0].logged <= g.logged) {
+		g.waiters[0].reply(err)
+		g.waiters[0], g.waiters = logWaiter{}, g.waiters[1:]
 	}
-	g.waiters = nil
 }
 
 // replyWhenLogged delays a result until it would survive a failover.
@@ -309,10 +346,10 @@ func replyWhenLogged[T any](g *activeGroup, result T, reply func(T, error)) {
 		reply(result, nil)
 		return
 	}
-	g.waiters = append(g.waiters, func(err error) {
+	g.waiters = append(g.waiters, logWaiter{g.logged + g.logging, func(err error) {
 		if err != nil {
 			result = *new(T)
 		}
 		reply(result, err)
-	})
+	}})
 }

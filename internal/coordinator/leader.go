@@ -35,8 +35,9 @@ type Leader struct {
 	state   *state
 	now     time.Duration
 
-	active     map[string]*activeGroup // the groups that have members or are changing
-	activeSize usage
+	active      map[string]*activeGroup // the groups that have members or are changing
+	activeSize  usage
+	assignments assignmentQueue
 
 	outbox     []*Write
 	unfinished int            // the size of the writes without an outcome
@@ -66,7 +67,7 @@ func newLeader(m *Machine, now time.Duration) *Leader {
 	l := &Leader{machine: m, state: m.state, now: now, active: map[string]*activeGroup{}, widening: map[string]int{}}
 	l.activeSize.chargeTo(m.budget)
 	for id, stored := range l.state.groups {
-		if len(stored.generation.Members) > 0 {
+		if stored.memberCount() > 0 {
 			l.activate(id, stored.owner).account()
 		}
 	}
@@ -81,6 +82,9 @@ func (l *Leader) resign() {
 	for _, g := range l.active {
 		for _, m := range g.members {
 			m.abort(ErrNotCoordinator)
+		}
+		if g.consumers != nil {
+			g.consumers.abortWaiters(ErrNotCoordinator)
 		}
 		g.releaseWaiters(ErrNotCoordinator)
 	}
@@ -128,6 +132,8 @@ type Description struct {
 	ID    string
 	Phase Phase
 	Generation
+	// Consumer is nil for a classic group. Otherwise the generation's number is the group epoch, and its protocol the assignor.
+	Consumer *ConsumerDescription
 }
 
 // Describe returns a group, or [ErrGroupNotFound].
@@ -135,13 +141,18 @@ func (l *Leader) Describe(who Caller, id string) (Description, error) {
 	if err := l.authorize(who, id); err != nil {
 		return Description{}, err
 	}
-	if g := l.active[id]; g != nil {
-		return Description{id, g.phase, g.snapshot()}, nil
+	switch active, stored := l.active[id], l.state.groups[id]; {
+	case active != nil && active.consumers != nil:
+		return active.consumers.describe(), nil
+	case active != nil:
+		return Description{ID: id, Phase: active.phase, Generation: active.snapshot()}, nil
+	case stored == nil:
+		return Description{}, ErrGroupNotFound
+	case stored.consumers != nil:
+		return describeEmptyConsumers(id, stored.generation.Number), nil
+	default:
+		return Description{ID: id, Generation: stored.generation}, nil
 	}
-	if g := l.state.groups[id]; g != nil {
-		return Description{id, Empty, g.generation}, nil
-	}
-	return Description{}, ErrGroupNotFound
 }
 
 // List returns the groups that the caller may use, by id.
@@ -164,7 +175,7 @@ func (l *Leader) Delete(who Caller, id string, reply func(error)) {
 		reply(err)
 	case g == nil && l.state.groups[id] == nil:
 		reply(ErrGroupNotFound)
-	case g != nil && len(g.members) > 0:
+	case g.hasMembers():
 		reply(ErrGroupNotEmpty)
 	default:
 		if g != nil {

@@ -64,7 +64,8 @@ func TestOneUserCannotTakeAllOffsetMemory(t *testing.T) {
 	large.Metadata = strings.Repeat("x", maxMetadataBytes)
 	for full := false; !full; large.ID++ { // without the rig's follower, whose comparison would be quadratic
 		r.do(func(l *Leader) {
-			if full = l.checkCommit(alice, outsider, []Offset{large}) != nil; !full {
+			_, err := l.checkCommit(alice, outsider, []Offset{large})
+			if full = err != nil; !full {
 				l.state.apply(&logRecord{kind: recordCommit, group: "g", user: alice.User, offsets: []Offset{large}})
 			}
 		})

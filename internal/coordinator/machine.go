@@ -13,13 +13,15 @@ import (
 
 // Config configures a Machine. Its functions must not block.
 type Config struct {
-	Notify func()             // called when the leader needs [Leader.Tick] or has Writes or Markers
+	Notify func()             // called when the leader needs [Leader.Tick] or has Writes, Markers or an Assignment
 	Lost   func(index uint64) // called for an entry that is skipped because no replica has an intact copy
 	Budget *Budget            // may be nil
 	Clock  clock.Clock        // for the timestamps and the expiry of records; nil = the time that Do is given
 	Index  int                // the coordinator's number
 	// UserExists reports false for a user who has certainly been deleted, which frees that user's transactional ids. nil = all exist.
 	UserExists func(User) bool
+	// Catalog returns the node's current catalog. Only consumer groups need it.
+	Catalog func() Catalog
 }
 
 // Machine is the [replica.Machine] of a coordinator. Do, Writes and Markers may be called from any goroutine.
@@ -91,7 +93,7 @@ func (m *Machine) Committed() (offsets []Committed) {
 	defer m.mu.Unlock()
 	for id, g := range m.state.groups {
 		for _, o := range g.offsets {
-			offsets = append(offsets, Committed{o, id, len(g.generation.Members)})
+			offsets = append(offsets, Committed{o, id, g.memberCount()})
 		}
 	}
 	return offsets
@@ -103,7 +105,7 @@ func (m *Machine) CommittedInTopic(stream, topic uint32) (offsets []Committed) {
 	defer m.mu.Unlock()
 	for _, ref := range m.state.offsetsIn(topicID{stream, topic}) {
 		g := m.state.groups[ref.group]
-		offsets = append(offsets, Committed{g.offsets[Partition{stream, topic, ref.partition}], ref.group, len(g.generation.Members)})
+		offsets = append(offsets, Committed{g.offsets[Partition{stream, topic, ref.partition}], ref.group, g.memberCount()})
 	}
 	return offsets
 }

@@ -35,6 +35,12 @@ func (l *Leader) Join(who Caller, j Join, reply func(Joined, error)) {
 	}
 	g := l.activate(j.Group, who.User)
 	defer g.advance()
+	if g.dropEmptyConsumers(); g.consumers != nil {
+		if err := g.consumers.joinClassic(who.User, &j, reply); err != nil {
+			reply(Joined{}, err)
+		}
+		return
+	}
 	m, err := g.admit(&j)
 	switch {
 	case err != nil:
@@ -69,7 +75,13 @@ func (l *Leader) checkJoin(who Caller, j *Join) error {
 	case max(len(j.ProtocolType), len(m.Instance)) > maxNameBytes,
 		slices.ContainsFunc(m.Protocols, func(p Protocol) bool { return len(p.Name) > maxNameBytes }):
 		return ErrNameTooLong
-	case l.state.groups[j.Group] == nil && !l.state.size.fits(who.User, groupOverhead+len(j.Group), maxStateBytes):
+	}
+	return l.checkNewGroup(who, j.Group)
+}
+
+// checkNewGroup refuses a join of either protocol that would create a group beyond the limits.
+func (l *Leader) checkNewGroup(who Caller, id string) error {
+	if l.state.groups[id] == nil && !l.state.size.fits(who.User, groupOverhead+len(id), maxStateBytes) {
 		return ErrGroupFull
 	}
 	return nil
@@ -108,9 +120,7 @@ func (m *activeMember) update(from Member) {
 // rejoin handles the join of a current member. One that has only missed the reply gets it again. The leader of a stable group joins to
 // change the assignment, for example for new partitions.
 func (g *activeGroup) rejoin(m *activeMember, j *Join, reply func(Joined, error)) {
-	unchanged := slices.EqualFunc(m.Protocols, j.Member.Protocols, func(a, b Protocol) bool {
-		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
-	})
+	unchanged := sameProtocols(m.Protocols, j.Member.Protocols)
 	m.abort(ErrRebalancing)
 	m.update(j.Member)
 	m.join = reply
@@ -119,6 +129,10 @@ func (g *activeGroup) rejoin(m *activeMember, j *Join, reply func(Joined, error)
 	} else {
 		g.rebalance()
 	}
+}
+
+func sameProtocols(a, b []Protocol) bool {
+	return slices.EqualFunc(a, b, func(p, q Protocol) bool { return p.Name == q.Name && bytes.Equal(p.Metadata, q.Metadata) })
 }
 
 // replaceInstance gives a static member that has restarted a new id, which fences its predecessor. A stable group does not rebalance,
@@ -163,7 +177,8 @@ func (g *activeGroup) answerJoin(m *activeMember, result Joined) {
 type Membership struct {
 	Group              string
 	MemberID, Instance string
-	Generation         int32
+	Generation         int32 // in a consumer group, the member's epoch
+	KnowsEpochs        bool  // the version of a commit allows for a member epoch
 }
 
 // member checks that a request comes from a member of the current generation, and extends the member's session.
@@ -173,7 +188,7 @@ func (l *Leader) member(from Membership) (*activeGroup, *activeMember, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if from.Generation != g.generation {
+	if from.Generation != g.generation && (m.epoch == 0 || from.Generation != m.epoch) {
 		return nil, nil, ErrIllegalGeneration
 	}
 	g.touch(m)
@@ -197,6 +212,12 @@ type Synced struct {
 func (l *Leader) Sync(who Caller, s Sync, reply func(Synced, error)) {
 	if err := l.authorizeWrite(who, s.Group); err != nil {
 		reply(Synced{}, err)
+		return
+	}
+	if c := l.activeConsumers(s.Group); c != nil {
+		if err := c.syncClassic(who.User, &s, reply); err != nil {
+			reply(Synced{}, err)
+		}
 		return
 	}
 	g, m, err := l.member(s.Membership)
@@ -251,6 +272,9 @@ func (l *Leader) Heartbeat(who Caller, from Membership) error {
 	if err := l.authorize(who, from.Group); err != nil {
 		return err
 	}
+	if c := l.activeConsumers(from.Group); c != nil {
+		return c.heartbeatClassic(who.User, from)
+	}
 	g, _, err := l.member(from)
 	if err == nil && g.phase == PreparingRebalance {
 		return ErrRebalancing
@@ -271,6 +295,9 @@ func (l *Leader) Leave(who Caller, group string, leavers []Leaver) ([]error, err
 	}
 	g := l.activate(group, who.User)
 	defer g.advance()
+	if g.consumers != nil {
+		return g.consumers.removeLeavers(leavers), nil
+	}
 	results, leaving := make([]error, len(leavers)), map[*activeMember]bool{}
 	for i, leaver := range leavers {
 		if _, invited := g.invited[leaver.MemberID]; invited {

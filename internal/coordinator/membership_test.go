@@ -141,8 +141,8 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	}
 	r.failover()
 	r.wantGroup("Stable 1 m4 m2")
-	r.want(r.heartbeat(Membership{"g", "m1", "a", 1}), ErrFencedInstance)
-	r.want(r.commit(Membership{"g", "m3", "a", 1}, offset(0, 1)), ErrFencedInstance)
+	r.want(r.heartbeat(Membership{"g", "m1", "a", 1, true}), ErrFencedInstance)
+	r.want(r.commit(Membership{"g", "m3", "a", 1, true}, offset(0, 1)), ErrFencedInstance)
 	if got := r.sync("m4", 1).value.Assignment; string(got) != "one" {
 		t.Errorf("assignment %q", got)
 	}

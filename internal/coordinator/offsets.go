@@ -24,7 +24,7 @@ func CheckMetadata(metadata string) error {
 // Commit stores offsets, all or none. They come from a member of the current generation or, if the group has no members, from a client
 // with a negative generation. The record precedes that of any later generation, so a partition's next owner reads it.
 func (l *Leader) Commit(who Caller, from Membership, offsets []Offset, reply func(error)) {
-	err := l.checkCommit(who, from, offsets)
+	offsets, err := l.checkCommit(who, from, offsets)
 	if err != nil || len(offsets) == 0 {
 		reply(err)
 		return
@@ -51,22 +51,32 @@ func (l *Leader) logCommit(user User, group string, offsets []Offset, reply func
 	l.log(r, l.trackWidening(group, offsets, reply))
 }
 
-func (l *Leader) checkCommit(who Caller, from Membership, offsets []Offset) error {
+// checkCommit returns the offsets to store.
+func (l *Leader) checkCommit(who Caller, from Membership, offsets []Offset) (_ []Offset, err error) {
 	if err := l.authorizeWrite(who, from.Group); err != nil {
-		return err
+		return nil, err
 	}
-	active, stored := l.active[from.Group], l.state.groups[from.Group]
-	if from.Generation >= 0 && active == nil && stored == nil {
-		return ErrIllegalGeneration
-	}
-	if from.Generation >= 0 || active != nil && len(active.members) > 0 {
-		if g, _, err := l.member(from); err != nil {
-			return err
-		} else if g.phase == CompletingRebalance {
-			return ErrRebalancing
+	if from.Generation >= 0 || l.active[from.Group].hasMembers() {
+		if offsets, err = l.fenceCommit(from, offsets, false); err != nil {
+			return nil, err
 		}
 	}
-	return l.checkOffsets(who.User, from.Group, offsets)
+	return offsets, l.checkOffsets(who.User, from.Group, offsets)
+}
+
+// fenceCommit checks that a member may commit, and returns the offsets to store.
+func (l *Leader) fenceCommit(from Membership, offsets []Offset, inTransaction bool) ([]Offset, error) {
+	if from.Generation >= 0 && l.active[from.Group] == nil && l.state.groups[from.Group] == nil {
+		return nil, ErrIllegalGeneration
+	}
+	if c := l.activeConsumers(from.Group); c != nil {
+		return c.fenceCommit(from, offsets, inTransaction)
+	}
+	g, _, err := l.member(from)
+	if err == nil && g.phase == CompletingRebalance && !inTransaction {
+		err = ErrRebalancing
+	}
+	return offsets, err
 }
 
 // checkOffsets refuses offsets that exceed the size limits, or that would replace one of a later incarnation. The latter means that this

@@ -177,12 +177,9 @@ func (l *Leader) checkPendingCommit(who Caller, t Ticket, c *PendingCommit) erro
 	if t.leader != l || c.Number == 0 || l.markers.mayInclude(c.Number, t.markers) {
 		return command.ErrStaleGrant
 	}
-	active, stored := l.active[c.Group], l.state.groups[c.Group]
-	if c.Generation >= 0 && active == nil && stored == nil {
-		return ErrIllegalGeneration
-	}
-	if c.Generation >= 0 || c.MemberID != "" && active != nil && len(active.members) > 0 {
-		if _, _, err := l.member(c.Membership); err != nil {
+	if c.Generation >= 0 || c.MemberID != "" && l.active[c.Group].hasMembers() {
+		var err error
+		if c.Offsets, err = l.fenceCommit(c.Membership, c.Offsets, true); err != nil {
 			return err
 		}
 	}
@@ -190,7 +187,7 @@ func (l *Leader) checkPendingCommit(who Caller, t Ticket, c *PendingCommit) erro
 		return err
 	}
 	owner, growth := who.User, 0
-	if stored != nil {
+	if stored := l.state.groups[c.Group]; stored != nil {
 		owner = cmp.Or(stored.owner, owner)
 	}
 	for _, o := range c.Offsets {

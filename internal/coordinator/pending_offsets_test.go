@@ -73,7 +73,7 @@ func TestPendingCommitChecksMembership(t *testing.T) {
 	r.want(r.commitPending(from("m1", 0), 16, offset(0, 1)), ErrIllegalGeneration)
 	r.want(r.commitPending(from("m1", -1), 16, offset(0, 1)), ErrIllegalGeneration)
 	r.want(r.commitPending(from("gone", 1), 16, offset(0, 1)), ErrUnknownMember)
-	r.want(r.commitPending(Membership{"g", "gone", "i1", 1}, 16, offset(0, 1)), ErrFencedInstance)
+	r.want(r.commitPending(Membership{"g", "gone", "i1", 1, true}, 16, offset(0, 1)), ErrFencedInstance)
 	r.want(r.commitPending(Membership{Generation: -1}, 16, offset(0, 1)), ErrInvalidGroupID)
 	r.join("m1", instance("i1"))
 	r.join("m2")

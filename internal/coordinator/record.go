@@ -29,6 +29,9 @@ const (
 	recordForget
 	recordPendingOffsets
 	recordEndOffsets
+	recordConsumer
+	recordRemoveConsumers
+	recordConsumerGroup
 )
 
 const (
@@ -55,6 +58,7 @@ type logRecord struct {
 	offsets    []Offset   // of recordCommit and recordPendingOffsets
 	keys       []Key      // of recordDeleteOffsets
 	transactionFields
+	consumerFields
 }
 
 func (r *logRecord) append(dst []byte) []byte {
@@ -67,6 +71,8 @@ func (r *logRecord) append(dst []byte) []byte {
 		dst = appendList(dst, r.offsets, appendOffset)
 	case recordDeleteOffsets:
 		dst = appendList(dst, r.keys, appendKey)
+	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:
+		dst = r.appendConsumerFields(dst)
 	default:
 		dst = r.appendTransactionFields(dst)
 	}
@@ -130,6 +136,9 @@ func (s *state) appendCheckpoint(dst []byte) []byte {
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
 		r := logRecord{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, offsets: g.sortedOffsets()}
+		if g.consumers != nil {
+			r.kind, r.epoch, r.consumers = recordConsumerGroup, g.generation.Number, g.consumers.sorted()
+		}
 		dst = g.appendAccess(r.append(dst), id)
 		r.kind = recordCommit
 		dst = s.appendPending(r.append(dst), id, g)
@@ -188,7 +197,7 @@ func decodeList[T any](d *decoder, element func() T) (list []T) {
 
 func (d *decoder) record() *logRecord {
 	r := &logRecord{kind: recordKind(d.U8())}
-	if r.kind > recordEndOffsets {
+	if r.kind > recordConsumerGroup {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}
 	r.group, r.user, r.time = d.string(), d.user(), d.time()
@@ -201,6 +210,8 @@ func (d *decoder) record() *logRecord {
 		r.offsets = decodeList(d, d.offset)
 	case recordDeleteOffsets:
 		r.keys = decodeList(d, d.key)
+	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:
+		d.consumerFields(r)
 	default:
 		d.transactionFields(r)
 	}

@@ -124,7 +124,7 @@ func (r *rig) join(id string, changes ...func(*Join)) *reply[Joined] {
 	return result
 }
 
-func from(id string, generation int32) Membership { return Membership{"g", id, "", generation} }
+func from(id string, generation int32) Membership { return Membership{"g", id, "", generation, true} }
 
 func (r *rig) sync(id string, generation int32) *reply[Synced] {
 	result, done := await[Synced](r.t)

@@ -102,6 +102,7 @@ type storedGroup struct {
 	owner      User          // its first user
 	changed    time.Duration // when the generation was logged, or the group created
 	generation Generation
+	consumers  *consumerTable // nil in a classic group
 	offsets    map[Partition]Offset
 	pending    map[Partition][]pendingOffset // in the order of the log; nil if there are none
 	topics     map[topicID]groupTopic        // with owner and users, they decide who may use the group
@@ -119,7 +120,7 @@ type state struct {
 	size   usage // of the groups and their offsets. The leader limits the members
 	// byTopic is an index for lag queries. It is built on demand, and discarded when an offset is added or deleted.
 	byTopic map[topicID][]offsetRef
-	// byAssignedTopic is the same for assignments: group ids by Kafka topic name. It is discarded with any generation.
+	// byAssignedTopic is the same for assignments: group ids by Kafka topic name. It is discarded with any change of members.
 	byAssignedTopic map[string][]string
 
 	transactions transactionTable
@@ -172,7 +173,7 @@ func (s *state) apply(r *logRecord) error {
 
 func (s *state) applyToGroup(r *logRecord) {
 	g := s.groups[r.group]
-	creates := r.kind == recordGeneration || r.kind == recordCommit || r.kind == recordPendingOffsets
+	creates := r.kind == recordGeneration || r.kind == recordCommit || r.kind == recordPendingOffsets || r.kind.ofConsumerGroup()
 	if g == nil {
 		if !creates {
 			return
@@ -188,7 +189,9 @@ func (s *state) applyToGroup(r *logRecord) {
 	}
 	switch r.kind {
 	case recordGeneration:
-		g.generation, g.changed, s.byAssignedTopic = r.generation, r.time, nil
+		g.generation, g.consumers, g.changed, s.byAssignedTopic = r.generation, nil, r.time, nil
+	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:
+		s.applyToConsumers(g, r)
 	case recordCommit:
 		g.addUser(r.user)
 		for _, o := range r.offsets {
@@ -220,7 +223,7 @@ func (s *state) applyToGroup(r *logRecord) {
 // expire deletes the offsets from before cutoff if the group has been empty since then, and the group if none remain.
 func (s *state) expire(id string, cutoff time.Duration) {
 	g := s.groups[id]
-	if len(g.generation.Members) > 0 || g.changed >= cutoff {
+	if g.memberCount() > 0 || g.changed >= cutoff {
 		return
 	}
 	for p, o := range g.offsets {

@@ -165,6 +165,9 @@ const (
 
 	// The catalog has ACLs, and entries and forwarded requests carry the client's address. An older node can read neither.
 	ACLs Feature = 11
+
+	// Coordinators may hold consumer groups with server-side assignment (KIP-848). An older node does not know their records.
+	ConsumerProtocol Feature = 11
 )
 
 // Version returns the cluster version that introduces f.

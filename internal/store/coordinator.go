@@ -60,7 +60,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 	}
 	c.machine = coordinator.New(coordinator.Config{
 		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: lost,
-		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) },
+		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) }, Catalog: s.groupCatalog,
 	})
 	s.coordinators[c.id] = c
 	s.spawn(func() {
@@ -77,7 +77,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 	return c
 }
 
-// run drives the leader's timers, and submits its records and markers, until the replica is removed or the store closes.
+// run drives the leader's timers, and starts its records, markers and assignments, until the replica is removed or the store closes.
 func (c *Coordinator) run() {
 	ctx := c.store.ctx
 	expiry := time.NewTicker(expiryInterval)
@@ -105,6 +105,7 @@ func (c *Coordinator) run() {
 			c.do(func(l *coordinator.Leader) { l.Expire(func(k coordinator.Key) bool { return isVoid(cat, k) }) })
 		}
 		c.deliverMarkers()
+		c.startAssignments()
 		for _, w := range c.machine.Writes() {
 			if code := c.submit(ctx, w, Submit{}); code != 0 {
 				w.Fail(code)

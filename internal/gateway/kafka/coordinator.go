@@ -44,11 +44,3 @@ func (c *conn) coordinatorNode(ctx context.Context, access *broker.KafkaAccess, 
 	}
 	return none, coordinator.ErrUnavailable
 }
-
-// consumerGroupHeartbeat refuses group.protocol=consumer as Kafka does when that is disabled. The API is offered because librdkafka would
-// otherwise look for another coordinator forever, without reporting an error.
-func (*conn) consumerGroupHeartbeat(_ *broker.KafkaAccess, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
-	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-	resp.ErrorCode, resp.ErrorMessage = codeUnsupportedVersion, new("group.protocol=consumer is not supported; set group.protocol=classic")
-	return resp
-}

@@ -82,6 +82,10 @@ const (
 	codeUnknownTopicID              = 100
 	codeTransactionalIDNotFound     = 105
 	codeFetchSessionTopicIDError    = 106
+	codeFencedMemberEpoch           = 110
+	codeUnreleasedInstanceID        = 111
+	codeUnsupportedAssignor         = 112
+	codeStaleMemberEpoch            = 113
 	codeMismatchedEndpointType      = 114
 	codeUnsupportedEndpointType     = 115
 	codeTransactionAbortable        = 120
@@ -165,6 +169,13 @@ var errorCodes = []struct {
 	{coordinator.ErrFencedInstance, codeFencedInstanceID},
 	{coordinator.ErrIllegalGeneration, codeIllegalGeneration},
 	{coordinator.ErrRebalancing, codeRebalanceInProgress},
+	{coordinator.ErrFencedEpoch, codeFencedMemberEpoch},
+	{coordinator.ErrStaleEpoch, codeStaleMemberEpoch},
+	{coordinator.ErrUnreleasedInstance, codeUnreleasedInstanceID},
+	{coordinator.ErrNotStatic, codeInvalidRequest},
+	{coordinator.ErrCommitVersion, codeUnsupportedVersion},
+	{coordinator.ErrInvalidPattern, codeInvalidRegularExpression},
+	{coordinator.ErrNotConvertible, codeGroupIDNotFound},
 }
 
 // codeOf returns Kafka's code for an error, 0 for nil.

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -10,6 +9,9 @@ import (
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
 )
+
+// groupNotFoundSince is the first version of DescribeGroups that reports an unknown group by an error, and not only by its state.
+const groupNotFoundSince = 6
 
 // distinct drops repeated names, which must not multiply a response.
 func distinct(names []string) []string {
@@ -26,10 +28,15 @@ func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGrou
 	for _, id := range distinct(req.Groups) {
 		group := kmsg.NewDescribeGroupsResponseGroup()
 		group.Group = id
-		switch d, err := askGroup(c, access, id, (*coordinator.Leader).Describe); {
-		case errors.Is(err, coordinator.ErrGroupNotFound):
-			// Kafka reports an unknown group by this state, without an error.
-			group.State = "Dead"
+		d, err := askGroup(c, access, id, (*coordinator.Leader).Describe)
+		if d.Consumer != nil {
+			err = errConsumerGroup
+		}
+		switch {
+		case codeOf(err) == codeGroupIDNotFound:
+			if group.State = "Dead"; req.Version >= groupNotFoundSince {
+				group.ErrorCode, group.ErrorMessage = describeError(err)
+			}
 		case err != nil:
 			group.ErrorCode = codeOf(err)
 		default:
@@ -61,22 +68,24 @@ func (c *conn) listGroups(access *broker.KafkaAccess, req *kmsg.ListGroupsReques
 	if err != nil {
 		resp.ErrorCode = codeCoordinatorLoadInProgress
 	}
-	const classic = "classic" // the type of all groups
-	if len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, classic) }) {
-		return resp
-	}
-	states := map[string]bool{}
-	for _, state := range req.StatesFilter {
-		states[strings.ToLower(state)] = true
-	}
+	hasType, hasState := nameFilter(req.TypesFilter), nameFilter(req.StatesFilter)
 	for _, g := range groups {
-		if state := g.Phase.String(); len(states) == 0 || states[strings.ToLower(state)] {
+		if state := g.Phase.String(); hasType(g.Type()) && hasState(state) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
-				Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state, GroupType: classic,
+				Group: g.ID, ProtocolType: g.ProtocolType, GroupState: state, GroupType: g.Type(),
 			})
 		}
 	}
 	return resp
+}
+
+// nameFilter matches any of the names, ignoring case, or everything if there are none.
+func nameFilter(names []string) func(string) bool {
+	set := map[string]bool{}
+	for _, name := range names {
+		set[strings.ToLower(name)] = true
+	}
+	return func(name string) bool { return len(set) == 0 || set[strings.ToLower(name)] }
 }
 
 func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRequest) kmsg.Response {

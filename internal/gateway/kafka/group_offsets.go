@@ -12,6 +12,9 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// memberEpochSince is the first version of OffsetCommit for the members of a consumer group.
+const memberEpochSince = 9
+
 var errSubscribed = errorf(codeGroupSubscribedToTopic, "a member of the group subscribes to the topic")
 
 // offsetKey resolves a partition whose offsets the user may use. Before it reports one as unknown it catches up with the metadata: a
@@ -61,8 +64,10 @@ func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRe
 		}
 		resp.Topics = append(resp.Topics, kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
 	}
+	from := membership(req.Group, req.MemberID, req.InstanceID, req.Generation)
+	from.KnowsEpochs = req.Version >= memberEpochSince
 	result := codeOf(c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
-		l.Commit(who, membership(req.Group, req.MemberID, req.InstanceID, req.Generation), offsets, reply)
+		l.Commit(who, from, offsets, reply)
 	}))
 	for _, code := range codes {
 		*code = result
@@ -109,16 +114,22 @@ type groupOffsets struct {
 }
 
 // readGroupOffsets reads both sets from one state of the coordinator, and the pending ones only if they are needed.
-func (c *conn) readGroupOffsets(access *broker.KafkaAccess, group string, withPending bool) (groupOffsets, error) {
-	offsets, err := askGroup(c, access, group, func(l *coordinator.Leader, who coordinator.Caller, id string) (o groupOffsets, err error) {
-		if o.committed, err = l.Offsets(who, id); err == nil && withPending {
+func (c *conn) readGroupOffsets(access *broker.KafkaAccess, from coordinator.Membership, withPending bool) (groupOffsets, error) {
+	read := func(l *coordinator.Leader, who coordinator.Caller, id string) (o groupOffsets, err error) {
+		if o.committed, err = l.Offsets(who, id); err == nil && from.MemberID != "" {
+			if err := l.CheckOffsetFetch(from); err != nil {
+				return groupOffsets{}, err
+			}
+		}
+		if err == nil && withPending {
 			o.pending = map[coordinator.Key]bool{}
 			for _, key := range l.PendingOffsets(id) {
 				o.pending[key] = true
 			}
 		}
 		return o, err
-	})
+	}
+	offsets, err := askGroup(c, access, from.Group, read)
 	var newest uint64
 	for _, o := range offsets.committed {
 		newest = max(newest, o.Incarnation)
@@ -137,7 +148,7 @@ func (c *conn) readGroupOffsets(access *broker.KafkaAccess, group string, withPe
 func (c *conn) fetchGroupOffsets(
 	access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup, requireStable bool,
 ) kmsg.OffsetFetchResponseGroup {
-	offsets, err := c.readGroupOffsets(access, asked.Group, requireStable)
+	offsets, err := c.readGroupOffsets(access, membership(asked.Group, stringOf(asked.MemberID), nil, asked.MemberEpoch), requireStable)
 	group := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: codeOf(err)}
 	// A null list requests all offsets of the group, and an empty list none.
 	if asked.Topics == nil {

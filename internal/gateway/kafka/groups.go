@@ -70,15 +70,18 @@ func nullIfEmpty(s string) *string {
 	return &s
 }
 
+func (c *conn) memberClientID() string { return fmt.Sprintf("%.*s", maxClientID, c.clientID) }
+func (c *conn) memberHost() string     { return "/" + c.remote.Addr().Unmap().String() }
+
 // joinGroup runs on the reader only to copy the request, because the coordinator keeps the protocol metadata after the request's buffer is
 // reused. The join itself runs in the finisher, and blocks the connection's later responses until the rebalance ends.
 func (c *conn) joinGroup(req *kmsg.JoinGroupRequest) finisher {
-	clientID := fmt.Sprintf("%.*s", maxClientID, c.clientID)
+	clientID := c.memberClientID()
 	join := coordinator.Join{
 		Group: req.Group, ProtocolType: req.ProtocolType, NewID: clientID + "-" + rand.Text(),
 		RequireID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
 		Member: coordinator.Member{
-			ID: req.MemberID, Instance: stringOf(req.InstanceID), ClientID: clientID, Host: "/" + c.remote.Addr().Unmap().String(),
+			ID: req.MemberID, Instance: stringOf(req.InstanceID), ClientID: clientID, Host: c.memberHost(),
 			SessionTimeout:   time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
 			RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
 		},

@@ -23,6 +23,10 @@ func checkEntries(req kmsg.Request) error {
 		entries = len(req.CoordinatorKeys)
 	case *kmsg.DescribeGroupsRequest:
 		entries = len(req.Groups)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		entries = len(req.Groups)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		entries = len(req.SubscribedTopicNames)
 	case *kmsg.DeleteGroupsRequest:
 		entries = len(req.Groups)
 	case *kmsg.OffsetFetchRequest:

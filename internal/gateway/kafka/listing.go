@@ -135,6 +135,12 @@ func groupDataSize(resp kmsg.Response) int64 {
 		for _, t := range resp.TransactionStates {
 			size += listedProducerSize + len(t.TransactionalID)
 		}
+	case *kmsg.ConsumerGroupDescribeResponse:
+		for _, g := range resp.Groups {
+			for i := range g.Members {
+				size += describedConsumerSize(&g.Members[i])
+			}
+		}
 	case *kmsg.DescribeTransactionsResponse:
 		for _, state := range resp.TransactionStates {
 			for _, t := range state.Topics {

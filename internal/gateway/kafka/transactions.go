@@ -17,29 +17,9 @@ import (
 // endRaisesEpochSince is the first version of EndTxn that raises the producer's epoch (KIP-890).
 const endRaisesEpochSince = 5
 
-// announceFeatures adds transaction.version 2, with which clients skip the add requests and get a new epoch for each transaction. Clients
-// use the features of the node with the highest epoch, which is the cluster version.
-func announceFeatures(resp *kmsg.ApiVersionsResponse, cat *metadata.Catalog) {
-	const name, level = "transaction.version", 2
-	if cat.Supports(metadata.Transactions) {
-		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: name, MinVersion: level, MaxVersion: level}}
-		resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: name, MinVersionLevel: level, MaxVersionLevel: level}}
-		resp.FinalizedFeaturesEpoch = int64(cat.Version())
-	}
-}
-
-// checkTransactions fails until all nodes support transactions. That error is final, so the node first catches up with the metadata.
+// checkTransactions fails until all nodes support transactions.
 func checkTransactions(access *broker.KafkaAccess) error {
-	if access.Catalog.Supports(metadata.Transactions) {
-		return nil
-	}
-	switch current := access.SyncCatalog(); {
-	case access.Catalog.Supports(metadata.Transactions):
-		return nil
-	case !current:
-		return coordinator.ErrUnavailable
-	}
-	return errTransactionsNeedUpgrade
+	return checkFeature(access, metadata.Transactions, errTransactionsNeedUpgrade)
 }
 
 // callTransaction runs an operation on the coordinator of a transactional id, which must be on this node.

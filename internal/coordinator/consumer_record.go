@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/replica"
+)
+
+// consumerGroupType is the only type of group whose members are logged one by one.
+const consumerGroupType = 1
+
+// consumerFields are the fields of the records from recordConsumer on.
+type consumerFields struct {
+	epoch     int32             // of the group
+	consumers []*ConsumerMember // one in recordConsumer, all in recordConsumerGroup
+	removed   []string          // of recordRemoveConsumers
+}
+
+func (k recordKind) ofConsumerGroup() bool { return k >= recordConsumer && k <= recordConsumerGroup }
+
+func (r *logRecord) appendConsumerFields(dst []byte) []byte {
+	dst = le.AppendUint32(append(dst, consumerGroupType), uint32(r.epoch))
+	switch r.kind {
+	case recordConsumer:
+		return appendConsumer(dst, r.consumers[0])
+	case recordRemoveConsumers:
+		return appendList(dst, r.removed, appendBytes[string])
+	}
+	return appendList(dst, r.consumers, appendConsumer)
+}
+
+func appendConsumer(dst []byte, m *ConsumerMember) []byte {
+	dst = appendBytes(appendBytes(appendUser(appendMember(dst, m.Member), m.User), m.Rack), m.Assignor)
+	dst = appendBytes(appendList(dst, m.Topics, appendBytes[string]), m.Pattern)
+	dst = appendFlag(le.AppendUint32(le.AppendUint32(dst, uint32(m.Epoch)), uint32(m.PreviousEpoch)), m.Away)
+	return appendAssigned(appendAssigned(dst, m.Assigned), m.Revoking)
+}
+
+func appendAssigned(dst []byte, assignment []AssignedPartition) []byte {
+	countAt, count := len(dst), uint32(0)
+	dst = le.AppendUint32(dst, 0)
+	for t, partitions := range ByTopic(assignment) {
+		count++
+		dst = le.AppendUint64(appendBytes(append(dst, t.ID[:]...), t.Name), t.Incarnation)
+		dst = appendList(dst, partitions, func(dst []byte, p AssignedPartition) []byte {
+			return le.AppendUint32(le.AppendUint32(dst, uint32(p.Index)), uint32(p.since))
+		})
+	}
+	le.PutUint32(dst[countAt:], count)
+	return dst
+}
+
+func (d *decoder) consumerFields(r *logRecord) {
+	if groupType := d.U8(); d.OK() && groupType != consumerGroupType {
+		d.Fail(fmt.Errorf("coordinator record of group type %d: %w", groupType, replica.ErrUnknownEntry))
+	}
+	r.epoch = int32(d.U32())
+	switch r.kind {
+	case recordConsumer:
+		r.consumers = []*ConsumerMember{d.consumer()}
+	case recordRemoveConsumers:
+		r.removed = decodeList(d, d.string)
+	default:
+		r.consumers = decodeList(d, d.consumer)
+	}
+}
+
+func (d *decoder) consumer() *ConsumerMember {
+	return &ConsumerMember{
+		d.member(), d.user(), d.string(), d.string(), decodeList(d, d.string), d.string(),
+		int32(d.U32()), int32(d.U32()), d.Flag(), d.assigned(), d.assigned(),
+	}
+}
+
+func (d *decoder) assigned() (assignment []AssignedPartition) {
+	for topics := d.U32(); topics > 0 && d.OK(); topics-- {
+		t := new(Topic)
+		copy(t.ID[:], d.Take(len(t.ID)))
+		t.Name, t.Incarnation = d.string(), d.U64()
+		for n := d.U32(); n > 0 && d.OK(); n-- {
+			assignment = append(assignment, AssignedPartition{t, int32(d.U32()), int32(d.U32())})
+		}
+	}
+	return assignment
+}

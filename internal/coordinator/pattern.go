@@ -1,0 +1,64 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+)
+
+const (
+	maxPatternBytes = 8 << 10
+	// maxPatternSteps limits a pattern with its repetitions expanded, which determines the time to compile and to match it.
+	maxPatternSteps = 10_000
+)
+
+// CheckPattern returns an error that wraps [ErrInvalidPattern] for a regular expression to which no member may subscribe.
+func CheckPattern(pattern string) error {
+	if len(pattern) > maxPatternBytes {
+		return fmt.Errorf("%w: it has %d bytes; the limit is %d", ErrInvalidPattern, len(pattern), maxPatternBytes)
+	}
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalidPattern, err)
+	}
+	if steps := patternSteps(parsed); steps > maxPatternSteps {
+		return fmt.Errorf("%w: its repetitions expand to %d elements; the limit is %d", ErrInvalidPattern, steps, maxPatternSteps)
+	}
+	return nil
+}
+
+// patternSteps cannot overflow, because the parser limits nested repetitions to a product of 1,000.
+func patternSteps(re *syntax.Regexp) (steps int) {
+	if re.Op == syntax.OpLiteral {
+		return len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		steps += patternSteps(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		steps *= max(re.Min, re.Max, 1)
+	}
+	return steps + 1
+}
+
+// matchTopics returns the topic names that a pattern matches as a whole. The result is incomplete if ctx has ended.
+func matchTopics(ctx context.Context, cat Catalog, pattern string) (names []string) {
+	if pattern == "" {
+		return nil
+	}
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil // CheckPattern has kept it out
+	}
+	re.Longest() // anchors around the text would not survive an open \Q
+	for name := range cat.Names() {
+		if ctx.Err() != nil {
+			break
+		}
+		if at := re.FindStringIndex(name); at != nil && at[1]-at[0] == len(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

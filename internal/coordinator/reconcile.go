@@ -1,0 +1,92 @@
+package coordinator
+
+import "slices"
+
+// ownership is what a request says about the partitions that its member consumes.
+type ownership struct {
+	epoch int32                        // the latest that the member has received; 0 in a join
+	owns  func(AssignedPartition) bool // nil = not reported
+	// stopped means that the member will start no partition before the reply. A member that is not joining may still be acting on an
+	// earlier reply, so a partition is released only by a request that follows its revocation.
+	stopped bool
+}
+
+func (o ownership) hasReleased(partitions []AssignedPartition) bool {
+	return o.owns != nil && !slices.ContainsFunc(partitions, o.owns)
+}
+
+// reconcile takes a member one step towards its target:
+//
+//  1. While it has not released the partitions that were revoked, nothing changes.
+//  2. Partitions outside its target are revoked.
+//  3. Otherwise it gets the group's epoch, and the partitions of its target that nobody holds.
+//
+// Every release raises the member's epoch, which fences its delayed commits for those partitions.
+func (c *consumerGroup) reconcile(m *activeConsumer, report ownership) {
+	if len(m.Revoking) > 0 && !report.hasReleased(m.Revoking) || m.Epoch == c.g.generation && m.hasReachedTarget() {
+		return
+	}
+	next := *m.ConsumerMember
+	released := len(m.Revoking) > 0
+	next.Assigned, next.Revoking = m.splitByTarget()
+	if report.stopped && len(next.Revoking) > 0 && report.hasReleased(next.Revoking) {
+		next.Revoking, released = nil, true
+	}
+	if released || next.Epoch == 0 {
+		next.Epoch++
+	}
+	if len(next.Revoking) == 0 {
+		next.Epoch = max(next.Epoch, c.g.generation)
+		next.Assigned = c.withFreePartitions(m, next.Epoch)
+	}
+	unchanged := samePartitions(next.Assigned, m.Assigned)
+	if unchanged && next.Epoch == m.Epoch {
+		return
+	}
+	if next.Epoch != m.Epoch {
+		next.PreviousEpoch = report.epoch
+	}
+	c.g.generation, m.informed, m.deadline = max(c.g.generation, next.Epoch), m.informed && unchanged, 0
+	if c.put(m, &next); len(next.Revoking) > 0 {
+		c.startDeadline(m)
+	}
+}
+
+// splitByTarget divides the assigned partitions into those that the member keeps and the others.
+func (m *activeConsumer) splitByTarget() (kept, surplus []AssignedPartition) {
+	for _, p := range m.Assigned {
+		if !m.hasTarget || includes(m.target, p) {
+			kept = append(kept, p)
+		} else {
+			surplus = append(surplus, p)
+		}
+	}
+	return kept, surplus
+}
+
+// withFreePartitions returns the partitions of a member's target that it has already, or that nobody holds.
+func (c *consumerGroup) withFreePartitions(m *activeConsumer, epoch int32) (assigned []AssignedPartition) {
+	if !m.hasTarget {
+		return m.Assigned
+	}
+	for _, p := range m.target {
+		if own, found := findByName(m.Assigned, p); found && own.is(p) {
+			assigned = append(assigned, own)
+		} else if !c.table.isHeld(p) {
+			assigned = append(assigned, AssignedPartition{p.Topic, p.Index, epoch})
+		}
+	}
+	return assigned
+}
+
+func (m *activeConsumer) hasReachedTarget() bool {
+	return m.hasTarget && len(m.Revoking) == 0 && samePartitions(m.Assigned, m.target)
+}
+
+// canProgress reports whether reconciliation would change a member's partitions, or waits for it to release some.
+func (c *consumerGroup) canProgress(m *activeConsumer) bool {
+	if m.hasReachedTarget() {
+		return false
+	}
+	return len(m.Revoking) > 0 || !samePartitions(m.Assigned, c.withFreePartitions(m, 0))
+}

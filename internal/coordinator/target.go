@@ -1,0 +1,197 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// maxTargetWait is how long a request waits for the target assignment that reflects it. Then it is answered from the previous one.
+	maxTargetWait = 500 * time.Millisecond
+	// refreshInterval is the least time between two assignments of a group that only a change of the catalog causes.
+	refreshInterval = time.Second
+	// refreshPause times the duration of an assignment must pass as well, so that a busy catalog cannot keep the node computing.
+	refreshPause = 10
+	// maxAssignments is how many assignments a leader has computed at once, so that a large group does not delay the others.
+	maxAssignments = 4
+)
+
+// targetState tracks whether the members' targets are current. Targets are not logged: an assignor leaves a balanced assignment as it is,
+// so a new leader computes them again and nothing moves.
+type targetState struct {
+	version  uint64 // counts the changes of members and subscriptions
+	assigned uint64 // the version that the targets reflect
+	pending  bool   // the group is queued, or its assignment is being computed
+
+	assignor     string
+	catalogIndex uint64
+	refreshAt    time.Duration
+	targetSize   int  // the partitions in all targets
+	tooLarge     bool // the latest result exceeded the group's memory, and was dropped
+
+	waiters []*targetWaiter // in the order of arrival
+}
+
+// targetWaiter is a request that waits for a version of the targets.
+type targetWaiter struct {
+	member   *activeConsumer // it waits for another request, or none, once this one has been aborted
+	version  uint64
+	deadline time.Duration
+	resume   func(error)
+}
+
+// assignmentQueue has the consumer groups of a term whose targets are out of date.
+type assignmentQueue struct {
+	changed   []*consumerGroup // requests wait for these, so they go first
+	refreshed []*consumerGroup
+	running   int
+	synced    bool // the node has caught up with the metadata in this term
+}
+
+// abort fails the member's waiting request.
+func (m *activeConsumer) abort(err error) {
+	if w := m.waiting; w != nil {
+		m.waiting = nil
+		w.resume(err)
+	}
+}
+
+func (c *consumerGroup) invalidateTarget() {
+	c.version++
+	c.tooLarge = false
+	c.enqueue(&c.g.l.assignments.changed)
+}
+
+func (c *consumerGroup) enqueue(queue *[]*consumerGroup) {
+	if !c.pending {
+		c.pending, *queue = true, append(*queue, c)
+		c.g.l.machine.cfg.Notify()
+	}
+}
+
+// awaitTarget calls resume once the targets reflect the group as it is now, or with the reason why the request fails.
+func (c *consumerGroup) awaitTarget(m *activeConsumer, resume func(error)) {
+	m.abort(ErrUnavailable)
+	if c.assigned == c.version {
+		c.resume(m, resume)
+		return
+	}
+	m.waiting = &targetWaiter{m, c.version, c.g.l.now + maxTargetWait, resume}
+	c.waiters = append(c.waiters, m.waiting)
+}
+
+// resume continues a request. A group with too many partitions loses members until the rest fit, beginning with the first that has
+// waited, which has probably caused it.
+func (c *consumerGroup) resume(m *activeConsumer, resume func(error)) {
+	if c.tooLarge {
+		c.remove(m.ID)
+		resume(ErrGroupFull)
+		return
+	}
+	c.touch(m)
+	resume(nil)
+}
+
+func (c *consumerGroup) resumeWaiters() {
+	c.waiters = slices.DeleteFunc(c.waiters, func(w *targetWaiter) bool {
+		if w.member.waiting != w {
+			return true
+		}
+		if w.version > c.assigned && c.g.l.now < w.deadline {
+			return false
+		}
+		w.member.waiting = nil
+		c.resume(w.member, w.resume)
+		return true
+	})
+}
+
+func (c *consumerGroup) abortWaiters(err error) {
+	for _, w := range c.waiters {
+		w.member.abort(err)
+	}
+	c.waiters = nil
+}
+
+func (c *consumerGroup) tickTarget() {
+	c.resumeWaiters()
+	if l := c.g.l; len(c.byID) > 0 && l.now >= c.refreshAt && l.machine.cfg.Catalog().Index() != c.catalogIndex {
+		c.enqueue(&l.assignments.refreshed)
+	}
+}
+
+// isCurrent reports false once the group has become classic, or has been dropped.
+func (c *consumerGroup) isCurrent() bool { return c.g.l.activeConsumers(c.g.id) == c }
+
+// NextAssignment returns an assignment to compute, or nil. The caller must pass it to [Leader.FinishAssignment].
+func (m *Machine) NextAssignment() *Assignment {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.leader == nil {
+		return nil
+	}
+	q := &m.leader.assignments
+	for _, queue := range [...]*[]*consumerGroup{&q.changed, &q.refreshed} {
+		for len(*queue) > 0 && q.running < maxAssignments {
+			c := (*queue)[0]
+			if (*queue)[0], *queue = nil, (*queue)[1:]; c.isCurrent() {
+				q.running++
+				return c.newAssignment()
+			}
+		}
+	}
+	return nil
+}
+
+func (c *consumerGroup) newAssignment() *Assignment {
+	l := c.g.l
+	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, version: c.version, began: l.now}
+	for _, m := range c.byID {
+		previous := m.target
+		if !m.hasTarget {
+			previous = m.Assigned
+		}
+		a.members = append(a.members, assignee{ConsumerMember: m.ConsumerMember, active: m, previous: previous})
+	}
+	return a
+}
+
+// FinishAssignment installs the targets of an assignment. One that has not been computed is queued again.
+func (l *Leader) FinishAssignment(a *Assignment) {
+	c := a.group
+	if c.g.l != l {
+		return
+	}
+	l.assignments.running--
+	l.machine.cfg.Notify()
+	if c.pending = false; !c.isCurrent() {
+		return
+	}
+	defer c.g.advance()
+	if a.computed {
+		l.assignments.synced = true
+		c.installTargets(a)
+		c.resumeWaiters()
+	}
+	if c.assigned != c.version {
+		c.enqueue(&l.assignments.changed)
+	}
+}
+
+// installTargets raises the group's epoch if a target has changed.
+func (c *consumerGroup) installTargets(a *Assignment) {
+	now := c.g.l.now
+	c.assigned, c.catalogIndex, c.refreshAt = a.version, a.catalogIndex, now+max(refreshInterval, refreshPause*(now-a.began))
+	if !c.g.fits(partitionOverhead * (a.size - max(len(c.table.held), c.targetSize))) {
+		c.tooLarge = a.version == c.version
+		return
+	}
+	c.assignor, c.targetSize, c.tooLarge = a.assignor, a.size, false
+	for _, m := range a.members {
+		m.active.target, m.active.hasTarget = m.target, true
+	}
+	if a.changed {
+		c.g.generation++
+		c.log(recordRemoveConsumers, consumerFields{})
+	}
+}
