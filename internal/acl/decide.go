@@ -73,13 +73,13 @@ func (s *Set) visitUser(user string, r Resource, visit func(*entry)) {
 }
 
 // visitCovering visits the entries that cover k's name, in a list that is sorted by compare.
-func (l list) visitCovering(k key, compare func(a, b *key) int, visit func(*entry)) {
+func (l list) visitCovering(k key, compare func(*key, key) int, visit func(*entry)) {
 	name := k.name
 	// visitEqual visits the entries with the key k, and returns the entry before them.
 	visitEqual := func() *entry {
-		start := l.search(func(e *entry) bool { return compare(&e.key, &k) >= 0 })
+		start := l.search(func(e *entry) bool { return compare(&e.key, k) >= 0 })
 		for e := range l.from(start) {
-			if compare(&e.key, &k) != 0 {
+			if compare(&e.key, k) != 0 {
 				break
 			}
 			visit(e)
@@ -142,7 +142,7 @@ func (s *Set) ofUser(user string, t ResourceType) iter.Seq[*entry] {
 		}
 		for _, user := range [...]string{user, Wildcard} {
 			first := key{user: user, kind: t}
-			for e := range s.byUser.from(s.byUser.search(func(e *entry) bool { return e.compare(&first) >= 0 })) {
+			for e := range s.byUser.from(s.byUser.search(func(e *entry) bool { return e.compare(first) >= 0 })) {
 				if e.user != user || e.kind != t {
 					break
 				}

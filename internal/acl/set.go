@@ -40,7 +40,7 @@ func newEntry(b Binding) *entry {
 	return e
 }
 
-func (k *key) compareResource(o *key) int {
+func (k *key) compareResource(o key) int {
 	if k.kind != o.kind {
 		return int(k.kind) - int(o.kind)
 	}
@@ -50,7 +50,7 @@ func (k *key) compareResource(o *key) int {
 	return strings.Compare(k.name, o.name)
 }
 
-func (k *key) compare(o *key) int {
+func (k *key) compare(o key) int {
 	if order := strings.Compare(k.user, o.user); order != 0 {
 		return order
 	}
@@ -58,7 +58,7 @@ func (k *key) compare(o *key) int {
 }
 
 func compareByResource(a, b *entry) int {
-	if order := a.compareResource(&b.key); order != 0 {
+	if order := a.compareResource(b.key); order != 0 {
 		return order
 	}
 	return cmp.Or(strings.Compare(a.Principal, b.Principal), strings.Compare(a.Host, b.Host),
@@ -105,11 +105,11 @@ func (s *Set) selected(f Filter) iter.Seq[*entry] {
 		var start position
 		if narrow {
 			start = s.byResource.search(func(e *entry) bool {
-				return cmp.Or(e.compareResource(&resource), strings.Compare(e.Principal, f.Principal)) >= 0
+				return cmp.Or(e.compareResource(resource), strings.Compare(e.Principal, f.Principal)) >= 0
 			})
 		}
 		for e := range s.byResource.from(start) {
-			if narrow && (e.compareResource(&resource) != 0 || f.Principal != "" && e.Principal != f.Principal) {
+			if narrow && (e.compareResource(resource) != 0 || f.Principal != "" && e.Principal != f.Principal) {
 				return
 			}
 			if f.Matches(e.Binding) && !yield(e) {
