@@ -2,10 +2,12 @@ package broker
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -62,6 +64,10 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
+	if err := c.AwaitQuota(c.ctx, c.Quotas(bound.user), quota.ConsumerByteRate, 0); err != nil {
+		return err
+	}
+	q.MaxBytes = uint32(c.Quotas(bound.user).ReplyLimit(int(min(q.MaxBytes, math.MaxInt32))))
 	return c.b.cfg.Router.Export(c.ctx, t, q, int(min(max(1, int64(q.MaxBytes)), int64(c.maxPoll()))), c.budget, out)
 }
 
@@ -105,6 +111,9 @@ func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Re
 	write := metadata.Action{Rule: metadata.RuleManageTopic, Operation: acl.Write}
 	_, part, err := c.caller(bound.user).resolvePartition(write, wire.ID(m.StreamID), wire.ID(m.TopicID), m.PartitionID)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.AwaitQuota(c.ctx, c.Quotas(bound.user), quota.ProducerByteRate, len(m.Records)); err != nil {
 		return nil, err
 	}
 	if err := c.b.verifyRestored(c.ctx, m.Records); err != nil {

@@ -26,6 +26,9 @@ func (c *Conn) LoginLeased(
 		c.auth.recordFailedLogin(pw, token, err)
 		return nil, err
 	}
+	if err := c.AdmitUser(who); err != nil {
+		return nil, err
+	}
 	lease := metadata.NewLease(secret, who.Token, who.Revision)
 	res, err := c.commit(&metadata.Command{
 		Client: client, User: who.User, Operation: wire.OpRegister, Secret: metadata.Secret{Revision: who.Revision}, Body: lease.Append(nil),
@@ -82,6 +85,9 @@ func (c *Conn) Bind(q command.Bind) (*wire.LoginReply, error) {
 	who := Identity{User: user.ID, Created: user.CreatedAt, Revision: s.Lease.Revision, Token: s.Lease.Token}
 	if c.b.loginEnded(who.ofSession(s.ID), cat) {
 		return nil, wire.ErrUnauthenticated
+	}
+	if err := c.AdmitUser(who); err != nil {
+		return nil, err
 	}
 	c.raise(q.MetadataPosition)
 	c.auth.recordSuccess(mechanismBindSecret, who)

@@ -113,6 +113,7 @@ type Broker struct {
 	meters   meters
 	lagging  lagging
 	leases   leases
+	quotas   nodeQuotas
 
 	producerIDs producerIDs
 	kafkaOrder  coordinator.Connections
@@ -159,6 +160,7 @@ func New(cfg Config) *Broker {
 	b.refusals = newRefusals()
 	b.userCreation.turn = make(chan struct{}, 1)
 	b.meters.init()
+	b.quotas.init(b)
 	cfg.Router.Handle(cluster.CodeTraffic, func(context.Context, *cluster.Request) *cluster.Reply {
 		return &cluster.Reply{Payload: b.ownTraffic().Append(nil)}
 	})
@@ -225,7 +227,7 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
 	c.audit.c, c.auth.audit = c, &c.audit
 	c.inline = store.Submit{Inline: true, Cork: p.Cork}
-	c.budget = b.cfg.Store.NewBudget(func(messages uint32, bytes int) { b.meters.delivered.add(c.id, messages, bytes) })
+	c.budget = b.cfg.Store.NewBudget(c.countDelivered)
 	c.BeginRequest()
 	b.mu.Lock()
 	b.conns[c.id] = c
@@ -234,6 +236,7 @@ func (b *Broker) Connect(p Peer) *Conn {
 }
 
 func (b *Broker) disconnect(c *Conn) {
+	b.quotas.connections.remove(&c.quotas.counted)
 	b.mu.Lock()
 	delete(b.conns, c.id)
 	b.mu.Unlock()

@@ -55,7 +55,11 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	}
 	by := c.caller(bound.user)
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
+	mutation := c.mutationOf(bound.user, q)
 	answer := func(res metadata.Result) {
+		if res.Err == nil {
+			mutation.charge()
+		}
 		c.observeResult(cmd.User, &res)
 		by.logCommand(cmd.Operation, cmd.Body, &res)
 		if res.Err == nil && revokesSelf {
@@ -85,6 +89,9 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 		answer = c.b.afterCuts(cmd.Operation, cmd.Body, answer)
 	case wire.OpJoinConsumerGroup:
 		answer = c.b.afterJoin(bound.client, answer)
+	}
+	if mutation.inDebt() {
+		return c.commitThrottled(mutation, cmd, answer, to)
 	}
 	cmd.Done = answer
 	if c.b.cfg.Forwarding {

@@ -81,6 +81,7 @@ type Conn struct {
 	lease     leaseLink
 	info      clientInfo
 	verdicts  acl.Cache
+	quotas    connQuotas
 
 	epoch        uint64 // session epoch at which the binding was last found to stand
 	attached     *wire.Attachment

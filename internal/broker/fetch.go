@@ -58,7 +58,8 @@ type fetch struct {
 	q        FetchRequest
 	bound    *binding // when it began
 	targets  []fetchTarget
-	maxBytes int           // of the records
+	limit    int           // of the records
+	maxBytes int           // limit, or what the quota allows in this round
 	waitEnd  time.Duration // since the broker's start
 	timeout  time.Duration // when the client gives up
 	out      *Fetched
@@ -105,7 +106,7 @@ func newFetch(c *Conn, bound *binding, q FetchRequest, out *Fetched, to Answer) 
 	limits, now := &c.b.fetches.limits, c.b.since()
 	f := &fetch{q: q, bound: bound, out: out, to: to, waitEnd: now, timeout: now + q.Timeout, targets: make([]fetchTarget, len(q.Targets))}
 	f.conn, f.wake = c, f.woken
-	f.maxBytes = max(1, min(int(q.MaxBytes), limits.MaxReadBytes, c.maxPoll()-sectionOverhead*len(q.Targets)))
+	f.limit = max(1, min(int(q.MaxBytes), limits.MaxReadBytes, c.maxPoll()-sectionOverhead*len(q.Targets)))
 	if q.MaxWait > 0 {
 		f.waitEnd = c.b.parking.deadline(min(q.MaxWait, limits.MaxWait))
 	}
@@ -153,7 +154,7 @@ func (f *fetch) run() {
 func (f *fetch) runRounds() {
 	b := f.conn.b
 	for {
-		if done, err := f.round(b.since() >= f.waitEnd); done || err != nil {
+		if done, err := f.throttledRound(); done || err != nil {
 			f.finish(err)
 			return
 		}
@@ -195,6 +196,21 @@ func (f *fetch) prepareWait() time.Duration {
 		f.until = min(f.until, f.conn.b.parking.deadline(f.pause))
 	}
 	return f.until
+}
+
+// throttledRound runs a round once the consumer's quota allows.
+func (f *fetch) throttledRound() (done bool, err error) {
+	c, user := f.conn, f.bound.user
+	if t := c.iggyTenant(user); t.consumerInDebt() {
+		abandoned := func() bool { return f.canceled.Load() || f.released.Load() }
+		release, err := c.awaitPollTurn(c.ctx, t, min(quotaWait, f.timeLeft(2*readMargin)), abandoned)
+		if err != nil {
+			return true, err
+		}
+		defer release()
+	}
+	f.maxBytes = c.Quotas(user).ReplyLimit(f.limit)
+	return f.round(c.b.since() >= f.waitEnd)
 }
 
 // round makes one attempt, and reports whether the reply is complete. In the last round it always is.

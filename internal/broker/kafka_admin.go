@@ -58,9 +58,16 @@ func (a *KafkaAccess) target(t *metadata.Topic) metadata.KafkaTarget {
 
 // commit makes a change, logs it as the equivalent request of an Iggy client, and returns when all live nodes have applied it.
 func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
+	m := a.c.mutationOf(a.user, equivalent)
+	if err := m.await(ctx, a.c); err != nil {
+		return err
+	}
 	by := caller{a.c, a.Catalog, a.user}
 	res, err := a.commitEntry(ctx, op, body)
 	by.logRequest(equivalent, &res)
+	if err == nil {
+		m.charge()
+	}
 	return err
 }
 

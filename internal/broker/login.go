@@ -21,6 +21,9 @@ func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.Login
 	bound, _ := c.session() // one that is over is replaced
 	who, err := c.auth.authenticate(cat, pw, token)
 	if err == nil && bound == nil {
+		if err := c.AdmitUser(who); err != nil {
+			return nil, err
+		}
 		if who.Token != "" {
 			who.Login = strconv.FormatUint(uint64(c.id), 10)
 		}

@@ -113,6 +113,11 @@ func (p *poll) resume(ctx context.Context) (later bool, err error) {
 	if bound == nil {
 		return false, wire.ErrUnauthenticated
 	}
+	release, err := p.c.awaitPollTurn(ctx, p.c.iggyTenant(bound.user), quotaWait, nil)
+	if err != nil {
+		return false, err
+	}
+	defer release()
 	current, err := p.c.b.checkSession(bound, new(uint64))
 	if err != nil {
 		p.c.b.logoutIfRevoked(bound)
@@ -148,7 +153,11 @@ func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, ma
 	if err != nil {
 		return false, err
 	}
-	if mayDetach && c.Detached.needed(&q.Consumer) {
+	if !p.browse {
+		q.MaxBytes = c.Quotas(bound.user).ReplyLimit(q.MaxBytes)
+		q.MinBytes = min(q.MinBytes, q.MaxBytes)
+	}
+	if mayDetach && (c.Detached.needed(&q.Consumer) || c.iggyTenant(bound.user).consumerInDebt()) {
 		p.partition = q.Key.GroupID()
 		return false, ErrDetached
 	}

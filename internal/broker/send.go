@@ -55,6 +55,9 @@ func (c *Conn) Send(m *wire.SendMessages, memory record.Memory, number uint64, t
 	op.Memory, op.received = memory, len(m.Batch)
 	op.memory, op.session, op.number, op.to, op.code = memory, bound.session, number, to, code
 	op.pipelined, op.forwards = c.pipelined, c.forwards()
+	if code == 0 {
+		op.throttle = c.throttleSend(bound.user, op.received)
+	}
 	c.sendQueue(part).enter(op)
 	return nil
 }

@@ -90,6 +90,7 @@ type sendOp struct {
 	used      bool          // it was admitted once: the batch is stamped
 	held      bool          // it counts in the broker's books
 	until     time.Duration // since the broker's start: when it has waited enough
+	throttle  *sendThrottle // nil unless it waits for a quota
 }
 
 // newSend takes a send from the free list.
@@ -193,7 +194,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		q.tail.next = op
 	}
 	q.tail = op
-	if q.first == nil && !q.pumping && (op.code != 0 || !op.forwards && q.call == nil && !q.back && q.bind(op)) {
+	if q.first == nil && !q.pumping && op.throttle == nil && (op.code != 0 || !op.forwards && q.call == nil && !q.back && q.bind(op)) {
 		// No send precedes it, and only this goroutine submits.
 		op.place = onItsWay
 		q.away++
@@ -209,6 +210,9 @@ func (q *sendQueue) enter(op *sendOp) {
 	op.until = q.c.b.since() + partitionWait
 	if op.forwards {
 		op.until = q.c.b.since() + q.c.b.cfg.Router.HoldTime()
+	}
+	if op.throttle != nil {
+		q.enterThrottled(op)
 	}
 	q.mu.Unlock()
 	q.pump(true)
@@ -257,6 +261,10 @@ func (q *sendQueue) pump(wait bool) {
 			q.gate.Store(q.barrier.Load() && op.pipelined)
 		case q.call != nil:
 			return // one at a time
+		}
+		if op.throttle != nil && op.code == 0 && !q.payQuotas(op) {
+			q.watch()
+			return
 		}
 		dest := q.resolve(op)
 		switch {
@@ -433,6 +441,9 @@ func (q *sendQueue) flush() {
 		first := q.head
 		if q.head = first.next; q.head == nil {
 			q.tail = nil
+		}
+		if first.throttle != nil {
+			q.endThrottle(first)
 		}
 		if first.held {
 			q.c.b.cfg.Router.Release(len(first.batch))

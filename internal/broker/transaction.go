@@ -60,6 +60,9 @@ func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 		run = func() (wire.Reply, error) { return b.initTransactor(t) }
 	case *wire.CommitTransaction:
 		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
+		if err := c.awaitTransactionQuota(user.ID, q); err != nil {
+			return nil, err
+		}
 		run = func() (wire.Reply, error) { return c.commitTransaction(t, q) }
 	case *wire.ResolveTransaction:
 		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)

@@ -56,6 +56,11 @@ const (
 	ErrInvalidACL wire.ErrorCode = 9210
 	// ErrTooManyACLs means that the cluster or the request would exceed its limit of ACLs.
 	ErrTooManyACLs wire.ErrorCode = 9211
+
+	// ErrInvalidQuota means that a quota or a filter is malformed.
+	ErrInvalidQuota wire.ErrorCode = 9215
+	// ErrTooManyQuotas means that the cluster or the request would exceed its limit of quotas.
+	ErrTooManyQuotas wire.ErrorCode = 9216
 )
 
 // Coarse returns the code of package wire that is closest to the given one. Codes of package wire are returned unchanged.
@@ -71,7 +76,7 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrInvalidCommand
 	case ErrProducerMismatch, ErrTransactionState, ErrNotInTransaction, ErrTooManyParticipants:
 		return wire.ErrInvalidCommand
-	case ErrInvalidACL, ErrTooManyACLs:
+	case ErrInvalidACL, ErrTooManyACLs, ErrInvalidQuota, ErrTooManyQuotas:
 		return wire.ErrInvalidCommand
 	case ErrOffsetConflict:
 		return wire.ErrInvalidOffset

@@ -21,6 +21,8 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrCannotModifyRootUser:        {"cannot_modify_root_user", "the root user cannot be renamed or deactivated"},
 	ErrInvalidACL:                  {"invalid_acl", "the ACL or filter is malformed"},
 	ErrTooManyACLs:                 {"too_many_acls", "the limit of ACLs has been reached"},
+	ErrInvalidQuota:                {"invalid_quota", "the quota or filter is malformed"},
+	ErrTooManyQuotas:               {"too_many_quotas", "the limit of quotas has been reached"},
 	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},
 	ErrTransactionState:            {"invalid_transaction_state", "the request contradicts the state of the transaction"},
 	ErrNotInTransaction:            {"not_in_transaction", "the partition or group is not part of an open transaction"},

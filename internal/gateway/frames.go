@@ -153,7 +153,11 @@ func (c *conn) serve(h *Header, body *Buffer, r *Reply) (later bool, err error) 
 		return false, evict(wire.EvictInvalidRequestOperation)
 	case h.opensSession():
 		return false, c.openSession(h, body.Bytes(), r)
-	case is012(c.version):
+	}
+	if err := c.awaitRequestQuota(h, r.code); err != nil {
+		return false, err
+	}
+	if is012(c.version) {
 		return c.serve012(h, body, r)
 	}
 	return c.serve011(h, body, r)

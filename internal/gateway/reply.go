@@ -176,7 +176,7 @@ func (r *Reply) finish(err error) *Reply {
 		return r
 	case err != nil:
 		r.lend()
-		r.frame, r.last = r.frame[:wire.HeaderSize], r.sendsAway(err)
+		r.frame, r.last = r.frame[:wire.HeaderSize], r.sendsAway(err) || exceedsConnections(err)
 		if r.refuse(err) {
 			return r
 		}

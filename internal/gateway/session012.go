@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -24,7 +25,7 @@ func (c *conn) bind012(h *Header, body []byte, r *Reply) error {
 	}
 	reply, err := c.client.Bind(q)
 	if err != nil {
-		return status(wire.StatusOf(err))
+		return &metadata.StatusError{Code: wire.StatusOf(err), Cause: err}
 	}
 	reply.ProtocolVersion = r.version
 	r.frame = reply.Append(r.frame) // unlike the reply to a login, it has no result section

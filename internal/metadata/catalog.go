@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -50,6 +51,7 @@ type Catalog struct {
 	nodes       []NodeStart  // by replica id
 	table       *NodeTable
 	acls        *acl.Set
+	quotas      *quota.Set
 
 	kafkaNames     index[topicRef]
 	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs

@@ -58,6 +58,8 @@ const (
 	OpCreateACLs wire.Operation = 212
 	// OpDeleteACLs deletes ACLs; body: [DeleteACLs.Append].
 	OpDeleteACLs wire.Operation = 213
+	// OpAlterQuotas sets and removes client quotas; body: [AlterQuotas.Append].
+	OpAlterQuotas wire.Operation = 217
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -91,6 +93,8 @@ var operations = [256]row{
 	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, vital: true, since: ACLs},
 
 	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, vital: true, since: ExternalUsers},
+
+	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, vital: true, since: Quotas},
 
 	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
 	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},

@@ -30,6 +30,7 @@ import (
 //	from version 10: the node table (node_table.go); each topic ends with its default replication factor u8, before its Kafka name, and
 //	  each partition and coordinator with its assignment (assignment.go)
 //	ACLs (from version 11; acl.go)                                          by resource
+//	quotas (from version 11; quota.go)                                      by entity and key
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -97,6 +98,9 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 	}
 	if c.Supports(ACLs) {
 		dst = c.appendACLs(dst)
+	}
+	if c.Supports(Quotas) {
+		dst = c.appendQuotas(dst)
 	}
 	return dst
 }
@@ -283,6 +287,9 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	if c.Supports(ACLs) {
 		c.acls = r.acls()
+	}
+	if c.Supports(Quotas) {
+		c.quotas = r.quotas()
 	}
 	d.table(r)
 	r.End()

@@ -168,6 +168,9 @@ const (
 
 	// Coordinators may hold consumer groups with server-side assignment (KIP-848). An older node does not know their records.
 	ConsumerProtocol Feature = 11
+
+	// The catalog has client quotas. An older node knows neither the operation nor the checkpoint field.
+	Quotas Feature = 11
 )
 
 // Version returns the cluster version that introduces f.

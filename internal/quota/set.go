@@ -35,6 +35,14 @@ func (s *Set) All(yield func(Entry) bool) {
 	}
 }
 
+// Changes returns the changes that build the set.
+func (s *Set) Changes() (changes []Change) {
+	for e := range s.All {
+		changes = append(changes, e.Changes()...)
+	}
+	return changes
+}
+
 // Filter returns the entries that a filter selects, in the order of their entities.
 func (s *Set) Filter(f Filter) (entries []Entry) {
 	f.Entity = f.Canonical()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/textfile"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -36,6 +37,9 @@ type call struct {
 	strictStatus bool
 	exact        bool // unknown fields of the body are refused; see refuseUnknown
 
+	// The quotas that the request's body and the response's are yet to be charged to, or nil.
+	producerQuota, consumerQuota *quota.Client
+
 	options wire.Options        // of a topic, to name the one that is refused
 	configs []wire.ConfigChange // Kafka's configs that were among them
 }
@@ -49,11 +53,16 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 		return
 	}
 	if !r.public {
-		if err := c.authenticate(); err != nil {
+		err := c.authenticate()
+		if err == nil && r.pattern != "" { // scrapes of the metrics have none, and are exempt
+			err = c.awaitQuotas(r.pattern)
+		}
+		if err != nil {
 			c.fail(err)
 			return
 		}
 	}
+	defer func() { c.producerQuota.Charge(quota.ProducerByteRate, len(c.received)) }()
 	if err := r.serve(c); err != nil {
 		c.fail(err)
 	}
@@ -298,6 +307,7 @@ func (c *call) json(v any) error {
 // raw answers with JSON that is encoded already.
 func (c *call) raw(status int, b []byte) error {
 	c.view()
+	c.consumerQuota.Charge(quota.ConsumerByteRate, len(b))
 	write(c.w, status, "application/json", b)
 	return nil
 }

@@ -53,7 +53,7 @@ func (c *call) fail(err error) {
 			Field  *string `json:"field"`
 		}
 	)
-	if errors.As(err, &text) {
+	if err = c.quotaProblem(err); errors.As(err, &text) {
 		write(c.w, text.status, "text/plain; charset=utf-8", []byte(text.text))
 		return
 	}

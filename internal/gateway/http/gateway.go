@@ -166,6 +166,9 @@ type client struct {
 	firstRequest *time.Timer // closes the connection unless a request stops it
 	probesOnly   bool        // it was accepted beyond the connection limit
 
+	admission sync.Once // see admitAddress
+	refused   error
+
 	mu       sync.Mutex
 	idle     sync.Cond // a change has ended
 	changing bool

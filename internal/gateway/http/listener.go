@@ -67,6 +67,10 @@ func (l *listener) applyLimit(c *client) (evicted *client) {
 func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) bool {
 	c := r.Context().Value(clientKey{}).(*client)
 	c.firstRequest.Stop()
+	if !c.probesOnly && !isProbe(r.URL.Path) && r.URL.Path != "/ping" && c.admitAddress() != nil {
+		(&call{g: g, w: w, r: r, client: c}).fail(c.refused)
+		return false
+	}
 	if !c.probesOnly {
 		return true
 	}

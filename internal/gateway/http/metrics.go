@@ -147,6 +147,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 
 	out.compaction(b)
 	out.transactions(b)
+	out.quotas(b)
 	out.clock(b)
 
 	r := b.Readiness()

@@ -72,6 +72,8 @@ func newAPITable() apiTable {
 		{key: kmsg.AlterPartitionAssignments, min: 0, max: 0, start: onWriter((*conn).alterReassignments)},
 		{key: kmsg.ListPartitionReassignments, min: 0, max: 0, start: onWriter((*conn).listReassignments), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetDelete, min: 0, max: 0, start: onWriter((*conn).offsetDelete)},
+		{key: kmsg.DescribeClientQuotas, min: 0, max: 1, start: onListing(quotasSize, (*conn).describeQuotas)},
+		{key: kmsg.AlterClientQuotas, min: 0, max: 1, start: onWriter((*conn).alterQuotas)},
 		{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, start: onWriter((*conn).describeScram)},
 		{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0, start: onReader((*conn).alterScram)},
 		{key: kmsg.DescribeCluster, min: 0, max: 2, start: onAnyNode(onWriter((*conn).describeCluster))},

@@ -51,6 +51,7 @@ type exchange struct {
 	correlation int32
 	cost        int64 // charged to the requests account
 	finish      finisher
+	throttle    throttle
 }
 
 // conn is one client connection. The reader goroutine starts requests and queues them; the writer goroutine finishes them in the same
@@ -87,6 +88,7 @@ type conn struct {
 	saslStep     saslStep
 	sessionEnd   time.Time // of a login with a bearer token, which must be repeated before then; zero for other logins
 	clientID     []byte    // of the request that is being started
+	throttle     throttle  // of the same request
 	identified   bool      // the broker has been told the client id
 	finishesNow  bool      // its finisher will not wait
 	retained     int64     // what it needs until it is answered; its handler may lower this
@@ -213,6 +215,9 @@ func (c *conn) setReadDeadline(after time.Duration) error {
 // readRequests is the reader goroutine. In the state failed it stops without an error, so that the response that explains the failure is
 // still written.
 func (c *conn) readRequests() error {
+	if err := c.client.AdmitAddress(); err != nil {
+		return err
+	}
 	if err := c.nc.SetWriteDeadline(c.authDeadline); err != nil {
 		return err
 	}
@@ -220,6 +225,9 @@ func (c *conn) readRequests() error {
 		return err
 	}
 	for c.auth != failed {
+		if err := c.client.AdmitUser(); err != nil { // after a SASL login
+			return err
+		}
 		if err := c.readRequest(); err != nil {
 			return err
 		}
@@ -253,6 +261,12 @@ func (c *conn) readRequest() error {
 	if limit := a.sizeLimit(c.g.cfg.MaxRequest); size > limit {
 		return refuse("%s request of %d bytes exceeds the limit of %d", a.key.Name(), size, limit)
 	}
+	if err := c.client.AdmitUser(); err != nil { // after a login without SASL
+		return err
+	}
+	if c.throttle, err = c.awaitQuotas(a, size); err != nil {
+		return err
+	}
 	if !c.requests.awaitTurn(size, c.auth == authenticated, c.closing.Done()) {
 		return net.ErrClosed
 	}
@@ -272,7 +286,7 @@ func (c *conn) readRequest() error {
 	if err != nil {
 		return err
 	}
-	x := exchange{correlation: h.correlation, cost: cost}
+	x := exchange{correlation: h.correlation, cost: cost, throttle: c.throttle}
 	if !c.requests.reserve(cost, c.auth == authenticated, c.closing.Done()) {
 		return net.ErrClosed
 	}
@@ -355,6 +369,7 @@ func (c *conn) respond(x *exchange) error {
 	if x.finish = nil; resp == nil { // the decoded request can be freed
 		return err
 	}
+	x.throttle.report(resp, c.records.size)
 	if err := c.reserveGroupData(resp); err != nil {
 		return err
 	}

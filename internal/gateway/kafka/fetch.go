@@ -104,6 +104,10 @@ func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 		}
 	}
 	c.retained = int64(size)
+	if c.throttle.refused {
+		return c.refuseFetch(req)
+	}
+	req.MaxBytes = int32(c.throttle.buckets.ReplyLimit(int(req.MaxBytes)))
 	return func() (kmsg.Response, error) {
 		access, err := c.client.Access()
 		if err != nil {

@@ -246,6 +246,11 @@ func (c *conn) recovered() (err error) {
 			err = errPanic
 		}
 	}()
+	if h, ok := c.h.(interface{ AdmitAddress() error }); ok {
+		if err := h.AdmitAddress(); err != nil {
+			return err
+		}
+	}
 	if err := c.handshake(); err != nil {
 		return err
 	}

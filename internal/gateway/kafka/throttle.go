@@ -1,0 +1,147 @@
+package kafka
+
+import (
+	"math"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/quota"
+)
+
+const (
+	// fetchPause is how long a Fetch waits for its quota before it is answered without records. Some clients send their heartbeats over the
+	// same connection, so it is well below the shortest session timeout.
+	fetchPause = 2 * time.Second
+	// clientIDAt is the position of the client id's length in a request: after the request's length, key, version and correlation id.
+	clientIDAt = lengthSize + 2 + 2 + 4
+)
+
+// throttle is how the quotas apply to one request. The zero value is that of a request without limits.
+type throttle struct {
+	buckets *quota.Client
+	key     quota.Key     // that it draws on beside RequestPercentage, or that key itself
+	waited  time.Duration // before it was read
+	refused bool          // a Fetch that gets no records
+}
+
+// quotaOf returns the key of an API for [throttle]. It returns false if the API is exempt.
+func quotaOf(a *api) (quota.Key, bool) {
+	switch a.key {
+	case kmsg.Produce:
+		return quota.ProducerByteRate, true
+	case kmsg.Fetch:
+		return quota.ConsumerByteRate, true
+	case kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics:
+		return quota.ControllerMutationRate, true
+	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat:
+		return 0, false
+	}
+	return quota.RequestPercentage, !a.public
+}
+
+// awaitQuotas waits until the next request may be read. Until then it stays in the socket, where it holds no memory.
+func (c *conn) awaitQuotas(a *api, size int64) (t throttle, err error) {
+	key, charged := quotaOf(a)
+	if !charged || !c.g.cfg.Broker.HasQuotas() {
+		return t, nil
+	}
+	clientID, err := c.peekClientID(int(size))
+	if err != nil {
+		return t, err
+	}
+	if t.buckets, t.key = c.client.Quotas(clientID), key; t.buckets == nil {
+		return t, nil
+	}
+	passed := c.awaitQuota(&t, quota.RequestPercentage, 1, idleTimeout)
+	switch {
+	case !passed:
+	case key == quota.ProducerByteRate:
+		passed = c.awaitQuota(&t, key, int(size), idleTimeout)
+	case key == quota.ControllerMutationRate: // the broker charges the partitions
+		passed = c.awaitQuota(&t, key, 0, idleTimeout)
+	case key == quota.ConsumerByteRate:
+		t.refused = !c.awaitQuota(&t, key, 0, fetchPause)
+	}
+	switch {
+	case c.closing.Err() != nil:
+		return t, net.ErrClosed
+	case !passed:
+		return t, refuse("%s request has waited %v for its quota", a.key.Name(), idleTimeout)
+	}
+	return t, nil
+}
+
+func (c *conn) awaitQuota(t *throttle, k quota.Key, n int, within time.Duration) bool {
+	if t.buckets.TryCharge(k, n) {
+		return true
+	}
+	defer func(began time.Time) { t.waited += time.Since(began) }(time.Now())
+	return t.buckets.Await(c.closing, k, n, within, nil)
+}
+
+// peekClientID returns the client id of the next request, cut off where no quota can name it any more. A malformed header has none.
+func (c *conn) peekClientID(size int) ([]byte, error) {
+	const start = clientIDAt + 2
+	if lengthSize+size < start {
+		return nil, nil
+	}
+	head, err := c.in.Peek(start)
+	if err != nil {
+		return nil, err
+	}
+	length := min(max(0, int(int16(be.Uint16(head[clientIDAt:])))), quota.MaxName+1, lengthSize+size-start)
+	if head, err = c.in.Peek(start + length); err != nil {
+		return nil, err
+	}
+	return head[start:], nil
+}
+
+// report charges the records of a Fetch response, and sets a response's throttle time. Newer versions are told how long to pause
+// (KIP-219). Older ones expect to have been delayed already, and are told by how much.
+func (t *throttle) report(resp kmsg.Response, recordBytes int) {
+	if t.buckets == nil {
+		return
+	}
+	if t.key == quota.ConsumerByteRate {
+		t.buckets.Charge(t.key, recordBytes)
+	}
+	throttled, ok := resp.(interface {
+		kmsg.ThrottleResponse
+		kmsg.SetThrottleResponse
+	})
+	if !ok {
+		return
+	}
+	pause := t.waited
+	if _, clientPauses := throttled.Throttle(); clientPauses {
+		pause = 0
+		for _, k := range [...]quota.Key{quota.RequestPercentage, t.key} {
+			debt := t.buckets.Debt(k)
+			t.buckets.RecordThrottle(k, debt)
+			pause = max(pause, debt)
+		}
+	}
+	millis := min(pause.Milliseconds(), math.MaxInt32)
+	if t.refused {
+		millis = max(millis, 1) // clients accept a response without topics only with a throttle time
+	}
+	throttled.SetThrottle(int32(millis))
+}
+
+// refuseFetch answers a Fetch whose quota is in debt as Kafka does: without topics, and without opening a session.
+func (c *conn) refuseFetch(req *kmsg.FetchRequest) finisher {
+	return func() (kmsg.Response, error) {
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		if req.SessionEpoch == epochOpensSession {
+			return resp, nil
+		}
+		var session *fetchSession
+		if session, resp.ErrorCode = c.fetchSession.acquire(req); session != nil {
+			resp.SessionID = session.id
+			c.fetchSession.release()
+		}
+		return resp, nil
+	}
+}

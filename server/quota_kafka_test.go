@@ -1,0 +1,190 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/quota"
+)
+
+func (n *tenants) rawKafka(user string) *rawKafka {
+	return &rawKafka{t: n.t, dial: n.dialer(), seed: hostOf(1) + ":9092", login: "\x00" + user + "\x00" + user, conns: map[string]*kafkaConn{}}
+}
+
+// kafkaServes reports whether a user's new connection gets an answer. It stays open.
+func (n *tenants) kafkaServes(user string) bool {
+	k := n.rawKafka(user)
+	k.login = ""
+	c := k.connect(k.seed)
+	for _, req := range []kmsg.Request{
+		&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"},
+		&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte(n.rawKafka(user).login)}, &kmsg.MetadataRequest{Version: 12},
+	} {
+		_, _ = c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)) // the read reports a closed connection
+		if _, err := c.receive(req); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func TestQuotaThrottlesKafkaRequests(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		k := n.rawKafka("tenant")
+		c, other := k.connect(k.seed), k.connect(k.seed)
+		n.limit(quota.Entity{ClientID: quota.Name("raw")}, quota.ProducerByteRate, 10_000)
+		produce := func(version, acks int16) *kmsg.ProduceRequest {
+			records := oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 50_000))
+			return &kmsg.ProduceRequest{Version: version, Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
+				{Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+			}}
+		}
+		call := func(what string, c *kafkaConn, req kmsg.Request, took, throttle time.Duration) kmsg.Response {
+			t.Helper()
+			began := time.Now()
+			resp := c.call(req)
+			wantTook(t, what, began, took)
+			if millis, _ := resp.(kmsg.ThrottleResponse).Throttle(); (time.Duration(millis)*time.Millisecond - throttle).Abs() > time.Second/10 {
+				t.Errorf("%s: a throttle time of %d ms, want %v", what, millis, throttle)
+			}
+			return resp
+		}
+		call("a batch above the burst", c, produce(11, -1), 0, 3*time.Second)
+		call("another API", c, &kmsg.MetadataRequest{Version: 12}, 0, 0)
+		call("another connection", other, produce(11, -1), 3*time.Second, 5*time.Second)
+		call("a version before KIP-219", c, produce(5, -1), 5*time.Second, 5*time.Second)
+		c.send(produce(11, 0))
+		call("after acks=0", c, produce(11, -1), 10*time.Second, 5*time.Second)
+		began := time.Now()
+		if iggy := n.frames("tenant"); !iggy.do(iggy.sendRequest(1)).ok() {
+			t.Error("Iggy has the empty client id, and should not be throttled")
+		}
+		wantTook(t, "another client id", began, 0)
+
+		n.limit(ofTenant, quota.ConsumerByteRate, 5000)
+		s := &rawSession{kafkaConn: c}
+		fetch := func(positions ...position) *kmsg.FetchRequest {
+			req := s.request(positions...)
+			req.MaxBytes = 1 << 20
+			return req
+		}
+		if resp := s.advance(call("one batch", c, fetch(position{"s.t", 0, 0}), 0, 8*time.Second)); summarize(resp) != "0:0-5*" {
+			t.Errorf("the first fetch: %s", summarize(resp))
+		}
+		id := s.id
+		if resp := s.advance(call("in debt", c, fetch(position{"s.t", 0, 1}), 2*time.Second, 6*time.Second)); len(resp.Topics) > 0 || s.id != id {
+			t.Errorf("in debt: %q in session %d, want nothing in session %d", summarize(resp), s.id, id)
+		}
+		time.Sleep(5 * time.Second)
+		if resp := s.advance(call("after the pause", c, fetch(), time.Second, 10*time.Second)); summarize(resp) != "0:0-5*" {
+			t.Errorf("the session has forgotten the refused request's offset: %q", summarize(resp))
+		}
+
+		n.limit(ofTenant, quota.RequestPercentage, 0.001)
+		call("a request", c, &kmsg.MetadataRequest{Version: 12}, 0, 8*time.Second)
+		call("a heartbeat", c, &kmsg.HeartbeatRequest{Version: 4, Group: "g"}, 0, 0)
+		c.send(&kmsg.MetadataRequest{Version: 12})
+		time.Sleep(time.Second)
+		began = time.Now()
+		f.stop(1)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("a shutdown with a waiting request took %v", took)
+		}
+	})
+}
+
+// quotaEntry parses "type=name,type key=value key": a type alone is the default, and a key alone a removal.
+func quotaEntry(text string) (entry kmsg.AlterClientQuotasRequestEntry) {
+	fields := strings.Split(text, " ")
+	for part := range strings.SplitSeq(fields[0], ",") {
+		entity := kmsg.AlterClientQuotasRequestEntryEntity{Type: part}
+		if entityType, name, named := strings.Cut(part, "="); named {
+			entity.Type, entity.Name = entityType, &name
+		}
+		entry.Entity = append(entry.Entity, entity)
+	}
+	for _, field := range fields[1:] {
+		key, value, set := strings.Cut(field, "=")
+		op := kmsg.AlterClientQuotasRequestEntryOp{Key: key, Remove: !set}
+		_, _ = fmt.Sscan(value, &op.Value) // a removal has none
+		entry.Ops = append(entry.Ops, op)
+	}
+	return entry
+}
+
+func TestQuotaAPIsOfKafka(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		root, tenant := n.rawKafka("iggy"), n.rawKafka("tenant")
+		alter := func(k *rawKafka, validateOnly bool, entries map[string]*kerr.Error) {
+			t.Helper()
+			req := &kmsg.AlterClientQuotasRequest{Version: 1, ValidateOnly: validateOnly}
+			var texts []string
+			for text := range entries {
+				texts, req.Entries = append(texts, text), append(req.Entries, quotaEntry(text))
+			}
+			for i, e := range k.at(k.seed).call(req).(*kmsg.AlterClientQuotasResponse).Entries {
+				k.want(texts[i], e.ErrorCode, entries[texts[i]])
+			}
+		}
+		type component = kmsg.DescribeClientQuotasRequestComponent
+		describe := func(k *rawKafka, want string, strict bool, components ...component) {
+			t.Helper()
+			resp := k.at(k.seed).call(&kmsg.DescribeClientQuotasRequest{Strict: strict, Components: components}).(*kmsg.DescribeClientQuotasResponse)
+			var got []string
+			if resp.ErrorCode != 0 {
+				got = append(got, kerr.TypedErrorForCode(resp.ErrorCode).Message)
+			}
+			for _, e := range resp.Entries {
+				for _, part := range e.Entity {
+					if got = append(got, part.Type); part.Name != nil {
+						got[len(got)-1] += "=" + *part.Name
+					}
+				}
+				for _, v := range e.Values {
+					got = append(got, fmt.Sprint(v.Key, "=", v.Value))
+				}
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("got %q, want %q", strings.Join(got, " "), want)
+			}
+		}
+		alter(tenant, false, map[string]*kerr.Error{
+			"user=tenant producer_byte_rate=1": kerr.ClusterAuthorizationFailed, "user=x nope=1": kerr.ClusterAuthorizationFailed,
+		})
+		describe(tenant, "CLUSTER_AUTHORIZATION_FAILED", false)
+		entries := map[string]*kerr.Error{
+			"user=a producer_byte_rate=100 request_percentage=0.5": nil, "user=a,client-id consumer_byte_rate=7": nil,
+			"ip=10.0.0.1 connection_creation_rate=5": nil, "client-id=unset producer_byte_rate": nil,
+		}
+		for _, invalid := range []string{
+			"user=b nope=1", "user=c producer_byte_rate=0", "user=d producer_byte_rate=-1", "user=e,ip connection_creation_rate=1",
+			"user=f connections_max=1", "user=g producer_byte_rate=1 producer_byte_rate", "user=h,user=i producer_byte_rate=1",
+			"team=j producer_byte_rate=1", "ip=host connection_creation_rate=1", "user=twice producer_byte_rate=1",
+			"user=twice request_percentage=1", "user=k consumer_byte_rate=1 producer_byte_rate=1.5",
+		} {
+			entries[invalid] = kerr.InvalidRequest
+		}
+		alter(root, true, entries)
+		describe(root, "", false)
+		alter(root, false, entries)
+		n.limit(quota.Entity{User: quota.Name("hidden")}, quota.ConnectionsMax, 1)
+		const ofA, ofClients = "user=a producer_byte_rate=100 request_percentage=0.5", "user=a client-id consumer_byte_rate=7"
+		describe(root, ofA+" "+ofClients+" ip=10.0.0.1 connection_creation_rate=5", false)
+		anyUser := component{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}
+		describe(root, ofA, true, component{EntityType: "user", Match: new("a")})
+		describe(root, ofClients, false, component{EntityType: "client-id", MatchType: kmsg.QuotasMatchTypeDefault})
+		describe(root, "INVALID_REQUEST", false, anyUser, anyUser)
+		describe(root, "INVALID_REQUEST", false, component{EntityType: "user"})
+		describe(root, "INVALID_REQUEST", false, anyUser, component{EntityType: "ip", MatchType: kmsg.QuotasMatchTypeAny})
+		describe(root, "UNSUPPORTED_VERSION", false, component{EntityType: "team", MatchType: kmsg.QuotasMatchTypeAny})
+		alter(root, false, map[string]*kerr.Error{"user=a producer_byte_rate request_percentage": nil})
+		describe(root, ofClients, false, anyUser)
+	})
+}

@@ -1,0 +1,595 @@
+package server
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/quota"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// tenantRate is the byte quota of most tests, and tenantMessage their payload: 4 messages a second.
+	tenantRate    = 4 * tenantMessage
+	tenantMessage = 32 << 10
+)
+
+var ofTenant = quota.Entity{User: quota.Name("tenant")}
+
+func withAllProtocols(c *Config) {
+	withKafka(c)
+	c.Kafka.AnonymousUser, c.HTTP.Enabled = "", true
+}
+
+// tenants is a fleet with the topic s/t of three partitions, and the users "tenant" and "neighbour", who may use and manage all topics.
+type tenants struct {
+	*fleet
+
+	root *client.Client
+}
+
+func startTenants(f *fleet, changes ...func(*Config)) *tenants {
+	f.t.Helper()
+	f.start(1, append([]func(*Config){withAllProtocols}, changes...)...)
+	n := addTenants(f)
+	_, err := n.root.EnsureTopic(f.t.Context(), "s", "t", client.TopicConfig{Partitions: 3})
+	n.check(err)
+	return n
+}
+
+func addTenants(f *fleet) *tenants {
+	f.t.Helper()
+	n := &tenants{f, f.connect(1)}
+	for _, name := range []string{"tenant", "neighbour"} {
+		_, err := n.root.CreateUser(f.t.Context(), wire.CreateUser{
+			Username: name, Password: name, Status: wire.UserActive,
+			Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ManageStreams: true, PollMessages: true, SendMessages: true}},
+		})
+		n.check(err)
+	}
+	return n
+}
+
+func (n *tenants) check(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// limit sets a quota, or removes it if the value is 0.
+func (n *tenants) limit(entity quota.Entity, key quota.Key, value float64) {
+	n.t.Helper()
+	conn := n.running[1].broker.ConnectKafka(netip.AddrPort{})
+	defer conn.Close()
+	n.check(conn.LoginAnonymous("iggy"))
+	access, err := conn.Access()
+	n.check(err)
+	n.check(access.AlterQuotas(n.t.Context(), []quota.Change{{Entity: entity, Key: key, Value: value, Remove: value == 0}}, false))
+}
+
+func (n *tenants) iggy(user string, opts ...client.Option) *client.Client {
+	return n.connect(1, append(opts, client.WithCredentials(user, user))...)
+}
+
+func (n *tenants) kafka(user string, opts ...kgo.Opt) *kgo.Client {
+	c := n.kafkaClient(1, append(opts, kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	n.t.Cleanup(c.Close)
+	return c
+}
+
+func (n *tenants) tryFrames(user string) (*frameClient, frameReply) {
+	c, login := n.dialFrames(1), rootLogin011()
+	login.Username, login.Password = user, user
+	c.write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.id}, login))
+	reply := c.read()
+	var session wire.LoginReply
+	if payload, err := wire.SplitResult(reply.body); err == nil && session.Decode(payload) == nil {
+		c.session = session.Session
+	}
+	return c, reply
+}
+
+func (n *tenants) frames(user string) *frameClient {
+	n.t.Helper()
+	c, reply := n.tryFrames(user)
+	if c.session == 0 {
+		n.t.Fatalf("login: %v", reply)
+	}
+	return c
+}
+
+// http returns a function that makes a user's requests over one connection.
+func (n *tenants) http(user string) func(method, path, body string) (*http.Response, string) {
+	c := n.iggy(user)
+	token, err := c.CreateToken(n.t.Context(), wire.NewID().Hex()[:20], time.Hour)
+	n.check(errors.Join(err, c.Close()))
+	transport := &http.Transport{DialContext: func(ctx context.Context, _, to string) (net.Conn, error) { return n.dialer()(ctx, to) }}
+	n.t.Cleanup(transport.CloseIdleConnections)
+	return func(method, path, body string) (*http.Response, string) {
+		req, _ := http.NewRequest(method, "http://"+hostOf(1)+":3000"+path, strings.NewReader(body))
+		req.Header.Set("Authorization", "Bearer "+token)
+		req.Header.Set("Content-Type", "application/json")
+		resp, err := transport.RoundTrip(req)
+		if err != nil {
+			n.t.Error(err)
+			return new(http.Response), ""
+		}
+		defer resp.Body.Close()
+		text, _ := io.ReadAll(resp.Body)
+		return resp, string(text)
+	}
+}
+
+func numbered(i int) []byte {
+	return binary.BigEndian.AppendUint64(make([]byte, 0, tenantMessage), uint64(i))[:tenantMessage]
+}
+
+func numberOf(payload []byte) int { return int(binary.BigEndian.Uint64(payload)) }
+
+// fill sends numbered messages as root, to the partitions in turn.
+func (n *tenants) fill(count int) {
+	for i := range count {
+		_, err := n.root.Send(n.t.Context(), "s", "t", wire.PartitionID(uint32(i%3)), client.Message{Payload: numbered(i)})
+		n.check(err)
+	}
+}
+
+func httpMessage(size int) string {
+	return `{"partitioning":{"kind":"partition_id","value":"AAAAAA=="},"messages":[{"payload":"` + strings.Repeat("AAAA", size/4) + `"}]}`
+}
+
+// A tenantLoad works as fast as it can until ctx ends, and adds the bytes that it has moved.
+type tenantLoad func(ctx context.Context, n *tenants, moved *atomic.Int64)
+
+func produceWithGo(opts ...client.Option) tenantLoad {
+	return func(ctx context.Context, n *tenants, moved *atomic.Int64) {
+		// The buffer takes 10 s of the quota, so sends are refused and repeated.
+		p := n.iggy("tenant", opts...).Producer("s", "t", client.WithBatchMessages(1), client.WithMaxBufferedBytes(10*tenantRate),
+			client.WithDeliveryTimeout(2*time.Minute))
+		for i := 0; ctx.Err() == nil; i++ {
+			_ = p.Enqueue(ctx, client.Message{Key: []byte{byte(i % 3)}, Payload: numbered(i)}, func(_ client.Confirmation, err error) {
+				if moved.Add(tenantMessage); err != nil {
+					n.t.Errorf("message %d: %v", i, err)
+				}
+			})
+		}
+		if err := p.Close(n.t.Context()); err != nil {
+			n.t.Error(err)
+		}
+	}
+}
+
+func produceWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
+	c := n.kafka("tenant", kgo.MaxBufferedRecords(6), kgo.ProducerBatchMaxBytes(tenantMessage+1000))
+	for i := 0; ctx.Err() == nil; i++ {
+		c.Produce(n.t.Context(), &kgo.Record{Topic: "s.t", Value: numbered(i)}, func(_ *kgo.Record, err error) {
+			if moved.Add(tenantMessage); err != nil {
+				n.t.Errorf("record %d: %v", i, err)
+			}
+		})
+	}
+	if err := c.Flush(n.t.Context()); err != nil {
+		n.t.Error(err)
+	}
+}
+
+func transactWithGo(ctx context.Context, n *tenants, moved *atomic.Int64) {
+	c := n.frames("tenant")
+	var reply wire.TransactorReply
+	err := reply.Decode(c.do(&wire.InitTransactor{ID: "id"}).body)
+	for i, producer := 0, reply.Producer; ctx.Err() == nil && err == nil; i++ {
+		send := c.sendRequest(0)
+		send.Batch, _ = wire.BuildBatch(nil, []wire.Message{{Payload: numbered(i)}})
+		var result wire.TransactionResult
+		q := &wire.CommitTransaction{ID: "id", Producer: producer, Sends: []wire.TransactionSend{wire.TransactionSend(*send)}}
+		if err = result.Decode(c.do(q).body); result.Outcome == wire.OutcomeCommitted {
+			moved.Add(tenantMessage)
+		}
+		producer = result.Next
+	}
+	if err != nil {
+		n.t.Error(err)
+	}
+}
+
+// inOrder returns a check that each partition of fill is delivered without gaps and repeats.
+func inOrder(t *testing.T, moved *atomic.Int64) func(payload []byte) {
+	next := [3]int{0, 1, 2}
+	return func(payload []byte) {
+		i := numberOf(payload)
+		if moved.Add(tenantMessage); i != next[i%3] {
+			t.Errorf("got message %d, want %d", i, next[i%3])
+		}
+		next[i%3] = i + 3
+	}
+}
+
+func consumeWithGo(ctx context.Context, n *tenants, moved *atomic.Int64) {
+	received := inOrder(n.t, moved)
+	for m, err := range n.iggy("tenant").Consumer("s", "t", "g", client.InGroup()).Messages(ctx) {
+		if err != nil {
+			n.t.Error(err)
+			return
+		}
+		received(m.Payload)
+	}
+}
+
+func consumeWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
+	var assignments atomic.Int32
+	c := n.kafka("tenant", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("s.t"), kgo.SessionTimeout(6*time.Second),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assignments.Add(1) }))
+	for received := inOrder(n.t, moved); ctx.Err() == nil; {
+		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { received(r.Value) })
+	}
+	if assignments.Load() != 1 {
+		n.t.Errorf("%d assignments, want 1", assignments.Load())
+	}
+}
+
+// fetchWith012 repeats a deferred poll of partition 0.
+func fetchWith012(ctx context.Context, n *tenants, moved *atomic.Int64) {
+	c := n.dialFrames(1)
+	c.writeBody(wire.OpRegister, 0, []byte("\x02\x30\x00\x00\x03raw\x011"+strings.Repeat("7", 32)+"\x06tenant\x06tenant\x00\x00\x00\x00"))
+	c.readLogin()
+	c.incarnation = n.running[1].Catalog().KafkaTopic("s.t").Partitions[0].Created
+	for ctx.Err() == nil {
+		c.writeBody(wire.OpNonReplicated, 106, packFields(fetchAddress, true, uint32(0), "\x01", uint64(0), uint32(100), false,
+			uint64(1e6), uint32(1), uint32(16<<20), uint64(10e6)))
+		reply := c.await()
+		if moved.Add(int64(len(reply.body))); len(reply.body) < tenantMessage {
+			n.t.Errorf("%v with %d bytes", reply, len(reply.body))
+			return
+		}
+	}
+}
+
+func overHTTP(method, query, body string) tenantLoad {
+	return func(ctx context.Context, n *tenants, moved *atomic.Int64) {
+		for do := n.http("tenant"); ctx.Err() == nil; {
+			resp, text := do(method, "/streams/s/topics/t/messages"+query, body)
+			if moved.Add(int64(max(len(body), len(text)))); resp.StatusCode/100 != 2 {
+				n.t.Errorf("status %d: %s", resp.StatusCode, text)
+				return
+			}
+		}
+	}
+}
+
+// measure runs loads together for a minute, and returns the rate of each relative to tenantRate.
+func (n *tenants) measure(loads ...tenantLoad) (shares []float64, sum float64) {
+	ctx, cancel := context.WithCancel(n.t.Context())
+	var running sync.WaitGroup
+	moved := make([]atomic.Int64, len(loads))
+	for i, load := range loads {
+		running.Go(func() { load(ctx, n, &moved[i]) })
+	}
+	time.Sleep(time.Minute)
+	for i := range moved {
+		shares = append(shares, float64(moved[i].Load())/60/tenantRate)
+		sum += shares[i]
+	}
+	cancel()
+	running.Wait()
+	return shares, sum
+}
+
+// wantAscending checks that the numbers of the messages in each partition rise, and that together they have no gap.
+func (n *tenants) wantAscending() {
+	seen, highest := 0, -1
+	for partition := range uint32(3) {
+		polled, err := n.root.Poll(n.t.Context(), client.PollRequest{
+			Stream: "s", Topic: "t", Partition: partition, Strategy: wire.FromOffset(0), Count: 1000,
+		})
+		n.check(err)
+		last := -1
+		for m := range polled.Messages() {
+			if numberOf(m.Payload) <= last {
+				n.t.Errorf("partition %d: message %d follows %d", partition, numberOf(m.Payload), last)
+			}
+			last, seen = numberOf(m.Payload), seen+1
+		}
+		polled.Release()
+		highest = max(highest, last)
+	}
+	if seen == 0 || seen != highest+1 {
+		n.t.Errorf("%d messages up to number %d", seen, highest)
+	}
+}
+
+func TestQuotaHoldsEachProtocolToItsRate(t *testing.T) {
+	for name, test := range map[string]struct {
+		key      quota.Key
+		load     tenantLoad
+		numbered bool
+	}{
+		"Go producer":    {quota.ProducerByteRate, produceWithGo(), true},
+		"Kafka producer": {quota.ProducerByteRate, produceWithFranz, true},
+		"transactions":   {quota.ProducerByteRate, transactWithGo, true},
+		"HTTP producer":  {quota.ProducerByteRate, overHTTP("POST", "", httpMessage(tenantMessage)), false},
+		"Go consumer":    {quota.ConsumerByteRate, consumeWithGo, false},
+		"Kafka consumer": {quota.ConsumerByteRate, consumeWithFranz, false},
+		"deferred polls": {quota.ConsumerByteRate, fetchWith012, false},
+		"HTTP consumer":  {quota.ConsumerByteRate, overHTTP("GET", "?count=100", ""), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				n := startTenants(f)
+				if test.key == quota.ConsumerByteRate {
+					n.fill(300)
+				}
+				n.limit(ofTenant, test.key, tenantRate)
+				if _, rate := n.measure(test.load); math.Abs(rate-1) > 0.05 {
+					t.Errorf("%.3f of the quota", rate)
+				}
+				if got := n.running[1].broker.Throttled(test.key); got < 45*time.Second {
+					t.Errorf("the metric has %v of throttling", got)
+				}
+				if test.numbered {
+					n.wantAscending()
+				}
+			})
+		})
+	}
+}
+
+func TestQuotaIsSharedByAllProtocolsAndSparesOthers(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ProducerByteRate, tenantRate)
+		sendQuickly := func(c *client.Client, size int) tenantLoad {
+			return func(ctx context.Context, _ *tenants, _ *atomic.Int64) {
+				for ; ctx.Err() == nil; time.Sleep(5 * time.Second) {
+					began := time.Now()
+					_, err := c.Send(t.Context(), "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
+					if took := time.Since(began); err != nil || took > 50*time.Millisecond {
+						t.Errorf("another user's send took %v: %v", took, err)
+					}
+				}
+			}
+		}
+		shares, sum := n.measure(produceWithGo(), produceWithFranz, overHTTP("POST", "", httpMessage(tenantMessage)),
+			sendQuickly(n.iggy("neighbour"), tenantMessage), sendQuickly(n.root, 8*tenantRate))
+		if math.Abs(sum-1) > 0.05 || min(shares[0], shares[1], shares[2]) < 0.1 {
+			t.Errorf("Iggy, Kafka and HTTP got %.3f of the quota", shares[:3])
+		}
+	})
+}
+
+func TestQuotaChargesAForwardedSendOnce(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startWithTopic(client.TopicConfig{Partitions: 3})
+		n := addTenants(f)
+		n.limit(ofTenant, quota.ProducerByteRate, tenantRate)
+		if _, rate := n.measure(produceWithGo(client.WithRouting(false))); math.Abs(rate-1) > 0.05 {
+			t.Errorf("%.3f of the quota", rate)
+		}
+		n.wantAscending()
+		throttling := 0
+		for _, s := range n.running {
+			if s.broker.Throttled(quota.ProducerByteRate) > 0 {
+				throttling++
+			}
+		}
+		if throttling != 1 {
+			t.Errorf("%d nodes have throttled, want only that of the session", throttling)
+		}
+	})
+}
+
+func wantTook(t *testing.T, what string, began time.Time, want time.Duration) {
+	t.Helper()
+	if took := time.Since(began); (took - want).Abs() > 200*time.Millisecond {
+		t.Errorf("%s took %v, want %v", what, took, want)
+	}
+}
+
+func TestQuotaInDebtRefusesAfterFiveSeconds(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		n.fill(3)
+		c, do := n.frames("tenant"), n.http("tenant")
+		for _, key := range []quota.Key{quota.ProducerByteRate, quota.ConsumerByteRate} {
+			n.limit(ofTenant, key, 1)
+		}
+		for what, q := range map[string]wire.Request{"send": c.sendRequest(0), "poll": framePoll(1, false)} {
+			if reply := c.do(q); !reply.ok() {
+				t.Fatalf("the first %s: %v", what, reply)
+			}
+			began := time.Now()
+			c.start(q)
+			c.do(&wire.Ping{})
+			wantTook(t, "a ping behind a "+what, began, 0)
+			if reply := c.read(); reply.status != wire.ErrTransientNotAccepted || time.Since(began) < 4*time.Second {
+				t.Errorf("a %s in debt: %v after %v", what, reply, time.Since(began))
+			}
+		}
+		for method, body := range map[string]string{"POST": httpMessage(1 << 20), "GET": ""} {
+			began := time.Now()
+			resp, text := do(method, "/streams/s/topics/t/messages", body)
+			if resp.StatusCode != http.StatusTooManyRequests || len(resp.Header.Get("Retry-After")) < 3 || !strings.Contains(text, "_byte_rate") {
+				t.Errorf("%s: status %d, retry after %q: %s", method, resp.StatusCode, resp.Header.Get("Retry-After"), text)
+			}
+			wantTook(t, method, began, 5*time.Second)
+		}
+		if _, text := n.http("iggy")("GET", "/metrics", ""); !strings.Contains(text, `throttled_seconds_total{quota="producer_byte_rate"} 1`) {
+			t.Errorf("the metrics lack 10 s of throttling:\n%s", text)
+		}
+		for key, q := range map[quota.Key]wire.Request{quota.ProducerByteRate: c.sendRequest(0), quota.ConsumerByteRate: framePoll(1, false)} {
+			c.start(q)
+			time.Sleep(time.Second)
+			began := time.Now()
+			if n.limit(ofTenant, key, 1e9); !c.await().ok() {
+				t.Errorf("a higher %v has not released the request", key)
+			}
+			wantTook(t, "the release", began, 0)
+		}
+	})
+}
+
+func TestQuotaLeavesRequestMemoryToOthers(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		account := &n.running[1].memory[memory.Requests]
+		account.Size = 4 << 20
+		n.limit(ofTenant, quota.ProducerByteRate, 1)
+		for range 8 {
+			c := n.frames("tenant")
+			send := c.sendRequest(0)
+			send.Batch, _ = wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 200<<10)}})
+			c.start(send)
+			c.start(send)
+			time.Sleep(50 * time.Millisecond)
+		}
+		if used := account.Used(); used == 0 || used > account.Size/8+10<<10 {
+			t.Errorf("throttled sends hold %d of %d bytes", used, account.Size)
+		}
+		if time.Sleep(6 * time.Second); account.Used() != 0 {
+			t.Errorf("%d bytes are still held", account.Used())
+		}
+	})
+}
+
+func TestQuotaOnRequestsAndPartitions(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		c, do, kafka := n.frames("tenant"), n.http("tenant"), n.rawKafka("tenant")
+		n.limit(ofTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
+		for range 11 {
+			c.do(&wire.GetMe{})
+		}
+		for what, request := range map[string]func(){
+			"read": func() { c.do(&wire.GetMe{}) }, "send": func() { c.do(c.sendRequest(0)) }, "poll": func() { c.do(framePoll(0, false)) },
+			"HTTP": func() { do("GET", "/streams", "") }, "Kafka": func() { kafka.metadata("s.t") },
+		} {
+			began := time.Now()
+			for range 10 {
+				request()
+				c.do(&wire.Ping{})
+				do("GET", "/healthz", "")
+			}
+			wantTook(t, "10 requests: "+what, began, 2*time.Second)
+		}
+		n.limit(ofTenant, quota.RequestPercentage, 0)
+
+		n.limit(ofTenant, quota.ControllerMutationRate, 1) // a burst of 10
+		iggy := n.iggy("tenant")
+		_, err := iggy.CreateTopic(t.Context(), "s", "large", client.TopicConfig{Partitions: 12})
+		n.check(err)
+		for _, step := range []struct {
+			what string
+			wait time.Duration // for the partitions of the step before
+			run  func()
+		}{
+			{"an unrelated change", 0, func() { _, err = iggy.CreateStream(t.Context(), "other") }},
+			{"Iggy", 2 * time.Second, func() { err = iggy.CreatePartitions(t.Context(), "s", "large", 1) }},
+			{"Kafka", time.Second, func() { kafka.createTopic("k") }},
+			{"HTTP", 3 * time.Second, func() { do("DELETE", "/streams/s/topics/large", "") }},
+		} {
+			began := time.Now()
+			step.run()
+			n.check(err)
+			wantTook(t, step.what, began, step.wait)
+		}
+		if resp, text := do("POST", "/kafka/topics", `{"name":"more"}`); resp.StatusCode != http.StatusTooManyRequests {
+			t.Errorf("after 13 deleted partitions: status %d: %s", resp.StatusCode, text)
+		}
+	})
+}
+
+// addressedListener gives the connections of the simulated network IP addresses.
+type addressedListener struct{ net.Listener }
+
+type addressedConn struct{ net.Conn }
+
+func (l addressedListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	return addressedConn{nc}, err
+}
+
+func (c addressedConn) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.Conn.RemoteAddr().String()))
+}
+
+func TestQuotaOnConnections(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.option = func(int) Option {
+			return func(o *options) { o.clients, o.kafka = addressedListener{o.clients}, addressedListener{o.kafka} }
+		}
+		n := startTenants(f)
+		do, first := n.http("tenant"), n.frames("tenant")
+		time.Sleep(time.Second) // the connections that created the token have closed
+		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 1)
+		if c, _ := n.tryFrames("tenant"); c.session != 0 || !c.read().closed {
+			t.Error("a second Iggy connection was not closed")
+		}
+		if n.kafkaServes("tenant") || !n.kafkaServes("neighbour") || !n.kafkaServes("iggy") || !n.kafkaServes("iggy") {
+			t.Error("only the tenant's Kafka connection should be closed")
+		}
+		if resp, text := do("GET", "/streams", ""); resp.StatusCode != http.StatusTooManyRequests || !resp.Close {
+			t.Errorf("HTTP: status %d: %s", resp.StatusCode, text)
+		}
+		_ = first.nc.Close()
+		if time.Sleep(time.Second); !n.kafkaServes("tenant") {
+			t.Error("a closed connection still counts")
+		}
+		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 0)
+
+		n.limit(quota.Entity{IP: quota.Name("127.0.1.1")}, quota.ConnectionsMax, 1) // which root's client holds
+		n.frames("tenant")                                                          // from 127.0.1.2
+		probe, _ := do("GET", "/healthz", "")
+		if resp, _ := do("GET", "/streams", ""); n.kafkaServes("iggy") || probe.StatusCode != 200 || resp.StatusCode != 429 {
+			t.Errorf("beyond the address's limit: status %d for a probe and %d for a request", probe.StatusCode, resp.StatusCode)
+		}
+
+		n.limit(quota.Entity{IP: quota.Part{Kind: quota.Default}}, quota.ConnectionCreationRate, 2) // a burst of 20
+		var conns []*frameClient
+		for range 30 {
+			conns = append(conns, n.dialFrames(1))
+		}
+		served := 0
+		for _, c := range conns {
+			c.start(&wire.Ping{})
+			if _, err := io.ReadFull(c.nc, make([]byte, wire.HeaderSize)); err == nil {
+				served++
+			}
+		}
+		if served != 23 {
+			t.Errorf("%d connections were served, want the burst, one more, and two after a delay", served)
+		}
+	})
+}
+
+func TestQuotasSurviveARestart(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		n.limit(quota.Entity{User: quota.Name("a\nb"), ClientID: quota.Part{Kind: quota.Default}}, quota.RequestPercentage, 0.5)
+		n.limit(quota.Entity{IP: quota.Name("0::1")}, quota.ConnectionsMax, 3)
+		f.stop(1)
+		f.start(1)
+		want := `[user="a\nb", client-id=<default>: request_percentage=0.5 ip="::1": connections_max=3]`
+		if got := fmt.Sprint(f.running[1].Catalog().Quotas().Changes()); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
