@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -25,9 +26,9 @@ func transactionAdminCommand(c *Conn, bound *binding, q wire.Request) (wire.Repl
 	if u == nil {
 		return nil, wire.ErrUnauthorized
 	}
-	user := coordinator.User{ID: bound.user, CreatedAt: u.CreatedAt}
+	user := c.coordinatorClient(bound.user, u.CreatedAt)
 	if q, ok := q.(*wire.GetBlockedPartitions); ok {
-		return b.blockedPartitions(c.ctx, user, q)
+		return c.blockedPartitions(c.ctx, user, q)
 	}
 	if !cat.Supports(metadata.Transactions) {
 		return nil, wire.ErrFeatureUnavailable
@@ -38,12 +39,13 @@ func transactionAdminCommand(c *Conn, bound *binding, q wire.Request) (wire.Repl
 		defer cancel()
 		return b.cfg.Router.ListTransactions(ctx, user, q)
 	case *wire.DescribeTransaction:
-		return b.describeTransaction(c.ctx, user, q.ID)
+		return c.onTransaction(user.ID, acl.Describe, q.ID, func() (wire.Reply, error) { return b.describeTransaction(c.ctx, user, q.ID) })
 	}
-	return b.abortTransaction(c.ctx, user, q.(*wire.AbortTransaction))
+	abort := q.(*wire.AbortTransaction)
+	return c.onTransaction(user.ID, acl.Write, abort.ID, func() (wire.Reply, error) { return b.abortTransaction(c.ctx, user, abort) })
 }
 
-func (b *Broker) describeTransaction(ctx context.Context, user coordinator.User, id string) (wire.Reply, error) {
+func (b *Broker) describeTransaction(ctx context.Context, user store.Client, id string) (wire.Reply, error) {
 	asking, cancel := context.WithTimeout(ctx, inspectWait)
 	defer cancel()
 	details, participants, err := b.cfg.Router.DescribeTransaction(asking, user, id)
@@ -54,8 +56,11 @@ func (b *Broker) describeTransaction(ctx context.Context, user coordinator.User,
 	var keys []store.Key
 	for _, p := range participants {
 		key := route.KeyOfParticipant(p)
-		allows := func(rule metadata.Rule) bool { return cat.Allows(user.ID, rule, p.Stream, p.Topic) }
-		if _, _, exists := key.Find(cat); exists && !p.IsCoordinator() && (allows(metadata.RuleReadTopic) || allows(metadata.RulePollRouting)) {
+		t, _, exists := key.Find(cat)
+		allows := func(action metadata.Action) bool {
+			return cat.Authorize(user.Subject(), action, metadata.TopicResource(t)).Allowed()
+		}
+		if exists && !p.IsCoordinator() && (allows(metadata.ActionDescribeTopic) || allows(metadata.ActionRoute)) {
 			keys = append(keys, key)
 		}
 	}
@@ -86,7 +91,7 @@ func transactionPartition(cat *metadata.Catalog, key store.Key, blockage *store.
 	return p
 }
 
-func (b *Broker) abortTransaction(ctx context.Context, user coordinator.User, q *wire.AbortTransaction) (wire.Reply, error) {
+func (b *Broker) abortTransaction(ctx context.Context, user store.Client, q *wire.AbortTransaction) (wire.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	t, _, err := b.cfg.Router.DescribeTransaction(ctx, user, q.ID)
@@ -115,9 +120,10 @@ func (b *Broker) abortTransaction(ctx context.Context, user coordinator.User, q 
 }
 
 // blockedPartitions asks the partitions, not the coordinators, so it also finds the transactions of other users and forgotten ones.
-func (b *Broker) blockedPartitions(ctx context.Context, user coordinator.User, q *wire.GetBlockedPartitions) (wire.Reply, error) {
-	cat, reply := b.cfg.Metadata.Catalog(), new(wire.BlockedPartitions)
-	keys, err := readablePartitions(cat, user.ID, q)
+func (c *Conn) blockedPartitions(ctx context.Context, user store.Client, q *wire.GetBlockedPartitions) (wire.Reply, error) {
+	b, a, reply := c.b, c.caller(user.ID), new(wire.BlockedPartitions)
+	cat := a.cat
+	keys, err := a.readablePartitions(q)
 	if err != nil || !cat.Supports(metadata.Transactions) || cat.Coordinators() == nil {
 		return reply, err
 	}
@@ -151,7 +157,8 @@ func (b *Broker) blockedPartitions(ctx context.Context, user coordinator.User, q
 }
 
 // readablePartitions returns the partitions that a request selects and that the user may read.
-func readablePartitions(cat *metadata.Catalog, user uint32, q *wire.GetBlockedPartitions) (keys []store.Key, _ error) {
+func (a caller) readablePartitions(q *wire.GetBlockedPartitions) (keys []store.Key, _ error) {
+	cat := a.cat
 	add := func(t *metadata.Topic) {
 		for _, mp := range t.Partitions {
 			keys = append(keys, store.KeyOf(t, mp))
@@ -161,7 +168,7 @@ func readablePartitions(cat *metadata.Catalog, user uint32, q *wire.GetBlockedPa
 	switch {
 	case q.Stream == nil:
 	case q.Topic != nil:
-		t, err := authorizeTopic(cat, user, metadata.RuleReadTopic, *q.Stream, *q.Topic)
+		t, err := a.topic(metadata.ActionDescribeTopic, *q.Stream, *q.Topic)
 		if err == nil {
 			add(t)
 		}
@@ -173,7 +180,7 @@ func readablePartitions(cat *metadata.Catalog, user uint32, q *wire.GetBlockedPa
 	}
 	for s := range streams {
 		for t := range s.Topics() {
-			if cat.Allows(user, metadata.RuleReadTopic, t.Stream, t.ID) {
+			if a.mayTopic(metadata.ActionDescribeTopic, t) {
 				add(t)
 			}
 		}

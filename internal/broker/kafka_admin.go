@@ -35,19 +35,6 @@ func (a *KafkaAccess) configureTopic(ctx context.Context, t *metadata.Topic, cha
 		&wire.UpdateTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), Name: t.Name, Options: change.Set})
 }
 
-// Authorize checks a global permission, with the errors of [KafkaAccess.Topic].
-func (a *KafkaAccess) Authorize(rule metadata.Rule) error {
-	switch {
-	case a.Catalog.Allows(a.user, rule, 0, 0):
-		return nil
-	case !a.SyncCatalog():
-		return wire.ErrTransientNotAccepted
-	case !a.Catalog.Allows(a.user, rule, 0, 0):
-		return wire.ErrUnauthorized
-	}
-	return nil
-}
-
 func (a *KafkaAccess) actor() metadata.Actor {
 	return metadata.Actor{User: a.user, CreatedAt: a.login.Created}
 }

@@ -1,11 +1,11 @@
 package broker
 
 import (
-	"iter"
 	"net/netip"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -52,7 +52,8 @@ type KafkaAccess struct {
 	login   Identity
 	user    uint32 // NoUser once the login has ended
 	synced  bool
-	current bool // the sync has succeeded
+	current bool                        // the sync has succeeded
+	denied  map[coordinator.Denial]bool // the denials that the request has recorded
 }
 
 // Access starts a request. It fails with [wire.ErrUnauthenticated] if the user or the access token of the login no longer exists.
@@ -74,34 +75,6 @@ func (a *KafkaAccess) Refresh() {
 	if user := a.login.user(a.Catalog); user != nil && user.Active && !a.login.revoked(a.Catalog) {
 		a.user = user.ID
 	}
-}
-
-// Topics yields the topics on which the user has a permission.
-func (a *KafkaAccess) Topics(rule metadata.Rule) iter.Seq[*metadata.Topic] {
-	return func(yield func(*metadata.Topic) bool) {
-		for t := range a.Catalog.Topics() {
-			if a.Catalog.Allows(a.user, rule, t.Stream, t.ID) && !yield(t) {
-				return
-			}
-		}
-	}
-}
-
-// Topic finds a topic by its Kafka name and checks a permission. Clients take a denial as final, so the node first catches up with the
-// metadata leader, once per request; if it cannot, the error is [wire.ErrTransientNotAccepted].
-func (a *KafkaAccess) Topic(name string, rule metadata.Rule) (*metadata.Topic, error) {
-	switch t := a.Catalog.KafkaTopic(name); {
-	case t == nil:
-		return nil, errNoTopic
-	case a.Catalog.Allows(a.user, rule, t.Stream, t.ID):
-		return t, nil
-	case a.current:
-		return nil, wire.ErrUnauthorized
-	case a.synced:
-		return nil, wire.ErrTransientNotAccepted
-	}
-	a.SyncCatalog()
-	return a.Topic(name, rule)
 }
 
 // User returns the id of the user who has logged in, or [metadata.NoUser].

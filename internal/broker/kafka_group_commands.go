@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -10,9 +11,9 @@ import (
 
 // kafkaGroupCommand answers 9030 to 9032 through the group's coordinator.
 func kafkaGroupCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
-	b, cat := c.b, c.b.cfg.Metadata.Catalog()
+	cat := c.b.cfg.Metadata.Catalog()
 	ref, _ := store.KafkaGroupOf(q)
-	t, err := authorizeTopic(cat, bound.user, metadata.RulePoll, ref.Stream, ref.Topic)
+	t, err := caller{c, cat, bound.user}.topic(store.KafkaGroupAction(q), ref.Stream, ref.Topic)
 	switch {
 	case err != nil:
 		return nil, err
@@ -21,13 +22,20 @@ func kafkaGroupCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 	case cat.Coordinators() == nil && q.Code() != wire.CodeSetKafkaOffsets:
 		return nil, wire.ErrConsumerGroupNameNotFound
 	}
+	return c.onCoordinator(bound.user, groupOperation(q), groupResource(ref.Name), func() (wire.Reply, error) {
+		return c.runKafkaGroupCommand(bound, q, ref, t)
+	})
+}
+
+func (c *Conn) runKafkaGroupCommand(bound *binding, q wire.Request, ref wire.KafkaGroupRef, t *metadata.Topic) (wire.Reply, error) {
+	b := c.b
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
 	if _, err := b.FindCoordinator(ctx, ref.Name); err != nil {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	mp := b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(ref.Name)]
-	payload, code := b.cfg.Router.Coordinator(mp).RunGroupCommand(ctx, bound.user, q)
+	payload, code := b.cfg.Router.Coordinator(mp).RunGroupCommand(ctx, c.subject(bound.user), q)
 	switch {
 	case code != 0:
 		return nil, code
@@ -37,6 +45,17 @@ func kafkaGroupCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 	}
 	group := new(wire.KafkaGroup)
 	return group, group.Decode(payload)
+}
+
+// groupOperation returns what a command does to its Kafka group.
+func groupOperation(q wire.Request) acl.Operation {
+	switch q.(type) {
+	case *wire.SetKafkaOffsets, *wire.SeekKafkaGroup:
+		return acl.Read
+	case *wire.DeleteKafkaGroup, *wire.RemoveKafkaGroup:
+		return acl.Delete
+	}
+	return acl.Describe
 }
 
 // TopicsWithKafkaGroups returns the topics in which Kafka groups have offsets, as pairs of stream id and topic id.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -44,9 +45,13 @@ func (b *Broker) ensureCoordinators(ctx context.Context) ([]metadata.Partition, 
 	return nil, coordinator.ErrUnavailable
 }
 
-func (a *KafkaAccess) caller() coordinator.Caller {
-	return store.GroupCaller(a.Catalog, coordinator.User{ID: a.user, CreatedAt: a.login.Created})
+func (c *Conn) coordinatorClient(user uint32, createdAt uint64) store.Client {
+	return store.NewClient(coordinator.User{ID: user, CreatedAt: createdAt}, c.peer.Address.Addr())
 }
+
+func (a *KafkaAccess) client() store.Client { return a.c.coordinatorClient(a.user, a.login.Created) }
+
+func (a *KafkaAccess) caller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.client()) }
 
 // SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.
 func (a *KafkaAccess) SyncCatalog() bool {
@@ -81,14 +86,22 @@ func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, c
 	if !a.SyncCatalog() {
 		return none, coordinator.ErrUnavailable
 	}
-	return store.CallLeader(ctx, c, asUser)
+	result, err = store.CallLeader(ctx, c, asUser)
+	if denial, ok := errors.AsType[*coordinator.Denial](err); ok {
+		a.c.observeRefusal(a.user, err, denial.Operation, denial.Resource)
+	}
+	return result, err
 }
 
 // Groups lists the user's consumer groups that this node coordinates. It fails while a coordinator has no leader: the lists of all
 // nodes together would be incomplete.
 func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
+	who := a.caller()
+	if a.ClusterACLAllows(acl.Describe) {
+		who = coordinator.Caller{Manager: true}
+	}
 	err = a.forLedCoordinators(ctx, func(c *store.Coordinator) error {
-		return c.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(a.caller())...) })
+		return c.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(who)...) })
 	})
 	if err != nil {
 		return nil, err

@@ -93,11 +93,16 @@ type KafkaPartition struct {
 }
 
 // Partition finds a partition of a topic as [KafkaAccess.Topic] does.
-func (a *KafkaAccess) Partition(topic string, id int32, rule metadata.Rule) (KafkaPartition, error) {
-	t, err := a.Topic(topic, rule)
+func (a *KafkaAccess) Partition(topic string, id int32, action metadata.Action) (KafkaPartition, error) {
+	t, err := a.Topic(topic, action)
 	if err != nil {
 		return KafkaPartition{}, err
 	}
+	return a.PartitionOf(t, id)
+}
+
+// PartitionOf finds a partition of a topic that the request has authorized.
+func (a *KafkaAccess) PartitionOf(t *metadata.Topic, id int32) (KafkaPartition, error) {
 	part := a.c.b.findPartition(t, uint32(id))
 	if part == nil {
 		return KafkaPartition{}, errNoPartition

@@ -33,11 +33,11 @@ type seekStep struct {
 }
 
 // seekKafkaGroup determines the offsets of all partitions, and then commits them in one record.
-func (b *Broker) seekKafkaGroup(ctx context.Context, user uint32, q *wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
+func (b *Broker) seekKafkaGroup(ctx context.Context, who metadata.Subject, q *wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
 	if err := checkSeek(q); err != nil {
 		return nil, err
 	}
-	group, err := b.kafkaGroup(ctx, user, q.Name)
+	group, err := b.kafkaGroup(ctx, who, q.Name)
 	if err != nil && !errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
 		return nil, err
 	}
@@ -49,13 +49,13 @@ func (b *Broker) seekKafkaGroup(ctx context.Context, user uint32, q *wire.SeekKa
 	case wire.SeekShift:
 		bases = committedPositions(&group)
 	case wire.SeekGroup:
-		source, err := b.kafkaGroup(ctx, user, q.Source)
+		source, err := b.kafkaGroup(ctx, who, q.Source)
 		if err != nil {
 			return nil, store.ExplainGroupError(err, q.Source)
 		}
 		bases = committedPositions(&source)
 	}
-	steps, err := planSeek(b.cfg.Metadata.Catalog(), user, q, &group, bases)
+	steps, err := planSeek(b.cfg.Metadata.Catalog(), who, q, &group, bases)
 	if err == nil {
 		err = b.resolveSeek(ctx, q, steps)
 	}
@@ -75,7 +75,7 @@ func (b *Broker) seekKafkaGroup(ctx context.Context, user uint32, q *wire.SeekKa
 		return nil, wire.ErrTransientNotAccepted
 	}
 	var result wire.KafkaGroupChange
-	err = b.askCoordinator(ctx, user, q.Name, commit, &result)
+	err = b.askCoordinator(ctx, who, q.Name, commit, &result)
 	if q.To == wire.SeekShift && errors.Is(err, wire.ErrTransientNotAccepted) {
 		// A coordinator gives this status for a record that may yet commit. Every other seek can be repeated.
 		return nil, wire.ErrTransientNotCommitted
@@ -141,7 +141,7 @@ func partitionsOf(positions []wire.KafkaPosition) (topics []wire.KafkaPartitions
 // planSeek selects and authorizes the partitions of a seek, sorted by topic and partition. A group that does not exist has no name. bases
 // are the offsets that the seek copies or shifts.
 func planSeek(
-	cat *metadata.Catalog, user uint32, q *wire.SeekKafkaGroup, group *wire.KafkaGroupDetails, bases []wire.KafkaPosition,
+	cat *metadata.Catalog, who metadata.Subject, q *wire.SeekKafkaGroup, group *wire.KafkaGroupDetails, bases []wire.KafkaPosition,
 ) (steps []seekStep, _ error) {
 	previous, _ := indexPositions(committedPositions(group))
 	base, err := indexPositions(bases)
@@ -157,7 +157,7 @@ func planSeek(
 		}
 	}
 	for _, named := range topics {
-		t, partitions, err := store.SelectPartitions(cat, user, named)
+		t, partitions, err := store.SelectPartitions(cat, who, named)
 		if err != nil {
 			return nil, err
 		}

@@ -36,12 +36,12 @@ func getKafkaTopics(c *Conn, bound *binding, q *wire.GetKafkaTopics) (wire.Reply
 	var t *metadata.Topic
 	switch q.Select {
 	case wire.SelectByKafkaName:
-		t, err = a.CurrentTopic(q.Name, metadata.RulePollRouting)
+		t, err = a.CurrentTopic(q.Name, metadata.ActionRoute)
 	case wire.SelectByStream:
-		t, err = authorizeTopic(a.Catalog, bound.user, metadata.RulePollRouting, q.Stream, q.Topic)
+		t, err = caller{c, a.Catalog, bound.user}.topic(metadata.ActionRoute, q.Stream, q.Topic)
 	default:
 		all := new(wire.KafkaTopics)
-		for t := range a.Topics(metadata.RulePollRouting) {
+		for t := range a.Topics(metadata.ActionRoute) {
 			all.Topics = append(all.Topics, a.summarize(t))
 		}
 		slices.SortFunc(all.Topics, func(a, b wire.KafkaTopic) int { return cmp.Compare(a.Name, b.Name) })
@@ -71,7 +71,7 @@ func (a *KafkaAccess) summarize(t *metadata.Topic) wire.KafkaTopic {
 func (a *KafkaAccess) describe(t *metadata.Topic, configs bool) wire.KafkaTopic {
 	out := a.summarize(t)
 	out.ID = kafkaUUID(a.Catalog.KafkaTopicID(t))
-	if configs {
+	if configs && a.May(metadata.ActionDescribeConfigs, metadata.TopicResource(t)) {
 		for _, e := range a.c.b.TopicConfigs(t) {
 			out.Configs = append(out.Configs, wire.KafkaConfig{
 				Name: e.Name, Value: e.Value, Default: e.Default, Explicit: e.Explicit, Effective: e.Effective,
@@ -93,11 +93,11 @@ func (a *KafkaAccess) describePartitions(t *metadata.Topic) (all []wire.KafkaPar
 		b.partition(t, mp).PrioritizeStart()
 	}
 	_ = b.cfg.Router.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition without statistics is reported as such
-	mayPoll := a.Catalog.Allows(a.user, metadata.RulePoll, t.Stream, t.ID)
+	showOffsets := a.May(metadata.ActionReadOffsets, metadata.TopicResource(t))
 	for _, mp := range t.Partitions {
 		part := b.partition(t, mp)
 		p := replicaState(mp, kafkaLeader(part).Replica, b.ReplicaAlive)
-		if st, err := part.Stats(); err == nil && mayPoll && p.Leader != wire.NoNode {
+		if st, err := part.Stats(); err == nil && showOffsets && p.Leader != wire.NoNode {
 			p.Known, p.Start, p.End, p.Bytes = true, st.FirstOffset, st.NextOffset, st.Bytes
 		}
 		all = append(all, p)
@@ -184,7 +184,7 @@ func deleteRecords(c *Conn, _ *binding, q *wire.DeleteRecords) (wire.Reply, erro
 	if err != nil {
 		return nil, err
 	}
-	t, err := a.CurrentTopic(q.Name, metadata.RuleManageTopic)
+	t, err := a.CurrentTopic(q.Name, metadata.ActionDeleteTopic)
 	if err != nil {
 		return nil, err
 	}

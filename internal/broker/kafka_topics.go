@@ -26,20 +26,23 @@ var errAssignmentNeedsUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "
 func (c *Conn) KafkaAccess() (*KafkaAccess, error) { return (&KafkaConn{c}).Access() }
 
 // FindTopic is [KafkaAccess.CurrentTopic], but refuses a name that no topic can have.
-func (a *KafkaAccess) FindTopic(name string, rule metadata.Rule) (*metadata.Topic, error) {
+func (a *KafkaAccess) FindTopic(name string, action metadata.Action) (*metadata.Topic, error) {
 	if !metadata.ValidKafkaName(name) {
+		if _, err := a.Topic(name, action); errors.Is(err, wire.ErrUnauthorized) {
+			return nil, err
+		}
 		return nil, errInvalidKafkaName
 	}
-	return a.CurrentTopic(name, rule)
+	return a.CurrentTopic(name, action)
 }
 
 // CurrentTopic is [KafkaAccess.Topic], but catches up with the metadata leader before it reports a topic as unknown. librdkafka fails the
 // queued records of such a topic, and admin clients take the answer as final.
-func (a *KafkaAccess) CurrentTopic(name string, rule metadata.Rule) (*metadata.Topic, error) {
+func (a *KafkaAccess) CurrentTopic(name string, action metadata.Action) (*metadata.Topic, error) {
 	if a.Catalog.KafkaTopic(name) == nil && !a.SyncCatalog() {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	return a.Topic(name, rule)
+	return a.Topic(name, action)
 }
 
 // KafkaPartitions returns the number of partitions of a new topic that does not state it.
@@ -89,7 +92,7 @@ func (a *KafkaAccess) AlterTopicConfigs(ctx context.Context, name string, alter 
 	// The change is a difference from the topic as read here, so it is rejected if the topic changes first, and is then computed again.
 	for range maxConfigAttempts {
 		a.SyncCatalog()
-		t, err := a.FindTopic(name, metadata.RuleManageTopic)
+		t, err := a.FindTopic(name, metadata.ActionConfigureTopic)
 		if err != nil {
 			return err
 		}
@@ -131,8 +134,14 @@ func (a *KafkaAccess) CreateNamedTopic(ctx context.Context, t NewKafkaTopic) err
 	return a.CreatePlanned(ctx, plan)
 }
 
-// PlanTopic checks a new topic. Only for ValidateOnly does it check the name and the permission against this node's catalog.
+// PlanTopic checks a new topic. Only for ValidateOnly does it look for the name in this node's catalog. Without ACLs, the same goes for
+// the permission.
 func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
+	if a.HasACLs() {
+		if err := a.AuthorizeCreate(t.Name); err != nil {
+			return nil, err
+		}
+	}
 	b := a.c.b
 	nodes := b.cfg.Metadata.NodeCount()
 	if t.Partitions == -1 {
@@ -169,8 +178,10 @@ func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 		return nil, wire.ErrTransientNotAccepted
 	case a.Catalog.KafkaTopic(t.Name) != nil:
 		return nil, wire.ErrTopicNameAlreadyExists
-	case !a.MayCreate(t.Name):
-		return nil, wire.ErrUnauthorized
+	default:
+		if err := a.AuthorizeCreate(t.Name); err != nil {
+			return nil, err
+		}
 	}
 	return plan, nil
 }

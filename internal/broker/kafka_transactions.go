@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/route"
@@ -41,7 +42,9 @@ func (p KafkaPartition) Producers(ctx context.Context) ([]store.ProducerState, e
 
 // Grant is [route.Router.Grant] for the user.
 func (a *KafkaAccess) Grant(ctx context.Context, req txn.GrantRequest) (txn.Number, error) {
-	return a.c.b.cfg.Router.Grant(ctx, a.caller().User, req)
+	number, err := a.c.b.cfg.Router.Grant(ctx, a.client(), req)
+	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(req.ID))
+	return number, err
 }
 
 // GrantsFor is [route.Router.GrantFor] for the user. It fails with [wire.ErrTransientNotAccepted] unless all partitions are on this node.
@@ -54,7 +57,9 @@ func (a *KafkaAccess) GrantsFor(
 			return nil, wire.ErrTransientNotAccepted
 		}
 	}
-	return a.c.b.cfg.Router.GrantFor(ctx, a.caller().User, id, producer, add, locals)
+	grants, err := a.c.b.cfg.Router.GrantFor(ctx, a.client(), id, producer, add, locals)
+	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(id))
+	return grants, err
 }
 
 // TransactionalIDCount returns how many ids of all users this node coordinates.

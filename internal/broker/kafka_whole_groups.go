@@ -19,10 +19,11 @@ func describeKafkaGroups(c *Conn, bound *binding, q *wire.DescribeKafkaGroups) (
 	case cat.Coordinators() != nil && !cat.Supports(metadata.WholeKafkaGroups):
 		return nil, wire.ErrFeatureUnavailable
 	case q.Name == "":
-		return c.b.listKafkaGroups(c.ctx, bound.user), nil
+		return c.b.listKafkaGroups(c.ctx, c.subject(bound.user)), nil
 	}
-	g, err := c.b.kafkaGroup(c.ctx, bound.user, q.Name)
+	g, err := c.b.kafkaGroup(c.ctx, c.subject(bound.user), q.Name)
 	if err != nil {
+		c.observeRefusal(bound.user, err, groupOperation(q), groupResource(q.Name))
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, store.ReadWait)
@@ -44,9 +45,13 @@ func totalLag(offsets []wire.KafkaGroupOffset) (total int64) {
 }
 
 // askCoordinator has a group's coordinator run a command, and decodes its reply.
-func (b *Broker) askCoordinator(ctx context.Context, user uint32, group string, q wire.Request, reply wire.Reply) error {
-	coordinators := b.cfg.Metadata.Catalog().Coordinators()
-	if coordinators == nil {
+func (b *Broker) askCoordinator(ctx context.Context, who metadata.Subject, group string, q wire.Request, reply wire.Reply) error {
+	cat := b.cfg.Metadata.Catalog()
+	coordinators := cat.Coordinators()
+	switch {
+	case !cat.Authorize(who, metadata.Action{Operation: groupOperation(q)}, metadata.GroupResource(group)).Allowed():
+		return wire.ErrUnauthorized // the coordinator's node may not have applied the deny
+	case coordinators == nil:
 		return wire.ErrConsumerGroupNameNotFound
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
@@ -54,7 +59,7 @@ func (b *Broker) askCoordinator(ctx context.Context, user uint32, group string, 
 	if _, err := b.FindCoordinator(ctx, group); err != nil {
 		return wire.ErrTransientNotAccepted
 	}
-	payload, code := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, user, q)
+	payload, code := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, who, q)
 	if code != 0 {
 		return code
 	}
@@ -62,19 +67,19 @@ func (b *Broker) askCoordinator(ctx context.Context, user uint32, group string, 
 }
 
 // kafkaGroup returns what the coordinator knows of a group.
-func (b *Broker) kafkaGroup(ctx context.Context, user uint32, name string) (none wire.KafkaGroupDetails, _ error) {
+func (b *Broker) kafkaGroup(ctx context.Context, who metadata.Subject, name string) (none wire.KafkaGroupDetails, _ error) {
 	if name == "" {
 		return none, wire.ErrInvalidConsumerGroupName
 	}
 	var found wire.KafkaGroups
-	if err := b.askCoordinator(ctx, user, name, &wire.DescribeKafkaGroups{Name: name}, &found); err != nil || len(found.Groups) != 1 {
+	if err := b.askCoordinator(ctx, who, name, &wire.DescribeKafkaGroups{Name: name}, &found); err != nil || len(found.Groups) != 1 {
 		return none, cmp.Or[error](err, wire.ErrInvalidCommand)
 	}
 	return found.Groups[0], nil
 }
 
 // listKafkaGroups summarizes the groups of all coordinators. It reads no log.
-func (b *Broker) listKafkaGroups(ctx context.Context, user uint32) *wire.KafkaGroups {
+func (b *Broker) listKafkaGroups(ctx context.Context, who metadata.Subject) *wire.KafkaGroups {
 	coordinators := b.cfg.Metadata.Catalog().Coordinators()
 	lists := make([]wire.KafkaGroups, len(coordinators))
 	asking, cancel := context.WithTimeout(ctx, store.ReadWait)
@@ -82,7 +87,7 @@ func (b *Broker) listKafkaGroups(ctx context.Context, user uint32) *wire.KafkaGr
 	var wg sync.WaitGroup
 	for i, mp := range coordinators {
 		wg.Go(func() {
-			payload, code := b.cfg.Router.Coordinator(mp).RunGroupCommand(asking, user, &wire.DescribeKafkaGroups{})
+			payload, code := b.cfg.Router.Coordinator(mp).RunGroupCommand(asking, who, &wire.DescribeKafkaGroups{})
 			if code != 0 || lists[i].Decode(payload) != nil {
 				lists[i] = wire.KafkaGroups{Incomplete: true}
 			}
@@ -138,13 +143,14 @@ func changeKafkaGroup(c *Conn, bound *binding, q wire.Request) (wire.Reply, erro
 	switch q := q.(type) {
 	case *wire.SeekKafkaGroup:
 		group, dryRun = q.Name, q.DryRun
-		change, err = b.seekKafkaGroup(c.ctx, bound.user, q)
+		change, err = b.seekKafkaGroup(c.ctx, c.subject(bound.user), q)
 	case *wire.RemoveKafkaGroup:
 		group = q.Name
 		if err = checkRemoval(q); err == nil {
-			err = cmp.Or(b.askCoordinator(c.ctx, bound.user, group, q, change), change.Err())
+			err = cmp.Or(b.askCoordinator(c.ctx, c.subject(bound.user), group, q, change), change.Err())
 		}
 	}
+	c.observeRefusal(bound.user, wire.StatusOf(err), groupOperation(q), groupResource(group))
 	if refusal, ok := errors.AsType[*wire.Refusal](store.ExplainGroupError(err, group)); ok {
 		return &wire.KafkaGroupChange{Status: refusal.Code, Reason: refusal.Reason}, nil
 	} else if err != nil {

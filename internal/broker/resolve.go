@@ -83,20 +83,6 @@ func (b *Broker) partition(t *metadata.Topic, mp metadata.Partition) *route.Part
 	return b.cfg.Router.Partition(store.KeyOf(t, mp))
 }
 
-// authorizeTopic resolves a topic and checks the user's permission on it.
-func authorizeTopic(cat *metadata.Catalog, user uint32, rule metadata.Rule, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	s, t := cat.Topic(stream, topic)
-	switch {
-	case s == nil:
-		return nil, errNoStream
-	case t == nil:
-		return nil, errNoTopic
-	case !cat.Allows(user, rule, t.Stream, t.ID):
-		return nil, wire.ErrUnauthorized
-	}
-	return t, nil
-}
-
 // topicOrNone is topic for commands that answer nothing when there is none.
 func (a caller) topicOrNone(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
 	t, err := a.topic(action, stream, topic)

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -50,7 +51,7 @@ func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 	case user == nil || user.ID != bound.user:
 		return nil, wire.ErrUnauthorized
 	}
-	t := route.Transactor{User: coordinator.User{ID: user.ID, CreatedAt: user.CreatedAt}, Producer: txn.NoProducer}
+	t := route.Transactor{User: c.coordinatorClient(user.ID, user.CreatedAt), Producer: txn.NoProducer}
 	var run func() (wire.Reply, error)
 	switch q := q.(type) {
 	case *wire.InitTransactor:
@@ -72,10 +73,12 @@ func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 	default:
 		return nil, wire.ErrInvalidCommand
 	}
-	if b.cfg.Router.Stranded() || !b.awaitCoordinator(t.ID) {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	return run()
+	return c.onTransaction(user.ID, acl.Write, t.ID, func() (wire.Reply, error) {
+		if b.cfg.Router.Stranded() || !b.awaitCoordinator(t.ID) {
+			return nil, wire.ErrTransientNotAccepted
+		}
+		return run()
+	})
 }
 
 func (b *Broker) initTransactor(t route.Transactor) (wire.Reply, error) {

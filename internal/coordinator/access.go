@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // maxGroupUsers is how many users a group remembers besides its owner.
@@ -14,10 +17,61 @@ const maxGroupUsers = 8
 // Caller is the user of a request.
 type Caller struct {
 	User User
-	// Manager may use every group and transactional id.
+	// Manager may use every group and transactional id that no ACL denies.
 	Manager bool
-	// Check reports whether the topic of an offset still exists, purged or not, and whether the user may poll it.
+	// Check reports whether the topic of an offset still exists, purged or not, and whether a permission lets the user poll it.
+	// It ignores ACLs: otherwise Read on a topic would open the groups of all its other readers.
 	Check func(Key) (exists, allowed bool)
+	// Decide applies the ACLs to a group or a transactional id. It is nil in a cluster without any.
+	Decide func(acl.Operation, acl.Resource) Verdict
+}
+
+// Verdict is what the ACLs say about a group or a transactional id.
+type Verdict uint8
+
+// Verdicts.
+const (
+	// ByOwnership leaves the decision to the coordinator's rules on owners and topics.
+	ByOwnership Verdict = iota
+	Allowed
+	Denied
+)
+
+func (who Caller) verdict(op acl.Operation, r acl.Resource) Verdict {
+	if who.Decide == nil {
+		return ByOwnership
+	}
+	return who.Decide(op, r)
+}
+
+// For returns a caller whose calls are all authorized as op, for the steps of a request that needs only that operation.
+func (who Caller) For(op acl.Operation) Caller {
+	if decide := who.Decide; decide != nil {
+		who.Decide = func(_ acl.Operation, r acl.Resource) Verdict { return decide(op, r) }
+	}
+	return who
+}
+
+// Denial is the error of an unauthorized request. It matches [ErrUnauthorized] for a group, and [wire.ErrUnauthorized] for a
+// transactional id.
+type Denial struct {
+	Operation acl.Operation
+	Resource  acl.Resource
+}
+
+func (d *Denial) Error() string { return d.Unwrap().Error() }
+
+func (d *Denial) Unwrap() error {
+	if d.Resource.Type == acl.Group {
+		return ErrUnauthorized
+	}
+	return wire.ErrUnauthorized
+}
+
+func groupResource(id string) acl.Resource { return acl.Resource{Type: acl.Group, Name: id} }
+
+func transactionResource(id string) acl.Resource {
+	return acl.Resource{Type: acl.TransactionalID, Name: id}
 }
 
 // groupTopic is a topic for which a group has committed. It outlives offsets that become void, so that a purge does not change who may
@@ -87,16 +141,45 @@ func (g *storedGroup) appendAccess(dst []byte, id string) []byte {
 	return dst
 }
 
-// authorize admits managers, and otherwise applies [storedGroup.admits]. A group that is not logged yet belongs to its first user.
-func (l *Leader) authorize(who Caller, id string) error {
-	stored, active := l.state.groups[id], l.active[id]
+// authorize checks a request of a member, or a commit.
+func (l *Leader) authorize(who Caller, id string) error { return l.authorizeFor(who, acl.Read, id) }
+
+func (l *Leader) authorizeFor(who Caller, op acl.Operation, id string) error {
 	switch {
 	case id == "" || len(id) > maxNameBytes || !utf8.ValidString(id):
 		return ErrInvalidGroupID
-	case who.Manager, stored == nil && (active == nil || active.owner == who.User), stored != nil && stored.admits(who):
+	case l.mayUseGroup(who, op, id):
 		return nil
 	}
-	return ErrUnauthorized
+	return &Denial{op, groupResource(id)}
+}
+
+// mayUseGroup follows the ACLs. If they are silent, it admits managers, and otherwise applies [storedGroup.admits]. A group that is not
+// logged yet belongs to its first user.
+func (l *Leader) mayUseGroup(who Caller, op acl.Operation, id string) bool {
+	if v := who.verdict(op, groupResource(id)); v != ByOwnership {
+		return v == Allowed
+	}
+	stored, active := l.state.groups[id], l.active[id]
+	return who.Manager || stored == nil && (active == nil || active.owner == who.User) || stored != nil && stored.admits(who)
+}
+
+// mayUseTransaction follows the ACLs. If they are silent, an id is for its owner and for managers. t is nil for an unknown id.
+func (l *Leader) mayUseTransaction(who Caller, op acl.Operation, id string, t *storedTransaction) bool {
+	if v := who.verdict(op, transactionResource(id)); v != ByOwnership {
+		return v == Allowed
+	}
+	return t == nil || l.mayUse(who, t.owner)
+}
+
+// Operations returns Kafka's bit field of the operations that the caller may perform on a group.
+func (l *Leader) Operations(who Caller, id string) (mask int32) {
+	for _, op := range acl.Group.Operations() {
+		if l.mayUseGroup(who, op, id) && (op != acl.Delete || l.mayDeleteOffsets(who, id)) {
+			mask |= 1 << op
+		}
+	}
+	return mask
 }
 
 // admits reports whether a user may poll all of the group's topics. For the owner one is enough, so that another user cannot lock it out
@@ -114,26 +197,39 @@ func (g *storedGroup) admits(who Caller) bool {
 	return g.owner == nobody || who.User == g.owner || slices.Contains(g.users, who.User)
 }
 
-// authorizeDelete is authorizeWrite for deleting a group with its offsets, for which the owner too must be allowed to poll their topics.
+// authorizeDelete is authorizeWrite for deleting a group with its offsets.
 func (l *Leader) authorizeDelete(who Caller, id string) error {
-	g, err := l.state.groups[id], l.authorizeWrite(who, id)
-	if err != nil || g == nil || who.Manager {
+	switch err := l.authorizeWriteFor(who, acl.Delete, id); {
+	case err == nil && !l.mayDeleteOffsets(who, id):
+		return &Denial{acl.Delete, groupResource(id)}
+	case err == nil && l.widening[id] > 0 && l.deletesByOwnership(who, id):
+		return ErrUnavailable // the retry sees the new topic
+	default:
 		return err
 	}
+}
+
+func (l *Leader) deletesByOwnership(who Caller, id string) bool {
+	return l.state.groups[id] != nil && !who.Manager && who.verdict(acl.Delete, groupResource(id)) == ByOwnership
+}
+
+// mayDeleteOffsets reports whether a user of a group may delete all its offsets. Without an ACL, even the owner must be allowed to poll
+// their topics.
+func (l *Leader) mayDeleteOffsets(who Caller, id string) bool {
+	if !l.deletesByOwnership(who, id) {
+		return true
+	}
+	g := l.state.groups[id]
+	forbidden := func(k Key) bool {
+		exists, allowed := who.Check(k)
+		return exists && !allowed
+	}
 	for topic, t := range g.topics {
-		if exists, allowed := who.Check(t.key(topic)); t.offsets > 0 && exists && !allowed {
-			return ErrUnauthorized
+		if t.offsets > 0 && forbidden(t.key(topic)) {
+			return false
 		}
 	}
-	for _, k := range g.pendingKeys() {
-		if exists, allowed := who.Check(k); exists && !allowed {
-			return ErrUnauthorized
-		}
-	}
-	if l.widening[id] > 0 {
-		return ErrUnavailable // the retry sees the new topic
-	}
-	return nil
+	return !slices.ContainsFunc(g.pendingKeys(), forbidden)
 }
 
 // trackWidening counts a commit in l.widening until it has an outcome, unless the group has offsets for all of its topics already. It

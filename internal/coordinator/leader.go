@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/txn"
 )
@@ -120,7 +121,11 @@ func (l *Leader) log(r logRecord, done func(error)) {
 
 // authorizeWrite is authorize for a request that may add to the log.
 func (l *Leader) authorizeWrite(who Caller, id string) error {
-	err := l.authorize(who, id)
+	return l.authorizeWriteFor(who, acl.Read, id)
+}
+
+func (l *Leader) authorizeWriteFor(who Caller, op acl.Operation, id string) error {
+	err := l.authorizeFor(who, op, id)
 	if err == nil && l.unfinished > maxWriteBytes {
 		return ErrUnavailable
 	}
@@ -138,7 +143,7 @@ type Description struct {
 
 // Describe returns a group, or [ErrGroupNotFound].
 func (l *Leader) Describe(who Caller, id string) (Description, error) {
-	if err := l.authorize(who, id); err != nil {
+	if err := l.authorizeFor(who, acl.Describe, id); err != nil {
 		return Description{}, err
 	}
 	switch active, stored := l.active[id], l.state.groups[id]; {
@@ -160,7 +165,10 @@ func (l *Leader) List(who Caller) (groups []Description) {
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(l.state.groups)), maps.Keys(l.active))
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		if d, err := l.Describe(who, id); err == nil {
+		if !l.mayUseGroup(who, acl.Describe, id) {
+			continue
+		}
+		if d, err := l.Describe(Caller{Manager: true}, id); err == nil {
 			groups = append(groups, d)
 		}
 	}

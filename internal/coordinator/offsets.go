@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/acl"
 )
 
 const (
@@ -109,7 +111,7 @@ func (l *Leader) checkOffsets(user User, group string, offsets []Offset) error {
 
 // Offsets returns a group's offsets by partition, including void ones. An unknown group has none.
 func (l *Leader) Offsets(who Caller, group string) ([]Offset, error) {
-	err := l.authorize(who, group)
+	err := l.authorizeFor(who, acl.Describe, group)
 	if g := l.state.groups[group]; g != nil && err == nil {
 		return g.sortedOffsets(), nil
 	}
@@ -118,7 +120,7 @@ func (l *Leader) Offsets(who Caller, group string) ([]Offset, error) {
 
 // DeleteOffsets deletes offsets of a group.
 func (l *Leader) DeleteOffsets(who Caller, group string, keys []Key, reply func(error)) {
-	if err := l.authorizeWrite(who, group); err != nil || len(keys) == 0 {
+	if err := l.authorizeWriteFor(who, acl.Delete, group); err != nil || len(keys) == 0 {
 		reply(err)
 		return
 	}

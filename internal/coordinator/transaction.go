@@ -6,9 +6,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/txn"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // termState is what only the leader of the current term knows about a transactional id.
@@ -27,14 +27,18 @@ func CheckTransactionalID(id string) error {
 	return nil
 }
 
-// findTransaction returns a transactional id that the caller may use, or [command.ErrProducerMismatch] if it is unknown.
+// findTransaction returns a transactional id that the caller may write with, or [command.ErrProducerMismatch] if it is unknown.
 func (l *Leader) findTransaction(who Caller, id string) (*storedTransaction, error) {
+	return l.findTransactionFor(who, acl.Write, id)
+}
+
+func (l *Leader) findTransactionFor(who Caller, op acl.Operation, id string) (*storedTransaction, error) {
 	t := l.state.transactions.byID[id]
 	switch {
+	case !l.mayUseTransaction(who, op, id, t):
+		return nil, &Denial{op, transactionResource(id)}
 	case t == nil:
 		return nil, cmp.Or[error](CheckTransactionalID(id), command.ErrProducerMismatch)
-	case !l.mayUse(who, t.owner):
-		return nil, wire.ErrUnauthorized
 	}
 	return t, nil
 }
@@ -384,7 +388,7 @@ func (t *storedTransaction) describeWithoutParticipants() Transaction {
 
 // DescribeTransaction returns a transactional id, or [command.ErrProducerMismatch] if it is unknown.
 func (l *Leader) DescribeTransaction(who Caller, id string) (Transaction, error) {
-	t, err := l.findTransaction(who, id)
+	t, err := l.findTransactionFor(who, acl.Describe, id)
 	if err != nil {
 		return Transaction{}, err
 	}
@@ -394,8 +398,11 @@ func (l *Leader) DescribeTransaction(who Caller, id string) (Transaction, error)
 // ListTransactions returns the transactional ids that the caller may use, by id.
 func (l *Leader) ListTransactions(who Caller) (list []Transaction) {
 	for owner, ids := range l.state.transactions.byOwner {
-		if l.mayUse(who, owner) {
-			for t := ids.oldest; t != nil; t = t.newer {
+		if who.Decide == nil && !l.mayUse(who, owner) {
+			continue
+		}
+		for t := ids.oldest; t != nil; t = t.newer {
+			if l.mayUseTransaction(who, acl.Describe, t.id, t) {
 				list = append(list, t.describe())
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/txn"
 )
 
@@ -47,7 +48,7 @@ func (l *Leader) PageTransactions(who Caller, q PageQuery) (page TransactionPage
 		best = best[:min(len(best), q.Limit)]
 	}
 	for t := range candidates {
-		if !strings.HasPrefix(t.id, q.Prefix) || !q.All && !t.currentPhase().Open() || !l.mayUse(who, t.owner) {
+		if !strings.HasPrefix(t.id, q.Prefix) || !q.All && !t.currentPhase().Open() || !l.mayUseTransaction(who, acl.Describe, t.id, t) {
 			continue
 		}
 		if page.Total++; compare(t, after) <= 0 || page.More && compare(t, best[q.Limit-1]) > 0 {
@@ -67,7 +68,7 @@ func (l *Leader) PageTransactions(who Caller, q PageQuery) (page TransactionPage
 // FindTransactions returns the transactional ids that the caller may use and whose open or last transaction has one of the numbers.
 func (l *Leader) FindTransactions(who Caller, numbers []txn.Number) (found []TransactionSummary) {
 	for _, n := range numbers {
-		if t := l.state.transactions.byNumber[n]; t != nil && l.mayUse(who, t.owner) {
+		if t := l.state.transactions.byNumber[n]; t != nil && l.mayUseTransaction(who, acl.Describe, t.id, t) {
 			found = append(found, t.summarize())
 		}
 	}

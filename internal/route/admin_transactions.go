@@ -17,14 +17,14 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// The body of an operator's call to a coordinator begins with the coordinator.User.
+// The body of an operator's call to a coordinator begins with the store.Client.
 //
 //	cluster.CodeListTransactions:    a block with a wire.ListTransactions, or an empty block and numbers; reply: wire.Transactions
 //	cluster.CodeDescribeTransaction: the id; reply: a block with a wire.TransactionDetails without partitions, and the participants
 //	cluster.CodeAbortTransaction:    the number and the id
 
 // ListTransactions merges a page from those of all coordinators. It waits for each until ctx ends.
-func (r *Router) ListTransactions(ctx context.Context, user coordinator.User, q *wire.ListTransactions) (*wire.Transactions, error) {
+func (r *Router) ListTransactions(ctx context.Context, user store.Client, q *wire.ListTransactions) (*wire.Transactions, error) {
 	query, err := pageQuery(q)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func cursorAfter(page []wire.Transaction, byID bool) string {
 
 // FindTransactions returns the transactions with the given numbers that the user may use, and the coordinators that have not answered.
 func (r *Router) FindTransactions(
-	ctx context.Context, user coordinator.User, numbers []txn.Number,
+	ctx context.Context, user store.Client, numbers []txn.Number,
 ) (found map[txn.Number]wire.Transaction, unreachable map[int]bool) {
 	byCoordinator := map[int][]txn.Number{}
 	for _, n := range numbers {
@@ -117,7 +117,7 @@ func (r *Router) transactionsOf(ctx context.Context, index int, body []byte) (li
 
 // DescribeTransaction returns a transactional id without its partitions, and the participants of its open transaction.
 func (r *Router) DescribeTransaction(
-	ctx context.Context, user coordinator.User, id string,
+	ctx context.Context, user store.Client, id string,
 ) (*wire.TransactionDetails, []txn.Participant, error) {
 	if r.cfg.Store.Catalog().Coordinators() == nil || coordinator.CheckTransactionalID(id) != nil {
 		return nil, nil, wire.ErrResourceNotFound
@@ -135,7 +135,7 @@ func (r *Router) DescribeTransaction(
 
 // AbortTransaction is [coordinator.Leader.AbortTransaction], and waits briefly for the markers. The number makes it idempotent, and must
 // not be 0. Status 58 leaves open whether it has taken effect.
-func (r *Router) AbortTransaction(ctx context.Context, user coordinator.User, id string, number txn.Number) wire.ErrorCode {
+func (r *Router) AbortTransaction(ctx context.Context, user store.Client, id string, number txn.Number) wire.ErrorCode {
 	body := append(appendFixed(appendFixed(nil, user), number), id...)
 	_, code := r.callForOperator(ctx, metadata.CoordinatorOf(id), cluster.CodeAbortTransaction, body, r.serveAbortTransaction)
 	return code
@@ -159,7 +159,7 @@ func (r *Router) callForOperator(
 
 // decodeOperator reads the user at the start of a call.
 func (r *Router) decodeOperator(body []byte) (coordinator.Caller, *decoder) {
-	var user coordinator.User
+	var user store.Client
 	d := &decoder{rest: body}
 	d.fixed(&user)
 	return store.GroupCaller(r.cfg.Store.Catalog(), user), d

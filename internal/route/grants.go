@@ -24,14 +24,14 @@ func KeyOfParticipant(p txn.Participant) store.Key {
 // grantHeader begins the body of cluster.CodeGrant. A block with the transactional id and then the participants follow it. The reply is the
 // transaction's number u64.
 type grantHeader struct {
-	User         coordinator.User
+	User         store.Client
 	Producer     txn.Producer
 	Add, Durable bool
 }
 
 // Grant asks the coordinator of a transactional id for the number of the open transaction. The caller has authorized the participants. It
 // waits for the coordinator until ctx ends, and for at most the hold time; then it fails with 58.
-func (r *Router) Grant(ctx context.Context, user coordinator.User, req txn.GrantRequest) (txn.Number, error) {
+func (r *Router) Grant(ctx context.Context, user store.Client, req txn.GrantRequest) (txn.Number, error) {
 	c := r.CoordinatorAt(metadata.CoordinatorOf(req.ID))
 	if c == nil {
 		return 0, wire.ErrTransientNotAccepted
@@ -51,7 +51,7 @@ func (r *Router) Grant(ctx context.Context, user coordinator.User, req txn.Grant
 
 // GrantFor gets a producer's grants for local partitions, in their order, with one call. add is [txn.GrantRequest.Add].
 func (r *Router) GrantFor(
-	ctx context.Context, user coordinator.User, id string, producer txn.Producer, add bool, parts []*store.Partition,
+	ctx context.Context, user store.Client, id string, producer txn.Producer, add bool, parts []*store.Partition,
 ) ([]txn.Grant, error) {
 	req, grants := txn.GrantRequest{ID: id, Producer: producer, Add: add}, make([]txn.Grant, len(parts))
 	cat := r.cfg.Store.Catalog()
@@ -80,8 +80,9 @@ func (r *Router) serveGrant(ctx context.Context, c *store.Coordinator, body []by
 	if req.Participants = decodeAll[txn.Participant](&d); d.err != nil {
 		return nil, wire.ErrInvalidCommand
 	}
-	who := store.GroupCaller(r.cfg.Store.Catalog(), h.User)
-	number, err := store.CallLeader(ctx, c, func(l *coordinator.Leader, reply func(txn.Number, error)) { l.Grant(who, req, reply) })
+	number, err := store.CallLeaderAs(ctx, c, h.User, func(l *coordinator.Leader, who coordinator.Caller, reply func(txn.Number, error)) {
+		l.Grant(who, req, reply)
+	})
 	return le.AppendUint64(nil, uint64(number)), coordinator.Code(err)
 }
 

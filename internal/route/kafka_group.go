@@ -11,15 +11,15 @@ import (
 )
 
 // RunGroupCommand has the leader run a user's command on a Kafka group, and returns the payload of its reply.
-func (c *Coordinator) RunGroupCommand(ctx context.Context, user uint32, q wire.Request) (payload []byte, status wire.ErrorCode) {
+func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) (payload []byte, status wire.ErrorCode) {
 	req := c.request(cluster.CodeKafkaGroup, q.Append(le.AppendUint32(nil, uint32(q.Code()))))
-	req.User, req.Large = user, true
+	req.User, req.Address, req.Large = who.User, c.r.forwardedAddress(who.Address), true
 	reply, code := c.r.retry(ctx, call{
 		group: c, need: Leader, request: req, repeatable: true,
 		local: func() bool {
 			status = wire.ErrTransientNotAccepted
 			if local := c.Local(); local != nil {
-				payload, status = local.RunGroupCommand(ctx, user, q)
+				payload, status = local.RunGroupCommand(ctx, who, q)
 			}
 			return status != wire.ErrTransientNotAccepted
 		},
@@ -45,7 +45,7 @@ func (r *Router) serveGroupCommand(ctx context.Context, req *cluster.Request) *c
 	if rejected != nil {
 		return rejected
 	}
-	payload, code := c.RunGroupCommand(ctx, req.User, q)
+	payload, code := c.RunGroupCommand(ctx, metadata.Subject{User: req.User, Address: req.Address}, q)
 	if code != 0 {
 		return rejection(c, code)
 	}

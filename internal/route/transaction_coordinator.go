@@ -16,14 +16,14 @@ import (
 // coordinator until their context ends, and for at most the hold time. Status 58 then leaves open whether they have taken effect.
 type Transactor struct {
 	ID       string
-	User     coordinator.User
+	User     store.Client
 	Producer txn.Producer
 }
 
 // transactorHeader begins the body of a Transactor's calls to its coordinator. A block with the transactional id and then any
 // participants follow it. The reply is a txn.Number for cluster.CodeTransactionBegin, and otherwise a txn.Producer.
 type transactorHeader struct {
-	User            coordinator.User
+	User            store.Client
 	Producer        txn.Producer
 	Fresh           int64
 	Timeout         time.Duration
@@ -88,8 +88,10 @@ func serveTransactor[T any](
 	if call.parts = decodeAll[txn.Participant](&d); d.err != nil {
 		return nil, wire.ErrInvalidCommand
 	}
-	call.who = store.GroupCaller(r.cfg.Store.Catalog(), call.User)
-	result, err := store.CallLeader(ctx, c, func(l *coordinator.Leader, reply func(T, error)) { run(l, &call, reply) })
+	result, err := store.CallLeaderAs(ctx, c, call.User, func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error)) {
+		call.who = who
+		run(l, &call, reply)
+	})
 	return appendFixed(nil, result), coordinator.Code(err)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/txn"
@@ -22,7 +21,7 @@ type TransactionWrite struct {
 // transactionWriteHeader begins the body of cluster.CodeTransactionWrite. A block with the transactional id follows it, then for each
 // offset a preparedOffset and a block with its name, and then the batch.
 type transactionWriteHeader struct {
-	User     coordinator.User
+	User     store.Client
 	Producer txn.Producer
 	Number   txn.Number
 	Sequence int32

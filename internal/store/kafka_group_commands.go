@@ -12,19 +12,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// GroupCaller returns a user with its permissions on Kafka groups.
-func GroupCaller(cat *metadata.Catalog, user coordinator.User) coordinator.Caller {
-	return coordinator.Caller{
-		User:    user,
-		Manager: cat.Allows(user.ID, metadata.RuleCreateStream, 0, 0), // only managers of all streams may create one
-		Check: func(k coordinator.Key) (exists, allowed bool) {
-			_, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic))
-			unknown := k.Incarnation > cat.Index() // this node's catalog lags, so the topic must be presumed to exist
-			return unknown || t != nil && t.Created <= k.Incarnation, cat.Allows(user.ID, metadata.RulePoll, k.Stream, k.Topic)
-		},
-	}
-}
-
 // KafkaGroupOf returns the group that a command of an Iggy client names; ok is false for a command that is not about a Kafka group.
 func KafkaGroupOf(q wire.Request) (ref wire.KafkaGroupRef, ok bool) {
 	switch q := q.(type) {
@@ -38,6 +25,19 @@ func KafkaGroupOf(q wire.Request) (ref wire.KafkaGroupRef, ok bool) {
 	return ref, false
 }
 
+// KafkaGroupAction returns what a command of [KafkaGroupOf] does to its topic.
+func KafkaGroupAction(q wire.Request) metadata.Action {
+	if q.Code() == wire.CodeGetKafkaGroup {
+		return metadata.ActionReadOffsets
+	}
+	return metadata.ActionPoll
+}
+
+// callerOf is GroupCaller for a user who exists in cat.
+func callerOf(cat *metadata.Catalog, who metadata.Subject) coordinator.Caller {
+	return GroupCaller(cat, NewClient(coordinator.User{ID: who.User, CreatedAt: cat.UserByID(who.User).CreatedAt}, who.Address))
+}
+
 // groupCommand is a command of an Iggy client on a Kafka group.
 type groupCommand struct {
 	leader *coordinator.Leader
@@ -48,22 +48,23 @@ type groupCommand struct {
 }
 
 // RunGroupCommand runs a command of [IsGroupCommand] on the leader, and returns the payload of its reply. The status is 58 on another node.
-func (c *Coordinator) RunGroupCommand(ctx context.Context, user uint32, q wire.Request) (payload []byte, code wire.ErrorCode) {
+func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) ([]byte, wire.ErrorCode) {
 	ref, inTopic := KafkaGroupOf(q)
 	if !inTopic {
-		return c.runWholeGroupCommand(ctx, user, q)
+		return c.runWholeGroupCommand(ctx, who, q)
 	}
 	cat := c.store.Catalog()
 	_, t := cat.Topic(ref.Stream, ref.Topic)
 	switch {
 	case t == nil:
 		return nil, wire.ErrTopicIdNotFound
-	case !cat.Allows(user, metadata.RulePoll, t.Stream, t.ID):
+	case !cat.Authorize(who, KafkaGroupAction(q), metadata.TopicResource(t)).Allowed():
 		return nil, wire.ErrUnauthorized
 	}
-	who, done := GroupCaller(cat, coordinator.User{ID: user, CreatedAt: cat.UserByID(user).CreatedAt}), make(chan error, 1)
+	var payload []byte
+	caller, done := callerOf(cat, who), make(chan error, 1)
 	if c.Do(ctx, func(l *coordinator.Leader) {
-		payload = groupCommand{l, who, t, ref.Name, func(err error) { done <- err }}.run(q)
+		payload = groupCommand{l, caller, t, ref.Name, func(err error) { done <- err }}.run(q)
 	}) != nil {
 		return nil, wire.ErrTransientNotAccepted
 	}

@@ -72,7 +72,8 @@ func appendUncommitted(
 		}
 		for _, a := range assigned {
 			t := cat.KafkaTopic(a.Topic)
-			if t == nil || only != nil && a.Topic != only.Kafka.Name || !cat.Allows(g.Owner.ID, metadata.RulePoll, t.Stream, t.ID) {
+			if t == nil || only != nil && a.Topic != only.Kafka.Name ||
+				!cat.Authorize(metadata.AtAnyHost(g.Owner.ID), metadata.ActionPoll, metadata.TopicResource(t)).Allowed() {
 				continue
 			}
 			for _, id := range a.Partitions {

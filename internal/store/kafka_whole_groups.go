@@ -42,7 +42,7 @@ func ExplainGroupError(err error, group string) error {
 	case wire.ErrConsumerGroupNameNotFound:
 		return RefuseGroupChange(code, "group %q not found", group)
 	case wire.ErrUnauthorized:
-		return RefuseGroupChange(code, "no permission to use group %q: that requires permission to poll its topics", group)
+		return RefuseGroupChange(code, "no permission to use group %q: that requires permission to poll its topics, or an ACL", group)
 	case wire.ErrInvalidConsumerGroupName:
 		return RefuseGroupChange(code, "%v", coordinator.ErrInvalidGroupID)
 	case wire.ErrTooManyConsumerOffsets:
@@ -52,12 +52,14 @@ func ExplainGroupError(err error, group string) error {
 }
 
 // SelectPartitions resolves partitions of a topic whose offsets a user may use.
-func SelectPartitions(cat *metadata.Catalog, user uint32, named wire.KafkaPartitions) (*metadata.Topic, []metadata.Partition, error) {
+func SelectPartitions(
+	cat *metadata.Catalog, who metadata.Subject, named wire.KafkaPartitions,
+) (*metadata.Topic, []metadata.Partition, error) {
 	t := cat.KafkaTopic(named.Topic)
 	switch {
 	case t == nil:
 		return nil, nil, RefuseGroupChange(wire.ErrTopicIdNotFound, "topic %.255q not found", named.Topic)
-	case !cat.Allows(user, metadata.RulePoll, t.Stream, t.ID):
+	case !cat.Authorize(who, metadata.ActionPoll, metadata.TopicResource(t)).Allowed():
 		return nil, nil, RefuseGroupChange(wire.ErrUnauthorized, "no permission to poll topic %q", named.Topic)
 	case len(named.Partitions) == 0:
 		return t, t.Partitions, nil
@@ -75,24 +77,24 @@ func SelectPartitions(cat *metadata.Catalog, user uint32, named wire.KafkaPartit
 
 // wholeGroups runs the commands that address Kafka groups by name alone, with the checks of Kafka's API.
 type wholeGroups struct {
-	leader *coordinator.Leader
-	cat    *metadata.Catalog
-	who    coordinator.Caller
+	leader  *coordinator.Leader
+	cat     *metadata.Catalog
+	who     coordinator.Caller
+	subject metadata.Subject
 }
 
 // runWholeGroupCommand is RunGroupCommand for such a command. Groups are described without the offsets of the logs. Of a seek it commits
 // only the Offsets, which the broker has determined.
-func (c *Coordinator) runWholeGroupCommand(ctx context.Context, user uint32, q wire.Request) ([]byte, wire.ErrorCode) {
+func (c *Coordinator) runWholeGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) ([]byte, wire.ErrorCode) {
 	cat := c.store.Catalog()
-	u := cat.UserByID(user)
-	if u == nil {
+	if cat.UserByID(who.User) == nil {
 		return nil, wire.ErrUnauthorized
 	}
 	var change wire.KafkaGroupChange
 	var groups []groupSnapshot
 	done := make(chan error, 1)
 	reply := func(err error) { done <- err }
-	g := wholeGroups{cat: cat, who: GroupCaller(cat, coordinator.User{ID: user, CreatedAt: u.CreatedAt})}
+	g := wholeGroups{cat: cat, who: callerOf(cat, who), subject: who}
 	var group string
 	if c.Do(ctx, func(l *coordinator.Leader) {
 		switch g.leader = l; q := q.(type) {
@@ -157,8 +159,8 @@ func (g wholeGroups) snapshot(name string, reply func(error)) (groups []groupSna
 	return groups
 }
 
-func (g wholeGroups) mayPoll(t *metadata.Topic) bool {
-	return t != nil && g.cat.Allows(g.who.User.ID, metadata.RulePoll, t.Stream, t.ID)
+func (g wholeGroups) mayReadOffsets(t *metadata.Topic) bool {
+	return t != nil && g.cat.Authorize(g.subject, metadata.ActionReadOffsets, metadata.TopicResource(t)).Allowed()
 }
 
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
@@ -180,7 +182,7 @@ func (g wholeGroups) describe(s groupSnapshot) wire.KafkaGroupDetails {
 		return &d.Offsets[rows[key]]
 	}
 	for _, o := range s.offsets {
-		if t := OffsetTopic(g.cat, o.Key); g.mayPoll(t) && o.Offset >= 0 {
+		if t := OffsetTopic(g.cat, o.Key); g.mayReadOffsets(t) && o.Offset >= 0 {
 			row(t, o.ID).Committed = o.Offset
 		}
 	}
@@ -196,7 +198,7 @@ func (g wholeGroups) describe(s groupSnapshot) wire.KafkaGroupDetails {
 		}
 		for _, a := range coordinator.DecodeAssignment(m.Assignment) {
 			t := g.cat.KafkaTopic(a.Topic)
-			if !g.mayPoll(t) {
+			if !g.mayReadOffsets(t) {
 				continue
 			}
 			member.Assignment = append(member.Assignment, wire.KafkaPartitions{Topic: a.Topic, Partitions: a.Partitions})
@@ -226,7 +228,7 @@ func (g wholeGroups) commit(q *wire.SeekKafkaGroup, reply func(error)) {
 	}
 	var offsets []coordinator.Offset
 	for _, p := range q.Offsets {
-		t, partitions, err := SelectPartitions(g.cat, g.who.User.ID, wire.KafkaPartitions{Topic: p.Topic, Partitions: []uint32{p.PartitionID}})
+		t, partitions, err := SelectPartitions(g.cat, g.subject, wire.KafkaPartitions{Topic: p.Topic, Partitions: []uint32{p.PartitionID}})
 		if err != nil {
 			reply(err)
 			return
@@ -277,7 +279,7 @@ func (g wholeGroups) selectOffsets(
 		committed[o.Key] = o.Offset
 	}
 	for _, named := range topics {
-		t, partitions, err := SelectPartitions(g.cat, g.who.User.ID, named)
+		t, partitions, err := SelectPartitions(g.cat, g.subject, named)
 		if err != nil {
 			return nil, nil, err
 		}

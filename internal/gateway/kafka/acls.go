@@ -5,45 +5,132 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// errNoACLs is what a Kafka broker without an authorizer answers. Tools such as MirrorMaker then skip ACLs.
-var errNoACLs = errorf(codeSecurityDisabled, "ACLs are not supported: use the permissions of Whippet's users")
-
-// authorizeCluster checks a global permission.
-func authorizeCluster(access *broker.KafkaAccess, rule metadata.Rule) error {
-	switch err := access.Authorize(rule); {
-	case errors.Is(err, wire.ErrUnauthorized):
-		return errorf(codeClusterAuthorizationFailed, "the user lacks the global permission for this request")
-	case err != nil:
-		return errorf(codeRequestTimedOut, "permissions cannot be checked; the cluster may have lost its quorum")
+// aclError translates an error of the broker's methods on ACLs. Until all nodes are upgraded, the answer is that of a Kafka broker without
+// an authorizer, on which tools such as MirrorMaker skip ACLs.
+func aclError(err error) error {
+	switch {
+	case errors.Is(err, wire.ErrFeatureUnavailable):
+		return errorf(codeSecurityDisabled, "%v", err)
+	case errors.Is(err, command.ErrInvalidACL):
+		return errorf(codeInvalidRequest, "%v", err)
+	case errors.Is(err, command.ErrTooManyACLs):
+		return errorf(codePolicyViolation, "%v", err)
 	}
-	return nil
+	return clusterError(err)
 }
 
-func (*conn) describeACLs(_ *broker.KafkaAccess, req *kmsg.DescribeACLsRequest) kmsg.Response {
+// decodeFilter converts the filter of a request, in which only null matches every text. matchable is false if a text is empty, which no
+// binding's is.
+func decodeFilter(f kmsg.DeleteACLsRequestFilter) (_ acl.Filter, matchable bool, _ error) {
+	filter := acl.Filter{
+		Type: acl.ResourceType(f.ResourceType), Pattern: acl.PatternType(f.ResourcePatternType), Name: stringOf(f.ResourceName),
+		Principal: stringOf(f.Principal), Host: stringOf(f.Host),
+		Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
+	}
+	if filter.Type == 0 || filter.Pattern == 0 || filter.Operation == 0 || filter.Permission == 0 {
+		return filter, false, errorf(codeInvalidRequest, "the filter has an UNKNOWN value; ANY matches every value")
+	}
+	if err := filter.Validate(); err != nil {
+		return filter, false, errorf(codeInvalidRequest, "%v", err)
+	}
+	empty := func(text *string) bool { return text != nil && *text == "" }
+	return filter, !empty(f.ResourceName) && !empty(f.Principal) && !empty(f.Host), nil
+}
+
+func (*conn) describeACLs(access *broker.KafkaAccess, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
-	resp.ErrorCode, resp.ErrorMessage = describeError(errNoACLs)
-	return resp
-}
-
-func (*conn) createACLs(_ *broker.KafkaAccess, req *kmsg.CreateACLsRequest) kmsg.Response {
-	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
-	code, message := describeError(errNoACLs)
-	for range req.Creations {
-		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: message})
+	filter, matchable, invalid := decodeFilter(kmsg.DeleteACLsRequestFilter{
+		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
+		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
+	})
+	if !matchable {
+		filter = acl.Filter{Type: acl.Cluster} // the user is authorized all the same, with a short list
+	}
+	bindings, err := access.ListACLs(filter)
+	if err = aclError(err); err == nil {
+		err = invalid
+	}
+	if resp.ErrorCode, resp.ErrorMessage = describeError(err); err != nil || !matchable {
+		return resp
+	}
+	for i, b := range bindings { // those of one resource pattern are adjacent
+		if i == 0 || b.Type != bindings[i-1].Type || b.Pattern != bindings[i-1].Pattern || b.Name != bindings[i-1].Name {
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+				ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
+			})
+		}
+		last := &resp.Resources[len(resp.Resources)-1]
+		last.ACLs = append(last.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		})
 	}
 	return resp
 }
 
-func (*conn) deleteACLs(_ *broker.KafkaAccess, req *kmsg.DeleteACLsRequest) kmsg.Response {
+// createACLs rejects invalid bindings one by one, and creates the others in one change, whose result they share.
+func (c *conn) createACLs(access *broker.KafkaAccess, req *kmsg.CreateACLsRequest) kmsg.Response {
+	var valid []acl.Binding
+	invalid := make([]error, len(req.Creations))
+	for i, asked := range req.Creations {
+		b := acl.Binding{
+			Type: acl.ResourceType(asked.ResourceType), Pattern: acl.PatternType(asked.ResourcePatternType), Name: asked.ResourceName,
+			Principal: asked.Principal, Host: asked.Host,
+			Operation: acl.Operation(asked.Operation), Permission: acl.Permission(asked.PermissionType),
+		}
+		if err := b.Validate(); err != nil {
+			invalid[i] = errorf(codeInvalidRequest, "%v", err)
+		} else {
+			valid = append(valid, b)
+		}
+	}
+	err := aclError(access.CreateACLs(c.ctx, valid))
+	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
+	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
+	for i := range resp.Results {
+		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = describeError(entryError(err, invalid[i]))
+	}
+	return resp
+}
+
+// entryError returns the error of one entry of a request. A refusal of the whole request hides that the entry is invalid.
+func entryError(shared, invalid error) error {
+	if code := codeOf(shared); invalid == nil || code == codeClusterAuthorizationFailed || code == codeSecurityDisabled {
+		return shared
+	}
+	return invalid
+}
+
+// deleteACLs rejects invalid filters one by one, and applies the others in one change.
+func (c *conn) deleteACLs(access *broker.KafkaAccess, req *kmsg.DeleteACLsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
-	code, message := describeError(errNoACLs)
-	for range req.Filters {
-		resp.Results = append(resp.Results, kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: message})
+	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
+	var filters []acl.Filter
+	var results []*kmsg.DeleteACLsResponseResult // of the filters
+	invalid := make([]error, len(req.Filters))
+	for i, asked := range req.Filters {
+		filter, matchable, err := decodeFilter(asked)
+		if invalid[i] = err; matchable {
+			filters, results = append(filters, filter), append(results, &resp.Results[i])
+		}
+	}
+	deleted, err := access.DeleteACLs(c.ctx, filters)
+	err = aclError(err)
+	for i := range resp.Results {
+		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = describeError(entryError(err, invalid[i]))
+	}
+	for i, bindings := range deleted {
+		for _, b := range bindings {
+			results[i].MatchingACLs = append(results[i].MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
+				ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
+				Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+			})
+		}
 	}
 	return resp
 }

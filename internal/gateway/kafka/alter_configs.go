@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/topicconfig"
@@ -62,10 +63,16 @@ func configure(
 	ctx context.Context, access *broker.KafkaAccess, r configResource, changes []configChange, alter broker.ConfigAlteration,
 ) error {
 	sets := func(change configChange) bool { return change.Op != kmsg.IncrementalAlterConfigOpDelete }
+	alterBroker := metadata.ActionOf(acl.Cluster, acl.AlterConfigs)
+	if r.kind == kmsg.ConfigResourceTypeBroker && access.HasACLs() {
+		if err := authorizeCluster(access, alterBroker); err != nil {
+			return err
+		}
+	}
 	switch {
 	case r.kind == kmsg.ConfigResourceTypeBroker && !slices.ContainsFunc(changes, sets):
 		// A broker has no dynamic configs, so deleting them succeeds. kafka-reassign-partitions does that to remove its throttles.
-		return authorizeCluster(access, metadata.RuleManageServers)
+		return authorizeCluster(access, alterBroker)
 	case r.kind != kmsg.ConfigResourceTypeTopic:
 		return errorf(codeInvalidRequest, "only topic configs can be altered; a node's settings are in its configuration file")
 	}

@@ -79,7 +79,7 @@ func (c *conn) nodeConfigs(access *broker.KafkaAccess) []brokerConfig {
 		{"transaction.max.timeout.ms", kmsg.ConfigTypeInt, static, min(cfg.MaxTransactionTimeout.Milliseconds(), math.MaxInt32),
 			"kafka.transaction_max_timeout: the highest transaction.timeout.ms of a producer."},
 	}
-	if access.Authorize(metadata.RuleReadServers) == nil { // as for DescribeLogDirs
+	if access.May(describeBroker, metadata.ClusterResource()) { // as for DescribeLogDirs
 		dir, _, _ := cfg.Broker.LogDir()
 		configs = append(configs, brokerConfig{"log.dirs", kmsg.ConfigTypeList, static, dir, "The data directory."})
 	}

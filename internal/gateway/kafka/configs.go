@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/topicconfig"
@@ -17,6 +18,8 @@ type (
 	configEntry   = kmsg.DescribeConfigsResponseResourceConfig
 	configSynonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 )
+
+var describeBroker = metadata.ActionOf(acl.Cluster, acl.DescribeConfigs)
 
 // configResource is a topic, a broker or another thing that has configs in Kafka.
 type configResource struct {
@@ -127,9 +130,14 @@ func (l *configListing) ofTopic(t *metadata.Topic) []configEntry {
 
 // entries returns a list that must not be modified.
 func (l *configListing) entries(r configResource) ([]configEntry, error) {
+	if r.kind == kmsg.ConfigResourceTypeBroker && l.access.HasACLs() {
+		if err := authorizeCluster(l.access, describeBroker); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case r.kind == kmsg.ConfigResourceTypeTopic:
-		t, err := l.access.FindTopic(r.name, metadata.RulePollRouting)
+		t, err := l.access.FindTopic(r.name, metadata.ActionDescribeConfigs)
 		if err != nil {
 			return nil, err
 		}

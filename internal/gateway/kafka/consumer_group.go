@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/assignor"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
@@ -63,6 +64,9 @@ func (c *conn) sendHeartbeat(
 	access *broker.KafkaAccess, req *kmsg.ConsumerGroupHeartbeatRequest, clientID string,
 ) (none coordinator.ConsumerReply, _ error) {
 	if err := checkFeature(access, metadata.ConsumerProtocol, errConsumerProtocolNeedsUpgrade); err != nil {
+		return none, err
+	}
+	if err := authorizeGroup(access, acl.Read, req.Group); err != nil {
 		return none, err
 	}
 	if err := checkHeartbeat(req); err != nil {
@@ -135,9 +139,10 @@ func (c *conn) newHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, clientID st
 }
 
 // checkSubscription refuses a topic that the user may not read, for which the member would otherwise wait without an error.
+// Of the ACLs, Describe is enough, as in Kafka.
 func checkSubscription(access *broker.KafkaAccess, topics []string) error {
 	for _, name := range topics {
-		switch _, err := access.Topic(name, metadata.RulePoll); {
+		switch _, err := access.Topic(name, metadata.ActionReadOffsets); {
 		case errors.Is(err, wire.ErrUnauthorized):
 			return errorf(codeTopicAuthorizationFailed, "the user may not read topic %s", name)
 		case isUnavailable(err):

@@ -31,6 +31,9 @@ func (c *conn) consumerGroupDescribe(access *broker.KafkaAccess, req *kmsg.Consu
 		if group.Group = id; err == nil {
 			describeConsumerGroup(&group, d)
 		}
+		if err == nil && req.IncludeAuthorizedOperations {
+			group.AuthorizedOperations, err = c.groupOperations(access, id)
+		}
 		group.ErrorCode, group.ErrorMessage = describeError(err)
 		resp.Groups = append(resp.Groups, group)
 	}
@@ -61,7 +64,7 @@ func checkAssignedTopics(access *broker.KafkaAccess, d *coordinator.ConsumerDesc
 		}
 	}
 	for name := range names {
-		switch _, err := access.Topic(name, metadata.RulePollRouting); {
+		switch _, err := access.Topic(name, metadata.ActionRoute); {
 		case errors.Is(err, wire.ErrUnauthorized):
 			return errorf(codeTopicAuthorizationFailed, "the group has partitions of a topic that the user may not describe")
 		case isUnavailable(err):

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
 )
@@ -31,12 +32,19 @@ func (c *conn) findCoordinator(access *broker.KafkaAccess, req *kmsg.FindCoordin
 func (c *conn) coordinatorNode(ctx context.Context, access *broker.KafkaAccess, kind int8, key string) (Node, error) {
 	const groupCoordinator, transactionCoordinator = 0, 1
 	none := Node{ID: -1, Port: -1}
-	if kind == transactionCoordinator {
-		if err := checkTransactions(access); err != nil {
-			return none, err
+	var err error
+	switch kind {
+	case groupCoordinator:
+		err = authorizeGroup(access, acl.Describe, key)
+	case transactionCoordinator:
+		if err = checkTransactions(access); err == nil {
+			err = authorizeTransaction(access, acl.Describe, key)
 		}
-	} else if kind != groupCoordinator {
-		return none, errorf(codeInvalidRequest, "coordinator type %d is not supported", kind)
+	default:
+		err = errorf(codeInvalidRequest, "coordinator type %d is not supported", kind)
+	}
+	if err != nil {
+		return none, err
 	}
 	id, err := c.g.cfg.Broker.FindCoordinator(ctx, key)
 	if n, found := findNode(c.nodes(), id); err == nil && found {

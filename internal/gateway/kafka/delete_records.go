@@ -27,7 +27,7 @@ func (c *conn) deleteRecords(access *broker.KafkaAccess, req *kmsg.DeleteRecords
 	for _, t := range req.Topics {
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, asked := range t.Partitions {
-			p, err := access.Partition(t.Topic, asked.Partition, metadata.RuleManageTopic)
+			p, err := access.Partition(t.Topic, asked.Partition, metadata.ActionDeleteTopic)
 			if err == nil {
 				err = named.add(t.Topic, asked.Partition)
 			}

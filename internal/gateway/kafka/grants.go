@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -67,6 +68,7 @@ func (c *grantCache) remove(key grantKey) {
 type requestGrants struct {
 	producer txn.Producer
 	entries  map[txn.Participant]grantEntry
+	refusal  error // of the whole request
 }
 
 type grantEntry struct {
@@ -83,6 +85,13 @@ func producerOf(batch recordbatch.Batch) txn.Producer {
 // later request cannot overtake this one. It skips the batches that submit refuses before it needs a grant.
 func (c *conn) obtainGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest) *requestGrants {
 	r := &requestGrants{entries: map[txn.Participant]grantEntry{}}
+	// A cached grant must not outlast the ACL that allowed it.
+	if r.refusal = authorizeTransaction(access, acl.Write, *req.TransactionID); r.refusal != nil {
+		if isUnavailable(r.refusal) {
+			r.refusal = errGrantUnavailable
+		}
+		return r
+	}
 	var missing []broker.KafkaPartition
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -90,7 +99,7 @@ func (c *conn) obtainGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest
 			if err != nil || !batch.Transactional() {
 				continue
 			}
-			partition, err := access.Partition(t.Topic, p.Partition, metadata.RuleSend)
+			partition, err := access.Partition(t.Topic, p.Partition, metadata.ActionSend)
 			if err != nil {
 				continue
 			}

@@ -42,6 +42,10 @@ func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGrou
 		default:
 			describeGroup(&group, d)
 		}
+		if req.IncludeAuthorizedOperations && group.ErrorCode == 0 {
+			operations, err := c.groupOperations(access, id)
+			group.AuthorizedOperations, group.ErrorCode = operations, codeOf(err)
+		}
 		resp.Groups = append(resp.Groups, group)
 	}
 	return resp

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -19,9 +20,9 @@ var errSubscribed = errorf(codeGroupSubscribedToTopic, "a member of the group su
 
 // offsetKey resolves a partition whose offsets the user may use. Before it reports one as unknown it catches up with the metadata: a
 // consumer that is told that it has no offset starts over.
-func offsetKey(access *broker.KafkaAccess, topic string, partition int32) (coordinator.Key, error) {
+func offsetKey(access *broker.KafkaAccess, action metadata.Action, topic string, partition int32) (coordinator.Key, error) {
 	find := func() (coordinator.Key, error) {
-		t, err := access.Topic(topic, metadata.RulePoll)
+		t, err := access.Topic(topic, action)
 		if err != nil {
 			return coordinator.Key{}, err
 		}
@@ -41,7 +42,7 @@ func offsetKey(access *broker.KafkaAccess, topic string, partition int32) (coord
 
 // newOffset checks an offset that is to be committed.
 func newOffset(access *broker.KafkaAccess, topic string, id int32, offset int64, epoch int32, text *string) (coordinator.Offset, error) {
-	key, err := offsetKey(access, topic, id)
+	key, err := offsetKey(access, metadata.ActionPoll, topic, id)
 	if err == nil {
 		err = coordinator.CheckMetadata(stringOf(text))
 	}
@@ -53,10 +54,14 @@ func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRe
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	var offsets []coordinator.Offset
 	var codes []*int16 // of the offsets
+	refusal := authorizeGroup(access, acl.Read, req.Group)
 	for _, t := range req.Topics {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			o, err := newOffset(access, t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
+			o, err := coordinator.Offset{}, refusal
+			if err == nil {
+				o, err = newOffset(access, t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
+			}
 			results[i].Partition, results[i].ErrorCode = p.Partition, codeOf(err)
 			if err == nil {
 				offsets, codes = append(offsets, o), append(codes, &results[i].ErrorCode)
@@ -66,6 +71,9 @@ func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRe
 	}
 	from := membership(req.Group, req.MemberID, req.InstanceID, req.Generation)
 	from.KnowsEpochs = req.Version >= memberEpochSince
+	if refusal != nil {
+		return resp
+	}
 	result := codeOf(c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
 		l.Commit(who, from, offsets, reply)
 	}))
@@ -163,7 +171,7 @@ func (c *conn) fetchGroupOffsets(
 		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 		for _, id := range t.Partitions {
 			p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: id, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: codeOf(err)}
-			switch key, err := offsetKey(access, t.Topic, id); {
+			switch key, err := offsetKey(access, metadata.ActionReadOffsets, t.Topic, id); {
 			case errors.Is(err, coordinator.ErrUnavailable):
 				p.ErrorCode, group.ErrorCode = codeOf(err), codeOf(err)
 			case errors.Is(err, wire.ErrUnauthorized):
@@ -189,14 +197,11 @@ func fetchedOffset(o *coordinator.Offset) kmsg.OffsetFetchResponseGroupTopicPart
 	}
 }
 
-// allOffsets lists the committed offsets of the topics that the user may poll.
+// allOffsets lists the committed offsets of the topics whose offsets the user may read.
 func allOffsets(access *broker.KafkaAccess, offsets groupOffsets) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for i, o := range offsets.committed {
 		t := store.OffsetTopic(access.Catalog, o.Key)
-		if t == nil {
-			continue
-		}
-		if _, err := access.Topic(t.Kafka.Name, metadata.RulePoll); err != nil {
+		if t == nil || !access.Sees(t, metadata.ActionReadOffsets) {
 			continue
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Kafka.Name {
@@ -214,7 +219,7 @@ func allOffsets(access *broker.KafkaAccess, offsets groupOffsets) (topics []kmsg
 
 func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
-	group, err := askGroup(c, access, req.Group, (*coordinator.Leader).Describe)
+	group, err := askGroup(c, access, req.Group, describeForDeletion)
 	var subscribed map[string]bool
 	if err == nil {
 		subscribed, err = subscribedTopics(group)
@@ -227,7 +232,7 @@ func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRe
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			key, err := offsetKey(access, t.Topic, p.Partition)
+			key, err := offsetKey(access, metadata.ActionPoll, t.Topic, p.Partition)
 			if err == nil && subscribed[t.Topic] {
 				err = errSubscribed
 			} else if err == nil {
@@ -244,6 +249,10 @@ func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRe
 		resp.ErrorCode, resp.Topics = codeOf(err), nil
 	}
 	return resp
+}
+
+func describeForDeletion(l *coordinator.Leader, who coordinator.Caller, id string) (coordinator.Description, error) {
+	return l.Describe(who.For(acl.Delete), id)
 }
 
 // subscribedTopics returns the topics of a group's members. It fails unless all are consumers with readable subscriptions.

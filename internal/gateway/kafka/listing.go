@@ -109,8 +109,8 @@ func producersSize(access *broker.KafkaAccess, req *kmsg.DescribeProducersReques
 	return int64(min(partitions, access.Catalog.PartitionCount())) * usualProducers * listedProducerSize
 }
 
-// groupDataSize estimates how much of a response is stored data of consumer groups and producers, of which a request of a few bytes can
-// ask for megabytes. Until the response is encoded it shares the strings with the coordinator.
+// groupDataSize estimates how much of a response is stored data of consumer groups, producers and ACLs, of which a request of a few bytes
+// can ask for megabytes. Until the response is encoded it shares the strings with the coordinator.
 func groupDataSize(resp kmsg.Response) int64 {
 	size := 0
 	switch resp := resp.(type) {
@@ -151,6 +151,19 @@ func groupDataSize(resp kmsg.Response) int64 {
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				size += listedProducerSize * len(p.ActiveProducers)
+			}
+		}
+	case *kmsg.DescribeACLsResponse:
+		for _, r := range resp.Resources {
+			size += listedEntrySize + len(r.ResourceName)
+			for _, a := range r.ACLs {
+				size += listedEntrySize + len(a.Principal) + len(a.Host)
+			}
+		}
+	case *kmsg.DeleteACLsResponse:
+		for _, r := range resp.Results {
+			for _, a := range r.MatchingACLs {
+				size += 2*listedEntrySize + len(a.ResourceName) + len(a.Principal) + len(a.Host)
 			}
 		}
 	case *kmsg.OffsetFetchResponse:

@@ -74,6 +74,20 @@ func clusterID(cat *metadata.Catalog) string {
 }
 
 func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) kmsg.Response {
+	resp := c.describeTopics(access, req)
+	if req.IncludeClusterAuthorizedOperations {
+		resp.AuthorizedOperations = clusterOperations(access)
+	}
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		if req.IncludeTopicAuthorizedOperations && t.ErrorCode != codeTopicAuthorizationFailed && t.ErrorCode != codeUnknownTopicID {
+			t.AuthorizedOperations = topicOperations(access, stringOf(t.Topic))
+		}
+	}
+	return resp
+}
+
+func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	resp.ClusterID, resp.ControllerID = new(clusterID(access.Catalog)), int32(c.g.cfg.Replica) // any node serves admin requests
 	var failures map[string]error
@@ -88,7 +102,7 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 	}
 	// A null list requests all topics. Version 0 has no null, and uses the empty list instead.
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
-		for t := range access.Topics(metadata.RulePollRouting) {
+		for t := range access.Topics(metadata.ActionRoute) {
 			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
 		}
 		return resp
@@ -102,7 +116,7 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 		described[name] = true
 		var t *metadata.Topic
 		if err == nil {
-			t, err = access.FindTopic(name, metadata.RulePollRouting)
+			t, err = access.FindTopic(name, metadata.ActionRoute)
 		}
 		if err == nil {
 			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
@@ -131,10 +145,10 @@ func topicName(access *broker.KafkaAccess, name *string, id [16]byte) (string, e
 	}
 	t, err := topicByID(access, id)
 	if err == nil {
-		t, err = access.Topic(t.Kafka.Name, metadata.RulePollRouting)
+		t, err = access.Topic(t.Kafka.Name, metadata.ActionRoute)
 	}
 	switch {
-	case errors.Is(err, wire.ErrTransientNotAccepted):
+	case errors.Is(err, wire.ErrTransientNotAccepted), errors.Is(err, wire.ErrUnauthorized) && access.HasACLs():
 		return "", err
 	case err != nil || access.Catalog.KafkaTopicByID(id) != t: // the permission check may have switched to a newer catalog
 		return "", errUnknownTopicID
@@ -163,7 +177,14 @@ func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequ
 			break
 		}
 		if t.Topic == nil || !metadata.ValidKafkaName(*t.Topic) || metadata.ReservedKafkaName(*t.Topic) ||
-			access.Catalog.KafkaTopic(*t.Topic) != nil || !access.MayCreate(*t.Topic) {
+			access.Catalog.KafkaTopic(*t.Topic) != nil {
+			continue
+		}
+		if access.HasACLs() {
+			if failures[*t.Topic] = authorizeAutoCreate(access, *t.Topic); failures[*t.Topic] != nil {
+				continue
+			}
+		} else if !access.MayCreate(*t.Topic) {
 			continue
 		}
 		attempted = append(attempted, *t.Topic)
@@ -177,6 +198,15 @@ func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequ
 	}
 	c.awaitLeaders(access, attempted)
 	return failures
+}
+
+// authorizeAutoCreate requires Describe besides Create, as Kafka does.
+func authorizeAutoCreate(access *broker.KafkaAccess, name string) error {
+	_, err := access.Topic(name, metadata.ActionRoute)
+	if errors.Is(err, wire.ErrUnauthorized) || errors.Is(err, wire.ErrTransientNotAccepted) {
+		return err
+	}
+	return access.AuthorizeCreate(name)
 }
 
 // awaitLeaders waits up to electionWait until all partitions of the topics have leaders.
@@ -205,7 +235,7 @@ func (c *conn) awaitFailover(access *broker.KafkaAccess, topics []kmsg.MetadataR
 		if err != nil || awaited[name] {
 			continue
 		}
-		if t, err := access.FindTopic(name, metadata.RulePollRouting); err == nil {
+		if t, err := access.FindTopic(name, metadata.ActionRoute); err == nil {
 			awaited[name] = true
 			c.g.cfg.Broker.AwaitFailover(ctx, t)
 		}
@@ -257,6 +287,9 @@ func (c *conn) describeCluster(access *broker.KafkaAccess, req *kmsg.DescribeClu
 		return resp
 	}
 	resp.ClusterID, resp.ControllerID = clusterID(access.Catalog), int32(c.g.cfg.Replica)
+	if req.IncludeClusterAuthorizedOperations {
+		resp.ClusterAuthorizedOperations = clusterOperations(access)
+	}
 	listed := c.listedNodes(c.liveNodes())
 	for _, n := range c.nodes() {
 		if _, up := findNode(listed, n.ID); up || req.IncludeFencedBrokers {

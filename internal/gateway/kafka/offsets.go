@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
@@ -24,7 +25,16 @@ const (
 
 // ledPartition finds a partition to read from, and checks the client's idea of its leader epoch.
 func (c *conn) ledPartition(access *broker.KafkaAccess, topic string, id, epoch int32) (broker.KafkaPartition, error) {
-	p, err := access.Partition(topic, id, metadata.RulePoll)
+	t, err := access.Topic(topic, metadata.ActionPoll)
+	if err != nil {
+		return broker.KafkaPartition{}, err
+	}
+	return c.ledPartitionOf(access, t, id, epoch)
+}
+
+// ledPartitionOf is ledPartition for a topic that the request has authorized.
+func (c *conn) ledPartitionOf(access *broker.KafkaAccess, t *metadata.Topic, id, epoch int32) (broker.KafkaPartition, error) {
+	p, err := access.PartitionOf(t, id)
 	if err != nil {
 		return p, err
 	}
@@ -98,7 +108,11 @@ func (c *conn) listOffset(
 	ctx context.Context, access *broker.KafkaAccess, topic string, level store.Isolation,
 	asked *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
-	p, err := c.ledPartition(access, topic, asked.Partition, asked.CurrentLeaderEpoch)
+	t, err := access.Topic(topic, metadata.ActionReadOffsets)
+	if err != nil {
+		return err
+	}
+	p, err := c.ledPartitionOf(access, t, asked.Partition, asked.CurrentLeaderEpoch)
 	if err != nil {
 		return err
 	}
@@ -131,9 +145,13 @@ func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.Offset
 	named := partitionSet{}
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
+		found, refusal := access.TopicOrCluster(t.Topic, metadata.ActionReadOffsets, acl.ClusterAction)
 		for _, asked := range t.Partitions {
 			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			p, err := c.ledPartition(access, t.Topic, asked.Partition, asked.CurrentLeaderEpoch)
+			p, err := broker.KafkaPartition{}, refusal
+			if err == nil {
+				p, err = c.ledPartitionOf(access, found, asked.Partition, asked.CurrentLeaderEpoch)
+			}
 			if err == nil {
 				err = named.add(t.Topic, asked.Partition)
 			}

@@ -131,7 +131,7 @@ func TestAlterConfigs(t *testing.T) {
 	}
 }
 
-func TestLogDirsElectionsAndACLs(t *testing.T) {
+func TestLogDirsAndElections(t *testing.T) {
 	n := start(t)
 	c, admin := n.dial(), n.admin()
 	c.mustCreate("t", 2)
@@ -152,11 +152,6 @@ func TestLogDirsElectionsAndACLs(t *testing.T) {
 	if moving := must(admin.ListPartitionReassignments(n.ctx, named)); len(moving) != 0 {
 		t.Errorf("reassignments: %v", moving)
 	}
-
-	acl := kadm.NewACLs().Topics("t").Allow("User:alice").AllowHosts("*").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
-	wantError(t, "CreateAcls", must(admin.CreateACLs(n.ctx, acl))[0].Err, kerr.SecurityDisabled)
-	wantError(t, "DescribeAcls", must(admin.DescribeACLs(n.ctx, acl))[0].Err, kerr.SecurityDisabled)
-	wantError(t, "DeleteAcls", must(admin.DeleteACLs(n.ctx, acl))[0].Err, kerr.SecurityDisabled)
 }
 
 func TestAdministrationNeedsPermissions(t *testing.T) {

@@ -125,10 +125,12 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 		return errorf(codeInvalidRequiredAcks, "acks must be -1, 0 or 1")
 	case req.TransactionID == nil && batch.Transactional():
 		return errorf(codeTransactionalIDUnauthorized, "a transactional batch needs a request with a transactional id")
+	case req.TransactionID != nil && b.call.transaction.refusal != nil:
+		return b.call.transaction.refusal
 	}
 	b.producer.id, b.sequence = batch.ProducerID(), batch.BaseSequence()
 	how := store.Submit{Resumes: b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence)} // also if the batch fails below
-	if b.partition, err = access.Partition(b.producer.topic, b.producer.partition, metadata.RuleSend); err != nil {
+	if b.partition, err = access.Partition(b.producer.topic, b.producer.partition, metadata.ActionSend); err != nil {
 		return err
 	}
 	if err := checkProducerID(access, b.producer.id); err != nil {

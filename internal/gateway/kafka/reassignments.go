@@ -15,7 +15,7 @@ import (
 
 func (c *conn) alterReassignments(access *broker.KafkaAccess, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
-	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.RuleManageServers)); resp.ErrorCode != 0 {
+	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionManageServers)); resp.ErrorCode != 0 {
 		return resp
 	}
 	type item struct {

@@ -54,7 +54,7 @@ func (s selection) existing(cat *metadata.Catalog) iter.Seq2[*metadata.Topic, []
 
 func (c *conn) describeLogDirs(access *broker.KafkaAccess, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
-	if resp.ErrorCode = codeOf(authorizeCluster(access, metadata.RuleReadServers)); resp.ErrorCode != 0 {
+	if resp.ErrorCode = codeOf(authorizeCluster(access, metadata.ActionReadServers)); resp.ErrorCode != 0 {
 		return resp // before version 3, clients take a response without directories for this error
 	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
@@ -84,7 +84,7 @@ const (
 // electLeaders reports, for a request without topics, only the partitions that needed an election.
 func (c *conn) electLeaders(access *broker.KafkaAccess, req *kmsg.ElectLeadersRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-	refusal := authorizeCluster(access, metadata.RuleManageServers)
+	refusal := authorizeCluster(access, metadata.ActionManageServers)
 	if refusal == nil && req.ElectionType != electPreferred && req.ElectionType != electUnclean {
 		refusal = errorf(codeInvalidRequest, "unknown election type %d", req.ElectionType)
 	}
@@ -150,7 +150,7 @@ func (g *Gateway) elect(ctx context.Context, t *metadata.Topic, id int32, kind i
 
 func (*conn) listReassignments(access *broker.KafkaAccess, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
-	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.RuleReadServers)); resp.ErrorCode != 0 {
+	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionReadServers)); resp.ErrorCode != 0 {
 		return resp
 	}
 	asked := selectionOf(req.Topics, func(t kmsg.ListPartitionReassignmentsRequestTopic) (string, []int32) { return t.Topic, t.Partitions })

@@ -20,7 +20,7 @@ var errNoScramCredential = errorf(codeResourceNotFound, "the user or its SCRAM c
 
 func (c *conn) describeScram(access *broker.KafkaAccess, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
-	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.RuleReadUsers)); resp.ErrorCode != 0 {
+	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionReadUsers)); resp.ErrorCode != 0 {
 		return resp
 	}
 	var names []string
@@ -133,7 +133,7 @@ func (c *conn) alterScram(req *kmsg.AlterUserSCRAMCredentialsRequest) finisher {
 
 // commit checks the permission before it reports a validation error, so that an unauthorized user learns nothing from the response.
 func (a *scramAlteration) commit(ctx context.Context, access *broker.KafkaAccess) error {
-	if err := authorizeCluster(access, metadata.RuleManageUsers); err != nil {
+	if err := authorizeCluster(access, metadata.ActionManageUsers); err != nil {
 		return err
 	}
 	if a.err != nil {

@@ -38,7 +38,7 @@ func (c *conn) describeTopicPartitions(access *broker.KafkaAccess, req *kmsg.Des
 	}
 	nodes, left := c.liveNodes(), int(min(max(req.ResponsePartitionLimit, 1), maxPagePartitions))
 	for _, name := range names[at:] {
-		t, err := access.FindTopic(name, metadata.RulePollRouting)
+		t, err := access.FindTopic(name, metadata.ActionRoute)
 		switch {
 		case err != nil && len(req.Topics) == 0:
 			continue // deleted since it was listed
@@ -46,7 +46,11 @@ func (c *conn) describeTopicPartitions(access *broker.KafkaAccess, req *kmsg.Des
 			resp.Topics = append(resp.Topics, pagedTopic(name, codeLeaderNotAvailable))
 			continue
 		case err != nil:
-			resp.Topics = append(resp.Topics, pagedTopic(name, codeOf(err)))
+			topic := pagedTopic(name, codeOf(err))
+			if topic.ErrorCode != codeTopicAuthorizationFailed {
+				topic.AuthorizedOperations = topicOperations(access, name)
+			}
+			resp.Topics = append(resp.Topics, topic)
 			continue
 		}
 		first := 0
@@ -56,7 +60,7 @@ func (c *conn) describeTopicPartitions(access *broker.KafkaAccess, req *kmsg.Des
 		end := min(first+left, len(t.Partitions))
 		if left > 0 {
 			topic := pagedTopic(name, 0)
-			topic.TopicID = access.Catalog.KafkaTopicID(t)
+			topic.TopicID, topic.AuthorizedOperations = access.Catalog.KafkaTopicID(t), topicOperations(access, name)
 			for _, p := range t.Partitions[first:end] {
 				topic.Partitions = append(topic.Partitions, pagedPartition(c.describePartition(t, p, nodes)))
 			}
@@ -79,7 +83,7 @@ func topicNames(access *broker.KafkaAccess, req *kmsg.DescribeTopicPartitionsReq
 		names = append(names, t.Topic)
 	}
 	if len(names) == 0 {
-		for t := range access.Topics(metadata.RulePollRouting) {
+		for t := range access.Topics(metadata.ActionRoute) {
 			names = append(names, t.Kafka.Name)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/topicconfig"
@@ -88,13 +89,17 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 		if out.Topic, out.ErrorCode, out.ErrorMessage = req.Topics[i].Topic, code, message; code != 0 {
 			return
 		}
+		if t := access.Catalog.KafkaTopic(out.Topic); t != nil {
+			created, out.TopicID = append(created, out.Topic), access.Catalog.KafkaTopicID(t)
+		}
+		if access.HasACLs() && !access.May(metadata.ActionDescribeConfigs, access.Catalog.KafkaTopicResource(out.Topic)) {
+			out.ConfigErrorCode = codeTopicAuthorizationFailed
+			return
+		}
 		out.NumPartitions, out.ReplicationFactor = int32(plan.Partitions), int16(plan.Factor)
 		for _, e := range c.g.cfg.Broker.PlannedConfigs(plan) {
 			out.Configs = append(out.Configs,
 				kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: new(e.Value), Source: int8(sourceOf(&e))})
-		}
-		if t := access.Catalog.KafkaTopic(out.Topic); t != nil {
-			created, out.TopicID = append(created, out.Topic), access.Catalog.KafkaTopicID(t)
 		}
 	})
 	// Clients usually produce right after this response, and back off for long if a partition has no leader yet.
@@ -142,11 +147,7 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 			return errRepeated
 		}
 		out := &resp.Topics[i]
-		name, err := topicName(access, out.Topic, out.TopicID)
-		if err != nil {
-			return err
-		}
-		t, err := access.CurrentTopic(name, metadata.RuleManageTopic)
+		t, err := topicToDelete(access, out.Topic, out.TopicID)
 		if err != nil {
 			return err
 		}
@@ -155,12 +156,38 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 		if out.TopicID != [16]byte{} && out.TopicID != id {
 			return errUnknownTopicID
 		}
-		out.Topic, out.TopicID = &name, id
+		out.Topic, out.TopicID = &t.Kafka.Name, id
 		return access.DeleteTopic(ctx, t)
 	}, func(i int, code int16, message *string) {
 		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = code, message
 	})
 	return resp
+}
+
+// topicToDelete resolves and authorizes a topic. With ACLs it follows Kafka: a name also needs Describe, which is enough to learn that the
+// topic does not exist, and Delete on the cluster covers every topic.
+func topicToDelete(access *broker.KafkaAccess, name *string, id [16]byte) (*metadata.Topic, error) {
+	if !access.HasACLs() {
+		resolved, err := topicName(access, name, id)
+		if err != nil {
+			return nil, err
+		}
+		return access.CurrentTopic(resolved, metadata.ActionDeleteTopic)
+	}
+	var t *metadata.Topic
+	var err error
+	switch {
+	case !access.SyncCatalog():
+		err = wire.ErrTransientNotAccepted
+	case stringOf(name) == "" && id != [16]byte{}:
+		t, err = topicByID(access, id)
+	default:
+		t, err = access.TopicOrCluster(stringOf(name), metadata.ActionRoute, acl.Delete)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return access.TopicOrCluster(t.Kafka.Name, metadata.ActionDeleteTopic, acl.Delete)
 }
 
 func (c *conn) createPartitions(access *broker.KafkaAccess, req *kmsg.CreatePartitionsRequest) kmsg.Response {
@@ -173,7 +200,7 @@ func (c *conn) createPartitions(access *broker.KafkaAccess, req *kmsg.CreatePart
 		if repeated[asked.Topic] {
 			return errRepeated
 		}
-		t, err := access.CurrentTopic(asked.Topic, metadata.RuleManageTopic)
+		t, err := access.CurrentTopic(asked.Topic, metadata.ActionGrowTopic)
 		if err != nil {
 			return err
 		}

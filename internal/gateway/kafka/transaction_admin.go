@@ -64,7 +64,7 @@ func participantTopics(access *broker.KafkaAccess, all []txn.Participant) (topic
 		if t == nil || int(p.Partition) >= len(t.Partitions) || t.Partitions[p.Partition].Created != p.Created {
 			continue
 		}
-		if _, err := access.Topic(t.Kafka.Name, metadata.RulePollRouting); err != nil {
+		if !access.Sees(t, metadata.ActionRoute) {
 			continue
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Kafka.Name {
@@ -145,7 +145,7 @@ func (c *conn) describeProducers(access *broker.KafkaAccess, req *kmsg.DescribeP
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 func (c *conn) activeProducers(access *broker.KafkaAccess, topic string, id int32) ([]activeProducer, error) {
-	if _, err := access.CurrentTopic(topic, metadata.RulePoll); err != nil {
+	if _, err := access.CurrentTopic(topic, metadata.ActionPoll); err != nil {
 		return nil, err
 	}
 	p, err := c.ledPartition(access, topic, id, -1)

@@ -15,7 +15,7 @@ var (
 	// Of the codes that would describe this better, none is final for all clients.
 	errTransactionsNeedUpgrade = errorf(codeTransactionalIDUnauthorized, "transactional.id %s", metadata.NeedsUpgrade)
 
-	errForeignTransactionalID = errorf(codeTransactionalIDUnauthorized, "the transactional id belongs to another user")
+	errForeignTransactionalID = errorf(codeTransactionalIDUnauthorized, "the transactional id belongs to another user, or ACLs deny it")
 	errNotAttempted           = errorf(codeOperationNotAttempted, "another partition of the request is invalid")
 	errAbortable              = errorf(codeTransactionAbortable, "the partition is not part of an open transaction: abort it")
 )

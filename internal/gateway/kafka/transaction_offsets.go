@@ -27,11 +27,15 @@ func (c *conn) txnOffsetCommit(access *broker.KafkaAccess, req *kmsg.TxnOffsetCo
 		Membership: membership(req.Group, req.MemberID, req.InstanceID, req.Generation),
 		Producer:   txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 	}
+	refusal := authorizeTransactionalCommit(access, req.TransactionalID, req.Group)
 	var codes []*int16 // of the offsets
 	for _, t := range req.Topics {
 		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
-			o, err := newOffset(access, t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
+			o, err := coordinator.Offset{}, refusal
+			if err == nil {
+				o, err = newOffset(access, t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata)
+			}
 			results[i].Partition, results[i].ErrorCode = p.Partition, transactionCode(req, err)
 			if err == nil {
 				commit.Offsets, codes = append(commit.Offsets, o), append(codes, &results[i].ErrorCode)

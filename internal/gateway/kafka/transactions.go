@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -58,8 +59,8 @@ func onTransaction[R kmsg.Request](handle func(*conn, *broker.KafkaAccess, R) (k
 func (c *conn) initProducerID(access *broker.KafkaAccess, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	producer, err := txn.Producer{}, error(nil)
 	if req.TransactionalID == nil {
-		producer.ID, err = c.freshProducerID()
-	} else {
+		producer.ID, err = c.initIdempotent(access)
+	} else if err = authorizeTransaction(access, acl.Write, *req.TransactionalID); err == nil {
 		producer, err = c.initTransactional(access, req)
 	}
 	if err != nil {
@@ -68,6 +69,16 @@ func (c *conn) initProducerID(access *broker.KafkaAccess, req *kmsg.InitProducer
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = transactionCode(req, err), producer.ID, producer.Epoch
 	return resp
+}
+
+func (c *conn) initIdempotent(access *broker.KafkaAccess) (int64, error) {
+	switch err := access.AuthorizeProducerID(); {
+	case errors.Is(err, wire.ErrUnauthorized):
+		return -1, errClusterDenied
+	case err != nil:
+		return -1, errorf(codeCoordinatorLoadInProgress, "permissions cannot be checked: %v", err)
+	}
+	return c.freshProducerID()
 }
 
 func (c *conn) freshProducerID() (int64, error) {
@@ -119,11 +130,15 @@ func (c *conn) addPartitionsToTxn(access *broker.KafkaAccess, req *kmsg.AddParti
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	r := txn.GrantRequest{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}}
 	var codes []*int16 // of the participants
+	refusal := authorizeTransaction(access, acl.Write, r.ID)
 	var err error
 	for _, t := range req.Topics {
 		results := make([]kmsg.AddPartitionsToTxnResponseTopicPartition, len(t.Partitions))
 		for i, id := range t.Partitions {
-			p, invalid := currentPartition(access, t.Topic, id)
+			p, invalid := broker.KafkaPartition{}, refusal
+			if invalid == nil {
+				p, invalid = currentPartition(access, t.Topic, id)
+			}
 			results[i].Partition, results[i].ErrorCode = id, transactionCode(req, invalid)
 			if invalid != nil {
 				err = errNotAttempted
@@ -147,22 +162,24 @@ func (c *conn) addPartitionsToTxn(access *broker.KafkaAccess, req *kmsg.AddParti
 // currentPartition finds a partition that the user may send to. The producer may have learned of it from a node with a newer catalog, so
 // this node catches up before it reports it as unknown.
 func currentPartition(access *broker.KafkaAccess, topic string, id int32) (broker.KafkaPartition, error) {
-	if p, err := access.Partition(topic, id, metadata.RuleSend); err == nil {
+	if p, err := access.Partition(topic, id, metadata.ActionSend); err == nil {
 		return p, nil
 	}
 	if !access.SyncCatalog() {
 		return broker.KafkaPartition{}, coordinator.ErrUnavailable
 	}
-	return access.Partition(topic, id, metadata.RuleSend)
+	return access.Partition(topic, id, metadata.ActionSend)
 }
 
 func isPersisted(t *metadata.Topic) bool { return t.Config.Durability == wire.DurabilityPersisted }
 
-// addOffsetsToTxn adds the group's coordinator. Only that one knows who may use the group, so TxnOffsetCommit checks the permission.
+// addOffsetsToTxn adds the group's coordinator. Only that one knows who owns the group, which TxnOffsetCommit checks.
 func (c *conn) addOffsetsToTxn(access *broker.KafkaAccess, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {
-	err := c.addParticipants(access, txn.GrantRequest{
-		ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Participants: groupParticipant(req.Group),
-	})
+	err := authorizeTransactionalCommit(access, req.TransactionalID, req.Group)
+	if err == nil {
+		producer := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+		err = c.addParticipants(access, txn.GrantRequest{ID: req.TransactionalID, Producer: producer, Participants: groupParticipant(req.Group)})
+	}
 	resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 	resp.ErrorCode = transactionCode(req, err)
 	return resp, err

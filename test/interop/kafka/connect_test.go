@@ -97,15 +97,20 @@ func (p *filePipeline) awaitSourceOffset(t *testing.T, w worker) {
 	w.request(t, http.MethodGet, "/connectors/source/offsets", nil, fmt.Sprintf(`"position":%d}`, len(strings.Join(p.lines, "\n"))+1))
 }
 
+func (p *filePipeline) awaitSink(t *testing.T) {
+	t.Helper()
+	eventually(t, "the sink", func(context.Context) error {
+		text, _ := os.ReadFile(p.sink) // it is empty until the connector starts
+		return sameSet(strings.Fields(string(text)), p.lines)
+	})
+}
+
 // copyLines appends to the source, and waits until the topic and the sink have all lines and both connectors have stored their offsets.
 // It returns the records of the topic.
 func (p *filePipeline) copyLines(t *testing.T, w worker) []*kgo.Record {
 	t.Helper()
 	p.appendLines(t)
-	eventually(t, "the sink", func(context.Context) error {
-		text, _ := os.ReadFile(p.sink) // it is empty until the connector starts
-		return sameSet(strings.Fields(string(text)), p.lines)
-	})
+	p.awaitSink(t)
 	p.awaitSourceOffset(t, w)
 	p.awaitCommitted(t, "connect-sink", "file")
 	records := p.records(t, "file")

@@ -21,12 +21,13 @@ func startApacheKafka(t *testing.T) *cluster { return startApacheKafkaOn(t, test
 
 func startApacheKafkaOn(t *testing.T, broker string, settings ...string) *cluster {
 	controller := testport.Reserve(t)
-	file := writeFile(t, "kafka.properties", strings.Join(settings, "\n"), "process.roles=broker,controller", "node.id=1",
+	file := writeFile(t, "kafka.properties", "process.roles=broker,controller", "node.id=1",
 		"log.dirs="+t.TempDir(),
 		"listeners=PLAINTEXT://"+broker+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
 		"controller.quorum.voters=1@"+controller, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
 		"initial.broker.registration.timeout.ms=300000", "broker.session.timeout.ms=300000",
-		"log.segment.bytes=1073741824", "log.retention.hours=168") // as in the server.properties that Kafka ships
+		"log.segment.bytes=1073741824", "log.retention.hours=168", // as in the server.properties that Kafka ships
+		strings.Join(settings, "\n"))
 	run(t, "", java(t, "kafka", "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", file)...)
 	launch(t, "kafka", java(t, "kafka", "kafka.Kafka", file)...)
 	c := connect(t, broker)
