@@ -2166,12 +2166,13 @@ components:
     KafkaGroupSummary:
       type: object
       additionalProperties: false
-      required: [name, state, protocol_type, assignor, coordinator, members_count, topics, lag]
+      required: [name, type, state, protocol_type, assignor, coordinator, members_count, topics, lag]
       properties:
         name: {type: string}
-        state: {type: string, enum: [Empty, PreparingRebalance, CompletingRebalance, Stable]}
+        type: {type: string, enum: [classic, consumer], description: A consumer group uses the protocol of KIP-848}
+        state: {type: string, enum: [Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable]}
         protocol_type: {type: string, description: Empty if the group has never had a member}
-        assignor: {type: string, description: Empty unless the group is stable}
+        assignor: {type: string, description: "Empty without members, and while a classic group rebalances"}
         coordinator: {type: string, description: The name of the node}
         members_count: {type: integer, minimum: 0}
         topics: {type: array, items: {type: string}, description: Kafka names}
@@ -2179,12 +2180,13 @@ components:
     KafkaGroupDetails:
       type: object
       additionalProperties: false
-      required: [name, state, protocol_type, assignor, coordinator, members_count, topics, lag, members, offsets]
+      required: [name, type, state, protocol_type, assignor, coordinator, members_count, topics, lag, members, offsets]
       properties:
         name: {type: string}
-        state: {type: string, enum: [Empty, PreparingRebalance, CompletingRebalance, Stable]}
+        type: {type: string, enum: [classic, consumer], description: A consumer group uses the protocol of KIP-848}
+        state: {type: string, enum: [Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable]}
         protocol_type: {type: string, description: Empty if the group has never had a member}
-        assignor: {type: string, description: Empty unless the group is stable}
+        assignor: {type: string, description: "Empty without members, and while a classic group rebalances"}
         coordinator: {type: string, description: The name of the node}
         members_count: {type: integer, minimum: 0}
         topics: {type: array, items: {type: string}, description: Kafka names}
@@ -2194,9 +2196,10 @@ components:
           items:
             type: object
             additionalProperties: false
-            required: [id, instance_id, client_id, host, assignment]
+            required: [id, type, instance_id, client_id, host, assignment]
             properties:
               id: {type: string}
+              type: {type: string, enum: [classic, consumer], description: The member's group.protocol}
               instance_id: {type: string, nullable: true}
               client_id: {type: string}
               host: {type: string}
@@ -2293,7 +2296,7 @@ components:
         behind: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
-        state: {type: string, nullable: true, description: "Empty, PreparingRebalance, CompletingRebalance or Stable; null, with no members, if the caller may not use the group"}
+        state: {type: string, nullable: true, description: "Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Stable; null, with no members, if the caller may not use the group"}
         members:
           type: array
           items:

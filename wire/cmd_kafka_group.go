@@ -36,7 +36,7 @@ func (g *GetKafkaGroup) Decode(src []byte) error {
 //
 //	state str32, count u32, (member id str32, client id str32, host str32, count u32, partition u32...)...
 type KafkaGroup struct {
-	State   string // Empty, PreparingRebalance, CompletingRebalance or Stable
+	State   string // as in [KafkaGroupDetails]
 	Members []KafkaMember
 }
 

@@ -35,12 +35,14 @@ type KafkaGroups struct {
 
 // KafkaGroupDetails is a Kafka group on all of its topics that the user may poll. A summary has neither Members nor Offsets.
 //
-//	name, state, protocol type, assignor and coordinator str32, members count u32, lag i64, and lists of topics str32, members and offsets
+//	name, type, state, protocol type, assignor and coordinator str32, members count u32, lag i64,
+//	and lists of topics str32, members and offsets
 type KafkaGroupDetails struct {
 	Name         string
-	State        string // Empty, PreparingRebalance, CompletingRebalance or Stable
+	Type         string // "classic", or "consumer" if the server assigns the partitions (KIP-848)
+	State        string // Empty, Stable; PreparingRebalance, CompletingRebalance (classic); Assigning, Reconciling (consumer)
 	ProtocolType string // "consumer" for consumers; empty if the group has never had a member
-	Assignor     string // empty unless the group is stable
+	Assignor     string // empty without members, and while a classic group rebalances
 	Coordinator  string // the name of the node
 	MembersCount uint32
 	Lag          int64 // in messages, or UnknownOffset
@@ -52,12 +54,13 @@ type KafkaGroupDetails struct {
 
 // KafkaGroupMember is a member of a Kafka group.
 //
-//	id, instance id, client id and host str32, list of assigned partitions
+//	id, type, instance id, client id and host str32, list of assigned partitions
 type KafkaGroupMember struct {
 	ID             string
+	Type           string // the member's group.protocol; a group of type "consumer" may have "classic" members
 	InstanceID     string // empty unless the member is static
 	ClientID, Host string
-	Assignment     []KafkaPartitions // empty while the group rebalances
+	Assignment     []KafkaPartitions // empty while a classic group rebalances
 }
 
 // KafkaPartitions names partitions of a topic. In a request, no partitions means all.
@@ -93,10 +96,10 @@ func (o *KafkaGroupOffset) Lag() int64 {
 // Append encodes the payload.
 func (g *KafkaGroups) Append(dst []byte) []byte {
 	return appendEach(appendBool(dst, g.Incomplete), g.Groups, func(dst []byte, g KafkaGroupDetails) []byte {
-		dst = le.AppendUint32(appendTexts(dst, g.Name, g.State, g.ProtocolType, g.Assignor, g.Coordinator), g.MembersCount)
+		dst = le.AppendUint32(appendTexts(dst, g.Name, g.Type, g.State, g.ProtocolType, g.Assignor, g.Coordinator), g.MembersCount)
 		dst = appendEach(appendI64(dst, g.Lag), g.Topics, appendStr32)
 		dst = appendEach(dst, g.Members, func(dst []byte, m KafkaGroupMember) []byte {
-			return appendKafkaPartitions(appendTexts(dst, m.ID, m.InstanceID, m.ClientID, m.Host), m.Assignment)
+			return appendKafkaPartitions(appendTexts(dst, m.ID, m.Type, m.InstanceID, m.ClientID, m.Host), m.Assignment)
 		})
 		return appendEach(dst, g.Offsets, func(dst []byte, o KafkaGroupOffset) []byte {
 			dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(appendStr32(dst, o.Topic), o.StreamID), o.TopicID), o.PartitionID)
@@ -109,17 +112,20 @@ func (g *KafkaGroups) Append(dst []byte) []byte {
 func (g *KafkaGroups) Decode(src []byte) error {
 	r := reader{b: src}
 	member := func() KafkaGroupMember {
-		return KafkaGroupMember{r.str32("member id"), r.str32("instance id"), r.str32("client id"), r.str32("host"), r.kafkaPartitions()}
+		return KafkaGroupMember{
+			r.str32("member id"), r.str32("member type"), r.str32("instance id"), r.str32("client id"), r.str32("host"), r.kafkaPartitions(),
+		}
 	}
 	offset := func() KafkaGroupOffset {
 		return KafkaGroupOffset{
 			r.str32("topic name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()), int64(r.u64()), r.u64(), r.str32("member id"),
 		}
 	}
-	*g = KafkaGroups{r.bool(), readEach(&r, "groups", 44, func() KafkaGroupDetails {
+	*g = KafkaGroups{r.bool(), readEach(&r, "groups", 48, func() KafkaGroupDetails {
 		return KafkaGroupDetails{
-			r.str32("group name"), r.str32("group state"), r.str32("protocol type"), r.str32("assignor"), r.str32("node name"), r.u32(),
-			int64(r.u64()), r.texts("topic names"), readEach(&r, "members", 20, member), readEach(&r, "offsets", 52, offset),
+			r.str32("group name"), r.str32("group type"), r.str32("group state"), r.str32("protocol type"), r.str32("assignor"),
+			r.str32("node name"), r.u32(),
+			int64(r.u64()), r.texts("topic names"), readEach(&r, "members", 24, member), readEach(&r, "offsets", 52, offset),
 		}
 	})}
 	return r.err()

@@ -30,12 +30,12 @@ func TestKafkaGroupLayouts(t *testing.T) {
 			"S", []KafkaMember{{"m", "c", "h", []uint32{7}}},
 		},
 		"01000000 67": &DescribeKafkaGroups{"g"},
-		"01 01000000 01000000 67 01000000 53 01000000 70 01000000 61 01000000 6e 01000000 ffffffffffffffff 01000000 01000000 74" +
-			"01000000 01000000 6d 00000000 01000000 63 01000000 68 01000000 01000000 74 01000000 07000000" +
+		"01 01000000 01000000 67 01000000 54 01000000 53 01000000 70 01000000 61 01000000 6e 01000000 ffffffffffffffff 01000000 01000000 74" +
+			"01000000 01000000 6d 01000000 4d 00000000 01000000 63 01000000 68 01000000 01000000 74 01000000 07000000" +
 			"01000000 01000000 74 01000000 02000000 07000000 ffffffffffffffff 0300000000000000 0400000000000000 0500000000000000" +
 			"01000000 6d": &KafkaGroups{true, []KafkaGroupDetails{{
-			"g", "S", "p", "a", "n", 1, UnknownOffset, []string{"t"},
-			[]KafkaGroupMember{{"m", "", "c", "h", []KafkaPartitions{{"t", []uint32{7}}}}},
+			"g", "T", "S", "p", "a", "n", 1, UnknownOffset, []string{"t"},
+			[]KafkaGroupMember{{"m", "M", "", "c", "h", []KafkaPartitions{{"t", []uint32{7}}}}},
 			[]KafkaGroupOffset{{"t", 1, 2, 7, UnknownOffset, 3, 4, 5, "m"}},
 		}}},
 		"01000000 67 01 05 feffffffffffffff 01000000 73 01000000 01000000 74 00000000" +

@@ -57,7 +57,8 @@ func offsetText(offset int64, absent string) string {
 const mostTopicsShown = 5
 
 type kafkaGroupListCmd struct {
-	States   []string `name:"states" short:"s" aliases:"state" placeholder:"STATE" enum:"empty,preparingrebalance,completingrebalance,stable" help:"List only groups in these states: empty, preparingrebalance, completingrebalance or stable."`
+	States   []string `name:"states" short:"s" aliases:"state" placeholder:"STATE" enum:"empty,preparingrebalance,completingrebalance,assigning,reconciling,stable" help:"List only groups in these states: empty, preparingrebalance, completingrebalance, assigning, reconciling or stable."`
+	Type     []string `name:"type" placeholder:"TYPE" enum:"classic,consumer" help:"List only groups of this type: classic or consumer (KIP-848)."`
 	listMode `embed:""`
 }
 
@@ -76,7 +77,7 @@ func (c *kafkaGroupListCmd) Run(inv *invocation) error {
 	views := []schema.KafkaGroup{}
 	var rows [][]string
 	for _, g := range groups {
-		if len(c.States) > 0 && !slices.Contains(c.States, strings.ToLower(g.State)) {
+		if len(c.States) > 0 && !slices.Contains(c.States, strings.ToLower(g.State)) || len(c.Type) > 0 && !slices.Contains(c.Type, g.Type) {
 			continue
 		}
 		views = append(views, schema.KafkaGroupOf(&g))
@@ -84,9 +85,9 @@ func (c *kafkaGroupListCmd) Run(inv *invocation) error {
 		if more := len(g.Topics) - mostTopicsShown; more > 0 && inv.out.Terse {
 			topics = fmt.Sprintf("%s and %d more", strings.Join(g.Topics[:mostTopicsShown], ", "), more)
 		}
-		rows = append(rows, []string{g.Name, g.State, g.ProtocolType, fmt.Sprint(g.MembersCount), offsetText(g.Lag, "unknown"), topics})
+		rows = append(rows, []string{g.Name, g.Type, g.State, g.ProtocolType, fmt.Sprint(g.MembersCount), offsetText(g.Lag, "unknown"), topics})
 	}
-	header := []string{"Group", "State", "Protocol", "Members", "Lag", "Topics"}
+	header := []string{"Group", "Type", "State", "Protocol", "Members", "Lag", "Topics"}
 	inv.out.Sheet(output.Sheet{Header: header, Rows: rows, Doc: views, List: c.list()})
 	return err
 }
@@ -107,6 +108,7 @@ func (c *kafkaGroupDescribeCmd) Run(inv *invocation) error {
 	}
 	inv.out.Details("Property", "Value", [][]string{
 		{"Group", g.Name},
+		{"Type", g.Type},
 		{"State", g.State},
 		{"Protocol", cmp.Or(g.ProtocolType, "-")},
 		{"Assignor", cmp.Or(g.Assignor, "-")},
@@ -122,7 +124,7 @@ func (c *kafkaGroupDescribeCmd) Run(inv *invocation) error {
 			assigned = append(assigned, a.Topic+":"+strings.ReplaceAll(strings.Trim(fmt.Sprint(a.Partitions), "[]"), " ", ","))
 		}
 		clients[m.ID] = m.ClientID + " at " + m.Host
-		members = append(members, []string{m.ID, cmp.Or(m.InstanceID, "-"), m.ClientID, m.Host, strings.Join(assigned, "\n")})
+		members = append(members, []string{m.ID, m.Type, cmp.Or(m.InstanceID, "-"), m.ClientID, m.Host, strings.Join(assigned, "\n")})
 	}
 	var skipped int64
 	for _, o := range g.Offsets {
@@ -135,7 +137,7 @@ func (c *kafkaGroupDescribeCmd) Run(inv *invocation) error {
 		})
 	}
 	for _, s := range []output.Sheet{
-		{Header: []string{"Member ID", "Instance ID", "Client ID", "Host", "Assignment"}, Rows: members},
+		{Header: []string{"Member ID", "Type", "Instance ID", "Client ID", "Host", "Assignment"}, Rows: members},
 		{Header: []string{"Topic", "Partition", "Committed", "Log Start", "Log End", "Lag", "Lag Time", "Client"}, Rows: offsets},
 	} {
 		if len(s.Rows) > 0 && !inv.out.JSON {

@@ -25,6 +25,14 @@ func (d *Description) Type() string {
 	return "classic"
 }
 
+// MemberType returns Kafka's name for the protocol of the i-th member.
+func (d *Description) MemberType(i int) string {
+	if d.Consumer != nil && !d.Consumer.Members[i].IsClassic() {
+		return "consumer"
+	}
+	return "classic"
+}
+
 // HasAssignment reports whether the Protocol and the members' assignments are current. A classic group has none while it rebalances.
 func (d *Description) HasAssignment() bool {
 	return d.Phase == Stable || d.Consumer != nil && d.Phase != Empty

@@ -7,6 +7,7 @@ import "github.com/whippetmq/whippet/wire"
 // KafkaGroup is a row of the list of Kafka groups.
 type KafkaGroup struct {
 	Name         string   `json:"name"`
+	Type         string   `json:"type"`
 	State        string   `json:"state"`
 	ProtocolType string   `json:"protocol_type"`
 	Assignor     string   `json:"assignor"`
@@ -19,7 +20,7 @@ type KafkaGroup struct {
 // KafkaGroupOf returns the JSON form of a group's summary.
 func KafkaGroupOf(g *wire.KafkaGroupDetails) KafkaGroup {
 	topics := append([]string{}, g.Topics...)
-	return KafkaGroup{g.Name, g.State, g.ProtocolType, g.Assignor, g.Coordinator, g.MembersCount, topics, known(g.Lag)}
+	return KafkaGroup{g.Name, g.Type, g.State, g.ProtocolType, g.Assignor, g.Coordinator, g.MembersCount, topics, known(g.Lag)}
 }
 
 // KafkaGroupDetails is a Kafka group with its members and offsets.
@@ -32,6 +33,7 @@ type KafkaGroupDetails struct {
 // KafkaMember is a member of a Kafka group.
 type KafkaMember struct {
 	ID         string            `json:"id"`
+	Type       string            `json:"type"`
 	InstanceID *string           `json:"instance_id"`
 	ClientID   string            `json:"client_id"`
 	Host       string            `json:"host"`
@@ -62,7 +64,7 @@ type KafkaOffset struct {
 func KafkaGroupDetailsOf(g *wire.KafkaGroupDetails) KafkaGroupDetails {
 	return KafkaGroupDetails{KafkaGroupOf(g), each(g.Members, func(m *wire.KafkaGroupMember) KafkaMember {
 		assignment := each(m.Assignment, func(p *wire.KafkaPartitions) KafkaPartitions { return KafkaPartitions(*p) })
-		return KafkaMember{m.ID, NullIfEmpty(m.InstanceID), m.ClientID, m.Host, assignment}
+		return KafkaMember{m.ID, m.Type, NullIfEmpty(m.InstanceID), m.ClientID, m.Host, assignment}
 	}), each(g.Offsets, func(o *wire.KafkaGroupOffset) KafkaOffset {
 		return KafkaOffset{
 			o.Topic, o.StreamID, o.TopicID, o.PartitionID, known(o.Committed), known(o.Start), known(o.End), known(o.Lag()), o.Waiting,

@@ -99,7 +99,7 @@ func (g groupCommand) describe(d coordinator.Description) *wire.KafkaGroup {
 	group := &wire.KafkaGroup{State: d.Phase.String()}
 	for _, m := range d.Members {
 		member := wire.KafkaMember{ID: validText(m.ID), ClientID: validText(m.ClientID), Host: strings.TrimPrefix(m.Host, "/")}
-		if d.Phase == coordinator.Stable && d.ProtocolType == "consumer" {
+		if d.HasAssignment() && d.ProtocolType == "consumer" {
 			member.Partitions = coordinator.AssignedPartitions(m.Assignment, g.topic.Kafka.Name)
 		}
 		group.Members = append(group.Members, member)

@@ -167,7 +167,7 @@ func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 func (g wholeGroups) describe(s groupSnapshot) wire.KafkaGroupDetails {
 	d := wire.KafkaGroupDetails{
-		Name: s.ID, State: s.Phase.String(), ProtocolType: validText(s.ProtocolType), MembersCount: uint32(len(s.Members)),
+		Name: s.ID, Type: s.Type(), State: s.Phase.String(), ProtocolType: validText(s.ProtocolType), MembersCount: uint32(len(s.Members)),
 	}
 	rows := map[coordinator.Partition]int{}
 	row := func(t *metadata.Topic, id uint32) *wire.KafkaGroupOffset {
@@ -186,14 +186,15 @@ func (g wholeGroups) describe(s groupSnapshot) wire.KafkaGroupDetails {
 			row(t, o.ID).Committed = o.Offset
 		}
 	}
-	if s.Phase == coordinator.Stable {
+	if s.HasAssignment() {
 		d.Assignor = validText(s.Protocol)
 	}
-	for _, m := range s.Members {
+	for i, m := range s.Members {
 		member := wire.KafkaGroupMember{
-			ID: validText(m.ID), InstanceID: validText(m.Instance), ClientID: validText(m.ClientID), Host: strings.TrimPrefix(m.Host, "/"),
+			ID: validText(m.ID), Type: s.MemberType(i),
+			InstanceID: validText(m.Instance), ClientID: validText(m.ClientID), Host: strings.TrimPrefix(m.Host, "/"),
 		}
-		if s.Phase != coordinator.Stable || s.ProtocolType != "consumer" {
+		if !s.HasAssignment() || s.ProtocolType != "consumer" {
 			m.Assignment = nil
 		}
 		for _, a := range coordinator.DecodeAssignment(m.Assignment) {

@@ -43,6 +43,7 @@ func TestKafkaPages(t *testing.T) {
 	u.resetGroup(member)
 	u.deleteRecords()
 	u.deleteGroups()
+	u.viewMixedGroup()
 	u.abortTransaction()
 	u.viewIncompleteData()
 	u.sound()
@@ -289,6 +290,22 @@ func (u *kafkaUser) deleteGroups() {
 	u.says("Consumer group deleted.")
 	u.visit("#/kafka-group?name=..")
 	u.says("Consumer group not found")
+}
+
+// viewMixedGroup shows a group whose classic member does not release the partition that the new member is to get.
+func (u *kafkaUser) viewMixedGroup() {
+	old := u.kafkaClient(kgo.ClientID("old"), kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("orders", "007"), kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll())
+	defer old.CloseAllowingRebalance()
+	u.check(old.PollRecords(u.t.Context(), 1).Err())
+	next := u.kafkaClient(kgo.ClientID("new"), kgo.ConsumerGroup("mixed"), kgo.ConsumeTopics("orders", "007"), kgo.ServerSideBalancer())
+	defer next.Close()
+	u.visit("#/kafka-group?name=mixed")
+	u.heading("mixed")
+	u.says("Reconciling")
+	u.says("Group type\nconsumer")
+	u.wait(`row('old').innerText.includes('Classic protocol') && !row('new').innerText.includes('Classic protocol')`)
+	u.shots("mixed group")
 }
 
 // viewIncompleteData edits the node's responses in the browser to what they are while another node is down, or in a large cluster.

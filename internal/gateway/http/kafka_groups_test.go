@@ -87,7 +87,7 @@ func TestWholeKafkaGroups(t *testing.T) {
 	if err := member.PollRecords(t.Context(), 1).Err(); err != nil {
 		t.Fatal(err)
 	}
-	shows(200, "GET /kafka/groups", "", `"name":"..","state":"Stable"`, `"members_count":1,"topics":["s.t"],"lag":3`)
+	shows(200, "GET /kafka/groups", "", `"name":"..","type":"classic","state":"Stable"`, `"members_count":1,"topics":["s.t"],"lag":3`)
 	shows(200, "GET "+group, "", `"client_id":"worker","host":"127.0.0.1","assignment":[{"topic":"s.t","partitions":[0]}]`,
 		`"committed_offset":null,"start_offset":0,"end_offset":3,"lag":3`)
 	shows(200, "GET /connections", "", `"client_id":"worker","software_name":"library","software_version":"1.2","groups":[".."]`)

@@ -75,20 +75,47 @@ func TestLagOfKafkaGroups(t *testing.T) {
 
 // A group's topics are those for which it has committed, so alice may describe one whose member also reads a topic that she may not.
 func TestWholeGroupHidesAssignmentsInOtherTopics(t *testing.T) {
+	t.Parallel()
+	t.Run("classic", func(t *testing.T) { testHiddenAssignments(t, "classic") })
+	t.Run("consumer", func(t *testing.T) { testHiddenAssignments(t, "consumer", kgo.ServerSideBalancer()) })
+}
+
+func testHiddenAssignments(t *testing.T, groupType string, options ...kgo.Opt) {
 	n := start(t)
 	c := n.coordinator(n.dial(), "g")
 	c.mustCreate("open", 1)
 	c.mustCreate("hidden", 1)
 	wantCode(t, "commit", c.commit("g", "open", 0, 0, ""), nil)
 	wantCode(t, "produce", c.produce("open", batch(nil, "0")).ErrorCode, nil)
-	member := n.franz(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("open", "hidden"), kgo.DisableAutoCommit(),
-		kgo.FetchMaxWait(100*time.Millisecond))
+	member := n.franz(append(options, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("open", "hidden"), kgo.DisableAutoCommit(),
+		kgo.FetchMaxWait(100*time.Millisecond))...)
 	must(0, member.PollRecords(n.ctx, 1).Err())
 	reader := &wire.Permissions{Streams: []wire.StreamPermissions{{Topics: []wire.TopicPermissions{{PollMessages: true}}}}}
 	must(n.iggy().CreateUser(n.ctx, wire.CreateUser{Username: "alice", Password: "password", Status: wire.UserActive, Permissions: reader}))
 	alice := must(client.Connect(n.ctx, "iggy://alice:password@"+n.Addr()))
 	defer alice.Close()
-	if g := must(alice.DescribeKafkaGroup(n.ctx, "g")); len(g.Members) != 1 || len(g.Members[0].Assignment) != 1 {
+	if g := must(alice.DescribeKafkaGroup(n.ctx, "g")); g.Type != groupType || len(g.Members) != 1 || len(g.Members[0].Assignment) != 1 {
 		t.Errorf("alice sees %+v", g.Members)
+	}
+}
+
+// The group has committed nothing, so only its assignment makes it lag.
+func TestLagWithTheConsumerProtocol(t *testing.T) {
+	n := start(t)
+	c := n.coordinator(n.dial(), "g")
+	c.mustCreate("t", 1)
+	wantCode(t, "produce", c.produce("t", batch(nil, "0", "1", "2")).ErrorCode, nil)
+	member := n.franz(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ServerSideBalancer(), kgo.DisableAutoCommit(),
+		kgo.FetchMaxWait(100*time.Millisecond))
+	must(0, member.PollRecords(n.ctx, 1).Err())
+	for path, want := range map[string]string{
+		"/metrics":            `whippet_group_lag_messages{group="g",protocol="kafka",stream="kafka",topic="t"} 3`,
+		"/kafka/groups":       `"name":"g","type":"consumer","state":"Stable","protocol_type":"consumer","assignor":"uniform"`,
+		"/kafka/group?name=g": `"assignment":[{"topic":"t","partitions":[0]}]`,
+		"/streams/kafka/topics/t/consumers?include=kafka_group": `"name":"g","members_count":1,"behind":3,`,
+	} {
+		if got := n.get(path); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s:\n%s", path, want, got)
+		}
 	}
 }

@@ -16,6 +16,8 @@ const states = {
   Empty: ['plain', 'Empty', 'The group has no members'],
   PreparingRebalance: ['warn', 'Rebalancing', 'PreparingRebalance: the members are rejoining'],
   CompletingRebalance: ['warn', 'Rebalancing', 'CompletingRebalance: the members are waiting for their assignments'],
+  Assigning: ['warn', 'Assigning', 'The coordinator is computing a new assignment'],
+  Reconciling: ['warn', 'Reconciling', 'Some partitions are moving to other members; the rest are still consumed'],
 };
 const listedTopics = 5; // per member
 
@@ -64,9 +66,11 @@ export function kafkaGroupPage({ query }) {
     totals.update([
       ['Members', number(group.members_count)], ['Topics', number(group.topics.length)], ['Partitions', number(group.offsets.length)],
       ['Total lag', known(group.lag)], ['Time lag', ages.includes(1) ? null : lagAge(ages.reduce((a, b) => Math.max(a, b), 0))],
-      consumes ? ['Assignor', group.assignor || '–'] : ['Protocol type', group.protocol_type], ['Coordinator', group.coordinator || null],
+      ['Group type', group.type], consumes ? ['Assignor', group.assignor || '–'] : ['Protocol type', group.protocol_type], ['Coordinator', group.coordinator || null],
     ]);
-    members.update(group.members.map((member) => ({ ...member, lag: sum((assigned.get(member.id) ?? []).map((offset) => offset.lag)) })));
+    members.update(group.members.map((member) => ({
+      ...member, classic: member.type !== group.type, lag: sum((assigned.get(member.id) ?? []).map((offset) => offset.lag)),
+    })));
     rows = group.offsets.map((offset) => ({ ...offset, member: byID.get(offset.member_id), highest }));
     showOffsets();
   }
@@ -126,8 +130,11 @@ function memberTable() {
     columns: [
       { title: 'Client ID', by: memberTitle, signature: (member) => member.client_id, render: (member) => (member.client_id ? name(member.client_id) : muted('none')) },
       {
-        title: 'Member ID', minor: true, signature: (member) => member.instance_id,
-        render: (member) => [h('small', null, name(member.id)), member.instance_id && h('small', { class: 'description' }, 'Instance ID ', name(member.instance_id))],
+        title: 'Member ID', minor: true, signature: (member) => [member.instance_id, member.classic],
+        render: (member) => [
+          h('small', null, name(member.id)), member.instance_id && h('small', { class: 'description' }, 'Instance ID ', name(member.instance_id)),
+          member.classic && h('small', { class: 'description' }, 'Classic protocol'),
+        ],
       },
       { title: 'Host', by: (member) => member.host, text: (member) => member.host },
       { title: 'Assigned partitions', signature: (member) => member.assignment, render: assignment },
