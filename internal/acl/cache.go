@@ -14,7 +14,10 @@ const (
 
 // Cache remembers the recent verdicts of one connection, whose address never changes. A verdict is valid for one set, user name and
 // resource name, so nothing has to invalidate it. The zero value is ready, and it is safe for concurrent use.
-type Cache struct{ table atomic.Pointer[cacheTable] }
+type Cache struct {
+	latest atomic.Pointer[cached] // saves a connection with one topic the hash
+	table  atomic.Pointer[cacheTable]
+}
 
 type cacheTable struct {
 	seed  maphash.Seed
@@ -29,11 +32,25 @@ type cached struct {
 	verdicts verdicts
 }
 
+func (e *cached) answers(s *Set, user string, r *Resource) bool {
+	return e.set == s.identity && e.resource.Type == r.Type && e.resource.Unnamed == r.Unnamed && e.resource.Name == r.Name && e.user == user
+}
+
 // Decide returns the results of [Set.Decide] and [Set.Claims] for a set that is not empty. A nil cache computes them each time.
-func (c *Cache) Decide(s *Set, client *Client, op Operation, r Resource) (deciding *Binding, claimed bool) {
+func (c *Cache) Decide(s *Set, client *Client, op Operation, r *Resource) (deciding *Binding, claimed bool) {
 	if c == nil || len(r.Name) > MaxText { // a client chooses the name, and must not fill the memory with it
-		return s.Decide(*client, op, r), s.Claims(r)
+		return s.Decide(*client, op, *r), s.Claims(*r)
 	}
+	e := c.latest.Load()
+	if e == nil || !e.answers(s, client.User, r) {
+		e = c.find(s, client, r)
+		c.latest.Store(e)
+	}
+	return e.verdicts[op], e.claimed
+}
+
+// find returns the table's entry for a resource, and computes it on a miss.
+func (c *Cache) find(s *Set, client *Client, r *Resource) *cached {
 	t := c.table.Load()
 	if t == nil {
 		t = &cacheTable{seed: maphash.MakeSeed()}
@@ -48,13 +65,13 @@ func (c *Cache) Decide(s *Set, client *Client, op Operation, r Resource) (decidi
 			free = slot
 			break
 		}
-		if e.resource == r && e.user == client.User {
-			return e.verdicts[op], e.claimed
+		if e.answers(s, client.User, r) {
+			return e
 		}
 	}
-	e := &cached{set: s.identity, user: strings.Clone(client.User), claimed: s.Claims(r)}
+	e := &cached{set: s.identity, user: strings.Clone(client.User), claimed: s.Claims(*r)}
 	e.resource = Resource{Type: r.Type, Name: strings.Clone(r.Name), Unnamed: r.Unnamed} // the name may be in a request's memory
-	s.decideAll(client, r, &e.verdicts)
+	s.decideAll(client, *r, &e.verdicts)
 	free.Store(e)
-	return e.verdicts[op], e.claimed
+	return e
 }

@@ -181,7 +181,7 @@ func TestSetAgreesWithAList(t *testing.T) {
 				}
 			}
 			for _, cache := range []*Cache{nil, &cache, &cache} {
-				if got, gotClaimed := cache.Decide(s, &c, op, r); permissionOf(got) != want || gotClaimed != claimed {
+				if got, gotClaimed := cache.Decide(s, &c, op, &r); permissionOf(got) != want || gotClaimed != claimed {
 					t.Fatalf("round %d: %v %v on %+v: got %v, %v, want %v, %v", round, c, op, r, got, gotClaimed, want, claimed)
 				}
 			}

@@ -130,7 +130,7 @@ func (c *Catalog) Authorize(who Subject, action Action, r Resource) Decision {
 	var claimed bool
 	if c.acls != nil && r.Type != 0 {
 		client := acl.Client{User: u.Name, Address: who.Address, AnyHost: who.anyHost}
-		deciding, claimed = who.Cache.Decide(c.acls, &client, action.Operation, r.Resource)
+		deciding, claimed = who.Cache.Decide(c.acls, &client, action.Operation, &r.Resource)
 	}
 	// A group or transactional id that an ACL gives to someone is closed to the permissions of all others but managers.
 	open := !claimed || u.permissions.allow(RuleCreateStream, noID, noID)
