@@ -96,8 +96,6 @@ func checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 		return errorf(codeInvalidRequest, "the group id, the member id, the instance id and the rack cannot be empty")
 	case req.MemberEpoch < coordinator.StaticLeaveEpoch:
 		return errorf(codeInvalidRequest, "member epoch %d is invalid", req.MemberEpoch)
-	case req.MemberEpoch == coordinator.StaticLeaveEpoch && req.InstanceID == nil:
-		return coordinator.ErrNotStatic
 	case joins && req.RebalanceTimeoutMillis < 0:
 		return errorf(codeInvalidRequest, "a member must join with a rebalance timeout")
 	case joins && (req.Topics == nil || len(req.Topics) > 0):
