@@ -629,6 +629,74 @@ paths:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
         "409": {description: The producer is fenced or there is no memory for another id, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /acls:
+    get:
+      summary: List the ACLs that match all given parameters. Requires `read_users` or the cluster's Describe.
+      parameters:
+        - {name: resource_type, in: query, required: false, schema: {type: string}}
+        - {name: pattern_type, in: query, required: false, description: "literal, prefixed, or match for every ACL that covers the name", schema: {type: string}}
+        - {name: name, in: query, required: false, schema: {type: string}}
+        - {name: principal, in: query, required: false, schema: {type: string}}
+        - {name: host, in: query, required: false, schema: {type: string}}
+        - {name: operation, in: query, required: false, schema: {type: string}}
+        - {name: permission, in: query, required: false, schema: {type: string}}
+        - {name: search, in: query, required: false, description: "Text that one of the names contains, in any case", schema: {type: string}}
+        - {name: after, in: query, required: false, description: "The previous page's next", schema: {type: string}}
+        - {name: limit, in: query, required: false, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ACLList"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Add all of the ACLs or none. Those that exist are skipped. Requires `manage_users` or the cluster's Alter.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NewACLs"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/CreatedACLs"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete the ACLs that match all given parameters. Empty and unknown parameters are refused.
+      parameters:
+        - {name: resource_type, in: query, required: false, schema: {type: string}}
+        - {name: pattern_type, in: query, required: false, description: "literal, prefixed, or match for every ACL that covers the name", schema: {type: string}}
+        - {name: name, in: query, required: false, schema: {type: string}}
+        - {name: principal, in: query, required: false, schema: {type: string}}
+        - {name: host, in: query, required: false, schema: {type: string}}
+        - {name: operation, in: query, required: false, schema: {type: string}}
+        - {name: permission, in: query, required: false, schema: {type: string}}
+        - {name: all, in: query, required: false, description: "Required to delete without a filter", schema: {type: boolean}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/DeletedACLs"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /acls/check:
+    get:
+      summary: Report whether a user may perform an operation, and the deciding rule. Neither the user nor the resource has to exist.
+      parameters:
+        - {name: user, in: query, required: true, description: "A name, without User:", schema: {type: string}}
+        - {name: operation, in: query, required: true, schema: {type: string}}
+        - {name: resource_type, in: query, required: true, schema: {type: string}}
+        - {name: name, in: query, required: false, description: "Optional only for the cluster", schema: {type: string}}
+        - {name: host, in: query, required: false, description: "The client's IP address; by default one that no ACL names", schema: {type: string}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/AccessDecision"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /quotas:
+    get:
+      summary: List the quotas of the entities that have all given names. Requires `read_users` or the cluster's DescribeConfigs.
+      parameters:
+        - {name: user, in: query, required: false, schema: {type: string}}
+        - {name: client_id, in: query, required: false, schema: {type: string}}
+        - {name: ip, in: query, required: false, schema: {type: string}}
+        - {name: search, in: query, required: false, description: "Text that one of the names contains, in any case", schema: {type: string}}
+        - {name: after, in: query, required: false, description: "The previous page's next", schema: {type: string}}
+        - {name: limit, in: query, required: false, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/QuotaList"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      summary: Set and remove quotas of one entity, all or none. Requires `manage_users` or the cluster's AlterConfigs.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/QuotaChange"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/UpdatedQuotas"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /transactions:
     get:
       summary: List the open transactions that the caller may use, oldest first, or all transactional ids, by id.
@@ -2318,6 +2386,93 @@ components:
         next_offset: {type: integer, minimum: 0}
         end_offset: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
+    ACL:
+      type: object
+      additionalProperties: false
+      required: [resource_type, principal, operation, permission]
+      properties:
+        resource_type: {type: string, description: "TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID. Requests may use any case"}
+        pattern_type: {type: string, default: LITERAL, description: LITERAL or PREFIXED}
+        name: {type: string, description: "A Kafka name, a prefix or `*`. Optional for the cluster"}
+        principal: {type: string, description: "`User:name` or `User:*`"}
+        host: {type: string, default: "*", description: "An IP address, a CIDR range or `*`"}
+        operation: {type: string, description: "Kafka's name, such as READ, DESCRIBE_CONFIGS or ALL"}
+        permission: {type: string, description: ALLOW or DENY}
+    ACLList:
+      type: object
+      additionalProperties: false
+      required: [total, next, acls]
+      properties:
+        total: {type: integer, minimum: 0, description: On all pages}
+        next: {type: string, nullable: true, description: Null on the last page}
+        acls: {type: array, items: {$ref: "#/components/schemas/ACL"}}
+    NewACLs:
+      type: object
+      additionalProperties: false
+      required: [acls]
+      properties:
+        acls: {type: array, items: {$ref: "#/components/schemas/ACL"}}
+        dry_run: {type: boolean}
+        lenient: {type: boolean, description: "Also accept ACLs that can never match, as Kafka does"}
+    CreatedACLs:
+      type: object
+      additionalProperties: false
+      required: [created]
+      properties:
+        created: {type: integer, minimum: 0}
+    DeletedACLs:
+      type: object
+      additionalProperties: false
+      required: [deleted]
+      properties:
+        deleted: {type: integer, minimum: 0}
+    AccessDecision:
+      type: object
+      additionalProperties: false
+      required: [allowed, reason, notes, acl]
+      properties:
+        allowed: {type: boolean}
+        reason: {type: string, description: The deciding ACL or permission}
+        notes: {type: array, items: {type: string}}
+        acl: {nullable: true, allOf: [{$ref: "#/components/schemas/ACL"}]}
+    QuotaPart:
+      type: object
+      additionalProperties: false
+      required: [type]
+      properties:
+        type: {type: string, enum: [user, client-id, ip]}
+        name: {type: string}
+        default: {type: boolean, description: "In place of a name: each one without a quota of its own"}
+    Quota:
+      type: object
+      additionalProperties: false
+      required: [entity, values]
+      properties:
+        entity: {type: array, items: {$ref: "#/components/schemas/QuotaPart"}}
+        values: {type: object, additionalProperties: {type: number}}
+    QuotaList:
+      type: object
+      additionalProperties: false
+      required: [total, next, quotas]
+      properties:
+        total: {type: integer, minimum: 0, description: On all pages}
+        next: {type: string, nullable: true, description: Null on the last page}
+        quotas: {type: array, items: {$ref: "#/components/schemas/Quota"}}
+    QuotaChange:
+      type: object
+      additionalProperties: false
+      required: [entity]
+      properties:
+        entity: {type: array, items: {$ref: "#/components/schemas/QuotaPart"}}
+        set: {type: object, description: "Byte rates may be text with a unit, such as `10MiB`", additionalProperties: {oneOf: [{type: number}, {type: string}]}}
+        delete: {type: array, items: {type: string}}
+        dry_run: {type: boolean}
+    UpdatedQuotas:
+      type: object
+      additionalProperties: false
+      required: [updated]
+      properties:
+        updated: {type: boolean, description: False for a dry run}
     Reset:
       type: object
       additionalProperties: false

@@ -206,6 +206,15 @@ type User struct {
 	Options   Options
 }
 
+// OptionExternal is the option that marks an external user in a reply. It cannot be set.
+const OptionExternal = "external"
+
+// External reports whether the user logs in with a certificate, a SCRAM credential or an issuer's token, and has no password hash.
+func (u *User) External() bool {
+	_, marked := u.Options.Get(OptionExternal)
+	return marked
+}
+
 // Append encodes the entry.
 func (u *User) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, u.ID)

@@ -101,6 +101,12 @@ const (
 	CodeDescribeTransaction    Code = 9045
 	CodeAbortTransaction       Code = 9046
 	CodeGetBlockedPartitions   Code = 9047
+	CodeListACLs               Code = 9060
+	CodeCreateACLs             Code = 9061
+	CodeDeleteACLs             Code = 9062
+	CodeCheckAccess            Code = 9063
+	CodeListQuotas             Code = 9064
+	CodeAlterQuotas            Code = 9065
 )
 
 // String returns the command's name in the protocol's table.

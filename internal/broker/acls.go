@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
 	"unicode/utf8"
 
@@ -126,33 +125,4 @@ func describeACLs(bindings []acl.Binding) (texts []string) {
 		texts = append(texts, b.String())
 	}
 	return texts
-}
-
-// CheckACL returns the decision that a user would get. See [acl.Client] for a zero address.
-func (a *KafkaAccess) CheckACL(user string, address netip.Addr, op acl.Operation, r acl.Resource) (d metadata.Decision, err error) {
-	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
-		return d, err
-	}
-	cat := a.Catalog
-	u := cat.UserByName(user)
-	switch {
-	case u == nil:
-		return d, topicconfig.Errorf(wire.ErrResourceNotFound, "user %q not found", user)
-	case !slices.Contains(r.Type.Operations(), op):
-		return d, topicconfig.Errorf(command.ErrInvalidACL, "operation %v does not apply to resource type %v", op, r.Type)
-	}
-	who, action := metadata.Subject{User: u.ID, Address: address}, metadata.ActionOf(r.Type, op)
-	switch {
-	case r.Type == acl.Topic && op == acl.Create:
-		return cat.AuthorizeCreate(who, r.Name), nil
-	case r.Type == acl.Topic && op == acl.Delete:
-		return cat.AuthorizeDelete(who, cat.KafkaTopicResource(r.Name)), nil
-	case r.Type == acl.Topic:
-		return cat.Authorize(who, action, cat.KafkaTopicResource(r.Name)), nil
-	case r.Type == acl.Cluster:
-		return cat.Authorize(who, action, metadata.ClusterResource()), nil
-	case r.Type == acl.Group:
-		return cat.Authorize(who, action, metadata.GroupResource(r.Name)), nil
-	}
-	return cat.Authorize(who, action, metadata.TransactionResource(r.Name)), nil
 }

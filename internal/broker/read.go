@@ -122,6 +122,12 @@ func lookup(code wire.Code) read {
 		return row(describeKafkaGroups, false)
 	case wire.CodeSeekKafkaGroup, wire.CodeRemoveKafkaGroup:
 		return row(changeKafkaGroup, false)
+	case wire.CodeListACLs, wire.CodeCreateACLs, wire.CodeDeleteACLs, wire.CodeCheckAccess:
+		return row(aclCommand, false)
+	case wire.CodeListQuotas:
+		return row(listQuotasCommand, false)
+	case wire.CodeAlterQuotas:
+		return row(alterQuotasCommand, false)
 	case wire.CodeGetConnections:
 		return row(getConnections, false)
 	case wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction:

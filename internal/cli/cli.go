@@ -128,6 +128,8 @@ func finish(stderr io.Writer, node *kong.Node, err error) int {
 		return exitOK
 	case errors.As(err, &ue):
 		return usage(stderr, node, err)
+	case errors.Is(err, errNegative):
+		return exitError
 	}
 	return fail(stderr, node, err)
 }

@@ -47,6 +47,8 @@ type grammar struct {
 	Options  optionsCmd  `cmd:"" name:"options" group:"system" help:"List the available options of topics, streams and users."`
 
 	User    userCmd    `cmd:"" name:"user" aliases:"u" group:"access" help:"Create, list, update and delete users."`
+	ACL     aclCmd     `cmd:"" name:"acl" group:"access" help:"List, add, remove, check and import access control lists."`
+	Quota   quotaCmd   `cmd:"" name:"quota" group:"access" help:"List, set, remove and import client quotas."`
 	Pat     patCmd     `cmd:"" name:"pat" group:"access" help:"Create, list and delete personal access tokens."`
 	Login   loginCmd   `cmd:"" name:"login" aliases:"li" group:"access" help:"Log in and save the session for later commands."`
 	Logout  logoutCmd  `cmd:"" name:"logout" aliases:"lo" group:"access" help:"End the login session."`

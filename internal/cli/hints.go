@@ -43,7 +43,8 @@ func advice(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrUnauthorized) && node != nil && node.Name == "consume":
 		return "The user needs the permission poll_messages on the topic."
 	case errors.Is(err, wire.ErrUnauthorized):
-		return "The user lacks a required permission. Run \"whippet user get NAME\" to see its permissions."
+		return "The user lacks a required permission. Run \"whippet user get NAME\" to see its permissions.\n" +
+			"If the cluster has ACLs, \"whippet acl check\" names the deciding rule."
 	case errors.Is(err, wire.ErrInvalidOptionValue), errors.Is(err, wire.ErrUnsupportedOptionKey):
 		return "Run \"whippet options topic\" to see the topic options and their values."
 	case errors.Is(err, wire.ErrInvalidTopicSize):

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/whippetmq/whippet/client"
@@ -37,10 +38,11 @@ type userView struct {
 	CreatedAt uint64 `json:"created_at"`
 	Status    string `json:"status"`
 	Username  string `json:"username"`
+	External  bool   `json:"external,omitempty"`
 }
 
 func viewUser(u wire.User) userView {
-	return userView{ID: u.ID, CreatedAt: u.CreatedAt, Status: u.Status.String(), Username: u.Username}
+	return userView{ID: u.ID, CreatedAt: u.CreatedAt, Status: u.Status.String(), Username: u.Username, External: u.External()}
 }
 
 type userDetailsView struct {
@@ -109,8 +111,12 @@ func (c *userDeleteCmd) Run(inv *invocation) error {
 	if err := c.confirm(inv, "Delete user %s and its tokens?", c.User); err != nil {
 		return err
 	}
+	notices := inv.outlivingUser(c.User)
 	if err := conn.DeleteUser(inv.ctx, c.User.name()); err != nil {
 		return failed(err, "delete user %s", c.User)
+	}
+	for _, notice := range notices {
+		inv.warn("%s", notice)
 	}
 	inv.out.Result(deleted{Deleted: true, User: c.User.String()},
 		"Deleted user "+c.User.String(),
@@ -143,6 +149,9 @@ func (c *userGetCmd) Run(inv *invocation) error {
 		{"Status", u.Status.String()},
 		{"Username", u.Username},
 	}
+	if u.External() {
+		rows = append(rows, []string{"External", "yes: logs in with a certificate, SCRAM or an issuer's token"})
+	}
 	var topics []wire.KafkaTopic
 	if inv.out.Terse && u.Permissions != nil && len(u.Permissions.Streams) > 0 {
 		topics, _ = conn.KafkaTopics(inv.ctx) // without them the IDs stand alone
@@ -173,9 +182,14 @@ func (c *userListCmd) Run(inv *invocation) error {
 		views = append(views, viewUser(u))
 		rows = append(rows, []string{strconv.FormatUint(uint64(u.ID), 10), inv.times.local(u.CreatedAt), u.Status.String(), u.Username})
 	}
-	inv.out.Sheet(output.Sheet{
-		Header: []string{"ID", "Created", "Status", "Username"}, Rows: rows, Doc: views, List: c.list(), None: "No users found!",
-	})
+	header := []string{"ID", "Created", "Status", "Username"}
+	if inv.out.Terse && slices.ContainsFunc(views, func(u userView) bool { return u.External }) { // scripts get the same columns as ever
+		header = append(header, "External")
+		for i, u := range views {
+			rows[i] = append(rows[i], map[bool]string{true: "yes", false: "no"}[u.External])
+		}
+	}
+	inv.out.Sheet(output.Sheet{Header: header, Rows: rows, Doc: views, List: c.list(), None: "No users found!"})
 	return nil
 }
 

@@ -27,7 +27,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newFrames serves the frames of a node of one, in memory, with root/secret as root.
-func newFrames(t testing.TB) *Frames {
+func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -69,6 +69,9 @@ func newFrames(t testing.TB) *Frames {
 	must(err)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	must(router.Commit(ctx, &metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil)}).Err)
+	for _, cmd := range afterBootstrap {
+		must(router.Commit(ctx, cmd).Err)
+	}
 	return &Frames{Broker: b}
 }
 
@@ -188,7 +191,8 @@ func TestEveryCommandNeedsItsSession(t *testing.T) {
 
 // A command of the table that has no row is known, and answered as not offered.
 func TestEveryCommandIsAnswered(t *testing.T) {
-	p := connect(t, newFrames(t))
+	raise := metadata.RaiseVersion{Version: metadata.Newest} // or each newer command would wait for it
+	p := connect(t, newFrames(t, &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}))
 	defer p.conn.Close()
 	p.login(root())
 	for _, info := range wire.Commands() {

@@ -379,7 +379,11 @@ type User struct {
 
 // Entry is the user as replies show it.
 func (u *User) Entry() wire.User {
-	return wire.User{ID: u.ID, CreatedAt: u.CreatedAt, Status: u.Status(), Username: u.Name}
+	entry := wire.User{ID: u.ID, CreatedAt: u.CreatedAt, Status: u.Status(), Username: u.Name}
+	if u.External() {
+		entry.Options = wire.Options{{Key: wire.OptionExternal, Value: wire.BoolValue(true)}}
+	}
+	return entry
 }
 
 // Status is the status as the protocol numbers it.

@@ -1,6 +1,7 @@
 package units
 
 import (
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -54,4 +55,20 @@ func KafkaConfigValue(key, text string) string {
 		}
 	}
 	return text
+}
+
+// ParseQuota reads the value of a client quota. Byte rates may have a unit, as in "10MiB" or "10MiB/s".
+func ParseQuota(key, text string) (float64, error) {
+	text = strings.TrimSpace(text)
+	if value, err := strconv.ParseFloat(text, 64); err == nil {
+		return value, nil
+	}
+	if !strings.HasSuffix(key, "_byte_rate") {
+		return 0, fmt.Errorf("%s must be a number, not %q", key, text)
+	}
+	size, err := ParseSize(strings.TrimSuffix(text, "/s"))
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", key, err)
+	}
+	return float64(size), nil
 }

@@ -18,9 +18,9 @@ const module = "github.com/whippetmq/whippet/"
 var floors = [][]string{
 	{"wire", "internal/group", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
 		"internal/socket", "internal/textfile", "internal/testport", "internal/simnet", "internal/virtualtime",
-		"internal/testca", "internal/testalloc", "internal/testseed", "internal/testwait", "internal/acl"},
+		"internal/testca", "internal/testalloc", "internal/testseed", "internal/testwait"},
 	{"internal/command", "internal/txn", "internal/machine", "internal/simprocess", "internal/bubble", "internal/telemetry", "internal/cursor",
-		"internal/assignor", "internal/principal", "internal/kafkarecord", "internal/quota"},
+		"internal/assignor", "internal/principal", "internal/kafkarecord", "internal/quota", "internal/acl"},
 	{"internal/audit", "internal/schema", "internal/units", "internal/recordbatch",
 		"internal/compressed", "internal/keyhash", "internal/recordview"},
 	{"internal/carrier", "internal/carrier/rest", "internal/journal", "internal/record"},

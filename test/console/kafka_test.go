@@ -45,6 +45,9 @@ func TestKafkaPages(t *testing.T) {
 	u.deleteGroups()
 	u.viewMixedGroup()
 	u.abortTransaction()
+	u.manageACLs()
+	u.manageQuotas()
+	u.viewExternalUser()
 	u.viewIncompleteData()
 	u.sound()
 }

@@ -52,6 +52,15 @@ func TestDocumentation(t *testing.T) {
 		}
 		return string(out)
 	}
+	for _, name := range []string{"acls.txt", "quotas.txt"} { // as Kafka's scripts write them
+		exported, err := os.ReadFile("../../internal/cli/testdata/kafka-" + name)
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, name), exported, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	run(t, "whippet cluster wait && whippet stream create shop")
 	pages, err := filepath.Glob("../../docs/operations/*.md")
 	if err != nil {

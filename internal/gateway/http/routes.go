@@ -82,6 +82,13 @@ var routes = []route{
 		return &wire.DeletePersonalAccessToken{Name: c.r.PathValue("name")}
 	}), false},
 
+	{"GET /acls", listACLs, false},
+	{"POST /acls", createACLs, false},
+	{"DELETE /acls", deleteACLs, false},
+	{"GET /acls/check", checkAccess, false},
+	{"GET /quotas", listQuotas, false},
+	{"PUT /quotas", alterQuotas, false},
+
 	{"GET /kafka/topics", read(func(*call) *wire.GetKafkaTopics { return &wire.GetKafkaTopics{} }, schema.KafkaTopicsOf), false},
 	{"POST /kafka/topics", createKafkaTopic, false},
 	{"GET " + ofKafkaTopic, read(describeKafkaTopic, viewKafkaTopic), false},

@@ -1,5 +1,6 @@
 // The console of a Whippet cluster. What it shows and does goes through the routes of docs/openapi.yaml, as the logged-in user.
 
+import { aclsPage } from './acls.js';
 import * as api from './api.js';
 import { connectionsPage } from './connections.js';
 import { h, name, text } from './dom.js';
@@ -10,6 +11,7 @@ import { kafkaGroupPage } from './kafka_group.js';
 import { live, start, stop, watch } from './live.js';
 import { nodePage } from './node.js';
 import { overview } from './overview.js';
+import { quotasPage } from './quotas.js';
 import { schemas, schemasLink } from './schemas.js';
 import { stream } from './stream.js';
 import { topic, topicByName } from './topic.js';
@@ -33,6 +35,8 @@ const pages = [
   [/^#\/transaction(?<query>\?id=.+)$/, transactionPage, '#/transactions'],
   [/^#\/schemas(?<query>\?.*)?$/, schemas, '#/schemas'],
   [/^#\/users$/, users, '#/users'],
+  [/^#\/acls(?<query>\?.*)?$/, aclsPage, '#/acls'],
+  [/^#\/quotas(?<query>\?.*)?$/, quotasPage, '#/quotas'],
   [/^/, overview, '#/'],
 ];
 
@@ -120,7 +124,8 @@ function enter() {
     h('header', { class: 'bar' }, brand(),
       h('nav', { class: 'pages', 'aria-label': 'Pages' },
         h('a', { href: '#/' }, 'Overview'), h('a', { href: '#/topics' }, 'Topics'), h('a', { href: '#/groups' }, 'Consumer groups'),
-        h('a', { href: '#/transactions' }, 'Transactions'), h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users')),
+        h('a', { href: '#/transactions' }, 'Transactions'), h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users'),
+        h('a', { href: '#/acls' }, 'ACLs'), h('a', { href: '#/quotas' }, 'Quotas')),
       from, themes,
       h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null,
         h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),

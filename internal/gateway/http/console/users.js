@@ -19,16 +19,16 @@ const ofStream = [
 ];
 const ofTopic = [['read_topic', 'Read topic'], ['manage_topic', 'Manage topic'], ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages']];
 
+const isExternal = (user) => Boolean(user.options?.external);
+
 // users is the page of all users.
 export function users() {
   const list = table({
     caption: 'Users', key: (user) => user.id, empty: '',
     columns: [
       {
-        title: 'User', by: (user) => user.username,
-        draw(cell, user) {
-          if (cell.textContent !== user.username) cell.replaceChildren(name(user.username));
-        },
+        title: 'User', by: (user) => user.username, signature: (user) => [user.username, isExternal(user)],
+        render: (user) => [name(user.username), isExternal(user) && [' ', badge('plain', 'External', 'Logs in with a certificate, SCRAM or an issuer’s token')]].flat(),
       },
       {
         title: 'Status', signature: (user) => user.status,
@@ -41,14 +41,15 @@ export function users() {
           if (!cell.firstChild) {
             cell.append(
               h('button', { type: 'button', 'aria-label': `Permissions of ${user.username}`, onclick: () => editPermissions(cell.user).catch(report) }, 'Permissions'), ' ',
+              h('button', { type: 'button', 'aria-label': `ACLs of ${user.username}`, onclick: () => showACLs(cell.user) }, 'ACLs'), ' ',
               h('button', { type: 'button', 'aria-label': `Password of ${user.username}`, onclick: () => password(cell.user) }, 'Password'), ' ',
               h('button', { type: 'button', onclick: () => toggle(cell.user) }), ' ',
               h('button', { type: 'button', 'aria-label': `Delete ${user.username}`, onclick: () => remove(cell.user) }, 'Delete'));
           }
-          const [may, , switched, gone] = cell.querySelectorAll('button');
+          const [may, acls, , switched, gone] = cell.querySelectorAll('button');
           text(switched, user.status === 'active' ? 'Deactivate' : 'Activate');
           switched.setAttribute('aria-label', `${switched.textContent} ${user.username}`);
-          may.hidden = switched.hidden = gone.hidden = user.id === 0; // the root user, who may do everything
+          may.hidden = acls.hidden = switched.hidden = gone.hidden = user.id === 0; // the root user, who may do everything
         },
       },
     ],
@@ -79,9 +80,15 @@ export function users() {
     await load();
   }
 
+  function showACLs(user) {
+    location.hash = `#/acls?search=${encodeURIComponent(`User:${user.username}`)}`;
+  }
+
   function remove(user) {
     dialog({
-      title: 'Delete this user?', danger: true, action: 'Delete user', words: [name(user.username), ' will be deleted, and all sessions of this user will end.'],
+      title: 'Delete this user?', danger: true, action: 'Delete user',
+      words: [name(user.username), ' will be deleted, and all sessions of this user will end. ACLs and quotas that name the user are kept.',
+        isExternal(user) && ' A valid certificate or token creates an external user again: deactivate the user to lock it out.'],
       async act() {
         await api.change('DELETE', `users/${user.id}`);
         await load();

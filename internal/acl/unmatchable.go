@@ -1,0 +1,28 @@
+package acl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Unmatchable returns the reason why a valid binding can never decide a request, or nil. Such a deny protects nothing.
+func (b Binding) Unmatchable() error {
+	operations := b.Type.Operations()
+	if b.Type == Cluster {
+		operations = append(operations, Delete) // of any topic
+	}
+	switch {
+	case !strings.HasPrefix(b.Principal, UserPrefix) || b.Principal == UserPrefix:
+		return fmt.Errorf("principal %q is no user: write %sNAME", b.Principal, UserPrefix)
+	case b.Host != Wildcard && !parseHost(b.Host).IsValid():
+		return fmt.Errorf("host %q is not an IP address, a CIDR range or *", b.Host)
+	case operations == nil:
+		return fmt.Errorf("there are no resources of the type %v", b.Type)
+	case b.Operation != All && !slices.Contains(operations, b.Operation):
+		return fmt.Errorf("%v is no operation on a %v: use ALL or one of %v", b.Operation, b.Type, operations)
+	case b.Type == Topic && strings.Contains(b.Name, Wildcard) && (b.Name != Wildcard || b.Pattern == Prefixed):
+		return fmt.Errorf("no topic name contains *: instead of %q, use a prefixed pattern without it, or the literal *", b.Name)
+	}
+	return nil
+}

@@ -1,0 +1,242 @@
+package cli
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/quota"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// quotaCmd groups the commands for client quotas.
+type quotaCmd struct {
+	List   quotaListCmd   `cmd:"" name:"list" aliases:"l,ls" help:"List quotas."`
+	Set    quotaSetCmd    `cmd:"" name:"set" help:"Limit the throughput, requests or connections of a user, client id or address."`
+	Remove quotaRemoveCmd `cmd:"" name:"remove" aliases:"delete,rm" help:"Remove quotas."`
+	Import quotaImportCmd `cmd:"" name:"import" help:"Set the quotas in the output of kafka-configs.sh --describe."`
+}
+
+// entityFlags name the entity of quotas, as the flags of kafka-configs.sh do.
+type entityFlags struct {
+	Users         []string `name:"user" sep:"none" placeholder:"NAME" help:"A user."`
+	UserDefault   bool     `name:"user-defaults" help:"Each user without a quota of its own."`
+	Clients       []string `name:"client" aliases:"client-id" sep:"none" placeholder:"ID" help:"A Kafka client.id, alone or with a user. Iggy and HTTP clients have the empty one."`
+	ClientDefault bool     `name:"client-defaults" help:"Each client id without a quota of its own."`
+	IPs           []string `name:"ip" sep:"none" placeholder:"IP" help:"An IP address."`
+	IPDefault     bool     `name:"ip-defaults" help:"Each address without a quota of its own."`
+}
+
+// entity returns the zero entity if no flag is set.
+func (f *entityFlags) entity() (quota.Entity, error) {
+	var parts wire.QuotaEntity
+	add := func(entityType string, names []string, isDefault bool) {
+		for _, name := range names {
+			parts = append(parts, wire.QuotaPart{Type: entityType, Name: name})
+		}
+		if isDefault {
+			parts = append(parts, wire.QuotaPart{Type: entityType, Default: true})
+		}
+	}
+	add(quota.TypeUser, f.Users, f.UserDefault)
+	add(quota.TypeClientID, f.Clients, f.ClientDefault)
+	add(quota.TypeIP, f.IPs, f.IPDefault)
+	e, err := quota.ParseEntity(parts)
+	if err == nil && parts != nil {
+		err = e.Validate()
+	}
+	if err != nil {
+		return e, badUsage("%v", err)
+	}
+	return e, nil
+}
+
+func (f *entityFlags) requiredEntity() (quota.Entity, error) {
+	e, err := f.entity()
+	if err == nil && e == (quota.Entity{}) {
+		err = badUsage("name an entity with --user, --client or --ip, or with --user-defaults, --client-defaults or --ip-defaults")
+	}
+	return e, err
+}
+
+func (inv *invocation) findQuotas(e quota.Entity) ([]wire.Quota, error) {
+	conn, err := inv.connect()
+	if err != nil {
+		return nil, err
+	}
+	list, err := conn.Quotas(inv.ctx, e.Wire()...)
+	if err != nil {
+		return nil, accessFailed(err, "list quotas")
+	}
+	return list, nil
+}
+
+func (inv *invocation) alterQuotas(changes []quota.Change, dryRun bool) error {
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	req := wire.AlterQuotas{DryRun: dryRun}
+	for _, c := range changes {
+		req.Changes = append(req.Changes, c.Wire())
+	}
+	if err := conn.AlterQuotas(inv.ctx, req); err != nil {
+		return accessFailed(err, "change the quotas")
+	}
+	return nil
+}
+
+func (inv *invocation) setQuotas(changes []quota.Change, dryRun bool) error {
+	if err := inv.alterQuotas(changes, dryRun); err != nil {
+		return err
+	}
+	verb := "Set"
+	if dryRun {
+		verb = "Would set"
+	}
+	inv.out.Done(struct {
+		Set    int  `json:"set"`
+		DryRun bool `json:"dry_run,omitempty"`
+	}{len(changes), dryRun}, "%s %s", verb, plural(uint32(len(changes)), "quota"))
+	return nil
+}
+
+type quotaListCmd struct {
+	entityFlags `embed:""`
+	listMode    `embed:""`
+}
+
+// Run lists the quotas of the entities that have the given parts.
+func (c *quotaListCmd) Run(inv *invocation) error {
+	e, err := c.entity()
+	if err != nil {
+		return err
+	}
+	list, err := inv.findQuotas(e)
+	if err != nil {
+		return err
+	}
+	sheet := output.Sheet{Header: []string{"User", "Client ID", "IP", "Quota", "Value"}, Doc: schema.QuotasOf(list), List: c.list()}
+	for _, q := range list {
+		for _, v := range q.Values {
+			value := strconv.FormatFloat(v.Value, 'f', -1, 64)
+			if inv.out.Terse && strings.HasSuffix(v.Key, "_byte_rate") && v.Value >= 1000 && v.Value < 1<<63 {
+				value += " (" + units.Size(uint64(v.Value)) + "/s)"
+			}
+			sheet.Rows = append(sheet.Rows, []string{
+				partText(q.Entity, quota.TypeUser), partText(q.Entity, quota.TypeClientID), partText(q.Entity, quota.TypeIP), v.Key, value,
+			})
+		}
+	}
+	if inv.out.Terse {
+		sheet.None = "No quotas found."
+	}
+	inv.out.Sheet(sheet)
+	return nil
+}
+
+// partText quotes a name that could be taken for an absent part or for the default.
+func partText(e wire.QuotaEntity, entityType string) string {
+	const absent, byDefault = "-", "<default>"
+	switch i := slices.IndexFunc(e, func(p wire.QuotaPart) bool { return p.Type == entityType }); {
+	case i < 0:
+		return absent
+	case e[i].Default:
+		return byDefault
+	case e[i].Name == "", e[i].Name == absent, e[i].Name == byDefault:
+		return strconv.Quote(e[i].Name)
+	default:
+		return idText(e[i].Name)
+	}
+}
+
+type quotaSetCmd struct {
+	Settings    []string `arg:"" name:"key=value" help:"producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate, connection_creation_rate or connections_max."`
+	entityFlags `embed:""`
+	DryRun      bool `name:"dry-run" help:"Check the quotas without setting them."`
+}
+
+// Help gives the scope and an example.
+func (*quotaSetCmd) Help() string {
+	return "A quota applies on each node. The root user is exempt.\n\nExample: whippet quota set --user billing consumer_byte_rate=10MiB"
+}
+
+// Run sets the quotas.
+func (c *quotaSetCmd) Run(inv *invocation) error {
+	e, err := c.requiredEntity()
+	if err != nil {
+		return err
+	}
+	var changes []quota.Change
+	for setting := range strings.SplitSeq(strings.Join(c.Settings, ","), ",") {
+		change, err := parseQuotaSetting(e, setting)
+		if err != nil {
+			return badUsage("%v", err)
+		}
+		if slices.ContainsFunc(changes, func(c quota.Change) bool { return c.Key == change.Key }) {
+			return badUsage("%v is given twice", change.Key)
+		}
+		changes = append(changes, change)
+	}
+	return inv.setQuotas(changes, c.DryRun)
+}
+
+func parseQuotaSetting(e quota.Entity, setting string) (c quota.Change, err error) {
+	name, text, _ := strings.Cut(setting, "=")
+	if c.Key, err = quota.ParseKey(strings.TrimSpace(name)); err != nil {
+		return c, err
+	}
+	if c.Value, err = units.ParseQuota(c.Key.String(), text); err != nil {
+		return c, err
+	}
+	c.Entity = e
+	return c, c.Validate()
+}
+
+type quotaRemoveCmd struct {
+	Keys        []string `arg:"" optional:"" name:"key" help:"The quotas to remove. Default: all of the entity."`
+	entityFlags `embed:""`
+	confirmFlag `embed:""`
+}
+
+// Run removes quotas of exactly the given entity.
+func (c *quotaRemoveCmd) Run(inv *invocation) error {
+	e, err := c.requiredEntity()
+	if err != nil {
+		return err
+	}
+	for _, name := range c.Keys {
+		if _, err := quota.ParseKey(name); err != nil {
+			return badUsage("%v", err)
+		}
+	}
+	list, err := inv.findQuotas(e)
+	if err != nil {
+		return err
+	}
+	var changes []quota.Change
+	var names []string
+	for _, q := range list {
+		for _, v := range q.Values {
+			key, err := quota.ParseKey(v.Key)
+			if err == nil && slices.Equal(q.Entity, e.Wire()) && (len(c.Keys) == 0 || slices.Contains(c.Keys, v.Key)) {
+				changes, names = append(changes, quota.Change{Entity: e, Key: key, Remove: true}), append(names, v.Key)
+			}
+		}
+	}
+	if len(changes) == 0 {
+		inv.out.NotFound("Quota of "+e.String(), "No such quota is set for %v", e)
+		return nil
+	}
+	if err := c.confirm(inv, "Remove %s of %v?", strings.Join(names, ", "), e); err != nil {
+		return err
+	}
+	if err := inv.alterQuotas(changes, false); err != nil {
+		return err
+	}
+	inv.out.Done(map[string][]string{"deleted": names}, "Removed %s of %v", strings.Join(names, ", "), e)
+	return nil
+}
