@@ -149,6 +149,10 @@ func describeOutcome(p aclprobe.Probe, resp kmsg.Response) string {
 			slices.SortFunc(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
 			codes, operations = aclprobe.Errors(resp), aclprobe.Operations(resp)
 		}
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		if resp.ErrorCode == kerr.GroupIDNotFound.Code { // Whippet tells the member of an unknown group to join again
+			codes = []int16{kerr.UnknownMemberID.Code}
+		}
 	case *kmsg.OffsetFetchResponse:
 		if code := resp.Groups[0].ErrorCode; code != 0 { // clients then ignore the partitions
 			codes = []int16{code}
@@ -189,6 +193,7 @@ func TestACLsMatchKafka(t *testing.T) {
 	admin, login, controller := testport.Reserve(t), testport.Reserve(t), testport.Reserve(t)
 	startApacheKafkaOn(t, admin, "listeners=PLAINTEXT://"+admin+",SASL_PLAINTEXT://"+login+",CONTROLLER://"+controller,
 		"controller.quorum.voters=1@"+controller, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"super.users=User:ANONYMOUS", "sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+
 			`org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="`+tenantPassword+`";`,
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1")
