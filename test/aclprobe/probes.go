@@ -230,6 +230,11 @@ func (l *list) addCluster(t Target) {
 	l.add("AlterUserScramCredentials", &kmsg.AlterUserSCRAMCredentialsRequest{
 		Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "nobody", Mechanism: 1}},
 	}, alter)
+	l.add("DescribeClientQuotas", &kmsg.DescribeClientQuotasRequest{Version: 1}, cluster(acl.DescribeConfigs))
+	l.add("AlterClientQuotas", &kmsg.AlterClientQuotasRequest{Version: 1, ValidateOnly: true, Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new("nobody")}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000}},
+	}}}, cluster(acl.AlterConfigs))
 	unused := acl.Binding{
 		Type: acl.Topic, Pattern: acl.Literal, Name: "unused", Principal: "User:nobody", Host: "*", Operation: acl.Read, Permission: acl.Allow,
 	}
