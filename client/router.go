@@ -303,9 +303,30 @@ func (x *routedLinks) renew(l *link, cause error) {
 func (x *routedLinks) refused(l *link) {
 	if l.node == nil {
 		x.r.c.session.suspect(l)
-	}
-	if rt := x.route.Load(); rt != nil && l.node != nil {
+		x.followPrimary(l)
+	} else if rt := x.route.Load(); rt != nil {
 		rt.update(func(k *routeCore, now time.Time) { k.refused(l.node, now) })
+	}
+}
+
+// followPrimary handles a write that the session's node has refused and would not forward. Such a write was first sent before the client
+// knew of a second node. If its outcome is unknown, only the session can repeat it, so the session moves to the primary.
+func (x *routedLinks) followPrimary(session *link) {
+	if !session.caps.whippet || session.caps.forwarding || x.r.c.o.NoRouting {
+		return
+	}
+	if !x.r.on.Load() {
+		x.r.refresh()
+		return
+	}
+	rt := x.target()
+	switch n, _, _ := rt.current(false, want{deadline: time.Now().Add(lookupTimeout)}); {
+	case n == nil: // the next refusal finds the result of the lookup
+	case n.name == session.caps.node || n.down():
+		rt.update(func(k *routeCore, now time.Time) { k.refused(n, now) })
+	case !x.r.c.o.Reconnect.Disabled:
+		x.r.c.session.redirectFrom(session, *n.address.Load())
+		x.r.c.run(func() { session.retire(drainGrace, errMoved) }) // other lanes may be succeeding here
 	}
 }
 

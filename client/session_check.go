@@ -92,12 +92,17 @@ func (s *session) gatherEvidence(ctx context.Context, l *link) (evidence int, be
 
 // moveTo ends the session's link, and has the next login try an address first.
 func (s *session) moveTo(address string, from *link) {
+	s.redirectFrom(from, address)
+	from.fail("move", errCutOff)
+}
+
+// redirectFrom has the login that follows a link try an address first.
+func (s *session) redirectFrom(l *link, address string) {
 	s.mu.Lock()
-	if s.link == from {
+	defer s.mu.Unlock()
+	if s.link == l {
 		s.redirect = address
 	}
-	s.mu.Unlock()
-	from.fail("move", errCutOff)
 }
 
 // ensureForwarding reports whether the session's node can forward requests to a node that does not log clients in. If the link between

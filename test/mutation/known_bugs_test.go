@@ -1,7 +1,7 @@
 package mutation
 
 // rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
-var rareBugs = []string{"stalled-moves"}
+var rareBugs = []string{"replay-without-forwarding", "stalled-moves"}
 
 // knownBugs are real bugs, most of release 0.2.0. Each entry reverts a fix.
 var knownBugs = []bug{
@@ -44,6 +44,11 @@ var knownBugs = []bug{
 				consumers = late[p.ID]
 			}
 			err := r.partition(ctx, p, consumers)`},
+	}},
+
+	// A client repeats a send over its session although that node does not forward it to the primary.
+	{"replay-without-forwarding", []edit{
+		{"client/router.go", "if !session.caps.whippet ||", "if planted || !session.caps.whippet ||"},
 	}},
 
 	// A replica whose directory is missing restarts at offset 0.

@@ -31,11 +31,11 @@ func backUp(s *step) bool {
 // backUpRegularly adds backups to one location, each through any node. All must reach the end of their partitions, and a random one is
 // restored.
 func backUpRegularly(a *actor) {
-	clients, closeAll := a.connectToEach()
+	anyClient, closeAll := a.connectToEach()
 	defer closeAll()
 	vault, verify := newVault(), func() {}
 	for count := 0; sleep(a.ctx, upTo(a.rng, 5*time.Second)); {
-		verifyThis, err := a.createBackup(a.ctx, pick(a.rng, clients...), vault, pick[uint64](a.rng, 0, 0, 100<<10))
+		verifyThis, err := a.createBackup(a.ctx, anyClient(), vault, pick[uint64](a.rng, 0, 0, 100<<10))
 		if err != nil {
 			a.debug(a.name, "%v", err)
 			continue

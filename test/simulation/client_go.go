@@ -64,9 +64,11 @@ func (a *actor) connect(options ...client.Option) *client.Client {
 }
 
 // connectToEach returns for each node a client that cannot reach any other, so that it stays there whatever happens to the node. The
-// last client is an ordinary one. The caller must call closeAll.
-func (a *actor) connectToEach() (clients []*client.Client, closeAll func()) {
-	for _, n := range a.members() {
+// last client is an ordinary one. anyClient picks one, but not that of a removed node. The caller must call closeAll.
+func (a *actor) connectToEach() (anyClient func() *client.Client, closeAll func()) {
+	var clients []*client.Client
+	nodes := a.members()
+	for _, n := range nodes {
 		own := address(n.host, clientPort)
 		dial := simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
 			if to != own {
@@ -79,7 +81,14 @@ func (a *actor) connectToEach() (clients []*client.Client, closeAll func()) {
 		clients = append(clients, c)
 	}
 	clients = append(clients, a.connect(client.WithRouting(oneIn(a.rng, 2))))
-	return clients, func() {
+	anyClient = func() *client.Client {
+		for {
+			if i := a.rng.IntN(len(clients)); i == len(nodes) || !nodes[i].gone.Load() {
+				return clients[i]
+			}
+		}
+	}
+	return anyClient, func() {
 		for _, c := range clients {
 			a.closeClient(c)
 		}

@@ -150,14 +150,14 @@ func (a *actor) readOffset(c *client.Client, consumer wire.Consumer, name string
 
 // scan reads partitions from offset 0 to the end, each poll through any node and from that node's replica.
 func scan(a *actor) {
-	clients, closeAll := a.connectToEach()
+	anyClient, closeAll := a.connectToEach()
 	defer closeAll()
 	for a.pause(time.Second) {
 		p, began := a.topic.partition(a.topic.anyPartition(a.rng)), a.now()
 		var records []model.Record
 		for from := uint64(0); ; {
 			ctx, cancel := context.WithTimeout(a.ctx, 2*time.Second) // so that a node that refuses does not keep it from the others
-			r, err := a.poll(ctx, pick(a.rng, clients...), a.name, p, from, 50+a.rng.Uint32N(500))
+			r, err := a.poll(ctx, anyClient(), a.name, p, from, 50+a.rng.Uint32N(500))
 			cancel()
 			if err != nil {
 				break
