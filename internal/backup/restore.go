@@ -100,6 +100,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err := r.checkTarget(ctx, there, cat); err != nil {
 		return err
 	}
+	if err := r.quotas(ctx, cat.Quotas()); err != nil {
+		return err
+	}
 	for u := range cat.Users() {
 		if err := restoreUser(ctx, c, u); err != nil {
 			return fmt.Errorf("user %s: %w", u.Name, err)
