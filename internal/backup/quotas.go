@@ -2,11 +2,8 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,13 +21,7 @@ func (r *restoring) quotas(ctx context.Context, set *quota.Set) error {
 			}
 			q.Changes = append(q.Changes, changes[0].Wire())
 		}
-		err := r.client.AlterQuotas(ctx, q)
-		// A new cluster raises its version a moment after its start.
-		for end := time.Now().Add(agreement); errors.Is(err, wire.ErrFeatureUnavailable) && time.Now().Before(end); {
-			clock.Sleep(ctx, 100*time.Millisecond)
-			err = r.client.AlterQuotas(ctx, q)
-		}
-		if err != nil {
+		if err := untilAgreed(ctx, func() error { return r.client.AlterQuotas(ctx, q) }); err != nil {
 			return fmt.Errorf("quotas: %w", err)
 		}
 	}

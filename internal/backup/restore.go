@@ -100,6 +100,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err := r.checkTarget(ctx, there, cat); err != nil {
 		return err
 	}
+	if err := restoreACLs(ctx, c, cat, r.maxBytes); err != nil {
+		return err
+	}
 	if err := r.quotas(ctx, cat.Quotas()); err != nil {
 		return err
 	}
@@ -240,12 +243,17 @@ func (r *restoring) partition(ctx context.Context, p *Partition) (next uint64, e
 const agreement = 10 * time.Second
 
 func restoreUser(ctx context.Context, c *client.Client, u *metadata.User) error {
+	return untilAgreed(ctx, func() error { return c.RestoreUser(ctx, (&metadata.RestoreUser{User: *u}).Append(nil)) })
+}
+
+// untilAgreed repeats a request while a new cluster refuses it because of its version.
+func untilAgreed(ctx context.Context, request func() error) error {
 	agreed := time.NewTimer(agreement)
 	defer agreed.Stop()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
 	for {
-		err := c.RestoreUser(ctx, (&metadata.RestoreUser{User: *u}).Append(nil))
+		err := request()
 		if !errors.Is(err, wire.ErrFeatureUnavailable) {
 			return err
 		}

@@ -21,12 +21,18 @@ func viewKafkaTopic(one *wire.KafkaTopics) schema.KafkaTopicDetails {
 	return schema.KafkaTopicDetailsOf(&one.Topics[0])
 }
 
-func getKafkaConfigs(c *call) *wire.GetKafkaTopics {
-	return &wire.GetKafkaTopics{Select: wire.SelectByKafkaName, Name: c.r.PathValue("name"), Configs: true}
-}
-
-func viewKafkaConfigs(one *wire.KafkaTopics) []schema.KafkaConfig {
-	return schema.KafkaConfigsOf(&one.Topics[0])
+func getKafkaConfigs(c *call) error {
+	if here, err := c.consistent(); !here {
+		return err
+	}
+	t, err := c.kafkaTopic(wire.GetKafkaTopics{Select: wire.SelectByKafkaName, Name: c.r.PathValue("name"), Configs: true})
+	switch {
+	case err != nil:
+		return err
+	case len(t.Configs) == 0: // every topic has some, so the user may only describe it
+		return wire.ErrUnauthorized
+	}
+	return c.json(schema.KafkaConfigsOf(t))
 }
 
 // kafkaTopic answers a request for a single topic.

@@ -93,7 +93,7 @@ var routes = []route{
 	{"POST /kafka/topics", createKafkaTopic, false},
 	{"GET " + ofKafkaTopic, read(describeKafkaTopic, viewKafkaTopic), false},
 	{"DELETE " + ofKafkaTopic, deleteKafkaTopic, false},
-	{"GET " + ofKafkaTopic + "/configs", read(getKafkaConfigs, viewKafkaConfigs), false},
+	{"GET " + ofKafkaTopic + "/configs", getKafkaConfigs, false},
 	{"PUT " + ofKafkaTopic + "/configs", alterKafkaConfigs, false},
 	{"DELETE " + ofKafkaTopic + "/partitions/{partition_id}/records", deleteRecords, false},
 

@@ -1,0 +1,35 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// restoreACLs adds the ACLs of a backup, in requests of at most maxBytes. It runs before the users exist, so that no user is ever without
+// its denies.
+func restoreACLs(ctx context.Context, c *client.Client, cat *metadata.Catalog, maxBytes int) error {
+	var requests []wire.CreateACLs
+	size := 0
+	for b := range cat.ACLs().All() {
+		next := b.Wire()
+		length := len(next.Append(nil))
+		if size += length; len(requests) == 0 || size > min(step, maxBytes) {
+			requests, size = append(requests, wire.CreateACLs{Lenient: true}), length
+		}
+		last := &requests[len(requests)-1]
+		last.ACLs = append(last.ACLs, next)
+	}
+	for _, req := range requests {
+		if err := untilAgreed(ctx, func() error {
+			_, err := c.CreateACLs(ctx, req)
+			return err
+		}); err != nil {
+			return fmt.Errorf("ACLs: %w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,317 @@
+package server
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// aclCluster has two nodes, of which the second leads nothing at first and forwards. Its users are bare, which has no permission, and
+// mighty, which has all.
+type aclCluster struct {
+	t                  *testing.T
+	node               *Server
+	root, bare, mighty *raw
+	admin              *broker.KafkaAccess
+}
+
+const clientHost, otherHost = "127.0.1.1", "127.0.1.2"
+
+func startACLCluster(t *testing.T, f *fleet) *aclCluster {
+	f.option = func(int) Option { return func(o *options) { o.clients = addressedListener{o.clients} } }
+	f.start(1, first)
+	f.start(2, joining(1))
+	f.settle()
+	c := &aclCluster{t: t, node: f.running[2], root: login(t, f.running[1])}
+	c.root.must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
+	c.root.must(&wire.CreateUser{Username: "mighty", Password: "password", Permissions: wire.RootPermissions()}, nil)
+	c.root.must(&wire.InitTransactor{ID: "root"}, nil) // creates the coordinators
+	c.bare, c.mighty = c.login("bare"), c.login("mighty")
+	conn := c.node.broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: netip.MustParseAddrPort(clientHost + ":1")})
+	t.Cleanup(conn.Close)
+	root, _ := c.node.broker.IdentityByName("iggy")
+	conn.ActAs(root)
+	var err error
+	if c.admin, err = conn.KafkaAccess(); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func (c *aclCluster) login(user string) *raw {
+	r := dial(c.t, c.node)
+	r.login(user, "password")
+	return r
+}
+
+// reset recreates the topic s/t with the group g, and the user victim.
+func (c *aclCluster) reset() {
+	s, t := wire.Name("s"), wire.Name("t")
+	c.root.do(&wire.DeleteStream{Stream: wire.ID(0)})
+	c.root.must(&wire.CreateStream{Name: "s"}, nil)
+	c.root.must(&wire.CreateTopic{Stream: s, Name: "t", PartitionsCount: 1}, nil)
+	c.root.must(&wire.CreateConsumerGroup{Stream: s, Topic: t, Name: "g"}, nil)
+	c.root.do(&wire.CreateUser{Username: "victim", Password: "password"})
+}
+
+// setACLs replaces all ACLs.
+func (c *aclCluster) setACLs(bindings ...acl.Binding) {
+	c.t.Helper()
+	_, err := c.admin.DeleteACLs(c.t.Context(), []acl.Filter{{}})
+	if err == nil {
+		err = c.admin.CreateACLs(c.t.Context(), bindings)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// bindingFor reads a need such as "topic read" or "topic write s.other", for all users.
+func bindingFor(need string, p acl.Permission, host string) acl.Binding {
+	f := strings.Fields(need)
+	b := acl.Binding{Pattern: acl.Literal, Principal: "User:*", Host: host, Permission: p}
+	b.Type, _ = acl.ParseResourceType(f[0])
+	b.Operation, _ = acl.ParseOperation(f[1])
+	b.Name = map[acl.ResourceType]string{acl.Topic: "s.t", acl.Group: "g", acl.Cluster: acl.ClusterName, acl.TransactionalID: "x"}[b.Type]
+	if len(f) > 2 {
+		b.Name = f[2]
+	}
+	return b
+}
+
+// aclRows returns the commands by the operations that they need. "permission" marks those that ACLs can deny, but not allow.
+func aclRows(t *testing.T) map[string][]wire.Request {
+	s, topic, g, victim := wire.Name("s"), wire.Name("t"), wire.Name("g"), wire.Name("victim")
+	consumer, partition := wire.SingleConsumer(g), wire.SomePartition(0)
+	offset := wire.GetConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition}
+	browse := wire.PollMessages{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Strategy: wire.FromFirst(), Count: 1}
+	poll, member := browse, browse
+	poll.AutoCommit, member.Consumer = true, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(0)}
+	kafkaGroup := wire.KafkaGroupRef{Stream: s, Topic: topic, Name: "g"}
+	return map[string][]wire.Request{
+		"cluster describe": {
+			&wire.GetStats{}, &wire.GetClient{ClientID: 1}, &wire.GetClients{}, &wire.GetConnections{}, &wire.ClusterStatus{},
+			&wire.GetNodeActivity{}, &wire.GetPlacement{}, &wire.GetClusterInfo{Health: true}, &wire.GetUsers{}, &wire.GetUser{User: victim},
+			&wire.ListACLs{}, &wire.CheckAccess{User: "victim", Operation: "read", ResourceType: "topic", Name: "t"},
+		},
+		"cluster describe_configs":                   {&wire.GetSnapshot{Compression: wire.SnapshotStored}, &wire.ListQuotas{}},
+		"cluster describe, cluster describe_configs": {&wire.GetClusterInfo{Node: "none"}},
+		"cluster alter": {
+			&wire.TransferLeader{Target: "none"}, &wire.MoveReplica{Stream: s, Topic: topic}, &wire.RemoveNode{},
+			&wire.CreateUser{Username: "new", Password: "password"}, &wire.UpdateUser{User: victim}, &wire.UpdatePermissions{User: victim},
+			&wire.ChangePassword{User: victim, CurrentPassword: "password", NewPassword: "password"}, &wire.DeleteUser{User: victim},
+			&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("topic read", acl.Allow, "*").Wire()}}, &wire.DeleteACLs{Filters: []wire.ACL{{}}},
+		},
+		"cluster alter_configs":       {&wire.AlterQuotas{}},
+		"cluster alter, topic delete": {&wire.DiscardPartition{Stream: s, Topic: topic}},
+		"topic describe": {
+			&wire.GetStreams{}, &wire.GetStream{Stream: s}, &wire.GetTopics{Stream: s}, &wire.GetTopic{Stream: s, Topic: topic},
+			&wire.IdentifyTopic{Stream: s, Topic: topic}, &wire.GetHolders{Stream: s, Topic: topic}, &wire.GetLags{Stream: s, Topic: topic},
+			&wire.GetTopicPlacement{Stream: s, Topic: topic}, &wire.GetConsumerGroups{Stream: s, Topic: topic},
+			&wire.GetPollRouting{PollMessages: poll}, &wire.GetBlockedPartitions{Stream: &s, Topic: &topic},
+			&wire.GetKafkaTopics{Select: wire.SelectByStream, Stream: s, Topic: topic},
+		},
+		"topic create s.new":  {&wire.CreateTopic{Stream: s, Name: "new"}, &wire.ConfigureKafkaTopic{Name: "s.new", Create: true}},
+		"topic alter_configs": {&wire.UpdateTopic{Stream: s, Topic: topic, Name: "t"}, &wire.ConfigureKafkaTopic{Name: "s.t"}},
+		"topic alter":         {&wire.CreatePartitions{Stream: s, Topic: topic, PartitionsCount: 1}},
+		"topic delete": {
+			&wire.PurgeTopic{Stream: s, Topic: topic}, &wire.DeleteTopic{Stream: s, Topic: topic}, &wire.DeleteRecords{Name: "s.t"},
+			&wire.DeletePartitions{Stream: s, Topic: topic, PartitionsCount: 1}, &wire.DeleteSegments{Stream: s, Topic: topic, SegmentsCount: 1},
+		},
+		"topic write": {
+			&wire.SendMessages{Stream: s, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "x")},
+			&wire.FlushUnsavedBuffer{Stream: s, Topic: topic},
+		},
+		"topic read": {&browse, &wire.GetConsumerOffsetRouting{GetConsumerOffset: offset}},
+		"topic read, group read": {
+			&poll, &member, &wire.PollMessagesOnPrimary{PollMessages: poll}, &wire.AwaitMessages{PollMessages: poll},
+			&wire.AwaitMessagesOnPrimary{AwaitMessages: wire.AwaitMessages{PollMessages: poll}},
+			&wire.StoreConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
+			&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "g"}, &wire.JoinConsumerGroup{Stream: s, Topic: topic, Group: g},
+			&wire.LeaveConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.SetKafkaOffsets{Group: kafkaGroup},
+		},
+		"topic read, group delete": {
+			&wire.DeleteConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
+			&wire.DeleteKafkaGroup{Group: kafkaGroup},
+		},
+		"topic describe, group describe": {
+			&offset, &wire.GetConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.GetKafkaGroup{Group: kafkaGroup},
+		},
+		"topic describe, group delete": {&wire.DeleteConsumerGroup{Stream: s, Topic: topic, Group: g}},
+		"transactional_id describe":    {&wire.DescribeTransaction{ID: "x"}},
+		"group describe":               {&wire.DescribeKafkaGroups{Name: "g"}},
+		"transactional_id write":       {&wire.InitTransactor{ID: "x"}, &wire.CommitTransaction{ID: "x"}, &wire.ResolveTransaction{ID: "x"}},
+
+		"permission":                             {&wire.CreateStream{Name: "s"}, &wire.UpdateStream{Stream: s, Name: "s"}},
+		"permission, topic delete":               {&wire.PurgeStream{Stream: s}, &wire.DeleteStream{Stream: s}},
+		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreTopic{}},
+		"permission, cluster alter, topic read":  {&wire.ExportCatalog{}, &wire.ExportMessages{MaxBytes: 1024}},
+		"permission, cluster alter, topic write": {&wire.RestoreMessages{}},
+	}
+}
+
+// TestEveryCommandUnderACLs runs every command that needs a permission with its operations allowed, denied, and neither. The ACLs name the
+// client's host, so a forwarded command passes only with its address. The HTTP and Kafka gateways have the same test for their tables.
+func TestEveryCommandUnderACLs(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		c, rows := startACLCluster(t, f), aclRows(t)
+		for _, info := range wire.Commands() {
+			found := false
+			for _, requests := range rows {
+				found = found || slices.ContainsFunc(requests, func(q wire.Request) bool { return q.Code() == info.Code })
+			}
+			if info.Auth == wire.AuthPermission && !found {
+				t.Errorf("%s has no row: add the operations that it needs", info.Name)
+			}
+		}
+		for needs, requests := range rows {
+			for _, q := range requests {
+				c.reset()
+				c.checkCommand(q, strings.Split(needs, ", "))
+			}
+		}
+	})
+}
+
+func (c *aclCluster) checkCommand(q wire.Request, needs []string) {
+	allowed := c.bare
+	if needs[0] == "permission" {
+		allowed, needs = c.mighty, needs[1:]
+		c.setACLs(bindingFor("topic all", acl.Allow, "*"), bindingFor("cluster all", acl.Allow, "*"))
+		c.expect(c.bare, q, true, "ACLs without the permission")
+	}
+	var allows []acl.Binding
+	for _, need := range needs {
+		allows = append(allows, bindingFor(need, acl.Allow, clientHost))
+	}
+	for i, need := range needs {
+		others := slices.Clone(allows)
+		others[i].Host = otherHost
+		c.setACLs(others...)
+		c.expect(c.bare, q, true, "without "+need)
+		c.setACLs(append(others, allows[i], bindingFor(need, acl.Deny, clientHost))...)
+		c.expect(c.bare, q, true, "denied "+need)
+		// With the permission, a list omits the topic instead.
+		if code := q.Code(); code != wire.CodeGetStreams && code != wire.CodeGetStream && code != wire.CodeGetTopics {
+			c.expect(c.mighty, q, true, "all permissions, denied "+need)
+		}
+	}
+	for _, need := range needs {
+		allows = append(allows, bindingFor(need, acl.Deny, otherHost))
+	}
+	c.setACLs(allows...)
+	c.expect(allowed, q, false, "allowed")
+}
+
+func (c *aclCluster) expect(user *raw, q wire.Request, denied bool, situation string) {
+	if code := q.Code(); code == wire.CodePollMessagesOnPrimary || code == wire.CodeAwaitMessagesOnPrimary {
+		name := map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user]
+		session := wire.Attachment{ClientID: user.client, Session: user.session}
+		user = c.login(name)
+		user.must(&wire.AttachConsumerSession{Attachment: session}, nil)
+	}
+	before := c.node.broker.Metrics().Denied
+	code := user.do(q).code()
+	if counted := c.node.broker.Metrics().Denied - before; (code == wire.ErrUnauthorized) != denied || (counted == 1) != denied {
+		c.t.Errorf("%v, %s: code %d and %d counted denials", q.Code(), situation, code, counted)
+	}
+}
+
+func TestListsFollowACLs(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		c := startACLCluster(t, f)
+		c.reset()
+		s, topic := wire.Name("s"), wire.Name("t")
+		c.root.must(&wire.CreateStream{Name: "secret-stream"}, nil)
+		c.root.must(&wire.CreateTopic{Stream: s, Name: "secret", PartitionsCount: 1}, nil)
+		c.root.must(&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "secret"}, nil)
+		c.setACLs(bindingFor("topic read", acl.Allow, "*"), bindingFor("group read", acl.Allow, "*"),
+			bindingFor("topic describe s.secret", acl.Deny, "*"), bindingFor("group describe secret", acl.Deny, "*"))
+		for _, q := range []wire.Request{
+			&wire.GetStream{Stream: s}, &wire.GetTopics{Stream: s}, &wire.GetKafkaTopics{}, &wire.GetConsumerGroups{Stream: s, Topic: topic},
+		} {
+			for _, user := range []*raw{c.bare, c.mighty} {
+				if a := user.must(q, nil); len(a.body) < 10 || strings.Contains(string(a.body), "secret") {
+					t.Errorf("%v: %q", q.Code(), a.body)
+				}
+			}
+		}
+		for user, want := range map[*raw]int{c.bare: 1, c.mighty: 2} {
+			var streams wire.Streams
+			var activity wire.TopicActivities
+			user.must(&wire.GetStreams{}, &streams)
+			user.must(&wire.GetTopicActivity{}, &activity)
+			if len(streams.Streams) != want || streams.Streams[0].TopicsCount != 1 ||
+				len(activity.Streams) != want || len(activity.Streams[0].Topics) != 1 {
+				t.Errorf("want %d streams and one topic: %+v, %+v", want, streams, activity)
+			}
+			var details wire.TopicDetails
+			if user.must(&wire.GetTopic{Stream: s, Topic: topic}, &details); (len(details.Derived) > 0) != (user == c.mighty) {
+				t.Errorf("options %v", details.Derived)
+			}
+		}
+		if denied := c.node.broker.Metrics().Denied; denied != 0 {
+			t.Errorf("filtered lists count as %d denials", denied)
+		}
+	})
+}
+
+func TestTransactionsFollowACLs(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		c := startACLCluster(t, f)
+		c.reset()
+		s, topic := wire.Name("s"), wire.Name("t")
+		c.root.send(s, topic, wire.PartitionID(0), "input")
+		needs := []string{"transactional_id write", "topic write", "topic read", "group read"}
+		for missing := 1; missing <= len(needs); missing++ {
+			var allows []acl.Binding
+			for i, need := range needs {
+				if i != missing {
+					allows = append(allows, bindingFor(need, acl.Allow, clientHost))
+				}
+			}
+			c.setACLs(allows...)
+			var transactor wire.TransactorReply
+			var result wire.TransactionResult
+			c.bare.must(&wire.InitTransactor{ID: "x"}, &transactor)
+			c.bare.must(&wire.CommitTransaction{
+				ID: "x", Producer: transactor.Producer,
+				Sends:   []wire.TransactionSend{{Stream: s, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "output")}},
+				Offsets: []wire.TransactionOffset{{Stream: s, Topic: topic, Consumer: wire.SingleConsumer(wire.Name("g"))}},
+			}, &result)
+			if denied := missing < len(needs); (result.Outcome == wire.OutcomeCommitted) == denied ||
+				(result.Refusal.Code == wire.ErrUnauthorized) != denied {
+				t.Errorf("without need %d: %+v", missing, result)
+			}
+		}
+	})
+}
+
+func TestHostsMatchOnEveryTransport(t *testing.T) {
+	t.Parallel()
+	s := start(t, allTransports)
+	root, at := login(t, s), s.Bound()
+	root.must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
+	eventually(t, func() bool { return s.Catalog().Supports(metadata.ACLs) })
+	root.must(&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("cluster describe", acl.Allow, "127.0.0.1").Wire()}}, nil)
+	for scheme, address := range map[string]string{"iggy": at.TCP, "iggy+ws": at.WebSocket, "iggy+quic": at.QUIC} {
+		c, err := client.Connect(t.Context(), scheme+"://bare:password@"+address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.ACLs(t.Context(), wire.ACL{}); err != nil {
+			t.Errorf("%s: %v", scheme, err)
+		}
+		_ = c.Close()
+	}
+}
