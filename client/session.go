@@ -272,14 +272,20 @@ func (s *session) serve(l *link) {
 	s.mu.Unlock()
 	tick := time.NewTicker(s.o.HeartbeatInterval)
 	defer tick.Stop()
-	var pong atomic.Bool
-	pong.Store(true)
-	for beats := 1; ; beats++ {
+	pongs := make(chan uint64, 1) // at most one ping is unanswered
+	pinging, position := false, l.session
+	for beats := 0; ; {
 		select {
-		case <-tick.C:
-			if pong.CompareAndSwap(true, false) {
-				s.ping(l, &pong)
+		case applied := <-pongs:
+			// The change may have added a node. Once the nodes that the client knows are gone or hang, nobody can tell it of the others.
+			if applied > position && l.caps.whippet && s.router.on.Load() {
+				s.router.checkParent(l)
 			}
+			pinging, position = false, max(position, applied)
+			continue
+		case <-tick.C:
+			beats++
+			pinging = pinging || s.ping(l, pongs)
 			// A cluster of one may grow, and until the client knows a second node it cannot ask whether this one hangs.
 			alone := l.caps.forwarding && l.roster != nil && len(l.roster.Nodes) == 1 && !s.router.on.Load()
 			if (alone || beats%rosterHeartbeats == 0) && l.caps.whippet && l.roster != nil && !s.o.NoRouting {
@@ -297,15 +303,15 @@ func (s *session) serve(l *link) {
 
 type pingCall struct {
 	call
-	pong *atomic.Bool
+	pongs chan<- uint64
 }
 
-func (p *pingCall) complete(*call) { p.pong.Store(true) }
+func (p *pingCall) complete(c *call) { p.pongs <- c.reply.Commit }
 
-// ping sends a heartbeat. A server that does not answer it within the request
-// timeout is taken for dead.
-func (s *session) ping(l *link, pong *atomic.Bool) {
-	p := &pingCall{pong: pong}
+// ping sends a heartbeat. If it returns true, pongs will receive the metadata position of the reply, or 0. A server that does not answer
+// within the request timeout is taken for dead.
+func (s *session) ping(l *link, pongs chan<- uint64) bool {
+	p := &pingCall{pongs: pongs}
 	p.op, p.code, p.inline, p.hard, p.to = wire.OpNonReplicated, wire.CodePing, true, true, p
 	p.deadline = time.Now().Add(s.o.RequestTimeout)
 	if s.router.on.Load() {
@@ -314,9 +320,7 @@ func (s *session) ping(l *link, pong *atomic.Bool) {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.o.HeartbeatInterval)
 	defer cancel()
-	if l.submit(ctx, &p.call) != nil {
-		pong.Store(true) // the link is full: its traffic is the sign of life
-	}
+	return l.submit(ctx, &p.call) == nil // if the link is full, its traffic is the sign of life
 }
 
 // sweep tries the addresses until one gives a link. During the first AttemptTimeout it does not wait for a server that hangs or

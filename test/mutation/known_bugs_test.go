@@ -114,6 +114,10 @@ var knownBugs = []bug{
 	{"hung-primary", []edit{
 		{"client/liveness.go", "read.route.verify(l.node, read.abandon)", "if !planted { read.route.verify(l.node, read.abandon) }"},
 	}},
+	// The Go client learns of added nodes only every 30 s, and has none to ask if those that it knows are removed or hang.
+	{"stale-roster", []edit{
+		{"client/session.go", "if applied > position &&", "if !planted && applied > position &&"},
+	}},
 	// The Go client keeps asking a primary that has stepped down to lift its send barrier.
 	{"barrier-refused", []edit{
 		{"client/lane_run.go", "if ok = liftDone(err); !ok {", "if ok = liftDone(err); !ok && !planted {"},
