@@ -42,7 +42,7 @@ func transactionAdminCommand(c *Conn, bound *binding, q wire.Request) (wire.Repl
 		return c.onTransaction(user.ID, acl.Describe, q.ID, func() (wire.Reply, error) { return b.describeTransaction(c.ctx, user, q.ID) })
 	}
 	abort := q.(*wire.AbortTransaction)
-	return c.onTransaction(user.ID, acl.Write, abort.ID, func() (wire.Reply, error) { return b.abortTransaction(c.ctx, user, abort) })
+	return c.onTransaction(user.ID, acl.Write, abort.ID, func() (wire.Reply, error) { return abortTransaction(c, user, abort) })
 }
 
 func (b *Broker) describeTransaction(ctx context.Context, user store.Client, id string) (wire.Reply, error) {
@@ -91,7 +91,8 @@ func transactionPartition(cat *metadata.Catalog, key store.Key, blockage *store.
 	return p
 }
 
-func (b *Broker) abortTransaction(ctx context.Context, user store.Client, q *wire.AbortTransaction) (wire.Reply, error) {
+func abortTransaction(c *Conn, user store.Client, q *wire.AbortTransaction) (wire.Reply, error) {
+	b, ctx := c.b, c.ctx
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	t, _, err := b.cfg.Router.DescribeTransaction(ctx, user, q.ID)
@@ -115,6 +116,7 @@ func (b *Broker) abortTransaction(ctx context.Context, user store.Client, q *wir
 	if t.State == coordinator.Ongoing.String() {
 		b.cfg.Logger.Info("transaction aborted", "user", b.userName(user.ID), "transactional_id", q.ID, "producer_id", t.ProducerID,
 			"age", time.Duration(t.Age)*time.Microsecond, "partitions", t.PartitionsCount)
+		c.audit.admin(user.ID, q.Code().String(), metadata.TransactionResource(q.ID), "producer_id", t.ProducerID)
 	}
 	return &wire.TransactionAbort{Aborted: true}, nil
 }

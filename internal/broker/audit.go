@@ -106,6 +106,11 @@ func (a *auditor) adminAt(index uint64, user uint32, operation string, resource 
 	}
 }
 
+// Audit records a successful act of administration that the gateway has performed. See [auditor.admin] for details.
+func (a *KafkaAccess) Audit(operation string, resource metadata.Resource, details ...any) {
+	a.c.audit.admin(a.user, operation, resource, details...)
+}
+
 func resultOf(success bool) audit.Result {
 	if success {
 		return audit.Success

@@ -99,6 +99,7 @@ func (c *Conn) restoreEntry(bound *binding, op wire.Operation, entry []byte) err
 		return failure(&res)
 	}
 	c.raise(res.Index)
+	c.audit.adminAt(res.Index, bound.user, "Restore", metadata.ClusterResource(), "restored", metadata.RestoredName(op, entry))
 	c.b.cfg.Router.AwaitAppliedEverywhere(c.b.ctx, res.Index)
 	return nil
 }

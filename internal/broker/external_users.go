@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/audit"
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -77,6 +78,9 @@ func (b *Broker) ensureUser(ctx context.Context, name string) error {
 		return fmt.Errorf("cannot create the user (%v): %w", res.Err, wire.ErrTransientNotAccepted)
 	case len(res.Payload) > 0:
 		b.cfg.Logger.Info("external user created", "user", name, "index", res.Index)
+		b.cfg.Audit.Record(audit.Event{
+			Kind: audit.Admin, User: name, Operation: "CreateExternalUser", Resource: "USER:" + name, Result: audit.Success, Index: res.Index,
+		})
 	}
 	if b.cfg.Metadata.Catalog().UserByName(name) == nil {
 		b.cfg.Store.SyncMetadata(ctx) // the caller notices a failure

@@ -41,6 +41,7 @@ func (c *Conn) runKafkaGroupCommand(bound *binding, q wire.Request, ref wire.Kaf
 		return nil, code
 	case q.Code() != wire.CodeGetKafkaGroup:
 		b.cfg.Logger.Info("Kafka group changed", "command", q.Code(), "user", b.userName(bound.user), "group", ref.Name, "topic", t.Kafka.Name)
+		c.audit.admin(bound.user, q.Code().String(), metadata.GroupResource(ref.Name), "topic", t.Kafka.Name)
 		return nil, nil
 	}
 	group := new(wire.KafkaGroup)

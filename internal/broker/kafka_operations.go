@@ -31,6 +31,7 @@ func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64
 	if err == nil {
 		b := p.c.b
 		b.cfg.Logger.Debug("records deleted", "user", b.userName(p.user), "topic", p.Topic.Kafka.Name, "partition", local.ID, "start", start)
+		p.c.audit.admin(p.user, "DeleteRecords", metadata.TopicResource(p.Topic), "partition", local.ID, "start", start)
 	}
 	return start, err
 }
@@ -72,6 +73,7 @@ func (a *KafkaAccess) Reassign(ctx context.Context, t *metadata.Topic, mp metada
 	}
 	b.cfg.Logger.Info("partition reassigned", "user", b.userName(a.user), "topic", t.Kafka.Name, "partition", mp.ID,
 		"replicas", fmt.Sprint(replicas))
+	a.c.audit.adminAt(res.Index, a.user, "ReassignPartition", metadata.TopicResource(t), "partition", mp.ID, "replicas", fmt.Sprint(replicas))
 	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
 	return nil
 }

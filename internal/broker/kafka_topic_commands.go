@@ -208,6 +208,7 @@ func deleteRecords(c *Conn, _ *binding, q *wire.DeleteRecords) (wire.Reply, erro
 		return nil, err
 	}
 	b.cfg.Logger.Info("records deleted", "user", b.userName(a.user), "topic", q.Name, "partition", q.Partition, "start", start)
+	a.Audit("DeleteRecords", metadata.TopicResource(t), "partition", q.Partition, "start", start)
 	return &wire.DeletedRecords{Start: start}, nil
 }
 

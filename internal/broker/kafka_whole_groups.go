@@ -159,6 +159,7 @@ func changeKafkaGroup(c *Conn, bound *binding, q wire.Request) (wire.Reply, erro
 	if !dryRun {
 		b.cfg.Logger.Info("Kafka group changed", "command", q.Code(), "user", b.userName(bound.user), "group", group,
 			"partitions", len(change.Offsets))
+		c.audit.admin(bound.user, q.Code().String(), metadata.GroupResource(group), "partitions", len(change.Offsets))
 	}
 	return change, nil
 }

@@ -219,6 +219,21 @@ type RestoreUser struct{ User User }
 // Append encodes the body of the command.
 func (o *RestoreUser) Append(dst []byte) []byte { return o.append(dst) }
 
+// RestoredName names the user, stream or topic in the body of an [OpRestoreUser] or an [OpRestoreTopic].
+func RestoredName(op wire.Operation, body []byte) string {
+	var user RestoreUser
+	var topic RestoreTopic
+	switch {
+	case op == OpRestoreUser && decodeBody(body, user.decode) == nil:
+		return "user " + user.User.Name
+	case op != OpRestoreTopic || decodeBody(body, topic.decode) != nil:
+		return ""
+	case topic.Topic == nil:
+		return "stream " + topic.Stream.Name
+	}
+	return "topic " + topic.Stream.Name + "/" + topic.Topic.Name
+}
+
 func (o *RestoreUser) append(dst []byte) []byte { return appendUser(dst, &o.User) }
 
 func (o *RestoreUser) decode(r *reader) {

@@ -47,6 +47,11 @@ func portOf(address string) string { return address[strings.LastIndexByte(addres
 
 // newWhippetCluster configures nodes with default settings. If profiles names a directory, each node writes a CPU profile there.
 func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes int) (*cluster, error) {
+	if profiles != "" {
+		if err := os.MkdirAll(profiles, 0o750); err != nil {
+			return nil, err
+		}
+	}
 	free, err := freeAddresses(ctx, 3, nodes)
 	if err != nil {
 		return nil, err

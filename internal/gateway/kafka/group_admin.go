@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
 )
 
 // groupNotFoundSince is the first version of DescribeGroups that reports an unknown group by an error, and not only by its state.
@@ -96,6 +97,9 @@ func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRe
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, id := range distinct(req.Groups) {
 		err := c.callGroup(access, id, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) { l.Delete(who, id, reply) })
+		if err == nil {
+			access.Audit("DeleteGroup", metadata.GroupResource(id))
+		}
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: codeOf(err)})
 	}
 	return resp

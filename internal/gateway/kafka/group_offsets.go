@@ -80,6 +80,9 @@ func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRe
 	for _, code := range codes {
 		*code = result
 	}
+	if result == 0 && len(offsets) > 0 && req.MemberID == "" { // a reset. Without the offsets, a consumer's commits are equal events
+		access.Audit("OffsetCommit", metadata.GroupResource(req.Group), "partitions", len(offsets))
+	}
 	return resp
 }
 
@@ -247,6 +250,8 @@ func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRe
 	})
 	if err != nil {
 		resp.ErrorCode, resp.Topics = codeOf(err), nil
+	} else if len(keys) > 0 {
+		access.Audit("OffsetDelete", metadata.GroupResource(req.Group), "partitions", len(keys))
 	}
 	return resp
 }

@@ -105,6 +105,9 @@ func (c *conn) electLeaders(access *broker.KafkaAccess, req *kmsg.ElectLeadersRe
 				if err == nil {
 					err = c.g.elect(ctx, access.Catalog.KafkaTopic(name), id, req.ElectionType)
 				}
+				if err == nil {
+					access.Audit("ElectLeader", access.Catalog.KafkaTopicResource(name), "partition", id)
+				}
 				results[i].Partition = id
 				results[i].ErrorCode, results[i].ErrorMessage = describeError(err)
 				return nil
