@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/schema"
@@ -180,6 +181,9 @@ func (c *quotaSetCmd) Run(inv *invocation) error {
 			return badUsage("%v is given twice", change.Key)
 		}
 		changes = append(changes, change)
+	}
+	if strings.HasPrefix(e.User.Name, acl.UserPrefix) {
+		inv.warn("unlike ACLs, quotas name a user without %s, so this one is for a user named %q", acl.UserPrefix, e.User.Name)
 	}
 	return inv.setQuotas(changes, c.DryRun)
 }

@@ -25,7 +25,7 @@ func (c *Catalog) Explain(user string, address netip.Addr, op acl.Operation, nam
 		assumed := *c
 		u = &User{ID: max(c.users.free(), RootUser+1), Name: user, Active: true}
 		assumed.users, c = c.users.set(u.ID, u), &assumed
-		e.Notes = append(e.Notes, fmt.Sprintf("user %q does not exist yet; this is the decision once it does", user))
+		e.Notes = append(e.Notes, "the user does not exist yet; this is the decision once it does")
 	}
 	who, action, r := Subject{User: u.ID, Address: address}, ActionOf(named.Type, op), namedResource(named.Type, named.Name)
 	if named.Type == acl.Topic {

@@ -21,7 +21,7 @@ func (u *kafkaUser) manageACLs() {
 	u.shot("new acl")
 	u.fill("Host", "*")
 	u.click("Add ACL")
-	u.cells("User:"+subject, "Allow", "Read", "Group prefix "+oddGroup, "*")
+	u.cells("User:"+subject, "Allow Read", "Group prefix "+oddGroup, "*")
 	u.click("New ACL")
 	u.fill("User", "*")
 	u.choose("Permission", "Deny")
@@ -30,7 +30,7 @@ func (u *kafkaUser) manageACLs() {
 	u.clickOn("document.querySelector('dialog [name=CREATE]')")
 	u.fill("Host", "192.0.2.7")
 	u.click("Add ACL")
-	u.cells("User:*", "Deny", "Alter", "Cluster", "192.0.2.7")
+	u.cells("User:*", "Deny Alter", "Cluster", "192.0.2.7")
 	u.shots("acls")
 
 	u.click("Check access")

@@ -28,7 +28,7 @@ type kafkaUser struct {
 func TestKafkaPages(t *testing.T) {
 	t.Parallel()
 	b := launch(t)
-	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI = true }))}
+	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI, c.Kafka.Scram = true, true }))}
 	u.page = b.open(t, u.node.URL()+"/ui", 1280, 900)
 	u.producer = u.kafkaClient(kgo.ClientID("<i>shop</i>"), kgo.SoftwareNameAndVersion("till", "1.2.3"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -108,10 +108,9 @@ export function aclsPage({ query }) {
     caption: 'ACLs', key: (acl) => JSON.stringify(acl),
     columns: [
       { title: 'Principal', class: 'topic', by: (acl) => acl.principal, render: (acl) => name(acl.principal) },
-      { title: 'Permission', by: (acl) => acl.permission, render: permissionBadge },
-      { title: 'Operation', render: (acl) => label(acl.operation) },
+      { title: 'Operation', by: (acl) => `${acl.permission} ${acl.operation}`, render: (acl) => [permissionBadge(acl), ` ${label(acl.operation)}`] },
       { title: 'Resource', class: 'topic', by: (acl) => `${acl.resource_type} ${acl.name}`, render: resourceOf },
-      { title: 'Host', render: (acl) => name(acl.host) },
+      { title: 'Host', class: 'nowrap', render: (acl) => name(acl.host) },
       {
         title: unseen('Actions'), class: 'does',
         render: (acl) => button('Remove', () => remove(acl, reload), { 'aria-label': `Remove ${label(acl.operation)} on ${acl.name} for ${acl.principal}` }),
