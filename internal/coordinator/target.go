@@ -14,6 +14,8 @@ const (
 	refreshPause = 10
 	// maxAssignments is how many assignments a leader has computed at once, so that a large group does not delay the others.
 	maxAssignments = 4
+	// resumeBatch bounds the partitions of the waiting members that are reconciled at a time, with the machine locked for all groups.
+	resumeBatch = 2048
 )
 
 // targetState tracks whether the members' targets are current. Targets are not logged: an assignor leaves a balanced assignment as it is,
@@ -92,7 +94,9 @@ func (c *consumerGroup) resume(m *activeConsumer, resume func(error)) {
 	resume(nil)
 }
 
-func (c *consumerGroup) resumeWaiters() {
+// resumeWaiters continues one batch of the requests whose wait is over, and reports whether more are ready.
+func (c *consumerGroup) resumeWaiters() (more bool) {
+	work := 0
 	c.waiters = slices.DeleteFunc(c.waiters, func(w *targetWaiter) bool {
 		if w.member.waiting != w {
 			return true
@@ -100,10 +104,25 @@ func (c *consumerGroup) resumeWaiters() {
 		if w.version > c.assigned && c.g.l.now < w.deadline {
 			return false
 		}
+		if more = work >= resumeBatch; more {
+			return false
+		}
+		work += 1 + len(w.member.target) + len(w.member.Assigned)
 		w.member.waiting = nil
 		c.resume(w.member, w.resume)
 		return true
 	})
+	return more
+}
+
+// ResumeWaiters answers further requests that have waited for a finished assignment, and reports whether it must be called again.
+func (l *Leader) ResumeWaiters(a *Assignment) (more bool) {
+	c := a.group
+	if c.g.l != l || !c.isCurrent() {
+		return false
+	}
+	defer c.g.advance()
+	return c.resumeWaiters()
 }
 
 func (c *consumerGroup) abortWaiters(err error) {
@@ -156,7 +175,8 @@ func (c *consumerGroup) newAssignment() *Assignment {
 	return a
 }
 
-// FinishAssignment installs the targets of an assignment. One that has not been computed is queued again.
+// FinishAssignment installs the targets of an assignment. One that has not been computed is queued again. It answers only the first
+// waiting requests of a large group; see [Leader.ResumeWaiters].
 func (l *Leader) FinishAssignment(a *Assignment) {
 	c := a.group
 	if c.g.l != l {

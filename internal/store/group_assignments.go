@@ -27,6 +27,10 @@ func (c *Coordinator) computeAssignment(a *coordinator.Assignment) {
 		a.Compute(c.store.ctx, c.store.groupCatalog())
 	}
 	c.do(func(l *coordinator.Leader) { l.FinishAssignment(a) })
+	for more := true; more; { // other groups get the lock in between
+		more = false
+		c.do(func(l *coordinator.Leader) { more = l.ResumeWaiters(a) })
+	}
 }
 
 // groupCatalog is the catalog as consumer groups see it.
