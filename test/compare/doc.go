@@ -18,11 +18,16 @@
 // The transaction comparison uses the same client and clusters. It measures back-to-back transactions, their commits, and a read_committed
 // consumer against an ordinary one.
 //
+//	go run . groups [-nodes 1,3] [-rounds 3] [-json FILE]
+//
+// The group comparison uses the same client and clusters, with the consumer protocol of KIP-848. It measures how long a tenth member waits
+// for its partitions, and what happens meanwhile to those that the others keep.
+//
 //	go run . tools [-nodes 1,3] [-only 1kb,2000-partitions,...] [-rounds 3] [-duration 1.5s] [-json FILE]
 //
 // The tools comparison loads the same clusters with Kafka's ProducerPerformance and ConsumerPerformance, and with librdkafka (kcat must be
 // on the path). Besides the servers' CPU time it reports that of the whole machine less the clients', so the machine must be otherwise
-// idle. In these three comparisons, -before FILE measures another build of Whippet in place of Kafka.
+// idle. In these four comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
 // This is a module of its own, so that its dependencies never enter the product's. go.mod pins NATS's server, kafka/pom.xml pins Kafka's
 // jars (java and mvn must be on the path), and Whippet is built from the checkout unless -whippet names a binary. The servers keep their

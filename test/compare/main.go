@@ -19,6 +19,8 @@ func main() {
 		err = runGateway(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "transactions":
 		err = runTransactions(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "groups":
+		err = runGroups(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "tools":
 		err = runTools(ctx, os.Args[2:])
 	default:
