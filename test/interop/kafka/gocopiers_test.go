@@ -19,7 +19,9 @@ import (
 const copierVariable = "WHIPPET_INTEROP_COPIER"
 
 func TestMain(m *testing.M) {
-	copiers := map[string]func(context.Context, []string) error{"franz-go": copyWithFranz, "sarama": copyWithSarama}
+	copiers := map[string]func(context.Context, []string) error{
+		"franz-go": copyWithFranz, "sarama": copyWithSarama, "franz-go-member": runFranzMember,
+	}
 	if run := copiers[os.Getenv(copierVariable)]; run != nil {
 		log.Fatal(run(context.Background(), strings.Split(os.Args[1], ",")))
 	}
@@ -47,7 +49,11 @@ func copyWithFranz(ctx context.Context, brokers []string) error {
 }
 
 func runFranzSession(ctx context.Context, brokers []string) error {
-	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(brokers...), kgo.TransactionalID("copier-1"), kgo.InstanceID("copier"),
+	membership := kgo.InstanceID("copier")
+	if len(os.Args) > 2 {
+		membership = kgo.ServerSideBalancer()
+	}
+	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(brokers...), kgo.TransactionalID("copier-1"), membership,
 		kgo.ConsumerGroup(pipelineGroup), kgo.ConsumeTopics("input"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil)))
 	if err != nil {

@@ -14,8 +14,7 @@ import (
 )
 
 // franzTests are the tests of franz-go that use the broker in KGO_SEEDS, except those of share groups, TestTxnEtl (below), and
-// TestConsumeRegex and Test848RegexBrokerResolves, which need the topic __consumer_offsets. The subtests for group.protocol=consumer
-// fall back to the classic protocol.
+// TestConsumeRegex and Test848RegexBrokerResolves, which need the topic __consumer_offsets.
 const franzTests = `TestUnknownGroupOffsetFetchPinned TestPing TestIssue1034 TestIssue325 TestConsumeTopicRetrieval
 	TestConsumeTopicRetrieval_Many TestIssue337 TestDirectPartitionPurge TestIssue434
 	TestAddRemovePartitions TestPauseIssue489 TestPauseIssueOct2023 TestIssue523 TestIssue648 TestIssue810 TestIssue865
@@ -30,8 +29,6 @@ func (c *cluster) franzSuite(t *testing.T, names ...string) []string {
 	return []string{
 		"env", "KGO_SEEDS=" + c.brokers, fmt.Sprint("KGO_TEST_RF=", len(c.nodes)), "KGO_TEST_RECORDS=1000", "KGO_TEST_MAX_TOPIC_PARTS=3",
 		"KGO_LOG_LEVEL=none", suite, "-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(names, "|") + ")$",
-		// After the fallback its members do not leave, and it waits for their sessions to expire.
-		"-test.skip=(TestGroupETL|TestTxnEtl)/sticky/848/static",
 	}
 }
 
@@ -66,7 +63,7 @@ func TestFranzGoTxnEtl(t *testing.T) {
 	failIfEnded(t, suite)
 	c.restart(t, victim)
 	check(t, awaitExit(t, suite))
-	expect(t, readLog(t, "suite"), `\n--- PASS: TestTxnEtl `)
+	expect(t, readLog(t, "suite"), `\n--- PASS: TestTxnEtl `, `--- PASS: TestTxnEtl/sticky/848/static `)
 }
 
 func expect(t *testing.T, out string, patterns ...string) {

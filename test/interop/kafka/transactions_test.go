@@ -24,13 +24,16 @@ func javaCopier(set, class string) func(*testing.T) []string {
 	return func(t *testing.T) []string { return ownJava(t, set, class) }
 }
 
-// These copiers are static members, so that an instance need not wait for the session of its predecessor to expire.
+// faultCopiers are static members, so that an instance need not wait for the session of its predecessor to expire. With the second argument
+// "consumer" they are dynamic members with that group protocol.
+var faultCopiers = []copier{
+	{"franz-go", goCopier("franz-go")},
+	{"librdkafka", python("copier_librdkafka.py")},
+	{"java", javaCopier("kafka", "Copier")},
+}
+
 func TestTransactionFaults(t *testing.T) {
-	for _, c := range []copier{
-		{"franz-go", goCopier("franz-go")},
-		{"librdkafka", python("copier_librdkafka.py")},
-		{"java", javaCopier("kafka", "Copier")},
-	} {
+	for _, c := range faultCopiers {
 		t.Run(c.name, func(t *testing.T) {
 			command := c.program(t)
 			p := startPipeline(t, startWhippet(t, 3))

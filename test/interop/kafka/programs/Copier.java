@@ -14,7 +14,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
 public class Copier {
     public static void main(String[] args) {
         Map<String, Object> producerSettings = Map.of("bootstrap.servers", args[0], "transactional.id", "copier-1");
-        Map<String, Object> consumerSettings = Map.of("bootstrap.servers", args[0], "group.id", "copier", "group.instance.id", "copier",
+        Map<String, Object> consumerSettings = Map.of("bootstrap.servers", args[0], "group.id", "copier",
+            args.length > 1 ? "group.protocol" : "group.instance.id", args.length > 1 ? args[1] : "copier",
             "auto.offset.reset", "earliest", "enable.auto.commit", false, "isolation.level", "read_committed", "max.poll.records", 50);
         var producer = new KafkaProducer<>(producerSettings, new StringSerializer(), new StringSerializer());
         var consumer = new KafkaConsumer<>(consumerSettings, new StringDeserializer(), new StringDeserializer());

@@ -24,11 +24,12 @@ def rewind(consumer: Consumer) -> None:
         consumer.seek(partition)
 
 
-def main(brokers: str) -> None:
+def main(brokers: str, protocol: str = "") -> None:
     producer = Producer({"bootstrap.servers": brokers, "transactional.id": "copier"})
     retry(producer.init_transactions)
-    consumer = Consumer({
-        "bootstrap.servers": brokers, "group.id": "copier", "group.instance.id": "copier", "auto.offset.reset": "earliest", "enable.auto.commit": False,
+    membership = {"group.protocol": protocol} if protocol else {"group.instance.id": "copier"}
+    consumer = Consumer(membership | {
+        "bootstrap.servers": brokers, "group.id": "copier", "auto.offset.reset": "earliest", "enable.auto.commit": False,
     })
     consumer.subscribe(["input"])
     transactions = 0
@@ -55,4 +56,4 @@ def main(brokers: str) -> None:
         rewind(consumer)
 
 
-main(sys.argv[1])
+main(*sys.argv[1:])
