@@ -14,7 +14,7 @@ import (
 )
 
 // logCommand is logRequest for a proposed body, which has no secrets. A retried change is logged again with the same index.
-func (by caller) logCommand(op wire.Operation, body []byte, res *metadata.Result) {
+func (a caller) logCommand(op wire.Operation, body []byte, res *metadata.Result) {
 	index, err := res.Index, res.Err
 	if err != nil && res.Code() != wire.ErrTransientNotCommitted {
 		return
@@ -22,9 +22,9 @@ func (by caller) logCommand(op wire.Operation, body []byte, res *metadata.Result
 	write := func() {
 		q, _ := metadata.NewRequest(op)
 		_ = q.Decode(body) // it was proposed
-		by.logRequest(q, &metadata.Result{Index: index, Err: err})
+		a.logRequest(q, &metadata.Result{Index: index, Err: err})
 	}
-	if !by.c.b.spawn(write) { // a group's goroutine must not wait for the log, but at the end it may
+	if !a.c.b.spawn(write) { // a group's goroutine must not wait for the log, but at the end it may
 		write()
 	}
 }
@@ -67,8 +67,8 @@ func auditView(q wire.Request) (name string, fields any) {
 
 // logRequest logs who made a change of the metadata, from where, and what it is. The caller's catalog precedes the change. The audit log
 // also gets a change whose outcome is unknown.
-func (by caller) logRequest(q wire.Request, res *metadata.Result) {
-	c, user, result := by.c, userNameIn(by.cat, by.user), audit.Success
+func (a caller) logRequest(q wire.Request, res *metadata.Result) {
+	c, user, result := a.c, userNameIn(a.cat, a.user), audit.Success
 	name, fields := auditView(q)
 	request := describe(reflect.ValueOf(fields))
 	switch {
@@ -83,7 +83,7 @@ func (by caller) logRequest(q wire.Request, res *metadata.Result) {
 	if code := q.Code(); c.b.cfg.Audit.Wants(audit.Admin) && code != wire.CodeJoinConsumerGroup && code != wire.CodeLeaveConsumerGroup {
 		c.audit.record(audit.Event{
 			Kind: audit.Admin, User: user, Operation: name, Result: result, Index: res.Index, Details: detailsJSON(request),
-			Resource: cmp.Or(targetOf(by.cat, fields), targetOf(c.b.cfg.Metadata.Catalog(), fields)),
+			Resource: cmp.Or(targetOf(a.cat, fields), targetOf(c.b.cfg.Metadata.Catalog(), fields)),
 		})
 	}
 }
