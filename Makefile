@@ -64,7 +64,7 @@ PROCESSES = ./test/cluster ./test/console ./internal/cli ./test/conformance ./te
             $(filter-out $(COMPUTE),$(filter ./test/%,$(ALL_PACKAGES)))
 
 # Packages whose tests all need WHIPPET_SLOW or other programs. The gate compiles them, but does not link them.
-SKIPPED = ./test/chaos ./test/scaling ./test/interop/%
+SKIPPED = ./test/chaos ./test/scaling ./test/tenancy ./test/interop/%
 
 # All others.
 UNITS = ./server ./client ./internal/replica ./whippettest $(filter-out $(COMPUTE) $(PROCESSES),$(ALL_PACKAGES))
@@ -234,6 +234,10 @@ bench: build ## the speed targets of the tests, and every figure of docs/benchma
 .PHONY: bench-scaling
 bench-scaling: ## the cost per node of six nodes against three, of moves, and of forwarding (three minutes; SECONDS_PER_TURN=5)
 	$(CHECK) $(GO) test -vet=off -count=1 -timeout 30m ./test/scaling -bench . -benchtime 1x -turn $(or $(SECONDS_PER_TURN),5)s
+
+.PHONY: bench-tenancy
+bench-tenancy: ## the cost of ACLs, quotas and the audit log, and how well quotas isolate tenants (under three minutes)
+	$(CHECK) $(GO) test -vet=off -count=1 -timeout 10m ./test/tenancy -bench . -benchtime 1x
 
 .PHONY: cover
 cover: ## coverage by function in cover.out

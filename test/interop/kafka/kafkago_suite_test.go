@@ -21,8 +21,7 @@ const kafkaGoTests = "^(TestClient|TestConn$|TestConnCreateTopics|TestAlterUser|
 // The tests that fail. docs/kafka.md explains them.
 const (
 	failWithoutAuthorizer = "TestClientCreateACLs TestClientDeleteACLs TestClientDescribeACLs "
-	failOnWhippet         = `TestClientAlterClientQuotas
-		TestAlterUserScramCredentials TestDescribeUserScramCredentials
+	failOnWhippet         = `TestAlterUserScramCredentials TestDescribeUserScramCredentials
 		TestConn/test_delete_topics TestConn/test_delete_topics_with_an_invalid_topic TestConn/test_join_group_with_an_invalid_refreshTimeout
 		TestConn/the_connection_advertises_the_broker_that_it_is_connected_to TestConn/test_list_brokers TestConn/test_retrieve_controller
 		TestConn/find_the_group_coordinator `

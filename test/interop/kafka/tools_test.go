@@ -166,6 +166,14 @@ func TestTools(t *testing.T) {
 		expect(t, fmt.Sprint(err), `Broker: Message size too large`)
 		expect(t, c.tool(t, "", "ConfigCommand --entity-type brokers --describe --all"), `num.partitions=1 `)
 	})
+	t.Run("quotas", func(t *testing.T) {
+		const ofUser, ofAddress = "ConfigCommand --user billing --client-defaults ", "ConfigCommand --ip 10.0.0.1 "
+		c.tool(t, "", ofUser+"--alter --add-config producer_byte_rate=1024,request_percentage=0.5")
+		c.tool(t, "", ofUser+"--alter --delete-config request_percentage")
+		expect(t, c.tool(t, "", ofUser+"--describe"), `user-principal 'billing', the default client-id are producer_byte_rate=1024.0\s*$`)
+		c.tool(t, "", ofAddress+"--alter --add-config connection_creation_rate=5")
+		expect(t, c.tool(t, "", "ConfigCommand --entity-type ips --describe"), `ip '10.0.0.1' are connection_creation_rate=5.0`)
+	})
 	t.Run("log-dirs", func(t *testing.T) {
 		fill(t, "dirs")
 		expect(t, c.tool(t, "", "LogDirsCommand --describe --topic-list dirs"), `"partition":"dirs-0","size":[1-9]`)
