@@ -18,7 +18,7 @@ func Generate(seed uint64) Plan {
 	}
 	busy := oneIn(rng, 10)
 	for _, w := range workloads {
-		if !w.transactional && rng.IntN(5) < 2 {
+		if !w.transactional && !w.throttled && rng.IntN(5) < 2 {
 			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: rng.IntN(len(p.Topics)), Busy: busy, Seed: rng.Uint32()})
 		}
 	}
@@ -60,7 +60,18 @@ func Generate(seed uint64) Plan {
 		addTransactions(rng, &p, busy)
 	}
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	addThrottled(&p)
 	return p
+}
+
+// addThrottled adds workloads with quotas. It has its own random numbers, so that it leaves the rest of a seed's plan as it is.
+func addThrottled(p *Plan) {
+	rng := rand.New(rand.NewPCG(p.Seed, 0x71756f7461))
+	for _, w := range workloads {
+		if w.throttled && oneIn(rng, 4) {
+			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: rng.IntN(len(p.Topics)), Seed: rng.Uint32()})
+		}
+	}
 }
 
 // addTransactions adds transactional workloads, and steps that are aimed at them. The steps of a transaction are over within

@@ -29,6 +29,8 @@ type workload struct {
 	neverReads bool
 	// uncommitted is set for consumers with Kafka's isolation level read_uncommitted.
 	uncommitted bool
+	// throttled workloads have quotas, and run in a quarter of the plans.
+	throttled bool
 	// restartable workloads may be killed. A successor continues with the same deliveries.
 	restartable bool
 	// transactional workloads run in half of the plans, because an open transaction excuses a late delivery of any message after it.
@@ -59,6 +61,9 @@ var workloads = []workload{
 	{name: "Kafka offsets", run: commitWithKafka, follows: true},
 	{name: "Kafka group", run: consumeWithKafka, restartable: true, follows: true, uncommitted: true, sometimes: []string{"redelivery"}},
 	{name: "Kafka group admin", run: manageKafkaGroups, follows: true, sometimes: []string{"deletion"}},
+
+	{name: "throttled clients", run: runThrottledClients, throttled: true, follows: true, uncommitted: true},
+	{name: "greedy client", run: exceedQuota, throttled: true, unrouted: true, sometimes: []string{"delayed"}},
 
 	{name: "transactions v1", run: transactWithKafka(version1), transactional: true, restartable: true, sometimes: endings},
 	{name: "transactions v2", run: transactWithKafka(version2), transactional: true, restartable: true, sometimes: endings},

@@ -65,8 +65,10 @@ func (w *world) kafkaRecord(t *topic, r *kgo.Record) model.Record {
 }
 
 // produceWithKafka runs an idempotent producer.
-func produceWithKafka(a *actor) {
-	c := a.newKafkaClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+func produceWithKafka(a *actor) { a.produceWithKafkaAs() }
+
+func (a *actor) produceWithKafkaAs(login ...kgo.Opt) {
+	c := a.newKafkaClient(append(login, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	defer c.Close()
 	var replaced atomic.Bool
 	for a.pause(400 * time.Millisecond) {

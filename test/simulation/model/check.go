@@ -18,6 +18,7 @@ const (
 	Compaction   Invariant = "S5 compaction"
 	Backups      Invariant = "S6 backups"
 	Access       Invariant = "S7 access"
+	Quotas       Invariant = "S7 quotas"
 	Timestamps   Invariant = "S7 timestamps"
 	Atomicity    Invariant = "S8 atomicity"
 	ExactlyOnce  Invariant = "S9 exactly once"
