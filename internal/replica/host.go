@@ -192,7 +192,9 @@ func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error
 	if h.dir.Suspects.Exempt(cfg.ID, cfg.Epoch) {
 		h.suspicions.put(suspicionNote{})
 	}
-	g.repairer = repairer{files: &g.files, log: &g.readable, members: &g.members, onDiskError: g.yieldAfterFailedRepair}
+	g.repairer = repairer{
+		files: &g.files, log: &g.readable, members: &g.members, onDiskError: g.yieldAfterFailedRepair, running: make(chan struct{}, 1),
+	}
 	g.transfer = leaderTransfer{cfg: &h.cfg, presence: &g.presence}
 	g.recovery.Init((*recoveryPort)(g), h.run, h.cfg.ElectionTicks, h.dir.Suspects.Of(cfg.ID))
 	g.sender, g.receiver = h.snapshots.NewSender(cfg.ID), h.snapshots.NewReceiver(cfg.Dir)

@@ -34,7 +34,9 @@ type repairer struct {
 	mu       sync.Mutex
 	attempts map[string]*repairAttempt // by file
 
-	running sync.Mutex // repairs share a temporary file
+	// running is held by one repair at a time, because they share a temporary file. It is no mutex: its holder waits for other nodes, and
+	// virtual time would stop while a second repair waits for it.
+	running chan struct{}
 }
 
 type repairAttempt struct {
@@ -91,8 +93,8 @@ func (r *repairer) start(file string) (*repairAttempt, error) {
 	a := &repairAttempt{log: log, done: make(chan struct{})}
 	h.background(func() {
 		defer close(a.done)
-		r.running.Lock()
-		defer r.running.Unlock()
+		r.running <- struct{}{}
+		defer func() { <-r.running }()
 		if _, a.err = r.repairFile(h.life, log, file); errors.Is(log.Err(), segment.ErrClosed) {
 			a.err = segment.ErrClosed // the inspection was incomplete
 		}
@@ -223,8 +225,8 @@ func (r *repairer) repairSuspended(ctx context.Context, log *segment.Log, s *sus
 }
 
 func (r *repairer) repairAndClose(ctx context.Context, log *segment.Log, s *suspension) error {
-	r.running.Lock()
-	defer r.running.Unlock()
+	r.running <- struct{}{}
+	defer func() { <-r.running }()
 	ranges := 0
 	for _, file := range s.files {
 		n, err := r.repairFile(ctx, log, file)

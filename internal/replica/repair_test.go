@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
@@ -553,6 +554,7 @@ func testRepairForReaderBehindThatOfTheGroup(t *testing.T) {
 	d.boot(victim)
 	<-fetching
 	a, err := victim.g.repairer.start(segs[1].File)
+	time.Sleep(10 * time.Millisecond) // virtual time must advance while one repair waits for the other
 	close(goOn)
 	if err != nil {
 		t.Fatal(err)
