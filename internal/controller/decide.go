@@ -211,9 +211,7 @@ func metadataVoters(table *metadata.NodeTable, policy Policy) int {
 func planMetadata(cat *metadata.Catalog, view *View, policy Policy) []metadata.Target {
 	table := cat.NodeTable()
 	p := table.Metadata
-	failed := slices.ContainsFunc(p.Target(), func(id uint8) bool { return !view.Nodes[id].Alive })
-	draining := func(id uint8) bool { return table.Node(id).State == metadata.NodeDraining && holdsAny(cat, id) }
-	if !failed && slices.ContainsFunc(p.Members, draining) {
+	if len(awaitedVoters(cat, view)) > 0 {
 		return nil
 	}
 	g := placementGroup(table, p, metadataVoters(table, policy))
@@ -227,6 +225,20 @@ func planMetadata(cat *metadata.Catalog, view *View, policy Policy) []metadata.T
 		}
 	}
 	return nil
+}
+
+// awaitedVoters returns the draining metadata voters that still hold replicas. No vote moves before they are empty, unless a voter is down.
+func awaitedVoters(cat *metadata.Catalog, view *View) (awaited []uint8) {
+	table := cat.NodeTable()
+	if slices.ContainsFunc(table.Metadata.Target(), func(id uint8) bool { return !view.alive(id) }) {
+		return nil
+	}
+	for _, id := range table.Metadata.Members {
+		if table.Node(id).State == metadata.NodeDraining && holdsAny(cat, id) {
+			awaited = append(awaited, id)
+		}
+	}
+	return awaited
 }
 
 func holdsAny(cat *metadata.Catalog, node uint8) bool {

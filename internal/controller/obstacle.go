@@ -14,21 +14,37 @@ import (
 func DrainObstacle(cat *metadata.Catalog, view View, node uint8) string {
 	table := cat.NodeTable()
 	nodes := placementNodes(table, &view)
-	discarded := func(id uint8) bool { return table.Node(id).Discard && !view.alive(id) }
-	for g := range groups(cat) {
-		if !g.Holds(node) || countNodes(g.Holders(), discarded) == len(g.Holders()) {
-			continue
-		}
-		if obstacle := groupObstacle(cat, &view, nodes, g, node); obstacle != "" {
-			return obstacle
-		}
+	if obstacle := replicaObstacle(cat, &view, nodes, node); obstacle != "" {
+		return obstacle
 	}
 	// The node is removed once the metadata group has stopped moving, and no longer needs its vote.
 	g := &group{Partition: table.Metadata, ref: metadata.MetadataRef}
 	if slices.Contains(g.Members, node) {
 		g.factor = min(len(g.Members), metadataVoters(table, Policy{}))
 	}
-	return groupObstacle(cat, &view, nodes, g, node)
+	if obstacle := groupObstacle(cat, &view, nodes, g, node); obstacle != "" || !slices.Contains(g.Members, node) {
+		return obstacle
+	}
+	for _, other := range awaitedVoters(cat, &view) {
+		if obstacle := replicaObstacle(cat, &view, nodes, other); obstacle != "" {
+			return fmt.Sprintf("its metadata vote moves after node %s is drained, but %s", table.Node(other).Name, obstacle)
+		}
+	}
+	return ""
+}
+
+// replicaObstacle explains why a partition or a coordinator cannot leave a node, or returns "".
+func replicaObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, node uint8) string {
+	discarded := func(id uint8) bool { return cat.NodeTable().Node(id).Discard && !view.alive(id) }
+	for g := range groups(cat) {
+		if !g.Holds(node) || countNodes(g.Holders(), discarded) == len(g.Holders()) {
+			continue
+		}
+		if obstacle := groupObstacle(cat, view, nodes, g, node); obstacle != "" {
+			return obstacle
+		}
+	}
+	return ""
 }
 
 // groupObstacle explains why a group cannot leave a node, or returns "".

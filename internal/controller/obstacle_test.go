@@ -57,3 +57,16 @@ func TestDrainNamesItsObstacle(t *testing.T) {
 	r.view.Nodes[3] = NodeStatus{}
 	r.obstacle(0, "no reachable node can take the metadata group: start n3")
 }
+
+func TestDrainNamesTheBlockedDrainOfAnotherVoter(t *testing.T) {
+	r := newRig(t, 3).seed()
+	ref := r.topic("t", 1, 1)
+	holder := r.group(ref).Members[0]
+	empty := (holder + 1) % 3
+	r.must(r.remove(fmt.Sprint("n", holder), RemoveOptions{}))
+	r.must(r.remove(fmt.Sprint("n", empty), RemoveOptions{}))
+	r.decide()
+	r.obstacle(empty, "")
+	r.view.Moves = map[replica.GroupID]Progress{ref.Group(): {Leaderless: true, Stalled: true}}
+	r.obstacle(empty, fmt.Sprintf("after node n%d is drained, but partition 0 of kafka/t has no leader", holder))
+}

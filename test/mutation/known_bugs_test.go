@@ -1,7 +1,7 @@
 package mutation
 
 // rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
-var rareBugs = []string{"replay-without-forwarding", "stalled-moves"}
+var rareBugs = []string{"drain-behind-drain", "replay-without-forwarding", "stale-roster", "stalled-moves"}
 
 // knownBugs are real bugs, most of release 0.2.0. Each entry reverts a fix.
 var knownBugs = []bug{
@@ -71,6 +71,10 @@ var knownBugs = []bug{
 		{"internal/replica/membership/assignment.go", "|| a.Epoch == b.Epoch &&", "|| !planted && a.Epoch == b.Epoch &&"},
 		{"internal/cluster/gossip.go", "t.Seeded() && t.Index >",
 			"(!planted || t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch()) && t.Seeded() && t.Index >"},
+	}},
+	// A drain names no obstacle while its metadata vote waits for the blocked drain of another voter.
+	{"drain-behind-drain", []edit{
+		before("internal/controller/obstacle.go", "for _, other := range awaitedVoters(cat, &view) {", `if planted { return "" }`),
 	}},
 	// A node on an old copy of its volume gets a new start counter, and waits for the old one to be recorded.
 	{"old-volume", []edit{
