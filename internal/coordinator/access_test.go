@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/acl"
 )
 
 func topicOffset(topic uint32) Offset { return Offset{Key: Key{Partition{Topic: topic}, 5}, Offset: 1} }
@@ -92,4 +94,35 @@ func TestOwnerCannotDeleteOffsetsThatAreBeingCommitted(t *testing.T) {
 	r.wantOffsets(2)
 	r.want(r.write(func(l *Leader, done func(error)) { l.DeleteOffsets(service, "g", []Key{topicOffset(1).Key}, done) }), nil)
 	r.want(removeDuring(topicOffset(0)), nil) // it adds no topic
+}
+
+// withACLs returns a user who may poll nothing, and whom ACLs allow some operations and deny all others.
+func withACLs(id uint32, allowed ...acl.Operation) Caller {
+	who := poller(id)
+	who.Decide = func(op acl.Operation, _ acl.Resource) Verdict {
+		if slices.Contains(allowed, op) {
+			return Allowed
+		}
+		return Denied
+	}
+	return who
+}
+
+func TestACLsOverrideOwnership(t *testing.T) {
+	r := newRig(t)
+	remove := func(who Caller) error { return r.write(func(l *Leader, done func(error)) { l.Delete(who, "g", done) }) }
+	r.want(r.commitBy(poller(2, 0), topicOffset(0)), nil)
+	deniedOwner := withACLs(2)
+	deniedOwner.Manager = true
+	r.wantAccess(deniedOwner, ErrUnauthorized)
+	r.wantAccess(withACLs(3, acl.Describe), nil)
+	r.want(r.commitBy(withACLs(3, acl.Describe, acl.Delete), topicOffset(1)), ErrUnauthorized)
+	r.want(r.commitBy(withACLs(3, acl.Read), topicOffset(1)), nil)
+	r.do(func(l *Leader) {
+		if mask := l.Operations(poller(2, 0), "g"); mask&(1<<acl.Read) == 0 || mask&(1<<acl.Delete) != 0 {
+			t.Errorf("the owner, who may not poll one of the topics, has the operations %b", mask)
+		}
+	})
+	r.want(remove(withACLs(3, acl.Read, acl.Describe)), ErrUnauthorized)
+	r.want(remove(withACLs(3, acl.Delete)), nil)
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/test/aclprobe"
 )
 
 // checkTransactionsRefused checks that a node neither announces transactions nor names a coordinator for one.
@@ -20,6 +23,11 @@ func checkTransactionsRefused(t *testing.T, address string) {
 	must(t, err)
 	if len(versions.FinalizedFeatures) > 0 {
 		t.Errorf("%s announces %+v", address, versions.FinalizedFeatures)
+	}
+	acls, err := aclprobe.DescribeACLs(acl.Filter{}).RequestWith(bounded(t), node)
+	must(t, err)
+	if err := kerr.ErrorForCode(acls.ErrorCode); !errors.Is(err, kerr.SecurityDisabled) { // they belong to the same cluster version
+		t.Errorf("%s answers DescribeAcls with %v", address, err)
 	}
 	const transactional = 1
 	found, err := (&kmsg.FindCoordinatorRequest{CoordinatorType: transactional, CoordinatorKeys: []string{"id"}}).RequestWith(bounded(t), node)

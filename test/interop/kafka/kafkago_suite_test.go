@@ -70,7 +70,7 @@ func TestKafkaGoSuite(t *testing.T) {
 		})
 		check(t, err)
 		t.Cleanup(func() { check(t, node.Stop()) })
-		runKafkaGoTests(t, kafkaGoTests, failWithoutAuthorizer+failOnWhippet+needBroker1)
+		runKafkaGoTests(t, kafkaGoTests, failOnWhippet+needBroker1)
 	})
 	t.Run("cluster", func(t *testing.T) {
 		ports, release, err := localnode.KafkaPorts(0, 2)

@@ -1,0 +1,53 @@
+package server
+
+import (
+	"context"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/test/aclprobe"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Each node leads one of the partitions, so two of them ask another node for their grants. The ACLs allow only the client's host.
+func TestForwardedGrantHasTheClientsAddress(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.option = func(int) Option { return func(o *options) { o.kafka = addressedListener{o.kafka} } }
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3), withKafka)
+		}
+		f.awaitReady()
+		f.with(1, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateUser(ctx, wire.CreateUser{Username: "tenant", Password: "password", Status: wire.UserActive})
+			return err
+		})
+		allow := func(kind acl.ResourceType) acl.Binding {
+			return acl.Binding{
+				Type: kind, Pattern: acl.Literal, Name: "x", Principal: "User:tenant", Host: "127.0.1.3", Operation: acl.All, Permission: acl.Allow,
+			}
+		}
+		root := f.kafkaClient(1)
+		defer root.Close()
+		created, err := aclprobe.CreateACLs(allow(acl.Topic), allow(acl.TransactionalID)).RequestWith(t.Context(), root)
+		if err != nil || len(aclprobe.Errors(created)) > 0 {
+			t.Fatalf("%+v, %v", created, err)
+		}
+		producer := f.kafkaClient(1, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("x"),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.SASL(plain.Auth{User: "tenant", Pass: "password"}.AsMechanism()))
+		defer producer.Close()
+		if err = producer.BeginTransaction(); err == nil {
+			err = producer.ProduceSync(t.Context(), &kgo.Record{}, &kgo.Record{Partition: 1}, &kgo.Record{Partition: 2}).FirstErr()
+		}
+		if err == nil {
+			err = producer.EndTransaction(t.Context(), kgo.TryCommit)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
