@@ -5,6 +5,7 @@ package aclprobe
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -69,6 +70,8 @@ func produce(t Target, id *string) *kmsg.ProduceRequest {
 	const transactional, crcEnd, afterLength = 0x10, 21, 12
 	record := kmsg.Record{Length: 6}
 	b := kmsg.RecordBatch{Magic: 2, NumRecords: 1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, Records: record.AppendTo(nil)}
+	b.FirstTimestamp = time.Now().UnixMilli() // retention must not delete the record
+	b.MaxTimestamp = b.FirstTimestamp
 	if id != nil {
 		b.Attributes, b.ProducerID, b.ProducerEpoch, b.FirstSequence = transactional, unknownProducer, 0, 0
 	}
