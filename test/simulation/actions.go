@@ -111,7 +111,7 @@ func discardPartition(s *step) bool {
 func (w *world) expectNew(p model.Partition) {
 	w.history.Reset(p)
 	for _, n := range w.members() {
-		if w.history.Damaged(n.name, model.Metadata) != 0 && (!n.running() || w.view.Load().conditions[n.name] != wire.NodeReady) {
+		if w.history.Damaged(n.name, model.Metadata) != 0 && !n.readyIn(w.view.Load()) {
 			w.history.Damage(n.name, model.Lost, p)
 		}
 	}

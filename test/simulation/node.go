@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/test/simulation/model"
+	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -54,6 +55,7 @@ type process struct {
 	simprocess.Process
 
 	node      *node
+	began     model.Time
 	terminate context.CancelFunc
 	started   atomic.Bool
 	exited    chan struct{}
@@ -88,7 +90,7 @@ func (n *node) start() {
 		return
 	}
 	ctx, terminate := context.WithCancel(context.Background())
-	p := &process{node: n, terminate: terminate, exited: make(chan struct{})}
+	p := &process{node: n, began: n.w.now(), terminate: terminate, exited: make(chan struct{})}
 	p.Network, p.Host = n.w.net, n.host
 	cfg := n.config(settings)
 	m := n.machine(p, cfg.Cluster.Enabled)
@@ -98,6 +100,13 @@ func (n *node) start() {
 	n.process = p
 	n.w.log(n.name, "starts")
 	n.w.processes.Go(func() { p.supervise(ctx, cfg, m) })
+}
+
+// readyIn reports whether a view shows the running process as ready. Without a quorum, the latest view may describe an earlier one.
+func (n *node) readyIn(v *view) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.process != nil && v.at > n.process.began && v.conditions[n.name] == wire.NodeReady
 }
 
 // machine requires n.mu.
