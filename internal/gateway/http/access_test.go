@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-func (r reply) expectParts(t *testing.T, parts ...string) {
+func (a reply) expectParts(t *testing.T, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
-		if !strings.Contains(string(r.body), part) {
-			t.Errorf("%s lacks %s", r.body, part)
+		if !strings.Contains(string(a.body), part) {
+			t.Errorf("%s lacks %s", a.body, part)
 		}
 	}
 }
