@@ -2407,6 +2407,7 @@ components:
         next: {type: string, nullable: true, description: Null on the last page}
         acls: {type: array, items: {$ref: "#/components/schemas/ACL"}}
     NewACLs:
+      example: {acls: [{resource_type: topic, name: orders, principal: "User:billing", operation: read, permission: allow}]}
       type: object
       additionalProperties: false
       required: [acls]
@@ -2459,6 +2460,7 @@ components:
         next: {type: string, nullable: true, description: Null on the last page}
         quotas: {type: array, items: {$ref: "#/components/schemas/Quota"}}
     QuotaChange:
+      example: {entity: [{type: user, name: billing}], set: {consumer_byte_rate: 10MiB}, delete: [request_percentage]}
       type: object
       additionalProperties: false
       required: [entity]
