@@ -37,6 +37,23 @@ var mistakes = []bug{
 		{"internal/coordinator/connection.go", "if c < newest {", "if c < newest && !planted {"},
 	}},
 
+	// A partition of a consumer group is assigned while its previous owner is still revoking it.
+	{"assigned-before-release", []edit{
+		{"internal/coordinator/reconcile.go", "} else if !c.table.isHeld(p) {", "} else if planted || !c.table.isHeld(p) {"},
+	}},
+	// A commit with an older member epoch is accepted for any partition.
+	{"former-owner-commits", []edit{
+		{"internal/coordinator/consumer_offsets.go", "if from.Generation < m.Epoch &&", "if !planted && from.Generation < m.Epoch &&"},
+	}},
+	// A new coordinator computes the target assignment without regard to what the members have.
+	{"failover-reassigns", []edit{
+		{"internal/coordinator/target.go", "if !m.hasTarget {", "if !m.hasTarget && !planted {"},
+	}},
+	// The conversion of a classic group forgets which partitions its members consume.
+	{"conversion-forgets-owners", []edit{
+		before("internal/coordinator/conversion.go", "for _, t := range claimed {", "if planted { return nil }"),
+	}},
+
 	// A restore reports success, but creates no topic.
 	{"restore-creates-nothing", []edit{
 		before("internal/backup/restore.go", "there, _, err := export(ctx, c)", "if planted { return nil }"),

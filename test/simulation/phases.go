@@ -200,6 +200,7 @@ func (w *world) recoverCluster() {
 	}
 	w.waiting.Store(false)
 	recovered, limit := w.now(), 2*time.Minute
+	w.recovered.Store(int64(recovered))
 	if w.history.MayHaveLostMarkers() {
 		limit += outcomeLimit
 	}

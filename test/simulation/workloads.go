@@ -60,6 +60,12 @@ var workloads = []workload{
 	{name: "Kafka probe", run: probeWithKafka, follows: true, uncommitted: true},
 	{name: "Kafka offsets", run: commitWithKafka, follows: true},
 	{name: "Kafka group", run: consumeWithKafka, restartable: true, follows: true, uncommitted: true, sometimes: []string{"redelivery"}},
+	{name: "KIP-848 group", run: consumeWithBothProtocols, restartable: true, follows: true, uncommitted: true},
+	{
+		name: "mixed group", run: runMixedGroup, follows: true,
+		sometimes: []string{"crash", "revocation", "commit fenced", "classic member in a consumer group"},
+	},
+	{name: "stable group", run: runStableGroup, follows: true, sometimes: []string{"coordinator interrupted"}},
 	{name: "Kafka group admin", run: manageKafkaGroups, follows: true, sometimes: []string{"deletion"}},
 
 	{name: "throttled clients", run: runThrottledClients, throttled: true, follows: true, uncommitted: true},

@@ -82,14 +82,27 @@ func (a *actor) produceWithKafkaAs(login ...kgo.Opt) {
 	}
 }
 
-// consumeWithKafka runs a consumer group with one member that stays and one that comes and goes.
 func consumeWithKafka(a *actor) {
-	const group = "kafka-group"
+	a.runKafkaGroup("kafka-group", func(*actor) []kgo.Opt { return nil })
+}
+
+// consumeWithBothProtocols has most members use group.protocol=consumer.
+func consumeWithBothProtocols(a *actor) {
+	a.runKafkaGroup("consumer-group", func(a *actor) []kgo.Opt {
+		if oneIn(a.rng, 3) {
+			return nil
+		}
+		return []kgo.Opt{kgo.ServerSideBalancer()}
+	})
+}
+
+// runKafkaGroup runs a consumer group with one member that stays and one that comes and goes.
+func (a *actor) runKafkaGroup(group string, options func(*actor) []kgo.Opt) {
 	defer a.helpers.Wait()
 	member := func(a *actor, stay time.Duration) {
 		ctx, cancel := context.WithTimeout(a.ctx, stay)
 		defer cancel()
-		c := a.newKafkaClient(kgo.ConsumerGroup(group), kgo.ConsumeTopics(a.topic.kafkaName()), kgo.WithContext(a.ctx))
+		c := a.newKafkaClient(append(options(a), kgo.ConsumerGroup(group), kgo.ConsumeTopics(a.topic.kafkaName()), kgo.WithContext(a.ctx))...)
 		defer c.Close()
 		for ctx.Err() == nil {
 			a.fetchWithKafka(ctx, c)

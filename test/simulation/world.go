@@ -45,6 +45,7 @@ type world struct {
 	advice   atomic.Pointer[[]string] // the latest match of copyMetadataAdvice in their logs
 	// recreating is set while an action changes which topics and partitions exist.
 	recreating  atomic.Bool
+	recovered   atomic.Int64 // the time at which the cluster recovered; 0 = not yet
 	rotating    atomic.Bool  // an action changes the encryption keys
 	clientHosts atomic.Int32 // how many machines the workloads have used
 

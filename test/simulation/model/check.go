@@ -22,6 +22,7 @@ const (
 	Timestamps   Invariant = "S7 timestamps"
 	Atomicity    Invariant = "S8 atomicity"
 	ExactlyOnce  Invariant = "S9 exactly once"
+	OneOwner     Invariant = "S10 one owner"
 	NoStall      Invariant = "L1 no stall"
 
 	ActionsEnd      Invariant = "L2 actions end"
@@ -87,6 +88,7 @@ func (h *History) Check() *Violation {
 	}
 	c.checkTransactions()
 	c.checkOffsets()
+	c.checkGroups()
 	c.checkTimestamps()
 	for _, w := range h.windows {
 		c.checkStalls(w)

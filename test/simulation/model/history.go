@@ -128,6 +128,7 @@ type History struct {
 	uses         []use
 	promise
 	transactions
+	groups groupHistory
 
 	pollsExhausted []Span
 }
@@ -144,6 +145,7 @@ type topic struct {
 func New(now func() Time) *History {
 	h := &History{now: now, topics: map[string]*topic{}, byKey: map[string][]*Send{}, promise: newPromise()}
 	h.initialized, h.allEnded = map[string]Time{}, forever
+	h.groups = groupHistory{holdings: map[[2]string]Holding{}, topicNames: map[TopicID]string{}}
 	h.AddTopic(Metadata.Topic, KeepAll, true)
 	h.AddTopic(Coordinators.Topic, KeepAll, false)
 	return h
