@@ -203,3 +203,7 @@ func (r *consumerRig) keepAlive(d time.Duration, members ...*consumer) {
 		r.pass(min(d, 5*time.Second))
 	}
 }
+
+func (*testCatalog) Subscriber(User, string) func(string) bool {
+	return func(string) bool { return true }
+}

@@ -369,3 +369,14 @@ func TestConsumerRecordFormat(t *testing.T) {
 		t.Errorf("a group of a newer type: %v", err)
 	}
 }
+
+func TestNamedTopicGoesToOtherMembersOnlyIfNoneMayReadIt(t *testing.T) {
+	r := newConsumerRig(t)
+	r.catalog.denied["/a t"] = true
+	a, b := r.consumer("a"), r.consumer("b")
+	a.want("1: t0 t1 t2 t3")
+	b.want("2:")
+	a.want("1:")
+	a.want("2:")
+	b.want("2: t0 t1 t2 t3")
+}

@@ -27,6 +27,8 @@ type Catalog interface {
 	TopicOf(Key) *Topic
 	// Reader returns a function that reports whether a member may consume the topic with a Kafka name.
 	Reader(user User, host string) func(name string) bool
+	// Subscriber is Reader for naming a topic in a subscription, for which Kafka's Describe is enough.
+	Subscriber(user User, host string) func(name string) bool
 }
 
 // Assignment is the computation of a consumer group's targets, which runs outside the machine's lock.
@@ -67,6 +69,7 @@ func (a *Assignment) Compute(ctx context.Context, cat Catalog) {
 		readable := topics.readableBy(i, m.ConsumerMember)
 		input[i] = assignor.Member{ID: m.ID, InstanceID: m.Instance, Topics: readable, Owned: topics.locate(m.previous)}
 	}
+	topics.addUnread(a.members, input)
 	a.assignor = electAssignor(a.members)
 	assign, _ := assignor.Named(a.assignor)
 	for i, partitions := range assign(topics.sizes, input) {
@@ -103,6 +106,7 @@ type subscribedTopics struct {
 	sizes    []int32
 	index    map[string]int
 	byMember []*sharedSubscription
+	read     []bool // some member may read the topic
 }
 
 // sharedSubscription is a distinct pair of topic names and pattern.
@@ -110,6 +114,7 @@ type sharedSubscription struct {
 	names    []string
 	topics   []int            // ascending
 	readable map[reader][]int // the subset that each reader may consume
+	unread   []int            // the subset that no member may; nil = not computed
 }
 
 type reader struct {
@@ -136,6 +141,7 @@ func resolveTopics(ctx context.Context, cat Catalog, members []assignee) *subscr
 			t.index[name], t.list, t.sizes = len(t.list), append(t.list, topic), append(t.sizes, size)
 		}
 	}
+	t.read = make([]bool, len(t.list))
 	for _, s := range distinct {
 		for _, name := range s.names {
 			if i, exists := t.index[name]; exists {
@@ -151,19 +157,42 @@ func resolveTopics(ctx context.Context, cat Catalog, members []assignee) *subscr
 // readableBy returns the topics of the i-th member's subscription that it may consume.
 func (t *subscribedTopics) readableBy(i int, m *ConsumerMember) []int {
 	s, r := t.byMember[i], reader{m.User, m.Host}
-	if m.User == nobody {
-		return s.topics
-	}
 	topics, known := s.readable[r]
 	if !known {
 		mayRead := t.catalog.Reader(m.User, m.Host)
-		denied := func(topic int) bool { return !mayRead(t.list[topic].Name) }
+		denied := func(topic int) bool { return m.User != nobody && !mayRead(t.list[topic].Name) }
 		if topics = s.topics; slices.ContainsFunc(topics, denied) {
 			topics = slices.DeleteFunc(slices.Clone(topics), denied)
 		}
 		s.readable[r] = topics
+		for _, topic := range topics {
+			t.read[topic] = true
+		}
 	}
 	return topics
+}
+
+// addUnread gives a topic that no member may read to those that name it and may subscribe to it. Fetch then tells them what they lack,
+// whereas an empty assignment would tell them nothing.
+func (t *subscribedTopics) addUnread(members []assignee, input []assignor.Member) {
+	for _, s := range t.byMember {
+		if s.unread == nil {
+			s.unread = append([]int{}, slices.DeleteFunc(slices.Clone(s.topics), func(topic int) bool { return t.read[topic] })...)
+		}
+	}
+	for i, m := range members {
+		var added []int
+		for _, topic := range t.byMember[i].unread {
+			name := t.list[topic].Name
+			if _, named := slices.BinarySearch(m.Topics, name); named && t.catalog.Subscriber(m.User, m.Host)(name) {
+				added = append(added, topic)
+			}
+		}
+		if added != nil {
+			input[i].Topics = slices.Concat(input[i].Topics, added)
+			slices.Sort(input[i].Topics)
+		}
+	}
 }
 
 // locate translates an assignment for the assignor. A topic that was purged or recreated keeps its owners.

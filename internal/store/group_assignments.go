@@ -70,10 +70,17 @@ func (g groupCatalog) describe(t *metadata.Topic) *coordinator.Topic {
 }
 
 func (g groupCatalog) Reader(user coordinator.User, host string) func(string) bool {
+	return g.authorizer(user, host, metadata.ActionPoll)
+}
+
+func (g groupCatalog) Subscriber(user coordinator.User, host string) func(string) bool {
+	return g.authorizer(user, host, metadata.ActionReadOffsets)
+}
+
+func (g groupCatalog) authorizer(user coordinator.User, host string, action metadata.Action) func(string) bool {
 	address, _ := netip.ParseAddr(strings.TrimPrefix(host, "/")) // the gateway has formatted it
 	who, deleted := metadata.Subject{User: user.ID, Address: address}, g.cat.UserDeleted(user.ID, user.CreatedAt)
-	// As in Kafka, an ACL for Describe is enough: a member that lacks Read then gets an error from Fetch, rather than no partitions.
 	return func(name string) bool {
-		return !deleted && g.cat.Authorize(who, metadata.ActionReadOffsets, g.cat.KafkaTopicResource(name)).Allowed()
+		return !deleted && g.cat.Authorize(who, action, g.cat.KafkaTopicResource(name)).Allowed()
 	}
 }

@@ -42,8 +42,10 @@ func (n node) awaitAssignment(c *rawConn, member string, epoch int32, partitions
 		wantCode(n.t, "heartbeat", resp.ErrorCode, nil)
 		epoch = resp.MemberEpoch
 		g, count := c.describeConsumers("g"), 0
-		for _, t := range g.Members[0].Assignment.TopicPartitions {
-			count += len(t.Partitions)
+		for _, m := range g.Members { // none while the group has partitions that the user may not describe
+			for _, t := range m.Assignment.TopicPartitions {
+				count += len(t.Partitions)
+			}
 		}
 		return count == partitions && g.State == "Stable"
 	})

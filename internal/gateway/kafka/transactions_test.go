@@ -32,6 +32,7 @@ func TestTransactionsAwaitTheUpgrade(t *testing.T) {
 	if resp := call[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{Version: 4}); len(resp.FinalizedFeatures) > 0 {
 		t.Errorf("features: %+v", resp.FinalizedFeatures)
 	}
+	wantCode(t, "group.protocol=consumer", c.consumerHeartbeat(consumerJoin("m", "t")).ErrorCode, kerr.UnsupportedVersion)
 	produce := produceRequest("t", transactional(1, 0, "x"))
 	produce.TransactionID = new("a")
 	for api, code := range map[string]int16{
