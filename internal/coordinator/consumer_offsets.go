@@ -3,8 +3,8 @@ package coordinator
 // fenceCommit checks the offsets of a member. With its current epoch it may commit any partition, and with an older one those that it has
 // held since then, so that a commit does not fail because a heartbeat has overtaken it.
 //
-// It omits the offsets of partitions that the member got before their topic was purged or recreated. Clients commit by topic name when
-// those partitions are revoked, and the next owner would skip messages.
+// It omits the offsets of partitions that the member got before they were purged, discarded or recreated. Clients commit by topic name
+// when those partitions are revoked, and the next owner would skip messages.
 func (c *consumerGroup) fenceCommit(from Membership, offsets []Offset, inTransaction bool) (valid []Offset, _ error) {
 	m, err := c.find(from.MemberID, from.Instance)
 	if err != nil {
@@ -21,7 +21,7 @@ func (c *consumerGroup) fenceCommit(from Membership, offsets []Offset, inTransac
 	}
 	cat := c.g.l.machine.cfg.Catalog()
 	for _, o := range offsets {
-		topic := cat.TopicOf(o.Key)
+		topic, recent := cat.TopicOf(o.Key)
 		if topic == nil {
 			continue // void
 		}
@@ -32,7 +32,7 @@ func (c *consumerGroup) fenceCommit(from Membership, offsets []Offset, inTransac
 		if from.Generation < m.Epoch && (!held || from.Generation < p.since) {
 			return nil, stale
 		}
-		if p.Topic.Incarnation == topic.Incarnation {
+		if p.Topic.Incarnation == topic.Incarnation && (p.Topic.ID == topic.ID || !recent) {
 			valid = append(valid, o)
 		}
 	}

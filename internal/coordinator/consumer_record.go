@@ -41,7 +41,7 @@ func appendAssigned(dst []byte, assignment []AssignedPartition) []byte {
 	dst = le.AppendUint32(dst, 0)
 	for t, partitions := range ByTopic(assignment) {
 		count++
-		dst = le.AppendUint64(appendBytes(append(dst, t.ID[:]...), t.Name), t.Incarnation)
+		dst = le.AppendUint64(le.AppendUint64(appendBytes(append(dst, t.ID[:]...), t.Name), t.Created), t.Incarnation)
 		dst = appendList(dst, partitions, func(dst []byte, p AssignedPartition) []byte {
 			return le.AppendUint32(le.AppendUint32(dst, uint32(p.Index)), uint32(p.since))
 		})
@@ -76,7 +76,7 @@ func (d *decoder) assigned() (assignment []AssignedPartition) {
 	for topics := d.U32(); topics > 0 && d.OK(); topics-- {
 		t := new(Topic)
 		copy(t.ID[:], d.Take(len(t.ID)))
-		t.Name, t.Incarnation = d.string(), d.U64()
+		t.Name, t.Created, t.Incarnation = d.string(), d.U64(), d.U64()
 		for n := d.U32(); n > 0 && d.OK(); n-- {
 			assignment = append(assignment, AssignedPartition{t, int32(d.U32()), int32(d.U32())})
 		}

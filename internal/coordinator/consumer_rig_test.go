@@ -14,10 +14,11 @@ import (
 
 // testCatalog has topics with names of one letter, which is also their stream id.
 type testCatalog struct {
-	index  uint64
-	sizes  map[string]int32
-	purges map[string]uint64
-	denied map[string]bool // host and topic, such as "/a t"
+	index    uint64
+	sizes    map[string]int32
+	purges   map[string]uint64
+	denied   map[string]bool // host and topic, such as "/a t"
+	discards byte            // of partition 0, which change the topic ids
 }
 
 func (c *testCatalog) Index() uint64           { return c.index }
@@ -27,12 +28,12 @@ func (c *testCatalog) Topic(name string) (*Topic, int32) {
 	if c.sizes[name] == 0 {
 		return nil, 0
 	}
-	return &Topic{[16]byte{name[0], byte(c.purges[name])}, name, c.purges[name]}, c.sizes[name]
+	return &Topic{[16]byte{name[0], byte(c.purges[name]), c.discards}, name, uint64(name[0]), c.purges[name]}, c.sizes[name]
 }
 
-func (c *testCatalog) TopicOf(k Key) *Topic {
+func (c *testCatalog) TopicOf(k Key) (*Topic, bool) {
 	t, _ := c.Topic(string(rune(k.Stream)))
-	return t
+	return t, k.ID == 0
 }
 
 func (c *testCatalog) Reader(_ User, host string) func(string) bool {
@@ -46,7 +47,7 @@ type consumerRig struct {
 }
 
 func newConsumerRig(t *testing.T) *consumerRig {
-	r := &consumerRig{newRig(t), &testCatalog{1, map[string]int32{"t": 4}, map[string]uint64{}, map[string]bool{}}}
+	r := &consumerRig{newRig(t), &testCatalog{1, map[string]int32{"t": 4}, map[string]uint64{}, map[string]bool{}, 0}}
 	r.attachCatalog()
 	return r
 }

@@ -11,6 +11,8 @@ import (
 type Topic struct {
 	ID   [16]byte // Kafka's topic id
 	Name string
+	// Created is the metadata index of the topic's creation, which identifies it whatever its id and its name become.
+	Created uint64
 	// Incarnation is the metadata index of the topic's creation or last purge.
 	Incarnation uint64
 }
@@ -31,6 +33,15 @@ type AssignedPartition struct {
 }
 
 func (p AssignedPartition) id() PartitionID { return PartitionID{p.Topic.ID, p.Index} }
+
+// partitionKey names a partition for ownership. Its topic's id would not do: that changes when another partition is deleted or discarded,
+// and the partition would then have one owner under each id.
+type partitionKey struct {
+	topicCreated uint64
+	index        int32
+}
+
+func (p AssignedPartition) key() partitionKey { return partitionKey{p.Topic.Created, p.Index} }
 
 func (p AssignedPartition) compare(q AssignedPartition) int {
 	if p.Topic != q.Topic && p.Topic.Name != q.Topic.Name {
@@ -133,13 +144,13 @@ func (m *ConsumerMember) size() int {
 type consumerTable struct {
 	members   map[string]*ConsumerMember
 	instances map[string]string // member ids by instance id
-	held      map[PartitionID]struct{}
+	held      map[partitionKey]struct{}
 	classic   int // members that use the classic protocol
 	size      int // of the members
 }
 
 func newConsumerTable() *consumerTable {
-	return &consumerTable{members: map[string]*ConsumerMember{}, instances: map[string]string{}, held: map[PartitionID]struct{}{}}
+	return &consumerTable{members: map[string]*ConsumerMember{}, instances: map[string]string{}, held: map[partitionKey]struct{}{}}
 }
 
 func (t *consumerTable) clone() *consumerTable {
@@ -147,7 +158,7 @@ func (t *consumerTable) clone() *consumerTable {
 }
 
 func (t *consumerTable) isHeld(p AssignedPartition) bool {
-	_, held := t.held[p.id()]
+	_, held := t.held[p.key()]
 	return held
 }
 
@@ -178,17 +189,17 @@ func (t *consumerTable) put(m *ConsumerMember) {
 
 // hold marks the partitions of a member that is not in the table.
 func (t *consumerTable) hold(m *ConsumerMember) {
-	contested := map[PartitionID]bool{}
+	contested := map[partitionKey]bool{}
 	for p := range m.held() {
 		if t.isHeld(p) {
-			contested[p.id()] = true
+			contested[p.key()] = true
 		}
-		t.held[p.id()] = struct{}{}
+		t.held[p.key()] = struct{}{}
 	}
 	if len(contested) == 0 {
 		return
 	}
-	isContested := func(p AssignedPartition) bool { return contested[p.id()] }
+	isContested := func(p AssignedPartition) bool { return contested[p.key()] }
 	for id, other := range t.members {
 		next := *other
 		next.Assigned = slices.DeleteFunc(slices.Clone(other.Assigned), isContested)
@@ -200,7 +211,7 @@ func (t *consumerTable) hold(m *ConsumerMember) {
 func (t *consumerTable) remove(id string) {
 	if m := t.members[id]; m != nil {
 		for p := range m.held() {
-			delete(t.held, p.id())
+			delete(t.held, p.key())
 		}
 		t.unlist(m)
 	}

@@ -148,6 +148,23 @@ func TestOffsetFromBeforeAPurgeIsDropped(t *testing.T) {
 	}
 }
 
+func TestPartitionHasOneOwnerAcrossTopicIDs(t *testing.T) {
+	r := newConsumerRig(t)
+	a := r.consumer("a")
+	a.Assignor = "range"
+	a.want("1: t0 t1 t2 t3")
+	r.changeCatalog(func(c *testCatalog) { c.discards++ })
+	b := r.consumer("b")
+	b.want("3:")
+	a.want("1:")
+	r.want(errors.Join(a.commit(1, 0), a.commit(1, 2)), nil)
+	a.want("3: t0 t1")
+	b.want("3: t2 t3")
+	if offsets, _ := r.offsets(alice); len(offsets) != 1 || offsets[0].ID != 2 {
+		t.Errorf("the offsets are %+v", offsets)
+	}
+}
+
 func TestTargetFollowsTopicsAndPermissions(t *testing.T) {
 	r := newConsumerRig(t)
 	r.catalog.sizes = map[string]int32{"t": 1, "u": 1, "tu": 1}
@@ -347,13 +364,13 @@ func TestConsumerRecordFormat(t *testing.T) {
 		[]byte{13}, text("g"), u32(1), u64(2), u64(3), []byte{1}, u32(9),
 		text("m"), text("i"), text("c"), text("h"), u64(4), u64(5), u32(0), text(""),
 		u32(6), u64(7), text("r"), text("range"), u32(1), text("t"), text("u.*"), u32(8), u32(7), []byte{1},
-		u32(1), u64(42), u64(0), text("t"), u64(11), u32(1), u32(3), u32(2), u32(0),
+		u32(1), u64(42), u64(0), text("t"), u64(10), u64(11), u32(1), u32(3), u32(2), u32(0),
 	)
 	want := logRecord{kind: recordConsumer, group: "g", user: User{1, 2}, time: 3}
 	want.epoch, want.consumers = 9, []*ConsumerMember{{
 		Member: Member{ID: "m", Instance: "i", ClientID: "c", Host: "h", SessionTimeout: 4, RebalanceTimeout: 5}, User: User{6, 7},
 		Rack: "r", Assignor: "range", Topics: []string{"t"}, Pattern: "u.*", Epoch: 8, PreviousEpoch: 7, Away: true,
-		Assigned: []AssignedPartition{{&Topic{[16]byte{42}, "t", 11}, 3, 2}},
+		Assigned: []AssignedPartition{{&Topic{[16]byte{42}, "t", 10, 11}, 3, 2}},
 	}}
 	if got, err := decodeRecord(data); err != nil || !slices.Equal(want.append(nil), data) || !slices.Equal(got.append(nil), data) {
 		t.Errorf("encoded as %v, decoded as %+v: %v", want.append(nil), got, err)

@@ -36,7 +36,7 @@ func (g *activeGroup) convertToConsumers(joiner *ConsumerMember, catalogSynced b
 // convertMembers gives each member the partitions of its assignment. A cooperative member may also still consume those that it owned at
 // its last join, so it holds them too unless they have been assigned to another.
 func (g *activeGroup) convertMembers() ([]*ConsumerMember, error) {
-	claims := partitionClaims{catalog: g.l.machine.cfg.Catalog(), epoch: max(g.generation, 1), taken: map[PartitionID]bool{}}
+	claims := partitionClaims{catalog: g.l.machine.cfg.Catalog(), epoch: max(g.generation, 1), taken: map[partitionKey]bool{}}
 	members, owned := make([]*ConsumerMember, len(g.members)), make([][]TopicPartitions, len(g.members))
 	for i, m := range g.members {
 		s, ok := decodeSubscription(m.Protocols[0].Metadata)
@@ -61,15 +61,15 @@ func (g *activeGroup) convertMembers() ([]*ConsumerMember, error) {
 type partitionClaims struct {
 	catalog Catalog
 	epoch   int32
-	taken   map[PartitionID]bool
+	taken   map[partitionKey]bool
 }
 
 func (c *partitionClaims) take(assignment []AssignedPartition, claimed []TopicPartitions) []AssignedPartition {
 	for _, t := range claimed {
 		topic, size := c.catalog.Topic(t.Topic)
 		for _, index := range t.Partitions {
-			if p := (AssignedPartition{topic, int32(index), c.epoch}); index < uint32(size) && !c.taken[p.id()] {
-				c.taken[p.id()], assignment = true, append(assignment, p)
+			if p := (AssignedPartition{topic, int32(index), c.epoch}); index < uint32(size) && !c.taken[p.key()] {
+				c.taken[p.key()], assignment = true, append(assignment, p)
 			}
 		}
 	}

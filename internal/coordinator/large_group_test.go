@@ -138,7 +138,7 @@ func BenchmarkLargestGroup(b *testing.B) {
 		cat := evenCatalog{topics: map[string]*Topic{"other": {Name: "other"}}, size: int32(partitions / topics)}
 		for i := range topics {
 			name := fmt.Sprint("orders-", i)
-			cat.topics[name] = &Topic{ID: [16]byte{1, byte(i), byte(i >> 8)}, Name: name}
+			cat.topics[name] = &Topic{ID: [16]byte{1, byte(i), byte(i >> 8)}, Name: name, Created: uint64(i + 1)}
 		}
 		b.Run(fmt.Sprint(topics, " topics"), func(b *testing.B) {
 			for b.Loop() {

@@ -23,8 +23,9 @@ type Catalog interface {
 	Names() iter.Seq[string]
 	// Topic returns the topic with a Kafka name and the number of its partitions, or nil.
 	Topic(name string) (*Topic, int32)
-	// TopicOf returns the topic of an offset, or nil if the offset is void.
-	TopicOf(Key) *Topic
+	// TopicOf returns the topic of an offset, or nil if the offset is void. recent means that the partition did not exist
+	// under an earlier id of the topic.
+	TopicOf(Key) (t *Topic, recent bool)
 	// Reader returns a function that reports whether a member may consume the topic with a Kafka name.
 	Reader(user User, host string) func(name string) bool
 	// Subscriber is Reader for naming a topic in a subscription, for which Kafka's Describe is enough.

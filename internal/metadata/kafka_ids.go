@@ -13,12 +13,12 @@ func (c *Catalog) KafkaClusterID() [16]byte {
 // clients expect only of a new topic.
 func (c *Catalog) KafkaTopicID(t *Topic) [16]byte {
 	cluster := c.KafkaClusterID()
-	sum := sha256.Sum256(le.AppendUint64(le.AppendUint64(cluster[:], t.Created), t.offsetsRestarted()))
+	sum := sha256.Sum256(le.AppendUint64(le.AppendUint64(cluster[:], t.Created), t.OffsetsRestarted()))
 	return [16]byte(sum[:16])
 }
 
-// offsetsRestarted returns the log index at which offsets of the topic last restarted, or 0.
-func (t *Topic) offsetsRestarted() uint64 { return max(t.Purged, t.Kafka.shrunk) }
+// OffsetsRestarted returns the log index at which offsets of the topic last restarted, or 0.
+func (t *Topic) OffsetsRestarted() uint64 { return max(t.Purged, t.Kafka.shrunk) }
 
 // KafkaTopicByID finds a topic by its current [Catalog.KafkaTopicID]; nil when there is none.
 func (c *Catalog) KafkaTopicByID(id [16]byte) *Topic {
@@ -32,7 +32,7 @@ func (c *Catalog) KafkaTopicByID(id [16]byte) *Topic {
 // indexKafkaIDs updates the index by id of a catalog that is not published yet, and has the index of since. That may be nil.
 func (c *Catalog) indexKafkaIDs(since *Catalog) {
 	for before, after := range c.ChangedTopics(since) {
-		if before != nil && after != nil && before.Created == after.Created && before.offsetsRestarted() == after.offsetsRestarted() {
+		if before != nil && after != nil && before.Created == after.Created && before.OffsetsRestarted() == after.OffsetsRestarted() {
 			continue
 		}
 		if before != nil {

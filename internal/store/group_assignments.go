@@ -58,15 +58,15 @@ func (g groupCatalog) Topic(name string) (*coordinator.Topic, int32) {
 	return g.describe(t), int32(len(t.Partitions))
 }
 
-func (g groupCatalog) TopicOf(k coordinator.Key) *coordinator.Topic {
+func (g groupCatalog) TopicOf(k coordinator.Key) (*coordinator.Topic, bool) {
 	if t := OffsetTopic(g.cat, k); t != nil {
-		return g.describe(t)
+		return g.describe(t), k.Incarnation >= t.OffsetsRestarted()
 	}
-	return nil
+	return nil, false
 }
 
 func (g groupCatalog) describe(t *metadata.Topic) *coordinator.Topic {
-	return &coordinator.Topic{ID: g.cat.KafkaTopicID(t), Name: t.Kafka.Name, Incarnation: max(t.Created, t.Purged)}
+	return &coordinator.Topic{ID: g.cat.KafkaTopicID(t), Name: t.Kafka.Name, Created: t.Created, Incarnation: max(t.Created, t.Purged)}
 }
 
 func (g groupCatalog) Reader(user coordinator.User, host string) func(string) bool {
