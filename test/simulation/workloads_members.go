@@ -180,7 +180,12 @@ func (m *consumerMember) request() *kmsg.ConsumerGroupHeartbeatRequest {
 }
 
 func (m *consumerMember) send(req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
-	return askKafka(m.actor, m.client, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })
+	resp, err := askKafka(m.actor, m.client, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })
+	if resp == nil || errors.Is(err, kerr.NotCoordinator) { // franz-go looks for a new coordinator only after other requests
+		lookup := &kmsg.HeartbeatRequest{Group: m.Group}
+		_, _ = askKafka(m.actor, m.client, lookup, func(*kmsg.HeartbeatResponse) int16 { return 0 })
+	}
+	return resp, err
 }
 
 func (m *consumerMember) step() { _ = m.heartbeat() } // it has acted on the error

@@ -62,12 +62,12 @@ func (h *History) named(s Share) Partition {
 	return s.Partition
 }
 
-// overlap reports whether two shares are the same partition. That is certain only if both have ids.
+// overlap reports whether two shares are the same partition. That is certain only if they have the same topic id.
 func (h *History) overlap(a, b Share) (same, certain bool) {
-	if a.Topic == "" && b.Topic == "" {
-		return a == b, true
+	if a == b && a.Topic == "" {
+		return true, true
 	}
-	return h.named(a) == h.named(b), false
+	return h.named(a) == h.named(b) && h.named(a).Topic != "", false
 }
 
 // Hold replaces what a member consumes from now on.
