@@ -64,15 +64,21 @@ func (m *activeConsumer) splitByTarget() (kept, surplus []AssignedPartition) {
 	return kept, surplus
 }
 
-// withFreePartitions returns the partitions of a member's target that it has already, or that nobody holds.
+// withFreePartitions returns the partitions of a member's target that it has already, or that no other member holds.
 func (c *consumerGroup) withFreePartitions(m *activeConsumer, epoch int32) (assigned []AssignedPartition) {
 	if !m.hasTarget {
 		return m.Assigned
 	}
+	released := map[partitionKey]bool{} // the table has them until the member is replaced
+	for p := range m.held() {
+		if !includes(m.Assigned, p) || !includes(m.target, p) {
+			released[p.key()] = true
+		}
+	}
 	for _, p := range m.target {
 		if own, found := findByName(m.Assigned, p); found && own.is(p) {
 			assigned = append(assigned, own)
-		} else if !c.table.isHeld(p) {
+		} else if !c.table.isHeld(p) || released[p.key()] {
 			assigned = append(assigned, AssignedPartition{p.Topic, p.Index, epoch})
 		}
 	}
