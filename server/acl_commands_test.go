@@ -134,6 +134,7 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 			&poll, &member, &wire.PollMessagesOnPrimary{PollMessages: poll}, &wire.AwaitMessages{PollMessages: poll},
 			&wire.AwaitMessagesOnPrimary{AwaitMessages: wire.AwaitMessages{PollMessages: poll}},
 			&wire.StoreConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
+			&wire.DeleteConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum, Rewind: true},
 			&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "g"}, &wire.JoinConsumerGroup{Stream: s, Topic: topic, Group: g},
 			&wire.LeaveConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.SetKafkaOffsets{Group: kafkaGroup},
 		},

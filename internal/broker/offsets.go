@@ -141,7 +141,7 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 		member = w.attached.ClientID
 	}
 	op := acl.Read
-	if w.q.Code() == wire.CodeDeleteConsumerOffset {
+	if d, ok := w.q.(*wire.DeleteConsumerOffset); ok && !d.Rewind { // a rewind stores an offset
 		op = acl.Delete
 	}
 	consumer, err = c.caller(bound.user).resolveConsumer(member, metadata.ActionPoll, op, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
