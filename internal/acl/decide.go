@@ -68,21 +68,24 @@ func (s *Set) visitUser(user string, r Resource, visit func(*entry)) {
 		return
 	}
 	for _, user := range [...]string{user, Wildcard} {
-		s.byUser.visitCovering(key{user: user, kind: r.Type, name: r.Name}, (*key).compare, visit)
+		s.byUser.visitCovering(key{user: user, kind: r.Type, name: r.Name}, (*key).compare, func(e *entry) bool {
+			visit(e)
+			return true
+		})
 	}
 }
 
-// visitCovering visits the entries that cover k's name, in a list that is sorted by compare.
-func (l list) visitCovering(k key, compare func(*key, key) int, visit func(*entry)) {
+// visitCovering visits the entries that cover k's name, in a list that is sorted by compare. If visit returns false, the
+// other entries with that pattern are skipped: there may be one for every user.
+func (l list) visitCovering(k key, compare func(*key, key) int, visit func(*entry) bool) {
 	name := k.name
 	// visitEqual visits the entries with the key k, and returns the entry before them.
 	visitEqual := func() *entry {
 		start := l.search(func(e *entry) bool { return compare(&e.key, k) >= 0 })
 		for e := range l.from(start) {
-			if compare(&e.key, k) != 0 {
+			if compare(&e.key, k) != 0 || !visit(e) {
 				break
 			}
-			visit(e)
 		}
 		return l.before(start)
 	}
@@ -114,13 +117,14 @@ func (s *Set) Claims(r Resource) bool {
 		return false
 	}
 	claimed := false
-	s.visitResource(r, func(e *entry) {
+	s.visitResource(r, func(e *entry) bool {
 		claimed = claimed || e.Permission == Allow && !e.isWildcard()
+		return !claimed && !e.isWildcard()
 	})
 	return claimed
 }
 
-func (s *Set) visitResource(r Resource, visit func(*entry)) {
+func (s *Set) visitResource(r Resource, visit func(*entry) bool) {
 	if s != nil {
 		s.byResource.visitCovering(key{kind: r.Type, name: r.Name}, (*key).compareResource, visit)
 	}
@@ -129,9 +133,26 @@ func (s *Set) visitResource(r Resource, visit func(*entry)) {
 // SameForNames reports whether the same bindings cover two names of a resource type.
 func (s *Set) SameForNames(t ResourceType, a, b string) bool {
 	same := true
-	s.visitResource(Resource{Type: t, Name: a}, func(e *entry) { same = same && e.Covers(b) })
-	s.visitResource(Resource{Type: t, Name: b}, func(e *entry) { same = same && e.Covers(a) })
+	for _, name := range [...]string{a, b} {
+		s.visitResource(Resource{Type: t, Name: name}, func(e *entry) bool {
+			same = same && e.Covers(a) && e.Covers(b)
+			return false
+		})
+	}
 	return same
+}
+
+// DeniesOnly reports whether a deny binding of any principal covers a name of a resource type, but not another name.
+func (s *Set) DeniesOnly(t ResourceType, name, other string) bool {
+	found := false
+	s.visitResource(Resource{Type: t, Name: name}, func(e *entry) bool {
+		if e.Covers(other) {
+			return false
+		}
+		found = found || e.Permission == Deny
+		return !found
+	})
+	return found
 }
 
 // ofUser iterates over the bindings of a user and of all users that have a resource type.

@@ -94,25 +94,50 @@ func (s *Set) Filter(f Filter) iter.Seq[Binding] {
 	}
 }
 
+// ExaminesMoreThan reports whether applying filters means examining more than limit bindings. It takes at most that many steps.
+func (s *Set) ExaminesMoreThan(limit int, filters []Filter) bool {
+	for _, f := range filters {
+		for range s.candidates(f) {
+			if limit--; limit < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (s *Set) selected(f Filter) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for e := range s.candidates(f) {
+			if f.Matches(e.Binding) && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// candidates iterates over the part of an index that has all bindings that a filter selects.
+func (s *Set) candidates(f Filter) iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		if s == nil {
 			return
 		}
-		// The bindings of one resource pattern, and of one principal in it, are adjacent.
-		narrow := f.Type > AnyResource && f.Pattern > Match && f.Name != ""
-		resource := key{kind: f.Type, pattern: f.Pattern, name: f.Name}
-		var start position
-		if narrow {
-			start = s.byResource.search(func(e *entry) bool {
-				return cmp.Or(e.compareResource(resource), strings.Compare(e.Principal, f.Principal)) >= 0
-			})
-		}
-		for e := range s.byResource.from(start) {
-			if narrow && (e.compareResource(resource) != 0 || f.Principal != "" && e.Principal != f.Principal) {
-				return
+		// compare is 0 for the candidates, which are adjacent.
+		index, compare := s.byResource, func(*entry) int { return 0 }
+		switch user, isUser := strings.CutPrefix(f.Principal, UserPrefix); {
+		case f.Type > AnyResource && f.Pattern > Match && f.Name != "":
+			compare = func(e *entry) int {
+				order := e.compareResource(key{kind: f.Type, pattern: f.Pattern, name: f.Name})
+				if f.Principal == "" {
+					return order
+				}
+				return cmp.Or(order, strings.Compare(e.Principal, f.Principal))
 			}
-			if f.Matches(e.Binding) && !yield(e) {
+		case isUser:
+			index, compare = s.byUser, func(e *entry) int { return strings.Compare(e.user, user) }
+		}
+		for e := range index.from(index.search(func(e *entry) bool { return compare(e) >= 0 })) {
+			if compare(e) != 0 || !yield(e) {
 				return
 			}
 		}

@@ -218,3 +218,17 @@ func BenchmarkAddOneBinding(b *testing.B) {
 		s.With(allow("user-500", Write, "topic-50000"))
 	}
 }
+
+// BenchmarkClaims looks up a group when 10,000 users may read all groups, and as many a prefix of its name.
+func BenchmarkClaims(b *testing.B) {
+	var bindings []Binding
+	for i := range 20_000 {
+		binding := allow(fmt.Sprint("user-", i/2), Read, []string{"*", "team-..."}[i%2])
+		binding.Type = Group
+		bindings = append(bindings, binding)
+	}
+	s := setOf(bindings...)
+	for b.Loop() {
+		s.Claims(Resource{Type: Group, Name: "team-a"})
+	}
+}

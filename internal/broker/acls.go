@@ -20,6 +20,9 @@ var (
 	errTooManyACLs     = topicconfig.Errorf(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
 	errLargeACLChange  = topicconfig.Errorf(command.ErrTooManyACLs,
 		"one request can create or delete at most %d MiB of ACLs: split it", metadata.MaxACLBytes>>20)
+	errLargeACLDeletion = topicconfig.Errorf(command.ErrTooManyACLs,
+		"the filters select more than %d MiB of ACLs, or too many of them name neither a user nor an exact resource: split the request",
+		metadata.MaxACLBytes>>20)
 )
 
 // authorizeACLs catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
@@ -93,7 +96,7 @@ func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][
 	}
 	res, err := a.commitEntry(ctx, metadata.OpDeleteACLs, body)
 	if errors.Is(err, command.ErrTooManyACLs) {
-		return nil, errLargeACLChange
+		return nil, errLargeACLDeletion
 	} else if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,9 @@ import (
 // MaxACLBytes limits the encoded bindings or filters of one operation, and the bindings in its reply.
 const MaxACLBytes = 32 << 20
 
+// maxExaminedACLs limits the work of one [OpDeleteACLs], during which no other entry is applied.
+const maxExaminedACLs = 20 * acl.MaxBindings
+
 // The encoded sizes without the texts.
 const (
 	filterSize  = 16
@@ -148,6 +151,9 @@ func (o *DeleteACLs) decode(r *reader) {
 func (o *DeleteACLs) apply(c *change) wire.ErrorCode {
 	if c.actAs(o.Actor); !c.allowed(ClusterResource()) {
 		return wire.ErrUnauthorized
+	}
+	if c.catalog.acls.ExaminesMoreThan(maxExaminedACLs, o.Filters) {
+		return command.ErrTooManyACLs
 	}
 	size := 0
 	for _, f := range o.Filters {

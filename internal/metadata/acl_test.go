@@ -164,6 +164,13 @@ func TestLimitOfACLs(t *testing.T) {
 	checkCode(t, r.createACLs(RootUser, last[0], all[0]), 0)
 	checkCode(t, r.createACLs(RootUser, last[1]), command.ErrTooManyACLs)
 	checkCode(t, r.deleteACLs(RootUser, make([]acl.Filter, 10)...), command.ErrTooManyACLs) // the reply would list all ten times
+
+	// Every node applies the filters while all other changes wait, so their work is limited even if they match nothing.
+	checkCode(t, r.deleteACLs(RootUser, slices.Repeat([]acl.Filter{{Host: "10.0.0.1"}}, 200)...), command.ErrTooManyACLs)
+	checkCode(t, r.deleteACLs(RootUser, slices.Repeat([]acl.Filter{{Principal: "User:bare"}}, 200)...), 0)
+	if n := r.m.Catalog().ACLs().Len(); n != acl.MaxBindings-acl.MaxBindings/1000 {
+		t.Errorf("%d ACLs are left", n)
+	}
 }
 
 func TestEntriesAreAuthorizedWithTheirAddress(t *testing.T) {
@@ -220,6 +227,12 @@ func TestACLsOnMetadataOperations(t *testing.T) {
 		"create a denied pin":      {[]string{"deny * create topic x"}, managerUser, create("shop", "x", pin("x")), false},
 		"create by the cluster":    {[]string{"allow bare create cluster kafka-cluster"}, bareUser, create("shop", "x", pin("x")), true},
 		"create, cluster denied":   {[]string{"deny * create cluster kafka-cluster"}, managerUser, create("shop", "x", nil), false},
+		"create around a deny":     {[]string{"deny manager all topic shop.x..."}, managerUser, create("shop", "x", pin("y")), false},
+		"admin pins a denied name": {[]string{"deny reader all topic shop.x", admin}, managerUser, create("shop", "x", pin("y")), true},
+		"pin within a deny":        {[]string{"deny reader all topic shop..."}, managerUser, create("shop", "x", pin("shop.y")), true},
+		"pin leaves an allow":      {[]string{"allow bare read topic shop..."}, managerUser, create("shop", "x", pin("y")), true},
+		"stream, cluster denied":   {[]string{"deny * delete cluster kafka-cluster"}, managerUser, &wire.DeleteStream{Stream: shopStream}, false},
+		"purge, cluster denied":    {[]string{"deny * delete cluster kafka-cluster"}, managerUser, &wire.PurgeStream{Stream: shopStream}, true},
 		"delete by the cluster":    {[]string{"allow bare all cluster kafka-cluster"}, bareUser, remove, true},
 		"delete by the topic only": {[]string{"deny * all cluster kafka-cluster", "allow bare delete topic *"}, bareUser, remove, true},
 	} {
@@ -236,6 +249,30 @@ func TestACLsOnMetadataOperations(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Iggy clients address a topic by its stream and name, so a topic with another Kafka name must not take a denied place.
+func TestOtherKafkaNamesDoNotEscapeDenies(t *testing.T) {
+	r, _ := newACLRig(t)
+	r.addACLs("deny manager read topic shop.secret", "deny manager read topic vault...")
+	manager, other := r.login(2, managerUser), wire.Name("other")
+	pin := func(name string) wire.Options {
+		return wire.Options{{Key: OptKafkaName, Value: wire.StringValue(name)}}
+	}
+	manager.must(&wire.CreateTopic{Stream: shopStream, Name: "a", Options: pin("a")})
+	manager.must(&wire.CreateTopic{Stream: other, Name: "b", Options: pin("shop.secret")})
+	for name, q := range map[string]wire.Request{
+		"rename a pinned topic": &wire.UpdateTopic{Stream: shopStream, Topic: wire.Name("a"), Name: "secret"},
+		"rename its stream":     &wire.UpdateStream{Stream: other, Name: "vault"},
+		"the name is taken":     &wire.CreateTopic{Stream: shopStream, Name: "secret"},
+	} {
+		if res := manager.do(q); res.Code() != wire.ErrUnauthorized {
+			t.Errorf("%s: %v", name, res.Err)
+		}
+	}
+	// A later deny does not freeze a topic that already has its names.
+	r.addACLs("deny manager read topic shop.a")
+	manager.must(&wire.UpdateTopic{Stream: shopStream, Topic: wire.Name("a"), Name: "a"})
 }
 
 func TestACLsRemoveMembers(t *testing.T) {

@@ -39,21 +39,32 @@ func (c *change) mayCreateTopic(s *Stream, topic, kafkaName string) bool {
 	if natural := naturalKafkaName(s.Name, topic); check.Decision.Reason == ByACL && natural != kafkaName {
 		check = c.catalog.checkCreate(c.subject(), s.ID, natural)
 	}
-	return c.accept(check)
+	return c.accept(check) && (!c.escapesDeny(naturalKafkaName(s.Name, topic), kafkaName) || c.mayChangeACLs())
 }
+
+// escapesDeny reports whether a topic's Kafka name takes it out of a deny on its natural one. Iggy clients would still find it by its
+// stream and name.
+func (c *change) escapesDeny(natural, kafkaName string) bool {
+	return c.catalog.acls.DeniesOnly(acl.Topic, natural, kafkaName)
+}
+
+func (c *change) mayChangeACLs() bool { return c.authorize(ActionManageUsers, ClusterResource()) }
 
 // mayTakeKafkaName reports whether the user may give a Kafka name to a topic of s, by its permissions or by an ACL to create that name.
 func (c *change) mayTakeKafkaName(s *Stream, name string) bool {
 	return c.catalog.mayUseKafkaName(c.user, s, name) || c.accept(c.catalog.checkCreate(c.subject(), noID, name))
 }
 
-// mayRename authorizes the Kafka names that topics have got. A name under other ACLs could escape a deny, so it takes the permission
-// to change ACLs. If the result is true, the operation must succeed.
-func (c *change) mayRename(before ...*Topic) bool {
+// mayRename authorizes the new names of topics, which are given with their stream as they were before. A name under other ACLs could
+// escape a deny, so it takes the permission to change ACLs. If the result is true, the operation must succeed.
+func (c *change) mayRename(s *Stream, before ...*Topic) bool {
+	stream := c.catalog.StreamByID(s.ID)
 	for _, t := range before {
-		now := c.catalog.StreamByID(t.Stream).TopicByID(t.ID)
-		if !c.catalog.acls.SameForNames(acl.Topic, t.Kafka.Name, now.Kafka.Name) {
-			if !c.authorize(ActionManageUsers, ClusterResource()) {
+		now := stream.TopicByID(t.ID)
+		moved := stream.Name != s.Name || now.Name != t.Name
+		if !c.catalog.acls.SameForNames(acl.Topic, t.Kafka.Name, now.Kafka.Name) ||
+			moved && c.escapesDeny(naturalKafkaName(stream.Name, now.Name), now.Kafka.Name) {
+			if !c.mayChangeACLs() {
 				return false
 			}
 			c.leaveAllForbiddenGroups()
@@ -63,13 +74,16 @@ func (c *change) mayRename(before ...*Topic) bool {
 	return true
 }
 
-// mayEmptyStream authorizes the deletion or purge of a stream, which a deny on any of its topics prevents.
+// mayEmptyStream authorizes the deletion or purge of a stream, which a deny on any of its topics prevents. Its deletion also needs what
+// that of each topic needs.
 func (c *change) mayEmptyStream(s *Stream) bool {
 	if !c.allowed(StreamResource(s)) {
 		return false
 	}
+	action := Action{RuleManageStream, acl.Delete}
 	for t := range s.Topics() {
-		if !c.authorize(Action{RuleManageStream, acl.Delete}, TopicResource(t)) {
+		if !c.authorize(action, TopicResource(t)) ||
+			c.op == wire.OpDeleteStream && !c.accept(c.catalog.checkTopicOrCluster(c.subject(), action, TopicResource(t))) {
 			return false
 		}
 	}

@@ -95,7 +95,7 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	c.putStream(&next)
 	if next.Name != s.Name {
 		c.renameKafkaTopics(slices.Collect(s.Topics()))
-		if !c.mayRename(slices.Collect(s.Topics())...) {
+		if !c.mayRename(s, slices.Collect(s.Topics())...) {
 			return wire.ErrUnauthorized
 		}
 	}

@@ -212,7 +212,7 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	if code := c.updateKafkaName(s, &next, next.Name != t.Name); code != 0 {
 		return code
 	}
-	if c.putStream(s.with(&next)); !c.mayRename(t) {
+	if c.putStream(s.with(&next)); !c.mayRename(s, t) {
 		return wire.ErrUnauthorized
 	}
 	return 0
