@@ -504,7 +504,11 @@ func TestQuotaOnRequestsAndPartitions(t *testing.T) {
 			{"an unrelated change", 0, func() { _, err = iggy.CreateStream(t.Context(), "other") }},
 			{"Iggy", 2 * time.Second, func() { err = iggy.CreatePartitions(t.Context(), "s", "large", 1) }},
 			{"Kafka", time.Second, func() { kafka.createTopic("k") }},
-			{"HTTP", 3 * time.Second, func() { do("DELETE", "/streams/s/topics/large", "") }},
+			{"HTTP", 3 * time.Second, func() {
+				if resp, text := do("DELETE", "/streams/s/topics/large", ""); resp.StatusCode != http.StatusNoContent {
+					err = fmt.Errorf("status %d: %s", resp.StatusCode, text)
+				}
+			}},
 		} {
 			began := time.Now()
 			step.run()
@@ -591,5 +595,48 @@ func TestQuotasSurviveARestart(t *testing.T) {
 		if got := fmt.Sprint(f.running[1].Catalog().Quotas().Changes()); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	})
+}
+
+// It also runs under the race detector.
+func TestQuotaChangesWhileClientsWait(t *testing.T) {
+	onEitherClock(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		keys := []quota.Key{quota.ProducerByteRate, quota.ConsumerByteRate}
+		for _, key := range keys {
+			n.limit(ofTenant, key, tenantRate)
+		}
+		const count = 30
+		c := n.iggy("tenant")
+		var clients sync.WaitGroup
+		clients.Go(func() {
+			p := c.Producer("s", "t", client.WithBatchMessages(1))
+			for i := range count {
+				_ = p.Enqueue(t.Context(), client.Message{Payload: numbered(i)}, nil) // Close reports any failure
+			}
+			if err := p.Close(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+		clients.Go(func() {
+			seen := map[int]bool{}
+			for m, err := range c.Consumer("s", "t", "c").Messages(t.Context()) {
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if seen[numberOf(m.Payload)] = true; len(seen) == count {
+					return
+				}
+			}
+		})
+		f.await("throttling", func() bool { return n.running[1].broker.Throttled(quota.ProducerByteRate) > 0 })
+		for _, rate := range []float64{2 * tenantRate, tenantRate, 0} {
+			for _, key := range keys {
+				n.limit(ofTenant, key, rate)
+			}
+		}
+		clients.Wait()
+		n.wantAscending()
 	})
 }

@@ -186,6 +186,8 @@ func mutatedPartitions(cat *metadata.Catalog, q wire.Request) (n int) {
 	switch q := q.(type) {
 	case *wire.CreateTopic:
 		return int(q.PartitionsCount)
+	case kafkaCreation:
+		return int(q.PartitionsCount)
 	case *wire.CreatePartitions:
 		return int(q.PartitionsCount)
 	case *wire.DeletePartitions:
