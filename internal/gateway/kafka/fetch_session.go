@@ -123,6 +123,9 @@ func (s *fetchSession) update(req *kmsg.FetchRequest) {
 			}
 		}
 	}
+	if len(req.ForgottenTopics) > 0 { // now, because no round follows if a quota refuses the request
+		s.pending = slices.DeleteFunc(s.pending, func(p *sessionPartition) bool { return p.forgotten })
+	}
 }
 
 func (s *fetchSession) nextTurn() uint64 {
@@ -131,7 +134,7 @@ func (s *fetchSession) nextTurn() uint64 {
 }
 
 func (s *fetchSession) markPending(p *sessionPartition) {
-	if !p.pending {
+	if !p.pending && !p.forgotten {
 		p.pending, s.pending = true, append(s.pending, p)
 	}
 }
@@ -156,7 +159,6 @@ func (s *fetchSession) collectPending(cat *metadata.Catalog, level store.Isolati
 			s.markPending(p)
 		}
 	}
-	s.pending = slices.DeleteFunc(s.pending, func(p *sessionPartition) bool { return p.forgotten })
 	slices.SortFunc(s.pending, func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) })
 }
 

@@ -46,3 +46,17 @@ func TestSessionReadsOnlyChangedPartitions(t *testing.T) {
 		wantRead("afterwards")
 	})
 }
+
+// A Fetch that a quota refuses updates the session without a round.
+func TestSessionKeepsNoForgottenPartitionsBetweenRounds(t *testing.T) {
+	s := newFetchSession(1)
+	for id := range int32(100) {
+		s.update(&kmsg.FetchRequest{
+			Topics:          []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{Partition: id}}}},
+			ForgottenTopics: []kmsg.FetchRequestForgottenTopic{{Topic: "t", Partitions: []int32{id - 1}}},
+		})
+	}
+	if len(s.partitions) != 1 || len(s.pending) != 1 {
+		t.Errorf("%d partitions, and %d pending", len(s.partitions), len(s.pending))
+	}
+}
