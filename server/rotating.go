@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -45,11 +46,19 @@ func (r *rotating) open() error {
 		_ = f.Close()
 		return err
 	}
-	if r.f, r.size = f, st.Size(); !st.Mode().IsRegular() {
+	if r.f, r.size = f, st.Size(); !st.Mode().IsRegular() || linksToDescriptor(r.path) {
 		r.maxFile = 0 // a device or a pipe, such as /dev/stdout, must keep its name
 	}
 	r.prune()
 	return nil
+}
+
+// linksToDescriptor reports whether a path is /dev/stdout or the like, or a link to it. Redirected output is a regular file.
+func linksToDescriptor(path string) bool {
+	target, _ := os.Readlink(path) // empty if it is no link
+	return slices.ContainsFunc([]string{"/dev/std", "/dev/fd/", "/proc/"}, func(prefix string) bool {
+		return strings.HasPrefix(path, prefix) || strings.HasPrefix(target, prefix)
+	})
 }
 
 // Write appends p, or nothing if it fails.

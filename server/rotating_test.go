@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -42,5 +43,32 @@ func TestRotationDeletesOnlyItsOwnOldestFiles(t *testing.T) {
 	}
 	if _, err := r.Write([]byte("f\n")); err == nil {
 		t.Error("a write after Close succeeded")
+	}
+}
+
+// This is /dev/stdout of a process whose output is redirected to a file.
+func TestRotationKeepsALinkToADescriptor(t *testing.T) {
+	dir := t.TempDir()
+	out, err := os.Create(filepath.Join(dir, "out"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	link := filepath.Join(dir, "stdout")
+	if err := os.Symlink(fmt.Sprint("/dev/fd/", out.Fd()), link); err != nil {
+		t.Fatal(err)
+	}
+	r, err := openRotating(link, 2, 4, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	for _, line := range []string{"a\n", "b\n"} {
+		if _, err := r.Write([]byte(line)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if text, err := os.ReadFile(out.Name()); string(text) != "a\nb\n" {
+		t.Errorf("the output has %q: %v", text, err)
 	}
 }
