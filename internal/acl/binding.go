@@ -129,6 +129,12 @@ type Filter struct {
 	Permission Permission
 }
 
+// String has the form of [Binding.String], with an empty text for any name, principal or host.
+func (f Filter) String() string {
+	return Binding{Type: f.Type, Pattern: f.Pattern, Name: f.Name, Principal: f.Principal, Host: f.Host, Operation: f.Operation,
+		Permission: f.Permission}.String()
+}
+
 // Filter returns the filter that selects only b.
 func (b Binding) Filter() Filter {
 	return Filter{b.Type, b.Pattern, b.Name, b.Principal, b.Host, b.Operation, b.Permission}

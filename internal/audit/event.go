@@ -61,8 +61,8 @@ type Event struct {
 const (
 	// maxField bounds a field, because clients choose names before they have logged in. Valid names are shorter.
 	maxField = 1024
-	// maxDetails bounds the arguments of one change.
-	maxDetails = 64 << 10
+	// MaxDetails bounds [Event.Details].
+	MaxDetails = 64 << 10
 )
 
 // bounded returns a copy that shares no memory with a request, and whose fields are within their limits.
@@ -74,7 +74,7 @@ func (e Event) bounded() Event {
 			*field = strings.Clone(*field)
 		}
 	}
-	if len(e.Details) > maxDetails {
+	if len(e.Details) > MaxDetails {
 		e.Details = `{"truncated":true}`
 	}
 	return e

@@ -72,6 +72,7 @@ func (a *KafkaAccess) CreateACLs(ctx context.Context, bindings []acl.Binding) er
 		return errLargeACLChange
 	}
 	res, err := a.commitEntry(ctx, metadata.OpCreateACLs, body)
+	auditList(a, err, res.Index, "CreateACLs", "acls", bindings)
 	if errors.Is(err, command.ErrTooManyACLs) {
 		return errTooManyACLs
 	} else if err == nil {
@@ -98,29 +99,25 @@ func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][
 	if errors.Is(err, command.ErrTooManyACLs) {
 		return nil, errLargeACLDeletion
 	} else if err != nil {
+		auditList(a, err, res.Index, "DeleteACLs", "filters", filters)
 		return nil, err
 	}
 	deleted, err := metadata.DeletedACLs(res.Payload)
 	if err != nil || len(deleted) != len(filters) {
 		return nil, wire.ErrTransientNotCommitted
 	}
-	a.logACLs("DeleteACLs", slices.Concat(deleted...), res.Index)
+	all := slices.Concat(deleted...)
+	auditList(a, nil, res.Index, "DeleteACLs", "acls", all)
+	a.logACLs("DeleteACLs", all, res.Index)
 	return deleted, nil
 }
 
-const (
-	// loggedACLs is how many bindings of one change the node's log shows.
-	loggedACLs = 10
-	// auditedACLs is how many bindings share a line of the audit log, which shows them all.
-	auditedACLs = 50
-)
+// loggedACLs is how many bindings of one change the node's log shows. The audit log has all.
+const loggedACLs = 10
 
 func (a *KafkaAccess) logACLs(name string, bindings []acl.Binding, index uint64) {
 	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", name,
 		"index", index, "count", len(bindings), "acls", describeACLs(bindings[:min(len(bindings), loggedACLs)]))
-	for some := range slices.Chunk(bindings, auditedACLs) {
-		a.c.audit.adminAt(index, a.user, name, metadata.ClusterResource(), "acls", describeACLs(some))
-	}
 }
 
 func describeACLs(bindings []acl.Binding) (texts []string) {

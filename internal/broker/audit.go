@@ -2,16 +2,23 @@ package broker
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/audit"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
 )
 
-// maxAccesses is how many accesses a connection remembers. Beyond that it starts over, and records an access again.
-const maxAccesses = 1024
+const (
+	// maxAccesses is how many accesses a connection remembers. Beyond that it starts over, and records an access again.
+	maxAccesses = 1024
+	// auditedItems is how many ACLs or quotas of one change share a line at most.
+	auditedItems = 50
+)
 
 // auditor records the actions of one connection in the audit log. Any goroutine may use it.
 type auditor struct {
@@ -93,16 +100,40 @@ func (a *auditor) firstAccess(user uint32, check metadata.Check) bool {
 
 // admin records a successful act of administration. details are pairs of a name and a value, as for [slog.Logger.Info], without secrets.
 func (a *auditor) admin(user uint32, operation string, resource metadata.Resource, details ...any) {
-	a.adminAt(0, user, operation, resource, details...)
+	a.change(nil, 0, user, operation, resource, details...)
 }
 
-// adminAt is admin for a change of the metadata, with its index.
-func (a *auditor) adminAt(index uint64, user uint32, operation string, resource metadata.Resource, details ...any) {
-	if a.c.b.cfg.Audit.Wants(audit.Admin) {
-		a.record(audit.Event{
-			Kind: audit.Admin, User: a.c.b.userName(user), Operation: operation, Resource: resource.String(), Result: audit.Success,
-			Index: index, Details: detailsJSON(slog.Group("", details...).Value),
-		})
+// change is admin for a proposed change with its outcome, and its index in the metadata log if it has one. A change with an unknown outcome
+// is recorded too: it may still take effect, and a client causes that outcome by disconnecting.
+func (a *auditor) change(outcome error, index uint64, user uint32, operation string, resource metadata.Resource, details ...any) {
+	if !a.wantsChange(outcome) {
+		return
+	}
+	result := audit.Success
+	if outcome != nil {
+		result = audit.Unknown
+	}
+	a.record(audit.Event{
+		Kind: audit.Admin, User: a.c.b.userName(user), Operation: operation, Resource: resource.String(), Result: result,
+		Index: index, Details: detailsJSON(slog.Group("", details...).Value),
+	})
+}
+
+func (a *auditor) wantsChange(outcome error) bool {
+	return a.c.b.cfg.Audit.Wants(audit.Admin) && (outcome == nil || errors.Is(outcome, wire.ErrTransientNotCommitted))
+}
+
+// auditList is [auditor.change] for ACLs or quotas. It splits them into lines that are never truncated, so that long names cannot hide
+// another item.
+func auditList[T fmt.Stringer](a *KafkaAccess, outcome error, index uint64, operation, key string, items []T) {
+	for len(items) > 0 && a.c.audit.wantsChange(outcome) {
+		var texts []string
+		for size := 0; len(items) > 0 && len(texts) < auditedItems && size < audit.MaxDetails/2; items = items[1:] { // one item is smaller
+			text := items[0].String()
+			encoded, _ := json.Marshal(text) // a string cannot fail
+			texts, size = append(texts, text), size+len(encoded)
+		}
+		a.c.audit.change(outcome, index, a.user, operation, metadata.ClusterResource(), key, texts)
 	}
 }
 

@@ -95,11 +95,11 @@ func (c *Conn) restoreEntry(bound *binding, op wire.Operation, entry []byte) err
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
 	res := c.b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: entry})
+	c.audit.change(failure(&res), res.Index, bound.user, "Restore", metadata.ClusterResource(), "restored", metadata.RestoredName(op, entry))
 	if res.Err != nil {
 		return failure(&res)
 	}
 	c.raise(res.Index)
-	c.audit.adminAt(res.Index, bound.user, "Restore", metadata.ClusterResource(), "restored", metadata.RestoredName(op, entry))
 	c.b.cfg.Router.AwaitAppliedEverywhere(c.b.ctx, res.Index)
 	return nil
 }
@@ -114,7 +114,7 @@ func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Re
 	if err != nil {
 		return nil, err
 	}
-	if err := c.AwaitQuota(c.ctx, c.Quotas(bound.user), quota.ProducerByteRate, len(m.Records)); err != nil {
+	if err := c.awaitHolding(bound.user, c.Quotas(bound.user), quota.ProducerByteRate, len(m.Records), len(m.Records)); err != nil {
 		return nil, err
 	}
 	if err := c.b.verifyRestored(c.ctx, m.Records); err != nil {

@@ -31,9 +31,17 @@ func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64
 	if err == nil {
 		b := p.c.b
 		b.cfg.Logger.Debug("records deleted", "user", b.userName(p.user), "topic", p.Topic.Kafka.Name, "partition", local.ID, "start", start)
-		p.c.audit.admin(p.user, "DeleteRecords", metadata.TopicResource(p.Topic), "partition", local.ID, "start", start)
 	}
+	p.c.audit.deletedRecords(err, p.user, p.Topic, local.ID, offset, start)
 	return start, err
+}
+
+// deletedRecords records the new start of a partition, or the requested one if the outcome is unknown.
+func (a *auditor) deletedRecords(outcome error, user uint32, t *metadata.Topic, partition uint32, asked int64, start uint64) {
+	if outcome == nil {
+		asked = int64(start)
+	}
+	a.change(outcome, 0, user, "DeleteRecords", metadata.TopicResource(t), "partition", partition, "start", asked)
 }
 
 // LogDir describes the node's data directory. The sizes of its disk are -1 if they are unknown.
@@ -68,12 +76,13 @@ func (a *KafkaAccess) Reassign(ctx context.Context, t *metadata.Topic, mp metada
 	}
 	defer a.Refresh()
 	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body, Node: b.cfg.Replica})
+	a.c.audit.change(failure(&res), res.Index, a.user, "ReassignPartition", metadata.TopicResource(t), "partition", mp.ID,
+		"replicas", fmt.Sprint(replicas))
 	if res.Err != nil {
 		return res.Code()
 	}
 	b.cfg.Logger.Info("partition reassigned", "user", b.userName(a.user), "topic", t.Kafka.Name, "partition", mp.ID,
 		"replicas", fmt.Sprint(replicas))
-	a.c.audit.adminAt(res.Index, a.user, "ReassignPartition", metadata.TopicResource(t), "partition", mp.ID, "replicas", fmt.Sprint(replicas))
 	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
 	return nil
 }

@@ -201,6 +201,7 @@ func deleteRecords(c *Conn, _ *binding, q *wire.DeleteRecords) (wire.Reply, erro
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
 	start, err := b.cfg.Router.DeleteRecords(ctx, part, int64(q.Before)) // wire.EndOffset becomes store.LatestOffset
+	c.audit.deletedRecords(err, a.user, t, q.Partition, int64(q.Before), start)
 	switch {
 	case errors.Is(err, wire.ErrInvalidOffset):
 		return refuse(wire.ErrInvalidOffset, "the offset is beyond the end of the partition")
@@ -208,7 +209,6 @@ func deleteRecords(c *Conn, _ *binding, q *wire.DeleteRecords) (wire.Reply, erro
 		return nil, err
 	}
 	b.cfg.Logger.Info("records deleted", "user", b.userName(a.user), "topic", q.Name, "partition", q.Partition, "start", start)
-	a.Audit("DeleteRecords", metadata.TopicResource(t), "partition", q.Partition, "start", start)
 	return &wire.DeletedRecords{Start: start}, nil
 }
 

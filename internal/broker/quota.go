@@ -126,13 +126,13 @@ func (c *Conn) awaitQuota(
 func (c *Conn) markThrottled() { c.seen.Store(int64(c.b.since())) }
 
 // AwaitRequestQuota charges an Iggy request other than a send. It waits on the connection's goroutine (backpressure), usually for no longer
-// than one request is worth.
-func (c *Conn) AwaitRequestQuota(op wire.Operation, number uint64) error {
+// than one request is worth. size is that of its body.
+func (c *Conn) AwaitRequestQuota(op wire.Operation, number uint64, size int) error {
 	bound := c.bound.Load()
 	if bound == nil {
 		return nil
 	}
-	err := c.AwaitQuota(c.ctx, c.Quotas(bound.user), quota.RequestPercentage, 1)
+	err := c.awaitHolding(bound.user, c.Quotas(bound.user), quota.RequestPercentage, 1, size)
 	if err != nil && op.Partition() {
 		c.takeNumber(number)
 		return c.numbers.tell(number, wire.ErrTransientNotAccepted, c.routing.Load())
@@ -224,6 +224,11 @@ func (c *Conn) mutationOf(user uint32, q wire.Request) (m mutation) {
 func (m mutation) inDebt() bool { return m.buckets.Debt(quota.ControllerMutationRate) > 0 }
 
 func (m mutation) charge() { m.buckets.Charge(quota.ControllerMutationRate, m.partitions) }
+
+// MutationsInDebt reports whether [quota.ControllerMutationRate] holds the user back. It is for changes that a gateway has not waited for.
+func (a *KafkaAccess) MutationsInDebt() bool {
+	return mutation{buckets: a.c.Quotas(a.user)}.inDebt()
+}
 
 // await returns at once for a Kafka client, whose gateway has waited before the whole request.
 func (m mutation) await(ctx context.Context, c *Conn) error {

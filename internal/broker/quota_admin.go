@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -14,11 +13,8 @@ import (
 
 // Clients of every protocol manage quotas through these methods. A refusal with a reason is a [*topicconfig.Error].
 
-const (
-	// loggedQuotas is how many changes of one request the node's log shows. The audit log has all, with auditedQuotas in each event.
-	loggedQuotas  = 10
-	auditedQuotas = 50
-)
+// loggedQuotas is how many changes of one request the node's log shows. The audit log has all.
+const loggedQuotas = 10
 
 var (
 	errQuotasNeedUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "setting quotas %s", metadata.NeedsUpgrade)
@@ -68,6 +64,7 @@ func (a *KafkaAccess) AlterQuotas(ctx context.Context, changes []quota.Change, v
 		return nil
 	}
 	res, err := a.commitEntry(ctx, metadata.OpAlterQuotas, body)
+	auditList(a, err, res.Index, "AlterQuotas", "quotas", changes)
 	if errors.Is(err, command.ErrTooManyQuotas) {
 		return errTooManyQuotas
 	} else if err == nil {
@@ -77,12 +74,8 @@ func (a *KafkaAccess) AlterQuotas(ctx context.Context, changes []quota.Change, v
 }
 
 func (a *KafkaAccess) logQuotas(changes []quota.Change, index uint64) {
-	const name = "AlterQuotas"
-	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", name,
+	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", "AlterQuotas",
 		"index", index, "count", len(changes), "quotas", describeQuotas(changes[:min(len(changes), loggedQuotas)]))
-	for some := range slices.Chunk(changes, auditedQuotas) {
-		a.c.audit.adminAt(index, a.user, name, metadata.ClusterResource(), "quotas", describeQuotas(some))
-	}
 }
 
 func describeQuotas(changes []quota.Change) (texts []string) {

@@ -10,6 +10,9 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// smallRequest is the size up to which a request may always wait for [quota.RequestPercentage]. A connection has only one that does.
+const smallRequest = 4 << 10
+
 // sendQuotas are the quotas that a send pays, in order.
 var sendQuotas = [...]quota.Key{quota.RequestPercentage, quota.ProducerByteRate}
 
@@ -89,14 +92,31 @@ func (c *Conn) awaitTransactionQuota(user uint32, q *wire.CommitTransaction) err
 	for i := range q.Sends {
 		size += len(q.Sends[i].Batch)
 	}
-	if size == 0 || buckets.TryCharge(quota.ProducerByteRate, size) {
+	if size == 0 {
 		return nil
 	}
-	if !c.b.holdThrottled(user, size) {
-		return &QuotaError{quota.ProducerByteRate, buckets.Debt(quota.ProducerByteRate)}
+	return c.awaitHolding(user, buckets, quota.ProducerByteRate, size, size)
+}
+
+// chargeRefusedSend charges a send that is answered with a fatal error as any other request, so that a client that repeats it is slowed.
+func (c *Conn) chargeRefusedSend(user uint32, code wire.ErrorCode, size int) {
+	if code != wire.ErrTransientNotAccepted {
+		_ = c.awaitHolding(user, c.iggyTenant(user).client(), quota.RequestPercentage, 1, size) // it fails in any case
 	}
-	defer c.b.releaseThrottled(user, size)
-	return c.AwaitQuota(c.ctx, buckets, quota.ProducerByteRate, size)
+}
+
+// awaitHolding is [Conn.AwaitQuota] for a request that holds size bytes of the requests account. It fails at once if they may not be held.
+func (c *Conn) awaitHolding(user uint32, buckets *quota.Client, k quota.Key, n, size int) error {
+	if buckets.TryCharge(k, n) {
+		return nil
+	}
+	if k == quota.ProducerByteRate || size > smallRequest {
+		if !c.b.holdThrottled(user, size) {
+			return &QuotaError{k, buckets.Debt(k)}
+		}
+		defer c.b.releaseThrottled(user, size)
+	}
+	return c.AwaitQuota(c.ctx, buckets, k, n)
 }
 
 // heldSends bounds the part of the requests account that throttled sends hold, because all producers need that account.

@@ -47,6 +47,9 @@ func (c *Conn) Send(m *wire.SendMessages, memory record.Memory, number uint64, t
 	if code == 0 {
 		op.Batch, code = compressSend(c, m.Batch, cat.Compression(topic))
 	}
+	if code != 0 {
+		c.chargeRefusedSend(bound.user, code, len(m.Batch))
+	}
 	if part == nil {
 		c.b.putSend(op)
 		return c.numbers.tell(number, code, c.routing.Load())

@@ -154,7 +154,7 @@ func (c *conn) serve(h *Header, body *Buffer, r *Reply) (later bool, err error) 
 	case h.opensSession():
 		return false, c.openSession(h, body.Bytes(), r)
 	}
-	if err := c.awaitRequestQuota(h, r.code); err != nil {
+	if err := c.awaitRequestQuota(h, r.code, len(body.Bytes())); err != nil {
 		return false, err
 	}
 	if is012(c.version) {

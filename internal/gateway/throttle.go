@@ -13,13 +13,13 @@ func (c *conn) AdmitAddress() error { return c.client.AdmitAddress() }
 
 // awaitRequestQuota charges a request other than a login. Those that set a connection up or keep it alive are exempt, and a send is
 // charged in its queue.
-func (c *conn) awaitRequestQuota(h *Header, code wire.Code) error {
+func (c *conn) awaitRequestQuota(h *Header, code wire.Code, size int) error {
 	switch code {
 	case wire.CodeSendMessages, wire.CodePing, wire.CodeLogoutUser, wire.CodeCapabilities, wire.CodeTicket, wire.CodeAttachConsumerSession,
 		v012.CodeCancelDeferredRequest:
 		return nil
 	}
-	return c.client.AwaitRequestQuota(h.Operation, h.Request)
+	return c.client.AwaitRequestQuota(h.Operation, h.Request, size)
 }
 
 // exceedsConnections reports whether a login has failed because of its user's connections_max.

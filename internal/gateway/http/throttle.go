@@ -47,10 +47,12 @@ func (c *call) awaitQuotas(pattern string) error {
 	key, carriesMessages := byteQuotas[pattern]
 	size := 0
 	switch {
-	case !carriesMessages, c.r.ContentLength > int64(c.g.cfg.MaxRequestSize): // which is refused
+	case !carriesMessages:
 		return nil
-	case key == quota.ConsumerByteRate:
+	case key == quota.ConsumerByteRate: // whatever its body, which a poll may ignore
 		c.consumerQuota = buckets
+	case c.r.ContentLength > int64(c.g.cfg.MaxRequestSize): // which is refused
+		return nil
 	case c.r.ContentLength < 0:
 		c.producerQuota = buckets
 	default:

@@ -187,6 +187,10 @@ func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequ
 		} else if !access.MayCreate(*t.Topic) {
 			continue
 		}
+		if access.MutationsInDebt() { // waiting would delay the metadata of the other topics
+			failures[*t.Topic] = wire.ErrTransientNotAccepted
+			continue
+		}
 		attempted = append(attempted, *t.Topic)
 		err := access.CreateNamedTopic(c.ctx, broker.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
 		if errors.Is(err, wire.ErrTopicNameAlreadyExists) || errors.Is(err, wire.ErrTransientNotCommitted) {

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/quota"
+)
+
+func rootAccess(t *testing.T, s *Server) *broker.KafkaAccess {
+	t.Helper()
+	conn := s.broker.ConnectKafka(netip.AddrPort{})
+	t.Cleanup(conn.Close)
+	if err := conn.LoginAnonymous("iggy"); err != nil {
+		t.Fatal(err)
+	}
+	access, err := conn.Access()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return access
+}
+
+func readACL(topic, user string) acl.Binding {
+	b := acl.Binding{Principal: "User:" + user, Host: "*", Operation: acl.Read, Permission: acl.Allow}
+	b.Type, b.Pattern, b.Name = acl.Topic, acl.Literal, topic
+	return b
+}
+
+// A client that disconnects ends the context of its request, but not the change that it has proposed.
+func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
+	t.Parallel()
+	file := newAuditFile(t)
+	s := start(t, file.configure)
+	access := rootAccess(t, s)
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := access.CreateACLs(t.Context(), []acl.Binding{readACL("doomed", "ann")}); err != nil {
+		t.Fatal(err)
+	}
+	_ = access.CreateACLs(gone, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
+	_, _ = access.DeleteACLs(gone, []acl.Filter{readACL("doomed", "ann").Filter()})
+	_ = access.AlterQuotas(gone, []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
+	if err := access.CreateACLs(t.Context(), []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
+		t.Fatalf("the abandoned changes have not been applied: %v", err)
+	}
+	stop(t, s)
+	file.want(t, nil, `operation=CreateACLs details=payroll`, `operation=DeleteACLs details=doomed`, `operation=AlterQuotas details=rate=77`)
+}
+
+func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
+	t.Parallel()
+	file := newAuditFile(t)
+	s := start(t, file.configure)
+	access := rootAccess(t, s)
+	bindings, changes := []acl.Binding{readACL("payroll", "ann")}, []quota.Change{{Entity: ofTenant, Value: 77}}
+	for i := range 49 {
+		long := fmt.Sprint(i, strings.Repeat("<", 1000)) // six bytes each in JSON
+		bindings = append(bindings, readACL(long, long))
+		changes = append(changes, quota.Change{Entity: quota.Entity{User: quota.Name(long)}, Value: 1})
+	}
+	if err := access.CreateACLs(t.Context(), bindings); err != nil {
+		t.Fatal(err)
+	}
+	if err := access.AlterQuotas(t.Context(), changes, false); err != nil {
+		t.Fatal(err)
+	}
+	stop(t, s)
+	file.want(t, []string{"truncated"}, `operation=CreateACLs details=payroll`, `operation=CreateACLs details=User:48`,
+		`operation=AlterQuotas details=rate=77`, `operation=AlterQuotas details=48`)
+}

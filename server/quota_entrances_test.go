@@ -1,0 +1,84 @@
+package server
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/quota"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestQuotaChargesAPollWithAnOversizedBody(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f, func(c *Config) { c.HTTP.MaxRequestSize = 1000 })
+		n.fill(3)
+		do := n.http("tenant")
+		n.limit(ofTenant, quota.ConsumerByteRate, 1)
+		for _, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
+			if resp, _ := do("GET", "/streams/s/topics/t/messages", strings.Repeat(" ", 1001)); resp.StatusCode != want {
+				t.Errorf("status %d, want %d", resp.StatusCode, want)
+			}
+		}
+	})
+}
+
+func TestQuotaLimitsAutomaticTopicCreation(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f, func(c *Config) { c.Kafka.AutoCreate = true })
+		n.limit(ofTenant, quota.ControllerMutationRate, 0.01)
+		k := n.rawKafka("tenant")
+		ask := func(name string, want *kerr.Error) {
+			t.Helper()
+			req := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
+			k.want(name, k.at(k.seed).call(req).(*kmsg.MetadataResponse).Topics[0].ErrorCode, want)
+		}
+		ask("first", nil)
+		ask("second", kerr.LeaderNotAvailable)
+		ask("first", nil)
+		n.limit(ofTenant, quota.ControllerMutationRate, 0)
+		ask("second", nil)
+	})
+}
+
+func TestQuotaChargesRefusedSends(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		c := n.frames("tenant")
+		n.limit(ofTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
+		began := time.Now()
+		for range 21 {
+			if reply := c.do(c.sendRequest(99)); reply.ok() {
+				t.Fatal("a send to a missing partition has succeeded")
+			}
+		}
+		wantTook(t, "21 refused sends", began, 2*time.Second)
+	})
+}
+
+func TestQuotaOnRequestsLeavesMemoryToOthers(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		account := &n.running[1].memory[memory.Requests]
+		account.Size = 4 << 20
+		n.limit(ofTenant, quota.RequestPercentage, 0.0001)
+		n.frames("tenant").do(&wire.GetMe{})
+		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 200<<10)}})
+		for range 4 {
+			n.frames("tenant").start(&wire.CommitTransaction{ID: "x", Sends: []wire.TransactionSend{{Batch: batch}}})
+			c := n.frames("tenant")
+			refused := c.sendRequest(99)
+			refused.Batch = batch
+			c.start(refused)
+			time.Sleep(50 * time.Millisecond)
+		}
+		if used := account.Used(); used == 0 || used > account.Size/8+10<<10 {
+			t.Errorf("throttled requests hold %d of %d bytes", used, account.Size)
+		}
+	})
+}
