@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/quota"
+	"github.com/whippetmq/whippet/internal/topicconfig"
 )
 
 func rootAccess(t *testing.T, s *Server) *broker.KafkaAccess {
@@ -73,4 +74,23 @@ func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 	stop(t, s)
 	file.want(t, []string{"truncated"}, `operation=CreateACLs details=payroll`, `operation=CreateACLs details=User:48`,
 		`operation=AlterQuotas details=rate=77`, `operation=AlterQuotas details=48`)
+}
+
+func TestAuditNamesChangedAndDeletedTopicConfigs(t *testing.T) {
+	t.Parallel()
+	file := newAuditFile(t)
+	s := start(t, file.configure)
+	access := rootAccess(t, s)
+	if err := access.CreateNamedTopic(t.Context(), broker.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
+		t.Fatal(err)
+	}
+	for _, change := range []topicconfig.Change{
+		{Name: "retention.ms", Value: "60000"}, {Name: "retention.ms", Op: topicconfig.Delete}, {Name: "cleanup.policy", Value: "compact"},
+	} {
+		if err := access.AlterTopicConfigs(t.Context(), "k", broker.ConfigAlteration{Changes: []topicconfig.Change{change}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stop(t, s)
+	file.want(t, nil, `operation=UpdateTopic resource=TOPIC:k details=Reset`, `operation=UpdateTopic resource=TOPIC:k details=compact`)
 }

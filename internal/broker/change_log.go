@@ -38,10 +38,24 @@ type kafkaTopicView struct {
 	Options         wire.Options
 }
 
+// kafkaUpdate is a change of a topic's Kafka configs, which can also reset options and replace settings.
+type kafkaUpdate struct {
+	*wire.UpdateTopic
+
+	change *metadata.ConfigureKafkaTopic
+}
+
 // auditView returns the name of a request's command, and the value whose fields are logged.
 func auditView(q wire.Request) (name string, fields any) {
 	if k, ok := q.(kafkaCreation); ok {
 		return q.Code().String(), kafkaTopicView{k.Name, k.PartitionsCount, k.Options}
+	}
+	if k, ok := q.(kafkaUpdate); ok {
+		return q.Code().String(), struct {
+			Stream, Topic            wire.Identifier
+			Name                     string
+			Options, Reset, Settings wire.Options
+		}{k.Stream, k.Topic, k.Name, k.Options, k.change.Reset, k.change.Settings}
 	}
 	u, ok := q.(*metadata.Update)
 	if !ok {

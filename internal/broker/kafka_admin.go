@@ -32,7 +32,7 @@ func (a *KafkaAccess) GrowTopic(ctx context.Context, t *metadata.Topic, total ui
 func (a *KafkaAccess) configureTopic(ctx context.Context, t *metadata.Topic, change metadata.ConfigureKafkaTopic) error {
 	change.KafkaTarget, change.Before = a.target(t), t.ConfigDigest()
 	return a.commit(ctx, metadata.OpConfigureKafkaTopic, change.Append(nil),
-		&wire.UpdateTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), Name: t.Name, Options: change.Set})
+		kafkaUpdate{&wire.UpdateTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), Name: t.Name, Options: change.Set}, &change})
 }
 
 func (a *KafkaAccess) actor() metadata.Actor {
