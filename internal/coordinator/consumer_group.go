@@ -13,6 +13,8 @@ type activeConsumer struct {
 	hasTarget bool // false until the first assignment of the term that includes the member
 	informed  bool // a reply of this term has had the current assignment
 
+	subscribedAt uint64 // the version of the targets that first has its subscription; 0 = from an earlier term
+
 	expires  time.Duration
 	deadline time.Duration // for releasing partitions or, if it is classic, for joining again; 0 = none
 	waiting  *targetWaiter
@@ -91,7 +93,11 @@ func (c *consumerGroup) admit(m *activeConsumer, next *ConsumerMember) (*activeC
 	if m == nil && len(c.byID) >= MaxMembers || !c.g.fits(growth) {
 		return nil, ErrGroupFull
 	}
-	if m == nil || !m.subscribesLike(next) {
+	subscribes := m == nil || !m.subscribesLike(next)
+	if subscribes {
+		if !c.admitsPattern(m, next) {
+			return nil, errTooManyPatterns
+		}
 		c.invalidateTarget()
 	}
 	switch {
@@ -100,18 +106,43 @@ func (c *consumerGroup) admit(m *activeConsumer, next *ConsumerMember) (*activeC
 	case m.ID != next.ID:
 		m.abort(ErrFencedInstance)
 		delete(c.byID, m.ID)
-	case m.subscribesLike(next) && m.hasSettingsOf(next):
+	case !subscribes && m.hasSettingsOf(next):
 		c.touch(m)
 		return m, nil
+	}
+	if subscribes {
+		m.subscribedAt = c.version
 	}
 	c.put(m, next)
 	c.touch(m)
 	return m, nil
 }
 
+// admitsPattern reports whether the group stays within maxPatterns if next takes the place of m, which may be nil.
+func (c *consumerGroup) admitsPattern(m *activeConsumer, next *ConsumerMember) bool {
+	if next.Pattern == "" {
+		return true
+	}
+	var others []*ConsumerMember
+	for _, other := range c.byID {
+		switch {
+		case other == m || other.Pattern == "":
+		case other.hasTopicsOf(next):
+			return true
+		case !slices.ContainsFunc(others, other.hasTopicsOf):
+			others = append(others, other.ConsumerMember)
+		}
+	}
+	return len(others) < maxPatterns
+}
+
+func (m *ConsumerMember) hasTopicsOf(o *ConsumerMember) bool {
+	return m.Pattern == o.Pattern && slices.Equal(m.Topics, o.Topics)
+}
+
 // subscribesLike reports whether two members have the same effect on the target assignment.
 func (m *ConsumerMember) subscribesLike(o *ConsumerMember) bool {
-	return m.User == o.User && m.Host == o.Host && m.Assignor == o.Assignor && m.Pattern == o.Pattern && slices.Equal(m.Topics, o.Topics)
+	return m.User == o.User && m.Host == o.Host && m.Assignor == o.Assignor && m.hasTopicsOf(o)
 }
 
 func (m *ConsumerMember) hasSettingsOf(o *ConsumerMember) bool {

@@ -66,6 +66,7 @@ type transactionTerm struct {
 // newLeader continues the logged generations. Each member gets a full session timeout to find the new coordinator.
 func newLeader(m *Machine, now time.Duration) *Leader {
 	l := &Leader{machine: m, state: m.state, now: now, active: map[string]*activeGroup{}, widening: map[string]int{}}
+	l.assignments.byOwner = map[User]*ownerQueue{}
 	l.activeSize.chargeTo(m.budget)
 	for id, stored := range l.state.groups {
 		if stored.memberCount() > 0 {

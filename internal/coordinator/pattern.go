@@ -5,18 +5,30 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strings"
+	"unicode"
 )
 
 const (
 	maxPatternBytes = 8 << 10
 	// maxPatternSteps limits a pattern with its repetitions expanded, which determines the time to compile and to match it.
 	maxPatternSteps = 10_000
+	// maxUnicodeElements limits the code points and classes beyond ASCII, each of which can take milliseconds to parse.
+	maxUnicodeElements = 8
+	// maxPatterns limits the distinct subscriptions with a pattern in a group. Each takes time and memory for every topic of the cluster.
+	maxPatterns = 64
 )
+
+var errTooManyPatterns = fmt.Errorf("%w: it has %d different subscriptions with a regular expression", ErrGroupFull, maxPatterns)
 
 // CheckPattern returns an error that wraps [ErrInvalidPattern] for a regular expression to which no member may subscribe.
 func CheckPattern(pattern string) error {
 	if len(pattern) > maxPatternBytes {
 		return fmt.Errorf("%w: it has %d bytes; the limit is %d", ErrInvalidPattern, len(pattern), maxPatternBytes)
+	}
+	if n := countUnicodeElements(pattern); n > maxUnicodeElements {
+		return fmt.Errorf("%w: it has %d Unicode characters or classes; the limit is %d, and topic names are ASCII",
+			ErrInvalidPattern, n, maxUnicodeElements)
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -26,6 +38,16 @@ func CheckPattern(pattern string) error {
 		return fmt.Errorf("%w: its repetitions expand to %d elements; the limit is %d", ErrInvalidPattern, steps, maxPatternSteps)
 	}
 	return nil
+}
+
+func countUnicodeElements(pattern string) int {
+	n := strings.Count(pattern, `\x{`) + strings.Count(pattern, `\p`) + strings.Count(pattern, `\P`)
+	for _, r := range pattern {
+		if r > unicode.MaxASCII {
+			n++
+		}
+	}
+	return n
 }
 
 // patternSteps cannot overflow, because the parser limits nested repetitions to a product of 1,000.

@@ -12,8 +12,10 @@ const (
 	refreshInterval = time.Second
 	// refreshPause times the duration of an assignment must pass as well, so that a busy catalog cannot keep the node computing.
 	refreshPause = 10
-	// maxAssignments is how many assignments a leader has computed at once, so that a large group does not delay the others.
-	maxAssignments = 4
+	// maxAssignments is how many assignments a leader has computed at once, so that a large group does not delay the others. The groups
+	// of one owner get only a part, because expensive patterns can take minutes.
+	maxAssignments        = 16
+	maxAssignmentsOfOwner = 4
 	// resumeBatch bounds the partitions of the waiting members that are reconciled at a time, with the machine locked for all groups.
 	resumeBatch = 2048
 )
@@ -23,6 +25,7 @@ const (
 type targetState struct {
 	version  uint64 // counts the changes of members and subscriptions
 	assigned uint64 // the version that the targets reflect
+	fitted   uint64 // the latest version whose targets did not exceed the group's memory
 	pending  bool   // the group is queued, or its assignment is being computed
 
 	assignor     string
@@ -30,6 +33,7 @@ type targetState struct {
 	refreshAt    time.Duration
 	targetSize   int  // the partitions in all targets
 	tooLarge     bool // the latest result exceeded the group's memory, and was dropped
+	hasSuspect   bool // with tooLarge: a member has joined or changed its subscription since the fitted version
 
 	waiters []*targetWaiter // in the order of arrival
 }
@@ -44,10 +48,29 @@ type targetWaiter struct {
 
 // assignmentQueue has the consumer groups of a term whose targets are out of date.
 type assignmentQueue struct {
+	byOwner map[User]*ownerQueue // without idle ones
+	running int
+	synced  bool // the node has caught up with the metadata in this term
+}
+
+// ownerQueue is the part of an assignmentQueue with the groups of one owner.
+type ownerQueue struct {
 	changed   []*consumerGroup // requests wait for these, so they go first
 	refreshed []*consumerGroup
 	running   int
-	synced    bool // the node has caught up with the metadata in this term
+}
+
+// pop returns the next group that is still current, or nil.
+func (q *ownerQueue) pop() *consumerGroup {
+	for _, queue := range [...]*[]*consumerGroup{&q.changed, &q.refreshed} {
+		for len(*queue) > 0 {
+			c := (*queue)[0]
+			if (*queue)[0], *queue = nil, (*queue)[1:]; c.isCurrent() {
+				return c
+			}
+		}
+	}
+	return nil
 }
 
 // abort fails the member's waiting request.
@@ -61,14 +84,25 @@ func (m *activeConsumer) abort(err error) {
 func (c *consumerGroup) invalidateTarget() {
 	c.version++
 	c.tooLarge = false
-	c.enqueue(&c.g.l.assignments.changed)
+	c.enqueue()
 }
 
-func (c *consumerGroup) enqueue(queue *[]*consumerGroup) {
-	if !c.pending {
-		c.pending, *queue = true, append(*queue, c)
-		c.g.l.machine.cfg.Notify()
+func (c *consumerGroup) enqueue() {
+	if c.pending {
+		return
 	}
+	l := c.g.l
+	q := l.assignments.byOwner[c.g.owner]
+	if q == nil {
+		q = new(ownerQueue)
+		l.assignments.byOwner[c.g.owner] = q
+	}
+	if c.pending = true; c.assigned != c.version {
+		q.changed = append(q.changed, c)
+	} else {
+		q.refreshed = append(q.refreshed, c)
+	}
+	l.machine.cfg.Notify()
 }
 
 // awaitTarget calls resume once the targets reflect the group as it is now, or with the reason why the request fails.
@@ -82,10 +116,10 @@ func (c *consumerGroup) awaitTarget(m *activeConsumer, resume func(error)) {
 	c.waiters = append(c.waiters, m.waiting)
 }
 
-// resume continues a request. A group with too many partitions loses members until the rest fit, beginning with the first that has
-// waited, which has probably caused it.
+// resume continues a request. A group with too many partitions loses members until the rest fit, beginning with those that
+// have joined or changed their subscription.
 func (c *consumerGroup) resume(m *activeConsumer, resume func(error)) {
-	if c.tooLarge {
+	if c.tooLarge && (m.subscribedAt > c.fitted || !c.hasSuspect) {
 		c.remove(m.ID)
 		resume(ErrGroupFull)
 		return
@@ -135,7 +169,7 @@ func (c *consumerGroup) abortWaiters(err error) {
 func (c *consumerGroup) tickTarget() {
 	c.resumeWaiters()
 	if l := c.g.l; len(c.byID) > 0 && l.now >= c.refreshAt && l.machine.cfg.Catalog().Index() != c.catalogIndex {
-		c.enqueue(&l.assignments.refreshed)
+		c.enqueue()
 	}
 }
 
@@ -146,25 +180,28 @@ func (c *consumerGroup) isCurrent() bool { return c.g.l.activeConsumers(c.g.id) 
 func (m *Machine) NextAssignment() *Assignment {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.leader == nil {
+	if m.leader == nil || m.leader.assignments.running >= maxAssignments {
 		return nil
 	}
-	q := &m.leader.assignments
-	for _, queue := range [...]*[]*consumerGroup{&q.changed, &q.refreshed} {
-		for len(*queue) > 0 && q.running < maxAssignments {
-			c := (*queue)[0]
-			if (*queue)[0], *queue = nil, (*queue)[1:]; c.isCurrent() {
-				q.running++
-				return c.newAssignment()
-			}
+	all := &m.leader.assignments
+	for owner, q := range all.byOwner {
+		if q.running >= maxAssignmentsOfOwner {
+			continue
+		}
+		if c := q.pop(); c != nil {
+			all.running, q.running = all.running+1, q.running+1
+			return c.newAssignment(q)
+		}
+		if q.running == 0 {
+			delete(all.byOwner, owner)
 		}
 	}
 	return nil
 }
 
-func (c *consumerGroup) newAssignment() *Assignment {
+func (c *consumerGroup) newAssignment(q *ownerQueue) *Assignment {
 	l := c.g.l
-	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, version: c.version, began: l.now}
+	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, queue: q, version: c.version, began: l.now}
 	for _, m := range c.byID {
 		previous := m.target
 		if !m.hasTarget {
@@ -183,6 +220,7 @@ func (l *Leader) FinishAssignment(a *Assignment) {
 		return
 	}
 	l.assignments.running--
+	a.queue.running--
 	l.machine.cfg.Notify()
 	if c.pending = false; !c.isCurrent() {
 		return
@@ -194,7 +232,7 @@ func (l *Leader) FinishAssignment(a *Assignment) {
 		c.resumeWaiters()
 	}
 	if c.assigned != c.version {
-		c.enqueue(&l.assignments.changed)
+		c.enqueue()
 	}
 }
 
@@ -204,9 +242,10 @@ func (c *consumerGroup) installTargets(a *Assignment) {
 	c.assigned, c.catalogIndex, c.refreshAt = a.version, a.catalogIndex, now+max(refreshInterval, refreshPause*(now-a.began))
 	if !c.g.fits(partitionOverhead * (a.size - max(len(c.table.held), c.targetSize))) {
 		c.tooLarge = a.version == c.version
+		c.hasSuspect = slices.ContainsFunc(a.members, func(m assignee) bool { return m.active.subscribedAt > c.fitted })
 		return
 	}
-	c.assignor, c.targetSize, c.tooLarge = a.assignor, a.size, false
+	c.assignor, c.targetSize, c.fitted, c.tooLarge = a.assignor, a.size, a.version, false
 	for _, m := range a.members {
 		m.active.target, m.active.hasTarget = m.target, true
 	}

@@ -39,6 +39,7 @@ type Assignment struct {
 	NeedsSync bool
 
 	group   *consumerGroup // not for Compute
+	queue   *ownerQueue    // not for Compute
 	version uint64
 	began   time.Duration
 	members []assignee
