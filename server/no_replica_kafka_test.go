@@ -21,7 +21,8 @@ func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 		name := topic.Kafka.Name
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		cl := f.kafkaClient(f.entry, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		cl := f.kafkaClient(f.entry, kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.SoftwareNameAndVersion("librdkafka", "2")) // which is offered Fetch 16
 		defer cl.Close()
 		ask := func(to kmsg.Requestor, req kmsg.Request) kmsg.Response {
 			t.Helper()

@@ -15,6 +15,9 @@ const defaultSizeLimit = 1 << 20
 // allTopicsLimit is the size of the largest request in which tools name every topic of the cluster.
 const allTopicsLimit = 4 << 20
 
+// javaSoftware is the name that Apache Kafka's client sends in ApiVersions.
+const javaSoftware = "apache-kafka-java"
+
 // api is a row of the API table.
 type api struct {
 	key      kmsg.Key
@@ -142,11 +145,30 @@ func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
 	}
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
+		c.java.Store(req.ClientSoftwareName == javaSoftware)
 		c.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
 	}
 	resp := c.g.apis.versions(req.Version)
+	if !mayFetchByID(req.ClientSoftwareName, req.ClientSoftwareVersion) {
+		limitVersion(resp, kmsg.Fetch, fetchByIDSince-1)
+	}
 	announceFeatures(resp, c.g.cfg.Broker.KafkaCatalog())
 	return completed(resp, nil)
+}
+
+// mayFetchByID reports whether a client is offered the versions of Fetch that address topics by id. A purge or a recreation changes the
+// id. Java and librdkafka adopt the new one; franz-go never does, but continues if it fetches by name. Applications can replace the name
+// of franz-go, so unknown software fetches by name too. Only old libraries and probes send no name.
+func mayFetchByID(software, version string) bool {
+	return software == "" || software == javaSoftware || isLibrdkafka(software, version)
+}
+
+func limitVersion(resp *kmsg.ApiVersionsResponse, key kmsg.Key, newest int16) {
+	for i := range resp.ApiKeys {
+		if a := &resp.ApiKeys[i]; a.ApiKey == key.Int16() {
+			a.MaxVersion = min(a.MaxVersion, newest)
+		}
+	}
 }
 
 func (t apiTable) versions(version int16) *kmsg.ApiVersionsResponse {

@@ -77,6 +77,7 @@ type conn struct {
 
 	carriesData  atomic.Bool // it has sent a Produce or Fetch request
 	librdkafka   atomic.Bool // its ApiVersions request named that library
+	java         atomic.Bool // the client is Apache Kafka's
 	unknown      unknownProducers
 	grants       grantCache
 	fetchSession sessionSlot

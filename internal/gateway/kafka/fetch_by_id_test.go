@@ -70,3 +70,25 @@ func TestFetchSessionByTopicID(t *testing.T) {
 		t.Errorf("with the new id: got %+v", topics)
 	}
 }
+
+func TestFetchByIDIsOfferedToClientsThatAdoptNewIDs(t *testing.T) {
+	c := start(t).dial()
+	for software, want := range map[string]int16{"": 16, "apache-kafka-java": 16, "confluent-kafka-python": 16, "kgo": 12, "billing": 12} {
+		req := &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: software, ClientSoftwareVersion: "1"}
+		if got := call[*kmsg.ApiVersionsResponse](c, req).ApiKeys[kmsg.Fetch]; got.MaxVersion != want {
+			t.Errorf("%q is offered %+v, want Fetch %d", software, got, want)
+		}
+	}
+}
+
+func TestUnknownTopicIDHasAnEmptyNameForJava(t *testing.T) {
+	c := start(t).dial()
+	for software, null := range map[string]bool{"apache-kafka-java": false, "kgo": true} {
+		call[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+		req := &kmsg.MetadataRequest{Version: 13, Topics: []kmsg.MetadataRequestTopic{{TopicID: [16]byte{1}}}}
+		topic := call[*kmsg.MetadataResponse](c, req).Topics[0]
+		if wantCode(t, software, topic.ErrorCode, kerr.UnknownTopicID); (topic.Topic == nil) != null {
+			t.Errorf("%s: got %+v", software, topic)
+		}
+	}
+}

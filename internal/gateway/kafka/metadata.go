@@ -127,7 +127,8 @@ func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequ
 		}
 		missing := kmsg.NewMetadataResponseTopic()
 		missing.Topic, missing.TopicID, missing.ErrorCode = &name, asked.TopicID, codeOf(err)
-		if name == "" && asked.TopicID != [16]byte{} && req.Version >= nullNamesSince {
+		// A Java consumer with a regular expression asks by id. After a null name it throws, and never updates its metadata again.
+		if name == "" && asked.TopicID != [16]byte{} && req.Version >= nullNamesSince && !c.java.Load() {
 			missing.Topic = nil
 		}
 		if errors.Is(err, wire.ErrTransientNotAccepted) {

@@ -14,20 +14,23 @@ import (
 	"github.com/whippetmq/whippet/client"
 )
 
-// These changes restart the offsets of partition 1 while an idempotent producer and a consumer are using it.
+// offsetRestarts restart the offsets of partition 1 of topic t.
+var offsetRestarts = map[string]func(node, *client.Client){
+	"purge": func(n node, c *client.Client) { must(0, c.PurgeTopic(n.ctx, "kafka", "t")) },
+	"delete": func(n node, c *client.Client) {
+		must(0, c.DeleteTopic(n.ctx, "kafka", "t"))
+		n.dial().mustCreate("t", 2)
+	},
+	"shrink": func(n node, c *client.Client) {
+		must(0, c.DeletePartitions(n.ctx, "kafka", "t", 1))
+		must(0, c.CreatePartitions(n.ctx, "kafka", "t", 1))
+	},
+}
+
+// The offsets restart while an idempotent producer and a consumer are using the partition.
 func TestClientsContinueAfterOffsetsRestart(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(node, *client.Client){
-		"purge": func(n node, c *client.Client) { must(0, c.PurgeTopic(n.ctx, "kafka", "t")) },
-		"delete": func(n node, c *client.Client) {
-			must(0, c.DeleteTopic(n.ctx, "kafka", "t"))
-			n.dial().mustCreate("t", 2)
-		},
-		"shrink": func(n node, c *client.Client) {
-			must(0, c.DeletePartitions(n.ctx, "kafka", "t", 1))
-			must(0, c.CreatePartitions(n.ctx, "kafka", "t", 1))
-		},
-	} {
+	for name, change := range offsetRestarts {
 		t.Run(name, func(t *testing.T) { continueAfter(t, change, true) })
 		t.Run(name+" without topic ids", func(t *testing.T) { continueAfter(t, change, false) })
 	}

@@ -65,6 +65,12 @@ func runFranzMember(ctx context.Context, brokers []string) error {
 			options = append(options, kgo.InstanceID(value))
 		case setting == "group.protocol=consumer":
 			options = append(options, kgo.ServerSideBalancer())
+		case key == "metadata.max.age.ms":
+			age, err := time.ParseDuration(value + "ms")
+			if err != nil {
+				return err
+			}
+			options = append(options, kgo.MetadataMaxAge(age))
 		case setting == "group.remote.assignor=range":
 			options = append(options, kgo.Balancers(kgo.RangeBalancer()))
 		}
