@@ -63,6 +63,9 @@ func (a *KafkaAccess) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecisio
 	if e.Decision.ACL != nil {
 		reply.ACL = new(e.Decision.ACL.Wire())
 	}
+	if err := acl.CheckTopicName(q.Name); err != nil && p.resource.Type == acl.Topic {
+		reply.Notes = append(reply.Notes, err.Error())
+	}
 	if q.Host != "" {
 		return nil
 	}

@@ -19,6 +19,8 @@ import (
 
 // What to type next: beside an error stands what helps against it.
 
+const aclHint = `If the cluster has ACLs, "whippet acl check" names the deciding rule.`
+
 // advice is what a user can do about an error of the command of node, or nothing.
 func advice(node *kong.Node, err error) string {
 	var le *client.LinkError
@@ -39,14 +41,15 @@ func advice(node *kong.Node, err error) string {
 			"If no root password was configured, the generated one is in the file root.password in the data directory.\n" +
 			"To reset it, run \"whippet server --reset-root-password\"."
 	case errors.Is(err, wire.ErrUnauthorized) && node != nil && node.Name == "produce":
-		return "The user needs the permission send_messages on the topic."
+		return "The user needs the permission send_messages on the topic, or an ACL that allows Write.\n" + aclHint
 	case errors.Is(err, wire.ErrUnauthorized) && node != nil && node.Name == "consume":
-		return "The user needs the permission poll_messages on the topic."
+		return "The user needs the permission poll_messages on the topic, or an ACL that allows Read.\n" + aclHint
 	case errors.Is(err, wire.ErrUnauthorized):
-		return "The user lacks a required permission. Run \"whippet user get NAME\" to see its permissions.\n" +
-			"If the cluster has ACLs, \"whippet acl check\" names the deciding rule."
+		return "The user lacks a required permission. Run \"whippet user get NAME\" to see its permissions.\n" + aclHint
 	case errors.Is(err, wire.ErrInvalidOptionValue), errors.Is(err, wire.ErrUnsupportedOptionKey):
 		return "Run \"whippet options topic\" to see the topic options and their values."
+	case errors.Is(err, wire.ErrTooManyPartitions): // the protocol has one code for both limits
+		return "If the count is within that range, the cluster has reached metadata.partitions_max."
 	case errors.Is(err, wire.ErrInvalidTopicSize):
 		return "Set --max-topic-size to at least 1MiB, or to at least the segment size if the topic was created with --set segment_size=SIZE."
 	case errors.Is(err, wire.ErrFeatureUnavailable) && resizesTopic(node): // protocol 0.11 has no code for this

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alecthomas/kong"
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -53,6 +54,22 @@ func TestHintAfterLoginTimeout(t *testing.T) {
 		err := fmt.Errorf("%w: last error: %w", errNoSignIn, &client.LinkError{Op: "read", Err: cause})
 		if got := advice(nil, err); !strings.Contains(got, want) {
 			t.Errorf("%v: hint %q, want %q", cause, got, want)
+		}
+	}
+}
+
+func TestHintsNameEveryCauseOfACode(t *testing.T) {
+	for _, c := range []struct {
+		command string
+		err     error
+		want    string
+	}{
+		{"produce", wire.ErrUnauthorized, "an ACL that allows Write"},
+		{"consume", wire.ErrUnauthorized, "an ACL that allows Read"},
+		{"create", wire.ErrTooManyPartitions, "metadata.partitions_max"},
+	} {
+		if got := advice(&kong.Node{Name: c.command}, c.err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %v: got %q, want %q", c.command, c.err, got, c.want)
 		}
 	}
 }

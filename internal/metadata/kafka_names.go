@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -74,16 +75,12 @@ type topicRef struct{ stream, topic uint32 }
 
 // ValidKafkaName reports whether Kafka allows a topic name.
 func ValidKafkaName(name string) bool {
-	return name != "" && name != "." && name != ".." && len(name) <= maxKafkaName && !strings.ContainsFunc(name, forbiddenInKafkaName)
+	return name != "" && name != "." && name != ".." && len(name) <= maxKafkaName && !strings.ContainsFunc(name, acl.ForbiddenInTopicName)
 }
 
 // ReservedKafkaName reports whether a name is that of one of Kafka's internal topics. Tools would take an ordinary topic for the real one.
 func ReservedKafkaName(name string) bool {
 	return name == "__consumer_offsets" || name == "__transaction_state" || name == "__share_group_state" || name == "__cluster_metadata"
-}
-
-func forbiddenInKafkaName(r rune) bool {
-	return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '.' || r == '_' || r == '-')
 }
 
 // KafkaTopic finds a topic by its Kafka name; nil when there is none.
@@ -101,7 +98,7 @@ func naturalKafkaName(stream, topic string) string {
 		topic = stream + "." + topic
 	}
 	return strings.Map(func(r rune) rune {
-		if forbiddenInKafkaName(r) {
+		if acl.ForbiddenInTopicName(r) {
 			return '_'
 		}
 		return r
