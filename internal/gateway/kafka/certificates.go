@@ -3,6 +3,7 @@ package kafka
 import (
 	"crypto/tls"
 	"errors"
+	"net"
 
 	"github.com/whippetmq/whippet/internal/principal"
 	"github.com/whippetmq/whippet/wire"
@@ -19,7 +20,7 @@ func (c *conn) shakeHands() error {
 		return err
 	}
 	if err := secure.Handshake(); err != nil {
-		return c.reportCertificate(err)
+		return c.explainHandshake(c.reportCertificate(err))
 	}
 	chain := secure.ConnectionState().PeerCertificates
 	if len(chain) == 0 {
@@ -41,6 +42,18 @@ func (c *conn) shakeHands() error {
 	}
 	c.auth = authenticated
 	return nil
+}
+
+// explainHandshake turns the failures that a client's settings cause into refusals, which are logged.
+func (c *conn) explainHandshake(err error) error {
+	if errors.As(err, new(tls.RecordHeaderError)) {
+		return refuse("the listener %q requires TLS: set the client's security.protocol to SSL or SASL_SSL", c.listener.Name)
+	}
+	// OpenSSL sends its alert unencrypted, which in TLS 1.3 is a local error: bad record MAC.
+	if alert, ok := errors.AsType[*net.OpError](err); ok && (alert.Op == "remote error" || alert.Op == "local error") {
+		return refuse("TLS handshake failed on the listener %q; the client may not trust its certificate: %v", c.listener.Name, err)
+	}
+	return err
 }
 
 // reportCertificate counts a rejected certificate as a failed login, and returns err.

@@ -112,6 +112,24 @@ func TestCertificateLogsInAsAnExternalUser(t *testing.T) {
 	n.awaitLog("credentials refused", user, "inactive")
 }
 
+func TestMismatchedSecurityProtocolIsLogged(t *testing.T) {
+	for want, connect := range map[string]func(*securedNode){
+		"requires TLS": func(n *securedNode) { dial(n.t, n.addresses["mutual"]).served() },
+		"may not trust its certificate": func(n *securedNode) {
+			n.dial("mutual", &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool()}).served()
+		},
+		"does not offer the SASL mechanism": func(n *securedNode) {
+			call[*kmsg.SASLHandshakeResponse](n.dial("mutual", n.as("app")), &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			n := startSecured(t, config.KafkaListener{Name: "mutual", TLS: true, Mechanisms: []string{}})
+			connect(n)
+			n.awaitLog(`"level":"WARN"`, "mutual", want)
+		})
+	}
+}
+
 func TestRefusedCertificatesAreLogged(t *testing.T) {
 	const rules = "RULE:^CN=(.*),OU=apps$/$1/L"
 	n := startSecured(t, config.KafkaListener{Name: "mutual", TLS: true, Mechanisms: []string{}, PrincipalRules: rules})

@@ -75,6 +75,9 @@ func (c *conn) saslHandshake(req *kmsg.SASLHandshakeRequest) finisher {
 	}
 	if c.auth != failed {
 		c.saslStep = c.newExchange(req.Mechanism)
+	} else if !slices.Contains(resp.SupportedMechanisms, req.Mechanism) {
+		c.logClose(refuse("the listener %q does not offer the SASL mechanism %.32q: its mechanisms are %v",
+			c.listener.Name, req.Mechanism, resp.SupportedMechanisms))
 	}
 	return completed(resp, nil)
 }
