@@ -13,7 +13,7 @@ import (
 // These patterns match names in the form of flatten.
 var (
 	// securityKey matches the known keys that protect a node, and the unknown ones in their sections.
-	securityKey = regexp.MustCompile(`^(system_)?encryption(_|$)|^(tcp|http|websocket|quic|kafka|cluster|telemetry)_(.*_)?` +
+	securityKey = regexp.MustCompile(`^(audit|(system_)?encryption)(_|$)|^(tcp|http|websocket|quic|kafka|cluster|telemetry)_(.*_)?` +
 		`(m?tls|ssl|sasl|scram|auth|security|certificate|mechanisms?|principal|client_ca|jwt|cors|anonymous|metrics_token)(_|$)`)
 	// securityWord matches keys of a file that ask for protection outside these sections.
 	securityWord = regexp.MustCompile(`(^|_)(m?tls|ssl|sasl|scram|auth|authentication|authorizer|security|encryption|metrics_token)(_|$)`)
@@ -69,7 +69,9 @@ func securityMistake(name string, inFile bool) (meant string, mistake bool) {
 			return known[near[0]], mistake || securityKey.MatchString(near[0])
 		}
 	}
-	if near := nearest(flat, names, 1); len(near) > 0 {
+	if strings.HasPrefix(flat, "audit") { // the file enables the audit log
+		meant = "audit.file"
+	} else if near := nearest(flat, names, 1); len(near) > 0 {
 		meant = known[near[0]]
 	}
 	return meant, mistake
@@ -151,6 +153,10 @@ var kafkaProperties = []struct{ prefixes, equivalent string }{
 	{"ssl_client_auth", "kafka.tls.client_auth"},
 	{"ssl_truststore", "kafka.tls.client_ca_file"},
 	{"ssl_principal_mapping_rules", "kafka.tls.principal_rules"},
+	{"authorizer_class_name", "nothing: ACLs are always enforced"},
+	{"super_users", "ACLs: the root user is the only super user"},
+	{"allow_everyone_if_no_acl_found", "ACLs for User:*"},
+	{"max_connections_per_ip", "the quota connections_max"},
 	{"sasl_oauthbearer", "http.jwt.trusted_issuers"},
 }
 

@@ -16,6 +16,9 @@ func TestMistypedSecurityKeyIsRefused(t *testing.T) {
 		"http.tsl.enabled = true":                      "the closest is http.tls.enabled",
 		"websocket.tls.enable = true":                  "the closest is websocket.tls.enabled",
 		"cluster.auth = true":                          "the closest is cluster.auth.enabled",
+		"audit.enabled = true":                         "the closest is audit.file",
+		"WHIPPET_AUDIT_PATH=a":                         "the closest is WHIPPET_AUDIT_FILE",
+		"authorizer.class.name = 'a'":                  "ACLs are always enforced",
 		"encryption = true":                            "the closest is encryption.enabled",
 		"encrytion.enabled = true":                     "the closest is encryption.enabled",
 		"http.metrics.tokn = 'hunter2'":                "the closest is http.metrics.token",
@@ -48,6 +51,8 @@ func TestOtherUnknownKeysWarn(t *testing.T) {
 	for _, c := range []struct{ file, dotenv, variable, want string }{
 		{file: "num.partitions = 6", want: "use kafka.default_partitions"},
 		{file: "[kafka]\n'auto.create.topics.enable' = false", want: "use kafka.auto_create"},
+		{file: "super.users = 'User:admin'", want: "the root user is the only super user"},
+		{variable: "WHIPPET_AUDIT_SERVICE_HOST=10.0.0.1", want: "WHIPPET_AUDIT_SERVICE_HOST"},
 		{file: "tcp.adress = ''", want: "nearest tcp.address"},
 		{file: "http.port = 3000", want: "http.port"},
 		{file: "cluster.path = 'data'", want: "cluster.path"},
