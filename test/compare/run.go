@@ -60,6 +60,14 @@ func (r *run) parse(flags *flag.FlagSet, args []string) error {
 	return nil
 }
 
+// describeUsage makes -h print text before the flags.
+func describeUsage(flags *flag.FlagSet, text string) {
+	flags.Usage = func() {
+		fmt.Fprintf(flags.Output(), "%s\n\nFlags of %s:\n", text, flags.Name())
+		flags.PrintDefaults()
+	}
+}
+
 // execute builds Whippet if necessary, calls compare with r.dir in place, and returns all failures.
 func (r *run) execute(ctx context.Context, compare func() error) (err error) {
 	if r.dir, err = os.MkdirTemp("", "whippet-compare-"); err != nil {

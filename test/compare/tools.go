@@ -65,6 +65,8 @@ func runTools(ctx context.Context, args []string) error {
 	}
 	names = append(names, sparseRow)
 	flags := flag.NewFlagSet("tools", flag.ExitOnError)
+	describeUsage(flags, "Compares Whippet with Kafka under Kafka's ProducerPerformance and ConsumerPerformance, and under librdkafka.\n"+
+		"It needs Linux, an idle machine, and java, mvn and kcat on the path.")
 	only := flags.String("only", strings.Join(names, ","), "workloads, separated by commas")
 	if err := g.parseCommon(flags, args); err != nil {
 		return err
