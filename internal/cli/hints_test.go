@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
