@@ -63,6 +63,10 @@ func (c *Config) check(l *loader) {
 	if c.Logging.MaxTotalSize != 0 && c.Logging.MaxTotalSize < c.Logging.MaxFileSize {
 		l.limit("logging.max_file_size", "at most", "logging.max_total_size", "at least")
 	}
+	// The default list is accepted, because a printed configuration has it.
+	if c.Audit.File == "" && l.origins["audit.events"].Source != "default" && !slices.Equal(c.Audit.Events, Default().Audit.Events) {
+		bad("audit.events", strings.Join(c.Audit.Events, ", "), "it has no effect without audit.file")
+	}
 	if c.Audit.MaxTotalSize != 0 && c.Audit.MaxTotalSize < c.Audit.MaxFileSize {
 		l.limit("audit.max_file_size", "at most", "audit.max_total_size", "at least")
 	}

@@ -39,6 +39,8 @@ func TestOneMistakeIsOneProblem(t *testing.T) {
 		{"self-signed", "tcp.tls.enabled = true\ntcp.tls.self_signed = \"sure\"", nil, nil,
 			`tcp.tls.self_signed (whippet.toml:2): got "sure", expected true or false`},
 
+		{"events without a file", "audit.events = [\"access\"]", nil, nil,
+			`audit.events (whippet.toml:1): got access, it has no effect without audit.file`},
 		{"larger file", "logging.max_file_size = \"5 GB\"", nil, nil,
 			`logging.max_file_size (whippet.toml:1): got "5 GB", expected at most logging.max_total_size (4 GB)`},
 		{"smaller total", "", []string{"IGGY_LOGGING_MAX_TOTAL_SIZE=5 MB"}, nil,
