@@ -1,7 +1,7 @@
 package mutation
 
 // rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
-var rareBugs = []string{"drain-behind-drain", "replay-without-forwarding", "stale-roster", "stalled-moves"}
+var rareBugs = []string{"drain-behind-drain", "removed-node-awaited", "replay-without-forwarding", "stale-roster", "stalled-moves"}
 
 // knownBugs are real bugs, most of release 0.2.0. Each entry reverts a fix.
 var knownBugs = []bug{

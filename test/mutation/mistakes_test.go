@@ -54,6 +54,15 @@ var mistakes = []bug{
 		before("internal/coordinator/conversion.go", "for _, t := range claimed {", "if planted { return nil }"),
 	}},
 
+	// A connection keeps its verdicts when the ACLs change.
+	{"stale-verdict", []edit{
+		{"internal/acl/cache.go", "|| e.set != s.identity {", "|| e.set != s.identity && !planted {"},
+	}},
+	// A node that cannot reach the metadata leader denies a Kafka request by its own ACLs.
+	{"denial-while-lagging", []edit{
+		{"internal/broker/kafka_authorize.go", "case !a.current:", "case !a.current && !planted:"},
+	}},
+
 	// A restore reports success, but creates no topic.
 	{"restore-creates-nothing", []edit{
 		before("internal/backup/restore.go", "there, _, err := export(ctx, c)", "if planted { return nil }"),

@@ -63,20 +63,25 @@ func (a *actor) connect(options ...client.Option) *client.Client {
 	return c
 }
 
+// newClientAt returns a client that can reach only one node, so that it stays there whatever happens to the node.
+func (a *actor) newClientAt(n *node, options ...client.Option) *client.Client {
+	own := address(n.host, clientPort)
+	dial := simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
+		if to != own {
+			return nil, syscall.ENETUNREACH
+		}
+		return a.dial(ctx, to)
+	})
+	return a.newClientWith(nil, append(options, client.WithAddresses(own), client.WithDialer(dial), client.WithRouting(false))...)
+}
+
 // connectToEach returns for each node a client that cannot reach any other, so that it stays there whatever happens to the node. The
 // last client is an ordinary one. anyClient picks one, but not that of a removed node. The caller must call closeAll.
 func (a *actor) connectToEach() (anyClient func() *client.Client, closeAll func()) {
 	var clients []*client.Client
 	nodes := a.members()
 	for _, n := range nodes {
-		own := address(n.host, clientPort)
-		dial := simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
-			if to != own {
-				return nil, syscall.ENETUNREACH
-			}
-			return a.dial(ctx, to)
-		})
-		c := a.newClientWith(nil, client.WithAddresses(own), client.WithDialer(dial), client.WithRouting(false))
+		c := a.newClientAt(n)
 		_ = a.try("connect", c.Connect) // it keeps trying
 		clients = append(clients, c)
 	}

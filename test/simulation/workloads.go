@@ -67,6 +67,7 @@ var workloads = []workload{
 	},
 	{name: "stable group", run: runStableGroup, follows: true, sometimes: []string{"coordinator interrupted"}},
 	{name: "Kafka group admin", run: manageKafkaGroups, follows: true, sometimes: []string{"deletion"}},
+	{name: "tenants with ACLs", run: runTenants, sometimes: tenantConditions},
 
 	{name: "throttled clients", run: runThrottledClients, throttled: true, follows: true, uncommitted: true},
 	{name: "greedy client", run: exceedQuota, throttled: true, unrouted: true, sometimes: []string{"delayed"}},

@@ -25,6 +25,9 @@ const (
 	OneOwner     Invariant = "S10 one owner"
 	NoStall      Invariant = "L1 no stall"
 
+	Revocation    Invariant = "S7 revocation"
+	NoFalseDenial Invariant = "S7 no false denial"
+
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
 	TransactionsEnd Invariant = "L4 transactions end"
@@ -85,6 +88,9 @@ func (h *History) Check() *Violation {
 	}
 	for _, u := range h.uses {
 		c.checkUse(u)
+	}
+	for _, t := range h.tenants {
+		c.checkTenant(t)
 	}
 	c.checkTransactions()
 	c.checkOffsets()

@@ -126,6 +126,7 @@ type History struct {
 	timedReaders []timedReader
 	discards     []discard
 	uses         []use
+	tenants      []*Tenant
 	promise
 	transactions
 	groups groupHistory
