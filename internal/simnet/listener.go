@@ -2,6 +2,7 @@ package simnet
 
 import (
 	"net"
+	"net/netip"
 	"sync"
 )
 
@@ -10,6 +11,12 @@ type address string
 
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
+
+// AddrPort is the method of *net.TCPAddr by which the gateways learn a client's address.
+func (a address) AddrPort() netip.AddrPort {
+	parsed, _ := netip.ParseAddrPort(string(a)) // a host name has none
+	return parsed
+}
 
 func (a address) host() string {
 	host, _, _ := net.SplitHostPort(string(a))

@@ -112,7 +112,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	c := &conn{g: g, nc: nc, in: bufio.NewReader(socket.NewReader(nc)), out: socket.NewWriter(nc), queue: make(chan exchange, maxPipelined)}
 	c.order, c.listener = order, &ln
 	c.records.account = &g.cfg.Memory[memory.Polls]
-	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
+	if a, ok := nc.RemoteAddr().(interface{ AddrPort() netip.AddrPort }); ok {
 		c.remote = a.AddrPort()
 	}
 	c.nodes = func() []Node { return ln.Nodes(c.remote.Addr()) }
