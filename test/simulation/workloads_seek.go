@@ -28,19 +28,19 @@ func readByTime(a *actor) {
 			}
 			continue
 		}
-		strategy := wire.FromTimestamp(known.Timestamp)
+		strategy, searchedTo := wire.FromTimestamp(known.Timestamp), uint64(0)
 		if oneIn(a.rng, 2) {
 			found, err := a.searchWithKafka(admin, p, min(known.Timestamp, known.OriginTimestamp))
 			if err != nil {
 				continue
 			}
 			a.saw("with Kafka")
-			strategy = wire.FromOffset(uint64(found))
+			strategy, searchedTo = wire.FromOffset(uint64(found)), uint64(found)
 		} else if known.Timestamp > known.OriginTimestamp+uint64(time.Second.Microseconds()) {
 			continue // a search may skip a message that was stamped in the future; the producer has the true time
 		}
 		if r, first, err := a.pollBy(c, p, strategy); err == nil {
-			if r.Span.From, r.From = began, known.Offset; len(r.Records) > 0 {
+			if r.Span.From, r.From, r.SearchedTo = began, known.Offset, searchedTo; len(r.Records) > 0 {
 				r.From = min(r.From, first.Offset)
 			}
 			a.history.Read(r)

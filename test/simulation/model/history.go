@@ -99,6 +99,9 @@ type Read struct {
 	Checks  Invariant // what a missing message violates
 	// Uncommitted is set for Kafka's isolation level read_uncommitted, which includes open and aborted transactions.
 	Uncommitted bool
+	// SearchedTo is the result of a search with Kafka's protocol for the time of the message at From. If that message has been deleted
+	// meanwhile, the search may skip later ones, because the timestamps of producers have no order.
+	SearchedTo uint64
 }
 
 // Offset is a consumer's committed offset, as it was stored or read.

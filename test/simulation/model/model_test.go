@@ -36,6 +36,11 @@ func (s *script) readAll(records ...Record) {
 	s.Scan(r)
 }
 
+// search records that a search for the time of the first message has found another.
+func (s *script) search(found Record) {
+	s.Read(Read{Partition: only, Span: Span{s.now(), s.now()}, Records: []Record{found}, SearchedTo: found.Offset, Checks: NoSilentLoss})
+}
+
 func (s *script) damage(d Damage, nodes ...string) {
 	for _, n := range nodes {
 		s.Damage(n, d, only)
@@ -73,6 +78,12 @@ func TestVerdicts(t *testing.T) {
 		{"complete", KeepAll, func(s *script) { s.readAll(s.ack(0), s.ack(1)) }, ""},
 		{"lost tail", KeepAll, func(s *script) { first := s.ack(0); s.ack(1); s.readAll(first) }, NoLoss},
 		{"gap", KeepAll, func(s *script) { s.ack(0); s.readAll(s.ack(1)) }, NoLoss},
+		{"search skips its message", KeepAll, func(s *script) { s.ack(0); s.ack(1); s.search(s.ack(2)) }, NoSilentLoss},
+		{"search for a compacted message", Compacted, func(s *script) {
+			s.send(value, Acknowledged, 0)
+			s.send(Send{Key: "older timestamp"}, Acknowledged, 1)
+			s.search(s.send(value, Acknowledged, 2))
+		}, ""},
 		{"trimmed", BySize, func(s *script) { s.ack(0); s.Grow(only.Topic, SizeLimit); s.readAll(s.ack(1)) }, ""},
 		{"trimmed far below the limit", BySize, func(s *script) { s.ack(0); s.Grow(only.Topic, 1000); s.readAll(s.ack(1)) }, NoLoss},
 		{"expired early", ByAge, func(s *script) { s.ClockWrong(-time.Hour)(); s.ack(0); s.readAll() }, NoLoss},

@@ -55,7 +55,7 @@ func (c *checker) checkRead(r Read) {
 		if e.at >= next && r.EndAsOf == 0 {
 			return
 		}
-		if returned[e.at] || !r.Uncommitted && !c.visibleAt(e, r.Span.To) {
+		if returned[e.at] || r.From < e.at && e.at < r.SearchedTo || !r.Uncommitted && !c.visibleAt(e, r.Span.To) {
 			continue
 		}
 		committed := e.stored.To
