@@ -54,9 +54,10 @@ var mistakes = []bug{
 		before("internal/coordinator/conversion.go", "for _, t := range claimed {", "if planted { return nil }"),
 	}},
 
-	// A connection keeps its verdicts when the ACLs change.
+	// A connection keeps a verdict that allows it when the ACLs change.
 	{"stale-verdict", []edit{
-		{"internal/acl/cache.go", "|| e.set != s.identity {", "|| e.set != s.identity && !planted {"},
+		{"internal/acl/cache.go", "return e.set == s.identity &&",
+			"return (e.set == s.identity || planted && e.verdicts[Write] != nil && e.verdicts[Write].Permission == Allow) &&"},
 	}},
 	// A node that cannot reach the metadata leader denies a Kafka request by its own ACLs.
 	{"denial-while-lagging", []edit{

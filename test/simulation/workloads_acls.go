@@ -51,7 +51,7 @@ func runTenants(a *actor) {
 		}
 		ctx, retire := context.WithCancel(a.ctx)
 		for _, n := range a.members() {
-			a.fork(fmt.Sprint(count, " at ", n.name), func(a *actor) {
+			a.fork(t.Name+" at "+n.name, func(a *actor) {
 				a.ctx = ctx
 				a.visitAsTenant(t, n)
 			})
@@ -155,12 +155,12 @@ func (a *actor) visitAsTenant(t *tenant, n *node) {
 	defer root.Close()
 	defer c.Close()
 	for listed := 0; a.pause(600*time.Millisecond) && !n.gone.Load(); {
-		if state := t.acknowledged.Load(); !state.allows() && state.version > listed && a.listsACLs(root, t, state) {
+		if state := t.acknowledged.Load(); !state.allows() && state.version > listed && n.reachable() && a.listsACLs(root, t, state) {
 			listed = state.version
 			a.history.ACLsApplied(t.Tenant, n.name, listed)
 		}
 		began := a.now()
-		what, err := a.requestWithKafka(c)
+		what, err := a.requestWithKafka(c, n)
 		denied := errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
 		if !denied && !n.reachable() && t.acknowledged.Load().allows() && errors.As(err, new(*kerr.Error)) {
 			a.saw("no denial by a node that is cut off")
@@ -192,21 +192,21 @@ func (a *actor) listsACLs(root *kgo.Client, t *tenant, state *aclState) bool {
 }
 
 // requestWithKafka sends a random request, and returns its name and its error.
-func (a *actor) requestWithKafka(c *kgo.Client) (what string, err error) {
+func (a *actor) requestWithKafka(c *kgo.Client, n *node) (what string, err error) {
 	name, p := a.topic.kafkaName(), a.topic.partition(a.topic.anyPartition(a.rng))
 	var request kmsg.Request
 	var send *model.Send
-	switch a.rng.IntN(4) {
-	case 0:
+	switch kind := a.rng.IntN(4); {
+	case kind == 0:
 		send = a.newSend(p, false)
 		notIdempotent := sequence{producer: &kmsg.InitProducerIDResponse{ProducerID: -1, ProducerEpoch: -1}, next: -1}
 		request = produceRequest(name, int32(p.ID), a.recordBatch(&notIdempotent, send))
-	case 1:
+	case kind == 1:
 		fetch, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		partition.Partition, partition.PartitionMaxBytes = int32(p.ID), 1
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 		request = fetch
-	case 2:
+	case kind == 2 && n.reachable(): // a node that is cut off closes the connection, and accepts no further login
 		request = &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
 	default:
 		request = &kmsg.FindCoordinatorRequest{CoordinatorKey: "tenants"}
