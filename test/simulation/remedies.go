@@ -20,7 +20,7 @@ var copyMetadataAdvice = regexp.MustCompile(`replace the directory "metadata" of
 // applyRemedies does what the manual tells the operator of a cluster that does not recover. Each remedy needs a cause that the model
 // confirms, or an obstacle that the cluster names, so that it hides no bug.
 func (w *world) applyRemedies() {
-	if advice := w.advice.Swap(nil); advice != nil && !w.history.Intact(model.Metadata.Topic) && !w.hasMetadataLeader() {
+	if advice := w.advice.Swap(nil); advice != nil && w.learnerMayBeAhead() && !w.hasMetadataLeader() {
 		w.copyMetadata(w.member((*advice)[2]), w.member((*advice)[1]))
 		return
 	}
@@ -49,6 +49,13 @@ func (w *world) applyRemedies() {
 			w.abandonRemoval(name)
 		}
 	}
+}
+
+// learnerMayBeAhead reports whether a recovery election of the metadata can find entries that only a node without a vote has. With two
+// voters, one damaged copy is enough: the leader may have sent the learner entries that the other voter never got.
+func (w *world) learnerMayBeAhead() bool {
+	damaged := func(n *node) bool { return w.history.Damaged(n.name, model.Metadata) != 0 }
+	return !w.history.Intact(model.Metadata.Topic) || w.history.Factor(model.Metadata.Topic) == 2 && slices.ContainsFunc(w.members(), damaged)
 }
 
 func (w *world) hasMetadataLeader() bool {

@@ -2,8 +2,8 @@ package model
 
 import "slices"
 
-// Tenant is a user without permissions, whose access depends on ACLs alone. It is denied until its first change. Its changes do not overlap,
-// and one that had to be repeated is its last, because the failed attempt may still take effect.
+// Tenant is a user without permissions, whose access depends on ACLs alone. It is denied until its first change. Its changes do not
+// overlap, and one that had to be repeated is its last, because the failed attempt may still take effect.
 type Tenant struct {
 	Name string
 
