@@ -60,16 +60,18 @@ func TestIdleClientOfOneNodeLearnsOfOthersWithinAHeartbeat(t *testing.T) {
 // The nodes that a client knows may be removed or hang soon after others were added.
 func TestIdleClientLearnsOfAddedNodeWithinAHeartbeat(t *testing.T) {
 	t.Parallel()
-	bubble(t, 3, 1, func(t *testing.T, s *fakeCluster) {
-		all := s.nodes
-		s.move(0, 0)
-		s.set(func() { s.nodes = all[:2] })
-		c, w := s.connect(0, func(o *Options) { o.HeartbeatInterval = DefaultHeartbeatInterval })
-		defer s.close(c, w)
-		s.set(func() { s.nodes, s.commit = all, s.commit+1 })
-		time.Sleep(DefaultHeartbeatInterval + time.Second) // in virtual time
-		if st := c.RouterStats(); st.Nodes != 3 {
-			t.Errorf("after a node was added: %+v", st)
-		}
-	})
+	for _, known := range []int{1, 2} {
+		bubble(t, 3, 1, func(t *testing.T, s *fakeCluster) {
+			all := s.nodes
+			s.move(0, 0)
+			s.set(func() { s.nodes = all[:known] })
+			c, w := s.connect(0, func(o *Options) { o.HeartbeatInterval = DefaultHeartbeatInterval })
+			defer s.close(c, w)
+			s.set(func() { s.nodes, s.commit = all, s.commit+1 })
+			time.Sleep(DefaultHeartbeatInterval + time.Second) // in virtual time
+			if st := c.RouterStats(); st.Nodes != 3 {
+				t.Errorf("after a cluster of %d has grown: %+v", known, st)
+			}
+		})
+	}
 }

@@ -278,7 +278,7 @@ func (s *session) serve(l *link) {
 		select {
 		case applied := <-pongs:
 			// The change may have added a node. Once the nodes that the client knows are gone or hang, nobody can tell it of the others.
-			if applied > position && l.caps.whippet && s.router.on.Load() {
+			if applied > position && l.caps.whippet && l.roster != nil && !s.o.NoRouting {
 				s.router.checkParent(l)
 			}
 			pinging, position = false, max(position, applied)
