@@ -413,9 +413,13 @@ func testDeadlineNeverAdmitted(t *testing.T) {
 		}
 		return verdict{}
 	})
-	_, err := c.Send(within(t, 150*time.Millisecond), stream, topic, wire.PartitionID(0), text("x"))
+	// The outcome of an attempt that is in flight at the deadline is unknown. Whatever the jitter, this deadline falls into the second pause.
+	_, err := c.Send(within(t, firstRetry*3/2), stream, topic, wire.PartitionID(0), text("x"))
 	if !errors.Is(err, ErrNotAdmitted) || errors.Is(err, ErrOutcomeUnknown) || !errors.Is(err, wire.ErrTransientNotAccepted) {
 		t.Fatalf("got %v", err)
+	}
+	if n := s.counted(wire.CodeSendMessages); n != 3 {
+		t.Fatalf("%d attempts", n)
 	}
 	if n := len(s.payloads(0)); n != 0 {
 		t.Fatalf("%d in the log", n)
