@@ -259,11 +259,13 @@ func failReads(s *step) bool {
 			return 0, nil
 		}
 		failed = true
+		n.unreadable.Store(op.Name, true)
 		return 0, syscall.EIO
 	})
 	n.kill()() // empties the caches
 	s.last()
 	remove()
+	n.unreadable.Clear()
 	n.kill()() // the documented remedy for a fenced replica
 	return failed
 }

@@ -39,7 +39,8 @@ func (n *node) watchDisposal(op vfs.Op) {
 		maps.DeleteFunc(taken, func(offset uint64, _ bool) bool { return kept[offset] })
 		setsAside := op.Kind == vfs.OpRename && len(taken) > 0
 		if n.w.dropCopied(taken, p, n, dir); len(taken) == 0 {
-			if setsAside { // rightly, but that leaves one copy less, even if the cause was a transient error
+			// The node has acted rightly, but that leaves one copy less, even if the cause was a transient error.
+			if _, unreadable := n.unreadable.Load(op.Name); setsAside || unreadable && op.Kind == vfs.OpTruncate {
 				n.w.history.Damage(n.name, model.Lost, p)
 			}
 			continue

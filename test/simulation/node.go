@@ -39,6 +39,8 @@ type node struct {
 	hangs    atomic.Int32
 	skew     atomic.Int64 // of its wall clock
 
+	unreadable sync.Map // the names of the logs whose reads a fault is failing
+
 	mu           sync.Mutex // not held while waiting
 	rng          *rand.Rand
 	disk         *vfs.Mem
