@@ -76,7 +76,7 @@ func (a *KafkaAccess) CreateACLs(ctx context.Context, bindings []acl.Binding) er
 	if errors.Is(err, command.ErrTooManyACLs) {
 		return errTooManyACLs
 	} else if err == nil {
-		a.logACLs("CreateACLs", bindings, res.Index)
+		logList(a, res.Index, "CreateACLs", "acls", bindings)
 	}
 	return err
 }
@@ -108,21 +108,6 @@ func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][
 	}
 	all := slices.Concat(deleted...)
 	auditList(a, nil, res.Index, "DeleteACLs", "acls", all)
-	a.logACLs("DeleteACLs", all, res.Index)
+	logList(a, res.Index, "DeleteACLs", "acls", all)
 	return deleted, nil
-}
-
-// loggedACLs is how many bindings of one change the node's log shows. The audit log has all.
-const loggedACLs = 10
-
-func (a *KafkaAccess) logACLs(name string, bindings []acl.Binding, index uint64) {
-	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", name,
-		"index", index, "count", len(bindings), "acls", describeACLs(bindings[:min(len(bindings), loggedACLs)]))
-}
-
-func describeACLs(bindings []acl.Binding) (texts []string) {
-	for _, b := range bindings {
-		texts = append(texts, b.String())
-	}
-	return texts
 }

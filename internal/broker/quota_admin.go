@@ -13,9 +13,6 @@ import (
 
 // Clients of every protocol manage quotas through these methods. A refusal with a reason is a [*topicconfig.Error].
 
-// loggedQuotas is how many changes of one request the node's log shows. The audit log has all.
-const loggedQuotas = 10
-
 var (
 	errQuotasNeedUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "setting quotas %s", metadata.NeedsUpgrade)
 	errTooManyQuotas     = topicconfig.Errorf(command.ErrTooManyQuotas, "at most %d entities can have quotas", quota.MaxEntries)
@@ -68,19 +65,7 @@ func (a *KafkaAccess) AlterQuotas(ctx context.Context, changes []quota.Change, v
 	if errors.Is(err, command.ErrTooManyQuotas) {
 		return errTooManyQuotas
 	} else if err == nil {
-		a.logQuotas(changes, res.Index)
+		logList(a, res.Index, "AlterQuotas", "quotas", changes)
 	}
 	return err
-}
-
-func (a *KafkaAccess) logQuotas(changes []quota.Change, index uint64) {
-	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", "AlterQuotas",
-		"index", index, "count", len(changes), "quotas", describeQuotas(changes[:min(len(changes), loggedQuotas)]))
-}
-
-func describeQuotas(changes []quota.Change) (texts []string) {
-	for _, c := range changes {
-		texts = append(texts, c.String())
-	}
-	return texts
 }
