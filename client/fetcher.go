@@ -279,6 +279,9 @@ func (f *fetcher) cursor(info *topicInfo, id uint32) *cursor {
 	f.k.mu.Lock()
 	defer f.k.mu.Unlock()
 	c, ok := f.cursors[id]
+	if ok && c.busy && f.k.cfg.commit.kind == commitOnPoll {
+		return c // its poll may have committed messages, which would be skipped if those of a later poll were delivered first
+	}
 	if !ok || !c.pos.live || c.life != c.pos.life {
 		p := f.k.position(id)
 		if p.rests || f.k.givesUp(id) {

@@ -239,11 +239,18 @@ func TestGroupSlowMember(t *testing.T) {
 				srv := whippettest.Start(t)
 				c := connect(t, srv.Addr(), 2)
 				ctx := timeout(t, 30*time.Second)
-				for i := range 20 {
-					if _, err := c.Send(ctx, streamName, topicName, wire.PartitionID(uint32(i%2)), client.Message{Payload: []byte("x")}); err != nil {
-						t.Fatal(err)
+				sendToEach := func(messages int) {
+					for i := range 2 * messages {
+						if _, err := c.Send(ctx, streamName, topicName, wire.PartitionID(uint32(i%2)), client.Message{Payload: []byte("x")}); err != nil {
+							t.Fatal(err)
+						}
 					}
 				}
+				hasOne := func(w *worker) bool {
+					a, err := w.SyncConsumerGroup(ctx, streamName, topicName, "crew")
+					return err == nil && len(a.Partitions) == 1
+				}
+				sendToEach(10)
 				g := newCrew(t, srv, policy, client.WithPollMessages(4))
 				busy, free := make(chan struct{}), make(chan struct{})
 				slow := sync.OnceFunc(func() { close(busy); <-free })
@@ -261,17 +268,16 @@ func TestGroupSlowMember(t *testing.T) {
 				<-busy
 				second := g.hire()
 				if at == 1 {
-					until(t, "the partition is to go", func() bool {
-						a, err := first.SyncConsumerGroup(ctx, streamName, topicName, "crew")
-						return err == nil && len(a.Partitions) == 1
-					})
+					until(t, "the partition is to go", func() bool { return hasOne(first) })
 					close(free)
 				}
-				took := until(t, "the second has its share", func() bool { return g.partitions(second) == 1 })
+				took := until(t, "the second has a partition", func() bool { return hasOne(second) })
+				sendToEach(1) // if one poll was slow, the first worker has read all of the other partition
+				took += until(t, "the second has its share", func() bool { return g.partitions(second) == 1 })
 				if at == 0 {
 					close(free)
 				}
-				if twice := g.all(2, 10); twice > 0 {
+				if twice := g.all(2, 11); twice > 0 {
 					t.Errorf("%d messages came twice", twice)
 				}
 				if took > 5*time.Second {
