@@ -28,6 +28,17 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 	return who, err
 }
 
+// AfterFirstSync runs identify once this node's users and ACLs are no older than before its restart. If the node cannot catch up, only
+// root passes, so that an operator can inspect a cluster without a quorum.
+func (c *Conn) AfterFirstSync(identify func() (Identity, error)) (Identity, error) {
+	synced := c.b.cfg.Store.AwaitFirstSync(c.ctx)
+	who, err := identify()
+	if err == nil && !synced && who.User != metadata.RootUser {
+		return Identity{}, wire.ErrTransientNotAccepted
+	}
+	return who, err
+}
+
 // ActAs makes the following requests act as a user that the gateway has authenticated. A user that has since been deleted has no
 // permissions.
 func (c *Conn) ActAs(who Identity) {

@@ -48,6 +48,22 @@ func (s *Store) awaitCurrentCatalog() {
 	signal(s.wake)
 }
 
+// AwaitFirstSync waits up to SyncWait until this node has caught up with the metadata leader once since it started. Before that, its
+// catalog may be older than the one it had when it stopped.
+func (s *Store) AwaitFirstSync(ctx context.Context) bool {
+	if s.isCurrent() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	defer cancel()
+	select {
+	case <-s.current:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 func (s *Store) isCurrent() bool {
 	select {
 	case <-s.current:

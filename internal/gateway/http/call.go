@@ -53,11 +53,7 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 		return
 	}
 	if !r.public {
-		err := c.authenticate()
-		if err == nil && r.pattern != "" { // scrapes of the metrics have none, and are exempt
-			err = c.awaitQuotas(r.pattern)
-		}
-		if err != nil {
+		if err := c.admit(r.pattern); err != nil {
 			c.fail(err)
 			return
 		}
@@ -66,6 +62,21 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 	if err := r.serve(c); err != nil {
 		c.fail(err)
 	}
+}
+
+// admit decides whether a request for a route may be served. Scrapes of the metrics have no pattern. They are exempt from quotas, and
+// are served by a node that cannot catch up, whose metrics are needed most.
+func (c *call) admit(pattern string) error {
+	if pattern == "" {
+		return c.authenticate()
+	}
+	if _, err := c.client.broker.AfterFirstSync(func() (broker.Identity, error) {
+		err := c.authenticate()
+		return c.who, err
+	}); err != nil {
+		return err
+	}
+	return c.awaitQuotas(pattern)
 }
 
 // authenticate finds out who calls, and refuses a login whose access token has been deleted.

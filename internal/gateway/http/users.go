@@ -43,7 +43,13 @@ func login(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	who, err := c.client.broker.Authenticate(&wire.LoginRegister{Username: b.Username, Password: b.Password}, nil)
+	return c.logIn(&wire.LoginRegister{Username: b.Username, Password: b.Password}, nil)
+}
+
+// logIn answers with a token for the user whom a password or an access token proves.
+func (c *call) logIn(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) error {
+	conn := c.client.broker
+	who, err := conn.AfterFirstSync(func() (broker.Identity, error) { return conn.Authenticate(pw, token) })
 	if err != nil {
 		return signIn(err)
 	}
@@ -62,11 +68,7 @@ func loginWithToken(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	who, err := c.client.broker.Authenticate(nil, &wire.LoginRegisterWithPat{Token: token})
-	if err != nil {
-		return signIn(err)
-	}
-	return c.identity(who)
+	return c.logIn(nil, &wire.LoginRegisterWithPat{Token: token})
 }
 
 func refresh(c *call) error {
@@ -78,7 +80,8 @@ func refresh(c *call) error {
 	if err != nil {
 		return wire.ErrInvalidAccessToken
 	}
-	if err := c.client.broker.CheckRenewable(v.who); err != nil {
+	conn := c.client.broker
+	if _, err := conn.AfterFirstSync(func() (broker.Identity, error) { return v.who, conn.CheckRenewable(v.who) }); err != nil {
 		return err
 	}
 	return c.identity(v.who)

@@ -1,0 +1,103 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// A node restarts with metadata from before a revocation that it had applied. Until it has caught up, it serves only root and metrics.
+func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		start := func(i int) { f.start(i, founder(i, 3), withKafka, func(c *Config) { c.HTTP.Enabled = true }) }
+		for i := 1; i <= 3; i++ {
+			start(i)
+		}
+		f.awaitReady()
+		f.with(1, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateUser(ctx, wire.CreateUser{Username: "tenant", Password: "password", Status: wire.UserActive,
+				Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ReadStreams: true, ReadServers: true}}})
+			return err
+		})
+		web := &http.Client{Transport: &http.Transport{
+			DisableKeepAlives: true,
+			DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return f.dialer()(ctx, to) },
+		}}
+		call := func(method, path, token, body string) (status int, issued string) {
+			t.Helper()
+			q, _ := http.NewRequestWithContext(t.Context(), method, "http://"+hostOf(3)+":3000"+path, strings.NewReader(body))
+			q.Header.Set("Authorization", "Bearer "+token)
+			q.Header.Set("Content-Type", "application/json")
+			r, err := web.Do(q)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = r.Body.Close() }()
+			var reply struct {
+				Access struct{ Token string } `json:"access_token"`
+			}
+			_ = json.NewDecoder(r.Body).Decode(&reply)
+			return r.StatusCode, reply.Access.Token
+		}
+		const tenantLogin = `{"username": "tenant", "password": "password"}`
+		_, tenant := call("POST", "/users/login", "", tenantLogin)
+
+		f.stop(3)
+		old := f.disks[3].KillClone()
+		start(3)
+		f.awaitReady()
+		f.with(3, func(ctx context.Context, c *client.Client) error { return c.UpdatePermissions(ctx, "tenant", nil) })
+		f.stop(3)
+		f.disks[3] = old
+		f.cutLinks(true, 3, 1, 2)
+		start(3)
+
+		kafka := f.kafkaClient(3, kgo.SASL(plain.Auth{User: "tenant", Pass: "password"}.AsMechanism()))
+		defer kafka.Close()
+		metadata := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			_, err := kafka.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
+			return err
+		}
+		if metadata() == nil {
+			t.Error("a Kafka client was served")
+		}
+		_, root := call("POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
+		for _, c := range []struct {
+			method, path, token, body string
+			want                      int
+		}{
+			{"GET", "/streams", tenant, "", http.StatusServiceUnavailable},
+			{"POST", "/users/login", "", tenantLogin, http.StatusServiceUnavailable},
+			{"POST", "/users/refresh-token", "", `{"token": "` + tenant + `"}`, http.StatusServiceUnavailable},
+			{"GET", "/metrics", tenant, "", http.StatusOK},
+			{"GET", "/cluster/info", root, "", http.StatusOK},
+		} {
+			if status, _ := call(c.method, c.path, c.token, c.body); status != c.want {
+				t.Errorf("%s %s: status %d, want %d", c.method, c.path, status, c.want)
+			}
+		}
+
+		f.cutLinks(false, 3, 1, 2)
+		f.awaitReady()
+		if status, _ := call("GET", "/streams", tenant, ""); status != http.StatusForbidden {
+			t.Errorf("after catching up: status %d", status)
+		}
+		if err := metadata(); err != nil {
+			t.Errorf("after catching up: %v", err)
+		}
+	})
+}
