@@ -2,12 +2,13 @@ package server
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/whippetmq/whippet/internal/audit"
 )
 
-// openAudit starts the audit log, if one is configured.
-func (s *Server) openAudit() error {
+// openAudit starts the audit log, if one is configured. A file that is not nil replaces the configured one.
+func (s *Server) openAudit(file io.WriteCloser) (err error) {
 	c := s.cfg
 	if c.Audit.File == "" {
 		return nil
@@ -16,9 +17,10 @@ func (s *Server) openAudit() error {
 	if path == logPath(c) {
 		return fmt.Errorf("audit.file: %s is the node's own log file; choose another", path)
 	}
-	file, err := openRotating(path, int64(c.Audit.MaxFileSize), int64(c.Audit.MaxTotalSize), 0)
-	if err != nil {
-		return fmt.Errorf("open the audit log (audit.file): %w", err)
+	if file == nil {
+		if file, err = openRotating(path, int64(c.Audit.MaxFileSize), int64(c.Audit.MaxTotalSize), 0); err != nil {
+			return fmt.Errorf("open the audit log (audit.file): %w", err)
+		}
 	}
 	cfg := audit.Config{File: file, Node: s.mesh.Name(s.self), Logger: s.log}
 	for _, name := range c.Audit.Events {

@@ -13,7 +13,7 @@ import (
 
 // useMachine runs the node on a simulated disk, network and clock.
 func (o *options) useMachine(m machine.Machine) {
-	o.fs, o.clients, o.peers, o.kafka, o.dial = m.FS, m.Clients, m.Peers, m.Kafka, m.Dial
+	o.fs, o.clients, o.peers, o.kafka, o.dial, o.audit = m.FS, m.Clients, m.Peers, m.Kafka, m.Dial, m.Audit
 	o.bootID, o.workers, o.memory, o.skew, o.attach = m.BootID, m.Workers, m.Memory, m.Skew, m.Attach
 }
 

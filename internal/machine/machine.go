@@ -4,6 +4,7 @@ package machine
 
 import (
 	"context"
+	"io"
 	"net"
 	"time"
 
@@ -19,6 +20,8 @@ type Machine struct {
 	Workers               int    // goroutines that start and stop partitions
 	Memory                int64  // bytes available to the process, from which the memory budgets are derived
 
+	// Audit replaces the file that audit.file names. The node closes it.
+	Audit io.WriteCloser
 	// Skew returns how far the wall clock is ahead of the true time. It is called concurrently, and may change at any time.
 	Skew func() time.Duration
 	// Attach receives the node's controls before a successful server.Start returns.

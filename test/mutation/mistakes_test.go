@@ -63,6 +63,10 @@ var mistakes = []bug{
 	{"denial-while-lagging", []edit{
 		{"internal/broker/kafka_authorize.go", "case !a.current:", "case !a.current && !planted:"},
 	}},
+	// The audit log leaves out denials, and does not count them as dropped.
+	{"unaudited-denials", []edit{
+		{"internal/audit/log.go", "if !l.Wants(e.Kind) {", "if !l.Wants(e.Kind) || planted && e.Kind == Denied {"},
+	}},
 
 	// A restore reports success, but creates no topic.
 	{"restore-creates-nothing", []edit{

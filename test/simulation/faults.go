@@ -32,6 +32,7 @@ var faults = []row{
 	{name: "unreadable files", weight: 3, run: failReads},
 	{name: "full disk", weight: 2, run: fillDisk},
 	{name: "slow disk", weight: 2, run: slowDisk},
+	{name: "failing audit file", weight: 1, run: failAuditFile},
 }
 
 func kill(s *step) bool {

@@ -61,6 +61,7 @@ type process struct {
 	terminate context.CancelFunc
 	started   atomic.Bool
 	exited    chan struct{}
+	audit     *auditFile
 }
 
 // newNode returns a node that is not running yet. One with an index from maxNodes on is standalone and no part of the cluster.
@@ -92,7 +93,7 @@ func (n *node) start() {
 		return
 	}
 	ctx, terminate := context.WithCancel(context.Background())
-	p := &process{node: n, began: n.w.now(), terminate: terminate, exited: make(chan struct{})}
+	p := &process{node: n, began: n.w.now(), terminate: terminate, exited: make(chan struct{}), audit: newAuditFile()}
 	p.Network, p.Host = n.w.net, n.host
 	cfg := n.config(settings)
 	m := n.machine(p, cfg.Cluster.Enabled)
@@ -117,7 +118,7 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 	m := machine.Machine{
 		FS: p.Mount(n.disk, p.interceptDisk), Dial: p.Dial, BootID: fmt.Sprint(n.boots), Workers: 1 + n.rng.IntN(8), Memory: 4 << 30,
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
-		Skew: func() time.Duration { return time.Duration(n.skew.Load()) },
+		Skew: func() time.Duration { return time.Duration(n.skew.Load()) }, Audit: p.audit,
 	}
 	if clustered {
 		m.Peers = network.Listen(address(n.host, peerPort))

@@ -41,6 +41,7 @@ func (w *world) run() {
 	}
 	w.phase("4: final reads", w.readEverything)
 	w.rec.violated(w.history.Check())
+	w.phase("4: audit logs", w.checkAuditLogs)
 	w.phase("4: deletion", w.deleteEverything)
 	w.stopNodes()
 	w.cancel()

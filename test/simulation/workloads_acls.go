@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/audit"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -77,9 +78,11 @@ func (a *actor) changeACLs(t *tenant) (certain bool) {
 	for certain = true; ; certain = false {
 		if nodes := a.reachable(); len(nodes) > 0 {
 			n := pick(a.rng, nodes...)
+			log := n.auditFile()
 			err := a.writeACLs(t, n, permission, *exists)
 			a.log("operator", "version %d of the ACLs of %s (allows: %t) at %s: %v", next.version, t.Name, next.allows(), n.name, err)
 			if err == nil {
+				log.owe(auditRecord{audit.Admin, a.machine.host})
 				a.history.ACLsAcknowledged(t.Tenant, next.version)
 				t.acknowledged.Store(&next)
 				return certain
@@ -159,9 +162,12 @@ func (a *actor) visitAsTenant(t *tenant, n *node) {
 			listed = state.version
 			a.history.ACLsApplied(t.Tenant, n.name, listed)
 		}
-		began := a.now()
+		began, log := a.now(), n.auditFile()
 		what, err := a.requestWithKafka(c, n)
 		denied := errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+		if denied {
+			log.owe(auditRecord{audit.Denied, t.Name})
+		}
 		if !denied && !n.reachable() && t.acknowledged.Load().allows() && errors.As(err, new(*kerr.Error)) {
 			a.saw("no denial by a node that is cut off")
 		}

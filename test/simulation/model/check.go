@@ -27,6 +27,7 @@ const (
 
 	Revocation    Invariant = "S7 revocation"
 	NoFalseDenial Invariant = "S7 no false denial"
+	Audit         Invariant = "S7 audit"
 
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
