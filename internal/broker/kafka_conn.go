@@ -32,15 +32,10 @@ const (
 	kafkaVersionPause = 20 * time.Millisecond
 )
 
-// awaitVersion fails if the cluster does not form in time, some of its nodes run a release without Kafka support, or this node has
-// not caught up since it started, and so may have older users and ACLs than it had before.
+// awaitVersion fails if the cluster does not form in time, or some of its nodes run a release without Kafka support.
 func (k *KafkaConn) awaitVersion() error {
-	cfg := &k.c.b.cfg
-	ready := func() bool {
-		cat := cfg.Metadata.Catalog()
-		return cat.Bootstrapped() && cat.Supports(metadata.KafkaTopics) && cfg.Store.AwaitFirstSync(k.c.auth.ctx)
-	}
-	for end := time.Now().Add(kafkaVersionWait); !ready(); {
+	ready := func(cat *metadata.Catalog) bool { return cat.Bootstrapped() && cat.Supports(metadata.KafkaTopics) }
+	for end := time.Now().Add(kafkaVersionWait); !ready(k.c.b.cfg.Metadata.Catalog()); {
 		if time.Now().After(end) || !clock.Sleep(k.c.auth.ctx, kafkaVersionPause) {
 			return wire.ErrTransientNotAccepted
 		}

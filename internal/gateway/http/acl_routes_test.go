@@ -3,6 +3,7 @@ package http_test
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -131,8 +132,8 @@ func TestEveryRouteUnderACLs(t *testing.T) {
 	fill := strings.NewReplacer("{stream_id}", "s", "{topic_id}", "t", "{partition_id}", "0", "{group_id}", "g", "{consumer_id}", "g",
 		"{name}", "s.t", "{client_id}", "1", "{user_id}", "victim")
 	covered, changed := slices.Clone(routesWithoutAction), true
-	for needs, routes := range aclRoutes {
-		for _, route := range routes {
+	for _, needs := range slices.Sorted(maps.Keys(aclRoutes)) {
+		for _, route := range aclRoutes[needs] {
 			parts := append(strings.SplitN(route, " ", 3), "")
 			pattern, _, _ := strings.Cut(parts[0]+" "+parts[1], "?")
 			covered = append(covered, pattern)
@@ -140,7 +141,7 @@ func TestEveryRouteUnderACLs(t *testing.T) {
 				root.resetTenantTopic()
 			}
 			root.checkRoute(bare, mighty, fill.Replace(parts[0]+" "+parts[1]), parts[2], strings.Split(needs, ", "))
-			changed = parts[0] == "DELETE" || needs == "topic create s.new"
+			changed = parts[0] == "DELETE" || needs == "topic create s.new" || needs == "topic alter"
 		}
 	}
 	for _, pattern := range gateway.Patterns() {
