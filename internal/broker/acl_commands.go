@@ -13,7 +13,7 @@ import (
 
 // adminAccess is accessWith for the methods that check their feature themselves, and refuse with the reason.
 func (c *Conn) adminAccess() (*KafkaAccess, error) {
-	_ = (&KafkaConn{c}).awaitVersion()
+	_ = (&KafkaConn{c: c}).awaitVersion()
 	return c.KafkaAccess()
 }
 

@@ -98,7 +98,7 @@ func (c *Conn) Bind(q command.Bind) (*wire.LoginReply, error) {
 // authenticated, so the wait is for the leader's position and never for one that the caller names.
 func (l *leases) knowsSession(ctx context.Context, q command.Bind) bool {
 	b := l.b
-	if b.meta.Frozen() || !b.cfg.Store.AwaitFirstSync(ctx) {
+	if b.meta.Frozen() || !b.cfg.Store.AwaitFirstSync(ctx, followWait) {
 		return false
 	}
 	if s, found := b.cfg.Metadata.Session(q.Client); found && s.ID >= q.Session || q.Session != 0 && b.position() >= q.Session {

@@ -12,11 +12,14 @@ import (
 
 // KafkaConn is the connection of a Kafka client. It is sessionless: it takes no row of the session table. After the login its methods may
 // be called from any goroutine.
-type KafkaConn struct{ c *Conn }
+type KafkaConn struct {
+	c      *Conn
+	synced bool // when the login began: see [Conn.AfterFirstSync]
+}
 
 // ConnectKafka registers a connection, which its gateway has to close.
 func (b *Broker) ConnectKafka(address netip.AddrPort) *KafkaConn {
-	return &KafkaConn{b.Connect(Peer{Transport: wire.TransportKafka, Address: address})}
+	return &KafkaConn{c: b.Connect(Peer{Transport: wire.TransportKafka, Address: address})}
 }
 
 // SetListener names the listener that accepted the connection, for the records of its login. It is called before that.

@@ -13,7 +13,7 @@ import (
 // Login authenticates a user by the password or one of the user's access tokens. It fails with [wire.ErrUnauthenticated], or with
 // [wire.ErrTransientNotAccepted] if this node cannot tell.
 func (k *KafkaConn) Login(name, secret string) error {
-	if err := k.awaitVersion(); err != nil {
+	if err := k.beginLogin(); err != nil {
 		return err
 	}
 	pw := &wire.LoginRegister{Username: name, Password: secret}
@@ -32,19 +32,31 @@ func (k *KafkaConn) Login(name, secret string) error {
 		k.c.auth.penalize(mechanismPlain, name, "access token of another user")
 		return wire.ErrUnauthenticated
 	}
-	k.completeLogin(mechanismPlain, who)
+	return k.completeLogin(mechanismPlain, who)
+}
+
+// beginLogin precedes every check of a Kafka client's credentials.
+func (k *KafkaConn) beginLogin() error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	k.synced = k.c.b.cfg.Store.AwaitFirstSync(k.c.auth.ctx, kafkaVersionWait)
 	return nil
 }
 
-// completeLogin ends every successful login of a Kafka client.
-func (k *KafkaConn) completeLogin(mechanism string, who Identity) {
+// completeLogin ends every login of a Kafka client whose credentials are valid.
+func (k *KafkaConn) completeLogin(mechanism string, who Identity) error {
+	if err := admitAfterSync(k.synced, who); err != nil {
+		return err
+	}
 	k.c.ActAs(who)
 	k.c.auth.recordSuccess(mechanism, who)
+	return nil
 }
 
 // LoginAnonymous makes the connection act as a user without a credential. Its errors are those of Login.
 func (k *KafkaConn) LoginAnonymous(name string) error {
-	if err := k.awaitVersion(); err != nil {
+	if err := k.beginLogin(); err != nil {
 		return err
 	}
 	var user *metadata.User
@@ -53,8 +65,9 @@ func (k *KafkaConn) LoginAnonymous(name string) error {
 		return user != nil && user.Active
 	}, wire.ErrUnauthenticated)
 	if err == nil {
-		k.completeLogin(mechanismAnonymous, identityOf(user, ""))
-	} else if errors.Is(err, wire.ErrUnauthenticated) {
+		return k.completeLogin(mechanismAnonymous, identityOf(user, ""))
+	}
+	if errors.Is(err, wire.ErrUnauthenticated) {
 		k.c.auth.recordLogin(mechanismAnonymous, name, "the user does not exist or is inactive")
 	}
 	return err
@@ -63,7 +76,7 @@ func (k *KafkaConn) LoginAnonymous(name string) error {
 // LoginCertificate logs the connection in as the user that its verified certificate names, who is created at the first login. Its errors
 // are or wrap those of Login.
 func (k *KafkaConn) LoginCertificate(name string) error {
-	if err := k.awaitVersion(); err != nil {
+	if err := k.beginLogin(); err != nil {
 		return err
 	}
 	who, err := k.c.b.ExternalIdentity(k.c.ctx, name)
@@ -77,8 +90,7 @@ func (k *KafkaConn) LoginCertificate(name string) error {
 		k.c.auth.reportRefusal(mechanismCertificate, name, err.Error())
 		return wire.ErrUnauthenticated
 	}
-	k.completeLogin(mechanismCertificate, who)
-	return nil
+	return k.completeLogin(mechanismCertificate, who)
 }
 
 // RefuseCertificate reports a login that has failed before the certificate named a user.
@@ -98,7 +110,7 @@ type ScramLogin struct {
 
 // BeginScram starts the login of a user. Whether the user exists affects neither the result nor its timing.
 func (k *KafkaConn) BeginScram(m credential.ScramMechanism, name string) (*ScramLogin, error) {
-	if err := k.awaitVersion(); err != nil {
+	if err := k.beginLogin(); err != nil {
 		return nil, err
 	}
 	b := k.c.b
@@ -129,8 +141,7 @@ func (s *ScramLogin) Finish(failure error) error {
 	case user == nil || stored.String() != s.String():
 		failure = errors.New("the user does not exist, is inactive or has no such credential")
 	case failure == nil:
-		s.k.completeLogin(string(s.Mechanism), identityOf(user, ""))
-		return nil
+		return s.k.completeLogin(string(s.Mechanism), identityOf(user, ""))
 	}
 	if s.k.c.auth.penalize(string(s.Mechanism), s.name, fmt.Sprintf("%s: %.200v", s.Mechanism, failure)); !s.current {
 		return wire.ErrTransientNotAccepted
@@ -141,7 +152,7 @@ func (s *ScramLogin) Finish(failure error) error {
 // LoginVerified logs the connection in as the user that verify returns, who must have the given name unless that is empty. A connection
 // that is logged in can only confirm its user. Its errors are those of [KafkaConn.Login].
 func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) error {
-	if err := k.awaitVersion(); err != nil {
+	if err := k.beginLogin(); err != nil {
 		return err
 	}
 	var user *metadata.User
@@ -160,12 +171,11 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 	switch {
 	case err != nil:
 		k.c.auth.penalize(mechanismOAuthBearer, name, reason)
+		return err
 	case bound == nil:
-		k.completeLogin(mechanismOAuthBearer, identityOf(user, ""))
-	default:
-		k.completeLogin(mechanismOAuthBearer, bound.login)
+		return k.completeLogin(mechanismOAuthBearer, identityOf(user, ""))
 	}
-	return err
+	return k.completeLogin(mechanismOAuthBearer, bound.login)
 }
 
 // AlterScram changes the SCRAM credentials of a user, all or none.

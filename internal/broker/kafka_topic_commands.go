@@ -16,7 +16,7 @@ import (
 
 // accessWith starts a request that needs a feature. Like a Kafka login, it waits for a new cluster to raise its version.
 func (c *Conn) accessWith(feature metadata.Feature) (*KafkaAccess, error) {
-	_ = (&KafkaConn{c}).awaitVersion() // the feature is checked below
+	_ = (&KafkaConn{c: c}).awaitVersion() // the feature is checked below
 	a, err := c.KafkaAccess()
 	if err == nil && !a.Catalog.Supports(feature) {
 		return nil, wire.ErrFeatureUnavailable

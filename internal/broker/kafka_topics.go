@@ -23,7 +23,7 @@ var errInvalidKafkaName = topicconfig.Errorf(wire.ErrInvalidTopicName,
 var errAssignmentNeedsUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "replica assignment %s", metadata.NeedsUpgrade)
 
 // KafkaAccess starts a request that names topics by their Kafka names. Its errors are those of [KafkaConn.Access].
-func (c *Conn) KafkaAccess() (*KafkaAccess, error) { return (&KafkaConn{c}).Access() }
+func (c *Conn) KafkaAccess() (*KafkaAccess, error) { return (&KafkaConn{c: c}).Access() }
 
 // FindTopic is [KafkaAccess.CurrentTopic], but refuses a name that no topic can have.
 func (a *KafkaAccess) FindTopic(name string, action metadata.Action) (*metadata.Topic, error) {

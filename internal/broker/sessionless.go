@@ -31,12 +31,19 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 // AfterFirstSync runs identify once this node's users and ACLs are no older than before its restart. If the node cannot catch up, only
 // root passes, so that an operator can inspect a cluster without a quorum.
 func (c *Conn) AfterFirstSync(identify func() (Identity, error)) (Identity, error) {
-	synced := c.b.cfg.Store.AwaitFirstSync(c.ctx)
+	synced := c.b.cfg.Store.AwaitFirstSync(c.ctx, followWait)
 	who, err := identify()
-	if err == nil && !synced && who.User != metadata.RootUser {
-		return Identity{}, wire.ErrTransientNotAccepted
+	if err != nil {
+		return who, err
 	}
-	return who, err
+	return who, admitAfterSync(synced, who)
+}
+
+func admitAfterSync(synced bool, who Identity) error {
+	if !synced && who.User != metadata.RootUser {
+		return wire.ErrTransientNotAccepted
+	}
+	return nil
 }
 
 // ActAs makes the following requests act as a user that the gateway has authenticated. A user that has since been deleted has no

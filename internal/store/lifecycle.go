@@ -48,13 +48,13 @@ func (s *Store) awaitCurrentCatalog() {
 	signal(s.wake)
 }
 
-// AwaitFirstSync waits up to SyncWait until this node has caught up with the metadata leader once since it started. Before that, its
+// AwaitFirstSync waits until this node has caught up with the metadata leader once since it started. Before that, its
 // catalog may be older than the one it had when it stopped.
-func (s *Store) AwaitFirstSync(ctx context.Context) bool {
+func (s *Store) AwaitFirstSync(ctx context.Context, limit time.Duration) bool {
 	if s.isCurrent() {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	select {
 	case <-s.current:
