@@ -56,7 +56,7 @@ ALL_PACKAGES = $(shell $(GO) list ./... | sed 's|^github.com/whippetmq/whippet|.
 SAMPLED = ./internal/segment
 COMPUTE = ./test/simulation ./internal/sim $(SAMPLED) ./internal/compaction ./internal/partition ./internal/metadata ./internal/recordbatch \
           ./internal/config ./internal/placement ./internal/vfs ./wire ./test/architecture ./test/simulation/model ./internal/record ./internal/reader \
-          ./internal/assignor
+          ./internal/assignor ./internal/share
 
 # Packages that build and run programs. They need -count=1, because Go does not see that a program under test has changed.
 # The slowest packages of a list come first.
@@ -64,7 +64,7 @@ PROCESSES = ./test/cluster ./test/console ./internal/cli ./test/conformance ./te
             $(filter-out $(COMPUTE),$(filter ./test/%,$(ALL_PACKAGES)))
 
 # Packages whose tests all need WHIPPET_SLOW or other programs. The gate compiles them, but does not link them.
-SKIPPED = ./test/chaos ./test/scaling ./test/tenancy ./test/interop/%
+SKIPPED = ./test/chaos ./test/scaling ./test/tenancy ./test/tiering ./test/interop/%
 
 # All others.
 UNITS = ./server ./client ./internal/replica ./whippettest $(filter-out $(COMPUTE) $(PROCESSES),$(ALL_PACKAGES))
@@ -74,7 +74,8 @@ SEQUENTIAL = ./deploy/pack ./examples/% ./internal/bench/report ./internal/cli/%
              ./internal/controller ./internal/coordinator ./internal/gateway/v012 ./internal/keyhash ./internal/lease ./internal/placement \
              ./internal/recordbatch ./internal/replica/membership ./internal/replica/presence ./internal/replica/side ./internal/schema \
              ./internal/sim ./internal/testport ./internal/textfile ./internal/units ./wire ./cmd/% \
-             ./internal/record ./internal/record/recordtest ./internal/cursor ./internal/testalloc ./internal/testwait ./internal/assignor
+             ./internal/record ./internal/record/recordtest ./internal/cursor ./internal/testalloc ./internal/testwait ./internal/assignor \
+             ./internal/share
 CONCURRENT = ./server ./internal/segment ./internal/cli ./client ./test/simulation ./whippettest \
              $(filter-out $(SEQUENTIAL) ./test/%,$(ALL_PACKAGES))
 
@@ -215,6 +216,12 @@ interop-cluster: ## both of them against clusters of three nodes with split prim
 interop-kafka: build ## Kafka's clients and tools, unmodified, against real nodes (downloads them first; minutes; RUN=Clients/java for one)
 	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
 
+S3_SERVERS ?= minio weed garage
+
+.PHONY: test-objstore
+test-objstore: ## the object store's contract, and the refusal of bad stores, with real S3 servers (needs S3_SERVERS on the path)
+	WHIPPET_SLOW=1 WHIPPET_S3_SERVERS="$(S3_SERVERS)" $(CHECK) $(GO) test $(SYNCTEST) -count=1 ./test/objstore
+
 .PHONY: interop-kafka-install
 interop-kafka-install: ## download all programs of interop-kafka now, rather than on first use
 	for set in kafka mirror debezium flink spring iceberg python node; do ./test/interop/kafka/install $$set || exit; done
@@ -238,6 +245,10 @@ bench-scaling: ## the cost per node of six nodes against three, of moves, and of
 .PHONY: bench-tenancy
 bench-tenancy: ## the cost of ACLs, quotas and the audit log, and how well quotas isolate tenants (under three minutes)
 	$(CHECK) $(GO) test -vet=off -count=1 -timeout 10m ./test/tenancy -bench . -benchtime 1x
+
+.PHONY: bench-tiered
+bench-tiered: ## reads from a slow object store, their neighbours, uploads, and what a new node copies (under three minutes)
+	$(CHECK) $(GO) test -vet=off -count=1 -timeout 10m ./test/tiering -bench . -benchtime 1x
 
 .PHONY: cover
 cover: ## coverage by function in cover.out

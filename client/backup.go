@@ -42,6 +42,12 @@ func (c *Client) RestoreUser(ctx context.Context, entry []byte) error {
 	return err
 }
 
+// RestoreQueue restores a queue from a backup, after its topics.
+func (c *Client) RestoreQueue(ctx context.Context, entry []byte) error {
+	_, err := c.requestQueues(ctx, &wire.RestoreQueue{Entry: entry})
+	return err
+}
+
 // RestoreTopic restores a stream or a topic from a backup.
 func (c *Client) RestoreTopic(ctx context.Context, entry []byte) error {
 	_, err := c.read(ctx, &wire.RestoreTopic{Entry: entry}, needSession)

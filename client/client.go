@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/wire"
@@ -26,6 +27,8 @@ type Client struct {
 	router  *router
 	buffers bufferPool
 	sealer  *sealer
+
+	receives atomic.Int32 // requests of Queue.Receive that are under way
 
 	ctx  context.Context // the lifetime of lanes, producers and consumers, ended by Close
 	stop context.CancelFunc

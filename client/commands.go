@@ -30,6 +30,12 @@ type TopicConfig struct {
 	// ServerCompression makes the server compress the batches that arrive uncompressed. To change it later, update
 	// [wire.OptCompressionType].
 	ServerCompression Compression
+	// Tiered uploads sealed segments to the cluster's object store. Expiry and MaxSize then cover both tiers. It excludes Compacted.
+	Tiered bool
+	// LocalRetention and LocalRetentionBytes limit what each partition keeps on local disks after the upload, and imply Tiered. Without
+	// them, all retained messages also stay local.
+	LocalRetention      time.Duration
+	LocalRetentionBytes uint64
 	// Options holds additional options by key; [Client.DescribeOptions] lists them.
 	Options wire.Options
 }
@@ -42,7 +48,7 @@ func (t *TopicConfig) partitions() uint32 {
 }
 
 func (t *TopicConfig) options() wire.Options {
-	o := t.Options.Clone()
+	o := t.addTiering(t.Options.Clone())
 	if t.Expiry > 0 {
 		o = o.Set(wire.OptMessageExpiry, wire.Uint64Value(uint64(t.Expiry.Microseconds())))
 	}

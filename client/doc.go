@@ -21,6 +21,7 @@
 //     of the calls.
 //   - [Consumer]: an iterator over the messages of one or more partitions, standalone or in a consumer group. It commits offsets under its
 //     name.
+//   - [Queue]: shares a topic's messages among any number of workers, with an acknowledgement, retries and a dead letter per message.
 //   - [Transactor]: commits sends and consumer offsets atomically, for exactly-once processing.
 //   - [WithCompression]: batches are sent, stored and replicated compressed.
 //   - [Hook]: small optional interfaces for metrics and tracing.

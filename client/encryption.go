@@ -69,6 +69,17 @@ func (s *sealer) decrypt(sealed []byte) ([]byte, error) {
 	return plain, nil
 }
 
+// openMessage replaces the payload and the headers of m with their plaintext.
+func (s *sealer) openMessage(m *wire.MessageView, partition uint32) (err error) {
+	if m.Payload, err = s.decrypt(m.Payload); err != nil {
+		return fmt.Errorf("the message at offset %d of partition %d was not encrypted with this key: %w", m.Offset, partition, err)
+	}
+	if headers, err := s.decrypt(m.HeadersBytes); err == nil { // older clients encrypt payloads only
+		m.HeadersBytes = headers
+	}
+	return nil
+}
+
 // open decrypts the messages of a poll. It rebuilds the batches, because their sizes change.
 func (s *sealer) open(p *wire.PolledMessages) error {
 	if s == nil || p.Count == 0 {
@@ -80,15 +91,10 @@ func (s *sealer) open(p *wire.PolledMessages) error {
 		at := len(records)
 		builder.ResetInto(records)
 		for m := range b.Messages() {
-			payload, err := s.decrypt(m.Payload)
-			if err != nil {
-				return fmt.Errorf("the message at offset %d of partition %d was not encrypted with this key: %w", m.Offset, p.PartitionID, err)
+			if err := s.openMessage(&m, p.PartitionID); err != nil {
+				return err
 			}
-			headers, err := s.decrypt(m.HeadersBytes)
-			if err != nil {
-				headers = m.HeadersBytes // older clients encrypt payloads only
-			}
-			plain := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: payload, HeadersBytes: headers, Opaque: true}
+			plain := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes, Opaque: true}
 			if err := builder.Add(&plain); err != nil {
 				return fmt.Errorf("the message at offset %d of partition %d: %w", m.Offset, p.PartitionID, err)
 			}

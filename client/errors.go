@@ -30,17 +30,17 @@ var (
 
 // Error categories. Each matches several of the server's error codes.
 var (
-	// ErrNotFound means that the stream, topic, partition, group, user, client or offset does not exist.
+	// ErrNotFound means that the stream, topic, partition, group, user, client, mirror, queue or offset does not exist.
 	ErrNotFound error = &codeGroup{"not found", []wire.ErrorCode{
 		wire.ErrResourceNotFound, wire.ErrStreamIdNotFound, wire.ErrStreamNameNotFound, wire.ErrTopicIdNotFound,
 		wire.ErrTopicNameNotFound, wire.ErrPartitionNotFound, wire.ErrConsumerGroupIdNotFound,
 		wire.ErrConsumerGroupNameNotFound, wire.ErrConsumerGroupMemberNotFound, wire.ErrConsumerOffsetNotFound,
-		wire.ErrClientNotFound,
+		wire.ErrClientNotFound, wire.ErrMirrorNotFound, wire.ErrQueueNotFound, wire.ErrStaleReceipt,
 	}}
 	// ErrAlreadyExists means that the name is in use.
 	ErrAlreadyExists error = &codeGroup{"already exists", []wire.ErrorCode{
 		wire.ErrStreamNameAlreadyExists, wire.ErrTopicNameAlreadyExists, wire.ErrConsumerGroupNameAlreadyExists,
-		wire.ErrUserAlreadyExists, wire.ErrPersonalAccessTokenAlreadyExists,
+		wire.ErrUserAlreadyExists, wire.ErrPersonalAccessTokenAlreadyExists, wire.ErrMirrorExists, wire.ErrQueueExists,
 	}}
 	// ErrUnauthorized means that the credentials are invalid, or that the user lacks the permission.
 	ErrUnauthorized error = &codeGroup{"unauthorized", []wire.ErrorCode{

@@ -20,8 +20,11 @@ func (c *Client) awaitWait() time.Duration { return min(c.o.AttemptTimeout, c.o.
 
 // awaiting is the command that does as a poll does, and waits.
 func awaiting(code wire.Code) wire.Code {
-	if code == wire.CodePollMessages {
+	switch code {
+	case wire.CodePollMessages:
 		return wire.CodeAwaitMessages
+	case wire.CodeReceiveMessages:
+		return code
 	}
 	return wire.CodeAwaitMessagesOnPrimary
 }

@@ -697,6 +697,124 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/UpdatedQuotas"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /tier:
+    get:
+      summary: Get the status of the object store of tiered topics. Requires `read_servers`.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ObjectStore"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /tier/claim:
+    post:
+      summary: Remove the claims of other clusters from the object store, and replace a lost marker. Requires `manage_servers`.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/StoreClaim"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /tier/topics:
+    get:
+      summary: List the tiered topics that the caller may read, without their partitions.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/TieredTopic"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/tier:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+    get:
+      summary: Get the local and remote offsets and sizes of a topic's partitions.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TieredTopic"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/tier/verify:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Verify a partition's objects for a few seconds. Requires `read_servers` and permission to poll the topic.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/TierRange"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TierVerification"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors:
+    get:
+      summary: List the mirrors, without partitions. Requires `read_servers` or the cluster's Describe.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Mirror"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: |
+        Create a mirror. 424 means that a node cannot read the profile or reach the source. Every change of a mirror requires `manage_servers`
+        and `manage_streams`, or the cluster's Alter and Create; with `acls`, also `manage_users`.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorSettings"}}}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    get:
+      summary: Get the status of a mirror.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Mirror"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      summary: Replace all settings of a mirror.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorSettings"}}}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete a mirror and keep its topics. Fails with 409 while one of them is not promoted.
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{name}/pause:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Suspend copying.
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{name}/resume:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    post:
+      summary: End a pause, and restart stopped topics.
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorControl"}}}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{name}/promote:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Make topics writable once they have all of the source's records. Takes up to 25 s, and may be repeated. A 409 names what blocks it.
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorControl"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Mirror"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{name}/failover:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Make topics writable without the source. Records that have not been copied are lost.
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorControl"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Mirror"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /mirrors/{name}/verify:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Compare a bounded range of a partition with the source. Requires `read_servers` and permission to poll the topic.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorRange"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/MirrorVerification"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /transactions:
     get:
       summary: List the open transactions that the caller may use, oldest first, or all transactional ids, by id.
@@ -820,6 +938,83 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/NewRecord"}}}}
       responses:
         "201": {description: Committed, content: {application/json: {schema: {$ref: "#/components/schemas/ProducedRecord"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues:
+    get:
+      summary: List the queues on all topics that the user may see.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Queue"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+    get:
+      summary: List the queues on a topic.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Queue"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Create a queue, or fail with 409 if it exists. `name` is required.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/QueueSettings"}}}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues/{queue}:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: queue, in: path, required: true, schema: {type: string}}
+    get:
+      summary: Get the settings and the progress of a queue.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Queue"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      summary: Create a queue, or change the given configs if it exists.
+      parameters:
+        - {name: create, in: query, description: Set to false to get 404 for a missing queue, schema: {type: boolean, default: true}}
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/QueueSettings"}}}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete a queue. The topic keeps its messages.
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues/{queue}/reset:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: queue, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Restart a queue at a position, and drop its locks, delays and delivery counts.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/QueueReset"}}}}
+      responses:
+        "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues/{queue}/receive:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: queue, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Apply acknowledgements, and then lock and return messages.
+      requestBody: {required: false, content: {application/json: {schema: {$ref: "#/components/schemas/Receive"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Deliveries"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues/{queue}/acknowledge:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: queue, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Acknowledge messages. The status is 200 even if some acknowledgements fail, so check `failed`.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Acknowledge"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Deliveries"}}}}
         default: {$ref: "#/components/responses/Error"}
   /streams/{stream_id}/topics/{topic_id}/consumers:
     parameters:
@@ -1105,6 +1300,114 @@ components:
         topic_id: {type: integer, minimum: 0, maximum: 4294967295}
         partition_id: {type: integer, minimum: 0, maximum: 4294967295}
         base_offset: {type: integer, minimum: 0}
+    QueueSettings:
+      type: object
+      example: {name: billing, configs: {share.delivery.count.limit: 3, whippet.backoff.ms: 5s}}
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        configs: {type: object, description: "Strings, numbers or booleans; null restores the default", additionalProperties: {nullable: true}}
+    QueueReset:
+      type: object
+      example: {to: earliest}
+      additionalProperties: false
+      required: [to]
+      properties:
+        to: {type: string, enum: [earliest, latest, offset, time]}
+        value: {type: integer, minimum: 0, description: "The offset, or the time in microseconds since 1970"}
+        partition_id: {type: integer, minimum: 0, description: All partitions if absent}
+    Queue:
+      type: object
+      additionalProperties: false
+      required: [name, stream_id, topic_id, stream, topic, owner, configs, counts, partitions]
+      properties:
+        name: {type: string}
+        stream_id: {type: integer, minimum: 0}
+        topic_id: {type: integer, minimum: 0}
+        stream: {type: string}
+        topic: {type: string}
+        owner: {type: string, nullable: true}
+        configs: {type: object, additionalProperties: {type: string}}
+        counts: {$ref: "#/components/schemas/QueueCounts"}
+        partitions: {type: array, items: {$ref: "#/components/schemas/QueuePartition"}}
+    QueuePartition:
+      type: object
+      additionalProperties: false
+      required: [id, start_offset, end_offset, counts, problem]
+      properties:
+        id: {type: integer, minimum: 0}
+        start_offset: {type: integer, minimum: 0, nullable: true, description: The lowest unfinished offset}
+        end_offset: {type: integer, minimum: 0, nullable: true}
+        counts: {$ref: "#/components/schemas/QueueCounts"}
+        problem: {type: string, nullable: true, description: Why messages are held up}
+    QueueCounts:
+      type: object
+      nullable: true
+      description: Null if a partition is unavailable
+      additionalProperties: false
+      required: [backlog, locked, delayed, dead, oldest_age_ms, redelivered, dead_lettered]
+      properties:
+        backlog: {type: integer, minimum: 0, description: All unfinished offsets}
+        locked: {type: integer, minimum: 0}
+        delayed: {type: integer, minimum: 0}
+        dead: {type: integer, minimum: 0, description: Waiting to be sent to the dead-letter topic}
+        oldest_age_ms: {type: integer, minimum: 0}
+        redelivered: {type: integer, minimum: 0, description: Since the election of the primary}
+        dead_lettered: {type: integer, minimum: 0, description: Since the election of the primary}
+    Receive:
+      type: object
+      example: {count: 10, wait_ms: 5000}
+      additionalProperties: false
+      properties:
+        count: {type: integer, minimum: 1, default: 1}
+        wait_ms: {type: integer, minimum: 0, maximum: 30000, default: 0}
+        acknowledgements: {type: array, maxItems: 8192, items: {$ref: "#/components/schemas/Acknowledgement"}}
+    Acknowledge:
+      type: object
+      example: {acknowledgements: [{receipt: 0-17-2a-9f3c, action: accept}]}
+      additionalProperties: false
+      required: [acknowledgements]
+      properties:
+        acknowledgements: {type: array, maxItems: 8192, items: {$ref: "#/components/schemas/Acknowledgement"}}
+    Acknowledgement:
+      type: object
+      additionalProperties: false
+      required: [receipt, action]
+      properties:
+        receipt: {type: string}
+        action: {type: string, enum: [accept, release, reject, renew, return]}
+        count: {type: integer, minimum: 1, default: 1, description: Consecutive offsets of the same partition and response}
+        delay_ms: {type: integer, minimum: 0, maximum: 86400000, description: For release; 0 selects the queue's backoff}
+        reason: {type: string, description: For release and reject; at most 255 bytes}
+    Deliveries:
+      type: object
+      additionalProperties: false
+      required: [lock_duration_ms, failed, messages]
+      properties:
+        lock_duration_ms: {type: integer, minimum: 0}
+        failed: {type: array, items: {$ref: "#/components/schemas/FailedAcknowledgement"}}
+        messages: {type: array, items: {$ref: "#/components/schemas/Delivery"}}
+    FailedAcknowledgement:
+      type: object
+      additionalProperties: false
+      required: [index, id, code, reason]
+      properties:
+        index: {type: integer, minimum: 0, description: Position in the request}
+        id: {type: integer, minimum: 0, description: Error code; retry after 57 or 58}
+        code: {type: string, example: lock_lost}
+        reason: {type: string}
+    Delivery:
+      type: object
+      additionalProperties: false
+      required: [receipt, partition_id, deliveries, header, payload, user_headers]
+      properties:
+        receipt: {type: string}
+        partition_id: {type: integer, minimum: 0}
+        deliveries: {type: integer, minimum: 1}
+        key: {type: string, format: byte}
+        header: {$ref: "#/components/schemas/MessageHeader"}
+        payload: {type: string, format: byte}
+        user_headers: {$ref: "#/components/schemas/Headers"}
     PolledMessages:
       type: object
       additionalProperties: false
@@ -1670,6 +1973,7 @@ components:
         id: {type: integer, minimum: 0}
         name: {type: string}
         kafka_name: {type: string}
+        mirror: {$ref: "#/components/schemas/TopicMirror"}
         primaries: {type: array, items: {type: integer, minimum: -1}, description: "For each partition, the index of its primary in the node list, or -1 if it has none"}
         figures: {nullable: true, description: Null if the caller cannot read the topic, allOf: [{$ref: "#/components/schemas/TopicFigures"}]}
     TopicFigures:
@@ -1734,6 +2038,184 @@ components:
         members_count: {type: integer, minimum: 0}
         partitions_count: {type: integer, minimum: 0}
         lag: {type: integer, nullable: true, minimum: 0, description: Lag in messages; null while a partition of the topic has no primary}
+    ObjectStore:
+      type: object
+      additionalProperties: false
+      required: [location, foreign_claims, missing_objects]
+      properties:
+        location: {type: string, description: "Empty if none is configured"}
+        error: {type: string, description: "Why tiering was last refused, or why garbage collection fails"}
+        foreign_claims: {type: integer, minimum: 0, description: "No object is deleted while there is one"}
+        missing_objects: {type: integer, minimum: 0, description: "As of the last garbage collection"}
+        last_collection: {type: integer, minimum: 0, description: "Microseconds since 1970; absent until the metadata leader's first"}
+    StoreClaim:
+      type: object
+      additionalProperties: false
+      required: [removed_claims]
+      properties:
+        removed_claims: {type: integer, minimum: 0}
+    TieredTopic:
+      type: object
+      additionalProperties: false
+      required: [stream_id, topic_id, stream, topic, kafka_name, enabled, partitions_count, unavailable_partitions, local_bytes, remote_bytes, objects, pending_bytes, pending_age]
+      properties:
+        stream_id: {type: integer, minimum: 0}
+        topic_id: {type: integer, minimum: 0}
+        stream: {type: string}
+        topic: {type: string}
+        kafka_name: {type: string}
+        enabled: {type: boolean}
+        paused: {type: boolean, description: "Present while `remote.log.copy.disable` stops uploads"}
+        partitions_count: {type: integer, minimum: 0}
+        unavailable_partitions: {type: integer, minimum: 0, description: "The sums omit these"}
+        local_bytes: {type: integer, minimum: 0, description: "Of one replica"}
+        remote_bytes: {type: integer, minimum: 0}
+        objects: {type: integer, minimum: 0}
+        pending_bytes: {type: integer, minimum: 0, description: "Sealed segments that await upload"}
+        pending_age: {type: integer, minimum: 0, description: "Microseconds without upload progress"}
+        error: {type: string, description: "Why uploads fail; the cause requires `read_servers`"}
+        partitions: {type: array, items: {$ref: "#/components/schemas/TieredPartition"}}
+    TieredPartition:
+      type: object
+      description: It has only the id while no primary is reachable.
+      additionalProperties: false
+      required: [id]
+      properties:
+        id: {type: integer, minimum: 0}
+        start_offset: {type: integer, minimum: 0}
+        local_start_offset: {type: integer, minimum: 0, description: "Earlier offsets are only in the object store"}
+        uploaded_end_offset: {type: integer, minimum: 0, description: "The first offset that is not in the object store"}
+        end_offset: {type: integer, minimum: 0}
+        local_bytes: {type: integer, minimum: 0, description: "Of one replica"}
+        remote_bytes: {type: integer, minimum: 0}
+        objects: {type: integer, minimum: 0}
+        pending_bytes: {type: integer, minimum: 0, description: "Sealed segments that await upload"}
+        pending_age: {type: integer, minimum: 0, description: "Microseconds without upload progress"}
+        error: {type: string, description: "Why uploads fail; the cause requires `read_servers`"}
+    TierRange:
+      type: object
+      example: {partition_id: 0}
+      additionalProperties: false
+      required: [partition_id]
+      properties:
+        partition_id: {type: integer, minimum: 0}
+        from: {type: integer, minimum: 0, description: "An offset"}
+        deep: {type: boolean, description: "Download whole objects instead of their footers"}
+    TierVerification:
+      type: object
+      additionalProperties: false
+      required: [objects, bytes, problems]
+      properties:
+        objects: {type: integer, minimum: 0}
+        bytes: {type: integer, minimum: 0}
+        problems: {type: array, items: {$ref: "#/components/schemas/ObjectProblem"}}
+        next: {type: integer, minimum: 0, description: "The offset to continue from; absent after the last object"}
+    ObjectProblem:
+      type: object
+      additionalProperties: false
+      required: [object, start_offset, end_offset, cause]
+      properties:
+        object: {type: string}
+        start_offset: {type: integer, minimum: 0}
+        end_offset: {type: integer, minimum: 0, description: "Exclusive"}
+        cause: {type: string}
+    MirrorSettings:
+      type: object
+      example: {name: legacy, profile: legacy, bootstrap: ["kafka-1:9092"], topics: "orders|payments", forward: true}
+      additionalProperties: false
+      required: [profile, bootstrap, topics]
+      properties:
+        name: {type: string, description: "Required at creation"}
+        profile: {type: string, description: "The file PROFILE.toml in mirror.profiles_dir"}
+        bootstrap: {type: array, items: {type: string}, description: "The source's Kafka listeners, as host:port"}
+        topics: {type: string, description: "An RE2 pattern for whole names, like the next three. An empty one matches nothing"}
+        exclude_topics: {type: string}
+        groups: {type: string, default: ".*"}
+        exclude_groups: {type: string}
+        configs: {type: object, additionalProperties: {type: string}, description: "Overrides of topic configs"}
+        rate: {type: integer, minimum: 0, description: "Bytes per second and node; 0 is unlimited"}
+        forward: {type: boolean}
+        acls: {type: boolean}
+    MirrorControl:
+      type: object
+      example: {topics: [orders]}
+      additionalProperties: false
+      properties:
+        topics: {type: array, items: {type: string}, description: "Kafka names. Omit it to select all topics"}
+        accept_gaps: {type: boolean, description: "Only for resume"}
+        deny_writes: {type: boolean, description: "Only for promote"}
+    Mirror:
+      type: object
+      additionalProperties: false
+      required: [settings, source_cluster, paused, problems, offset_sync_age_ms, topics, groups]
+      properties:
+        settings: {$ref: "#/components/schemas/MirrorSettings"}
+        source_cluster: {type: string}
+        paused: {type: boolean}
+        problems: {type: array, items: {type: string}}
+        offset_sync_age_ms: {type: integer, minimum: 0, nullable: true, description: "Null is unknown, also for lags and end offsets"}
+        topics: {type: array, items: {$ref: "#/components/schemas/MirrorTopic"}}
+        groups: {type: array, items: {$ref: "#/components/schemas/MirrorGroup"}}
+    MirrorTopic:
+      type: object
+      additionalProperties: false
+      required: [name, state, synced, lag_offsets, lag_ms, skipped_offsets, stranded_offsets, blockers]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [mirroring, stopped, promoting, promoted]}
+        reason: {type: string, description: "Why it is stopped"}
+        synced: {type: integer, minimum: 0, nullable: true, description: "When it last had all records of the source, in microseconds since 1970; null is never"}
+        lag_offsets: {type: integer, minimum: 0, nullable: true}
+        lag_ms: {type: integer, minimum: 0, nullable: true}
+        skipped_offsets: {type: integer, minimum: 0}
+        stranded_offsets: {type: integer, minimum: 0}
+        blockers: {type: array, items: {type: string}, description: "What prevents its promotion"}
+        partitions: {type: array, items: {$ref: "#/components/schemas/MirrorPartition"}}
+    MirrorPartition:
+      type: object
+      additionalProperties: false
+      required: [id, end_offset, source_end_offset]
+      properties:
+        id: {type: integer, minimum: 0}
+        end_offset: {type: integer, minimum: 0, nullable: true}
+        source_end_offset: {type: integer, minimum: 0, nullable: true}
+        problem: {type: string}
+    MirrorGroup:
+      type: object
+      additionalProperties: false
+      required: [name, topics, source_members, local]
+      properties:
+        name: {type: string}
+        topics: {type: array, items: {type: string}}
+        source_members: {type: integer, minimum: 0}
+        local: {type: boolean, description: "It has been used in this cluster, so its offsets are no longer copied"}
+    MirrorRange:
+      type: object
+      example: {topic: orders, partition_id: 0, from: 0}
+      additionalProperties: false
+      required: [topic, partition_id]
+      properties:
+        topic: {type: string}
+        partition_id: {type: integer, minimum: 0}
+        from: {type: integer, minimum: 0}
+    MirrorVerification:
+      type: object
+      additionalProperties: false
+      required: [from, next, end, records, compacted]
+      properties:
+        from: {type: integer, minimum: 0}
+        next: {type: integer, minimum: 0, description: "Continue here until it reaches end"}
+        end: {type: integer, minimum: 0}
+        records: {type: integer, minimum: 0, description: "Equal records"}
+        compacted: {type: integer, minimum: 0, description: "Records that only one side of a compacted topic still has"}
+        difference: {type: string, description: "The difference at offset next"}
+    TopicMirror:
+      type: object
+      additionalProperties: false
+      required: [name, state]
+      properties:
+        name: {type: string}
+        state: {type: string, enum: [mirroring, stopped, promoting, promoted]}
     KafkaTopic:
       type: object
       additionalProperties: false
@@ -1746,6 +2228,7 @@ components:
         topic: {type: string, description: "The name in the stream"}
         partitions_count: {type: integer, minimum: 0}
         replication_factor: {type: integer, minimum: 0}
+        mirror: {$ref: "#/components/schemas/TopicMirror"}
     KafkaTopicDetails:
       type: object
       additionalProperties: false
@@ -1761,6 +2244,7 @@ components:
         id: {type: string, description: "Kafka's topic ID"}
         configs: {type: array, items: {$ref: "#/components/schemas/KafkaConfig"}}
         partitions: {type: array, items: {$ref: "#/components/schemas/KafkaPartition"}}
+        mirror: {$ref: "#/components/schemas/TopicMirror"}
     KafkaConfig:
       type: object
       additionalProperties: false

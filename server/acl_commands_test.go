@@ -95,15 +95,20 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 	poll, member := browse, browse
 	poll.AutoCommit, member.Consumer = true, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(0)}
 	kafkaGroup := wire.KafkaGroupRef{Stream: s, Topic: topic, Name: "g"}
+	queue := wire.QueueRef{Stream: s, Topic: topic, Name: "g"}
 	return map[string][]wire.Request{
 		"cluster describe": {
 			&wire.GetStats{}, &wire.GetClient{ClientID: 1}, &wire.GetClients{}, &wire.GetConnections{}, &wire.ClusterStatus{},
 			&wire.GetNodeActivity{}, &wire.GetPlacement{}, &wire.GetClusterInfo{Health: true}, &wire.GetUsers{}, &wire.GetUser{User: victim},
-			&wire.ListACLs{}, &wire.CheckAccess{User: "victim", Operation: "read", ResourceType: "topic", Name: "t"},
+			&wire.ListACLs{}, &wire.CheckAccess{User: "victim", Operation: "read", ResourceType: "topic", Name: "t"}, &wire.GetMirrors{},
+			&wire.GetObjectStore{},
 		},
 		"cluster describe_configs":                   {&wire.GetSnapshot{Compression: wire.SnapshotStored}, &wire.ListQuotas{}},
 		"cluster describe, cluster describe_configs": {&wire.GetClusterInfo{Node: "none"}},
+		"cluster describe, topic read":               {&wire.VerifyMirror{Name: "m", Topic: "s.t"}, &wire.VerifyTier{Stream: s, Topic: topic}},
+		"cluster alter, cluster create":              {&wire.PutMirror{}, &wire.ControlMirror{Name: "m", Action: wire.MirrorPromote}},
 		"cluster alter": {
+			&wire.ClaimObjectStore{},
 			&wire.TransferLeader{Target: "none"}, &wire.MoveReplica{Stream: s, Topic: topic}, &wire.RemoveNode{},
 			&wire.CreateUser{Username: "new", Password: "password"}, &wire.UpdateUser{User: victim}, &wire.UpdatePermissions{User: victim},
 			&wire.ChangePassword{User: victim, CurrentPassword: "password", NewPassword: "password"}, &wire.DeleteUser{User: victim},
@@ -114,6 +119,7 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 		"topic describe": {
 			&wire.GetStreams{}, &wire.GetStream{Stream: s}, &wire.GetTopics{Stream: s}, &wire.GetTopic{Stream: s, Topic: topic},
 			&wire.IdentifyTopic{Stream: s, Topic: topic}, &wire.GetHolders{Stream: s, Topic: topic}, &wire.GetLags{Stream: s, Topic: topic},
+			&wire.GetTieredTopic{Stream: s, Topic: topic},
 			&wire.GetTopicPlacement{Stream: s, Topic: topic}, &wire.GetConsumerGroups{Stream: s, Topic: topic},
 			&wire.GetPollRouting{PollMessages: poll}, &wire.GetBlockedPartitions{Stream: &s, Topic: &topic},
 			&wire.GetKafkaTopics{Select: wire.SelectByStream, Stream: s, Topic: topic},
@@ -137,13 +143,16 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 			&wire.DeleteConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum, Rewind: true},
 			&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "g"}, &wire.JoinConsumerGroup{Stream: s, Topic: topic, Group: g},
 			&wire.LeaveConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.SetKafkaOffsets{Group: kafkaGroup},
+			&wire.ReceiveMessages{QueueRef: queue, Count: 1}, &wire.AcknowledgeMessages{QueueRef: queue},
+			&wire.PutQueue{QueueRef: queue, Create: true}, &wire.ResetQueue{QueueRef: queue},
 		},
 		"topic read, group delete": {
 			&wire.DeleteConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
-			&wire.DeleteKafkaGroup{Group: kafkaGroup},
+			&wire.DeleteKafkaGroup{Group: kafkaGroup}, &wire.DeleteQueue{QueueRef: queue},
 		},
 		"topic describe, group describe": {
 			&offset, &wire.GetConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.GetKafkaGroup{Group: kafkaGroup},
+			&wire.GetQueues{QueueRef: queue},
 		},
 		"topic describe, group delete": {&wire.DeleteConsumerGroup{Stream: s, Topic: topic, Group: g}},
 		"transactional_id describe":    {&wire.DescribeTransaction{ID: "x"}},
@@ -152,7 +161,7 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 
 		"permission":                             {&wire.CreateStream{Name: "s"}, &wire.UpdateStream{Stream: s, Name: "s"}},
 		"permission, topic delete":               {&wire.PurgeStream{Stream: s}, &wire.DeleteStream{Stream: s}},
-		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreTopic{}},
+		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreQueue{}, &wire.RestoreTopic{}},
 		"permission, cluster alter, topic read":  {&wire.ExportCatalog{}, &wire.ExportMessages{MaxBytes: 1024}},
 		"permission, cluster alter, topic write": {&wire.RestoreMessages{}},
 	}

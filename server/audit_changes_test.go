@@ -54,6 +54,17 @@ func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 	file.want(t, nil, `operation=CreateACLs details=payroll`, `operation=DeleteACLs details=doomed`, `operation=AlterQuotas details=rate=77`)
 }
 
+func TestAuditHasADeletionThatFindsNoACL(t *testing.T) {
+	t.Parallel()
+	file := newAuditFile(t)
+	s := start(t, file.configure)
+	if _, err := rootAccess(t, s).DeleteACLs(t.Context(), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
+		t.Fatal(err)
+	}
+	stop(t, s)
+	file.want(t, nil, `operation=DeleteACLs result=success details=gone`)
+}
+
 func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 	t.Parallel()
 	file := newAuditFile(t)

@@ -25,7 +25,7 @@ func TestBackupCommandPermissions(t *testing.T) {
 		"topic":   {Streams: []wire.StreamPermissions{{Topics: []wire.TopicPermissions{{ManageTopic: true}}}}},
 	} {
 		r := as(name, p)
-		for _, req := range append(allowed, &wire.RestoreUser{}, &wire.RestoreTopic{}) {
+		for _, req := range append(allowed, &wire.RestoreUser{}, &wire.RestoreQueue{}, &wire.RestoreTopic{}) {
 			if code := r.do(req).code(); code != wire.ErrUnauthorized {
 				t.Errorf("%v by a user who manages only %s: status %d", req.Code(), name, code)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -59,6 +60,12 @@ func (s *Server) checkKeys() error {
 			return fmt.Errorf("encryption.key: key %s is missing: messages from offset %d in %s are encrypted with it; configured keys: %s "+
 				"(keep the key until retention has deleted these messages, or a compaction pass has rewritten them)",
 				id, offset, file, cmp.Or(strings.Join(strings.Fields(given.String()), ", "), "none"))
+		}
+		if dir, err := store.FindObjectKey(s.fs, s.cfg.Path, id); err != nil {
+			return fmt.Errorf("scan for objects encrypted with key %s: %w", id, err)
+		} else if dir != "" {
+			return fmt.Errorf("encryption.key: key %s is missing: the partition in %s has messages in the object store that are encrypted with it "+
+				"(keep the key until retention has deleted them)", id, dir)
 		}
 	}
 	if given.String() == string(noted) {

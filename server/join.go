@@ -34,14 +34,18 @@ func (s *Server) removedError() error {
 func (s *Server) watchMembership(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-		return
 	case err := <-s.membership.Failed():
 		s.log.Error("this node stops", "error", err)
-		s.failed <- err
+		s.stopItself(ctx, err)
 	case <-s.membership.Removed():
 		s.log.Warn("this node was removed from the cluster and stops; its data directory can be deleted", "path", s.cfg.Path)
-		s.failed <- s.removedError()
+		s.stopItself(ctx, s.removedError())
 	}
+}
+
+// stopItself is called by a duty to close the node, and reports the cause through [Server.Failed].
+func (s *Server) stopItself(ctx context.Context, cause error) {
+	s.failed <- cause
 	go func() { _ = s.Close(context.WithoutCancel(ctx)) }() // Close waits for this duty; the owner's Close waits for this one
 }
 
@@ -159,7 +163,7 @@ func (s *Server) establish(ctx context.Context, local cluster.Local, tc transpor
 // discover returns nil if the node is to start as a founder.
 func (s *Server) discover(ctx context.Context, local cluster.Local, tc transport.Config) (*nodedir.Membership, error) {
 	c := s.cfg
-	d := &cluster.Discovery{Local: local, ClusterName: s.requiredClusterName(), Transport: tc}
+	d := &cluster.Discovery{Local: local, ClusterName: s.requiredClusterName(), Transport: tc, CheckStore: s.checkStore}
 	d.MayFound = config.Listed(c) || len(local.Seeds) == 0
 	var loans []net.Listener
 	for _, l := range []*net.Listener{&s.ports.peers, &s.ports.tcp} { // other nodes may have either address as a seed

@@ -58,6 +58,7 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		{&wire.Ticket{}, 0},
 		{&wire.GetTopicActivity{}, 0},
 		{&wire.GetKafkaTopics{}, 0},
+		{&wire.GetTieredTopics{}, 0},
 		{&wire.GetClusterInfo{}, 0},
 		// The permissions on a Kafka group follow from its topics.
 		{&wire.ListTransactions{}, 0},
@@ -74,6 +75,7 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		// Polls on the primary check permissions only after an attachment.
 		{&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: alice.client, Session: alice.session}}, 0},
 	}
+	queue := wire.QueueRef{Stream: stream, Topic: topic, Name: "q"}
 	denied := []wire.Request{
 		&wire.GetStats{},
 		&wire.GetSnapshot{Compression: 1},
@@ -101,6 +103,14 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.CheckAccess{},
 		&wire.ListQuotas{},
 		&wire.AlterQuotas{},
+		&wire.GetObjectStore{},
+		&wire.GetTieredTopic{Stream: stream, Topic: topic},
+		&wire.VerifyTier{Stream: stream, Topic: topic},
+		&wire.ClaimObjectStore{},
+		&wire.GetMirrors{},
+		&wire.PutMirror{},
+		&wire.ControlMirror{},
+		&wire.VerifyMirror{},
 		&wire.CreateUser{Username: "new", Password: "password"},
 		&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: wire.RootPermissions()},
 		&wire.GetStreams{},
@@ -141,6 +151,13 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.GetConsumerOffsetRouting{GetConsumerOffset: offset},
 		&wire.StoreConsumerOffset{Consumer: consumer, Stream: stream, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
 		&wire.DeleteConsumerOffset{Consumer: consumer, Stream: stream, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
+		&wire.ReceiveMessages{QueueRef: queue, Count: 1},
+		&wire.AcknowledgeMessages{QueueRef: queue},
+		&wire.GetQueues{QueueRef: queue},
+		&wire.PutQueue{QueueRef: queue},
+		&wire.ResetQueue{QueueRef: queue},
+		&wire.DeleteQueue{QueueRef: queue},
+		&wire.RestoreQueue{},
 		&wire.ExportCatalog{},
 		&wire.ExportMessages{MaxBytes: 1024},
 		&wire.RestoreUser{},

@@ -29,9 +29,10 @@ const (
 // The methods of Cluster and [Node] are safe for concurrent use. They fail the test with t.Fatalf if they are misused, or if the cluster
 // does not reach the state that they wait for within a minute.
 type Cluster struct {
-	t     testing.TB
-	opts  options
-	nodes []*Node
+	t         testing.TB
+	opts      options
+	nodes     []*Node
+	tieredDir string
 
 	// The nodes are always on a simulated network, which implements the faults. In real time the bridge connects it to loopback.
 	network *simnet.Network
@@ -52,7 +53,7 @@ type Cluster struct {
 // supported.
 func StartCluster(t testing.TB, nodes int, opts ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, network: simnet.New(1)}
+	c := &Cluster{t: t, network: simnet.New(1), tieredDir: t.TempDir()}
 	for _, o := range opts {
 		o(&c.opts)
 	}

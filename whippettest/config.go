@@ -72,6 +72,7 @@ func (n *Node) configure() error {
 	cfg.HTTP.Enabled, cfg.QUIC.Enabled, cfg.WebSocket.Enabled = false, false, false
 	cfg.Cluster.Enabled, cfg.Cluster.Nodes = true, n.c.roster()
 	cfg.Cluster.Rebalance, cfg.Cluster.AutoBalance = false, false
+	cfg.Tiered.Location = n.c.tieredDir
 	cfg.Sharding.Shards = 1 // each shard sends heartbeats
 	for _, change := range n.c.opts.change {
 		change(cfg)

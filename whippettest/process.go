@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/machine"
 	"github.com/whippetmq/whippet/internal/simprocess"
 	"github.com/whippetmq/whippet/server"
@@ -95,7 +94,7 @@ func (n *Node) run(ctx context.Context, p *process) {
 	if n.c.opts.log {
 		log = slog.New(slog.NewTextHandler(processLog{p, n.c.t.Output()}, nil)).With("self", n.id)
 	}
-	s, err := server.Start(ctx, n.config, server.WithLogger(log), server.WithHasher(credential.Config{Cheap: true}))
+	s, err := server.Start(ctx, n.config, n.c.opts.forServer(log)...)
 	if p.started <- err; err != nil {
 		return
 	}

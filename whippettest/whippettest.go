@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/server"
 )
 
@@ -19,6 +22,9 @@ const (
 	Username = "iggy"
 	Password = "iggy"
 )
+
+// tieredDir is the object store of a single node, within its data directory.
+const tieredDir = "tiered"
 
 // Server is a running node.
 type Server struct {
@@ -37,6 +43,11 @@ type options struct {
 	dir    string
 	log    bool
 	change []func(*server.Config)
+	store  objstore.Store
+}
+
+func (o *options) forServer(log *slog.Logger) []server.Option {
+	return []server.Option{server.WithLogger(log), server.WithHasher(credential.Config{Cheap: true}), server.WithObjectStore(o.store)}
 }
 
 // WithConfig modifies the configuration before the node starts.
@@ -46,6 +57,9 @@ func WithConfig(change func(*server.Config)) Option {
 
 // WithDir stores the data in the given directory, which is not deleted. Use it to start a node on the data of an earlier one.
 func WithDir(dir string) Option { return func(o *options) { o.dir = dir } }
+
+// WithObjectStore sets the store of tiered topics. By default it is a directory that lasts as long as the nodes' data.
+func WithObjectStore(store objstore.Store) Option { return func(o *options) { o.store = store } }
 
 // WithLog shows the node's log in the test's output.
 func WithLog() Option {
@@ -71,7 +85,7 @@ func Start(t testing.TB, opts ...Option) *Server {
 func (s *Server) start() {
 	s.t.Helper()
 	cfg := server.DefaultConfig()
-	cfg.Path = s.dir
+	cfg.Path, cfg.Tiered.Location = s.dir, tieredDir
 	cfg.TCP.Address = cmp.Or(s.addr, "127.0.0.1:0")
 	cfg.HTTP.Address, cfg.QUIC.Address, cfg.WebSocket.Address = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Kafka.AnonymousUser = Username
@@ -93,11 +107,14 @@ func (s *Server) start() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	srv, err := server.Start(ctx, cfg, server.WithLogger(log), server.WithHasher(credential.Config{Cheap: true}))
+	srv, err := server.Start(ctx, cfg, s.opts.forServer(log)...)
 	if err != nil {
 		s.t.Fatalf("whippettest: %v", err)
 	}
 	s.server, s.addr, s.kafka = srv, srv.Addr().String(), srv.Bound().Kafka
+	if err := os.MkdirAll(filepath.Join(cfg.Path, tieredDir), 0o750); err != nil { // only now: Fresh empties the data directory
+		s.t.Errorf("whippettest: %v", err)
+	}
 }
 
 // Stop shuts the node down gracefully before the test ends. It has no effect on a stopped node.

@@ -18,10 +18,7 @@ func TestACLAndQuotaLayouts(t *testing.T) {
 	)
 	a, p, r := ACL{"a", "b", "c", "d", "e", "f", "g"}, AccessPage{5, "s", "n"}, Refusal{4, "r"}
 	e, v := QuotaEntity{{"u", false, "x"}, {"c", true, ""}}, QuotaValue{"k", 1.5}
-	for _, c := range []struct {
-		text string
-		want Reply
-	}{
+	checkReplyLayouts(t, []replyLayout{
 		{binding + page, &ListACLs{a, p}},
 		{refusal + "09000000 01000000 6e 01000000" + binding, &ACLs{r, 9, "n", []ACL{a}}},
 		{"00 01 01000000" + binding, &CreateACLs{false, true, []ACL{a}}},
@@ -33,7 +30,18 @@ func TestACLAndQuotaLayouts(t *testing.T) {
 		{entity + page, &ListQuotas{e, p}},
 		{refusal + "09000000 00000000 01000000" + entity + "01000000" + value, &Quotas{r, 9, "", []Quota{{e, []QuotaValue{v}}}}},
 		{"00 01000000" + entity + value + "01", &AlterQuotas{false, []QuotaChange{{e, v, true}}}},
-	} {
+	})
+}
+
+// replyLayout is a value and its encoding in hex.
+type replyLayout struct {
+	text string
+	want Reply
+}
+
+func checkReplyLayouts(t *testing.T, layouts []replyLayout) {
+	t.Helper()
+	for _, c := range layouts {
 		data, _ := hex.DecodeString(strings.ReplaceAll(c.text, " ", ""))
 		got := reflect.New(reflect.TypeOf(c.want).Elem()).Interface().(Reply)
 		if err := got.Decode(data); err != nil || !reflect.DeepEqual(got, c.want) || !bytes.Equal(c.want.Append(nil), data) {

@@ -145,6 +145,24 @@ func (t *RestoreTopic) Decode(src []byte) error {
 	return nil
 }
 
+// RestoreQueue restores a queue and its subscriptions from a backup (9056). Entry is the encoded metadata entry. Reply: Queues, with an
+// empty list.
+type RestoreQueue struct {
+	Entry []byte
+}
+
+// Code is CodeRestoreQueue.
+func (*RestoreQueue) Code() Code { return CodeRestoreQueue }
+
+// Append encodes the body.
+func (q *RestoreQueue) Append(dst []byte) []byte { return append(dst, q.Entry...) }
+
+// Decode reads the body.
+func (q *RestoreQueue) Decode(src []byte) error {
+	q.Entry = append([]byte(nil), src...)
+	return nil
+}
+
 // RestoredOffset is a consumer's committed offset in a partition, as stored in a backup.
 //
 //	kind u8, id u32, offset u64, name str32, and for a Kafka group metadata str32

@@ -75,7 +75,7 @@ func (k *KafkaTopics) Decode(src []byte) error {
 // KafkaTopic is a topic as Kafka's clients see it.
 //
 //	name str32, stream id u32, stream str32, topic id u32, topic str32, partition count u32, replication factor u32, Kafka's id str32,
-//	configs: records, partitions: records
+//	configs: records, partitions: records, mirror str32, mirror state str32
 type KafkaTopic struct {
 	Name string
 	// Stream and Topic are the names by which Iggy's clients know it.
@@ -87,6 +87,9 @@ type KafkaTopic struct {
 	ID         string
 	Configs    []KafkaConfig
 	Partitions []KafkaPartition
+	// Mirror names the mirror that created the topic, until that is deleted. Both fields are empty for other topics.
+	Mirror      string
+	MirrorState MirrorState
 }
 
 // KafkaConfig is a topic config by Kafka's name.
@@ -122,11 +125,12 @@ func appendKafkaTopic(dst []byte, t *KafkaTopic) []byte {
 		dst = appendBools(appendStr32(appendStr32(appendStr32(dst, c.Name), c.Value), c.Default), c.Explicit, c.Effective)
 		return appendStr32(appendStr32(dst, c.Type), c.Description)
 	})
-	return appendRecords(dst, t.Partitions, func(dst []byte, p *KafkaPartition) []byte {
+	dst = appendRecords(dst, t.Partitions, func(dst []byte, p *KafkaPartition) []byte {
 		dst = le.AppendUint32(le.AppendUint32(dst, p.ID), p.Leader)
 		dst = appendBool(appendU32s(appendU32s(appendU32s(dst, p.Replicas), p.InSync), p.Offline), p.Known)
 		return le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, p.Start), p.End), p.Bytes)
 	})
+	return appendTexts(dst, t.Mirror, string(t.MirrorState))
 }
 
 func readKafkaTopic(r *reader) KafkaTopic {
@@ -145,6 +149,7 @@ func readKafkaTopic(r *reader) KafkaTopic {
 				Known: r.bool(), Start: r.u64(), End: r.u64(), Bytes: r.u64(),
 			}
 		}),
+		Mirror: r.str32("mirror name"), MirrorState: MirrorState(r.str32("mirror state")),
 	}
 }
 

@@ -101,12 +101,28 @@ const (
 	CodeDescribeTransaction    Code = 9045
 	CodeAbortTransaction       Code = 9046
 	CodeGetBlockedPartitions   Code = 9047
+	CodeReceiveMessages        Code = 9050
+	CodeAcknowledgeMessages    Code = 9051
+	CodeGetQueues              Code = 9052
+	CodePutQueue               Code = 9053
+	CodeResetQueue             Code = 9054
+	CodeDeleteQueue            Code = 9055
+	CodeRestoreQueue           Code = 9056
 	CodeListACLs               Code = 9060
 	CodeCreateACLs             Code = 9061
 	CodeDeleteACLs             Code = 9062
 	CodeCheckAccess            Code = 9063
 	CodeListQuotas             Code = 9064
 	CodeAlterQuotas            Code = 9065
+	CodeGetMirrors             Code = 9070
+	CodePutMirror              Code = 9071
+	CodeControlMirror          Code = 9072
+	CodeVerifyMirror           Code = 9073
+	CodeGetObjectStore         Code = 9080
+	CodeGetTieredTopics        Code = 9081
+	CodeGetTieredTopic         Code = 9082
+	CodeVerifyTier             Code = 9083
+	CodeClaimObjectStore       Code = 9084
 )
 
 // String returns the command's name in the protocol's table.

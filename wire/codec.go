@@ -2,7 +2,9 @@ package wire
 
 import (
 	"encoding/binary"
+	"maps"
 	"math"
+	"slices"
 	"unicode/utf8"
 	"unsafe"
 )
@@ -201,6 +203,24 @@ func appendSized(dst []byte, enc func([]byte) []byte) []byte {
 	dst = enc(dst)
 	le.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	return dst
+}
+
+// appendConfigMap encodes a list of (name str32, value str32), sorted by name.
+func appendConfigMap(dst []byte, configs map[string]string) []byte {
+	return appendEach(dst, slices.Sorted(maps.Keys(configs)), func(dst []byte, name string) []byte {
+		return appendTexts(dst, name, configs[name])
+	})
+}
+
+func (r *reader) configMap() (configs map[string]string) {
+	for range r.count("configs", 8) {
+		if configs == nil {
+			configs = map[string]string{}
+		}
+		name := r.str32("config name")
+		configs[name] = r.str32("config value")
+	}
+	return configs
 }
 
 func allZero(b []byte) bool {

@@ -14,6 +14,9 @@ const (
 	// ConsumerKafkaGroup is a consumer group of Kafka clients. It occurs only in Lag and RestoredOffset, where it has a name and no id,
 	// and its offset is that of the next message to read.
 	ConsumerKafkaGroup ConsumerKind = 128
+	// ConsumerQueue is a queue. As a Holder it has an opaque id, and the offset before its lowest unfinished message.
+	// A RestoredOffset has its name, and the offset of that message.
+	ConsumerQueue ConsumerKind = 130 // 129 is the log start in a RestoreMessages
 )
 
 // Consumer identifies the consumer or group that polls or stores offsets.

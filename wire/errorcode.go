@@ -71,6 +71,9 @@ func (c ErrorCode) Name() string {
 	if r := c.row(); r != nil {
 		return r.name
 	}
+	if r, ok := refusalCodes[c]; ok {
+		return r.name
+	}
 	return "Unknown"
 }
 
@@ -116,6 +119,9 @@ func (c ErrorCode) Error() string {
 func (c ErrorCode) Text() string {
 	if s := errorText(c); s != "" {
 		return s
+	}
+	if r, ok := refusalCodes[c]; ok {
+		return r.text
 	}
 	r := c.row()
 	if r == nil {

@@ -95,6 +95,25 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Group {{ $labels.group }} on {{ $labels.stream }}/{{ $labels.topic }} has a lag of {{ $value | humanizeDuration }}."}
+      - alert: WhippetQueueBehind
+        expr: max by (job, stream, topic, queue) (whippet_queue_oldest_message_age_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old."}
+      - alert: WhippetQueueFull
+        expr: sum by (job, stream, topic, queue) (whippet_queue_full_partitions) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} delivers no new messages in {{ $value }} partitions."}
+      - alert: WhippetQueueDeadLettersStuck
+        expr: sum by (job, stream, topic, queue) (whippet_queue_dead_messages) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} cannot send {{ $value }} messages to its dead-letter topic."}
+      - alert: WhippetQueueMessagesTrimmed
+        expr: increase(whippet_queue_messages_total{event="trimmed"}[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} deleted messages that a queue had not finished."}
       - alert: WhippetTransactionBlocksConsumers
         expr: max by (job, stream, topic) (whippet_partition_blocked_seconds) > 300
         for: 1m
@@ -104,6 +123,40 @@ groups:
         expr: increase(whippet_transaction_lost_aborts_total[1h]) > 0 or (whippet_transaction_lost_aborts_total > 0 unless whippet_transaction_lost_aborts_total offset 1h)
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} aborted a transaction after log entries were lost: it may be committed in other partitions."}
+      - alert: WhippetTieredUploadsStalled
+        expr: max by (job, stream, topic) (whippet_tiered_pending_age_seconds) > 900
+        labels: {severity: warning}
+        annotations: {summary: "A partition of {{ $labels.stream }}/{{ $labels.topic }} has waited {{ $value | humanizeDuration }} for an upload."}
+      - alert: WhippetTieredObjectsMissing
+        expr: max by (job) (whippet_tiered_missing_objects) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The object store lacks {{ $value }} objects of tiered topics."}
+      - alert: WhippetTieredForeignClaim
+        expr: max by (job) (whippet_tiered_foreign_claims) > 0
+        labels: {severity: critical}
+        annotations: {summary: "A copy of this cluster uses its object store, so no object is deleted."}
+      - alert: WhippetTieredCollectionFailing
+        expr: max by (job) (whippet_tiered_collection_failing) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "Garbage collection of the object store is failing, so deleted messages stay in it."}
+      - alert: WhippetMirrorLag
+        expr: max by (job, mirror, topic) (whippet_mirror_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Topic {{ $labels.topic }} of mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."}
+      - alert: WhippetMirrorStopped
+        expr: max by (job, mirror, topic) (whippet_mirror_stopped) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Topic {{ $labels.topic }} of mirror {{ $labels.mirror }} has stopped following its source."}
+      - alert: WhippetMirrorSkippedOffsets
+        expr: increase(whippet_mirror_skipped_offsets_total[1h]) > 0 or (whippet_mirror_skipped_offsets_total > 0 unless whippet_mirror_skipped_offsets_total offset 1h)
+        labels: {severity: critical}
+        annotations: {summary: "The source of mirror {{ $labels.mirror }} deleted records of {{ $labels.topic }} before they were copied."}
+      - alert: WhippetMirrorStrandedRecords
+        expr: max by (job, mirror, topic) (whippet_mirror_stranded_offsets) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The source of mirror {{ $labels.mirror }} has {{ $value }} offsets that the promoted topic {{ $labels.topic }} lacks."}
       - alert: WhippetSignInsRefused
         expr: rate(whippet_refused_sign_ins_total[5m]) > 0.2
         for: 10m

@@ -43,7 +43,7 @@ type Binding struct {
 	Operation  Operation
 	Permission Permission
 	// Origin is 0, or the mirror that copied the binding. It is not part of the binding's identity.
-	Origin uint32
+	Origin uint64
 }
 
 func (b Binding) String() string {

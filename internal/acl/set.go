@@ -147,12 +147,25 @@ func (s *Set) candidates(f Filter) iter.Seq[*entry] {
 // Contains reports whether the set has a binding, whatever its origin.
 func (s *Set) Contains(b Binding) bool { return s.contains(newEntry(b)) }
 
-func (s *Set) contains(wanted *entry) bool {
+func (s *Set) contains(wanted *entry) bool { return s.find(wanted) != nil }
+
+// OriginOf returns the origin with which the set has a binding, or 0 if it lacks it.
+func (s *Set) OriginOf(b Binding) uint64 {
+	if e := s.find(newEntry(b)); e != nil {
+		return e.Origin
+	}
+	return 0
+}
+
+func (s *Set) find(wanted *entry) *entry {
 	if s == nil {
-		return false
+		return nil
 	}
 	last := s.byResource.before(s.byResource.search(func(e *entry) bool { return compareByResource(e, wanted) > 0 }))
-	return last != nil && compareByResource(last, wanted) == 0
+	if last == nil || compareByResource(last, wanted) != 0 {
+		return nil
+	}
+	return last
 }
 
 // With returns the set plus valid bindings, or s itself if it has them all. A binding that exists keeps its origin.

@@ -707,6 +707,73 @@ func TestEncrypted(t *testing.T) {
 	must(t, Restore(t.Context(), to, with(7), m))
 }
 
+func TestTopicsThatChangeInEveryPass(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*client.Client, context.Context, string, string) error{
+		"deleted": (*client.Client).DeleteTopic, "purged": (*client.Client).PurgeTopic,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, mail := connect(t, whippettest.Start(t)), wire.SingleConsumer(wire.Name("mail"))
+			shop(t, c)
+			send(t, c, "orders", 0, 3)
+			must(t, c.StoreConsumerOffset(t.Context(), mail, "shop", "orders", 0, 17))
+			refill := func(ctx context.Context) error {
+				if _, err := c.EnsureTopic(ctx, "shop", "short", client.TopicConfig{}); err != nil {
+					return err
+				}
+				_, err := c.Send(ctx, "shop", "short", wire.PartitionID(0), client.Message{Payload: []byte("x")})
+				return err
+			}
+			must(t, refill(t.Context()))
+			var warnings []string
+			o := small
+			o.Warn = func(message string) { warnings = append(warnings, message) }
+			o.export = func(ctx context.Context, q wire.ExportMessages) (*client.Polled, error) {
+				if q.TopicID == 2 && q.Offset == 0 {
+					if err := errors.Join(change(c, ctx, "shop", "short"), refill(ctx)); err != nil {
+						return nil, err
+					}
+				}
+				return c.ExportMessages(ctx, q)
+			}
+			v := inDirectory(t)
+			m, err := Create(t.Context(), c, v, o)
+			must(t, err)
+			if len(warnings) != 1 || !strings.Contains(warnings[0], "topic short of stream shop was deleted or purged") {
+				t.Errorf("warnings %q", warnings)
+			}
+			to := connect(t, whippettest.Start(t))
+			must(t, Restore(t.Context(), to, v, m))
+			if !slices.Equal(poll(t, to, "orders", 0), poll(t, c, "orders", 0)) || len(poll(t, to, "short", 0)) != 0 {
+				t.Error("the restored messages differ")
+			}
+			if got, err := to.ConsumerOffset(t.Context(), mail, "shop", "orders", 0); err != nil || got.StoredOffset != 17 {
+				t.Errorf("restored offset %+v, %v", got, err)
+			}
+		})
+	}
+}
+
+func TestPartitionThatIsNotFoundButExistsFailsTheBackup(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	shop(t, c)
+	o := small
+	o.export = func(ctx context.Context, q wire.ExportMessages) (*client.Polled, error) {
+		if q.TopicID == 0 {
+			return nil, wire.ErrPartitionNotFound
+		}
+		if err := c.PurgeTopic(ctx, "shop", "bills"); err != nil {
+			return nil, err
+		}
+		return c.ExportMessages(ctx, q)
+	}
+	if _, err := Create(t.Context(), c, inDirectory(t), o); !errors.Is(err, wire.ErrPartitionNotFound) {
+		t.Errorf("got %v", err)
+	}
+}
+
 // TestWhileWritten makes backups while messages are sent and topics are deleted and purged: each is whole, and has no gap.
 func TestWhileWritten(t *testing.T) {
 	t.Parallel()

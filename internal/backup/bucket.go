@@ -1,97 +1,72 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"crypto/md5" // Content-MD5 detects transmission errors
-	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"path"
-	"strings"
+	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go"
+	"github.com/whippetmq/whippet/objstore"
+	"github.com/whippetmq/whippet/objstore/s3"
+)
+
+const (
+	downloadAttempts = 5
+	// maxS3Backoff is long, because a backup would rather wait than start again.
+	maxS3Backoff = 20 * time.Second
 )
 
 // bucket is a store in S3 or in a compatible service.
-type bucket struct {
-	name, prefix string
-	client       *s3.Client
-}
+type bucket struct{ objects objstore.Store }
 
-// openBucket opens BUCKET/PREFIX.
-func openBucket(target string, c s3Config) (Store, error) {
-	name, prefix, _ := strings.Cut(target, "/")
-	if name == "" {
-		return nil, errors.New("s3:// requires a bucket name: s3://BUCKET/PREFIX")
+// openBucket opens s3://BUCKET/PREFIX. It loads the credentials, so that their errors come before any work.
+func openBucket(location string, o s3.Options) (Store, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	objects, err := s3.Open(ctx, location, o)
+	if err == nil {
+		err = objects.LoadCredentials(ctx)
 	}
-	client, err := c.newClient()
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{name: name, prefix: strings.Trim(prefix, "/"), client: client}, nil
+	return bucket{objects}, nil
 }
 
 // Lock does nothing: not every S3-compatible service has conditional writes.
-func (b *bucket) Lock() (io.Closer, error) { return io.NopCloser(nil), nil }
+func (b bucket) Lock() (io.Closer, error) { return io.NopCloser(nil), nil }
 
-func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) }
+func (b bucket) String() string { return b.objects.String() }
 
-func (b *bucket) key(name string) *string { return aws.String(path.Join(b.prefix, name)) }
-
-// Put sends Content-MD5, the one checksum that all S3-compatible services verify, and that Object Lock accepts.
-func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
-	sum := md5.Sum(content)
-	_, err := b.client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &b.name, Key: b.key(name), Body: bytes.NewReader(content), ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
-	})
-	if err != nil {
-		return fmt.Errorf("%s/%s: %w", b, name, err)
-	}
-	return nil
+func (b bucket) Put(ctx context.Context, name string, content []byte) error {
+	return objstore.Write(ctx, b.objects, name, content)
 }
 
-// Get repeats a download that breaks off: the SDK's retries end with the response header.
-func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
+// Get repeats a download that breaks off: the store's retries end with the response header.
+func (b bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	for attempt := 1; ; attempt++ {
-		object, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: b.key(name)})
-		if refusal, ok := errors.AsType[smithy.APIError](err); ok && refusal.ErrorCode() == "NoSuchKey" {
-			err = fs.ErrNotExist
-		}
+		body, err := b.objects.Open(ctx, name, 0, objstore.ToEnd)
 		if err != nil {
-			return nil, fmt.Errorf("%s/%s: %w", b, name, err)
+			return nil, err
 		}
-		content, err := io.ReadAll(object.Body)
-		_ = object.Body.Close() // it was only read
+		content, err := io.ReadAll(body)
+		_ = body.Close() // it was only read
 		if err == nil {
 			return content, nil
 		}
-		if attempt == s3Attempts {
+		if attempt == downloadAttempts {
 			return nil, fmt.Errorf("%s/%s: download: %w", b, name, err)
 		}
 	}
 }
 
-func (b *bucket) List(ctx context.Context, below string) (map[string]int64, error) {
+func (b bucket) List(ctx context.Context, below string) (map[string]int64, error) {
 	sizes := map[string]int64{}
-	prefix := *b.key(below) + "/"
-	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: &prefix},
-		func(o *s3.ListObjectsV2PaginatorOptions) { o.StopOnDuplicateToken = true })
-	for pages.HasMorePages() {
-		page, err := pages.NextPage(ctx)
+	for object, err := range b.objects.List(ctx, below+"/") {
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", b, err)
+			return nil, err
 		}
-		if aws.ToBool(page.IsTruncated) && !pages.HasMorePages() {
-			return nil, fmt.Errorf("%s: the list of objects is truncated and has no new continuation token", b)
-		}
-		for _, o := range page.Contents {
-			sizes[path.Join(below, strings.TrimPrefix(aws.ToString(o.Key), prefix))] = aws.ToInt64(o.Size)
-		}
+		sizes[object.Name] = object.Size
 	}
 	return sizes, nil
 }

@@ -46,7 +46,7 @@ var errOtherCluster = errors.New("a different cluster has begun to answer during
 type Options struct {
 	Release string
 	Rate    uint64 // bytes per second that are read from the cluster, for the sake of its users; 0 = as fast as it goes
-	// Warn is told of each partition whose newest messages are omitted because of an open transaction. It may be nil.
+	// Warn is told of each partition whose messages are omitted because of an open transaction, a deletion or a purge. It may be nil.
 	Warn func(message string)
 
 	full   int                                                                // tests have smaller segments
@@ -63,6 +63,8 @@ type copying struct {
 	pace     pace
 	copied   atomic.Int64
 	manifest *Manifest // its catalog does not change while partitions are copied
+	// latest is the newest catalog that was exported.
+	latest *metadata.Catalog
 	// transactions says that the cluster supports them, and so reports the bounds of partitions.
 	transactions bool
 	// awaited has the stable offsets that awaitStable saw last. The copy of a partition must reach its own.
@@ -73,6 +75,7 @@ type copying struct {
 
 	mu     sync.Mutex
 	stored map[replica.GroupID]Partition // what the store has already, also of this backup
+	absent map[replica.GroupID]error     // the partitions that a request has not found since latest was exported
 }
 
 // Create makes a backup of the cluster. If messages are corrupt there, it saves all others and returns the manifest with an
@@ -107,56 +110,21 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 		Cluster: caps.ClusterID.Hex(), Encrypted: v.Seal != nil,
 	}
 	r := &copying{Options: o, client: c, vault: v, cluster: path.Join("data", m.Cluster), pace: pace{rate: o.Rate},
-		manifest: m, stored: map[replica.GroupID]Partition{}}
-	cat, _, err := export(ctx, c)
-	if err == nil {
-		err = r.survey(ctx, cat)
+		manifest: m, stored: map[replica.GroupID]Partition{}, absent: map[replica.GroupID]error{}}
+	if r.latest, _, err = export(ctx, c); err != nil {
+		return nil, err
 	}
-	var short error // of the latest pass
-	for range passes {
-		if err != nil {
-			return nil, err
-		}
-		// All offsets are read first, then the catalog, then the messages. So the backup has whatever a consumer had read, or had
-		// written to any topic, when it committed. If it wrote in a transaction, that requires the wait for the stable offsets.
-		offsets, missed := r.allOffsets(ctx, cat)
-		if missed != nil && !gone(missed) {
-			return nil, missed
-		}
-		was := cat
-		short = nil
-		var encoded []byte
-		if cat, encoded, err = exportAgain(ctx, c, was); err != nil || r.lost(was, cat) {
-			continue
-		}
-		if missed != nil {
-			return nil, missed
-		}
-		if err = r.awaitStable(ctx, cat); err != nil {
-			return nil, err
-		}
-		if m.Catalog, err = r.vault.put(ctx, path.Join(r.cluster, "catalog")+"/", encoded); err != nil {
-			return nil, err
-		}
-		if m.Partitions, err = r.partitions(ctx, cat, offsets); err != nil && !gone(err) {
-			return nil, err
-		}
-		// What was deleted or purged meanwhile may be half of what it was.
-		missed, was = err, cat
-		if cat, _, err = exportAgain(ctx, c, was); err == nil && !r.lost(was, cat) {
-			if missed != nil {
-				return nil, missed
-			}
-			if short = r.checkEnds(was); short != nil {
-				continue
-			}
-			if err := r.finish(ctx); err != nil {
-				return nil, err
-			}
-			return m, incomplete(m, was)
-		}
+	if err = r.survey(ctx, r.latest); err != nil {
+		return nil, err
 	}
-	return nil, cmp.Or(err, short, errors.New("topics are deleted or purged faster than they can be copied"))
+	cat, err := r.copyCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err = r.finish(ctx); err != nil {
+		return nil, err
+	}
+	return m, incomplete(m, cat)
 }
 
 // survey finds the segments that need not be copied: those that still exist from the newest backup, complete or interrupted, of the same
@@ -191,7 +159,7 @@ func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
 			p.Offsets, p.SealedOffsets = nil, nil // format 1 has them in plain text, which note must not repeat
 			r.stored[p.Group] = p
 		}
-		r.lost(was, now) // an interrupted backup may have half of what was purged, and half of what came behind
+		r.forgetLost(was, now) // an interrupted backup may have half of what was purged, and half of what came behind
 		if last.Format == 1 {
 			return r.forgetUnsound(ctx, last)
 		}
@@ -271,27 +239,9 @@ func exportAgain(ctx context.Context, c *client.Client, was *metadata.Catalog) (
 	return cat, encoded, err
 }
 
-// lost reports whether partitions were deleted or purged between two catalogs, and forgets what it has of them.
-func (r *copying) lost(was, now *metadata.Catalog) (lost bool) {
-	for t, p := range was.Partitions() {
-		if q, ok := now.Partition(t.Stream, t.ID, p.ID); !ok || q.Group() != p.Group() ||
-			now.StreamByID(t.Stream).TopicByID(t.ID).Purged != t.Purged {
-			lost = true
-			delete(r.stored, p.Group())
-		}
-	}
-	return lost
-}
-
-// gone reports whether a topic or a partition is not there.
-func gone(err error) bool {
-	return errors.Is(err, client.ErrNotFound) || errors.Is(err, wire.ErrPartitionNotFound) || errors.Is(err, wire.ErrResourceNotFound)
-}
-
-// partitions copies all partitions of a catalog. It continues if some were deleted, and reports that at the end.
+// partitions copies all partitions of a catalog. It continues if some are absent.
 func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog, offsets offsetsByPartition) ([]Partition, error) {
 	all := make([]Partition, cat.PartitionCount())
-	var missing error
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
 	next := 0
@@ -306,13 +256,7 @@ func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog, offsets
 					if err != nil {
 						err = fmt.Errorf("partition %d of topic %s of stream %s: %w", p.ID, t.Name, s.Name, err)
 					}
-					if gone(err) {
-						r.mu.Lock()
-						missing = err
-						r.mu.Unlock()
-						return nil
-					}
-					return err
+					return r.ignoreIfLost(ctx, r.deferAbsence(err, mp), t, mp)
 				})
 			}
 		}
@@ -320,7 +264,7 @@ func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog, offsets
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	return all[:next], missing
+	return all[:next], nil
 }
 
 // partition copies what is currently committed in a partition, except the segments that the store already has.
@@ -495,7 +439,7 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 func (r *copying) store(ctx context.Context, p Partition, first uint64, content []byte) (_ []Segment, err error) {
 	s := Segment{
 		Object: Object{Name: "the server's reply"}, First: first, Next: p.Next,
-		Compacted: compactedIn(content, p.First), Hidden: hiddenIn(content),
+		Compacted: compactedIn(content, p.First), Hidden: hiddenIn(content), Sparse: hasSparse(content),
 	}
 	if _, err := s.check(content); err != nil {
 		return p.Segments, fmt.Errorf("offsets %d to %d: %w", s.First, s.Next-1, err)

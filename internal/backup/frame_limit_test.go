@@ -67,7 +67,8 @@ func TestTopicAboveTheFrameLimitNamesTheSetting(t *testing.T) {
 	must(t, err)
 	cat, _, err := export(t.Context(), c)
 	must(t, err)
-	r := restoring{client: c, partitions: map[place]*Partition{{}: {}}, maxBytes: 50} // a real limit takes thousands of partitions
+	// A real limit takes thousands of partitions.
+	r := restoring{client: c, m: new(Manifest), partitions: map[place]*Partition{{}: {}}, maxBytes: 50}
 	err = r.topics(t.Context(), cat, (*metadata.Topic).Unlimited)
 	if err == nil || !strings.Contains(err.Error(), "raise message_bus.max_message_size") {
 		t.Error(err)

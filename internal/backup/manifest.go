@@ -29,7 +29,7 @@ const (
 	// Format 3 may also have packed Kafka batches and offsets of external and Kafka groups.
 	// Format 4 may also have kept records of compacted partitions, and compressed batches.
 	format = 4
-	// formatHidden also has records for transaction markers and aborted messages. Other backups keep the format that older releases read.
+	// formatHidden also has gap records or sparse records. Other backups keep the format that older releases read.
 	formatHidden = 5
 )
 
@@ -48,6 +48,8 @@ type Manifest struct {
 	Copied     int64       `json:"copied"`            // of those that no earlier backup had
 	Catalog    Object      `json:"catalog"`
 	Partitions []Partition `json:"partitions"`
+
+	skipTiering bool // see SkipTiering
 }
 
 // Object is one of the store's.
@@ -105,6 +107,8 @@ type Segment struct {
 
 	First uint64 `json:"first"`
 	Next  uint64 `json:"next"`
+	// Sparse means that it has sparse records of a mirror, whose holes count as Hidden.
+	Sparse bool `json:"sparse,omitempty"`
 	// Gap means that the cluster could not read these messages. There is no object, and a restore treats the segment as corrupt.
 	Gap bool `json:"gap,omitempty"`
 	// Compacted is the number of offsets in the range whose messages compaction has deleted.

@@ -32,7 +32,8 @@ func (r *copying) allOffsets(ctx context.Context, cat *metadata.Catalog) (offset
 		g.Go(func() error {
 			consumers, err := r.consumers(ctx, cat, t)
 			if err != nil {
-				return fmt.Errorf("offsets of topic %s of stream %s: %w", t.Name, cat.StreamByID(t.Stream).Name, err)
+				err = fmt.Errorf("offsets of topic %s of stream %s: %w", t.Name, cat.StreamByID(t.Stream).Name, err)
+				return r.deferAbsence(err, t.Partitions...)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -62,8 +63,12 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 			return nil, err
 		}
 	}
+	queues, err := r.queueOffsets(ctx, t)
+	if err != nil {
+		return nil, err
+	}
 	byPartition := map[uint32][]wire.Lag{}
-	for _, l := range slices.Concat(lags, external, kafka) {
+	for _, l := range slices.Concat(lags, external, kafka, queues) {
 		if !l.Stored && !cat.Supports(metadata.RewoundOffsets) { // an older node may have answered, which does not tell
 			o, err := r.client.ConsumerOffset(ctx, wire.Consumer{Kind: l.Kind, ID: wire.ID(l.ID)}, stream, topic, l.PartitionID)
 			if err == nil {
@@ -78,12 +83,12 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 }
 
 // clampOffset limits a stored offset to a partition that ends before next. Both it and the result may be wire.OffsetBeforeFirst. The
-// offset of an external group means something only to that group, and is kept. That of a Kafka group is the next one to read.
+// offset of an external group means something only to that group, and is kept. That of a Kafka group or a queue is the next to read.
 func clampOffset(kind wire.ConsumerKind, offset, next uint64) uint64 {
 	switch kind {
 	case wire.ConsumerExternalGroup:
 		return offset
-	case wire.ConsumerKafkaGroup:
+	case wire.ConsumerKafkaGroup, wire.ConsumerQueue:
 		return min(offset, next)
 	}
 	return min(offset+1, next) - 1
@@ -132,6 +137,7 @@ func (r *restoring) restoreOffsets(ctx context.Context, p *Partition, next uint6
 	if err != nil {
 		return err
 	}
+	offsets = slices.DeleteFunc(offsets, func(o wire.RestoredOffset) bool { return r.ofDeletedQueue(p, o) })
 	for i := range offsets {
 		offsets[i].Offset = clampOffset(offsets[i].Kind, offsets[i].Offset, next)
 	}

@@ -90,7 +90,7 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 		return err
 	}
 	r := &restoring{
-		client: c, vault: v, m: m, partitions: map[place]*Partition{}, resume: map[*Partition]uint64{},
+		client: c, vault: v, m: m, catalog: cat, partitions: map[place]*Partition{}, resume: map[*Partition]uint64{},
 		maxBytes: cmp.Or(caps.MaxFrame, wire.DefaultMaxFrame) - restoreOverhead,
 	}
 	for i := range m.Partitions {
@@ -98,6 +98,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 		r.partitions[place{p.Stream, p.Topic, p.ID}] = p
 	}
 	if err := r.checkTarget(ctx, there, cat); err != nil {
+		return err
+	}
+	if err := r.requireObjectStore(ctx, cat); err != nil {
 		return err
 	}
 	if err := restoreACLs(ctx, c, cat, r.maxBytes); err != nil {
@@ -113,6 +116,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	}
 	// Limits count again when consumers' offsets are there too: what a consumer has not read may be kept for it.
 	if err := r.topics(ctx, cat, (*metadata.Topic).Unlimited); err != nil {
+		return err
+	}
+	if err := r.queues(ctx); err != nil {
 		return err
 	}
 	loss, err := r.messages(ctx, cat)
@@ -138,6 +144,7 @@ type restoring struct {
 	client     *client.Client
 	vault      *Vault
 	m          *Manifest
+	catalog    *metadata.Catalog // of the backup
 	partitions map[place]*Partition
 	resume     map[*Partition]uint64 // where the partitions end that an earlier run has created
 	maxBytes   int                   // of the content of one request; the server closes the connection on more
@@ -152,6 +159,9 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 			}
 		}
 		for t := range s.Topics() {
+			if r.m.skipTiering {
+				t = t.WithoutTiering()
+			}
 			t := *as(t)
 			t.Partitions = slices.Clone(t.Partitions)
 			for i := range t.Partitions {
@@ -162,6 +172,9 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 				return fmt.Errorf("topic %s of stream %s: its metadata has %d bytes; %s", t.Name, s.Name, len(entry), raiseLimit(int64(len(entry))))
 			}
 			err := r.client.RestoreTopic(ctx, entry)
+			if errors.Is(err, wire.ErrInvalidOptionValue) && t.Tiered() {
+				err = r.explainStoreRefusal(ctx, err)
+			}
 			if errors.Is(err, wire.ErrTooManyPartitions) {
 				err = fmt.Errorf("the backup has %d partitions; raise metadata.partitions_max and repeat the restore: %w", cat.PartitionCount(), err)
 			}
@@ -190,7 +203,7 @@ func (r *restoring) messages(ctx context.Context, cat *metadata.Catalog) (*LossE
 			if p.damage != nil {
 				miss(p.began, p.First, p.damage)
 			}
-			next, err := r.partition(ctx, p)
+			next, err := r.partition(ctx, p, r.newUploadWait(cat, p))
 			var damage *CorruptError
 			if errors.As(err, &damage) {
 				miss(next, p.Next, damage)
@@ -208,7 +221,7 @@ func (r *restoring) messages(ctx context.Context, cat *metadata.Catalog) (*LossE
 
 // partition continues after the messages that checkTarget found, up to the end or to the first corruption, and returns the offset after the
 // last message.
-func (r *restoring) partition(ctx context.Context, p *Partition) (next uint64, err error) {
+func (r *restoring) partition(ctx context.Context, p *Partition, uploads *uploadWait) (next uint64, err error) {
 	next = max(p.First, r.resume[p])
 	var damage *CorruptError
 	for _, s := range p.Segments {
@@ -217,6 +230,9 @@ func (r *restoring) partition(ctx context.Context, p *Partition) (next uint64, e
 		}
 		records, err := r.vault.batches(ctx, r.m, s)
 		if err != nil && !errors.As(err, &damage) {
+			return next, err
+		}
+		if err := uploads.admit(ctx, len(records)); err != nil {
 			return next, err
 		}
 		if next, err = r.appendBatches(ctx, p, records, next); err != nil {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/whippetmq/whippet/objstore/s3"
 )
 
 // useS3 gives the SDK a loopback endpoint and static credentials, and cuts it off from the machine's own configuration and from the
@@ -37,7 +37,7 @@ func useS3(t *testing.T, endpoint string) {
 // quickBucket opens a bucket that hardly pauses between attempts.
 func quickBucket(t *testing.T, target string, stall time.Duration) Store {
 	t.Helper()
-	store, err := openBucket(target, s3Config{stall: stall, maxBackoff: time.Millisecond})
+	store, err := openBucket("s3://"+target, s3.Options{StallTimeout: stall, MaxBackoff: time.Millisecond})
 	must(t, err)
 	return store
 }
@@ -151,20 +151,6 @@ func TestBadS3Settings(t *testing.T) {
 		t.Setenv(c.name, c.value)
 		if _, err := Open("s3://shop"); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s=%s: %v", c.name, c.value, err)
-		}
-	}
-}
-
-func TestUsePathStyle(t *testing.T) {
-	custom := aws.String("https://s3.example.com")
-	for _, c := range []struct {
-		endpoint *string
-		force    string
-		want     bool
-	}{{nil, "", false}, {custom, "", true}, {custom, "false", false}, {nil, "true", true}} {
-		t.Setenv("AWS_S3_FORCE_PATH_STYLE", c.force)
-		if got, err := usePathStyle(c.endpoint); err != nil || got != c.want {
-			t.Errorf("endpoint %q, forced %q: %v, %v", aws.ToString(c.endpoint), c.force, got, err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/objstore/s3"
 )
 
 // Store keeps objects under names with slashes. Its methods may be called from any goroutine.
@@ -32,8 +33,8 @@ type Store interface {
 
 // Open finds a store: a directory, or s3://BUCKET/PREFIX.
 func Open(target string) (Store, error) {
-	if rest, ok := strings.CutPrefix(target, "s3://"); ok {
-		return openBucket(rest, defaultS3Config())
+	if strings.HasPrefix(target, "s3://") {
+		return openBucket(target, s3.Options{MaxBackoff: maxS3Backoff})
 	}
 	if scheme, _, ok := strings.Cut(target, "://"); ok {
 		return nil, fmt.Errorf("invalid backup location %s: expected a directory or s3://BUCKET/PREFIX, not %s://", target, scheme)

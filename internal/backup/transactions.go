@@ -67,11 +67,11 @@ func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) (err e
 		}
 		waiting, err = r.stillUnstable(ctx, cat, waiting)
 	}
-	if err != nil || r.Warn == nil {
+	if err != nil {
 		return err
 	}
 	for _, u := range waiting {
-		r.Warn(fmt.Sprintf("%s has a transaction that is still open after %v: the backup may omit offsets %d to %d, "+
+		r.warn(fmt.Sprintf("%s has a transaction that is still open after %v: the backup may omit offsets %d to %d, "+
 			"but include consumer offsets that were committed with them", u.describe(cat), stableWait, u.stable, u.end-1))
 	}
 	return nil
@@ -122,10 +122,18 @@ func hiddenIn(records []byte) (n uint64) {
 	return n
 }
 
+// hasSparse reports whether any of some records is sparse. Older releases cannot read one, even if it has no holes.
+func hasSparse(records []byte) (found bool) {
+	for rec, rest, err := partition.ParseExported(records); err == nil && !found; rec, rest, err = partition.ParseExported(rest) {
+		found = rec.Sparse()
+	}
+	return found
+}
+
 // formatOf returns the format of a manifest with these partitions.
 func formatOf(partitions []Partition) int {
 	for _, p := range partitions {
-		if slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Hidden > 0 }) {
+		if slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Hidden > 0 || s.Sparse }) {
 			return formatHidden
 		}
 	}
@@ -137,7 +145,8 @@ func formatOf(partitions []Partition) int {
 func requireTransactions(ctx context.Context, c *client.Client, there *metadata.Catalog) (err error) {
 	for deadline := time.Now().Add(agreement); !there.Supports(metadata.Transactions); {
 		if !time.Now().Before(deadline) {
-			return fmt.Errorf("the backup has transactions, which need cluster version %d; upgrade every node and repeat the restore: %w",
+			return fmt.Errorf("the backup has mirrored records or transactions, which need cluster version %d; "+
+				"upgrade every node and repeat the restore: %w",
 				metadata.Transactions.Version(), wire.ErrFeatureUnavailable)
 		}
 		if !clock.Sleep(ctx, recheckInterval) {

@@ -107,6 +107,9 @@ func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][
 		return nil, wire.ErrTransientNotCommitted
 	}
 	all := slices.Concat(deleted...)
+	if len(all) == 0 { // an earlier attempt, whose recorded outcome is unknown, may have deleted them
+		auditList(a, nil, res.Index, "DeleteACLs", "filters", filters)
+	}
 	auditList(a, nil, res.Index, "DeleteACLs", "acls", all)
 	logList(a, res.Index, "DeleteACLs", "acls", all)
 	return deleted, nil

@@ -13,12 +13,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-const (
-	// maxAccesses is how many accesses a connection remembers. Beyond that it starts over, and records an access again.
-	maxAccesses = 1024
-	// auditedItems is how many ACLs or quotas of one change share a line at most.
-	auditedItems = 50
-)
+// maxAccesses is how many accesses a connection remembers. Beyond that it starts over, and records an access again.
+const maxAccesses = 1024
 
 // auditor records the actions of one connection in the audit log. Any goroutine may use it.
 type auditor struct {
@@ -123,16 +119,12 @@ func (a *auditor) wantsChange(outcome error) bool {
 	return a.c.b.cfg.Audit.Wants(audit.Admin) && (outcome == nil || errors.Is(outcome, wire.ErrTransientNotCommitted))
 }
 
-// auditList is [auditor.change] for ACLs or quotas. It splits them into lines that are never truncated, so that long names cannot hide
-// another item.
+// auditList is [auditor.change] for ACLs or quotas.
 func auditList[T fmt.Stringer](a *KafkaAccess, outcome error, index uint64, operation, key string, items []T) {
-	for len(items) > 0 && a.c.audit.wantsChange(outcome) {
-		var texts []string
-		for size := 0; len(items) > 0 && len(texts) < auditedItems && size < audit.MaxDetails/2; items = items[1:] { // one item is smaller
-			text := items[0].String()
-			encoded, _ := json.Marshal(text) // a string cannot fail
-			texts, size = append(texts, text), size+len(encoded)
-		}
+	if !a.c.audit.wantsChange(outcome) {
+		return
+	}
+	for _, texts := range audit.SplitLines(items) {
 		a.c.audit.change(outcome, index, a.user, operation, metadata.ClusterResource(), key, texts)
 	}
 }

@@ -68,7 +68,8 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 		return err
 	}
 	q.MaxBytes = uint32(c.Quotas(bound.user).ReplyLimit(int(min(q.MaxBytes, math.MaxInt32))))
-	return c.b.cfg.Router.Export(c.ctx, t, q, int(min(max(1, int64(q.MaxBytes)), int64(c.maxPoll()))), c.budget, out)
+	limit := int(min(max(1, int64(q.MaxBytes)), int64(c.maxPoll())))
+	return store.AwaitBackupLoads(c.ctx, func() error { return c.b.cfg.Router.Export(c.ctx, t, q, limit, c.budget, out) })
 }
 
 // restoreUser answers 9010.
@@ -81,6 +82,11 @@ func (c *Conn) restoreTopic(bound *binding, m *wire.RestoreTopic) (wire.Reply, e
 	a := c.caller(bound.user)
 	if action, topic, named := a.cat.RestoreAction(m.Entry); named && a.mayBackUp() {
 		if err := a.authorize(action, topic); err != nil {
+			return nil, err
+		}
+	}
+	if a.mayBackUp() && metadata.RestoresTieredTopic(m.Entry) {
+		if err := c.b.keeper.Prepare(c.ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -120,12 +126,16 @@ func (c *Conn) restoreMessages(bound *binding, m *wire.RestoreMessages) (wire.Re
 	if err := c.b.verifyRestored(c.ctx, m.Records); err != nil {
 		return nil, wire.StatusOf(err)
 	}
-	own := *m // without the offsets that belong to coordinators
-	own.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o wire.RestoredOffset) bool { return o.Kind == wire.ConsumerKafkaGroup })
+	own := *m // without the offsets that belong to coordinators and queues
+	own.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o wire.RestoredOffset) bool {
+		return o.Kind == wire.ConsumerKafkaGroup || o.Kind == wire.ConsumerQueue
+	})
 	reply, err := c.b.cfg.Router.Restore(c.ctx, part, bound.origin(), &own, c.forwards(), c.budget)
 	for _, o := range m.Offsets {
 		if err == nil && o.Kind == wire.ConsumerKafkaGroup {
 			err = c.b.restoreKafkaOffset(c.ctx, part.Key, o)
+		} else if err == nil && o.Kind == wire.ConsumerQueue {
+			err = restoreQueueOffset(c, part.Key, o)
 		}
 	}
 	return reply, err

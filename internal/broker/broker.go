@@ -19,8 +19,11 @@ import (
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/mirror"
+	"github.com/whippetmq/whippet/internal/mirror/source"
 	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/tier/keeper"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -94,6 +97,11 @@ type Config struct {
 	Encrypted bool
 	// FileLimit is the process's limit of open files; 0 = unknown.
 	FileLimit uint64
+	// MirrorProfiles and MirrorDial are how mirrors reach their sources; zero = no profiles, and the machine's network.
+	MirrorProfiles source.Profiles
+	MirrorDial     source.Dialer
+	// TierDeleteDelay is tiered.delete_delay; 0 = one hour.
+	TierDeleteDelay time.Duration
 }
 
 // Broker serves the requests of all connections of a node. Its methods may be
@@ -114,6 +122,8 @@ type Broker struct {
 	lagging  lagging
 	leases   leases
 	quotas   nodeQuotas
+	mirrors  *mirror.Service
+	keeper   *keeper.Keeper
 
 	producerIDs producerIDs
 	kafkaOrder  coordinator.Connections
@@ -176,7 +186,17 @@ func New(cfg Config) *Broker {
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
 	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)
 	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
+	b.mirrors = mirror.New(mirror.Config{
+		Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Memory: cfg.Memory, Clock: cfg.Clock, Logger: cfg.Logger,
+		MaxBatch: b.KafkaBatchLimit(), Profiles: cfg.MirrorProfiles, Dial: cfg.MirrorDial, Audit: cfg.Audit,
+	})
+	b.keeper = keeper.New(keeper.Config{
+		Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Clock: cfg.Clock, Logger: cfg.Logger,
+		DeleteDelay: cfg.TierDeleteDelay,
+	})
 	cfg.Router.Start(cfg.Metadata)
+	b.mirrors.Start()
+	b.wg.Go(func() { b.keeper.Run(b.ctx) })
 	b.wg.Go(b.leases.run)
 	b.wg.Go(func() { b.pacer.run(b) })
 	b.wg.Go(b.reconcileGroups)
@@ -192,6 +212,7 @@ func New(cfg Config) *Broker {
 
 // Close ends every wait and waits for the broker's goroutines. Gateways are closed before.
 func (b *Broker) Close() {
+	b.mirrors.Close()
 	b.mu.Lock()
 	b.closed = true
 	b.mu.Unlock()

@@ -53,6 +53,9 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err
 	}
+	if err := c.prepareTieredChange(bound.user, q); err != nil {
+		return err
+	}
 	by := c.caller(bound.user)
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
 	mutation := c.mutationOf(bound.user, q)

@@ -131,6 +131,15 @@ func (d *Detached) read(run func() (wire.Reply, error)) (wire.Reply, error) {
 	return run()
 }
 
+// await is read for the requests of a queue's workers. They are detached in any number, because an acknowledgement must pass the
+// requests that wait for it.
+func (d *Detached) await(run func() (wire.Reply, error)) (wire.Reply, error) {
+	if done := d.done; done != nil && d.c.b.spawn(func() { d.guarded(func() { done(run()) }) }) {
+		return nil, ErrDetached
+	}
+	return run()
+}
+
 // asksOthers reports whether the handler of a read may wait for partitions or other nodes, and can run on any goroutine.
 func asksOthers(code wire.Code) bool {
 	switch code {
@@ -140,8 +149,11 @@ func asksOthers(code wire.Code) bool {
 		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
 		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,
 		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeExportCatalog,
+		wire.CodeGetObjectStore, wire.CodeGetTieredTopics, wire.CodeGetTieredTopic, wire.CodeVerifyTier, wire.CodeClaimObjectStore,
 		wire.CodeListACLs, wire.CodeCreateACLs, wire.CodeDeleteACLs, wire.CodeCheckAccess, wire.CodeListQuotas, wire.CodeAlterQuotas,
+		wire.CodeGetMirrors, wire.CodePutMirror, wire.CodeControlMirror, wire.CodeVerifyMirror,
 		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction,
+		wire.CodeGetQueues, wire.CodePutQueue, wire.CodeResetQueue, wire.CodeDeleteQueue,
 		wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup,
 		wire.CodeDescribeKafkaGroups, wire.CodeSeekKafkaGroup, wire.CodeRemoveKafkaGroup, wire.CodeGetConnections:
 		return true

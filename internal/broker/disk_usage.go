@@ -36,7 +36,7 @@ func (b *Broker) FreeBytes(ctx context.Context) map[uint8]uint64 {
 	return free
 }
 
-// GroupSizes returns the size of each partition whose statistics are known. An empty one has one byte, since 0 means unknown.
+// GroupSizes returns the local size of each partition whose statistics are known. An empty one has one byte, since 0 means unknown.
 // Coordinators count as empty: they keep only the latest offsets.
 func (b *Broker) GroupSizes(ctx context.Context) map[group.ID]uint64 {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait) // a partition that cannot answer must not use up the caller's time
@@ -46,7 +46,7 @@ func (b *Broker) GroupSizes(ctx context.Context) map[group.ID]uint64 {
 	sizes := make(map[group.ID]uint64, cat.PartitionCount())
 	for t, mp := range cat.Partitions() {
 		if stats, err := b.partition(t, mp).Stats(); err == nil {
-			sizes[mp.Group()] = max(1, stats.Bytes)
+			sizes[mp.Group()] = max(1, stats.LocalBytes())
 		}
 	}
 	for _, mp := range cat.Coordinators() {

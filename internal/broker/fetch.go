@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ const (
 	// Reads end readMargin before the client's timeout and commits replyMargin before it, so that committed messages reach the client.
 	readMargin  = 400 * time.Millisecond
 	replyMargin = 200 * time.Millisecond
+	// loadMargin is how long before that timeout a fetch stops waiting for the object store, which leaves time for a last round.
+	loadMargin = 450 * time.Millisecond
 	// A fetch with an unavailable partition retries after a pause that doubles from minFetchPause to maxFetchPause.
 	minFetchPause = 10 * time.Millisecond
 	maxFetchPause = 500 * time.Millisecond
@@ -65,9 +68,10 @@ type fetch struct {
 	out      *Fetched
 	to       Answer
 
-	begun   bool // a round has authorized it
-	counted bool // against the limits of waiting fetches
-	pause   time.Duration
+	begun        bool // a round has authorized it
+	counted      bool // against the limits of waiting fetches
+	pause        time.Duration
+	loadingSince time.Duration // when a target began to wait for the object store; 0 = none has
 
 	canceled, released atomic.Bool
 }
@@ -79,12 +83,14 @@ type fetchTarget struct {
 	size store.BacklogSize
 
 	// Of the current round.
-	consumer store.Consumer
-	backlog  store.Backlog
-	section  command.Section
-	located  bool    // backlog is valid
-	known    bool    // section is to be sent
-	records  *Polled // nil = none
+	consumer  store.Consumer
+	backlog   store.Backlog
+	section   command.Section
+	located   bool    // backlog is valid
+	known     bool    // section is to be sent
+	loading   bool    // its messages are being loaded from the object store; section has the error for a timeout
+	storeDown bool    // the error of section is store.ErrStoreUnavailable
+	records   *Polled // nil = none
 }
 
 // fail gives the target an error for this round.
@@ -97,6 +103,10 @@ func (t *fetchTarget) fail(err error) {
 		releasePolled(t.records)
 	}
 	t.records, t.known, t.section = nil, true, command.Section{Partition: t.Partition, Status: code}
+	t.storeDown = errors.Is(err, store.ErrStoreUnavailable)
+	if t.loading = errors.Is(err, store.ErrLoading); t.loading {
+		t.known = false // the other partitions are answered without it
+	}
 }
 
 // unavailable reports whether the target has a transient error, which does not end the wait.
@@ -183,6 +193,9 @@ func (f *fetch) runRounds() {
 // prepareWait sets what the waiter waits for, and returns its deadline.
 func (f *fetch) prepareWait() time.Duration {
 	f.ends, f.until = f.ends[:0], f.waitEnd
+	if now := f.conn.b.since(); f.loading() {
+		f.until = f.conn.b.parking.deadline(min(store.LoadPause(now-f.loadingSince), f.timeLeft(loadMargin)))
+	}
 	retry := false
 	for i := range f.targets {
 		t := &f.targets[i]
@@ -213,7 +226,7 @@ func (f *fetch) throttledRound() (done bool, err error) {
 	return f.round(c.b.since() >= f.waitEnd)
 }
 
-// round makes one attempt, and reports whether the reply is complete. In the last round it always is.
+// round makes one attempt, and reports whether the reply is complete. In the last round it is, unless a target is loading.
 func (f *fetch) round(last bool) (done bool, err error) {
 	if f.canceled.Load() {
 		return true, nil
@@ -239,11 +252,38 @@ func (f *fetch) round(last bool) (done bool, err error) {
 		}
 	}
 	f.begun = true
-	if !last && !f.settled() && !f.enough(ctx) {
-		return false, nil
+	if last || f.settled() || f.enough(ctx) {
+		f.read(ctx, from)
 	}
-	f.read(ctx, from)
-	return last || f.settled(), nil
+	f.expireLoads()
+	return last && !f.loading() || f.settled(), nil
+}
+
+// loading reports whether a target waits for the object store. That extends the wait, since an empty reply means the end of the partition.
+func (f *fetch) loading() bool {
+	for i := range f.targets {
+		if f.targets[i].loading {
+			return true
+		}
+	}
+	return false
+}
+
+// expireLoads fails the targets that wait for the object store once the node's or the client's timeout is near.
+func (f *fetch) expireLoads() {
+	if !f.loading() {
+		return
+	}
+	b := f.conn.b
+	f.loadingSince = cmp.Or(f.loadingSince, b.since())
+	if b.since()-f.loadingSince < b.cfg.Store.TierReadTimeout() && f.timeLeft(loadMargin) > 0 {
+		return
+	}
+	for i := range f.targets {
+		if t := &f.targets[i]; t.loading {
+			t.fail(store.ErrStoreUnavailable)
+		}
+	}
 }
 
 // timeLeft returns the time until a margin before the client's timeout. The margin shrinks for timeouts below a second.
@@ -372,7 +412,7 @@ func (f *fetch) setBacklog(t *fetchTarget, backlog store.Backlog) {
 // settled reports whether a target has records or an error that the client must handle.
 func (f *fetch) settled() bool {
 	for i := range f.targets {
-		if t := &f.targets[i]; t.records != nil || t.section.Status != 0 && !t.unavailable() {
+		if t := &f.targets[i]; t.records != nil || t.section.Status != 0 && !t.unavailable() && !t.loading {
 			return true
 		}
 	}
@@ -433,6 +473,8 @@ func (f *fetch) complete(err error, patient bool) {
 		err = ErrFetchCanceled
 	case canceled && !committed && !errors.As(err, new(*metadata.EvictionError)):
 		err = wire.ErrTransientNotAccepted
+	case err == nil && f.q.Single && (f.targets[0].storeDown || f.targets[0].loading):
+		err = store.ErrStoreUnavailable
 	case err == nil && f.q.Single && f.targets[0].section.Status != 0:
 		err = f.targets[0].section.Status
 	}

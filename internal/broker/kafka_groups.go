@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/acl"
@@ -17,7 +18,7 @@ import (
 // FindCoordinator returns the replica id of the node that coordinates a consumer group or a transactional id. It creates the
 // coordinators on first use, and waits for an election until ctx ends.
 func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, error) {
-	coordinators, err := b.ensureCoordinators(ctx)
+	coordinators, err := b.cfg.Router.EnsureCoordinators(ctx)
 	if err != nil {
 		return -1, err
 	}
@@ -31,18 +32,6 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 			return -1, coordinator.ErrUnavailable
 		}
 	}
-}
-
-func (b *Broker) ensureCoordinators(ctx context.Context) ([]metadata.Partition, error) {
-	if b.cfg.Metadata.Catalog().Coordinators() == nil {
-		if res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpCreateCoordinators, Node: b.cfg.Replica}); res.Err == nil {
-			b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
-		}
-	}
-	if coordinators := b.cfg.Metadata.Catalog().Coordinators(); coordinators != nil {
-		return coordinators, nil
-	}
-	return nil, coordinator.ErrUnavailable
 }
 
 func (c *Conn) coordinatorClient(user uint32, createdAt uint64) store.Client {
@@ -93,15 +82,19 @@ func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, c
 	return result, err
 }
 
-// Groups lists the user's consumer groups that this node coordinates. It fails while a coordinator has no leader: the lists of all
+// Groups lists the user's groups of all types that this node coordinates. It fails while a coordinator has no leader: the lists of all
 // nodes together would be incomplete.
 func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
+	queues, err := a.queuesByCoordinator(ctx)
+	if err != nil {
+		return nil, err
+	}
 	who := a.caller()
 	if a.ClusterACLAllows(acl.Describe) {
-		who = coordinator.Caller{Manager: true}
+		who.Decide = func(acl.Operation, acl.Resource) coordinator.Verdict { return coordinator.Allowed }
 	}
 	err = a.forLedCoordinators(ctx, func(c *store.Coordinator) error {
-		return c.Do(ctx, func(l *coordinator.Leader) { groups = append(groups, l.List(who)...) })
+		return c.Do(ctx, func(l *coordinator.Leader) { groups = slices.Concat(groups, l.List(who), l.ListShare(who, queues[c])) })
 	})
 	if err != nil {
 		return nil, err

@@ -148,6 +148,15 @@ func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summ
 	return nil
 }
 
+// Forward is Produce for a read-only mirror topic, whose source appends the batch. It does not keep batch.
+func (p KafkaPartition) Forward(batch recordbatch.Batch, how store.Submit, to Answer) error {
+	local := p.part.Local()
+	if local == nil {
+		return wire.ErrTransientNotAccepted
+	}
+	return p.c.b.mirrors.Forward(p.Topic, local, batch, how.Resumes, &countedProduce{to, p.c, uint32(batch.Count()), len(batch)})
+}
+
 // countedProduce adds an appended batch to the node's metrics.
 type countedProduce struct {
 	to       Answer
@@ -208,4 +217,12 @@ func (p KafkaPartition) EndOfEpoch(epoch int32) (uint64, error) {
 		return 0, wire.ErrTransientNotAccepted
 	}
 	return local.EndOfEpoch(p.c.ctx, p.Topic, epoch, p.c.budget)
+}
+
+// ConsumerOffsets is [store.Partition.ConsumerOffsets].
+func (p KafkaPartition) ConsumerOffsets() ([]store.ConsumerOffset, error) {
+	if local := p.part.Local(); local != nil {
+		return local.ConsumerOffsets(p.c.ctx, p.Topic)
+	}
+	return nil, wire.ErrTransientNotAccepted
 }

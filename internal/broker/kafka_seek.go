@@ -71,7 +71,7 @@ func (b *Broker) seekKafkaGroup(ctx context.Context, who metadata.Subject, q *wi
 	}
 	creating, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
-	if _, err := b.ensureCoordinators(creating); err != nil {
+	if _, err := b.cfg.Router.EnsureCoordinators(creating); err != nil {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	var result wire.KafkaGroupChange

@@ -62,9 +62,10 @@ func (a *KafkaAccess) summarize(t *metadata.Topic) wire.KafkaTopic {
 	if len(t.Partitions) > 0 { // as Kafka's tools count it
 		factor = len(t.Partitions[0].Target())
 	}
+	mirror, state := mirrorOfTopic(a.Catalog, t)
 	return wire.KafkaTopic{
 		Name: t.Kafka.Name, StreamID: t.Stream, Stream: a.Catalog.StreamByID(t.Stream).Name, TopicID: t.ID, Topic: t.Name,
-		PartitionsCount: uint32(len(t.Partitions)), ReplicationFactor: uint32(factor),
+		PartitionsCount: uint32(len(t.Partitions)), ReplicationFactor: uint32(factor), Mirror: mirror, MirrorState: state,
 	}
 }
 
@@ -156,7 +157,7 @@ func (a *KafkaAccess) createTopic(q *wire.ConfigureKafkaTopic, configs []topicco
 	}
 	plan, err := a.PlanTopic(NewKafkaTopic{
 		Name: q.Name, Partitions: cmp.Or(int(q.PartitionsCount), -1), Factor: cmp.Or(int(q.ReplicationFactor), -1),
-		Configs: configs, ValidateOnly: q.DryRun,
+		Configs: configs, ValidateOnly: q.DryRun, options: q.Options,
 	})
 	if err != nil {
 		return err

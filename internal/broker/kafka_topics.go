@@ -93,10 +93,16 @@ func (a *KafkaAccess) AlterTopicConfigs(ctx context.Context, name string, alter 
 	for range maxConfigAttempts {
 		a.SyncCatalog()
 		t, err := a.FindTopic(name, metadata.ActionConfigureTopic)
+		if err == nil {
+			err = a.CheckChangeable(t)
+		}
 		if err != nil {
 			return err
 		}
 		change, err := b.configCluster(b.ReplicationFactor(t)).Alter(t, alter.Changes, alter.Replace)
+		if err == nil {
+			err = b.prepareTiering(ctx, change.Settings)
+		}
 		if err != nil || alter.ValidateOnly {
 			return err
 		}
@@ -116,6 +122,8 @@ type NewKafkaTopic struct {
 	Replicas     metadata.ReplicaLists
 	Configs      []topicconfig.Change
 	ValidateOnly bool
+
+	options wire.Options // which the caller adds to the plan
 }
 
 // TopicPlan is a checked [NewKafkaTopic], with the defaults filled in.
@@ -162,7 +170,7 @@ func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 		t.Factor = 0
 	}
 	plan := &TopicPlan{Partitions: t.Partitions, Factor: cmp.Or(t.Factor, b.cfg.Metadata.Replicas())}
-	options, settings, err := b.configCluster(plan.Factor).Create(t.Configs)
+	options, settings, err := b.configCluster(plan.Factor).Create(t.Configs, t.options...)
 	if err != nil {
 		return nil, err
 	}
@@ -180,6 +188,15 @@ func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 		return nil, wire.ErrTopicNameAlreadyExists
 	default:
 		if err := a.AuthorizeCreate(t.Name); err != nil {
+			return nil, err
+		}
+	}
+	if metadata.EnablesTiering(settings) {
+		a.SyncCatalog()
+		if err := a.AuthorizeCreate(t.Name); err != nil {
+			return nil, err
+		}
+		if err := b.keeper.Prepare(a.c.ctx); err != nil {
 			return nil, err
 		}
 	}

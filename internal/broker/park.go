@@ -57,7 +57,7 @@ func (w *parked) park() (later bool, err error) {
 		default:
 			return false, nil
 		}
-		if later, err = w.resume(w.c.ctx); later || err != nil || w.quiet || !w.out.Empty() {
+		if later, err = w.resumeLoaded(); later || err != nil || w.quiet || !w.out.Empty() {
 			return later, err
 		}
 		w.ends[0] = w.out.End
@@ -66,7 +66,7 @@ func (w *parked) park() (later bool, err error) {
 
 // retry executes a poll that has been woken, on a goroutine of its own.
 func (w *parked) retry() {
-	later, err := w.resume(w.c.ctx)
+	later, err := w.resumeLoaded()
 	if !later && err == nil && !w.quiet && w.out.Empty() {
 		w.ends[0] = w.out.End
 		later, err = w.park()

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/group"
@@ -20,6 +21,7 @@ type poll struct {
 	least, limit int      // bytes of messages
 	browse       bool     // the messages do not count as delivered
 	aligned      bool     // see PollMode
+	loading      bool     // set with ErrDetached if the messages are being loaded from the object store
 	partition    group.ID // set with ErrDetached
 	out          *Polled
 	to           Answer
@@ -69,19 +71,42 @@ func (p *poll) start() (later bool, err error) {
 	if p.redirected(bound) {
 		return false, command.ErrNotPrimary
 	}
-	return p.execute(p.c.ctx, bound, p.c.inline, p.to != nil)
+	later, err = p.execute(p.c.ctx, bound, p.c.inline, p.to != nil)
+	if !errors.Is(err, store.ErrLoading) || p.c.peer.Transport == wire.TransportHTTP { // see Broker.AwaitLoads
+		return later, err
+	}
+	if p.loading = p.to != nil && p.c.Detached.enabled(); p.loading {
+		return false, ErrDetached
+	}
+	return p.resumeLoaded()
+}
+
+// pollFinisher takes the result of a poll's first attempt. It may park the poll.
+type pollFinisher func(p *poll, later bool, err error) (bool, error)
+
+// conclude passes the result of a detached poll through finish, and answers unless that happens later.
+func (p *poll) conclude(finish pollFinisher, later bool, err error) {
+	if later, err = finish(p, later, err); !later {
+		p.to.Done(Outcome{Err: err, MayBlock: true})
+	}
 }
 
 // detach makes the first attempt in the partition's queue, and passes its result to finish, which may park the poll.
-func (p *poll) detach(finish func(p *poll, later bool, err error) (bool, error)) {
+func (p *poll) detach(finish pollFinisher) {
 	own := p.clone()
+	if p.loading {
+		own.detachLoading(finish)
+		return
+	}
 	p.c.Detached.enqueue(p.partition, func(ctx context.Context) {
 		later, err := false, error(wire.ErrTransientNotAccepted)
 		if ctx.Err() == nil {
 			later, err = own.resume(ctx)
 		}
-		if later, err = finish(&own, later, err); !later {
-			own.to.Done(Outcome{Err: err, MayBlock: true})
+		if errors.Is(err, store.ErrLoading) {
+			own.detachLoading(finish)
+		} else {
+			own.conclude(finish, later, err)
 		}
 	})
 }

@@ -128,6 +128,24 @@ func lookup(code wire.Code) read {
 		return row(listQuotasCommand, false)
 	case wire.CodeAlterQuotas:
 		return row(alterQuotasCommand, false)
+	case wire.CodeGetObjectStore:
+		return row(getObjectStore, false)
+	case wire.CodeGetTieredTopics:
+		return row(getTieredTopics, false)
+	case wire.CodeGetTieredTopic:
+		return row(getTieredTopic, false)
+	case wire.CodeVerifyTier:
+		return row(verifyTier, false)
+	case wire.CodeClaimObjectStore:
+		return row(claimObjectStore, false)
+	case wire.CodeGetMirrors, wire.CodePutMirror, wire.CodeControlMirror, wire.CodeVerifyMirror:
+		return row(mirrorCommand, false)
+	case wire.CodeReceiveMessages:
+		return row(receiveMessages, false)
+	case wire.CodeAcknowledgeMessages:
+		return row(acknowledgeMessages, false)
+	case wire.CodeGetQueues, wire.CodePutQueue, wire.CodeResetQueue, wire.CodeDeleteQueue:
+		return row(queueCommand, false)
 	case wire.CodeGetConnections:
 		return row(getConnections, false)
 	case wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction:
@@ -142,6 +160,8 @@ func lookup(code wire.Code) read {
 		return row((*Conn).restoreUser, false)
 	case wire.CodeRestoreTopic:
 		return row((*Conn).restoreTopic, false)
+	case wire.CodeRestoreQueue:
+		return row(restoreQueue, false)
 	case wire.CodeRestoreMessages:
 		return row((*Conn).restoreMessages, false)
 	case wire.CodeGetNodeActivity:

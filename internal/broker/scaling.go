@@ -161,6 +161,9 @@ func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none
 		}
 		return controller.StartMove(cat, view, ref, m.From, m.To)
 	case *wire.DiscardPartition:
+		if namesCoordinator(cat, m) {
+			return b.planCoordinatorDiscard(ctx, a, view, m.Partition)
+		}
 		if _, err := a.topic(metadata.ActionDeleteTopic, m.Stream, m.Topic); err != nil {
 			return none, err
 		}
@@ -185,6 +188,26 @@ func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none
 		return controller.RemoveNode(cat, view, m.Name, controller.RemoveOptions{Dead: m.Dead, Discard: m.Discard})
 	}
 	return none, wire.ErrInvalidCommand
+}
+
+// namesCoordinator reports whether a request names a partition of Kafka's offsets topic, which no ordinary topic hides.
+func namesCoordinator(cat *metadata.Catalog, m *wire.DiscardPartition) bool {
+	_, t := cat.Topic(m.Stream, m.Topic)
+	return t == nil && m.Stream == wire.Name(metadata.KafkaStream) && m.Topic == wire.Name(controller.OffsetsTopic)
+}
+
+func (b *Broker) planCoordinatorDiscard(ctx context.Context, a caller, view controller.View, id uint32) (none controller.Command, _ error) {
+	if err := a.cluster(metadata.ActionCreateStream); err != nil { // manage_streams, since its groups may read any topic
+		return none, err
+	}
+	coordinators := a.cat.Coordinators()
+	if int(id) >= len(coordinators) {
+		return none, errNoPartition
+	}
+	if !b.cfg.Router.Coordinator(coordinators[id]).Leaderless(ctx) {
+		return none, &controller.Refusal{Reason: "the coordinator has a leader, or may have one"}
+	}
+	return controller.DiscardCoordinator(a.cat, view, coordinators[id])
 }
 
 // PlacementMetrics describes the cluster as this node sees it, and the moves of the groups that it leads.

@@ -92,6 +92,7 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		first         = wire.PollingStrategy{Kind: wire.StrategyFirst}
 		polls         = wire.PollMessages{Consumer: cons, Stream: s, Topic: tp, Partition: part, Strategy: first, Count: 1, AutoCommit: true}
 		offset        = wire.GetConsumerOffset{Consumer: cons, Stream: s, Topic: tp, Partition: part}
+		queue         = wire.QueueRef{Stream: s, Topic: tp, Name: "q"}
 		kafkaGroup    = wire.KafkaGroupRef{Stream: s, Topic: tp, Name: "g"}
 	)
 	table := map[wire.Code]needs{}
@@ -121,6 +122,14 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{users, &wire.CreateACLs{}},
 		{users, &wire.DeleteACLs{}},
 		{users, &wire.AlterQuotas{}},
+		{servers, &wire.GetObjectStore{}},
+		{read, &wire.GetTieredTopic{Stream: s, Topic: tp}},
+		{needs{"ManageServers"}, &wire.ClaimObjectStore{}},
+		{needs{}, &wire.VerifyTier{Stream: s, Topic: tp}}, // ReadServers and the permission to poll
+		{servers, &wire.GetMirrors{}},
+		{needs{}, &wire.PutMirror{}}, // ManageServers and ManageStreams
+		{needs{}, &wire.ControlMirror{}},
+		{needs{}, &wire.VerifyMirror{Topic: "s.t"}}, // ReadServers and the permission to poll
 		{users, &wire.CreateUser{Username: "new", Password: "secret"}},
 		{users, &wire.UpdateUser{User: nobody}},
 		{users, &wire.UpdatePermissions{User: nobody}},
@@ -167,12 +176,19 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{poll, &wire.GetKafkaGroup{Group: kafkaGroup}},
 		{poll, &wire.SetKafkaOffsets{Group: kafkaGroup, Offsets: []wire.KafkaOffset{{}}}},
 		{poll, &wire.DeleteKafkaGroup{Group: kafkaGroup}},
+		{poll, &wire.ReceiveMessages{QueueRef: queue, Count: 1}},
+		{poll, &wire.AcknowledgeMessages{QueueRef: queue}},
+		{poll, &wire.GetQueues{QueueRef: queue}},
+		{poll, &wire.PutQueue{QueueRef: queue}},
+		{poll, &wire.ResetQueue{QueueRef: queue}},
+		{poll, &wire.DeleteQueue{QueueRef: queue}},
 		{send, &wire.SendMessages{Stream: s, Topic: tp, Partitioning: wire.PartitionID(0), Batch: batch}},
 		// Backup commands need ManageUsers and ManageStreams together, so no single flag is enough.
 		{needs{}, &wire.ExportCatalog{}},
 		{needs{}, &wire.ExportMessages{}},
 		{needs{}, &wire.RestoreUser{}},
 		{needs{}, &wire.RestoreTopic{}},
+		{needs{}, &wire.RestoreQueue{}},
 		{needs{}, &wire.RestoreMessages{}},
 	} {
 		table[row.req.Code()], requests[row.req.Code()] = row.needs, row.req.Append(nil)

@@ -205,6 +205,7 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 type backupRestoreCmd struct {
 	chosenBackup `embed:""`
 	BehindDamage bool `name:"behind-damage" help:"For corrupt partitions, restore the messages after the corruption instead of those before it. Reads the backup twice."`
+	NoTiering    bool `name:"no-tiering" help:"Restore tiered topics as ordinary ones, with all their messages on local disks."`
 }
 
 // explainLoss says why a restore has left out intact messages too, and lists the remedies that fit the causes.
@@ -247,7 +248,13 @@ func (c *backupRestoreCmd) Run(inv *invocation) error {
 			return failed(err, "read backup %s", m.ID)
 		}
 	}
+	if c.NoTiering {
+		backup.SkipTiering(m)
+	}
 	err = backup.Restore(inv.ctx, conn, v, m)
+	if errors.Is(err, backup.ErrNoObjectStore) {
+		return &advisedError{failed(err, "restore backup %s", m.ID).Error(), "To keep all messages on local disks instead, add --no-tiering."}
+	}
 	var loss *backup.LossError
 	if errors.As(err, &loss) {
 		return fmt.Errorf("backup %s was only partly restored: %w\n%s", m.ID, err, c.explainLoss(loss, v.Store))

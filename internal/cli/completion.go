@@ -179,8 +179,10 @@ func (c *completion) existing(argument, prefix string) (names []string) {
 		}
 	case "group":
 		list = []string{"consumer-group", "list", "--", at("stream"), at("topic")}
-	case "user":
-		list = []string{"user", "list"}
+	case "queue":
+		list = []string{"queue", "list", "--", at("stream"), at("topic")}
+	case "user", "mirror":
+		list = []string{argument, "list"}
 	case "transactional-id":
 		if list = []string{"transaction", "list", "--prefix=" + prefix}; c.node.Name != "abort" {
 			list = append(list, "--all")
@@ -202,6 +204,7 @@ func (c *completion) existing(argument, prefix string) (names []string) {
 	p.Args, p.Stdin, p.Stdout, p.Stderr = slices.Concat(c.options, []string{"--json"}, list), strings.NewReader(""), &out, io.Discard
 	var found []struct {
 		Name, Username string
+		Settings       struct{ Name string }
 		ID             string `json:"transactional_id"`
 	}
 	var document any = &found
@@ -215,7 +218,7 @@ func (c *completion) existing(argument, prefix string) (names []string) {
 		return nil
 	}
 	for _, f := range found {
-		names = append(names, f.Name+f.Username+f.ID)
+		names = append(names, f.Name+f.Username+f.ID+f.Settings.Name)
 	}
 	return names
 }

@@ -19,7 +19,7 @@ import (
 type consumerCmd struct {
 	List  consumerListCmd  `cmd:"" name:"list" aliases:"l" help:"List the consumers and groups of a topic with their lag."`
 	Get   consumerGetCmd   `cmd:"" name:"get" aliases:"g" help:"Show the assignment and lag of a consumer or group per partition."`
-	Lag   consumerLagCmd   `cmd:"" name:"lag" help:"Show the lag of all groups and consumers, largest first."`
+	Lag   consumerLagCmd   `cmd:"" name:"lag" help:"Show the lag of all groups, consumers and queues, largest first."`
 	Reset consumerResetCmd `cmd:"" name:"reset" aliases:"r" help:"Reset the offsets of a consumer, or of a group without active members."`
 	Copy  consumerCopyCmd  `cmd:"" name:"copy" help:"Copy the positions of a consumer or group to another, for example from an Iggy group to a Kafka group."`
 }
@@ -275,6 +275,15 @@ func lagRow(l wire.Lag, member string) []string {
 	}
 }
 
+// explainMissing returns the error for an unknown consumer. The name may be a queue's, since "consumer lag" lists those too.
+func (a *readerArgs) explainMissing(inv *invocation) error {
+	missing := fmt.Errorf("%s has no consumer or group %s", a.topicArgs, a.Consumer)
+	if _, err := inv.conn.QueueStatus(inv.ctx, a.Stream.name(), a.Topic.name(), a.Consumer.text); err != nil {
+		return missing
+	}
+	return &advisedError{missing.Error(), `It has a queue of that name. Use "whippet queue get" and "whippet queue reset".`}
+}
+
 type consumerResetCmd struct {
 	readerArgs `embed:""`
 	First      bool    `name:"first" short:"f" xor:"to" required:"" help:"Reset to the earliest message."`
@@ -307,7 +316,7 @@ func (c *consumerResetCmd) Run(inv *invocation) error {
 	case r == nil && consumerKinds[c.Kind] == wire.ConsumerKafkaGroup: // the commit creates it
 		r = &reader{Consumer: wire.Consumer{Kind: wire.ConsumerKafkaGroup}}
 	case r == nil:
-		return fmt.Errorf("%s has no consumer or group %s", c.topicArgs, c.Consumer)
+		return c.explainMissing(inv)
 	}
 	topic, err := conn.Topic(inv.ctx, c.Stream.name(), c.Topic.name())
 	if err != nil {

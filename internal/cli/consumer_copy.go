@@ -25,7 +25,7 @@ func (c *consumerCopyCmd) Run(inv *invocation) error {
 	case err != nil:
 		return err
 	case from == nil:
-		return fmt.Errorf("%s has no consumer or group %s", c.topicArgs, c.Consumer)
+		return c.explainMissing(inv)
 	}
 	v := copyView{Copied: true}
 	for _, l := range from.lags {

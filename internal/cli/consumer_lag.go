@@ -4,20 +4,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
-	"strconv"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // lagConcurrency is the number of topics that are queried at once.
 const lagConcurrency = 8
 
-// consumerLagCmd lists the lag of every group and consumer in the cluster, in a stream or in a topic.
+// consumerLagCmd lists the lag of every group, consumer and queue in the cluster, in a stream or in a topic.
 type consumerLagCmd struct {
 	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name, or a Kafka topic name. Default: all streams."`
 	Topic    ident `arg:"" optional:"" name:"topic" help:"Topic ID or name. Default: all topics."`
@@ -29,6 +30,7 @@ type topicLagView struct {
 	Stream string `json:"stream"`
 	Topic  string `json:"topic"`
 	readerView
+	Queue *schema.QueueCounts `json:"queue,omitempty"`
 }
 
 // Run prints one row per group or consumer, largest lag first. If a topic cannot be queried, it prints the other rows and fails.
@@ -45,27 +47,40 @@ func (c *consumerLagCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "list topics")
 	}
+	queues, queuesErr := queueLags(inv.ctx, conn, c.Stream, c.Topic)
 	pool := lagPool{inv: inv, idle: make(chan *client.Client, lagConcurrency)}
 	defer pool.close()
 	pool.idle <- conn
 	views, err := lagOf(pool, topics)
+	views, err = append(views, queues...), errors.Join(err, queuesErr)
 	if err != nil && len(views) == 0 {
 		return err
 	}
-	var rows [][]string
-	for _, v := range views {
-		rows = append(rows, []string{
-			v.Stream, v.Topic, v.Kind, cmp.Or(v.Name, strconv.FormatUint(uint64(v.ID), 10)), strconv.FormatUint(uint64(v.Members), 10),
-			strconv.FormatUint(v.Messages, 10), waited(v.waiting),
-		})
-	}
-	inv.out.Sheet(output.Sheet{
-		Header: []string{"Stream", "Topic", "Kind", "Name", "Members", "Lag", "Lag Time"}, Rows: rows, Doc: views, List: c.list(),
-	})
+	slices.SortStableFunc(views, func(a, b topicLagView) int { return cmp.Compare(b.Messages, a.Messages) })
+	inv.out.Sheet(c.sheet(views, inv.out.Terse && len(queues) > 0))
 	if err == nil {
 		inv.warnOfBlocked(c.Stream, c.Topic, nil)
 	}
 	return err
+}
+
+// sheet has the columns of queues only on request, because scripts read the piped table.
+func (c *consumerLagCmd) sheet(views []topicLagView, queueColumns bool) output.Sheet {
+	s := output.Sheet{Header: []string{"Stream", "Topic", "Kind", "Name", "Members", "Lag", "Lag Time"}, Doc: views, List: c.list()}
+	if queueColumns {
+		s.Header = append(s.Header, "Locked", "Delayed", "Dead")
+	}
+	for _, v := range views {
+		members, locked, delayed, dead := fmt.Sprint(v.Members), "-", "-", "-"
+		if q := v.Queue; q != nil {
+			members, locked, delayed, dead = "-", fmt.Sprint(q.Locked), fmt.Sprint(q.Delayed), fmt.Sprint(q.Dead)
+		}
+		row := []string{
+			v.Stream, v.Topic, v.Kind, cmp.Or(v.Name, fmt.Sprint(v.ID)), members, fmt.Sprint(v.Messages), waited(v.waiting), locked, delayed, dead,
+		}
+		s.Rows = append(s.Rows, row[:len(s.Header)])
+	}
+	return s
 }
 
 // topics returns the topics that the arguments select.
@@ -156,9 +171,8 @@ func lagOf(pool lagPool, topics []topicArgs) ([]topicLagView, error) {
 	views := []topicLagView{}
 	for i, t := range topics {
 		for j := range found[i] {
-			views = append(views, topicLagView{t.Stream.String(), t.Topic.String(), viewReader(&found[i][j])})
+			views = append(views, topicLagView{t.Stream.String(), t.Topic.String(), viewReader(&found[i][j]), nil})
 		}
 	}
-	slices.SortStableFunc(views, func(a, b topicLagView) int { return cmp.Compare(b.Messages, a.Messages) })
 	return views, errors.Join(errs...)
 }

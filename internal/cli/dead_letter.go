@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -17,6 +18,9 @@ const (
 	deadLetterError     = "dead-letter-error"
 	deadLetterOmitted   = "dead-letter-omitted"
 )
+
+// queueDeadLetterPrefix begins the headers that a queue adds for Kafka's consumers.
+const queueDeadLetterPrefix = "__dlq.errors."
 
 // origin is where a dead letter came from.
 type origin struct {
@@ -45,6 +49,7 @@ func originOf(h wire.Headers) (o origin, ok bool) {
 func withoutDeadLetterHeaders(h wire.Headers) wire.Headers {
 	added := []string{deadLetterStream, deadLetterTopic, deadLetterPartition, deadLetterOffset, deadLetterAttempts, deadLetterError}
 	return slices.DeleteFunc(h, func(kv wire.KeyValue) bool {
-		return kv.Key.Kind == wire.KindString && slices.Contains(added, string(kv.Key.Data))
+		name := string(kv.Key.Data)
+		return kv.Key.Kind == wire.KindString && (slices.Contains(added, name) || strings.HasPrefix(name, queueDeadLetterPrefix))
 	})
 }

@@ -34,6 +34,7 @@ type grammar struct {
 	Group          kafkaGroupCmd     `cmd:"" name:"group" group:"data" help:"List, describe, seek and delete Kafka consumer groups."`
 	ConsumerOffset consumerOffsetCmd `cmd:"" name:"consumer-offset" aliases:"o,offset" group:"data" help:"Get, set and delete committed offsets."`
 	ConsumerGroup  consumerGroupCmd  `cmd:"" name:"consumer-group" aliases:"g" group:"data" help:"Create, list and delete consumer groups."`
+	Queue          queueCmd          `cmd:"" name:"queue" group:"data" help:"Consume a topic as a work queue, and manage queues."`
 	Transaction    transactionCmd    `cmd:"" name:"transaction" aliases:"txn" group:"data" help:"List, inspect and abort transactions."`
 
 	Ping     pingCmd     `cmd:"" name:"ping" group:"system" help:"Measure the round-trip time to the server."`
@@ -44,6 +45,8 @@ type grammar struct {
 	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show cluster info, health and status; move primaries; remove nodes."`
 	Snapshot snapshotCmd `cmd:"" name:"snapshot" group:"system" help:"Download an archive of server diagnostics."`
 	Backup   backupCmd   `cmd:"" name:"backup" group:"system" help:"Back up and restore a cluster."`
+	Mirror   mirrorCmd   `cmd:"" name:"mirror" group:"system" help:"Copy topics with equal offsets from Kafka or another Whippet cluster."`
+	Tier     tierCmd     `cmd:"" name:"tier" group:"system" help:"Inspect and verify tiered storage."`
 	Options  optionsCmd  `cmd:"" name:"options" group:"system" help:"List the available options of topics, streams and users."`
 
 	User    userCmd    `cmd:"" name:"user" aliases:"u" group:"access" help:"Create, list, update and delete users."`

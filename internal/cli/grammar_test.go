@@ -200,7 +200,8 @@ func TestComplete(t *testing.T) {
 		want  string
 	}{
 		{"_", "up server bench debug version stream topic partition segment message consumer group consumer-offset consumer-group " +
-			"transaction ping me stats client top cluster snapshot backup options user acl quota pat login logout session context completion"},
+			"queue transaction ping me stats client top cluster snapshot backup mirror tier " +
+			"options user acl quota pat login logout session context completion"},
 		{"str", "stream"},
 		{"s _", "create delete update get list purge"},
 		{"-q -u name topic g", "get"},

@@ -74,7 +74,7 @@ func advice(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrInvalidKeyValueLength):
 		return "Set the key with --message-key."
 	case errors.Is(err, wire.ErrCannotReadMessage):
-		return "Run \"whippet cluster status\" to find partitions without a primary."
+		return `Run "whippet cluster status" to find partitions without a primary, and "whippet tier verify" if the topic is tiered.`
 	case errors.Is(err, client.ErrUnavailable) && node != nil && !strings.HasPrefix(pathOf(node), "whippet cluster"):
 		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a primary."
 	}

@@ -30,7 +30,7 @@ type kafkaGroupArg struct {
 
 // kafkaGroupFailed explains why an action on a whole group failed.
 func kafkaGroupFailed(err error, action, group string) error {
-	const listAdvice = `Run "whippet group list" to see the Kafka groups, and "whippet consumer lag" for Iggy's.`
+	const listAdvice = `Run "whippet group list" to see the Kafka groups, and "whippet consumer lag" for Iggy's groups and for queues.`
 	refusal, refused := errors.AsType[*wire.Refusal](err)
 	switch {
 	case !refused && errors.Is(err, wire.ErrConsumerGroupNameNotFound):

@@ -29,6 +29,8 @@ func scanArguments(app *kong.Application, args []string) argumentList {
 	line, literal := argumentList{node: app.Node}, false
 	for i := 0; i < len(args); i++ {
 		switch arg := args[i]; {
+		case arg == "--" && pathOf(line.node) == "whippet queue work": // the rest is another program's command line
+			return line
 		case arg == "--" && !literal:
 			literal = true
 		case len(arg) > 1 && arg[0] == '-' && !literal:

@@ -170,6 +170,8 @@ func (c *segmentDeleteCmd) Run(inv *invocation) error {
 		inv.out.Line("Held back: %s", h)
 	}
 	switch {
+	case slices.ContainsFunc(v.Held, func(h holderView) bool { return h.Kind == kindText(wire.ConsumerQueue) }):
+		inv.out.Line("A queue holds segments until it has finished their messages, or until \"whippet queue update --no-hold-retention\".")
 	case len(v.Held) > 0:
 		inv.out.Line("These segments are deleted once they are consumed, or after \"whippet consumer-offset delete\" removes the consumer's " +
 			"offset.")

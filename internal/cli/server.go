@@ -18,6 +18,7 @@ import (
 	"github.com/whippetmq/whippet/internal/localnode"
 	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/objstore/s3"
 	"github.com/whippetmq/whippet/server"
 )
 
@@ -132,11 +133,19 @@ func (c *serverCmd) serve(inv *invocation, cfg *server.Config) error {
 const takeOver = 2 * time.Second
 
 func startServer(ctx context.Context, cfg *server.Config, release string) (*server.Server, error) {
+	options := []server.Option{server.WithRelease(release)}
+	if cfg.Tiered.InS3() {
+		objects, err := s3.Open(ctx, cfg.Tiered.Location, s3.Options{})
+		if err != nil {
+			return nil, fmt.Errorf("tiered.location: %w", err)
+		}
+		options = append(options, server.WithObjectStore(objects))
+	}
 	deadline := time.Now().Add(takeOver)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		srv, err := server.Start(ctx, cfg, server.WithRelease(release))
+		srv, err := server.Start(ctx, cfg, options...)
 		var locked *vfs.LockedError
 		busy := errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &locked)
 		if !busy || time.Now().After(deadline) {

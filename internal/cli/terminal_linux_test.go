@@ -94,6 +94,7 @@ func TestTerminalConfirmation(t *testing.T) {
 	if err := os.WriteFile(goRun, []byte("printf go >/proc/$$/comm; whippet \"$@\"; exit"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	path := searchPath(t) // it may build the binary, which must not count against a terminal's deadline
 	const declined = " [y/N] Error: canceled; nothing was deleted\n"
 	for _, c := range []struct{ command, answer, want string }{
 		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 messages)?" + declined},
@@ -109,7 +110,7 @@ func TestTerminalConfirmation(t *testing.T) {
 	} {
 		user, program := openTerminal(t)
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", c.command)
-		cmd.Env = append(os.Environ(), "PATH="+searchPath(t), "WHIPPET_CONNECT="+connect, "WHIPPET_HOME="+filepath.Join(home, "contexts"))
+		cmd.Env = append(os.Environ(), "PATH="+path, "WHIPPET_CONNECT="+connect, "WHIPPET_HOME="+filepath.Join(home, "contexts"))
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = program, program, program
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 		if err := cmd.Start(); err != nil {

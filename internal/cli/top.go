@@ -32,6 +32,34 @@ type look struct {
 	at      time.Time
 	nodes   *wire.NodeActivities // nil = the user may not see them
 	streams []wire.StreamActivity
+	queues  *queueBacklog
+}
+
+// queueBacklog sums the queues that the user may see.
+type queueBacklog struct {
+	Messages   uint64 `json:"backlog"`
+	Incomplete bool   `json:"incomplete,omitempty"`
+}
+
+// sumBacklog takes the result of AllQueues, and returns nil if there are no queues to show.
+func sumBacklog(queues []wire.QueueStatus, err error) *queueBacklog {
+	if concealed(err) || err == nil && len(queues) == 0 {
+		return nil
+	}
+	b := &queueBacklog{Incomplete: err != nil}
+	for _, q := range queues {
+		total, complete := q.Total()
+		b.Messages += total.Backlog
+		b.Incomplete = b.Incomplete || !complete
+	}
+	return b
+}
+
+func (b *queueBacklog) line() string {
+	if b.Incomplete {
+		return fmt.Sprintf("Backlog    %9d     or more: the status of some queues is unavailable", b.Messages)
+	}
+	return fmt.Sprintf("Backlog    %9d     unfinished messages in queues", b.Messages)
 }
 
 // topView is a picture: what happened between two looks. Rates are in a second, times in microseconds.
@@ -46,6 +74,8 @@ type topView struct {
 	LagIncomplete bool        `json:"lag_incomplete,omitempty"`
 	Nodes         []nodeRates `json:"nodes"` // null: the user may not see them
 	Topics        []topicRate `json:"topics"`
+
+	Queues *queueBacklog `json:"queues,omitempty"`
 }
 
 type nodeRates struct {
@@ -90,7 +120,7 @@ func (c *topCmd) Run(inv *invocation) error {
 		case inv.ctx.Err() != nil:
 			return nil
 		case noExtension(err):
-			return errors.New("this server does not report activity; top requires a Whippet server")
+			return errors.New("this server does not report activity; top requires a Whippet server, and a transport other than HTTP")
 		case err != nil && before == nil:
 			return failed(err, "get the cluster's activity")
 		case err != nil: // the next look may find another node
@@ -124,12 +154,13 @@ func lookAround(ctx context.Context, conn *client.Client) (*look, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &look{time.Now(), nodes, streams}, nil
+	at := time.Now() // a slow queue status must not distort the rates
+	return &look{at, nodes, streams, sumBacklog(conn.AllQueues(ctx))}, nil
 }
 
 // compare makes a picture. Without an earlier look it has no rates.
 func compare(before, now *look) *topView {
-	v := &topView{Topics: []topicRate{}}
+	v := &topView{Topics: []topicRate{}, Queues: now.queues}
 	seconds := 0.0
 	if before != nil {
 		seconds = now.at.Sub(before.at).Seconds()
@@ -342,6 +373,9 @@ func (v *topView) lines(history []float64, height int) []string {
 		stored,
 		lag,
 	)
+	if v.Queues != nil {
+		out = append(out, v.Queues.line())
+	}
 	table := func(header []string, rows [][]string, from, to int) {
 		out = append(append(out, ""), strings.Split(output.Columns(header, rows, from, to), "\n")...)
 	}

@@ -100,6 +100,7 @@ type topicCreateCmd struct {
 	Partitions       *uint32 `arg:"" optional:"" name:"partitions" help:"Number of partitions, 0 to 1000."`
 	topicLimits      `embed:""`
 	factorFlag       `embed:""`
+	tieringFlags     `embed:""`
 	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a send is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
 	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
 	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\") or Kafka config. Repeatable."`
@@ -120,7 +121,7 @@ func (*topicCreateCmd) Help() string {
 // Run creates the topic.
 func (c *topicCreateCmd) Run(inv *invocation) error {
 	byKafkaName, err := c.readArguments()
-	if err = cmp.Or(err, c.checkRetention()); err != nil {
+	if err = cmp.Or(err, c.checkRetention(), c.checkStrayValue(c.Name), c.addTiering(&c.Set)); err != nil {
 		return err
 	}
 	options, err := c.Set.options()
@@ -172,6 +173,7 @@ func (c *topicCreateCmd) createInStream(
 	}
 	t, err := conn.CreateTopic(inv.ctx, c.Stream.name(), string(c.Name), client.TopicConfig{Partitions: partitions, Options: options})
 	if err != nil {
+		err = inv.explainTiering(err, c.Stream, nil, options)
 		return failed(explainFactor(inv.ctx, conn, explainCreateOptions(err, options)), "create topic %q in stream %s", c.Name, c.Stream)
 	}
 	if len(configs) > 0 {
@@ -262,6 +264,7 @@ type topicUpdateCmd struct {
 	topicLimits   `embed:""`
 	MessageExpiry *string `name:"message-expiry" short:"e" placeholder:"DURATION" help:"Same as --retention."`
 	factorFlag    `embed:""`
+	tieringFlags  `embed:""`
 	updateFlags   `embed:""`
 }
 
@@ -312,7 +315,8 @@ func (inv *invocation) changes(was, is *wire.TopicDetails, configs []schema.Kafk
 		}
 	}
 	for _, o := range is.Options {
-		if old, _ := was.Options.Get(o.Key); metadata.IsSetting(o.Key) && string(old.Data) != string(o.Value.Data) {
+		listed := slices.ContainsFunc(configs, func(c schema.KafkaConfig) bool { return c.Name == o.Key })
+		if old, _ := was.Options.Get(o.Key); !listed && metadata.IsSetting(o.Key) && string(old.Data) != string(o.Value.Data) {
 			list = append(list, fmt.Sprintf("%s is %s now", o.Key, o.Value.Data))
 		}
 	}
@@ -342,7 +346,7 @@ func (c *topicUpdateCmd) checkExpiryFlags() error {
 // Run changes the topic; server_default keeps what is set.
 func (c *topicUpdateCmd) Run(inv *invocation) error {
 	released := inv.Name == referenceName
-	if err := c.checkExpiryFlags(); err != nil {
+	if err := cmp.Or(c.checkExpiryFlags(), c.checkStrayValue(c.Name), c.addTiering(&c.Set)); err != nil {
 		return err
 	}
 	c.Retention = cmp.Or(c.Retention, c.MessageExpiry)
@@ -395,7 +399,7 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	}
 	if err := conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), options); err != nil {
 		if wasErr == nil {
-			err = explainOptionConflict(err, options, was.Options)
+			err = explainOptionConflict(inv.explainTiering(err, c.Stream, was, options), options, was.Options)
 		}
 		return failed(explainFactor(inv.ctx, conn, err), "update %s", c.topicArgs)
 	}
@@ -513,6 +517,10 @@ func heldBack(ctx context.Context, conn *client.Client, t topicArgs) ([]holderVi
 	names := map[wire.Consumer]string{}
 	for i := range all {
 		names[all[i].Consumer] = all[i].name
+	}
+	queues, _ := conn.Queues(ctx, t.Stream.name(), t.Topic.name()) // without them, a queue is shown by its number
+	for _, q := range queues {
+		names[wire.Consumer{Kind: wire.ConsumerQueue, ID: wire.ID(q.HolderID)}] = q.Name
 	}
 	var views []holderView
 	for _, h := range holders {

@@ -133,7 +133,7 @@ func (f *updateFlags) takeConfigs(own wire.Options) ([]wire.ConfigChange, error)
 	}
 	f.Reset, f.Set = reset, slices.DeleteFunc(f.Set, func(pair string) bool {
 		key, _, _ := strings.Cut(pair, "=")
-		return topicconfig.IsOnlyConfig(units.Keyword(key))
+		return slices.ContainsFunc(configs, func(c wire.ConfigChange) bool { return c.Name == units.Keyword(key) })
 	})
 	return configs, nil
 }

@@ -54,10 +54,16 @@ func (c *topicDescribeCmd) Run(inv *invocation) error {
 		return inv.kafkaTopicFailed(err, "describe", c.Name)
 	}
 	v := schema.KafkaTopicDetailsOf(t)
-	inv.out.Details("Property", "Value", [][]string{
+	rows := [][]string{
 		{"Name", v.Name}, {"Topic ID", v.ID}, {"Partitions", fmt.Sprint(v.PartitionsCount)}, {"Replicas", fmt.Sprint(v.ReplicationFactor)},
 		{"Iggy name", v.Stream + "/" + v.Topic},
-	}, v)
+	}
+	if t.MirrorState == wire.MirrorPromoted {
+		rows = append(rows, []string{"Mirror", t.Mirror + " (promoted)"})
+	} else if t.Mirror != "" {
+		rows = append(rows, []string{"Mirror", fmt.Sprintf("%s (%s, read-only)", t.Mirror, t.MirrorState)})
+	}
+	inv.out.Details("Property", "Value", rows, v)
 	if !inv.out.JSON {
 		inv.out.Sheet(configSheet(v.Configs, c.All))
 		inv.out.Sheet(kafkaPartitionSheet(v.Partitions))
@@ -88,9 +94,11 @@ func configText(c schema.KafkaConfig) string {
 	case !c.Effective:
 		return c.Value + " (no effect)"
 	case err != nil:
-	case n == -1 && strings.HasPrefix(c.Name, "retention.") || n == 1<<63-1:
+	case c.Value == sameAsTotal && strings.HasPrefix(c.Name, "local."):
+		return fmt.Sprintf("%s (same as %s)", c.Value, strings.TrimPrefix(c.Name, "local."))
+	case n == -1 && strings.Contains(c.Name, "retention.") || n == 1<<63-1:
 		return c.Value + " (unlimited)"
-	case c.Name == metadata.KafkaRetentionBytes:
+	case c.Name == metadata.KafkaRetentionBytes, c.Name == metadata.KafkaLocalRetentionBytes:
 		return fmt.Sprintf("%s (%s per partition)", c.Value, units.Size(uint64(n)))
 	case n >= 1000 && strings.HasSuffix(c.Name, ".bytes"):
 		return fmt.Sprintf("%s (%s)", c.Value, units.Size(uint64(n)))

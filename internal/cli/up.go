@@ -33,8 +33,21 @@ type upCmd struct {
 	growth   *localnode.Growth // nil = the nodes are the founders, or there is one standalone node
 }
 
-// upSettings are lines of the nodes' configuration.
-const upSettings = "http.web_ui = true\nkafka.anonymous_user = \"" + upUser + "\""
+// prepareSettings creates the directories that the nodes share, and returns lines of their configuration.
+func (c *upCmd) prepareSettings() (string, error) {
+	settings := fmt.Sprintf("http.web_ui = true\nkafka.anonymous_user = %q", upUser)
+	for _, shared := range []struct{ key, name string }{{"mirror.profiles_dir", "mirrors"}, {"tiered.location", "tiered"}} {
+		dir, err := filepath.Abs(filepath.Join(c.Data, shared.name))
+		if err == nil {
+			err = os.MkdirAll(dir, 0o755)
+		}
+		if err != nil {
+			return "", err
+		}
+		settings += fmt.Sprintf("\n%s = %q", shared.key, dir)
+	}
+	return settings, nil
+}
 
 // httpAddress is the usual one, which many programs want: when it is taken, the console comes on another.
 func httpAddress() string {
@@ -99,12 +112,16 @@ func (c *upCmd) Run(inv *invocation) error {
 	if c.BasePort == localnode.DefaultBasePort && kafkaPorts[0] != localnode.DefaultKafkaPort {
 		_, _ = fmt.Fprintf(inv.Stderr, "Warning: Kafka's default port is in use; using port %d instead.\n", kafkaPorts[0])
 	}
+	settings, err := c.prepareSettings()
+	if err != nil {
+		return err
+	}
 	if c.clustered() {
-		return c.cluster(inv, exe, kafkaPorts)
+		return c.cluster(inv, exe, settings, kafkaPorts)
 	}
 	node, err := localnode.Start(inv.ctx, localnode.Config{
 		Executable: exe, Dir: c.Data, Name: localnode.NodeName(0), Address: fmt.Sprintf("127.0.0.1:%d", c.BasePort), HTTP: httpAddress(),
-		Settings: fmt.Sprintf("%s\nkafka.address = \"127.0.0.1:%d\"", upSettings, kafkaPorts[0]),
+		Settings: fmt.Sprintf("%s\nkafka.address = \"127.0.0.1:%d\"", settings, kafkaPorts[0]),
 	})
 	if err != nil {
 		return err

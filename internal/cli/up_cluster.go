@@ -12,8 +12,7 @@ import (
 var upHeartbeatTimeout string
 
 // cluster starts several nodes and waits for Ctrl-C.
-func (c *upCmd) cluster(inv *invocation, exe string, kafkaPorts []int) error {
-	settings := upSettings
+func (c *upCmd) cluster(inv *invocation, exe, settings string, kafkaPorts []int) error {
 	if upHeartbeatTimeout != "" {
 		settings += fmt.Sprintf("\ncluster.heartbeat_timeout = %q", upHeartbeatTimeout)
 	}

@@ -133,6 +133,8 @@ func kindText(k wire.ConsumerKind) string {
 		return "external-group"
 	case wire.ConsumerKafkaGroup:
 		return "kafka-group"
+	case wire.ConsumerQueue:
+		return "queue"
 	}
 	return "consumer"
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/transport"
+	"github.com/whippetmq/whippet/internal/tier"
 )
 
 const (
@@ -33,6 +34,8 @@ type Discovery struct {
 	ClusterName string // "" = any
 	MayFound    bool   // the node is a founder
 	Transport   transport.Config
+	// CheckStore returns why this node cannot use the object store of a cluster with tiered topics.
+	CheckStore func(context.Context, tier.Identity) error
 
 	t      *transport.Transport
 	token  [16]byte
@@ -153,6 +156,12 @@ func (d *Discovery) attempt(ctx context.Context) (*nodedir.Membership, error) {
 
 // join asks the node that gave an answer, which forwards an addition to the metadata leader.
 func (d *Discovery) join(ctx context.Context, via *answer) (*nodedir.Membership, error) {
+	// A replacement is not checked: the cluster may need it for a quorum while the store is down.
+	if via.Store != nil && via.table().ByName(d.Self.Name) == nil {
+		if err := d.CheckStore(ctx, *via.Store); err != nil {
+			return nil, refuseForGood("the cluster has tiered topics, but this node cannot use their store: %v", err)
+		}
+	}
 	reply, err := announce(ctx, d.t, via.address, &announcement{Token: d.token, Join: d.joinRequest(tokenID(d.token))})
 	if err != nil {
 		return nil, err

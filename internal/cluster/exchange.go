@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica/transport"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -26,6 +27,8 @@ type announcement struct {
 	Sender location `json:"sender"`
 	// Settings are missing before metadata.AnnouncedSettings.
 	Settings []Setting `json:"settings,omitempty"`
+	// Store is sent to a node without a cluster if a topic is tiered.
+	Store *tier.Identity `json:"store,omitempty"`
 
 	// Founding says that the sender's cluster has not been seen by all founders (founding.go).
 	Founding bool `json:"founding,omitempty"`

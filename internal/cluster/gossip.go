@@ -113,6 +113,9 @@ func (m *Membership) serveExchange(ctx context.Context, b []byte) []byte {
 		m.learn(&request)
 	}
 	reply := m.announcement()
+	if cat := m.meta.Machine.Catalog(); !request.hasCluster() && cat.UsesObjectStore() {
+		reply.Store = new(cat.StoreIdentity())
+	}
 	reply.Refusal, reply.HasQuorum = refusal, request.AskQuorum && m.meta.Sync(ctx)
 	return reply.encode()
 }

@@ -99,6 +99,45 @@ const (
 
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170
+
+	// The following serve tiered storage, from cluster version 11. Package tier/keeper has their formats.
+
+	// CodeCheckStore has a node read a marker in its object store.
+	CodeCheckStore wire.Code = 9176
+	// CodePrepareStore has the metadata leader check that all nodes share the store.
+	CodePrepareStore wire.Code = 9177
+	// CodeClaimStore has the metadata leader delete the claims of other clusters.
+	CodeClaimStore wire.Code = 9178
+	// CodeStoreStatus asks the metadata leader for the state of the store.
+	CodeStoreStatus wire.Code = 9179
+
+	// The following serve queues, from cluster version 11. Package route has their formats.
+
+	// CodeAcquire locks messages in the partitions that a node leads.
+	CodeAcquire wire.Code = 9180
+	// CodeAcknowledge has a primary commit acknowledgements.
+	CodeAcknowledge wire.Code = 9181
+	// CodeWatchQueue is answered when a queue may have messages on a node.
+	CodeWatchQueue wire.Code = 9182
+
+	// The following serve mirrors, from cluster version 11. Package mirror has their formats.
+
+	// CodeCheckSource has a node read a profile and log in to the source.
+	CodeCheckSource wire.Code = 9190
+	// CodeMirrorProgress asks for the progress of the partitions that a node leads.
+	CodeMirrorProgress wire.Code = 9191
+	// CodeMirrorStatus and CodeMirrorPromote are an operator's calls to the metadata leader.
+	CodeMirrorStatus  wire.Code = 9192
+	CodeMirrorPromote wire.Code = 9193
+	// CodeMirrorVerify has a primary compare records with the source.
+	CodeMirrorVerify wire.Code = 9194
+
+	// CodeMirrorCommit has a coordinator store the offsets that a mirror has copied. Package route has its format.
+	CodeMirrorCommit wire.Code = 9195
+	// CodeHandOverGroup asks the metadata leader whether a group has left the source of a mirror.
+	CodeHandOverGroup wire.Code = 9196
+	// CodeMirrorOffsets has a node store copied offsets of Iggy consumers in the partitions that it leads.
+	CodeMirrorOffsets wire.Code = 9197
 )
 
 // Request is what one node asks of another.

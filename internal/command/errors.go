@@ -61,6 +61,21 @@ const (
 	ErrInvalidQuota wire.ErrorCode = 9215
 	// ErrTooManyQuotas means that the cluster or the request would exceed its limit of quotas.
 	ErrTooManyQuotas wire.ErrorCode = 9216
+
+	// ErrMirrorNotFound means that no mirror has the name.
+	ErrMirrorNotFound wire.ErrorCode = 9220
+	// ErrMirrorExists means that another mirror has the name.
+	ErrMirrorExists wire.ErrorCode = 9221
+	// ErrTooManyMirrors means that the cluster has reached its limit of mirrors.
+	ErrTooManyMirrors wire.ErrorCode = 9222
+	// ErrMirrorConflict means that the state of a mirror or of its topics does not allow the change.
+	ErrMirrorConflict wire.ErrorCode = 9223
+	// ErrInvalidMirror means that a mirror's settings are malformed.
+	ErrInvalidMirror wire.ErrorCode = 9224
+	// ErrMirrorSource means that a mirror's source is unreachable, or has refused a request.
+	ErrMirrorSource wire.ErrorCode = 9225
+	// ErrMirrorTopic means that a mirror topic cannot be written or changed before its promotion.
+	ErrMirrorTopic wire.ErrorCode = 9226
 )
 
 // Coarse returns the code of package wire that is closest to the given one. Codes of package wire are returned unchanged.
@@ -68,7 +83,7 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 	switch code {
 	case ErrRequestTooOld:
 		return wire.ErrTransientNotCommitted
-	case ErrStaleIncarnation:
+	case ErrStaleIncarnation, ErrMirrorNotFound:
 		return wire.ErrResourceNotFound
 	case ErrNotPrimary, ErrTooManyWaits, ErrTransactionBusy, ErrStaleGrant, ErrTooManyTransactions:
 		return wire.ErrTransientNotAccepted
@@ -78,11 +93,17 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrInvalidCommand
 	case ErrInvalidACL, ErrTooManyACLs, ErrInvalidQuota, ErrTooManyQuotas:
 		return wire.ErrInvalidCommand
+	case ErrMirrorExists, ErrTooManyMirrors, ErrMirrorConflict, ErrInvalidMirror, ErrMirrorSource, wire.ErrObjectStore:
+		return wire.ErrInvalidCommand
+	case wire.ErrQueueNotFound, wire.ErrStaleReceipt:
+		return wire.ErrResourceNotFound
+	case wire.ErrQueueExists, wire.ErrTooManyQueues, wire.ErrInvalidQueue, wire.ErrQueueConflict, wire.ErrLockLost:
+		return wire.ErrInvalidCommand
 	case ErrOffsetConflict:
 		return wire.ErrInvalidOffset
 	case ErrPartitionsLimitReached:
 		return wire.ErrTooManyPartitions
-	case ErrPartitionResizeDisabled, ErrStreamEncryptionUnavailable:
+	case ErrPartitionResizeDisabled, ErrStreamEncryptionUnavailable, ErrMirrorTopic:
 		return wire.ErrFeatureUnavailable
 	case ErrOptionNotUpdatable, ErrOptionNotResettable, ErrReadOnlyOption:
 		return wire.ErrUnsupportedOptionKey

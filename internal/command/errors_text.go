@@ -23,6 +23,14 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrTooManyACLs:                 {"too_many_acls", "the limit of ACLs has been reached"},
 	ErrInvalidQuota:                {"invalid_quota", "the quota or filter is malformed"},
 	ErrTooManyQuotas:               {"too_many_quotas", "the limit of quotas has been reached"},
+	ErrMirrorNotFound:              {"mirror_not_found", "the mirror does not exist"},
+	ErrMirrorExists:                {"mirror_exists", "a mirror with this name exists"},
+	ErrTooManyMirrors:              {"too_many_mirrors", "the limit of mirrors has been reached"},
+	ErrMirrorConflict:              {"mirror_conflict", "the state of the mirror's topics does not allow this"},
+	ErrInvalidMirror:               {"invalid_mirror", "the mirror's settings are invalid"},
+	ErrMirrorSource:                {"mirror_source", "the mirror's source is unreachable or has refused a request"},
+	wire.ErrObjectStore:            {"object_store", wire.ErrObjectStore.Text()},
+	ErrMirrorTopic:                 {"mirror_topic", "a mirror topic is read-only until it is promoted"},
 	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},
 	ErrTransactionState:            {"invalid_transaction_state", "the request contradicts the state of the transaction"},
 	ErrNotInTransaction:            {"not_in_transaction", "the partition or group is not part of an open transaction"},
@@ -31,6 +39,13 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrTooManyTransactions:         {"too_many_transactions", "the coordinator or the partition has reached its limit of transactions"},
 	ErrTooManyParticipants:         {"too_many_participants", "the transaction has reached its limit of partitions"},
 	ErrOffsetConflict:              {"offset_conflict", "the consumer's offset has been changed by another client"},
+	wire.ErrQueueNotFound:          {"queue_not_found", wire.ErrQueueNotFound.Text()},
+	wire.ErrQueueExists:            {"queue_exists", wire.ErrQueueExists.Text()},
+	wire.ErrTooManyQueues:          {"too_many_queues", wire.ErrTooManyQueues.Text()},
+	wire.ErrInvalidQueue:           {"invalid_queue", wire.ErrInvalidQueue.Text()},
+	wire.ErrQueueConflict:          {"queue_conflict", wire.ErrQueueConflict.Text()},
+	wire.ErrLockLost:               {"lock_lost", wire.ErrLockLost.Text()},
+	wire.ErrStaleReceipt:           {"stale_receipt", wire.ErrStaleReceipt.Text()},
 }
 
 // Describe returns the name of any error code in snake case, and its description.

@@ -50,20 +50,21 @@ var errBudgetUsed = errors.New("the bits for new messages are used up")
 // listGaps advances the boundary record by record, and by at least one. A wide gap costs no more than its entry in the list.
 func (p *pass) listGaps(end, bits uint64) error {
 	p.boundary = p.start
+	var sparseEnd uint64 // a backup reads a sparse record whole, so the boundary must not be inside one
 	err := p.scanRecords(end, func(r reader.Record, _ bool) error {
-		h, listed := record.DataHeader(r.Data), len(p.gaps)
-		empty := h.Offset // the offsets from the boundary up to here have no messages: retention may have deleted some
-		if h.Marker {
-			empty = h.NextOffset()
+		listed := len(p.gaps)
+		empty := r.First() // the offsets from the boundary up to here have no messages: retention may have deleted some
+		if record.IsMarker(r.Data) {
+			empty = r.Next()
 		}
 		if empty >= p.boundary+gapBits {
 			p.gaps = append(p.gaps, listedGap{empty, p.gaps.skippedBelow(p.boundary) + empty - p.boundary})
 		}
-		if p.position(h.NextOffset())+gapBits*uint64(len(p.gaps)) > bits && p.boundary > p.start {
+		if p.position(r.Next())+gapBits*uint64(len(p.gaps)) > bits && p.boundary > p.start && p.boundary >= sparseEnd {
 			p.gaps = p.gaps[:listed]
 			return errBudgetUsed
 		}
-		p.boundary = h.NextOffset()
+		p.boundary, sparseEnd = r.Next(), r.SparseEnd
 		return nil
 	})
 	if errors.Is(err, errBudgetUsed) {

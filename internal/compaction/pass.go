@@ -77,6 +77,7 @@ type pass struct {
 	deadOld, deadNew   bitset
 	countOld, countNew uint64 // of the bits that are set
 	visibleNew         uint64 // number of new messages that are not hidden, by the last scan
+	holes              uint64 // positions in sparse records that have no message, by the last scan
 
 	unpacked []byte
 }
@@ -114,7 +115,8 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 		return p.Result, err
 	}
 	p.keys, p.Deleted = nil, p.countOld+p.countNew
-	estimate := share(old.Bytes, old.Messages-p.countOld, old.Messages) + share(dirty, p.visibleNew-p.countNew, end-p.boundary+positions)
+	stored := end - p.boundary + positions - p.holes
+	estimate := share(old.Bytes, old.Messages-p.countOld, old.Messages) + share(dirty, p.visibleNew-p.countNew, stored)
 	if err := host.Reserve(estimate); err != nil {
 		return p.Result, err
 	}
@@ -205,7 +207,7 @@ func (p *pass) copySurvivors() error {
 		return p.start <= offset && offset < p.boundary && !p.deadNew.has(p.position(offset))
 	}
 	err = p.scanNew(func(r reader.Record) error {
-		base := record.BaseOffset(r.Data)
+		base := r.First()
 		for offset := range uint64(record.MessageCount(r.Data)) {
 			if alive(base + offset) {
 				run, err := p.runOf(r)

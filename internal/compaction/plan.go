@@ -63,7 +63,7 @@ func decideByMessages(policy metadata.Compaction, l partition.Layout, now uint64
 			return Compact, err
 		}
 	}
-	if last := l.Segments[len(l.Segments)-1]; !last.Sealed {
+	if last := l.Segments[len(l.Segments)-1]; !last.Sealed && l.SealDelay.Over(min(policy.SegmentAge, policy.MaxLag)) {
 		if old, err := aged(max(last.BaseOffset, l.Start), min(policy.SegmentAge, policy.MaxLag)); old || err != nil {
 			return Seal, err
 		}

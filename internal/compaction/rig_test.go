@@ -49,8 +49,9 @@ type rig struct {
 	held   uint64
 	before func() error // runs before each step of a pass
 
-	history []keyValue // everything that was appended
-	writer  *producer  // sends in its transaction; nil = none
+	mirrored bool
+	history  []keyValue // everything that was appended
+	writer   *producer  // sends in its transaction; nil = none
 }
 
 func must[T any](v T, err error) T {
@@ -81,6 +82,7 @@ func (r *rig) open() {
 	must(0, err)
 	r.p = partition.New(partition.Config{
 		Partition: 3, Clock: r.clock, Keys: r.keys, ReadCache: reader.NewCache(1<<20, unpack), StepsBack: func() bool { return true },
+		Mirrored: r.mirrored,
 	})
 	must(0, r.p.Restore(r.log, checkpoint, index))
 	for ; index < r.log.LastIndex(); index++ {

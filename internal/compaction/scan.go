@@ -59,8 +59,13 @@ func (p *pass) scanImage(visit func(run *record.Run, position uint64) error) err
 
 // scanNew visits the batches that have visible messages from start up to the boundary.
 func (p *pass) scanNew(visit func(reader.Record) error) error {
+	next := p.start
+	p.holes = 0
 	return p.scanRecords(p.boundary, func(r reader.Record, hidden bool) error {
-		if hidden {
+		if r.Compacted {
+			p.holes += p.position(r.First()) - p.position(next)
+		}
+		if next = r.Next(); hidden {
 			return nil
 		}
 		return visit(r)
@@ -82,12 +87,12 @@ func (p *pass) scanRecords(end uint64, visit func(r reader.Record, hidden bool) 
 		switch start := p.machine.Stats().FirstOffset; {
 		case start >= end:
 			return nil
-		case out.Count == 0 || out.First > max(next, start) && !lost || p.machine.Image().Boundary() > p.start:
+		case out.Count == 0 || out.First > max(next, start) && !lost && out.Stored()[0].SparseEnd == 0 || p.machine.Image().Boundary() > p.start:
 			return fmt.Errorf("the log changed at offset %d: %w", next, partition.ErrClosed)
 		}
 		p.Read += uint64(out.Bytes)
 		for _, r := range out.Stored() {
-			if record.BaseOffset(r.Data) >= end {
+			if r.First() >= end {
 				return nil
 			}
 			if err := visit(r, out.hidden(r)); err != nil {
@@ -157,6 +162,7 @@ func (p *pass) eachKey(r reader.Record, visit func(offset uint64, key []byte) er
 // runOf converts a record of any kind to messages, which are valid until the next call.
 func (p *pass) runOf(r reader.Record) (run record.Run, err error) {
 	b := wire.Batch(r.Data)
+	run.AppendTime = r.AppendTime
 	if record.IsPacked(b) {
 		packed := recordbatch.Batch(b[record.HeaderSize:])
 		if p.unpacked, err = recordbatch.AppendMessages(p.unpacked[:0], packed, p.layout.Partition, b.BaseTimestamp()); err != nil {

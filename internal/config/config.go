@@ -48,6 +48,8 @@ type Config struct {
 
 	SchemaRegistry SchemaRegistry
 	Audit          Audit
+	Mirror         Mirror
+	Tiered         Tiered
 
 	// Root says with which credentials the root user is made on an empty data directory.
 	Root Root

@@ -315,6 +315,8 @@ func table() []key {
 	add(joinKeys()...)
 	add(telemetryKeys()...)
 	add(auditKeys()...)
+	add(mirrorKeys()...)
+	add(tieredKeys()...)
 	return ks
 }
 

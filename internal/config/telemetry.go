@@ -48,7 +48,7 @@ func telemetryKeys() []key {
 // redact hides the credentials in the value of a key that takes a URL. Other values are returned as they are.
 func redact(path string, v any) any {
 	s, isText := v.(string)
-	if isText && path == registryURLKey {
+	if isText && (path == registryURLKey || path == "tiered.location" && !validLocation(s)) {
 		return redactURLs(s)
 	}
 	if isText && (strings.HasPrefix(path, "telemetry.") && strings.HasSuffix(path, ".endpoint") || strings.HasSuffix(path, ".jwks_url")) {

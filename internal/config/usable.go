@@ -76,6 +76,7 @@ func (c *Config) unusable() []*Problem {
 	}
 	out = append(out, c.unusableKafka()...)
 	out = append(out, c.unusableJoin()...)
+	out = append(out, c.unusableTiered()...)
 	if h := c.HTTP; h.Enabled {
 		if h.TLS.Enabled {
 			out = append(out, h.TLS.unusable("http.tls", "http.tls.enabled")...)

@@ -285,3 +285,19 @@ func DiscardPartition(cat *metadata.Catalog, view View, ref metadata.GroupRef) (
 	t.Manual = true
 	return setTargets(t), nil
 }
+
+// OffsetsTopic stands for the coordinators in an operator's command. In Kafka they are the partitions of this topic.
+const OffsetsTopic = "__consumer_offsets"
+
+// DiscardCoordinator is DiscardPartition for a coordinator that elects no leader. A node that is down may have the log that it needs.
+func DiscardCoordinator(cat *metadata.Catalog, view View, p metadata.Partition) (Command, error) {
+	ref := metadata.CoordinatorRef(p)
+	for _, id := range p.Holders() {
+		if n := cat.NodeTable().Node(id); n != nil && !n.Dead && !view.alive(id) {
+			return Command{}, refuse(wire.ErrInvalidCommand,
+				"%s may recover with node %s: start it, with an empty data directory if its own is lost", groupName(cat, ref), n.Name)
+		}
+	}
+	view.Lost = func(metadata.GroupRef) bool { return true }
+	return DiscardPartition(cat, view, ref)
+}

@@ -24,6 +24,8 @@ type Caller struct {
 	Check func(Key) (exists, allowed bool)
 	// Decide applies the ACLs to a group or a transactional id. It is nil in a cluster without any.
 	Decide func(acl.Operation, acl.Resource) Verdict
+	// Queue reports whether the catalog has a queue with a name, and whether the user may perform an operation on it. It may be nil.
+	Queue func(op acl.Operation, name string) (exists, allowed bool)
 }
 
 // Verdict is what the ACLs say about a group or a transactional id.
@@ -48,6 +50,9 @@ func (who Caller) verdict(op acl.Operation, r acl.Resource) Verdict {
 func (who Caller) For(op acl.Operation) Caller {
 	if decide := who.Decide; decide != nil {
 		who.Decide = func(_ acl.Operation, r acl.Resource) Verdict { return decide(op, r) }
+	}
+	if queue := who.Queue; queue != nil {
+		who.Queue = func(_ acl.Operation, name string) (bool, bool) { return queue(op, name) }
 	}
 	return who
 }
@@ -158,6 +163,9 @@ func (l *Leader) authorizeFor(who Caller, op acl.Operation, id string) error {
 // logged yet belongs to its first user.
 func (l *Leader) mayUseGroup(who Caller, op acl.Operation, id string) bool {
 	if v := who.verdict(op, groupResource(id)); v != ByOwnership {
+		return v == Allowed
+	}
+	if v := l.shareVerdict(who, op, id); v != ByOwnership {
 		return v == Allowed
 	}
 	stored, active := l.state.groups[id], l.active[id]

@@ -61,7 +61,7 @@ func (m *Machine) AssignedInTopic(name string) (groups []AssignedGroup) {
 
 // assignedMembers returns the members of a consumer group whose assignment is logged.
 func (g *storedGroup) assignedMembers() (members []Member) {
-	if g.consumers != nil {
+	if g.consumers != nil && !g.isShare() {
 		for _, m := range g.consumers.sorted() {
 			members = append(members, m.inClassicForm(nil))
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// ConsumerDescription is what only a consumer group has.
+// ConsumerDescription is what only a consumer group or a share group has.
 type ConsumerDescription struct {
 	Members []DescribedConsumer // in the order of [Description.Members]
 }
@@ -20,7 +20,7 @@ type DescribedConsumer struct {
 // Type returns Kafka's name for the group's type.
 func (d *Description) Type() string {
 	if d.Consumer != nil {
-		return "consumer"
+		return d.ProtocolType
 	}
 	return "classic"
 }

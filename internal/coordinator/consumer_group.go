@@ -56,7 +56,7 @@ func (c *consumerGroup) size() int {
 	if c == nil {
 		return 0
 	}
-	return c.table.size + partitionOverhead*max(len(c.table.held), c.targetSize)
+	return c.table.size + partitionOverhead*max(c.table.partitionCount(), c.targetSize)
 }
 
 func (c *consumerGroup) touch(m *activeConsumer) { m.expires = c.g.l.now + m.SessionTimeout }
@@ -178,7 +178,7 @@ func (c *consumerGroup) log(kind recordKind, fields consumerFields) {
 	if c.unlogged {
 		kind, fields, c.unlogged = recordConsumerGroup, consumerFields{consumers: c.table.sorted()}, false
 	}
-	fields.epoch = c.g.generation
+	fields.epoch, fields.share = c.g.generation, c.isShare()
 	c.g.log(logRecord{kind: kind, consumerFields: fields})
 }
 

@@ -55,7 +55,11 @@ type ConsumerReply struct {
 // ConsumerHeartbeat lets a member join or leave a consumer group, or takes it one step towards its target assignment. It replies when the
 // group's state has been logged.
 func (l *Leader) ConsumerHeartbeat(who Caller, h ConsumerHeartbeat, reply func(ConsumerReply, error)) {
-	err := l.authorizeWrite(who, h.Group)
+	l.serveHeartbeat(who, offsetGroup, h, reply)
+}
+
+func (l *Leader) serveHeartbeat(who Caller, kind groupKind, h ConsumerHeartbeat, reply func(ConsumerReply, error)) {
+	err := cmp.Or(l.authorizeWrite(who, h.Group), l.checkKind(who, h.Group, kind))
 	if err == nil && max(len(h.MemberID), len(h.Instance), len(h.Rack)) > maxNameBytes {
 		err = ErrNameTooLong
 	}
@@ -68,6 +72,9 @@ func (l *Leader) ConsumerHeartbeat(who Caller, h ConsumerHeartbeat, reply func(C
 	}
 	g := l.activate(h.Group, who.User)
 	defer g.advance()
+	if kind == shareGroup && g.consumers == nil {
+		g.adoptConsumers(newConsumerTable()).table.share = true
+	}
 	switch c := g.consumers; {
 	case h.Generation == JoinEpoch:
 		err = g.joinConsumer(who.User, &h, reply)
@@ -172,7 +179,11 @@ func (c *consumerGroup) answerHeartbeat(m *activeConsumer, h *ConsumerHeartbeat,
 			reply(ConsumerReply{}, err)
 			return
 		}
-		c.reconcile(m, report)
+		if c.isShare() {
+			c.reconcileShare(m, h.Generation)
+		} else {
+			c.reconcile(m, report)
+		}
 		result := ConsumerReply{Epoch: m.Epoch, Interval: c.heartbeatInterval(m)}
 		if !m.informed || h.isComplete() || h.Generation != m.Epoch {
 			result.Assignment, result.HasAssignment, m.informed = m.Assigned, true, true

@@ -6,20 +6,28 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// consumerGroupType is the only type of group whose members are logged one by one.
-const consumerGroupType = 1
+// The types of groups whose members are logged one by one.
+const (
+	consumerGroupType = 1
+	shareGroupType    = 2
+)
 
 // consumerFields are the fields of the records from recordConsumer on.
 type consumerFields struct {
 	epoch     int32             // of the group
 	consumers []*ConsumerMember // one in recordConsumer, all in recordConsumerGroup
 	removed   []string          // of recordRemoveConsumers
+	share     bool              // the group is a share group
 }
 
 func (k recordKind) ofConsumerGroup() bool { return k >= recordConsumer && k <= recordConsumerGroup }
 
 func (r *logRecord) appendConsumerFields(dst []byte) []byte {
-	dst = le.AppendUint32(append(dst, consumerGroupType), uint32(r.epoch))
+	groupType := byte(consumerGroupType)
+	if r.share {
+		groupType = shareGroupType
+	}
+	dst = le.AppendUint32(append(dst, groupType), uint32(r.epoch))
 	switch r.kind {
 	case recordConsumer:
 		return appendConsumer(dst, r.consumers[0])
@@ -51,7 +59,8 @@ func appendAssigned(dst []byte, assignment []AssignedPartition) []byte {
 }
 
 func (d *decoder) consumerFields(r *logRecord) {
-	if groupType := d.U8(); d.OK() && groupType != consumerGroupType {
+	groupType := d.U8()
+	if r.share = groupType == shareGroupType; d.OK() && !r.share && groupType != consumerGroupType {
 		d.Fail(fmt.Errorf("coordinator record of group type %d: %w", groupType, replica.ErrUnknownEntry))
 	}
 	r.epoch = int32(d.U32())

@@ -147,6 +147,9 @@ type consumerTable struct {
 	held      map[partitionKey]struct{}
 	classic   int // members that use the classic protocol
 	size      int // of the members
+
+	share    bool // it belongs to a share group, whose members hold nothing
+	assigned int  // in a share group, the sum of the members' partitions
 }
 
 func newConsumerTable() *consumerTable {
@@ -154,8 +157,11 @@ func newConsumerTable() *consumerTable {
 }
 
 func (t *consumerTable) clone() *consumerTable {
-	return &consumerTable{maps.Clone(t.members), maps.Clone(t.instances), maps.Clone(t.held), t.classic, t.size}
+	return &consumerTable{maps.Clone(t.members), maps.Clone(t.instances), maps.Clone(t.held), t.classic, t.size, t.share, t.assigned}
 }
+
+// partitionCount returns the number of partitions that the group is charged for.
+func (t *consumerTable) partitionCount() int { return len(t.held) + t.assigned }
 
 func (t *consumerTable) isHeld(p AssignedPartition) bool {
 	_, held := t.held[p.key()]
@@ -189,6 +195,10 @@ func (t *consumerTable) put(m *ConsumerMember) {
 
 // hold marks the partitions of a member that is not in the table.
 func (t *consumerTable) hold(m *ConsumerMember) {
+	if t.share {
+		t.assigned += len(m.Assigned)
+		return
+	}
 	contested := map[partitionKey]bool{}
 	for p := range m.held() {
 		if t.isHeld(p) {
@@ -213,7 +223,9 @@ func (t *consumerTable) remove(id string) {
 		for p := range m.held() {
 			delete(t.held, p.key())
 		}
-		t.unlist(m)
+		if t.unlist(m); t.share {
+			t.assigned -= len(m.Assigned)
+		}
 	}
 }
 
@@ -229,8 +241,9 @@ func (t *consumerTable) unlist(m *ConsumerMember) {
 // applyToConsumers applies a record of a consumer group. The group epoch is the number of a generation without members, so it continues
 // when the group changes its type.
 func (s *state) applyToConsumers(g *storedGroup, r *logRecord) {
-	if g.consumers == nil || r.kind == recordConsumerGroup {
+	if g.consumers == nil || r.kind == recordConsumerGroup || g.consumers.share != r.share {
 		g.consumers = newConsumerTable()
+		g.consumers.share = r.share
 	}
 	for _, id := range r.removed {
 		g.consumers.remove(id)

@@ -380,7 +380,7 @@ func TestConsumerRecordFormat(t *testing.T) {
 			t.Errorf("%d bytes: %v", n, err)
 		}
 	}
-	data[26]++ // the type of the group
+	data[26] = shareGroupType + 1 // the type of the group
 	err := newMachine().Apply(record.Entry{Data: append(record.AppendControl(nil, record.KindCoordinator, nil), data...)}, nil)
 	if !errors.Is(err, replica.ErrUnknownEntry) {
 		t.Errorf("a group of a newer type: %v", err)

@@ -11,10 +11,15 @@
 // (reconcile.go), and a partition gets a new owner only after the previous one has released it or has been removed. A group with members of
 // both protocols is a consumer group (classic_member.go, conversion.go).
 //
+// A share group (KIP-932, share_group.go) is a consumer group whose assignments overlap and that has no offsets. Its members only steer
+// fetches: its settings and permissions are those of the catalog's queue with the same name, and its progress is in the partitions.
+//
 // A transactional id (transaction_state.go) has a producer and at most one open transaction. Replies and markers come from applied state
 // only. A request that meets a record in flight, or a transaction whose markers are pending, is held (hold.go). Applying a record repeats
 // the leader's checks, because one whose outcome was unknown may still precede it: the first decision wins. A coordinator is also a
 // participant, in the transactions that commit offsets of its groups (pending_offsets.go).
+//
+// A mirror copies offsets only into groups without an owner, so the first local join or commit ends the copying (mirror.go).
 //
 // Times are durations since 1970.
 package coordinator

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,6 +26,7 @@ var (
 	ErrFencedInstance        = errors.New("another member has taken over the instance id")
 	ErrIllegalGeneration     = errors.New("the generation is not the current one")
 	ErrRebalancing           = errors.New("the group is rebalancing")
+	ErrHandover              = errors.New("the group waits for its handover from the source of a mirror; see whippet mirror status")
 
 	ErrFencedEpoch        = errors.New("the member epoch is not the current one: the member must give up its partitions and join again")
 	ErrStaleEpoch         = errors.New("the member epoch is stale")
@@ -33,6 +35,9 @@ var (
 	ErrCommitVersion      = errors.New("a member of a consumer group must use OffsetCommit version 9 or later")
 	ErrInvalidPattern     = errors.New("invalid regular expression")
 	ErrNotConvertible     = errors.New("the group has classic members that are not plain consumers, so it cannot use group.protocol=consumer")
+
+	ErrShareGroup    = fmt.Errorf("%w: the id belongs to a share group (a queue)", ErrGroupNotFound)
+	ErrNotShareGroup = fmt.Errorf("%w: the id belongs to a consumer group, not to a share group", ErrGroupNotFound)
 
 	ErrInvalidTransactionalID = errors.New("a transactional id must have 1 to 1,024 bytes of UTF-8")
 )

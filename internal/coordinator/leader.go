@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -142,9 +143,9 @@ type Description struct {
 	Consumer *ConsumerDescription
 }
 
-// Describe returns a group, or [ErrGroupNotFound].
+// Describe returns a classic or consumer group, or [ErrGroupNotFound].
 func (l *Leader) Describe(who Caller, id string) (Description, error) {
-	if err := l.authorizeFor(who, acl.Describe, id); err != nil {
+	if err := cmp.Or(l.authorizeFor(who, acl.Describe, id), l.checkKind(who, id, offsetGroup)); err != nil {
 		return Description{}, err
 	}
 	switch active, stored := l.active[id], l.state.groups[id]; {
@@ -161,11 +162,16 @@ func (l *Leader) Describe(who Caller, id string) (Description, error) {
 	}
 }
 
-// List returns the groups that the caller may use, by id.
-func (l *Leader) List(who Caller) (groups []Description) {
-	ids := slices.AppendSeq(slices.Collect(maps.Keys(l.state.groups)), maps.Keys(l.active))
+// groupIDs returns the ids of all groups and some more, sorted and without repeats.
+func (l *Leader) groupIDs(more ...string) []string {
+	ids := slices.AppendSeq(slices.AppendSeq(slices.Clone(more), maps.Keys(l.state.groups)), maps.Keys(l.active))
 	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
+	return slices.Compact(ids)
+}
+
+// List returns the classic and consumer groups that the caller may use, by id.
+func (l *Leader) List(who Caller) (groups []Description) {
+	for _, id := range l.groupIDs() {
 		if !l.mayUseGroup(who, acl.Describe, id) {
 			continue
 		}

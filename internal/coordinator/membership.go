@@ -70,7 +70,7 @@ func (l *Leader) checkJoin(who Caller, j *Join) error {
 		return err
 	case m.SessionTimeout < MinSessionTimeout || m.SessionTimeout > MaxSessionTimeout:
 		return ErrInvalidSessionTimeout
-	case j.ProtocolType == "" || len(m.Protocols) == 0 || len(m.Protocols) > maxProtocols:
+	case j.ProtocolType == "" || len(m.Protocols) == 0 || len(m.Protocols) > maxProtocols, l.IsShare(who, j.Group):
 		return ErrInconsistentProtocol
 	case max(len(j.ProtocolType), len(m.Instance)) > maxNameBytes,
 		slices.ContainsFunc(m.Protocols, func(p Protocol) bool { return len(p.Name) > maxNameBytes }):
@@ -289,6 +289,9 @@ type Leaver struct{ MemberID, Instance string }
 func (l *Leader) Leave(who Caller, group string, leavers []Leaver) ([]error, error) {
 	if err := l.authorizeWrite(who, group); err != nil {
 		return nil, err
+	}
+	if l.IsShare(who, group) {
+		return nil, ErrUnknownMember
 	}
 	if len(leavers) > MaxMembers {
 		return nil, ErrGroupFull

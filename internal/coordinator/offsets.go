@@ -13,6 +13,8 @@ const (
 	OffsetRetention = 7 * 24 * time.Hour
 	// groupRetention is how long a group without members and offsets stays.
 	groupRetention = 10 * time.Minute
+	// maxExpiryBytes is the size of the records in flight at which the expiry of groups pauses.
+	maxExpiryBytes = maxWriteBytes / 2
 )
 
 // CheckMetadata returns [ErrMetadataTooLarge] for the metadata of an offset that must not be committed.
@@ -36,8 +38,9 @@ func (l *Leader) Commit(who Caller, from Membership, offsets []Offset, reply fun
 
 // Restore stores an offset from a backup, whether or not the group has members.
 func (l *Leader) Restore(group string, o Offset, reply func(error)) {
-	offsets := []Offset{o}
-	err := cmp.Or(l.authorizeWrite(Caller{Manager: true}, group), CheckMetadata(o.Metadata), l.checkOffsets(nobody, group, offsets))
+	who, offsets := Caller{Manager: true}, []Offset{o}
+	err := cmp.Or(l.authorizeWrite(who, group), l.checkKind(who, group, offsetGroup),
+		CheckMetadata(o.Metadata), l.checkOffsets(nobody, group, offsets))
 	if err != nil {
 		reply(err)
 		return
@@ -55,7 +58,7 @@ func (l *Leader) logCommit(user User, group string, offsets []Offset, reply func
 
 // checkCommit returns the offsets to store.
 func (l *Leader) checkCommit(who Caller, from Membership, offsets []Offset) (_ []Offset, err error) {
-	if err := l.authorizeWrite(who, from.Group); err != nil {
+	if err := cmp.Or(l.authorizeWrite(who, from.Group), l.checkKind(who, from.Group, offsetGroup)); err != nil {
 		return nil, err
 	}
 	if from.Generation >= 0 || l.active[from.Group].hasMembers() {
@@ -134,7 +137,7 @@ func (l *Leader) Expire(void func(Key) bool) {
 	ignore := func(error) {}
 	offsetCutoff, groupCutoff := l.cutoff(OffsetRetention), l.cutoff(groupRetention)
 	for id, g := range l.state.groups {
-		if l.unfinished > maxWriteBytes/2 {
+		if l.unfinished > maxExpiryBytes {
 			return
 		}
 		cutoff, expired := offsetCutoff, false

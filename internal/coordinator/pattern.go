@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"iter"
 	"regexp"
 	"regexp/syntax"
 	"strings"
@@ -64,8 +65,8 @@ func patternSteps(re *syntax.Regexp) (steps int) {
 	return steps + 1
 }
 
-// matchTopics returns the topic names that a pattern matches as a whole. The result is incomplete if ctx has ended.
-func matchTopics(ctx context.Context, cat Catalog, pattern string) (names []string) {
+// MatchTopics returns the topic names that a pattern matches as a whole. The result is incomplete if ctx has ended.
+func MatchTopics(ctx context.Context, all iter.Seq[string], pattern string) (names []string) {
 	if pattern == "" {
 		return nil
 	}
@@ -74,7 +75,7 @@ func matchTopics(ctx context.Context, cat Catalog, pattern string) (names []stri
 		return nil // CheckPattern has kept it out
 	}
 	re.Longest() // anchors around the text would not survive an open \Q
-	for name := range cat.Names() {
+	for name := range all {
 		if ctx.Err() != nil {
 			break
 		}

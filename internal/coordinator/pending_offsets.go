@@ -171,7 +171,7 @@ func (l *Leader) CommitPending(who Caller, t Ticket, c PendingCommit, reply func
 }
 
 func (l *Leader) checkPendingCommit(who Caller, t Ticket, c *PendingCommit) error {
-	if err := l.authorizeWrite(who, c.Group); err != nil {
+	if err := cmp.Or(l.authorizeWrite(who, c.Group), l.checkKind(who, c.Group, offsetGroup)); err != nil {
 		return err
 	}
 	if t.leader != l || c.Number == 0 || l.markers.mayInclude(c.Number, t.markers) {

@@ -32,6 +32,7 @@ const (
 	recordConsumer
 	recordRemoveConsumers
 	recordConsumerGroup
+	recordMirrorCommit
 )
 
 const (
@@ -55,7 +56,7 @@ type logRecord struct {
 	flush bool          // replicas flush the record before they acknowledge it; not part of its body
 
 	generation Generation // of recordGeneration
-	offsets    []Offset   // of recordCommit and recordPendingOffsets
+	offsets    []Offset   // of recordCommit, recordMirrorCommit and recordPendingOffsets
 	keys       []Key      // of recordDeleteOffsets
 	transactionFields
 	consumerFields
@@ -67,7 +68,7 @@ func (r *logRecord) append(dst []byte) []byte {
 	switch r.kind {
 	case recordGeneration:
 		dst = appendGeneration(dst, &r.generation)
-	case recordCommit:
+	case recordCommit, recordMirrorCommit:
 		dst = appendList(dst, r.offsets, appendOffset)
 	case recordDeleteOffsets:
 		dst = appendList(dst, r.keys, appendKey)
@@ -137,7 +138,7 @@ func (s *state) appendCheckpoint(dst []byte) []byte {
 		g := s.groups[id]
 		r := logRecord{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, offsets: g.sortedOffsets()}
 		if g.consumers != nil {
-			r.kind, r.epoch, r.consumers = recordConsumerGroup, g.generation.Number, g.consumers.sorted()
+			r.kind, r.epoch, r.consumers, r.share = recordConsumerGroup, g.generation.Number, g.consumers.sorted(), g.isShare()
 		}
 		dst = g.appendAccess(r.append(dst), id)
 		r.kind = recordCommit
@@ -197,7 +198,7 @@ func decodeList[T any](d *decoder, element func() T) (list []T) {
 
 func (d *decoder) record() *logRecord {
 	r := &logRecord{kind: recordKind(d.U8())}
-	if r.kind > recordConsumerGroup {
+	if r.kind > recordMirrorCommit {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}
 	r.group, r.user, r.time = d.string(), d.user(), d.time()
@@ -206,7 +207,7 @@ func (d *decoder) record() *logRecord {
 		d.Failf("kind 0")
 	case recordGeneration:
 		r.generation = Generation{int32(d.U32()), d.string(), d.string(), d.string(), d.Flag(), decodeList(d, d.member)}
-	case recordCommit:
+	case recordCommit, recordMirrorCommit:
 		r.offsets = decodeList(d, d.offset)
 	case recordDeleteOffsets:
 		r.keys = decodeList(d, d.key)

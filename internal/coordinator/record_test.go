@@ -114,7 +114,7 @@ func TestRecordFormat(t *testing.T) {
 			}
 		}
 	}
-	_, errRecord := decodeRecord([]byte{16})
+	_, errRecord := decodeRecord([]byte{17})
 	_, errCheckpoint := decodeCheckpoint([]byte{3})
 	if !errors.Is(errRecord, replica.ErrUnknownEntry) || !errors.Is(errCheckpoint, replica.ErrUnknownEntry) {
 		t.Errorf("formats of a newer release: %v, %v", errRecord, errCheckpoint)

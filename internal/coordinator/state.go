@@ -15,7 +15,7 @@ type User struct {
 	CreatedAt uint64
 }
 
-// nobody is the zero user. It is the owner of a group that has been restored from a backup, until a user commits or joins.
+// nobody is the zero user. It is the owner of a group that has been restored or mirrored, until a user commits or joins.
 var nobody User
 
 // Protocol is an assignment strategy that a member supports, with the member's subscription.
@@ -166,6 +166,8 @@ func (s *state) apply(r *logRecord) error {
 		return s.transactions.apply(r)
 	case r.kind == recordEndOffsets:
 		return s.endPending(r)
+	case r.kind == recordMirrorCommit:
+		return s.applyMirrorCommit(r)
 	}
 	s.applyToGroup(r)
 	return nil

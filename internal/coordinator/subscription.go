@@ -31,3 +31,20 @@ func (g *activeGroup) changesTopics(before, after *Member) bool {
 	nextTopics, _ := SubscribedTopics(next)
 	return !slices.Equal(oldTopics, nextTopics)
 }
+
+// Interest is what a joining member is going to read.
+type Interest struct {
+	Topics  []string
+	Pattern string // has passed [CheckPattern]
+	// Unresolved is set for a classic consumer without topics, whose own pattern may match some later.
+	Unresolved bool
+}
+
+// Interest is empty for a member that is not a consumer.
+func (j *Join) Interest() Interest {
+	if j.ProtocolType != consumerProtocol || len(j.Member.Protocols) == 0 {
+		return Interest{}
+	}
+	topics, _ := SubscribedTopics(j.Member.Protocols[0].Metadata)
+	return Interest{Topics: topics, Unresolved: len(topics) == 0}
+}

@@ -201,7 +201,7 @@ func (m *Machine) NextAssignment() *Assignment {
 
 func (c *consumerGroup) newAssignment(q *ownerQueue) *Assignment {
 	l := c.g.l
-	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, queue: q, version: c.version, began: l.now}
+	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, queue: q, version: c.version, began: l.now, share: c.isShare()}
 	for _, m := range c.byID {
 		previous := m.target
 		if !m.hasTarget {
@@ -240,7 +240,7 @@ func (l *Leader) FinishAssignment(a *Assignment) {
 func (c *consumerGroup) installTargets(a *Assignment) {
 	now := c.g.l.now
 	c.assigned, c.catalogIndex, c.refreshAt = a.version, a.catalogIndex, now+max(refreshInterval, refreshPause*(now-a.began))
-	if !c.g.fits(partitionOverhead * (a.size - max(len(c.table.held), c.targetSize))) {
+	if !c.g.fits(partitionOverhead * (a.size - max(c.table.partitionCount(), c.targetSize))) {
 		c.tooLarge = a.version == c.version
 		c.hasSuspect = slices.ContainsFunc(a.members, func(m assignee) bool { return m.active.subscribedAt > c.fitted })
 		return

@@ -42,6 +42,7 @@ type Assignment struct {
 	queue   *ownerQueue    // not for Compute
 	version uint64
 	began   time.Duration
+	share   bool
 	members []assignee
 
 	computed     bool
@@ -74,6 +75,9 @@ func (a *Assignment) Compute(ctx context.Context, cat Catalog) {
 	topics.addUnread(a.members, input)
 	a.assignor = electAssignor(a.members)
 	assign, _ := assignor.Named(a.assignor)
+	if a.share {
+		a.assignor, assign = assignor.ShareName, assignor.Share
+	}
 	for i, partitions := range assign(topics.sizes, input) {
 		m := &a.members[i]
 		m.target = make([]AssignedPartition, len(partitions))
@@ -131,7 +135,7 @@ func resolveTopics(ctx context.Context, cat Catalog, members []assignee) *subscr
 	for _, m := range members {
 		k := key{strings.Join(m.Topics, "\x00"), m.Pattern}
 		if distinct[k] == nil {
-			distinct[k] = &sharedSubscription{names: append(matchTopics(ctx, cat, m.Pattern), m.Topics...), readable: map[reader][]int{}}
+			distinct[k] = &sharedSubscription{names: append(MatchTopics(ctx, cat.Names(), m.Pattern), m.Topics...), readable: map[reader][]int{}}
 			for _, name := range distinct[k].names {
 				names[name] = true
 			}

@@ -271,10 +271,12 @@ func (c *conn) get(q wire.Request, r *Reply) error {
 func (c *conn) getWith(q wire.Request, r *Reply, encode func(wire.Reply, error)) error {
 	payload, err := c.client.Detached.Get(q, func(payload wire.Reply, err error) {
 		encode(payload, err)
+		r.keepCharged(payload)
 		r.sendDetached(err)
 	})
 	if err != broker.ErrDetached {
 		encode(payload, err)
+		r.keepCharged(payload)
 	}
 	return err
 }

@@ -24,6 +24,7 @@ type Reply struct {
 	poll    broker.Polled
 	polled  bool // the records of poll follow
 	fetch   fetchResult
+	receive *broker.Receive // whose messages are in frame
 	route   *carrier.Stream // of the request; nil = the transport has no streams
 	cost    int             // what the request counted against the bounds of its connection
 	unasked bool
@@ -108,9 +109,20 @@ func (r *Reply) Release() {
 // lend gives back what a poll has borrowed.
 func (r *Reply) lend() {
 	r.fetch.Release()
+	if r.receive != nil {
+		r.receive.Release()
+		r.receive = nil
+	}
 	if r.polled {
 		r.poll.Release()
 		r.polled = false
+	}
+}
+
+// keepCharged makes the messages of a queue, which have been copied into the frame, count against their budget until it is written.
+func (r *Reply) keepCharged(payload wire.Reply) {
+	if receive, ok := payload.(*broker.Receive); ok {
+		r.receive, receive.Partitions = receive, nil
 	}
 }
 

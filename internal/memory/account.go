@@ -26,6 +26,8 @@ const (
 	Listings
 	Compression
 	Fetches
+	Mirror
+	Remote
 
 	accounts
 )
@@ -51,7 +53,7 @@ const (
 
 func (p parts) String() string { return [...]string{"", " for each shard", " for each other node"}[p] }
 
-// What waits in queues or forwards is in requests, http or served too; the others add up to less than two thirds of the memory.
+// What queues, forwards or mirror hold is in requests, http or served too; the others add up to less than two thirds of the memory.
 var table = [accounts]row{
 	Bodies: {"bodies", 10, node, 512 << 20, "large requests being received",
 		"the node pauses reading them, and resumes in arrival order"},
@@ -79,14 +81,18 @@ var table = [accounts]row{
 		"the oldest are evicted, and converted again when needed"},
 	Compaction: {"compaction", 1, node, 256 << 20, "the key map of the running compaction pass",
 		"the pass reads the partition several times"},
-	Groups: {"groups", 3, node, 512 << 20, "Kafka consumer groups, offsets and transactional ids; one user can use half of what is free",
-		"new groups, members, offsets and transactional ids are rejected; existing offsets can be updated"},
+	Groups: {"groups", 3, node, 512 << 20, "queues, Kafka groups, offsets and transactional ids; one user can use half of what is free",
+		"new groups, members, offsets and transactional ids are rejected; existing offsets can be updated; queues lock fewer messages"},
 	Listings: {"listings", 1, node, 64 << 20, "large Kafka responses that list topics, partitions or configs",
 		"requests wait 30 s, and then their connection is closed"},
 	Compression: {"compression", 1, node, 256 << 20, "batches that are being compressed or decompressed on arrival",
 		"sends wait 5 s and are rejected with error 58"},
 	Fetches: {"fetches", 1, node, 256 << 20, "Kafka fetch sessions; one user can use three quarters of what is free",
 		"consumers get no session, and name all their partitions in each request"},
+	Mirror: {"mirror", 3, node, 256 << 20, "records that mirrors are fetching or appending, which also count as requests",
+		"mirrors wait before their next fetch"},
+	Remote: {"remote", 4, node, 1 << 30, "data read from tiered storage; with an object store, bodies and polls each give up 2 % for it",
+		"data that has been read is evicted; further reads from the store wait"},
 }
 
 // Account counts the bytes of one kind against a size. Its methods may be called from any goroutine.
@@ -120,6 +126,15 @@ func New(process int64, shards, peers int) *Accounts {
 		all[i].Size = all[i].Part * int64(n)
 	}
 	return all
+}
+
+// FundRemote takes the share of the account Remote from two others. A node with an object store calls it before it uses any account.
+func FundRemote(all *Accounts) {
+	for _, a := range []*Account{&all[Bodies], &all[Polls]} {
+		a.budget -= all[Remote].budget / 2
+		a.Part = a.partOf(1)
+		a.Size = a.Part
+	}
 }
 
 // partOf returns one of n parts, in whole MiB.

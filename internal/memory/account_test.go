@@ -42,15 +42,20 @@ func TestDocumentation(t *testing.T) {
 // What does not lie in two accounts at once leaves room for what nobody counts.
 func TestAccountsFitIntoTheProcess(t *testing.T) {
 	for _, process := range []int64{256 << 20, 512 << 20, 4 << 30} {
-		var sum int64
-		all := New(process, 5, 2)
-		for i := range all {
-			if i != Queues && i != Forwards && i != Passwords {
-				sum += all[i].Size
+		for _, tiered := range []bool{false, true} {
+			var sum int64
+			all := New(process, 5, 2)
+			if tiered {
+				FundRemote(all)
 			}
-		}
-		if sum > process*6/10 || sum+all[Passwords].Size > process*65/100 {
-			t.Errorf("%d MiB of %d", sum>>20, process>>20)
+			for i := range all {
+				if i != Queues && i != Forwards && i != Mirror && i != Passwords && (tiered || i != Remote) {
+					sum += all[i].Size
+				}
+			}
+			if sum > process*6/10 || sum+all[Passwords].Size > process*65/100 {
+				t.Errorf("%d MiB of %d", sum>>20, process>>20)
+			}
 		}
 	}
 	if a := &New(Unlimited, 5, 2)[Queues]; a.Part != 256<<20 || a.Size != 5*a.Part {

@@ -15,7 +15,7 @@ const maxExaminedACLs = 20 * acl.MaxBindings
 // The encoded sizes without the texts.
 const (
 	filterSize  = 16
-	bindingSize = filterSize + 4
+	bindingSize = filterSize + 8
 )
 
 // ACLs returns the cluster's ACLs; nil = there are none.
@@ -38,16 +38,16 @@ func (r *reader) filter() acl.Filter {
 	return f
 }
 
-// appendBinding writes a binding like a filter, and then its origin u32.
+// appendBinding writes a binding like a filter, and then its origin u64.
 func appendBinding(dst []byte, b acl.Binding) []byte {
-	return le.AppendUint32(appendFilter(dst, b.Filter()), b.Origin)
+	return le.AppendUint64(appendFilter(dst, b.Filter()), b.Origin)
 }
 
 func (r *reader) binding() acl.Binding {
 	f := r.filter()
 	b := acl.Binding{
 		Type: f.Type, Pattern: f.Pattern, Name: f.Name, Principal: f.Principal, Host: f.Host, Operation: f.Operation, Permission: f.Permission,
-		Origin: r.U32(),
+		Origin: r.U64(),
 	}
 	if err := b.Validate(); r.OK() && err != nil {
 		r.Failf("%v", err)
@@ -87,7 +87,8 @@ func (r *reader) acls() (set *acl.Set) {
 	return set
 }
 
-// CreateACLs is the body of [OpCreateACLs]. It adds all bindings or none.
+// CreateACLs is the body of [OpCreateACLs]. It adds all bindings or none. They replace a mirror's copies, so that a deletion at its
+// source does not remove them.
 type CreateACLs struct {
 	Actor    Actor
 	Bindings []acl.Binding
@@ -109,7 +110,7 @@ func (o *CreateACLs) apply(c *change) wire.ErrorCode {
 	if c.actAs(o.Actor); !c.allowed(ClusterResource()) {
 		return wire.ErrUnauthorized
 	}
-	next := c.catalog.acls.With(o.Bindings...)
+	next := withoutCopies(c.catalog.acls, o.Bindings, func(origin uint64) bool { return origin != 0 }).With(o.Bindings...)
 	if next.Len() > acl.MaxBindings {
 		return command.ErrTooManyACLs
 	}

@@ -122,8 +122,10 @@ func TestACLsAreStoredAndDeleted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, cat := range []*Catalog{r.checkRestorable().Catalog(), backup} {
-		if got := slices.Collect(cat.ACLs().All()); !slices.Equal(got, all) {
+	ordinary := slices.Clone(all)
+	ordinary[1].Origin = 0 // a backup has no mirrors
+	for cat, want := range map[*Catalog][]acl.Binding{r.checkRestorable().Catalog(): all, backup: ordinary} {
+		if got := slices.Collect(cat.ACLs().All()); !slices.Equal(got, want) {
 			t.Errorf("restored %v", got)
 		}
 	}

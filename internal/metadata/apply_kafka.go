@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/whippetmq/whippet/wire"
@@ -24,7 +25,9 @@ func (a *Actor) decode(r *reader) { a.User, a.CreatedAt = r.U32(), r.U64() }
 // actAs makes the permission checks of this change apply to an actor.
 func (c *change) actAs(a Actor) {
 	c.user = NoUser
-	if u := c.catalog.UserByID(a.User); u != nil && u.CreatedAt == a.CreatedAt {
+	if operations[c.op].mirror {
+		c.user = RootUser
+	} else if c.catalog.UserOf(a) != nil {
 		c.user = a.User
 	}
 }
@@ -89,7 +92,10 @@ func (o *CreateKafkaTopic) precheck(m *Machine, cmd *Command) error {
 	return o.create.precheck(m, cmd)
 }
 
-func (o *CreateKafkaTopic) apply(c *change) wire.ErrorCode {
+func (o *CreateKafkaTopic) apply(c *change) wire.ErrorCode { return o.createAt(c, "", "", nil) }
+
+// createAt creates the topic, and its stream if that is missing. Without a stream, both names follow from the Kafka name.
+func (o *CreateKafkaTopic) createAt(c *change, stream, name string, mirror *TopicMirror) wire.ErrorCode {
 	c.actAs(o.Actor)
 	switch {
 	case o.create == nil:
@@ -97,16 +103,19 @@ func (o *CreateKafkaTopic) apply(c *change) wire.ErrorCode {
 	case c.catalog.KafkaTopic(o.Topic.Name) != nil:
 		return wire.ErrTopicNameAlreadyExists
 	}
-	s, name := c.catalog.locateKafkaTopic(o.Topic.Name)
+	s := c.catalog.streamNames.get(stream)
+	if stream == "" {
+		s, name = c.catalog.locateKafkaTopic(o.Topic.Name)
+	}
 	if s == nil {
 		if c.catalog.streams.len() >= maxStreams {
 			return wire.ErrTooManyStreams
 		}
-		s = c.addStream(KafkaStream)
+		s = c.addStream(cmp.Or(stream, KafkaStream))
 	}
 	create := *o.create
 	create.stream, create.name, create.kafkaSettings = wire.ID(s.ID), name, o.Topic.Settings
-	create.byKafkaName, create.replicas = true, o.Replicas
+	create.byKafkaName, create.replicas, create.mirror = true, o.Replicas, mirror
 	return create.apply(c)
 }
 

@@ -51,11 +51,23 @@ func (o *ConfigureKafkaTopic) apply(c *change) wire.ErrorCode {
 	case t.ConfigDigest() != o.Before:
 		return wire.ErrTransientNotAccepted
 	}
+	if code := c.checkMirrorLock(t); code != 0 {
+		return code
+	}
+	next := o.Result(t)
+	if err := c.catalog.checkTiering(t, next); err != nil {
+		return wire.StatusOf(err)
+	}
+	c.putStream(c.catalog.StreamByID(t.Stream).with(next))
+	return 0
+}
+
+// Result returns a copy of a topic with the change applied.
+func (o *ConfigureKafkaTopic) Result(t *Topic) *Topic {
 	next, patch := *t, optionPatch{topicOptions{explicit: o.Set, derived: o.Reset}}
 	patch.apply(&next)
 	next.Kafka.Settings = o.Settings
-	c.putStream(c.catalog.StreamByID(t.Stream).with(&next))
-	return 0
+	return &next
 }
 
 // AlterScram is the body of [OpAlterScram]. Only the root user may change the credentials of the root user. An unknown user is

@@ -91,7 +91,10 @@ func (o *SetTargets) apply(c *change) wire.ErrorCode {
 				continue
 			}
 			edit.recreated = append(edit.recreated, p.ID)
-			p = Partition{ID: p.ID, CreatedAt: c.time, Created: c.index, Preferred: t.Preferred, Members: t.Voters, firstTerm: c.termAfter(p)}
+			p = Partition{
+				ID: p.ID, CreatedAt: c.time, Created: c.index, Preferred: t.Preferred, Members: t.Voters, firstTerm: c.termAfter(p),
+				Mirrored: p.Mirrored,
+			}
 		case !p.Moving() && slices.Equal(t.Voters, p.Members):
 			p.Preferred = t.Preferred
 		case t.Group == MetadataRef:

@@ -6,21 +6,28 @@ import (
 	"math"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Backup encodes what a backup keeps of the catalog: all but what is of this cluster alone, which are its nodes, its key for tickets and
-// the members of consumer groups. The key's field holds a one-way hash of it, which identifies the cluster: see [Catalog.SameCluster].
+// Backup encodes what a backup keeps of the catalog: all but what is of this cluster alone, which are its nodes, its key for tickets, its
+// mirrors, its object store and the members of consumer groups. The key's field holds a one-way hash of it, which identifies the
+// cluster: see [Catalog.SameCluster].
 func (c *Catalog) Backup() []byte {
 	kept := *c
 	kept.nodes, kept.table, kept.streams, kept.retired = nil, new(NodeTable), vector[Stream]{}, nil
+	kept.mirrors, kept.acls = nil, clearOrigins(c.acls, func(acl.Binding) bool { return true })
+	kept.objectStore = ObjectStore{}
 	kept.ticketKey = sha256.Sum256(append([]byte("whippet cluster identity "), c.ticketKey[:]...))
 	for s := range c.streams.all() {
 		next := *s
 		next.topics = vector[Topic]{}
 		for t := range s.topics.all() {
 			vacant := *t
+			vacant.Mirror, vacant.Partitions = nil, slices.Clone(t.Partitions)
+			setMirrored(vacant.Partitions, false)
 			vacant.groups = slices.Clone(t.groups)
 			for i, g := range vacant.groups {
 				vacant.groups[i] = &Group{ID: g.ID, Name: g.Name, Generation: g.Generation}
@@ -147,6 +154,9 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 	if o.hasKafkaPart() && !m.current.Supports(KafkaTopics) || o.Topic.ID >= m.current.topicIDLimit() {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
+	if err := m.current.checkStore(o.Topic); err != nil {
+		return err
+	}
 	if factor, set := o.Topic.ExplicitFactor(); set && (factor > m.NodeCount() || !m.current.Supports(Elastic)) { // another cluster size
 		o.Topic.Explicit = o.Topic.Explicit.Set(OptReplicationFactor, wire.Uint32Value(uint32(m.NodeCount())))
 	}
@@ -191,6 +201,10 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 		c.catalog.groupCount += len(next.groups)
 	case t != other, t.CreatedAt != o.Topic.CreatedAt, len(t.Partitions) != len(o.Topic.Partitions):
 		return wire.ErrTopicNameAlreadyExists
+	case t.ReadOnly():
+		return command.ErrMirrorTopic
+	case t.Tiered() && !o.Topic.Tiered(): // that would delete the offloaded messages
+		return wire.ErrInvalidOptionValue
 	default:
 		next = *t
 		next.Explicit, next.Derived, next.Config = o.Topic.Explicit, o.Topic.Derived, o.Topic.Config
@@ -219,11 +233,14 @@ type RestoreUser struct{ User User }
 // Append encodes the body of the command.
 func (o *RestoreUser) Append(dst []byte) []byte { return o.append(dst) }
 
-// RestoredName names the user, stream or topic in the body of an [OpRestoreUser] or an [OpRestoreTopic].
+// RestoredName names the object in the body of an [OpRestoreUser], an [OpRestoreTopic] or an [OpRestoreQueue].
 func RestoredName(op wire.Operation, body []byte) string {
 	var user RestoreUser
 	var topic RestoreTopic
+	var queue RestoreQueue
 	switch {
+	case op == OpRestoreQueue && decodeBody(body, queue.decode) == nil:
+		return "queue " + queue.Queue.Name
 	case op == OpRestoreUser && decodeBody(body, user.decode) == nil:
 		return "user " + user.User.Name
 	case op != OpRestoreTopic || decodeBody(body, topic.decode) != nil:

@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -87,6 +88,9 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	if other := c.catalog.streamNames.get(o.name); other != nil && other.ID != s.ID {
 		return wire.ErrStreamNameAlreadyExists
 	}
+	if o.name != s.Name && s.hasReadOnlyTopic() {
+		return command.ErrMirrorTopic
+	}
 	next := *s
 	next.Name = o.name
 	if !c.catalog.mayRenameStream(c.user, s, &next) {
@@ -142,6 +146,9 @@ func (o *purgeStream) apply(c *change) wire.ErrorCode {
 	}
 	if !c.mayEmptyStream(s) {
 		return wire.ErrUnauthorized
+	}
+	if s.hasReadOnlyTopic() {
+		return command.ErrMirrorTopic
 	}
 	for t := range s.topics.all() {
 		s = s.with(t.purged(c.index))

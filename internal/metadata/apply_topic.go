@@ -59,6 +59,7 @@ type createTopic struct {
 	byKafkaName   bool
 	kafkaSettings wire.Options
 	replicas      ReplicaLists
+	mirror        *TopicMirror
 }
 
 func (o *createTopic) append(dst []byte) []byte {
@@ -137,8 +138,11 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	t := &Topic{Stream: s.ID, ID: s.topics.free(), Name: o.name, CreatedAt: c.time, Created: c.index,
 		Config: wire.TopicOptionsOf(o.options.explicit, o.options.derived), Explicit: o.options.explicit, Derived: o.options.derived,
 		groupNames: newIndex[Group](c.catalog.streamNames.seed), defaultFactor: o.layout.defaultFactor}
-	t.Kafka.Settings = o.kafkaSettings
+	t.Kafka.Settings, t.Mirror = o.kafkaSettings, o.mirror
 	t.storeSettings()
+	if err := c.catalog.checkTiering(nil, t); err != nil {
+		return wire.StatusOf(err)
+	}
 	if code := c.updateKafkaName(s, t, true); code != 0 {
 		return code
 	}
@@ -148,6 +152,7 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	t.Partitions = o.layout.place(nil, o.partitions, c.preferred, c.index, c.time)
 	c.impose(o.replicas, t.Partitions)
 	c.continueTerms(t, t.Partitions)
+	setMirrored(t.Partitions, t.ReadOnly())
 	c.putStream(s.with(t))
 	c.catalog.topicCount++
 	c.catalog.partitionCount += len(t.Partitions)
@@ -209,6 +214,12 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	next := *t
 	next.Name = o.name
 	o.patch.apply(&next)
+	if t.ReadOnly() && !differsOnlyInFactor(*t, next) {
+		return command.ErrMirrorTopic
+	}
+	if err := c.catalog.checkTiering(t, &next); err != nil {
+		return wire.StatusOf(err)
+	}
 	if code := c.updateKafkaName(s, &next, next.Name != t.Name); code != 0 {
 		return code
 	}
@@ -247,6 +258,7 @@ func (c *change) forgetTopic(t *Topic) {
 	}
 	c.retirePartitions(t, t.Partitions)
 	c.releaseKafkaName(t)
+	c.forgetSubscriptions(t)
 	c.catalog.topicCount--
 	c.catalog.partitionCount -= len(t.Partitions)
 	c.catalog.groupCount -= len(t.groups)
@@ -262,7 +274,7 @@ func (o *purgeTopic) from(req wire.Request, _ proposer) error {
 }
 
 func (o *purgeTopic) apply(c *change) wire.ErrorCode {
-	s, t, code := c.topic(&o.topicTarget)
+	s, t, code := c.changeableTopic(&o.topicTarget)
 	if code != 0 {
 		return code
 	}
@@ -322,11 +334,11 @@ func (o *createPartitions) precheck(m *Machine, cmd *Command) error {
 }
 
 func (o *createPartitions) apply(c *change) wire.ErrorCode {
-	s, t, code := c.topic(&o.topicTarget)
+	s, t, code := c.changeableTopic(&o.topicTarget)
 	if code != 0 {
 		return code
 	}
-	if c.fixedSize(t) {
+	if c.fixedSize(t) && !t.ReadOnly() { // a mirror needs every partition of its source
 		return command.ErrPartitionResizeDisabled
 	}
 	if len(t.Partitions)+int(o.count) > maxPartitionsPerTopic {
@@ -339,6 +351,9 @@ func (o *createPartitions) apply(c *change) wire.ErrorCode {
 	next.Partitions = o.layout.place(t.Partitions, o.count, c.preferred, c.index, c.time)
 	c.impose(o.replicas, next.Partitions[len(t.Partitions):])
 	c.continueTerms(t, next.Partitions[len(t.Partitions):])
+	if t.ReadOnly() {
+		c.mirrorNewPartitions(&next, len(t.Partitions))
+	}
 	c.resizeGroups(&next, len(t.Partitions))
 	c.putStream(s.with(&next))
 	c.catalog.partitionCount += int(o.count)
@@ -366,7 +381,7 @@ func (o *deletePartitions) from(req wire.Request, _ proposer) error {
 }
 
 func (o *deletePartitions) apply(c *change) wire.ErrorCode {
-	s, t, code := c.topic(&o.topicTarget)
+	s, t, code := c.changeableTopic(&o.topicTarget)
 	if code != 0 {
 		return code
 	}
@@ -450,7 +465,7 @@ func (o *truncatePartition) precheck(m *Machine, cmd *Command) error {
 }
 
 func (o *truncatePartition) apply(c *change) wire.ErrorCode {
-	s, t, code := c.topic(&o.topicTarget)
+	s, t, code := c.changeableTopic(&o.topicTarget)
 	if code != 0 {
 		return code
 	}

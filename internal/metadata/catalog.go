@@ -52,6 +52,9 @@ type Catalog struct {
 	table       *NodeTable
 	acls        *acl.Set
 	quotas      *quota.Set
+	mirrors     []*Mirror // by id
+	queues      []*Queue  // by name
+	objectStore ObjectStore
 
 	kafkaNames     index[topicRef]
 	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs
@@ -287,6 +290,10 @@ type Topic struct {
 	Partitions []Partition
 	// Kafka is the topic's name and settings for Kafka clients.
 	Kafka KafkaTopic
+	// Mirror is nil for an ordinary topic, and once the mirror that created the topic is deleted.
+	Mirror *TopicMirror
+
+	subscriptions []Subscription // by queue name
 
 	groups     []*Group // by id
 	groupNames index[Group]
@@ -338,6 +345,8 @@ type Partition struct {
 	First uint64
 	// Preferred is the replica id of the preferred primary.
 	Preferred uint8
+	// Mirrored is set if a mirror created the partition. It never changes.
+	Mirrored  bool
 	firstTerm uint32 // see FirstTerm
 	// Members are the replica ids of the voters as of the last finished move, lowest first. The list is shared. See assignment.go for
 	// the founders and for a move in progress.

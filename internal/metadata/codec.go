@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -115,6 +117,28 @@ func appendIdent(dst []byte, id wire.Identifier) []byte {
 	}
 	n, _ := id.Number()
 	return le.AppendUint32(append(dst, 1), n)
+}
+
+func appendConfigs(dst []byte, configs map[string]string) []byte {
+	dst = le.AppendUint32(dst, uint32(len(configs)))
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		dst = appendText(appendText(dst, name), configs[name])
+	}
+	return dst
+}
+
+// configs reads what appendConfigs wrote; nil when there are none.
+func (r *reader) configs() (configs map[string]string) {
+	for i, n, last := 0, r.count(8), ""; i < n && r.OK(); i++ {
+		name := r.text()
+		if i == 0 {
+			configs = map[string]string{}
+		} else if name <= last {
+			r.Failf("configs out of order")
+		}
+		configs[name], last = r.text(), name
+	}
+	return configs
 }
 
 // keep copies a text that may borrow from a request or from the log.

@@ -208,6 +208,19 @@ func TestTargetsAreConditionalOnTheEpoch(t *testing.T) {
 	r.checkReplay()
 }
 
+func TestDiscardedPartitionStaysMirrored(t *testing.T) {
+	r, _ := elasticRig(t, 3, Config{})
+	r.seed()
+	r.raise(Mirrors.Version())
+	checkCode(t, r.createMirrorTopic(r.server(OpPutMirror, &PutMirror{testMirror("m")}).Index, "t", "", ""), 0)
+	old := r.mirrorTopic().Partitions[0]
+	discard := Target{Group: r.mirrorTopic().Ref(old), Voters: []uint8{1}, Preferred: 1, Discard: true}
+	check(t, r.server(OpSetTargets, &SetTargets{[]Target{discard}}), "")
+	if p := r.checkRestorable().Catalog().KafkaTopic("t").Partitions; p[0].Created == old.Created || !p[0].Mirrored || !p[1].Mirrored {
+		t.Errorf("partitions after the discard: %+v", p)
+	}
+}
+
 func TestDiscardedGroupsGetDistinctIDs(t *testing.T) {
 	r, root := elasticRig(t, 3, Config{})
 	r.seed()

@@ -60,6 +60,32 @@ const (
 	OpDeleteACLs wire.Operation = 213
 	// OpAlterQuotas sets and removes client quotas; body: [AlterQuotas.Append].
 	OpAlterQuotas wire.Operation = 217
+	// OpPutMirror creates or changes a mirror; body: [PutMirror.Append].
+	OpPutMirror wire.Operation = 218
+	// OpDeleteMirror deletes a mirror; body: [DeleteMirror.Append].
+	OpDeleteMirror wire.Operation = 219
+	// OpSetMirrorTopics changes the state of mirror topics; body: [SetMirrorTopics.Append].
+	OpSetMirrorTopics wire.Operation = 220
+	// OpCreateMirrorTopic creates a read-only topic; body: [CreateMirrorTopic.Append].
+	OpCreateMirrorTopic wire.Operation = 221
+	// OpGrowMirrorTopic adds partitions to a read-only topic; body: [GrowKafkaTopic.Append].
+	OpGrowMirrorTopic wire.Operation = 222
+	// OpConfigureMirrorTopic alters the configs of a read-only topic; body: [ConfigureKafkaTopic.Append].
+	OpConfigureMirrorTopic wire.Operation = 223
+	// OpCreateMirrorGroups adds consumer groups to a read-only topic; body: [CreateMirrorGroups.Append].
+	OpCreateMirrorGroups wire.Operation = 224
+	// OpCopyACLs adds and removes a mirror's ACLs; body: [CopyACLs.Append].
+	OpCopyACLs wire.Operation = 225
+	// OpSetStore records the marker of the object store; body: [SetStore.Append].
+	OpSetStore wire.Operation = 226
+	// OpClaimStore records a claim on the object store; body: [ClaimStore.Append].
+	OpClaimStore wire.Operation = 227
+	// OpPutQueue creates, subscribes or configures a queue; body: [PutQueue.Append].
+	OpPutQueue wire.Operation = 232
+	// OpDeleteQueue deletes a queue or one of its subscriptions; body: [DeleteQueue.Append].
+	OpDeleteQueue wire.Operation = 233
+	// OpRestoreQueue creates a queue of a backup; body: [RestoreQueue.Append].
+	OpRestoreQueue wire.Operation = 234
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -95,6 +121,31 @@ var operations = [256]row{
 	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, vital: true, since: ExternalUsers},
 
 	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, vital: true, since: Quotas},
+
+	OpSetStore:   {new: func() operation { return new(SetStore) }, server: true, vital: true, since: TieredStorage},
+	OpClaimStore: {new: func() operation { return new(ClaimStore) }, server: true, vital: true, since: TieredStorage},
+
+	OpPutMirror:       {new: func() operation { return new(PutMirror) }, server: true, vital: true, since: Mirrors},
+	OpDeleteMirror:    {new: func() operation { return new(DeleteMirror) }, server: true, vital: true, since: Mirrors},
+	OpSetMirrorTopics: {new: func() operation { return new(SetMirrorTopics) }, server: true, vital: true, since: Mirrors},
+	OpCopyACLs:        {new: func() operation { return new(CopyACLs) }, server: true, vital: true, since: Mirrors},
+	OpCreateMirrorTopic: {
+		new: func() operation { return new(CreateMirrorTopic) }, server: true, mirror: true, action: actionCreateTopic, since: Mirrors,
+	},
+	OpGrowMirrorTopic: {
+		new: func() operation { return new(GrowKafkaTopic) }, server: true, mirror: true, action: ActionGrowTopic, since: Mirrors,
+	},
+	OpConfigureMirrorTopic: {
+		new:    func() operation { return new(ConfigureKafkaTopic) },
+		server: true, mirror: true, action: ActionConfigureTopic, vital: true, since: Mirrors,
+	},
+	OpCreateMirrorGroups: {
+		new: func() operation { return new(CreateMirrorGroups) }, server: true, mirror: true, action: actionJoin, since: Mirrors,
+	},
+
+	OpPutQueue:     {new: func() operation { return new(PutQueue) }, server: true, vital: true, since: ShareGroups},
+	OpDeleteQueue:  {new: func() operation { return new(DeleteQueue) }, server: true, vital: true, since: ShareGroups},
+	OpRestoreQueue: {new: func() operation { return new(RestoreQueue) }, server: true, since: ShareGroups},
 
 	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
 	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},
@@ -153,6 +204,8 @@ type row struct {
 	onGroup acl.Operation
 	// server: the server itself proposes it, and no client may. The command's body is the entry's.
 	server bool
+	// mirror: a mirror proposes it for one of its read-only topics. Its actor is ignored.
+	mirror bool
 	// vital operations are admitted while the disk is full, because they begin or end a session, which polls need, or free disk space, or
 	// remove something.
 	vital bool

@@ -24,7 +24,10 @@ const (
 const NeedsUpgrade = "is not available until every node has been upgraded"
 
 // OptionError names the option that a request is refused for. It is the cause of a [StatusError].
-type OptionError struct{ Key string }
+type OptionError struct {
+	Key    string
+	Reason string // for users; may be empty
+}
 
 // Error names the option.
 func (e *OptionError) Error() string { return fmt.Sprintf("option %.64q", e.Key) }
@@ -37,7 +40,7 @@ func refuseOption(code wire.ErrorCode, key string) error {
 func ExplainRefusal(err error) string {
 	_, text := command.Describe(wire.StatusOf(err))
 	if option, ok := errors.AsType[*OptionError](err); ok {
-		return option.Error() + ": " + cmp.Or(OptionHint(option.Key, wire.StatusOf(err)), text)
+		return option.Error() + ": " + cmp.Or(option.Reason, OptionHint(option.Key, wire.StatusOf(err)), text)
 	}
 	if status, ok := errors.AsType[*StatusError](err); ok && status.Cause != nil {
 		return status.Cause.Error()

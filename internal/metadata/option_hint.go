@@ -19,6 +19,8 @@ func OptionHint(key string, code wire.ErrorCode) string {
 		return "expected none, zstd or lz4"
 	case code == wire.ErrInvalidOptionValue && key == wire.OptCompression:
 		return "expected none or gzip, which is only a hint for clients; " + UseServerCompression
+	case code == wire.ErrInvalidOptionValue && (key == KafkaLocalRetentionMs || key == KafkaLocalRetentionBytes):
+		return "expected a whole number up to the total limit, or -2 for that limit"
 	case code == command.ErrOptionNotUpdatable && key == wire.OptCompression:
 		return "the option is only a hint for clients and can only be set at creation; " + UseServerCompression
 	case code == wire.ErrUnsupportedOptionKey && key != wire.OptCompressionType && strings.HasPrefix(key, "compress"):

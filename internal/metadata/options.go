@@ -104,6 +104,7 @@ func (t *Topic) SealSize() uint64 {
 		return size
 	}
 	size := max(minSealSize, min(segmentSizeFor(t.Config.MaxTopicSize, len(t.Partitions)), segmentSizeFor(t.Kafka.PartitionSizeLimit(), 1)))
+	size = min(size, cmp.Or(t.TieredSealSize(), size))
 	if _, chosen := t.Explicit.Get(wire.OptSegmentSize); chosen || size >= t.Config.SegmentSize {
 		return 0
 	}

@@ -27,10 +27,13 @@ func (t *Topic) ReducedSegmentSize() uint64 {
 	return 0
 }
 
-// SealAge returns the age in µs at which retention seals the active segment; 0 = it does not. The default applies only to compacted
-// topics, which compaction seals.
+// SealAge returns the age in µs at which retention seals the active segment; 0 = it does not. Kafka's default applies only to
+// compacted topics, which compaction seals.
 func (k *KafkaTopic) SealAge() uint64 {
-	if _, set := k.Setting(KafkaSegmentAge); !set || k.Compacted() {
+	switch _, set := k.Setting(KafkaSegmentAge); {
+	case !set && k.isTrue(KafkaRemoteStorage):
+		return TieredSegmentAge
+	case !set, k.Compacted():
 		return 0
 	}
 	return k.Compaction().SegmentAge

@@ -11,8 +11,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Iggy's clients, HTTP and the CLI see the settings of compaction and compression as topic options. Entries carry them with the other
-// options, but they are stored only in KafkaTopic.Settings, so that all protocols change the same values.
+// Iggy's clients, HTTP and the CLI see the settings of compaction, compression and tiering as topic options. Entries carry them with the
+// other options, but they are stored only in KafkaTopic.Settings, so that all protocols change the same values.
 
 // setting describes a topic option that is stored in KafkaTopic.Settings.
 type setting struct {
@@ -25,9 +25,14 @@ var settingTable = [...]setting{
 	{wire.OptCompressionType, NoCompression,
 		"none, zstd or lz4: the server compresses plain batches before replication. compression_algorithm is only a hint for clients"},
 	{KafkaDeleteRetention, "86400000", "Milliseconds for which a tombstone is kept after it was first compacted"},
+	{KafkaLocalRetentionBytes, "-2", "Bytes that each partition of a tiered topic keeps on disk; -2 means all that it retains"},
+	{KafkaLocalRetentionMs, "-2", "Milliseconds for which a tiered topic keeps uploaded messages on disk; -2 means until they expire"},
 	{KafkaMaxCompactionLag, "9223372036854775807", "Age in milliseconds at which a message makes compaction due"},
 	{KafkaMinDirtyRatio, "0.5", "Share of uncompacted bytes, from 0 to 1, at which a partition is compacted"},
 	{KafkaMinCompactionLag, "0", "Age in milliseconds before which a message is not compacted"},
+	{KafkaRemoteCopyDisable, "false", "true stops the uploads of a tiered topic, whose offloaded messages stay readable"},
+	{KafkaRemoteDeleteOnDisable, "false", "true allows turning tiered storage off, which deletes the offloaded messages"},
+	{KafkaRemoteStorage, "false", "true uploads sealed segments to the cluster's object store"},
 	{KafkaSegmentAge, "604800000", "Age in milliseconds at which the active segment is sealed; the default applies only to compacted topics"},
 }
 
@@ -43,8 +48,11 @@ func findSetting(key string) *setting {
 
 // settingFeature returns the feature that a key of settingTable needs.
 func settingFeature(key string) Feature {
-	if key == wire.OptCompressionType {
+	switch {
+	case key == wire.OptCompressionType:
 		return ServerCompression
+	case IsTieringSetting(key):
+		return TieredStorage
 	}
 	return CompactedTopics
 }
@@ -57,7 +65,7 @@ func (k *KafkaTopic) settingOrDefault(key string) string {
 	return findSetting(key).fallback
 }
 
-// IsSetting reports whether a topic option is a setting of compaction or compression.
+// IsSetting reports whether a topic option is a setting of compaction, compression or tiering.
 func IsSetting(key string) bool { return findSetting(key) != nil }
 
 func settingsCatalog() (catalog []command.OptionSpec) {
@@ -86,6 +94,12 @@ func parseSetting(o wire.Option) (wire.Value, error) {
 		}
 		_, err := compressed.ParseCodec(text)
 		valid = err == nil && text != ""
+	case KafkaRemoteStorage, KafkaRemoteCopyDisable, KafkaRemoteDeleteOnDisable:
+		text = strings.ToLower(text)
+		valid = text == "true" || text == "false"
+	case KafkaLocalRetentionMs, KafkaLocalRetentionBytes:
+		limit, err := strconv.ParseInt(text, 10, 64)
+		text, valid = strconv.FormatInt(limit, 10), err == nil && limit >= totalLimit
 	case KafkaMinDirtyRatio:
 		ratio, err := strconv.ParseFloat(text, 64)
 		text, valid = strconv.FormatFloat(ratio, 'g', -1, 64), err == nil && ratio >= 0 && ratio <= 1
@@ -192,5 +206,5 @@ func (m *Machine) checkSettings(t *Topic, change topicOptions) error {
 			return refuseOption(wire.ErrInvalidOptionValue, o.Key)
 		}
 	}
-	return nil
+	return CheckTiering(t, &next)
 }

@@ -31,6 +31,9 @@ import (
 //	  each partition and coordinator with its assignment (assignment.go)
 //	ACLs (from version 11; acl.go)                                          by resource
 //	quotas (from version 11; quota.go)                                      by entity and key
+//	mirrors and the state of their topics (from version 11; mirror_codec.go)
+//	object store (from version 11): id u64, claims u64 each                 oldest first
+//	queues and their subscriptions (from version 11; queue_codec.go)
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -101,6 +104,15 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 	}
 	if c.Supports(Quotas) {
 		dst = c.appendQuotas(dst)
+	}
+	if c.Supports(Mirrors) {
+		dst = c.appendMirrors(dst)
+	}
+	if c.Supports(TieredStorage) {
+		dst = c.objectStore.append(dst)
+	}
+	if c.Supports(ShareGroups) {
+		dst = c.appendQueues(dst)
 	}
 	return dst
 }
@@ -290,6 +302,15 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	if c.Supports(Quotas) {
 		c.quotas = r.quotas()
+	}
+	if c.Supports(Mirrors) {
+		d.mirrors(r)
+	}
+	if c.Supports(TieredStorage) {
+		c.objectStore = r.objectStore()
+	}
+	if c.Supports(ShareGroups) {
+		d.queues(r)
 	}
 	d.table(r)
 	r.End()

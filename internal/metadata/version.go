@@ -171,6 +171,15 @@ const (
 
 	// The catalog has client quotas. An older node knows neither the operation nor the checkpoint field.
 	Quotas Feature = 11
+
+	// Mirrors copy topics from other clusters. An older node knows neither their operations nor their records.
+	Mirrors Feature = 11
+
+	// Topics can keep their old segments in an object store. An older node knows neither the operations nor the records.
+	TieredStorage Feature = 11
+
+	// Topics can be consumed as queues. An older node knows neither their operations, their records nor their calls.
+	ShareGroups Feature = 11
 )
 
 // Version returns the cluster version that introduces f.

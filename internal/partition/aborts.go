@@ -27,7 +27,7 @@ const (
 type abortTable struct {
 	recent  []txn.Abort // oldest first
 	indexes []*abortIndex
-	floor   uint64 // the log start or the compaction boundary, whichever is higher
+	floor   uint64 // the highest of the log start, the compaction boundary and the local start
 
 	cache     [cachedAbortIndexes]atomic.Pointer[loadedAborts]
 	cacheTurn atomic.Uint32
@@ -44,8 +44,8 @@ type loadedAborts struct {
 	aborts []txn.Abort
 }
 
-// dropAborts forgets the aborts whose markers are below the log start or the compaction boundary, or all after a purge. Readers must have
-// been shown that change first: see readConsistently.
+// dropAborts forgets the aborts whose markers are below the floor, or all after a purge. An offloaded segment has its aborts in its
+// footer. Readers must have been shown that change first: see readConsistently.
 func (p *Replica) dropAborts() {
 	t := p.state.transactions
 	if t == nil {
@@ -53,7 +53,7 @@ func (p *Replica) dropAborts() {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	a, floor, purged := &t.aborts, max(p.state.keep, p.state.image.Boundary()), p.state.next == 0
+	a, floor, purged := &t.aborts, max(p.state.keep, p.state.image.Boundary(), p.state.manifest.Offloaded()), p.state.next == 0
 	a.floor = floor
 	a.recent = slices.DeleteFunc(a.recent, func(x txn.Abort) bool { return purged || x.MarkerOffset < floor })
 	a.indexes = slices.DeleteFunc(a.indexes, func(x *abortIndex) bool { return purged || x.lastMarker < floor })

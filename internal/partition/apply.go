@@ -42,12 +42,19 @@ func (p *Replica) Apply(e record.Entry, rs []replica.Request) error {
 		return p.applyPrepare(e, body, rs)
 	case record.KindAbortIndex:
 		return p.applyAbortIndex(e, body)
+	case record.KindEndMirror:
+		return p.applyEndMirror(e, body, rs)
+	case record.KindTier:
+		return p.applyTier(e, body, rs)
+	case record.KindShare:
+		return p.applyShare(e, body, rs)
 	case record.KindLost:
 		// Of what was in it only the offsets behind it are known: they are not given again.
 		if len(body) < 8 {
 			return p.broken(e, "lost entry without an offset", nil)
 		}
 		if next := binary.LittleEndian.Uint64(body); next > p.state.next {
+			p.forgetSourceEpoch()
 			if p.state.next = next; p.state.transactions != nil {
 				p.state.transactions.visibleEnd = next // they may have been messages, whose loss a reader must learn of
 			}
@@ -100,6 +107,9 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 	if record.IsKept(e.Data) {
 		p.setImage(p.state.image.with(keptRecordOf(e.Index, e.Data))) // before the offsets become visible
 	}
+	if p.mirroring() {
+		p.state.mirror = mirrorState{time: record.BaseTimestamp(e.Data), epoch: uint32(record.SourceEpoch(e.Data)) + 1}
+	}
 	p.checkKey(e.Data)
 	p.publish()
 	for _, r := range rs {
@@ -140,7 +150,7 @@ func (p *Replica) applyCommands(e record.Entry, body []byte, rs []replica.Reques
 	r, _ := openCommands(body)
 	p.advance(r.at)
 	p.offsets.date(p.state.stamp)
-	results := p.fold.results[:0]
+	results := p.folder().results[:0]
 	for c, ok := r.next(); ok; c, ok = r.next() {
 		code := p.run(c, r.bound)
 		if len(rs) > 0 {
@@ -189,7 +199,7 @@ func (p *Replica) change(c command, bound int) wire.ErrorCode {
 		}
 		return 0
 	}
-	if c.op == opRewind {
+	if c.op == opRewind || c.op == opCopy && c.offset == wire.OffsetBeforeFirst {
 		c.offset = wire.OffsetBeforeFirst
 	} else if c.offset >= p.state.next && c.target.kind != external {
 		return wire.ErrInvalidOffset
@@ -198,10 +208,10 @@ func (p *Replica) change(c command, bound int) wire.ErrorCode {
 	switch {
 	case !ok && p.offsets.count(c.target.kind) >= bound:
 		return wire.ErrTooManyConsumerOffsets
-	case ok && c.op == opRaise && stored.next() > c.offset:
+	case ok && c.op == opRaise && stored.next() > c.offset, ok && c.op == opCopy && !stored.copied:
 		return 0
 	}
-	p.offsets.store(c.target, c.offset, p.state.stamp, c.name)
+	p.offsets.store(c.target, storedOffset{c.offset, p.state.stamp, c.name, c.op == opCopy})
 	return 0
 }
 

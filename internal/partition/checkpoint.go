@@ -12,8 +12,8 @@ import (
 // checkpoint of an older format and another has them from the log.)
 //
 //	[format:4 = 4][0:4][next offset:8][newest base timestamp:8][lowest offset kept:8][purge generation:8]
-//	[keys:4]    then per key, ascending by (kind, key): [kind:1][0:3][key:4][offset:8][written at:8]
-//	            offset may be wire.OffsetBeforeFirst, from metadata.RewoundOffsets on
+//	[keys:4]    then per key, ascending by (kind, key): [kind:1][copied:1][0:2][key:4][offset:8][written at:8]
+//	            offset may be wire.OffsetBeforeFirst, from metadata.RewoundOffsets on; copied may be 1, from metadata.Mirrors on
 //	[names:4]   then per name of a single consumer, ascending by key: [key:4][length:1][name]
 //	[rows:4]    then per row, in order of last use:
 //	            [client:16][user:4][remembered:4][floor:8][used:8] and per remembered request, oldest first:
@@ -29,10 +29,15 @@ import (
 // Format 8 is written only after a transaction or a gap, which need cluster version 11: [format:4 = 8][0:4], the transaction table (see
 // appendTransactions), and then a checkpoint of another format.
 //
+// Format 9 is written only for a mirrored partition. It wraps a checkpoint of another format (see checkpointMirrorSize).
+//
+// Format 10 is written only for a partition with a manifest. It wraps a checkpoint of a lower format (see checkpointTiered).
+//
 // Format 3 has no names, and is written while there are none: so older releases can read it until all nodes keep names
 // (metadata.NamedConsumers). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
 // never written.
 const (
+	checkpointMirrored      = 9
 	checkpointTransactional = 8
 	checkpointCompacted     = 7
 
@@ -59,9 +64,19 @@ type state struct {
 
 	image    *Image // the messages below the compaction boundary
 	building *Image // the kept records of a pass that has not finished
+
+	manifest *Manifest // nil until the first upload
+
+	mirror mirrorState
 }
 
 func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTable) []byte {
+	if s.manifest != nil {
+		dst = appendManifest(dst, s.manifest)
+	}
+	if s.mirror != (mirrorState{}) {
+		dst = appendMirror(dst, s.mirror)
+	}
 	if s.transactions != nil {
 		dst = appendTransactions(le.AppendUint64(dst, checkpointTransactional), s.transactions)
 	}
@@ -90,7 +105,11 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(keys)))
 	for _, k := range keys {
-		dst = append(dst, byte(k.kind), 0, 0, 0)
+		var copied byte
+		if offsets.stored[k].copied {
+			copied = 1
+		}
+		dst = append(dst, byte(k.kind), copied, 0, 0)
 		dst = binary.LittleEndian.AppendUint32(dst, k.key)
 		dst = binary.LittleEndian.AppendUint64(dst, offsets.stored[k].offset)
 		dst = binary.LittleEndian.AppendUint64(dst, offsets.stored[k].touched)
@@ -130,6 +149,20 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 
 // decodeCheckpoint fills empty tables. Counts are bounded by the bytes that are there before anything is allocated.
 func decodeCheckpoint(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
+	if len(b) >= 8 && le.Uint64(b) == checkpointTiered {
+		return decodeTiered(b, dedup)
+	}
+	return decodeUntiered(b, dedup)
+}
+
+func decodeUntiered(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
+	if len(b) >= 8 && le.Uint64(b) == checkpointMirrored {
+		return decodeMirrored(b, dedup)
+	}
+	return decodeUnmirrored(b, dedup)
+}
+
+func decodeUnmirrored(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
 	if len(b) >= 8 && le.Uint64(b) == checkpointTransactional {
 		return decodeTransactional(b, dedup)
 	}
@@ -205,12 +238,12 @@ func decodeKeys(b []byte, s state, size int) (map[offsetKey]storedOffset, []byte
 	var last offsetKey
 	for range n {
 		k := offsetKey{wire.ConsumerKind(b[0]), binary.LittleEndian.Uint32(b[4:])}
-		o := storedOffset{offset: binary.LittleEndian.Uint64(b[8:])}
+		o := storedOffset{offset: binary.LittleEndian.Uint64(b[8:]), copied: b[1] == 1}
 		if size == checkpointKey {
 			o.touched = binary.LittleEndian.Uint64(b[16:])
 		}
 		switch {
-		case !validKind(k.kind) || b[1]|b[2]|b[3] != 0:
+		case !validKind(k.kind) || b[1] > 1 || b[2]|b[3] != 0:
 			return nil, nil, corrupt("offset kind % x", b[:4])
 		case len(stored) > 0 && last.compare(k) >= 0:
 			return nil, nil, corrupt("offset keys out of order")

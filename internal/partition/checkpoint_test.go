@@ -40,7 +40,7 @@ func TestCheckpointLayout(t *testing.T) {
 		if s != (state{next: 100, stamp: 9, keep: 10, generation: 2}) {
 			t.Errorf("state %+v", s)
 		}
-		want := map[offsetKey]storedOffset{{wire.ConsumerSingle, 5}: {42, at5, name}, {wire.ConsumerGroup, 0}: {99, at0, ""}}
+		want := map[offsetKey]storedOffset{{wire.ConsumerSingle, 5}: {42, at5, name, false}, {wire.ConsumerGroup, 0}: {99, at0, "", false}}
 		if !maps.Equal(stored, want) {
 			t.Errorf("offsets %v", stored)
 		}
@@ -122,7 +122,8 @@ func TestCheckpointRefused(t *testing.T) {
 		"stored in the future": mutate(keys+16, 10),
 		"offset kind":          mutate(keys, 3),
 		"key order":            mutate(keys, 2), // (2, 5) before (2, 0)
-		"reserved":             mutate(keys+1, 1),
+		"copied flag":          mutate(keys+1, 2),
+		"reserved":             mutate(keys+2, 1),
 		"too many keys":        mutate(43, 0xff),
 		"too many rows":        mutate(rows-1, 0xff),
 		"no requests":          mutate(rows+20, 0),

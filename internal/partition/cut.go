@@ -5,6 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/share"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -19,6 +20,8 @@ const (
 	PurgeAll
 	// SealSegment ends the active segment, so that it may be trimmed.
 	SealSegment
+	// EndMirror cuts a mirrored partition off from its source, after which it takes client writes. It removes nothing.
+	EndMirror
 )
 
 // Cut removes messages on every replica, or prepares that: a replica.Request that Due makes.
@@ -36,7 +39,8 @@ type Cut struct {
 	Term  uint64
 	Index uint64
 
-	before uint64 // offset to number from when the proposal of a purge is refused
+	before    uint64 // offset to number from when the proposal of a purge is refused
+	wasEnding bool   // another EndMirror was in flight at its admission
 }
 
 // cutSize is what a Cut counts against the bound of an inbox.
@@ -101,6 +105,8 @@ func (p *Replica) admitCut(c *Cut) []byte {
 			return nil
 		}
 		return record.AppendControl(nil, record.KindSeal, nil)
+	case EndMirror:
+		return p.admitEndMirror(c)
 	default:
 		c.Fail(wire.ErrInvalidCommand)
 		return nil
@@ -116,17 +122,27 @@ func (p *Replica) applyTrim(e record.Entry, body []byte, rs []replica.Request) e
 	case keep > p.state.next:
 		keep = 0 // not admitted like that; what is not there yet must not be trimmed
 	}
-	if keep > p.state.keep {
-		p.state.keep = keep
-		p.publish()
-		if log := p.log.Load(); log != nil {
-			log.Trim(p.state.generation, keep)
-		}
-		p.setImage(p.state.image.trim(keep))
-		p.notifyProgress() // the log start has risen, and the stable offset may have
-	}
+	p.raiseStart(keep)
 	completeCuts(e, rs)
 	return nil
+}
+
+// raiseStart deletes the messages below an offset from both tiers.
+func (p *Replica) raiseStart(keep uint64) {
+	if keep <= p.state.keep {
+		return
+	}
+	p.state.keep = keep
+	p.changeEachShare(func(q *sharedQueue) { q.Trim(keep) })
+	p.publish()
+	// With a manifest, files are deleted only after a checkpoint (logImage). A trim that outlived its record would leave a gap
+	// between the objects and the local log.
+	if log := p.log.Load(); log != nil && p.state.manifest == nil {
+		log.Trim(p.state.generation, keep)
+	}
+	p.setImage(p.state.image.trim(keep))
+	p.setManifest(p.state.manifest.trim(keep))
+	p.notifyProgress() // the log start has risen, and the stable offset may have
 }
 
 // applyPurge starts a new generation: no messages, no offsets, next offset 0. Dedup rows stay, so that a send from before
@@ -139,18 +155,21 @@ func (p *Replica) applyPurge(e record.Entry, body []byte, rs []replica.Request) 
 	case generation <= p.state.generation:
 		return p.broken(e, fmt.Sprintf("purge generation %d after %d", generation, p.state.generation), nil)
 	}
+	p.changeEachShare(func(q *sharedQueue) { q.Progress, q.epoch = share.StartAt(0), e.Index }) // first: see ShareBounds
 	p.state.next, p.state.keep, p.state.generation = 0, 0, generation
 	if p.state.producers != nil {
 		// To Kafka's clients a purged topic is a new one. A sequence that starts again must not be taken for a repetition.
 		p.state.table(record.Kafka).expire(p.state.stamp)
 	}
 	p.purging = false
+	p.forgetSourceEpoch()
 	p.offsets.reset(nil)
 	if t := p.state.transactions; t != nil {
 		t.evictAll()
 	}
 	p.publish()
-	p.state.building = nil
+	p.state.building, p.state.manifest = nil, nil
+	p.manifest.Store(nil)
 	p.setImage(nil)
 	if log := p.log.Load(); log != nil {
 		log.PurgeApplied(e.Index) // before next grows again: see readConsistently

@@ -5,8 +5,9 @@
 // Two kinds of state live here and are never mixed:
 //
 //   - Applied state is a function of the committed log alone: the next offset, the newest timestamp, consumer offsets,
-//     dedup rows, idempotent producers, transactions, the trim and purge positions, the image of a compacted partition. It is equal on
-//     every replica that has applied the same index, and that is all a checkpoint holds. Apply uses no clock, randomness or map order.
+//     dedup rows, idempotent producers, transactions, the trim and purge positions, the image of a compacted partition, the manifest of
+//     a tiered one. It is equal on every replica that has applied the same index, and that is all a checkpoint holds.
+//     Apply uses no clock, randomness or map order.
 //   - Admission state exists only while this node leads: the next offset to give, the newest timestamp given, requests
 //     in flight, offset writes waiting for Fold. It starts at Lead(true) from the applied state, which then holds all
 //     that is older, and is thrown away at Lead(false).

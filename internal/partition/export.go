@@ -8,13 +8,13 @@ import (
 )
 
 // Exported is a record as a backup holds it (reader.AsExport): a plain or compressed Iggy batch in wire format, a packed record, a
-// kept record or a gap. No batch in it is transactional.
+// kept or sparse record, or a gap. No batch in it is transactional.
 type Exported []byte
 
 // ParseExported cuts the first record off b. It checks only the header's layout.
 func ParseExported(b []byte) (rec Exported, rest []byte, err error) {
 	batch, rest, err := wire.ParseStoredBatch(b)
-	if err != nil || !Exported(batch).Packed() && !Exported(batch).Kept() && !Exported(batch).Gap() {
+	if err != nil || Exported(batch).Plain() || compressed.Is(batch) {
 		batch, rest, err = compressed.ParseBatch(b)
 	}
 	return Exported(batch), rest, err
@@ -26,15 +26,20 @@ func (e Exported) Packed() bool { return len(e) >= record.HeaderSize && record.I
 // Kept reports whether the record holds messages that survived compaction. It covers its whole range of offsets, gaps included.
 func (e Exported) Kept() bool { return record.IsKept(e) }
 
+// Sparse reports whether the record holds mirrored messages whose offsets have holes.
+func (e Exported) Sparse() bool { return record.IsSparse(e) }
+
 // Gap reports whether the record stands for transaction markers or aborted messages.
 func (e Exported) Gap() bool { return record.IsGap(e) }
 
-// Hidden returns the number of offsets at the end of the record that stand for transaction markers or aborted messages. Only a cluster
-// that supports transactions can restore a record with any.
+// Hidden returns the number of offsets that stand for transaction markers or aborted messages, or are the holes of a sparse record.
+// Only a cluster that supports transactions can restore a record with any.
 func (e Exported) Hidden() uint32 {
 	switch {
 	case e.Gap():
 		return record.MessageCount(e)
+	case e.Sparse():
+		return record.MessageCount(e) - record.KeptOf(e).Messages
 	case e.Kept():
 		return record.KeptOf(e).Hidden
 	}
@@ -42,7 +47,9 @@ func (e Exported) Hidden() uint32 {
 }
 
 // Plain reports whether the record is an uncompressed Iggy batch, the only kind that can be a slice.
-func (e Exported) Plain() bool { return !e.Packed() && !e.Kept() && !e.Gap() && !compressed.Is(e) }
+func (e Exported) Plain() bool {
+	return !e.Packed() && !e.Kept() && !e.Sparse() && !e.Gap() && !compressed.Is(e)
+}
 
 // End is the offset after the last message.
 func (e Exported) End() uint64 {
@@ -56,7 +63,7 @@ func (e Exported) End() uint64 {
 func (e Exported) Verify() error {
 	var ok bool
 	switch {
-	case e.Kept():
+	case e.Kept(), e.Sparse():
 		return record.VerifyKept(e)
 	case compressed.Is(e):
 		return compressed.Check(wire.Batch(e))

@@ -24,8 +24,19 @@ type folder struct {
 // foldedKept is the number of writes up to which the folder keeps its memory for the next turn.
 const foldedKept = 1024
 
-// drop empties the folder and returns what was kept.
+// folder allocates the folder on first use, so that partitions without committed offsets stay small.
+func (p *Replica) folder() *folder {
+	if p.fold == nil {
+		p.fold = new(folder)
+	}
+	return p.fold
+}
+
+// drop empties the folder, which may be nil, and returns what was kept.
 func (f *folder) drop() []*OffsetWrite {
+	if f == nil {
+		return nil
+	}
 	kept := f.kept
 	f.kept = nil
 	return kept
@@ -54,7 +65,7 @@ func (f *folder) place(w *OffsetWrite, merge bool) int32 {
 // command is the write as it stands in the log.
 func (w *OffsetWrite) command() command {
 	c := command{op: w.Op.command(), target: offsetKey{w.Kind, w.Key}, offset: w.Offset}
-	if !w.Op.hasOffset() {
+	if !w.Op.hasOffset() && w.Op != CopyOffset {
 		c.offset = 0
 	}
 	if c.nameable() {
@@ -77,14 +88,18 @@ func (o WriteOp) command() commandOp {
 		return opRaise
 	case RewindOffset:
 		return opRewind
+	case CopyOffset:
+		return opCopy
 	default:
 		return opStore
 	}
 }
 
+func (o commandOp) merges() bool { return o == opStore || o == opRaise }
+
 // absorb merges a later write into c where one command can stand for both.
 func (c *command) absorb(later command) bool {
-	if c.request != 0 || later.request != 0 || c.op == opDelete || later.op == opDelete || c.op == opRewind || later.op == opRewind {
+	if c.request != 0 || later.request != 0 || !c.op.merges() || !later.op.merges() {
 		return false
 	}
 	c.name = cmp.Or(later.name, c.name)
@@ -99,10 +114,10 @@ func (c *command) absorb(later command) bool {
 // admitWrite answers an offset write or keeps it for Fold.
 func (p *Replica) admitWrite(w *OffsetWrite) {
 	switch {
-	case !p.leading, w.Turn.forgotten(w.Key), len(p.fold.kept) >= p.cfg.Folded:
+	case !p.leading, w.Turn.forgotten(w.Key), len(p.folder().kept) >= p.cfg.Folded:
 		w.Fail(replica.ErrNotAdmitted)
 		return
-	case !validKind(w.Kind), w.Op > RewindOffset, len(w.Name) > math.MaxUint8:
+	case !validKind(w.Kind), w.Op > CopyOffset, len(w.Name) > math.MaxUint8:
 		w.Fail(wire.ErrInvalidCommand)
 		return
 	}
@@ -175,8 +190,8 @@ func (p *Replica) precheck(w *OffsetWrite, target offsetKey) (code wire.ErrorCod
 // visible, because apply remembers its request. Both results are valid until the next Fold.
 func (p *Replica) Fold() ([]byte, []replica.Request) {
 	p.tellRetain() // under load a tick is many segments away
-	f := &p.fold
-	if len(f.kept) == 0 {
+	f := p.fold
+	if f == nil || len(f.kept) == 0 {
 		return nil, nil
 	}
 	if cap(f.requests) > foldedKept {

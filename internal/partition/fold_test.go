@@ -54,7 +54,7 @@ func TestOffsetWrites(t *testing.T) {
 		{"another kind is another key", false,
 			[]step{{store(1, 5), 0, 5}, {&OffsetWrite{Op: DeleteOffset, Kind: wire.ConsumerGroup, Key: 1}, 3021, 5}}},
 		{"no such kind", false, []step{{&OffsetWrite{Kind: 4, Key: 1}, 3, none}}},
-		{"no such operation", false, []step{{&OffsetWrite{Op: RewindOffset + 1, Kind: wire.ConsumerSingle, Key: 1}, 3, none}}},
+		{"no such operation", false, []step{{&OffsetWrite{Op: CopyOffset + 1, Kind: wire.ConsumerSingle, Key: 1}, 3, none}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, Config{})

@@ -69,13 +69,13 @@ type hiddenRun struct {
 }
 
 // extend accounts for a read that has passed only hidden batches. It remembers a long run, and fails with ErrSkipping
-// if that has taken too long.
+// if that has taken too long. An offloaded run is always remembered: the next attempt may find its blocks evicted.
 func (r *hiddenRun) extend(v *visibleRead, passed offsetRange, bytes int64) error {
 	now := v.p.cfg.Clock.Mono()
 	if r.to == 0 {
 		r.from, r.began = passed.from, now
 	}
-	if r.to, r.bytes = passed.to, r.bytes+bytes; r.bytes < minCachedBytes {
+	if r.to, r.bytes = passed.to, r.bytes+bytes; r.bytes < minCachedBytes && !v.s.view.Remote {
 		return nil
 	}
 	v.hidden.add(v.s.generation, r.offsetRange)

@@ -133,7 +133,7 @@ func keptRecordOf(index uint64, rec []byte) reader.KeptRecord {
 }
 
 // applyKept adds a record to the image in progress. The last one of a pass replaces the current image, on all replicas at the same index.
-// A pass that misses a record has no effect.
+// A pass that misses a record has no effect, nor has one that an upload has overtaken.
 func (p *Replica) applyKept(e record.Entry, rec []byte, rs []replica.Request) error {
 	if !record.IsData(rec) || !record.IsKept(rec) {
 		return p.broken(e, "malformed kept record", nil)
@@ -151,7 +151,7 @@ func (p *Replica) applyKept(e record.Entry, rec []byte, rs []replica.Request) er
 		s.building = nil
 	}
 	if k.Last {
-		if s.building != nil && k.Next >= s.image.Boundary() {
+		if s.building != nil && k.Next >= s.image.Boundary() && s.manifest.End() == 0 {
 			p.setImage(s.building.trim(s.keep))
 		}
 		s.building = nil
@@ -169,17 +169,25 @@ func (p *Replica) applyKept(e record.Entry, rec []byte, rs []replica.Request) er
 func (p *Replica) setImage(m *Image) {
 	p.state.image = m
 	p.image.Store(m)
+	p.releaseHistory()
+}
+
+// releaseHistory drops the aborts and hides the segments that the applied state no longer needs.
+func (p *Replica) releaseHistory() {
 	p.dropAborts()
 	if log := p.log.Load(); log != nil {
 		log.SetImage(p.applied, p.state.logImage())
 	}
 }
 
-func (s *state) logImage() segment.Image {
-	if s.image == nil {
-		return segment.Image{}
+func (s *state) logImage() (image segment.Image) {
+	if s.image != nil {
+		image = segment.Image{Generation: s.generation, Boundary: s.image.Boundary(), FirstIndex: s.image.Records[0].Index}
 	}
-	return segment.Image{Generation: s.generation, Boundary: s.image.Boundary(), FirstIndex: s.image.Records[0].Index}
+	if s.manifest != nil {
+		image.Generation, image.LocalStart = s.generation, max(s.manifest.LocalStart, s.keep)
+	}
+	return image
 }
 
 // Layout is what compaction needs to know of a partition.
@@ -193,6 +201,8 @@ type Layout struct {
 	Segments []segment.Info
 	// ControlBytes is the size of the control records, which include this and earlier images, in the segments that the image keeps.
 	ControlBytes uint64
+	// SealDelay is that of the last segment.
+	SealDelay SealDelay
 }
 
 // Layout may be called from any goroutine. It fails with ErrClosed while the log is being replaced or purged.
@@ -207,6 +217,7 @@ func (p *Replica) Layout() (Layout, error) {
 	if l.Next, l.Stable = ends.Next, ends.Stable; len(l.Segments) == 0 || p.generation.Load() != l.Generation {
 		return Layout{}, ErrClosed
 	}
+	l.SealDelay = p.sealDelay(l.Segments[len(l.Segments)-1].FirstIndex)
 	return l, nil
 }
 
@@ -236,7 +247,7 @@ func (p *Replica) KeptRuns(r reader.KeptRecord) (record.Runs, error) {
 // space for a snapshot, or that restarts from an older checkpoint. It may be called from any goroutine.
 func (p *Replica) LacksStart() bool {
 	log := p.log.Load()
-	return log != nil && log.FirstOffset() > max(p.keep.Load(), p.image.Load().Boundary())
+	return log != nil && log.FirstOffset() > max(p.manifest.Load().Offloaded(), p.keep.Load(), p.image.Load().Boundary())
 }
 
 // An image in a checkpoint:

@@ -47,6 +47,7 @@ const (
 // abortFilter hides markers, gaps and aborted batches during one read below the stable offset.
 type abortFilter struct {
 	p        *Replica
+	s        readState
 	from, to uint64      // the window
 	aborts   []txn.Abort // by producer, then by offset
 	// err voids the read. Once it is set, all transactional batches are hidden.
@@ -74,8 +75,11 @@ func (f *abortFilter) visible(b reader.Batch) bool {
 
 func (f *abortFilter) loadWindow(from uint64) {
 	f.from, f.to = from, from+min(max(2*(f.to-f.from), minAbortWindow), maxAbortWindow)
+	if f.s.view.Remote {
+		f.to = min(f.to, f.s.view.Active.End.Offset) // the next object has its own aborts
+	}
 	var aborts []txn.Abort
-	aborts, f.err = f.p.Aborts(f.from, f.to)
+	aborts, f.err = f.p.abortsInView(f.s, f.from, f.to)
 	f.aborts = append(f.aborts[:0], aborts...)
 	slices.SortFunc(f.aborts, compareAborts)
 }

@@ -91,6 +91,8 @@ func (p *Replica) trackTransaction(e record.Entry, next uint64) (closed bool) {
 		p.admission.complete(producer.ID)
 	case record.IsGap(e.Data):
 		p.transactionTable()
+	case record.IsSparse(e.Data):
+		p.transactionTable().visibleEnd = next // with the table, readers do not take offsets for messages
 	case record.IsMarker(e.Data):
 		return p.endTransaction(record.MarkerOf(e.Data), e.Index)
 	case record.IsKept(e.Data) && record.KeptOf(e.Data).Hidden > 0:
@@ -109,7 +111,7 @@ func (p *Replica) endTransaction(m txn.Marker, index uint64) bool {
 	p.admission.complete(m.Producer.ID)
 	for _, o := range committed {
 		if p.offsetIs(o.target(), o.Expected) { // otherwise a later write has changed it, and wins
-			p.offsets.store(o.target(), o.Offset, p.state.stamp, o.Name)
+			p.offsets.store(o.target(), storedOffset{offset: o.Offset, touched: p.state.stamp, name: o.Name})
 		}
 	}
 	return closed

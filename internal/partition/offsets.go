@@ -32,6 +32,7 @@ func (a offsetKey) compare(b offsetKey) int {
 type storedOffset struct {
 	offset, touched uint64
 	name            string // of a single consumer or external group that has one: its key is a hash of it
+	copied          bool   // a mirror has stored it, and may replace it
 }
 
 // next is the offset that the consumer reads next: 0 for wire.OffsetBeforeFirst.
@@ -79,7 +80,7 @@ func (t *offsetTable) keysOf(kind wire.ConsumerKind) (keys []uint32) {
 func (t *offsetTable) count(kind wire.ConsumerKind) int { return int(t.counts[kind]) }
 
 // store keeps the name that is known when none is given.
-func (t *offsetTable) store(k offsetKey, offset, at uint64, name string) {
+func (t *offsetTable) store(k offsetKey, o storedOffset) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.stored == nil {
@@ -89,7 +90,8 @@ func (t *offsetTable) store(k offsetKey, offset, at uint64, name string) {
 	if !ok {
 		t.counts[k.kind]++
 	}
-	t.stored[k] = storedOffset{offset, at, cmp.Or(name, old.name)}
+	o.name = cmp.Or(o.name, old.name)
+	t.stored[k] = o
 }
 
 func (t *offsetTable) remove(k offsetKey) bool {

@@ -38,8 +38,8 @@ type PollQuery struct {
 	Isolation Isolation
 	// Form is how records are returned: in PollResult.Records, or with reader.AsStored in PollResult.Stored.
 	Form reader.Form
-	// Aligned is reader.Query.Aligned.
-	Aligned bool
+	// Aligned and KeepCompressed are those of reader.Query.
+	Aligned, KeepCompressed bool
 
 	// Kind and Key name the consumer whose stored offset StrategyNext continues.
 	Kind wire.ConsumerKind
@@ -86,6 +86,7 @@ func (r *PollResult) Release() {
 // Poll reads committed messages into out, from any goroutine. It skips the offsets that are hidden or that compaction has deleted, so there
 // may be fewer messages than First and Last suggest.
 // Nothing to read is an empty result with the current offset.
+// Offloaded messages that are not in the cache are a *tier.Pending or a *tier.LoadError, and a result ends before them.
 // It does not store anything: with auto-commit the caller submits an OffsetWrite that raises the offset to out.Last.
 func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 	out.Release()
@@ -142,7 +143,7 @@ func (p *Replica) poll(s readState, q *PollQuery, out *PollResult) error {
 	case q.Isolation == ReadCommitted && out.Count > 0:
 		// An abort whose marker the consumer does not get would make it drop that producer's next transaction.
 		if from = max(from, s.image.Boundary()); from <= out.Last {
-			out.Aborts, err = p.Aborts(from, out.Last+1)
+			out.Aborts, err = p.abortsInView(s, from, out.Last+1)
 		}
 	}
 	return err
@@ -152,7 +153,7 @@ func (p *Replica) poll(s readState, q *PollQuery, out *PollResult) error {
 func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r offsetRange, start uint64, out *PollResult) (err error) {
 	query, result := reader.Query{
 		From: r.from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches,
-		Aligned: q.Aligned, Form: q.Form,
+		Aligned: q.Aligned, Form: q.Form, KeepCompressed: q.KeepCompressed,
 	}, &out.result
 	if visible != nil && q.Form == reader.AsExport {
 		err = visible.export(query, start, r.to, result)
@@ -168,14 +169,23 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 	return err
 }
 
-// takeView fills s.view for a read of some offsets from a given one on, in a log from start up to end.
+// takeView fills s.view for a read of some offsets from a given one on, in a log from start up to end. Below the local start
+// the view may end earlier.
 func (p *Replica) takeView(s readState, from, offsets uint64, maxBytes int, start, end uint64) error {
+	if m := s.manifest; m != nil && from < m.LocalStart && offsets > 0 {
+		if remote := p.offloaded(m); from < remote.End() {
+			err := remote.View(s.view, from, offsets, maxBytes)
+			s.view.End = min(s.view.End, end)
+			return err
+		}
+	}
 	// The image serves what is below its boundary, and entries from the end on are of no use.
 	inLog := max(from, s.image.Boundary())
 	if err := s.log.View(s.view, inLog, uint32(min(offsets, end-min(inLog, end), math.MaxUint32)), maxBytes); err != nil {
 		return err
 	}
 	p.restrictView(s, start, end)
+	p.markTierGap(s)
 	return nil
 }
 
@@ -185,15 +195,7 @@ func (p *Replica) resolveStrategy(s readState, q *PollQuery, end uint64) (uint64
 	case wire.StrategyOffset:
 		return q.Strategy.Value, nil
 	case wire.StrategyTimestamp:
-		if err := s.log.ViewAtTime(s.view, q.Strategy.Value); err != nil {
-			return 0, err
-		}
-		p.restrictView(s, 0, end)
-		offset, found, err := s.reader.OffsetAtTime(localReads, s.view, q.Strategy.Value, p.horizon())
-		if !found {
-			offset = end
-		}
-		return min(offset, end), err
+		return p.offsetAtTime(s, q.Strategy.Value, end)
 	case wire.StrategyLast:
 		if err := p.takeView(s, 0, 0, 0, 0, end); err != nil {
 			return 0, err
@@ -205,6 +207,20 @@ func (p *Replica) resolveStrategy(s readState, q *PollQuery, end uint64) (uint64
 		}
 	}
 	return 0, nil
+}
+
+// localOffsetAtTime is offsetAtTime for the image and the local segments.
+func (p *Replica) localOffsetAtTime(s readState, at, end uint64) (uint64, error) {
+	if err := s.log.ViewAtTime(s.view, at); err != nil {
+		return 0, err
+	}
+	p.restrictView(s, 0, end)
+	p.markTierGap(s)
+	offset, found, err := s.reader.OffsetAtTime(localReads, s.view, at, p.horizon())
+	if !found {
+		offset = end
+	}
+	return min(offset, end), err
 }
 
 // Offset is the committed offset of a consumer or group, from any goroutine; false when it has processed no message.
@@ -243,7 +259,7 @@ func (p *Replica) NextOffset() uint64 { return p.next.Load() }
 // Stats are figures of a partition for the statistics of its topic. Nodes exchange them in this layout.
 type Stats struct {
 	Messages      uint64 // readable and retained; an upper bound if some offsets are hidden
-	Bytes         uint64 // of the batches in the log
+	Bytes         uint64 // of the batches in both tiers
 	Segments      uint32 // with data, plus the active one
 	FirstOffset   uint64 // the log start, which compaction does not move; NextOffset when there is no message
 	NextOffset    uint64 // of the next message to be committed
@@ -270,7 +286,10 @@ func (p *Replica) Stats() Stats {
 			first = max(first, e.FirstOffset)
 		}
 	}
-	// The image is read after the log, which hides the segments that it replaces only later.
+	// The manifest and the image are read after the log, which hides the segments that they replace only later.
+	if m := p.manifest.Load(); m != nil && m.Generation == s.Generation && m.End() > 0 {
+		s.Bytes, s.Segments, first = s.Bytes+m.OffloadedBytes, s.Segments+uint32(m.Find(m.LocalStart)), p.keep.Load()
+	}
 	if image := p.image.Load(); image != nil {
 		s.Messages, s.Bytes, first = image.Messages, s.Bytes+image.Bytes, max(first, image.Boundary())
 	} else {

@@ -60,12 +60,15 @@ func (s *shelf) open(checkpoint []byte, index uint64) {
 		s.t.Fatal(err)
 	}
 	s.index = log.LastIndex()
-	for i := index + 1; i <= s.index; i++ {
-		es, err := log.Entries(i, i+1, math.MaxInt)
+	for next := index + 1; next <= s.index; {
+		es, err := log.Entries(next, s.index+1, math.MaxInt)
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		s.applyEntry(es[0], nil)
+		for _, e := range es {
+			s.applyEntry(e, nil)
+		}
+		next += uint64(len(es))
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/reader"
-	"github.com/whippetmq/whippet/internal/record"
 )
 
 const (
@@ -22,18 +21,17 @@ const (
 type visibleRead struct {
 	abortFilter
 
-	s      readState
 	hidden *hiddenRanges
 }
 
 func (p *Replica) newVisibleRead(s readState, t *transactionTable) *visibleRead {
-	return &visibleRead{abortFilter: abortFilter{p: p}, s: s, hidden: &t.hidden}
+	return &visibleRead{abortFilter: abortFilter{p: p, s: s}, hidden: &t.hidden}
 }
 
-// check returns the error of a read. One that overlaps a pass or a purge may have passed over segments that were replaced, which must not
-// be remembered as hidden.
+// check returns the error of a read. One that overlaps a pass, an offload or a purge may have passed over segments that were replaced,
+// which must not be remembered as hidden.
 func (v *visibleRead) check(err error) error {
-	if v.p.image.Load() != v.s.image || v.p.generation.Load() != v.s.generation {
+	if v.p.image.Load() != v.s.image || v.p.manifest.Load() != v.s.manifest || v.p.generation.Load() != v.s.generation {
 		return reader.ErrGone
 	}
 	return cmp.Or(v.err, err)
@@ -69,7 +67,7 @@ func (v *visibleRead) fill(q reader.Query, start, end uint64, out *reader.Result
 		return err
 	}
 	var deadline time.Duration
-	for out.Next < end && (out.Starved || out.Skipping()) {
+	for out.Next < end && !v.s.view.Remote && (out.Starved || out.Skipping()) {
 		if out.Starved {
 			offsets = min(2*offsets, math.MaxUint32)
 		} else if now := v.p.cfg.Clock.Mono(); deadline != 0 && now >= deadline || out.Overhead() > maxReadOverhead {
@@ -106,6 +104,9 @@ func (v *visibleRead) findLast(count, start, end uint64) (found offsetRange, err
 	low := max(start, v.s.image.Boundary())
 	for to, size := end, max(2*count, minLastWindow); to > low; size *= 2 {
 		window, visible := offsetRange{to - min(size, to-low), to}, uint64(0)
+		if local := v.s.manifest.Offloaded(); to > local { // recent messages must not depend on the object store
+			window.from = max(window.from, local)
+		}
 		if err := v.eachVisible(window, func(r offsetRange) bool {
 			visible, found.to = visible+r.to-r.from, max(found.to, r.to)
 			return true
@@ -137,7 +138,7 @@ func (v *visibleRead) findLast(count, start, end uint64) (found offsetRange, err
 }
 
 // eachVisible passes the offsets of the visible batches in a window above the compaction boundary to visit, until that returns false.
-// It reads only headers.
+// It reads only headers, and sparse records.
 func (v *visibleRead) eachVisible(window offsetRange, visit func(offsetRange) bool) error {
 	var out reader.Result
 	defer out.Release()
@@ -147,7 +148,7 @@ func (v *visibleRead) eachVisible(window offsetRange, visit func(offsetRange) bo
 	q.Filter = func(b reader.Batch) bool {
 		if more && v.visible(b) {
 			anyVisible = true
-			more = visit(offsetRange{max(b.BaseOffset, q.From), min(b.BaseOffset+uint64(record.MessageCount(b.Header)), window.to)})
+			more = visit(offsetRange{max(b.First, q.From), min(b.Next, window.to)})
 		}
 		return false
 	}

@@ -251,7 +251,7 @@ func (p *Replica) admitSequence(s *Send) bool {
 
 // expireProducers returns the record that forgets idle producers, or nil if none is due.
 func (p *Replica) expireProducers(now uint64) []byte {
-	if now < p.expiredAt+forgetEvery {
+	if now < p.expiredAt+forgetEvery || p.mirroring() { // see applyEndMirror
 		return nil
 	}
 	for t := range p.state.producers.all {

@@ -249,7 +249,7 @@ func TestRestorePackedRecord(t *testing.T) {
 func TestNewerRecordKindIsNotApplied(t *testing.T) {
 	r := newRig(t, Config{})
 	data := r.p.Admit(&Send{Batch: rawBatch(1, 0, []byte("x"))})
-	data[52] = 6
+	data[52] = 7
 	if err := r.p.Apply(record.Entry{Index: 1, Term: 1, Data: data}, nil); !errors.Is(err, replica.ErrUnknownEntry) || r.p.NextOffset() != 0 {
 		t.Errorf("%v, next offset %d", err, r.p.NextOffset())
 	}

@@ -17,10 +17,11 @@ var viewPool = sync.Pool{New: func() any { return new(reader.View) }}
 
 // readState is the applied state that one attempt of a read sees, with the means to read the log.
 type readState struct {
-	log    *segment.Log
-	reader *reader.Reader
-	view   *reader.View // empty at first; released after the attempt
-	image  *Image
+	log      *segment.Log
+	reader   *reader.Reader
+	view     *reader.View // empty at first; released after the attempt
+	image    *Image
+	manifest *Manifest
 	Ends
 
 	generation uint64
@@ -48,19 +49,22 @@ func (p *Replica) readConsistently(attempt func(readState) error) error {
 		// moves the log's views to the new generation before next grows again. So an unchanged generation means that the end belonged
 		// to the messages, and nothing uncommitted was read.
 		generation, keep := p.generation.Load(), p.keep.Load()
-		ends, image := p.Ends(), p.image.Load()
+		ends, image, manifest := p.Ends(), p.image.Load(), p.manifest.Load()
 		if ends.Next > 0 { // otherwise the image may be one that a purge is about to drop
 			ends.Next, ends.Stable = max(ends.Next, image.Boundary()), max(ends.Stable, image.Boundary())
 			if !p.Transactional() {
 				ends.Readable = ends.Next
 			}
 		}
-		err := attempt(readState{log: log, reader: p.logReader(), view: view, image: image, Ends: ends, generation: generation})
+		err := attempt(readState{
+			log: log, reader: p.logReader(), view: view, image: image, manifest: manifest, Ends: ends, generation: generation,
+		})
 		view.Release()
 		switch {
 		case errors.Is(err, segment.ErrClosed), p.log.Load() != log:
 			return ErrClosed
 		case p.image.Load() != image: // the view may lack the segments that the new image replaces
+		case p.manifest.Load() != manifest: // a view without the segments that were offloaded since would have skipped them
 		case p.generation.Load() != generation: // an error is void too: without its image, a purged log seems to have lost its beginning
 		case p.keep.Load() != keep && p.Transactional(): // the trim may have dropped the aborts of batches that were read
 		case errors.Is(err, reader.ErrGone) && gone < maxViews:
@@ -83,11 +87,11 @@ func (p *Replica) logReader() *reader.Reader {
 	return r
 }
 
-// localReads is the context of all reads. Their sources are local files, which ignore it.
+// localReads is the context of all reads. Their sources are local files or cached blocks, which ignore it.
 var localReads = context.Background()
 
-// OffsetAtTime returns the first offset from the compaction boundary on that was appended at or after a time, or the next offset. It may
-// be called from any goroutine.
+// OffsetAtTime returns the first local offset from the compaction boundary on that was appended at or after a time, or the next offset.
+// It may be called from any goroutine.
 func (p *Replica) OffsetAtTime(at uint64) (offset uint64, err error) {
 	err = p.readConsistently(func(s readState) error {
 		if err := s.log.ViewAtTime(s.view, at); err != nil {

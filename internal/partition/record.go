@@ -54,6 +54,7 @@ const (
 	opDelete commandOp = 2
 	opRaise  commandOp = 3 // never backwards
 	opRewind commandOp = 4 // stores wire.OffsetBeforeFirst; from metadata.RewoundOffsets on
+	opCopy   commandOp = 5 // replaces only an offset that it has stored itself; from metadata.Mirrors on
 )
 
 // command is one offset write as it stands in the log.
@@ -176,7 +177,7 @@ func (r *commandReader) next() (command, bool) {
 	}
 	flags := b[2]
 	switch {
-	case c.op < opStore || c.op > opRewind:
+	case c.op < opStore || c.op > opCopy:
 		r.err = corrupt("command operation %d", c.op)
 	case !validKind(c.target.kind):
 		r.err = corrupt("offset kind %d", c.target.kind)

@@ -91,7 +91,7 @@ func TestCommandsRefused(t *testing.T) {
 		"count too low":      mutate(8, 2),
 		"count huge":         mutate(11, 0xff),
 		"operation 0":        mutate(first, 0),
-		"operation 5":        mutate(first, 5),
+		"operation 6":        mutate(first, 6),
 		"kind 0":             mutate(first+1, 0),
 		"kind 4":             mutate(first+1, 4),
 		"flags 4":            mutate(first+2, 4),

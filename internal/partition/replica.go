@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	cmd "github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -30,6 +33,7 @@ const maxOffset = math.MaxInt64
 // Config describes one partition. Zero limits take the defaults.
 type Config struct {
 	Stream, Topic, Partition uint32 // numeric ids; Partition is stamped into batches
+	Mirrored                 bool   // it begins as the copy of another cluster's partition; equal on all replicas
 	Clock                    clock.Clock
 	FirstOffset              uint64 // of a new partition; as in replica.GroupConfig
 
@@ -53,6 +57,12 @@ type Config struct {
 
 	// ReadCache is shared by the partitions of a node. Without it, polls of packed records fail.
 	ReadCache *reader.Cache
+	// Remote reads the offloaded segments of the node's partitions, whose objects are named after Group. Nil = there is no object store.
+	Remote *tier.Cache
+	Group  group.ID
+
+	// Shares may be nil. Queues then hold no messages.
+	Shares ShareHost
 
 	// The callbacks below run on the shard's goroutine and must not block. Each may be nil.
 
@@ -124,13 +134,16 @@ type Replica struct {
 	keep         atomic.Uint64 // lowest offset kept by trims
 	generation   atomic.Uint64 // stored after next, read before it: see readConsistently
 	image        atomic.Pointer[Image]
+	manifest     atomic.Pointer[Manifest]
 	transactions atomic.Pointer[transactionTable] // state.transactions; stored before next
 
-	reportEvery atomic.Uint64 // see ReportGrowth
+	shares      atomic.Pointer[shareTable] // nil without a queue
+	reportEvery atomic.Uint64              // see ReportGrowth
 
 	offsets offsetTable
 	turns   turns
 	guard   offsetGuard
+	mirror  *mirror // nil without Config.Mirrored
 
 	// Everything below belongs to the shard's goroutine.
 
@@ -153,8 +166,8 @@ type Replica struct {
 
 	unreported uint64 // bytes, see ReportGrowth
 
-	*primaryTimes // allocated separately, which keeps a Replica in a smaller size class
-	fold          folder
+	*primaryTimes                       // allocated separately, which keeps a Replica in a smaller size class
+	fold          *folder               // nil until the first offset write
 	admission     *transactionAdmission // nil until the first transactional request of a term
 }
 
@@ -185,6 +198,9 @@ func New(cfg Config) *Replica {
 	}
 	p := &Replica{primaryTimes: new(primaryTimes), cfg: cfg}
 	p.dedup = p.emptyTable()
+	if cfg.Mirrored {
+		p.mirror = &mirror{position: MirrorPosition{Epoch: -1}}
+	}
 	return p
 }
 
@@ -203,11 +219,12 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 	dedup := p.emptyTable()
 	s := state{next: p.cfg.FirstOffset, keep: p.cfg.FirstOffset}
 	var stored map[offsetKey]storedOffset
-	if checkpoint != nil {
-		var err error
-		if s, stored, err = decodeCheckpoint(checkpoint, &dedup); err != nil {
-			return fmt.Errorf("restore partition %d/%d/%d at index %d: %w", p.cfg.Stream, p.cfg.Topic, p.cfg.Partition, index, err)
-		}
+	queues, checkpoint, err := cutShares(checkpoint)
+	if err == nil && checkpoint != nil {
+		s, stored, err = decodeCheckpoint(checkpoint, &dedup)
+	}
+	if err != nil {
+		return fmt.Errorf("restore partition %d/%d/%d at index %d: %w", p.cfg.Stream, p.cfg.Topic, p.cfg.Partition, index, err)
 	}
 	if log != nil {
 		log.Trim(s.generation, s.keep)
@@ -216,10 +233,13 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 	p.state, p.applied, p.dedup = s, index, dedup
 	p.offsets.reset(stored)
 	p.stopLeading()
+	p.restoreShares(queues)
 	p.failed = false
 	p.log.Store(nil)    // a poll must not look for the new image in the old log
 	p.reader.Store(nil) // its cursors would keep the old log in memory
 	p.image.Store(s.image)
+	p.manifest.Store(s.manifest)
+	p.reportManifestKeys()
 	p.publish()
 	p.log.Store(log) // last: a poll must not read it up to where the one before was committed
 	p.notifyProgress()
@@ -228,7 +248,7 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 
 // Checkpoint appends the applied state to dst.
 func (p *Replica) Checkpoint(dst []byte) []byte {
-	return appendCheckpoint(dst, p.state, &p.offsets, &p.dedup)
+	return appendCheckpoint(p.appendShares(dst), p.state, &p.offsets, &p.dedup)
 }
 
 func (p *Replica) notifyProgress() {
@@ -248,6 +268,9 @@ func (p *Replica) publish() {
 	}
 	p.next.Store(p.state.next)
 	p.generation.Store(p.state.generation)
+	if p.mirror != nil {
+		p.mirror.publish(&p.state)
+	}
 }
 
 // Lead starts or ends admission on this node.
@@ -265,7 +288,11 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 	}
 	p.turns.reset(p.cfg.Position(), p.Ends().Readable)
 	p.leading, p.term, p.leadsSince = true, term, p.cfg.Clock.Mono()
+	p.leadShares(term)
 	p.admitNext, p.admitTime = p.state.next, p.state.stamp
+	if p.mirror != nil {
+		p.mirror.admitTime, p.mirror.ending = p.state.mirror.time, false
+	}
 	p.idle = idleWatch{sampled: p.leadsSince, stamp: p.state.stamp}
 	return nil
 }
@@ -273,6 +300,7 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 // stopLeading throws the admission state away. Requests in flight have their waiters in the host, which ends them.
 func (p *Replica) stopLeading() {
 	p.leading = false
+	p.leadShares(0)
 	p.dedup.ground()
 	for t := range p.state.producers.all {
 		t.clearInFlight()
@@ -298,10 +326,14 @@ func (p *Replica) Admit(r replica.Request) []byte {
 		return p.admitCut(r)
 	case *Keep:
 		return p.admitKeep(r)
+	case *TierChange:
+		return p.admitTier(r)
 	case *Marker:
 		return p.admitMarker(r)
 	case *Prepare:
 		return p.admitPrepare(r)
+	case *ShareWrite:
+		return p.admitShare(r)
 	case *DescribeProducers:
 		p.describeProducers(r)
 	default:
@@ -313,6 +345,13 @@ func (p *Replica) Admit(r replica.Request) []byte {
 func (p *Replica) admitSend(s *Send) []byte {
 	if !p.leading || s.Barrier != nil && s.Barrier.Load() {
 		s.Fail(replica.ErrNotAdmitted)
+		return nil
+	}
+	if s.Mirrored != nil {
+		return p.admitMirrored(s)
+	}
+	if p.mirroring() {
+		s.Fail(cmd.ErrMirrorTopic)
 		return nil
 	}
 	if !record.IsData(s.Batch) || record.IsMarker(s.Batch) && !(s.Restored && record.IsGap(s.Batch)) || s.Restored && s.Grant.Number != 0 {
@@ -407,7 +446,7 @@ func (p *Replica) admitRestored(s *Send) []byte {
 	}
 	if record.IsPacked(s.Batch) {
 		p.stampPacked(s) // with this cluster's leader epoch: a higher one would stall Kafka's consumers
-	} else if !record.IsGap(s.Batch) {
+	} else if !record.IsGap(s.Batch) && !record.IsSparse(s.Batch) {
 		record.PutOrigin(s.Batch, record.Origin{ClientLo: s.Client.Lo, ClientHi: s.Client.Hi, User: s.User})
 	}
 	p.cfg.Keys.Encrypt(s.Batch)
@@ -471,6 +510,9 @@ func (p *Replica) Rejected(rs []replica.Request) {
 		switch r := r.(type) {
 		case *Send:
 			p.admitNext -= uint64(r.count)
+			if r.Mirrored != nil {
+				p.mirror.admitTime = r.Mirrored.previousTime
+			}
 			if b, ok := sequencedOf(r.Batch); ok {
 				p.state.table(b.protocol).undo(b.producer)
 			}
@@ -490,8 +532,11 @@ func (p *Replica) Rejected(rs []replica.Request) {
 				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.command().content())
 			}
 		case *Cut:
-			if r.Kind == PurgeAll {
+			switch r.Kind {
+			case PurgeAll:
 				p.admitNext, p.purging = r.before, false
+			case EndMirror:
+				p.mirror.ending = r.wasEnding
 			}
 		}
 	}

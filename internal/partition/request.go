@@ -23,6 +23,8 @@ type Send struct {
 	Batch   wire.Batch // verified, see Verify and Pack; stamped in place at admission; not touched after Copied
 	Owner   any        // the submitter's own
 
+	// Mirrored, if set, is the record of a mirror's source whose Data is Batch.
+	Mirrored *MirrorRecord
 	// Restored says that Batch comes from a backup: it keeps its offset, which must be the next one, and its time.
 	Restored bool
 	// Resumes says that the producer has no earlier batch to retry, so Batch may begin its sequence here with any number.
@@ -73,7 +75,7 @@ func (s *Send) Reset() {
 // Verify checks Batch as a server does before it admits one (wire.Batch.Verify) and keeps the frame checksums, so that
 // stamping on the shard's goroutine need not walk the batch again. Whoever has verified it already may leave it out.
 //
-// A packed or kept record or a gap, which only a restore submits ready-made, must be verified. Of a compressed batch only the checksums
+// A packed, kept or sparse record or a gap, which a restore submits ready-made, must be verified. Of a compressed batch only the checksums
 // are checked: the node that received it from the client must have run compressed.Verify.
 func (s *Send) Verify() error {
 	if compressed.Is(s.Batch) {
@@ -85,7 +87,7 @@ func (s *Send) Verify() error {
 		}
 		return nil
 	}
-	if s.Restored && record.IsData(s.Batch) && record.IsKept(s.Batch) {
+	if s.Restored && record.IsData(s.Batch) && (record.IsKept(s.Batch) || record.IsSparse(s.Batch)) {
 		return record.VerifyKept(s.Batch)
 	}
 	if s.Restored && record.IsData(s.Batch) && record.IsPacked(s.Batch) {
@@ -154,6 +156,7 @@ const (
 	DeleteOffset                // remove (command 122)
 	RaiseOffset                 // set unless the stored one is higher: auto-commit of a poll, or a group's commit from before a rebalance
 	RewindOffset                // set to wire.OffsetBeforeFirst; from metadata.RewoundOffsets on
+	CopyOffset                  // set, also to wire.OffsetBeforeFirst, unless another operation has set it; from metadata.Mirrors on
 )
 
 // OffsetWrite stores or deletes the offset of a consumer: a replica.Request, reusable like Send. Ownership of a group's

@@ -56,6 +56,9 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 	}
 	// The segment that has the lowest offset to keep stays whole.
 	if at := segmentOf(segs, low); at > 0 {
+		if p.manifest.Load() != nil {
+			at = min(at, listedObjects) // the merged objects may not all be due
+		}
 		return &Cut{Kind: TrimBelow, Value: segs[at].BaseOffset, Generation: generation}, nil
 	}
 	active := segs[len(segs)-1]
@@ -66,10 +69,12 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 	if low > active.BaseOffset || r.SealAt > 0 && uint64(active.DataBytes) >= r.SealAt {
 		return seal, nil
 	}
+	age := r.Expiry
 	if r.SealAge > 0 {
+		age = min(age, r.SealAge)
 		expired = max(expired, ago(p.cfg.Clock.Now(), max(r.SealAge, minSealAge)))
 	}
-	if expired == 0 {
+	if expired == 0 || !p.sealDelay(active.FirstIndex).Over(max(age, minSealAge)) {
 		return nil, nil
 	}
 	fresh, err := p.OffsetAtTime(expired + 1)
@@ -113,14 +118,27 @@ func (p *Replica) Holders(r Retention) []Holder {
 }
 
 // retained are the segments with messages that are kept, up to the one that the next message to be committed is in. The records of the
-// image come first.
+// image, or the objects of the manifest, come first.
 func (p *Replica) retained(log *segment.Log, generation uint64) []segment.Info {
-	keep, image := p.keep.Load(), p.image.Load()
-	segs := p.segmentsFrom(log, generation, keep, image.Boundary())
-	if len(segs) == 0 || image == nil {
-		return segs
+	return p.retainedWith(log, generation, (*Manifest).segments)
+}
+
+// retainedWith is retained with a function that describes the objects.
+func (p *Replica) retainedWith(log *segment.Log, generation uint64, describe func(*Manifest) []segment.Info) []segment.Info {
+	for {
+		manifest, keep, image := p.manifest.Load(), p.keep.Load(), p.image.Load()
+		switch segs := p.segmentsFrom(log, generation, keep, max(image.Boundary(), manifest.End())); {
+		case p.manifest.Load() != manifest: // a segment that was offloaded meanwhile would be in neither list
+		case len(segs) == 0, manifest != nil && manifest.Generation != generation:
+			return nil
+		case image != nil:
+			return redate(append(image.segments(keep), segs...), p.horizon())
+		case manifest != nil:
+			return redate(append(describe(manifest), segs...), p.horizon())
+		default:
+			return segs
+		}
 	}
-	return redate(append(image.segments(keep), segs...), p.horizon())
 }
 
 // segmentsFrom is retained without the image.
@@ -161,19 +179,26 @@ func (p *Replica) capAtStable(low uint64) uint64 {
 // message that its consumer has not passed is older too, or has gone.
 func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]storedOffset {
 	ends := p.Ends()
-	p.offsets.mu.RLock()
-	defer p.offsets.mu.RUnlock()
 	out := map[offsetKey]storedOffset{}
-	for k, s := range p.offsets.stored {
-		if k.kind == external {
-			continue
-		}
+	add := func(k offsetKey, s storedOffset) {
 		if s.next() >= ends.Readable && s.next() < ends.Stable {
 			s.offset = ends.Stable - 1 // only markers and aborted batches are in between, which the consumer will never commit
 		}
 		at := segmentOf(segs, s.offset+1)
 		if s.touched == 0 || s.touched > abandoned || s.offset+1 >= segs[0].BaseOffset && segs[at].LastTimestamp > abandoned {
 			out[k] = s
+		}
+	}
+	if p.cfg.Shares != nil {
+		for _, id := range p.cfg.Shares.RetainingQueues() {
+			add(offsetKey{wire.ConsumerQueue, uint32(id)}, p.shareOffset(id))
+		}
+	}
+	p.offsets.mu.RLock()
+	defer p.offsets.mu.RUnlock()
+	for k, s := range p.offsets.stored {
+		if k.kind != external {
+			add(k, s)
 		}
 	}
 	return out

@@ -14,11 +14,12 @@ func (p *Replica) Sizes(r Retention) []segment.Info {
 	if log == nil || r.Generation != generation {
 		return nil
 	}
-	segs := p.retained(log, generation)
+	expired := p.cfg.Clock.Cutoff(r.Expiry)
+	segs := p.retainedWith(log, generation, func(m *Manifest) []segment.Info { return m.sizes(r.Below, expired, p.horizon()) })
 	if len(segs) == 0 {
 		return nil
 	}
-	segs = segs[segmentOf(segs, r.lowest(segs, p.cfg.Clock.Cutoff(r.Expiry))):]
+	segs = segs[segmentOf(segs, r.lowest(segs, expired)):]
 	return slices.DeleteFunc(segs, func(s segment.Info) bool { return s.DataBytes == 0 })
 }
 

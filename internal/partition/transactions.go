@@ -238,7 +238,7 @@ func (p *Replica) transactionTable() *transactionTable {
 	return p.state.transactions
 }
 
-// Transactional reports whether the partition has ever had a transaction or a gap. It may be called from any goroutine.
+// Transactional reports whether the partition has ever had a transaction, gap or sparse record. It may be called from any goroutine.
 func (p *Replica) Transactional() bool { return p.transactions.Load() != nil }
 
 // Ends returns the limits of readers, from one applied state. It may be called from any goroutine.

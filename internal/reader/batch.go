@@ -85,7 +85,7 @@ func (rd *read) addGap(h *record.Header, header []byte) (more bool) {
 	return rd.advanceOverMarker(h)
 }
 
-// advanceOverMarker is advance for a record that has entered the result without a body.
+// advanceOverMarker is advance for a record that counts as one message, however many offsets it has. It charges the header.
 func (rd *read) advanceOverMarker(h *record.Header) (more bool) {
 	if rd.Count == 0 {
 		rd.First = h.Offset

@@ -39,7 +39,7 @@ func (rd *read) addConverted(h *record.Header, at location) (more bool, err erro
 	return more, err
 }
 
-// convert returns a record as a plain Iggy batch, in new memory.
+// convert returns a record as a plain Iggy batch, or a sparse one as its runs, in new memory.
 func (rd *read) convert(h *record.Header, at location) ([]byte, error) {
 	if err := rd.checkBudget(max(int(h.Length), int(h.UnpackedLength))); err != nil {
 		return nil, err
@@ -57,6 +57,9 @@ func (rd *read) convert(h *record.Header, at location) ([]byte, error) {
 		if err := rd.reader.keys.Decrypt(data); err != nil {
 			return nil, err
 		}
+	}
+	if h.Sparse {
+		return decodeSparse(h, data)
 	}
 	if h.Compressed {
 		plain, err := compressed.Decompress(nil, data, record.MaxSize)

@@ -16,6 +16,7 @@ const (
 	actionVerbatim               // the whole record, in its stored format
 	actionConvert                // its messages, after conversion to a plain Iggy batch
 	actionMessages               // its messages, all or a slice
+	actionRuns                   // the messages of a sparse record, each run as a batch of its own
 	actionOutline                // a slice of its messages, read block by block
 )
 
@@ -23,7 +24,7 @@ const (
 type location struct {
 	cached  *Cached
 	scanner *record.Scanner // has peeked at the record
-	run     *record.Run     // of the image
+	run     *record.Run     // of the image or of a sparse record
 }
 
 // header returns the bytes of the record's header, or nil for a run.
@@ -45,8 +46,8 @@ func (rd *read) addRecord(h *record.Header, at location) (act action, more bool,
 		more = rd.wantsMore()
 	case act == actionGap:
 		more = rd.addGap(h, at.header(h))
-	case at.run != nil:
-		more, err = rd.addRun(h, at.run)
+	case act == actionRuns:
+		more, err = rd.addSparse(h, at)
 	case act == actionConvert:
 		more, err = rd.addConverted(h, at)
 	case act == actionOutline && at.cached != nil:
@@ -60,6 +61,8 @@ func (rd *read) addRecord(h *record.Header, at location) (act action, more bool,
 		}
 		if err == nil && h.Marker {
 			more = rd.addMarker(h, &b)
+		} else if err == nil && h.Sparse {
+			more = rd.exportSparse(h, &b)
 		} else if err == nil && act == actionVerbatim {
 			more = rd.addVerbatim(h, &b, b.data)
 		} else if err == nil {
@@ -79,7 +82,9 @@ func (rd *read) decide(h *record.Header, at location) (action, error) {
 	case h.NextOffset() <= rd.next:
 		return actionSkip, nil
 	case h.Offset > rd.next:
-		return actionStop, errMissing // offsets are dense; readImage passes over the gaps of compaction itself
+		return actionStop, errMissing // offsets are dense; addRuns passes over the gaps of compaction itself
+	case h.Sparse && q.Form != AsExport:
+		return actionRuns, nil // each run is decided on its own
 	case q.Filter != nil && !q.Filter(batchOf(h, at)), h.Marker && q.Form != AsStored:
 		if q.Form == AsExport {
 			return actionGap, nil
@@ -92,7 +97,7 @@ func (rd *read) decide(h *record.Header, at location) (action, error) {
 
 	skip, want := rd.wanted(h)
 	all := want == uint64(h.Count)
-	verbatim := q.Form == AsStored && !h.Compressed || q.Form == AsExport && (h.Packed || h.Compressed) ||
+	verbatim := q.Form == AsStored && (!h.Compressed || q.KeepCompressed) || q.Form == AsExport && (h.Packed || h.Compressed || h.Sparse) ||
 		q.Form == AsCompressed && h.Compressed && all && int(h.UnpackedLength) <= rd.bytesLeft
 	convert := !verbatim && (h.Packed || h.Compressed)
 	indivisible := verbatim || q.Form == AsStored
@@ -120,9 +125,9 @@ func (rd *read) decide(h *record.Header, at location) (action, error) {
 
 func batchOf(h *record.Header, at location) Batch {
 	if at.run != nil {
-		return Batch{BaseOffset: at.run.Base, Timestamp: at.run.Time}
+		return Batch{BaseOffset: at.run.Base, Timestamp: at.run.Time, First: at.run.First(), Next: at.run.Next()}
 	}
-	return Batch{BaseOffset: h.Offset, Timestamp: h.Timestamp, Header: at.header(h)}
+	return Batch{BaseOffset: h.Offset, Timestamp: h.Timestamp, First: h.Offset, Next: h.NextOffset(), Header: at.header(h)}
 }
 
 // prefersOutline reports whether a slice of a plain batch costs less by its outline than from the whole batch.

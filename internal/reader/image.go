@@ -59,14 +59,8 @@ func (rd *read) readImage(ctx context.Context) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		for run := range runs.From(rd.next) {
-			h := record.Header{Offset: run.First(), Count: run.Count, Length: int64(len(run.Frames))}
-			if !rd.skipGap(h.Offset) {
-				return false, nil
-			}
-			if _, more, err := rd.addRecord(&h, location{run: &run}); !more {
-				return false, err
-			}
+		if more, err := rd.addRuns(runs, runSource{partition: rd.view.Image.Partition}); !more {
+			return false, err
 		}
 		if rd.query.Form == AsStored && runs != nil && rd.next < kept.Next && kept.Next == rd.view.Image.Boundary() {
 			if more, err := rd.addImageEnd(ctx, kept); !more {
@@ -106,8 +100,32 @@ func (rd *read) skipGap(next uint64) (more bool) {
 	return rd.wantsMore()
 }
 
+// runSource describes the record that runs come from.
+type runSource struct {
+	partition uint32
+	sparseEnd uint64 // see Record
+}
+
+// addRuns adds the runs of a kept or sparse record from the next offset on.
+func (rd *read) addRuns(runs record.IndexedRuns, source runSource) (more bool, err error) {
+	for run := range runs.From(rd.next) {
+		h := record.Header{Offset: run.First(), Count: run.Count, Length: int64(len(run.Frames))}
+		if !rd.skipGap(h.Offset) {
+			return false, nil
+		}
+		act, err := rd.decide(&h, location{run: &run})
+		if more = err == nil && rd.wantsMore(); act == actionMessages {
+			more, err = rd.addRun(&h, &run, source)
+		}
+		if !more {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // addRun adds the wanted messages of a run as a batch of their own. They are copied, since a run has no batch header to slice.
-func (rd *read) addRun(h *record.Header, run *record.Run) (more bool, err error) {
+func (rd *read) addRun(h *record.Header, run *record.Run, source runSource) (more bool, err error) {
 	skip, want := rd.wanted(h)
 	frames := run.Frames
 	for range skip {
@@ -131,10 +149,10 @@ func (rd *read) addRun(h *record.Header, run *record.Run) (more bool, err error)
 	at := rd.allocate(size)
 	data := rd.arena[at : at+size : at+size]
 	copy(data[record.HeaderSize:], frames)
-	run.PutBatchHeader(data, rd.view.Image.Partition, uint32(count), &rd.scratch)
+	run.PutBatchHeader(data, source.partition, uint32(count), &rd.scratch)
 	if rd.query.Form == AsStored {
 		record.PutOrigin(data, record.Origin{})
-		rd.appendStored(Record{Data: data, Term: run.Term, AppendTime: run.AppendTime})
+		rd.appendStored(Record{Data: data, Term: run.Term, AppendTime: run.AppendTime, Compacted: true, SparseEnd: source.sparseEnd})
 	} else {
 		rd.appendOwned(rd.arena, at, at+size)
 	}

@@ -61,7 +61,7 @@ func (r *Reader) OffsetAtTime(ctx context.Context, v *View, at, horizon uint64) 
 			}
 		}
 	}
-	offset, found, err = v.searchSegments(ctx, at, horizon)
+	offset, found, err = r.searchSegments(ctx, v, at, horizon)
 	if matched && (!found || offset <= v.Image.Boundary()) {
 		return first, true, err
 	}
@@ -69,15 +69,15 @@ func (r *Reader) OffsetAtTime(ctx context.Context, v *View, at, horizon uint64) 
 }
 
 // searchSegments is OffsetAtTime without the image. Timestamps ascend within a segment, so a clock steps back only between two.
-func (v *View) searchSegments(ctx context.Context, at, horizon uint64) (uint64, bool, error) {
+func (r *Reader) searchSegments(ctx context.Context, v *View, at, horizon uint64) (uint64, bool, error) {
 	if at <= horizon {
 		for _, i := range slices.Backward(v.stepsBack(horizon)) {
-			if offset, found, err := v.searchFrom(ctx, i, at); !found || offset > v.segment(i).Start.Offset {
+			if offset, found, err := r.searchFrom(ctx, v, i, at); !found || offset > v.segment(i).Start.Offset {
 				return offset, found, err
 			}
 		}
 	}
-	return v.searchFrom(ctx, 0, at)
+	return r.searchFrom(ctx, v, 0, at)
 }
 
 // stepsBack returns the segments at which timestamps return from beyond horizon.
@@ -95,10 +95,14 @@ func (v *View) stepsBack(horizon uint64) (segments []int) {
 }
 
 // searchFrom returns the first batch with a timestamp of at least at, from the i-th segment on.
-func (v *View) searchFrom(ctx context.Context, i int, at uint64) (uint64, bool, error) {
+func (r *Reader) searchFrom(ctx context.Context, v *View, i int, at uint64) (uint64, bool, error) {
 	for ; i < v.segmentCount(); i++ {
 		if s := v.segment(i); s.End.Timestamp >= at && s.End.Offset > s.Start.Offset {
-			offset, err := v.searchSegment(ctx, s, at)
+			h, err := v.searchSegment(ctx, s, at)
+			if err != nil {
+				return 0, false, err
+			}
+			offset, err := r.searchRecord(ctx, v, h, at)
 			if err == nil && offset == v.Start {
 				err = v.Missing // an earlier match may have been lost
 			}
@@ -111,24 +115,24 @@ func (v *View) searchFrom(ctx context.Context, i int, at uint64) (uint64, bool, 
 	return 0, false, nil
 }
 
-// searchSegment searches a segment that has a match. It reads only headers.
-func (v *View) searchSegment(ctx context.Context, s *Segment, at uint64) (uint64, error) {
+// searchSegment returns the first match of a segment that has one. It reads only headers.
+func (v *View) searchSegment(ctx context.Context, s *Segment, at uint64) (record.Header, error) {
 	end := v.sourceEnd(s)
 	if end.Offset == s.Start.Offset || end.Timestamp < at {
 		for _, c := range v.Tail {
 			if offset := record.BaseOffset(c.Data); offset >= end.Offset && record.BaseTimestamp(c.Data) >= at {
-				return offset, nil
+				return record.DataHeader(c.Data), nil
 			}
 		}
-		return 0, errNotInView
+		return record.Header{}, errNotInView
 	}
 	index, err := s.Source.Index(ctx, false)
 	if err != nil {
-		return 0, err
+		return record.Header{}, err
 	}
 	f, err := s.Source.Open(ctx)
 	if err != nil {
-		return 0, err
+		return record.Header{}, err
 	}
 	defer f.Close()
 	sc, release := record.BorrowHeaderScanner(f, end.Pos)
@@ -137,11 +141,11 @@ func (v *View) searchSegment(ctx context.Context, s *Segment, at uint64) (uint64
 	for {
 		switch h, _, err := sc.Next(); {
 		case errors.Is(err, io.EOF):
-			return sc.State.Offset, nil
+			return record.Header{Offset: sc.State.Offset}, nil
 		case err != nil:
-			return 0, record.AsCorruption(s.Source.Name(), err)
+			return record.Header{}, record.AsCorruption(s.Source.Name(), err)
 		case h.IsData() && h.Timestamp >= at:
-			return h.Offset, nil
+			return h, nil
 		}
 	}
 }

@@ -18,6 +18,8 @@ type Query struct {
 	// Aligned ends a result that has messages before a compressed batch that it cannot take whole, so that the next read can.
 	Aligned bool
 	Form    Form
+	// KeepCompressed leaves compressed batches as they are in the form AsStored.
+	KeepCompressed bool
 	// Filter hides batches. Nil hides none.
 	Filter Filter
 }
@@ -28,7 +30,7 @@ type Form uint8
 const (
 	// AsMessages returns Iggy batches, sliced to the query, in Result.Records. Packed and compressed records are converted.
 	AsMessages Form = iota
-	// AsExport is AsMessages, except that packed, compressed and kept records stay as they are, and whole. Their headers omit who
+	// AsExport is AsMessages, except that packed, compressed, sparse and kept records stay as they are, and whole. Their headers omit who
 	// produced them. A result with a kept record has nothing else. No batch is transactional, and each hidden one becomes a gap record.
 	AsExport
 	// AsStored returns whole records in Result.Stored, beginning with the one that contains the first offset. Compressed batches are
@@ -48,6 +50,8 @@ type Filter func(Batch) bool
 type Batch struct {
 	// BaseOffset and Timestamp are those with which the batch was appended, also after compaction.
 	BaseOffset, Timestamp uint64
+	// First and Next delimit its offsets. Of compacted messages, each run of consecutive ones is a batch.
+	First, Next uint64
 	// Header is the record's header, for use during the call with the accessors of package record. It is nil for compacted messages.
 	Header []byte
 }

@@ -8,7 +8,7 @@ type Result struct {
 	First, Last uint64
 	// Next is the offset at which to continue. An empty result means the end of the log only if Next has reached View.End.
 	Next uint64
-	// Count is the number of messages. A marker or a gap counts as one.
+	// Count is the number of messages. A marker, a gap or an exported sparse record counts as one.
 	Count uint32
 	// Bytes is the length of all records.
 	Bytes int
@@ -43,12 +43,27 @@ type Record struct {
 	Data []byte
 	// Term is the Raft term in which it was appended.
 	Term uint64
+	// SparseEnd is the offset after the sparse record that the messages come from, or 0.
+	SparseEnd uint64
+	// Compacted means that Data is a slice from a kept or sparse record. The offsets before it may have no record.
+	Compacted bool
 	// AppendTime means that the messages were compacted, and that their Kafka batch had the timestamp type LogAppendTime.
 	AppendTime bool
 	// Transactional means that it is a batch of a transaction, at Sequence. The header of a decompressed batch does not tell.
 	Transactional bool
 	Sequence      record.Sequence
 }
+
+// First returns the record's first offset.
+func (r Record) First() uint64 {
+	if r.Compacted {
+		return record.FirstOffset(r.Data)
+	}
+	return record.BaseOffset(r.Data)
+}
+
+// Next returns the offset after the record.
+func (r Record) Next() uint64 { return r.First() + uint64(record.MessageCount(r.Data)) }
 
 // Records returns the bytes of the records, in chunks that need not end with a record. They are valid until Release, and must not be
 // changed.

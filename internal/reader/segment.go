@@ -108,9 +108,9 @@ func (rd *read) scan(ctx context.Context, s *Segment, f File, start *scanStart) 
 				return false, nil // a cursor needs a chain value
 			}
 			stop.state, stop.state.Offset = before, h.Offset // after corruption, before.Offset is only a lower bound
-			stop.headerOnly = act == actionOutline || act == actionConvert && rd.next > h.Offset
+			stop.headerOnly = act == actionOutline || (act == actionConvert || act == actionRuns) && rd.next > h.Offset
 		}
-		if stop.state.Pos < sc.End {
+		if stop.state.Pos < sc.End && !rd.view.Remote {
 			rd.reader.saveCursor(&stop, start, f)
 		}
 		return false, nil

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/txn"
 )
 
 // ErrGone means that bytes of a view were deleted or replaced after it was taken. A new view does not refer to them.
@@ -70,6 +71,12 @@ type View struct {
 
 	// Image serves the offsets below its boundary, in place of the segments.
 	Image Image
+
+	// Remote means that the segments are cached blocks of an object in tiered storage, and that End may precede the end of the log. No
+	// cursor refers to them, since it would keep them in memory after their eviction.
+	Remote bool
+	// Aborts are the aborted transactions that overlap a remote view, by first offset. They are shared and immutable.
+	Aborts []txn.Abort
 }
 
 // maxKeptTail bounds the capacity that a released view keeps for its next use.

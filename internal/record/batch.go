@@ -43,6 +43,7 @@ const (
 	dataKindKept       = 3               // messages that survived compaction
 	dataKindCompressed = compressed.Kind // an Iggy batch whose frames are compressed
 	dataKindMarker     = 5               // the end of a transaction, or a gap
+	dataKindSparse     = 6               // mirrored messages whose offsets have holes
 	dataKinds          = 16              // kinds up to here are reserved for newer releases
 
 	versionPlain     = 1
@@ -51,6 +52,7 @@ const (
 	stampData   = DataKindBatch | versionPlain<<16
 	stampPacked = dataKindPacked | versionPlain<<16
 	stampKept   = dataKindKept | versionPlain<<16
+	stampSparse = dataKindSparse | versionPlain<<16
 	stampMarker = dataKindMarker | versionPlain<<16
 )
 
@@ -81,10 +83,18 @@ func IsStamped(header []byte) bool {
 func DataKind(header []byte) uint16 { return le.Uint16(header[offStampKind:]) }
 
 // IsNewerKind reports whether a data record has a kind that this release does not know.
-func IsNewerKind(header []byte) bool { return DataKind(header) > dataKindMarker }
+func IsNewerKind(header []byte) bool { return DataKind(header) > dataKindSparse }
 
 // BaseOffset returns the offset of the first message of a data batch.
 func BaseOffset(header []byte) uint64 { return le.Uint64(header[offBaseOffset:]) }
+
+// FirstOffset returns the offset of the first message of a plain Iggy batch, which may be a slice.
+func FirstOffset(batch []byte) uint64 {
+	return BaseOffset(batch) + uint64(le.Uint32(batch[HeaderSize+offFrameDelta:]))
+}
+
+// PartitionOf returns the partition with which a data record is stamped.
+func PartitionOf(header []byte) uint32 { return le.Uint32(header[offPartition:]) }
 
 // BaseTimestamp returns the append time of a data batch in microseconds.
 func BaseTimestamp(header []byte) uint64 { return le.Uint64(header[offBaseTimestamp:]) }

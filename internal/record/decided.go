@@ -18,3 +18,13 @@ func AppendHidden(dst, header []byte) []byte {
 	at := Position{Partition: le.Uint32(header[offPartition:]), Offset: BaseOffset(header), Timestamp: BaseTimestamp(header)}
 	return AppendGap(dst, at, MessageCount(header))
 }
+
+// PackCommitted is Pack for a batch that may belong to a committed transaction. Such a batch becomes a plain one without a sequence.
+func PackCommitted(record []byte, sum Summary) Digest {
+	transactional := clearKafkaTransaction(record[HeaderSize:])
+	digest := Pack(record, sum)
+	if transactional {
+		ClearSequence(record)
+	}
+	return digest
+}

@@ -41,12 +41,18 @@ const (
 	KindAbortIndex Kind = 13
 	// KindPrepareOffset is a consumer offset that the commit of a transaction stores.
 	KindPrepareOffset Kind = 14
+	// KindEndMirror ends the copying into a mirrored partition, which then takes client writes.
+	KindEndMirror Kind = 15
 	// KindMetadata is a command of the metadata group.
 	KindMetadata Kind = 16
 	// KindCoordinator is a record of a coordinator of Kafka consumer groups.
 	KindCoordinator Kind = 17
 	// KindCoordinatorFlushed is KindCoordinator, but each replica flushes it before it acknowledges it.
 	KindCoordinatorFlushed Kind = 18
+	// KindTier changes the list of a partition's segments in the object store.
+	KindTier Kind = 19
+	// KindShare changes the progress of a queue in a partition.
+	KindShare Kind = 20
 )
 
 // String is the name of the kind.
@@ -80,12 +86,18 @@ func (k Kind) String() string {
 		return "abort-index"
 	case KindPrepareOffset:
 		return "prepare-offset"
+	case KindEndMirror:
+		return "end-mirror"
+	case KindTier:
+		return "tier"
 	case KindMetadata:
 		return "metadata"
 	case KindCoordinator:
 		return "coordinator"
 	case KindCoordinatorFlushed:
 		return "coordinator-flushed"
+	case KindShare:
+		return "share"
 	default:
 		return "unknown"
 	}

@@ -38,6 +38,7 @@ type Header struct {
 	Packed, Compressed bool
 	EndsImage          bool // it is the last kept record of a restored image, which also ends its segment
 	Marker             bool // it has no messages: it ends a transaction, or is a gap
+	Sparse             bool // only some of its offsets have messages
 	Transactional      bool // it is a batch of a transaction of Producer
 	Producer           int64
 
@@ -123,6 +124,7 @@ func DataHeader(b []byte) Header {
 		Compressed:     compressed.Is(b),
 		EndsImage:      endsImage(b),
 		Marker:         IsMarker(b),
+		Sparse:         IsSparse(b),
 		Transactional:  transactional,
 		Producer:       producer.ID,
 	}

@@ -49,6 +49,9 @@ const (
 	runAppendTime = 1 // flag
 )
 
+// KeptOverhead is the most that a kept or sparse record with one message takes besides its frame.
+const KeptOverhead = HeaderSize + runHeaderSize
+
 // Kept describes a kept record. All of it is in the header, which is never encrypted.
 type Kept struct {
 	Base, Next  uint64 // the range of offsets
@@ -166,9 +169,10 @@ func (b Runs) SetTerm(term uint64) {
 
 // KeptBuilder encodes kept records. The zero value is ready to use.
 type KeptBuilder struct {
-	runs       []byte
-	runAt      int    // where the last run begins
-	base, next uint64 // Run.Base and Run.Next of the last run
+	runs   []byte
+	runAt  int       // where the last run begins
+	fields [6]uint64 // with which its header began
+	next   uint64    // its Run.Next
 }
 
 // Len returns the uncompressed size of the messages that were added since the last Finish.
@@ -177,16 +181,17 @@ func (w *KeptBuilder) Len() int { return len(w.runs) }
 // Add adds a message of a run. Offsets must ascend.
 func (w *KeptBuilder) Add(of *Run, frame []byte) {
 	offset := of.Base + uint64(le.Uint32(frame[offFrameDelta:]))
-	if len(w.runs) == 0 || of.Base != w.base || offset != w.next || of.Cleaned != le.Uint64(w.runs[w.runAt+offRunCleaned:]) {
+	fields := [...]uint64{of.Base, of.Time, of.Origin, of.Term, of.Cleaned, 0}
+	if len(w.runs) == 0 || offset != w.next || fields != w.fields { // a mirror may have appended the parts of a batch in different terms
 		w.runAt = len(w.runs)
-		for _, field := range [...]uint64{of.Base, of.Time, of.Origin, of.Term, of.Cleaned, 0} {
+		for _, field := range fields {
 			w.runs = le.AppendUint64(w.runs, field)
 		}
 		if w.runs = le.AppendUint32(w.runs, 0); of.AppendTime {
 			w.runs[w.runAt+offRunFlags] = runAppendTime
 		}
 	}
-	w.base, w.next = of.Base, offset+1
+	w.fields, w.next = fields, offset+1
 	w.runs = append(le.AppendUint64(w.runs, 0), frame[8:]...) // the checksum would not compress, and the reader can compute it
 	run := w.runs[w.runAt:]
 	le.PutUint32(run[offRunCount:], le.Uint32(run[offRunCount:])+1)
@@ -259,10 +264,13 @@ func keptChecksum(record []byte) uint64 {
 // ErrMalformedKept means that a kept record matches its checksum, but its body is not what its header describes.
 var ErrMalformedKept = errors.New("kept record is malformed")
 
-// VerifyKept checks an unencrypted kept record: its checksum, and that its messages are those that the header describes.
+// VerifyKept checks an unencrypted kept or sparse record: its checksum, and that its messages are those that the header describes.
 func VerifyKept(record []byte) error {
 	if keptChecksum(record) != le.Uint64(record[offChecksum:]) {
 		return wire.ErrInvalidBatchChecksum
+	}
+	if IsSparse(record) {
+		return verifySparse(record)
 	}
 	if clean := [offFlags - offClient]byte{}; le.Uint32(record[offStampKind:]) != stampKept || [len(clean)]byte(record[offClient:]) != clean {
 		return ErrMalformedKept

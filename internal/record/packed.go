@@ -49,7 +49,11 @@ type Summary struct {
 func Pack(record []byte, sum Summary) Digest {
 	header, batch := record[:HeaderSize], record[HeaderSize:]
 	clear(header)
-	le.PutUint64(header[offOriginTime:], uint64(min(max(int64(be.Uint64(batch[kafkaFirstTimestamp:])), 0), math.MaxInt64/1000))*1000)
+	origin := int64(be.Uint64(batch[kafkaFirstTimestamp:]))
+	if be.Uint16(batch[kafkaAttributes:])&kafkaDeleteHorizon != 0 {
+		origin = sum.MaxTimestamp
+	}
+	le.PutUint64(header[offOriginTime:], uint64(min(max(origin, 0), math.MaxInt64/1000))*1000)
 	le.PutUint64(header[offBatchLength:], uint64(len(record)))
 	le.PutUint32(header[offCount:], be.Uint32(batch[kafkaCount:]))
 	le.PutUint32(header[offStampKind:], stampPacked)
@@ -100,6 +104,9 @@ func LeaderEpoch(term uint64) int32 { return int32(min(term, math.MaxInt32)) }
 
 // UnpackedLength returns the length of a packed record as an Iggy batch.
 func UnpackedLength(header []byte) uint32 { return le.Uint32(header[offUnpacked:]) }
+
+// MaxTimestamp returns the highest record timestamp of a packed record, in milliseconds.
+func MaxTimestamp(header []byte) int64 { return int64(le.Uint64(header[offMaxTimestamp:])) }
 
 // PackedFingerprint hashes the append time and the header of the Kafka batch from its CRC on, which excludes the leader epoch.
 func PackedFingerprint(record []byte) uint64 {

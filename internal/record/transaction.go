@@ -25,6 +25,7 @@ const (
 	kafkaCRC           = kafkaCRCEnd - 4
 	kafkaAttributes    = kafkaCRCEnd
 	kafkaTransactional = 0x10 // attribute
+	kafkaDeleteHorizon = 0x40 // attribute: compaction has replaced the first timestamp
 )
 
 // MaxGap is the largest number of offsets that one gap covers.
@@ -61,13 +62,19 @@ func ClearTransaction(record []byte) {
 		le.PutUint64(record[offNumber:], 0)
 		ClearSequence(record)
 	}
-	batch := record[HeaderSize:]
-	if !IsPacked(record) || len(batch) < kafkaHeaderSize || be.Uint16(batch[kafkaAttributes:])&kafkaTransactional == 0 {
-		return
+	if IsPacked(record) && clearKafkaTransaction(record[HeaderSize:]) {
+		le.PutUint64(record[offChecksum:], packedChecksum(record, digestOf(record)))
+	}
+}
+
+// clearKafkaTransaction makes a Kafka batch a plain one, and reports whether it was transactional.
+func clearKafkaTransaction(batch []byte) bool {
+	if len(batch) < kafkaHeaderSize || be.Uint16(batch[kafkaAttributes:])&kafkaTransactional == 0 {
+		return false
 	}
 	be.PutUint16(batch[kafkaAttributes:], be.Uint16(batch[kafkaAttributes:])&^kafkaTransactional)
 	be.PutUint32(batch[kafkaCRC:], crc32.Checksum(batch[kafkaCRCEnd:], castagnoli))
-	le.PutUint64(record[offChecksum:], packedChecksum(record, digestOf(record)))
+	return true
 }
 
 // IsMarker reports whether b begins with the header of a marker, which may be a gap. It accepts any length.
@@ -124,7 +131,7 @@ func markerChecksum(header []byte) uint64 {
 }
 
 // VerifyMarker reports whether a record is a marker or a gap exactly as AppendMarker or AppendGap writes it, apart from the term, index
-// and chain values. It accepts any input.
+// and chain values and the source epoch of a gap. It accepts any input.
 func VerifyMarker(record []byte) bool {
 	if len(record) != HeaderSize || !IsMarker(record) {
 		return false
@@ -135,6 +142,7 @@ func VerifyMarker(record []byte) bool {
 	switch m, count := MarkerOf(record), MessageCount(record); {
 	case IsGap(record) && count > 0 && count <= MaxGap:
 		want = AppendGap(buf[:0], at, count)
+		PutSourceEpoch(want, SourceEpoch(record))
 	case m.Number != 0:
 		want = AppendMarker(buf[:0], at, m)
 	default:

@@ -23,7 +23,7 @@ func VerifyBody(b []byte, h *Header, scratch *[]byte) (reason string) {
 		if !VerifyMarker(b) {
 			return "marker is malformed"
 		}
-	case IsKept(b):
+	case IsKept(b), h.Sparse:
 		if keptChecksum(b) != le.Uint64(b[offChecksum:]) {
 			return "kept record does not match its checksum"
 		}

@@ -67,6 +67,11 @@ func Parse(data []byte) (b Batch, rest []byte, err error) {
 	if len(data) > offMagic && data[offMagic] != magic {
 		return nil, data, fmt.Errorf("%w: version %d; only version 2 (Kafka 0.11 and later) is supported", ErrFormat, data[offMagic])
 	}
+	return split(data)
+}
+
+// split is Parse for any format version.
+func split(data []byte) (b Batch, rest []byte, err error) {
 	if len(data) < HeaderSize {
 		return nil, data, fmt.Errorf("%w: %d bytes are less than a header", ErrCorrupt, len(data))
 	}

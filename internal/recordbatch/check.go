@@ -26,12 +26,23 @@ type Summary struct {
 // bytes, either decompressed or as an Iggy batch, and decompresses little more than that. Its other errors are [ErrCorrupt] and
 // [ErrInvalid].
 func Check(b Batch, limit int) (Summary, error) {
-	if stored, computed := be.Uint32(b[offCRC:]), b.computeCRC(); stored != computed {
-		return Summary{}, fmt.Errorf("%w: the CRC is %08x, expected %08x", ErrCorrupt, stored, computed)
+	if err := b.checkCRC(); err != nil {
+		return Summary{}, err
 	}
 	if err := checkHeader(b); err != nil {
 		return Summary{}, err
 	}
+	return checkRecords(b, limit)
+}
+
+func (b Batch) checkCRC() error {
+	if stored, computed := be.Uint32(b[offCRC:]), b.computeCRC(); stored != computed {
+		return fmt.Errorf("%w: the CRC is %08x, expected %08x", ErrCorrupt, stored, computed)
+	}
+	return nil
+}
+
+func checkRecords(b Batch, limit int) (Summary, error) {
 	limit = min(limit, MaxUnpackedSize)
 	d := acquireDecompressor()
 	defer d.release()

@@ -14,16 +14,8 @@ func (b Batch) MaxTimestamp() int64 { return int64(be.Uint64(b[offMaxTimestamp:]
 // EachKey calls visit with the offset and the key of each record; a nil key is null. The key is valid during the call. b must have
 // passed [Check].
 func EachKey(b Batch, visit func(offset uint64, key []byte) error) error {
-	d := acquireDecompressor()
-	defer d.release()
-	data, err := d.decompress(b, MaxUnpackedSize)
-	if err != nil {
-		return err
-	}
-	next := uint64(b.BaseOffset())
-	return eachRecord(b, data, func(r *record) error {
-		next++
-		return visit(next-1, r.key)
+	return eachDecompressed(b, MaxUnpackedSize, func(r *record) error {
+		return visit(uint64(b.BaseOffset())+uint64(r.delta), r.key)
 	})
 }
 

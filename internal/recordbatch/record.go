@@ -11,6 +11,7 @@ import (
 // record is a view of one record. A nil key or value is null.
 type record struct {
 	timestamp   int64 // milliseconds
+	delta       int32 // of the offset; set by eachRecord
 	key, value  []byte
 	headerCount int
 	headerBytes []byte
@@ -35,8 +36,9 @@ func (r *record) addHeader(name, value []byte) {
 }
 
 // eachRecord decodes data, the uncompressed records of b, and calls visit with each. The record is valid during the call.
+// Offset deltas must ascend within the range of the batch, so they are consecutive unless compaction has removed records.
 func eachRecord(b Batch, data []byte, visit func(*record) error) error {
-	var r record
+	r, holes := record{delta: -1}, max(0, b.span()-int64(b.Count()))
 	in := reader{data: data}
 	base, appendTime := int64(be.Uint64(b[offBaseTimestamp:])), b.HasAppendTime()
 	for i := range b.Count() {
@@ -47,10 +49,10 @@ func eachRecord(b Batch, data []byte, visit func(*record) error) error {
 		if !ok {
 			return &RecordError{i, "is malformed"}
 		}
-		if delta != i {
+		if delta <= r.delta || int64(delta-i) > holes {
 			return &RecordError{i, fmt.Sprint("has offset delta ", delta)}
 		}
-		if appendTime {
+		if r.delta = delta; appendTime {
 			r.timestamp = b.MaxTimestamp()
 		}
 		if err := visit(&r); err != nil {
@@ -61,6 +63,17 @@ func eachRecord(b Batch, data []byte, visit func(*record) error) error {
 		return fmt.Errorf("%w: %d bytes follow the last of %d records", ErrInvalid, len(in.data), b.Count())
 	}
 	return nil
+}
+
+// eachDecompressed is eachRecord for a batch whose records decompress to at most limit bytes.
+func eachDecompressed(b Batch, limit int, visit func(*record) error) error {
+	d := acquireDecompressor()
+	defer d.release()
+	data, err := d.decompress(b, limit)
+	if err != nil {
+		return err
+	}
+	return eachRecord(b, data, visit)
 }
 
 // decode reads a record without its length prefix.

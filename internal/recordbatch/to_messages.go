@@ -21,6 +21,8 @@ var le = binary.LittleEndian
 
 // AppendMessages appends b to dst as one Iggy batch with valid checksums. b must have passed [Check] and been stamped with its offset.
 // appendTime is in microseconds. On an error dst is returned unchanged.
+//
+// The low half of a message id is the offset of its record. After [CheckFetched] only that shows the holes: messages are consecutive.
 func AppendMessages(dst []byte, b Batch, partition uint32, appendTime uint64) ([]byte, error) {
 	d := acquireDecompressor()
 	defer d.release()
@@ -29,13 +31,11 @@ func AppendMessages(dst []byte, b Batch, partition uint32, appendTime uint64) ([
 		return dst, err
 	}
 	c := messageConverter{window: windowOf(b, data)}
-	id := wire.U128{Hi: uint64(partition) + 1, Lo: uint64(b.BaseOffset())}
 	var builder wire.BatchBuilder
 	builder.ResetInto(dst)
 	err = eachRecord(b, data, func(r *record) error {
 		m := c.convert(r)
-		m.ID = id
-		id.Lo++
+		m.ID = wire.U128{Hi: uint64(partition) + 1, Lo: uint64(b.BaseOffset()) + uint64(r.delta)}
 		return builder.Add(&m)
 	})
 	if err != nil {

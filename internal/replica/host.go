@@ -87,7 +87,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.run = h.dir.Identity().Run
 	h.snapshots = snapshot.NewService(snapshot.Config{
 		FS: c.FS, Space: h.dir.Space, Dialer: c.Bulk, Clock: c.Clock, Logger: c.Logger, Tick: c.Tick, ElectionTicks: c.ElectionTicks,
-		Deadline: c.TransferDeadline, MoveRate: c.MoveRate, NoRetry: c.Manual, Log: h.servedLog, Keys: c.Keys,
+		Deadline: c.TransferDeadline, MoveRate: c.MoveRate, NoRetry: c.Manual, Log: h.servedLog, Keys: c.Keys, StateKeys: h.checkpointKeys,
 	})
 	h.life, h.die = context.WithCancel(context.WithoutCancel(ctx))
 	h.manual = newBacklog[func()]()

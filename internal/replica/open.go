@@ -50,16 +50,18 @@ func (g *Group) adopt(l loaded) error {
 	if g.vote.Term < g.cfg.FirstTerm {
 		g.vote = nodedir.Vote{Term: g.cfg.FirstTerm}
 	}
-	// The commit index is not stored. What is behind the checkpoint is applied again when a leader has said how far that goes.
-	commit := max(l.index, l.log.FirstIndex()-1)
-	rn, err := newRaftNode(g, commit)
+	// The commit index is not stored, so entries after the checkpoint wait for a leader, except up to the configuration in effect. A
+	// snapshot must cover that, and a leader whose quorum needs a snapshot can commit nothing.
+	applied := max(l.index, l.log.FirstIndex()-1)
+	commit := max(applied, l.members.Index())
+	rn, err := newRaftNode(g, applied, commit)
 	if err != nil {
 		return err
 	}
 	g.rn, g.raftLast = rn, l.log.LastIndex()
 	g.term.Store(g.vote.Term)
 	g.commit.Store(commit)
-	g.applied.Store(commit)
+	g.applied.Store(applied)
 	g.last.Store(l.log.LastIndex())
 	// Nothing that was known of the files before these may stay. What is sealed behind the checkpoint needs another one.
 	g.keeperState = keeperState{checkpoint: l.index, sealed: min(l.log.LastSealed(), l.index)}
@@ -67,8 +69,8 @@ func (g *Group) adopt(l loaded) error {
 	return nil
 }
 
-// newRaftNode returns a follower that has applied the log up to commit.
-func newRaftNode(g *Group, commit uint64) (*raft.RawNode, error) {
+// newRaftNode returns a follower.
+func newRaftNode(g *Group, applied, commit uint64) (*raft.RawNode, error) {
 	start := g.vote
 	g.store = storage{g: g, start: &raftpb.HardState{Term: &start.Term, Vote: &start.For, Commit: &commit}}
 	cfg := &g.host.cfg
@@ -78,7 +80,7 @@ func newRaftNode(g *Group, commit uint64) (*raft.RawNode, error) {
 		ElectionTick:  cfg.ElectionTicks,
 		HeartbeatTick: 1,
 		Storage:       &g.store,
-		Applied:       commit,
+		Applied:       applied,
 		// A leader sends while it writes, and raft counts a write only when it is told that it is done (store.go).
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             maxSizePerMsg,

@@ -69,6 +69,19 @@ func (g *Group) Repair(ctx context.Context, cause error) error {
 	return nil
 }
 
+// RepairFile is Repair for a reader of a segment's file. A repair inspects only the records that have left the tail cache.
+func (g *Group) RepairFile(ctx context.Context, cause error) error {
+	if err := await(ctx, g, "empty the tail cache", func(done chan<- error) {
+		if g.phase.active() {
+			g.log.Evict()
+		}
+		done <- nil
+	}); err != nil {
+		return fmt.Errorf("%w: %w", ErrRepair, err)
+	}
+	return g.Repair(ctx, cause)
+}
+
 // start returns the running or recent repair of a segment, or starts a new one.
 func (r *repairer) start(file string) (*repairAttempt, error) {
 	h := r.files.host

@@ -61,7 +61,7 @@ func (g *Group) advanceSolo() {
 
 // leaveSolo ends the leadership of a solo group that has no writes in flight, and returns its new raft node.
 func leaveSolo(g *Group) *raft.RawNode {
-	rn, err := newRaftNode(g, g.applied.Load())
+	rn, err := newRaftNode(g, g.applied.Load(), g.applied.Load())
 	if err != nil {
 		panic(err) // the same configuration was accepted when the group started
 	}

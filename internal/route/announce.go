@@ -188,6 +188,7 @@ func (r *Router) serveLeaders(from uint64, req *cluster.Request) *cluster.Reply 
 func (r *Router) forgetDeleted() {
 	cat := r.cfg.Store.Catalog()
 	r.partitions.dropDeleted(cat)
+	r.queues.dropDeleted(cat)
 	exists := map[group.ID]bool{}
 	for mp := range cat.Replicated() {
 		exists[mp.Group()] = true

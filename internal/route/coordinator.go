@@ -63,6 +63,14 @@ func (c *Coordinator) request(code wire.Code, body []byte) *cluster.Request {
 	return &cluster.Request{Operation: wire.OpNonReplicated, Code: code, Group: c.GroupID(), Position: position, Body: body}
 }
 
+// Leaderless reports whether the coordinator has had no leader for as long as an election may take. It is false if ctx ends first.
+func (c *Coordinator) Leaderless(ctx context.Context) bool {
+	waiting, cancel := context.WithTimeout(ctx, store.StartWait)
+	defer cancel()
+	_, code := c.askLeaderForOffsets(waiting, store.OffsetQuery{Sample: true})
+	return code == wire.ErrTransientNotAccepted && waiting.Err() != nil && ctx.Err() == nil
+}
+
 // servedCoordinator returns the local replica of the coordinator that a request addresses, and otherwise the rejection.
 func (r *Router) servedCoordinator(ctx context.Context, req *cluster.Request) (*store.Coordinator, *cluster.Reply) {
 	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
@@ -138,21 +146,26 @@ func (r *Router) kafkaOffsets(ctx context.Context, q store.OffsetQuery) ([]store
 	return offsets, cmp.Or(failures...)
 }
 
-// offsets asks the local replica, or else the leader. The body of cluster.CodeKafkaOffsets is empty, or stream u32 and topic u32, or one
-// byte for a sample. The reply has a block with a wire.Lags, and then the store.Key of each entry.
-func (c *Coordinator) offsets(ctx context.Context, q store.OffsetQuery) ([]store.KafkaOffset, error) {
-	if local := c.Local(); local != nil {
-		if offsets, err := local.KafkaOffsets(ctx, q); err == nil || local.Serves() {
-			return offsets, err
-		}
-	}
+// askLeaderForOffsets returns no reply if this node is the leader. The body of cluster.CodeKafkaOffsets is empty, or stream u32 and
+// topic u32, or one byte for a sample. The reply has a block with a wire.Lags, and then the store.Key of each entry.
+func (c *Coordinator) askLeaderForOffsets(ctx context.Context, q store.OffsetQuery) (*cluster.Reply, wire.ErrorCode) {
 	req := c.request(cluster.CodeKafkaOffsets, nil)
 	if req.Large = true; q.Topic != nil {
 		req.Body = le.AppendUint32(le.AppendUint32(nil, q.Topic.Stream), q.Topic.ID)
 	} else if q.Sample {
 		req.Body = []byte{1}
 	}
-	reply, code := c.r.retry(ctx, call{group: c, need: ReadyLeader, request: req, repeatable: true})
+	return c.r.retry(ctx, call{group: c, need: ReadyLeader, request: req, repeatable: true})
+}
+
+// offsets asks the local replica, or else the leader.
+func (c *Coordinator) offsets(ctx context.Context, q store.OffsetQuery) ([]store.KafkaOffset, error) {
+	if local := c.Local(); local != nil {
+		if offsets, err := local.KafkaOffsets(ctx, q); err == nil || local.Serves() {
+			return offsets, err
+		}
+	}
+	reply, code := c.askLeaderForOffsets(ctx, q)
 	if code != 0 || reply == nil {
 		return nil, cmp.Or(code, wire.ErrTransientNotAccepted)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -17,6 +19,20 @@ func (r *Router) CoordinatorAt(index int) *Coordinator {
 		return r.Coordinator(all[index])
 	}
 	return nil
+}
+
+// EnsureCoordinators returns the coordinators, which it creates on first use.
+func (r *Router) EnsureCoordinators(ctx context.Context) ([]metadata.Partition, error) {
+	if r.cfg.Store.Catalog().Coordinators() == nil {
+		create := &metadata.Command{Operation: metadata.OpCreateCoordinators, Node: uint8(r.cfg.Peers.Self() - 1)}
+		if res := r.Commit(ctx, create); res.Err == nil {
+			r.AwaitAppliedEverywhere(ctx, res.Index)
+		}
+	}
+	if coordinators := r.cfg.Store.Catalog().Coordinators(); coordinators != nil {
+		return coordinators, nil
+	}
+	return nil, coordinator.ErrUnavailable
 }
 
 // call has the coordinator's leader run an idempotent call, on this node or another, and retries until ctx ends. serve must be the

@@ -14,7 +14,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// A query is an idempotent operation that any voter can run on its replica. It takes one call of cluster.CodeQuery per node.
+// A query is an idempotent operation that a voter runs on its replica. It takes one call of cluster.CodeQuery per node.
 //
 //	request: kind u8, then for each partition: stream u32, topic u32, id u32, created u64, length u32, arguments
 //	reply:   for each partition: status u32, length u32, the result or the hint of a refusal
@@ -29,8 +29,12 @@ const (
 	querySealedEnd
 	queryCheckRetention
 	queryLost
-	queryKafkaLag // from cluster version 11
-	queryBlockage // from cluster version 11
+	queryKafkaLag      // from cluster version 11
+	queryBlockage      // from cluster version 11
+	queryTierStatus    // from cluster version 11
+	queryTierInventory // from cluster version 11
+	queryQueueProgress // from cluster version 11
+	queryQueueReset    // from cluster version 11
 )
 
 const (
@@ -50,6 +54,11 @@ type queryJob struct {
 	syncing context.Context
 }
 
+// needsPrimary reports whether a follower cannot answer.
+func (k queryKind) needsPrimary() bool {
+	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset
+}
+
 func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
 	if k == queryStats { // which does not hurry the start of a replica
 		return runStats(ctx, j)
@@ -64,6 +73,14 @@ func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
 		return runKafkaLag(ctx, j)
 	case queryBlockage:
 		return runBlockage(j)
+	case queryTierStatus:
+		return runTierStatus(j)
+	case queryTierInventory:
+		return runTierInventory(ctx, j)
+	case queryQueueProgress:
+		return runQueueProgress(ctx, j)
+	case queryQueueReset:
+		return runQueueReset(ctx, j)
 	case querySizes:
 		return appendSizes(nil, j.part.Sizes(j.topic)), nil
 	case queryHolders:
@@ -118,22 +135,36 @@ func (r *Router) query(ctx context.Context, kind queryKind, items []*queryItem) 
 	return nil
 }
 
+// queryStatus is query for a report, in which each item has its own status. It waits briefly for elections that can succeed.
+func (r *Router) queryStatus(ctx context.Context, kind queryKind, items []*queryItem) {
+	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
+	defer cancel()
+	for _, it := range items {
+		it.optional = r.Partition(it.key).QuorumLost()
+	}
+	_ = r.query(ctx, kind, items)
+}
+
 // queryRound makes one attempt for each item, and returns those that need another.
 func (r *Router) queryRound(ctx context.Context, kind queryKind, items []*queryItem) []*queryItem {
 	var local []*queryItem
 	remote := map[uint64][]*queryItem{}
 	items = slices.DeleteFunc(items, func(it *queryItem) bool {
 		p := r.Partition(it.key)
-		if p.Local() != nil {
-			local = append(local, it)
-			return false
+		dest := Destination{Kind: Local}
+		if kind.needsPrimary() {
+			dest = r.Resolve(p, Leader, &it.cursor)
+		} else if p.Local() == nil {
+			dest = r.resolveRemote(p, &it.cursor)
 		}
-		switch dest := r.resolveRemote(p, &it.cursor); dest.Kind {
+		switch dest.Kind {
+		case Local:
+			local = append(local, it)
 		case Gone:
 			it.status = wire.ErrResourceNotFound
 		case Remote:
 			remote[dest.Node] = append(remote[dest.Node], it)
-		case Wait, Local:
+		case Wait:
 			return it.optional
 		}
 		return false

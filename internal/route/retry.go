@@ -20,6 +20,7 @@ type call struct {
 	// satisfied, if set, ends the call when its goal has been reached otherwise. Such a call is idempotent, so an unknown outcome is retried.
 	satisfied  func() bool
 	repeatable bool // it changes nothing, so an unknown outcome is retried
+	patient    bool // local may refuse for a moment although this node is the only replica
 	counted    bool // in the forwarding counters
 }
 
@@ -35,7 +36,7 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 			if c.local == nil || c.local() {
 				return nil, 0
 			}
-			if c.group.Sole() {
+			if c.group.Sole() && !c.patient {
 				return nil, wire.ErrTransientNotAccepted // no other node will take over
 			}
 		case Remote:
@@ -155,5 +156,5 @@ func (r *Router) holdFor(ctx context.Context, c call) (*cluster.Reply, error) {
 	case reply != nil && reply.Commit != 0 && req.Operation.Partition() && code != wire.ErrTransientNotAccepted:
 		return nil, &finalRefusal{code, reply.Commit}
 	}
-	return nil, code
+	return nil, peerError(code)
 }

@@ -22,6 +22,7 @@ func TestRetry(t *testing.T) {
 		group      fakeGroup
 		script     []result
 		idempotent bool
+		patient    bool
 		rejections int        // of local attempts
 		later      *fakeGroup // the group after 15 ms
 		want       wire.ErrorCode
@@ -31,6 +32,7 @@ func TestRetry(t *testing.T) {
 		"local":              {group: ledBy(1, 5)},
 		"local retry":        {group: ledBy(1, 5), rejections: 2, took: 2 * pause},
 		"sole replica":       {group: fakeGroup{sole: true}, rejections: 1, want: 58},
+		"patient":            {group: fakeGroup{sole: true}, patient: true, rejections: 2, took: 2 * pause},
 		"remote":             {group: ledBy(2, 5), script: []result{ok}, called: []uint64{2}},
 		"hint needs no wait": {group: ledBy(2, 5), script: []result{refer(3, 6), ok}, called: []uint64{2, 3}},
 		"repeated hint":      {group: ledBy(2, 5), script: []result{refer(3, 4), refer(3, 4), ok}, called: []uint64{2, 2, 2}, took: pause},
@@ -53,6 +55,7 @@ func TestRetry(t *testing.T) {
 				defer cancel()
 				began := time.Now()
 				c := call{group: &changingGroup{tt.group, tt.later, began.Add(15 * time.Millisecond)}, need: Leader, request: &cluster.Request{}}
+				c.patient = tt.patient
 				c.local = func() bool { tt.rejections--; return tt.rejections < 0 }
 				if tt.idempotent {
 					c.satisfied = func() bool { return false }

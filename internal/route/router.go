@@ -53,11 +53,13 @@ type Router struct {
 	cfg           Config
 	held, serving atomic.Int64 // requests
 	handlers      map[wire.Code]Handler
+	procedures    map[wire.Code]Procedure
 	park          Parker
 	supports      func(metadata.Feature) bool // see metadata.Catalog.Supports
 	cutOff        func() bool                 // from the metadata quorum
 
 	partitions partitions
+	queues     queues
 	directory  *directory
 	announcer  announcer
 	sends      sendGate
@@ -82,10 +84,12 @@ func New(cfg Config) *Router {
 		cfg: cfg, supports: func(f metadata.Feature) bool { return cfg.Store.Catalog().Supports(f) }, directory: newDirectory(),
 		cutOff:       func() bool { return cfg.Store.Metadata().CutOff() },
 		partitions:   partitions{byID: map[group.ID]*Partition{}},
+		queues:       queues{byKey: map[queueKey]*Queue{}},
 		announcer:    announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
 		lostAbortLog: loglimit.New(10, time.Minute), backlogLog: loglimit.New(10, time.Minute),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.procedures = map[wire.Code]Procedure{}
 	r.handlers = map[wire.Code]Handler{
 		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer, cluster.CodeGroups: r.serveReports,
 		cluster.CodeApplied: r.serveApplied, cluster.CodeFlush: r.serveFlush, cluster.CodeRestoreOffset: r.serveRestoreOffset,
@@ -96,12 +100,15 @@ func New(cfg Config) *Router {
 		cluster.CodeListTransactions:    r.onCoordinator(r.serveListTransactions),
 		cluster.CodeDescribeTransaction: r.onCoordinator(r.serveDescribeTransaction),
 		cluster.CodeAbortTransaction:    r.onCoordinator(r.serveAbortTransaction),
+		cluster.CodeMirrorCommit:        r.onCoordinator(serveMirrorCommits),
 
 		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
 		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),
 		cluster.CodeTransactorInit: r.onCoordinator(r.serveTransactorInit), cluster.CodeTransactionWrite: r.serveTransactionWrite,
 		cluster.CodeTransactionBegin: r.onCoordinator(r.serveTransactionBegin),
 		cluster.CodeTransactionEnd:   r.onCoordinator(r.serveTransactionEnd),
+
+		cluster.CodeAcquire: r.serveAcquire, cluster.CodeAcknowledge: r.serveAcknowledge,
 	}
 	return r
 }

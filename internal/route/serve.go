@@ -44,7 +44,7 @@ func (r *Router) Serve(from uint64, req *cluster.Request, answer func(*cluster.R
 	case cluster.CodeClock: // without a delay that would count as skew
 		done(r.serveClock())
 		return
-	case cluster.CodeWatch: // a parked watch must not occupy a request slot
+	case cluster.CodeWatch, cluster.CodeWatchQueue: // a parked watch must not occupy a request slot
 		serve = func() {
 			defer release()
 			r.dispatch(req, answer)
@@ -72,6 +72,8 @@ func (r *Router) dispatch(req *cluster.Request, answer func(*cluster.Reply)) {
 		reply = r.servePoll(ctx, req, answer)
 	case op == wire.OpNonReplicated && req.Code == cluster.CodeWatch:
 		reply = r.serveWatch(ctx, req, answer)
+	case op == wire.OpNonReplicated && req.Code == cluster.CodeWatchQueue:
+		reply = r.serveQueueWatch(ctx, req, answer)
 	case op == wire.OpNonReplicated && r.handlers[req.Code] != nil:
 		reply = r.handlers[req.Code](ctx, req)
 	case metadata.Accepts(op):
@@ -88,7 +90,7 @@ func invalidRequest() *cluster.Reply { return &cluster.Reply{Status: wire.ErrInv
 
 // rejection returns the reply for an error. Status 58 names the leader.
 func rejection(g Group, err error) *cluster.Reply {
-	if code := wire.StatusOf(err); code != wire.ErrTransientNotAccepted {
+	if code := peerStatus(err); code != wire.ErrTransientNotAccepted {
 		return &cluster.Reply{Status: code}
 	}
 	return cluster.Refusal(g.Leadership().Hint)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"math"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -29,6 +30,15 @@ func (s *Stats) GroupLag(id uint32) uint64 {
 		return lag
 	}
 	return s.Messages // the group is newer than the statistics
+}
+
+// LocalBytes returns the size of each replica, which excludes the offloaded segments.
+func (s *Stats) LocalBytes() uint64 {
+	offloaded := s.lags[offloadedRow]
+	if s.local != nil {
+		offloaded = s.local.OffloadedBytes()
+	}
+	return s.Bytes - min(s.Bytes, offloaded)
 }
 
 // remoteStats are the last statistics that another node has reported.
@@ -128,6 +138,9 @@ func (p *Partition) keepStats(result []byte, asked time.Time) {
 	}
 }
 
+// offloadedRow is the id of no consumer group. Its groupLag has the offloaded bytes, which keeps the layout that older nodes read.
+const offloadedRow = math.MaxUint32
+
 type groupLag struct {
 	Group uint32
 	Lag   uint64
@@ -142,6 +155,9 @@ func runStats(ctx context.Context, j *queryJob) ([]byte, error) {
 	b := appendFixed(nil, stats)
 	for _, g := range j.topic.Groups() {
 		b = appendFixed(b, groupLag{g.ID, j.part.GroupLag(stats, g.ID)})
+	}
+	if offloaded := j.part.OffloadedBytes(); offloaded > 0 {
+		b = appendFixed(b, groupLag{offloadedRow, offloaded})
 	}
 	return b, nil
 }

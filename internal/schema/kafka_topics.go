@@ -11,11 +11,15 @@ type KafkaTopic struct {
 	Topic             string `json:"topic"`
 	PartitionsCount   uint32 `json:"partitions_count"`
 	ReplicationFactor uint32 `json:"replication_factor"`
+
+	Mirror *TopicMirror `json:"mirror,omitempty"`
 }
 
 // KafkaTopicOf converts a topic.
 func KafkaTopicOf(t *wire.KafkaTopic) KafkaTopic {
-	return KafkaTopic{t.Name, t.StreamID, t.Stream, t.TopicID, t.Topic, t.PartitionsCount, t.ReplicationFactor}
+	return KafkaTopic{
+		t.Name, t.StreamID, t.Stream, t.TopicID, t.Topic, t.PartitionsCount, t.ReplicationFactor, TopicMirrorOf(t.Mirror, t.MirrorState),
+	}
 }
 
 // KafkaTopicsOf converts a list of topics.

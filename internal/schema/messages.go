@@ -222,19 +222,21 @@ func (c Confirmations) Reply() wire.Reply {
 
 // Polled answers a poll.
 type Polled struct {
-	PartitionID   uint32 `json:"partition_id"`
-	CurrentOffset uint64 `json:"current_offset"`
-	Messages      []struct {
-		Header struct {
-			Checksum        uint64      `json:"checksum"`
-			ID              json.Number `json:"id"` // may have more digits than 64 bits
-			Offset          uint64      `json:"offset"`
-			Timestamp       uint64      `json:"timestamp"`
-			OriginTimestamp uint64      `json:"origin_timestamp"`
-		} `json:"header"`
-		Payload []byte  `json:"payload"`
-		Headers headers `json:"user_headers"`
-	} `json:"messages"`
+	PartitionID   uint32          `json:"partition_id"`
+	CurrentOffset uint64          `json:"current_offset"`
+	Messages      []polledMessage `json:"messages"`
+}
+
+type polledMessage struct {
+	Header struct {
+		Checksum        uint64      `json:"checksum"`
+		ID              json.Number `json:"id"` // may have more digits than 64 bits
+		Offset          uint64      `json:"offset"`
+		Timestamp       uint64      `json:"timestamp"`
+		OriginTimestamp uint64      `json:"origin_timestamp"`
+	} `json:"header"`
+	Payload []byte  `json:"payload"`
+	Headers headers `json:"user_headers"`
 }
 
 // AppendPolled writes the shape of a reply.
@@ -244,18 +246,18 @@ func AppendPolled(b []byte, p *wire.PolledMessages, at Context) []byte {
 		if b[len(b)-1] != '[' {
 			b = append(b, ',')
 		}
-		b = appendMessage(b, &m)
+		b = append(appendMessageFields(append(b, '{'), &m), '}')
 	}
 	const tail = `],"context":{"incarnation":%d,"owner_generation":%d,"metadata_op":%d}}`
 	return fmt.Appendf(b, tail, at.Incarnation, at.OwnerGeneration, at.MetadataOp)
 }
 
-func appendMessage(b []byte, m *wire.MessageView) []byte {
+func appendMessageFields(b []byte, m *wire.MessageView) []byte {
 	number := func(name string, n uint64) {
 		b = append(append(b, name...), ':')
 		b = strconv.AppendUint(b, n, 10)
 	}
-	number(`{"header":{"checksum"`, m.Checksum)
+	number(`"header":{"checksum"`, m.Checksum)
 	b = append(append(b, `,"id":`...), m.ID.String()...)
 	number(`,"offset"`, m.Offset)
 	number(`,"timestamp"`, m.Timestamp)
@@ -264,30 +266,35 @@ func appendMessage(b []byte, m *wire.MessageView) []byte {
 	number(`,"payload_length"`, uint64(len(m.Payload)))
 	b = append(b, `,"reserved":0},"payload":"`...)
 	b = base64.StdEncoding.AppendEncode(b, m.Payload)
-	return append(AppendHeaders(append(b, `","user_headers":`...), m.HeadersBytes), '}')
+	return AppendHeaders(append(b, `","user_headers":`...), m.HeadersBytes)
 }
 
 // Reply has each message in a batch of its own: what they came in is not told.
 func (p Polled) Reply() wire.Reply {
 	r := &wire.PolledMessages{PartitionID: p.PartitionID, CurrentOffset: p.CurrentOffset}
 	for i := range p.Messages {
-		m := &p.Messages[i]
-		id, _ := wire.ParseU128(m.Header.ID.String())
-		at := len(r.Records)
-		records, err := wire.BuildBatch(r.Records, []wire.Message{{
-			ID: id, OriginTimestamp: m.Header.OriginTimestamp, Payload: m.Payload, Headers: m.Headers.entries, HeadersBytes: m.Headers.encoded,
-			Opaque: true,
-		}})
-		if err != nil {
-			continue // no server sends one that it would not take
+		if records, err := p.Messages[i].appendBatch(r.Records, p.PartitionID); err == nil { // no server sends an invalid message
+			r.Records = records
+			r.Count++
 		}
-		r.Records = records
-		b := wire.Batch(records[at:])
-		binary.LittleEndian.PutUint64(b.Frames(), m.Header.Checksum)
-		b.Stamp(p.PartitionID, m.Header.Offset, m.Header.Timestamp)
-		r.Count++
 	}
 	return r
+}
+
+// appendBatch appends a batch that has only this message.
+func (m *polledMessage) appendBatch(dst []byte, partition uint32) ([]byte, error) {
+	id, _ := wire.ParseU128(m.Header.ID.String())
+	records, err := wire.BuildBatch(dst, []wire.Message{{
+		ID: id, OriginTimestamp: m.Header.OriginTimestamp, Payload: m.Payload, Headers: m.Headers.entries, HeadersBytes: m.Headers.encoded,
+		Opaque: true,
+	}})
+	if err != nil {
+		return nil, err
+	}
+	b := wire.Batch(records[len(dst):])
+	binary.LittleEndian.PutUint64(b.Frames(), m.Header.Checksum)
+	b.Stamp(partition, m.Header.Offset, m.Header.Timestamp)
+	return records, nil
 }
 
 var strategies = map[wire.StrategyKind]string{

@@ -78,8 +78,10 @@ type DumpData struct {
 	Transaction uint64 `json:"transaction,omitempty,string"`
 	// Marker is "commit", "abort" or "gap" for a record without messages.
 	Marker string `json:"marker,omitempty"`
-	// Survivors is the number of messages in a kept record, whose Offset and Count are the range that it covers.
+	// Survivors is the number of messages in a kept or sparse record, whose Offset and Count are the range that it covers.
 	Survivors *uint32 `json:"survivors,omitempty"`
+	// SourceEpoch is the leader epoch of a mirrored record at its source.
+	SourceEpoch *int32 `json:"source_epoch,omitempty"`
 	// Codec and PlainBytes describe a compressed batch.
 	Codec      string `json:"codec,omitempty"`
 	PlainBytes uint32 `json:"plain_bytes,omitempty"`
@@ -134,6 +136,9 @@ func (r *DumpRecord) String() string {
 		}
 		if d.Survivors != nil {
 			b = fmt.Appendf(b, " survivors=%d", *d.Survivors)
+		}
+		if d.SourceEpoch != nil {
+			b = fmt.Appendf(b, " source-epoch=%d", *d.SourceEpoch)
 		}
 		if p := d.Producer; p != nil {
 			b = fmt.Appendf(b, " producer=%d epoch=%d sequence=%d", p.ID, p.Epoch, p.Sequence)
@@ -213,10 +218,7 @@ func dumpSegment(fs vfs.FS, dir string, f *found, before *record.State, visit fu
 	if _, err := file.ReadAt(h[:], 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	segment.DumpHeader = &DumpHeader{
-		Group: le.Uint64(h[8:]), Generation: f.start.Generation, First: f.start.Index + 1, TermBefore: f.start.Term,
-		Offset: f.start.Offset, Chain: hex64(f.start.Chain),
-	}
+	segment.DumpHeader = dumpHeader(le.Uint64(h[8:]), f.start)
 	if err := visit(segment); err != nil {
 		return nil, err
 	}
@@ -237,8 +239,38 @@ func dumpSegment(fs vfs.FS, dir string, f *found, before *record.State, visit fu
 	if err != nil {
 		return nil, err
 	}
-	known := record.Anchors{Start: f.start, Index: idx.Entries}
-	sc := &record.Scanner{File: file, State: f.start, Chained: true, End: f.size}
+	return dumpRecords(file, f.size, record.Anchors{Start: f.start, Index: idx.Entries}, visit)
+}
+
+// DumpCopy is Dump for a segment outside a log directory: the first size bytes of a file.
+func DumpCopy(file io.ReaderAt, name string, size int64, visit func(DumpItem) error) error {
+	var h [record.SegmentHeaderSize]byte
+	n, err := file.ReadAt(h[:], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	group, start, reason := record.ParseSegmentHeader(h[:n])
+	segment := &DumpSegment{Type: "segment", File: name, Bytes: size, Corruption: reason}
+	if reason != "" {
+		return visit(segment)
+	}
+	segment.DumpHeader = dumpHeader(group, start)
+	if err = visit(segment); err == nil {
+		_, err = dumpRecords(file, size, record.Anchors{Start: start}, visit)
+	}
+	return err
+}
+
+func dumpHeader(group uint64, start record.State) *DumpHeader {
+	return &DumpHeader{
+		Group: group, Generation: start.Generation, First: start.Index + 1, TermBefore: start.Term, Offset: start.Offset,
+		Chain: hex64(start.Chain),
+	}
+}
+
+// dumpRecords visits the records of a segment, and returns what dumpSegment does.
+func dumpRecords(file io.ReaderAt, size int64, known record.Anchors, visit func(DumpItem) error) (*record.State, error) {
+	sc := &record.Scanner{File: file, State: known.Start, Chained: true, End: size}
 	var scratch []byte
 	for {
 		at := sc.State
@@ -255,7 +287,7 @@ func dumpSegment(fs vfs.FS, dir string, f *found, before *record.State, visit fu
 			}
 			damage := &DumpCorruption{"damage", at.Pos, broken.Reason}
 			if !ok {
-				damage.Corruption += fmt.Sprintf("; no valid record in the remaining %d bytes", f.size-at.Pos)
+				damage.Corruption += fmt.Sprintf("; no valid record in the remaining %d bytes", size-at.Pos)
 				return nil, visit(damage)
 			}
 			if err := visit(damage); err != nil {
@@ -300,7 +332,10 @@ func dumpRecord(r *record.Header, b []byte, damage string) *DumpRecord {
 		if r.Compressed {
 			out.Codec, out.PlainBytes = compressed.CodecOf(b).String(), r.UnpackedLength
 		}
-		if record.IsKept(b) {
+		if epoch := record.SourceEpoch(b); epoch >= 0 {
+			out.SourceEpoch = &epoch
+		}
+		if record.IsKept(b) || r.Sparse {
 			out.Survivors = new(record.KeptOf(b).Messages)
 		}
 		if s, _, ok := record.SequenceOf(b); ok {

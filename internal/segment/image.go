@@ -7,11 +7,12 @@ import (
 	"github.com/whippetmq/whippet/internal/record"
 )
 
-// Image is what the log must know of a partition's compacted messages. The zero value means that there are none.
+// Image is what the log must know of a partition's compacted or offloaded messages. The zero value means that there are none.
 type Image struct {
 	Generation uint64 // purge generation
 	Boundary   uint64 // the image replaces all messages below this offset
 	FirstIndex uint64 // of its oldest kept record
+	LocalStart uint64 // the messages below this offset are in the object store, or deleted
 }
 
 // imageSince is the image of the applied state from an index on.
@@ -22,8 +23,9 @@ type imageSince struct {
 	abandoned bool // a snapshot was to replace it. The download can fail, so this does not apply to later images.
 }
 
-// images tracks which segments compaction has made obsolete, and which ones it needs although they have no other messages. Files are
-// deleted and copied according to the image of a checkpoint: until one covers the last kept record, a power failure can lose that.
+// images tracks which segments compaction or offloading has made obsolete, and which ones compaction needs although they have no other
+// messages. Files are deleted and copied according to the image of a checkpoint: a power failure can lose a record that none covers, and a
+// snapshot does not include it.
 type images struct {
 	history []imageSince // oldest first; only the first can be at or before the checkpoint
 	lost    bool         // the loss of the oldest files was accepted
@@ -48,9 +50,12 @@ func (m *images) prune(checkpoint uint64) {
 	}
 }
 
-// replaces reports whether all messages of a segment are below the boundary.
+// start returns the offset below which the messages of segments are not needed.
+func (i Image) start() uint64 { return max(i.Boundary, i.LocalStart) }
+
+// replaces reports whether all messages of a segment are below the start.
 func (i Image) replaces(s *seg) bool {
-	return i.FirstIndex != 0 && s.start.Generation == i.Generation && s.end.Offset <= i.Boundary
+	return i.start() != 0 && s.start.Generation == i.Generation && s.end.Offset <= i.start()
 }
 
 // pins reports whether a segment is at or after the first kept record of the image at a checkpoint, or of a later one.

@@ -206,6 +206,7 @@ type Log struct {
 	trim   trim
 	images images
 	marked trim // the start mark when the log was opened
+	lost   bool // see StartLost
 
 	cuts   uint32 // how many truncations there were
 	closed bool

@@ -78,7 +78,7 @@ func TestDumpShowsKindAndProducer(t *testing.T) {
 func TestStoresNewerKind(t *testing.T) {
 	e := newEnv(t, Options{})
 	newer := record.Entry{Index: 1, Term: 1, Data: recordtest.Batch(0, 5, []byte("x"))}
-	newer.Data[52], newer.Data[256] = 6, ^newer.Data[256]
+	newer.Data[52], newer.Data[256] = 7, ^newer.Data[256]
 	e.put(newer)
 	e.reopen(0)
 	got, err := allEntries(e.l, 1<<20)

@@ -55,7 +55,14 @@ func (l *Log) TrimToFirst() {
 	defer l.mu.Unlock()
 	first := l.visible()[0].start
 	l.trim = trim{generation: first.Generation, offset: first.Offset}
-	l.images.lost = l.checkImage() != nil
+	l.lost, l.images.lost = true, l.checkImage() != nil
+}
+
+// StartLost reports whether TrimToFirst was called since the log was opened.
+func (l *Log) StartLost() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.lost
 }
 
 // trimmed tells whether a segment is below the lowest offset to keep; l.mu is
@@ -65,7 +72,7 @@ func (l *Log) trimmed(s *seg) bool {
 }
 
 // Reap takes the segments that may go out of the log: those below the trimmed
-// offset or the compaction boundary, those of an older purge generation and those without data, as far as
+// offset, the compaction boundary or the local start, those of an older purge generation and those without data, as far as
 // a checkpoint covers them and no pin holds them. The caller runs the
 // result's Do, on any goroutine. Nil when there is nothing to do. Owner.
 //

@@ -69,7 +69,7 @@ func (l *Log) CheckStart() error {
 func (l *Log) checkStart(first *seg) error {
 	var keep uint64
 	image := l.images.current()
-	for _, t := range [...]trim{l.trim, l.marked, {image.Generation, image.Boundary}} {
+	for _, t := range [...]trim{l.trim, l.marked, {image.Generation, image.start()}} {
 		if t.generation == first.start.Generation {
 			keep = max(keep, t.offset)
 		}

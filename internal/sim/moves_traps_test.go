@@ -135,6 +135,24 @@ func TestMoveSurvivesRestartWithOldCheckpoint(t *testing.T) {
 	})
 }
 
+func TestSurvivorWithOldCheckpointFillsEmptyVoters(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+		s.move(nodes(1, 2, 3), 4)
+		s.refuseFiles(3, ".ckpt")
+		s.move(nodes(2, 3, 4))
+		s.node(3).died("with an old checkpoint")
+		s.refuseFiles(0, "")
+		for _, id := range nodes(2, 4) {
+			s.node(id).died("and loses its directory")
+			s.wipe(s.node(id), vfs.NewMem(id))
+		}
+		for _, id := range nodes(2, 3, 4) {
+			s.node(id).start()
+		}
+		s.settle()
+	})
+}
+
 func TestMoveNeedsNoVoteOfDeletedReplica(t *testing.T) {
 	for _, persisted := range []bool{true, false} {
 		play(t, partitionGroup, nodes(1), persisted, func(s *scene) {

@@ -29,6 +29,7 @@ type Conn struct {
 	cut, frozen   bool      // nothing arrives
 	ended         bool      // the peer has closed, and the last packet says so
 	err           error     // this end is broken or closed
+	dropped       bool      // since then, bytes that the peer has sent are gone without an acknowledgement
 	readDeadline  time.Time
 	writeDeadline time.Time
 	timer         *time.Timer // of readDeadline
@@ -127,7 +128,11 @@ func (c *Conn) deliver(b []byte) {
 func (c *Conn) deliverAt(b []byte, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.cut && (c.err == nil || b != nil) {
+		time.AfterFunc(userTimeout, c.breakIfUndelivered)
+	}
 	if c.err != nil || c.ended {
+		c.dropped = c.dropped || b != nil
 		return
 	}
 	if at.After(c.latest) {
@@ -137,9 +142,6 @@ func (c *Conn) deliverAt(b []byte, at time.Time) {
 		c.arrival.Broadcast()
 	}
 	c.packets, c.unread, c.ended = append(c.packets, packet{c.latest, b}), c.unread+len(b), b == nil
-	if c.cut {
-		time.AfterFunc(userTimeout, c.breakIfUndelivered)
-	}
 }
 
 func (c *Conn) wake() {
@@ -150,7 +152,7 @@ func (c *Conn) wake() {
 
 func (c *Conn) breakIfUndelivered() {
 	c.mu.Lock()
-	lost := c.cut && len(c.packets) > 0
+	lost := c.cut && (len(c.packets) > 0 || c.dropped)
 	c.mu.Unlock()
 	if lost {
 		c.peer.fail(syscall.ETIMEDOUT)
@@ -174,7 +176,7 @@ func (c *Conn) fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
-		c.err, c.packets, c.unread = err, nil, 0
+		c.err, c.dropped, c.packets, c.unread = err, len(c.packets) > 0, nil, 0
 		c.arrival.Broadcast()
 		c.n.conns = slices.DeleteFunc(c.n.conns, func(other *Conn) bool { return other == c })
 	}

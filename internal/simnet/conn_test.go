@@ -2,6 +2,7 @@ package simnet
 
 import (
 	"io"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,4 +29,25 @@ func TestLatePacketWakesTheReader(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestCutBreaksBothEndsThatWrite(t *testing.T) {
+	for name, later := range map[string]time.Duration{"at once": 0, "after the other end has broken": 2 * userTimeout} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				near, far := newPair(New(1), "127.0.0.1:0", "127.0.0.2:1")
+				near.setFaults(true, false)
+				far.setFaults(true, false)
+				_, _ = near.Write([]byte("a"))
+				time.Sleep(later)
+				_, _ = far.Write([]byte("b"))
+				for _, end := range []*Conn{near, far} {
+					_ = end.SetReadDeadline(time.Now().Add(userTimeout + Tick))
+					if _, err := end.Read(make([]byte, 1)); err != syscall.ETIMEDOUT {
+						t.Errorf("%v: %v", end.local, err)
+					}
+				}
+			})
+		})
+	}
 }

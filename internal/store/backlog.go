@@ -111,7 +111,7 @@ func (p *Partition) peek(ctx context.Context, q partition.PollQuery, budget *Bud
 	defer out.Release()
 	q.MaxBytes = res.Bytes
 	if err := p.readLog(ctx, q, &res, &out); err != nil {
-		return extent{}, p.reportReadError(err)
+		return extent{}, p.readError(err)
 	}
 	if out.Count == 0 {
 		return extent{next: out.Next}, nil

@@ -50,7 +50,7 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	res.Charge(out, true)
 	if err != nil {
 		out.Release()
-		return p.reportReadError(err)
+		return p.readError(err)
 	}
 	if !q.Gaps && p.machine.Transactional() { // only now: the first transaction may have begun during the read
 		out.Release()
@@ -149,7 +149,7 @@ func (p *Partition) restoreBatches(ctx context.Context, from Origin, records []b
 			return wire.ErrFeatureUnavailable
 		case record.Kept() && record.End() <= p.machine.Image().Boundary(): // a repeated request
 		case record.End() <= next:
-			if err := p.compareBatch(ctx, s.Batch, budget); err != nil {
+			if err := AwaitBackupLoads(ctx, func() error { return p.compareBatch(ctx, s.Batch, budget) }); err != nil {
 				return err
 			}
 		default:
@@ -177,11 +177,20 @@ func (p *Partition) compareBatch(ctx context.Context, batch wire.Batch, budget *
 	defer res.Cancel()
 	var found partition.PollResult
 	defer found.Release()
-	err = p.readStored(ctx, wire.FromOffset(batch.BaseOffset()), 1, ReadUncommitted, &res, &found)
-	if err != nil || found.Count == 0 || found.First > batch.BaseOffset() {
-		return err // nil if retention has deleted the batch
+	query := storedQuery(wire.FromOffset(batch.BaseOffset()), 1, ReadUncommitted)
+	if partition.Exported(batch).Sparse() {
+		query.Form = reader.AsExport // the only form that returns it whole
 	}
-	stored := partition.Exported(found.Stored()[0].Data)
+	if err := p.readLog(ctx, query, &res, &found); err != nil {
+		return p.readError(err)
+	}
+	if found.Count == 0 || found.First > batch.BaseOffset() {
+		return nil // retention has deleted the batch
+	}
+	stored := partition.Exported(slices.Concat(found.Records()...))
+	if query.Form == reader.AsStored {
+		stored = found.Stored()[0].Data
+	}
 	if found.First != batch.BaseOffset() || stored.Fingerprint() != partition.Exported(batch).Fingerprint() {
 		return wire.ErrInvalidOffset
 	}

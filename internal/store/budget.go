@@ -73,6 +73,12 @@ func (b *Budget) Reserve(ctx context.Context, limit int) (Reservation, error) {
 	return res, err
 }
 
+// Hold charges memory that is in use already, so it does not wait.
+func (b *Budget) Hold(bytes int) *Reservation {
+	b.add(int64(bytes))
+	return &Reservation{bytes, b}
+}
+
 // resize waits for n bytes. It releases the reservation first: readers that each held a part of what they need would deadlock.
 func (r *Reservation) resize(ctx context.Context, n int) error {
 	r.Cancel()

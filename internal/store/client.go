@@ -42,6 +42,12 @@ func GroupCaller(cat *metadata.Catalog, client Client) coordinator.Caller {
 			return unknown || t != nil && t.Created <= k.Incarnation, cat.Allows(user, metadata.RulePoll, k.Stream, k.Topic)
 		},
 	}
+	if len(cat.Queues()) > 0 {
+		who.Queue = func(op acl.Operation, name string) (exists, allowed bool) {
+			exists = cat.Queue(name) != nil
+			return exists, exists && cat.CheckQueue(client.Subject(), op, name, nil).Decision.Allowed()
+		}
+	}
 	if cat.ACLs() != nil {
 		who.Decide = func(op acl.Operation, r acl.Resource) coordinator.Verdict {
 			switch d := cat.Authorize(client.Subject(), metadata.Action{Operation: op}, metadata.CoordinatedResource(r)); {

@@ -71,7 +71,7 @@ func (s *Store) CompactionStats() CompactionStats {
 
 // checkCompaction starts the next step of a partition's compaction, if one is due. It belongs to retentionLoop.
 func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) {
-	if !s.Catalog().Compacts(t) || !part.Leadership().Ready {
+	if !s.Catalog().Compacts(t) || !part.Leadership().Ready || part.machine.Manifest().End() > 0 { // it waits for the reset
 		return
 	}
 	policy, interval := t.Kafka.Compaction(), uint64(s.cfg.Retention.Interval.Microseconds())

@@ -102,7 +102,10 @@ func (c *Coordinator) run() {
 			})
 		case <-expiry.C:
 			cat := c.store.Catalog()
-			c.do(func(l *coordinator.Leader) { l.Expire(func(k coordinator.Key) bool { return isVoid(cat, k) }) })
+			c.do(func(l *coordinator.Leader) {
+				l.KeepCopies(func(k coordinator.Key) (time.Duration, bool) { return mirrorSynced(cat, k) })
+				l.Expire(func(k coordinator.Key) bool { return isVoid(cat, k) })
+			})
 		}
 		c.deliverMarkers()
 		c.startAssignments()

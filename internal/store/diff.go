@@ -106,7 +106,7 @@ func (a *Actions) compareChanges(cat *metadata.Catalog, have Inventory) {
 		}
 	}
 	for before, after := range cat.ChangedTopics(have.Reconciled) {
-		if before.SameStorage(after) {
+		if before.SameStorage(after) && slices.Equal(before.Subscriptions(), after.Subscriptions()) {
 			continue
 		}
 		for _, k := range keysOf(before) {

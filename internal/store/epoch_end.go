@@ -6,19 +6,29 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // EndOfEpoch returns, on the primary, the offset of the first record of a later leader epoch, or the high watermark if there is none. A
 // consumer that has read beyond it in that epoch has read records that the log no longer has (KIP-320). t is the partition's topic.
+//
+// With an error of tiered storage, the offset is an upper bound.
 func (p *Partition) EndOfEpoch(ctx context.Context, t *metadata.Topic, epoch int32, budget *Budget) (uint64, error) {
 	stats, err := p.primaryStats(ctx, t)
 	if err != nil || epoch >= record.LeaderEpoch(p.Leadership().Term) {
 		return stats.NextOffset, err
 	}
-	end, err := searchEpochEnd(stats.FirstOffset, stats.NextOffset, epoch, func(offset uint64) (epochSpan, error) {
+	remote := p.machine.Offloaded()
+	localStart := max(stats.FirstOffset, remote.End())
+	end, err := searchEpochEnd(localStart, stats.NextOffset, epoch, func(offset uint64) (epochSpan, error) {
 		return p.epochSpanAt(ctx, offset, budget)
 	})
+	if err == nil && end == localStart {
+		end, err = searchEpochEnd(stats.FirstOffset, localStart, epoch, func(offset uint64) (epochSpan, error) {
+			return remoteEpochSpan(remote, offset)
+		})
+	}
 	if err == nil && p.machine.Generation() != stats.Generation {
 		err = wire.ErrTransientNotAccepted // purged during the search
 	}
@@ -33,14 +43,14 @@ type epochSpan struct {
 
 // searchEpochEnd returns the first offset from low to high from which no batch has the epoch or an earlier one. spanAt returns the first
 // batch that ends after an offset. Epochs ascend with offsets, and the result is usually near the end, so the search begins there with
-// growing steps, and then bisects.
+// growing steps, and then bisects. With an error it returns an upper bound.
 func searchEpochEnd(low, high uint64, epoch int32, spanAt func(uint64) (epochSpan, error)) (uint64, error) {
 	end := high
 	for step := uint64(1); low < high; step = min(step*16, high-low) {
 		probe := high - min(step, (high-low+1)/2)
 		switch span, err := spanAt(probe); {
 		case err != nil:
-			return 0, err
+			return end, err
 		case span.next == 0:
 			high = probe
 		case span.epoch > epoch:
@@ -65,4 +75,14 @@ func (p *Partition) epochSpanAt(ctx context.Context, offset uint64, budget *Budg
 		return epochSpan{}, err
 	}
 	return epochSpan{found.First, found.Last + 1, record.LeaderEpoch(found.Stored()[0].Term)}, nil
+}
+
+// remoteEpochSpan returns the batches of an object that have the epoch of an offset. It needs only the footer.
+func remoteEpochSpan(remote tier.Log, offset uint64) (epochSpan, error) {
+	footer, err := remote.Footer(remote.ObjectsFrom(offset)[0])
+	if err != nil {
+		return epochSpan{}, remoteError(err)
+	}
+	term := footer.TermAt(offset)
+	return epochSpan{term.Base, term.Next, record.LeaderEpoch(term.Term)}, nil
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -9,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,6 +26,9 @@ const (
 
 // Fetched is the result of a fetch. It borrows memory until Release, after which it can be reused.
 type Fetched struct {
+	// Wrapped is set by the caller to get each record in a recordbatch.Wrapper. Release does not change it.
+	Wrapped bool
+
 	// Batches are whole Kafka batches. The first has the first message from the requested offset on, and may begin before it.
 	Batches [][]byte
 	Size    int // of all batches
@@ -48,7 +53,7 @@ func (f *Fetched) Release() {
 
 // Fetch reads committed messages on the primary as Kafka batches: up to maxBytes, but at least one batch. It does not wait for messages.
 // It returns only the positions if maxBytes is not positive or the budget is used up, and also with wire.ErrInvalidOffset, which means
-// that the offset is out of range. t is the partition's topic.
+// that the offset is out of range, and with ErrLoading. t is the partition's topic.
 func (p *Partition) Fetch(
 	ctx context.Context, t *metadata.Topic, offset uint64, maxBytes int, level Isolation, budget *Budget, out *Fetched,
 ) error {
@@ -72,7 +77,12 @@ func (p *Partition) Fetch(
 		return err
 	}
 	read := &out.read
-	if err = p.readStored(ctx, wire.FromOffset(offset), res.Bytes, level, &res, &read.PollResult); err == nil {
+	query := storedQuery(wire.FromOffset(offset), res.Bytes, level)
+	query.KeepCompressed = out.Wrapped
+	if err = p.readLog(ctx, query, &res, &read.PollResult); err != nil {
+		out.End.loading, _ = errors.AsType[*tier.Pending](err)
+		err = p.readError(err)
+	} else {
 		switch {
 		case p.machine.Generation() != stats.Generation:
 			err = wire.ErrTransientNotAccepted // purged during the read
@@ -101,6 +111,9 @@ func (p *Partition) Fetch(
 
 // convert fills Batches from the stored records, and returns how much memory that took. Packed records are not copied.
 func (f *Fetched) convert() int {
+	if f.Wrapped {
+		return f.wrap()
+	}
 	var converted []byte
 	for _, r := range f.read.Stored() {
 		batch := r.Data[record.HeaderSize:]
@@ -151,9 +164,12 @@ func appendConverted(dst []byte, r reader.Record) []byte {
 
 // Special timestamps of ListOffsets.
 const (
-	LatestOffset   = -1 // the high watermark, or the last stable offset
-	EarliestOffset = -2 // the log start
-	NewestRecord   = -3 // the record that was appended last
+	LatestOffset    = -1 // the high watermark, or the last stable offset
+	EarliestOffset  = -2 // the log start
+	NewestRecord    = -3 // the record that was appended last
+	EarliestLocal   = -4 // the local start
+	LatestTiered    = -5 // the last offset that has been uploaded
+	EarliestPending = -6 // the first offset that awaits its upload
 )
 
 // ListedOffset is the result of ListOffsets. Fields that do not apply are -1.
@@ -178,6 +194,8 @@ func (p *Partition) ListOffsets(
 		return p.latestOffset(stats, level), nil
 	case timestamp == EarliestOffset: // without an epoch: the current one may be above those of the batches that follow
 		return ListedOffset{int64(stats.FirstOffset), -1, -1}, nil
+	case timestamp <= EarliestLocal && timestamp >= EarliestPending:
+		return ListedOffset{p.tierOffset(t, stats, timestamp), -1, -1}, nil
 	case timestamp == NewestRecord:
 		from = wire.FromOffset(stats.CurrentOffset)
 	case timestamp < 0:
@@ -198,6 +216,20 @@ func (p *Partition) ListOffsets(
 		offset = found.Last
 	}
 	return ListedOffset{int64(offset), int64(record.BaseTimestamp(rec.Data) / 1000), record.LeaderEpoch(rec.Term)}, nil
+}
+
+// tierOffset returns the offset of EarliestLocal, LatestTiered or EarliestPending, or -1 if there is none.
+func (p *Partition) tierOffset(t *metadata.Topic, stats partition.Stats, which int64) int64 {
+	uploaded := p.machine.Manifest().End()
+	switch {
+	case which == EarliestLocal:
+		return int64(max(stats.FirstOffset, p.machine.Offloaded().End()))
+	case !t.Tiered():
+		return -1
+	case which == LatestTiered:
+		return int64(uploaded) - 1
+	}
+	return int64(max(stats.FirstOffset, uploaded))
 }
 
 // latestOffset returns the end of an isolation level, with the leader epoch from which a consumer continues there.
@@ -237,9 +269,12 @@ func (p *Partition) LogStart() int64 {
 func (p *Partition) readStored(
 	ctx context.Context, from wire.PollingStrategy, maxBytes int, level Isolation, res *Reservation, out *partition.PollResult,
 ) error {
-	query := partition.PollQuery{Strategy: from, Count: math.MaxUint32, MaxBytes: maxBytes, Isolation: level, Form: reader.AsStored}
-	if err := p.readLog(ctx, query, res, out); err != nil {
-		return p.reportReadError(err)
+	if err := p.readLog(ctx, storedQuery(from, maxBytes, level), res, out); err != nil {
+		return p.readError(err)
 	}
 	return nil
+}
+
+func storedQuery(from wire.PollingStrategy, maxBytes int, level Isolation) partition.PollQuery {
+	return partition.PollQuery{Strategy: from, Count: math.MaxUint32, MaxBytes: maxBytes, Isolation: level, Form: reader.AsStored}
 }

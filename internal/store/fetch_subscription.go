@@ -7,7 +7,7 @@ import (
 
 // Subscriber is told that a fetch from a partition may have a different result: its offsets or its leadership have changed.
 type Subscriber interface {
-	// PartitionChanged is called on the group's goroutine. It must not block, subscribe or cancel.
+	// PartitionChanged is called on the group's goroutine, or after a load from the object store. It must not block, subscribe or cancel.
 	PartitionChanged()
 }
 

@@ -20,21 +20,28 @@ func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset
 	case offset < 0 || uint64(offset) > stats.NextOffset:
 		return 0, wire.ErrInvalidOffset
 	}
-	done := make(chan error, 1)
-	cut := &partition.Cut{Kind: partition.TrimBelow, Value: uint64(offset), Generation: stats.Generation}
-	cut.Done = func(c *partition.Cut) { done <- c.Err }
-	if code := p.submit(ctx, cut, Submit{}); code != 0 {
-		return 0, code
-	}
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		return 0, wire.ErrTransientNotCommitted
-	}
-	if err != nil {
-		return 0, partition.StatusOf(err)
+	if err := p.commitCut(ctx, &partition.Cut{Kind: partition.TrimBelow, Value: uint64(offset), Generation: stats.Generation}); err != nil {
+		return 0, err
 	}
 	return p.machine.Stats().FirstOffset, nil
+}
+
+// commitCut submits a cut and waits until it is applied. Its error is a status.
+func (p *Partition) commitCut(ctx context.Context, cut *partition.Cut) error {
+	done := make(chan error, 1)
+	cut.Done = func(c *partition.Cut) { done <- c.Err }
+	if code := p.submit(ctx, cut, Submit{}); code != 0 {
+		return code
+	}
+	select {
+	case err := <-done:
+		if err != nil {
+			return partition.StatusOf(err)
+		}
+		return nil
+	case <-ctx.Done():
+		return wire.ErrTransientNotCommitted
+	}
 }
 
 // LogSize returns the size of the local log in bytes; ok is false unless the replica is running.
@@ -42,5 +49,6 @@ func (p *Partition) LogSize() (size uint64, ok bool) {
 	if !p.Running() {
 		return 0, false
 	}
-	return p.machine.Stats().Bytes, true
+	size = p.machine.Stats().Bytes
+	return size - min(size, p.OffloadedBytes()), true
 }

@@ -20,7 +20,11 @@ func (p *Partition) LogBounds(ctx context.Context, t *metadata.Topic, timestamp 
 	if err != nil || timestamp < 0 {
 		return b, err
 	}
-	found, err := p.SearchRecordTime(ctx, t, timestamp, ReadUncommitted, p.store.NewBudget(nil))
+	var found ListedOffset
+	err = AwaitLoads(ctx, p.store.TierReadTimeout(), func() error {
+		found, err = p.SearchRecordTime(ctx, t, timestamp, ReadUncommitted, p.store.NewBudget(nil))
+		return err
+	})
 	if err == nil && found.Offset >= 0 {
 		b.AtTime = min(found.Offset, b.End)
 	}

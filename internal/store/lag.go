@@ -54,6 +54,10 @@ func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservatio
 	if setPosition(l, p.machine.Stats()); l.Next == l.End {
 		return nil
 	}
+	if remote := p.machine.Offloaded(); l.Next < remote.End() { // monitoring must not depend on the object store
+		l.Waiting = p.ageOf(remote.EstimateTime(l.Next))
+		return nil
+	}
 	l.Waiting = 1 // if the message is corrupt, has just been deleted, or follows much aborted data
 	var next partition.PollResult
 	defer next.Release()
@@ -63,12 +67,17 @@ func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservatio
 			return code
 		}
 	} else if next.Count > 0 {
-		now := p.store.cfg.Clock.Now()
-		l.Waiting = max(1, now-min(now, wire.Batch(next.Records()[0]).BaseTimestamp())) // the primary's clock may be ahead
+		l.Waiting = p.ageOf(wire.Batch(next.Records()[0]).BaseTimestamp())
 	} else if next.Next >= l.End && p.machine.Transactional() { // only hidden offsets precede an open transaction
 		l.End, l.Waiting = l.Next, 0
 	}
 	return nil
+}
+
+// ageOf returns the age of a message in microseconds. It is at least 1, even if the primary's clock is ahead.
+func (p *Partition) ageOf(appended uint64) uint64 {
+	now := p.store.cfg.Clock.Now()
+	return max(1, now-min(now, appended))
 }
 
 // KafkaGroupLag returns the number of messages from the offset of a Kafka group on, given the partition's statistics.

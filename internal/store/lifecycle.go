@@ -236,8 +236,9 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 
 func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
 	part.machine = partition.New(partition.Config{
-		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First,
+		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First, Mirrored: mp.Mirrored,
 		Clients: s.cfg.Clients, OffsetKeys: s.cfg.OffsetKeys, Position: s.cfg.Metadata.Applied, Keys: s.cfg.Keys, ReadCache: s.readCache,
+		Remote: s.tierCache, Group: part.Group(),
 		HasSession: func(client wire.U128) bool {
 			_, ok := s.cfg.Metadata.Session(client)
 			return ok
@@ -248,7 +249,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		OnDedupFull: func() {
 			s.crowdedLog.Log(s.cfg.Logger.Warn, "partition is rejecting new clients: partition.dedup_clients_max reached", part.labels()...)
 		},
-		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher,
+		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher, Shares: shareHost{part},
 		OnSuperseded: func() { signal(s.superseded) },
 		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
 	})
@@ -292,7 +293,9 @@ func (s *Store) stopReplica(r *Replica) {
 		if part != nil {
 			part.notifyWatcher()
 		}
-		s.deleteReplica(r)
+		if s.deleteReplica(r); part != nil {
+			shareHost{part}.SetProgressBytes(0)
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if close(r.removed); s.stopping[r.id] == r {

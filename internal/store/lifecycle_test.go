@@ -41,6 +41,7 @@ func TestDeletedBeforeTheirStart(t *testing.T) {
 	r.parts.mu.Lock()
 	for i := range r.parts.cfg.Workers {
 		part := &Partition{Key: Key{Stream: 9, ID: uint32(i), Created: 1}}
+		part.store = r.parts
 		part.id, part.incarnation.GroupRef, part.started, part.removed = part.GroupID(), part.ref(), make(chan struct{}), make(chan struct{})
 		r.parts.parts[part.id], r.parts.unreconciled[&part.Replica] = part, struct{}{}
 		deleted = append(deleted, part)

@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -27,7 +28,9 @@ type Partition struct {
 	urgentOnce sync.Once
 
 	watcher       atomic.Pointer[func(*Partition)]
+	tiering       atomic.Pointer[tierState] // nil until it is needed
 	subscriptions subscriptions
+	queues        partitionQueues
 	readIndex     readIndexBatch
 	fresh         freshness
 	times         recordTimes
@@ -94,12 +97,15 @@ func (p *Partition) Flush(ctx context.Context, index uint64) wire.ErrorCode {
 	return wire.ErrTransientNotAccepted
 }
 
-// Watch has *notify called once, on the group's goroutine, when there may be more to read. It replaces the previous watcher; nil cancels.
+// Watch has *notify called once when there may be more to read. It must not block. It replaces the previous watcher; nil cancels.
 // Check [End.Passed] afterwards, since earlier commits are not reported.
 func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
 
 func (p *Partition) notifyWatcher() {
 	p.subscriptions.notify()
+	for _, q := range p.queues.all() {
+		q.recheck()
+	}
 	if p.watcher.Load() == nil {
 		return
 	}
@@ -118,6 +124,8 @@ type End struct {
 	topic  *metadata.Topic
 	member *metadata.Member // nil for a single consumer
 	group  uint32           // of the member
+
+	loading *tier.Pending // what the read waits for, if its messages are offloaded
 }
 
 // Next returns the first offset that the reader could not get. ok is false for the zero value.
@@ -141,5 +149,5 @@ func (e End) Changed(cat *metadata.Catalog) bool {
 
 // Passed reports whether repeating the poll may give a different result. Only the primary knows whether a remote end has moved.
 func (e End) Passed(cat *metadata.Catalog) bool {
-	return e.Part != nil && (e.Part.machine.Ends().Of(e.level) != e.next || !e.Part.Serves()) || e.Changed(cat)
+	return e.Part != nil && (e.Part.machine.Ends().Of(e.level) != e.next || !e.Part.Serves() || e.loading.Ended()) || e.Changed(cat)
 }

@@ -245,10 +245,10 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 		return p.unavailable(q.MayBeEmpty() && !p.Fenced())
 	case errors.Is(err, wire.ErrTransientNotAccepted):
 		return err
-	case q.Fallback && !q.needsPrimary() && p.Follows():
+	case q.Fallback && !q.needsPrimary() && p.Follows() && remoteError(err) == nil:
 		return &ReadError{p, err}
 	}
-	return p.reportReadError(err)
+	return p.readError(err)
 }
 
 // unavailable returns the result of a poll that has no log to read. A partition that failed to start or has moved must never look empty.

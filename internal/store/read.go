@@ -15,8 +15,12 @@ import (
 func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Reservation, out *partition.PollResult) error {
 	for repaired := false; ; {
 		q.MaxBatch = res.Bytes
+		before := p.machine.Manifest()
 		err := p.machine.Poll(q, out)
-		if err == nil && q.Strategy != wire.FromOffset(out.First) && p.lacksCompacted() {
+		if errors.Is(err, partition.ErrTierGap) && !p.hasTierGap(before) {
+			return partition.ErrClosed
+		}
+		if err == nil && q.Strategy != wire.FromOffset(out.First) && (p.lacksCompacted() || p.lacksOffloaded()) {
 			out.Release()
 			err = partition.ErrClosed
 		}
@@ -37,10 +41,18 @@ func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Res
 	}
 }
 
+// readError is reportReadError for a caller that tells the errors of tiered storage apart.
+func (p *Partition) readError(err error) error {
+	if remote := remoteError(err); remote != nil {
+		return remote
+	}
+	return p.reportReadError(err)
+}
+
 // reportReadError returns the status for an error of readLog, and logs the error unless it is transient or has been logged.
 func (p *Partition) reportReadError(err error) wire.ErrorCode {
 	switch {
-	case errors.Is(err, replica.ErrNoCopy):
+	case errors.Is(err, replica.ErrNoCopy), errors.Is(err, partition.ErrTierGap), remoteError(err) != nil:
 		return wire.ErrCannotReadMessage
 	case errors.Is(err, partition.ErrClosed), errors.Is(err, wire.ErrTransientNotAccepted), errors.Is(err, replica.ErrRepair):
 		return wire.ErrTransientNotAccepted

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -30,7 +31,7 @@ func (c RetentionConfig) requested(t *metadata.Topic, mp metadata.Partition) par
 // Policy returns what a partition is to keep, apart from the size limits, which depend on the sizes of segments.
 func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partition.Retention {
 	r := c.requested(t, mp)
-	r.SealAt, r.SealAge = t.ReducedSegmentSize(), t.Kafka.SealAge()
+	r.SealAt, r.SealAge = cmp.Or(t.ReducedSegmentSize(), t.TieredSealSize()), t.Kafka.SealAge()
 	if !c.Off && t.Kafka.Deletes() {
 		r.Expiry, r.SealAt = t.Config.MessageExpiry, t.SealSize()
 	}
@@ -171,7 +172,16 @@ func SealedEnd(host *replica.Host, t *metadata.Topic, mp metadata.Partition, n u
 	if g == nil || g.Log().Extent().Generation != t.Generation(mp) {
 		return 0, false
 	}
-	return g.Log().SealedEnd(int(n)), true
+	offset = g.Log().SealedEnd(int(n)) // before the manifest is read: the log hides offloaded segments only later
+	if machine, ok := g.Machine().(*partition.Replica); ok && machine.Image() == nil && (t.Tiered() || machine.Manifest() != nil) {
+		tiers, err := machine.Tiers()
+		if err != nil || tiers.Manifest.Generation != t.Generation(mp) {
+			return 0, false
+		}
+		// A replica that lacks segments cannot count them.
+		return tiers.SealedEnd(int(n)), int(n) <= len(tiers.Manifest.Objects) || tiers.Missing() == 0
+	}
+	return offset, true
 }
 
 // SealedEnd is the function of that name, after the replica has caught up.

@@ -120,7 +120,9 @@ func (s *Store) checkRetention() (segments int) {
 
 // enforceRetention starts the next cut of a partition that this node leads, on a goroutine of its own since it may wait for a quorum.
 func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partition.Retention) {
+	part.checkQueues()
 	s.checkCompaction(t, part)
+	s.checkTiering(t, part)
 	part.machine.ReportGrowth(want.SealAt / 4)
 	if !part.Leadership().Ready || part.cutting.Load() {
 		return
@@ -152,22 +154,35 @@ func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partit
 	})
 }
 
-// trimForLimits deletes what the limits of t do not allow, unless the topic has changed. A node can lead a partition while its metadata
-// is stale, above all after a restart; a limit may have been raised since, or partitions deleted that counted towards it.
+// trimForLimits deletes what the limits of t do not allow, unless the topic has changed.
 func (s *Store) trimForLimits(t *metadata.Topic, part *Partition, cut *partition.Cut) error {
-	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
-	defer cancel()
-	// A metadata leader with a full disk cannot prove anything before it deletes, and has every change that was acknowledged.
-	if leadsFull := s.meta.DiskFull() && s.meta.Leadership().Ready; !leadsFull && !s.SyncMetadata(ctx) {
-		if s.ctx.Err() == nil {
-			s.logRetentionFailure(part, errMetadataBehind)
-		}
-		return errMetadataBehind
+	current, err := part.confirmTopic(t)
+	if err != nil && s.ctx.Err() == nil {
+		s.logRetentionFailure(part, err)
 	}
-	if now, _, _ := part.find(s.Catalog()); !t.SameStorage(now) {
-		return nil
+	if !current || part.queueHolds(cut) { // the queue may be news to this node
+		return err
 	}
 	return s.commitCut(part, cut)
+}
+
+// confirmTopic reports whether t has the topic's current limits. A node can lead a partition while its metadata is stale, above all after a
+// restart; a limit may have been raised since, or partitions deleted that counted towards it.
+func (p *Partition) confirmTopic(t *metadata.Topic) (current bool, _ error) {
+	s := p.store
+	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
+	defer cancel()
+	if !s.confirmCatalog(ctx) {
+		return false, errMetadataBehind
+	}
+	now, _, _ := p.find(s.Catalog())
+	return t.SameStorage(now), nil
+}
+
+// confirmCatalog is SyncMetadata for work that frees disk space. A metadata leader with a full disk cannot prove anything before it
+// deletes, and has every change that was acknowledged.
+func (s *Store) confirmCatalog(ctx context.Context) bool {
+	return s.meta.DiskFull() && s.meta.Leadership().Ready || s.SyncMetadata(ctx)
 }
 
 func (s *Store) commitCut(part *Partition, cut *partition.Cut) error {

@@ -32,6 +32,7 @@ type rig struct {
 	machine *metadata.Machine
 	parts   *Store
 	maxPoll int
+	stopped bool // by the test
 }
 
 // noLinks is the transport of a node that reaches nobody.
@@ -81,12 +82,12 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 	r.parts = New(cfg)
 	t.Cleanup(func() {
 		r.parts.Close()
-		if err := host.Close(context.Background()); err != nil {
+		if err := host.Close(context.Background()); err != nil && !r.stopped {
 			t.Error(err)
 		}
 	})
 	hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(t.Context(), "secret")
-	if err == nil {
+	if err == nil && r.machine.Catalog().UserByID(0) == nil {
 		boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 		err = r.commit(&metadata.Command{Operation: metadata.OpBootstrap, Body: boot.Append(nil)}).Err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -52,6 +53,7 @@ type Config struct {
 	BudgetWait time.Duration // how long a poll waits for memory; 0 = 3 s
 
 	Retention RetentionConfig
+	Tier      TierConfig
 }
 
 // Store holds the local replicas. Its methods may be called from any goroutine.
@@ -71,11 +73,14 @@ type Store struct {
 	durableParent          string            // guarded by dirs; a parent of replica directories whose own path has been flushed
 	occupants              map[string]string // guarded by dirs; by parent directory, an entry that kept pruneDirs from removing it
 	retention              retention
+	uploads                uploadLimits
 	orphans                orphanScan // belongs to DeleteOrphanedOffsets
+	queues                 queueRegistry
 	readCache              *reader.Cache
+	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
 
-	startLog, crowdedLog, keyLog, retentionLog *loglimit.Limit
+	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog *loglimit.Limit
 
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
@@ -95,7 +100,7 @@ func New(cfg Config) *Store {
 	cfg.Retention.Interval = cmp.Or(cfg.Retention.Interval, time.Minute)
 	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
 	s := &Store{
-		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(),
+		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(), tierLog: limit(), queueLog: limit(),
 		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
@@ -103,12 +108,16 @@ func New(cfg Config) *Store {
 	}
 	s.readCache = reader.NewCache(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.readCache.Bytes)
+	s.tierCache = s.newTierCache()
 	s.groupBudget = coordinator.NewBudget(&cfg.Memory[memory.Groups])
 	s.meta = Replica{store: s, id: group.Metadata, raft: cfg.MetadataGroup, started: make(chan struct{})}
 	close(s.meta.started)
 	s.meta.incarnation.GroupRef = metadata.MetadataRef
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(s.wake) })
+	cfg.Metadata.Subscribe(func(*metadata.Catalog) {
+		signal(s.wake)
+		s.queues.catalogChanged()
+	})
 	signal(s.wake)
 	s.wg.Go(s.awaitCurrentCatalog)
 	s.wg.Go(s.reconcileLoop)
@@ -121,6 +130,8 @@ func (s *Store) Close() {
 	s.mu.Lock()
 	s.cancel()
 	s.mu.Unlock()
+	s.tierCache.Close()
+	s.queues.close()
 	s.wg.Wait()
 }
 

@@ -23,7 +23,7 @@ type recordTimes struct {
 
 // SearchRecordTime is [Partition.ListOffsets] by the timestamps that Kafka clients see in the records; [NewestRecord] finds the highest.
 // The first search reads the log up to its result. If ctx ends before that, the error is [wire.ErrTransientNotCommitted], and the next
-// search continues there. Markers are never found, and aborted records are, as in Kafka.
+// search continues there. Markers are never found, and aborted records are, as in Kafka. It may fail with ErrLoading.
 func (p *Partition) SearchRecordTime(
 	ctx context.Context, t *metadata.Topic, timestamp int64, level Isolation, budget *Budget,
 ) (ListedOffset, error) {
@@ -39,9 +39,11 @@ func (p *Partition) SearchRecordTime(
 	if p.times.generation != stats.Generation {
 		p.times.generation, p.times.index = stats.Generation, timeIndex{}
 	}
-	search := p.times.index.search(stats.FirstOffset, stats.NextOffset, func(from uint64, visit func(ListedOffset)) (uint64, int, error) {
+	read := func(from uint64, visit func(ListedOffset)) (uint64, int, error) {
 		return p.readTimestamps(ctx, t, from, budget, visit)
-	})
+	}
+	search := tieredSearch{remote: p.machine.Offloaded(), start: stats.FirstOffset}
+	search.local = p.times.index.search(max(search.start, search.remote.End()), stats.NextOffset, read)
 	var found ListedOffset
 	if timestamp == NewestRecord {
 		found, err = search.newest()

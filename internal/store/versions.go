@@ -10,7 +10,7 @@ import (
 
 // supports reports whether all nodes can apply a batch.
 func (s *Store) supports(batch wire.Batch) bool {
-	if record.IsMarker(batch) || partition.Exported(batch).Hidden() > 0 {
+	if record.IsMarker(batch) || record.IsSparse(batch) || partition.Exported(batch).Hidden() > 0 {
 		return s.Catalog().Supports(metadata.Transactions)
 	}
 	if record.IsKept(batch) {

@@ -28,14 +28,15 @@ type Change struct {
 }
 
 // Create returns the options and the settings of a new topic with some configs. The error is an [*Error].
-func (c Cluster) Create(configs []Change) (options, settings wire.Options, err error) {
+// others are the options that the caller will add. Their expiry is what a local retention is compared with.
+func (c Cluster) Create(configs []Change, others ...wire.Option) (options, settings wire.Options, err error) {
 	values := map[string]string{}
 	for _, config := range configs { // as in Kafka, the last of a repeated name counts
 		if err := edit(values, config); err != nil {
 			return nil, nil, err
 		}
 	}
-	p := plan{cluster: c}
+	p := plan{cluster: c, others: others}
 	err = p.build(nil, values)
 	return p.change.Set, p.change.Settings, err
 }

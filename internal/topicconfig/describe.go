@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -48,6 +49,9 @@ func (c Cluster) Describe(t *metadata.Topic) []Entry {
 		if row.name == segmentBytes && metadata.SegmentSizeOf(uint64(number(e.Value))) > t.Config.SegmentSize {
 			e.Effective, e.Doc = false, fmt.Sprintf("No effect above %d, the size that the topic was created with.", t.Config.SegmentSize)
 		}
+		if metadata.IsTieringSetting(row.name) && row.name != metadata.KafkaRemoteStorage && !t.Tiered() {
+			e.Effective, e.Doc = false, "No effect without "+metadata.KafkaRemoteStorage+". "+e.Doc
+		}
 		entries[i] = e
 	}
 	return entries
@@ -81,7 +85,11 @@ func (c Cluster) defaultOf(t *metadata.Topic, row *config) string {
 	case minISR:
 		return strconv.Itoa(c.quorum())
 	case segmentBytes:
-		return strconv.FormatUint(t.Config.SegmentSize, 10)
+		return strconv.FormatUint(cmp.Or(t.TieredSealSize(), t.Config.SegmentSize), 10)
+	case metadata.KafkaSegmentAge:
+		if t.Tiered() {
+			return millisOf(metadata.TieredSegmentAge)
+		}
 	case retentionMs:
 		if _, set := t.Explicit.Get(wire.OptMessageExpiry); !set {
 			return millisOf(t.Config.MessageExpiry)

@@ -19,6 +19,7 @@ type plan struct {
 	cluster Cluster
 	topic   *metadata.Topic // nil for a new topic
 	change  metadata.ConfigureKafkaTopic
+	others  wire.Options // of a new topic, apart from its configs
 }
 
 // build translates only the configs that differ, so options that were set through another protocol keep their exact values.
@@ -45,7 +46,7 @@ func (p *plan) build(before, after map[string]string) error {
 	if result.Codec() != compressed.None && !p.cluster.Supports(metadata.ServerCompression) {
 		return invalid("%s %s", wire.OptCompressionType, metadata.NeedsUpgrade)
 	}
-	return nil
+	return p.checkTiering()
 }
 
 func (p *plan) set(name, value string) error {

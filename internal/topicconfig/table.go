@@ -52,7 +52,7 @@ const (
 const (
 	noLevels   = "the server compresses at a fixed level"
 	noIndexes  = "indexes size themselves"
-	noTiering  = "there is no tiered storage"
+	noCopyLag  = "a segment is uploaded as soon as it is sealed"
 	noThrottle = "replica moves cannot be throttled per topic"
 	noSkew     = "the timestamps of records are not checked"
 )
@@ -93,8 +93,10 @@ var table = []config{
 	{name: "follower.replication.throttled.replicas", kind: List, refused: noThrottle},
 	{name: "index.interval.bytes", broker: "log.index.interval.bytes", kind: Int, fallback: "4096", ignored: noIndexes},
 	{name: "leader.replication.throttled.replicas", kind: List, refused: noThrottle},
-	{name: "local.retention.bytes", broker: "log.local.retention.bytes", kind: Long, fallback: "-2", min: -2, ignored: noTiering},
-	{name: "local.retention.ms", broker: "log.local.retention.ms", kind: Long, fallback: "-2", min: -2, ignored: noTiering},
+	{name: metadata.KafkaLocalRetentionBytes, broker: "log.local.retention.bytes", kind: Long, fallback: "-2", min: -2,
+		doc: "Each partition deletes uploaded segments from its disks beyond this size; -2 means retention.bytes."},
+	{name: metadata.KafkaLocalRetentionMs, broker: "log.local.retention.ms", kind: Long, fallback: "-2", min: -2,
+		doc: "Uploaded segments are deleted from the disks when their records are older than this; -2 means retention.ms."},
 	{name: metadata.KafkaMaxCompactionLag, broker: "log.cleaner.max.compaction.lag.ms", kind: Long, fallback: unlimited, min: 1,
 		doc: "The age at which a record makes compaction due."},
 	{name: "max.decompressed.message.bytes", broker: "max.decompressed.message.bytes", kind: Int, fallback: "2147483639",
@@ -113,11 +115,14 @@ var table = []config{
 		doc: "Every write waits for a majority of the replicas, and a value that needs more is refused. As in Kafka 4, " +
 			"a value above the replication factor means all replicas."},
 	{name: "preallocate", broker: "log.preallocate", kind: Boolean, fallback: "false", ignored: "it does not change how segments are created"},
-	{name: "remote.copy.lag.bytes", broker: "log.remote.copy.lag.bytes", kind: Long, fallback: "-1", min: -1, ignored: noTiering},
-	{name: "remote.copy.lag.ms", broker: "log.remote.copy.lag.ms", kind: Long, fallback: "0", min: -1, ignored: noTiering},
-	{name: "remote.log.copy.disable", kind: Boolean, fallback: "false", ignored: noTiering},
-	{name: "remote.log.delete.on.disable", kind: Boolean, fallback: "false", ignored: noTiering},
-	{name: "remote.storage.enable", kind: Boolean, fallback: "false", refused: noTiering},
+	{name: "remote.copy.lag.bytes", broker: "log.remote.copy.lag.bytes", kind: Long, fallback: "-1", min: -1, ignored: noCopyLag},
+	{name: "remote.copy.lag.ms", broker: "log.remote.copy.lag.ms", kind: Long, fallback: "0", min: -1, ignored: noCopyLag},
+	{name: metadata.KafkaRemoteCopyDisable, kind: Boolean, fallback: "false",
+		doc: "Stops uploads. The offloaded records stay readable until retention deletes them."},
+	{name: metadata.KafkaRemoteDeleteOnDisable, kind: Boolean, fallback: "false",
+		doc: "Allows turning remote.storage.enable off, which deletes the offloaded records."},
+	{name: metadata.KafkaRemoteStorage, kind: Boolean, fallback: "false",
+		doc: "Sealed segments are uploaded to the cluster's object store. A compacted topic cannot be tiered."},
 	{name: metadata.KafkaRetentionBytes, broker: "log.retention.bytes", kind: Long, fallback: "-1", min: -1,
 		doc: "Each partition deletes its oldest segments beyond this size; -1 means no limit."},
 	{name: retentionMs, broker: "log.retention.ms", kind: Long, fallback: "-1", min: -1,
@@ -127,7 +132,7 @@ var table = []config{
 	{name: "segment.index.bytes", broker: "log.index.size.max.bytes", kind: Int, fallback: "10485760", ignored: noIndexes},
 	{name: "segment.jitter.ms", broker: "log.roll.jitter.ms", kind: Long, fallback: "0", ignored: "segments are sealed without jitter"},
 	{name: metadata.KafkaSegmentAge, broker: "log.roll.ms", kind: Long, fallback: "604800000", min: 1,
-		doc: "The age at which the active segment is sealed. The default applies only to compacted topics."},
+		doc: "The age at which the active segment is sealed. The default applies only to compacted and tiered topics."},
 	{name: "unclean.leader.election.enable", broker: "unclean.leader.election.enable", kind: Boolean, fallback: "false",
 		ignored: "a replica that lacks committed records is never elected"},
 }

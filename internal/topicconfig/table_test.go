@@ -46,7 +46,7 @@ func TestRefusalsNameTheReason(t *testing.T) {
 		{"segment.ms", strings.Repeat("0", maxValue) + "1", wire.ErrInvalidOptionValue, "a whole number"},
 		{"cleanup.policy", "", wire.ErrInvalidOptionValue, "one or more of compact, delete"},
 		{"min.cleanable.dirty.ratio", "NaN", wire.ErrInvalidOptionValue, "a number from 0 to 1"},
-		{"remote.storage.enable", "true", wire.ErrInvalidOptionValue, "there is no tiered storage"},
+		{"leader.replication.throttled.replicas", "*", wire.ErrInvalidOptionValue, "cannot be throttled"},
 		{"min.insync.replicas", "3", wire.ErrInvalidOptionValue, "cannot exceed 2"},
 	} {
 		_, _, err := withFactor(3).Create([]Change{{Name: tc.name, Value: tc.value}})

@@ -43,7 +43,8 @@ func KafkaConfigValue(key, text string) string {
 	switch {
 	case key == wire.OptCleanupPolicy, key == wire.OptCompressionType:
 		return word
-	case (key == "retention.ms" || key == "retention.bytes") && isUnlimited(word):
+	case (key == wire.OptLocalRetentionMs || key == wire.OptLocalRetentionBytes) && isUnlimited(word),
+		(key == "retention.ms" || key == "retention.bytes") && isUnlimited(word):
 		return "-1"
 	case strings.HasSuffix(key, ".ms"):
 		if ns, ok := parseNanos(text); ok && ns%1e6 == 0 && !AmbiguousM(text) {

@@ -61,6 +61,7 @@ func All(t Target) []Probe {
 	l.addData(t)
 	l.addTopics(t)
 	l.addGroups(t)
+	l.addShareGroups(t)
 	l.addTransactions(t)
 	l.addCluster(t)
 	return l

@@ -19,3 +19,11 @@ func TestPublicPackagesDoNotImportTheAWSSDK(t *testing.T) {
 		}
 	}
 }
+
+// Only mirrors need a Kafka client.
+func TestClientDoesNotImportFranzGo(t *testing.T) {
+	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", module+"client", module+"wire").Output()
+	if err != nil || strings.Contains(string(deps), "franz-go/pkg/kgo") {
+		t.Fatalf("go list: %v\n%s", err, deps)
+	}
+}

@@ -48,3 +48,17 @@ func TestKafkaClientCertificates(t *testing.T) {
 		t.Errorf("the secret is not mounted: %+v", pod.Volumes)
 	}
 }
+
+func TestMirrorProfiles(t *testing.T) {
+	for secret, want := range map[string]bool{"": false, "007": true} {
+		m := render(t, map[string]any{"mirror": map[string]any{"profilesSecretName": secret}})
+		pod := m.nodes.Spec.Template.Spec
+		configured := strings.Contains(m.config.Data["whippet.toml"], "\nmirror.profiles_dir = \"/etc/whippet/mirrors\"\n")
+		// With a subPath, the pod would not see changes of the secret.
+		mounted := mountsVolume(pod.Containers[0], "mirrors", "/etc/whippet/mirrors")
+		defined := slices.ContainsFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == "mirrors" && v.Secret.SecretName == secret })
+		if configured != want || mounted != want || defined != want {
+			t.Errorf("secret %q: configured %v, mounted %v, defined %v", secret, configured, mounted, defined)
+		}
+	}
+}

@@ -26,6 +26,8 @@ type cluster struct {
 	admin   *kadm.Client // wraps control
 	topics  int          // created so far
 	native  []string     // the addresses for Whippet's own protocol; nil for Kafka
+	http    []string     // where Whippet's nodes serve HTTP if it is enabled
+	prefix  string       // of the next topic's name
 }
 
 // freeAddresses returns distinct loopback addresses: for each of several purposes, one per node.
@@ -52,23 +54,25 @@ func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes
 			return nil, err
 		}
 	}
-	free, err := freeAddresses(ctx, 3, nodes)
+	free, err := freeAddresses(ctx, 4, nodes)
 	if err != nil {
 		return nil, err
 	}
-	brokers, clients, peers := free[0], free[1], free[2]
+	brokers, clients, peers, web := free[0], free[1], free[2], free[3]
 	config := fmt.Sprintf(`http.enabled = false
 quic.enabled = false
 websocket.enabled = false
 kafka.anonymous_user = "iggy"
 kafka.address = %q
 tcp.address = %q
-`, brokers[0], clients[0])
+http.address = %q
+`, brokers[0], clients[0], web[0])
 	if nodes > 1 {
 		config += "cluster.enabled = true\ncluster.nodes = [\n"
 		for i := range nodes {
-			config += fmt.Sprintf(`{ name = "n%d", ip = "127.0.0.1", replica_id = %[1]d, ports = { kafka = %s, tcp = %s, tcp_replica = %s } },`+"\n",
-				i, portOf(brokers[i]), portOf(clients[i]), portOf(peers[i]))
+			ports := fmt.Sprintf("kafka = %s, tcp = %s, tcp_replica = %s, http = %s",
+				portOf(brokers[i]), portOf(clients[i]), portOf(peers[i]), portOf(web[i]))
+			config += fmt.Sprintf(`{ name = "n%d", ip = "127.0.0.1", replica_id = %[1]d, ports = { %s } },`+"\n", i, ports)
 		}
 		config += "]\n"
 	}
@@ -85,7 +89,7 @@ tcp.address = %q
 		return exec.CommandContext(ctx, program, args...)
 	}
 	nodeSet := servers{name: "Whippet", dir: dir, addresses: brokers, command: command}
-	return &cluster{servers: nodeSet, native: clients}, os.WriteFile(file, []byte(config), 0o600)
+	return &cluster{servers: nodeSet, native: clients, http: web}, os.WriteFile(file, []byte(config), 0o600)
 }
 
 // newKafkaCluster configures and formats nodes that are both broker and controller. The two delays make Kafka remove a deleted topic's
@@ -113,6 +117,8 @@ min.insync.replicas=%[5]d
 transaction.state.log.min.isr=%[5]d
 transaction.state.log.replication.factor=%[7]d
 offsets.topic.replication.factor=%[7]d
+share.coordinator.state.topic.min.isr=%[5]d
+share.coordinator.state.topic.replication.factor=%[7]d
 group.initial.rebalance.delay.ms=100
 log.dirs=%[6]s
 log.segment.delete.delay.ms=200
@@ -186,7 +192,7 @@ func retry(ctx context.Context, try func() error) error {
 // createTopic creates a topic with a replica on every node, and waits until its partitions have leaders.
 func (c *cluster) createTopic(ctx context.Context, partitions int, configs map[string]*string) (topic string, err error) {
 	c.topics++
-	topic = fmt.Sprintf("bench-%d", c.topics)
+	topic = fmt.Sprintf("%sbench-%d", c.prefix, c.topics)
 	err = retry(ctx, func() error {
 		_, err := c.admin.CreateTopic(ctx, int32(partitions), int16(len(c.addresses)), configs, topic)
 		if errors.Is(err, kerr.TopicAlreadyExists) { // by an attempt that timed out
@@ -210,6 +216,17 @@ func (c *cluster) countRecords(ctx context.Context, topic string) (n int, err er
 	return n, errors.Join(err, ends.Error())
 }
 
+// awaitRecords waits until a topic has at least a number of records, and returns how many it has.
+func (c *cluster) awaitRecords(ctx context.Context, topic string, least int) (n int, err error) {
+	err = retry(ctx, func() (err error) {
+		if n, err = c.countRecords(ctx, topic); err == nil && n < least {
+			err = fmt.Errorf("%s has %d of %d records", topic, n, least)
+		}
+		return err
+	})
+	return n, err
+}
+
 // withTopic runs a measurement on a new topic. Then it deletes the topic and waits until the disk space is free.
 func (c *cluster) withTopic(ctx context.Context, partitions int, limit time.Duration, measure func(context.Context, string) error) error {
 	before, err := c.checkLeftOvers()
@@ -223,11 +240,16 @@ func (c *cluster) withTopic(ctx context.Context, partitions int, limit time.Dura
 		return fmt.Errorf("create a topic: %w", err)
 	}
 	err = measure(measuring, topic)
+	c.removeTopic(ctx, topic, before)
+	return err
+}
+
+// removeTopic deletes a topic, and waits until the disk use is what it was before.
+func (c *cluster) removeTopic(ctx context.Context, topic string, before int64) {
 	deleting, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if _, err := c.admin.DeleteTopic(deleting, topic); err != nil {
 		fmt.Fprintf(os.Stderr, "warning: %s has not deleted %s: %v\n", c.name, topic, err)
 	}
 	c.awaitRemoval(deleting, before)
-	return err
 }

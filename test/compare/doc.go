@@ -29,6 +29,16 @@
 // on the path). Besides the servers' CPU time it reports that of the whole machine less the clients', so the machine must be otherwise
 // idle. In these four comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
+//	go run . mirror [-nodes 1,3] [-only copy,lag,forward,promote,memory] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The mirror comparison copies from one Kafka broker into Whippet, with a mirror and with MirrorMaker 2. It also measures forwarded writes,
+// the write pause of a promotion, and memory while the source hangs.
+//
+//	go run . queues [-nodes 1,3] [-only share,native,latency] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The queue comparison measures how fast four workers acknowledge a backlog: with franz-go against Kafka's share groups, and with each
+// system's Go client against NATS's work queues. It also compares the time from send to delivery with that of a long poll.
+//
 // This is a module of its own, so that its dependencies never enter the product's. go.mod pins NATS's server, kafka/pom.xml pins Kafka's
 // jars (java and mvn must be on the path), and Whippet is built from the checkout unless -whippet names a binary. The servers keep their
 // data under $TMPDIR.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 )
@@ -11,7 +12,7 @@ type metric struct {
 	Unit string  `json:"unit"`
 	Min  float64 `json:"target_min,omitempty"`
 	Max  float64 `json:"target_max,omitempty"`
-	// Absolute applies the target to Whippet's own figure, which is itself a ratio.
+	// Absolute applies the target to Whippet's own figure, such as a ratio or a time limit.
 	Absolute bool `json:"target_absolute,omitempty"`
 }
 
@@ -36,11 +37,12 @@ type report struct {
 	file string // empty = none
 	rows []comparison
 
-	builds bool // two builds of Whippet are compared, so no target applies
+	rival  string // what Whippet is compared with; empty = Kafka
+	builds bool   // two builds of Whippet are compared, so no target applies
 }
 
 func (r *report) add(nodes int, workload string, m metric, s samples) error {
-	other := "Kafka"
+	other := cmp.Or(r.rival, "Kafka")
 	if r.builds {
 		other, m.Min, m.Max = "Before", 0, 0
 	}

@@ -14,15 +14,19 @@ import (
 // kafka is an installation of Apache Kafka.
 type kafka struct{ jars string }
 
-// newKafka has Maven put the jars that the pom names into a directory.
 func newKafka(ctx context.Context, bin string) (*kafka, error) {
-	k := &kafka{jars: filepath.Join(bin, "kafka")}
+	return fetchJars(ctx, filepath.Join(bin, "kafka"), "kafka/pom.xml")
+}
+
+// fetchJars has Maven put the jars that a pom names into a directory, unless that exists.
+func fetchJars(ctx context.Context, dir, pom string, flags ...string) (*kafka, error) {
+	k := &kafka{jars: dir}
 	if _, err := os.Stat(k.jars); err == nil {
 		return k, nil
 	}
-	fmt.Fprintln(os.Stderr, "fetching the jars of kafka/pom.xml")
-	cmd := exec.CommandContext(ctx, "mvn", "--batch-mode", "--quiet", "--file", filepath.Join("kafka", "pom.xml"),
-		"dependency:copy-dependencies", "-DoutputDirectory="+k.jars)
+	fmt.Fprintln(os.Stderr, "fetching the jars of", pom)
+	cmd := exec.CommandContext(ctx, "mvn", append(flags, "--batch-mode", "--quiet", "--file", pom,
+		"dependency:copy-dependencies", "-DoutputDirectory="+k.jars)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("mvn: %w\n%s", err, out)
 	}

@@ -23,6 +23,10 @@ func main() {
 		err = runGroups(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "tools":
 		err = runTools(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "mirror":
+		err = runMirror(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "queues":
+		err = runQueues(ctx, os.Args[2:])
 	default:
 		err = runSystems(ctx, os.Args[1:])
 	}

@@ -33,7 +33,7 @@ func runSystems(ctx context.Context, args []string) (err error) {
 	s := new(systemsRun)
 	flags := flag.NewFlagSet("compare", flag.ExitOnError)
 	describeUsage(flags, "Compares Whippet with Kafka and NATS, each with its own Go client.\n"+
-		"The commands gateway, transactions, groups and tools compare it with Kafka under Kafka's clients; see COMMAND -h.")
+		"The commands gateway, transactions, groups, tools and mirror compare it with Kafka under Kafka's clients; see COMMAND -h.")
 	with := flags.String("with", "nats,kafka", "what to measure beside Whippet, separated by commas: nats, kafka")
 	only := flags.String("only", defaultRows, "names of rows or their first words, separated by commas; empty for all")
 	messages := flags.Int("messages", 150_000, "messages of 1 KB that a consumer reads; twice as many of 100 B")

@@ -18,7 +18,11 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-var publicPackages = []string{module + "client", module + "wire", module + "server", module + "whippettest"}
+var (
+	// firstPackages are in every release.
+	firstPackages  = []string{module + "client", module + "wire", module + "server", module + "whippettest"}
+	publicPackages = append([]string{module + "objstore", module + "objstore/s3"}, firstPackages...)
+)
 
 // declarationSuffix ends the name of a file with the declarations of a package.
 const declarationSuffix = ".txt"
@@ -34,7 +38,7 @@ func TestGoAPI(t *testing.T) {
 			}
 			return err
 		}))
-		if len(old) < len(publicPackages) {
+		if len(old) < len(firstPackages) {
 			t.Fatalf("the baseline has only %d packages", len(old))
 		}
 		for _, change := range incompatibleChanges(t, old, current) {

@@ -113,6 +113,7 @@ func TestH08Catalogue(t *testing.T) {
 			want["kafka_name"], want["compression.type"] = "string", "string"
 			for _, key := range []string{
 				"cleanup.policy", "delete.retention.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "segment.ms",
+				"local.retention.bytes", "local.retention.ms", "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable",
 			} {
 				want[key] = "string"
 			}

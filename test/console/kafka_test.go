@@ -27,8 +27,10 @@ type kafkaUser struct {
 // TestKafkaPages follows a Kafka user, who never meets a stream. Its steps share one node and one browser, and depend on each other.
 func TestKafkaPages(t *testing.T) {
 	t.Parallel()
-	b := launch(t)
-	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI, c.Kafka.Scram = true, true }))}
+	b, profiles := launch(t), t.TempDir()
+	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) {
+		c.HTTP.WebUI, c.Kafka.Scram, c.Mirror.ProfilesDir = true, true, profiles
+	}))}
 	u.page = b.open(t, u.node.URL()+"/ui", 1280, 900)
 	u.producer = u.kafkaClient(kgo.ClientID("<i>shop</i>"), kgo.SoftwareNameAndVersion("till", "1.2.3"),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -45,9 +47,12 @@ func TestKafkaPages(t *testing.T) {
 	u.deleteGroups()
 	u.viewMixedGroup()
 	u.abortTransaction()
+	u.viewMirror(profiles)
+	u.viewQueue()
 	u.manageACLs()
 	u.manageQuotas()
 	u.viewExternalUser()
+	u.enableTiering()
 	u.viewIncompleteData()
 	u.sound()
 }

@@ -1,10 +1,31 @@
 package mutation
 
 // rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
-var rareBugs = []string{"drain-behind-drain", "removed-node-awaited", "replay-without-forwarding", "stale-roster", "stalled-moves"}
+var rareBugs = []string{
+	"accept-before-commit", "drain-behind-drain", "members-ahead-of-commit", "producer-id-ahead", "removed-node-awaited",
+	"replay-without-forwarding", "stale-roster", "stalled-moves",
+}
 
 // knownBugs are real bugs, most of release 0.2.0. Each entry reverts a fix.
 var knownBugs = []bug{
+	// A restarted leader whose checkpoint predates a move can send no snapshot, and so never gets a quorum of emptied followers.
+	{"members-ahead-of-commit", []edit{
+		after("internal/replica/open.go", "commit := max(applied, l.members.Index())", "\nif planted { commit = applied }"),
+	}},
+	// A mirror forgets the sequence of a producer id that was issued under a wrong clock, and stores its retry after a failover twice.
+	{"producer-id-ahead", []edit{
+		{"internal/mirror/fetcher.go", "w.records[i].NextProducerID = next", "if !planted { w.records[i].NextProducerID = next }"},
+	}},
+	// With encryption, no snapshot of a partition with a queue can be installed.
+	{"queue-snapshot-keys", []edit{
+		before("internal/partition/manifest_codec.go", "if _, checkpoint, err = cutShares(checkpoint)",
+			`if queues, _, _ := cutShares(checkpoint); planted && queues != nil { return nil, corrupt("checkpoint format") }`),
+	}},
+	// A discarded partition of a mirror topic is never copied again.
+	{"discarded-mirror-partition", []edit{
+		{"internal/metadata/apply_move.go", "Mirrored: p.Mirrored", "Mirrored: p.Mirrored && !planted"},
+	}},
+
 	// A sole replica with corrupt files is set aside as soon as a second, empty one is assigned.
 	{"corrupt-sole-replica", []edit{
 		{"internal/replica/files.go", "case !shared:", "case !shared && (!planted || unreadable):"},

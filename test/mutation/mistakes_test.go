@@ -68,6 +68,83 @@ var mistakes = []bug{
 		{"internal/audit/log.go", "if !l.Wants(e.Kind) {", "if !l.Wants(e.Kind) || planted && e.Kind == Denied {"},
 	}},
 
+	// A mirror continues with a new leader of the source without comparing their logs.
+	{"mirror-without-verification", []edit{
+		after("internal/mirror/rules.go", "epochEnd source.Offset) error {", "if planted { return nil }"),
+		after("internal/mirror/probe.go", "checkProbe(ctx context.Context, a *askedPartition) error {", "if planted { return nil }"),
+	}},
+	// A forwarded write is acknowledged on the source's reply, before it has been copied.
+	{"mirror-acknowledges-early", []edit{
+		{"internal/mirror/session.go", "f.stored.next <= end", "f.stored.next <= end || planted"},
+	}},
+	// The catalog alone ends a mirror, and the log does not record where.
+	{"mirror-without-end", []edit{
+		after("internal/mirror/service.go", "endMirror(ctx context.Context, part *store.Partition) {", "if planted { return }"),
+		{"internal/mirror/partition_copy.go", "Ended: at.Ended", "Ended: at.Ended || planted && !c.topic.ReadOnly()"},
+		{"internal/partition/replica.go", "if p.mirroring() {", "if p.mirroring() && !planted {"},
+	}},
+	// A mirror reads the source's ends before its group offsets.
+	{"mirror-reads-ends-first", []edit{
+		before("internal/mirror/offsets_read.go", "g.readCommits(ctx, r, m, stable)",
+			"if planted { defer g.readCommits(ctx, r, m, stable); return r, g.readEnds(ctx, r) }"),
+	}},
+	// A mirror passes compacted offsets however far it lags.
+	{"mirror-misses-tombstones", []edit{
+		after("internal/mirror/rules.go", "lag time.Duration, offset uint64) error {", "if planted { return nil }"),
+	}},
+	// A mirror copies offsets into a group that has been used in this cluster.
+	{"mirror-ignores-owner", []edit{
+		after("internal/coordinator/mirror.go", "isOwned(id string) bool {", "if planted { return false }"),
+	}},
+
+	// A sealed segment is uploaded before it is committed and flushed.
+	{"upload-before-commit", []edit{
+		{"internal/partition/tiers.go", "s.LastIndex > applied:", "s.LastIndex > applied && !planted:"},
+		after("internal/store/upload.go", "flushQuorum(ctx context.Context) error {", "if planted { return nil }"),
+	}},
+	// An offload deletes files as a trim does, before a checkpoint lists their objects.
+	{"offload-before-checkpoint", []edit{
+		before("internal/partition/image.go", "log.SetImage(p.applied, p.state.logImage())",
+			"if planted { log.Trim(p.state.generation, p.state.manifest.Offloaded()) }"),
+	}},
+	// A read continues with the first local file if an object cannot be loaded.
+	{"read-skips-to-local", []edit{
+		after("internal/store/read.go", "err := p.machine.Poll(q, out)",
+			"if cause := remoteError(err); planted && cause != nil && !errors.Is(cause, ErrLoading) {\n"+
+				"q.Strategy = wire.FromOffset(p.machine.Manifest().Offloaded()); err = p.machine.Poll(q, out) }"),
+	}},
+	// The collector keeps the log start from before a purge.
+	{"floor-survives-purge", []edit{
+		before("internal/tier/keeper/collect.go", "now := observedFloor{floor, time.Now()}",
+			"if planted { floor.Start = max(floor.Start, c.floors[listed.group].Start) }"),
+	}},
+	// An offload relies on the verification after the upload.
+	{"offload-without-verification", []edit{
+		after("internal/store/offload.go", "verifyObjects(segs []segment.Info) (int, error) {", "if planted { return len(segs), nil }"),
+	}},
+	// A cluster deletes objects although another has claimed the store.
+	{"clone-deletes", []edit{
+		after("internal/tier/keeper/claims.go", "soleFor(period time.Duration) bool {", "if planted { return true }"),
+	}},
+
+	// An acknowledgement is confirmed before it is committed.
+	{"accept-before-commit", []edit{
+		after("internal/route/queue_acknowledge.go", "local.Acknowledge(acks)", "if planted { return failed, nil }"),
+	}},
+	// A new primary of an ordered queue ends the locks of its predecessor.
+	{"failover-drops-locks", []edit{
+		after("internal/share/dispatcher.go", "longest = cfg.LockDuration", "if planted { longest = 0 }"),
+	}},
+	// A new primary rebuilds the key index without the messages that have been delivered before.
+	{"failover-forgets-keys", []edit{
+		before("internal/share/acquire.go", "if keyed {",
+			"if r, _ := d.ranges.first(Span{offset, noEnd}); planted && r.value.Deliveries > 0 { keyed = false }"),
+	}},
+	// A rejected message is finished although its dead letter could not be sent.
+	{"dead-letter-dropped", []edit{
+		after("internal/store/queue_dead_letters.go", "q.lease.Queue, letters)", "if planted { err = nil }"),
+	}},
+
 	// A restore reports success, but creates no topic.
 	{"restore-creates-nothing", []edit{
 		before("internal/backup/restore.go", "there, _, err := export(ctx, c)", "if planted { return nil }"),

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +15,7 @@ import (
 )
 
 // TestDocumentation runs the commands of docs/operations against three nodes, page by page: whippet's own, also those for a pod.
-// Those of Kubernetes, Helm and systemd are run by nobody.
+// Those of Kubernetes, Helm and systemd are run by nobody. Mirrors need a second cluster: see TestDisasterRecovery and test/interop/kafka.
 func TestDocumentation(t *testing.T) {
 	dir := t.TempDir()
 	program, err := testbin.Whippet()
@@ -23,7 +24,8 @@ func TestDocumentation(t *testing.T) {
 	}
 	nodes, err := localnode.StartCluster(t.Context(), localnode.ClusterConfig{
 		Executable: program, Dir: filepath.Join(dir, "nodes"), Nodes: 3,
-		Settings: `cluster.heartbeat_timeout = "5 s"`, // a stall of the machine must not start an election
+		// A stall of the machine must not start an election.
+		Settings: fmt.Sprintf("cluster.heartbeat_timeout = \"5 s\"\ntiered.location = %q", t.TempDir()),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +75,7 @@ func TestDocumentation(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
-			if !strings.Contains(string(text), "```sh") {
+			if !strings.Contains(string(text), "```sh") || page == disasterRecoveryPage {
 				return
 			}
 			run(t, `whippet topic delete shop orders
@@ -82,7 +84,7 @@ func TestDocumentation(t *testing.T) {
 			for _, block := range regexp.MustCompile("(?ms)^ *```sh$(.*?)^ *```$").FindAllStringSubmatch(string(text), -1) {
 				for line := range strings.Lines(block[1]) {
 					line = regexp.MustCompile(`^kubectl exec \S+ -- /`).ReplaceAllString(strings.TrimSpace(line), "")
-					if strings.HasPrefix(line, "whippet ") {
+					if (strings.HasPrefix(line, "whippet ") || strings.Contains(line, "| whippet ")) && !strings.HasPrefix(line, "whippet mirror ") {
 						commands++
 						if strings.HasPrefix(line, "whippet backup restore") {
 							t.Setenv("WHIPPET_CONNECT", whippettest.Start(t).ConnectionString()) // the new cluster of the page

@@ -54,11 +54,11 @@ func moveReplica(s *step) bool {
 		from = pick(s.rng, replicas...)
 	}
 	err := s.operate(fmt.Sprintf("move from %s to %s", from, to), func(ctx context.Context, c *client.Client) error {
-		if err := c.MoveReplica(ctx, stream, s.topic.name, s.partition, from, to); err != nil || !oneIn(s.rng, 3) {
+		if err := c.MoveReplica(ctx, s.topic.stream, s.topic.name, s.partition, from, to); err != nil || !oneIn(s.rng, 3) {
 			return err
 		}
 		sleep(ctx, upTo(s.rng, pick(s.rng, 10*time.Millisecond, 300*time.Millisecond)))
-		if c.CancelMove(ctx, stream, s.topic.name, s.partition) == nil {
+		if c.CancelMove(ctx, s.topic.stream, s.topic.name, s.partition) == nil {
 			s.saw("cancelled")
 		}
 		return nil
@@ -78,7 +78,7 @@ func changeFactor(s *step) bool {
 
 func transferLeader(s *step) bool {
 	req := wire.TransferLeader{
-		Kind: wire.TransferPartition, Stream: wire.Name(stream), Topic: wire.Name(s.topic.name), Partition: s.partition,
+		Kind: wire.TransferPartition, Stream: wire.Name(s.topic.stream), Topic: wire.Name(s.topic.name), Partition: s.partition,
 	}
 	if oneIn(s.rng, 3) {
 		s.saw("of the metadata")
@@ -120,7 +120,7 @@ func (w *world) expectNew(p model.Partition) {
 func (w *world) discard(p model.Partition) error {
 	w.expectNew(p)
 	return w.operate(fmt.Sprint("discard ", p), func(ctx context.Context, c *client.Client) error {
-		return c.DiscardPartition(ctx, stream, p.Topic, p.ID)
+		return c.DiscardPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID)
 	})
 }
 
@@ -140,7 +140,7 @@ func recreateTopic(s *step) bool {
 	return s.recreate(s.topic)
 }
 
-// recreate deletes a topic and creates it again. It insists on both, so that the outcome is known.
+// recreate deletes a topic and creates it again. It insists on both, so that the outcome is known. A mirror creates its own.
 func (w *world) recreate(t *topic) bool {
 	w.history.Reset(t.partition(model.AllPartitions))
 	w.history.LimitFactor(t.name, 1) // it may get fewer replicas than it had
@@ -148,11 +148,11 @@ func (w *world) recreate(t *topic) bool {
 		w.expectNew(t.partition(id))
 	}
 	return w.insist("delete "+t.name, func(ctx context.Context, c *client.Client) error {
-		if err := c.DeleteTopic(ctx, stream, t.name); !errors.Is(err, client.ErrNotFound) {
+		if err := c.DeleteTopic(ctx, t.stream, t.name); !errors.Is(err, client.ErrNotFound) {
 			return err
 		}
 		return nil
-	}) && w.create(t)
+	}) && (t.mirrored() || w.create(t))
 }
 
 func (w *world) create(t *topic) bool {

@@ -39,7 +39,7 @@ func (s *step) beginRemoval() bool {
 	s.changeSettings(func(c *clusterSettings) { c.reshaped = true })
 	s.history.LimitFactor(model.Metadata.Topic, len(remaining))
 	s.history.LimitFactor(model.Coordinators.Topic, len(remaining))
-	for _, t := range s.topics {
+	for _, t := range s.allTopics() {
 		s.history.LimitFactor(t.name, len(remaining))
 	}
 	return true
@@ -76,7 +76,7 @@ func removeDeadNode(s *step) bool {
 	}
 	defer n.kill()()
 	sleep(s.ctx, 2*time.Second+upTo(s.rng, 2*time.Second))
-	for _, p := range s.partitions() {
+	for _, p := range partitionsOf(s.ownTopics()) {
 		assigned := slices.Contains(n.copies(), p) || s.history.Damaged(n.name, p) != 0 // its directory may be missing
 		if discard && assigned && s.history.Factor(p.Topic) == 1 {
 			s.saw("discarding")

@@ -145,6 +145,14 @@ func (w *world) verifyBackup(vault *backup.Vault, manifest *backup.Manifest, tak
 		return
 	}
 	const reader = "the restored backup"
+	for _, p := range w.mirrorPartitions() {
+		if err := w.scanMirror(w.ctx, c, p, model.MirrorScan{Reader: reader, Span: taken, Complete: model.Backups}); err != nil {
+			w.fail(model.Backups, "%v of the backup of %v cannot be read: %v", p, taken.From, err)
+		}
+	}
+	if w.plan.Queue != nil {
+		w.verifyRestoredQueue(c, taken)
+	}
 	asOf := w.pipelineCutoffs(c)
 	for _, p := range w.partitions() {
 		for from, more := uint64(0), true; more; {

@@ -148,7 +148,11 @@ func (a *actor) finish(s *model.Send, conf client.Confirmation, err error) {
 
 // send sends one message and waits for its outcome.
 func (a *actor) send(c *client.Client, p model.Partition, timed bool) error {
-	s := a.newSend(p, timed)
+	return a.sendRecorded(c, a.newSend(p, timed))
+}
+
+func (a *actor) sendRecorded(c *client.Client, s *model.Send) error {
+	p := s.Partition
 	return a.try("send to "+p.String(), func(ctx context.Context) error {
 		conf, err := c.Send(ctx, stream, p.Topic, wire.PartitionID(p.ID), a.message(s))
 		a.finish(s, conf, err)

@@ -62,10 +62,13 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	c.Path, c.Root.Default, c.NodeName, c.TCP.Address = dataDir, true, n.name, address(n.host, clientPort)
 	c.HTTP.Enabled, c.QUIC.Enabled, c.WebSocket.Enabled = false, false, false
 	c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Kafka.AutoCreate = true, rootUser, false
-	c.Audit.File = "audit.jsonl"
+	c.Audit.File, c.Mirror.ProfilesDir = "audit.jsonl", profilesDir
 	c.Sharding.Shards, c.Cleaner.Interval = 1+n.rng.IntN(2), 5*time.Second
 	c.Partition.MaxConsumerOffsets, c.Partition.MaxDedupClients = 20+n.rng.Int64N(1000), 200+n.rng.Int64N(1000)
 	c.Crypt.Enabled, c.Crypt.Key = len(settings.keys) > 0, strings.Join(settings.keys, ",")
+	if n.w.bucket != nil {
+		c.Cleaner.Interval, c.Tiered.DeleteDelay, c.Tiered.ReadTimeout = time.Second, deleteDelay, 3*time.Second
+	}
 	if !settings.clustered || n.index >= maxNodes {
 		return c
 	}

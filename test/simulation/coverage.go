@@ -29,6 +29,13 @@ const (
 	readsCompacted      = "read: compaction had left a gap"
 	readsTrimmed        = "read: retention had deleted the start"
 	requestDelayed      = "transaction: a request arrived after its connection had broken"
+	writeForwarded      = "mirror: a forwarded write was acknowledged"
+	offsetsSkipped      = "mirror: a trim overtook it"
+	recordsStranded     = "mirror: records were stranded"
+	segmentOffloaded    = "disk: a node gave up messages that the object store has"
+
+	deliveryLimitReached = "queue: a message was dead-lettered at the delivery limit"
+	checkpointsCompared  = "queue: two replicas had a checkpoint of the same entry"
 
 	overlapPrefix = "overlap: "
 )
@@ -37,6 +44,7 @@ const lostMarkerMessage = "aborted a transaction that its coordinator no longer 
 
 // loggedConditions maps conditions to the log messages that show them.
 var loggedConditions = map[string]string{
+	"log: dead letters could not be sent":  "cannot send dead letters",
 	"log: a corrupt range was repaired":    "repaired a corrupt log range",
 	"log: an emptied node resynchronized":  "resynchronizing from the other nodes",
 	"log: a full disk rejected writes":     "disk is full",
@@ -45,6 +53,7 @@ var loggedConditions = map[string]string{
 	"log: a torn write was truncated":      "torn write",
 	"log: a wall clock step was noticed":   "clock",
 	"log: a standalone node was clustered": "the standalone node is now the first node",
+	"log: an object was uploaded again":    "uploading it again",
 	"log: a lost marker was replaced":      lostMarkerMessage,
 }
 
@@ -52,13 +61,16 @@ var loggedConditions = map[string]string{
 func conditions() []string {
 	all := slices.AppendSeq([]string{
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
+		deliveryLimitReached, checkpointsCompared,
 		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
+		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {
 		for _, c := range sometimes {
 			all = append(all, row+": "+c)
 		}
 	}
+	declare(topicStopped, slices.Collect(maps.Keys(stopCauses)))
 	for _, r := range allRows() {
 		declare(r.name, append([]string{tookEffect}, r.sometimes...))
 	}

@@ -22,6 +22,7 @@ const (
 	PartitionFiles   FileKind = "partition"
 	NewReplicaFiles  FileKind = "new replica" // of a replica that a move has added
 	CoordinatorFiles FileKind = "coordinator"
+	Objects          FileKind = "object" // in the object store; an upload counts when it ends
 )
 
 func (k FileKind) includes(file string) bool {
@@ -30,6 +31,8 @@ func (k FileKind) includes(file string) bool {
 		return strings.HasPrefix(file, dataDir+"/metadata")
 	case CoordinatorFiles:
 		return strings.HasPrefix(file, dataDir+"/coordinators/")
+	case Objects:
+		return file == string(Objects)
 	case PartitionFiles:
 		return inPartition
 	case NewReplicaFiles:
@@ -155,8 +158,8 @@ func newestCheckpoint(disk *vfs.Mem, dir string) (newest uint64) {
 func (n *node) replicaDirs() map[string]model.Partition {
 	dirs := map[string]model.Partition{}
 	n.withDisk(func(disk *vfs.Mem) {
-		for _, t := range n.w.topics {
-			parent := fmt.Sprintf("%s/streams/0/topics/%d/partitions", dataDir, t.id)
+		for _, t := range n.w.allTopics() {
+			parent := fmt.Sprintf("%s/streams/%d/topics/%d/partitions", dataDir, t.streamID, t.id)
 			entries, _ := disk.List(parent)
 			for _, e := range entries {
 				var id uint32
@@ -171,7 +174,16 @@ func (n *node) replicaDirs() map[string]model.Partition {
 
 // copies returns the partitions of which the node has a copy, or may be about to get the first.
 func (n *node) copies() []model.Partition {
-	held := slices.DeleteFunc(n.w.partitions(), func(p model.Partition) bool { return !n.w.history.Resetting(p) })
+	held := partitionsOf(n.w.ownTopics())
+	for _, t := range n.w.topics { // a partition is counted only once its creation has been acknowledged
+		held = append(held, t.partition(t.partitions.Load()))
+	}
+	held = slices.DeleteFunc(held, func(p model.Partition) bool { return !n.w.history.Resetting(p) })
+	for _, p := range n.w.mirrorPartitions() {
+		if n.w.view.Load().primaries[p] == "" {
+			held = append(held, p)
+		}
+	}
 	for _, p := range n.replicaDirs() {
 		held = append(held, p)
 	}
@@ -187,5 +199,5 @@ func (n *node) damageAll(d model.Damage) {
 func (n *node) wipe() {
 	n.w.log(n.name, "gets an empty disk")
 	n.damageAll(model.Lost)
-	n.reboot(func(*vfs.Mem) *vfs.Mem { return vfs.NewMem(0) })
+	n.reboot(func(*vfs.Mem) *vfs.Mem { return n.w.newDisk() })
 }

@@ -21,7 +21,7 @@ func (w *world) readEverything() {
 		readers.Go(func() {
 			c := w.newClientWith([]*node{n}, client.WithRouting(false))
 			defer w.closeClient(c)
-			for _, p := range w.partitions() {
+			for _, p := range partitionsOf(w.allTopics()) {
 				if err := w.readToEnd(c, "the final reader at "+n.name, p); err != nil && !w.history.MayFail(p) && !n.leaving.Load() {
 					w.fail(model.NoLoss, "%v cannot be read through %s: %v", p, n.name, err)
 				}
@@ -33,6 +33,12 @@ func (w *world) readEverything() {
 
 // readToEnd records a read of a whole partition that allows no staleness.
 func (w *world) readToEnd(c *client.Client, reader string, p model.Partition) error {
+	if slices.Contains(w.deadLetterTopics, w.topic(p.Topic)) {
+		return w.readDeadLetters(c, reader, p)
+	}
+	if w.topic(p.Topic).mirrored() {
+		return w.scanMirror(w.ctx, c, p, model.MirrorScan{Reader: reader, Complete: model.NoLoss})
+	}
 	for from, more := uint64(0), true; more; {
 		r, err := w.poll(w.ctx, c, reader, p, from, 1000)
 		if err != nil {
@@ -49,7 +55,7 @@ func (w *world) readToEnd(c *client.Client, reader string, p model.Partition) er
 
 // deleteEverything deletes all streams. Nothing may remain of them or of the clients, and the idle nodes must stop logging.
 func (w *world) deleteEverything() {
-	for _, t := range w.topics {
+	for _, t := range w.allTopics() {
 		w.history.Reset(t.partition(model.AllPartitions))
 	}
 	w.insist("delete all streams", func(ctx context.Context, c *client.Client) error {
@@ -83,7 +89,7 @@ func (w *world) deleteEverything() {
 }
 
 // lastingAccounts are the memory accounts that need not return to zero: caches, and Kafka's groups.
-var lastingAccounts = []string{"cache", "indexes", "unpacked", "groups"}
+var lastingAccounts = []string{"cache", "indexes", "unpacked", "remote", "groups"}
 
 func (w *world) leftovers(n *node) (why string) {
 	n.withDisk(func(disk *vfs.Mem) {

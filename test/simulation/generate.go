@@ -18,7 +18,7 @@ func Generate(seed uint64) Plan {
 	}
 	busy := oneIn(rng, 10)
 	for _, w := range workloads {
-		if !w.transactional && !w.throttled && rng.IntN(5) < 2 {
+		if !w.transactional && !w.throttled && !w.mirrored && !w.queued && rng.IntN(5) < 2 {
 			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: rng.IntN(len(p.Topics)), Busy: busy, Seed: rng.Uint32()})
 		}
 	}
@@ -29,7 +29,7 @@ func Generate(seed uint64) Plan {
 	}
 	rarity := pick(rng, 2, 2, 4)
 	var enabled, outages []row // each as often as its weight says
-	for _, r := range allRows() {
+	for _, r := range slices.Concat(actions, faults) {
 		if r.needs != nil && !r.needs(p.Cluster) {
 			continue
 		}
@@ -59,6 +59,9 @@ func Generate(seed uint64) Plan {
 	if oneIn(rng, 2) {
 		addTransactions(rng, &p, busy)
 	}
+	addQueue(&p)
+	addMirror(&p)
+	addTiering(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	addThrottled(&p)
 	return p

@@ -22,10 +22,18 @@ func (n *node) watchDisposal(op vfs.Op) {
 	if ext := path.Ext(op.Name); !destroys || ext != "" && ext != ".log" || !PartitionFiles.includes(op.Name) || n.gone.Load() {
 		return
 	}
+	_, unreadable := n.unreadable.Load(op.Name)
+	cutsUnreadable := unreadable && op.Kind == vfs.OpTruncate
 	for dir, p := range n.replicaDirs() {
 		retention := n.w.topic(p.Topic).Cleanup == model.BySize && op.Kind != vfs.OpRename
 		installs := op.Kind == vfs.OpRename && path.Dir(path.Dir(op.Name)) == dir+committedSnapshot // the segment stays in the replica
-		if !isBelow(op.Name, dir) || retention || installs || n.w.history.Resetting(p) {
+		if !isBelow(op.Name, dir) || installs || n.w.history.Resetting(p) {
+			continue
+		}
+		if retention { // the other replicas may have deleted these messages, so they are not examined
+			if cutsUnreadable {
+				n.w.history.Damage(n.name, model.Lost, p)
+			}
 			continue
 		}
 		taken, kept := map[uint64]bool{}, map[uint64]bool{}
@@ -38,9 +46,10 @@ func (n *node) watchDisposal(op vfs.Op) {
 		})
 		maps.DeleteFunc(taken, func(offset uint64, _ bool) bool { return kept[offset] })
 		setsAside := op.Kind == vfs.OpRename && len(taken) > 0
+		n.w.dropUploaded(taken, p)
 		if n.w.dropCopied(taken, p, n, dir); len(taken) == 0 {
 			// The node has acted rightly, but that leaves one copy less, even if the cause was a transient error.
-			if _, unreadable := n.unreadable.Load(op.Name); setsAside || unreadable && op.Kind == vfs.OpTruncate {
+			if setsAside || cutsUnreadable {
 				n.w.history.Damage(n.name, model.Lost, p)
 			}
 			continue

@@ -66,7 +66,7 @@ type process struct {
 
 // newNode returns a node that is not running yet. One with an index from maxNodes on is standalone and no part of the cluster.
 func (w *world) newNode(index int) *node {
-	return &node{w: w, index: index, name: nodeName(index), host: nodeHost(index), rng: w.newRand(uint64(index)), disk: vfs.NewMem(0)}
+	return &node{w: w, index: index, name: nodeName(index), host: nodeHost(index), rng: w.newRand(uint64(index)), disk: w.newDisk()}
 }
 
 // addNode starts one more node of the cluster, or returns nil if there are too many.
@@ -154,7 +154,7 @@ func (p *process) supervise(ctx context.Context, cfg *server.Config, m machine.M
 func (p *process) serve(ctx context.Context, cfg *server.Config, m machine.Machine) error {
 	n := p.node
 	s, err := server.Start(machine.NewContext(ctx, m), cfg,
-		server.WithLogger(slog.New(&nodeLog{p: p})), server.WithHasher(credential.Config{Cheap: true}))
+		server.WithLogger(slog.New(&nodeLog{p: p})), server.WithHasher(credential.Config{Cheap: true}), server.WithObjectStore(p.objectStore()))
 	if err != nil {
 		return err
 	}

@@ -98,8 +98,10 @@ func (w *world) inspect(ctx context.Context, c *client.Client) (*view, error) {
 		}
 	}
 	for _, g := range status.Groups {
-		if g.StreamID == 0 && int(g.TopicID) < len(w.topics) && g.Primary != wire.NoNode {
-			v.primaries[w.topics[g.TopicID].partition(g.PartitionID)] = status.Nodes[g.Primary].Name
+		for _, t := range w.allTopics() {
+			if int(g.StreamID) == t.streamID && int(g.TopicID) == t.id && g.Primary != wire.NoNode {
+				v.primaries[t.partition(g.PartitionID)] = status.Nodes[g.Primary].Name
+			}
 		}
 	}
 	placement, err := c.Placement(ctx)
@@ -111,8 +113,8 @@ func (w *world) inspect(ctx context.Context, c *client.Client) (*view, error) {
 	}
 	v.moves, v.factors[model.Metadata.Topic] = placement.Moves, min(3, len(v.nodes))
 	v.factors[model.Coordinators.Topic] = v.factors[model.Metadata.Topic]
-	for _, t := range w.topics {
-		placed, err := c.TopicPlacement(ctx, stream, t.name)
+	for _, t := range w.allTopics() {
+		placed, err := c.TopicPlacement(ctx, t.stream, t.name)
 		if errors.Is(err, client.ErrNotFound) {
 			continue
 		} else if err != nil {

@@ -64,7 +64,7 @@ func (w *world) pendingActions(v *view, down []string) (pending []model.Pending)
 			add(action, model.Metadata, m.Stalled)
 		case m.Kind == "coordinator":
 			add(action, model.Coordinators, m.Stalled)
-		case m.Stream == stream:
+		case w.topic(m.Topic) != nil:
 			add(action, model.Partition{Topic: m.Topic, ID: m.Partition}, m.Stalled)
 		}
 	}
@@ -78,7 +78,7 @@ func (w *world) pendingActions(v *view, down []string) (pending []model.Pending)
 				add(action, p, n.Obstacle != "")
 			}
 		}
-		if group, known := blamedGroup(n.Obstacle); known && (n.Obstacle != "" || len(pending) == before) {
+		if group, known := w.blamedGroup(n.Obstacle); known && (n.Obstacle != "" || len(pending) == before) {
 			add(action, group, n.Obstacle != "")
 		}
 	}
@@ -92,10 +92,10 @@ func (w *world) pendingActions(v *view, down []string) (pending []model.Pending)
 }
 
 // blamedGroup returns the group that an obstacle names, and false if the model does not track it.
-func blamedGroup(obstacle string) (model.Partition, bool) {
+func (w *world) blamedGroup(obstacle string) (model.Partition, bool) {
 	if m := namedPartition.FindStringSubmatch(obstacle); m != nil {
 		id, _ := strconv.ParseUint(m[1], 10, 32) // the pattern has only digits
-		return model.Partition{Topic: m[3], ID: uint32(id)}, m[2] == stream
+		return model.Partition{Topic: m[3], ID: uint32(id)}, w.topic(m[3]) != nil
 	}
 	if strings.Contains(obstacle, "coordinator") {
 		return model.Coordinators, true

@@ -30,19 +30,44 @@ func (w *world) run() {
 	w.view.Store(&view{})
 	w.clients.Go(func() { w.observe(clients) })
 
+	if w.mirror != nil {
+		w.startSource()
+	}
 	w.setUp(clients)
+	if w.plan.Queue != nil {
+		w.clients.Go(func() { w.compareCheckpoints(clients) })
+	}
 	w.phase("1: steps", w.runSteps)
 	w.phase("2: liveness", w.measureStalls)
 	close(w.livenessOver)
 	w.phase("3: recovery", w.recoverCluster)
+	if w.mirror != nil {
+		w.phase("3: promotion", w.finishMirror)
+	}
 	w.endClients(stopClients)
 	if w.history.HasTransactions() {
 		w.phase("4: open transactions", w.awaitTransactions)
 	}
+	if w.plan.Queue != nil {
+		w.phase("4: queue", w.drainQueue)
+	}
+	if w.bucket != nil {
+		w.phase("4: offloading", w.finishTiering)
+	}
 	w.phase("4: final reads", w.readEverything)
+	if w.ctx.Err() == nil {
+		w.history.DeadLettersRead()
+	}
 	w.rec.violated(w.history.Check())
+	if w.mirror != nil {
+		w.phase("4: mirror", w.checkMirror)
+		w.mirror.source.Close()
+	}
 	w.phase("4: audit logs", w.checkAuditLogs)
 	w.phase("4: deletion", w.deleteEverything)
+	if w.bucket != nil {
+		w.phase("4: garbage collection", w.awaitEmptyBucket)
+	}
 	w.stopNodes()
 	w.cancel()
 	time.Sleep(time.Minute) // the network delivers its last packets
@@ -116,6 +141,12 @@ func (w *world) buildCluster() {
 	ready()
 	for _, t := range w.topics {
 		w.create(t)
+	}
+	if w.plan.Queue != nil {
+		w.setUpQueue()
+	}
+	if w.mirror != nil {
+		w.setUpMirror()
 	}
 	ready()
 }

@@ -17,6 +17,9 @@ type Plan struct {
 	Note      string `json:",omitzero"` // for readers of a saved plan
 	Seed      uint64 // of network delays, node settings and keys
 	Cluster   Cluster
+	Mirror    *Mirror  `json:",omitzero"`
+	Tiering   *Tiering `json:",omitzero"`
+	Queue     *Queue   `json:",omitzero"`
 	Topics    []Topic
 	Workloads []Workload
 	Steps     []Step
@@ -35,6 +38,21 @@ type Cluster struct {
 	Skew         Millis `json:",omitzero"` // of all wall clocks, until the first phase begins
 }
 
+// Mirror makes the cluster copy mirrorTopics from a scripted Kafka cluster.
+type Mirror struct {
+	Late      bool   `json:",omitzero"` // a step creates it, or else the operator after the recovery
+	ReadOnly  bool   `json:",omitzero"` // it forwards no writes
+	OldSource bool   `json:",omitzero"` // Kafka 2.4, which has no topic ids
+	Delay     Millis `json:",omitzero"` // of the source's answers about group offsets, and of its fetches of a partition 1
+}
+
+// Tiering gives the cluster an object store, which all topics use that are not compacted.
+type Tiering struct {
+	Late     bool   `json:",omitzero"` // a step enables it, or else the operator after the recovery
+	LocalAge Millis `json:",omitzero"` // local.retention.ms
+	Latency  Millis `json:",omitzero"` // of the store
+}
+
 // Topic is a topic that exists for the whole run.
 type Topic struct {
 	Partitions int
@@ -42,6 +60,14 @@ type Topic struct {
 	Cleanup    model.Cleanup `json:",omitzero"`
 	Persisted  bool          `json:",omitzero"`
 	Compressed bool          `json:",omitzero"`
+}
+
+// Queue is a work queue on the first topic.
+type Queue struct {
+	Ordered       bool `json:",omitzero"` // by key
+	DeadLetters   bool `json:",omitzero"` // it has a dead-letter topic, and a low delivery limit
+	HoldRetention bool `json:",omitzero"`
+	MaxLocks      int  `json:",omitzero"` // 0 = the default
 }
 
 // Workload is a client that runs a row of the table workloads.
@@ -52,12 +78,13 @@ type Workload struct {
 	Seed  uint32 // of its choices
 }
 
-// Step runs a row of the table actions or faults.
+// Step runs a row of the table actions, faults, mirrorRows, tieringRows or queueRows.
 type Step struct {
 	Row       string
 	At        Millis   // after the start of the first phase
 	Trigger   *Trigger `json:",omitzero"` // further delays the step
 	Target    Role
+	Mirrored  bool   `json:",omitzero"` // Topic refers to the mirror's topics
 	Topic     int    // index, modulo the number of topics
 	Partition int    // modulo the number of partitions
 	Lasts     Millis // ends with the first phase at the latest
@@ -119,11 +146,23 @@ func (p Plan) validate() error {
 	for _, w := range p.Workloads {
 		if findWorkload(w.Row) == nil {
 			return fmt.Errorf("unknown workload %q", w.Row)
+		} else if findWorkload(w.Row).mirrored && p.Mirror == nil {
+			return fmt.Errorf("the workload %q needs a Mirror", w.Row)
+		} else if findWorkload(w.Row).queued && (p.Queue == nil || w.Topic != 0) {
+			return fmt.Errorf("the workload %q needs a Queue and the first topic", w.Row)
 		}
 	}
 	for _, s := range p.allSteps() {
 		if findRow(s.Row) == nil {
 			return fmt.Errorf("unknown action or fault %q", s.Row)
+		} else if isQueueRow(s.Row) && p.Queue == nil {
+			return fmt.Errorf("the step %q needs a Queue", s.Row)
+		} else if s.Mirrored != isMirrorRow(s.Row) && !slices.Contains(rowsForMirrorTopics, s.Row) {
+			return fmt.Errorf("the step %q needs Mirrored to be %t", s.Row, !s.Mirrored)
+		} else if s.Mirrored && p.Mirror == nil {
+			return fmt.Errorf("the step %q needs a Mirror", s.Row)
+		} else if isTieringRow(s.Row) && p.Tiering == nil {
+			return fmt.Errorf("the step %q needs Tiering", s.Row)
 		}
 	}
 	return nil

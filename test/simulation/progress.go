@@ -44,7 +44,7 @@ func (w *world) stuckClient(since model.Time) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for a, last := range w.progress {
-		if last < since && (!a.row.follows || w.history.Intact(a.topic.name)) {
+		if last < since && !a.row.mirrored && (!a.row.follows || w.history.Intact(a.topic.name)) {
 			return fmt.Sprintf("%s of %s has not succeeded since %v, although the cluster recovered at %v", a.name, a.topic.name, last, since)
 		}
 	}

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
@@ -41,7 +43,7 @@ func (w *world) applyRemedies() {
 	if !w.hasMetadataLeader() {
 		return
 	}
-	if w.checkObstacles(); w.ctx.Err() != nil || w.replaceLostPartitions() {
+	if w.checkObstacles(); w.ctx.Err() != nil || w.replaceLostPartitions() || w.replaceLostCoordinators() {
 		return
 	}
 	for name, placed := range w.view.Load().nodes {
@@ -111,6 +113,21 @@ func (w *world) replaceLostPartitions() (found bool) {
 		}
 	}
 	return found
+}
+
+// replaceLostCoordinators discards the coordinators whose moves find no leader, if most copies may be lost. It reports whether it has.
+func (w *world) replaceLostCoordinators() (replaced bool) {
+	for _, m := range w.view.Load().moves {
+		if m.Kind != "coordinator" || !m.Stalled || m.Step != "await leader" || w.history.Intact(model.Coordinators.Topic) {
+			continue
+		}
+		w.history.Reset(model.Coordinators)
+		err := w.operate(fmt.Sprint("discard coordinator ", m.Partition), func(ctx context.Context, c *client.Client) error {
+			return c.DiscardPartition(ctx, "kafka", "__consumer_offsets", m.Partition)
+		})
+		replaced = replaced || err == nil
+	}
+	return replaced
 }
 
 // abandonRemoval undoes a removal that is blocked. A node that was declared dead is replaced by an empty one.

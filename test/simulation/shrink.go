@@ -27,9 +27,11 @@ func simplifications(p Plan) []func(*Plan) {
 	for _, s := range slices.Backward(p.Steps) {
 		edits = append(edits, func(p *Plan) { p.Steps = without(p.Steps, s) })
 	}
+	edits = append(edits, func(p *Plan) { p.Mirror = nil }, func(p *Plan) { p.Tiering = nil })
 	for range p.Topics[1:] {
 		edits = append(edits, func(p *Plan) { p.Topics = p.Topics[:len(p.Topics)-1] })
 	}
+	edits = append(edits, func(p *Plan) { p.Queue = nil })
 	for nodes := p.Cluster.Nodes - 1; nodes > 0; nodes-- {
 		edits = append(edits, func(p *Plan) {
 			if p.Cluster.Nodes == nodes+1 { // otherwise the previous edit was rejected

@@ -17,6 +17,9 @@ var (
 	seedFlag     = flag.Uint64("seed", 0, "run this seed")
 	seedsFlag    = flag.Int("seeds", 0, "run this many consecutive seeds")
 	firstFlag    = flag.Uint64("first", 1, "the first of the consecutive seeds")
+	queuesFlag   = flag.Bool("queues", false, "skip the seeds whose plans have no queue")
+	mirrorsFlag  = flag.Bool("mirrors", false, "skip the seeds whose plans have no mirror")
+	tieredFlag   = flag.Bool("tiered", false, "skip the seeds whose plans have no tiered storage")
 	planFlag     = flag.String("plan", "", "run the plan in this file")
 	shrinkFlag   = flag.Bool("shrink", false, "shrink a plan that fails")
 	triesFlag    = flag.Int("tries", 5, "with -shrink, how often a plan runs before it counts as passing")
@@ -30,7 +33,7 @@ var (
 func seedsChosen() bool { return *seedFlag != 0 || *seedsFlag > 0 }
 
 // gateSeeds run when no flag names others. Each costs about two CPU seconds; other seeds cost up to ten times as much.
-var gateSeeds = []uint64{7001, 7009, 7021, 7038, 2741}
+var gateSeeds = []uint64{7001, 7009, 7021, 7038, 2741, 69}
 
 // TestSimulatedSeeds runs the plans of seeds.
 func TestSimulatedSeeds(t *testing.T) {
@@ -57,6 +60,12 @@ func TestSimulatedSeeds(t *testing.T) {
 		}()
 	}
 	for _, seed := range seeds {
+		if *mirrorsFlag && Generate(seed).Mirror == nil || *tieredFlag && Generate(seed).Tiering == nil {
+			continue
+		}
+		if *queuesFlag && Generate(seed).Queue == nil {
+			continue
+		}
 		var result Result
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { result = check(t, fmt.Sprint("seed-", seed), Generate(seed)) })
 		if coverage.Add(result.Coverage); result.Stuck {

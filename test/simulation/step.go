@@ -13,7 +13,7 @@ import (
 // tookEffect is the coverage condition that every row has.
 const tookEffect = "took effect"
 
-// row is an entry of the table actions or faults.
+// row is an entry of the table actions, faults, mirrorRows, tieringRows or queueRows.
 type row struct {
 	name   string
 	weight int  // its frequency relative to the other enabled rows
@@ -31,7 +31,7 @@ type row struct {
 func severalNodes(c Cluster) bool { return c.Nodes > 1 }
 func encryption(c Cluster) bool   { return c.Encrypted }
 
-func allRows() []row { return slices.Concat(actions, faults) }
+func allRows() []row { return slices.Concat(actions, faults, mirrorRows, tieringRows, queueRows) }
 
 func findRow(name string) *row {
 	for _, r := range allRows() {
@@ -74,7 +74,7 @@ func (w *world) schedule(plan Step) {
 }
 
 func (w *world) newStep(plan Step) *step {
-	s := &step{world: w, Step: plan, row: findRow(plan.Row), rng: w.newRand(uint64(plan.Seed)), topic: w.topics[plan.Topic%len(w.topics)]}
+	s := &step{world: w, Step: plan, row: findRow(plan.Row), rng: w.newRand(uint64(plan.Seed)), topic: w.topicAt(plan.Topic, plan.Mirrored)}
 	s.partition = uint32(plan.Partition % s.topic.Partitions)
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -20,22 +21,27 @@ const (
 	tombstoneLife = 3 * time.Second
 )
 
-// topic is a topic of the plan at run time.
+// topic is a topic of the plan or of its mirror at run time.
 type topic struct {
 	Topic
 	id         int
 	name       string
+	streamID   int
+	stream     string
+	tiering    *Tiering // nil = it is never tiered
 	partitions atomic.Uint32
 	creations  atomic.Uint32 // counts the attempts to create the topic that have ended
 }
 
 func newTopic(id int, plan Topic) *topic {
-	t := &topic{Topic: plan, id: id, name: fmt.Sprint("t", id)}
+	t := &topic{Topic: plan, id: id, name: fmt.Sprint("t", id), stream: stream}
 	t.partitions.Store(uint32(plan.Partitions))
 	return t
 }
 
-func (t *topic) kafkaName() string { return stream + "." + t.name }
+func (t *topic) kafkaName() string { return t.stream + "." + t.name }
+
+func (t *topic) mirrored() bool { return t.stream != stream }
 
 func (t *topic) partition(id uint32) model.Partition { return model.Partition{Topic: t.name, ID: id} }
 
@@ -49,6 +55,11 @@ func (t *topic) config(nodes int) client.TopicConfig {
 	}
 	if t.Compressed {
 		set(wire.OptCompressionType, "lz4")
+	}
+	if t.tiering != nil {
+		for key, value := range t.tiering.configs() {
+			set(key, value)
+		}
 	}
 	switch t.Cleanup {
 	case model.Compacted:
@@ -85,9 +96,35 @@ func (t *topic) identify(payload []byte) int {
 	return id
 }
 
-// partitions returns all partitions that the topics are known to have.
-func (w *world) partitions() (all []model.Partition) {
-	for _, t := range w.topics {
+// partitions returns all partitions that the plan's topics are known to have.
+func (w *world) partitions() []model.Partition { return partitionsOf(w.topics) }
+
+// mirrorPartitions returns the partitions of the source, which the cluster may not have yet.
+func (w *world) mirrorPartitions() []model.Partition {
+	return partitionsOf(w.allTopics()[len(w.ownTopics()):])
+}
+
+// ownTopics returns the topics that the operator has created.
+func (w *world) ownTopics() []*topic { return append(slices.Clip(w.topics), w.deadLetterTopics...) }
+
+// allTopics returns ownTopics, followed by those of the mirror.
+func (w *world) allTopics() []*topic {
+	if w.mirror == nil {
+		return w.ownTopics()
+	}
+	return slices.Concat(w.ownTopics(), w.mirror.topics)
+}
+
+// topicAt resolves the index in a step or workload.
+func (w *world) topicAt(index int, mirrored bool) *topic {
+	if mirrored {
+		return w.mirror.topics[index%len(w.mirror.topics)]
+	}
+	return w.topics[index%len(w.topics)]
+}
+
+func partitionsOf(topics []*topic) (all []model.Partition) {
+	for _, t := range topics {
 		for id := range t.partitions.Load() {
 			all = append(all, t.partition(id))
 		}
@@ -97,7 +134,7 @@ func (w *world) partitions() (all []model.Partition) {
 
 // topic returns nil for a name that is not of the plan.
 func (w *world) topic(name string) *topic {
-	for _, t := range w.topics {
+	for _, t := range w.allTopics() {
 		if t.name == name {
 			return t
 		}

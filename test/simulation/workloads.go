@@ -31,6 +31,10 @@ type workload struct {
 	uncommitted bool
 	// throttled workloads have quotas, and run in a quarter of the plans.
 	throttled bool
+	// mirrored workloads use the mirror's topics, and may have to wait for their promotion.
+	mirrored bool
+	// queued workloads use the plan's queue.
+	queued bool
 	// restartable workloads may be killed. A successor continues with the same deliveries.
 	restartable bool
 	// transactional workloads run in half of the plans, because an open transaction excuses a late delivery of any message after it.
@@ -81,6 +85,20 @@ var workloads = []workload{
 	{name: "Go transactions", run: transactWithGo, transactional: true, restartable: true, sometimes: []string{"zombie", "resolved"}},
 	{name: "Go processor", run: processWithGo, transactional: true, restartable: true, follows: true, sometimes: []string{"conflict"}},
 	{name: "committed Kafka reader", run: readCommittedWithKafka, transactional: true},
+
+	{name: "moving producer", run: moveProducer, mirrored: true},
+	{name: "moving group", run: moveGroup, mirrored: true, sometimes: []string{"before the promotion"}},
+	{name: "source transactions", run: transactAtSource, mirrored: true},
+	{name: "source pipeline", run: runSourcePipeline, mirrored: true},
+	{name: "source cleaner", run: cleanSource, mirrored: true},
+
+	{name: "job producer", run: produceJobs, queued: true},
+	{
+		name: "queue workers", run: workWithReceipts, queued: true, restartable: true, follows: true,
+		sometimes: []string{"renewal", "lock lost", "stale receipt"},
+	},
+	{name: "queue handler", run: workWithHandler, queued: true, restartable: true, follows: true},
+	{name: "share consumer", run: workWithKafka, queued: true, restartable: true, follows: true},
 }
 
 var endings = []string{"timed out", "zombie", "second client"}
@@ -125,6 +143,9 @@ type clientMachine struct {
 
 func (w *world) startWorkloads(ctx context.Context) {
 	w.startActor(ctx, &probes, probes.name, Workload{}, new(deliveries))
+	if w.mirror != nil {
+		w.startActor(ctx, &mirrorProbe, mirrorProbe.name, Workload{}, nil)
+	}
 	for _, plan := range w.plan.Workloads {
 		if row := findWorkload(plan.Row); !row.unrouted || !w.plan.Cluster.NoForwarding {
 			w.startActor(ctx, row, row.name, plan, new(deliveries))
@@ -135,7 +156,7 @@ func (w *world) startWorkloads(ctx context.Context) {
 func (w *world) startActor(parent context.Context, row *workload, name string, plan Workload, received *deliveries) {
 	ctx, stop := context.WithCancel(parent)
 	a := &actor{
-		world: w, ctx: ctx, row: row, name: name, rng: w.newRand(uint64(plan.Seed)), topic: w.topics[plan.Topic%len(w.topics)],
+		world: w, ctx: ctx, row: row, name: name, rng: w.newRand(uint64(plan.Seed)), topic: w.topicAt(plan.Topic, row.mirrored),
 		busy: plan.Busy, helpers: new(sync.WaitGroup), keys: map[model.Partition]string{}, received: received,
 		machine: &clientMachine{host: fmt.Sprint(clientNetwork, 1+w.clientHosts.Add(1)), parent: parent, stop: stop},
 	}

@@ -60,6 +60,17 @@ func (m *classicMember) join() error {
 		subscription.OwnedPartitions = append(subscription.OwnedPartitions,
 			kmsg.ConsumerMemberMetadataOwnedPartition{Topic: m.world.topic(s.Topic).kafkaName(), Partitions: []int32{int32(s.ID)}})
 	}
+	joined, err := m.requestJoin(subscription)
+	if err != nil {
+		return err
+	}
+	if joined.LeaderID == "" {
+		m.saw("classic member in a consumer group")
+	}
+	return m.sync(joined)
+}
+
+func (m *classicMember) requestJoin(subscription kmsg.ConsumerMemberMetadata) (*kmsg.JoinGroupResponse, error) {
 	joined, err := askKafka(m.actor, m.client, &kmsg.JoinGroupRequest{
 		Group: m.Group, MemberID: m.Member, ProtocolType: "consumer",
 		SessionTimeoutMillis: int32(classicSession.Milliseconds()), RebalanceTimeoutMillis: int32(classicRebalance.Milliseconds()),
@@ -68,13 +79,7 @@ func (m *classicMember) join() error {
 	if errors.Is(err, kerr.MemberIDRequired) {
 		m.Member = joined.MemberID
 	}
-	if err != nil {
-		return err
-	}
-	if joined.LeaderID == "" {
-		m.saw("classic member in a consumer group")
-	}
-	return m.sync(joined)
+	return joined, err
 }
 
 func (m *classicMember) sync(joined *kmsg.JoinGroupResponse) error {

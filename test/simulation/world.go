@@ -28,8 +28,12 @@ type world struct {
 	net     *simnet.Network
 	history *model.History
 	topics  []*topic
+	mirror  *mirror // nil = the plan has none
+	bucket  *bucket // nil = the plan has no tiering
 	// realClock is set if the run is not in virtual time, where no bound on a duration is certain.
 	realClock bool
+	// deadLetterTopics has that of the plan's queue, if any. Workloads do not use it.
+	deadLetterTopics []*topic
 
 	ctx    context.Context // ends with the first violation
 	cancel context.CancelFunc
@@ -73,6 +77,18 @@ func newWorld(plan Plan, rec *recorder) *world {
 	for i, t := range plan.Topics {
 		w.topics = append(w.topics, newTopic(i, t))
 		w.history.AddTopic(w.topics[i].name, t.Cleanup, t.Persisted)
+		if t.Cleanup != model.Compacted {
+			w.topics[i].tiering = plan.Tiering
+		}
+	}
+	if plan.Tiering != nil {
+		w.bucket = newBucket(plan)
+	}
+	if plan.Mirror != nil {
+		w.mirror = newMirror(w.history)
+	}
+	if plan.Queue != nil {
+		w.declareQueue()
 	}
 	return w
 }

@@ -33,6 +33,18 @@ kafka:
   # instead of SASL. It needs tls.secretName. The settings kafka.tls.principal_rules, kafka.tls.client_auth and kafka.mechanisms refine this.
   clientCASecretName: ""
 
+mirror:
+  # A Secret with the profiles of mirrors (NAME.toml) and the files that they name. Without it, no mirror can be created. See docs/mirroring.md.
+  profilesSecretName: ""
+
+# The object store of tiered topics: either location or claimName. See docs/operations/tiered-storage.md.
+tiered:
+  location: "" # s3://BUCKET/PREFIX
+  secretName: "" # a secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL
+  serviceAccountName: "" # an existing service account whose cloud role gives access to the bucket, instead of keys
+  caSecretName: "" # a secret whose ca.crt verifies the S3 endpoint
+  claimName: "" # an existing ReadWriteMany volume claim, instead of a bucket
+
 storage:
   size: 50Gi
   className: "" # default: the cluster's default storage class

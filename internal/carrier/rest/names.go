@@ -38,7 +38,12 @@ func textSegment(text string) string {
 
 func needsLookup(name string) bool {
 	_, err := strconv.ParseUint(strings.TrimPrefix(name, "+"), 10, 32) // Iggy's parser accepts the sign
-	return err == nil || name == "/" || slices.ContainsFunc(strings.Split(name, "/"), isDotSegment)
+	return err == nil || breaksPath(name)
+}
+
+// breaksPath reports whether a server or a proxy could resolve a path with this name to another object.
+func breaksPath(name string) bool {
+	return name == "/" || slices.ContainsFunc(strings.Split(name, "/"), isDotSegment)
 }
 
 func isDotSegment(text string) bool { return text == "." || text == ".." }

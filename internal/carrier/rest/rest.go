@@ -125,6 +125,9 @@ func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte
 	if e.path, err = s.resolveNames(ctx, e.path); err == nil {
 		answer, err = s.do(ctx, e)
 	}
+	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
+		return e.refused(*refused), nil
+	}
 	switch {
 	case errors.Is(err, errAbsent) && e.optional:
 		return nil, nil
@@ -180,6 +183,8 @@ type exchange struct {
 	optional     bool                             // 404 is an answer
 	// transactional says that 409 is an answer, and that a server error leaves the outcome unknown unless it says otherwise.
 	transactional bool
+	// refused is set for a command whose reply carries a refusal with its reason.
+	refused func(wire.Refusal) wire.Reply
 }
 
 // errAbsent says that what was asked for does not exist.
@@ -225,6 +230,9 @@ func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
 	if e.transactional && r.StatusCode >= http.StatusInternalServerError && codeOf(answer) == 0 {
 		return nil, wire.ErrTransientNotCommitted // a proxy may have lost the reply
 	}
+	if refused := refusalWithReason(r.StatusCode, answer); refused != nil && e.refused != nil {
+		return nil, refused
+	}
 	return nil, refusal(r.StatusCode, answer)
 }
 
@@ -236,6 +244,9 @@ func codeOf(answer []byte) wire.ErrorCode {
 	}
 	if json.Unmarshal(answer, &b) == nil && b.ID.Known() && b.ID.Snake() == b.Code {
 		return b.ID
+	}
+	if b.Code == "mirror_topic" { // the other transports report a read-only topic with this code
+		return wire.ErrFeatureUnavailable
 	}
 	return 0
 }

@@ -58,6 +58,10 @@ func translate(q wire.Request) (exchange, error) {
 		return create("/personal-access-tokens", map[string]any{"name": q.Name, "expiry": q.Expiry}, as[schema.RawToken]), nil
 	case *wire.DeletePersonalAccessToken:
 		return remove(path("personal-access-tokens", q.Name)), nil
+	case *wire.GetObjectStore, *wire.GetTieredTopics, *wire.GetTieredTopic, *wire.VerifyTier, *wire.ClaimObjectStore:
+		return translateTier(q), nil
+	case *wire.GetMirrors, *wire.PutMirror, *wire.ControlMirror, *wire.VerifyMirror:
+		return translateMirror(q), nil
 	}
 	return translateTopic(q)
 }
@@ -145,6 +149,8 @@ func translateMessages(q wire.Request) (exchange, error) {
 		e := remove(topicPath(q.Stream, q.Topic, "consumer-offsets", consumerID(q.Consumer)))
 		e.query = url.Values{"partition_id": {number(q.Partition.ID)}}
 		return single(e, q.Consumer)
+	case *wire.ReceiveMessages, *wire.AcknowledgeMessages, *wire.GetQueues, *wire.PutQueue, *wire.ResetQueue, *wire.DeleteQueue:
+		return translateQueue(q)
 	case *wire.InitTransactor:
 		return transact("/transactions/init", schema.TransactorOf(q.ID, q.Current)), nil
 	case *wire.CommitTransaction:

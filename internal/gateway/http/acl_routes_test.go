@@ -34,7 +34,10 @@ func (c *caller) setACLs(acls ...string) {
 const (
 	aclStream = " /streams/{stream_id}"
 	aclTopic  = aclStream + "/topics/{topic_id}"
+	aclQueue  = aclTopic + "/queues/{queue}"
 	newTopic  = `{"name":"%s","partitions_count":1,"compression_algorithm":"none","message_expiry":0,"max_topic_size":0}`
+
+	emptyMirror = `{"profile":"","bootstrap":[],"topics":""}`
 )
 
 // aclRoutes has the routes, each with its query and then its body, by the operations that they need. "permission" marks those that ACLs
@@ -43,10 +46,19 @@ var aclRoutes = map[string][]string{
 	"cluster describe": {
 		"GET /stats", "GET /activity/nodes", "GET /clients", "GET /clients/{client_id}", "GET /connections", "GET /users", "GET /users/{user_id}",
 		"GET /cluster/placement", "GET /cluster/health", "GET /acls", "GET /acls/check?user=victim&operation=alter&resource_type=cluster",
+		"GET /tier", "GET /mirrors", "GET /mirrors/{name}",
 	},
 	"cluster describe_configs":                   {`POST /snapshot {"compression":"Stored","snapshot_types":["Test"]}`, "GET /quotas"},
 	"cluster describe, cluster describe_configs": {"GET /cluster/nodes/{node}"},
+	"cluster describe, topic read": {
+		`POST /mirrors/{name}/verify {"topic":"s.t","partition_id":0}`, "POST" + aclTopic + `/tier/verify {"partition_id":0}`,
+	},
+	"cluster alter, cluster create": {
+		"POST /mirrors " + emptyMirror, "PUT /mirrors/{name} " + emptyMirror, "DELETE /mirrors/{name}", "POST /mirrors/{name}/pause",
+		"POST /mirrors/{name}/resume", "POST /mirrors/{name}/promote", "POST /mirrors/{name}/failover",
+	},
 	"cluster alter": {
+		"POST /tier/claim",
 		`POST /users {"username":"new","password":"password","status":"active"}`, `PUT /users/{user_id} {"status":"active"}`,
 		`PUT /users/{user_id}/password {"current_password":"password","new_password":"password"}`,
 		`PUT /users/{user_id}/permissions {"permissions":null}`, "DELETE /users/{user_id}",
@@ -58,6 +70,8 @@ var aclRoutes = map[string][]string{
 	"cluster alter_configs": {`PUT /quotas {"entity":[{"type":"user","name":"victim"}],"delete":["producer_byte_rate"]}`},
 	"list, topic describe":  {"GET /streams", "GET" + aclStream, "GET" + aclStream + "/topics"},
 	"topic describe": {
+		"GET" + aclTopic + "/queues",
+		"GET" + aclTopic + "/tier",
 		"GET" + aclTopic, "GET" + aclTopic + "/partitions", "GET" + aclTopic + "/placement", "GET" + aclTopic + "/blocked-partitions",
 		"GET" + aclTopic + "/consumers", "GET" + aclTopic + "/consumer-groups", "GET /kafka/topics/{name}",
 		"GET" + aclTopic + "/kafka-group?name=g",
@@ -83,15 +97,19 @@ var aclRoutes = map[string][]string{
 		"GET" + aclTopic + "/messages?consumer_id=g", "GET" + aclTopic + "/messages/deferred", "GET" + aclTopic + "/messages/search",
 	},
 	"topic read, group read": {
+		"POST" + aclTopic + `/queues {"name":"g"}`, "PUT" + aclQueue, "POST" + aclQueue + `/reset {"to":"earliest"}`,
+		"POST" + aclQueue + "/receive", "POST" + aclQueue + `/acknowledge {"acknowledgements":[]}`,
 		"GET" + aclTopic + "/messages?consumer_id=g&auto_commit=true", "POST" + aclTopic + "/messages/deferred?consumer_id=g&auto_commit=true",
 		"PUT" + aclTopic + `/consumer-offsets {"consumer_id":"g","partition_id":0,"offset":0}`,
 		"POST" + aclTopic + `/consumer-groups {"name":"g"}`,
 		"POST" + aclTopic + `/consumers/reset {"kind":"consumer","id":"g","to":"last"}`,
 	},
 	"topic read, group delete": {
+		"DELETE" + aclQueue,
 		"DELETE" + aclTopic + "/consumer-offsets/{consumer_id}?partition_id=0", "DELETE" + aclTopic + "/kafka-group?name=g",
 	},
 	"topic describe, group describe": {
+		"GET" + aclQueue,
 		"GET" + aclTopic + "/consumer-offsets?consumer_id=g", "GET" + aclTopic + "/consumer-groups/{group_id}",
 	},
 	"topic describe, group delete": {"DELETE" + aclTopic + "/consumer-groups/{group_id}"},
@@ -117,7 +135,7 @@ var routesWithoutAction = []string{
 	"POST /personal-access-tokens/login", "GET /personal-access-tokens", "POST /personal-access-tokens",
 	"DELETE /personal-access-tokens/{name}", "GET /options/{scope}", "GET /cluster/metadata", "GET /cluster/info", "GET /metadata/changes",
 	"GET /metrics", "GET /kafka/topics", "GET /activity/streams", "GET /activity/history", "GET /consumer-groups", "GET /kafka/groups",
-	"GET /transactions", "GET /blocked-partitions",
+	"GET /transactions", "GET /blocked-partitions", "GET /queues", "GET /tier/topics",
 }
 
 // TestEveryRouteUnderACLs runs every route with its operations allowed, denied, and neither. A new route needs a row.
@@ -130,7 +148,7 @@ func TestEveryRouteUnderACLs(t *testing.T) {
 	bare, mighty := root.createTenants()
 	root.want(200, "POST /transactions/init", `{"transactional_id":"root"}`) // creates the coordinators
 	fill := strings.NewReplacer("{stream_id}", "s", "{topic_id}", "t", "{partition_id}", "0", "{group_id}", "g", "{consumer_id}", "g",
-		"{name}", "s.t", "{client_id}", "1", "{user_id}", "victim")
+		"{name}", "s.t", "{queue}", "g", "{client_id}", "1", "{user_id}", "victim")
 	covered, changed := slices.Clone(routesWithoutAction), true
 	for _, needs := range slices.Sorted(maps.Keys(aclRoutes)) {
 		for _, route := range aclRoutes[needs] {

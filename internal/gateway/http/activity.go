@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/metrics"
+	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -63,6 +64,8 @@ type topicActivity struct {
 	KafkaName string        `json:"kafka_name"`
 	Primaries []int         `json:"primaries"`
 	Figures   *topicFigures `json:"figures"`
+
+	Mirror *schema.TopicMirror `json:"mirror,omitempty"`
 }
 
 type topicFigures struct {
@@ -87,6 +90,7 @@ func (c *call) viewTopicActivity(a *wire.TopicActivities) any {
 		return streamActivity{s.ID, s.Name, each(s.Topics, func(t *wire.TopicActivity) topicActivity {
 			primaries := each(t.Primaries, func(node *uint32) int { return int(int32(*node)) }) // NoNode is -1
 			v := topicActivity{ID: t.ID, Name: t.Name, KafkaName: c.g.cfg.Broker.KafkaName(s.ID, t.ID), Primaries: primaries}
+			v.Mirror = schema.TopicMirrorOf(c.g.cfg.Broker.TopicMirror(s.ID, t.ID))
 			if t.Readable {
 				groups := each(t.Groups, func(g *wire.GroupActivity) groupActivity { return groupActivity(*g) })
 				v.Figures = &topicFigures{t.Messages, t.Bytes, t.Appended, groups, t.LagUnknown}

@@ -2,6 +2,7 @@ package http
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/kafkarecord"
 	"github.com/whippetmq/whippet/internal/recordview"
 	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -127,6 +129,20 @@ func browse(c *call) error {
 
 // visit reads once and shows f the messages until it says no.
 func (b *browser) visit(from wire.PollingStrategy, count uint64, f func(*wire.MessageView) bool) error {
+	return b.c.g.cfg.Broker.AwaitLoads(b.c.r.Context(), func() error { return b.tryVisit(from, count, f) })
+}
+
+// hasMessageBefore takes offloaded offsets for messages, so that a page of recent ones does not depend on the object store.
+func (b *browser) hasMessageBefore(offset uint64) (found bool, err error) {
+	err = b.tryVisit(wire.FromOffset(0), 1, func(m *wire.MessageView) bool { found = m.Offset < offset; return false })
+	if errors.Is(err, store.ErrLoading) || errors.Is(err, store.ErrStoreUnavailable) || errors.Is(err, store.ErrObjectLost) {
+		return true, nil
+	}
+	return found, err
+}
+
+// tryVisit is visit without waiting for the object store.
+func (b *browser) tryVisit(from wire.PollingStrategy, count uint64, f func(*wire.MessageView) bool) error {
 	var out broker.Polled
 	defer out.Release()
 	b.q.Strategy, b.q.Count = from, uint32(min(count, browseStep))
@@ -235,11 +251,9 @@ func (b *browser) backward(before uint64) error {
 		slices.Reverse(found)
 		b.found = append(b.found, found...)
 		if before = begin; first > begin { // a gap, or the start of the log
-			oldest := begin
-			if err := b.visit(wire.FromOffset(0), 1, func(m *wire.MessageView) bool { oldest = m.Offset; return false }); err != nil {
+			if older, err := b.hasMessageBefore(begin); err != nil {
 				return err
-			}
-			if oldest >= begin {
+			} else if !older {
 				before = 0
 			}
 		}

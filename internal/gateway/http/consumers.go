@@ -254,7 +254,7 @@ func (r *reset) position(partition uint32, from wire.PollingStrategy) (at found,
 	}
 	var out broker.Polled
 	defer out.Release()
-	if err := r.c.client.as(r.c.who, func(b *broker.Conn) error { return b.Read(q, browseChunk, &out) }); err != nil {
+	if err := r.c.readMessages(nil, func(b *broker.Conn) error { return b.Read(q, browseChunk, &out) }); err != nil {
 		return at, err
 	}
 	polled := wire.PolledMessages{Records: slices.Concat(out.AppendRecords(nil)...)}

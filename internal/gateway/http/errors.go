@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -96,6 +97,9 @@ func (c *call) fail(err error) {
 	if errors.As(err, &busy) {
 		body.Reason = busy.Error()
 	}
+	if errors.Is(err, store.ErrStoreUnavailable) {
+		status, body.Reason = http.StatusServiceUnavailable, "the messages are in tiered storage, and the object store is unavailable"
+	}
 	if status == http.StatusServiceUnavailable {
 		c.w.Header().Set("Retry-After", "1")
 	}
@@ -128,10 +132,13 @@ func statusOf(code wire.ErrorCode) int {
 		return http.StatusForbidden
 	case wire.ErrStreamIdNotFound, wire.ErrTopicIdNotFound, wire.ErrPartitionNotFound, wire.ErrSegmentNotFound, wire.ErrClientNotFound,
 		wire.ErrConsumerGroupIdNotFound, wire.ErrConsumerGroupNameNotFound, wire.ErrConsumerGroupMemberNotFound, wire.ErrConsumerOffsetNotFound,
-		wire.ErrResourceNotFound:
+		wire.ErrResourceNotFound, command.ErrMirrorNotFound, wire.ErrQueueNotFound:
 		return http.StatusNotFound
-	case wire.ErrInvalidClientId, command.ErrStaleIncarnation:
+	case wire.ErrInvalidClientId, command.ErrStaleIncarnation, command.ErrMirrorTopic, command.ErrMirrorExists, command.ErrMirrorConflict,
+		wire.ErrQueueExists, wire.ErrQueueConflict:
 		return http.StatusConflict
+	case command.ErrMirrorSource, wire.ErrObjectStore:
+		return http.StatusFailedDependency // clients and proxies would retry a 502
 	case wire.ErrFeatureUnavailable:
 		return http.StatusNotImplemented
 	case wire.ErrTransientNotCommitted, wire.ErrTransientNotAccepted, wire.ErrCannotEstablishConnection, command.ErrTooManyWaits:

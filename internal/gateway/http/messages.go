@@ -165,6 +165,11 @@ func (c *call) pollQuery() *wire.PollMessages {
 	return q
 }
 
+// readMessages is within for a poll. It waits for the object store without holding the Conn, which other requests share.
+func (c *call) readMessages(at *schema.Context, poll func(*broker.Conn) error) error {
+	return c.g.cfg.Broker.AwaitLoads(c.r.Context(), func() error { return c.within(at, poll) })
+}
+
 func poll(c *call) error {
 	q, at := c.pollQuery(), c.contextQuery()
 	if c.err != nil {
@@ -173,7 +178,7 @@ func poll(c *call) error {
 	var out broker.Polled
 	var later bool
 	done := make(answer, 1)
-	err := c.within(at, func(b *broker.Conn) (err error) {
+	err := c.readMessages(at, func(b *broker.Conn) (err error) {
 		later, err = b.Poll(q, &out, done)
 		return err
 	})

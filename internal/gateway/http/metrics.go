@@ -36,7 +36,7 @@ func (g *Gateway) scrapes(r *http.Request) bool {
 }
 
 // scrape answers in the text format of Prometheus. The metrics token gets all series. An active user gets a series that names a stream
-// only if it may monitor the topic.
+// only if it may monitor the topic, and one that names a mirror only if it may read mirrors.
 func scrape(c *call) error {
 	b, all := c.g.cfg.Broker, c.g.scrapes(c.r)
 	if !all && !b.Active(c.who) {
@@ -47,6 +47,9 @@ func scrape(c *call) error {
 		return err
 	}
 	hidden := func(m *dto.Metric) bool {
+		if label(m, "mirror") != "" {
+			return !all && !c.client.broker.MayMonitorMirrors(c.who)
+		}
 		stream := label(m, "stream")
 		return !all && stream != "" && !c.client.broker.MayMonitorTopic(c.who, stream, label(m, "topic"))
 	}
@@ -146,8 +149,11 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
 	out.compaction(b)
+	out.tiered(b)
 	out.transactions(b)
 	out.quotas(b)
+	out.mirrors(b)
+	out.queues(b)
 	out.clock(b)
 
 	r := b.Readiness()

@@ -42,7 +42,8 @@ func (a always) Partition(*client.Message, uint32) uint32 { return uint32(a) }
 // the token for scrapes only.
 func inUse(t *testing.T, more ...func(*whippettest.Server)) *caller {
 	t.Helper()
-	srv := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.MetricsToken = scrapeToken }))
+	srv := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.MetricsToken = scrapeToken }),
+		whippettest.WithConfig(withLoopbackProfile(t)))
 	c, err := client.Connect(t.Context(), srv.ConnectionString())
 	if err != nil {
 		t.Fatal(err)

@@ -97,7 +97,7 @@ func TestMonitoringNamesWhatThereIs(t *testing.T) {
 		t.Skip("slow under the race detector, and sequential")
 	}
 	t.Parallel()
-	text := "\n" + string(inUse(t, useKafka(t)).want(200, "GET /metrics", "").body)
+	text := "\n" + string(inUse(t, useKafka(t), useMirror(t), useTiering(t), useQueue(t)).want(200, "GET /metrics", "").body)
 	has := func(name, label, value string) bool {
 		for line := range strings.Lines(text) {
 			if (strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ")) && (label == "" || strings.Contains(line, label+`="`+value+`"`)) {

@@ -17,6 +17,7 @@ func (c *caller) createSecrets() {
 	c.want(200, "POST /streams/0/topics", `{"name":"secret-topic","partitions_count":1,"compression_algorithm":"none","message_expiry":0,"max_topic_size":0}`)
 	c.want(200, "POST /streams/0/topics/0/consumer-groups", `{"name":"secret-group"}`)
 	c.want(201, "POST /streams/0/topics/0/messages", produce(0, "eA=="))
+	c.want(204, "PUT /streams/0/topics/0/queues/q", "")
 	c.want(200, "POST /users", `{"username":"secret-user","password":"password","status":"active"}`)
 }
 
@@ -93,6 +94,21 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /acls/check", "?user=alice&operation=alter&resource_type=cluster", "", 403},
 		{"GET /quotas", "", "", 403},
 		{"PUT /quotas", "", `{"entity":[{"type":"user","name":"alice"}],"delete":["producer_byte_rate"]}`, 403},
+		{"GET /tier", "", "", 403},
+		{"POST /tier/claim", "", "", 403},
+		{"GET /tier/topics", "", "", 200},
+		{"GET" + topic + "/tier", "", "", 403},
+		{"POST" + topic + "/tier/verify", "", `{"partition_id":0}`, 403},
+		{"GET /mirrors", "", "", 403},
+		{"POST /mirrors", "", emptyMirror, 403},
+		{"GET /mirrors/{name}", "", "", 403},
+		{"PUT /mirrors/{name}", "", emptyMirror, 403},
+		{"DELETE /mirrors/{name}", "", "", 403},
+		{"POST /mirrors/{name}/pause", "", "", 403},
+		{"POST /mirrors/{name}/resume", "", "", 403},
+		{"POST /mirrors/{name}/promote", "", "", 403},
+		{"POST /mirrors/{name}/failover", "", "", 403},
+		{"POST /mirrors/{name}/verify", "", `{"topic":"t","partition_id":0}`, 403},
 		{"GET /users", "", "", 403},
 		{"POST /users", "", `{"username":"new","password":"password","status":"active"}`, 403},
 		{"GET /users/{user_id}", "", "", 403},
@@ -142,6 +158,15 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET" + topic + "/messages/search", "", "", 403},
 		{"GET" + topic + "/kafka-group", "?name=g", "", 403},
 		{"DELETE" + topic + "/kafka-group", "?name=g", "", 403},
+		{"GET /queues", "", "", 200},
+		{"GET" + topic + "/queues", "", "", 403},
+		{"POST" + topic + "/queues", "", `{"name":"new"}`, 403},
+		{"GET" + topic + "/queues/{queue}", "", "", 403},
+		{"PUT" + topic + "/queues/{queue}", "", "", 403},
+		{"DELETE" + topic + "/queues/{queue}", "", "", 403},
+		{"POST" + topic + "/queues/{queue}/reset", "", `{"to":"latest"}`, 403},
+		{"POST" + topic + "/queues/{queue}/receive", "", "", 403},
+		{"POST" + topic + "/queues/{queue}/acknowledge", "", `{"acknowledgements":[]}`, 403},
 		{"GET" + topic + "/consumers", "", "", 403},
 		{"POST" + topic + "/consumers/reset", "", `{"kind":"consumer_group","id":0,"to":"last"}`, 403},
 		{"GET" + topic + "/consumer-offsets", "?consumer_id=1", "", 403},
@@ -161,7 +186,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 
 	fill := strings.NewReplacer("{stream_id}", "0", "{topic_id}", "0", "{partition_id}", "0", "{group_id}", "0", "{consumer_id}", "1",
 		"/kafka/topics/{name}", "/kafka/topics/secret-stream.secret-topic",
-		"{client_id}", "1", "{scope}", "topic", "{name}", "second", "{user_id}", "secret-user")
+		"{client_id}", "1", "{scope}", "topic", "{queue}", "q", "{name}", "second", "{user_id}", "secret-user")
 	check := func(c *caller, request, body string, status int) {
 		t.Helper()
 		if a := c.do(request, body); a.status != status || bytes.Contains(a.body, []byte("secret-")) {

@@ -89,6 +89,23 @@ var routes = []route{
 	{"GET /quotas", listQuotas, false},
 	{"PUT /quotas", alterQuotas, false},
 
+	{"GET /tier", getObjectStore, false},
+	{"POST /tier/claim", claimObjectStore, false},
+	{"GET /tier/topics", read(getTieredTopics, schema.TieredTopicsOf), false},
+	{"GET " + ofTopic + "/tier", read(getTieredTopic, schema.TieredTopicOf), false},
+	{"POST " + ofTopic + "/tier/verify", verifyTier, false},
+
+	{"GET /mirrors", listMirrors, false},
+	{"POST /mirrors", putMirror, false},
+	{"GET /mirrors/{name}", getMirror, false},
+	{"PUT /mirrors/{name}", putMirror, false},
+	{"DELETE /mirrors/{name}", controlMirror(wire.MirrorDelete), false},
+	{"POST /mirrors/{name}/pause", controlMirror(wire.MirrorPause), false},
+	{"POST /mirrors/{name}/resume", controlMirror(wire.MirrorResume), false},
+	{"POST /mirrors/{name}/promote", controlMirror(wire.MirrorPromote), false},
+	{"POST /mirrors/{name}/failover", controlMirror(wire.MirrorFailover), false},
+	{"POST /mirrors/{name}/verify", verifyMirror, false},
+
 	{"GET /kafka/topics", read(func(*call) *wire.GetKafkaTopics { return &wire.GetKafkaTopics{} }, schema.KafkaTopicsOf), false},
 	{"POST /kafka/topics", createKafkaTopic, false},
 	{"GET " + ofKafkaTopic, read(describeKafkaTopic, viewKafkaTopic), false},
@@ -132,6 +149,16 @@ var routes = []route{
 	{"GET " + ofTopic + "/placement", read(func(c *call) *wire.GetTopicPlacement {
 		return &wire.GetTopicPlacement{Stream: c.stream(), Topic: c.topic()}
 	}, schema.TopicPlacementOf), false},
+
+	{"GET /queues", listAllQueues, false},
+	{"GET " + ofTopic + "/queues", listQueues, false},
+	{"POST " + ofTopic + "/queues", createQueue, false},
+	{"GET " + ofQueue, getQueue, false},
+	{"PUT " + ofQueue, putQueue, false},
+	{"DELETE " + ofQueue, deleteQueue, false},
+	{"POST " + ofQueue + "/reset", resetQueue, false},
+	{"POST " + ofQueue + "/receive", receiveMessages, false},
+	{"POST " + ofQueue + "/acknowledge", acknowledgeMessages, false},
 
 	{"POST /transactions", commitTransaction, false},
 	{"POST /transactions/init", initTransactor, false},
@@ -221,7 +248,8 @@ func (c *call) change(q wire.Request) (broker.Outcome, error) {
 	if code := misnamed(q); code != 0 {
 		return broker.Outcome{}, code
 	}
-	return c.client.change(c.who, q)
+	outcome, err := c.client.change(c.who, q)
+	return outcome, c.client.broker.ExplainTiering(c.who, q, err)
 }
 
 func ping(c *call) error {

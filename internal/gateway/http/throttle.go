@@ -22,6 +22,7 @@ var byteQuotas = map[string]quota.Key{
 	"GET " + ofTopic + "/messages/deferred":  quota.ConsumerByteRate,
 	"POST " + ofTopic + "/messages/deferred": quota.ConsumerByteRate,
 	"GET " + ofTopic + "/messages/search":    quota.ConsumerByteRate,
+	"POST " + ofQueue + "/receive":           quota.ConsumerByteRate,
 }
 
 // admitAddress applies the quotas of the address at a connection's first request that is not a probe. Probes are never refused, so this

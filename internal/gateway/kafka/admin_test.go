@@ -31,7 +31,7 @@ func TestCreateTopicsRefusals(t *testing.T) {
 		{newTopic("t", 1, "retention.ms", "soon"), kerr.InvalidConfig},
 		{newTopic("t", 1, "cleanup.policy", "compact,shred"), kerr.InvalidConfig},
 		{newTopic("t", 1, "min.insync.replicas", "0"), kerr.InvalidConfig},
-		{newTopic("t", 1, "remote.storage.enable", "true"), kerr.InvalidConfig},
+		{newTopic("t", 1, "remote.storage.enable", "true", "cleanup.policy", "compact"), kerr.InvalidConfig},
 	} {
 		for _, validateOnly := range []bool{false, true} {
 			req := &kmsg.CreateTopicsRequest{Version: 7, ValidateOnly: validateOnly, Topics: []kmsg.CreateTopicsRequestTopic{tc.topic}}

@@ -73,8 +73,10 @@ func configure(
 	case r.kind == kmsg.ConfigResourceTypeBroker && !slices.ContainsFunc(changes, sets):
 		// A broker has no dynamic configs, so deleting them succeeds. kafka-reassign-partitions does that to remove its throttles.
 		return authorizeCluster(access, alterBroker)
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
+		return configureGroup(ctx, access, r.name, changes, alter)
 	case r.kind != kmsg.ConfigResourceTypeTopic:
-		return errorf(codeInvalidRequest, "only topic configs can be altered; a node's settings are in its configuration file")
+		return errorf(codeInvalidRequest, "only topic and group configs can be altered; a node's settings are in its configuration file")
 	}
 	for _, change := range changes {
 		next := topicconfig.Change{Name: change.Name, Op: topicconfig.Op(change.Op)}
@@ -85,5 +87,5 @@ func configure(
 		}
 		alter.Changes = append(alter.Changes, next)
 	}
-	return access.AlterTopicConfigs(ctx, r.name, alter)
+	return asPolicyViolation(access.AlterTopicConfigs(ctx, r.name, alter))
 }

@@ -39,11 +39,11 @@ func newAPITable() apiTable {
 		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
 		{key: kmsg.Produce, min: 0, max: 12, start: onReader((*conn).produce)},
 		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch)},
-		{key: kmsg.ListOffsets, min: 1, max: 7, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
+		{key: kmsg.ListOffsets, min: 1, max: 11, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
 		{key: kmsg.Metadata, min: 0, max: 13, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 9, start: onWriter((*conn).offsetCommit)},
 		{key: kmsg.OffsetFetch, min: 1, max: 9, start: onWriter((*conn).offsetFetch)},
-		{key: kmsg.FindCoordinator, min: 0, max: 5, start: onAnyNode(onWriter((*conn).findCoordinator))},
+		{key: kmsg.FindCoordinator, min: 0, max: 6, start: onAnyNode(onWriter((*conn).findCoordinator))},
 		{key: kmsg.JoinGroup, min: 0, max: 9, start: onReader((*conn).joinGroup)},
 		{key: kmsg.Heartbeat, min: 0, max: 4, start: onWriter((*conn).heartbeat)},
 		{key: kmsg.LeaveGroup, min: 0, max: 5, start: onWriter((*conn).leaveGroup)},
@@ -85,7 +85,15 @@ func newAPITable() apiTable {
 		{key: kmsg.ListTransactions, min: 0, max: 2, start: onListing(transactionsSize, (*conn).listTransactions)},
 		{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, start: onReader((*conn).consumerGroupHeartbeat)},
 		{key: kmsg.ConsumerGroupDescribe, min: 0, max: 1, start: onWriter((*conn).consumerGroupDescribe)},
+		{key: kmsg.ListConfigResources, min: 0, max: 1, start: onListing(configResourcesSize, (*conn).listConfigResources)},
 		{key: kmsg.DescribeTopicPartitions, start: onListing(pageSize, (*conn).describeTopicPartitions), maxSize: allTopicsLimit},
+		{key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, start: onReader((*conn).shareGroupHeartbeat)},
+		{key: kmsg.ShareGroupDescribe, min: 1, max: 1, start: onWriter((*conn).shareGroupDescribe)},
+		{key: kmsg.ShareFetch, min: 1, max: 2, start: onReader((*conn).startShareFetch)},
+		{key: kmsg.ShareAcknowledge, min: 1, max: 2, start: onWriter((*conn).shareAcknowledge)},
+		{key: kmsg.DescribeShareGroupOffsets, min: 0, max: 1, start: onListing(shareOffsetsSize, (*conn).describeShareOffsets)},
+		{key: kmsg.AlterShareGroupOffsets, start: onWriter((*conn).alterShareOffsets)},
+		{key: kmsg.DeleteShareGroupOffsets, start: onWriter((*conn).deleteShareOffsets)},
 	}
 }
 

@@ -77,7 +77,9 @@ func configsSize(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) (
 	}
 	topics, digests := map[*metadata.Topic]bool{}, map[[sha256.Size]byte]bool{}
 	for _, r := range req.Resources {
-		if t := access.Catalog.KafkaTopic(r.ResourceName); t != nil && !topics[t] {
+		if r.ResourceType == kmsg.ConfigResourceTypeGroupConfig {
+			size += listedGroupConfigsSize
+		} else if t := access.Catalog.KafkaTopic(r.ResourceName); t != nil && !topics[t] {
 			digest := t.ConfigDigest()
 			if size += encoded; !digests[digest] || len(r.ConfigNames) > 0 {
 				size += listedConfigsSize
@@ -142,10 +144,12 @@ func (l *configListing) entries(r configResource) ([]configEntry, error) {
 			return nil, err
 		}
 		return l.ofTopic(t), nil
+	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
+		return groupConfigs(l.access, r.name, l.req)
 	case r.kind == kmsg.ConfigResourceTypeBroker && r.name == "":
 		return nil, nil // there are no dynamic defaults
 	case r.kind == kmsg.ConfigResourceTypeBroker && r.name == strconv.Itoa(int(l.c.g.cfg.Replica)):
 		return l.c.brokerConfigs(l.access, l.req), nil
 	}
-	return nil, errorf(codeInvalidRequest, "only topics and this broker have configs")
+	return nil, errorf(codeInvalidRequest, "only topics, groups and this broker have configs")
 }

@@ -101,6 +101,8 @@ type conn struct {
 	listingBytes  int64         // charged to the listings account for the current response
 	slowWrite     *time.Timer   // calls awaitClient after writeGrace
 	slowWriteDone chan struct{} // receives when that call has returned
+
+	ownsShareSessions bool // it has opened one. Owned by the writer
 }
 
 // serve runs a connection until it ends. Its goroutine is the writer.
@@ -148,6 +150,9 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 		c.queued.Add(-1)
 	}
 	reader.Wait()
+	if c.ownsShareSessions {
+		g.shareSessions.closeOwnedBy(c)
+	}
 	_ = nc.Close() // with the closing alert of TLS
 	c.abort()
 	<-closed

@@ -79,6 +79,14 @@ func (c *conn) sendHeartbeat(
 			return none, err
 		}
 	}
+	if h.Generation == coordinator.JoinEpoch {
+		reads := func() coordinator.Interest {
+			return coordinator.Interest{Topics: h.Topics, Pattern: stringOf(h.Pattern)}
+		}
+		if err := c.checkHandover(access, req.Group, reads); err != nil {
+			return none, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
 	defer cancel()
 	return broker.CallCoordinator(ctx, access, req.Group,
@@ -117,15 +125,10 @@ func (c *conn) newHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, clientID st
 	h := coordinator.ConsumerHeartbeat{
 		Membership: membership(req.Group, req.MemberID, req.InstanceID, req.MemberEpoch), ClientID: clientID, Host: c.memberHost(),
 		Rack: stringOf(req.RackID), Assignor: stringOf(req.ServerAssignor), Pattern: req.SubscribedTopicRegex,
+		Topics: subscriptionOf(req.SubscribedTopicNames),
 	}
 	if req.RebalanceTimeoutMillis >= 0 {
 		h.RebalanceTimeout = time.Duration(max(req.RebalanceTimeoutMillis, 1)) * time.Millisecond
-	}
-	if req.SubscribedTopicNames != nil {
-		// No topic can have an invalid name. The copy drops the capacity of the request's list, which the member would keep.
-		names := slices.DeleteFunc(req.SubscribedTopicNames, func(name string) bool { return !metadata.ValidKafkaName(name) })
-		slices.Sort(names)
-		h.Topics = append([]string{}, slices.Compact(names)...)
 	}
 	if req.Topics != nil {
 		h.Owned = map[coordinator.PartitionID]bool{}
@@ -136,6 +139,17 @@ func (c *conn) newHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, clientID st
 		}
 	}
 	return h
+}
+
+// subscriptionOf returns the topic names of a heartbeat as a member keeps them. A null list stays nil.
+func subscriptionOf(names []string) []string {
+	if names == nil {
+		return nil
+	}
+	// No topic can have an invalid name. The copy drops the capacity of the request's list, which the member would keep.
+	names = slices.DeleteFunc(names, func(name string) bool { return !metadata.ValidKafkaName(name) })
+	slices.Sort(names)
+	return append([]string{}, slices.Compact(names)...)
 }
 
 // checkSubscription refuses a topic that the user may not read, for which the member would otherwise wait without an error.

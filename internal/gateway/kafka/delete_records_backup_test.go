@@ -39,6 +39,7 @@ func TestDeletedRecordsAreNotRestored(t *testing.T) {
 	c = target.dial()
 	c.metadata() // the cluster version has been raised
 	must(0, backup.Restore(n.ctx, target.iggy(), vault, manifest))
+	c.awaitLeaders() // a restore need not write to an empty partition, which may still be starting
 	for topic, want := range starts {
 		if start, end := c.listOffset(topic, -2), c.listOffset(topic, -1); start != want || end != 5 {
 			t.Errorf("%s has the offsets %d to %d", topic, start, end)

@@ -89,7 +89,11 @@ const (
 	codeMismatchedEndpointType      = 114
 	codeUnsupportedEndpointType     = 115
 	codeTransactionAbortable        = 120
+	codeInvalidRecordState          = 121
+	codeShareSessionNotFound        = 122
+	codeInvalidShareSessionEpoch    = 123
 	codeInvalidRegularExpression    = 128
+	codeShareSessionLimitReached    = 133
 )
 
 // protocolError is an error that has its Kafka code.
@@ -137,6 +141,12 @@ var errorCodes = []struct {
 	{wire.ErrCannotWriteToFile, codeStorageError},
 	{wire.ErrCannotReadMessage, codeStorageError},
 	{wire.ErrCannotDecryptData, codeStorageError},
+	{wire.ErrQueueNotFound, codeGroupIDNotFound},
+	{wire.ErrTooManyQueues, codePolicyViolation},
+	{wire.ErrQueueConflict, codePolicyViolation},
+	{wire.ErrInvalidQueue, codeInvalidRequest},
+	{wire.ErrLockLost, codeInvalidRecordState},
+	{wire.ErrStaleReceipt, codeInvalidRecordState},
 	{command.ErrProducerSequence, codeOutOfOrderSequenceNumber},
 	{command.ErrProducerFenced, codeInvalidProducerEpoch},
 	{command.ErrProducerMismatch, codeInvalidProducerIDMapping},
@@ -147,6 +157,7 @@ var errorCodes = []struct {
 	{command.ErrTransactionBusy, codeNotEnoughReplicas},
 	{command.ErrStaleGrant, codeNotEnoughReplicas},
 	{command.ErrTooManyTransactions, codeNotEnoughReplicas},
+	{command.ErrMirrorTopic, codeNotEnoughReplicas},
 	{recordbatch.ErrCorrupt, codeCorruptMessage},
 	{recordbatch.ErrInvalid, codeInvalidRecord},
 	{recordbatch.ErrFormat, codeUnsupportedForMessageFormat},
@@ -168,6 +179,7 @@ var errorCodes = []struct {
 	{coordinator.ErrUnknownMember, codeUnknownMemberID},
 	{coordinator.ErrFencedInstance, codeFencedInstanceID},
 	{coordinator.ErrIllegalGeneration, codeIllegalGeneration},
+	{coordinator.ErrHandover, codeCoordinatorLoadInProgress},
 	{coordinator.ErrRebalancing, codeRebalanceInProgress},
 	{coordinator.ErrFencedEpoch, codeFencedMemberEpoch},
 	{coordinator.ErrStaleEpoch, codeStaleMemberEpoch},
@@ -192,6 +204,14 @@ func codeOf(err error) int16 {
 		}
 	}
 	return codeUnknownServerError
+}
+
+// asPolicyViolation makes the refusal to change a mirror topic final. Only producers should retry until the promotion.
+func asPolicyViolation(err error) error {
+	if errors.Is(err, command.ErrMirrorTopic) {
+		return errorf(codePolicyViolation, "%v", err)
+	}
+	return err
 }
 
 // describeError returns the error code and error message fields of a response.

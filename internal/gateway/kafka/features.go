@@ -16,6 +16,7 @@ var features = []struct {
 }{
 	{"transaction.version", 2, metadata.Transactions}, // no add requests, and a new epoch for each transaction (KIP-890)
 	{"group.version", 1, metadata.ConsumerProtocol},
+	{"share.version", 1, metadata.ShareGroups},
 }
 
 // announceFeatures gives the features the cluster version as their epoch. Clients use those of the node with the highest.

@@ -47,11 +47,20 @@ type fetchRound struct {
 	read  int         // size, plus what was read and did not fit; the response's limit bounds this work too
 	ready bool        // waiting would not help: a partition has an error, or more records than fit
 	ends  []store.End // what a long poll without a session waits for
+
+	remoteFailure bool // a partition could not be read from the object store
+	wrapped       bool // the consumer is the mirror of another Whippet cluster
 }
 
 func newFetchRound(req *kmsg.FetchRequest) fetchRound {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	return fetchRound{resp: resp, level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes))}
+	return fetchRound{resp: resp, level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes)), wrapped: wraps(req)}
+}
+
+// wraps reports whether a request asks for records in Whippet's own format.
+func wraps(req *kmsg.FetchRequest) (found bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == recordbatch.WrapperTag })
+	return found
 }
 
 // fetchedTopic returns the entry of a topic, given its key. The encoder writes either the name or the id.
@@ -81,8 +90,11 @@ func isolationOf(level int8) store.Isolation {
 //
 // It also stores each topic's id, if the version has ids, in place of its name. Sessions and rounds then have one key for a topic.
 func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
-	size := fetchEntrySize
+	size, wrapped := fetchEntrySize, wraps(req)
 	req.Rack, req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = "", nil, kmsg.Tags{}, kmsg.Tags{}
+	if wrapped {
+		req.UnknownTags.Set(recordbatch.WrapperTag, nil)
+	}
 	if req.SessionEpoch == epochOpensSession || req.SessionEpoch == epochWithoutSession {
 		req.ForgottenTopics = nil
 	}
@@ -134,6 +146,7 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 	}
 	ctx, cancel := context.WithTimeout(c.closing, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer cancel()
+	var shortened *time.Timer
 	for {
 		var round fetchRound
 		if session != nil {
@@ -145,10 +158,16 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 			if session != nil {
 				session.markReported()
 			}
+			if shortened != nil {
+				shortened.Stop()
+			}
 			c.client.CountDelivered(round.count, round.size)
 			return round.resp
 		}
 		c.records.release()
+		if round.remoteFailure && shortened == nil {
+			shortened = time.AfterFunc(remoteErrorDelay, cancel)
+		}
 		if round.size > 0 {
 			clock.Sleep(ctx, minBytesPause)
 		}
@@ -180,7 +199,7 @@ func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest
 			c.answerPartition(&round, access, t.Topic, &t.Partitions[j], nil, &partitions[j])
 		}
 	}
-	round.ready = round.ready || len(round.ends) == 0
+	round.ready = round.ready || len(round.ends) == 0 && !round.remoteFailure
 	return round
 }
 
@@ -199,7 +218,11 @@ func (c *conn) answerPartition(
 	if err == nil {
 		err = c.readPartition(round, p, asked, out)
 	}
-	out.ErrorCode, round.ready = codeOf(err), round.ready || err != nil
+	if out.ErrorCode = codeOf(err); isRemoteFailure(err) {
+		round.remoteFailure = true
+	} else if err != nil {
+		round.ready = true
+	}
 	if round.resp.Version < fetchHintsSince || out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
 		return
 	}
@@ -257,9 +280,12 @@ func (c *conn) readPartition(
 	}
 	fetched := fetchedPool.Get().(*store.Fetched)
 	defer func() { releaseFetched(fetched) }()
+	fetched.Wrapped = round.wrapped
 	err := p.Fetch(uint64(asked.FetchOffset), limit, round.level, fetched) // a negative offset is out of range
 	if errors.Is(err, wire.ErrInvalidOffset) {
 		err = errorf(codeOffsetOutOfRange, "offset out of range")
+	} else if errors.Is(err, store.ErrLoading) {
+		err = nil // no records yet; the end of the load wakes a long poll
 	} else if err != nil {
 		return err
 	}

@@ -23,14 +23,15 @@ const (
 // partitionBatches holds the record batches of the partitions of a Fetch response, in place of their RecordBatches fields.
 type partitionBatches map[*kmsg.FetchResponseTopicPartition][][]byte
 
-// heldRecords keeps the records of a Fetch response valid, and charged to the polls account, until release.
+// heldRecords keeps the records of a Fetch or ShareFetch response valid, and charged to the polls account, until release.
 type heldRecords struct {
 	account *memory.Account
 	batches partitionBatches
 	size    int // of the batches
 	inlined int // how many of those bytes the encoded response will copy
 
-	borrowed []*store.Fetched // these are charged through the connection's budget
+	borrowed []*store.Fetched  // these are charged through the connection's budget
+	acquired []*store.Acquired // and so are these
 	copies   []*gateway.Buffer
 	charged  int64
 }
@@ -72,10 +73,20 @@ func (h *heldRecords) take(partition *kmsg.FetchResponseTopicPartition, fetched 
 	return fetched
 }
 
+// takeAcquired holds the records of one partition of a ShareFetch response, whose encoding copies them.
+func (h *heldRecords) takeAcquired(a *store.Acquired) {
+	size := len(a.Records)
+	h.acquired, h.size, h.inlined, h.charged = append(h.acquired, a), h.size+size, h.inlined+size, h.charged+int64(size)
+	h.account.Add(int64(size))
+}
+
 // release invalidates all batches. It must not be called before the response has been written, because the frame refers to them.
 func (h *heldRecords) release() {
 	for _, f := range h.borrowed {
 		releaseFetched(f)
+	}
+	for _, a := range h.acquired {
+		a.Release()
 	}
 	for _, buf := range h.copies {
 		buf.Release()

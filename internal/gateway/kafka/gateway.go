@@ -70,6 +70,7 @@ type Gateway struct {
 	waits           *waitBudget
 	fetchSessions   *waitBudget // divides the fetches account among users
 	fetchSessionIDs atomic.Uint32
+	shareSessions   *shareSessions
 
 	maxBatch      int           // limits a batch both as it is stored and unpacked
 	decompressing chan struct{} // a semaphore that bounds the memory of batch validation
@@ -92,6 +93,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	g.searching = make(chan struct{}, maxTimeSearches)
 	g.waits = newWaitBudget(&cfg.Memory[memory.Requests])
 	g.fetchSessions = &waitBudget{free: cfg.Memory[memory.Fetches].Size, byUser: map[uint32]int64{}}
+	g.shareSessions = newShareSessions(&cfg.Memory[memory.Fetches], g.fetchSessions, cfg.Broker.NewLockToken)
 	g.apis.measure(cfg.Broker)
 	// Shutdown has two stages: the end of g.ctx stops reading, and the end of aborted also drops the requests in progress.
 	aborted, abort := context.WithCancel(context.Background())

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // groupNotFoundSince is the first version of DescribeGroups that reports an unknown group by an error, and not only by its state.
@@ -96,11 +98,29 @@ func nameFilter(names []string) func(string) bool {
 func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, id := range distinct(req.Groups) {
-		err := c.callGroup(access, id, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) { l.Delete(who, id, reply) })
-		if err == nil {
-			access.Audit("DeleteGroup", metadata.GroupResource(id))
-		}
-		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: codeOf(err)})
+		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: codeOf(c.deleteGroup(access, id))})
 	}
 	return resp
+}
+
+// deleteGroup deletes a share group's queue last, because the permission to delete the group depends on it.
+func (c *conn) deleteGroup(access *broker.KafkaAccess, id string) error {
+	var share bool
+	if access.Catalog.Supports(metadata.ShareGroups) {
+		access.SyncCatalog() // if this fails, so does only the deletion of a queue
+	}
+	err := c.callGroup(access, id, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
+		share = l.IsShare(who, id)
+		l.Delete(who, id, reply)
+	})
+	if share && (err == nil || errors.Is(err, coordinator.ErrGroupNotFound)) {
+		if err = access.DeleteQueue(c.ctx, id, nil); !errors.Is(err, wire.ErrQueueNotFound) {
+			return retriableAtCoordinator(asGroupDenial(err))
+		}
+		err = nil // its members never fetched
+	}
+	if err == nil {
+		access.Audit("DeleteGroup", metadata.GroupResource(id))
+	}
+	return err
 }

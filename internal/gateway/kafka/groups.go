@@ -97,6 +97,9 @@ func (c *conn) joinGroup(req *kmsg.JoinGroupRequest) finisher {
 	c.retained = int64(size) // the finisher must not refer to req
 	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
 	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+		if err := c.checkHandover(access, join.Group, join.Interest); err != nil {
+			return fillJoinResponse(resp, coordinator.Joined{MemberID: join.Member.ID}, err)
+		}
 		joined, err := awaitGroup(c, access, join.Group,
 			func(l *coordinator.Leader, who coordinator.Caller, reply func(coordinator.Joined, error)) {
 				l.Join(who, join, reply)

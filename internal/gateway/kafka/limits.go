@@ -1,6 +1,10 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+)
 
 const (
 	// maxNamed limits the topics or groups that one request names. A size limit alone admits half a million.
@@ -27,6 +31,12 @@ func checkEntries(req kmsg.Request) error {
 		entries = len(req.Groups)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		entries = len(req.SubscribedTopicNames)
+	case *kmsg.ShareGroupHeartbeatRequest:
+		entries = len(req.SubscribedTopicNames)
+	case *kmsg.ShareGroupDescribeRequest:
+		entries = len(req.GroupIDs)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		entries = len(req.Groups)
 	case *kmsg.DeleteGroupsRequest:
 		entries = len(req.Groups)
 	case *kmsg.OffsetFetchRequest:
@@ -39,6 +49,9 @@ func checkEntries(req kmsg.Request) error {
 		entries, limit = len(req.Resources), maxNamedTopics
 		for i := range req.Resources {
 			configNames += len(req.Resources[i].ConfigNames)
+			if req.Resources[i].ResourceType == kmsg.ConfigResourceTypeGroupConfig { // even an unknown group has all configs
+				configNames += len(metadata.QueueConfigs)
+			}
 		}
 	}
 	switch {

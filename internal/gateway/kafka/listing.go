@@ -141,6 +141,8 @@ func groupDataSize(resp kmsg.Response) int64 {
 				size += describedConsumerSize(&g.Members[i])
 			}
 		}
+	case *kmsg.ShareGroupDescribeResponse:
+		size = describedShareGroupsSize(resp)
 	case *kmsg.DescribeTransactionsResponse:
 		for _, state := range resp.TransactionStates {
 			for _, t := range state.Topics {

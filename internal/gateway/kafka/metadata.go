@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -75,6 +76,11 @@ func clusterID(cat *metadata.Catalog) string {
 
 func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) kmsg.Response {
 	resp := c.describeTopics(access, req)
+	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == metadata.NativeTopicTag {
+			addNativeTopics(access, resp.Topics)
+		}
+	})
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = clusterOperations(access)
 	}
@@ -85,6 +91,17 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 		}
 	}
 	return resp
+}
+
+// addNativeTopics answers the private field of a mirror. Every topic gets one, since its absence would mean that the source is Kafka.
+func addNativeTopics(access *broker.KafkaAccess, topics []kmsg.MetadataResponseTopic) {
+	for i := range topics {
+		var field []byte
+		if t := access.Catalog.KafkaTopicByID(topics[i].TopicID); t != nil && topics[i].ErrorCode == 0 {
+			field = access.NativeTopic(t)
+		}
+		topics[i].UnknownTags.Set(metadata.NativeTopicTag, field)
+	}
 }
 
 func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
@@ -173,6 +190,7 @@ func topicByID(access *broker.KafkaAccess, id [16]byte) (*metadata.Topic, error)
 func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequestTopic) map[string]error {
 	failures := map[string]error{}
 	var attempted []string
+	mirrors := sync.OnceValue(access.Catalog.UnfinishedMirrors)
 	for _, t := range topics {
 		if len(attempted) == maxAutoCreated {
 			break
@@ -180,6 +198,9 @@ func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequ
 		if t.Topic == nil || !metadata.ValidKafkaName(*t.Topic) || metadata.ReservedKafkaName(*t.Topic) ||
 			access.Catalog.KafkaTopic(*t.Topic) != nil {
 			continue
+		}
+		if slices.ContainsFunc(mirrors(), func(m *metadata.Mirror) bool { return m.MatchesTopic(*t.Topic) }) {
+			continue // the source may have the topic, and a mirror never adopts a local one
 		}
 		if access.HasACLs() {
 			if failures[*t.Topic] = authorizeAutoCreate(access, *t.Topic); failures[*t.Topic] != nil {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -19,9 +20,26 @@ const (
 	maxTimeSearches = 2
 	// timeSearchWait limits the searches of one request. Clients retry, and the time index keeps the progress.
 	timeSearchWait = 10 * time.Second
-	// newestRecordSince is the first version of ListOffsets that can ask for the highest timestamp.
-	newestRecordSince = 7
+	// epochSearchWait limits how long OffsetForLeaderEpoch waits for the object store.
+	epochSearchWait = 2 * time.Second
+	// listTimeoutSince is the first version of ListOffsets that limits the wait for the object store.
+	listTimeoutSince = 10
 )
+
+// lowestTimestamp returns the lowest special timestamp of a version of ListOffsets.
+func lowestTimestamp(version int16) int64 {
+	switch {
+	case version >= 11:
+		return store.EarliestPending
+	case version >= 9:
+		return store.LatestTiered
+	case version == 8:
+		return store.EarliestLocal
+	case version == 7:
+		return store.NewestRecord
+	}
+	return store.EarliestOffset
+}
 
 // ledPartition finds a partition to read from, and checks the client's idea of its leader epoch.
 func (c *conn) ledPartition(access *broker.KafkaAccess, topic string, id, epoch int32) (broker.KafkaPartition, error) {
@@ -80,27 +98,36 @@ func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequ
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	ctx, end := c.beginSearches()
 	defer end()
-	lowest := int64(store.EarliestOffset)
-	if req.Version >= newestRecordSince {
-		lowest = store.NewestRecord
-	}
-	named := partitionSet{}
+	var lookups remoteLookups
+	named, consumers := partitionSet{}, consumerOffsetLister{c: c, access: access}
 	for _, t := range req.Topics {
-		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
-		for _, asked := range t.Partitions {
-			out := kmsg.NewListOffsetsResponseTopicPartition()
+		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))}
+		for i := range t.Partitions {
+			asked, out := &t.Partitions[i], &topic.Partitions[i]
+			out.Default()
 			err := named.add(t.Topic, asked.Partition)
-			if asked.Timestamp < lowest {
+			if asked.Timestamp < lowestTimestamp(req.Version) {
 				err = errorf(codeUnsupportedVersion, "timestamp %d has no meaning in this version", asked.Timestamp)
 			}
-			if err == nil {
-				err = c.listOffset(ctx, access, t.Topic, isolationOf(req.IsolationLevel), &asked, &out)
+			if out.Partition, out.ErrorCode = asked.Partition, codeOf(err); err != nil {
+				continue
 			}
-			out.Partition, out.ErrorCode = asked.Partition, codeOf(err)
-			topic.Partitions = append(topic.Partitions, out)
+			lookups.start(func() error {
+				err := c.listOffset(ctx, access, t.Topic, isolationOf(req.IsolationLevel), asked, out)
+				if err == nil {
+					err = consumers.list(t.Topic, asked, &out.UnknownTags)
+				}
+				out.ErrorCode = codeOf(err)
+				return err
+			})
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+	wait := timeSearchWait
+	if req.Version >= listTimeoutSince && req.TimeoutMillis > 0 {
+		wait = time.Duration(req.TimeoutMillis) * time.Millisecond
+	}
+	lookups.finish(ctx, wait)
 	return resp
 }
 
@@ -128,7 +155,7 @@ func (c *conn) listOffset(
 func (g *Gateway) findOffset(
 	ctx context.Context, p broker.KafkaPartition, timestamp int64, level store.Isolation,
 ) (store.ListedOffset, error) {
-	if timestamp == store.LatestOffset || timestamp == store.EarliestOffset {
+	if timestamp < 0 && timestamp != store.NewestRecord {
 		return p.ListOffsets(timestamp, level)
 	}
 	select {
@@ -143,11 +170,14 @@ func (g *Gateway) findOffset(
 func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	named := partitionSet{}
+	var lookups remoteLookups
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		found, refusal := access.TopicOrCluster(t.Topic, metadata.ActionReadOffsets, acl.ClusterAction)
-		for _, asked := range t.Partitions {
-			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+		topic.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
+		for i, asked := range t.Partitions {
+			out := &topic.Partitions[i]
+			out.Default()
 			p, err := broker.KafkaPartition{}, refusal
 			if err == nil {
 				p, err = c.ledPartitionOf(access, found, asked.Partition, asked.CurrentLeaderEpoch)
@@ -155,27 +185,35 @@ func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.Offset
 			if err == nil {
 				err = named.add(t.Topic, asked.Partition)
 			}
-			if err == nil {
-				out.LeaderEpoch, out.EndOffset, err = endOfEpoch(p, asked.LeaderEpoch)
+			if out.Partition, out.ErrorCode = asked.Partition, codeOf(err); err == nil {
+				lookups.start(func() error { return endOfEpoch(p, asked.LeaderEpoch, out) })
 			}
-			out.Partition, out.ErrorCode = asked.Partition, codeOf(err)
-			topic.Partitions = append(topic.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, topic)
+	}
+	if len(lookups) > 0 {
+		ctx, end := c.beginSearches()
+		defer end()
+		lookups.finish(ctx, epochSearchWait)
 	}
 	return resp
 }
 
 // endOfEpoch tells a consumer whether the records that it read in an epoch still exist. They may not after a purge, a discard or the loss
 // of an unflushed tail.
-func endOfEpoch(p broker.KafkaPartition, epoch int32) (found int32, end int64, err error) {
+//
+// Without the object store it answers with an upper bound, which resets no consumer. An error would stop one that has read everything
+// that is offloaded from reading new records after an election.
+func endOfEpoch(p broker.KafkaPartition, epoch int32, out *kmsg.OffsetForLeaderEpochResponseTopicPartition) error {
 	searched := epoch
 	if epoch <= 0 { // no record has it, but some clients commit 0 for "unknown", which must not look like a truncation
 		searched = math.MaxInt32
 	}
 	offset, err := p.EndOfEpoch(searched)
-	if err != nil || epoch < 0 {
-		return -1, -1, err
+	if epoch >= 0 && (err == nil || errors.Is(err, store.ErrLoading) || isRemoteFailure(err)) {
+		out.LeaderEpoch, out.EndOffset = min(epoch, p.Leader().Epoch), int64(offset)
+	} else {
+		out.LeaderEpoch, out.EndOffset, out.ErrorCode = -1, -1, codeOf(err)
 	}
-	return min(epoch, p.Leader().Epoch), int64(offset), nil
+	return err
 }

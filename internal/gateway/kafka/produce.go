@@ -151,7 +151,7 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if err == nil {
 		err = recordbatch.CheckFraming(batch, summary)
 	}
-	if err == nil && topicconfig.UsesAppendTime(topic) {
+	if err == nil && topicconfig.UsesAppendTime(topic) && !topic.ReadOnly() {
 		b.out.LogAppendTime = access.Now().UnixMilli()
 		batch.SetAppendTime(b.out.LogAppendTime)
 		b.call.unpacked = unpacked // the batch counts once
@@ -163,6 +163,9 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if summary.Keyless > 0 && access.Catalog.Compacts(topic) {
 		b.reportKeyless(batch)
 		return fmt.Errorf("%w: the topic is compacted, and %d of %d records have no key", recordbatch.ErrInvalid, summary.Keyless, batch.Count())
+	}
+	if topic.ReadOnly() {
+		return b.partition.Forward(batch, how, b)
 	}
 	received := len(batch)
 	batch, code := b.partition.Compress(batch)
@@ -238,6 +241,9 @@ func (call *produceCall) complete() (first error) {
 		b.out.ErrorCode, b.out.ErrorMessage = describeError(b.err)
 		if b.err == nil {
 			b.out.BaseOffset, b.out.LogStartOffset = int64(b.outcome.Sent.BaseOffset), b.partition.LogStart()
+			if b.partition.Topic.ReadOnly() && b.outcome.Timestamp != 0 { // the mirror's source has set the time
+				b.out.LogAppendTime = int64(b.outcome.Timestamp / 1000)
+			}
 			continue
 		}
 		if invalid, ok := errors.AsType[*recordbatch.RecordError](b.err); ok {

@@ -31,11 +31,11 @@ func quotaOf(a *api) (quota.Key, bool) {
 	switch a.key {
 	case kmsg.Produce:
 		return quota.ProducerByteRate, true
-	case kmsg.Fetch:
+	case kmsg.Fetch, kmsg.ShareFetch:
 		return quota.ConsumerByteRate, true
 	case kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics:
 		return quota.ControllerMutationRate, true
-	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat:
+	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat:
 		return 0, false
 	}
 	return quota.RequestPercentage, !a.public

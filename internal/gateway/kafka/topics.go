@@ -201,6 +201,9 @@ func (c *conn) createPartitions(access *broker.KafkaAccess, req *kmsg.CreatePart
 			return errRepeated
 		}
 		t, err := access.CurrentTopic(asked.Topic, metadata.ActionGrowTopic)
+		if err == nil {
+			err = asPolicyViolation(access.CheckChangeable(t))
+		}
 		if err != nil {
 			return err
 		}

@@ -93,13 +93,28 @@ func (d *Download) Run() error {
 			return err
 		}
 	}
-	// A move must not take messages to a node that cannot read them. A voter is filled in any case, to restore the redundancy.
-	if keys := d.service.cfg.Keys; keys.Watches() {
-		if err := segment.AdmitKeys(keys, d.dir.FS, d.staging(), d.source.move); err != nil {
-			return Local(err)
-		}
+	if err := d.admitKeys(); err != nil {
+		return Local(err)
 	}
 	return Local(d.dir.Seal(d.Manifest))
+}
+
+// admitKeys keeps a move from taking messages to a node that cannot read them. A voter gets them in any case, to restore the redundancy.
+func (d *Download) admitKeys() error {
+	keys := d.service.cfg.Keys
+	if !keys.Watches() {
+		return nil
+	}
+	ids, err := d.service.cfg.StateKeys(d.Manifest.Group, d.staging())
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if err := keys.AdmitKey(id, d.source.move); err != nil {
+			return err
+		}
+	}
+	return segment.AdmitKeys(keys, d.dir.FS, d.staging(), d.source.move)
 }
 
 // sourceDamaged reports whether the leader's data is wrong, missing or unreadable.

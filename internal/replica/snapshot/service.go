@@ -23,10 +23,12 @@ var le = binary.LittleEndian
 
 // Config configures a Service.
 type Config struct {
-	FS            vfs.FS
-	Space         *nodedir.Space
-	Dialer        Dialer // nil = downloads fail
-	Keys          *record.Keys
+	FS     vfs.FS
+	Space  *nodedir.Space
+	Dialer Dialer // nil = downloads fail
+	Keys   *record.Keys
+	// StateKeys returns the keys that the checkpoint in a directory needs. It is required with Keys.
+	StateKeys     func(id group.ID, dir string) ([]record.KeyID, error)
 	Clock         clock.Clock
 	Logger        *slog.Logger
 	Tick          time.Duration

@@ -128,6 +128,11 @@ func (s *aclSystem) probe(target aclprobe.Target) (lines []string) {
 	byID := target.Doomed + "-id"
 	s.createTopics(target.Doomed, byID)
 	target.TopicID, target.DoomedID, target.Broker = s.topicIDs[target.Topic], s.topicIDs[byID], s.broker
+	for _, p := range aclprobe.All(aclprobe.Target{Topic: "a", Group: target.Group}) {
+		if p.Name == "AlterShareGroupOffsets" {
+			s.admin.must(p.Request) // creates the share group, which in Kafka even a request for a denied topic does
+		}
+	}
 	for _, p := range aclprobe.All(target) {
 		lines = append(lines, p.Name+": "+describeOutcome(p, s.alice.call(p.Request)))
 	}
@@ -149,10 +154,12 @@ func describeOutcome(p aclprobe.Probe, resp kmsg.Response) string {
 			slices.SortFunc(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
 			codes, operations = aclprobe.Errors(resp), aclprobe.Operations(resp)
 		}
-	case *kmsg.ConsumerGroupHeartbeatResponse:
-		if resp.ErrorCode == kerr.GroupIDNotFound.Code { // Whippet tells the member of an unknown group to join again
+	case *kmsg.ConsumerGroupHeartbeatResponse, *kmsg.ShareGroupHeartbeatResponse:
+		if slices.Contains(codes, kerr.GroupIDNotFound.Code) { // Whippet tells the member of an unknown group to join again
 			codes = []int16{kerr.UnknownMemberID.Code}
 		}
+	case *kmsg.ShareFetchResponse: // with an authorizer, Kafka answers an unknown topic id with an internal error
+		codes = slices.DeleteFunc(codes, func(code int16) bool { return !aclprobe.IsDenial(code) })
 	case *kmsg.OffsetFetchResponse:
 		if code := resp.Groups[0].ErrorCode; code != 0 { // clients then ignore the partitions
 			codes = []int16{code}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -106,12 +105,8 @@ kafka.listeners = [{ name = "mutual", address = %q, tls = true, mechanisms = [],
 	t.Run("java", func(t *testing.T) {
 		prepare(t, "java", `2.5.4.5=#130137,CN=java,O=Acme\, Inc`)
 		certificate := ca.Issue(pkix.Name{CommonName: "java", Organization: []string{"Acme, Inc"}, SerialNumber: "7"})
-		key, err := os.ReadFile(certificate.KeyFile)
-		check(t, err)
-		chain, err := os.ReadFile(certificate.CertFile)
-		check(t, err)
 		settings := writeFile(t, "client.properties", "security.protocol=SSL", "ssl.truststore.type=PEM", "ssl.keystore.type=PEM",
-			"ssl.truststore.location="+ca.CertFile, "ssl.keystore.location="+writeFile(t, "keystore.pem", string(key), string(chain)))
+			"ssl.truststore.location="+ca.CertFile, "ssl.keystore.location="+writeKeystore(t, certificate))
 		(&cluster{brokers: address}).tool(t, "sent\n", "ConsoleProducer --sync --topic java --command-config "+settings)
 		check(t, sameSet(values(c.records(t, "java")), []string{"sent"}))
 	})
@@ -132,6 +127,11 @@ kafka.listeners = [{ name = "mutual", address = %q, tls = true, mechanisms = [],
 			t.Errorf("another user's topic: %v", err)
 		}
 	})
+}
+
+// writeKeystore returns a PEM keystore for Java.
+func writeKeystore(t *testing.T, certificate *testca.Certificate) string {
+	return writeFile(t, "keystore.pem", readFile(t, certificate.KeyFile), readFile(t, certificate.CertFile))
 }
 
 func allowWrites(t *testing.T, c *cluster, topic, user string) {

@@ -26,8 +26,8 @@ type cluster struct {
 	admin   *kadm.Client
 }
 
-func startWhippet(t *testing.T, nodes int) *cluster {
-	const settings = "kafka.anonymous_user = \"iggy\"\n"
+func startWhippet(t *testing.T, nodes int, more ...string) *cluster {
+	settings := "kafka.anonymous_user = \"iggy\"\n" + strings.Join(more, "\n") + "\n"
 	executable, err := filepath.Abs(whippet)
 	check(t, err)
 	if nodes == 1 {
@@ -68,16 +68,62 @@ func (c *cluster) newClient(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(c.brokers, ",")...))...)
 }
 
+// open is newClient for a client that lasts until the end of the test.
+func (c *cluster) open(t *testing.T, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := c.newClient(append(options, kgo.MetadataMinAge(time.Second))...)
+	check(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+// connection is the connection string of Whippet's root user, for the first node that is running.
+func (c *cluster) connection() string {
+	for _, node := range c.nodes {
+		select {
+		case <-node.Process().Done():
+		default:
+			return "iggy://iggy:iggy@" + node.Address()
+		}
+	}
+	panic("no node is running")
+}
+
+// cli returns a command line of Whippet's CLI.
+func (c *cluster) cli(args ...string) []string {
+	return slices.Concat([]string{whippet}, args, []string{"--connect", c.connection()})
+}
+
 func (c *cluster) restart(t *testing.T, broker int32) {
 	t.Helper()
 	check(t, c.nodes[broker].Relaunch(deadline(t)))
 	check(t, c.nodes[broker].Await(deadline(t)))
 }
 
-func (c *cluster) createTopic(t *testing.T, topic string, partitions int32) {
+// createTopic takes configs of the form KEY=VALUE.
+func (c *cluster) createTopic(t *testing.T, topic string, partitions int32, configs ...string) {
 	t.Helper()
-	_, err := c.admin.CreateTopic(deadline(t), partitions, -1, nil, topic)
+	byKey := map[string]*string{}
+	for _, config := range configs {
+		key, value, _ := strings.Cut(config, "=")
+		byKey[key] = &value
+	}
+	_, err := c.admin.CreateTopic(deadline(t), partitions, -1, byKey, topic)
 	check(t, err)
+}
+
+func (c *cluster) setConfig(t *testing.T, topic, name, value string) {
+	t.Helper()
+	altered, err := c.admin.AlterTopicConfigs(deadline(t), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+	check(t, err)
+	check(t, altered[0].Err)
+}
+
+// deleteRecords moves the start of each partition to its end.
+func (c *cluster) deleteRecords(t *testing.T, topic string) {
+	t.Helper()
+	deleted, err := c.admin.DeleteRecords(deadline(t), c.ends(t, topic))
+	check(t, errors.Join(err, deleted.Error()))
 }
 
 // produce sends records whose keys equal their values.

@@ -15,22 +15,57 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func franzWorkload(ctx context.Context, brokers, topic string, input <-chan record, h *history) error {
-	seeds := kgo.SeedBrokers(strings.Split(brokers, ",")...)
+// franzCodecs are in the order of allCodecs.
+var franzCodecs = []kgo.CompressionCodec{
+	kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+}
+
+// franzProducers is the half of franzWorkload that sends.
+func franzProducers(ctx context.Context, brokers, topic string, input <-chan record, h *history) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	producers := map[string]*kgo.Client{}
-	for i, codec := range []kgo.CompressionCodec{
-		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
-	} {
-		producer, err := kgo.NewClient(seeds, kgo.ProducerBatchCompression(codec))
+	for i, codec := range franzCodecs {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(brokers, ",")...), kgo.ProducerBatchCompression(codec))
 		if err != nil {
 			return err
 		}
 		defer producer.Close()
 		producers[allCodecs[i]] = producer
 	}
-	if _, err := kadm.NewClient(producers["none"]).CreateTopic(ctx, partitions, -1, nil, topic); err != nil {
+	var sending sync.WaitGroup
+	for r := range input {
+		if ctx.Err() != nil {
+			break
+		}
+		out := &kgo.Record{
+			Topic: topic, Key: []byte(r.key()), Value: []byte(r.value()),
+			Headers: []kgo.RecordHeader{{Key: "h", Value: []byte(r.header())}},
+		}
+		sending.Add(1)
+		producers[r.codec].Produce(ctx, out, func(_ *kgo.Record, err error) {
+			defer sending.Done()
+			if err != nil {
+				fail(fmt.Errorf("send %s: %w", r.key(), err))
+				return
+			}
+			h.acknowledge(r.key(), position{out.Partition, out.Offset})
+		})
+	}
+	sending.Wait()
+	return context.Cause(ctx)
+}
+
+func franzWorkload(ctx context.Context, brokers, topic string, input <-chan record, h *history) error {
+	seeds := kgo.SeedBrokers(strings.Split(brokers, ",")...)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	admin, err := kadm.NewOptClient(seeds)
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	if _, err := admin.CreateTopic(ctx, partitions, -1, nil, topic); err != nil {
 		return err
 	}
 	consumer, err := kgo.NewClient(seeds, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic))
@@ -41,25 +76,12 @@ func franzWorkload(ctx context.Context, brokers, topic string, input <-chan reco
 
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	sent, seen := 0, map[string]bool{}
-	produced, cancel := context.WithCancel(ctx) // done once sent is final
+	seen := map[string]bool{}
+	produced, cancel := context.WithCancel(ctx) // done once the history has all records
 	sending.Go(func() {
 		defer cancel()
-		for r := range input {
-			sent++
-			out := &kgo.Record{
-				Topic: topic, Key: []byte(r.key()), Value: []byte(r.value()),
-				Headers: []kgo.RecordHeader{{Key: "h", Value: []byte(r.header())}},
-			}
-			sending.Add(1)
-			producers[r.codec].Produce(ctx, out, func(_ *kgo.Record, err error) {
-				defer sending.Done()
-				if err != nil {
-					fail(fmt.Errorf("send %s: %w", r.key(), err))
-					return
-				}
-				h.acknowledge(r.key(), position{out.Partition, out.Offset})
-			})
+		if err := franzProducers(ctx, brokers, topic, input, h); err != nil {
+			fail(err)
 		}
 	})
 	poll := func(ctx context.Context) {
@@ -76,7 +98,7 @@ func franzWorkload(ctx context.Context, brokers, topic string, input <-chan reco
 	for produced.Err() == nil {
 		poll(produced)
 	}
-	for ctx.Err() == nil && len(seen) < sent {
+	for sent, _ := h.progress(); ctx.Err() == nil && len(seen) < sent; {
 		poll(ctx)
 	}
 	return errors.Join(context.Cause(ctx), consumer.CommitUncommittedOffsets(ctx))

@@ -350,6 +350,18 @@ func probeFetchByID(p *groupProbe) {
 	p.note("an id in a session of names", fetch(13, p.topicID, fetch(12, p.topicID, 0, 0).SessionID, 1).ErrorCode)
 }
 
+// useGroup selects the group of the following requests, and waits for its coordinator.
+func (p *groupProbe) useGroup(group string) {
+	p.group = group
+	eventually(p.t, "a coordinator", func(ctx context.Context) error {
+		_, err := p.admin.FetchOffsets(ctx, p.group)
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			return nil
+		}
+		return err
+	})
+}
+
 func probeGroups(t *testing.T, c *cluster) []string {
 	conn, err := new(net.Dialer).DialContext(deadline(t), "tcp", c.brokers)
 	check(t, err)
@@ -366,14 +378,7 @@ func probeGroups(t *testing.T, c *cluster) []string {
 		{"deletion", probeDeletion}, {"static", probeStaticMembers}, {"mixed", probeMixedGroup}, {"inconvertible", probeInconvertibleGroups},
 		{"fetch", probeFetchByID},
 	} {
-		p.group = probe.group
-		eventually(t, "a coordinator", func(ctx context.Context) error {
-			_, err := c.admin.FetchOffsets(ctx, p.group)
-			if errors.Is(err, kerr.GroupIDNotFound) {
-				return nil
-			}
-			return err
-		})
+		p.useGroup(probe.group)
 		probe.run(p)
 	}
 	return p.notes
@@ -390,12 +395,16 @@ func TestConsumerGroupRequests(t *testing.T) {
 	got := probeGroups(t, startWhippet(t, 1))
 	want := probeGroups(t, startApacheKafkaOn(t, testport.Reserve(t), "group.initial.rebalance.delay.ms=0",
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1"))
+	compareAnswers(t, got, want, groupDifferences)
+}
+
+func compareAnswers(t *testing.T, got, want []string, differences map[string]string) {
 	for i, line := range want {
-		if expected := cmp.Or(groupDifferences[line], line); got[i] != expected {
+		if expected := cmp.Or(differences[line], line); got[i] != expected {
 			t.Errorf("\nKafka:   %s\nWhippet: %s", line, got[i])
 		}
 	}
-	for line := range groupDifferences {
+	for line := range differences {
 		if !slices.Contains(want, line) {
 			t.Errorf("Kafka no longer answers %q", line)
 		}

@@ -82,6 +82,20 @@ func (h *history) progress() (sent, reached int) {
 	return len(h.sent), reached
 }
 
+// ackedSince returns the number of partitions in which a codec's producer has had a record acknowledged, from a record number on.
+func (h *history) ackedSince(codec string, number int) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	reached := map[int32]bool{}
+	for ; number < len(h.sent); number++ {
+		key := record{number: number}.key()
+		if at, acked := h.acked[key]; acked && h.sent[key].codec == codec {
+			reached[at.partition] = true
+		}
+	}
+	return len(reached)
+}
+
 // verify compares the history with the final log, which is ordered by partition and offset. Each record must be in the log once, in its
 // producer's order and where it was acknowledged, and the consumer must have seen exactly the log. It may have seen a record twice.
 func (h *history) verify(log []observation) error {

@@ -106,6 +106,9 @@ type groupMember struct {
 	*localnode.Process
 	name  string
 	ended time.Time
+
+	printed []memberEvent
+	parsed  int // bytes of its log
 }
 
 // groupRun is a group whose members consume the topics "orders-…".
@@ -145,15 +148,25 @@ func (m *groupMember) end(t *testing.T, how syscall.Signal) {
 	m.ended = time.Now()
 }
 
+func (m *groupMember) events(t *testing.T) []memberEvent {
+	for line := range strings.Lines(readLog(t, m.name)[m.parsed:]) {
+		if !strings.HasSuffix(line, "\n") {
+			break
+		}
+		m.parsed += len(line)
+		e := memberEvent{member: m.name}
+		if _, err := fmt.Sscanf(line, "event %s %s %d %d", &e.kind, &e.topic, &e.partition, &e.value); err == nil {
+			m.printed = append(m.printed, e)
+		}
+	}
+	return m.printed
+}
+
 // events returns what the members have read, and the changes of ownership in the order of time. A member that has ended has a last event of
 // that kind.
 func (g *groupRun) events(t *testing.T) (reads, changes []memberEvent) {
 	for _, m := range g.members {
-		for line := range strings.Lines(readLog(t, m.name)) {
-			e := memberEvent{member: m.name}
-			if _, err := fmt.Sscanf(line, "event %s %s %d %d", &e.kind, &e.topic, &e.partition, &e.value); err != nil || line[len(line)-1] != '\n' {
-				continue
-			}
+		for _, e := range m.events(t) {
 			if e.kind == "read" {
 				reads = append(reads, e)
 			} else {

@@ -93,13 +93,16 @@ type pipeline struct {
 func startPipeline(t *testing.T, c *cluster) *pipeline {
 	c.createTopic(t, "input", partitions)
 	c.createTopic(t, "output", partitions)
-	reader, err := c.newClient(kgo.ConsumeTopics("output"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMinAge(time.Second))
-	check(t, err)
-	t.Cleanup(reader.Close)
-	writer, err := c.newClient(kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.MetadataMinAge(time.Second)) // KafkaJS has only gzip
-	check(t, err)
-	t.Cleanup(writer.Close)
-	return &pipeline{cluster: c, writer: writer, reader: reader, outputs: outputChecker{}}
+	p := new(pipeline)
+	p.attach(t, c)
+	return p
+}
+
+// attach sends the next inputs to a cluster, and checks its outputs from the first one on. feed must not be running.
+func (p *pipeline) attach(t *testing.T, c *cluster) {
+	p.cluster, p.outputs = c, outputChecker{}
+	p.reader = c.open(t, kgo.ConsumeTopics("output"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	p.writer = c.open(t, kgo.ProducerBatchCompression(kgo.GzipCompression())) // KafkaJS has only gzip
 }
 
 // send does not wait for the acknowledgement. An input that is lost shows as a missing output.

@@ -126,7 +126,12 @@ func launch(t *testing.T, name string, command ...string) *localnode.Process {
 // readLog returns the output of the service that was launched under a name.
 func readLog(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(t.ArtifactDir(), name+".log"))
+	return readFile(t, filepath.Join(t.ArtifactDir(), name+".log"))
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	check(t, err)
 	return string(text)
 }

@@ -127,10 +127,14 @@ type workloadRun struct {
 }
 
 func (c *cluster) startWorkload(t *testing.T, l library) *workloadRun {
+	return c.startWorkloadOn(t, l, l.name, newHistory())
+}
+
+func (c *cluster) startWorkloadOn(t *testing.T, l library, topic string, h *history) *workloadRun {
 	if l.program != nil {
 		l.workload = external(l.program(t), filepath.Join(t.ArtifactDir(), l.name+".log"))
 	}
-	w := &workloadRun{cluster: c, topic: l.name, history: newHistory(), input: make(chan record), done: make(chan struct{})}
+	w := &workloadRun{cluster: c, topic: topic, history: h, input: make(chan record), done: make(chan struct{})}
 	go func() {
 		defer close(w.done)
 		w.err = l.workload(t.Context(), c.brokers, w.topic, w.input, w.history)
@@ -150,8 +154,7 @@ func (w *workloadRun) feed(codecs []string, more func(sent int) bool) {
 	}
 }
 
-// verify waits for the end of the workload, and checks its history against the log as franz-go and kcat read it.
-func (w *workloadRun) verify(t *testing.T) {
+func (w *workloadRun) awaitEnd(t *testing.T) {
 	t.Helper()
 	select {
 	case <-w.done:
@@ -159,14 +162,37 @@ func (w *workloadRun) verify(t *testing.T) {
 	case <-deadline(t).Done():
 		t.Fatal("the workload did not finish")
 	}
-	var log []observation
-	var lines []string
-	for _, r := range w.records(t, w.topic) {
+}
+
+func (w *workloadRun) failIfEnded(t *testing.T) {
+	t.Helper()
+	select {
+	case <-w.done:
+		t.Fatalf("the workload ended early: %v", w.err)
+	default:
+	}
+}
+
+// workloadLog returns the records that workloads have sent to a topic.
+func (c *cluster) workloadLog(t *testing.T, topic string) (log []observation) {
+	t.Helper()
+	for _, r := range c.records(t, topic) {
 		if len(r.Headers) != 1 || r.Headers[0].Key != "h" {
 			t.Fatalf("record %s has the headers %v", r.Key, r.Headers)
 		}
 		log = append(log, observation{position{r.Partition, r.Offset}, content{string(r.Key), string(r.Value), string(r.Headers[0].Value)}})
-		lines = append(lines, fmt.Sprintf("%d %d %s %s h=%s", r.Partition, r.Offset, r.Key, r.Value, r.Headers[0].Value))
+	}
+	return log
+}
+
+// verify waits for the end of the workload, and checks its history against the log as franz-go and kcat read it.
+func (w *workloadRun) verify(t *testing.T) {
+	t.Helper()
+	w.awaitEnd(t)
+	log := w.workloadLog(t, w.topic)
+	var lines []string
+	for _, o := range log {
+		lines = append(lines, fmt.Sprintf("%d %d %s %s h=%s", o.partition, o.offset, o.key, o.value, o.header))
 	}
 	check(t, w.history.verify(log))
 	out := run(t, "", "kcat", "-b", w.brokers, "-C", "-t", w.topic, "-e", "-X", "check.crcs=true", "-f", `%p %o %k %s %h\n`)
@@ -180,11 +206,7 @@ func (w *workloadRun) awaitProgress(t *testing.T) {
 	t.Helper()
 	before, _ := w.history.progress()
 	eventually(t, "the workload's progress", func(context.Context) error {
-		select {
-		case <-w.done:
-			t.Fatalf("the workload ended early: %v", w.err)
-		default:
-		}
+		w.failIfEnded(t)
 		if _, reached := w.history.progress(); reached <= before {
 			return fmt.Errorf("the consumer is at record %d of %d", reached, before)
 		}

@@ -29,9 +29,22 @@ const (
 	NoFalseDenial Invariant = "S7 no false denial"
 	Audit         Invariant = "S7 audit"
 
+	EqualOffsets Invariant = "S11 equal offsets"
+	MirrorWrites Invariant = "S11 mirror writes"
+
+	Deliveries Invariant = "S13 deliveries"
+	KeyOrder   Invariant = "S13 key order"
+	NoLostJob  Invariant = "S13 no lost job"
+	EqualState Invariant = "S13 equal state"
+
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
 	TransactionsEnd Invariant = "L4 transactions end"
+	MirrorsProgress Invariant = "L5 mirrors progress"
+	MirrorOffsets   Invariant = "S11 group offsets"
+	Objects         Invariant = "S12 objects"
+	TieringProgress Invariant = "L6 tiering progress"
+	QueuesDrain     Invariant = "L7 queues drain"
 	ResourcesReturn Invariant = "R1 resources return"
 	NoPanic         Invariant = "R2 no panic or deadlock"
 )
@@ -96,6 +109,7 @@ func (h *History) Check() *Violation {
 	c.checkTransactions()
 	c.checkOffsets()
 	c.checkGroups()
+	c.checkQueue()
 	c.checkTimestamps()
 	for _, w := range h.windows {
 		c.checkStalls(w)

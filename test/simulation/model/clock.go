@@ -69,6 +69,11 @@ func (c *checker) checkTimestamps() {
 
 // clockInDoubt reports whether a wrong clock may have affected a time that was taken within a span.
 func (c *checker) clockInDoubt(within Span) bool {
+	return slices.ContainsFunc(c.wrongClocks, func(w wrongClock) bool { return w.mayAffect(within) })
+}
+
+// mayAffect includes the time after the correction in which a node still follows what it last knew of its peers' clocks.
+func (w wrongClock) mayAffect(within Span) bool {
 	within.From -= clockRecovery
-	return slices.ContainsFunc(c.wrongClocks, func(w wrongClock) bool { return within.overlaps(Span{w.From, max(w.To, w.incomparable)}) })
+	return within.overlaps(Span{w.From, max(w.To, w.incomparable)})
 }

@@ -133,6 +133,7 @@ type History struct {
 	promise
 	transactions
 	groups groupHistory
+	queue  queueHistory
 
 	pollsExhausted []Span
 }

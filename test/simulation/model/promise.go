@@ -219,6 +219,13 @@ func (h *History) Intact(topic string) bool {
 	})
 }
 
+// MayHaveLostFlushed reports whether a fault may have taken entries that a majority of a partition's replicas had flushed by a time.
+func (h *History) MayHaveLostFlushed(p Partition, by Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.covers(p) && !e.deliberate && !e.onlyUnflushed && by <= e.span.To })
+}
+
 // Untouched reports whether neither a fault nor an operator may have taken the history of a partition of the topic.
 func (h *History) Untouched(topic string) bool {
 	h.mu.Lock()
@@ -246,5 +253,5 @@ func (h *History) excused(p Partition, committed Time, within Span) bool {
 
 // mayHaveExpired reports whether a wrong clock may have expired a message that was stamped within a span, by a time.
 func (h *History) mayHaveExpired(stamped Span, by Time) bool {
-	return h.aheadSince <= by || slices.ContainsFunc(h.wrongClocks, func(c wrongClock) bool { return c.skew < 0 && c.overlaps(stamped) })
+	return h.aheadSince <= by || slices.ContainsFunc(h.wrongClocks, func(c wrongClock) bool { return c.skew < 0 && c.mayAffect(stamped) })
 }

@@ -32,6 +32,9 @@ kafka.mechanisms = []
 {{- with .advertised }}
 kafka.listeners = [{ name = "external", address = "0.0.0.0:9094", tls = {{ not (empty $.Values.tls.secretName) }}, advertised = {{ toJson . }} }]
 {{- end }}
+{{- if (.Values.mirror).profilesSecretName }}
+mirror.profiles_dir = "/etc/whippet/mirrors"
+{{- end }}
 cluster.enabled = true
 cluster.name = "{{ .Release.Namespace }}/{{ include "whippet.name" . }}"
 cluster.auth.enabled = true

@@ -5,6 +5,13 @@
 {{- $peers := printf "%s-nodes.%s.svc:9090" $name .Release.Namespace }}
 {{- /* "helm upgrade --reuse-values" from an older chart has no zoneLabel at all. */}}
 {{- $zoneLabel := ternary .Values.zoneLabel "topology.kubernetes.io/zone" (hasKey .Values "zoneLabel") }}
+{{- $tiered := .Values.tiered | default dict }}
+{{- if $tiered.location }}
+{{- if $tiered.claimName }}{{ fail "set either tiered.location or tiered.claimName" }}{{ end }}
+{{- if not (hasPrefix "s3://" $tiered.location) }}{{ fail "tiered.location must be s3://BUCKET/PREFIX; for a directory, set tiered.claimName" }}{{ end }}
+{{- else if or $tiered.secretName $tiered.serviceAccountName $tiered.caSecretName }}
+{{- fail "tiered.secretName, tiered.serviceAccountName and tiered.caSecretName need tiered.location" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -29,6 +36,9 @@ spec:
         checksum/config: {{ include "whippet.config" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) | sha256sum }}
     spec:
       automountServiceAccountToken: false
+      {{- with $tiered.serviceAccountName }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
       securityContext:
@@ -83,11 +93,21 @@ spec:
             - name: IGGY_NODE_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ . }}']"}}
             {{- end }}
+            {{- if or $tiered.location $tiered.claimName }}
+            - {name: IGGY_TIERED_LOCATION, value: {{ $tiered.location | default "/tiered" | quote }}}
+            {{- end }}
+            {{- if $tiered.caSecretName }}
+            - {name: AWS_CA_BUNDLE, value: /etc/whippet/tiered-ca/ca.crt}
+            {{- end }}
             - name: IGGY_CLUSTER_AUTH_SHARED_SECRET
               valueFrom: {secretKeyRef: {name: {{ .Values.existingSecret | default $name | quote }}, key: cluster-secret}}
             {{- /* The root user of the first start, and of commands that are run in the pod. */}}
             {{- include "whippet.client" (merge (dict "server" "127.0.0.1") .) | nindent 12 }}
             {{- include "whippet.settings" (dict "name" "IGGY" "value" .Values.settings) | indent 12 }}
+          {{- with $tiered.secretName }}
+          envFrom:
+            - secretRef: {name: {{ . | quote }}}
+          {{- end }}
           ports:
             - {name: tcp, containerPort: 8090}
             - {name: http, containerPort: 3000}
@@ -128,6 +148,15 @@ spec:
             {{- if (.Values.kafka).clientCASecretName }}
             - {name: client-ca, mountPath: /etc/whippet/client-ca}
             {{- end }}
+            {{- if (.Values.mirror).profilesSecretName }}
+            - {name: mirrors, mountPath: /etc/whippet/mirrors}
+            {{- end }}
+            {{- if $tiered.caSecretName }}
+            - {name: tiered-ca, mountPath: /etc/whippet/tiered-ca}
+            {{- end }}
+            {{- if $tiered.claimName }}
+            - {name: tiered, mountPath: /tiered}
+            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
@@ -138,6 +167,18 @@ spec:
         {{- with (.Values.kafka).clientCASecretName }}
         - name: client-ca
           secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
+        {{- with (.Values.mirror).profilesSecretName }}
+        - name: mirrors
+          secret: {secretName: {{ . | quote }}}
+        {{- end }}
+        {{- with $tiered.caSecretName }}
+        - name: tiered-ca
+          secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
+        {{- with $tiered.claimName }}
+        - name: tiered
+          persistentVolumeClaim: {claimName: {{ . | quote }}}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

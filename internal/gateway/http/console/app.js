@@ -9,8 +9,10 @@ import { consumerPage } from './group.js';
 import { groups } from './groups.js';
 import { kafkaGroupPage } from './kafka_group.js';
 import { live, start, stop, watch } from './live.js';
+import { mirrorPage, mirrorsPage } from './mirrors.js';
 import { nodePage } from './node.js';
 import { overview } from './overview.js';
+import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
 import { schemas, schemasLink } from './schemas.js';
 import { stream } from './stream.js';
@@ -31,8 +33,12 @@ const pages = [
   [/^#\/nodes\/(?<node>[^/]+)$/, nodePage, '#/'],
   [/^#\/connections(?<query>\?.*)?$/, connectionsPage, '#/connections'],
   [/^#\/groups$/, groups, '#/groups'],
+  [/^#\/queues$/, queuesPage, '#/queues'],
+  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/queue(?<query>\?name=.+)$/, queuePage, '#/queues'],
   [/^#\/transactions$/, transactionsPage, '#/transactions'],
   [/^#\/transaction(?<query>\?id=.+)$/, transactionPage, '#/transactions'],
+  [/^#\/mirrors$/, mirrorsPage, '#/mirrors'],
+  [/^#\/mirrors\/(?<name>[\w-]+)$/, mirrorPage, '#/mirrors'],
   [/^#\/schemas(?<query>\?.*)?$/, schemas, '#/schemas'],
   [/^#\/users$/, users, '#/users'],
   [/^#\/acls(?<query>\?.*)?$/, aclsPage, '#/acls'],
@@ -124,7 +130,8 @@ function enter() {
     h('header', { class: 'bar' }, brand(),
       h('nav', { class: 'pages', 'aria-label': 'Pages' },
         h('a', { href: '#/' }, 'Overview'), h('a', { href: '#/topics' }, 'Topics'), h('a', { href: '#/groups' }, 'Consumer groups'),
-        h('a', { href: '#/transactions' }, 'Transactions'), h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users'),
+        h('a', { href: '#/queues' }, 'Queues'), h('a', { href: '#/transactions' }, 'Transactions'), h('a', { href: '#/mirrors' }, 'Mirrors'),
+        h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users'),
         h('a', { href: '#/acls' }, 'ACLs'), h('a', { href: '#/quotas' }, 'Quotas')),
       from, themes,
       h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null,

@@ -15,6 +15,7 @@ const maxLong = '9223372036854775807';
 // readable gives a duration or a size with its unit, or "" if that would add nothing to the number.
 function readable(config, value) {
   if (value === maxLong || (value === '-1' && isRetention(config))) return 'unlimited';
+  if (config.name.startsWith('local.retention.') && Number(value) < 0) return value === '-1' ? 'unlimited' : `same as ${config.name.replace('local.', '')}`;
   const n = Number(value);
   let shown = '';
   if (config.name.endsWith('.ms') && n > 0 && Number.isSafeInteger(n * 1000)) shown = exactDuration(n * 1000);

@@ -12,8 +12,8 @@ export const topicLink = (stream, topic) => `#/streams/${stream}/topics/${topic}
 export const groupLink = (group) => `#/kafka-group${groupQuery(group)}`;
 export const nodeLink = (node) => `#/nodes/${encodeURIComponent(node)}`;
 
-// nameLink is a link that is truncated to its table cell.
-export const nameLink = (href, title) => h('div', { class: 'path' }, h('a', { href }, name(title)));
+// nameLink is a link that is truncated to its table cell. An optional mark follows it.
+export const nameLink = (href, title, mark) => h('div', { class: 'path' }, h('a', { href }, name(title)), mark);
 
 export const section = (title, content, ...controls) => h('section', null, h('header', null, h('h2', null, title), controls), content);
 

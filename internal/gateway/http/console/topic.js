@@ -4,14 +4,17 @@ import { h, name, redraw } from './dom.js';
 import { bytes, known, measuredRate, number } from './format.js';
 import { findTopic, poll, topics } from './live.js';
 import { messages, sendMessage } from './messages.js';
+import { mirrorBadge, readOnly } from './mirrors.js';
 import { inKafkaStream } from './names.js';
 import { breadcrumbs, button, placeholder, showPresence, summary, topicLink } from './page.js';
 import { partitions } from './partitions.js';
+import { topicQueues } from './queues.js';
 import { settings } from './settings.js';
+import { tiering } from './tier.js';
 import { topicLag } from './topics.js';
 import { blockedNotice } from './transactions.js';
 
-const tabs = { messages, consumers, partitions, configuration: configs, settings };
+const tabs = { messages, consumers, queues: topicQueues, partitions, tiering, configuration: configs, settings };
 
 // topic is the page of a topic. Each tab is created with the topic's API path and a function that returns its live data.
 export function topic({ stream, topic: id, tab }) {
@@ -33,9 +36,10 @@ export function topic({ stream, topic: id, tab }) {
   function update() {
     const found = find();
     showPresence(state, 'Topic', found);
-    body.hidden = send.hidden = !found;
+    body.hidden = !found;
+    send.hidden = !found || readOnly(found);
     const inStream = found && !inKafkaStream(found);
-    redraw(title, [found?.name], () => (found ? name(found.name, { title: null }) : 'Topic'));
+    redraw(title, [found?.name, found?.mirror], () => (found ? [name(found.name, { title: null }), mirrorBadge(found)] : 'Topic'));
     crumbs.update([['#/topics', 'Topics'], ...(inStream ? [[`#/streams/${stream}`, found.stream.name]] : [])]);
     if (!found) return;
     totals.update([

@@ -4,6 +4,7 @@ import { newKafkaTopic, newStream } from './actions.js';
 import { h, muted, name, redraw, text } from './dom.js';
 import { bytes, known, measuredRate, number, plural } from './format.js';
 import { live, nodeLabel, nodeName, topics } from './live.js';
+import { mirrorBadge } from './mirrors.js';
 import { inKafkaStream, kafkaName, kafkaStream } from './names.js';
 import { button, filterInput, nameLink, placeholder, topicLink, topicPath } from './page.js';
 import { table } from './table.js';
@@ -57,8 +58,8 @@ export function topicList() {
 export function topicTable({ withStream, empty }) {
   const ofTopic = (format) => (topic) => (topic.primaries ? format(topic) : '');
   const stat = (key, format) => ({ number: true, by: (topic) => topic.stats?.[key] ?? -1, text: ofTopic((topic) => known(topic.stats?.[key], format)) });
-  const names = (topic) => [topic.stream.name, topic.name, topic.kafka_name];
-  const link = (topic, title) => nameLink(topicLink(topic.stream.id, topic.id), title);
+  const names = (topic) => [topic.stream.name, topic.name, topic.kafka_name, topic.mirror];
+  const link = (topic, title) => nameLink(topicLink(topic.stream.id, topic.id), title, mirrorBadge(topic));
   const naming = withStream ? [
     {
       title: 'Topic', class: 'topic', help: 'The name that Kafka’s clients use', by: kafkaName, signature: names,

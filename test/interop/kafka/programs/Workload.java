@@ -18,6 +18,10 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** The workload of the Java client. workload_test.go describes its input and output. */
 public class Workload {
     public static void main(String[] args) throws Exception {
+        if (args[0].equals("--produce-only")) {
+            produce(args[1], args[2]);
+            return;
+        }
         String brokers = args[0];
         String topic = args[1];
         try (var admin = Admin.create(Map.of("bootstrap.servers", brokers))) {

@@ -55,4 +55,7 @@ def main(brokers: str, topic: str) -> None:
     consumer.close()  # which commits
 
 
-main(*sys.argv[1:])
+if sys.argv[1] == "--produce-only":
+    produce({"bootstrap.servers": sys.argv[2]}, sys.argv[3])
+else:
+    main(*sys.argv[1:])

@@ -1,7 +1,9 @@
-package backup
+package s3
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,44 +20,54 @@ import (
 	"github.com/aws/smithy-go/logging"
 )
 
-// s3Attempts is how often a request is tried unless AWS_MAX_ATTEMPTS says otherwise.
-const s3Attempts = 5
+const (
+	// defaultAttempts is how often a request is tried unless AWS_MAX_ATTEMPTS says otherwise.
+	defaultAttempts = 5
+	// maxIdleConns keeps the connections of concurrent downloads open for the next ones.
+	maxIdleConns = 128
+)
 
-// s3Config holds the time limits of an S3 client. Everything else comes from the AWS environment variables and configuration files.
-type s3Config struct {
-	stall      time.Duration // an attempt fails when no byte has moved for this long
-	maxBackoff time.Duration // between attempts
+// Options are the time limits of a store. The defaults suit tiered storage, whose readers should learn the cause of a failure soon.
+type Options struct {
+	// StallTimeout ends an attempt during which no byte has moved for this long; 0 = one minute.
+	StallTimeout time.Duration
+	// MaxBackoff is the longest pause between two attempts; 0 = 250 ms.
+	MaxBackoff time.Duration
 }
 
-func defaultS3Config() s3Config {
-	return s3Config{stall: time.Minute, maxBackoff: retry.DefaultMaxBackoff}
-}
-
-// newClient loads the configuration and the credentials, so that their errors come before any work.
-func (c s3Config) newClient() (*s3.Client, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
+func (o Options) newClient(ctx context.Context) (*s3.Client, error) {
+	stall, maxBackoff := cmp.Or(o.StallTimeout, time.Minute), cmp.Or(o.MaxBackoff, 250*time.Millisecond)
 	cfg, err := config.LoadDefaultConfig(ctx, config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{}),
-		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(c.stall))) // for credential providers
+		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(stall))) // for credential providers
 	if err != nil {
 		return nil, fmt.Errorf("load the AWS configuration: %w", err)
 	}
-	if _, err := cfg.Credentials.Retrieve(ctx); err != nil {
-		return nil, fmt.Errorf("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
-			"or AWS_PROFILE, or assign a role: %w", err)
-	}
+	cfg.Credentials = explainedCredentials{cfg.Credentials}
 	if os.Getenv("AWS_REQUEST_CHECKSUM_CALCULATION") == "" { // many compatible services reject the SDK's trailing checksums
 		cfg.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	}
 	if cfg.RetryMaxAttempts == 0 {
-		cfg.RetryMaxAttempts = s3Attempts
+		cfg.RetryMaxAttempts = defaultAttempts
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
-		o.HTTPClient = c.httpClient(o.HTTPClient.(*awshttp.BuildableClient).GetTransport())
-		o.Retryer = retry.AddWithMaxBackoffDelay(retryTooManyRequests{o.Retryer}, c.maxBackoff)
+		o.HTTPClient = httpClient(o.HTTPClient.(*awshttp.BuildableClient).GetTransport(), stall)
+		o.Retryer = retry.AddWithMaxBackoffDelay(retryTooManyRequests{o.Retryer}, maxBackoff)
 		o.UsePathStyle, err = usePathStyle(o.BaseEndpoint)
 	})
 	return client, err
+}
+
+var errNoCredentials = errors.New("no credentials for S3")
+
+// explainedCredentials adds the remedy to the SDK's error, which names only the last source that it tried.
+type explainedCredentials struct{ aws.CredentialsProvider }
+
+func (c explainedCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
+	credentials, err := c.CredentialsProvider.Retrieve(ctx)
+	if err != nil {
+		err = fmt.Errorf("%w: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or assign a role: %w", errNoCredentials, err)
+	}
+	return credentials, err
 }
 
 // usePathStyle checks a custom endpoint (nil = AWS), and reports whether the bucket's name goes into the path instead of the host name.
@@ -78,14 +90,18 @@ func usePathStyle(endpoint *string) (bool, error) {
 
 // httpClient adds the stall timeout to the SDK's transport, which has the CA bundle and the proxy. It follows no redirect: the answer
 // of another URL says nothing about an object.
-func (c s3Config) httpClient(transport *http.Transport) *http.Client {
+func httpClient(transport *http.Transport, stall time.Duration) *http.Client {
+	// With HTTP/2, downloads would share one connection with each other and with uploads.
+	transport.Protocols, transport.TLSNextProto, transport.TLSClientConfig.NextProtos = new(http.Protocols), nil, nil
+	transport.Protocols.SetHTTP1(true)
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = maxIdleConns, maxIdleConns
 	dial := transport.DialContext
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return &stallConn{conn, c.stall}, nil
+		return &stallConn{conn, stall}, nil
 	}
 	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }

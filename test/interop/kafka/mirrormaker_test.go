@@ -12,32 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/whippetmq/whippet/internal/testport"
 )
-
-// startApacheKafka starts one broker that is its own controller.
-func startApacheKafka(t *testing.T) *cluster { return startApacheKafkaOn(t, testport.Reserve(t)) }
-
-func startApacheKafkaOn(t *testing.T, broker string, settings ...string) *cluster {
-	controller := testport.Reserve(t)
-	file := writeFile(t, "kafka.properties", "process.roles=broker,controller", "node.id=1",
-		"log.dirs="+t.TempDir(),
-		"listeners=PLAINTEXT://"+broker+",CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
-		"controller.quorum.voters=1@"+controller, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
-		"initial.broker.registration.timeout.ms=300000", "broker.session.timeout.ms=300000",
-		"log.segment.bytes=1073741824", "log.retention.hours=168", // as in the server.properties that Kafka ships
-		strings.Join(settings, "\n"))
-	run(t, "", java(t, "kafka", "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", file)...)
-	launch(t, "kafka", java(t, "kafka", "kafka.Kafka", file)...)
-	c := connect(t, broker)
-	eventually(t, "Apache Kafka", c.client.Ping)
-	return c
-}
 
 // mirrorConfig returns the configuration that the docs show, with the test's addresses.
 func mirrorConfig(t *testing.T, from, to *cluster) string {
-	page, err := os.ReadFile("../../../docs/operations/move-from-kafka.md")
+	page, err := os.ReadFile("../../../docs/operations/mirrormaker.md")
 	check(t, err)
 	block := regexp.MustCompile("(?s)```properties\n(.*?)```").FindSubmatch(page)
 	if block == nil {
@@ -50,16 +29,14 @@ func mirrorConfig(t *testing.T, from, to *cluster) string {
 func TestMirrorMaker(t *testing.T) {
 	from, to := startApacheKafka(t), startWhippet(t, 3)
 	from.createTopic(t, "orders", partitions)
-	_, err := from.admin.CreateTopic(deadline(t), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "prices")
-	check(t, err)
+	from.createTopic(t, "prices", 1, "cleanup.policy=compact")
 	headers := []kgo.RecordHeader{{Key: "h", Value: []byte("v")}}
 	check(t, from.client.ProduceSync(deadline(t),
 		&kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte("4.50"), Headers: headers},
 		&kgo.Record{Topic: "prices", Key: []byte("milk")}).FirstErr())
 	// Deleting the first records gives the copies other offsets than the originals.
 	from.produce(t, "orders", numbered("deleted-%d", 0, 30)...)
-	deleted, err := from.admin.DeleteRecords(deadline(t), from.ends(t, "orders"))
-	check(t, errors.Join(err, deleted.Error()))
+	from.deleteRecords(t, "orders")
 	from.produce(t, "orders", numbered("order-%d", 0, 100)...)
 	from.commitEnds(t, "lagging", "orders")
 	from.commitEnds(t, "billing", "orders")
@@ -72,9 +49,7 @@ func TestMirrorMaker(t *testing.T) {
 	to.nodes[to.leader(t, "orders")].Kill()
 	unread := numbered("order-%d", 100, 200)
 	from.produce(t, "orders", unread...)
-	altered, err := from.admin.AlterTopicConfigs(deadline(t), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
-	check(t, err)
-	check(t, altered[0].Err)
+	from.setConfig(t, "orders", "retention.ms", "86400000")
 	awaitCopy(t, from, to, "orders")
 	to.awaitConfig(t, "orders", "retention.ms", "86400000")
 

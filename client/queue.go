@@ -1,0 +1,193 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// receiveWait limits the wait of one request. A request cannot be withdrawn, so this is also how long an idle worker takes to stop.
+const receiveWait = time.Second
+
+// Queue consumes a topic as a work queue: any number of workers share its messages, and acknowledge each one separately. Delivery is at
+// least once. Kafka's share consumers see the queue as the share group of the same name. A Queue is safe for concurrent use.
+type Queue struct {
+	c   *Client
+	ref wire.QueueRef
+	cfg queueOptions
+	// existed is set once the queue is known to exist. If it is deleted afterwards, recreating it would process the whole topic again.
+	existed atomic.Bool
+}
+
+// QueueOption configures [Queue.Work].
+type QueueOption func(*queueOptions)
+
+type queueOptions struct {
+	concurrency, prefetch int
+	onError               func(error)
+}
+
+// WithConcurrency sets the number of handlers that run at the same time. The default is 1.
+func WithConcurrency(n int) QueueOption { return func(o *queueOptions) { o.concurrency = n } }
+
+// WithPrefetch lets up to n messages wait for a free handler, which raises the throughput of short handlers. Other workers cannot take
+// those messages, and a crash counts as a failed delivery of each. The default is 0.
+func WithPrefetch(n int) QueueOption { return func(o *queueOptions) { o.prefetch = n } }
+
+// WithErrorHandler reports the errors after which [Queue.Work] continues: an unavailable cluster, a lost lock or a failed acknowledgement.
+// f runs on the goroutine of Work, and must not block.
+func WithErrorHandler(f func(error)) QueueOption { return func(o *queueOptions) { o.onError = f } }
+
+// Queue returns the queue with the given name on a topic. If it does not exist, its first use creates it with the default settings,
+// starting at the oldest message. For other settings, call [Client.EnsureQueue] first.
+func (c *Client) Queue(stream, topic, name string, opts ...QueueOption) *Queue {
+	q := &Queue{c: c, ref: queueRef(stream, topic, name), cfg: queueOptions{concurrency: 1}}
+	for _, apply := range opts {
+		apply(&q.cfg)
+	}
+	return q
+}
+
+// Delivery is a message that a queue has locked for this worker. Its CurrentOffset is not set.
+type Delivery struct {
+	Received
+	Receipt wire.Receipt
+	// Deliveries is the number of this delivery, starting at 1.
+	Deliveries int
+	// LockDuration is the time from the delivery, or from a renewal, until the lock expires.
+	LockDuration time.Duration
+}
+
+// Receive locks and returns up to limit messages as soon as there are any, or none after wait. The caller must pass each to
+// [Queue.Acknowledge] before its lock expires; [Queue.Work] does that automatically.
+//
+// If ctx ends during the wait, messages that arrive within the next second may stay locked until their locks expire.
+func (q *Queue) Receive(ctx context.Context, limit int, wait time.Duration) ([]Delivery, error) {
+	if limit < 1 || wait < 0 {
+		return nil, fmt.Errorf("receive: the limit must be positive and the wait not negative, got %d and %v: %w",
+			limit, wait, wire.ErrInvalidCommand)
+	}
+	end := time.Now().Add(wait)
+	for early := 0; ; {
+		began := time.Now()
+		deliveries, err := q.receiveOnce(ctx, uint32(min(limit, math.MaxInt32)), max(end.Sub(began), 0))
+		if err != nil || len(deliveries) > 0 || time.Until(end) < time.Millisecond {
+			return deliveries, err
+		}
+		if time.Since(began) < DefaultPollInterval { // the request did not wait
+			if err := sleep(ctx, min(backoff(early, 10*time.Millisecond, DefaultPollInterval), time.Until(end))); err != nil {
+				return nil, err
+			}
+			early++
+		}
+	}
+}
+
+// receiveOnce sends one request, and creates the queue if this is its first use.
+func (q *Queue) receiveOnce(ctx context.Context, count uint32, wait time.Duration) (deliveries []Delivery, err error) {
+	c, began, existed := q.c, time.Now(), q.existed.Load()
+	req := &wire.ReceiveMessages{QueueRef: q.ref, Count: count}
+	// Waiting requests must leave capacity for acknowledgements. The HTTP transport carries only one request at a time. The first request
+	// does not wait, so that a deletion during the wait is not mistaken for a queue that has yet to be created.
+	if int(c.receives.Add(1)) <= c.o.MaxPending/8 && c.o.Transport != HTTP && existed {
+		req.WaitMillis = uint32(min(wait, receiveWait, c.awaitWait()).Milliseconds())
+	}
+	defer c.receives.Add(-1)
+	request := readOf(req)
+	request.awaits = req.WaitMillis > 0
+
+	reply, err := q.exchange(ctx, request)
+	if errors.Is(err, wire.ErrQueueNotFound) && !existed {
+		if _, err = c.requestQueues(ctx, &wire.PutQueue{QueueRef: q.ref, Create: true}); err == nil || errors.Is(err, wire.ErrQueueExists) {
+			reply, err = q.exchange(ctx, request)
+		}
+	}
+	size := 0
+	if err == nil {
+		q.existed.Store(true)
+		deliveries, size = deliveriesOf(reply)
+		if err = q.decrypt(ctx, deliveries); err != nil {
+			deliveries = nil
+		}
+	}
+	c.h.onPoll(len(deliveries), size, time.Since(began), err)
+	return deliveries, err
+}
+
+// exchange sends a request whose reply is wire.Deliveries, and repeats it after a transient refusal.
+func (q *Queue) exchange(ctx context.Context, request call) (*wire.Deliveries, error) {
+	if err := checkQueueName(q.ref.Name); err != nil {
+		return nil, err
+	}
+	ctx, cancel := q.c.bound(ctx)
+	defer cancel()
+	for attempt := 0; ; attempt++ {
+		got, err := q.c.readCall(ctx, request, needSession, true)
+		if err != nil {
+			return nil, err
+		}
+		reply := new(wire.Deliveries)
+		if err := reply.Decode(got.payload); err != nil {
+			return nil, fmt.Errorf("%v: reply: %w: %w", request.code, wire.ErrInvalidFormat, err)
+		}
+		if !isTransient(reply.Refusal.Code) {
+			return reply, reply.Refusal.Err()
+		}
+		if err := q.pauseAfterRefusal(ctx, attempt); err != nil {
+			return nil, readError(request.code, err, &reply.Refusal)
+		}
+	}
+}
+
+func isTransient(code wire.ErrorCode) bool {
+	reaction := classify(code)
+	return reaction == reactRetry || reaction == reactUnknown
+}
+
+// pauseAfterRefusal waits before a retry. Meanwhile the session moves if its node is cut off from the cluster.
+func (q *Queue) pauseAfterRefusal(ctx context.Context, attempt int) error {
+	q.c.session.suspect(q.c.session.now.Load())
+	return sleep(ctx, retryPause(attempt))
+}
+
+// deliveriesOf returns the messages of a reply, and the size of their records.
+func deliveriesOf(reply *wire.Deliveries) (deliveries []Delivery, size int) {
+	count := 0
+	for _, p := range reply.Partitions {
+		size += len(p.Records)
+		for _, r := range p.Ranges {
+			count += int(r.Count)
+		}
+	}
+	deliveries = make([]Delivery, 0, min(uint(count), uint(size/wire.MessageHeaderSize)))
+	lock := time.Duration(reply.LockMillis) * time.Millisecond
+	for _, p := range reply.Partitions {
+		for m, n := range p.Messages() {
+			deliveries = append(deliveries, Delivery{Received{MessageView: m, Partition: p.ID}, p.Receipt(m.Offset), int(n), lock})
+		}
+	}
+	return deliveries, size
+}
+
+// decrypt decrypts messages in place. If one fails, it unlocks them all, and only that one's delivery counts as failed.
+func (q *Queue) decrypt(ctx context.Context, deliveries []Delivery) error {
+	if q.c.sealer == nil {
+		return nil
+	}
+	for i := range deliveries {
+		if err := q.c.sealer.openMessage(&deliveries[i].MessageView, deliveries[i].Partition); err != nil {
+			acks := make([]wire.Acknowledgement, len(deliveries))
+			for j := range acks {
+				acks[j] = deliveries[j].Return()
+			}
+			acks[i] = deliveries[i].Release(0, err)
+			return errors.Join(err, q.Acknowledge(ctx, acks...))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,330 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// drainTimeout is how long a stopping worker waits for its requests after the last handler has returned.
+const drainTimeout = 5 * time.Second
+
+// lockChecks is how often per lock duration a worker checks its locks.
+const lockChecks = 10
+
+var errLockExpired = &wire.Refusal{Code: wire.ErrLockLost, Reason: "the lock could not be renewed in time"}
+
+// job is a message that waits for a handler or has one.
+type job struct {
+	*Delivery
+	locked   time.Time // when the lock was acquired or last renewed
+	lock     time.Duration
+	renewing bool
+	lost     bool
+	ctx      context.Context         // of its handler
+	cancel   context.CancelCauseFunc // nil until its handler starts
+	outcome  wire.Acknowledgement    // set by the handler's goroutine
+}
+
+// ackBatch collects the acknowledgements of one request for one partition.
+type ackBatch struct {
+	partition uint32
+	acks      []wire.Acknowledgement
+	renewed   []*job
+	sent      time.Time
+	ackResult
+}
+
+type receiveResult struct {
+	deliveries []Delivery
+	err        error
+}
+
+// worker is the state of one call of Work. Only run's goroutine uses it. Handlers and requests run on other goroutines. Each
+// reports once on a channel, and run returns after the last report.
+//
+// Each partition has at most one batch in flight. So a renewal never overtakes an outcome, batches grow with the load, and a partition
+// without a primary delays no other.
+type worker struct {
+	q      *Queue
+	handle func(context.Context, Delivery) error
+
+	pool         sync.WaitGroup
+	poolSize     int
+	started      chan *job
+	received     chan receiveResult
+	handled      chan *job
+	acknowledged chan *ackBatch
+	lockCheck    *time.Ticker
+	shortestLock time.Duration
+
+	held      map[wire.Receipt]*job // whose locks are to be renewed
+	waiting   []*job
+	running   int
+	receiving bool
+	failures  int // consecutive failed receives
+
+	unsent   map[uint32]*ackBatch
+	inFlight map[uint32]bool
+	pending  int // acknowledgements in unsent and in flight
+
+	err error // the result of Work
+}
+
+func newWorker(q *Queue, handle func(context.Context, Delivery) error) *worker {
+	return &worker{
+		q: q, handle: handle, received: make(chan receiveResult, 1),
+		started: make(chan *job, q.cfg.concurrency), handled: make(chan *job, q.cfg.concurrency),
+		acknowledged: make(chan *ackBatch), lockCheck: time.NewTicker(time.Hour), shortestLock: lockChecks * time.Hour,
+		held: map[wire.Receipt]*job{}, unsent: map[uint32]*ackBatch{}, inFlight: map[uint32]bool{},
+	}
+}
+
+func (w *worker) run(ctx context.Context) error {
+	defer w.lockCheck.Stop()
+	defer w.pool.Wait()
+	defer close(w.started)
+	// Requests outlive ctx: outcomes must be sent, and a receive that is under way may lock messages that must be returned.
+	requests, abort := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer abort(nil)
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	defer context.AfterFunc(w.q.c.ctx, func() { stop(ErrClosed) })()
+
+	for ctx.Err() == nil && w.err == nil {
+		w.startHandlers(ctx)
+		w.sendBatches(requests)
+		w.startReceive(requests)
+		w.awaitEvent(ctx, ctx.Done())
+	}
+	if stop(w.err); errors.Is(context.Cause(ctx), ErrClosed) {
+		w.err = ErrClosed
+	}
+
+	drainWhile := func(busy func() bool) {
+		for w.returnWaiting(); busy(); w.returnWaiting() {
+			w.sendBatches(requests)
+			w.awaitEvent(ctx, nil)
+		}
+	}
+	drainWhile(func() bool { return w.running > 0 })
+	defer time.AfterFunc(drainTimeout, func() { abort(errTimeout) }).Stop()
+	drainWhile(func() bool { return w.receiving || w.pending > 0 })
+	return w.err
+}
+
+func (w *worker) awaitEvent(ctx context.Context, interrupt <-chan struct{}) {
+	select {
+	case r := <-w.received:
+		w.completeReceive(ctx, r)
+	case j := <-w.handled:
+		w.completeJob(j)
+		for range len(w.handled) {
+			w.completeJob(<-w.handled)
+		}
+	case b := <-w.acknowledged:
+		w.completeBatch(ctx, b)
+	case <-w.lockCheck.C:
+		w.checkLocks(time.Now())
+	case <-interrupt:
+	}
+}
+
+func (w *worker) startReceive(ctx context.Context) {
+	cfg := &w.q.cfg
+	free := cfg.concurrency + cfg.prefetch - w.running - len(w.waiting)
+	if w.receiving || free == 0 || len(w.waiting) > cfg.prefetch/2 || w.pending >= maxWorkerMessages {
+		return
+	}
+	w.receiving = true
+	var pause time.Duration
+	if w.failures > 0 {
+		pause = backoff(w.failures-1, DefaultPollInterval, receiveWait)
+	}
+	go func() {
+		r := receiveResult{err: sleep(ctx, pause)}
+		if r.err == nil {
+			r.deliveries, r.err = w.q.Receive(ctx, free, receiveWait)
+		}
+		w.received <- r
+	}()
+}
+
+func (w *worker) completeReceive(ctx context.Context, r receiveResult) {
+	w.receiving = false
+	switch {
+	case r.err == nil:
+		w.failures = 0
+	case ctx.Err() != nil:
+	case w.isFatal(r.err):
+		w.err = r.err
+	default:
+		w.failures++
+		w.report(r.err)
+	}
+	jobs, now := make([]job, len(r.deliveries)), time.Now()
+	for i := range jobs {
+		j := &jobs[i]
+		j.Delivery = &r.deliveries[i]
+		w.recordLock(j, now, j.LockDuration)
+		w.held[j.Receipt] = j
+		w.waiting = append(w.waiting, j)
+	}
+}
+
+func (w *worker) isFatal(err error) bool {
+	switch codeOf(err) {
+	case wire.ErrInvalidQueue, wire.ErrTooManyQueues, wire.ErrQueueConflict:
+		return true
+	}
+	_, _, gaveUp := w.q.c.session.current()
+	return lasting(err) || gaveUp != nil
+}
+
+func (w *worker) report(err error) {
+	if w.q.cfg.onError != nil {
+		w.q.cfg.onError(err)
+	}
+}
+
+func (w *worker) startHandlers(ctx context.Context) {
+	for now := time.Now(); len(w.waiting) > 0 && w.running < w.q.cfg.concurrency; {
+		j := w.waiting[0]
+		w.waiting[0], w.waiting = nil, w.waiting[1:]
+		if w.expireLock(j, now); j.lost {
+			continue
+		}
+		j.ctx, j.cancel = context.WithCancelCause(ctx)
+		if w.running++; w.running > w.poolSize {
+			w.poolSize++
+			w.pool.Go(w.runHandlers)
+		}
+		w.started <- j
+	}
+}
+
+// runHandlers is a goroutine of the pool. Reusing it saves growing a new stack for each message.
+func (w *worker) runHandlers() {
+	var current *job
+	defer func() {
+		if current != nil { // the handler has ended this goroutine, as t.Fatal does
+			w.pool.Go(w.runHandlers)
+			current.outcome = current.Release(0, nil)
+			w.handled <- current
+		}
+	}()
+	for current = range w.started {
+		current.outcome = ackForResult(current.ctx, current.Delivery, w.handle(current.ctx, *current.Delivery))
+		w.handled <- current
+	}
+	current = nil
+}
+
+func (w *worker) completeJob(j *job) {
+	w.running--
+	j.cancel(nil)
+	w.finishJob(j, j.outcome)
+}
+
+func (w *worker) returnWaiting() {
+	for _, j := range w.waiting {
+		w.finishJob(j, j.Return())
+	}
+	w.waiting = nil
+}
+
+func (w *worker) finishJob(j *job, outcome wire.Acknowledgement) {
+	if !j.lost {
+		delete(w.held, j.Receipt)
+	}
+	if !j.lost || outcome.Kind == wire.AckAccept {
+		w.enqueueAck(outcome)
+	}
+}
+
+func (w *worker) enqueueAck(ack wire.Acknowledgement) *ackBatch {
+	b := w.unsent[ack.Receipt.Partition]
+	if b == nil {
+		b = &ackBatch{partition: ack.Receipt.Partition}
+		w.unsent[b.partition] = b
+	}
+	b.acks = append(b.acks, ack)
+	w.pending++
+	return b
+}
+
+func (w *worker) sendBatches(ctx context.Context) {
+	for partition, b := range w.unsent {
+		if w.inFlight[partition] {
+			continue
+		}
+		delete(w.unsent, partition)
+		w.inFlight[partition], b.sent = true, time.Now()
+		go func() {
+			b.ackResult = w.q.acknowledge(ctx, b.acks)
+			w.acknowledged <- b
+		}()
+	}
+}
+
+func (w *worker) completeBatch(ctx context.Context, b *ackBatch) {
+	delete(w.inFlight, b.partition)
+	w.pending -= len(b.acks)
+	for _, f := range b.failed {
+		refused := errors.Is(f, wire.ErrLockLost) || lasting(f)
+		switch j := w.held[f.Ack.Receipt]; {
+		case f.Ack.Kind != wire.AckRenew:
+			if w.report(f); ctx.Err() != nil && w.err == nil && !errors.Is(f, wire.ErrLockLost) {
+				w.err = f
+			}
+		case j != nil && refused:
+			w.loseLock(j, &wire.Refusal{Code: wire.ErrLockLost, Reason: f.Err.Error()})
+		case j != nil:
+			j.renewing = false // the next check tries again
+		}
+	}
+	for _, j := range b.renewed {
+		if j.renewing {
+			w.recordLock(j, b.sent, cmp.Or(b.lock, j.lock))
+		}
+	}
+}
+
+func (w *worker) recordLock(j *job, since time.Time, lock time.Duration) {
+	j.locked, j.lock, j.renewing = since, lock, false
+	if lock < w.shortestLock {
+		w.shortestLock = lock
+		w.lockCheck.Reset(max(lock/lockChecks, time.Millisecond))
+	}
+}
+
+// checkLocks renews the locks that have used a third of their duration.
+func (w *worker) checkLocks(now time.Time) {
+	for _, j := range w.held {
+		if w.expireLock(j, now); !j.lost && !j.renewing && now.Sub(j.locked) >= j.lock/3 {
+			b := w.enqueueAck(j.Renew())
+			j.renewing, b.renewed = true, append(b.renewed, j)
+		}
+	}
+}
+
+// expireLock gives a lock up if it would expire before the next check, so that its handler is canceled before another worker starts.
+func (w *worker) expireLock(j *job, now time.Time) {
+	if !j.lost && now.Sub(j.locked) >= j.lock-j.lock/lockChecks {
+		w.loseLock(j, errLockExpired)
+	}
+}
+
+func (w *worker) loseLock(j *job, cause error) {
+	err := fmt.Errorf("lost the lock on offset %d of partition %d: %w", j.Offset, j.Partition, cause)
+	delete(w.held, j.Receipt)
+	if j.lost = true; j.cancel != nil {
+		j.cancel(err)
+	}
+	w.report(err)
+}

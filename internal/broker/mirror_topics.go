@@ -1,0 +1,33 @@
+package broker
+
+import (
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// CheckChangeable refuses, with the reason, a change to a read-only topic of a.Catalog. The metadata checks again when it applies one.
+func (a *KafkaAccess) CheckChangeable(t *metadata.Topic) error {
+	if !t.ReadOnly() {
+		return nil
+	}
+	return topicconfig.Errorf(command.ErrMirrorTopic, "topic %s is read-only until mirror %s promotes it: change it at the source",
+		t.Kafka.Name, a.Catalog.MirrorByID(t.Mirror.Mirror).Name)
+}
+
+// NativeTopic returns the field [metadata.NativeTopicTag] of a topic of a.Catalog, with the consumer groups that the user may describe.
+func (a *KafkaAccess) NativeTopic(t *metadata.Topic) []byte {
+	if !a.check(metadata.ActionPoll, metadata.TopicResource(t)).Decision.Allowed() {
+		return nil
+	}
+	native := metadata.NativeTopic{Stream: a.Catalog.StreamByID(t.Stream).Name, Name: t.Name, Options: t.Explicit}
+	for _, g := range t.Groups() {
+		group := metadata.ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(g.ID)})
+		if a.check(metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}, group).Decision.Allowed() {
+			native.Groups = append(native.Groups, g.Name)
+		}
+	}
+	return native.Append(nil)
+}

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// mirrorFlags are the settings of a mirror. A flag that is not given is nil.
+type mirrorFlags struct {
+	Profile       *string     `name:"profile" placeholder:"NAME" help:"Use the file NAME.toml in mirror.profiles_dir of every node."`
+	Bootstrap     []string    `name:"bootstrap" sep:"none" placeholder:"HOST:PORT" help:"Comma-separated Kafka listeners of the source."`
+	Topics        *string     `name:"topics" placeholder:"REGEX" help:"Copy the topics whose whole name matches, as in 'orders|shop\\..*'."`
+	ExcludeTopics *string     `name:"exclude-topics" placeholder:"REGEX" help:"Do not copy these topics."`
+	Groups        *string     `name:"groups" placeholder:"REGEX" help:"Copy the offsets of these groups; none if empty. Default: all."`
+	ExcludeGroups *string     `name:"exclude-groups" placeholder:"REGEX" help:"Do not copy the offsets of these groups."`
+	Forward       *bool       `name:"forward" negatable:"" help:"Forward the writes of Kafka producers to the source until the promotion."`
+	ACLs          *bool       `name:"acls" negatable:"" help:"Copy the ACLs of topics, groups and transactional ids."`
+	Set           optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Override a topic config of the source. Repeatable."`
+	Rate          *string     `name:"rate" placeholder:"SIZE" help:"Limit what each node copies per second, as in 50MiB; 0 is unlimited."`
+}
+
+// globStar finds a * that repeats one character of a name, as in orders-*.
+var globStar = regexp.MustCompile(`(^|[^\\])[\w-]\*`)
+
+// checkPatterns detects lists and globs, most of which are valid expressions that silently select the wrong names.
+func (f *mirrorFlags) checkPatterns(inv *invocation) error {
+	for _, flag := range []*string{f.Topics, f.ExcludeTopics, f.Groups, f.ExcludeGroups} {
+		if flag == nil {
+			continue
+		}
+		isList := strings.Contains(*flag, ",") && !strings.ContainsAny(*flag, "{[")
+		switch {
+		case strings.HasPrefix(*flag, "*"):
+			return badUsage("%q is a regular expression, not a glob: write .* for any text", *flag)
+		case isList && (flag == f.Topics || flag == f.ExcludeTopics):
+			return badUsage("%q is a regular expression, not a list: separate topics with |", *flag)
+		case isList: // unlike a topic, a group may have a comma in its name
+			inv.warn("%q is a regular expression, not a list: separate groups with |", *flag)
+		case globStar.MatchString(*flag):
+			inv.warn("%q is a regular expression, in which * repeats the preceding character: write .* for any text", *flag)
+		}
+	}
+	return nil
+}
+
+// applyTo changes the settings that have a flag.
+func (f *mirrorFlags) applyTo(s *wire.MirrorSettings) (err error) {
+	setIfGiven(&s.Profile, f.Profile)
+	setIfGiven(&s.Topics, f.Topics)
+	setIfGiven(&s.ExcludeTopics, f.ExcludeTopics)
+	setIfGiven(&s.Groups, f.Groups)
+	setIfGiven(&s.ExcludeGroups, f.ExcludeGroups)
+	setIfGiven(&s.Forward, f.Forward)
+	setIfGiven(&s.ACLs, f.ACLs)
+	s.Profile = strings.TrimSuffix(s.Profile, ".toml") // a profile's name has no dot
+	if f.Bootstrap != nil {
+		s.Bootstrap = units.SplitList(strings.Join(f.Bootstrap, ","))
+	}
+	if f.Rate != nil {
+		if s.Rate, err = units.ParseSize(strings.TrimSuffix(*f.Rate, "/s")); err != nil {
+			return badUsage("--rate: %v", err)
+		}
+	}
+	if s.Configs == nil {
+		s.Configs = map[string]string{}
+	}
+	for _, pair := range f.Set {
+		key, value, ok := strings.Cut(pair, "=")
+		if key = units.Keyword(key); !ok {
+			return badUsage("--set %q is not KEY=VALUE", pair)
+		}
+		s.Configs[key] = units.KafkaConfigValue(key, strings.TrimSpace(value))
+	}
+	return nil
+}
+
+func setIfGiven[T any](setting, flag *T) {
+	if flag != nil {
+		*setting = *flag
+	}
+}
+
+type mirrorCreateCmd struct {
+	mirrorArg   `embed:""`
+	mirrorFlags `embed:""`
+}
+
+// Help names the required flags.
+func (*mirrorCreateCmd) Help() string {
+	return "--profile, --bootstrap and --topics are required. The profile lists the hosts that nodes may connect to, and holds the " +
+		"credentials. Records keep their offsets, and the topics are read-only until they are promoted."
+}
+
+// Run creates the mirror.
+func (c *mirrorCreateCmd) Run(inv *invocation) error {
+	s := wire.MirrorSettings{Name: c.Name, Groups: schema.AllGroups}
+	if err := cmp.Or(c.checkPatterns(inv), c.applyTo(&s)); err != nil {
+		return err
+	}
+	if s.Profile != "" && len(s.Bootstrap) == 0 {
+		return badUsage("--bootstrap is required: it names the source, whereas --bootstrap-server and --connect name this cluster")
+	}
+	if s.Profile == "" || s.Topics == "" {
+		return badUsage("--profile, --bootstrap and --topics are required; --topics '.*' selects all topics")
+	}
+	err := c.withClient(inv, "create", func(conn *client.Client) error { return conn.CreateMirror(inv.ctx, s) })
+	if err == nil {
+		inv.out.Done(schema.MirrorSettingsOf(s), `Created mirror %s. Follow it with "whippet mirror status %[1]s --wait".`, c.Name)
+	}
+	return err
+}
+
+type mirrorUpdateCmd struct {
+	mirrorArg   `embed:""`
+	mirrorFlags `embed:""`
+	Reset       []string `name:"reset" placeholder:"KEY" help:"Remove the override of a topic config. Repeatable."`
+}
+
+// Run reads the mirror's settings, and replaces them with a changed copy.
+func (c *mirrorUpdateCmd) Run(inv *invocation) error {
+	if reflect.ValueOf(c.mirrorFlags).IsZero() && len(c.Reset) == 0 {
+		return badUsage("nothing to update: specify a setting, such as --topics or --rate")
+	}
+	return c.withClient(inv, "update", func(conn *client.Client) error {
+		m, err := conn.Mirror(inv.ctx, c.Name)
+		if err != nil {
+			return err
+		}
+		for _, key := range c.Reset {
+			if _, set := m.Settings.Configs[units.Keyword(key)]; !set {
+				return fmt.Errorf("it does not override %q", key)
+			}
+			delete(m.Settings.Configs, units.Keyword(key))
+		}
+		if err := cmp.Or(c.checkPatterns(inv), c.applyTo(&m.Settings)); err != nil {
+			return err
+		}
+		if err = conn.UpdateMirror(inv.ctx, m.Settings); err == nil {
+			inv.out.Done(schema.MirrorSettingsOf(m.Settings), "Updated mirror %s", c.Name)
+		}
+		return err
+	})
+}

@@ -1,0 +1,166 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/whippettest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// expectOutput runs a command line, and checks its exit code and that a pattern matches its output.
+func expectOutput(t *testing.T, line string, code int, pattern string) {
+	t.Helper()
+	var out strings.Builder
+	home := t.TempDir()
+	got := Run(t.Context(), Process{
+		Name: "whippet", Args: strings.Fields(line), Stdin: strings.NewReader("a\nb\nc\n"), Stdout: &out, Stderr: &out,
+		Getenv: func(name string) string { return map[string]string{"HOME": home, "WHIPPET_KEYRING": "off"}[name] },
+	})
+	if got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(out.String()) {
+		t.Errorf("%s: exit code %d, want %d and %s:\n%s", line, got, code, pattern, &out)
+	}
+}
+
+func TestMirrorCommands(t *testing.T) {
+	t.Parallel()
+	source, profiles := whippettest.Start(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(profiles, "old.toml"), []byte(`hosts = ["`+source.KafkaAddr()+`"]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectOutput(t, "topic create orders --connect "+source.ConnectionString(), 0, "")
+	expectOutput(t, "topic produce orders --connect "+source.ConnectionString(), 0, "")
+	expectOutput(t, "group seek billing --to end --topics orders --connect "+source.ConnectionString(), 0, "")
+	for _, transport := range []string{"tcp", "http"} {
+		t.Run(transport, func(t *testing.T) {
+			t.Parallel()
+			node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.Mirror.ProfilesDir = profiles }))
+			direct := " --connect " + node.ConnectionString()
+			connect := map[string]string{"tcp": direct, "http": " --transport http --username iggy --password iggy --http-api-url " + node.URL()}
+			mirror := func(line string, code int, pattern string) {
+				t.Helper()
+				expectOutput(t, "mirror "+line+connect[transport], code, pattern)
+			}
+			create := "create 007 --topics .* --bootstrap " + source.KafkaAddr()
+			mirror("list --json", 0, `^\[\]\n$`)
+			mirror("status 007 --wait", 1, `mirror "007" not found`)
+			mirror(create+" --profile none", 1, `none\.toml`)
+			mirror(create+" --profile old --forward --set retention.ms=1h --json", 0, `"groups":"\.\*".*"3600000".*"forward":true`)
+			mirror(create+" --profile old.toml", 1, "already exists")
+			mirror("status 007 --wait --limit 1m --partitions", 0, `orders +\| mirroring \| 1 +\| 0 .*orders +\| 0 +\| 3 +\| 0 .*billing`)
+			expectOutput(t, "topic describe orders"+direct, 0, `007 \(mirroring, read-only\)`)
+			for _, line := range []string{"topic produce orders", "topic purge orders", "partition create kafka orders 1", "stream purge kafka"} {
+				expectOutput(t, line+direct, 1, "orders is read-only until mirror 007")
+			}
+			expectOutput(t, "stream purge kafka"+connect[transport], 1, map[string]string{"tcp": "read-only", "http": "code 5"}[transport])
+			mirror("verify 007", 0, "No differences in 3 records of 1 partition")
+			mirror("verify 007 other", 1, `no topic "other"`)
+			mirror("update 007 --rate 1MiB/s --groups= --json", 0, `"groups":"".*"3600000".*"rate":1048576,"forward":true`)
+			mirror("update 007 --no-forward --reset retention.ms", 0, "Updated")
+			mirror("update 007 --reset retention.ms", 1, "does not override")
+			mirror("pause 007", 0, "Paused")
+			mirror("status 007 --json", 0, `"groups":"".*"configs":\{\},"rate":1048576,"forward":false.*"paused":true`)
+			mirror("list", 0, `007 .* paused \(1 mirroring\)`)
+			mirror("promote 007", 1, "paused.*--wait.*failover")
+			mirror("promote 007 --wait --limit 1ms", 1, "not finished.*paused")
+			mirror("promote 007 other --wait", 1, `no topic "other"`)
+			mirror("delete 007", 1, "not promoted")
+			mirror("resume 007 orders --accept-gaps", 0, "Resumed")
+			mirror("failover 007", 0, `orders +\| 0 +\| 3 .*Failed over 1 topic.*may be missing`)
+			mirror("promote 007 --wait --json", 0, `^\{.*"state":"promoted"`)
+			mirror("delete 007", 0, "Deleted")
+		})
+	}
+}
+
+func TestMirrorUsage(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"create m --topics .*":                     "--profile, --bootstrap and --topics are required",
+		"create m --topics a,b":                    "not a list",
+		"create m --topics *":                      "not a glob",
+		"create m --topics a-*":                    "Warning: .*repeats the preceding character",
+		"create m --groups a,b":                    "Warning: .*separate groups with",
+		`create m --topics a\d*|b.*|[a-z]*|c{1,2}`: "^Error: --profile",
+		"create m --profile p":                     "--bootstrap is required: it names the source",
+		"create m --rate fast":                     "--rate",
+		"create m --set a":                         "KEY=VALUE",
+		"update m":                                 "nothing to update",
+		"promote m --limit 1s":                     "--limit needs --wait",
+		"failover m \xff":                          "not UTF-8",
+	} {
+		expectOutput(t, "mirror "+line, 2, want)
+	}
+}
+
+// The commands of these pages need a second cluster, and are run outside the gate.
+func TestMirrorPagesParse(t *testing.T) {
+	t.Parallel()
+	parser, err := newParser(new(grammar), Process{Getenv: func(name string) string { return map[string]string{"HOME": t.TempDir()}[name] }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"move-from-kafka.md", "disaster-recovery.md"} {
+		page, err := os.ReadFile("../../docs/operations/" + name)
+		lines := regexp.MustCompile(`(?m)^ *whippet (.*mirror .*)`).FindAllStringSubmatch(string(page), -1)
+		if len(lines) < 5 {
+			t.Fatalf("%s has %d commands: %v", name, len(lines), err)
+		}
+		for _, line := range lines {
+			if _, err := parser.Parse(strings.Fields(line[1])); err != nil {
+				t.Errorf("%s: %s: %v", name, line[1], err)
+			}
+		}
+	}
+}
+
+func TestCatchUpProgress(t *testing.T) {
+	current := wire.MirrorTopic{Synced: 1, LagMillis: 900, LagOffsets: 7}
+	for want, other := range map[string]wire.MirrorTopic{
+		"":                                     {State: wire.MirrorPromoted, LagOffsets: -1},
+		"1 of 2 topics caught up, lag 7":       {Synced: 1, LagMillis: 1100}, // the source may have more than it has reported
+		"1 of 2 topics caught up, lag unknown": {LagOffsets: -1},
+		"topic t is stopped: truncated":        {Name: "t", State: wire.MirrorStopped, Reason: "truncated", Synced: 1},
+	} {
+		got, err := catchUpProgress(&wire.MirrorStatus{Topics: []wire.MirrorTopic{current, other}}, time.Second)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestMirrorProblemsOfManyTopicsShareALine(t *testing.T) {
+	failing := func(name, problem string) []wire.MirrorTopic {
+		return []wire.MirrorTopic{{Name: name, Partitions: []wire.MirrorPartition{{Problem: problem}}}}
+	}
+	topics := append(slices.Repeat(failing("a", "refused"), mostTopicsShown+997), failing("b", "denied")...)
+	got := mirrorProblems(&wire.MirrorStatus{Topics: topics})
+	if len(got) != 2 || !strings.HasSuffix(got[0], "a and 997 other topics, partition 0: refused") || got[1] != "b, partition 0: denied" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestVerificationSteps(t *testing.T) {
+	first := wire.MirrorVerification{From: 2, Next: 5, End: 10, Records: 3}
+	for name, c := range map[string]struct{ second, want wire.MirrorVerification }{
+		"growing":   {wire.MirrorVerification{Next: 11, End: 20, Records: 6}, wire.MirrorVerification{From: 2, Next: 11, End: 10, Records: 9}},
+		"different": {wire.MirrorVerification{Next: 5, Difference: "key"}, wire.MirrorVerification{From: 2, Next: 5, End: 10, Records: 3}},
+		"stuck":     {wire.MirrorVerification{Next: 5, End: 10}, first},
+	} {
+		var p verifiedPartition
+		steps := map[uint64]*wire.MirrorVerification{0: &first, 5: &c.second}
+		err := p.compare(func(from uint64) (*wire.MirrorVerification, error) { return steps[from], nil })
+		if c.want.Difference = c.second.Difference; wire.MirrorVerification(p.MirrorVerification) != c.want || (err != nil) != (name == "stuck") {
+			t.Errorf("%s: %+v, %v", name, p, err)
+		}
+	}
+}

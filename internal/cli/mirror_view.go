@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// printMirror prints the status of a mirror. Reasons are too long for a cell, so they follow the tables.
+func printMirror(inv *invocation, m *wire.MirrorStatus, partitions bool) {
+	if inv.out.Details("Property", "Value", mirrorDetails(m), schema.MirrorOf(m)); inv.out.JSON {
+		return
+	}
+	inv.out.Sheet(mirrorTopicSheet(m.Topics))
+	if partitions {
+		inv.out.Sheet(mirrorPartitionSheet(inv, m.Topics))
+	}
+	if len(m.Groups) > 0 {
+		inv.out.Sheet(mirrorGroupSheet(m.Groups))
+	} else if m.Settings.Groups != "" && m.OffsetSyncAgeMillis >= 0 {
+		inv.out.Line("No selected group reads these topics. The source hides groups that the profile's user may not describe.")
+	}
+	var blocked topicsByReason
+	for _, t := range m.Topics {
+		for _, blocker := range t.Blockers {
+			blocked.add(t.Name, blocker)
+		}
+	}
+	for _, line := range blocked.lines(" is blocked: ") {
+		inv.out.Line("Promotion of %s", line)
+	}
+	for _, problem := range mirrorProblems(m) {
+		inv.out.Line("Problem: %s", problem)
+	}
+}
+
+// topicsByReason keeps an outage of the source from printing the same line for every topic.
+type topicsByReason struct {
+	reasons []string // in order of appearance
+	topics  map[string][]string
+}
+
+func (r *topicsByReason) add(topic, reason string) {
+	if r.topics == nil {
+		r.topics = map[string][]string{}
+	}
+	if r.topics[reason] == nil {
+		r.reasons = append(r.reasons, reason)
+	}
+	r.topics[reason] = append(r.topics[reason], topic)
+}
+
+// lines returns the topics, the separator and the reason, for each reason.
+func (r *topicsByReason) lines(separator string) (lines []string) {
+	for _, reason := range r.reasons {
+		topics := r.topics[reason]
+		names := strings.Join(topics[:min(len(topics), mostTopicsShown)], ", ")
+		if len(topics) > mostTopicsShown {
+			names += " and " + plural(uint64(len(topics)-mostTopicsShown), "other topic")
+		}
+		lines = append(lines, names+separator+reason)
+	}
+	return lines
+}
+
+func mirrorDetails(m *wire.MirrorStatus) [][]string {
+	s := m.Settings
+	rows := [][]string{
+		{"Name", s.Name}, {"State", mirrorStateText(m)}, {"Source", strings.Join(s.Bootstrap, "\n")}, {"Source cluster ID", m.SourceCluster},
+		{"Profile", s.Profile}, {"Topics", selectionText(s.Topics, s.ExcludeTopics)}, {"Groups", selectionText(s.Groups, s.ExcludeGroups)},
+		{"Forwards writes", fmt.Sprint(s.Forward)}, {"Copies ACLs", fmt.Sprint(s.ACLs)},
+	}
+	if s.Rate > 0 {
+		rows = append(rows, []string{"Rate per node", units.Size(s.Rate) + "/s"})
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.Configs)) {
+		rows = append(rows, []string{"Override", key + "=" + s.Configs[key]})
+	}
+	if s.Groups != "" && slices.ContainsFunc(m.Topics, func(t wire.MirrorTopic) bool { return t.State != wire.MirrorPromoted }) {
+		rows = append(rows, []string{"Age of group offsets", millisText(m.OffsetSyncAgeMillis)})
+	}
+	return rows
+}
+
+func selectionText(include, exclude string) string {
+	if include != "" && exclude != "" {
+		return include + " except " + exclude
+	}
+	return cmp.Or(include, "none")
+}
+
+// mirrorStateText counts the topics in each state.
+func mirrorStateText(m *wire.MirrorStatus) string {
+	counts := map[wire.MirrorState]int{}
+	for _, t := range m.Topics {
+		counts[t.State]++
+	}
+	var parts []string
+	for _, state := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprint(counts[state], " ", state))
+	}
+	text := cmp.Or(strings.Join(parts, ", "), "no topics")
+	if m.Paused {
+		return "paused (" + text + ")"
+	}
+	return text
+}
+
+func millisText(millis int64) string {
+	switch {
+	case millis < 0:
+		return "unknown"
+	case millis < 1000:
+		return units.Duration(uint64(millis) * 1000)
+	}
+	return waited(uint64(millis) * 1000)
+}
+
+func mirrorTopicSheet(topics []wire.MirrorTopic) output.Sheet {
+	s := output.Sheet{
+		Header: []string{"Topic", "State", "Partitions", "Lag", "Lag time", "Promotion"},
+		None:   "The mirror has no topics. Its pattern must match whole names, and the profile's user needs Read and DescribeConfigs on them.",
+	}
+	for _, t := range topics {
+		state, lag, lagTime, promotion := string(t.State), offsetText(t.LagOffsets, "unknown"), millisText(t.LagMillis), "ready"
+		if t.State == wire.MirrorMirroring && t.Synced == 0 {
+			state += " (first copy)"
+		}
+		if t.State == wire.MirrorPromoted {
+			lag, lagTime, promotion = "-", "-", "done"
+		} else if len(t.Blockers) > 0 {
+			promotion = "blocked"
+		}
+		s.Rows = append(s.Rows, []string{t.Name, state, fmt.Sprint(len(t.Partitions)), lag, lagTime, promotion})
+	}
+	return s
+}
+
+func mirrorPartitionSheet(inv *invocation, topics []wire.MirrorTopic) output.Sheet {
+	s := output.Sheet{
+		Header: []string{"Topic", "Partition", "End offset", "Last known lag", "Last in sync" + inv.times.utcLabel}, None: "No partitions.",
+	}
+	for _, t := range topics {
+		synced := "never"
+		if t.Synced != 0 {
+			synced = inv.times.utc(t.Synced)
+		}
+		for _, p := range t.Partitions {
+			lag := "unknown"
+			if p.End >= 0 && p.SourceEnd >= 0 {
+				lag = fmt.Sprint(max(p.SourceEnd-p.End, 0))
+			}
+			s.Rows = append(s.Rows, []string{t.Name, fmt.Sprint(p.ID), offsetText(p.End, "unknown"), lag, synced})
+		}
+	}
+	return s
+}
+
+func mirrorGroupSheet(groups []wire.MirrorGroup) output.Sheet {
+	s := output.Sheet{Header: []string{"Group", "Topics", "Members at the source", "Offsets"}}
+	for _, g := range groups {
+		topics, offsets := strings.Join(g.Topics, ", "), "copied"
+		if len(g.Topics) > mostTopicsShown {
+			topics = plural(uint64(len(g.Topics)), "topic")
+		}
+		if g.Local {
+			offsets = "local"
+		}
+		s.Rows = append(s.Rows, []string{idText(g.Name), topics, fmt.Sprint(g.SourceMembers), offsets})
+	}
+	return s
+}

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// queueCmd groups the commands for queues.
+type queueCmd struct {
+	Create  queueCreateCmd  `cmd:"" name:"create" help:"Create a queue on a topic."`
+	List    queueListCmd    `cmd:"" name:"list" aliases:"l,ls" help:"List queues with their backlog."`
+	Get     queueGetCmd     `cmd:"" name:"get" aliases:"describe,status" help:"Show a queue's settings, and its progress per partition."`
+	Update  queueUpdateCmd  `cmd:"" name:"update" help:"Change the given settings of a queue."`
+	Reset   queueResetCmd   `cmd:"" name:"reset" help:"Restart a queue at another position, to repeat or skip messages."`
+	Delete  queueDeleteCmd  `cmd:"" name:"delete" help:"Delete a queue. The topic keeps its messages."`
+	Work    queueWorkCmd    `cmd:"" name:"work" help:"Run a command for each message."`
+	Receive queueReceiveCmd `cmd:"" name:"receive" help:"Lock messages, and print them with their receipts as JSON lines."`
+	Ack     queueAckCmd     `cmd:"" name:"ack" aliases:"acknowledge" help:"Accept, release or reject received messages, or renew their locks."`
+}
+
+// queueArgs name a queue on a topic.
+type queueArgs struct {
+	topicArgs `embed:""`
+	Name      string `arg:"" name:"queue" help:"Name of the queue."`
+}
+
+func (a *queueArgs) title() string { return fmt.Sprintf("queue %s on %s", a.Name, a.path()) }
+
+// withClient connects, which resolves the stream and the topic, and runs a request for the queue. action names it in errors.
+func (a *queueArgs) withClient(inv *invocation, action string, request func(conn *client.Client, stream, topic string) error) error {
+	if a.Name == "" || !utf8.ValidString(a.Name) {
+		return badUsage("the queue name is empty or not UTF-8")
+	}
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	switch err = request(conn, a.Stream.name(), a.Topic.name()); {
+	case err == nil, errors.Is(err, errDeclined):
+		return err
+	case errors.Is(err, wire.ErrQueueNotFound):
+		return &advisedError{a.title() + " not found", `Run "whippet queue list" to see the queues, or "whippet queue create" to create it.`}
+	}
+	return failed(explainQueueError(err), "%s %s", action, a.title())
+}
+
+// explainQueueError explains the error of a server that does not know the commands.
+func explainQueueError(err error) error {
+	if _, refused := errors.AsType[*wire.Refusal](err); !refused && noExtension(err) {
+		return fmt.Errorf("queues need a cluster that runs a release after Whippet 0.2 (%w)", err)
+	}
+	return err
+}
+
+type queueResetCmd struct {
+	queueArgs   `embed:""`
+	First       bool    `name:"first" short:"f" xor:"to" required:"" help:"Deliver all messages again."`
+	Last        bool    `name:"last" short:"l" xor:"to" required:"" help:"Skip the backlog, so that only new messages are delivered."`
+	Offset      *string `name:"offset" short:"o" xor:"to" required:"" placeholder:"N" help:"Restart at offset N; also earliest or latest."`
+	Time        *moment `name:"time" xor:"to" required:"" placeholder:"TIME" help:"Restart at TIME, such as 2h for two hours ago."`
+	Partition   *uint32 `name:"partition" placeholder:"ID" help:"Reset only this partition."`
+	confirmFlag `embed:""`
+}
+
+// Run resets the queue.
+func (c *queueResetCmd) Run(inv *invocation) error {
+	position, err := c.position()
+	if err != nil {
+		return err
+	}
+	return c.withClient(inv, "reset", func(conn *client.Client, stream, topic string) error {
+		if err := c.confirm(inv, "Reset %s, and forget which messages are finished?", c.title()); err != nil {
+			return err
+		}
+		if err := conn.ResetQueue(inv.ctx, stream, topic, c.Name, position); err != nil {
+			return err
+		}
+		inv.out.Done(schema.QueueResetOf(position), "Reset %s", c.title())
+		return nil
+	})
+}
+
+func (c *queueResetCmd) position() (p wire.QueuePosition, _ error) {
+	if c.Partition != nil {
+		p.Partition = wire.SomePartition(*c.Partition)
+	}
+	if c.Offset != nil {
+		to, offset, err := parseOffset("--offset", *c.Offset)
+		if err != nil {
+			return p, err
+		}
+		c.First, c.Last, p.Value = to == wire.SeekStart, to == wire.SeekEnd, uint64(offset)
+	}
+	switch {
+	case c.First:
+		p.To = wire.QueueToEarliest
+	case c.Last:
+		p.To = wire.QueueToLatest
+	case c.Time != nil:
+		p.To, p.Value = wire.QueueToTime, uint64(*c.Time)
+	case c.Offset != nil:
+		p.To = wire.QueueToOffset
+	default:
+		return p, badUsage("specify --first, --last, --offset or --time")
+	}
+	return p, nil
+}
+
+type queueDeleteCmd struct {
+	queueArgs   `embed:""`
+	confirmFlag `embed:""`
+}
+
+// Run deletes the queue.
+func (c *queueDeleteCmd) Run(inv *invocation) error {
+	return c.withClient(inv, "delete", func(conn *client.Client, stream, topic string) error {
+		if err := c.confirm(inv, "Delete %s, and forget which messages are finished?", c.title()); err != nil {
+			return err
+		}
+		if err := conn.DeleteQueue(inv.ctx, stream, topic, c.Name); err != nil {
+			return err
+		}
+		inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Name: c.Name}, "Deleted %s", c.title())
+		return nil
+	})
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// openQueue returns the queue if it exists. Unlike the Go client, the CLI does not create one on first use: a mistyped name would process
+// the whole topic again, and hold its retention.
+func openQueue(inv *invocation, stream, topic, name string, opts ...client.QueueOption) (*client.Queue, error) {
+	if _, err := inv.conn.QueueStatus(inv.ctx, stream, topic, name); errors.Is(err, client.ErrNotFound) {
+		return nil, err
+	}
+	return inv.conn.Queue(stream, topic, name, opts...), nil
+}
+
+type queueReceiveCmd struct {
+	queueArgs `embed:""`
+	Count     int           `name:"count" short:"n" default:"1" placeholder:"N" help:"Receive up to N messages (${default})."`
+	Wait      time.Duration `name:"wait" short:"w" placeholder:"DURATION" help:"Wait up to this long for the first message."`
+	Ack       string        `name:"ack" enum:"none,accept,release,reject,return" default:"none" help:"Action after printing: ${enum}."`
+}
+
+// Help says what happens to the messages.
+func (*queueReceiveCmd) Help() string {
+	return `Without --ack the messages stay locked. Pass each receipt to "whippet queue ack" before its lock expires; otherwise the ` +
+		`delivery counts as failed. To look at messages without consuming them, use --ack return.`
+}
+
+// deliveryLine is the JSON line of a received message.
+type deliveryLine struct {
+	recordLine
+	Deliveries int    `json:"deliveries"`
+	Receipt    string `json:"receipt"`
+}
+
+// Run prints the available messages.
+func (c *queueReceiveCmd) Run(inv *invocation) error {
+	if c.Count < 1 {
+		return badUsage("--count must be at least 1")
+	}
+	return c.withClient(inv, "receive from", func(conn *client.Client, stream, topic string) error {
+		q, err := openQueue(inv, stream, topic, c.Name)
+		if err != nil {
+			return err
+		}
+		// One reply may have the messages of only some partitions. None is acknowledged meanwhile, since it could be received again.
+		deliveries, err := q.Receive(inv.ctx, c.Count, c.Wait)
+		for more := deliveries; len(more) > 0 && len(deliveries) < c.Count; {
+			more, err = q.Receive(inv.ctx, c.Count-len(deliveries), 0)
+			deliveries = append(deliveries, more...)
+		}
+		if err == nil && len(deliveries) == 0 { // the queue may be blocked rather than empty
+			if status, err := conn.QueueStatus(inv.ctx, stream, topic, c.Name); err == nil {
+				inv.warnOfQueueProblems(status)
+			}
+		}
+		if err == nil {
+			err = c.print(inv, deliveries)
+		}
+		kind, _ := wire.ParseAckKind(c.Ack)
+		if err != nil {
+			kind = wire.AckReturn
+		} else if c.Ack == "none" {
+			return nil
+		}
+		var acks []wire.Acknowledgement
+		for _, d := range deliveries {
+			acks = append(acks, wire.Acknowledgement{Receipt: d.Receipt, Count: 1, Kind: kind})
+		}
+		return cmp.Or(err, q.Acknowledge(context.WithoutCancel(inv.ctx), acks...))
+	})
+}
+
+func (c *queueReceiveCmd) print(inv *invocation, deliveries []client.Delivery) error {
+	if inv.out.Quiet && !inv.out.JSON {
+		return nil
+	}
+	decoder, err := inv.newRecordDecoder()
+	if err != nil {
+		return err
+	}
+	defer decoder.close()
+	lines := output.Printer{W: inv.out.W, JSON: true}
+	for _, d := range deliveries {
+		record := consumed{decoder.decode(&d.MessageView), c.path(), d.Partition, d.Offset}
+		lines.Document(deliveryLine{lineOf(&record), d.Deliveries, d.Receipt.String()})
+	}
+	return lines.Err()
+}
+
+type queueAckCmd struct {
+	queueArgs `embed:""`
+	Receipts  []string      `arg:"" name:"receipt" help:"Receipts that \"whippet queue receive\" printed."`
+	Action    string        `name:"action" enum:"accept,release,reject,renew,return" default:"accept" help:"One of ${enum}."`
+	Delay     time.Duration `name:"delay" placeholder:"DURATION" help:"Delay after a release. Default: the queue's backoff."`
+	Reason    string        `name:"reason" placeholder:"TEXT" help:"The error of a release or rejection, for the dead letter."`
+}
+
+// Run acknowledges the messages.
+func (c *queueAckCmd) Run(inv *invocation) error {
+	kind, _ := wire.ParseAckKind(c.Action) // the parser has checked it
+	delay := uint32(min(c.Delay.Milliseconds(), wire.MaxAckDelayMillis+1))
+	var acks []wire.Acknowledgement
+	for _, text := range c.Receipts {
+		receipt, err := wire.ParseReceipt(text)
+		if err != nil {
+			return badUsage("%v", err)
+		}
+		acks = append(acks, wire.Acknowledgement{Receipt: receipt, Count: 1, Kind: kind, DelayMillis: delay, Reason: c.Reason})
+	}
+	if err := wire.ValidateAcknowledgements(acks); err != nil {
+		return badUsage("%v", err)
+	}
+	err := c.withClient(inv, "acknowledge messages of", func(conn *client.Client, stream, topic string) error {
+		return conn.Queue(stream, topic, c.Name).Acknowledge(inv.ctx, acks...)
+	})
+	if err == nil {
+		inv.out.Done(map[string]any{"action": c.Action, "count": len(acks)}, "Acknowledged %s: %s", plural(uint64(len(acks)), "message"), kind)
+	}
+	return err
+}

@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// queueFlags are the settings of a queue. A flag that is not given is nil.
+type queueFlags struct {
+	Lock          *time.Duration `name:"lock-duration" placeholder:"DURATION" help:"Time until an unrenewed lock expires. Default: 30s."`
+	MaxDeliveries *uint32        `name:"max-deliveries" placeholder:"N" help:"Reject a message after N failed deliveries. Default: 5."`
+	Backoff       *time.Duration `name:"backoff" placeholder:"DURATION" help:"Redelivery delay, which doubles each time. Default: 1s."`
+	MaxBackoff    *time.Duration `name:"max-backoff" placeholder:"DURATION" help:"Longest delay of --backoff. Default: 1m."`
+	DeadLetter    *string        `name:"dead-letter" placeholder:"TOPIC" help:"For rejected messages: STREAM/TOPIC or a Kafka name."`
+	OrderByKey    *bool          `name:"order-by-key" negatable:"" help:"Deliver the messages of a stored key one at a time, in order."`
+	HoldRetention *bool          `name:"hold-retention" negatable:"" help:"Keep unfinished messages despite retention. Default: on."`
+	MaxLocks      *uint32        `name:"max-locks" placeholder:"N" help:"Lock at most N messages of a partition at a time. Default: 2000."`
+	Set           optionPairs    `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set a config, or reset it if empty. Repeatable."`
+}
+
+// configs returns the configs that have a flag. start may be nil.
+func (f *queueFlags) configs(start *string) (map[string]string, error) {
+	configs := map[string]string{}
+	setConfig(configs, wire.QueueStart, start)
+	setConfig(configs, wire.QueueLockDuration, f.Lock)
+	setConfig(configs, wire.QueueMaxDeliveries, f.MaxDeliveries)
+	setConfig(configs, wire.QueueBackoff, f.Backoff)
+	setConfig(configs, wire.QueueMaxBackoff, f.MaxBackoff)
+	setConfig(configs, wire.QueueDeadLetterTopic, f.DeadLetter)
+	setConfig(configs, wire.QueueOrderByKey, f.OrderByKey)
+	setConfig(configs, wire.QueueHoldRetention, f.HoldRetention)
+	setConfig(configs, wire.QueueMaxLocks, f.MaxLocks)
+	for _, pair := range f.Set {
+		key, value, ok := strings.Cut(pair, "=")
+		if key = units.Keyword(key); !ok {
+			return nil, badUsage("--set %q is not KEY=VALUE", pair)
+		}
+		if _, twice := configs[key]; twice {
+			return nil, badUsage("%s is set twice", key)
+		}
+		configs[key] = units.KafkaConfigValue(key, strings.TrimSpace(value))
+	}
+	return configs, nil
+}
+
+func setConfig[T any](configs map[string]string, key string, flag *T) {
+	if flag == nil {
+		return
+	}
+	if d, isDuration := any(*flag).(time.Duration); isDuration {
+		configs[key] = strconv.FormatFloat(float64(d)/float64(time.Millisecond), 'f', -1, 64) // the server refuses a fraction
+	} else {
+		configs[key] = fmt.Sprint(*flag)
+	}
+}
+
+// queueChanged is the document of create and update.
+type queueChanged struct {
+	Name    string            `json:"name"`
+	Stream  string            `json:"stream"`
+	Topic   string            `json:"topic"`
+	Configs map[string]string `json:"configs"`
+}
+
+type queueCreateCmd struct {
+	queueArgs  `embed:""`
+	Start      *string `name:"start" placeholder:"earliest|latest" help:"Start at the oldest message (the default), or deliver only new ones."`
+	queueFlags `embed:""`
+}
+
+// Help explains what the flags leave open.
+func (*queueCreateCmd) Help() string {
+	return "Without --dead-letter, a message that is rejected or reaches --max-deliveries is skipped. " +
+		"Queues of the same name on several topics share their settings. Kafka's clients see them as one share group."
+}
+
+// Run creates the queue.
+func (c *queueCreateCmd) Run(inv *invocation) error {
+	configs, err := c.configs(c.Start)
+	if err != nil {
+		return err
+	}
+	err = c.withClient(inv, "create", func(conn *client.Client, stream, topic string) error {
+		return conn.CreateQueue(inv.ctx, stream, topic, c.Name, client.QueueConfig{Configs: configs})
+	})
+	if err == nil {
+		inv.out.Done(queueChanged{c.Name, c.Stream.String(), c.Topic.String(), configs}, "Created %s", c.title())
+	}
+	return err
+}
+
+type queueUpdateCmd struct {
+	queueArgs  `embed:""`
+	queueFlags `embed:""`
+}
+
+// Run changes the settings.
+func (c *queueUpdateCmd) Run(inv *invocation) error {
+	configs, err := c.configs(nil)
+	if err != nil {
+		return err
+	}
+	if len(configs) == 0 {
+		return badUsage("nothing to update: specify a setting, such as --max-deliveries or --dead-letter")
+	}
+	err = c.withClient(inv, "update", func(conn *client.Client, stream, topic string) error {
+		return conn.UpdateQueue(inv.ctx, stream, topic, c.Name, client.QueueConfig{Configs: configs})
+	})
+	if err == nil {
+		inv.out.Done(queueChanged{c.Name, c.Stream.String(), c.Topic.String(), configs}, "Updated %s", c.title())
+	}
+	return err
+}

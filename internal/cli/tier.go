@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// tierCmd groups the commands about tiered storage.
+type tierCmd struct {
+	Status tierStatusCmd `cmd:"" name:"status" help:"Show the object store, and the local and remote data of tiered topics."`
+	Verify tierVerifyCmd `cmd:"" name:"verify" help:"Find missing and corrupt objects."`
+	Claim  tierClaimCmd  `cmd:"" name:"claim" help:"Resume garbage collection after a copy of this cluster has used its object store."`
+}
+
+// tierScope selects all tiered topics, those of a stream, or one topic.
+type tierScope struct {
+	Stream ident `arg:"" optional:"" name:"stream" help:"Stream ID or name, or a Kafka topic name. Default: all streams."`
+	Topic  ident `arg:"" optional:"" name:"topic" help:"Topic ID or name. Default: all tiered topics."`
+}
+
+// topics returns the selected topics. Only a single topic comes with its partitions, and it need not be tiered.
+func (s *tierScope) topics(inv *invocation, conn *client.Client) ([]wire.TieredTopic, error) {
+	if inv.resolveScope(conn, &s.Stream, &s.Topic); s.Topic.text != "" {
+		t, err := conn.TieredTopic(inv.ctx, s.Stream.name(), s.Topic.name())
+		if err != nil {
+			return nil, err
+		}
+		return []wire.TieredTopic{*t}, nil
+	}
+	all, err := conn.TieredTopics(inv.ctx)
+	if err != nil || s.Stream.text == "" {
+		return all, err
+	}
+	id, byID := s.Stream.Number()
+	all = slices.DeleteFunc(all, func(t wire.TieredTopic) bool { return byID && t.StreamID != id || !byID && t.Stream != s.Stream.text })
+	if len(all) == 0 { // the stream may not exist
+		_, err = conn.Stream(inv.ctx, s.Stream.name())
+	}
+	return all, err
+}
+
+func tieredTopicName(t *wire.TieredTopic) string { return cmp.Or(t.KafkaName, t.Stream+"/"+t.Topic) }
+
+// tierFailed is failed for the commands of tiered storage.
+func tierFailed(err error, format string, args ...any) error {
+	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
+		err = errors.New(refusal.Reason)
+	} else if noExtension(err) {
+		err = errors.New("tiered storage needs Whippet 0.3 or later on every node")
+	}
+	return failed(err, format, args...)
+}
+
+type tierClaimCmd struct {
+	confirmFlag `embed:""`
+}
+
+// Help says when a claim is safe.
+func (*tierClaimCmd) Help() string {
+	return "A cluster that was started from a copy of the data directories shares this cluster's objects, so both stop deleting. " +
+		"Shut the copy down for good before you run this.\n\n" +
+		"It also replaces a deleted marker object. Check first that tiered.location is correct, and that its volume is mounted."
+}
+
+// Run removes the foreign claims.
+func (c *tierClaimCmd) Run(inv *invocation) error {
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	if err := c.confirm(inv, "Claim the object store? Objects that only a copy of this cluster needs will be deleted."); err != nil {
+		return err
+	}
+	removed, err := conn.ClaimObjectStore(inv.ctx)
+	if err != nil {
+		return tierFailed(err, "claim the object store")
+	}
+	inv.out.Done(schema.StoreClaim{Removed: removed}, "Claimed the object store (%s removed)", plural(removed, "foreign claim"))
+	return nil
+}

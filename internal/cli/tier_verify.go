@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+type tierVerifyCmd struct {
+	tierScope `embed:""`
+	Deep      bool `name:"deep" help:"Download every object and verify all its checksums."`
+}
+
+// Help says what is read.
+func (*tierVerifyCmd) Help() string {
+	return "A node reads the footer of each object, which finds missing and truncated objects. " +
+		"The exit code is 1 if an object is missing or corrupt, or could not be checked."
+}
+
+// verifiedObjects is the result for a whole partition.
+type verifiedObjects struct {
+	Topic     string `json:"topic"`
+	Partition uint32 `json:"partition_id"`
+	schema.TierVerification
+}
+
+// Run verifies the partitions one after the other, which bounds the load on the store.
+func (c *tierVerifyCmd) Run(inv *invocation) error {
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	topics, err := c.topics(inv, conn)
+	switch {
+	case err != nil:
+		return tierFailed(err, "find the tiered topics")
+	case len(topics) == 0:
+		return errors.New("there are no tiered topics to verify")
+	case !topics[0].Enabled:
+		return fmt.Errorf("topic %s is not tiered", tieredTopicName(&topics[0]))
+	}
+	results, err := c.verifyTopics(inv, conn, topics)
+	return printVerifiedObjects(inv, results, err)
+}
+
+// verifyTopics skips the partitions without a primary, and stops at any other failure. It returns its results along with the error.
+func (c *tierVerifyCmd) verifyTopics(inv *invocation, conn *client.Client, topics []wire.TieredTopic) ([]verifiedObjects, error) {
+	results, shownAt := []verifiedObjects{}, time.Now()
+	var skipped []error
+	for _, t := range topics {
+		name, stream, topic := tieredTopicName(&t), clientName(wire.ID(t.StreamID)), clientName(wire.ID(t.TopicID))
+		if t.Unavailable > 0 && len(t.Partitions) == 0 { // a request to such a partition would wait for the whole timeout
+			if described, err := conn.TieredTopic(inv.ctx, stream, topic); err == nil {
+				t = *described
+			}
+		}
+		for partition := range t.PartitionsCount {
+			sum, err := sumVerifications(func(from uint64) (*wire.TierVerification, error) {
+				if int(partition) < len(t.Partitions) && !t.Partitions[partition].Known {
+					return nil, wire.ErrTransientNotAccepted
+				}
+				if time.Since(shownAt) >= watchEvery && !inv.out.Quiet {
+					shownAt = time.Now()
+					_, _ = fmt.Fprintf(inv.Stderr, "Verifying %s, partition %d, offset %d\n", output.Escape(name), partition, from)
+				}
+				return conn.VerifyTier(inv.ctx, stream, topic, partition, client.VerifyTierOptions{From: from, Deep: c.Deep})
+			})
+			results = append(results, verifiedObjects{name, partition, schema.TierVerificationOf(&sum)})
+			if errors.Is(err, wire.ErrTransientNotAccepted) && inv.ctx.Err() == nil {
+				skipped = append(skipped, fmt.Errorf("could not verify %s, partition %d: it is unavailable", name, partition))
+			} else if err != nil {
+				return results, errors.Join(append(skipped, tierFailed(err, "verify %s, partition %d", name, partition))...)
+			}
+		}
+	}
+	return results, errors.Join(skipped...)
+}
+
+// sumVerifications adds up the pages of a partition. After a failure, the sum has More.
+func sumVerifications(page func(from uint64) (*wire.TierVerification, error)) (wire.TierVerification, error) {
+	sum := wire.TierVerification{More: true}
+	for sum.More {
+		v, err := page(sum.Next)
+		if err != nil {
+			return sum, err
+		}
+		if v.More && v.Next <= sum.Next {
+			return sum, fmt.Errorf("the verification does not advance at offset %d", sum.Next)
+		}
+		sum.Objects, sum.Bytes, sum.Problems = sum.Objects+v.Objects, sum.Bytes+v.Bytes, append(sum.Problems, v.Problems...)
+		sum.More, sum.Next = v.More, v.Next
+	}
+	return sum, nil
+}
+
+// printVerifiedObjects returns an error if an object has a problem, or if failure has left some unchecked.
+func printVerifiedObjects(inv *invocation, results []verifiedObjects, failure error) error {
+	sheet := output.Sheet{Header: []string{"Topic", "Partition", "Start", "End", "Problem", "Object"}, Doc: results}
+	var objects, bytes uint64
+	for _, r := range results {
+		objects, bytes = objects+r.Objects, bytes+r.Bytes
+		for _, p := range r.Problems {
+			sheet.Rows = append(sheet.Rows, []string{r.Topic, fmt.Sprint(r.Partition), fmt.Sprint(p.Start), fmt.Sprint(p.End), p.Cause, p.Object})
+		}
+	}
+	if len(sheet.Rows) > 0 {
+		inv.out.Sheet(sheet)
+	}
+	switch {
+	case failure != nil:
+		return failure
+	case len(sheet.Rows) > 0:
+		return &advisedError{
+			fmt.Sprintf("missing or corrupt: %d of %s", len(sheet.Rows), plural(objects, "object")),
+			`Restore the objects, or delete all records before their end with "whippet topic trim-prefix TOPIC -p PARTITION -o END".`,
+		}
+	}
+	inv.out.Done(results, "Verified %s (%s) in %s", plural(objects, "object"), units.Size(bytes), plural(uint64(len(results)), "partition"))
+	return nil
+}

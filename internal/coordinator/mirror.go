@@ -1,0 +1,179 @@
+package coordinator
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+// mirrorRenewal is the age at which an unchanged copy of an offset is logged again, so that it does not expire.
+const mirrorRenewal = 24 * time.Hour
+
+// errOwned is the result of a mirror commit that a local join or commit has preceded in the log.
+var errOwned = errors.New("the group has an owner")
+
+// MirrorCommit has the offsets of a group at the source of a mirror.
+type MirrorCommit struct {
+	Group   string
+	Offsets []Offset
+	// Defaults apply only to partitions in which the group has no offset yet.
+	Defaults []Offset
+	// CompareOnly stores nothing.
+	CompareOnly bool
+}
+
+// MirrorOutcome is the result of a MirrorCommit. Nodes exchange its values.
+type MirrorOutcome uint8
+
+// The outcomes of a mirror commit.
+const (
+	MirrorUnknown         MirrorOutcome = iota // it may be repeated
+	MirrorStored                               // the group has these offsets
+	MirrorDiffers                              // it has others, and CompareOnly is set
+	MirrorLocal                                // it is in use in this cluster
+	MirrorLocalIncomplete                      // the same, and it has no offset in one of the topics
+	MirrorFull                                 // see ErrOffsetsFull
+	MirrorInvalid                              // see ErrInvalidGroupID
+)
+
+// isOwned reports whether a join or a commit of a user has been applied to a group.
+func (s *state) isOwned(id string) bool {
+	g := s.groups[id]
+	return g != nil && g.owner != nobody
+}
+
+func (l *Leader) isLocal(id string) bool { return l.state.isOwned(id) || l.active[id].hasMembers() }
+
+// applyMirrorCommit repeats the leader's check, which cannot see a local commit that is still in flight. A record without
+// offsets restarts the retention of the whole group.
+func (s *state) applyMirrorCommit(r *logRecord) error {
+	if s.isOwned(r.group) {
+		return errOwned
+	}
+	if len(r.offsets) > 0 {
+		s.applyToGroup(&logRecord{kind: recordCommit, group: r.group, time: r.time, offsets: r.offsets})
+	} else if g := s.groups[r.group]; g != nil {
+		g.changed = r.time
+	}
+	return nil
+}
+
+// KeepCopies keeps the groups from expiring that a mirror cannot renew, because it has lost touch with its source. It must precede
+// [Leader.Expire]. synced returns when the topic of an offset last had all of its source, if it is an unpromoted mirror topic.
+func (l *Leader) KeepCopies(synced func(Key) (at time.Duration, mirrored bool)) {
+	now := l.timestamp()
+	for id, g := range l.state.groups {
+		if l.unfinished > maxExpiryBytes {
+			return
+		} else if g.owner != nobody || now-g.changed < mirrorRenewal {
+			continue
+		}
+		for topic, t := range g.topics {
+			if at, mirrored := synced(t.key(topic)); mirrored && now-at >= mirrorRenewal {
+				l.log(logRecord{kind: recordMirrorCommit, group: id, time: now}, func(error) {})
+				break
+			}
+		}
+	}
+}
+
+// Mirror stores the offsets of a group that has not been used in this cluster. It logs only those that have changed or need renewal.
+func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
+	if l.isLocal(c.Group) {
+		reply(l.localOutcome(c))
+		return
+	}
+	offsets := l.dueOffsets(c)
+	err := l.authorizeWrite(Caller{Manager: true}, c.Group)
+	if err == nil {
+		err = l.checkOffsets(nobody, c.Group, offsets)
+	}
+	switch {
+	case err != nil, len(offsets) == 0:
+		reply(mirrorOutcome(err))
+	case c.CompareOnly:
+		reply(MirrorDiffers)
+	default:
+		r := logRecord{kind: recordMirrorCommit, group: c.Group, time: l.timestamp(), offsets: offsets}
+		l.log(r, l.trackWidening(c.Group, offsets, func(err error) { reply(mirrorOutcome(err)) }))
+	}
+}
+
+func (l *Leader) localOutcome(c MirrorCommit) MirrorOutcome {
+	g := l.state.groups[c.Group]
+	if slices.ContainsFunc(c.Offsets, func(o Offset) bool { return g == nil || g.topics[o.topic()].offsets == 0 }) {
+		return MirrorLocalIncomplete
+	}
+	return MirrorLocal
+}
+
+// dueOffsets returns the offsets that have to be logged. They have no leader epoch, since the source's epochs mean nothing here.
+func (l *Leader) dueOffsets(c MirrorCommit) (due []Offset) {
+	var stored map[Partition]Offset
+	if g := l.state.groups[c.Group]; g != nil {
+		stored = g.offsets
+	}
+	now := l.timestamp()
+	for i, o := range slices.Concat(c.Offsets, c.Defaults) {
+		old, exists := stored[o.Partition]
+		if exists = exists && old.Key == o.Key; exists && i >= len(c.Offsets) {
+			o = old
+		}
+		if !exists || old.Offset != o.Offset || old.Metadata != o.Metadata || !c.CompareOnly && now-old.committed >= mirrorRenewal {
+			o.LeaderEpoch, o.committed = -1, now
+			due = append(due, o)
+		}
+	}
+	return due
+}
+
+func mirrorOutcome(err error) MirrorOutcome {
+	switch {
+	case err == nil:
+		return MirrorStored
+	case errors.Is(err, errOwned):
+		return MirrorLocal
+	case errors.Is(err, ErrOffsetsFull):
+		return MirrorFull
+	case errors.Is(err, ErrInvalidGroupID):
+		return MirrorInvalid
+	}
+	return MirrorUnknown
+}
+
+// GroupOrigin tells whether a join has to wait for a mirror.
+type GroupOrigin struct {
+	// Local means that the group is in use in this cluster.
+	Local bool
+	// Topics has, for any other group, a key of each topic in which it has offsets.
+	Topics []Key
+}
+
+// Origin authorizes a join, and returns the origin of its group.
+func (l *Leader) Origin(who Caller, id string) (GroupOrigin, error) {
+	if err := l.authorize(who, id); err != nil {
+		return GroupOrigin{}, err
+	}
+	origin := GroupOrigin{Local: l.isLocal(id)}
+	if g := l.state.groups[id]; g != nil && !origin.Local {
+		for topic, t := range g.topics {
+			origin.Topics = append(origin.Topics, t.key(topic))
+		}
+	}
+	return origin, nil
+}
+
+// Append encodes the commit for another node.
+func (c *MirrorCommit) Append(dst []byte) []byte {
+	dst = appendList(appendBytes(dst, c.Group), c.Offsets, appendOffset)
+	return appendFlag(appendList(dst, c.Defaults, appendOffset), c.CompareOnly)
+}
+
+// DecodeMirrorCommits decodes a sequence of commits.
+func DecodeMirrorCommits(data []byte) (commits []MirrorCommit, _ error) {
+	d := newDecoder(data)
+	for d.OK() && len(d.Rest()) > 0 {
+		commits = append(commits, MirrorCommit{d.string(), decodeList(d, d.offset), decodeList(d, d.offset), d.Flag()})
+	}
+	return commits, d.Err()
+}

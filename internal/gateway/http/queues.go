@@ -1,0 +1,176 @@
+package http
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const ofQueue = ofTopic + "/queues/{queue}"
+
+// maxReceiveWait is the longest wait of a receive request.
+const maxReceiveWait = 30 * time.Second
+
+// queue reads the queue of the path, and refuses unknown parameters and fields. The name is empty on the path of the collection.
+func (c *call) queue(parameters ...string) wire.QueueRef {
+	c.refuseUnknown(parameters...)
+	return wire.QueueRef{Stream: c.stream(), Topic: c.topic(), Name: c.r.PathValue("queue")}
+}
+
+func listAllQueues(c *call) error {
+	c.refuseUnknown()
+	return answerAccess(c, &wire.GetQueues{AllTopics: true}, viewQueues)
+}
+
+func listQueues(c *call) error {
+	return answerAccess(c, &wire.GetQueues{QueueRef: c.queue()}, viewQueues)
+}
+
+func viewQueues(r *wire.Queues) (any, wire.Refusal) { return schema.QueuesOf(r.Queues), r.Refusal }
+
+func getQueue(c *call) error { return answerQueue(c, &wire.GetQueues{QueueRef: c.queue()}) }
+
+func deleteQueue(c *call) error { return answerQueue(c, &wire.DeleteQueue{QueueRef: c.queue()}) }
+
+func createQueue(c *call) error {
+	q := &wire.PutQueue{QueueRef: c.queue(), Create: true}
+	var b schema.QueueSettings
+	c.body(&b, "name")
+	q.Name, q.Configs = b.Name, queueConfigs(b)
+	return answerQueue(c, q)
+}
+
+func putQueue(c *call) error {
+	create := c.values.Get("create")
+	q := &wire.PutQueue{QueueRef: c.queue("create"), Create: create != "false", Update: true}
+	if c.values.Has("create") && create != "true" && create != "false" {
+		c.badRequest("create must be true or false, got %q", create)
+	}
+	b := schema.QueueSettings{Name: q.Name}
+	if c.r.ContentLength != 0 {
+		c.body(&b)
+	}
+	if b.Name != q.Name {
+		c.unprocessable("name", "must equal the name in the path: a queue cannot be renamed")
+	}
+	q.Configs = queueConfigs(b)
+	return answerQueue(c, q)
+}
+
+func queueConfigs(b schema.QueueSettings) map[string]string {
+	configs := map[string]string{}
+	for key, value := range b.Configs {
+		configs[key] = units.KafkaConfigValue(key, string(value))
+	}
+	return configs
+}
+
+func resetQueue(c *call) error {
+	queue := c.queue()
+	var b schema.QueueReset
+	c.body(&b, "to")
+	position, err := b.Wire()
+	if err == nil && b.To == wire.QueueToTime {
+		err = units.CheckMicros(position.Value)
+	}
+	if err != nil {
+		c.unprocessable("value", err.Error())
+	}
+	return answerQueue(c, &wire.ResetQueue{QueueRef: queue, QueuePosition: position})
+}
+
+// answerQueue responds with the queue in the reply, or with 204 if it has none.
+func answerQueue(c *call, q wire.Request) error {
+	if c.err != nil {
+		return c.err
+	}
+	reply, err := c.get(q)
+	if err != nil {
+		return err
+	}
+	switch r := reply.(*wire.Queues); {
+	case r.Refusal.Err() != nil:
+		return &r.Refusal
+	case len(r.Queues) == 0:
+		return c.empty(http.StatusNoContent)
+	default:
+		return c.json(schema.QueueOf(&r.Queues[0]))
+	}
+}
+
+func receiveMessages(c *call) error {
+	queue, b := c.queue(), schema.Receive{Count: 1}
+	if c.r.ContentLength != 0 {
+		c.body(&b)
+	}
+	wait := time.Duration(b.WaitMillis) * time.Millisecond
+	if wait > maxReceiveWait {
+		c.unprocessable("wait_ms", fmt.Sprint("must be at most ", maxReceiveWait.Milliseconds()))
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(wait + writeTimeout)) // fails only without a connection
+	q := &wire.ReceiveMessages{QueueRef: queue, Count: b.Count, WaitMillis: b.WaitMillis, Acks: c.acknowledgements(b.Acks)}
+	if c.err != nil {
+		return c.err
+	}
+	var receive *broker.Receive
+	if err := c.client.as(c.who, func(b *broker.Conn) (err error) {
+		receive, err = b.PrepareReceive(q)
+		return err
+	}); err != nil {
+		return err
+	}
+	defer receive.Release()
+	ctx, cancel := c.waitContext()
+	defer cancel()
+	return c.deliveries(receive.Run(ctx))
+}
+
+// waitContext returns a context that ends when the client leaves or the node begins to stop.
+func (c *call) waitContext() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(c.r.Context())
+	go func() {
+		select {
+		case <-c.g.closing:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
+func acknowledgeMessages(c *call) error {
+	queue := c.queue()
+	var b schema.Acknowledge
+	c.body(&b, "acknowledgements")
+	q := &wire.AcknowledgeMessages{QueueRef: queue, Acks: c.acknowledgements(b.Acks)}
+	if c.err != nil {
+		return c.err
+	}
+	return c.deliveries(c.get(q))
+}
+
+func (c *call) acknowledgements(list schema.Acknowledgements) []wire.Acknowledgement {
+	acks, err := list.Wire()
+	if err != nil {
+		c.refuse(&unreadable{http.StatusUnprocessableEntity, err.Error()})
+	}
+	return acks
+}
+
+func (c *call) deliveries(reply wire.Reply, err error) error {
+	if err != nil {
+		return err
+	}
+	d := reply.(*wire.Deliveries)
+	if err := d.Refusal.Err(); err != nil {
+		return err
+	}
+	return c.raw(http.StatusOK, schema.AppendDeliveries(nil, d, command.Describe))
+}

@@ -1,0 +1,78 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// listedGroupConfigsSize estimates the configs of one group in a response, as structs and encoded, with synonyms and documentation.
+const listedGroupConfigsSize = 6 << 10
+
+// groupConfigs returns the configs of a share group, or the defaults if it does not exist.
+func groupConfigs(access *broker.KafkaAccess, id string, req *kmsg.DescribeConfigsRequest) ([]configEntry, error) {
+	if err := checkShareGroup(access, acl.DescribeConfigs, id); err != nil {
+		return nil, err
+	}
+	if !access.SyncCatalog() {
+		return nil, errorf(codeRequestTimedOut, "the configs cannot be read; the cluster may have lost its quorum")
+	}
+	if err := access.AuthorizeQueue(acl.DescribeConfigs, id, nil); err != nil {
+		return nil, asGroupDenial(err)
+	}
+	q, entries := access.Catalog.Queue(id), make([]configEntry, len(metadata.QueueConfigs))
+	for i := range entries {
+		config := &metadata.QueueConfigs[i]
+		value, set := config.Value(q)
+		e := configEntry{Name: config.Name, Value: &value, Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigType(config.Type)}
+		if set {
+			e.Source = kmsg.ConfigSourceGroupConfig
+		}
+		if set && req.IncludeSynonyms {
+			e.ConfigSynonyms = []configSynonym{{Name: e.Name, Value: e.Value, Source: e.Source}}
+		}
+		if req.IncludeDocumentation {
+			e.Documentation = &config.Doc
+		}
+		entries[i] = e
+	}
+	return entries, nil
+}
+
+// configureGroup changes the configs of a share group, and creates it if necessary.
+func configureGroup(ctx context.Context, access *broker.KafkaAccess, id string, changes []configChange, how broker.ConfigAlteration) error {
+	if err := checkShareGroup(access, acl.AlterConfigs, id); err != nil {
+		return err
+	}
+	values := map[string]string{} // an empty one restores the default
+	for _, change := range changes {
+		switch _, repeated := values[change.Name]; {
+		case repeated:
+			return errorf(codeInvalidRequest, "group config %.100q is named more than once", change.Name)
+		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
+			values[change.Name] = ""
+		case change.Op != kmsg.IncrementalAlterConfigOpSet:
+			return errorf(codeInvalidConfig, "group config %.100q can only be set or deleted", change.Name)
+		case change.Value == nil:
+			return errorf(codeInvalidRequest, "group config %.100q has no value", change.Name)
+		default:
+			values[change.Name] = *change.Value
+		}
+	}
+	for _, config := range metadata.QueueConfigs {
+		if _, named := values[config.Name]; how.Replace && !named {
+			values[config.Name] = ""
+		}
+	}
+	err := access.ConfigureQueue(ctx, id, values, how.ValidateOnly)
+	if errors.Is(err, wire.ErrInvalidQueue) {
+		return errorf(codeInvalidConfig, "%v", err)
+	}
+	return asGroupDenial(err)
+}

@@ -1,0 +1,24 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/coordinator"
+)
+
+// checkHandover refuses a join of either protocol while a mirror's source still has the group. Asking the source counts as a wait, so
+// that a source that hangs holds no memory of other requests. reads is called only for a group that may have to wait.
+func (c *conn) checkHandover(access *broker.KafkaAccess, group string, reads func() coordinator.Interest) error {
+	origin, err := access.GroupOrigin(group)
+	if err != nil || origin.Local {
+		return err
+	}
+	ctx, cancel := context.WithCancel(c.closing)
+	defer cancel()
+	if !c.requests.beginWait(cancel) {
+		return coordinator.ErrUnavailable
+	}
+	defer c.requests.endWait()
+	return access.HandOver(ctx, group, reads(), origin)
+}

@@ -1,0 +1,202 @@
+package metadata
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Limits of queues.
+const (
+	MaxQueues         = 4096
+	MaxQueuesPerTopic = 64
+	maxQueueName      = 255
+)
+
+// Queue is a work queue, which Kafka calls a share group. Its progress is stored in the partitions of its topics. Immutable.
+type Queue struct {
+	Name  string
+	Owner Actor
+	// Native is false if a Kafka client created the queue. It selects the defaults.
+	Native bool
+	// Configs has the configs that were set, and Settings the effective values of all.
+	Configs  map[string]string
+	Settings QueueSettings
+	// DeadLetterSender set the dead-letter topic. Dead letters are sent with this user's permissions.
+	DeadLetterSender Actor
+
+	topics []topicRef // those with a Subscription of the queue, oldest subscription first
+}
+
+// Subscription connects a queue to a topic.
+type Subscription struct {
+	// ID is the log index of its creation. No other subscription of the topic ever has it.
+	ID    uint64
+	Queue string
+
+	from uint64 // see StartTime
+}
+
+// StartTime returns the append time from which the queue consumes a partition, in µs since 1970. It is 0 for the whole log, which is
+// always so if the partition was created or purged after the subscription.
+func (s Subscription) StartTime(t *Topic, p Partition) uint64 {
+	if max(p.Created, t.Purged) > s.ID {
+		return 0
+	}
+	return s.from
+}
+
+// Subscriptions lists the topic's queues, ordered by name.
+func (t *Topic) Subscriptions() []Subscription { return t.subscriptions }
+
+// Subscription finds the subscription of a queue.
+func (t *Topic) Subscription(queue string) (Subscription, bool) {
+	if at, ok := t.searchSubscription(queue); ok {
+		return t.subscriptions[at], true
+	}
+	return Subscription{}, false
+}
+
+// SubscriptionByID finds a subscription. A catalog whose index is below id has not seen its creation.
+func (t *Topic) SubscriptionByID(id uint64) (Subscription, bool) {
+	for _, s := range t.subscriptions {
+		if s.ID == id {
+			return s, true
+		}
+	}
+	return Subscription{}, false
+}
+
+func (t *Topic) searchSubscription(queue string) (int, bool) {
+	return slices.BinarySearchFunc(t.subscriptions, queue, func(s Subscription, name string) int { return strings.Compare(s.Queue, name) })
+}
+
+// Queues lists all queues, ordered by name.
+func (c *Catalog) Queues() []*Queue { return c.queues }
+
+// Queue finds a queue; nil when there is none.
+func (c *Catalog) Queue(name string) *Queue {
+	if at, ok := c.searchQueue(name); ok {
+		return c.queues[at]
+	}
+	return nil
+}
+
+func (c *Catalog) searchQueue(name string) (int, bool) {
+	return slices.BinarySearchFunc(c.queues, name, func(q *Queue, name string) int { return strings.Compare(q.Name, name) })
+}
+
+// QueueTopics walks the topics that a queue of this catalog subscribes to.
+func (c *Catalog) QueueTopics(q *Queue) iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		for _, ref := range q.topics {
+			if !yield(c.streams.get(ref.stream).topics.get(ref.topic)) {
+				return
+			}
+		}
+	}
+}
+
+// UserOf returns the user of an actor; nil if it has been deleted.
+func (c *Catalog) UserOf(a Actor) *User {
+	if u := c.UserByID(a.User); u != nil && u.CreatedAt == a.CreatedAt {
+		return u
+	}
+	return nil
+}
+
+// DeadLetterTarget returns the topic for a queue's dead letters from source, or the reason why they cannot be sent now. Both are nil if
+// the queue has no dead-letter topic.
+func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
+	name := q.Settings.DeadLetterTopic
+	if name == "" {
+		return nil, nil
+	}
+	switch u := c.UserOf(q.DeadLetterSender); {
+	case u == nil:
+		return nil, refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
+	case !c.Authorize(AtAnyHost(u.ID), ActionPoll, TopicResource(source)).Allowed():
+		return nil, refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
+	case !c.Authorize(AtAnyHost(u.ID), ActionSend, c.deadLetterResource(name)).Allowed():
+		return nil, refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
+	}
+	return c.usableDeadLetterTopic(q)
+}
+
+func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {
+	name := q.Settings.DeadLetterTopic
+	switch t := c.deadLetterTopic(name); {
+	case t == nil:
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q does not exist", name)
+	case len(c.topicsAtPath(name)) > 1: // or the manager of one stream could capture the dead letters of another
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is ambiguous: use its Kafka name", name)
+	case len(t.Partitions) == 0:
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q has no partitions", name)
+	case t.ReadOnly():
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is a read-only mirror topic", name)
+	case slices.Contains(q.topics, topicRef{t.Stream, t.ID}):
+		return nil, errOwnDeadLetters(q)
+	default:
+		return t, nil
+	}
+}
+
+// deadLetterTopic resolves a Kafka name or STREAM/TOPIC.
+func (c *Catalog) deadLetterTopic(name string) *Topic {
+	if topics := c.topicsAtPath(name); len(topics) > 0 {
+		return topics[0]
+	}
+	return c.KafkaTopic(name)
+}
+
+// topicsAtPath returns all topics that STREAM/TOPIC can mean, since both names may contain slashes.
+func (c *Catalog) topicsAtPath(name string) (topics []*Topic) {
+	for i := range len(name) {
+		if name[i] != '/' {
+			continue
+		}
+		if s := c.streamNames.get(name[:i]); s != nil && s.topicNames.get(name[i+1:]) != nil {
+			topics = append(topics, s.topicNames.get(name[i+1:]))
+		}
+	}
+	return topics
+}
+
+// deadLetterResource also covers a missing topic, so that a denial does not reveal whether it exists.
+func (c *Catalog) deadLetterResource(name string) Resource {
+	if t := c.deadLetterTopic(name); t != nil {
+		return TopicResource(t)
+	}
+	if stream, topic, ok := strings.Cut(name, "/"); ok {
+		name = naturalKafkaName(stream, topic)
+	}
+	return c.KafkaTopicResource(name)
+}
+
+// ValidateQueueName returns a [*wire.Refusal] for an invalid name.
+func ValidateQueueName(name string) error {
+	if name == "" || len(name) > maxQueueName || !utf8.ValidString(name) {
+		return refusef(wire.ErrInvalidQueue, "a queue's name must be 1 to %d bytes of UTF-8", maxQueueName)
+	}
+	return nil
+}
+
+// QueueNotFound returns the refusal for a queue that does not exist, or, unless t is nil, does not subscribe to t.
+func QueueNotFound(name string, t *Topic) error {
+	if t == nil {
+		return refusef(wire.ErrQueueNotFound, "queue %.255q not found", name)
+	}
+	return refusef(wire.ErrQueueNotFound, "queue %.255q not found on topic %q", name, t.Name)
+}
+
+func errOwnDeadLetters(q *Queue) error {
+	return refusef(wire.ErrInvalidQueue, "queue %q cannot consume its own dead-letter topic %q", q.Name, q.Settings.DeadLetterTopic)
+}
+
+func refusef(code wire.ErrorCode, format string, args ...any) error {
+	return &wire.Refusal{Code: code, Reason: fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,161 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/mirror/source"
+	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// The first local member of a Kafka group ends the copying of its offsets. It may therefore join only when the group has no members at
+// the source, and its offsets here equal those that the source has afterwards. Only rounds store offsets, so the mirror then also has all
+// that the old members wrote before their last commit.
+
+// handoverTimeout limits how long a join waits for the answer.
+const handoverTimeout = 4 * time.Second
+
+var (
+	errSourceMembers = errors.New("it has members at the source")
+	errGroupDenied   = errors.New("the profile's user lacks Describe on it at the source: grant that, or exclude the group from the mirror")
+)
+
+// HandOver returns [coordinator.ErrHandover] while a group that has not been used in this cluster must not get a member. committed has
+// the topics in which the group has offsets.
+func (s *Service) HandOver(ctx context.Context, group string, reads coordinator.Interest, committed []coordinator.Key) error {
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	cat := s.Store.Catalog()
+	reads.Topics = slices.Clone(reads.Topics)
+	for _, k := range committed {
+		if _, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic)); t != nil && t.Created <= k.Incarnation {
+			reads.Topics = append(reads.Topics, t.Kafka.Name)
+		}
+	}
+	for _, m := range cat.Mirrors() {
+		if !m.MatchesGroup(group) || !readsMirror(ctx, cat, m, reads) {
+			continue
+		}
+		free, err := route.CallLeaderJSON[bool](ctx, s.Router, s.Store.Metadata(), cluster.CodeHandOverGroup, handoverRequest{m.ID, group})
+		if err != nil || !free {
+			return coordinator.ErrHandover
+		}
+	}
+	return nil
+}
+
+// readsMirror reports whether a member may read a topic that a mirror copies or is about to create. A mirror whose topics are all
+// promoted delays no group, because its source may be gone.
+func readsMirror(ctx context.Context, cat *metadata.Catalog, m *metadata.Mirror, reads coordinator.Interest) bool {
+	unpromoted := namesOf(slices.DeleteFunc(slices.Collect(cat.MirrorTopics(m.ID)), func(t *metadata.Topic) bool { return !t.ReadOnly() }))
+	switch {
+	case cat.MirrorFinished(m):
+		return false
+	case slices.ContainsFunc(reads.Topics, func(name string) bool { return getsOffsets(m, name, cat.KafkaTopic(name)) }):
+		return true
+	case len(unpromoted) == 0: // a pattern cannot match yet
+		return reads.Unresolved || reads.Pattern != ""
+	}
+	return len(coordinator.MatchTopics(ctx, slices.Values(unpromoted), reads.Pattern)) > 0 || ctx.Err() != nil
+}
+
+// getsOffsets reports whether a mirror copies the offsets of a topic. t is the local topic of that name, or nil.
+func getsOffsets(m *metadata.Mirror, name string, t *metadata.Topic) bool {
+	if t == nil {
+		return m.MatchesTopic(name)
+	}
+	return t.ReadOnly() && t.Mirror.Mirror == m.ID
+}
+
+// handoverRequest is the request of cluster.CodeHandOverGroup. The reply says whether the group may get a member.
+type handoverRequest struct {
+	Mirror uint64
+	Group  string
+}
+
+func (s *Service) serveHandover(ctx context.Context, req handoverRequest) (bool, error) {
+	sup := s.supervisor(req.Mirror)
+	if sup == nil {
+		return false, nil // the client retries
+	}
+	g := sup.groups
+	if free, check := g.handovers.begin(req.Group, time.Now()); !check {
+		return free, nil
+	}
+	err := g.checkHandover(ctx, req.Group)
+	if errors.Is(err, errOffsetsDiffer) && !g.handovers.overdue(req.Group, time.Now()) {
+		signal(g.hurry)
+	}
+	if first, stuck := g.handovers.end(req.Group, err, time.Now()); stuck {
+		s.Logger.Warn("group cannot be handed over from the source", "mirror", g.name, "group", req.Group, "reason", err)
+	} else if first && err != nil {
+		s.Logger.Info("group waits for its handover from the source", "mirror", g.name, "group", req.Group, "reason", err)
+	}
+	return err == nil, nil
+}
+
+// checkHandover returns why a group has to wait.
+func (l *link) checkHandover(ctx context.Context, name string) error {
+	group := new(sourceGroup)
+	groups := sourceGroups{name: group}
+	if groups.readMembers(ctx, l.source); group.members > 0 {
+		return errSourceMembers
+	}
+	if groups.readOffsets(ctx, l.source, true); errors.Is(group.err, kerr.GroupAuthorizationFailed) {
+		return errGroupDenied
+	} else if group.err != nil {
+		return fmt.Errorf("its state at the source is unknown: %w", group.err)
+	}
+	if _, err := l.source.Topics(ctx, nil); err != nil { // checks the cluster id
+		return err
+	}
+	cat, m := l.mirror()
+	if m == nil {
+		return nil
+	}
+	other := func(p source.Partition) bool { return !getsOffsets(m, p.Topic, cat.KafkaTopic(p.Topic)) }
+	maps.DeleteFunc(group.offsets, func(p source.Partition, _ sourceOffset) bool { return other(p) })
+	if unstable := slices.DeleteFunc(group.unstable, other); len(unstable) > 0 {
+		return unstableOffset(unstable[0])
+	}
+	// Without an end, the offset has to be equal.
+	ends, _ := l.source.ListOffsets(ctx, slices.Collect(maps.Keys(group.offsets)), source.End)
+	expected, err := expectedOffsets(name, group, cat.KafkaTopic, ends)
+	if err != nil {
+		return err
+	}
+	return outcomeError(l.Router.MirrorCommits(ctx, []coordinator.MirrorCommit{expected})[name])
+}
+
+// expectedOffsets returns the offsets that a group must have before it gets a member. current finds a topic in the current catalog.
+func expectedOffsets(
+	name string, g *sourceGroup, current func(string) *metadata.Topic, ends map[source.Partition]int64,
+) (coordinator.MirrorCommit, error) {
+	c := coordinator.MirrorCommit{Group: name, CompareOnly: true}
+	for p, committed := range g.offsets {
+		t := current(p.Topic)
+		if t == nil || int(p.ID) >= len(t.Partitions) {
+			return c, fmt.Errorf("it has an offset in %v, which has not been created yet", p)
+		}
+		o, err := localOffset(t, p.ID, committed)
+		switch end, known := ends[p]; {
+		case err != nil:
+			return c, err
+		case known && o.Offset > end: // its copy is clamped, and would never be equal
+			c.Defaults = append(c.Defaults, o)
+		default:
+			c.Offsets = append(c.Offsets, o)
+		}
+	}
+	return c, nil
+}

@@ -1,0 +1,30 @@
+package source
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// withAdvice adds the setting to check to the error of a first request.
+func withAdvice(err error) error {
+	var advice string
+	switch _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); {
+	case unknownCA:
+		advice = "set tls.ca_file in the profile to the source's CA certificate"
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		advice = "check sasl.username and the password in the profile"
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		advice = "check sasl.mechanism in the profile"
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, context.DeadlineExceeded):
+		advice = "check that the address is a broker's Kafka listener, and that [tls] and [sasl] in the profile match it"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w (%s)", err, advice)
+}

@@ -1,0 +1,100 @@
+package route
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/kafkarecord"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// deadLetterFormat builds the dead letters of one queue and partition. They have the headers of the Go client's dead letters, and those
+// of Kafka's.
+type deadLetterFormat struct {
+	stream, topic, kafkaTopic, queue string
+	partition                        uint32
+	copies                           bool // of the messages, instead of references
+	maxBatch                         int
+}
+
+func (f *deadLetterFormat) provenance(l *store.DeadLetter) wire.Headers {
+	text := func(name, value string) wire.KeyValue {
+		value = strings.ToValidUTF8(value[:min(len(value), kafkarecord.MaxFieldSize)], "")
+		return wire.Header(name, wire.StringValue(cmp.Or(value, "unknown")))
+	}
+	decimal := func(name string, n uint64) wire.KeyValue { return text(name, strconv.FormatUint(n, 10)) }
+	return wire.Headers{
+		text("dead-letter-stream", f.stream),
+		text("dead-letter-topic", f.topic),
+		wire.Header("dead-letter-partition", wire.Uint32Value(f.partition)),
+		wire.Header("dead-letter-offset", wire.Uint64Value(l.Offset)),
+		wire.Header("dead-letter-attempts", wire.Uint32Value(l.Deliveries)),
+		text("dead-letter-error", l.Reason),
+		text("__dlq.errors.topic", f.kafkaTopic),
+		decimal("__dlq.errors.partition", uint64(f.partition)),
+		decimal("__dlq.errors.offset", l.Offset),
+		text("__dlq.errors.group", f.queue),
+		decimal("__dlq.errors.delivery.count", uint64(l.Deliveries)),
+		text("__dlq.errors.message", l.Reason),
+	}
+}
+
+// forms returns the forms of a dead letter, the preferred one first: the message with its provenance, if its headers can be extended;
+// the unchanged message; the provenance alone, which is a record without key and value to Kafka's consumers.
+func (f *deadLetterFormat) forms(l *store.DeadLetter) (forms []wire.Message) {
+	provenance := f.provenance(l)
+	form := func(payload []byte, headers wire.Headers) wire.Message {
+		return wire.Message{ID: l.ID, OriginTimestamp: cmp.Or(l.OriginTimestamp, l.Timestamp), Payload: payload, Headers: headers}
+	}
+	if f.copies {
+		if headers, err := l.Headers(); err == nil {
+			headers = slices.DeleteFunc(headers, func(h wire.KeyValue) bool { // of an earlier dead letter
+				_, replaced := provenance.Get(strings.TrimPrefix(string(h.Key.Data), kafkarecord.HeaderPrefix))
+				return replaced && h.Key.Kind == wire.KindString
+			})
+			forms = append(forms, form(l.Payload, append(headers, provenance...)))
+		}
+		unchanged := form(l.Payload, nil)
+		unchanged.HeadersBytes, unchanged.Opaque = l.HeadersBytes, true
+		forms = append(forms, unchanged)
+	}
+	return append(forms, form([]byte(kafkarecord.Placeholder), append(provenance,
+		wire.Header("dead-letter-omitted", wire.Uint64Value(uint64(len(l.Payload)))),
+		wire.Header(kafkarecord.HeaderVersion, wire.Uint8Value(kafkarecord.Version[0])),
+		wire.Header(kafkarecord.HeaderValue, wire.StringValue(kafkarecord.ValueNull)),
+	)))
+}
+
+// batches returns one batch, unless the sizes or timestamps of the letters need more.
+func (f *deadLetterFormat) batches(letters []store.DeadLetter) ([]wire.Batch, error) {
+	if len(letters) == 1 {
+		for _, form := range f.forms(&letters[0]) {
+			if batch, ok := f.build(form); ok {
+				return []wire.Batch{batch}, nil
+			}
+		}
+		return nil, fmt.Errorf("the headers of a dead letter exceed the size limit of %d bytes", f.maxBatch)
+	}
+	messages := make([]wire.Message, len(letters))
+	for i := range letters {
+		messages[i] = f.forms(&letters[i])[0]
+	}
+	if batch, ok := f.build(messages...); ok {
+		return []wire.Batch{batch}, nil
+	}
+	first, err := f.batches(letters[:len(letters)/2])
+	if err != nil {
+		return nil, err
+	}
+	second, err := f.batches(letters[len(letters)/2:])
+	return append(first, second...), err
+}
+
+func (f *deadLetterFormat) build(messages ...wire.Message) (wire.Batch, bool) {
+	batch, err := wire.BuildBatch(nil, messages)
+	return batch, err == nil && len(batch) <= f.maxBatch
+}

@@ -1,0 +1,128 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// The arguments of the queries on a queue begin with the subscription's id u64.
+
+// resetWait limits a reset of all partitions, which each node commits one after another.
+const resetWait = 20 * time.Second
+
+// Subscribed is a queue on a topic.
+type Subscribed struct {
+	Topic *metadata.Topic
+	metadata.Subscription
+}
+
+func (s Subscribed) queryItems(more ...byte) []*queryItem {
+	items, args := itemsOf(store.KeysOf(s.Topic), false), append(le.AppendUint64(nil, s.ID), more...)
+	for _, it := range items {
+		it.args = args
+	}
+	return items
+}
+
+// QueueProgress returns the partitions of each queue, as their primaries report them.
+func (r *Router) QueueProgress(ctx context.Context, queues ...Subscribed) [][]wire.QueuePartition {
+	var items []*queryItem
+	for _, s := range queues {
+		items = append(items, s.queryItems()...)
+	}
+	r.queryStatus(ctx, queryQueueProgress, items)
+	all := make([][]wire.QueuePartition, len(queues))
+	for i, s := range queues {
+		for range s.Topic.Partitions {
+			all[i], items = append(all[i], decodeQueueProgress(items[0])), items[1:]
+		}
+	}
+	return all
+}
+
+func decodeQueueProgress(it *queryItem) wire.QueuePartition {
+	p, d := wire.QueuePartition{ID: it.key.ID}, decoder{rest: it.result}
+	d.fixed(&p.Unavailable)
+	d.fixed(&p.Start)
+	d.fixed(&p.End)
+	d.fixed(&p.QueueCounts)
+	if p.Problem = string(d.rest); it.status != 0 || d.err != nil {
+		return wire.QueuePartition{ID: it.key.ID, Unavailable: true}
+	}
+	return p
+}
+
+func runQueueProgress(ctx context.Context, j *queryJob) ([]byte, error) {
+	q, _, err := j.openQueue(ctx)
+	if errors.Is(err, store.ErrQueueStart) {
+		return encodeQueueProgress(wire.QueuePartition{Unavailable: true, Problem: err.Error()}), nil
+	} else if err != nil {
+		return nil, err
+	}
+	p := q.Status(ctx)
+	if p.Unavailable {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return encodeQueueProgress(p.QueuePartition), nil
+}
+
+func encodeQueueProgress(p wire.QueuePartition) []byte {
+	b := le.AppendUint64(le.AppendUint64(appendFixed(nil, p.Unavailable), p.Start), p.End)
+	return append(appendFixed(b, p.QueueCounts), p.Problem...)
+}
+
+// ResetQueue restarts a queue in one partition or in all. After status 57, some of them may have been reset.
+func (r *Router) ResetQueue(ctx context.Context, s Subscribed, at wire.QueuePosition) error {
+	ctx, cancel := context.WithTimeout(ctx, resetWait)
+	defer cancel()
+	items := s.queryItems(append(le.AppendUint64(nil, at.Value), at.To...)...)
+	if id := at.Partition.ID; at.Partition.Given {
+		if _, ok := s.Topic.Partition(id); !ok {
+			return wire.ErrPartitionNotFound
+		}
+		items = items[id : id+1]
+	}
+	for _, it := range items {
+		if r.Partition(it.key).QuorumLost() {
+			reason := fmt.Sprintf("partition %d has no quorum: nothing was reset", it.key.ID)
+			return &wire.Refusal{Code: wire.ErrTransientNotAccepted, Reason: reason}
+		}
+	}
+	err := r.query(ctx, queryQueueReset, items)
+	if errors.Is(err, wire.ErrTransientNotAccepted) {
+		return &wire.Refusal{Code: wire.ErrTransientNotCommitted, Reason: "not all primaries have confirmed the reset: repeat it"}
+	}
+	return err
+}
+
+func runQueueReset(ctx context.Context, j *queryJob) ([]byte, error) {
+	q, args, err := j.openQueue(ctx)
+	if err != nil {
+		return nil, err
+	} else if len(args) < 8 {
+		return nil, wire.ErrInvalidCommand
+	}
+	err = q.Reset(ctx, wire.QueuePosition{Value: le.Uint64(args), To: wire.QueueTarget(args[8:])})
+	if errors.Is(err, wire.ErrTransientNotCommitted) {
+		return nil, wire.ErrTransientNotAccepted // so that it is repeated
+	}
+	return nil, err
+}
+
+// openQueue returns the job's queue and its further arguments.
+func (j *queryJob) openQueue(ctx context.Context) (*store.Queue, []byte, error) {
+	switch {
+	case len(j.args) < 8:
+		return nil, nil, wire.ErrInvalidCommand
+	case ctx.Err() != nil:
+		return nil, nil, wire.ErrTransientNotAccepted
+	}
+	q, err := j.part.Queue(ctx, le.Uint64(j.args))
+	return q, j.args[8:], err
+}

@@ -1,0 +1,163 @@
+package share
+
+import "github.com/whippetmq/whippet/wire"
+
+// Delivery collects the locks of one reply. The caller alternates between [Dispatcher.Next], reading those messages, and
+// [Dispatcher.Lock]. Any other operation may come in between.
+type Delivery struct {
+	Token uint64 // not 0
+	Limit uint32 // messages
+	// WholeBatches lets a call of Lock exceed Limit.
+	WholeBatches bool
+
+	Ranges []wire.DeliveredRange // ascending
+	Count  uint32
+	// Alone means that the only message is on its last delivery. If it crashes its worker, no other message is rejected with it.
+	Alone bool
+	// NeedsCommit means that the outcomes must be logged before the reply: they have the lock, or the count of the previous delivery.
+	NeedsCommit bool
+
+	from   uint64 // lower offsets have been passed
+	closed bool
+}
+
+// Complete reports whether the delivery takes no more messages.
+func (v *Delivery) Complete() bool { return v.closed || v.Count >= v.Limit }
+
+func (v *Delivery) add(s Span, deliveries uint32) {
+	v.Count += uint32(s.Len())
+	if n := len(v.Ranges); n > 0 {
+		if last := &v.Ranges[n-1]; last.Offset+uint64(last.Count) == s.From && last.Deliveries == deliveries {
+			last.Count += uint32(s.Len())
+			return
+		}
+	}
+	v.Ranges = append(v.Ranges, wire.DeliveredRange{Offset: s.From, Count: uint32(s.Len()), Deliveries: deliveries})
+}
+
+func (d *Dispatcher) freeLocks() uint64 { return d.cfg.MaxLocks - min(d.locked, d.cfg.MaxLocks) }
+
+func (d *Dispatcher) windowSpace() uint64 { return d.cfg.Window - min(d.tracked, d.cfg.Window) }
+
+// trackable returns offsets by which the window can grow. Only the first is certain to be unfinished.
+func (d *Dispatcher) trackable() Span {
+	if d.awaitsUnknownKey() {
+		return Span{}
+	}
+	return Span{d.firstUntracked(), d.end}.Head(d.windowSpace())
+}
+
+func (d *Dispatcher) lastDelivery(s State) bool {
+	return s.Deliveries > 0 && s.Deliveries+1 >= d.cfg.MaxDeliveries
+}
+
+// Available reports whether a delivery may get a message. If one gets none, it has made progress towards false.
+func (d *Dispatcher) Available() bool {
+	return d.freeLocks() > 0 && (len(d.ready) > 0 || d.trackable().Len() > 0)
+}
+
+// Next returns the offsets to read for a delivery, or none if it is complete. With scan, their keys must be passed to Index, and
+// otherwise the messages to Lock. Offsets without a message must be passed to Skip in both cases.
+func (d *Dispatcher) Next(v *Delivery) (s Span, scan bool) {
+	if v.Complete() || d.freeLocks() == 0 {
+		return Span{}, false
+	}
+	want := min(uint64(v.Limit-v.Count), d.freeLocks())
+	for {
+		if r, ok := d.ready.first(Span{v.from, noEnd}); ok {
+			if head, _ := d.ranges.first(r.Span); d.lastDelivery(head.value) {
+				want = 1
+			}
+			return r.Head(want), false
+		}
+		if s = d.trackable(); s.Len() == 0 || d.cfg.Ordered {
+			return s, s.Len() > 0
+		}
+		d.track(d.end, min(want, d.windowSpace()))
+	}
+}
+
+// Index tracks a message of an ordered queue, with the hash of its key if it has one. It ignores a message that is not next in line.
+func (d *Dispatcher) Index(offset, key uint64, keyed bool) {
+	if s := d.trackable(); !d.cfg.Ordered || s.Len() == 0 || s.From != offset {
+		return
+	}
+	if keyed {
+		d.keys.add(offset, key)
+	}
+	d.track(offset+1, 1)
+}
+
+// Skip finishes offsets that have no visible message, except those that were locked or rejected before compaction deleted them.
+func (d *Dispatcher) Skip(absent Span) {
+	for s, state := range d.ranges.within(absent) {
+		if state.Token == 0 && !state.Dead {
+			d.finish(s, state)
+		}
+	}
+	if absent.From > d.firstUntracked() {
+		return
+	}
+	for s, state := range d.ranges.within(Span{d.cursor, absent.To}) {
+		if state.Token != 0 && d.cfg.Ordered {
+			d.keyless = s.To
+			return
+		}
+		d.track(s.To, d.windowSpace())
+	}
+}
+
+// Lock adds those messages of a batch to a delivery that can be delivered, and returns the span from the first to the last of them.
+func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
+	if v.Complete() {
+		return Span{}
+	}
+	want := d.freeLocks()
+	if !v.WholeBatches {
+		want = min(want, uint64(v.Limit-v.Count))
+	}
+	if batch.From = max(batch.From, v.from); !d.cfg.Ordered {
+		d.track(min(batch.Head(want).To, d.end), d.windowSpace())
+	}
+	v.from = max(v.from, batch.To)
+	for want > 0 && !v.closed {
+		ready, ok := d.ready.first(batch)
+		if !ok {
+			break
+		}
+		r, _ := d.ranges.first(ready.Head(want))
+		if v.closed = d.lastDelivery(r.value); v.closed {
+			if v.Count > 0 {
+				break
+			}
+			r.Span, v.Alone = r.Head(1), true
+		}
+		d.lock(v, r.Span, r.value)
+		if locked.Len() == 0 {
+			locked.From = r.From
+		}
+		locked.To, want = r.To, want-r.Len()
+	}
+	return locked
+}
+
+func (d *Dispatcher) lock(v *Delivery, s Span, state State) {
+	d.update(s, state, State{Due: d.now + d.cfg.LockDuration, Token: v.Token, Deliveries: state.Deliveries + 1})
+	v.add(s, state.Deliveries+1)
+	v.NeedsCommit = v.NeedsCommit || d.cfg.Ordered || state.Deliveries > 0
+	if d.Counters.Delivered += s.Len(); state.Deliveries > 0 {
+		d.Counters.Redelivered += s.Len()
+	}
+}
+
+// Postpone delays messages that cannot be read at the moment, so that later ones are delivered first. It reports false, and does nothing,
+// if no later message has been delivered yet: those would be just as unreadable.
+func (d *Dispatcher) Postpone(unreadable Span, delay uint64) (postponed bool) {
+	for s, state := range d.ranges.within(unreadable.below(d.ranges[len(d.ranges)-1].From)) {
+		if state.idle() {
+			d.change(s, state, State{Due: d.now + delay, Deliveries: state.Deliveries})
+			d.nextDue, postponed = min(d.nextDue, d.now+delay), true
+		}
+	}
+	return postponed
+}

@@ -1,0 +1,189 @@
+package share
+
+import "github.com/whippetmq/whippet/wire"
+
+const (
+	// MaxWindow is the highest Config.Window.
+	MaxWindow = 32768
+	// timerResolution is the least time between two searches for ended locks and delays.
+	timerResolution = 5000
+)
+
+// Config has the settings of a queue.
+type Config struct {
+	LockDuration        uint64
+	Backoff, MaxBackoff uint64
+	MaxLocks            uint64 // locked messages
+	Window              uint64 // tracked messages: locked, delayed, dead, blocked by their key, or next in line
+	MaxDeliveries       uint32
+	DeadLetters         bool // rejected messages become dead instead of finished
+	Ordered             bool // by key
+}
+
+// Counters count messages, except for DeadLetterFailures, which counts attempts.
+type Counters struct {
+	Delivered, Redelivered                 uint64 // the first includes the second
+	Accepted, Released, Rejected, TimedOut uint64 // Rejected includes the messages that reached the delivery limit
+	DeadLettered, DeadLetterFailures       uint64
+	Trimmed                                uint64 // unfinished offsets that were deleted from the log
+}
+
+// Add adds other counters.
+func (c *Counters) Add(o Counters) {
+	*c = Counters{
+		c.Delivered + o.Delivered, c.Redelivered + o.Redelivered, c.Accepted + o.Accepted, c.Released + o.Released, c.Rejected + o.Rejected,
+		c.TimedOut + o.TimedOut, c.DeadLettered + o.DeadLettered, c.DeadLetterFailures + o.DeadLetterFailures, c.Trimmed + o.Trimmed,
+	}
+}
+
+// Dispatcher locks the messages of a queue on a partition's primary. Its times are monotonic, whereas those in the log are of the wall
+// clock. Call Advance before each operation.
+type Dispatcher struct {
+	Counters Counters
+
+	window
+
+	cfg      Config
+	now, end uint64
+	nextDue  uint64       // when to search for ended locks and delays; noEnd = never
+	dirty    offsetSet    // changed since TakeOutcomes
+	reasons  runs[string] // of dead messages; at most about maxReasons
+}
+
+// NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.
+func NewDispatcher(p Progress, cfg Config, now, wall uint64) *Dispatcher {
+	d := &Dispatcher{cfg: cfg, now: now}
+	for _, r := range p.ranges {
+		state, longest := r.value, uint64(r.value.DelayMillis)*1000
+		if state.Token != 0 {
+			longest = cfg.LockDuration
+		}
+		if state.Due != 0 {
+			state.Due = max(1, now+min(state.Due-min(state.Due, wall), longest))
+		}
+		d.ranges.set(r.Span, state)
+		d.tally(state, r.Len())
+	}
+	return d
+}
+
+// Configure changes the settings. Existing locks and delays keep their deadlines.
+func (d *Dispatcher) Configure(cfg Config) {
+	if cfg.Ordered != d.cfg.Ordered {
+		d.untrack()
+		for _, r := range d.ranges {
+			if r.value.Token != 0 && cfg.Ordered { // from now on the lock must survive a failover
+				d.dirty.set(r.Span, struct{}{})
+			}
+		}
+	}
+	d.cfg = cfg
+}
+
+// Advance sets the time and the readable offsets of the log. It ends the locks and delays that are due.
+func (d *Dispatcher) Advance(now uint64, log Span) {
+	d.now, d.end = now, log.To
+	for s, state := range d.ranges.within(Span{0, log.From}) {
+		d.Counters.Trimmed += s.Len()
+		d.finish(s, state)
+	}
+	if now < d.nextDue {
+		return
+	}
+	d.nextDue = noEnd
+	var ended runs[State]
+	for _, r := range d.ranges {
+		if r.value.Due > now {
+			d.nextDue = min(d.nextDue, r.value.Due)
+		} else if r.value.Due != 0 {
+			ended = append(ended, r)
+		}
+	}
+	for _, r := range ended {
+		if r.value.Token == 0 {
+			d.change(r.Span, r.value, State{Deliveries: r.value.Deliveries})
+			continue
+		}
+		d.Counters.TimedOut += r.Len()
+		d.release(r.Span, r.value, 0, "the lock timed out")
+	}
+	d.nextDue = max(d.nextDue, now+timerResolution)
+}
+
+// NextDue returns when Advance should be called at the latest.
+func (d *Dispatcher) NextDue() (at uint64, ok bool) { return d.nextDue, d.locked+d.delayed > 0 }
+
+// update changes the state of messages, and has the change logged if it must survive a failover.
+func (d *Dispatcher) update(s Span, from, to State) {
+	d.change(s, from, to)
+	if to.Due != 0 {
+		d.nextDue = min(d.nextDue, to.Due)
+	}
+	if to.Token == 0 || d.cfg.Ordered {
+		d.dirty.set(s, struct{}{})
+	}
+}
+
+func (d *Dispatcher) finish(s Span, state State) {
+	d.remove(s, state)
+	d.dirty.set(s, struct{}{})
+	if state.Dead {
+		d.reasons.remove(s)
+	}
+}
+
+// Dirty reports whether there are outcomes to log.
+func (d *Dispatcher) Dirty() bool { return len(d.dirty) > 0 }
+
+// TakeOutcomes appends the changes since its last call. They ascend, so no prefix has the lock of a message without the outcome that
+// unblocked it. wall is the wall clock at the last Advance.
+func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
+	finished := func(s Span) {
+		if s.Len() > 0 {
+			dst = append(dst, Outcome{Span: s, Finished: true})
+		}
+	}
+	for _, changed := range d.dirty {
+		at := changed.From
+		for s, state := range d.ranges.within(changed.Span) {
+			finished(Span{at, s.From})
+			if state.Token != 0 && !d.cfg.Ordered {
+				state = State{Deliveries: state.Deliveries - 1}
+			} else if state.Due != 0 {
+				state.Due = max(1, wall+state.Due-min(state.Due, d.now))
+			}
+			dst, at = append(dst, Outcome{Span: s, State: state}), s.To
+		}
+		finished(Span{at, changed.To})
+	}
+	d.dirty.remove(Span{0, noEnd})
+	return dst
+}
+
+// Status describes a queue in a partition.
+type Status struct {
+	// Span goes from the lowest unfinished offset to the end of the log.
+	Span
+
+	Backlog, Locked, Delayed, Dead uint64
+	// WindowFull and LocksFull mean that Config.Window and Config.MaxLocks hold messages back.
+	WindowFull, LocksFull bool
+	// UnknownKey means that later messages wait for a locked one that was compacted before its key was read.
+	UnknownKey bool
+}
+
+// Status counts the unfinished messages.
+func (d *Dispatcher) Status() Status {
+	start, untracked := d.ranges[0].From, d.firstUntracked() < d.end
+	return Status{
+		Span: Span{start, max(start, d.end)}, Backlog: d.ranges.count(Span{0, d.end}), Locked: d.locked, Delayed: d.delayed, Dead: d.dead,
+		WindowFull: untracked && len(d.ready) == 0 && d.windowSpace() == 0, LocksFull: d.freeLocks() == 0 && (untracked || len(d.ready) > 0),
+		UnknownKey: d.awaitsUnknownKey(),
+	}
+}
+
+// Bytes returns the approximate memory in use.
+func (d *Dispatcher) Bytes() int {
+	const spanBytes, reasonBytes = 16, 32 + wire.MaxAckReason
+	return cap(d.ranges)*rangeBytes + (cap(d.ready)+cap(d.dirty))*spanBytes + d.keys.peak*keyBytes + len(d.reasons)*reasonBytes
+}

@@ -1,0 +1,15 @@
+// Package share decides which messages of one partition a queue (Kafka: a share group) delivers. It has no clock, lock or I/O.
+//
+// [Progress] is the replicated state: the unfinished offsets. A [Dispatcher] is the primary's working copy of it. It runs ahead of the
+// log, and [Dispatcher.TakeOutcomes] returns what must be logged. A new primary starts from the replicated state.
+//
+// Invariants:
+//
+//   - A finished offset never becomes unfinished.
+//   - A message has at most one lock, and is not locked before it is due.
+//   - In an ordered queue a message is locked only if no earlier unfinished message has its key. Keys are not replicated: a new
+//     dispatcher reads them from the log, in ascending order, before it delivers the messages.
+//   - The dispatcher tracks at most Config.Window unfinished messages, however far apart. That bounds all state.
+//
+// Times and durations are in microseconds.
+package share

@@ -1,0 +1,99 @@
+package share
+
+// window has the unfinished messages of a dispatcher, and derives which of them can be delivered. Those below the cursor are tracked.
+type window struct {
+	ranges runs[State]
+	cursor uint64
+	ready  offsetSet // tracked, idle and not blocked by their key
+	keys   keyIndex  // of the tracked messages, in an ordered queue
+	// The untracked messages below keyless have been compacted, so their keys are unknown.
+	keyless uint64
+
+	tracked, locked, delayed, dead uint64 // messages
+}
+
+// untrack resets the cursor.
+func (w *window) untrack() {
+	w.cursor, w.tracked, w.ready, w.keys, w.keyless = 0, 0, nil, keyIndex{}, 0
+}
+
+// awaitsUnknownKey reports whether the cursor is at a locked message without a known key. Any later message may have that key.
+func (w *window) awaitsUnknownKey() bool {
+	if w.cursor >= w.keyless {
+		return false
+	}
+	r, ok := w.ranges.first(Span{w.cursor, w.keyless})
+	return ok && r.value.Token != 0
+}
+
+// firstUntracked returns the lowest unfinished offset that is not tracked.
+func (w *window) firstUntracked() uint64 {
+	r, _ := w.ranges.first(Span{w.cursor, noEnd})
+	return r.From
+}
+
+// track moves the cursor past at most limit unfinished messages below end.
+func (w *window) track(end, limit uint64) {
+	for s, state := range w.ranges.within(Span{w.cursor, end}) {
+		if s = s.Head(limit); s.Len() == 0 {
+			return
+		}
+		w.cursor, w.tracked, limit = s.To, w.tracked+s.Len(), limit-s.Len()
+		if state.idle() {
+			w.markReady(s)
+		}
+	}
+}
+
+// markReady adds those of some idle, tracked messages that their key does not block.
+func (w *window) markReady(s Span) {
+	for offset := s.From; offset < s.To && len(w.keys.links) > 0; offset++ {
+		if w.keys.blocked(offset) {
+			w.ready.set(Span{s.From, offset}, struct{}{})
+			s.From = offset + 1
+		}
+	}
+	w.ready.set(s, struct{}{})
+}
+
+// tally adds n, which may have wrapped below zero, to the count of a state.
+func (w *window) tally(state State, n uint64) {
+	switch {
+	case state.Dead:
+		w.dead += n
+	case state.Token != 0:
+		w.locked += n
+	case state.Due != 0:
+		w.delayed += n
+	}
+}
+
+// change moves messages from one state to another.
+func (w *window) change(s Span, from, to State) {
+	w.tally(from, -s.Len())
+	w.tally(to, s.Len())
+	w.ranges.set(s, to)
+	if to.idle() {
+		w.markReady(s.below(w.cursor))
+	} else if from.idle() {
+		w.ready.remove(s)
+	}
+}
+
+// remove finishes messages that have a state, and unblocks the next message of each key.
+func (w *window) remove(s Span, state State) {
+	w.tally(state, -s.Len())
+	w.ranges.remove(s)
+	if state.idle() {
+		w.ready.remove(s)
+	}
+	s = s.below(w.cursor)
+	w.tracked -= s.Len()
+	for offset := s.From; offset < s.To && len(w.keys.links) > 0; offset++ {
+		if next, ok := w.keys.remove(offset); ok {
+			if r, ok := w.ranges.first(Span{next, next + 1}); ok && r.value.idle() {
+				w.ready.set(r.Span, struct{}{})
+			}
+		}
+	}
+}

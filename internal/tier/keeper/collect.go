@@ -1,0 +1,225 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/objstore"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// deleteBatch is the number of objects in one request.
+const deleteBatch = 1000
+
+type partition struct {
+	topic *metadata.Topic
+	metadata.Partition
+}
+
+// inventory is what a partition's primary reports. The floor is on the disks of a quorum.
+type inventory struct {
+	partition
+
+	floor   tier.Floor
+	objects []tier.Object
+}
+
+func (v inventory) name(o tier.Object) tier.Name {
+	return tier.Name{Group: v.Group(), Generation: v.floor.Generation, Epoch: v.floor.Epoch, Base: o.Base, Next: o.Next, Sum: o.Sum}
+}
+
+// partitionSource is the collector's view of the cluster.
+type partitionSource interface {
+	// partitions returns all that exist at a committed index of the metadata.
+	partitions(ctx context.Context) (_ map[group.ID]partition, index uint64, _ error)
+	inventory(ctx context.Context, p partition) (inventory, error)
+}
+
+// observedFloor is a floor that a partition had reached at a time.
+type observedFloor struct {
+	tier.Floor
+
+	at time.Time
+}
+
+// listing has the sizes of a group's objects in the store.
+type listing struct {
+	group group.ID
+	sizes map[tier.Name]int64
+}
+
+// collector deletes dead objects and finds missing ones. Only report may be called concurrently.
+type collector struct {
+	store  objstore.Store
+	source partitionSource
+	claims *claims
+	delay  time.Duration
+	clock  clock.Clock
+	logger *slog.Logger
+
+	floors map[group.ID]observedFloor
+
+	mu       sync.Mutex
+	missing  map[group.ID]int // a partition that cannot be checked keeps its count
+	finished uint64           // the node time of the last complete round
+}
+
+func newCollector(store objstore.Store, source partitionSource, claims *claims, cfg Config) *collector {
+	return &collector{
+		store: store, source: source, claims: claims, delay: cfg.DeleteDelay, clock: cfg.Clock, logger: cfg.Logger,
+		floors: map[group.ID]observedFloor{}, missing: map[group.ID]int{},
+	}
+}
+
+func (c *collector) report() (missing int, finished uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, count := range c.missing {
+		missing += count
+	}
+	return missing, c.finished
+}
+
+// collect runs one round. A failure in one partition does not keep it from the others.
+func (c *collector) collect(ctx context.Context) error {
+	partitions, index, err := c.source.partitions(ctx)
+	if err != nil {
+		return err
+	}
+	var failure error
+	visited := map[group.ID]bool{}
+	for listed, err := range listGroups(ctx, c.store) {
+		if err != nil {
+			return err
+		}
+		visited[listed.group] = true
+		if p, exists := partitions[listed.group]; exists {
+			failure = cmp.Or(failure, c.collectPartition(ctx, p, listed))
+		} else if listed.group.Created() <= index { // otherwise it was created during this round
+			failure = cmp.Or(failure, c.deleteDead(ctx, listed, tier.DeletedFloor()))
+		}
+	}
+	for id, p := range partitions {
+		if !visited[id] && p.topic.Tiered() && ctx.Err() == nil { // it may have lost all its objects
+			visited[id] = true
+			failure = cmp.Or(failure, c.collectPartition(ctx, p, listing{group: id}))
+		}
+	}
+	maps.DeleteFunc(c.floors, func(id group.ID, _ observedFloor) bool { return !visited[id] })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.missing, func(id group.ID, _ int) bool { return !visited[id] || partitions[id].topic == nil })
+	if failure == nil {
+		c.finished = c.clock.Now()
+	}
+	return failure
+}
+
+func (c *collector) collectPartition(ctx context.Context, p partition, listed listing) error {
+	v, err := c.source.inventory(ctx, p)
+	if errors.Is(err, wire.ErrResourceNotFound) { // deleted during this round, which the next one confirms
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("partition %d of topic %s is unavailable: %w", p.ID, p.topic.Kafka.Name, err)
+	}
+	return cmp.Or(c.deleteDead(ctx, listed, v.floor), c.findMissing(ctx, listed, v))
+}
+
+// deleteDead deletes the objects that are below both the given floor and one from at least the delay ago. The delay lets reads and
+// lagging replicas finish with them.
+func (c *collector) deleteDead(ctx context.Context, listed listing, floor tier.Floor) error {
+	now := observedFloor{floor, time.Now()}
+	earlier, known := c.floors[listed.group]
+	if known && now.at.Sub(earlier.at) < c.delay {
+		return nil
+	}
+	var dead []string
+	for name := range listed.sizes {
+		if known && earlier.Dead(name) && floor.Dead(name) {
+			dead = append(dead, name.String())
+		}
+	}
+	slices.Sort(dead)
+	for batch := range slices.Chunk(dead, deleteBatch) {
+		if err := c.deleteIfSole(ctx, batch); err != nil {
+			return err
+		}
+	}
+	c.floors[listed.group] = now
+	return nil
+}
+
+func (c *collector) deleteIfSole(ctx context.Context, names []string) error {
+	if !c.claims.soleFor(c.delay) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return c.store.Delete(ctx, names)
+}
+
+// findMissing reads the footers of the objects that the listing lacks, since they may have been uploaded after it.
+func (c *collector) findMissing(ctx context.Context, listed listing, v inventory) error {
+	unlisted := slices.DeleteFunc(slices.Clone(v.objects), func(o tier.Object) bool { return listed.sizes[v.name(o)] == int64(o.Size) })
+	count := 0
+	for batch := range slices.Chunk(unlisted, concurrentFooters) {
+		problems, err := verifyObjects(ctx, c.store, v, batch, false)
+		if err != nil {
+			return err
+		}
+		if count == 0 && len(problems) > 0 {
+			c.logger.Error("objects are missing from the object store; `whippet tier verify` lists them", "topic", v.topic.Kafka.Name,
+				"partition", v.ID, "object", problems[0].Object)
+		}
+		count += len(problems)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.missing[listed.group] = count
+	return nil
+}
+
+var errListingStalled = errors.New("the listing of the object store has stalled")
+
+// listGroups streams the segment objects by group, and skips names of any other form.
+func listGroups(ctx context.Context, store objstore.Store) iter.Seq2[listing, error] {
+	return func(yield func(listing, error) bool) {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		stall := time.AfterFunc(requestTimeout, func() { cancel(errListingStalled) })
+		defer stall.Stop()
+		var current listing
+		for object, err := range store.List(ctx, tier.DataPrefix) {
+			stall.Stop()
+			if err = cmp.Or(context.Cause(ctx), err); err != nil {
+				yield(listing{}, err)
+				return
+			}
+			if name, ok := tier.ParseName(object.Name); ok {
+				if current.sizes == nil || name.Group != current.group {
+					if current.sizes != nil && !yield(current, nil) {
+						return
+					}
+					current = listing{name.Group, map[tier.Name]int64{}}
+				}
+				current.sizes[name] = object.Size
+			}
+			stall.Reset(requestTimeout)
+		}
+		if current.sizes != nil {
+			yield(current, nil)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/mirror/sourcetest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// copyGroup creates the mirror, and waits until it has the offset 1 of group "g" in "t".
+func (m scriptedMirror) copyGroup() *groupMirror {
+	m.t.Helper()
+	m.source.Commit("g", "t", 0, 1)
+	m.copyAll()
+	groups := newGroupMirror(m.mirrorFixture)
+	groups.awaitRound()
+	return groups
+}
+
+// delayFetches makes each fetch take longer than a round of offsets. It returns when the first one waits.
+func (m scriptedMirror) delayFetches() {
+	waiting := make(chan struct{})
+	m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+		if req.Key() == kmsg.Fetch.Int16() {
+			select {
+			case waiting <- struct{}{}:
+			default:
+			}
+			time.Sleep(9 * time.Second)
+		}
+		return nil
+	})
+	<-waiting
+}
+
+func TestMirrorStoresNoOffsetAheadOfItsRecords(t *testing.T) {
+	withScriptedSource(t, "a truncation that the fetcher has not seen", func(_ *testing.T, m scriptedMirror) {
+		groups := m.copyGroup()
+		m.delayFetches()
+		m.log.LoseTail(1)
+		m.append("x")
+		m.source.Commit("g", "t", 0, 2)
+		m.awaitStopped("t", "truncated")
+		groups.wantOffset("g", 1)
+	})
+	withScriptedSource(t, "output in a partition that the copy lacks", func(_ *testing.T, m scriptedMirror) {
+		m.stop(1)
+		m.start(1, withKafka, func(c *Config) { c.Mirror.ProfilesDir, c.Metadata.MaxPartitions = profilesDir, 1 })
+		groups := m.copyGroup()
+		m.source.Grow("t", 2)
+		m.source.Partition("t", 1).Append(sourcetest.Record{Value: "output"})
+		m.source.Commit("g", "t", 0, 2)
+		groups.awaitMirror("the delay", reportsProblem("has 1 of the source's 2 partitions"))
+		groups.wantOffset("g", 1)
+	})
+}
+
+func TestMirroredOffsetsOutlastAnOutage(t *testing.T) {
+	withScriptedSource(t, "late failover", func(t *testing.T, m scriptedMirror) {
+		const expiryPass = 61 * time.Second
+		m.copyGroup()
+		m.must(m.admin.PauseMirror(t.Context(), "m"))
+		m.must(m.admin.Close())
+		m.unobserved(func() { time.Sleep(coordinator.OffsetRetention + time.Hour) })
+		time.Sleep(expiryPass)
+		m.mustReply(m.connect(1).FailOverMirror(t.Context(), "m"))
+		time.Sleep(expiryPass)
+		newGroupMirror(m.mirrorFixture).wantOffset("g", 1)
+	})
+}
+
+func TestPromotionAwaitsOtherTopicsOnlyForNewCommits(t *testing.T) {
+	withScriptedSource(t, "open transaction", func(t *testing.T, m scriptedMirror) {
+		m.source.CreateTopic("busy", 1)
+		m.source.CreateTopic("input", 1)
+		groups := m.copyGroup()
+		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
+		open := m.source.Partition("busy", 0).Begin(sourcetest.Record{Value: "output"})
+		m.source.Commit("pipeline", "input", 0, 0)
+		m.promote("t")
+		groups.wantOffset("g", 1)
+		_, err := m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{Topics: []string{"input"}})
+		m.wantError(err, "busy/0 is copied up to offset 0 of 1")
+		open.Commit()
+		m.promote("input")
+	})
+}
+
+func TestMirrorReportsAGroupThatItMayNotDescribe(t *testing.T) {
+	withScriptedSource(t, "one attempt to join", func(_ *testing.T, m scriptedMirror) {
+		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+			resp, ok := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+			if !ok {
+				return nil
+			}
+			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: "g", NodeID: -1, ErrorCode: kerr.GroupAuthorizationFailed.Code}}
+			return resp
+		})
+		m.copyAll()
+		newGroupMirror(m.mirrorFixture).wantHeld("g", "t")
+		m.awaitProblems("lacks Describe")
+	})
+}

@@ -1,0 +1,80 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/simstore"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestQueueReadsOffloadedMessages(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		c := startColdTopic(f, true)
+		s, _ := c.s[c.entry].Catalog().Topic(c.stream, c.topic)
+		ctx, stream, topic := t.Context(), s.Name, "t"
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect := func(q *client.Queue, wait time.Duration, payload string) client.Delivery {
+			t.Helper()
+			got, err := q.Receive(ctx, 1, wait)
+			if err != nil || len(got) != 1 || string(got[0].Payload) != payload {
+				t.Fatalf("got %v, %v; want %q", got, err, payload)
+			}
+			return got[0]
+		}
+		plain := c.admin.Queue(stream, topic, "plain")
+		c.say(0, "old")
+		check(plain.Acknowledge(ctx, expect(plain, time.Second, "old").Release(time.Millisecond, nil)))
+		c.seal()
+		c.offload(1) // the queue holds the message, but not its local copy
+
+		c.objects.SetFaults(simstore.Faults{Down: true})
+		c.say(0, "new")
+		check(plain.Acknowledge(ctx, expect(plain, time.Second, "new").Accept()))
+		check(c.admin.CreateQueue(ctx, stream, topic, "ordered", client.QueueConfig{OrderByKey: true}))
+		ordered := c.admin.Queue(stream, topic, "ordered")
+		f.await("the outage in the status", func() bool {
+			if got, _ := ordered.Receive(ctx, 1, 0); len(got) > 0 {
+				t.Fatal("a message has overtaken one whose key is unknown")
+			}
+			s, err := c.admin.QueueStatus(ctx, stream, topic, "ordered")
+			return err == nil && s.Partitions[0].Problem != ""
+		})
+
+		c.objects.SetFaults(simstore.Faults{Latency: coldLatency})
+		expect(ordered, time.Minute, "old")
+		expect(ordered, time.Second, "new")
+		if d := expect(plain, time.Minute, "old"); d.Deliveries != 2 {
+			t.Errorf("failed reads were counted: delivery %d", d.Deliveries)
+		}
+	})
+}
+
+func TestQueueThatCannotFindItsStartReportsTheCause(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		m, ctx := offloadedMirror(a), t.Context()
+		a.objects.SetFaults(simstore.Faults{Down: true})
+		lastHour := client.QueueConfig{Configs: map[string]string{wire.QueueStart: "by_duration:PT1H"}}
+		m.must(m.admin.CreateQueue(ctx, metadata.KafkaStream, "t", "q", lastHour))
+		const cause = "the object store is unavailable"
+		s, err := m.admin.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
+		if m.must(err); !s.Partitions[0].Unavailable || !strings.Contains(s.Partitions[0].Problem, cause) {
+			t.Errorf("during the outage: %+v", s.Partitions[0])
+		}
+		m.wantError(errorOf(backup.Create(ctx, m.admin, ledgerVault(), backup.Options{})), cause)
+
+		a.objects.SetFaults(simstore.Faults{})
+		if got, err := m.admin.Queue(metadata.KafkaStream, "t", "q").Receive(ctx, 1, time.Minute); len(got) != 1 || got[0].Offset != 0 {
+			t.Errorf("after the outage: %v, %v", got, err)
+		}
+	})
+}

@@ -1,0 +1,47 @@
+package console
+
+import "github.com/twmb/franz-go/pkg/kgo"
+
+// enableTiering tiers a topic that has a sealed segment, and views the warnings of a store in trouble.
+func (u *kafkaUser) enableTiering() {
+	_, err := u.admin.CreateTopic(u.t.Context(), 1, 1, map[string]*string{"segment.bytes": new("1048576"), "retention.ms": new("86400000")},
+		"archive")
+	u.check(err)
+	producer := u.kafkaClient(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(2<<20))
+	for _, size := range []int{1 << 20, 1} {
+		u.check(producer.ProduceSync(u.t.Context(), &kgo.Record{Topic: "archive", Value: make([]byte, size)}).FirstErr())
+	}
+	u.refresh()
+	u.click("Topics")
+	u.click("archive")
+	u.click("Tiering")
+	u.says("This topic is not tiered.")
+	u.click("Enable tiered storage")
+	u.fill("Local retention time", "2d")
+	u.click("Save")
+	u.says("must not exceed retention.ms")
+	u.fill("Local retention time", "12h")
+	u.fill("Local retention size per partition", "1")
+	u.click("Save")
+	u.says("Local retention time: 12")
+	u.click("Edit local retention") // the form accepts its own formatting
+	u.click("Save")
+	u.wait(`!document.querySelector('dialog[open]')`)
+	u.cells("0", "Up to date", "0", "1", "1", "2")
+	u.shots("tiering")
+
+	u.check(u.eval(`(() => {
+		const edits = {
+			'/tier': (store) => ({...store, missing_objects: 2, foreign_claims: 1}),
+			'/tier/topics': ([topic]) => [{...topic, pending_age: 1e9}],
+		};
+		const real = window.fetch;
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			return response.ok && edits[url.pathname] ? Response.json(edits[url.pathname](await response.json())) : response;
+		};
+	})()`, nil))
+	u.click("Overview")
+	u.wait(`says('lacks 2 objects') && says('whippet tier claim') && says('Uploads are stalled in')`)
+	u.shot("tiering warnings")
+}

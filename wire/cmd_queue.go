@@ -1,0 +1,166 @@
+package wire
+
+// The commands in this file manage queues. Those that consume a queue are in cmd_queue_delivery.go.
+
+// Codes that occur only in the [Refusal] of a queue command.
+const (
+	// ErrQueueNotFound means that no queue of that name subscribes to the topic.
+	ErrQueueNotFound ErrorCode = 9240
+	// ErrQueueExists means that the queue already subscribes to the topic.
+	ErrQueueExists ErrorCode = 9241
+	// ErrTooManyQueues means that the cluster or the topic has reached its limit of queues.
+	ErrTooManyQueues ErrorCode = 9242
+	// ErrInvalidQueue means that a queue's name, a config or an acknowledgement is invalid.
+	ErrInvalidQueue ErrorCode = 9243
+	// ErrQueueConflict means that the queue's state prevents the change, or that a consumer group has its name.
+	ErrQueueConflict ErrorCode = 9244
+	// ErrLockLost means that a message is no longer locked under the receipt: the lock has expired, or the primary has changed.
+	ErrLockLost ErrorCode = 9245
+	// ErrStaleReceipt means that the receipt's message is unknown to the queue, for example because the topic has been purged.
+	ErrStaleReceipt ErrorCode = 9246
+)
+
+// QueueRef names a queue on a topic.
+//
+//	stream id, topic id, name str32
+type QueueRef struct {
+	Stream, Topic Identifier
+	Name          string
+}
+
+func (q *QueueRef) append(dst []byte) []byte {
+	return appendStr32(q.Topic.Append(q.Stream.Append(dst)), q.Name)
+}
+
+func (r *reader) queueRef() QueueRef {
+	return QueueRef{r.ident("stream id"), r.ident("topic id"), r.str32("queue name")}
+}
+
+// GetQueues requests the status of queues (9052): of one, or without a name of all on the topic. With AllTopics it lists the queues on
+// every topic that the user may see, and Stream and Topic are ignored. Reply: Queues.
+//
+//	queue, all topics u8
+type GetQueues struct {
+	QueueRef
+	AllTopics bool
+}
+
+// Code is CodeGetQueues.
+func (*GetQueues) Code() Code { return CodeGetQueues }
+
+// Append encodes the body.
+func (g *GetQueues) Append(dst []byte) []byte { return appendBool(g.append(dst), g.AllTopics) }
+
+// Decode reads the body.
+func (g *GetQueues) Decode(src []byte) error {
+	r := reader{b: src}
+	*g = GetQueues{r.queueRef(), r.bool()}
+	return r.err()
+}
+
+// PutQueue creates a queue on a topic, or changes its configs (9053). Reply: Queues, with an empty list.
+//
+//	queue, create u8, update u8, list of (config str32, value str32)
+type PutQueue struct {
+	QueueRef
+	// Create allows a queue that does not exist on the topic yet, and Update one that does. Otherwise the request is refused with
+	// ErrQueueNotFound or ErrQueueExists.
+	Create, Update bool
+	// Configs has the configs to set. An empty value restores the default.
+	Configs map[string]string
+}
+
+// Code is CodePutQueue.
+func (*PutQueue) Code() Code { return CodePutQueue }
+
+// Append encodes the body.
+func (p *PutQueue) Append(dst []byte) []byte {
+	return appendConfigMap(appendBools(p.append(dst), p.Create, p.Update), p.Configs)
+}
+
+// Decode reads the body.
+func (p *PutQueue) Decode(src []byte) error {
+	r := reader{b: src}
+	*p = PutQueue{r.queueRef(), r.bool(), r.bool(), r.configMap()}
+	return r.err()
+}
+
+// QueueTarget says where ResetQueue restarts a queue.
+type QueueTarget string
+
+// The targets of ResetQueue.
+const (
+	QueueToEarliest QueueTarget = "earliest"
+	QueueToLatest   QueueTarget = "latest"
+	QueueToOffset   QueueTarget = "offset"
+	QueueToTime     QueueTarget = "time"
+)
+
+// QueuePosition is a position in one partition or in all.
+type QueuePosition struct {
+	To QueueTarget
+	// Value is the offset of QueueToOffset, or the time of QueueToTime in µs since 1970.
+	Value     uint64
+	Partition OptionalPartition
+}
+
+// ResetQueue restarts a queue at a position, and drops its locks, delays and delivery counts (9054). Reply: Queues, with an empty list.
+//
+//	queue, target str32, value u64, optional partition
+type ResetQueue struct {
+	QueueRef
+	QueuePosition
+}
+
+// Code is CodeResetQueue.
+func (*ResetQueue) Code() Code { return CodeResetQueue }
+
+// Append encodes the body.
+func (q *ResetQueue) Append(dst []byte) []byte {
+	return q.Partition.Append(le.AppendUint64(appendStr32(q.append(dst), string(q.To)), q.Value))
+}
+
+// Decode reads the body.
+func (q *ResetQueue) Decode(src []byte) error {
+	r := reader{b: src}
+	*q = ResetQueue{r.queueRef(), QueuePosition{QueueTarget(r.str32("target")), r.u64(), r.optionalPartition()}}
+	return r.err()
+}
+
+// DeleteQueue deletes a queue's progress in a topic, and with its last topic the queue (9055). Reply: Queues, with an empty list.
+//
+//	queue
+type DeleteQueue struct{ QueueRef }
+
+// Code is CodeDeleteQueue.
+func (*DeleteQueue) Code() Code { return CodeDeleteQueue }
+
+// Append encodes the body.
+func (d *DeleteQueue) Append(dst []byte) []byte { return d.append(dst) }
+
+// Decode reads the body.
+func (d *DeleteQueue) Decode(src []byte) error {
+	r := reader{b: src}
+	d.QueueRef = r.queueRef()
+	return r.err()
+}
+
+// Queues is the reply to GetQueues, PutQueue, ResetQueue and DeleteQueue.
+//
+//	refusal, queues: records
+type Queues struct {
+	Refusal Refusal
+	Queues  []QueueStatus
+}
+
+// Append encodes the payload.
+func (q *Queues) Append(dst []byte) []byte {
+	return appendRecords(q.Refusal.append(dst), q.Queues, appendQueueStatus)
+}
+
+// Decode reads the payload.
+func (q *Queues) Decode(src []byte) error {
+	r := reader{b: src}
+	*q = Queues{r.refusal(), readRecords(&r, "queues", readQueueStatus)}
+	return r.err()
+}

@@ -1,0 +1,19 @@
+package wire
+
+// refusalCodes describes the codes that occur only in a [Refusal]. They are not in the protocol's table, so [ErrorCode.Known] is false.
+var refusalCodes = map[ErrorCode]struct{ name, text string }{
+	ErrMirrorNotFound: {"MirrorNotFound", "mirror not found"},
+	ErrMirrorExists:   {"MirrorAlreadyExists", "a mirror with this name exists"},
+	ErrMirrorConflict: {"MirrorConflict", "the mirror's state prevents the request"},
+	ErrMirrorSource:   {"MirrorSource", "the mirror cannot use its source"},
+
+	ErrObjectStore: {"ObjectStore", "the object store cannot be used"},
+
+	ErrQueueNotFound: {"QueueNotFound", "queue not found"},
+	ErrQueueExists:   {"QueueAlreadyExists", "the queue exists on this topic"},
+	ErrTooManyQueues: {"TooManyQueues", "the limit of queues has been reached"},
+	ErrInvalidQueue:  {"InvalidQueue", "the queue's name, a config or an acknowledgement is invalid"},
+	ErrQueueConflict: {"QueueConflict", "the queue's state prevents the request"},
+	ErrLockLost:      {"LockLost", "the message is no longer locked under this receipt"},
+	ErrStaleReceipt:  {"StaleReceipt", "the receipt's message is unknown to the queue"},
+}

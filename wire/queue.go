@@ -1,0 +1,117 @@
+package wire
+
+// The configs of a queue. Durations are in milliseconds. Kafka's tools set the same configs on a share group.
+const (
+	// QueueLockDuration is how long a delivered message stays locked unless its lock is renewed.
+	QueueLockDuration = "share.record.lock.duration.ms"
+	// QueueMaxDeliveries is the number of failed deliveries after which a message is rejected.
+	QueueMaxDeliveries = "share.delivery.count.limit"
+	// QueueMaxLocks limits the locked messages of each partition.
+	QueueMaxLocks = "share.partition.max.record.locks"
+	// QueueStart is where the queue starts in a topic that it subscribes to: "earliest" or "latest".
+	QueueStart = "share.auto.offset.reset"
+	// QueueDeadLetterTopic receives rejected messages. It is a Kafka topic name, or STREAM/TOPIC.
+	QueueDeadLetterTopic = "errors.deadletterqueue.topic.name"
+	// QueueDeadLetterCopy is "true" if dead letters contain the message, and "false" if they have only headers that identify it.
+	QueueDeadLetterCopy = "errors.deadletterqueue.copy.record.enable"
+	// QueueBackoff delays the first redelivery. The delay doubles with each further one, up to QueueMaxBackoff.
+	QueueBackoff = "whippet.backoff.ms"
+	// QueueMaxBackoff limits the delay of QueueBackoff.
+	QueueMaxBackoff = "whippet.backoff.max.ms"
+	// QueueHoldRetention is "true" if retention must keep unfinished messages.
+	QueueHoldRetention = "whippet.hold.retention"
+	// QueueOrderByKey is "true" if a message waits until the earlier messages with its key are finished.
+	QueueOrderByKey = "whippet.order.by.key"
+)
+
+// QueueStatus describes a queue on one topic. A queue's name and configs are cluster-wide: it can subscribe to several topics.
+type QueueStatus struct {
+	Name              string
+	StreamID, TopicID uint32
+	Stream, Topic     string
+	// Owner is the name of the user who created the queue; empty if that user has been deleted.
+	Owner string
+	// Configs has the effective value of every config.
+	Configs    map[string]string
+	Partitions []QueuePartition
+	// HolderID is the ID of the queue in a [Holder]. The HTTP API does not report it.
+	HolderID uint32
+}
+
+// QueuePartition is the progress of a queue in a partition.
+type QueuePartition struct {
+	ID uint32
+	// Unavailable means that the offsets and counts are unknown: the primary did not report, or Problem has the cause.
+	Unavailable bool
+	// Start is the lowest unfinished offset, and End the offset after the last message that can be delivered.
+	Start, End uint64
+	QueueCounts
+	// Problem says why messages are held up, such as a limit that was reached or a dead-letter topic that cannot be written.
+	Problem string
+}
+
+// QueueCounts counts the unfinished messages of a queue.
+type QueueCounts struct {
+	// Backlog counts all unfinished offsets, including those in Locked, Delayed and Dead.
+	Backlog uint64
+	// Locked messages are with a worker, Delayed ones wait for their redelivery, and Dead ones wait to be sent to the dead-letter topic.
+	Locked, Delayed, Dead uint64
+	// OldestAgeMillis is the time since the oldest unfinished message was appended; 0 = there is none.
+	OldestAgeMillis uint64
+	// Redelivered and DeadLettered count events since the partition's primary was elected.
+	Redelivered, DeadLettered uint64
+}
+
+// Add adds the counts of another partition, and keeps the higher age.
+func (c *QueueCounts) Add(other QueueCounts) {
+	c.Backlog += other.Backlog
+	c.Locked += other.Locked
+	c.Delayed += other.Delayed
+	c.Dead += other.Dead
+	c.OldestAgeMillis = max(c.OldestAgeMillis, other.OldestAgeMillis)
+	c.Redelivered += other.Redelivered
+	c.DeadLettered += other.DeadLettered
+}
+
+// Total adds up the counts of the partitions, with the highest age. complete is false if a partition is unavailable.
+func (s *QueueStatus) Total() (total QueueCounts, complete bool) {
+	complete = true
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		complete = complete && !p.Unavailable
+		total.Add(p.QueueCounts)
+	}
+	return total, complete
+}
+
+// appendQueueStatus encodes:
+//
+//	name str32, stream id and topic id u32, stream, topic and owner str32, list of (config str32, value str32),
+//	partitions: records of (id u32, unavailable u8, start, end, backlog, locked, delayed, dead, oldest age, redelivered and
+//	dead-lettered u64, problem str32), holder id u32
+func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
+	dst = le.AppendUint32(le.AppendUint32(appendStr32(dst, s.Name), s.StreamID), s.TopicID)
+	dst = appendConfigMap(appendTexts(dst, s.Stream, s.Topic, s.Owner), s.Configs)
+	dst = appendRecords(dst, s.Partitions, func(dst []byte, p *QueuePartition) []byte {
+		dst = appendBool(le.AppendUint32(dst, p.ID), p.Unavailable)
+		for _, n := range [...]uint64{p.Start, p.End, p.Backlog, p.Locked, p.Delayed, p.Dead, p.OldestAgeMillis, p.Redelivered, p.DeadLettered} {
+			dst = le.AppendUint64(dst, n)
+		}
+		return appendStr32(dst, p.Problem)
+	})
+	return le.AppendUint32(dst, s.HolderID)
+}
+
+func readQueueStatus(r *reader) QueueStatus {
+	return QueueStatus{
+		Name: r.str32("queue name"), StreamID: r.u32(), TopicID: r.u32(), Stream: r.str32("stream name"), Topic: r.str32("topic name"),
+		Owner: r.str32("owner"), Configs: r.configMap(),
+		Partitions: readRecords(r, "partitions", func(r *reader) QueuePartition {
+			return QueuePartition{
+				ID: r.u32(), Unavailable: r.bool(), Start: r.u64(), End: r.u64(),
+				QueueCounts: QueueCounts{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64()}, Problem: r.str32("problem"),
+			}
+		}),
+		HolderID: r.u32(),
+	}
+}
