@@ -72,7 +72,7 @@ func (g *Group) holds() bool {
 	case g.closing() || g.halted:
 		return false
 	case g.admits:
-		return g.transfer.begun
+		return g.transfer.begun || g.mover.demotion.holds()
 	case g.state == raft.StateLeader:
 		return true // until its first entry is applied, or it steps down
 	}

@@ -38,6 +38,7 @@ type Mover struct {
 	sinceHint  int                // ticks
 	progressAt time.Duration      // 0 = the clock for MoveStatus.Stalled is not running
 	leastLeft  int64
+	demotion   demotion
 
 	reportedAhead bool // it was logged that the voters lack entries which this replica keeps
 	keyLogged     bool // see lacksKey
@@ -108,6 +109,9 @@ func (m *Mover) moved() bool {
 
 // tick takes a leader's next step. Without a leader it tells the other members which configuration is committed.
 func (m *Mover) tick(rn *raft.RawNode) {
+	if m.logged == nil {
+		m.releaseRequests() // unless the step below is still that demotion
+	}
 	switch g := m.g; {
 	case g.leader.Load() == 0:
 		m.progressAt = 0
@@ -117,8 +121,12 @@ func (m *Mover) tick(rn *raft.RawNode) {
 	case m.logged == nil && !g.transfer.pending() && !g.closing() && !g.onlyFollows() && !g.full.Load():
 		a := m.assignment.Load()
 		step := m.Members().Next(a, m.healthy(rn))
+		if m.Members().LowersRedundancy(step) {
+			step = m.prepareDemotion(rn, step)
+		} else {
+			m.execute(rn, step, a)
+		}
 		m.publish(step)
-		m.execute(rn, step, a)
 	case m.status.Load() != nil:
 		m.publish(m.status.Load().Step)
 	}
@@ -183,6 +191,7 @@ func (m *Mover) noteApplied(index uint64) {
 	m.progressAt = 0
 	if m.logged != nil && m.logged.Index() <= index {
 		m.logged = nil
+		m.releaseRequests()
 	}
 }
 

@@ -99,6 +99,21 @@ func (c *Config) demote(surplus, healthy []uint64) Step {
 	return Step{Action: AwaitQuorum}
 }
 
+// LowersRedundancy reports whether a quorum of the present voters may include less than a quorum of those that remain after a step.
+func (c *Config) LowersRedundancy(s Step) bool {
+	return s.Action == Demote && len(c.state.Voters)%2 == 1
+}
+
+// MatchWithout returns the highest index that a quorum of the voters other than leaving has, given the last index of each replica.
+func (c *Config) MatchWithout(leaving uint64, matches map[uint64]uint64) uint64 {
+	var indexes []uint64
+	for _, id := range without(c.state.Voters, leaving) {
+		indexes = append(indexes, matches[id])
+	}
+	slices.Sort(indexes)
+	return indexes[(len(indexes)-1)/2]
+}
+
 func hasQuorum(voters, healthy []uint64) bool {
 	n := 0
 	for _, id := range voters {
