@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,22 @@ type outcomeOf struct {
 	conf Confirmation
 	err  error
 	n    int // how often it was told
+}
+
+// overdueSends counts the sends that have used half of their timeout. The faults pause for them, because random outages and lost replies can
+// add up to any length. So a send that times out is the client's fault.
+type overdueSends struct{ atomic.Int32 }
+
+func (n *overdueSends) track(t *testing.T, o *outcomeOf) (done func()) {
+	start, timer := time.Now(), time.AfterFunc(DefaultRequestTimeout/2, func() { n.Add(1) })
+	return func() {
+		if !timer.Stop() {
+			n.Add(-1)
+		}
+		if time.Since(start) >= DefaultRequestTimeout {
+			t.Errorf("%q timed out in a healthy cluster: %v", o.text, o.err)
+		}
+	}
 }
 
 // TestRouterModel: the client against a cluster that gives every answer of
@@ -126,21 +143,24 @@ func runModel(t *testing.T, s *fakeCluster, seed uint64) {
 	defer s.close(c, w)
 
 	wait := make(chan struct{})
-	s.on(func(r *clusterRequest) verdict { return modelVerdict(r, roll(90), wait) })
+	var overdue overdueSends
+	s.on(func(r *clusterRequest) verdict {
+		if overdue.Load() > 0 {
+			return verdict{}
+		}
+		return modelVerdict(r, roll(90), wait)
+	})
 
 	const parts, each = 4, 60
 	outcomes := make([][]*outcomeOf, parts)
 	var wg sync.WaitGroup
 	for part := range parts {
-		for range 1 + part%2 { // some lanes have two senders of their own
-			break
-		}
-		wg.Go(func() { outcomes[part] = modelSender(t, c, part, each, roll) })
+		wg.Go(func() { outcomes[part] = modelSender(t, c, part, each, roll, &overdue) })
 	}
 	wg.Go(func() { modelProgress(t, c, roll) })
 	stop := make(chan struct{})
 	var faults sync.WaitGroup
-	faults.Go(func() { modelFaults(s, roll, stop) })
+	faults.Go(func() { modelFaults(s, roll, &overdue, stop) })
 	wg.Wait()
 	close(stop)
 	close(wait)
@@ -156,7 +176,7 @@ func runModel(t *testing.T, s *fakeCluster, seed uint64) {
 }
 
 // modelSender sends to one partition, with a producer or one by one.
-func modelSender(t *testing.T, c *Client, part, n int, roll func(int) int) []*outcomeOf {
+func modelSender(t *testing.T, c *Client, part, n int, roll func(int) int, overdue *overdueSends) []*outcomeOf {
 	list := make([]*outcomeOf, n)
 	for i := range list {
 		list[i] = &outcomeOf{text: fmt.Sprintf("%d-%d", part, i)}
@@ -164,7 +184,11 @@ func modelSender(t *testing.T, c *Client, part, n int, roll func(int) int) []*ou
 	if part%2 == 0 {
 		p := c.Producer(stream, topic, WithPartitioner(FixedPartition(uint32(part))), WithBatchMessages(2), ContinueOnUnknown())
 		for _, o := range list {
-			err := p.Enqueue(context.Background(), text(o.text), func(conf Confirmation, err error) { o.conf, o.err, o.n = conf, err, o.n+1 })
+			done := overdue.track(t, o)
+			err := p.Enqueue(context.Background(), text(o.text), func(conf Confirmation, err error) {
+				o.conf, o.err, o.n = conf, err, o.n+1
+				done()
+			})
 			if err != nil {
 				t.Errorf("enqueue: %v", err)
 			}
@@ -180,8 +204,10 @@ func modelSender(t *testing.T, c *Client, part, n int, roll func(int) int) []*ou
 		if roll(10) == 0 {
 			ctx, cancel = context.WithTimeout(ctx, time.Duration(roll(300))*time.Millisecond)
 		}
+		done := overdue.track(t, o)
 		o.conf, o.err = c.Send(ctx, stream, topic, wire.PartitionID(uint32(part)), text(o.text))
 		o.n++
+		done()
 		cancel()
 		time.Sleep(time.Duration(roll(100)) * time.Millisecond)
 	}
@@ -209,7 +235,7 @@ func modelProgress(t *testing.T, c *Client, roll func(int) int) {
 
 // modelFaults moves primaries, breaks, hangs and restarts nodes until told to stop,
 // and leaves everything well.
-func modelFaults(s *fakeCluster, roll func(int) int, stop <-chan struct{}) {
+func modelFaults(s *fakeCluster, roll func(int) int, overdue *overdueSends, stop <-chan struct{}) {
 	var heal []func()
 	for {
 		select {
@@ -220,8 +246,12 @@ func modelFaults(s *fakeCluster, roll func(int) int, stop <-chan struct{}) {
 			return
 		case <-time.After(time.Duration(20+roll(400)) * time.Millisecond):
 		}
-		node, part := roll(3), roll(4)
-		switch roll(8) {
+		const healAll = 7
+		node, part, fault := roll(3), roll(4), roll(8)
+		if overdue.Load() > 0 {
+			fault = healAll
+		}
+		switch fault {
 		case 0, 1:
 			s.move(part, roll(3))
 		case 2:
@@ -248,7 +278,7 @@ func modelFaults(s *fakeCluster, roll func(int) int, stop <-chan struct{}) {
 		case 6:
 			s.set(func() { s.nodes[node].says[uint32(part)] = roll(3) })
 			heal = append(heal, func() { s.set(func() { delete(s.nodes[node].says, uint32(part)) }) })
-		case 7:
+		case healAll:
 			for _, f := range heal {
 				f()
 			}
