@@ -75,3 +75,31 @@ func TestStalledPartitionDoesNotWithholdLockedMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestStalledPartitionDelaysOnlyOneReceive(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		startShareNode(f, wire.QueueOrderByKey+"=true")
+		w := rawWorker{login(t, f.running[1]), wire.QueueRef{Stream: wire.Name(metadata.KafkaStream), Topic: wire.Name("t"), Name: "g"}}
+		w.manage(&wire.PutQueue{QueueRef: w.QueueRef, Create: true}, 0)
+		w.expect(1, 1, 0)
+		f.produceJobs(1, "x")
+		f.produceJobs(0, "a", "b", "c", "d", "e", "f")
+		free := f.fill(1, strings.TrimPrefix(f.only(1, "streams/1/topics/0/partitions/1-*"), dataDir))
+		defer free()
+		for received, slow := 0, 0; received < 6; {
+			began := time.Now()
+			w.ask(1, time.Second)
+			received += len(w.reply().texts)
+			if time.Since(began) > 500*time.Millisecond {
+				if slow++; slow > 1 {
+					t.Fatalf("a second receive took %v", time.Since(began))
+				}
+			}
+		}
+		if cause := w.progress()[1].Problem; !strings.Contains(cause, "cannot commit") {
+			t.Errorf("the status of the stalled partition has the cause %q", cause)
+		}
+		free()
+		w.expect(1, 1, 10*time.Second, "x#1")
+	})
+}

@@ -50,6 +50,7 @@ type Queue struct {
 	oldest      datedOffset
 
 	writing, nextWrite *queueWrite // in flight, and for the changes since it began; nil = none
+	overdue            Commit      // a delivery has given up on it; none starts until it ends, so workers turn to other partitions
 	sendingDead        bool
 	deadLetterError    error
 }
@@ -136,7 +137,7 @@ func (q *Queue) recheck() {
 }
 
 func (q *Queue) available() bool {
-	return q.now >= q.pausedUntil && (q.loading == nil || q.loading.Ended()) && q.dispatcher.Available()
+	return q.now >= q.pausedUntil && (q.loading == nil || q.loading.Ended()) && !q.overdue.pending() && q.dispatcher.Available()
 }
 
 // schedule has the queue rechecked at a time, or earlier.

@@ -92,6 +92,7 @@ func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error 
 	want.Budget.add(int64(out.res.Bytes))
 	// A lock that expired during the wait would count as a failed delivery, although no worker has seen the message.
 	if a.NeedsCommit && commit.waitUpTo(ctx, min(CommitWait, lock*3/4)) != nil {
+		_ = q.update(func(*share.Dispatcher) { q.overdue = commit }) // a closed queue delivers nothing
 		q.Return(out)
 		out.Release()
 		return wire.ErrTransientNotAccepted

@@ -28,6 +28,18 @@ func (w *queueWrite) complete(err error) {
 	close(w.done)
 }
 
+func (c Commit) pending() bool {
+	if c.write == nil {
+		return false
+	}
+	select {
+	case <-c.write.done:
+		return false
+	default:
+		return true
+	}
+}
+
 // Wait returns nil once the changes are committed, for which it waits at most CommitWait. Its error is status 57 or 58.
 func (c Commit) Wait(ctx context.Context) error { return c.waitUpTo(ctx, CommitWait) }
 

@@ -46,6 +46,8 @@ func (q *Queue) Status(ctx context.Context) QueueStatus {
 
 func (q *Queue) describeProblem(s share.Status) string {
 	switch {
+	case q.overdue.pending():
+		return "messages wait: the partition cannot commit writes, for example because a disk is full"
 	case s.Dead > 0 && q.deadLetterError != nil:
 		return "cannot send dead letters: " + q.deadLetterError.Error()
 	case s.Backlog > 0 && q.readError != nil:
