@@ -41,6 +41,7 @@ type queueWorkCmd struct {
 func (*queueWorkCmd) Help() string {
 	return `The command gets the message on standard input, and the variables MESSAGE_KEY, MESSAGE_PARTITION, MESSAGE_OFFSET and
 MESSAGE_DELIVERIES. Exit status 0 accepts the message, 65 rejects it, and any other has it delivered again after the queue's backoff.
+A message that is rejected or reaches the delivery limit goes to the dead-letter topic. Without one it is skipped.
 
 The lock is renewed while the command runs. If the lock is lost or the worker is interrupted, the command gets SIGTERM, and 10 s later
 SIGKILL. An interrupted delivery does not count as failed.`

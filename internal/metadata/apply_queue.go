@@ -96,6 +96,10 @@ func (o *PutQueue) execute(c *change) error {
 	if err != nil || !reconfigured && !subscribes {
 		return err
 	}
+	if subscribes && !o.Update && len(next.topics) > 0 && next.Settings != old.Settings {
+		return refusef(wire.ErrQueueConflict, "queue %q exists on another topic with other settings, which all of its topics share: "+
+			"use another name, omit the settings, or update the queue first", o.Name)
+	}
 	if old == nil && !c.catalog.managesQueues(c.user) && hasFairShare(next.Owner, c.catalog.queues, MaxQueues) {
 		return refusef(wire.ErrTooManyQueues, "the user has reached its share of the cluster's %d queues", MaxQueues)
 	}

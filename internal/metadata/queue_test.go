@@ -290,3 +290,15 @@ func TestOneUserCannotTakeAllQueues(t *testing.T) {
 		r.want(0, r.ensure("ann", "0", topic, wire.QueueMaxLocks, "2"))
 	}
 }
+
+func TestCreationKeepsTheSettingsOfOtherTopics(t *testing.T) {
+	r := newQueueRig(t)
+	create := func(topic, limit string) *PutQueue {
+		put := r.ensure("ann", "q", topic, wire.QueueMaxDeliveries, limit)
+		put.Update = false
+		return put
+	}
+	r.want(0, create("shop.orders", "2"))
+	r.want(wire.ErrQueueConflict, create("shop.dead", "9"))
+	r.want(0, create("shop.dead", "2"))
+}
