@@ -128,7 +128,8 @@ func TestMirrorCopiesOffsetsOnlyAfterTheOutput(t *testing.T) {
 		m.wantOffset("g", 1)
 		m.wantHeld("g", "t")
 		open.want("EndTxn", open.abort(5), nil)
-		if s := m.awaitRound(); fmt.Sprint(s.Groups, s.Problems) != "[{beyond [t] 0 true} {g [t] 0 false} {local [t] 0 true}] []" {
+		const report = "[{beyond [t] 0 true false} {g [t] 0 false false} {local [t] 0 true false}] []"
+		if s := m.awaitRound(); fmt.Sprint(s.Groups, s.Problems) != report {
 			t.Errorf("groups %v, problems %q", s.Groups, s.Problems)
 		}
 		m.wantOffset("g", 2)

@@ -34,6 +34,9 @@ func TestMirrorCopiesNoGroupWithTheNameOfAQueue(t *testing.T) {
 		if m.must(err); !slices.ContainsFunc(status.Problems, func(p string) bool { return strings.Contains(p, cause) }) {
 			t.Errorf("the problems are %q", status.Problems)
 		}
+		if len(status.Groups) != 1 || !status.Groups[0].Pending {
+			t.Errorf("the group is not reported as pending: %+v", status.Groups)
+		}
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
 		m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})), cause)
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeGroups = "q" })))

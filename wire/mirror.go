@@ -81,6 +81,8 @@ type MirrorGroup struct {
 	SourceMembers uint32
 	// Local is set once it has been used in this cluster, which ends the copying of its offsets.
 	Local bool
+	// Pending is set until the present metadata leader has copied its offsets once.
+	Pending bool
 }
 
 // MirrorVerification is the result of comparing a range of a partition's records with the source.

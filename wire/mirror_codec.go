@@ -23,12 +23,12 @@ func readMirrorSettings(r *reader) MirrorSettings {
 // appendMirrorStatus encodes:
 //
 //	settings, source cluster str32, paused u8, list of problems str32, offset sync age i64, topics: records,
-//	groups: records of (name str32, list of topics str32, source members u32, local u8)
+//	groups: records of (name str32, list of topics str32, source members u32, local u8, pending u8)
 func appendMirrorStatus(dst []byte, m *MirrorStatus) []byte {
 	dst = appendBool(appendStr32(appendMirrorSettings(dst, &m.Settings), m.SourceCluster), m.Paused)
 	dst = appendI64(appendEach(dst, m.Problems, appendStr32), m.OffsetSyncAgeMillis)
 	return appendRecords(appendRecords(dst, m.Topics, appendMirrorTopic), m.Groups, func(dst []byte, g *MirrorGroup) []byte {
-		return appendBool(le.AppendUint32(appendEach(appendStr32(dst, g.Name), g.Topics, appendStr32), g.SourceMembers), g.Local)
+		return appendBools(le.AppendUint32(appendEach(appendStr32(dst, g.Name), g.Topics, appendStr32), g.SourceMembers), g.Local, g.Pending)
 	})
 }
 
@@ -37,7 +37,7 @@ func readMirrorStatus(r *reader) MirrorStatus {
 		Settings: readMirrorSettings(r), SourceCluster: r.str32("cluster id"), Paused: r.bool(), Problems: r.texts("problems"),
 		OffsetSyncAgeMillis: int64(r.u64()), Topics: readRecords(r, "topics", readMirrorTopic),
 		Groups: readRecords(r, "groups", func(r *reader) MirrorGroup {
-			return MirrorGroup{Name: r.str32("group name"), Topics: r.texts("topics"), SourceMembers: r.u32(), Local: r.bool()}
+			return MirrorGroup{Name: r.str32("group name"), Topics: r.texts("topics"), SourceMembers: r.u32(), Local: r.bool(), Pending: r.bool()}
 		}),
 	}
 }

@@ -9,8 +9,8 @@ func TestMirrorLayouts(t *testing.T) {
 			"02000000 01000000 61 01000000 31 01000000 62 01000000 32 0900000000000000 01 00"
 		topic = "61000000 01000000 74 01000000 73 01000000 72 0100000000000000 0200000000000000 ffffffffffffffff" +
 			"0300000000000000 0400000000000000 01000000 01000000 62 01000000 19000000 05000000 0600000000000000 0700000000000000 01000000 70"
-		group  = "13000000 01000000 67 01000000 01000000 74 02000000 01"
-		status = "e4000000" + settings + "01000000 63 01 01000000 01000000 78 0800000000000000 01000000" + topic + "01000000" + group
+		group  = "14000000 01000000 67 01000000 01000000 74 02000000 01 00"
+		status = "e5000000" + settings + "01000000 63 01 01000000 01000000 78 0800000000000000 01000000" + topic + "01000000" + group
 	)
 	s := MirrorSettings{"m", "p", []string{"b"}, "t", "u", "g", "h", map[string]string{"b": "2", "a": "1"}, 9, true, false}
 	r := Refusal{ErrMirrorNotFound, "r"}
@@ -21,7 +21,7 @@ func TestMirrorLayouts(t *testing.T) {
 		{refusal + "01000000" + status, &Mirrors{r, []MirrorStatus{{
 			s, "c", true, []string{"x"}, 8,
 			[]MirrorTopic{{"t", "s", "r", 1, 2, -1, 3, 4, []string{"b"}, []MirrorPartition{{5, 6, 7, "p"}}}},
-			[]MirrorGroup{{"g", []string{"t"}, 2, true}},
+			[]MirrorGroup{{"g", []string{"t"}, 2, true, false}},
 		}}}},
 		{"01000000 6d 01000000 74 02000000 0300000000000000", &VerifyMirror{"m", "t", 2, 3}},
 		{

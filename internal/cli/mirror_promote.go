@@ -67,6 +67,12 @@ func (*mirrorFailoverCmd) Help() string {
 // Run fails the topics over, and prints what may be missing.
 func (c *mirrorFailoverCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "fail over", func(conn *client.Client) error {
+		if before, err := conn.Mirror(inv.ctx, c.Name); err == nil { // a failover must not depend on the status
+			if groups := pendingGroups(before); len(groups) > 0 {
+				inv.warn("the offsets of %s may not have been copied, starting with %q. Consumers without offsets start at auto.offset.reset",
+					plural(uint64(len(groups)), "group"), groups[0])
+			}
+		}
 		err := c.confirm(inv, "Fail over %s of mirror %s? Records that have not been copied are lost, and this cannot be undone.",
 			cmp.Or(strings.Join(c.Topics, ", "), "all topics"), c.Name)
 		if errors.Is(err, errDeclined) {

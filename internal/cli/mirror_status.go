@@ -52,8 +52,8 @@ type mirrorStatusCmd struct {
 
 // Help explains --wait.
 func (*mirrorStatusCmd) Help() string {
-	return "--wait waits until every topic has the records that the source had when the command started, and its groups are known. " +
-		"It fails if a topic is stopped or the mirror is paused."
+	return "--wait waits until every topic has the records that the source had when the command started, " +
+		"and the offsets of its groups have been copied. It fails if a topic is stopped or the mirror is paused."
 }
 
 // Run shows the mirror.
@@ -81,7 +81,7 @@ func (c *mirrorStatusCmd) Run(inv *invocation) error {
 	return err
 }
 
-// catchUpProgress returns "" if every topic has been in sync within the elapsed time and the source's groups are known, and an error if
+// catchUpProgress returns "" if every topic has been in sync within the elapsed time and the source's groups are copied, and an error if
 // waiting cannot achieve that.
 func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error) {
 	done, copying := 0, false
@@ -97,8 +97,9 @@ func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error
 	offsets, _ := mirrorLag(m.Topics)
 	progress := fmt.Sprintf("%d of %s caught up, lag %s", done, plural(uint64(len(m.Topics)), "topic"), offsetText(offsets, "unknown"))
 	groupsUnread := copying && m.Settings.Groups != "" && m.OffsetSyncAgeMillis < 0 && len(m.Groups) == 0
+	groupsPending := copying && len(pendingGroups(m)) > 0
 	switch {
-	case done > 0 && done == len(m.Topics) && !groupsUnread:
+	case done > 0 && done == len(m.Topics) && !groupsUnread && !groupsPending:
 		return "", nil
 	case m.Paused:
 		return "", errors.New("it is paused")
@@ -111,6 +112,15 @@ func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error
 		progress += "; " + problems[0]
 	}
 	return progress, nil
+}
+
+func pendingGroups(m *wire.MirrorStatus) (names []string) {
+	for _, g := range m.Groups {
+		if g.Pending {
+			names = append(names, g.Name)
+		}
+	}
+	return names
 }
 
 // mirrorLag returns the total lag in offsets and the highest lag in time of the unpromoted topics. Each is -1 if that of a topic is.

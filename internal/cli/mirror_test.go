@@ -138,6 +138,15 @@ func TestCatchUpProgress(t *testing.T) {
 	}
 }
 
+func TestCatchUpWaitsForPendingGroups(t *testing.T) {
+	for pending, want := range map[bool]string{true: "Waiting for the source's groups", false: ""} {
+		m := &wire.MirrorStatus{Topics: []wire.MirrorTopic{{Synced: 1}}, Groups: []wire.MirrorGroup{{Name: "g", Pending: pending}}}
+		if got, err := catchUpProgress(m, time.Second); got != want || err != nil {
+			t.Errorf("pending %t: got %q, %v", pending, got, err)
+		}
+	}
+}
+
 func TestMirrorProblemsOfManyTopicsShareALine(t *testing.T) {
 	failing := func(name, problem string) []wire.MirrorTopic {
 		return []wire.MirrorTopic{{Name: name, Partitions: []wire.MirrorPartition{{Problem: problem}}}}

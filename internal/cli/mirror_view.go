@@ -172,6 +172,8 @@ func mirrorGroupSheet(groups []wire.MirrorGroup) output.Sheet {
 		}
 		if g.Local {
 			offsets = "local"
+		} else if g.Pending {
+			offsets = "pending"
 		}
 		s.Rows = append(s.Rows, []string{idText(g.Name), topics, fmt.Sprint(g.SourceMembers), offsets})
 	}

@@ -161,6 +161,9 @@ func (g *groupSync) store(ctx context.Context, r *offsetRound, targets offsetTar
 	failures = slices.DeleteFunc(append(failures, r.incomplete, iggyFailure), func(err error) bool { return err == nil })
 	if !r.partial {
 		g.passed.Store(r)
+		if iggyFailure == nil {
+			g.report.setIggyStored(m, r)
+		}
 		g.report.setStored(r, outcomes, failures)
 	}
 	return cmp.Or(failures...)

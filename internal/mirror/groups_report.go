@@ -24,13 +24,16 @@ type groupReport struct {
 }
 
 type groupFindings struct {
-	kafka    map[string]wire.MirrorGroup
-	iggy     []wire.MirrorGroup
-	outcomes map[string]coordinator.MirrorOutcome
-	synced   time.Time // when the last round began that was stored completely
-	failures []string  // of the last round that was stored
-	delay    error     // why the latest round has not been stored
+	kafka      map[string]wire.MirrorGroup
+	iggy       []wire.MirrorGroup
+	outcomes   map[string]coordinator.MirrorOutcome
+	iggyCopied map[iggyGroupKey]bool // the groups of the last round whose Iggy offsets were all stored
+	synced     time.Time             // when the last round began that was stored completely
+	failures   []string              // of the last round that was stored
+	delay      error                 // why the latest round has not been stored
 }
+
+type iggyGroupKey struct{ name, topic string }
 
 func (s *groupReport) clear() {
 	s.mu.Lock()
@@ -60,7 +63,7 @@ func (s *groupReport) setRead(m *metadata.Mirror, r *offsetRound) {
 		if old, known := s.kafka[name]; known && g.err != nil {
 			kafka[name] = old
 		} else if len(topics) > 0 {
-			kafka[name] = wire.MirrorGroup{Name: name, Topics: topics, SourceMembers: uint32(g.members)}
+			kafka[name] = wire.MirrorGroup{Name: name, Topics: topics, SourceMembers: uint32(g.members), Pending: !known || old.Pending}
 		}
 	}
 	s.kafka, s.iggy = kafka, iggyGroupsOf(m, r)
@@ -99,9 +102,25 @@ func (s *groupReport) setStored(r *offsetRound, outcomes map[string]coordinator.
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for name, g := range s.kafka {
+		if o, offered := outcomes[name]; offered && outcomeError(o) == nil {
+			g.Pending = false
+			s.kafka[name] = g
+		}
+	}
 	if s.outcomes, s.failures = outcomes, limitGroupProblems(problems); len(failures) == 0 {
 		s.synced = r.began
 	}
+}
+
+func (s *groupReport) setIggyStored(m *metadata.Mirror, r *offsetRound) {
+	copied := map[iggyGroupKey]bool{}
+	for _, g := range iggyGroupsOf(m, r) {
+		copied[iggyGroupKey{g.Name, g.Topics[0]}] = true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.iggyCopied = copied
 }
 
 func limitGroupProblems(problems []string) []string {
@@ -121,6 +140,9 @@ func (s *groupReport) describe() (groups []wire.MirrorGroup, ageMillis int64, pr
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	groups, ageMillis, problems = slices.Clone(s.iggy), -1, slices.Clone(s.failures)
+	for i, g := range groups {
+		groups[i].Pending = !g.Local && !s.iggyCopied[iggyGroupKey{g.Name, g.Topics[0]}]
+	}
 	for name, g := range s.kafka {
 		o := s.outcomes[name]
 		g.Name, g.Local = strings.ToValidUTF8(name, "?"), o == coordinator.MirrorLocal || o == coordinator.MirrorLocalIncomplete

@@ -55,7 +55,7 @@ func MirrorOf(m *wire.MirrorStatus) Mirror {
 	return Mirror{
 		MirrorSettingsOf(m.Settings), m.SourceCluster, m.Paused, nonNil(m.Problems), known(m.OffsetSyncAgeMillis), each(m.Topics, mirrorTopicOf),
 		each(m.Groups, func(g *wire.MirrorGroup) mirrorGroup {
-			return mirrorGroup{g.Name, nonNil(g.Topics), g.SourceMembers, g.Local}
+			return mirrorGroup{g.Name, nonNil(g.Topics), g.SourceMembers, g.Local, g.Pending}
 		}),
 	}
 }
@@ -124,6 +124,7 @@ type mirrorGroup struct {
 	Topics        []string `json:"topics"`
 	SourceMembers uint32   `json:"source_members"`
 	Local         bool     `json:"local"`
+	Pending       bool     `json:"pending"`
 }
 
 // MirrorRange is the body of a request to compare a partition with its source.

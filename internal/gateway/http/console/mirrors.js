@@ -119,6 +119,7 @@ function topicTable(paused) {
 
 function groupTable() {
   function state(group) {
+    if (group.pending) return ['warn', 'Pending', 'Its offsets have not been copied yet'];
     if (group.source_members > 0) return ['warn', 'Active at the source', 'Its members block the promotion of its topics'];
     return group.local ? ['good', 'Moved', 'Its offsets are no longer copied'] : ['plain', 'Idle', 'Its offsets are copied'];
   }
