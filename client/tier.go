@@ -70,10 +70,16 @@ func (c *Client) VerifyTier(ctx context.Context, stream, topic string, partition
 	return &reply.TierVerification, nil
 }
 
+// ClaimOptions are the options of [Client.ClaimObjectStore].
+type ClaimOptions struct {
+	// AllowEmpty accepts a location without any object of the cluster, to continue after the store was lost.
+	AllowEmpty bool
+}
+
 // ClaimObjectStore removes the claims that copies of this cluster have left in the object store, and returns their number. Garbage
 // collection then resumes, and may delete objects that a copy needs. It also replaces a lost marker. Whippet servers only.
-func (c *Client) ClaimObjectStore(ctx context.Context) (removed uint64, _ error) {
-	reply, err := get(ctx, c, &wire.ClaimObjectStore{}, new(wire.ClaimedObjectStore))
+func (c *Client) ClaimObjectStore(ctx context.Context, opts ClaimOptions) (removed uint64, _ error) {
+	reply, err := get(ctx, c, &wire.ClaimObjectStore{AllowEmpty: opts.AllowEmpty}, new(wire.ClaimedObjectStore))
 	if err != nil {
 		return 0, err
 	}

@@ -706,6 +706,15 @@ paths:
   /tier/claim:
     post:
       summary: Remove the claims of other clusters from the object store, and replace a lost marker. Requires `manage_servers`.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              example: {allow_empty: false}
+              additionalProperties: false
+              properties:
+                allow_empty: {type: boolean, description: Accept a location without any object of the cluster}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/StoreClaim"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -2183,12 +2192,13 @@ components:
     MirrorGroup:
       type: object
       additionalProperties: false
-      required: [name, topics, source_members, local]
+      required: [name, topics, source_members, local, pending]
       properties:
         name: {type: string}
         topics: {type: array, items: {type: string}}
         source_members: {type: integer, minimum: 0}
         local: {type: boolean, description: "It has been used in this cluster, so its offsets are no longer copied"}
+        pending: {type: boolean, description: The present metadata leader has not copied its offsets yet}
     MirrorRange:
       type: object
       example: {topic: orders, partition_id: 0, from: 0}

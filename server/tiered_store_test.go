@@ -206,13 +206,20 @@ func TestStartWithAnotherStore(t *testing.T) {
 		s.start(1, shortDeleteDelay)
 		c := s.connect(1)
 		s.awaitStatus(c, "an error", func(status *wire.ObjectStoreStatus) bool { return strings.Contains(status.Error, "marker is missing") })
+		s.wantError(errorOf(c.ClaimObjectStore(t.Context(), client.ClaimOptions{})), "volume is mounted")
 		if written := s.shared.Names(""); len(written) > 0 {
 			t.Errorf("written without the marker: %v", written)
 		}
-		_, err := c.ClaimObjectStore(t.Context())
+		_, err := c.ClaimObjectStore(t.Context(), client.ClaimOptions{AllowEmpty: true})
 		s.must(err)
 		s.upload(c, "a")
 		s.awaitStatus(c, "the end of the error", func(status *wire.ObjectStoreStatus) bool { return status.Error == "" })
+
+		s.must(s.shared.Delete(t.Context(), s.shared.Names("/store-")))
+		s.must(errorOf(c.ClaimObjectStore(t.Context(), client.ClaimOptions{})))
+		if markers := s.shared.Names("/store-"); len(markers) != 1 {
+			t.Errorf("markers after the claim of a store that has objects: %v", markers)
+		}
 	})
 }
 
@@ -260,7 +267,7 @@ func TestOtherClustersKeepTheObjects(t *testing.T) {
 			t.Fatalf("objects: got %v, want %v", left, objects)
 		}
 		s.stop(2)
-		_, err := original.ClaimObjectStore(t.Context())
+		_, err := original.ClaimObjectStore(t.Context(), client.ClaimOptions{})
 		s.must(err)
 		s.must(original.DeleteTopic(t.Context(), metadata.KafkaStream, "a"))
 		s.await("the collection", func() bool { return len(s.shared.Names("/data/")) == 0 })

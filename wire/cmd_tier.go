@@ -148,16 +148,25 @@ func (v *VerifiedTier) Decode(src []byte) error {
 
 // ClaimObjectStore removes the claims of other clusters, and replaces a lost marker (9084). It needs the permission manage_servers.
 // Reply: ClaimedObjectStore.
-type ClaimObjectStore struct{}
+//
+//	allow empty u8
+type ClaimObjectStore struct {
+	// AllowEmpty accepts a location without any object of the cluster. That is more often an unmounted volume than a lost store.
+	AllowEmpty bool
+}
 
 // Code is CodeClaimObjectStore.
 func (*ClaimObjectStore) Code() Code { return CodeClaimObjectStore }
 
-// Append encodes the empty body.
-func (*ClaimObjectStore) Append(dst []byte) []byte { return dst }
+// Append encodes the body.
+func (q *ClaimObjectStore) Append(dst []byte) []byte { return appendBool(dst, q.AllowEmpty) }
 
-// Decode ignores the body.
-func (*ClaimObjectStore) Decode([]byte) error { return nil }
+// Decode decodes the body.
+func (q *ClaimObjectStore) Decode(b []byte) error {
+	r := reader{b: b}
+	q.AllowEmpty = r.bool()
+	return r.err()
+}
 
 // ClaimedObjectStore is the reply to ClaimObjectStore.
 //

@@ -66,7 +66,7 @@ func verifyTier(c *Conn, bound *binding, q *wire.VerifyTier) (wire.Reply, error)
 }
 
 // claimObjectStore answers 9084. It catches up with the metadata leader, because a claim is not authorized again there.
-func claimObjectStore(c *Conn, bound *binding, _ *wire.ClaimObjectStore) (wire.Reply, error) {
+func claimObjectStore(c *Conn, bound *binding, q *wire.ClaimObjectStore) (wire.Reply, error) {
 	a, err := c.adminAccess()
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func claimObjectStore(c *Conn, bound *binding, _ *wire.ClaimObjectStore) (wire.R
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, storeTimeout)
 	defer cancel()
-	removed, err := c.b.keeper.Claim(ctx)
+	removed, err := c.b.keeper.Claim(ctx, q.AllowEmpty)
 	var outcome error
 	if err != nil {
 		outcome = wire.ErrTransientNotCommitted // some claims may have been deleted

@@ -58,6 +58,7 @@ func tierFailed(err error, format string, args ...any) error {
 
 type tierClaimCmd struct {
 	confirmFlag `embed:""`
+	AllowEmpty  bool `name:"allow-empty" help:"Accept a location without any object of this cluster, because the store was lost."`
 }
 
 // Help says when a claim is safe.
@@ -76,7 +77,7 @@ func (c *tierClaimCmd) Run(inv *invocation) error {
 	if err := c.confirm(inv, "Claim the object store? Objects that only a copy of this cluster needs will be deleted."); err != nil {
 		return err
 	}
-	removed, err := conn.ClaimObjectStore(inv.ctx)
+	removed, err := conn.ClaimObjectStore(inv.ctx, client.ClaimOptions{AllowEmpty: c.AllowEmpty})
 	if err != nil {
 		return tierFailed(err, "claim the object store")
 	}

@@ -94,7 +94,7 @@ func explainIdleUploads(inv *invocation, topics []wire.TieredTopic) {
 		}
 	}
 	if paused {
-		inv.out.Line(`To resume paused uploads, run "whippet topic update TOPIC --reset remote.log.copy.disable".`)
+		inv.out.Line(`To resume paused uploads, run "whippet topic update TOPIC --reset remote.log.copy.disable". To free disk space, also set --local-retention.`)
 	}
 	if unsealed {
 		inv.out.Line("Only sealed segments are uploaded. A segment is sealed when it reaches the topic's segment.bytes or segment.ms.")

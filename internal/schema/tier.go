@@ -153,3 +153,8 @@ func (v TierVerification) Reply() wire.Reply {
 	}
 	return &wire.VerifiedTier{TierVerification: out}
 }
+
+// ClaimOptions is the optional body of a request to claim the object store.
+type ClaimOptions struct {
+	AllowEmpty bool `json:"allow_empty"`
+}

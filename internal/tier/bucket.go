@@ -68,6 +68,14 @@ func (b *Bucket) CheckMarker(ctx context.Context, id Identity) error {
 	return err
 }
 
+// Empty reports whether the location is known to have no object of the cluster, not even a marker.
+func (b *Bucket) Empty(ctx context.Context) (bool, error) {
+	for _, err := range b.store.List(ctx, b.identity().prefix()) {
+		return false, err
+	}
+	return true, nil
+}
+
 func (b *Bucket) checkAvailable(ctx context.Context, id Identity) error {
 	err := b.CheckMarker(ctx, id)
 	if errors.Is(err, ErrNoMarker) {

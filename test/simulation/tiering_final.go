@@ -28,7 +28,7 @@ func (w *world) finishTiering() {
 	}
 	if w.bucket.cloned.Load() || !w.history.Intact(model.Metadata.Topic) { // a cluster that has lost metadata may not know its own claim
 		w.insist("claim the store", func(ctx context.Context, c *client.Client) error {
-			_, err := c.ClaimObjectStore(ctx)
+			_, err := c.ClaimObjectStore(ctx, client.ClaimOptions{})
 			return err
 		})
 	}

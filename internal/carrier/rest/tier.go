@@ -16,7 +16,7 @@ func translateTier(q wire.Request) (e exchange) {
 		e = get("/tier", as[schema.ObjectStore])
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ObjectStore{Refusal: r} }
 	case *wire.ClaimObjectStore:
-		e = create("/tier/claim", nil, as[schema.StoreClaim])
+		e = create("/tier/claim", schema.ClaimOptions(*q), as[schema.StoreClaim])
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ClaimedObjectStore{Refusal: r} }
 	case *wire.VerifyTier:
 		body := schema.TierRange{Partition: q.Partition, From: q.From, Deep: q.Deep}

@@ -13,10 +13,11 @@ func getObjectStore(c *call) error {
 }
 
 func claimObjectStore(c *call) error {
+	var b schema.ClaimOptions
 	if c.refuseUnknown(); c.r.ContentLength != 0 {
-		c.body(&struct{}{})
+		c.body(&b)
 	}
-	return answerAccess(c, &wire.ClaimObjectStore{}, func(r *wire.ClaimedObjectStore) (any, wire.Refusal) {
+	return answerAccess(c, &wire.ClaimObjectStore{AllowEmpty: b.AllowEmpty}, func(r *wire.ClaimedObjectStore) (any, wire.Refusal) {
 		return schema.StoreClaim{Removed: r.Removed}, r.Refusal
 	})
 }

@@ -35,7 +35,7 @@ func (k *Keeper) Prepare(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	_, err := callLeader[none](ctx, k, cluster.CodePrepareStore)
+	_, err := callLeader[none](ctx, k, cluster.CodePrepareStore, none{})
 	return err
 }
 

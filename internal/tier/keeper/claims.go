@@ -20,12 +20,18 @@ const claimsPrefix = "claims/"
 
 func claimName(token uint64) string { return fmt.Sprintf(claimsPrefix+"%016x", token) }
 
-// Claim deletes the claims of other clusters, and returns their number. It also replaces a marker that has been lost.
-func (k *Keeper) Claim(ctx context.Context) (removed int, err error) {
-	return callLeader[int](ctx, k, cluster.CodeClaimStore)
+// Claim deletes the claims of other clusters, and returns their number. It also replaces a marker that has been lost. Without
+// allowEmpty it refuses an empty location: with a marker there, all objects of an unmounted volume would be reported as lost.
+func (k *Keeper) Claim(ctx context.Context, allowEmpty bool) (removed int, err error) {
+	return callLeader[int](ctx, k, cluster.CodeClaimStore, allowEmpty)
 }
 
-func (k *Keeper) serveClaim(ctx context.Context, _ none) (int, error) {
+func (k *Keeper) serveClaim(ctx context.Context, allowEmpty bool) (int, error) {
+	if !allowEmpty && k.bucket != nil && k.cfg.Store.Catalog().UsesObjectStore() {
+		if err := k.checkNotEmpty(ctx); err != nil {
+			return 0, topicconfig.Errorf(wire.ErrInvalidOptionValue, "%v", err)
+		}
+	}
 	if err := k.establish(ctx); err != nil {
 		return 0, err
 	}
@@ -38,6 +44,16 @@ func (k *Keeper) serveClaim(ctx context.Context, _ none) (int, error) {
 		return 0, topicconfig.Errorf(wire.ErrInvalidOptionValue, "cannot claim the object store: %v", err)
 	}
 	return removed, nil
+}
+
+func (k *Keeper) checkNotEmpty(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	if empty, err := k.bucket.Empty(ctx); !empty {
+		return explainTimeout(err)
+	}
+	return fmt.Errorf("%s has no object of this cluster: check tiered.location, and that its volume is mounted. "+
+		"If the objects are lost, run `whippet tier claim --allow-empty`", k.bucket.Location())
 }
 
 // tokenLog is the replicated list of a cluster's claims.

@@ -152,11 +152,11 @@ func (k *Keeper) repeat(
 }
 
 // callLeader runs a procedure without arguments on the metadata leader.
-func callLeader[Out any](ctx context.Context, k *Keeper, code wire.Code) (out Out, err error) {
+func callLeader[Out any](ctx context.Context, k *Keeper, code wire.Code, request any) (out Out, err error) {
 	if !k.cfg.Store.Catalog().Supports(metadata.TieredStorage) {
 		return out, topicconfig.Errorf(wire.ErrFeatureUnavailable, "tiered storage %s", metadata.NeedsUpgrade)
 	}
-	return route.CallLeaderJSON[Out](ctx, k.cfg.Router, k.cfg.Store.Metadata(), code, none{})
+	return route.CallLeaderJSON[Out](ctx, k.cfg.Router, k.cfg.Store.Metadata(), code, request)
 }
 
 // none is an empty request or reply.

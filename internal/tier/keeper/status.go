@@ -20,7 +20,7 @@ type Status struct {
 
 // Status asks the metadata leader. It makes no request to the store.
 func (k *Keeper) Status(ctx context.Context) (Status, error) {
-	return callLeader[Status](ctx, k, cluster.CodeStoreStatus)
+	return callLeader[Status](ctx, k, cluster.CodeStoreStatus, none{})
 }
 
 func (k *Keeper) serveStatus(context.Context, none) (Status, error) {
