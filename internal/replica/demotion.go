@@ -58,7 +58,12 @@ func (m *Mover) releaseRequests() {
 }
 
 func (m *Mover) remainingMatch(leader *raft.RawNode, leaving uint64) uint64 {
+	return m.Members().MatchWithout(leaving, matchIndexes(leader))
+}
+
+// matchIndexes returns the last index that each replica has acknowledged.
+func matchIndexes(leader *raft.RawNode) map[uint64]uint64 {
 	matches := map[uint64]uint64{}
 	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) { matches[id] = pr.Match })
-	return m.Members().MatchWithout(leaving, matches)
+	return matches
 }

@@ -120,7 +120,7 @@ func (m *Mover) tick(rn *raft.RawNode) {
 		m.progressAt = 0
 	case m.logged == nil && !g.transfer.pending() && !g.closing() && !g.onlyFollows() && !g.full.Load():
 		a := m.assignment.Load()
-		step := m.Members().Next(a, m.healthy(rn))
+		step := m.Members().Next(a, m.healthy(rn), matchIndexes(rn))
 		if m.Members().LowersRedundancy(step) {
 			step = m.prepareDemotion(rn, step)
 		} else {

@@ -27,11 +27,14 @@ type movedReplica struct {
 }
 
 // movedWrite is a request, and the data of its entry.
-type movedWrite []byte
+type movedWrite struct {
+	data []byte
+	err  error // why it has failed
+}
 
-func (w movedWrite) Size() int { return len(w) }
-func (movedWrite) Proposed()   {}
-func (movedWrite) Fail(error)  {}
+func (w *movedWrite) Size() int      { return len(w.data) }
+func (*movedWrite) Proposed()        {}
+func (w *movedWrite) Fail(err error) { w.err = err }
 
 // strict reports whether an applied write must never be lost.
 func (r *movedReplica) strict() bool { return !r.m.lossy || r.g.id == replica.MetadataGroup }
@@ -85,7 +88,7 @@ func (r *movedReplica) Lead(term uint64, leading bool) error {
 }
 
 // Admit implements replica.Machine.
-func (*movedReplica) Admit(r replica.Request) []byte { return r.(movedWrite) }
+func (*movedReplica) Admit(r replica.Request) []byte { return r.(*movedWrite).data }
 
 // Fold implements replica.Machine.
 func (*movedReplica) Fold() ([]byte, []replica.Request) { return nil, nil }
@@ -101,7 +104,7 @@ func (m *moves) write(g *movedGroup) {
 	for _, n := range m.c.nodes {
 		if r := m.replica(g, n); r != nil && !n.paused && r.group.Status().Role == replica.Leader {
 			body := binary.LittleEndian.AppendUint64(make([]byte, n.w.rng.IntN(300)), n.w.rng.Uint64())
-			_ = r.group.TrySubmit(movedWrite(record.AppendControl(nil, record.KindMetadata, body))) // only acknowledged writes matter
+			_ = r.group.TrySubmit(&movedWrite{data: record.AppendControl(nil, record.KindMetadata, body)}) // only acknowledged writes matter
 			n.stir()
 		}
 	}

@@ -1,11 +1,14 @@
 package sim
 
 import (
+	"errors"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
@@ -68,6 +71,24 @@ func TestShrinkWaitsForFullFollowerAndTakesWrites(t *testing.T) {
 	})
 }
 
+// The follower's disk fills after the leader has begun to hold requests, and before it has the whole log.
+func TestShrinkReleasesRequestsWhenFollowerStops(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+		leader := s.leader(s.g)
+		follower := s.node(leader.n.id%3 + 1)
+		follower.slow = 20 * time.Millisecond
+		s.assign(s.g, nodes(leader.n.id, follower.id))
+		s.writeUntil("the hold", func() bool { return leader.group.Mover().Status().Step.Action == membership.Demote })
+		s.fillDisk(follower.id)
+		s.pass(100 * time.Millisecond)
+		before := s.g.acked
+		s.write(s.g)
+		s.until("the held write", func() bool { return s.g.acked > before })
+		s.refuseFiles(0, "")
+		s.settle()
+	})
+}
+
 func TestShrinkFinishesUnderLoad(t *testing.T) {
 	play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
 		leader := s.leader(s.g)
@@ -76,6 +97,54 @@ func TestShrinkFinishesUnderLoad(t *testing.T) {
 		s.assign(s.g, nodes(leader.n.id, follower.id))
 		epoch := s.index
 		s.writeUntil("the end of the move", func() bool { return leader.group.Mover().Members().Reached(epoch) })
+		s.settle()
+	})
+}
+
+// Each follower in turn has a full disk, so it is healthy but never has the whole log. The move does not depend on it.
+func TestShrinkDropsFullFollowerFirst(t *testing.T) {
+	for i := range uint64(2) {
+		play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+			leader := s.leader(s.g)
+			s.fillDisk((leader.n.id+i)%3 + 1)
+			s.assign(s.g, nodes(leader.n.id))
+			epoch := s.index
+			s.until("the end of the move", func() bool { return leader.group.Mover().Members().Reached(epoch) })
+		})
+	}
+}
+
+func TestMoveOfLeaderAvoidsFullFollower(t *testing.T) {
+	for i := range uint64(2) {
+		play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+			leader := s.leader(s.g).n.id
+			s.fillDisk((leader+i)%3 + 1)
+			s.assign(s.g, nodes(leader%3+1, (leader+1)%3+1, 4))
+			epoch := s.index
+			s.until("the end of the move", func() bool { return s.on(4) != nil && s.on(4).group.Mover().Members().Reached(epoch) })
+		})
+	}
+}
+
+// The leader's disk fills just as it writes the demotion, which it therefore cannot apply.
+func TestShrinkRejectsWritesOnFullLeader(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+		leader := s.leader(s.g)
+		s.fillDisk(leader.n.id)
+		full := s.refuse
+		s.refuse = func(n *node, op vfs.Op) error {
+			if s.traced("changing membership") < 2 {
+				return nil
+			}
+			return full(n, op)
+		}
+		s.assign(s.g, nodes(leader.n.id, leader.n.id%3+1))
+		s.until("a full disk", func() bool { return leader.group.Status().DiskFull })
+		w := &movedWrite{data: record.AppendControl(nil, record.KindMetadata, []byte("rejected"))}
+		s.expect(leader.group.TrySubmit(w) == nil, "the write was not submitted")
+		leader.n.stir()
+		s.until("the rejection", func() bool { return errors.Is(w.err, replica.ErrDiskFull) })
+		s.refuseFiles(0, "")
 		s.settle()
 	})
 }

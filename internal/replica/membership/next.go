@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -36,12 +37,13 @@ type Step struct {
 }
 
 // Next returns the next step of a leader whose applied configuration is c. healthy lists the replicas, including the leader, that are
-// reachable, caught up and not suspect. No progress is stored anywhere else, so a new leader simply continues.
+// reachable, caught up and not suspect, and matches has the last index of each. No progress is stored anywhere else, so a new leader
+// simply continues.
 //
 // One voter changes at a time. All new voters are promoted before the first old one is demoted, so a move never reduces redundancy. A
 // voter is demoted before it is removed: the removal in a log proves that the demotion is committed, so no survivor needs the vote of a
 // deleted replica, even after a restart.
-func (c *Config) Next(a *Assignment, healthy []uint64) Step {
+func (c *Config) Next(a *Assignment, healthy []uint64, matches map[uint64]uint64) Step {
 	// An older assignment is ignored, so a leader whose catalog lags cannot undo a cancellation.
 	if a.Epoch > c.target.Epoch {
 		return Step{Action: Record}
@@ -60,7 +62,7 @@ func (c *Config) Next(a *Assignment, healthy []uint64) Step {
 		case occupant == 0:
 			return Step{AddLearner, id}
 		case occupant != id && len(c.state.Voters) > 1: // a node has one replica at a time
-			return c.demote([]uint64{occupant}, healthy)
+			return c.demote([]uint64{occupant}, healthy, matches)
 		}
 	}
 	var waiting Step
@@ -79,18 +81,23 @@ func (c *Config) Next(a *Assignment, healthy []uint64) Step {
 		return waiting
 	}
 	surplus := slices.DeleteFunc(slices.Clone(c.state.Voters), func(id uint64) bool { return slices.Contains(target.Voters, id) })
-	return c.demote(surplus, healthy)
+	return c.demote(surplus, healthy, matches)
 }
 
 // demote returns the step that demotes one of the surplus voters. The leader is the last.
-func (c *Config) demote(surplus, healthy []uint64) Step {
-	for _, id := range surplus {
+//
+// A replica with a full disk is healthy while it lacks few entries, but never catches up. So the shortest log leaves first, and the longest
+// takes over the leadership.
+func (c *Config) demote(surplus, healthy []uint64, matches map[uint64]uint64) Step {
+	shortestFirst := func(a, b uint64) int { return cmp.Compare(matches[a], matches[b]) }
+	longestFirst := func(a, b uint64) int { return shortestFirst(b, a) }
+	for _, id := range slices.SortedStableFunc(slices.Values(surplus), shortestFirst) {
 		if id != c.self && hasQuorum(without(c.state.Voters, id), healthy) {
 			return Step{Demote, id}
 		}
 	}
 	if slices.Contains(surplus, c.self) {
-		for _, id := range c.target.Voters {
+		for _, id := range slices.SortedStableFunc(slices.Values(c.target.Voters), longestFirst) {
 			if c.IsVoter(id) && slices.Contains(healthy, id) {
 				return Step{Transfer, id}
 			}

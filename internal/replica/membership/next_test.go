@@ -17,7 +17,7 @@ func steps(t *testing.T, voters []uint64, a Assignment, down []uint64) string {
 	var taken []string
 	for index := uint64(1); index < 20; index++ {
 		healthy := slices.DeleteFunc(append([]uint64{c.self}, c.Peers()...), func(id uint64) bool { return slices.Contains(down, id) })
-		s, self, record := c.Next(&a, healthy), c.self, c.AppendRecord(nil)
+		s, self, record := c.Next(&a, healthy, nil), c.self, c.AppendRecord(nil)
 		if s.Action == None {
 			break
 		}
@@ -55,6 +55,17 @@ func TestNext(t *testing.T) {
 	} {
 		if got := steps(t, tt.voters, Assignment{Epoch: 1, Voters: tt.target, Learners: tt.learners}, tt.down); got != tt.want {
 			t.Errorf("%s: %s\nwant %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestMatchWithout(t *testing.T) {
+	c := New(1, &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4, 5}, Learners: []uint64{6}})
+	matches := map[uint64]uint64{1: 50, 2: 20, 3: 40, 5: 30, 6: 50} // voter 4 has acknowledged nothing
+	// Three of the four remaining voters are a quorum.
+	for leaving, want := range map[uint64]uint64{1: 20, 2: 30, 3: 20, 4: 30, 5: 20} {
+		if got := c.MatchWithout(leaving, matches); got != want {
+			t.Errorf("without voter %d: index %d, want %d", leaving, got, want)
 		}
 	}
 }
