@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"syscall"
@@ -49,4 +50,43 @@ func TestLostCoordinatorIsDiscarded(t *testing.T) {
 		k.want("commit", p.commit(5), nil)
 		p.wantOffset("g", 2)
 	})
+}
+
+// After a restart of all nodes, their disks hang while they open a coordinator's log, or are too full for the first entry of a term.
+func TestSlowCoordinatorIsNotDiscarded(t *testing.T) {
+	t.Parallel()
+	for name, kind := range map[string]vfs.OpKind{"starting": vfs.OpRead, "electing": vfs.OpWrite} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				n, k := startRawKafka(f)
+				p := k.producer("g")
+				k.want("offset", p.sendOffset(5, "g", 1), nil)
+				k.want("commit", p.commit(5), nil)
+				p.wantOffset("g", 1)
+				id := metadata.CoordinatorOf("g")
+				dir := f.only(0, fmt.Sprintf("coordinators/%d-*", id))
+				hang, resume := context.WithCancel(t.Context())
+				f.fault = func(op vfs.Op) error {
+					if strings.HasPrefix(op.Name, dir+"/") && op.Kind == kind && hang.Err() == nil {
+						if kind == vfs.OpWrite {
+							return syscall.ENOSPC
+						}
+						<-hang.Done()
+					}
+					return nil
+				}
+				f.stopAll()
+				for i := range 3 {
+					n.restart(i)
+				}
+				err := f.connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id))
+				if !strings.Contains(fmt.Sprint(err), "may recover") {
+					t.Errorf("the discard returned %v", err)
+				}
+				resume()
+				clear(k.conns)
+				p.wantOffset("g", 1)
+			})
+		})
+	}
 }

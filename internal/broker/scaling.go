@@ -204,10 +204,11 @@ func (b *Broker) planCoordinatorDiscard(ctx context.Context, a caller, view cont
 	if int(id) >= len(coordinators) {
 		return none, errNoPartition
 	}
-	if !b.cfg.Router.Coordinator(coordinators[id]).Leaderless(ctx) {
+	c := b.cfg.Router.Coordinator(coordinators[id])
+	if !c.Leaderless(ctx) {
 		return none, &controller.Refusal{Reason: "the coordinator has a leader, or may have one"}
 	}
-	return controller.DiscardCoordinator(a.cat, view, coordinators[id])
+	return controller.DiscardCoordinator(a.cat, view, coordinators[id], c.FindLogs(ctx))
 }
 
 // PlacementMetrics describes the cluster as this node sees it, and the moves of the groups that it leads.

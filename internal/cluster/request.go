@@ -51,6 +51,8 @@ const (
 	CodeKafkaGroupCount wire.Code = 9123
 	// CodeConnections requests a node's client connections; the payload is a wire.Connections.
 	CodeConnections wire.Code = 9124
+	// CodeCoordinatorLog asks whether a node's replica of a coordinator has a usable log, u8. It exists from cluster version 11.
+	CodeCoordinatorLog wire.Code = 9125
 
 	// The following serve nodes that have no replica, from cluster version 10. Package route has their formats.
 

@@ -289,13 +289,24 @@ func DiscardPartition(cat *metadata.Catalog, view View, ref metadata.GroupRef) (
 // OffsetsTopic stands for the coordinators in an operator's command. In Kafka they are the partitions of this topic.
 const OffsetsTopic = "__consumer_offsets"
 
-// DiscardCoordinator is DiscardPartition for a coordinator that elects no leader. A node that is down may have the log that it needs.
-func DiscardCoordinator(cat *metadata.Catalog, view View, p metadata.Partition) (Command, error) {
-	ref := metadata.CoordinatorRef(p)
+// DiscardCoordinator is DiscardPartition for a coordinator that elects no leader. logs says of each node that has answered whether its
+// replica has a log. One log restores the other replicas, unless the quorum was lost with dead nodes or during a move.
+func DiscardCoordinator(cat *metadata.Catalog, view View, p metadata.Partition, logs map[uint8]bool) (Command, error) {
+	ref, hasLog := metadata.CoordinatorRef(p), func(id uint8) bool { return logs[id] }
+	quorumLost := !view.keepsQuorum(p, view.alive) || view.Moves[p.Group()].Stalled && !view.keepsQuorum(p, hasLog)
 	for _, id := range p.Holders() {
-		if n := cat.NodeTable().Node(id); n != nil && !n.Dead && !view.alive(id) {
-			return Command{}, refuse(wire.ErrInvalidCommand,
-				"%s may recover with node %s: start it, with an empty data directory if its own is lost", groupName(cat, ref), n.Name)
+		n, reason := cat.NodeTable().Node(id), ""
+		switch _, answered := logs[id]; {
+		case n == nil, n.Dead && !view.alive(id):
+		case !view.alive(id):
+			reason = "start it, with an empty data directory if its own is lost"
+		case !answered:
+			reason = "its replica is starting or does not answer"
+		case logs[id] && !quorumLost:
+			reason = "its replica has data; check the logs of the nodes for a full or failed disk"
+		}
+		if reason != "" {
+			return Command{}, refuse(wire.ErrInvalidCommand, "%s may recover with node %s: %s", groupName(cat, ref), n.Name, reason)
 		}
 	}
 	view.Lost = func(metadata.GroupRef) bool { return true }

@@ -29,3 +29,21 @@ func TestCoordinatorsDoNotCountAsPartitions(t *testing.T) {
 		t.Errorf("the nodes hold %v partitions and %v coordinators", partitions, coordinators)
 	}
 }
+
+func TestCoordinatorWithALogIsDiscardedOnlyInAStalledMove(t *testing.T) {
+	r := newRig(t, 3).seed()
+	r.must(Command{Operation: metadata.OpCreateCoordinators}, nil)
+	r.join(1)
+	ref := metadata.CoordinatorRef(r.cat().Coordinators()[0])
+	r.must(StartMove(r.cat(), r.view, ref, "n0", "n3"))
+	discard := func(logs map[uint8]bool) (Command, error) {
+		return DiscardCoordinator(r.cat(), r.view, r.group(ref), logs)
+	}
+	oneLog := map[uint8]bool{0: false, 1: false, 2: false, 3: true}
+	r.refused("n3: its replica has data")(discard(oneLog))
+
+	r.view.Moves = ProgressOf(r.cat(), nil, r.group(ref).MoveStarted()+uint64(UnreportedStall.Microseconds()))
+	r.refused("n3: its replica is starting")(discard(map[uint8]bool{0: false, 1: false, 2: false}))
+	r.refused("its replica has data")(discard(map[uint8]bool{0: true, 1: true, 2: true, 3: false}))
+	r.must(discard(oneLog))
+}

@@ -71,6 +71,47 @@ func (c *Coordinator) Leaderless(ctx context.Context) bool {
 	return code == wire.ErrTransientNotAccepted && waiting.Err() != nil && ctx.Err() == nil
 }
 
+// FindLogs returns [store.Replica.HasLog] by replica ID. It omits the nodes that do not answer or do not know yet.
+func (c *Coordinator) FindLogs(ctx context.Context) map[uint8]bool {
+	ctx, cancel := context.WithTimeout(ctx, queryRound)
+	defer cancel()
+	mp, _ := c.placement()
+	peers, holders, logs := c.r.cfg.Peers, mp.Holders(), map[uint8]bool{}
+	for i, node := range cluster.NodeIDs(holders) {
+		var reply *cluster.Reply
+		var err error
+		switch req := c.request(cluster.CodeCoordinatorLog, nil); {
+		case node == peers.Self():
+			reply = c.r.serveCoordinatorLog(ctx, req)
+		case peers.Alive(node):
+			reply, err = peers.Ask(ctx, node, req)
+		default:
+			continue
+		}
+		if statusOf(reply, err) == 0 && len(reply.Payload) == 1 {
+			logs[holders[i]] = reply.Payload[0] != 0
+		}
+	}
+	return logs
+}
+
+func (r *Router) serveCoordinatorLog(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
+		return cluster.Refusal(cluster.Hint{})
+	}
+	c, ok := r.find(req.Group).(*Coordinator)
+	if !ok {
+		return &cluster.Reply{Status: wire.ErrResourceNotFound}
+	}
+	mp, _ := c.placement()
+	if local := r.cfg.Store.Coordinator(mp); local != nil {
+		if has, known := local.HasLog(); known {
+			return &cluster.Reply{Payload: appendFixed(nil, has)}
+		}
+	}
+	return cluster.Refusal(cluster.Hint{})
+}
+
 // servedCoordinator returns the local replica of the coordinator that a request addresses, and otherwise the rejection.
 func (r *Router) servedCoordinator(ctx context.Context, req *cluster.Request) (*store.Coordinator, *cluster.Reply) {
 	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {

@@ -101,6 +101,7 @@ func New(cfg Config) *Router {
 		cluster.CodeDescribeTransaction: r.onCoordinator(r.serveDescribeTransaction),
 		cluster.CodeAbortTransaction:    r.onCoordinator(r.serveAbortTransaction),
 		cluster.CodeMirrorCommit:        r.onCoordinator(serveMirrorCommits),
+		cluster.CodeCoordinatorLog:      r.serveCoordinatorLog,
 
 		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
 		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),

@@ -11,8 +11,8 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Emptied, Wiped, Deleted and Sole
-// may be called.
+// Replica is this node's replica of a Raft group. Until it is Running, only Group, Failed, Fenced, Lost, Emptied, Wiped, Deleted, Sole
+// and HasLog may be called.
 type Replica struct {
 	store       *Store
 	id          group.ID
@@ -77,6 +77,12 @@ func (r *Replica) Suspect() bool { return r.raft.Suspect() }
 // Lost reports whether the replica has no log to read: it has failed, is fenced, was emptied, or is a learner that has received nothing.
 func (r *Replica) Lost() bool {
 	return r.Failed() || r.Fenced() || r.Emptied() || r.Running() && !r.Serves() && r.raft.Status().LastIndex == 0
+}
+
+// HasLog reports whether the replica has entries that it can read. That is not known while it is starting.
+func (r *Replica) HasLog() (has, known bool) {
+	known = r.startEnded()
+	return known && !r.Lost() && r.raft.Status().LastIndex > 0, known
 }
 
 // Emptied reports whether the replica is running, but its log was lost with the node's data directory and nothing has been copied back.
