@@ -28,7 +28,7 @@ func TestLostCoordinatorIsDiscarded(t *testing.T) {
 			}
 		}
 		discard(uint32(id), "has a leader")
-		discard(16, "partition")
+		discard(16, "coordinator 16 does not exist")
 
 		dir := f.only(0, fmt.Sprintf("coordinators/%d-*", id))
 		f.fault = func(op vfs.Op) error {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -202,7 +203,7 @@ func (b *Broker) planCoordinatorDiscard(ctx context.Context, a caller, view cont
 	}
 	coordinators := a.cat.Coordinators()
 	if int(id) >= len(coordinators) {
-		return none, errNoPartition
+		return none, &controller.Refusal{Reason: fmt.Sprintf("coordinator %d does not exist: there are %d", id, len(coordinators))}
 	}
 	c := b.cfg.Router.Coordinator(coordinators[id])
 	if !c.Leaderless(ctx) {

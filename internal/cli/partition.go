@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/controller"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -102,8 +104,12 @@ func (c *partitionDiscardCmd) Run(inv *invocation) error {
 	if err := conn.DiscardPartition(inv.ctx, c.Stream.name(), c.Topic.name(), c.Partition); err != nil {
 		return placementFailed(err, "discard %s/%d", c.path(), c.Partition)
 	}
+	effect := "it starts again at offset 0"
+	if c.Stream.text == metadata.KafkaStream && c.Topic.text == controller.OffsetsTopic {
+		effect = "its groups have lost their committed offsets, and start at auto.offset.reset"
+	}
 	inv.out.Done(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String(), Partition: &c.Partition},
-		"Discarded %s/%d; it starts again at offset 0", c.path(), c.Partition)
+		"Discarded %s/%d; %s", c.path(), c.Partition, effect)
 	return nil
 }
 

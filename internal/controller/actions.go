@@ -168,6 +168,8 @@ func checkSurvivors(cat *metadata.Catalog, view *View, n *metadata.Node, discard
 	case len(uncopied) > 0:
 		return refuse(wire.ErrInvalidReplicationFactor, "node %s may have the only complete replica of %s, whose move has not finished: "+
 			`bring the node back, or delete such a partition's messages with "whippet partition discard"`, n.Name, listGroups(cat, uncopied))
+	case slices.ContainsFunc(stuck, func(ref metadata.GroupRef) bool { return !ref.IsPartition() }): // see DiscardCoordinator
+		return refuse(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, listGroups(cat, stuck))
 	case len(stuck) > 0:
 		return refuse(wire.ErrInvalidReplicationFactor, noQuorum+`; or delete such a partition's messages with "whippet partition discard"`,
 			n.Name, listGroups(cat, stuck))

@@ -93,7 +93,7 @@ func TestShrinkFinishesUnderLoad(t *testing.T) {
 	play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
 		leader := s.leader(s.g)
 		follower := s.node(leader.n.id%3 + 1)
-		follower.slow = 20 * time.Millisecond // so it never has the whole log while writes arrive
+		follower.slow = 20 * time.Millisecond
 		s.assign(s.g, nodes(leader.n.id, follower.id))
 		epoch := s.index
 		s.writeUntil("the end of the move", func() bool { return leader.group.Mover().Members().Reached(epoch) })
