@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -174,6 +175,24 @@ func TestPlacementChangeDelaysNoOtherRequest(t *testing.T) {
 		}
 		if reply := c.read(); !reply.ok() {
 			t.Errorf("discard: %v", reply)
+		}
+	})
+}
+
+func TestPollThatWaitsForMemoryDelaysNoSend(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		partition := f.startWithTopic(client.TopicConfig{Partitions: 3, ReplicationFactor: 1})[1][0]
+		c, polls := f.loginFrames012(1), &f.running[1].memory[memory.Polls]
+		polls.Add(polls.Size) // as by clients that do not read their replies
+		began := time.Now()
+		c.start(framePoll(partition, false))
+		if reply := c.do(c.sendRequest(partition)); !reply.ok() || time.Since(began) > promptly {
+			t.Fatalf("send: %v after %v", reply, time.Since(began))
+		}
+		polls.Give(polls.Size)
+		if reply := c.read(); !reply.ok() {
+			t.Errorf("poll: %v", reply)
 		}
 	})
 }

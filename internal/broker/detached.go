@@ -50,6 +50,11 @@ func (d *Detached) needed(c *store.Consumer) bool {
 	return queued
 }
 
+// neededForPoll is needed, and also true if the poll may wait for memory that other clients hold.
+func (d *Detached) neededForPoll(c *store.Consumer) bool {
+	return d.needed(c) || d.enabled() && d.c.budget.Scarce()
+}
+
 // enqueue runs a request after the connection's earlier ones for the partition. Its hold time begins now, so the waits do not add up;
 // ctx may have ended when it runs. It is called on the connection's goroutine.
 func (d *Detached) enqueue(id group.ID, request func(ctx context.Context)) {

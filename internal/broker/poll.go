@@ -182,7 +182,7 @@ func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, ma
 		q.MaxBytes = c.Quotas(bound.user).ReplyLimit(q.MaxBytes)
 		q.MinBytes = min(q.MinBytes, q.MaxBytes)
 	}
-	if mayDetach && (c.Detached.needed(&q.Consumer) || c.iggyTenant(bound.user).consumerInDebt()) {
+	if mayDetach && (c.Detached.neededForPoll(&q.Consumer) || c.iggyTenant(bound.user).consumerInDebt()) {
 		p.partition = q.Key.GroupID()
 		return false, ErrDetached
 	}

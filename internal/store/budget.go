@@ -47,6 +47,9 @@ func (b *Budget) busyError() error {
 // Exhausted reports whether the client's next read would have to wait for it to read its replies.
 func (b *Budget) Exhausted() bool { return b.held.Load() >= MaxUnwritten }
 
+// Scarce reports whether a read may have to wait for the node's account. That begins at half of it, since other reads reserve concurrently.
+func (b *Budget) Scarce() bool { return b.account.Used() > b.account.Size/2 }
+
 // Await waits until the budget is not exhausted. It returns false if ctx ends first.
 func (b *Budget) Await(ctx context.Context) bool {
 	return b.account.Wait(ctx.Done(), func() bool { return !b.Exhausted() })
