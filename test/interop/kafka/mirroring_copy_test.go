@@ -156,7 +156,10 @@ func testCopyCompacted(t *testing.T, m *mirror) {
 		transact(t, transactional, kgo.TryAbort, mixed("aborted"))
 	}
 	m.from.awaitStable(t, m.name)
-	m.from.compactUntil(t, m.name, func(dump []string) bool { return len(latestByKey(dump)) == len(dump) })
+	m.from.compactUntil(t, m.name, func(dump []string) bool {
+		// The aborted records must be gone too: awaitCopy reads with read_uncommitted, and a mirror does not copy them.
+		return len(latestByKey(dump)) == len(m.from.records(t, m.name))
+	})
 	m.from.produce(t, m.name, "middle", "plain-zstd-3", "dense-lz4-1", "committed-none-2") // for Whippet's pass
 	m.create(t)
 	want := m.awaitEqual(t, m.name)
