@@ -22,8 +22,8 @@ type outcomeOf struct {
 	n    int // how often it was told
 }
 
-// overdueSends counts the sends that have used half of their timeout. The faults pause for them, because random outages and lost replies can
-// add up to any length. So a send that times out is the client's fault.
+// overdueSends counts the sends that have used half of their timeout. The faults pause for them, because random outages and lost replies
+// can add up to any length. So a send that times out is the client's fault.
 type overdueSends struct{ atomic.Int32 }
 
 func (n *overdueSends) track(t *testing.T, o *outcomeOf) (done func()) {
