@@ -64,8 +64,9 @@ func restoreOldVolume(s *step) bool {
 	old.SetCapacity(0)
 	release()
 	s.last()
-	// Only peers that have met the newer volume can tell that the old one is outdated.
-	if s.awaitReady(n, 5*time.Second) != "" || !s.history.DamageMetadata(n.name, model.Corrupt, true) {
+	// Only peers that have met the newer volume can tell that the old one is outdated. Any other could form a quorum with it.
+	met := s.awaitReady(n, 5*time.Second) == "" && len(s.reachable()) == len(s.members())
+	if !met || !s.history.DamageMetadata(n.name, model.Corrupt, true) {
 		return false
 	}
 	defer s.killPeers(n)()
