@@ -156,6 +156,7 @@ func (g *movingGroup) continueLocally(admin *kadm.Client) {
 	for committed := false; g.pause(time.Second); {
 		switch stored, fetched := g.fetchMirrorOffset(admin, g.name, g.topic); {
 		case !fetched:
+			g.refreshBrokers(g.client)
 		case stored.Metadata == own.Metadata:
 			committed = true
 			g.wasServed(g.topic.partition(0), delivery)

@@ -50,8 +50,16 @@ func (m *groupMember) topicNames() (names []string) {
 	return names
 }
 
-// askKafka sends one request. If there is no response, it reads the brokers' addresses again, as a consumer does when its fetches fail:
-// franz-go ignores the address in a FindCoordinator response, and a replaced node may have a new one.
+// refreshBrokers reads the brokers' addresses again, as a consumer does when its fetches fail: franz-go ignores the address in a
+// FindCoordinator response, and a replaced node may have a new one.
+func (a *actor) refreshBrokers(c *kgo.Client) {
+	_ = a.callKafka(a.ctx, a.name, "Metadata", func(ctx context.Context) error { // the next failure tries again
+		_, err := c.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		return err
+	})
+}
+
+// askKafka sends one request.
 func askKafka[R kmsg.Response](a *actor, c *kgo.Client, req kmsg.Request, code func(R) int16) (resp R, err error) {
 	answered := false
 	err = a.callKafka(a.ctx, a.name, kmsg.NameForKey(req.Key()), func(ctx context.Context) error {
@@ -63,10 +71,7 @@ func askKafka[R kmsg.Response](a *actor, c *kgo.Client, req kmsg.Request, code f
 		return kerr.ErrorForCode(code(resp))
 	})
 	if !answered {
-		_ = a.callKafka(a.ctx, a.name, "Metadata", func(ctx context.Context) error { // the next failure tries again
-			_, err := c.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
-			return err
-		})
+		a.refreshBrokers(c)
 	}
 	return resp, err
 }
