@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// releasedFeatures has the cluster versions of 0.1.0 (up to 7) and 0.2.0 (up to 10). Add the versions of each release; never edit a row.
+// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10) and 0.3.0 (11). Add the versions of each release;
+// never edit a row.
 var releasedFeatures = map[uint16][]string{
 	5: {"EncryptedBatches"},
 	6: {"Restorable"},
@@ -23,6 +24,11 @@ var releasedFeatures = map[uint16][]string{
 	10: {
 		"CompactedTopics", "CompressedBatches", "Elastic", "Journal", "KafkaAdmin", "PinnedKafkaNames", "ProxiedRequests",
 		"ServerCompression",
+	},
+	11: {
+		"ACLs", "AnnouncedSettings", "AssignedReplicas", "ConsumerProtocol", "ExternalUsers", "KafkaNamespaces", "LargeStreams",
+		"Mirrors", "Quotas", "ReducedSegments", "RelayedLinks", "RisingTerms", "ShareGroups", "TieredStorage", "TimeSteps",
+		"Transactions", "WholeKafkaGroups",
 	},
 }
 

@@ -18,7 +18,7 @@ import (
 const firstVersion = 4
 
 // Newest is the highest cluster version that this build supports. It is constant once the package is initialized.
-var Newest uint16 = 11
+var Newest uint16 = 12
 
 // A Feature is a change that older nodes would misread. Its value is the cluster version that introduces it. An operation names its
 // feature in its row of the operations table; other code asks [Catalog.Supports].
@@ -180,6 +180,8 @@ const (
 
 	// Topics can be consumed as queues. An older node knows neither their operations, their records nor their calls.
 	ShareGroups Feature = 11
+
+	// Version 12, that of release 0.4.0
 )
 
 // Version returns the cluster version that introduces f.
