@@ -111,6 +111,14 @@ func (l list) visitCovering(k key, compare func(*key, key) int, visit func(*entr
 	}
 }
 
+// AllowsByName reports whether a binding allows an operation on a resource other than by the wildcard. It ignores denies.
+func (s *Set) AllowsByName(c Client, op Operation, r Resource) (allowed bool) {
+	s.visitUser(c.User, r, func(e *entry) {
+		allowed = allowed || e.Permission == Allow && !e.isWildcard() && e.decides(op) && c.matchesHost(e)
+	})
+	return allowed
+}
+
 // Claims reports whether an allow binding of any principal covers a group or a transactional id other than by the wildcard.
 func (s *Set) Claims(r Resource) bool {
 	if r.Unnamed || r.Type != Group && r.Type != TransactionalID {

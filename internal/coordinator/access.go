@@ -20,7 +20,7 @@ type Caller struct {
 	// Manager may use every group and transactional id that no ACL denies.
 	Manager bool
 	// Check reports whether the topic of an offset still exists, purged or not, and whether a permission lets the user poll it.
-	// It ignores ACLs: otherwise Read on a topic would open the groups of all its other readers.
+	// It ignores allow ACLs: otherwise Read on a topic would open the groups of all its other readers.
 	Check func(Key) (exists, allowed bool)
 	// Decide applies the ACLs to a group or a transactional id. It is nil in a cluster without any.
 	Decide func(acl.Operation, acl.Resource) Verdict

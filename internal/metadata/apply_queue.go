@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -85,8 +86,9 @@ func (o *PutQueue) execute(c *change) error {
 		return err
 	}
 	old, next := c.catalog.Queue(o.Name), Queue{Name: o.Name, Owner: o.Actor, Native: o.Native}
-	if old != nil {
-		next = *old
+	resumed := o.resumedQueue(&c.catalog, t)
+	if known := cmp.Or(old, resumed); known != nil {
+		next = *known
 	}
 	subscribes, err := o.checkSubscription(c, &next, t)
 	if err != nil {
@@ -110,11 +112,31 @@ func (o *PutQueue) execute(c *change) error {
 		if err := c.checkNewTopic(&next, t); err != nil {
 			return err
 		}
-		if err := c.subscribe(&next, t, c.time-min(c.time, uint64(next.Settings.lookback.Microseconds()))); err != nil {
+		from := c.time - min(c.time, uint64(next.Settings.lookback.Microseconds()))
+		if resumed != nil { // the queue is older than the topic
+			from = 0
+		}
+		if err := c.subscribe(&next, t, from); err != nil {
+			return err
+		}
+		if err := c.checkDeadLetterReaders(&next); err != nil {
 			return err
 		}
 	}
 	return c.putQueue(&next)
+}
+
+// checkDeadLetterReaders refuses a queue that could not send the dead letters of one of its topics because of their readers.
+func (c *change) checkDeadLetterReaders(q *Queue) error {
+	if !c.catalog.Supports(QueueIsolation) {
+		return nil
+	}
+	for t := range c.catalog.QueueTopics(q) {
+		if err := c.catalog.checkDeadLetterReaders(q, t); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hasFairShare reports whether one more queue would give an owner more slots than stay free. So the first owner can take half of a limit,
@@ -132,9 +154,9 @@ func hasFairShare(owner Actor, queues []*Queue, limit int) bool {
 // checkNewTopic protects other users from a new subscription: it takes one of the topic's slots, and lets the topic's messages reach the
 // dead-letter topic under the permissions of the user who set that.
 func (c *change) checkNewTopic(q *Queue, t *Topic) error {
-	byACL := c.catalog.CheckQueue(c.subject(), acl.Read, q.Name, t).Decision.Reason != ByOwnership
-	if name := q.Settings.DeadLetterTopic; name != "" && !byACL && !c.authorize(ActionSend, c.catalog.deadLetterResource(name)) {
-		return refusef(wire.ErrUnauthorized, "adding a topic to queue %q needs permission to send to its dead-letter topic", q.Name)
+	if q.Settings.DeadLetterTopic != "" && !c.mayFeedDeadLetterTopic(q) {
+		return refusef(wire.ErrUnauthorized, "adding a topic to queue %q needs permission to send to its dead-letter topic, or %s=true "+
+			"on that topic and no ACL that denies the send", q.Name, KafkaAcceptsDeadLetters)
 	}
 	queues := make([]*Queue, len(t.subscriptions))
 	for i, s := range t.subscriptions {
@@ -163,9 +185,10 @@ func (o *PutQueue) checkSubscription(c *change, q *Queue, t *Topic) (bool, error
 		return false, refusef(wire.ErrQueueExists, "queue %q already exists on topic %q", q.Name, t.Name)
 	case !exists && !o.Create:
 		return false, QueueNotFound(q.Name, t)
-	case !exists && check.Decision.Reason == ByOwnership && !c.catalog.mayExtendQueue(c.user, q, t):
+	case !exists && !c.catalog.mayExtendQueue(c.subject(), check.Decision.Reason, q, t):
 		c.denial = &Check{Action: check.Action, Resource: check.Resource}
-		return false, refusef(wire.ErrUnauthorized, "queue %q belongs to another user: queue names are cluster-wide", q.Name)
+		return false, refusef(wire.ErrUnauthorized, "queue %q belongs to another user: queue names are cluster-wide; "+
+			"use another name, or add an ACL that allows Read on this group by its name", q.Name)
 	}
 	return !exists, nil
 }
@@ -208,7 +231,7 @@ func (c *change) checkDeadLetterTopic(q *Queue) error {
 		}
 	}
 	_, err := c.catalog.usableDeadLetterTopic(q)
-	return err
+	return cmp.Or(err, c.checkDeadLetterReaders(q))
 }
 
 // DeleteQueue is the body of [OpDeleteQueue]. It ends the subscription to the target's topic, or without one all of them, and deletes a
@@ -243,6 +266,9 @@ func (o *DeleteQueue) execute(c *change) error {
 		}
 	}
 	c.removeQueueTopics(q, o.KeepEmpty, func(ref topicRef) bool { return only == nil || ref == o.topic })
+	if c.catalog.Queue(q.Name) == nil {
+		c.forgetOrphans(q.Name, nil)
+	}
 	return nil
 }
 
@@ -279,6 +305,7 @@ func (c *change) subscribe(q *Queue, t *Topic, from uint64) error {
 	}
 	at, _ := t.searchSubscription(q.Name)
 	c.putSubscriptions(t, slices.Insert(slices.Clone(t.subscriptions), at, Subscription{c.index, q.Name, from}))
+	c.forgetOrphans(q.Name, t)
 	q.topics = append(slices.Clip(q.topics), topicRef{t.Stream, t.ID})
 	return nil
 }
@@ -318,6 +345,7 @@ func (c *change) removeQueueTopics(q *Queue, keepEmpty bool, ended func(topicRef
 func (c *change) forgetSubscriptions(t *Topic) {
 	for _, s := range t.subscriptions {
 		q := c.catalog.Queue(s.Queue)
+		c.orphanQueue(*q, t)
 		c.removeQueueTopics(q, !q.Native && len(q.Configs) > 0, func(ref topicRef) bool { return ref == topicRef{t.Stream, t.ID} })
 	}
 }

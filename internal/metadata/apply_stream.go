@@ -96,12 +96,14 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	if !c.catalog.mayRenameStream(c.user, s, &next) {
 		return wire.ErrUnauthorized
 	}
+	before := c.catalog
 	c.putStream(&next)
 	if next.Name != s.Name {
 		c.renameKafkaTopics(slices.Collect(s.Topics()))
 		if !c.mayRename(s, slices.Collect(s.Topics())...) {
 			return wire.ErrUnauthorized
 		}
+		c.followRenames(&before)
 	}
 	return 0
 }

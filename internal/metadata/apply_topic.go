@@ -220,11 +220,15 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	if err := c.catalog.checkTiering(t, &next); err != nil {
 		return wire.StatusOf(err)
 	}
+	before := c.catalog
 	if code := c.updateKafkaName(s, &next, next.Name != t.Name); code != 0 {
 		return code
 	}
 	if c.putStream(s.with(&next)); !c.mayRename(s, t) {
 		return wire.ErrUnauthorized
+	}
+	if next.Name != t.Name || next.Kafka.Name != t.Kafka.Name {
+		c.followRenames(&before)
 	}
 	return 0
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // ResetQueue is the operation of [Catalog.CheckQueue] that restarts a queue at another offset. For ACLs it is Read, as in Kafka.
@@ -20,7 +21,7 @@ func (c *Catalog) CheckQueue(who Subject, op acl.Operation, name string, t *Topi
 		check.Action.Operation = acl.Read
 	}
 	check.Decision = c.Authorize(who, check.Action, check.Resource)
-	if check.Decision.Reason == ByOwnership && !c.managesQueues(who.User) && !c.queueAdmits(who.User, op, c.Queue(name), t) {
+	if check.Decision.Reason == ByOwnership && !c.managesQueues(who.User) && !c.queueAdmits(who, op, c.Queue(name), t) {
 		check.Decision = Decision{}
 	}
 	return check
@@ -31,8 +32,8 @@ func (c *Catalog) managesQueues(user uint32) bool {
 	return c.Allows(user, RuleCreateStream, noID, noID)
 }
 
-// queueAdmits ignores the ACLs of topics: otherwise Read on a topic would open the queues of all its other readers.
-func (c *Catalog) queueAdmits(user uint32, op acl.Operation, q *Queue, t *Topic) bool {
+// queueAdmits ignores the allow ACLs of topics: otherwise Read on a topic would open the queues of all its other readers.
+func (c *Catalog) queueAdmits(who Subject, op acl.Operation, q *Queue, t *Topic) bool {
 	var topics []topicRef
 	if t != nil {
 		topics = []topicRef{{t.Stream, t.ID}}
@@ -41,26 +42,72 @@ func (c *Catalog) queueAdmits(user uint32, op acl.Operation, q *Queue, t *Topic)
 	}
 	switch {
 	case q != nil && op != acl.Read && op != acl.Describe && op != acl.DescribeConfigs:
-		return c.ownsQueue(user, q) && c.allowsAll(user, RulePoll, topics) || len(topics) > 0 && c.allowsAll(user, RuleManageTopic, topics)
+		return c.ownsQueue(who.User, q) && c.permitsAll(who, RulePoll, topics) || len(topics) > 0 && c.permitsAll(who, RuleManageTopic, topics)
 	case len(topics) == 0:
-		return c.users.get(user).permissions.allowSomewhere(RulePoll)
+		return c.users.get(who.User).permissions.allowSomewhere(RulePoll)
 	}
-	return slices.ContainsFunc(topics, func(ref topicRef) bool { return c.Allows(user, RulePoll, ref.stream, ref.topic) })
+	return slices.ContainsFunc(topics, func(ref topicRef) bool { return c.permits(who, RulePoll, ref) })
 }
 
-// mayExtendQueue decides, where ACLs are silent, whether a user may add a topic to a queue. Names are cluster-wide, so two tenants may
-// choose the same: neither may come under the other's settings, or reach its dead-letter topic.
-func (c *Catalog) mayExtendQueue(user uint32, q *Queue, t *Topic) bool {
-	if c.ownsQueue(user, q) || c.managesQueues(user) {
+// entrustedWithQueue reports whether a user is root, or has an ACL to consume the queue that names it or a prefix of it. The group * does
+// not say whose queue a name means.
+func (c *Catalog) entrustedWithQueue(who Subject, name string) bool {
+	group := GroupResource(name)
+	switch c.Authorize(who, Action{Operation: acl.Read}, group).Reason {
+	case ByRoot:
 		return true
+	case ByACL:
+		return !c.Supports(QueueIsolation) || c.acls.AllowsByName(c.ACLClient(who), acl.Read, group.Resource)
 	}
-	return c.allowsAll(user, RulePoll, q.topics) && (c.UserOf(q.Owner) == nil || c.Allows(q.Owner.User, RulePoll, t.Stream, t.ID))
+	return false
+}
+
+// mayExtendQueue decides whether a user, who may consume a queue for the given reason, may add a topic to it. Names are cluster-wide, so
+// two tenants may choose the same: neither may come under the other's settings, or reach its dead-letter topic.
+func (c *Catalog) mayExtendQueue(who Subject, reason Reason, q *Queue, t *Topic) bool {
+	switch {
+	case c.ownsQueue(who.User, q), c.entrustedWithQueue(who, q.Name):
+		return true
+	case c.managesQueues(who.User):
+		return !slices.ContainsFunc(q.topics, func(ref topicRef) bool { return c.deniesQueueTopic(who, ref) })
+	case reason == ByACL:
+		return !slices.ContainsFunc(q.topics, func(ref topicRef) bool {
+			return !c.Authorize(who, ActionPoll, TopicResource(c.queueTopic(ref))).Allowed()
+		})
+	}
+	ownerMayPoll := c.UserOf(q.Owner) == nil || c.permits(AtAnyHost(q.Owner.User), RulePoll, topicRef{t.Stream, t.ID})
+	return ownerMayPoll && c.permitsAll(who, RulePoll, q.topics)
+}
+
+// mayFeedDeadLetterTopic decides whether the entry's user may have the messages of another topic sent to a queue's dead-letter topic.
+func (c *change) mayFeedDeadLetterTopic(q *Queue) bool {
+	cat, name := &c.catalog, q.Settings.DeadLetterTopic
+	target, exempt := cat.deadLetterResource(name), cat.entrustedWithQueue(c.subject(), q.Name)
+	if cat.Supports(QueueIsolation) {
+		exempt = (exempt || cat.acceptsDeadLetters(name)) && cat.Authorize(c.subject(), ActionSend, target).Reason != DeniedByACL
+	}
+	return exempt || c.authorize(ActionSend, target)
 }
 
 func (c *Catalog) ownsQueue(user uint32, q *Queue) bool {
 	return q.Owner.User == user && c.UserOf(q.Owner) != nil
 }
 
-func (c *Catalog) allowsAll(user uint32, rule Rule, topics []topicRef) bool {
-	return !slices.ContainsFunc(topics, func(ref topicRef) bool { return !c.Allows(user, rule, ref.stream, ref.topic) })
+// Denies reports whether an ACL denies an action on a topic.
+func (c *Catalog) Denies(who Subject, action Action, t *Topic) bool {
+	return c.acls != nil && c.Authorize(who, action, TopicResource(t)).Reason == DeniedByACL
+}
+
+func (c *Catalog) deniesQueueTopic(who Subject, ref topicRef) bool {
+	_, t := c.Topic(wire.ID(ref.stream), wire.ID(ref.topic)) // a request's topic may be from an older catalog
+	return t != nil && c.Supports(QueueIsolation) && c.Denies(who, ActionPoll, t)
+}
+
+// permits reports whether a user has a permission for a topic, and no ACL denies it reading the topic.
+func (c *Catalog) permits(who Subject, rule Rule, ref topicRef) bool {
+	return c.Allows(who.User, rule, ref.stream, ref.topic) && !c.deniesQueueTopic(who, ref)
+}
+
+func (c *Catalog) permitsAll(who Subject, rule Rule, topics []topicRef) bool {
+	return !slices.ContainsFunc(topics, func(ref topicRef) bool { return !c.permits(who, rule, ref) })
 }

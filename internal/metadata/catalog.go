@@ -56,6 +56,8 @@ type Catalog struct {
 	queues      []*Queue  // by name
 	objectStore ObjectStore
 
+	orphans []orphanedQueue // oldest first
+
 	kafkaNames     index[topicRef]
 	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs
 	nextProducerID uint64

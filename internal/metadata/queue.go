@@ -94,11 +94,15 @@ func (c *Catalog) searchQueue(name string) (int, bool) {
 func (c *Catalog) QueueTopics(q *Queue) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		for _, ref := range q.topics {
-			if !yield(c.streams.get(ref.stream).topics.get(ref.topic)) {
+			if !yield(c.queueTopic(ref)) {
 				return
 			}
 		}
 	}
+}
+
+func (c *Catalog) queueTopic(ref topicRef) *Topic {
+	return c.streams.get(ref.stream).topics.get(ref.topic)
 }
 
 // UserOf returns the user of an actor; nil if it has been deleted.
@@ -107,74 +111,6 @@ func (c *Catalog) UserOf(a Actor) *User {
 		return u
 	}
 	return nil
-}
-
-// DeadLetterTarget returns the topic for a queue's dead letters from source, or the reason why they cannot be sent now. Both are nil if
-// the queue has no dead-letter topic.
-func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
-	name := q.Settings.DeadLetterTopic
-	if name == "" {
-		return nil, nil
-	}
-	switch u := c.UserOf(q.DeadLetterSender); {
-	case u == nil:
-		return nil, refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
-	case !c.Authorize(AtAnyHost(u.ID), ActionPoll, TopicResource(source)).Allowed():
-		return nil, refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
-	case !c.Authorize(AtAnyHost(u.ID), ActionSend, c.deadLetterResource(name)).Allowed():
-		return nil, refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
-	}
-	return c.usableDeadLetterTopic(q)
-}
-
-func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {
-	name := q.Settings.DeadLetterTopic
-	switch t := c.deadLetterTopic(name); {
-	case t == nil:
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q does not exist", name)
-	case len(c.topicsAtPath(name)) > 1: // or the manager of one stream could capture the dead letters of another
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is ambiguous: use its Kafka name", name)
-	case len(t.Partitions) == 0:
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q has no partitions", name)
-	case t.ReadOnly():
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is a read-only mirror topic", name)
-	case slices.Contains(q.topics, topicRef{t.Stream, t.ID}):
-		return nil, errOwnDeadLetters(q)
-	default:
-		return t, nil
-	}
-}
-
-// deadLetterTopic resolves a Kafka name or STREAM/TOPIC.
-func (c *Catalog) deadLetterTopic(name string) *Topic {
-	if topics := c.topicsAtPath(name); len(topics) > 0 {
-		return topics[0]
-	}
-	return c.KafkaTopic(name)
-}
-
-// topicsAtPath returns all topics that STREAM/TOPIC can mean, since both names may contain slashes.
-func (c *Catalog) topicsAtPath(name string) (topics []*Topic) {
-	for i := range len(name) {
-		if name[i] != '/' {
-			continue
-		}
-		if s := c.streamNames.get(name[:i]); s != nil && s.topicNames.get(name[i+1:]) != nil {
-			topics = append(topics, s.topicNames.get(name[i+1:]))
-		}
-	}
-	return topics
-}
-
-// deadLetterResource also covers a missing topic, so that a denial does not reveal whether it exists.
-func (c *Catalog) deadLetterResource(name string) Resource {
-	if t := c.deadLetterTopic(name); t != nil {
-		return TopicResource(t)
-	}
-	if stream, topic, ok := strings.Cut(name, "/"); ok {
-		name = naturalKafkaName(stream, topic)
-	}
-	return c.KafkaTopicResource(name)
 }
 
 // ValidateQueueName returns a [*wire.Refusal] for an invalid name.

@@ -7,6 +7,8 @@ import "github.com/whippetmq/whippet/wire"
 //	queue: name, owner, native flag, configs (name, value; by name), dead-letter sender, topics (stream u32, topic u32);
 //	       then for each topic the subscription's id u64 and start time u64
 //	  owner and sender: user u32, created at u64
+//
+// From version 12 the orphans follow, oldest first: the Kafka name of the deleted topic, and the queue without topics.
 
 func (q *Queue) append(dst []byte) []byte {
 	dst = appendConfigs(appendFlag(q.Owner.append(appendText(dst, q.Name)), q.Native), q.Configs)
@@ -39,6 +41,12 @@ func (c *Catalog) appendQueues(dst []byte) []byte {
 			dst = le.AppendUint64(le.AppendUint64(dst, s.ID), s.from)
 		}
 	}
+	if c.Supports(StableQueueSettings) {
+		dst = le.AppendUint32(dst, uint32(len(c.orphans)))
+		for _, o := range c.orphans {
+			dst = o.queue.append(appendText(dst, o.topic))
+		}
+	}
 	return dst
 }
 
@@ -54,6 +62,20 @@ func (d *restored) queues(r *reader) {
 			d.subscription(r, q, ref)
 		}
 	}
+	if c.Supports(StableQueueSettings) {
+		c.orphans = r.orphanedQueues()
+	}
+}
+
+func (r *reader) orphanedQueues() (orphans []orphanedQueue) {
+	for i, n := 0, r.count(8); i < n && r.OK(); i++ {
+		o := orphanedQueue{r.kafkaName(), new(Queue)}
+		if o.queue.decode(r); i >= maxOrphanedQueues || len(o.queue.topics) > 0 {
+			r.Failf("orphaned queue %q has topics or is out of range", o.queue.Name)
+		}
+		orphans = append(orphans, o)
+	}
+	return orphans
 }
 
 func (d *restored) subscription(r *reader, q *Queue, ref topicRef) {

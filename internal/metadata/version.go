@@ -182,6 +182,14 @@ const (
 	ShareGroups Feature = 11
 
 	// Version 12, that of release 0.4.0
+
+	// The denies of topics bind the users of queues, and an ACL for the group * does not open another tenant's queue. An older node would
+	// accept the same entries.
+	QueueIsolation Feature = 12
+
+	// A queue follows the rename of its dead-letter topic, and resumes with its settings on a recreated topic. An older node would do
+	// neither, and cannot read the checkpoint field.
+	StableQueueSettings Feature = 12
 )
 
 // Version returns the cluster version that introduces f.

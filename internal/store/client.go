@@ -39,7 +39,8 @@ func GroupCaller(cat *metadata.Catalog, client Client) coordinator.Caller {
 		Check: func(k coordinator.Key) (exists, allowed bool) {
 			_, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic))
 			unknown := k.Incarnation > cat.Index() // this node's catalog lags, so the topic must be presumed to exist
-			return unknown || t != nil && t.Created <= k.Incarnation, cat.Allows(user, metadata.RulePoll, k.Stream, k.Topic)
+			denied := t != nil && cat.Denies(client.Subject(), metadata.ActionPoll, t)
+			return unknown || t != nil && t.Created <= k.Incarnation, !denied && cat.Allows(user, metadata.RulePoll, k.Stream, k.Topic)
 		},
 	}
 	if len(cat.Queues()) > 0 {

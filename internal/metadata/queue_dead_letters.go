@@ -1,0 +1,150 @@
+package metadata
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// KafkaAcceptsDeadLetters is the setting with which a topic accepts dead letters from the topics of users who may not send to it.
+const KafkaAcceptsDeadLetters = "errors.deadletterqueue.group.enable"
+
+// DeadLetterTarget returns the topic for a queue's dead letters from source, or the reason why they cannot be sent now. Both are nil if
+// the queue has no dead-letter topic.
+func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
+	name := q.Settings.DeadLetterTopic
+	if name == "" {
+		return nil, nil
+	}
+	switch u := c.UserOf(q.DeadLetterSender); {
+	case u == nil:
+		return nil, refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
+	case !c.Authorize(AtAnyHost(u.ID), ActionPoll, TopicResource(source)).Allowed():
+		return nil, refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
+	case !c.Authorize(AtAnyHost(u.ID), ActionSend, c.deadLetterResource(name)).Allowed():
+		return nil, refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
+	}
+	if err := c.checkDeadLetterReaders(q, source); err != nil {
+		return nil, err
+	}
+	return c.usableDeadLetterTopic(q)
+}
+
+func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {
+	name := q.Settings.DeadLetterTopic
+	switch t := c.deadLetterTopic(name); {
+	case t == nil:
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q does not exist", name)
+	case len(c.topicsAtPath(name)) > 1: // or the manager of one stream could capture the dead letters of another
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is ambiguous: use its Kafka name", name)
+	case len(t.Partitions) == 0:
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q has no partitions", name)
+	case t.ReadOnly():
+		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is a read-only mirror topic", name)
+	case slices.Contains(q.topics, topicRef{t.Stream, t.ID}):
+		return nil, errOwnDeadLetters(q)
+	default:
+		return t, nil
+	}
+}
+
+// deadLetterTopic resolves a Kafka name or STREAM/TOPIC.
+func (c *Catalog) deadLetterTopic(name string) *Topic {
+	if topics := c.topicsAtPath(name); len(topics) > 0 {
+		return topics[0]
+	}
+	return c.KafkaTopic(name)
+}
+
+// topicsAtPath returns all topics that STREAM/TOPIC can mean, since both names may contain slashes.
+func (c *Catalog) topicsAtPath(name string) (topics []*Topic) {
+	for i := range len(name) {
+		if name[i] != '/' {
+			continue
+		}
+		if s := c.streamNames.get(name[:i]); s != nil && s.topicNames.get(name[i+1:]) != nil {
+			topics = append(topics, s.topicNames.get(name[i+1:]))
+		}
+	}
+	return topics
+}
+
+// deadLetterResource also covers a missing topic, so that a denial does not reveal whether it exists.
+func (c *Catalog) deadLetterResource(name string) Resource {
+	if t := c.deadLetterTopic(name); t != nil {
+		return TopicResource(t)
+	}
+	if stream, topic, ok := strings.Cut(name, "/"); ok {
+		name = naturalKafkaName(stream, topic)
+	}
+	return c.KafkaTopicResource(name)
+}
+
+// acceptsDeadLetters reports whether a dead-letter topic exists and has [KafkaAcceptsDeadLetters].
+func (c *Catalog) acceptsDeadLetters(name string) bool {
+	t := c.deadLetterTopic(name)
+	if t == nil {
+		return false
+	}
+	value, _ := t.Kafka.Setting(KafkaAcceptsDeadLetters)
+	return strings.EqualFold(value, "true")
+}
+
+// checkDeadLetterReaders refuses to copy the messages of source to a reader of the dead-letter topic whom an ACL denies source, but
+// not another topic of the queue: the dead-letter topic was then chosen for that other topic. It does not matter who has joined the topics.
+func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic) error {
+	target := c.deadLetterTopic(q.Settings.DeadLetterTopic)
+	if c.acls == nil || target == nil || !q.Settings.CopyDeadLetters || len(q.topics) < 2 {
+		return nil
+	}
+	for u := range c.users.all() {
+		reader := AtAnyHost(u.ID)
+		if !c.Denies(reader, ActionPoll, source) || !c.Authorize(reader, ActionPoll, TopicResource(target)).Allowed() {
+			continue
+		}
+		if slices.ContainsFunc(q.topics, func(ref topicRef) bool { return !c.Denies(reader, ActionPoll, c.queueTopic(ref)) }) {
+			return refusef(wire.ErrQueueConflict, "all topics of queue %q share its dead-letter topic, and an ACL denies topic %q to a user "+
+				"who may read that: give the topic a queue with another name", q.Name, source.Kafka.Name)
+		}
+	}
+	return nil
+}
+
+// followRenames keeps each queue on the dead-letter topic that it had in an earlier catalog, which has the same topics under other names.
+func (c *change) followRenames(before *Catalog) {
+	if !c.catalog.Supports(StableQueueSettings) {
+		return
+	}
+	queues, orphans := slices.Clone(c.catalog.queues), slices.Clone(c.catalog.orphans)
+	for i, q := range queues {
+		queues[i] = c.catalog.withRenamedDeadLetterTopic(q, before)
+	}
+	for i, o := range orphans {
+		orphans[i].queue = c.catalog.withRenamedDeadLetterTopic(o.queue, before)
+	}
+	c.catalog.queues, c.catalog.orphans = queues, orphans
+}
+
+// withRenamedDeadLetterTopic keeps the form STREAM/TOPIC unless the new names make it ambiguous or invalid.
+func (c *Catalog) withRenamedDeadLetterTopic(q *Queue, before *Catalog) *Queue {
+	name := q.Settings.DeadLetterTopic
+	old := before.deadLetterTopic(name)
+	if old == nil || len(before.topicsAtPath(name)) > 1 {
+		return q
+	}
+	s, t := c.Topic(wire.ID(old.Stream), wire.ID(old.ID))
+	names := []string{t.Kafka.Name}
+	if path := s.Name + "/" + t.Name; strings.Contains(name, "/") && len(c.topicsAtPath(path)) == 1 {
+		names = []string{path, t.Kafka.Name}
+	}
+	for _, renamed := range names {
+		if renamed == name {
+			break
+		}
+		if next := *q; next.configure(map[string]string{wire.QueueDeadLetterTopic: renamed}) == nil {
+			return &next
+		}
+	}
+	return q
+}
