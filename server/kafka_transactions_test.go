@@ -128,17 +128,14 @@ func checkInitWithProducerID(k *rawKafka) {
 }
 
 func checkUnknownProducers(k *rawKafka) {
-	known := k.producer("a")
-	unknown := known
-	unknown.name = "unknown"
-	for what, p := range map[string]*rawProducer{"unknown id": &unknown, "other producer id": known.with(known.id+1000, known.epoch)} {
-		for api, code := range map[string]int16{
-			"AddPartitionsToTxn": p.add(3, 0), "AddOffsetsToTxn": p.addOffsets(4, "g"), "EndTxn 4": p.commit(4), "EndTxn 5": p.abort(5),
-			"Produce 11": p.produce(11, 0, 0, "x"), "Produce 12": p.produce(12, 0, 0, "x"),
-			"TxnOffsetCommit 4": p.sendOffset(4, "g", 1), "TxnOffsetCommit 5": p.sendOffset(5, "g", 1),
-		} {
-			k.want(what+": "+api, code, kerr.InvalidProducerIDMapping)
-		}
+	p := k.producer("a")
+	p.name = "unknown"
+	for api, code := range map[string]int16{
+		"AddPartitionsToTxn": p.add(3, 0), "AddOffsetsToTxn": p.addOffsets(4, "g"), "EndTxn 4": p.commit(4), "EndTxn 5": p.abort(5),
+		"Produce 11": p.produce(11, 0, 0, "x"), "Produce 12": p.produce(12, 0, 0, "x"),
+		"TxnOffsetCommit 4": p.sendOffset(4, "g", 1), "TxnOffsetCommit 5": p.sendOffset(5, "g", 1),
+	} {
+		k.want(api, code, kerr.InvalidProducerIDMapping)
 	}
 }
 
@@ -147,7 +144,10 @@ func checkFencedProducers(k *rawKafka) {
 	k.want("add", old.add(3, 0), nil)
 	k.want("produce", old.produce(10, 0, 0, "aborted"), nil)
 	current := k.another().producer("a")
-	for what, p := range map[string]*rawProducer{"old epoch": &old, "future epoch": current.with(current.id, current.epoch+1)} {
+	for what, p := range map[string]*rawProducer{
+		"old epoch": &old, "future epoch": current.with(current.id, current.epoch+1),
+		"other producer id": current.with(current.id-1000, current.epoch), // Kafka: INVALID_PRODUCER_ID_MAPPING
+	} {
 		for api, code := range map[string]int16{
 			"AddPartitionsToTxn 2": p.add(2, 0), "AddOffsetsToTxn 2": p.addOffsets(2, "g"), "EndTxn 2": p.commit(2), "EndTxn 5": p.commit(5),
 		} {

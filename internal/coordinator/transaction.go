@@ -61,12 +61,13 @@ func (l *Leader) isDeleted(user User) bool {
 	return exists != nil && !exists(user)
 }
 
-// checkProducer returns nil for the current producer, and otherwise the reason why p cannot act.
+// checkProducer returns nil for the current producer, and otherwise the reason why p cannot act. An id can have had any number of producer
+// ids, in any order, so every other one counts as an earlier instance. Flink continues only after that answer.
 func (t *storedTransaction) checkProducer(p txn.Producer) error {
 	switch {
 	case p == t.producer && p.Epoch <= lastEpoch:
 		return nil
-	case p.ID == t.producer.ID, p.ID >= 0 && p.ID == t.replaced:
+	case p.ID >= 0:
 		return command.ErrProducerFenced
 	}
 	return command.ErrProducerMismatch

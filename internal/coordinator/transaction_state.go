@@ -66,7 +66,7 @@ type storedTransaction struct {
 	producer txn.Producer
 	// previous is the producer before the last raise of the epoch, if that instance may continue. It is cleared when a transaction begins.
 	previous txn.Producer
-	replaced int64 // the producer id before the current one, or -1
+	replaced int64 // the producer id before the current one, or -1; only older releases use it
 	timeout  time.Duration
 	used     time.Duration // the time of the last record
 

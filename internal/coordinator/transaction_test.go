@@ -126,10 +126,8 @@ func TestUnknownAndInvalidIDs(t *testing.T) {
 	r.want(r.startEnd(producer(1, 0), commitV1).err, errMismatch)
 	r.want(r.abort(alice), errMismatch)
 	r.begin()
-	for _, p := range []txn.Producer{producer(7, 0), txn.NoProducer} {
-		r.want(r.startAdd(p, partitionA).err, errMismatch)
-		r.want(r.startEnd(p, abortV2).err, errMismatch)
-	}
+	r.want(r.startAdd(txn.NoProducer, partitionA).err, errMismatch)
+	r.want(r.startEnd(txn.NoProducer, abortV2).err, errMismatch)
 	r.want(r.startAdd(producer(1, 1), partitionA).err, errFenced)
 	for _, id := range []string{"", strings.Repeat("x", 1025), "\xff"} {
 		r.want(r.initID(alice, id), ErrInvalidTransactionalID)
@@ -183,6 +181,26 @@ func TestFirstNewInstanceOfATermGetsANewProducerID(t *testing.T) {
 
 	r.want(errors.Join(r.leader.Lead(2, false), r.leader.Lead(3, true)), nil) // the same node again
 	wantEqual(r, must(r, r.startInit(txn.NoProducer)), producer(6, 1))
+}
+
+func TestEveryEarlierProducerIsFenced(t *testing.T) {
+	r := newRig(t)
+	var earlier []txn.Producer
+	for _, lastID := range []int{500, 100, 900, 300} { // each node has its own block of producer ids
+		r.ids = lastID
+		p, _ := r.begin()
+		for _, old := range earlier {
+			r.want(r.startAdd(old, partitionA).err, errFenced)
+			r.want(r.startInit(old).err, errFenced)
+			for _, e := range []ending{commitV1, abortV1, commitV2, abortV2} {
+				r.want(r.startEnd(old, e).err, errFenced)
+			}
+		}
+		must(r, r.startEnd(p, commitV1))
+		r.deliverMarkers()
+		r.failover()
+		earlier = append(earlier, p)
+	}
 }
 
 func TestProducerRecoversWithItsEpoch(t *testing.T) {
