@@ -86,7 +86,7 @@ func (c *consumerGroup) answerClassicJoin(m *activeConsumer, owned []TopicPartit
 			owns[partition{t.Topic, index}] = true
 		}
 	}
-	report := ownership{stopped: true, owns: func(p AssignedPartition) bool { return owns[partition{p.Topic.Name, uint32(p.Index)}] }}
+	report := ownership{owns: func(p AssignedPartition) bool { return owns[partition{p.Topic.Name, uint32(p.Index)}] }}
 	c.awaitTarget(m, func(err error) {
 		if err != nil {
 			reply(Joined{}, err)

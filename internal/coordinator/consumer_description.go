@@ -17,6 +17,11 @@ type DescribedConsumer struct {
 	Target []AssignedPartition
 }
 
+// Owned returns the partitions that no other member can get: the assigned ones, and the revoked ones that it has not released.
+func (m DescribedConsumer) Owned() []AssignedPartition {
+	return slices.SortedFunc(m.held(), AssignedPartition.compare)
+}
+
 // Type returns Kafka's name for the group's type.
 func (d *Description) Type() string {
 	if d.Consumer != nil {

@@ -170,7 +170,7 @@ func (m *ConsumerMember) holdsAll(partitions map[PartitionID]bool) bool {
 }
 
 func (c *consumerGroup) answerHeartbeat(m *activeConsumer, h *ConsumerHeartbeat, reply func(ConsumerReply, error)) {
-	report := ownership{epoch: h.Generation, stopped: h.Generation == JoinEpoch}
+	report := ownership{epoch: h.Generation}
 	if h.Owned != nil {
 		report.owns = func(p AssignedPartition) bool { return h.Owned[p.id()] }
 	}

@@ -39,6 +39,34 @@ func TestPartitionMovesOnlyAfterItsRelease(t *testing.T) {
 	a.want("3: t0 t1 t2 t3")
 }
 
+// librdkafka queues an assignment while it is busy, and reports its partitions only when they have changed.
+func TestPartitionsThatWereNeverTakenNeedNoRelease(t *testing.T) {
+	for name, takeAway := range map[string]func(*consumerRig, *consumer){
+		"a member joins": func(r *consumerRig, _ *consumer) {
+			b := r.consumer("b")
+			b.Topics = []string{"u"}
+			r.want(b.beat(), nil)
+		},
+		"the subscription changes": func(_ *consumerRig, a *consumer) { a.Pattern = new("") },
+		"the topic is deleted":     func(r *consumerRig, _ *consumer) { r.changeCatalog(func(c *testCatalog) { delete(c.sizes, "u") }) },
+		"the topic is denied":      func(r *consumerRig, _ *consumer) { r.changeCatalog(func(c *testCatalog) { c.denied["/a u"] = true }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newConsumerRig(t)
+			a := r.consumer("a")
+			a.Pattern = new("u")
+			a.want("1: t0 t1 t2 t3")
+			r.changeCatalog(func(c *testCatalog) { c.sizes["u"] = 1 })
+			a.want("2: t0 t1 t2 t3 u0")
+			takeAway(r, a)
+			a.wantUnacknowledged("3: t0 t1 t2 t3")
+			a.Owned = nil
+			r.failover()
+			r.keepAlive(2*rebalance, a)
+		})
+	}
+}
+
 func TestMemberEpochs(t *testing.T) {
 	r := newConsumerRig(t)
 	a, _ := r.pair("")
@@ -115,6 +143,17 @@ func TestCommitsOfConsumersAreFenced(t *testing.T) {
 	}
 	r.want(pending(1, 0), nil)
 	r.want(pending(1, 2), ErrIllegalGeneration)
+}
+
+func TestPendingCommitWithOnlyAnInstanceIDIsFenced(t *testing.T) {
+	r := newConsumerRig(t)
+	r.pair("pod")
+	zombie := from("", -1)
+	r.want(r.commitPending(zombie, 16, offset(0, 1)), nil)
+	zombie.Instance = "pod"
+	r.want(r.commitPending(zombie, 16, offset(0, 1)), ErrFencedInstance)
+	zombie.Instance = "other"
+	r.want(r.commitPending(zombie, 16, offset(0, 1)), ErrUnknownMember)
 }
 
 // The member releases t2 and t3, and is told in the same reply to release t1.

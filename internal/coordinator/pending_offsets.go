@@ -177,7 +177,7 @@ func (l *Leader) checkPendingCommit(who Caller, t Ticket, c *PendingCommit) erro
 	if t.leader != l || c.Number == 0 || l.markers.mayInclude(c.Number, t.markers) {
 		return command.ErrStaleGrant
 	}
-	if c.Generation >= 0 || c.MemberID != "" && l.active[c.Group].hasMembers() {
+	if c.Generation >= 0 || (c.MemberID != "" || c.Instance != "") && l.active[c.Group].hasMembers() {
 		var err error
 		if c.Offsets, err = l.fenceCommit(c.Membership, c.Offsets, true); err != nil {
 			return err

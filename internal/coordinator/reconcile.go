@@ -6,9 +6,6 @@ import "slices"
 type ownership struct {
 	epoch int32                        // the latest that the member has received; 0 in a join
 	owns  func(AssignedPartition) bool // nil = not reported
-	// stopped means that the member will start no partition before the reply. A member that is not joining may still be acting on an
-	// earlier reply, so a partition is released only by a request that follows its revocation.
-	stopped bool
 }
 
 func (o ownership) hasReleased(partitions []AssignedPartition) bool {
@@ -18,7 +15,8 @@ func (o ownership) hasReleased(partitions []AssignedPartition) bool {
 // reconcile takes a member one step towards its target:
 //
 //  1. While it has not released the partitions that were revoked, nothing changes.
-//  2. Partitions outside its target are revoked.
+//  2. Partitions outside its target are revoked. If the request reports none of them as owned, they are released at once: the reply
+//     replaces the assignment that the member has not taken yet, so its list does not change and it sends no further one.
 //  3. Otherwise it gets the group's epoch, and the partitions of its target that nobody holds.
 //
 // Every release raises the member's epoch, which fences its delayed commits for those partitions.
@@ -29,7 +27,7 @@ func (c *consumerGroup) reconcile(m *activeConsumer, report ownership) {
 	next := *m.ConsumerMember
 	released := len(m.Revoking) > 0
 	next.Assigned, next.Revoking = m.splitByTarget()
-	if report.stopped && len(next.Revoking) > 0 && report.hasReleased(next.Revoking) {
+	if len(next.Revoking) > 0 && report.hasReleased(next.Revoking) {
 		next.Revoking, released = nil, true
 	}
 	if released || next.Epoch == 0 {

@@ -57,7 +57,7 @@ func (c *conn) findConsumerGroup(access *broker.KafkaAccess, id string) (d coord
 func checkAssignedTopics(access *broker.KafkaAccess, d *coordinator.ConsumerDescription) error {
 	names := map[string]bool{}
 	for _, m := range d.Members {
-		for _, assignment := range [...][]coordinator.AssignedPartition{m.Assigned, m.Target} {
+		for _, assignment := range [...][]coordinator.AssignedPartition{m.Assigned, m.Revoking, m.Target} {
 			for t := range coordinator.ByTopic(assignment) {
 				names[t.Name] = true
 			}
@@ -80,7 +80,7 @@ func describeConsumerGroup(group *kmsg.ConsumerGroupDescribeResponseGroup, d coo
 		member := kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), RackID: nullIfEmpty(m.Rack), MemberEpoch: m.Epoch,
 			ClientID: m.ClientID, ClientHost: m.Host, SubscribedTopics: m.Topics, SubscribedTopicRegex: nullIfEmpty(m.Pattern),
-			Assignment: describeAssignment(m.Assigned), TargetAssignment: describeAssignment(m.Target), MemberType: consumerMemberType,
+			Assignment: describeAssignment(m.Owned()), TargetAssignment: describeAssignment(m.Target), MemberType: consumerMemberType,
 		}
 		if m.IsClassic() {
 			member.MemberType = classicMemberType
