@@ -34,7 +34,7 @@ func (k *kafkaSecurer) secure(l *kafka.Listener, c config.KafkaListener) error {
 	if err != nil {
 		return fmt.Errorf("the Kafka listener %q: %w", l.Name, err)
 	}
-	l.Listener = tls.NewListener(l.Listener, secure)
+	l.Listener, l.RequiresCertificate = tls.NewListener(l.Listener, secure), security.ClientAuth == config.ClientAuthRequired
 	return nil
 }
 

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -148,9 +147,6 @@ func (a *api) sizeLimit(maxRequest int) int64 {
 }
 
 func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
-	if c.listener.AnonymousUser != "" && c.auth == undecided {
-		c.authDeadline = time.Now().Add(idleTimeout) // an anonymous client may stay idle after its greeting
-	}
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 		c.java.Store(req.ClientSoftwareName == javaSoftware)

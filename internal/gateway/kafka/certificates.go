@@ -16,7 +16,7 @@ func (c *conn) shakeHands() error {
 	if !ok {
 		return nil
 	}
-	if err := c.setReadDeadline(0); err != nil {
+	if err := errors.Join(c.nc.SetWriteDeadline(c.deadline(idleTimeout)), c.setReadDeadline(idleTimeout)); err != nil {
 		return err
 	}
 	if err := secure.Handshake(); err != nil {

@@ -27,7 +27,7 @@ const (
 	maxPipelined = 32
 	// maxUnauthenticated is the size of the largest request before authentication.
 	maxUnauthenticated = 16 << 10
-	// idleTimeout closes an authenticated connection without requests. Kafka has the same, and clients expect it.
+	// idleTimeout closes a connection without requests. Kafka has the same, and clients expect it.
 	idleTimeout = 10 * time.Minute
 	// A request or response may take transferTimeout, plus a second for each minTransferRate bytes.
 	transferTimeout = 30 * time.Second
@@ -142,7 +142,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	reader.Go(func() {
 		defer close(c.queue)
 		defer stopReading()
-		c.logClose(c.recovered(c.readRequests))
+		c.logClose(c.explainTimeout(c.recovered(c.readRequests)))
 	})
 	for x := range c.queue {
 		c.answer(x)
@@ -211,20 +211,13 @@ func (c *conn) logClose(err error) {
 
 // setReadDeadline fails if the connection is closing, since it may have replaced the deadline that was meant to interrupt the reader.
 func (c *conn) setReadDeadline(after time.Duration) error {
-	deadline := time.Now().Add(after)
-	if c.auth != authenticated {
-		deadline = c.authDeadline
-	}
-	return errors.Join(c.nc.SetReadDeadline(deadline), c.closing.Err())
+	return errors.Join(c.nc.SetReadDeadline(c.deadline(after)), c.closing.Err())
 }
 
 // readRequests is the reader goroutine. In the state failed it stops without an error, so that the response that explains the failure is
 // still written.
 func (c *conn) readRequests() error {
 	if err := c.client.AdmitAddress(); err != nil {
-		return err
-	}
-	if err := c.nc.SetWriteDeadline(c.authDeadline); err != nil {
 		return err
 	}
 	if err := c.shakeHands(); err != nil {

@@ -29,7 +29,7 @@ type Config struct {
 
 	Replica          uint8         // this node's replica id, which is its broker id
 	MaxRequest       int           // the size of the largest Produce request
-	HandshakeTimeout time.Duration // for TLS and authentication together
+	HandshakeTimeout time.Duration // for TLS and authentication together, where a client must present credentials
 	// MaxTransactionTimeout limits the timeout that a transactional producer may ask for.
 	MaxTransactionTimeout time.Duration
 
@@ -58,6 +58,8 @@ type Listener struct {
 	AnonymousUser  string           // the user of connections without SASL or a certificate that logs in; empty = they are refused
 	Principals     *principal.Rules // name the user of a client certificate, which TLS has verified; nil = certificates do not log in
 	MaxConnections int64            // 0 = only the node's limit applies
+
+	RequiresCertificate bool // TLS refuses a client without one
 }
 
 // Gateway is a set of running listeners and their connections.

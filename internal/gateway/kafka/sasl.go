@@ -61,9 +61,10 @@ func (c *conn) saslHandshake(req *kmsg.SASLHandshakeRequest) finisher {
 	resp := req.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	resp.SupportedMechanisms = c.listener.Mechanisms
 	again := c.auth == authenticated && !c.sessionEnd.IsZero() && req.Mechanism == mechanismBearer && req.Version > 0
+	c.authDeadline = c.deadline(idleTimeout) // a voluntary login may begin late, and its response may wait for earlier requests
 	switch {
-	case again: // the response may have to wait for earlier requests
-		c.auth, c.authDeadline = expectToken, time.Now().Add(idleTimeout)
+	case again:
+		c.auth = expectToken
 	case c.auth != undecided:
 		resp.ErrorCode, c.auth = codeIllegalSASLState, failed
 	case !slices.Contains(resp.SupportedMechanisms, req.Mechanism):
