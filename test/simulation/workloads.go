@@ -101,7 +101,7 @@ var workloads = []workload{
 	{name: "share consumer", run: workWithKafka, queued: true, restartable: true, follows: true},
 }
 
-var endings = []string{"timed out", "zombie", "second client"}
+var endings = []string{"timed out", "zombie", "second client", "old checkpoint"}
 
 // probes run in every plan. They write to and read from every partition, and measure the stalls.
 var probes = workload{name: "probe", run: probe}

@@ -44,11 +44,12 @@ func (v protocol) mayDelay(request []byte) bool {
 // kafkaTransactor has the settings that the instances of a transactional producer share.
 type kafkaTransactor struct {
 	*actor
-	id       string
-	protocol protocol
-	timeout  time.Duration
-	dialer   simnet.Dialer
-	failure  error // of the last write
+	id          string
+	protocol    protocol
+	timeout     time.Duration
+	dialer      simnet.Dialer
+	failure     error // of the last write
+	checkpoints []savedProducer
 }
 
 func (a *actor) newKafkaTransactor(id string, v protocol) *kafkaTransactor {
@@ -154,11 +155,46 @@ func transactWithKafka(v protocol) func(*actor) {
 		k := a.newKafkaTransactor(a.row.name, v)
 		for a.pause(300 * time.Millisecond) {
 			c := a.newKafkaClientWith(k.dialer, k.options())
-			for alive := k.initialize(c); alive; {
+			alive := k.initialize(c)
+			if alive {
+				k.restoreCheckpoints(c)
+			}
+			for alive {
 				alive = k.transact(c) && a.pause(200*time.Millisecond)
 			}
 			c.Close()
 		}
+	}
+}
+
+// savedProducer is the producer of an instance, as Flink saves it.
+type savedProducer struct {
+	id       string
+	producer int64
+	epoch    int16
+}
+
+// restoreCheckpoints commits as the id's oldest and newest replaced instances, as Flink does when it restores an older checkpoint. Then
+// it saves the producer of c, which has just been initialized.
+func (k *kafkaTransactor) restoreCheckpoints(c *kgo.Client) {
+	k.checkpoints = slices.DeleteFunc(k.checkpoints, func(old savedProducer) bool { return old.id != k.id })
+	for _, old := range k.checkpoints {
+		commit := &kmsg.EndTxnRequest{TransactionalID: old.id, ProducerID: old.producer, ProducerEpoch: old.epoch, Commit: true}
+		err := k.callKafka(k.ctx, k.name, "commit as a replaced instance", func(ctx context.Context) error {
+			resp, err := commit.RequestWith(ctx, c)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+		if errors.Is(err, kerr.ProducerFenced) {
+			k.saw("old checkpoint")
+		} else if err == nil || errors.Is(err, kerr.InvalidProducerIDMapping) || errors.Is(err, kerr.InvalidTxnState) {
+			k.history.NotFenced(old.id, err)
+		}
+	}
+	if producer, epoch, err := c.ProducerID(k.ctx); err == nil {
+		k.checkpoints = append(k.checkpoints[:min(1, len(k.checkpoints))], savedProducer{k.id, producer, epoch})
 	}
 }
 

@@ -102,6 +102,11 @@ func (c *checker) checkTransactions() {
 	for _, own := range processors {
 		c.checkProcessor(own)
 	}
+	for _, u := range c.unfenced {
+		if !slices.ContainsFunc(c.excuses, func(e excuse) bool { return e.covers(Coordinators) && e.span.From <= u.at }) {
+			c.report(Atomicity, u.at, "a replaced producer of %q was not told that it is fenced: its commit returned %v", u.id, u.answer)
+		}
+	}
 	for _, m := range c.lostMarkers {
 		if !c.mayHaveLostEntries(m.at) {
 			c.report(TransactionsEnd, m.at, "no log has lost entries, but %s", m.report)

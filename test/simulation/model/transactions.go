@@ -42,11 +42,19 @@ type lostMarker struct {
 	at     Time
 }
 
+// unfenced is a final answer to a replaced producer that does not say that it is fenced.
+type unfenced struct {
+	id     string
+	answer error
+	at     Time
+}
+
 // transactions is the part of a History that is about transactions.
 type transactions struct {
 	begun       []*Transaction
 	initialized map[string]Time // by transactional id
 	lostMarkers []lostMarker
+	unfenced    []unfenced
 	allEnded    Time // since when no partition has an open transaction
 }
 
@@ -93,6 +101,13 @@ func (h *History) End(t *Transaction, outcome Outcome) {
 	if outcome != Unknown {
 		t.ended, t.outcome = min(t.ended, h.now()), outcome
 	}
+}
+
+// NotFenced records that the commit of a replaced producer has got another final answer than "fenced". nil means success.
+func (h *History) NotFenced(id string, answer error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.unfenced = append(h.unfenced, unfenced{id, answer, h.now()})
 }
 
 // MarkerLost records that a node has aborted a transaction because its coordinator did not know it.

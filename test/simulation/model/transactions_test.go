@@ -162,6 +162,7 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		}, NoLoss},
 		{"skipped and later read", KeepAll, skippedAndLaterRead(func(*script) {}), NoLoss},
 		{"abort lost", KeepAll, skippedAndLaterRead(func(s *script) { s.damageCoordinators(Lost) }), ""},
+		{"zombie is not told", KeepAll, func(s *script) { s.NotFenced("id", nil) }, Atomicity},
 		{"zombie commits", KeepAll, func(s *script) { t := s.begin(); s.write(t, 0); s.Initialized("id"); s.commit(t, Acknowledged) }, Atomicity},
 		{"taken over during the commit", KeepAll, func(s *script) {
 			t := s.begin()
