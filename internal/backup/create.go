@@ -69,6 +69,8 @@ type copying struct {
 	transactions bool
 	// awaited has the stable offsets that awaitStable saw last. The copy of a partition must reach its own.
 	awaited map[replica.GroupID]uint64
+	// sawOpen says that a partition has reported an open transaction during this pass.
+	sawOpen atomic.Bool
 
 	noting atomic.Bool // who sets it may write what is unfinished
 	noteAt int64       // copied bytes; of who set noting
@@ -272,13 +274,15 @@ func (r *copying) partition(ctx context.Context, p *Partition, consumers []wire.
 	if err := r.consistently(ctx, p); err != nil {
 		return err
 	}
-	if err := r.noteLogStart(ctx, p); err != nil {
+	bounds, err := r.partitionBounds(ctx, p)
+	if err != nil {
+		return err
+	}
+	if err := r.noteLogStart(ctx, p, bounds); err != nil {
 		return err
 	}
 	if len(p.Segments) == 0 {
-		if err := r.noteEmptyStart(ctx, p, consumers); err != nil {
-			return err
-		}
+		p.noteEmptyStart(bounds, consumers)
 	}
 	if err := r.vault.setOffsets(p, consumers); err != nil {
 		return err

@@ -11,16 +11,16 @@ import (
 // A Kafka client can move the log start into a batch. A backup holds that batch whole, and a restore deletes its beginning again.
 
 // noteLogStart sets p.Start if the first messages of p have been deleted. An export of kept records omits them by itself.
-func (r *copying) noteLogStart(ctx context.Context, p *Partition) error {
+func (r *copying) noteLogStart(ctx context.Context, p *Partition, b wire.PartitionBounds) error {
 	firstEnd := p.firstEnd
 	if p.firstEnd = 0; p.Image != 0 || firstEnd < p.First+2 {
 		return nil
 	}
-	if b, err := r.partitionBounds(ctx, p); err != nil || b.Transactional { // a poll would skip hidden offsets
+	if b.Transactional { // a poll would skip hidden offsets
 		if b.Start > p.First && b.Start < firstEnd {
 			p.Start = b.Start
 		}
-		return err
+		return nil
 	}
 	got, err := r.client.Poll(ctx, client.PollRequest{
 		Stream: client.ID(p.Stream), Topic: client.ID(p.Topic), Partition: p.ID, Strategy: wire.FromOffset(p.First), Count: 1,
@@ -42,19 +42,16 @@ func (r *copying) noteLogStart(ctx context.Context, p *Partition) error {
 
 // noteEmptyStart sets the offset at which a partition without messages begins. A read cannot tell one that ends at 1 from one that ends
 // at 0.
-func (r *copying) noteEmptyStart(ctx context.Context, p *Partition, consumers []wire.Lag) error {
-	switch b, err := r.partitionBounds(ctx, p); {
-	case err != nil:
-		return err
+func (p *Partition) noteEmptyStart(b wire.PartitionBounds, consumers []wire.Lag) {
+	switch {
 	case b.Transactional: // a consumer's end may include an open transaction
 		p.First = max(p.First, b.Start)
 	case len(consumers) > 0:
 		p.First = max(p.First, consumers[0].End)
 	default:
-		return nil
+		return
 	}
 	p.Next = p.First
-	return nil
 }
 
 // restoreLogStart deletes the messages before p.Start, if the partition has been restored up to next.

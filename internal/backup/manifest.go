@@ -48,6 +48,8 @@ type Manifest struct {
 	Copied     int64       `json:"copied"`            // of those that no earlier backup had
 	Catalog    Object      `json:"catalog"`
 	Partitions []Partition `json:"partitions"`
+	// ConcurrentTransactions says that transactional producers wrote during the backup, which may have only a part of a transaction.
+	ConcurrentTransactions bool `json:"concurrent_transactions,omitempty"`
 
 	skipTiering bool // see SkipTiering
 }

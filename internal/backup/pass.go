@@ -35,6 +35,10 @@ func (r *copying) copyCluster(ctx context.Context) (*metadata.Catalog, error) {
 // copyOnce reads all offsets first, then the catalog, then the messages. So the backup has whatever a consumer had read, or had written to
 // any topic, when it committed. If it wrote in a transaction, that requires the wait for the stable offsets.
 func (r *copying) copyOnce(ctx context.Context, last bool) (*metadata.Catalog, error) {
+	stable, err := r.stableOffsets(ctx)
+	if err != nil {
+		return nil, err
+	}
 	offsets, err := r.allOffsets(ctx, r.latest)
 	if err != nil {
 		return nil, err
@@ -64,6 +68,7 @@ func (r *copying) copyOnce(ctx context.Context, last bool) (*metadata.Catalog, e
 			r.warn(fmt.Sprintf("%s was deleted or purged during the backup, and is restored empty", p.describe(cat)))
 		}
 	}
+	m.ConcurrentTransactions = r.metTransactions(stable)
 	return cat, nil
 }
 

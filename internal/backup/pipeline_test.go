@@ -54,14 +54,14 @@ func TestAllOffsetsAreReadBeforeAnyMessages(t *testing.T) {
 	_, err = pipeline.EnsureTopic(t.Context(), "shop", "in", client.TopicConfig{Partitions: 1})
 	must(t, err)
 	must(t, pipeline.SetKafkaOffsets(t.Context(), "shop", "in", "group", []wire.KafkaOffset{{}}))
-	var offsets, late atomic.Int32
-	var copying atomic.Bool
+	const stableQueries = 2*atOnce + 1 // one for each partition, whose answer only serves to detect concurrent transactions
+	var exports, offsets, late atomic.Int32
 	create(t, connectSpied(t, node, func(code wire.Code) {
 		switch code {
 		case wire.CodeExportMessages:
-			copying.Store(true)
+			exports.Add(1)
 		case wire.CodeGetLags, wire.CodeGetConsumerOffset:
-			if offsets.Add(1); copying.Load() {
+			if offsets.Add(1); exports.Load() > stableQueries {
 				late.Add(1)
 			}
 		}

@@ -36,7 +36,9 @@ func (r *copying) partitionBounds(ctx context.Context, p *Partition) (b wire.Par
 		return b, err
 	}
 	defer got.Release()
-	err = b.Decode(got.Records)
+	if err = b.Decode(got.Records); b.Stable < b.Next {
+		r.sawOpen.Store(true)
+	}
 	return b, err
 }
 
@@ -51,16 +53,8 @@ type unstable struct {
 //
 // An export ends at the stable offset. The consumer offsets that were read before may have been committed with messages above it: their
 // marker is still on its way, or an older transaction is open. A restored pipeline would skip the input of those messages.
-func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) (err error) {
-	if r.transactions = cat.Supports(metadata.Transactions); !r.transactions {
-		return nil
-	}
-	r.awaited = map[replica.GroupID]uint64{}
-	var waiting []unstable
-	for t, p := range cat.Partitions() {
-		waiting = append(waiting, unstable{Partition: Partition{Stream: t.Stream, Topic: t.ID, ID: p.ID, Group: p.Group()}, end: math.MaxUint64})
-	}
-	waiting, err = r.stillUnstable(ctx, cat, waiting)
+func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) error {
+	waiting, err := r.findUnstable(ctx, cat)
 	for deadline := time.Now().Add(stableWait); err == nil && len(waiting) > 0 && time.Now().Before(deadline); {
 		if !clock.Sleep(ctx, recheckInterval) {
 			return context.Cause(ctx)
@@ -75,6 +69,19 @@ func (r *copying) awaitStable(ctx context.Context, cat *metadata.Catalog) (err e
 			"but include consumer offsets that were committed with them", u.describe(cat), stableWait, u.stable, u.end-1))
 	}
 	return nil
+}
+
+// findUnstable queries all partitions, and returns those with an open transaction.
+func (r *copying) findUnstable(ctx context.Context, cat *metadata.Catalog) ([]unstable, error) {
+	if r.transactions = cat.Supports(metadata.Transactions); !r.transactions {
+		return nil, nil
+	}
+	r.awaited = map[replica.GroupID]uint64{}
+	var waiting []unstable
+	for t, p := range cat.Partitions() {
+		waiting = append(waiting, unstable{Partition: Partition{Stream: t.Stream, Topic: t.ID, ID: p.ID, Group: p.Group()}, end: math.MaxUint64})
+	}
+	return r.stillUnstable(ctx, cat, waiting)
 }
 
 // stillUnstable queries partitions, and drops those that have become stable or were deleted.

@@ -94,6 +94,7 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 	m, err := backup.Create(inv.ctx, conn, v, backup.Options{
 		Release: inv.Version, Rate: rate, Warn: func(message string) { inv.warn("%s", message) },
 	})
+	warnOfPartialTransactions(inv, m)
 	if errors.As(err, new(*backup.IncompleteError)) {
 		return fmt.Errorf("backup %s is incomplete: %w", m.ID, err)
 	}
@@ -106,6 +107,13 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 		"Backup %s is complete: %d messages, %s, of which %s are new",
 		m.ID, m.Messages, units.Size(doc.Size), units.Size(doc.Copied))
 	return nil
+}
+
+func warnOfPartialTransactions(inv *invocation, m *backup.Manifest) {
+	if m != nil && m.ConcurrentTransactions {
+		inv.warn("transactional producers wrote during backup %s, so a transaction may be restored in part; "+
+			"to avoid that, stop them while a backup is created", m.ID)
+	}
 }
 
 type backupListCmd struct {
@@ -125,12 +133,15 @@ type backupView struct {
 	Copied     uint64 `json:"new_size"` // less what earlier backups had
 	Encrypted  bool   `json:"encrypted"`
 	Error      string `json:"error,omitempty"`
+
+	ConcurrentTransactions bool `json:"concurrent_transactions,omitempty"`
 }
 
 func viewBackup(m *backup.Manifest) backupView {
 	return backupView{
 		ID: m.ID, CreatedAt: m.Began.UnixMicro(), Took: m.Ended.Sub(m.Began).Microseconds(), Messages: m.Messages, Partitions: len(m.Partitions),
 		Size: uint64(m.Bytes), Copied: uint64(m.Copied), Encrypted: m.Encrypted, Missing: m.Missing,
+		ConcurrentTransactions: m.ConcurrentTransactions,
 	}
 }
 
@@ -251,6 +262,7 @@ func (c *backupRestoreCmd) Run(inv *invocation) error {
 	if c.NoTiering {
 		backup.SkipTiering(m)
 	}
+	warnOfPartialTransactions(inv, m)
 	err = backup.Restore(inv.ctx, conn, v, m)
 	if errors.Is(err, backup.ErrNoObjectStore) {
 		return &advisedError{failed(err, "restore backup %s", m.ID).Error(), "To keep all messages on local disks instead, add --no-tiering."}
