@@ -63,10 +63,7 @@ func Run(ctx context.Context, p Process) int {
 		complete(ctx, p, parser.Model, p.Args[1:])
 		return exitOK
 	}
-	args, byKafkaName := expandShorts(parser.Model, expandPartitionsShort(parser.Model, p.Args)), false
-	if p.Name != referenceName {
-		args, byKafkaName = withKafkaName(parser.Model, args)
-	}
+	args, byKafkaName := expandArguments(parser.Model, p)
 	kctx, err := parser.Parse(args)
 	var broken *contextError
 	switch {
@@ -109,6 +106,15 @@ func Run(ctx context.Context, p Process) int {
 		err = inv.explainMirrorTopic(kctx.Selected(), err)
 	}
 	return finish(p.Stderr, kctx.Selected(), err)
+}
+
+// expandArguments rewrites the short forms that the grammar cannot express, and reports whether a topic is given by its Kafka name.
+func expandArguments(app *kong.Application, p Process) (args []string, byKafkaName bool) {
+	args = expandShorts(app, expandPartitionsShort(app, p.Args))
+	if p.Name == referenceName {
+		return args, false
+	}
+	return withKafkaName(app, args)
 }
 
 // preferOurs looks for WHIPPET_X before IGGY_X.

@@ -15,14 +15,14 @@ import (
 )
 
 // grammar is the whole command line. Every flag has an explicit name, so that renaming a field changes nothing for
-// users.
+// users. The field of a command must not have the name of a field of Globals: newParserFor omits fields by name.
 type grammar struct {
 	Globals
 
 	Up      upCmd      `cmd:"" name:"up" group:"node" help:"Start a local development server or cluster."`
 	Server  serverCmd  `cmd:"" name:"server" group:"node" help:"Run a node, configured by a file, environment variables and flags."`
 	Bench   benchCmd   `cmd:"" name:"bench" group:"node" help:"Measure throughput and latency."`
-	Debug   debugCmd   `cmd:"" name:"debug" group:"node" help:"Inspect a node's data files."`
+	Inspect debugCmd   `cmd:"" name:"debug" group:"node" help:"Inspect a node's data files."`
 	Version versionCmd `cmd:"" name:"version" group:"node" help:"Print the version."`
 
 	Stream         streamCmd         `cmd:"" name:"stream" aliases:"s" group:"data" help:"Create, list, update and delete streams."`

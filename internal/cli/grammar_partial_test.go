@@ -33,6 +33,9 @@ func TestParserHasAllCommandsUnlessOneIsSelected(t *testing.T) {
 		if got := len(parser.Model.Children); got != want {
 			t.Errorf("%q: the parser has %d commands, want %d", line, got, want)
 		}
+		if got, want := len(parser.Model.Flags), len(full.Model.Flags); got != want {
+			t.Errorf("%q: the parser has %d global flags, want %d", line, got, want)
+		}
 	}
 }
 

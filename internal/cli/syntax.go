@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/alecthomas/kong"
@@ -31,14 +33,22 @@ func Syntax() (map[string][]string, error) {
 	return syntax, nil
 }
 
-// CheckSyntax parses a command line without running it. The tests of the manual use it.
-func CheckSyntax(args []string) error {
+// Parse parses a command line as [Run] does, without running it. It returns the command's path and the long names of the given flags.
+// The tests of the manual and test/compat use it.
+func Parse(args []string) (command string, flags []string, _ error) {
 	p := Process{Args: args, Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}
 	parser, err := newParserFor(&grammar{}, p)
-	if err == nil {
-		_, err = parser.Parse(expandShorts(parser.Model, args))
+	if err != nil {
+		return "", nil, err
 	}
-	return err
+	args, _ = expandArguments(parser.Model, p)
+	kctx, err := parser.Parse(args)
+	if stopped, ok := errors.AsType[*kong.ParseError](err); ok && errors.Is(err, errShown) {
+		kctx = stopped.Context
+	} else if err != nil {
+		return "", nil, err
+	}
+	return pathOf(kctx.Selected()), slices.Sorted(maps.Keys(givenIn(kctx))), nil
 }
 
 // argumentSyntax lists the numbers of positional arguments that a command accepts, and the values of those that are enumerations.

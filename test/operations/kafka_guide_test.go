@@ -101,7 +101,7 @@ func TestKafkaGuideParses(t *testing.T) {
 		for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(m[1], -1) {
 			args = append(args, strings.Trim(word, "'"))
 		}
-		if err := cli.CheckSyntax(args); err != nil {
+		if _, _, err := cli.Parse(args); err != nil {
 			t.Errorf("whippet %s: %v", m[1], err)
 		}
 	}
