@@ -44,6 +44,11 @@ func recordedClock(t *testing.T, files string) string {
 	if !exists(t, filepath.Join(files, kafkaContentsFile)) {
 		return ""
 	}
+	return clockAfterRecording(t, files)
+}
+
+// clockAfterRecording returns a clock file that sets the time to an hour after the recording.
+func clockAfterRecording(t *testing.T, files string) string {
 	recorded, err := time.Parse(time.RFC3339Nano, string(readFile(t, filepath.Join(files, timeFile))))
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "clock")

@@ -97,16 +97,20 @@ func recordLayout(t *testing.T, l layout, dir, name string) {
 	if l.joined > 0 {
 		recordBackups(t, c, files, dir)
 	}
+	killForRecording(t, c)
+	if alone {
+		dropJournaledWrites(t, c.Node(0).Dir)
+	}
+	pack(t, files, filepath.Join(dir, name+".zip"))
+}
+
+func killForRecording(t *testing.T, c *harness.Cluster) {
 	for _, n := range c.Nodes() {
 		must(t, n.Kill())
 		// A node creates both when it starts. The first has paths of this machine, the second is 64 MiB of zeros.
 		must(t, os.RemoveAll(filepath.Join(n.Dir, "runtime")))
 		must(t, os.Remove(filepath.Join(n.Dir, "ballast")))
 	}
-	if alone {
-		dropJournaledWrites(t, c.Node(0).Dir)
-	}
-	pack(t, files, filepath.Join(dir, name+".zip"))
 }
 
 // grow turns a standalone node into a cluster with the spares, and waits until replicas have moved to them.
@@ -256,7 +260,9 @@ func runCommand(t *testing.T, c *harness.Cluster, args ...string) {
 	t.Helper()
 	binary, err := harness.Binary("")
 	must(t, err)
-	command := exec.CommandContext(bounded(t), binary, append(args, "--tcp-server-address", c.Node(0).Addr())...)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // a backup waits a minute for open transactions
+	defer cancel()
+	command := exec.CommandContext(ctx, binary, append(args, "--tcp-server-address", c.Node(0).Addr())...)
 	command.Env = []string{
 		"IGGY_HOME=" + t.TempDir(), "WHIPPET_KEYRING=off", "IGGY_USERNAME=" + harness.Username, "IGGY_PASSWORD=" + harness.Password,
 	}

@@ -18,6 +18,8 @@ const (
 	root   = "../.."
 	// firstRelease has no Kafka listener, compaction, compression or journal, and its clusters cannot grow.
 	firstRelease = "109f44d"
+	// secondRelease has no transactions, ACLs, quotas, queues, mirrors or tiered storage.
+	secondRelease = "c6ffc5cf"
 )
 
 var record = flag.String("record", "", "record this checkout as the release with the given commit")
@@ -36,6 +38,7 @@ func TestRecord(t *testing.T) {
 	must(t, os.Mkdir(dir, 0o755)) // fails for a release that is already recorded
 	recordAPI(t, dir)
 	recordSurfaces(t, dir)
+	recordServices(t, dir)
 	recordData(t, dir)
 }
 
@@ -52,6 +55,8 @@ func eachRelease(t *testing.T, test func(t *testing.T, dir string)) {
 }
 
 func isFirstRelease(dir string) bool { return filepath.Base(dir) == firstRelease }
+
+func hasServices(dir string) bool { return !isFirstRelease(dir) && filepath.Base(dir) != secondRelease }
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -255,11 +255,12 @@ func kafkaAPIs(t *testing.T) surface {
 	return s
 }
 
+const metricsToken = "a token that is long enough for scraping"
+
 // metrics lists the type and the labels of what a node exports while a consumer group of each protocol lags.
 func metrics(t *testing.T) surface {
-	const token = "a token that is long enough for scraping"
 	ctx := bounded(t)
-	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.MetricsToken = token }))
+	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.MetricsToken = metricsToken }))
 	cl, err := client.Connect(ctx, node.ConnectionString())
 	must(t, err)
 	defer func() { must(t, cl.Close()) }()
@@ -271,8 +272,11 @@ func metrics(t *testing.T) surface {
 	must(t, err)
 	produce(t, node.KafkaAddr(), kgo.NoCompression(), &kgo.Record{Topic: "orders.events", Value: []byte("unread")})
 	commitManually(t, node.KafkaAddr(), "orders.events", 1)
+	return scrape(t, node.URL())
+}
 
-	status, text := request(t, http.MethodGet, node.URL()+"/metrics", token)
+func scrape(t *testing.T, url string) surface {
+	status, text := request(t, http.MethodGet, url+"/metrics", metricsToken)
 	if status != http.StatusOK {
 		t.Fatalf("/metrics: %d %s", status, text)
 	}

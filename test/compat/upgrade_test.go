@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/wire"
@@ -71,6 +72,10 @@ func TestRollingUpgrade(t *testing.T) {
 					checkTransactionsRefused(t, n.KafkaAddr())
 				}
 			}
+			checkJob := func() {}
+			if hasServices(dir) {
+				checkJob = useServices(t, c, first, fmt.Sprint("services-", i))
+			}
 			n := c.Node(step.node)
 			must(t, n.Stop(bounded(t)))
 			load.MustFlow(t, harness.Patience, 500)
@@ -80,6 +85,7 @@ func TestRollingUpgrade(t *testing.T) {
 			t.Setenv(harness.BinaryVariable, step.binary)
 			must(t, n.Start())
 			must(t, n.WaitReady(t.Context(), harness.Patience))
+			checkJob()
 		}
 		harness.Eventually(t, harness.Patience, "the new cluster version", func(context.Context) error {
 			if got := clusterVersion(c); got != int(metadata.Newest) {
@@ -110,6 +116,24 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 const upgradePartitions = 6
+
+// useServices runs transactions in a new topic, and locks their messages in an ordered queue. The returned function finishes those jobs.
+func useServices(t *testing.T, c *harness.Cluster, cl *client.Client, topic string) func() {
+	for _, name := range []string{topic, topic + "-dead"} {
+		must(t, c.Topic(bounded(t), "kafka", name, 1))
+	}
+	writeTransactions(t, c.Node(1).KafkaAddr(), topic)
+	config := client.QueueConfig{OrderByKey: true, LockDuration: time.Hour, DeadLetterTopic: topic + "-dead"}
+	must(t, cl.CreateQueue(bounded(t), "kafka", topic, topic, config))
+	queue := cl.Queue("kafka", topic, topic)
+	receipts := receive(t, queue, "first", "last")
+	return func() {
+		acknowledge(t, queue, wire.AckAccept, receipts[0])
+		acknowledge(t, queue, wire.AckReject, receipts[1])
+		(&site{client: cl}).awaitValues(t, topic+"-dead", "[0=last]")
+		checkTransactions(t, c.Node(2).KafkaAddr(), topic)
+	}
+}
 
 // checkNothingMoves watches an upgraded cluster for longer than balancing pauses after a restart.
 func checkNothingMoves(t *testing.T, c *harness.Cluster, nodes int) {

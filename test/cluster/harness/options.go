@@ -119,6 +119,7 @@ func (c *Cluster) writeConfig(n *Node) (string, error) {
 	case n.unlisted:
 		maps.Copy(keys, c.unlistedKeys(n))
 	case o.Nodes == 1:
+		keys["http.address"] = quote(n.HTTPAddr())
 		if o.Proxies {
 			keys["node.advertised_address"] = quote(advertisedHost(0))
 		}
