@@ -25,12 +25,12 @@ func (c *Client) ACLs(ctx context.Context, filter wire.ACL) (all []wire.ACL, _ e
 	}
 }
 
-// CreateACLs adds all of the ACLs or none, and returns how many were new. The count is 0 if the request was repeated after a lost reply.
+// CreateACLs adds all of the ACLs or none, and returns how many were new.
 func (c *Client) CreateACLs(ctx context.Context, req wire.CreateACLs) (int, error) {
 	return c.changeAccess(ctx, &req)
 }
 
-// DeleteACLs deletes the ACLs that any filter selects, and returns their number as [Client.CreateACLs] does. The zero filter selects all.
+// DeleteACLs deletes the ACLs that any filter selects, and returns their number. The zero filter selects all.
 func (c *Client) DeleteACLs(ctx context.Context, filters ...wire.ACL) (int, error) {
 	return c.changeAccess(ctx, &wire.DeleteACLs{Filters: filters})
 }

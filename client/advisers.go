@@ -115,7 +115,7 @@ func (r *router) readMetadata(ctx context.Context, req call, position uint64) (r
 // readAt does a read over the session, and repeats it until the session's node has applied a metadata position.
 func (c *Client) readAt(ctx context.Context, req call, position uint64) (readReply, error) {
 	for behind := 0; ; behind++ {
-		got, err := c.readCall(ctx, req, needSession, true)
+		got, err := c.readCall(ctx, req, needSession)
 		if err != nil || got.position >= position {
 			return got, err
 		}

@@ -69,9 +69,10 @@ func (c *Client) RestoreMessages(ctx context.Context, req wire.RestoreMessages) 
 
 // onPrimary sends an idempotent request to the primary of a partition, if the client knows the cluster's nodes.
 func (c *Client) onPrimary(ctx context.Context, stream, topic, partition uint32, req wire.Request, pool *bufferPool) (readReply, error) {
-	code, body := req.Code(), req.Append(nil)
-	if !c.router.on.Load() {
-		return c.readCall(ctx, call{op: wire.OpNonReplicated, code: code, meta: body, pool: pool}, needSession, true)
+	q := readOf(req)
+	if q.pool = pool; !c.router.on.Load() {
+		return c.readCall(ctx, q, needSession)
 	}
-	return c.readPrimary(ctx, c.partition(ctx, wire.ID(stream), wire.ID(topic), partition), readMode{code: code, body: body, pool: pool})
+	m := readMode{code: q.code, body: q.meta, pool: pool, effect: q.effect}
+	return c.readPrimary(ctx, c.partition(ctx, wire.ID(stream), wire.ID(topic), partition), m)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -253,6 +254,7 @@ func (c *Client) CreateTopic(ctx context.Context, stream, name string, t TopicCo
 func (c *Client) EnsureTopic(ctx context.Context, stream, name string, t TopicConfig) (*wire.TopicDetails, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
+	created := doubt{code: wire.CodeCreateTopic}
 	for {
 		d, err := c.Topic(ctx, stream, name)
 		if errors.Is(err, ErrNotFound) {
@@ -263,12 +265,16 @@ func (c *Client) EnsureTopic(ctx context.Context, stream, name string, t TopicCo
 				continue
 			}
 		}
-		// Another client may have created it concurrently, which this node may not know yet.
-		if !errors.Is(err, ErrAlreadyExists) && !errors.Is(err, wire.ErrRequestAlreadyApplied) {
+		if lost, ok := errors.AsType[*OutcomeUnknownError](err); ok {
+			created.raise(lost.Cause)
+			err = sleep(ctx, replayPause)
+		} else if errors.Is(err, ErrAlreadyExists) || errors.Is(err, wire.ErrRequestAlreadyApplied) {
+			err = sleep(ctx, replayPause) // another client may have created it concurrently, which this node may not know yet
+		} else if err == nil || created.cause == nil {
 			return d, err
 		}
-		if err := sleep(ctx, replayPause); err != nil {
-			return nil, fmt.Errorf("ensure topic %s of stream %s: %w", name, stream, err)
+		if err != nil {
+			return nil, fmt.Errorf("ensure topic %s of stream %s: %w", name, stream, created.failure(joinCause(err, created.cause)))
 		}
 	}
 }
@@ -434,7 +440,8 @@ func (c *Client) storedOffset(ctx context.Context, as wire.Consumer, stream, top
 	if !c.router.on.Load() {
 		return find(ctx, c, req, new(wire.OffsetReply))
 	}
-	got, err := c.readPrimary(ctx, c.partition(ctx, stream, topic, partition), readMode{code: req.Code(), body: req.Append(nil)})
+	m := readMode{code: req.Code(), body: req.Append(nil), effect: command.EffectOf(req)}
+	got, err := c.readPrimary(ctx, c.partition(ctx, stream, topic, partition), m)
 	if err != nil {
 		return nil, err
 	}
@@ -483,14 +490,20 @@ func (c *Client) progress(ctx context.Context, consumer wire.Consumer, stream, t
 	return err
 }
 
-// get does a read whose payload must decode.
+// get does a non-replicated request whose payload must decode.
 func get[R wire.Reply](ctx context.Context, c *Client, req wire.Request, into R) (R, error) {
 	var none R
-	payload, err := c.read(ctx, req, needSession)
+	got, err := c.readCall(ctx, readOf(req), needSession)
+	if err == nil {
+		_, err = decode(req, got.payload, into)
+	}
+	if err == nil {
+		err = got.doubt.check(into)
+	}
 	if err != nil {
 		return none, err
 	}
-	return decode(req, payload, into)
+	return into, nil
 }
 
 // find does a read whose empty payload means "not there".

@@ -31,9 +31,11 @@
 //   - A partition's failover never moves the session, and no partition blocks another, wherever their primaries are.
 //   - A client ID is used by one connection at a time.
 //   - A session keeps its client ID. A reconnect to a Whippet server registers the same client ID, and request IDs never restart, so a
-//     request whose reply was lost can be retried without creating a duplicate.
+//     send or commit whose reply was lost can be retried without creating a duplicate.
 //   - A write of unknown outcome is retried only with its original client ID and request ID. If that is impossible, the caller gets
 //     [ErrOutcomeUnknown]; the client never guesses.
+//   - A command whose second execution could do harm, such as a purge, a deletion or a change of settings, runs at most once. If its
+//     reply is lost, the caller gets [ErrOutcomeUnknown], and should read the current state before it repeats the command.
 //   - A request that was never admitted is retried, which cannot create a duplicate.
 //   - Writes to one partition are applied in the order of the calls, even if some of them were rejected and retried.
 //   - A poll with auto-commit is never retried once it has been sent.

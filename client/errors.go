@@ -70,11 +70,11 @@ func (g *codeGroup) Covers(c wire.ErrorCode) bool { return slices.Contains(g.cod
 var errTimeout = fmt.Errorf("%w: %w", ErrUnavailable, context.DeadlineExceeded)
 
 // OutcomeUnknownError identifies a write of unknown outcome. It matches ErrOutcomeUnknown and its cause, but not categories such as
-// ErrNotFound or ErrUnavailable, because a caller that retries after those could create a duplicate.
+// ErrNotFound or ErrUnavailable, nor status 58, because a caller that retries after those could apply the write twice.
 type OutcomeUnknownError struct {
 	// Operation is the name of the command, for example "SendMessages".
 	Operation string
-	// Client and Request are the client ID and the request ID of the write. A transaction has neither.
+	// Client and Request are the client ID and the request ID of the write. They are zero if the server does not deduplicate it.
 	Client  wire.U128
 	Request uint64
 	// Cause is the last failure: a lost connection, error 57 or a deadline.
@@ -92,7 +92,8 @@ func (e *OutcomeUnknownError) Error() string {
 // Is reports whether target is ErrOutcomeUnknown or matches the cause.
 func (e *OutcomeUnknownError) Is(target error) bool {
 	_, grouped := target.(*codeGroup)
-	return target == ErrOutcomeUnknown || !grouped && errors.Is(e.Cause, target)
+	invitesRetry := grouped || target == ErrNotAdmitted || target == error(wire.ErrTransientNotAccepted)
+	return target == ErrOutcomeUnknown || !invitesRetry && errors.Is(e.Cause, target)
 }
 
 // As calls errors.As on the cause.

@@ -283,7 +283,7 @@ func (m *membership) sync(ctx context.Context) (a wire.GroupAssignment, lost <-c
 		}
 		asked := time.Now().UnixNano()
 		req := &wire.SyncConsumerGroup{Stream: k.stream, Topic: k.topic, Group: m.id}
-		got, err := c.readCall(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)}, needSession, true)
+		got, err := c.readCall(ctx, readOf(req), needSession)
 		now := new(wire.GroupAssignment)
 		if err == nil {
 			now, err = found(req, got.payload, now)
@@ -399,8 +399,8 @@ func (m *membership) join(ctx context.Context) error {
 	join := &wire.JoinConsumerGroup{Stream: k.stream, Topic: k.topic, Group: m.id}
 	err := c.metadata(ctx, join)
 	if name, named := m.id.Text(); named && isMissingGroup(err) {
-		err = c.metadata(ctx, &wire.CreateConsumerGroup{Stream: k.stream, Topic: k.topic, Name: name})
-		if err == nil || errors.Is(err, ErrAlreadyExists) {
+		create := &wire.CreateConsumerGroup{Stream: k.stream, Topic: k.topic, Name: name}
+		if err = c.ensure(ctx, func(ctx context.Context) error { return c.metadata(ctx, create) }); err == nil {
 			err = c.metadata(ctx, join)
 		}
 	}

@@ -44,8 +44,8 @@ func (c *Client) kafkaTopic(ctx context.Context, req *wire.GetKafkaTopics) (*wir
 	return &reply.Topics[0], nil
 }
 
-// ConfigureKafkaTopic creates a topic by its Kafka name, or changes its configs. An invalid request fails with a [*wire.Refusal]. As in
-// Kafka, a creation that is repeated because its reply was lost fails with [wire.ErrTopicNameAlreadyExists]. Whippet servers only.
+// ConfigureKafkaTopic creates a topic by its Kafka name, or changes its configs. An invalid request fails with a [*wire.Refusal].
+// Whippet servers only.
 func (c *Client) ConfigureKafkaTopic(ctx context.Context, req wire.ConfigureKafkaTopic) (*wire.KafkaTopic, error) {
 	reply, err := get(ctx, c, &req, new(wire.KafkaTopicChange))
 	if err == nil {

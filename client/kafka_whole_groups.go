@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -39,10 +40,10 @@ func (c *Client) DescribeKafkaGroup(ctx context.Context, group string) (*wire.Ka
 // SeekKafkaGroup moves a Kafka group in all selected partitions or in none, and creates it if necessary. A refusal is a
 // [*wire.Refusal], which wraps [wire.ErrConsumerGroupPartitionNotOwned] if the group has members. Whippet servers only.
 func (c *Client) SeekKafkaGroup(ctx context.Context, seek wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
-	if seek.To != wire.SeekShift || seek.DryRun {
+	if command.EffectOf(&seek).Repeatable() {
 		return c.changeKafkaGroup(ctx, &seek)
 	}
-	// A request is repeated after an unknown outcome, so a shift is committed as absolute offsets.
+	// The target is resolved once and committed as absolute offsets, which can be repeated after an unknown outcome.
 	seek.DryRun = true
 	plan, err := c.changeKafkaGroup(ctx, &seek)
 	if err != nil {

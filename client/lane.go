@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -296,10 +297,13 @@ func (k *laneCore) limit(l *link) int {
 	return max(n, 1)
 }
 
-// replayable reports whether a write of unknown outcome may be written to l: the same connection, or one that carries the same identity to
-// a cluster that remembers it. An Apache Iggy server cannot prove that it does.
+// replayable reports whether a write of unknown outcome may be written to l. A partition remembers the numbers of an identity across
+// connections, which an Apache Iggy server cannot prove. The metadata forgets them when the session ends, as it may with its connection.
 func replayable(w *write, l *link) bool {
-	return w.on == l || l.ident == w.ident && l.caps.whippet && l.caps.cluster == w.cluster
+	if w.op.Partition() {
+		return w.on == l || l.ident == w.ident && l.caps.whippet && l.caps.cluster == w.cluster
+	}
+	return w.effect == command.Deduplicated && w.on == l || w.effect.Repeatable() && l.ident == w.ident
 }
 
 // firstUnsent is what is to be sent next, or nil.
@@ -615,12 +619,12 @@ func (k *laneCore) expire(now time.Time, withdraw func(*write) bool, fx *effects
 
 // cancel is called when w's caller does not want to wait any more, and gives the caller's error. A write that may have been applied stays
 // in the lane, which goes on trying to resolve it until its deadline: the writes after it need to know. One of a former member of a
-// consumer group must not be sent again.
+// consumer group must not be sent again, and neither must a metadata change, which could otherwise start long after its caller has left.
 func (k *laneCore) cancel(w *write, cause error, withdraw func(*write) bool, fx *effects) error {
 	if w.inFlight && withdraw(w) {
 		k.unsent(w)
 	}
-	if errors.Is(cause, errNoMember) {
+	if errors.Is(cause, errNoMember) || !w.op.Partition() {
 		w.due = w.since
 	}
 	w.isTold = true // by the error returned here

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -98,6 +99,8 @@ type call struct {
 	stamp wire.U128
 	meta  []byte
 	bulk  []byte
+	// effect is for the sender, which decides whether to repeat the call. A link never does.
+	effect command.Effect
 	// awaits: the body is that of a poll that waits for messages. One that does not
 	// is sent where the server has no other, or where others wait enough.
 	awaits bool

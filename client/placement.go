@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -47,8 +46,8 @@ func (c *Client) DiscardPartition(ctx context.Context, stream, topic string, par
 
 func (c *Client) changePlacement(ctx context.Context, req wire.Request) error {
 	reply, err := get(ctx, c, req, new(wire.PlacementChange))
-	if err == nil && reply.Refusal != "" {
-		return fmt.Errorf("%w: %s", ErrRefused, reply.Refusal)
+	if err != nil {
+		return err
 	}
-	return err
+	return refusalIn(reply)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -62,7 +63,7 @@ func (c *Client) poll(ctx context.Context, req *wire.PollMessages, mode pollMode
 // pollReply polls: on the partition's primary for the session in a cluster, else
 // over the session.
 func (c *Client) pollReply(ctx context.Context, req *wire.PollMessages, mode pollMode) (readReply, error) {
-	q := call{op: wire.OpNonReplicated, code: wire.CodePollMessages, meta: req.Append(nil)}
+	q := call{op: wire.OpNonReplicated, code: wire.CodePollMessages, meta: req.Append(nil), effect: command.PollEffect(req)}
 	if mode.waits && c.awaits() {
 		q.awaits = true
 		q.meta = (&wire.AwaitMessages{PollMessages: *req, Wait: uint32(c.awaitWait().Milliseconds())}).Append(nil)
@@ -73,16 +74,16 @@ func (c *Client) pollReply(ctx context.Context, req *wire.PollMessages, mode pol
 		q.pool = &c.buffers
 	}
 	if !c.router.on.Load() || c.router.noPrimaryPolls.Load() {
-		return c.readCall(ctx, q, needSession, !req.AutoCommit)
+		return c.readCall(ctx, q, needSession)
 	}
-	m := readMode{code: wire.CodePollMessagesOnPrimary, body: q.meta, pool: q.pool, awaits: q.awaits, attached: true, once: req.AutoCommit}
+	m := readMode{code: wire.CodePollMessagesOnPrimary, body: q.meta, pool: q.pool, awaits: q.awaits, attached: true, effect: q.effect}
 	if !req.AutoCommit && req.Consumer.Kind == wire.ConsumerSingle {
 		m.detachedCode = wire.CodePollMessages
 	}
 	got, err := c.readPrimary(ctx, c.partition(ctx, req.Stream, req.Topic, req.Partition.ID), m)
 	if code := codeOf(err); code == wire.ErrFeatureUnavailable || code == wire.ErrInvalidCommand {
 		// A server without the command, unless the session finds the request at fault too.
-		got, err = c.readCall(ctx, q, needSession, !req.AutoCommit)
+		got, err = c.readCall(ctx, q, needSession)
 		if err == nil {
 			c.router.noPrimaryPolls.Store(true)
 		}

@@ -103,7 +103,8 @@ func (q *Queue) receiveOnce(ctx context.Context, count uint32, wait time.Duratio
 
 	reply, err := q.exchange(ctx, request)
 	if errors.Is(err, wire.ErrQueueNotFound) && !existed {
-		if _, err = c.requestQueues(ctx, &wire.PutQueue{QueueRef: q.ref, Create: true}); err == nil || errors.Is(err, wire.ErrQueueExists) {
+		create := &wire.PutQueue{QueueRef: q.ref, Create: true}
+		if err = c.ensure(ctx, func(ctx context.Context) error { return c.changeQueue(ctx, q.ref.Name, create) }); err == nil {
 			reply, err = q.exchange(ctx, request)
 		}
 	}
@@ -127,7 +128,7 @@ func (q *Queue) exchange(ctx context.Context, request call) (*wire.Deliveries, e
 	ctx, cancel := q.c.bound(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
-		got, err := q.c.readCall(ctx, request, needSession, true)
+		got, err := q.c.readCall(ctx, request, needSession)
 		if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,10 +18,10 @@ const (
 	anySession  sessionNeed = false
 )
 
-// read does a non-replicated request. It may be repeated without harm, so it is,
-// on whatever link there is, until it has an answer or the time is over.
+// read does a non-replicated request on whatever link there is, until it has an answer or the time is over. After an unknown outcome it
+// repeats the request only if its effect allows that.
 func (c *Client) read(ctx context.Context, req wire.Request, need sessionNeed) ([]byte, error) {
-	got, err := c.readCall(ctx, readOf(req), need, true)
+	got, err := c.readCall(ctx, readOf(req), need)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +30,7 @@ func (c *Client) read(ctx context.Context, req wire.Request, need sessionNeed) (
 
 // readOf encodes a non-replicated request.
 func readOf(req wire.Request) call {
-	return call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)}
+	return call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil), effect: command.EffectOf(req)}
 }
 
 // readReply is a whole successful reply.
@@ -39,11 +40,16 @@ type readReply struct {
 	// position is the metadata position of the node that answered: what the reply
 	// says is no newer. 0 = not told.
 	position uint64
+	doubt    doubt // of the earlier attempts
 }
 
-// readCall is read for an encoded request. With repeat unset it is not sent again
-// once it may have been executed; the error is then that of lostReply.
-func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repeat bool) (readReply, error) {
+// readCall is read for an encoded request.
+func (c *Client) readCall(ctx context.Context, req call, need sessionNeed) (readReply, error) {
+	return c.readInDoubt(ctx, req, need, doubt{code: req.code, effect: req.effect})
+}
+
+// readInDoubt is readCall for a request that may have had attempts on other links.
+func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d doubt) (readReply, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	req.deadline, _ = ctx.Deadline()
@@ -52,18 +58,18 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 	for {
 		l, err := c.session.ready(ctx)
 		if err != nil {
-			return readReply{}, readError(req.code, err, last)
+			return readReply{}, d.failure(joinCause(err, last))
 		}
 		if need && l.session == 0 {
-			return readReply{}, fmt.Errorf("%v: not logged in: %w", req.code, wire.ErrUnauthenticated)
+			return readReply{}, d.failure(fmt.Errorf("not logged in: %w", wire.ErrUnauthenticated))
 		}
 		got, err := l.roundTrip(ctx, req)
 		if err != nil {
-			if !repeat && got.wrote == wroteAll {
-				return readReply{}, lostReply(req.code, err)
+			if got.wrote == wroteAll && !d.raise(err) {
+				return readReply{}, d.failure(joinCause(err, last))
 			}
 			if ctx.Err() != nil {
-				return readReply{}, readError(req.code, context.Cause(ctx), last)
+				return readReply{}, d.failure(joinCause(context.Cause(ctx), last))
 			}
 			last = err
 			<-l.done // the next link is published after this one has settled
@@ -71,12 +77,13 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 		}
 		payload, err := got.reply.Payload(got.body)
 		if err == nil {
-			return readReply{payload: payload, buf: got.buf, position: got.reply.Commit}, nil
+			return readReply{payload: payload, buf: got.buf, position: got.reply.Commit, doubt: d}, nil
 		}
 		last = err
 		var code wire.ErrorCode
 		if !errors.As(err, &code) {
-			return readReply{}, fmt.Errorf("%v: reply: %w", req.code, err)
+			d.raise(err)
+			return readReply{}, d.failure(fmt.Errorf("reply: %w", err))
 		}
 		pause := time.Duration(0)
 		switch classify(code) {
@@ -87,32 +94,24 @@ func (c *Client) readCall(ctx context.Context, req call, need sessionNeed, repea
 			}
 			refusals++
 		case reactUnknown:
-			if !repeat {
-				return readReply{}, lostReply(req.code, err)
+			if !d.raise(err) {
+				return readReply{}, d.failure(err)
 			}
 			pause = replayPause
 		case reactReconnect:
 			if renewed || l.session == 0 {
-				return readReply{}, fmt.Errorf("%v: %w", req.code, err)
+				return readReply{}, d.failure(err)
 			}
 			renewed = true
 			c.session.renew(l, err)
 			<-l.done
 		default:
-			return readReply{}, fmt.Errorf("%v: %w", req.code, explain(req.code, req.meta, code))
+			return readReply{}, d.failure(explain(req.code, req.meta, code))
 		}
 		if err := sleep(ctx, pause); err != nil {
-			return readReply{}, readError(req.code, err, last)
+			return readReply{}, d.failure(joinCause(err, last))
 		}
 	}
-}
-
-// lostReply is the error of a request that may have been executed.
-func lostReply(code wire.Code, cause error) error {
-	if code == wire.CodeCommitTransaction || code == wire.CodeResolveTransaction {
-		return &OutcomeUnknownError{Operation: code.String(), Cause: cause}
-	}
-	return fmt.Errorf("%v: %w: %w", code, ErrAutoCommitLost, cause)
 }
 
 func readError(code wire.Code, err, last error) error {
@@ -161,7 +160,7 @@ func (c *Client) writeAs(ctx context.Context, key laneKey, stream, topic wire.Id
 	body := req.Append(nil)
 	owner := &waiter{done: make(chan struct{})}
 	w := &write{name: req.Code().String(), owner: owner}
-	w.op, w.meta = wire.OperationFor(req.Code()), body
+	w.op, w.meta, w.effect = wire.OperationFor(req.Code()), body, command.EffectOf(req)
 	if w.op.Stamped() {
 		w.stamp = wire.BodyStamp(body)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -47,37 +48,34 @@ type readMode struct {
 	// detachedCode, when it is set, does the same without, while there is no session.
 	attached     bool
 	detachedCode wire.Code
-	// once: it is not sent again once its bytes left.
-	once bool
+	effect       command.Effect
 }
 
-// readPrimary does a non-replicated request on the primary of a partition and goes
-// after it when it moves. Unless it may be done once only it is repeated until it
-// has an answer or the time is over.
+// readPrimary is readCall on the primary of a partition, which it follows when that moves.
 func (c *Client) readPrimary(ctx context.Context, rt *route, m readMode) (readReply, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	w := want{since: time.Now(), deadline: deadline}
-	a := attempts{}
+	a := attempts{doubt: doubt{code: m.code, effect: m.effect}}
 	for {
 		l, code, err := c.readLink(ctx, rt, w, &m)
 		if errors.Is(err, errUseSession) {
-			return c.readForwarded(ctx, rt, &m)
+			return c.readForwarded(ctx, rt, &m, a.doubt)
 		}
 		if err != nil {
-			return readReply{}, readError(m.code, err, cmp.Or(rt.at.Load().dialError(), a.last))
+			return readReply{}, a.failure(joinCause(err, cmp.Or(rt.at.Load().dialError(), a.last)))
 		}
 		actx, stop := context.WithTimeout(ctx, c.o.AttemptTimeout+time.Second)
 		got, err := l.roundTrip(actx, call{op: wire.OpNonReplicated, code: code, meta: m.body, pool: m.pool, awaits: m.awaits,
 			deadline: deadline, read: overdueRead{rt, stop}})
 		stop()
 		if err != nil {
-			if m.once && got.wrote == wroteAll {
-				return readReply{}, fmt.Errorf("%v: %w: %w", m.code, ErrAutoCommitLost, err)
+			if got.wrote == wroteAll && !a.raise(err) {
+				return readReply{}, a.failure(err)
 			}
 			if ctx.Err() != nil {
-				return readReply{}, readError(m.code, context.Cause(ctx), a.last)
+				return readReply{}, a.failure(joinCause(context.Cause(ctx), a.last))
 			}
 			a.last = err
 			if l.usable() { // it says nothing: perhaps another node leads
@@ -95,23 +93,23 @@ func (c *Client) readPrimary(ctx context.Context, rt *route, m readMode) (readRe
 			}
 			return readReply{payload: payload, buf: got.buf, position: got.reply.Commit}, nil
 		}
-		pause, err := c.readRefused(&a, rt, l, &m, err)
+		pause, err := c.readRefused(&a, rt, l, err)
 		if err != nil {
 			return readReply{}, err
 		}
 		if err := sleep(ctx, pause); err != nil {
-			return readReply{}, readError(m.code, err, a.last)
+			return readReply{}, a.failure(joinCause(err, a.last))
 		}
 	}
 }
 
 // readForwarded does a read over the session, because the primary is unreachable.
-func (c *Client) readForwarded(ctx context.Context, rt *route, m *readMode) (readReply, error) {
+func (c *Client) readForwarded(ctx context.Context, rt *route, m *readMode, d doubt) (readReply, error) {
 	q := call{op: wire.OpNonReplicated, code: m.code, meta: m.body, pool: m.pool, awaits: m.awaits}
 	if q.code == wire.CodePollMessagesOnPrimary {
-		q.code = wire.CodePollMessages
+		q.code, d.code = wire.CodePollMessages, wire.CodePollMessages
 	}
-	got, err := c.readCall(ctx, q, needSession, !m.once)
+	got, err := c.readInDoubt(ctx, q, needSession, d)
 	if errors.Is(err, ErrUnavailable) {
 		err = joinCause(err, rt.at.Load().dialError())
 	}
@@ -120,6 +118,8 @@ func (c *Client) readForwarded(ctx context.Context, rt *route, m *readMode) (rea
 
 // attempts is what happened to a read so far.
 type attempts struct {
+	doubt
+
 	refusals  int
 	renewed   int
 	refreshed bool
@@ -128,11 +128,12 @@ type attempts struct {
 
 // readRefused decides what a refusal means: how long to wait before the next
 // attempt, or the error.
-func (c *Client) readRefused(a *attempts, rt *route, l *link, m *readMode, err error) (pause time.Duration, fatal error) {
+func (c *Client) readRefused(a *attempts, rt *route, l *link, err error) (pause time.Duration, fatal error) {
 	a.last = err
 	var code wire.ErrorCode
 	if !errors.As(err, &code) {
-		return 0, fmt.Errorf("%v: reply: %w", m.code, err)
+		a.raise(err)
+		return 0, a.failure(fmt.Errorf("reply: %w", err))
 	}
 	switch classify(code) {
 	case reactRetry:
@@ -145,19 +146,19 @@ func (c *Client) readRefused(a *attempts, rt *route, l *link, m *readMode, err e
 		a.refusals++
 		return pause, nil
 	case reactUnknown:
-		if m.once {
-			return 0, fmt.Errorf("%v: %w: %w", m.code, ErrAutoCommitLost, err)
+		if !a.raise(err) {
+			return 0, a.failure(err)
 		}
 		return replayPause, nil
 	case reactReconnect:
 		if a.renewed++; a.renewed > 2 {
-			return 0, fmt.Errorf("%v: %w", m.code, err)
+			return 0, a.failure(err)
 		}
 		l.node.slots[classRead].reattach(l)
 		return 0, nil
 	case reactRefresh:
 		if a.refreshed {
-			return 0, fmt.Errorf("%v: %w", m.code, code)
+			return 0, a.failure(code)
 		}
 		// The node may lag behind what the session has seen.
 		a.refreshed = true
@@ -165,7 +166,7 @@ func (c *Client) readRefused(a *attempts, rt *route, l *link, m *readMode, err e
 		raise(&rt.need, c.session.watermark.Load())
 		return 0, nil
 	}
-	return 0, fmt.Errorf("%v: %w", m.code, code)
+	return 0, a.failure(code)
 }
 
 // readLink waits for the link to read a partition on, and gives the command to use

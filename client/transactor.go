@@ -235,19 +235,14 @@ func (t *Transactor) commit(ctx context.Context, tx *Tx) error {
 // exchange repeats a request of the current producer until it has a result, and moves on to the next producer. While a commit of the
 // producer is in doubt, every failure is an unknown outcome.
 func (t *Transactor) exchange(ctx context.Context, req wire.Request) (result wire.TransactionResult, err error) {
-	for encoded := readOf(req); ; {
-		var got readReply
-		if got, err = t.c.readCall(ctx, encoded, needSession, false); err == nil {
-			if err = result.Decode(got.payload); err == nil {
-				break
-			}
-			t.unresolved = true
-		} else if lost, ok := errors.AsType[*OutcomeUnknownError](err); ok {
-			if t.unresolved, err = true, lost.Cause; sleep(ctx, replayPause) == nil {
-				continue
-			}
-			err = joinCause(context.Cause(ctx), err)
-		}
+	got, err := t.c.readCall(ctx, readOf(req), needSession)
+	if lost, ok := errors.AsType[*OutcomeUnknownError](err); ok {
+		t.unresolved, err = true, lost.Cause
+	} else if err == nil {
+		err = result.Decode(got.payload)
+		t.unresolved = t.unresolved || err != nil || got.doubt.cause != nil
+	}
+	if err != nil {
 		if t.unresolved {
 			err = &OutcomeUnknownError{Operation: req.Code().String(), Cause: err}
 		}

@@ -243,9 +243,8 @@ func TestCutAtEveryByte(t *testing.T) {
 	}
 }
 
-// TestMetadataExactlyOnce: a metadata operation whose reply is lost gives the
-// verdict of its first execution.
-func TestMetadataExactlyOnce(t *testing.T) {
+// TestMetadataAtMostOnce: a metadata operation is replayed within its session, and never in a later one, which may not remember it.
+func TestMetadataAtMostOnce(t *testing.T) {
 	t.Parallel()
 	for _, v := range []verdict{
 		{kind: cutReply}, {kind: cutReply, n: 259}, {kind: hangUp}, {kind: evict, reason: wire.EvictNoSession},
@@ -255,13 +254,22 @@ func TestMetadataExactlyOnce(t *testing.T) {
 		t.Run(fmt.Sprintf("%d/%d", v.kind, v.code), func(t *testing.T) {
 			s := newFake(t, 1)
 			c := s.connect(t)
+			endsSession := v.kind != refuse && v.kind != refuseBody
 			s.on(func(r *fakeRequest) verdict {
 				if r.command == wire.CodeCreateStream && r.n == 0 {
 					return v
+				} else if r.command == wire.CodeCreateStream && endsSession {
+					t.Error("it was sent again in a new session")
 				}
 				return verdict{}
 			})
 			d, err := c.CreateStream(within(t, hangLimit), "once")
+			if endsSession {
+				if !errors.Is(err, ErrOutcomeUnknown) {
+					t.Fatalf("got %v, want an unknown outcome", err)
+				}
+				return
+			}
 			if err != nil || d.Name != "once" {
 				t.Fatalf("%+v %v", d, err)
 			}

@@ -262,14 +262,20 @@ func restoreUser(ctx context.Context, c *client.Client, u *metadata.User) error 
 	return untilAgreed(ctx, func() error { return c.RestoreUser(ctx, (&metadata.RestoreUser{User: *u}).Append(nil)) })
 }
 
-// untilAgreed repeats a request while a new cluster refuses it because of its version.
+// untilAgreed repeats a request while a new cluster refuses it because of its version, and after an unknown outcome: like the
+// restore as a whole, each of its steps may be repeated.
 func untilAgreed(ctx context.Context, request func() error) error {
 	agreed := time.NewTimer(agreement)
 	defer agreed.Stop()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
-	for {
+	const maxLostReplies = 5
+	for lost := 0; ; {
 		err := request()
+		if errors.Is(err, client.ErrOutcomeUnknown) && lost < maxLostReplies && ctx.Err() == nil {
+			lost++
+			continue
+		}
 		if !errors.Is(err, wire.ErrFeatureUnavailable) {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/units"
@@ -76,8 +77,8 @@ func (b *Broker) seekKafkaGroup(ctx context.Context, who metadata.Subject, q *wi
 	}
 	var result wire.KafkaGroupChange
 	err = b.askCoordinator(ctx, who, q.Name, commit, &result)
-	if q.To == wire.SeekShift && errors.Is(err, wire.ErrTransientNotAccepted) {
-		// A coordinator gives this status for a record that may yet commit. Every other seek can be repeated.
+	if !command.EffectOf(q).Repeatable() && errors.Is(err, wire.ErrTransientNotAccepted) {
+		// A coordinator of release 0.3 gives this status for a record that may yet commit.
 		return nil, wire.ErrTransientNotCommitted
 	}
 	return change, cmp.Or(err, result.Err())

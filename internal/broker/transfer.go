@@ -52,7 +52,9 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	}
 	leader, code := b.cfg.Router.TransferLeadership(ctx, id, to)
 	if code == 0 && to == 0 {
-		code = prefer(leader.Leader)
+		if code = prefer(leader.Leader); code == wire.ErrTransientNotAccepted {
+			code = wire.ErrTransientNotCommitted // the leadership has moved, and a retry would move it again
+		}
 	}
 	if code != 0 {
 		return nil, code

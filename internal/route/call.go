@@ -14,7 +14,7 @@ import (
 // maxCallTime limits how long a Procedure runs for another node.
 const maxCallTime = 30 * time.Second
 
-// Procedure is a call between nodes whose format belongs to a higher layer. It must be harmless to repeat. It runs with the caller's
+// Procedure is a call between nodes whose format belongs to a higher layer. effectOfCall classifies it. It runs with the caller's
 // deadline, on a catalog that is at least as new as the caller's. A [*topicconfig.Error] reaches the caller with its reason, and any other
 // error as a status.
 type Procedure func(ctx context.Context, body []byte) ([]byte, error)
@@ -51,17 +51,20 @@ func (r *Router) serveProcedure(ctx context.Context, req *cluster.Request) *clus
 	return &cluster.Reply{Payload: payload}
 }
 
-// CallLeader runs a procedure on the leader of a partition, a coordinator or the metadata group. It retries status 58 and unknown outcomes
+// CallLeader runs a procedure on the leader of a partition, a coordinator or the metadata group. It retries as its effect allows
 // until ctx ends, which must have a deadline.
 func (r *Router) CallLeader(ctx context.Context, g Group, code wire.Code, body []byte) (payload []byte, err error) {
 	req := r.procedureRequest(code, body)
 	if p, ok := g.(placed); ok {
 		req.Group = p.GroupID()
 	}
-	reply, status := r.retry(ctx, call{group: g, need: ReadyLeader, request: req, repeatable: true, patient: true, local: func() bool {
-		payload, err = r.procedures[code](ctx, body)
-		return !errors.Is(err, wire.ErrTransientNotAccepted)
-	}})
+	reply, status := r.retry(ctx, call{
+		group: g, need: ReadyLeader, request: req, effect: effectOfCall(code), patient: true,
+		local: func() bool {
+			payload, err = r.procedures[code](ctx, body)
+			return !errors.Is(err, wire.ErrTransientNotAccepted)
+		},
+	})
 	if reply == nil && status == 0 {
 		return payload, err
 	}

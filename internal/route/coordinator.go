@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
@@ -196,7 +197,7 @@ func (c *Coordinator) askLeaderForOffsets(ctx context.Context, q store.OffsetQue
 	} else if q.Sample {
 		req.Body = []byte{1}
 	}
-	return c.r.retry(ctx, call{group: c, need: ReadyLeader, request: req, repeatable: true})
+	return c.r.retry(ctx, call{group: c, need: ReadyLeader, request: req, effect: command.Read})
 }
 
 // offsets asks the local replica, or else the leader.

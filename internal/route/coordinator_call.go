@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
@@ -35,7 +36,7 @@ func (r *Router) EnsureCoordinators(ctx context.Context) ([]metadata.Partition, 
 	return nil, coordinator.ErrUnavailable
 }
 
-// call has the coordinator's leader run an idempotent call, on this node or another, and retries until ctx ends. serve must be the
+// call has the coordinator's leader run a call, on this node or another, and retries as effectOfCall allows. serve must be the
 // handler that is registered for the code with [Router.onCoordinator].
 func (c *Coordinator) call(ctx context.Context, code wire.Code, body []byte, serve coordinatorHandler) ([]byte, wire.ErrorCode) {
 	return c.callWith(ctx, c.request(code, body), serve)
@@ -43,27 +44,28 @@ func (c *Coordinator) call(ctx context.Context, code wire.Code, body []byte, ser
 
 // callWith is call for a prepared request.
 func (c *Coordinator) callWith(ctx context.Context, req *cluster.Request, serve coordinatorHandler) ([]byte, wire.ErrorCode) {
-	var payload []byte
-	status := wire.ErrTransientNotAccepted
-	reply, failure := c.r.retry(ctx, call{
-		group: c, need: ReadyLeader, request: req, repeatable: true,
-		local: func() bool {
-			if local := c.Local(); local != nil {
-				payload, status = serve(ctx, local, req.Body)
-			}
-			if status == wire.ErrTransientNotCommitted {
-				status = wire.ErrTransientNotAccepted // the call is idempotent
-			}
-			return status != wire.ErrTransientNotAccepted
-		},
-	})
+	return c.run(ctx, ReadyLeader, effectOfCall(req.Code), req, serve)
+}
+
+// run sends req to the leader, or calls serve if that is this node.
+func (c *Coordinator) run(
+	ctx context.Context, need Need, effect command.Effect, req *cluster.Request, serve coordinatorHandler,
+) (payload []byte, _ wire.ErrorCode) {
+	reply, status := c.r.retry(ctx, call{group: c, need: need, request: req, effect: effect, serve: func() (status wire.ErrorCode) {
+		local := c.Local()
+		if local == nil {
+			return wire.ErrTransientNotAccepted
+		}
+		payload, status = serve(ctx, local, req.Body)
+		return status
+	}})
 	switch {
-	case failure != 0:
-		return nil, failure
+	case status != 0:
+		return nil, status
 	case reply != nil:
 		return reply.Payload, 0
 	}
-	return payload, status
+	return payload, 0
 }
 
 // onCoordinator returns the handler of the calls that other nodes make with [Coordinator.call].

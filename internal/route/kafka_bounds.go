@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -14,7 +15,7 @@ func (r *Router) LogBounds(ctx context.Context, t *metadata.Topic, mp metadata.P
 	part := r.Partition(store.KeyOf(t, mp))
 	req := r.clientRequest(part, store.Origin{}, cluster.CodeLogBounds, 0, appendFixed(nil, timestamp))
 	reply, code := r.retry(ctx, call{
-		group: part, need: ReadyLeader, request: req, repeatable: true,
+		group: part, need: ReadyLeader, request: req, effect: command.Read,
 		local: func() bool {
 			err = wire.ErrTransientNotAccepted
 			if local := part.Local(); local != nil {

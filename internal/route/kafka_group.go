@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -14,23 +15,9 @@ import (
 func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) (payload []byte, status wire.ErrorCode) {
 	req := c.request(cluster.CodeKafkaGroup, q.Append(le.AppendUint32(nil, uint32(q.Code()))))
 	req.User, req.Address, req.Large = who.User, c.r.forwardedAddress(who.Address), true
-	reply, code := c.r.retry(ctx, call{
-		group: c, need: Leader, request: req, repeatable: true,
-		local: func() bool {
-			status = wire.ErrTransientNotAccepted
-			if local := c.Local(); local != nil {
-				payload, status = local.RunGroupCommand(ctx, who, q)
-			}
-			return status != wire.ErrTransientNotAccepted
-		},
+	return c.run(ctx, Leader, command.EffectOf(q), req, func(ctx context.Context, own *store.Coordinator, _ []byte) ([]byte, wire.ErrorCode) {
+		return own.RunGroupCommand(ctx, who, q)
 	})
-	switch {
-	case code != 0:
-		return nil, code
-	case reply != nil:
-		return reply.Payload, 0
-	}
-	return payload, status
 }
 
 func (r *Router) serveGroupCommand(ctx context.Context, req *cluster.Request) *cluster.Reply {

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// A query is an idempotent operation that a voter runs on its replica. It takes one call of cluster.CodeQuery per node.
+// A query is an operation that a voter runs on its replica. It takes one call of cluster.CodeQuery per node.
 //
 //	request: kind u8, then for each partition: stream u32, topic u32, id u32, created u64, length u32, arguments
 //	reply:   for each partition: status u32, length u32, the result or the hint of a refusal
@@ -57,6 +58,14 @@ type queryJob struct {
 // needsPrimary reports whether a follower cannot answer.
 func (k queryKind) needsPrimary() bool {
 	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset
+}
+
+// effect says whether an item is asked again after its reply was lost. The queries that it does not name only report, or wait.
+func (k queryKind) effect() command.Effect {
+	if k == queryQueueReset {
+		return command.EffectOf(&wire.ResetQueue{})
+	}
+	return command.Read
 }
 
 func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
@@ -210,7 +219,11 @@ func (r *Router) queryLocally(ctx context.Context, kind queryKind, items []*quer
 }
 
 func (r *Router) queryNode(ctx context.Context, node uint64, kind queryKind, items []*queryItem) {
-	ctx, cancel := context.WithTimeout(ctx, queryRound)
+	repeatable, limit := kind.effect().Repeatable(), queryRound
+	if !repeatable {
+		limit += store.CommitWait // there is no second attempt
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	body := []byte{byte(kind)}
 	for _, it := range items {
@@ -220,7 +233,8 @@ func (r *Router) queryNode(ctx context.Context, node uint64, kind queryKind, ite
 		Operation: wire.OpNonReplicated, Code: cluster.CodeQuery, Position: r.cfg.Store.Catalog().Index(), Body: body, Large: true,
 	})
 	var results decoder
-	if statusOf(reply, err) == 0 {
+	status := statusOf(reply, err)
+	if status == 0 {
 		results.rest = reply.Payload
 	}
 	for _, it := range items {
@@ -228,6 +242,8 @@ func (r *Router) queryNode(ctx context.Context, node uint64, kind queryKind, ite
 		results.fixed(&answer.Status)
 		if answer.Payload = results.block(); results.err == nil {
 			it.status, it.result = answer.Status, answer.Payload
+		} else if !repeatable && status != wire.ErrTransientNotAccepted {
+			it.status = wire.ErrTransientNotCommitted
 		}
 		if it.status == wire.ErrTransientNotAccepted {
 			it.cursor.Learn(answer.Hint(), node)

@@ -95,24 +95,30 @@ func (r *Router) ResetQueue(ctx context.Context, s Subscribed, at wire.QueuePosi
 		}
 	}
 	err := r.query(ctx, queryQueueReset, items)
-	if errors.Is(err, wire.ErrTransientNotAccepted) {
-		return &wire.Refusal{Code: wire.ErrTransientNotCommitted, Reason: "not all primaries have confirmed the reset: repeat it"}
+	if !errors.Is(err, wire.ErrTransientNotAccepted) && !errors.Is(err, wire.ErrTransientNotCommitted) {
+		return err
 	}
-	return err
+	var unconfirmed []uint32
+	for _, it := range items {
+		if it.status != 0 {
+			unconfirmed = append(unconfirmed, it.key.ID)
+		}
+	}
+	reason := fmt.Sprintf("the primaries of partitions %v have not confirmed the reset: check their positions", unconfirmed)
+	return &wire.Refusal{Code: wire.ErrTransientNotCommitted, Reason: reason}
 }
 
 func runQueueReset(ctx context.Context, j *queryJob) ([]byte, error) {
+	if j.syncing.Err() != nil {
+		return nil, wire.ErrTransientNotAccepted // left to the next round: a reset that the end of this one cut off could not be repeated
+	}
 	q, args, err := j.openQueue(ctx)
 	if err != nil {
 		return nil, err
 	} else if len(args) < 8 {
 		return nil, wire.ErrInvalidCommand
 	}
-	err = q.Reset(ctx, wire.QueuePosition{Value: le.Uint64(args), To: wire.QueueTarget(args[8:])})
-	if errors.Is(err, wire.ErrTransientNotCommitted) {
-		return nil, wire.ErrTransientNotAccepted // so that it is repeated
-	}
-	return nil, err
+	return nil, q.Reset(ctx, wire.QueuePosition{Value: le.Uint64(args), To: wire.QueueTarget(args[8:])})
 }
 
 // openQueue returns the job's queue and its further arguments.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -15,36 +16,60 @@ type call struct {
 	group   Group
 	need    Need
 	request *cluster.Request // for a remote leader
-	// local makes an attempt on this node, and returns false to have it retried. If it is nil, the caller serves the request afterwards.
+	effect  command.Effect   // the router has no deduplication of its own, so it treats command.Deduplicated as command.Once
+	// local makes an attempt on this node, and returns false if that was not admitted. Any other result is final, and the caller keeps it.
 	local func() bool
-	// satisfied, if set, ends the call when its goal has been reached otherwise. Such a call is idempotent, so an unknown outcome is retried.
-	satisfied  func() bool
-	repeatable bool // it changes nothing, so an unknown outcome is retried
-	patient    bool // local may refuse for a moment although this node is the only replica
-	counted    bool // in the forwarding counters
+	// serve is an alternative to local, whose status is treated like that of another node. Without either, the caller serves the request
+	// afterwards.
+	serve func() wire.ErrorCode
+	// satisfied, if set, ends the call when its goal has been reached otherwise.
+	satisfied func() bool
+	patient   bool // a local attempt may be refused for a moment although this node is the only replica
+	counted   bool // in the forwarding counters
 }
 
-// retry makes attempts until a node serves the call. The reply is nil unless that was another node. If ctx ends first, or this node
-// is stranded, the status is 58: a call is retried only if no log has admitted it, or if it is idempotent.
+func (c *call) attemptLocal() wire.ErrorCode {
+	switch {
+	case c.serve != nil:
+		return c.serve()
+	case c.local == nil || c.local():
+		return 0
+	}
+	return wire.ErrTransientNotAccepted
+}
+
+// retry makes attempts until a node serves the call, and repeats one of unknown outcome only if the call's effect allows that. The reply is
+// nil unless it comes from another node. If ctx ends first, or this node is stranded, the status is 57 if an attempt may have changed
+// something, and otherwise 58.
 func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorCode) {
 	var cursor Cursor
+	unserved := wire.ErrTransientNotAccepted
+	final := func(code wire.ErrorCode) bool {
+		if code != wire.ErrTransientNotCommitted {
+			return code != wire.ErrTransientNotAccepted
+		}
+		if c.effect != command.Read {
+			unserved = code
+		}
+		return !c.effect.Repeatable()
+	}
 	for c.satisfied == nil || !c.satisfied() {
 		switch dest := r.Resolve(c.group, c.need, &cursor); dest.Kind {
 		case Gone:
 			return nil, wire.ErrResourceNotFound
 		case Local:
-			if c.local == nil || c.local() {
-				return nil, 0
+			if code := c.attemptLocal(); final(code) {
+				return nil, code
 			}
 			if c.group.Sole() && !c.patient {
-				return nil, wire.ErrTransientNotAccepted // no other node will take over
+				return nil, unserved // no other node will take over
 			}
 		case Remote:
 			reply, code := r.attemptRemote(ctx, c, dest.Node, &cursor)
 			if c.counted {
 				r.Counters.countForwarded(code)
 			}
-			if code != wire.ErrTransientNotAccepted && (code != wire.ErrTransientNotCommitted || c.satisfied == nil && !c.repeatable) {
+			if final(code) {
 				return reply, code
 			}
 			if reply != nil {
@@ -55,7 +80,7 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 		case Wait:
 		}
 		if r.Stranded() || !r.directory.await(ctx) {
-			return nil, wire.ErrTransientNotAccepted
+			return nil, unserved
 		}
 	}
 	return nil, 0
@@ -115,7 +140,7 @@ func (r *Router) callPrimary(ctx context.Context, part *Partition, req *cluster.
 
 // readPrimary is callPrimary for a request that changes nothing.
 func (r *Router) readPrimary(ctx context.Context, part *Partition, req *cluster.Request) (*cluster.Reply, error) {
-	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, repeatable: true})
+	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, effect: command.Read})
 }
 
 // hasDestination reports whether an attempt to reach a partition's primary could succeed.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/internal/store"
@@ -21,7 +22,7 @@ func TestRetry(t *testing.T) {
 	for name, tt := range map[string]struct {
 		group      fakeGroup
 		script     []result
-		idempotent bool
+		effect     command.Effect
 		patient    bool
 		rejections int        // of local attempts
 		later      *fakeGroup // the group after 15 ms
@@ -38,7 +39,10 @@ func TestRetry(t *testing.T) {
 		"repeated hint":      {group: ledBy(2, 5), script: []result{refer(3, 4), refer(3, 4), ok}, called: []uint64{2, 2, 2}, took: pause},
 		"not sent":           {group: ledBy(2, 5), script: []result{{err: transport.ErrNotSent}, ok}, called: []uint64{2, 2}, took: pause},
 		"unknown outcome":    {group: ledBy(2, 5), script: []result{lost}, want: 57, called: []uint64{2}},
-		"idempotent":         {group: ledBy(2, 5), script: []result{lost, ok}, idempotent: true, called: []uint64{2, 2}, took: pause},
+		"idempotent":         {group: ledBy(2, 5), script: []result{lost, ok}, effect: command.Idempotent, called: []uint64{2, 2}, took: pause},
+		"deduplicated":       {group: ledBy(2, 5), script: []result{lost}, effect: command.Deduplicated, want: 57, called: []uint64{2}},
+		"idempotent, late":   {group: ledBy(2, 5), effect: command.Idempotent, want: 57, called: []uint64{2}, took: limit + callGrace},
+		"read, late":         {group: ledBy(2, 5), effect: command.Read, want: 58, called: []uint64{2}, took: limit + callGrace},
 		"fatal status":       {group: ledBy(2, 5), script: []result{{reply: &cluster.Reply{Status: 4010}}}, want: 4010, called: []uint64{2}},
 		"no leader":          {group: ledBy(0, 5), want: 58, took: limit},
 		"leader elected":     {group: ledBy(0, 5), later: new(ledBy(3, 6)), script: []result{ok}, called: []uint64{3}, took: 2 * pause},
@@ -55,11 +59,8 @@ func TestRetry(t *testing.T) {
 				defer cancel()
 				began := time.Now()
 				c := call{group: &changingGroup{tt.group, tt.later, began.Add(15 * time.Millisecond)}, need: Leader, request: &cluster.Request{}}
-				c.patient = tt.patient
+				c.patient, c.effect = tt.patient, tt.effect
 				c.local = func() bool { tt.rejections--; return tt.rejections < 0 }
-				if tt.idempotent {
-					c.satisfied = func() bool { return false }
-				}
 				_, code := r.retry(ctx, c)
 				if took := time.Since(began).Truncate(pause); code != tt.want || !slices.Equal(peers.called, tt.called) || took != tt.took {
 					t.Errorf("status %d after %v and calls to %v; want %d, %v, %v", code, took, peers.called, tt.want, tt.took, tt.called)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -21,8 +22,12 @@ func (r *Router) TransferLeadership(ctx context.Context, id group.ID, to uint64)
 		}
 		g, replica = found, found.replica
 	}
+	effect := command.Once // a second transfer to any node could hand the group back
+	if to != 0 {
+		effect = command.Idempotent
+	}
 	reply, code := r.retry(ctx, call{
-		group: g, need: Leader,
+		group: g, need: Leader, effect: effect,
 		request: &cluster.Request{
 			Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer, Group: id, Position: id.Created(), Body: le.AppendUint64(nil, to),
 		},

@@ -5,26 +5,35 @@ import (
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// DeleteRecords runs [store.Partition.DeleteRecords] on the primary. Repeating it is harmless.
-func (r *Router) DeleteRecords(ctx context.Context, part *Partition, offset int64) (uint64, error) {
-	reply, err := r.readPrimary(ctx, part, &cluster.Request{
-		Operation: wire.OpNonReplicated, Code: cluster.CodeDeleteRecords, Group: part.GroupID(), Body: le.AppendUint64(nil, uint64(offset)),
+// DeleteRecords runs [store.Partition.DeleteRecords] on the primary.
+func (r *Router) DeleteRecords(ctx context.Context, part *Partition, offset int64) (start uint64, _ error) {
+	reply, err := r.holdFor(ctx, call{
+		group: part, need: ReadyLeader, effect: command.EffectOf(&wire.DeleteRecords{Before: uint64(offset)}), counted: true,
+		request: &cluster.Request{
+			Operation: wire.OpNonReplicated, Code: cluster.CodeDeleteRecords, Group: part.GroupID(), Body: le.AppendUint64(nil, uint64(offset)),
+		},
+		serve: func() wire.ErrorCode {
+			err := error(wire.ErrTransientNotAccepted)
+			if local := part.Local(); local != nil {
+				start, err = r.deleteRecords(ctx, local, offset)
+			}
+			return wire.StatusOf(err)
+		},
 	})
-	switch local := part.Local(); {
+	switch {
 	case errors.Is(err, wire.ErrInvalidCommand):
 		return 0, wire.ErrFeatureUnavailable // the primary runs an older release
-	case err != nil:
-		return 0, err
-	case reply != nil && len(reply.Payload) == 8:
-		return le.Uint64(reply.Payload), nil
-	case reply == nil && local != nil:
-		return r.deleteRecords(ctx, local, offset)
+	case reply == nil:
+		return start, err
+	case len(reply.Payload) != 8:
+		return 0, wire.ErrTransientNotCommitted
 	}
-	return 0, wire.ErrTransientNotAccepted
+	return le.Uint64(reply.Payload), nil
 }
 
 func (r *Router) deleteRecords(ctx context.Context, part *store.Partition, offset int64) (uint64, error) {

@@ -62,18 +62,31 @@ func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject,
 		return nil, wire.ErrUnauthorized
 	}
 	var payload []byte
-	caller, done := callerOf(cat, who), make(chan error, 1)
-	if c.Do(ctx, func(l *coordinator.Leader) {
-		payload = groupCommand{l, caller, t, ref.Name, func(err error) { done <- err }}.run(q)
-	}) != nil {
-		return nil, wire.ErrTransientNotAccepted
+	caller := callerOf(cat, who)
+	err := c.runCommand(ctx, func(l *coordinator.Leader, reply func(error)) {
+		payload = groupCommand{l, caller, t, ref.Name, reply}.run(q)
+	})
+	return payload, groupStatus(err)
+}
+
+// runCommand has the leader run a command, and waits for its reply. A command that does not reply at once has a record on its way to the
+// log, which may commit even if this leader fails: its outcome is then unknown.
+func (c *Coordinator) runCommand(ctx context.Context, run func(l *coordinator.Leader, reply func(error))) error {
+	done, proposed := make(chan error, 1), false
+	if err := c.Do(ctx, func(l *coordinator.Leader) {
+		run(l, func(err error) { done <- err })
+		proposed = len(done) == 0
+	}); err != nil {
+		return err
 	}
 	select {
 	case err := <-done:
-		return payload, groupStatus(err)
+		if !proposed || groupStatus(err) != wire.ErrTransientNotAccepted {
+			return err
+		}
 	case <-ctx.Done():
-		return nil, wire.ErrTransientNotCommitted
 	}
+	return wire.ErrTransientNotCommitted
 }
 
 func (g groupCommand) run(q wire.Request) (payload []byte) {
@@ -146,7 +159,7 @@ func (g groupCommand) delete() {
 	}
 }
 
-// groupStatus translates an error of a coordinator. After ErrUnavailable the command may be repeated whatever its outcome.
+// groupStatus translates an error of a coordinator.
 func groupStatus(err error) wire.ErrorCode {
 	for cause, code := range map[error]wire.ErrorCode{
 		coordinator.ErrNotCoordinator: wire.ErrTransientNotAccepted,

@@ -92,11 +92,9 @@ func (c *Coordinator) runWholeGroupCommand(ctx context.Context, who metadata.Sub
 	}
 	var change wire.KafkaGroupChange
 	var groups []groupSnapshot
-	done := make(chan error, 1)
-	reply := func(err error) { done <- err }
 	g := wholeGroups{cat: cat, who: callerOf(cat, who), subject: who}
 	var group string
-	if c.Do(ctx, func(l *coordinator.Leader) {
+	err := c.runCommand(ctx, func(l *coordinator.Leader, reply func(error)) {
 		switch g.leader = l; q := q.(type) {
 		case *wire.DescribeKafkaGroups:
 			groups = g.snapshot(q.Name, reply)
@@ -106,15 +104,7 @@ func (c *Coordinator) runWholeGroupCommand(ctx context.Context, who metadata.Sub
 		case *wire.RemoveKafkaGroup:
 			group, change.Offsets = q.Name, g.remove(q, reply)
 		}
-	}) != nil {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	var err error
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		return nil, wire.ErrTransientNotCommitted
-	}
+	})
 	if q, ok := q.(*wire.DescribeKafkaGroups); ok {
 		var list wire.KafkaGroups
 		for _, s := range groups { // outside the coordinator's lock

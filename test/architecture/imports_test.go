@@ -49,10 +49,10 @@ var floors = [][]string{
 var alone = map[string][]string{
 	"client": {
 		"wire", "internal/carrier", "internal/carrier/rest", "internal/compressed", "internal/textfile", "internal/units", "internal/keyhash",
-		"internal/kafkarecord",
+		"internal/kafkarecord", "internal/command",
 	},
 	"internal/carrier":      {"wire"},
-	"internal/carrier/rest": {"wire", "internal/schema"},
+	"internal/carrier/rest": {"wire", "internal/schema", "internal/command"},
 	"internal/compressed":   {"wire", "internal/bubble"},
 	"internal/schema":       {"wire", "internal/kafkarecord"},
 	"wire":                  {},

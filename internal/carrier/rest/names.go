@@ -76,7 +76,7 @@ func (s *speaker) resolveNames(ctx context.Context, path string) (string, error)
 
 // lookup finds the id of a name in a collection of streams, topics, groups or users.
 func (s *speaker) lookup(ctx context.Context, collection, name string) (uint32, error) {
-	answer, err := s.do(ctx, exchange{method: http.MethodGet, path: collection})
+	answer, err := s.do(ctx, get(collection, nil))
 	if err != nil {
 		return 0, err
 	}

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -22,11 +23,16 @@ func Dial(ctx context.Context, address string, secure *tls.Config) (net.Conn, er
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, Protocols: protocols, DisableCompression: true}
+	return DialWith(ctx, address, transport)
+}
+
+// DialWith is Dial over a given transport, which the connection then owns.
+func DialWith(ctx context.Context, address string, transport *http.Transport) (net.Conn, error) {
 	s := newSpeaker(url.URL{Scheme: "http", Host: address}, transport)
-	if secure != nil {
+	if transport.TLSClientConfig != nil {
 		s.base.Scheme = "https"
 	}
-	if _, err := s.do(ctx, exchange{method: http.MethodGet, path: "/ping"}); err != nil {
+	if _, err := s.do(ctx, exchange{method: http.MethodGet, path: "/ping", effect: command.Read}); err != nil {
 		transport.CloseIdleConnections()
 		return nil, err
 	}
@@ -65,7 +71,7 @@ type speaker struct {
 }
 
 func newSpeaker(base url.URL, transport http.RoundTripper) *speaker {
-	return &speaker{base: base, http: http.Client{Transport: transport, CheckRedirect: checkRedirect}}
+	return &speaker{base: base, http: http.Client{Transport: onceTransport{transport}, CheckRedirect: checkRedirect}}
 }
 
 // serve answers frames in order. If the outcome of a change is unknown, it closes the connection, which signals that to the client.
@@ -121,6 +127,7 @@ func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte
 	if err != nil {
 		return nil, err
 	}
+	e.effect = command.EffectOf(q)
 	var answer []byte
 	if e.path, err = s.resolveNames(ctx, e.path); err == nil {
 		answer, err = s.do(ctx, e)
@@ -137,7 +144,7 @@ func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte
 		return nil, err
 	}
 	reply, err := e.read(answer)
-	if err != nil && e.transactional {
+	if err != nil && e.effect != command.Read {
 		return nil, wire.ErrTransientNotCommitted
 	}
 	if err != nil {
@@ -149,7 +156,7 @@ func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte
 // signIn gets a token for further requests.
 func (s *speaker) signIn(ctx context.Context, body []byte) (wire.Reply, error) {
 	var user wire.LoginRegister
-	e := exchange{method: http.MethodPost, path: "/users/login"}
+	e := exchange{method: http.MethodPost, path: "/users/login", effect: command.Read}
 	if user.Decode(body) == nil {
 		e.body = map[string]string{"username": user.Username, "password": user.Password}
 	} else { // the two share one operation
@@ -176,13 +183,13 @@ func (s *speaker) signIn(ctx context.Context, body []byte) (wire.Reply, error) {
 
 // exchange is a request over HTTP and what its answer means.
 type exchange struct {
-	method, path string
-	query        url.Values
-	body         any                              // JSON; []byte is sent as it is
-	read         func([]byte) (wire.Reply, error) // nil = the answer says nothing
-	optional     bool                             // 404 is an answer
-	// transactional says that 409 is an answer, and that a server error leaves the outcome unknown unless it says otherwise.
-	transactional bool
+	method, path  string
+	query         url.Values
+	body          any                              // JSON; []byte is sent as it is
+	read          func([]byte) (wire.Reply, error) // nil = the answer says nothing
+	optional      bool                             // 404 is an answer
+	transactional bool                             // 409 is an answer
+	effect        command.Effect
 	// refused is set for a command whose reply carries a refusal with its reason.
 	refused func(wire.Refusal) wire.Reply
 }
@@ -198,6 +205,9 @@ func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
 		if body, err = json.Marshal(e.body); err != nil {
 			return nil, wire.ErrInvalidFormat
 		}
+	}
+	if !e.effect.Repeatable() {
+		ctx = sendOnce(ctx)
 	}
 	to := s.base
 	to.Path, _ = url.PathUnescape(e.path)
@@ -227,7 +237,7 @@ func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
 	if r.StatusCode < http.StatusMultipleChoices || e.transactional && r.StatusCode == http.StatusConflict {
 		return answer, nil
 	}
-	if e.transactional && r.StatusCode >= http.StatusInternalServerError && codeOf(answer) == 0 {
+	if e.effect != command.Read && r.StatusCode >= http.StatusInternalServerError && !fromNode(answer) {
 		return nil, wire.ErrTransientNotCommitted // a proxy may have lost the reply
 	}
 	if refused := refusalWithReason(r.StatusCode, answer); refused != nil && e.refused != nil {

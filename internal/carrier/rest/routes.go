@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -174,7 +175,7 @@ func single(e exchange, c wire.Consumer) (exchange, error) {
 type reader = func([]byte) (wire.Reply, error)
 
 func get(path string, read reader) exchange {
-	return exchange{method: http.MethodGet, path: path, read: read}
+	return exchange{method: http.MethodGet, path: path, read: read, effect: command.Read}
 }
 
 // find is get for something that may be missing.
