@@ -63,6 +63,8 @@ type PromoteMirrorOptions struct {
 	Topics []string
 	// DenyWrites adds an ACL at the source that denies all users Write on these topics.
 	DenyWrites bool
+	// Force passes the blockers that say so, and accepts the loss that they describe. It never skips the newest records.
+	Force bool
 }
 
 // PromoteMirror makes mirror topics writable after verifying that they have all of the source's records, and returns their status. While
@@ -70,7 +72,9 @@ type PromoteMirrorOptions struct {
 //
 // It takes up to 25 s, which [DefaultRequestTimeout] allows. After a timeout the promotion may still complete; it is safe to repeat.
 func (c *Client) PromoteMirror(ctx context.Context, name string, o PromoteMirrorOptions) (*wire.MirrorStatus, error) {
-	return c.requestMirror(ctx, &wire.ControlMirror{Name: name, Action: wire.MirrorPromote, Topics: o.Topics, DenyWrites: o.DenyWrites})
+	return c.requestMirror(ctx, &wire.ControlMirror{
+		Name: name, Action: wire.MirrorPromote, Topics: o.Topics, DenyWrites: o.DenyWrites, Force: o.Force,
+	})
 }
 
 // FailOverMirror makes the given mirror topics, or all, writable without contacting the source, and returns their status. Records that

@@ -2153,6 +2153,7 @@ components:
         topics: {type: array, items: {type: string}, description: "Kafka names. Omit it to select all topics"}
         accept_gaps: {type: boolean, description: "Only for resume"}
         deny_writes: {type: boolean, description: "Only for promote"}
+        force: {type: boolean, description: "Only for promote: pass the blockers that say so"}
     Mirror:
       type: object
       additionalProperties: false
@@ -2165,6 +2166,14 @@ components:
         offset_sync_age_ms: {type: integer, minimum: 0, nullable: true, description: "Null is unknown, also for lags and end offsets"}
         topics: {type: array, items: {$ref: "#/components/schemas/MirrorTopic"}}
         groups: {type: array, items: {$ref: "#/components/schemas/MirrorGroup"}}
+        missing_topics: {type: array, items: {$ref: "#/components/schemas/MirrorMissingTopic"}, description: "Up to 1000 selected topics without a copy"}
+    MirrorMissingTopic:
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string}
+        reason: {type: string, description: "Absent while the copy is being created"}
     MirrorTopic:
       type: object
       additionalProperties: false
@@ -2179,6 +2188,7 @@ components:
         skipped_offsets: {type: integer, minimum: 0}
         stranded_offsets: {type: integer, minimum: 0}
         blockers: {type: array, items: {type: string}, description: "What prevents its promotion"}
+        notes: {type: array, items: {type: string}, description: "How its promotion or failover affects its retention"}
         partitions: {type: array, items: {$ref: "#/components/schemas/MirrorPartition"}}
     MirrorPartition:
       type: object

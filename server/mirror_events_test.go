@@ -121,7 +121,7 @@ func TestMirrorFollowsItsSource(t *testing.T) {
 		m.log.Begin(sourcetest.Record{Value: "aborted"}).Abort()
 		m.log.Elect()
 		open := m.log.Begin(sourcetest.Record{Value: "c"})
-		m.awaitSynced("t")
+		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return t.Partitions[0].End == 4 && t.LagOffsets == 1 })
 		m.wantRecords(1, "0:a", "1:b")
 		open.Commit()
 		m.wantRecords(1, "0:a", "1:b", "4:c")

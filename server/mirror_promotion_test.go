@@ -90,8 +90,10 @@ func TestMirrorPromotion(t *testing.T) {
 		refused(`group "g" has members`)
 		m.source.SetMembers("g", 0)
 		open := m.log.Begin(sourcetest.Record{Value: "c"})
-		refused("a transaction may be open")
+		refused("has an open transaction")
 		open.Abort()
+		m.awaitSynced("t")
+		m.awaitTopic("t", unblocked)
 		interceptOnce(m, func(*kmsg.CreateACLsRequest) kmsg.Response {
 			return &kmsg.CreateACLsResponse{Results: []kmsg.CreateACLsResponseResult{{ErrorCode: kerr.ClusterAuthorizationFailed.Code}}}
 		})
@@ -121,7 +123,12 @@ func TestMirrorPromotion(t *testing.T) {
 		m.source.SetACLs(readers)
 		m.copyAll()
 		m.awaitTopic("t", unblocked)
-		m.log.Begin(sourcetest.Record{Value: "c"})
+		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+			if req.Key() == kmsg.ListOffsets.Int16() && m.source.DeniesWrites("t") {
+				time.Sleep(5 * time.Second) // the latency of the last check
+			}
+			return nil
+		})
 		operator := m.connect(1)
 		go operator.PromoteMirror(t.Context(), "m", denying)
 		m.await("the deny ACL", func() bool { return m.source.DeniesWrites("t") })

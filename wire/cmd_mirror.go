@@ -72,7 +72,7 @@ const (
 // ControlMirror changes the state of a mirror or of its topics (9072). Reply: Mirrors, which after a promotion or failover has the mirror
 // with the selected topics. An option that does not apply to the action is refused.
 //
-//	name str32, action str32, list of topics str32, accept gaps u8, deny writes u8
+//	name str32, action str32, list of topics str32, accept gaps u8, deny writes u8, only if set: force u8
 type ControlMirror struct {
 	Name   string
 	Action MirrorAction
@@ -80,6 +80,8 @@ type ControlMirror struct {
 	Topics []string
 	// AcceptGaps applies to MirrorResume, and DenyWrites to MirrorPromote.
 	AcceptGaps, DenyWrites bool
+	// Force lets MirrorPromote pass the blockers that say so.
+	Force bool
 }
 
 // Code is CodeControlMirror.
@@ -87,13 +89,17 @@ func (*ControlMirror) Code() Code { return CodeControlMirror }
 
 // Append encodes the body.
 func (c *ControlMirror) Append(dst []byte) []byte {
-	return appendBools(appendEach(appendTexts(dst, c.Name, string(c.Action)), c.Topics, appendStr32), c.AcceptGaps, c.DenyWrites)
+	dst = appendBools(appendEach(appendTexts(dst, c.Name, string(c.Action)), c.Topics, appendStr32), c.AcceptGaps, c.DenyWrites)
+	if c.Force {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (c *ControlMirror) Decode(src []byte) error {
 	r := reader{b: src}
-	*c = ControlMirror{r.str32("mirror name"), MirrorAction(r.str32("action")), r.texts("topics"), r.bool(), r.bool()}
+	*c = ControlMirror{r.str32("mirror name"), MirrorAction(r.str32("action")), r.texts("topics"), r.bool(), r.bool(), r.left() > 0 && r.bool()}
 	return r.err()
 }
 

@@ -44,6 +44,16 @@ type MirrorStatus struct {
 	OffsetSyncAgeMillis int64
 	Topics              []MirrorTopic
 	Groups              []MirrorGroup
+	// Missing lists up to 1000 selected topics of the source that have no copy. They block the promotion of the whole mirror.
+	Missing []MirrorMissingTopic
+}
+
+// MirrorMissingTopic is a topic that a mirror selects and has no copy of.
+type MirrorMissingTopic struct {
+	// Name is its Kafka name.
+	Name string
+	// Reason says why it cannot be copied; empty = the copy is being created.
+	Reason string
 }
 
 // MirrorTopic describes a topic of a mirror.
@@ -62,6 +72,8 @@ type MirrorTopic struct {
 	// Blockers lists what prevents its promotion.
 	Blockers   []string
 	Partitions []MirrorPartition
+	// Notes say how its promotion or failover affects its retention.
+	Notes []string
 }
 
 // MirrorPartition is the progress of a partition.

@@ -23,43 +23,62 @@ func readMirrorSettings(r *reader) MirrorSettings {
 // appendMirrorStatus encodes:
 //
 //	settings, source cluster str32, paused u8, list of problems str32, offset sync age i64, topics: records,
-//	groups: records of (name str32, list of topics str32, source members u32, local u8, pending u8)
+//	groups: records of (name str32, list of topics str32, source members u32, local u8, pending u8),
+//	unless there are none, missing topics: records of (name and reason str32)
 func appendMirrorStatus(dst []byte, m *MirrorStatus) []byte {
 	dst = appendBool(appendStr32(appendMirrorSettings(dst, &m.Settings), m.SourceCluster), m.Paused)
 	dst = appendI64(appendEach(dst, m.Problems, appendStr32), m.OffsetSyncAgeMillis)
-	return appendRecords(appendRecords(dst, m.Topics, appendMirrorTopic), m.Groups, func(dst []byte, g *MirrorGroup) []byte {
+	dst = appendRecords(appendRecords(dst, m.Topics, appendMirrorTopic), m.Groups, func(dst []byte, g *MirrorGroup) []byte {
 		return appendBools(le.AppendUint32(appendEach(appendStr32(dst, g.Name), g.Topics, appendStr32), g.SourceMembers), g.Local, g.Pending)
 	})
+	if len(m.Missing) == 0 {
+		return dst
+	}
+	return appendRecords(dst, m.Missing, func(dst []byte, t *MirrorMissingTopic) []byte { return appendTexts(dst, t.Name, t.Reason) })
 }
 
 func readMirrorStatus(r *reader) MirrorStatus {
-	return MirrorStatus{
+	m := MirrorStatus{
 		Settings: readMirrorSettings(r), SourceCluster: r.str32("cluster id"), Paused: r.bool(), Problems: r.texts("problems"),
 		OffsetSyncAgeMillis: int64(r.u64()), Topics: readRecords(r, "topics", readMirrorTopic),
 		Groups: readRecords(r, "groups", func(r *reader) MirrorGroup {
 			return MirrorGroup{Name: r.str32("group name"), Topics: r.texts("topics"), SourceMembers: r.u32(), Local: r.bool(), Pending: r.bool()}
 		}),
 	}
+	if r.left() > 0 {
+		m.Missing = readRecords(r, "missing topics", func(r *reader) MirrorMissingTopic {
+			return MirrorMissingTopic{Name: r.str32("topic name"), Reason: r.str32("reason")}
+		})
+	}
+	return m
 }
 
 // appendMirrorTopic encodes:
 //
 //	name, state and reason str32, synced u64, lag in offsets and in ms i64, skipped and stranded u64, list of blockers str32,
-//	partitions: records of (id u32, end and source end i64, problem str32)
+//	partitions: records of (id u32, end and source end i64, problem str32), unless there are none: list of notes str32
 func appendMirrorTopic(dst []byte, t *MirrorTopic) []byte {
 	dst = le.AppendUint64(appendTexts(dst, t.Name, string(t.State), t.Reason), t.Synced)
 	dst = le.AppendUint64(le.AppendUint64(appendI64(appendI64(dst, t.LagOffsets), t.LagMillis), t.Skipped), t.Stranded)
-	return appendRecords(appendEach(dst, t.Blockers, appendStr32), t.Partitions, func(dst []byte, p *MirrorPartition) []byte {
+	dst = appendRecords(appendEach(dst, t.Blockers, appendStr32), t.Partitions, func(dst []byte, p *MirrorPartition) []byte {
 		return appendStr32(appendI64(appendI64(le.AppendUint32(dst, p.ID), p.End), p.SourceEnd), p.Problem)
 	})
+	if len(t.Notes) == 0 {
+		return dst
+	}
+	return appendEach(dst, t.Notes, appendStr32)
 }
 
 func readMirrorTopic(r *reader) MirrorTopic {
-	return MirrorTopic{
+	t := MirrorTopic{
 		Name: r.str32("topic name"), State: MirrorState(r.str32("state")), Reason: r.str32("reason"), Synced: r.u64(),
 		LagOffsets: int64(r.u64()), LagMillis: int64(r.u64()), Skipped: r.u64(), Stranded: r.u64(), Blockers: r.texts("blockers"),
 		Partitions: readRecords(r, "partitions", func(r *reader) MirrorPartition {
 			return MirrorPartition{ID: r.u32(), End: int64(r.u64()), SourceEnd: int64(r.u64()), Problem: r.str32("problem")}
 		}),
 	}
+	if r.left() > 0 {
+		t.Notes = r.texts("notes")
+	}
+	return t
 }

@@ -1,6 +1,9 @@
 package wire
 
-import "testing"
+import (
+	"reflect"
+	"testing"
+)
 
 func TestMirrorLayouts(t *testing.T) {
 	const (
@@ -17,11 +20,12 @@ func TestMirrorLayouts(t *testing.T) {
 	checkReplyLayouts(t, []replyLayout{
 		{"01000000 6d", &GetMirrors{"m"}},
 		{"01" + settings, &PutMirror{true, s}},
-		{"01000000 6d 05000000 7061757365 01000000 01000000 74 00 01", &ControlMirror{"m", MirrorPause, []string{"t"}, false, true}},
+		{"01000000 6d 05000000 7061757365 01000000 01000000 74 00 01", &ControlMirror{"m", MirrorPause, []string{"t"}, false, true, false}},
 		{refusal + "01000000" + status, &Mirrors{r, []MirrorStatus{{
 			s, "c", true, []string{"x"}, 8,
-			[]MirrorTopic{{"t", "s", "r", 1, 2, -1, 3, 4, []string{"b"}, []MirrorPartition{{5, 6, 7, "p"}}}},
+			[]MirrorTopic{{"t", "s", "r", 1, 2, -1, 3, 4, []string{"b"}, []MirrorPartition{{5, 6, 7, "p"}}, nil}},
 			[]MirrorGroup{{"g", []string{"t"}, 2, true, false}},
+			nil,
 		}}}},
 		{"01000000 6d 01000000 74 02000000 0300000000000000", &VerifyMirror{"m", "t", 2, 3}},
 		{
@@ -29,4 +33,16 @@ func TestMirrorLayouts(t *testing.T) {
 			&VerifiedMirror{r, MirrorVerification{1, 2, 3, 4, 5, "d"}},
 		},
 	})
+}
+
+func TestMirrorOptionalFields(t *testing.T) {
+	for _, want := range []Reply{
+		&ControlMirror{Name: "m", Action: MirrorPromote, Force: true},
+		&Mirrors{Mirrors: []MirrorStatus{{Topics: []MirrorTopic{{Notes: []string{"n"}}, {}}, Missing: []MirrorMissingTopic{{"t", "r"}}}, {}}},
+	} {
+		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(Reply)
+		if err := got.Decode(want.Append(nil)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("decoded %+v, %v; want %+v", got, err, want)
+		}
+	}
 }

@@ -168,8 +168,8 @@ func (a mirrorAdmin) controlMirror(ctx context.Context, q *wire.ControlMirror) (
 		err = a.service.Resume(ctx, q.Name, q.Topics, q.AcceptGaps)
 		a.recordChange(err, "ResumeMirror", "mirror", q.Name, "accept_gaps", q.AcceptGaps, "topics", q.Topics)
 	case wire.MirrorPromote:
-		result, err = oneMirror(a.service.Promote(ctx, q.Name, q.Topics, q.DenyWrites))
-		a.recordChange(err, "PromoteMirror", "mirror", q.Name, "deny_writes", q.DenyWrites, "topics", q.Topics)
+		result, err = oneMirror(a.service.Promote(ctx, q))
+		a.recordChange(err, "PromoteMirror", "mirror", q.Name, "deny_writes", q.DenyWrites, "force", q.Force, "topics", q.Topics)
 	case wire.MirrorFailover:
 		result, err = oneMirror(a.service.Failover(ctx, q.Name, q.Topics))
 		a.recordChange(err, "FailOverMirror", "mirror", q.Name, "topics", q.Topics)
@@ -188,6 +188,8 @@ func checkMirrorOptions(q *wire.ControlMirror) error {
 		return topicconfig.Errorf(wire.ErrInvalidCommand, "only resume can accept gaps")
 	case q.DenyWrites && q.Action != wire.MirrorPromote:
 		return topicconfig.Errorf(wire.ErrInvalidCommand, "only promote can deny writes at the source")
+	case q.Force && q.Action != wire.MirrorPromote:
+		return topicconfig.Errorf(wire.ErrInvalidCommand, "only promote can be forced")
 	}
 	return nil
 }

@@ -14,12 +14,13 @@ type mirrorPromoteCmd struct {
 	mirrorTopicArgs `embed:""`
 	mirrorWaitFlags `embed:""`
 	DenyWrites      bool `name:"deny-writes" help:"Add an ACL at the source that denies all users Write on the topics."`
+	Force           bool `name:"force" help:"Pass the blockers that name this flag, and accept the loss that they describe."`
 }
 
 // Help lists the conditions.
 func (*mirrorPromoteCmd) Help() string {
-	return "A promotion is refused while a topic is stopped or lags by more than 5 s, a group that reads it has members at the source, or a " +
-		"producer has written to the source directly in the last 30 s. --wait retries until it succeeds. The command is safe to repeat."
+	return "A promotion is refused while it would leave records, topics or offsets behind, or an application still uses the source. " +
+		`"whippet mirror status" lists the blockers. --wait retries until it succeeds. The command is safe to repeat.`
 }
 
 // Run promotes the topics.
@@ -30,7 +31,7 @@ func (c *mirrorPromoteCmd) Run(inv *invocation) error {
 	var m *wire.MirrorStatus
 	err := c.withClient(inv, "promote", func(conn *client.Client) error {
 		return c.repeat(inv, "Run the command again to continue", func() (pending string, err error) {
-			m, err = conn.PromoteMirror(inv.ctx, c.Name, client.PromoteMirrorOptions{Topics: c.Topics, DenyWrites: c.DenyWrites})
+			m, err = conn.PromoteMirror(inv.ctx, c.Name, client.PromoteMirrorOptions{Topics: c.Topics, DenyWrites: c.DenyWrites, Force: c.Force})
 			if errors.Is(err, wire.ErrMirrorConflict) {
 				pending = "Waiting: " + err.Error()
 			}
@@ -38,12 +39,15 @@ func (c *mirrorPromoteCmd) Run(inv *invocation) error {
 		})
 	})
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok && refusal.Code == wire.ErrMirrorConflict {
-		return &advisedError{refusal.Reason, "Add --wait to retry until nothing blocks the promotion.\n" +
+		return &advisedError{refusal.Reason, "Remove the cause, or add --wait to retry until nothing blocks the promotion.\n" +
 			`If the source is lost, use "whippet mirror failover".`}
 	} else if err != nil {
 		return err
 	}
 	printPromoted(inv, m, "Promoted")
+	for _, problem := range m.Problems { // such as a topic or a config that was left behind
+		inv.warn("%s", problem)
+	}
 	return nil
 }
 
@@ -52,6 +56,15 @@ func printPromoted(inv *invocation, m *wire.MirrorStatus, verb string) {
 		inv.out.Sheet(mirrorPartitionSheet(inv, m.Topics))
 	}
 	inv.out.Done(schema.MirrorOf(m), "%s %s of mirror %s", verb, plural(uint64(len(m.Topics)), "topic"), m.Settings.Name)
+	for _, line := range mirrorNotes(m) {
+		inv.warn("%s", line)
+	}
+}
+
+func warnOfMissingTopics(inv *invocation, m *wire.MirrorStatus) {
+	for _, line := range missingTopicLines(m) {
+		inv.warn("the mirror lacks %s", line)
+	}
 }
 
 type mirrorFailoverCmd struct {
@@ -68,6 +81,7 @@ func (*mirrorFailoverCmd) Help() string {
 func (c *mirrorFailoverCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "fail over", func(conn *client.Client) error {
 		if before, err := conn.Mirror(inv.ctx, c.Name); err == nil { // a failover must not depend on the status
+			warnOfMissingTopics(inv, before)
 			if groups := pendingGroups(before); len(groups) > 0 {
 				inv.warn("the offsets of %s may not have been copied, starting with %q. Consumers without offsets start at auto.offset.reset",
 					plural(uint64(len(groups)), "group"), groups[0])

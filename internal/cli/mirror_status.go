@@ -53,7 +53,7 @@ type mirrorStatusCmd struct {
 // Help explains --wait.
 func (*mirrorStatusCmd) Help() string {
 	return "--wait waits until every topic has the records that the source had when the command started, " +
-		"and the offsets of its groups have been copied. It fails if a topic is stopped or the mirror is paused."
+		"and the offsets of its groups have been copied. It fails if a topic is stopped or cannot be copied, or the mirror is paused."
 }
 
 // Run shows the mirror.
@@ -84,7 +84,12 @@ func (c *mirrorStatusCmd) Run(inv *invocation) error {
 // catchUpProgress returns "" if every topic has been in sync within the elapsed time and the source's groups are copied, and an error if
 // waiting cannot achieve that.
 func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error) {
-	done, copying := 0, false
+	for _, t := range m.Missing {
+		if t.Reason != "" {
+			return "", fmt.Errorf("topic %s: %s", t.Name, t.Reason)
+		}
+	}
+	done, total, copying := 0, len(m.Topics)+len(m.Missing), false
 	for _, t := range m.Topics {
 		copying = copying || t.State != wire.MirrorPromoted
 		switch {
@@ -95,17 +100,17 @@ func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error
 		}
 	}
 	offsets, _ := mirrorLag(m.Topics)
-	progress := fmt.Sprintf("%d of %s caught up, lag %s", done, plural(uint64(len(m.Topics)), "topic"), offsetText(offsets, "unknown"))
+	progress := fmt.Sprintf("%d of %s caught up, lag %s", done, plural(uint64(total), "topic"), offsetText(offsets, "unknown"))
 	groupsUnread := copying && m.Settings.Groups != "" && m.OffsetSyncAgeMillis < 0 && len(m.Groups) == 0
 	groupsPending := copying && len(pendingGroups(m)) > 0
 	switch {
-	case done > 0 && done == len(m.Topics) && !groupsUnread && !groupsPending:
+	case done > 0 && done == total && !groupsUnread && !groupsPending:
 		return "", nil
 	case m.Paused:
 		return "", errors.New("it is paused")
-	case len(m.Topics) == 0:
+	case total == 0:
 		progress = "Waiting for a topic that matches " + m.Settings.Topics + " and that the profile's user may describe"
-	case done == len(m.Topics):
+	case done == total:
 		progress = "Waiting for the source's groups"
 	}
 	if problems := mirrorProblems(m); len(problems) > 0 {

@@ -79,6 +79,30 @@ func TestMirrorCommands(t *testing.T) {
 	}
 }
 
+func TestMirrorReportsTopicsThatOneSideLacks(t *testing.T) {
+	t.Parallel()
+	source, profiles := whippettest.Start(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(profiles, "old.toml"), []byte(`hosts = ["`+source.KafkaAddr()+`"]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.Mirror.ProfilesDir = profiles }))
+	there, here := " --connect "+source.ConnectionString(), " --connect "+node.ConnectionString()
+	for _, line := range []string{
+		"stream create 订单" + there, "topic create 订单 events 1" + there, "topic create scratch" + there,
+		"topic create taken" + there, "topic create taken" + here,
+		"mirror create m --profile old --topics .* --groups= --exclude-topics taken --bootstrap " + source.KafkaAddr() + here,
+		"mirror status m --wait --limit 1m" + here, "topic get 订单 events" + here, "mirror update m --exclude-topics=" + here,
+	} {
+		expectOutput(t, line, 0, "")
+	}
+	expectOutput(t, "mirror promote m"+here, 1, "topic taken: not copied.*--exclude-topics.*--force")
+	expectOutput(t, "mirror status m --wait --limit 1m"+here, 1, "topic taken: not copied")
+	expectOutput(t, "mirror status m"+here, 0, "blocked by taken")
+	expectOutput(t, "mirror promote m --force --wait --limit 1m"+here, 0, "Promoted 2 topics.*Warning: topic taken")
+	expectOutput(t, "topic delete scratch"+there, 0, "")
+	expectOutput(t, "mirror verify m"+here, 1, `__\.events .*equal.*scratch .*not compared.*taken .*missing.*in 2 partitions`)
+}
+
 func TestMirrorUsage(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{

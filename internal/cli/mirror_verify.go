@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,7 +19,8 @@ type mirrorVerifyCmd struct {
 // Help says what is compared.
 func (*mirrorVerifyCmd) Help() string {
 	return "It reads the offsets that both sides have, and compares keys, values, headers and timestamps. " +
-		"The exit code is 1 if they differ. In a compacted topic, it cannot tell a lost record from a compacted one."
+		"The exit code is 1 if they differ, the mirror lacks a topic or its oldest records, or a partition cannot be read. " +
+		"In a compacted topic, it cannot tell a lost record from a compacted one."
 }
 
 // verifiedPartition is the result for a whole partition.
@@ -42,6 +44,9 @@ func (c *mirrorVerifyCmd) Run(inv *invocation) error {
 		shownAt := time.Now()
 		for i := range results {
 			p := &results[i]
+			if p.Difference != "" { // it has no copy
+				continue
+			}
 			err := p.compare(func(from uint64) (*wire.MirrorVerification, error) {
 				if time.Since(shownAt) >= watchEvery && !inv.out.Quiet {
 					shownAt = time.Now()
@@ -50,7 +55,9 @@ func (c *mirrorVerifyCmd) Run(inv *invocation) error {
 				}
 				return conn.VerifyMirror(inv.ctx, c.Name, p.Topic, p.Partition, from)
 			})
-			if err != nil {
+			if errors.Is(err, wire.ErrMirrorSource) {
+				p.Difference = "not compared: " + err.Error()
+			} else if err != nil {
 				return fmt.Errorf("%s, partition %d: %w", p.Topic, p.Partition, err)
 			}
 		}
@@ -62,10 +69,11 @@ func (c *mirrorVerifyCmd) Run(inv *invocation) error {
 	return printVerification(inv, results)
 }
 
-// selectMirrorPartitions returns the partitions of the named topics, or of all.
+// selectMirrorPartitions returns the partitions of the named topics, or of all. A topic without a copy has one entry, with its result.
 func selectMirrorPartitions(m *wire.MirrorStatus, names []string) (selected []verifiedPartition, _ error) {
 	for _, name := range names {
-		if !slices.ContainsFunc(m.Topics, func(t wire.MirrorTopic) bool { return t.Name == name }) {
+		if !slices.ContainsFunc(m.Topics, func(t wire.MirrorTopic) bool { return t.Name == name }) &&
+			!slices.ContainsFunc(m.Missing, func(t wire.MirrorMissingTopic) bool { return t.Name == name }) {
 			return nil, fmt.Errorf("it has no topic %q", name)
 		}
 	}
@@ -74,6 +82,11 @@ func selectMirrorPartitions(m *wire.MirrorStatus, names []string) (selected []ve
 			for _, p := range t.Partitions {
 				selected = append(selected, verifiedPartition{Topic: t.Name, Partition: p.ID})
 			}
+		}
+	}
+	for _, t := range m.Missing {
+		if len(names) == 0 || slices.Contains(names, t.Name) {
+			selected = append(selected, verifiedPartition{t.Name, 0, schema.MirrorVerification{Difference: "missing: " + missingReason(t)}})
 		}
 	}
 	if len(selected) == 0 {
@@ -113,7 +126,7 @@ func printVerification(inv *invocation, results []verifiedPartition) error {
 		})
 	}
 	if inv.out.Sheet(sheet); different > 0 {
-		return fmt.Errorf("the mirror differs from its source in %s", plural(different, "partition"))
+		return fmt.Errorf("the mirror differs from its source, or was not compared, in %s", plural(different, "partition"))
 	}
 	inv.out.Line("No differences in %s of %s", plural(records, "record"), plural(uint64(len(results)), "partition"))
 	return nil

@@ -36,9 +36,37 @@ func printMirror(inv *invocation, m *wire.MirrorStatus, partitions bool) {
 	for _, line := range blocked.lines(" is blocked: ") {
 		inv.out.Line("Promotion of %s", line)
 	}
+	for _, line := range missingTopicLines(m) {
+		inv.out.Line("Promotion of the whole mirror is blocked by %s", line)
+	}
 	for _, problem := range mirrorProblems(m) {
 		inv.out.Line("Problem: %s", problem)
 	}
+	for _, line := range mirrorNotes(m) {
+		inv.out.Line("Note: %s", line)
+	}
+}
+
+func missingReason(t wire.MirrorMissingTopic) string {
+	return cmp.Or(t.Reason, "its copy is being created")
+}
+
+func missingTopicLines(m *wire.MirrorStatus) []string {
+	var missing topicsByReason
+	for _, t := range m.Missing {
+		missing.add(t.Name, missingReason(t))
+	}
+	return missing.lines(": ")
+}
+
+func mirrorNotes(m *wire.MirrorStatus) []string {
+	var notes topicsByReason
+	for _, t := range m.Topics {
+		for _, note := range t.Notes {
+			notes.add(t.Name, note)
+		}
+	}
+	return notes.lines(": ")
 }
 
 // topicsByReason keeps an outage of the source from printing the same line for every topic.

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/wire"
@@ -44,10 +43,10 @@ type Mirror struct {
 	selection *selection // compiled when the mirror is decoded
 }
 
-// MatchesTopic reports whether the mirror copies the topic with a Kafka name. Internal and promoted topics never match.
+// MatchesTopic reports whether the mirror copies the topic with a Kafka name. Kafka's internal topics and promoted ones never match.
 func (m *Mirror) MatchesTopic(name string) bool {
 	s := m.compiled()
-	return !strings.HasPrefix(name, "__") && s.topics.matches(name) && !s.excludeTopics.matches(name) && !m.HasPromoted(name)
+	return !ReservedKafkaName(name) && s.topics.matches(name) && !s.excludeTopics.matches(name) && !m.HasPromoted(name)
 }
 
 // HasPromoted reports whether the mirror has ever promoted a topic with a Kafka name.

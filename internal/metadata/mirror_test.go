@@ -70,7 +70,9 @@ func TestValidateMirror(t *testing.T) {
 
 func TestMirrorPatternsMatchWholeNames(t *testing.T) {
 	m := testMirror("m")
-	for name, want := range map[string]bool{"t": true, "tt": true, "ttt": false, "at": false, "xx": false, "xxx": true, "__a": false} {
+	for name, want := range map[string]bool{
+		"t": true, "tt": true, "ttt": false, "at": false, "xx": false, "xxx": true, "__a": true, "__consumer_offsets": false,
+	} {
 		if m.MatchesTopic(name) != want {
 			t.Errorf("topic %q: want %v", name, want)
 		}

@@ -34,10 +34,10 @@ func validateOverrides(overrides map[string]string) error {
 var errUnverified = errors.New("its new configs are not copied until the source is known to continue its logs")
 
 // syncConfigs gives the topics that are being copied the source's configs and the mirror's overrides. The other unpromoted topics get only
-// the overrides, which are the operator's one way to keep retention from deleting what may be the last copy.
+// the overrides, which are the operator's one way to change their retention.
 func (s *topicSync) syncConfigs(ctx context.Context) (err error) {
 	cat, m := s.mirror()
-	if m == nil {
+	if m == nil || s.failovers.Load() > 0 { // a change that is planned from an earlier catalog fails
 		return nil
 	}
 	var problems findings
@@ -115,6 +115,7 @@ func (s *topicSync) applyConfigs(ctx context.Context, topics []topicPair, proble
 			if errors.Is(err, wire.ErrTransientNotAccepted) || errors.Is(err, wire.ErrTransientNotCommitted) || errors.Is(err, errIncompleteTopic) {
 				return err
 			} else if err != nil {
+				s.refuse(pair.source, err)
 				problems.addTopic(pair.source.name, err)
 			}
 		}

@@ -59,7 +59,9 @@ func (c *copier) assign(m *metadata.Mirror, led []ledPartition) {
 			pc = c.newCopy(l)
 		}
 		pc.setTopic(l.topic, m.Paused)
-		pc.writers.denied = pc.writers.denied && m.Forward
+		if !m.Forward {
+			pc.writers.problem = ""
+		}
 		next[l.part.Group()] = pc
 	}
 	for id, pc := range c.copies {
@@ -170,18 +172,29 @@ func (c *copier) fetcherOf(ctx context.Context, broker int32) *fetcher {
 }
 
 func (c *copier) report() nodeReport {
+	report, led := c.collectProgress()
+	for i, l := range led { // without the lock, since a partition can have many segments
+		if l.topic.ReadOnly() {
+			report.Partitions[i].Spared = new(l.part.SparedRecords(l.topic))
+		}
+	}
+	return report
+}
+
+// collectProgress also returns the partition of each entry.
+func (c *copier) collectProgress() (_ nodeReport, led []ledPartition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	report, now := nodeReport{Skipped: map[uint64]uint64{}}, c.Clock.Now()
 	for _, pc := range c.copies {
-		report.Partitions = append(report.Partitions, pc.progress(now))
+		report.Partitions, led = append(report.Partitions, pc.progress(now)), append(led, ledPartition{pc.topic, pc.part, pc.term})
 	}
 	for topic, totals := range c.totals {
 		if totals.skipped > 0 {
 			report.Skipped[topic] = totals.skipped
 		}
 	}
-	return report
+	return report, led
 }
 
 // signal wakes the receiver of a channel of capacity 1.

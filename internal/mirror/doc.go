@@ -9,6 +9,8 @@
 //   - A session begins by verifying that the source continues the local log, and ends with its first error.
 //   - If the source does not continue the log, the topic is stopped. It is never truncated or deleted.
 //   - A forwarded write is acknowledged only once the session that sent it has copied it back, and it is applied here.
+//   - The limits that were copied from the source delete only what the source has deleted.
+//   - A promotion pauses writes only if its inventory of the source has no blocker, and not soon after a cancelled attempt.
 //   - Copied records and local writes are ordered by the partition's log, which refuses the first after its "end of mirror" record and
 //     the second before it. A stale catalog can therefore delay a promotion, but not mix the two.
 package mirror

@@ -131,6 +131,7 @@ func (f *fetcher) verify(ctx context.Context, sessions []*session) {
 			s.phase = probing
 		default:
 			s.phase = fetching
+			s.copy.part.SetSourceStart(first)
 		}
 	}
 }
@@ -150,10 +151,11 @@ func (f *fetcher) skipTo(ctx context.Context, s *session, start uint64) {
 		s.end(missedTombstone(s.next, "this copy retains older ones"))
 		return
 	}
-	if s.next > 0 || pc.syncedAt(now) != 0 { // otherwise this is where the first copy begins
+	if s.next > 0 || pc.timestamp(pc.caughtUp, now) != 0 { // otherwise this is where the first copy begins
 		w.skipped = start - s.next
 	}
 	s.next, s.phase = start, fetching
+	pc.part.SetSourceStart(start)
 	f.append(ctx, s, w)
 }
 
@@ -235,7 +237,7 @@ func (f *fetcher) accept(ctx context.Context, r *fetch, a *askedPartition) error
 	}
 	s.phase = fetching
 	if a.converted.Missing && s.copy.needsTombstones(s.next, now) {
-		if err := checkTombstones(s.copy.topic, s.copy.lag(now), s.next); err != nil {
+		if err := checkTombstones(s.copy.topic, s.copy.lag(s.copy.caughtUp, now), s.next); err != nil {
 			return err
 		}
 	}
@@ -243,9 +245,10 @@ func (f *fetcher) accept(ctx context.Context, r *fetch, a *askedPartition) error
 	if len(w.records) > 0 {
 		s.next, s.copy.served = a.converted.Next, f.c.round
 		s.copy.totals.bytes += uint64(len(a.answer.RecordBatches))
-		s.attribute(a.converted.Data, now)
+		s.attribute(&a.converted, now)
 	}
-	if start := uint64(max(0, a.answer.LogStartOffset)); start > s.start && followsLogStart(f.c.settings) {
+	start := uint64(max(0, a.answer.LogStartOffset))
+	if s.copy.part.SetSourceStart(start); start > s.start && followsLogStart(f.c.settings) {
 		w.trim = start
 	}
 	if len(w.records) > 0 || w.trim > 0 {

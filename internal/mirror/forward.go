@@ -32,6 +32,8 @@ type forward struct {
 	via    *forwarder
 	begins bool // no earlier batch of its producer can be outstanding
 	answer store.Answer
+	// unchecked means that it must wait for checkTransactions.
+	unchecked bool
 
 	stored     span // at the source
 	appendTime uint64
@@ -95,6 +97,8 @@ func whyNotForwarded(m *metadata.Mirror, pc *partitionCopy, batch recordbatch.Ba
 		return "it is " + string(pc.topic.Mirror.State)
 	case pc == nil || pc.session == nil || pc.session.phase != fetching:
 		return "the partition is not connected to the source"
+	case pc.session.transactions.delayWrites(time.Now()):
+		return behindTransaction
 	case time.Since(pc.synced) > maxLag:
 		return "the partition has not caught up with the source"
 	case len(pc.session.unsent)+len(pc.session.uncopied) >= maxForwards:
@@ -115,24 +119,70 @@ type forwarder struct {
 
 func (w *forwarder) enqueue(s *session, f *forward) {
 	s.unsent, w.ready[s] = append(s.unsent, f), struct{}{}
-	f.via, w.queued = w, w.queued+len(f.batch)
+	f.via, f.unchecked, w.queued = w, f.batch.ProducerID() < 0, w.queued+len(f.batch)
 	signal(w.wake)
 }
 
 func (w *forwarder) run(ctx context.Context) {
 	for await(ctx, w.wake) {
-		for req, sent := w.nextRequest(); len(sent) > 0; req, sent = w.nextRequest() {
-			answers := map[responseKey]*kmsg.ProduceResponseTopicPartition{}
-			if resp, err := req.RequestWith(ctx, w.broker); err == nil { // otherwise the outcomes are unknown
-				for _, t := range resp.Topics {
-					for i := range t.Partitions {
-						answers[responseKey{t.Topic, t.TopicID, t.Partitions[i].Partition}] = &t.Partitions[i]
-					}
-				}
+		for unchecked, busy := w.takeUnchecked(); busy; unchecked, busy = w.takeUnchecked() {
+			w.checkTransactions(ctx, unchecked)
+			if req, sent := w.nextRequest(); len(sent) > 0 {
+				w.produce(ctx, req, sent)
 			}
-			w.complete(sent, answers)
 		}
 	}
+}
+
+// takeUnchecked returns the sessions whose next batch waits for a check, which then covers all their batches. busy is false if no session
+// has a batch.
+func (w *forwarder) takeUnchecked() (sessions []*session, busy bool) {
+	w.c.mu.Lock()
+	defer w.c.mu.Unlock()
+	for s := range w.ready {
+		if len(s.unsent) > 0 && s.unsent[0].unchecked {
+			sessions = append(sessions, s)
+			for _, f := range s.unsent {
+				f.unchecked = false
+			}
+		}
+	}
+	return sessions, len(w.ready) > 0
+}
+
+// checkTransactions looks for a transaction that has begun since the last fetch, which it does not wake. A batch behind it would time out,
+// and the source would store the retry of a producer without idempotence again.
+func (w *forwarder) checkTransactions(ctx context.Context, sessions []*session) {
+	if len(sessions) == 0 {
+		return
+	}
+	epochs := make(map[source.Partition]int32, len(sessions))
+	for _, s := range sessions {
+		epochs[s.copy.name] = s.epoch
+	}
+	listed, err := listEnds(ctx, w.broker, epochs)
+	w.c.mu.Lock()
+	defer w.c.mu.Unlock()
+	for _, s := range sessions {
+		if ends, known := listed[s.copy.name]; known {
+			s.transactions.observe(ends, time.Now())
+		} else {
+			s.refuseUnsent(err)
+		}
+	}
+}
+
+func (w *forwarder) produce(ctx context.Context, req *kmsg.ProduceRequest, sent map[*session]*forward) {
+	answers := map[responseKey]*kmsg.ProduceResponseTopicPartition{}
+	resp, err := req.RequestWith(ctx, w.broker)
+	if err == nil { // otherwise the outcomes are unknown
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				answers[responseKey{t.Topic, t.TopicID, t.Partitions[i].Partition}] = &t.Partitions[i]
+			}
+		}
+	}
+	w.complete(sent, answers, err == nil && resp.ThrottleMillis > 0)
 }
 
 func (w *forwarder) nextRequest() (*kmsg.ProduceRequest, map[*session]*forward) {
@@ -143,7 +193,9 @@ func (w *forwarder) nextRequest() (*kmsg.ProduceRequest, map[*session]*forward) 
 	for s := range w.ready {
 		f := takeUnsent(s)
 		if f == nil {
-			delete(w.ready, s)
+			if len(s.unsent) == 0 {
+				delete(w.ready, s)
+			}
 			continue
 		}
 		at, named := topics[s.copy.name.Topic]
@@ -164,23 +216,27 @@ func (w *forwarder) nextRequest() (*kmsg.ProduceRequest, map[*session]*forward) 
 // takeUnsent returns a session's next batch, or nil. Kafka accepts any first sequence number of a producer, and would then refuse the retry
 // of an earlier batch. So a producer that the source may not know has to go back to its oldest batch.
 func takeUnsent(s *session) *forward {
-	for len(s.unsent) > 0 {
+	for len(s.unsent) > 0 && !s.unsent[0].unchecked {
 		f := s.unsent[0]
-		if s.unsent = s.unsent[1:]; f.begins || s.copy.writers.knows(f.batch.ProducerID()) {
+		switch s.unsent = s.unsent[1:]; {
+		case s.transactions.delayWrites(time.Now()):
+			f.finish(f.refusal(behindTransaction))
+		case f.begins || s.copy.writers.knows(f.batch.ProducerID()):
 			return f
+		default:
+			f.finish(command.ErrProducerUnknown)
 		}
-		f.finish(command.ErrProducerUnknown)
 	}
 	return nil
 }
 
-func (w *forwarder) complete(sent map[*session]*forward, answers map[responseKey]*kmsg.ProduceResponseTopicPartition) {
+func (w *forwarder) complete(sent map[*session]*forward, answers map[responseKey]*kmsg.ProduceResponseTopicPartition, throttled bool) {
 	w.c.mu.Lock()
 	defer w.c.mu.Unlock()
 	for s, f := range sent {
 		answer := findAnswer(answers, s)
 		if answer != nil && s.copy.topic.Mirror.State == wire.MirrorMirroring { // a promotion may deny writes itself
-			w.noteDenial(s.copy, answer.ErrorCode)
+			w.noteProblem(s.copy, answer.ErrorCode, throttled)
 		}
 		err := f.outcomeOf(answer)
 		if err == nil {
@@ -205,18 +261,28 @@ func (w *forwarder) complete(sent map[*session]*forward, answers map[responseKey
 	}
 }
 
-// writeDenied is the problem of a partition whose producers retry in vain.
-const writeDenied = "the source denied the last forwarded write: the profile's user needs Write on the topic"
+// The problems of a partition whose producers retry in vain, or wait.
+const (
+	writeDenied = "the source denied the last forwarded write: the profile's user needs Write on the topic, " +
+		"and before Kafka 2.8 IdempotentWrite on the cluster"
+	writeThrottled    = "the source throttled the last forwarded write: raise the quota of the profile's user, which all producers share"
+	behindTransaction = "a transaction is open at the source: later records are not copied, and writes are not forwarded, until it ends"
+)
 
-// noteDenial records whether an answer denies a write, and logs the first of a series. It requires c.mu.
-func (w *forwarder) noteDenial(pc *partitionCopy, code int16) {
-	denied := code == kerr.TopicAuthorizationFailed.Code || code == kerr.ClusterAuthorizationFailed.Code
-	if denied && !pc.writers.denied {
+// noteProblem records whether an answer denies or throttles a write, and logs the first of a series of denials. It requires c.mu.
+func (w *forwarder) noteProblem(pc *partitionCopy, code int16, throttled bool) {
+	var problem string
+	if code == kerr.TopicAuthorizationFailed.Code || code == kerr.ClusterAuthorizationFailed.Code {
+		problem = writeDenied
+	} else if throttled {
+		problem = writeThrottled
+	}
+	if problem == writeDenied && pc.writers.problem != writeDenied {
 		w.c.workers.Go(func() {
 			w.c.Logger.Warn(writeDenied, "mirror", w.c.name, "topic", pc.name.Topic, "partition", pc.name.ID)
 		})
 	}
-	pc.writers.denied = denied
+	pc.writers.problem = problem
 }
 
 // outcomeOf translates the source's answer, which may be nil. What concerns the mirror's own connection or permissions is retriable.

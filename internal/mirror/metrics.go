@@ -52,7 +52,7 @@ func (c *copier) metrics() map[uint64]TopicMetrics {
 	for _, pc := range c.copies {
 		if t := topics[pc.topic.Created]; pc.topic.ReadOnly() {
 			t.LagOffsets += max(0, pc.sourceEnd-int64(pc.part.MirrorPosition().End))
-			t.LagSeconds = max(t.LagSeconds, pc.lag(now).Seconds())
+			t.LagSeconds = max(t.LagSeconds, pc.lag(pc.synced, now).Seconds())
 			topics[pc.topic.Created] = t
 		}
 	}

@@ -98,7 +98,7 @@ func (r *offsetRound) targets(current func(name string) *metadata.Topic, reports
 		}
 		for _, p := range mirroredPartitions(read) {
 			report, known := reports[p]
-			switch firstCopy := known && report.Synced == 0 && t.Mirror.State == wire.MirrorMirroring; {
+			switch firstCopy := known && report.firstCopy() && t.Mirror.State == wire.MirrorMirroring; {
 			case !copying(t), firstCopy:
 			case !known:
 				return nil, fmt.Errorf("%v has no reachable primary", p)

@@ -34,7 +34,8 @@ type partitionCopy struct {
 	served    uint64 // the copier's last round that brought it records
 
 	sourceEnd int64     // the last known high watermark; -1 = unknown
-	synced    time.Time // when it last had all decided records of the source; zero = not in this term
+	synced    time.Time // when it last had all records of the source; zero = not in this term
+	caughtUp  time.Time // the same for the records before the source's open transactions
 	writers   writers
 }
 
@@ -71,41 +72,44 @@ func (c *partitionCopy) fail(err error) {
 	c.retryAt = time.Now().Add(c.backoff)
 }
 
-// lag returns the time since the partition had all of the source, or else since the copy began. now is the node's time in µs.
-func (c *partitionCopy) lag(now uint64) time.Duration {
-	if c.synced.IsZero() {
+// lag returns the time since c.synced or c.caughtUp, or else since the copy began. now is the node's time in µs.
+func (c *partitionCopy) lag(since time.Time, now uint64) time.Duration {
+	if since.IsZero() {
 		return age(now, cmp.Or(c.topic.Mirror.Synced, c.topic.CreatedAt))
 	}
-	return time.Since(c.synced)
+	return time.Since(since)
 }
 
-// syncedAt is [progress.Synced].
-func (c *partitionCopy) syncedAt(now uint64) uint64 {
-	if c.synced.IsZero() {
+// timestamp converts c.synced or c.caughtUp to the node's time in µs; 0 = never.
+func (c *partitionCopy) timestamp(at time.Time, now uint64) uint64 {
+	if at.IsZero() {
 		return c.topic.Mirror.Synced
 	}
-	return now - uint64(time.Since(c.synced).Microseconds())
+	return now - uint64(time.Since(at).Microseconds())
 }
 
 // needsTombstones reports whether a copy that ends at next must not miss one. An empty copy has no key to keep, and an operator's
 // acceptance lasts until the partition has caught up.
 func (c *partitionCopy) needsTombstones(next, now uint64) bool {
-	return next != c.part.MirrorPosition().Start && c.topic.Mirror.GapsAccepted <= c.syncedAt(now)
+	return next != c.part.MirrorPosition().Start && c.topic.Mirror.GapsAccepted <= c.timestamp(c.caughtUp, now)
 }
 
 func (c *partitionCopy) progress(now uint64) progress {
 	at := c.part.MirrorPosition()
 	p := progress{
 		Partition: c.name, Created: c.topic.Created, Term: c.term, End: int64(at.End), Ended: at.Ended,
-		SourceEnd: c.sourceEnd, Synced: c.syncedAt(now), Lag: c.lag(now), Quiet: time.Since(c.writers.quietSince), Direct: c.writers.direct,
+		SourceEnd: c.sourceEnd, Synced: c.timestamp(c.synced, now), Lag: c.lag(c.synced, now), CaughtUp: !c.caughtUp.IsZero(),
+		Start: at.Start, SourceStart: c.part.SourceStart(), Quiet: time.Since(c.writers.quietSince), Direct: c.writers.direct,
 	}
 	if c.problem != nil {
 		p.Problem = fmt.Sprintf("%.300v", c.problem)
-	} else if c.writers.denied && copying(c.topic) {
-		p.Problem = writeDenied
+	} else if c.session != nil && c.session.transactions.delayWrites(time.Now()) {
+		p.Problem = behindTransaction
+	} else if copying(c.topic) {
+		p.Problem = c.writers.problem
 	}
 	if s := c.session; s != nil && s.phase == fetching {
-		if p.Verified, p.Epoch = true, s.epoch; at.End == s.next {
+		if p.Verified, p.Epoch, p.Undecided = true, s.epoch, s.transactions.undecided(); at.End == s.next {
 			p.Settled = s.settled
 		}
 	}

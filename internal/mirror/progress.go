@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/mirror/source"
 	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/store"
 )
 
 // progressTimeout is how long a node has to report.
@@ -23,11 +24,17 @@ type progress struct {
 	Ended   bool  `json:",omitempty"` // it is promoted, and takes writes
 
 	SourceEnd int64         // the last known high watermark; -1 = unknown
-	Synced    uint64        // when it last had all decided records of the source, in µs; 0 = it is in its first copy
+	Synced    uint64        // when it last had all records of the source, in µs; 0 = never
 	Lag       time.Duration // since then, or since the copy began
 	Verified  bool          // the source is known to continue its log
 	Epoch     int32         // of the source's leader for which that is known
 	Problem   string        `json:",omitempty"`
+
+	Undecided bool `json:",omitempty"` // a transaction is open at the source
+	CaughtUp  bool `json:",omitempty"` // it has had all records before the source's open transactions
+
+	Start, SourceStart uint64               `json:",omitempty"` // the log starts
+	Spared             *store.SparedRecords `json:",omitempty"` // nil = unknown, or the topic is promoted
 
 	// Quiet is for how long every record is known to have been forwarded by this cluster. Direct means that one before that was not.
 	Quiet  time.Duration
@@ -35,6 +42,9 @@ type progress struct {
 	// Settled is the revision of the promotion during which the source has ended at End, with no forwarded write in flight.
 	Settled uint64 `json:",omitempty"`
 }
+
+// firstCopy reports whether the partition has never had all that can be copied.
+func (p progress) firstCopy() bool { return p.Synced == 0 && !p.CaughtUp }
 
 // nodeReport is a node's answer to cluster.CodeMirrorProgress.
 type nodeReport struct {

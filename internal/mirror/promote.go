@@ -1,11 +1,11 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,10 +26,10 @@ const (
 	checkTimeout   = 8 * time.Second
 	pauseTimeout   = 10 * time.Second
 	openTimeout    = 3 * time.Second
+	// denyDelay is the time that a new ACL gets to reach all brokers of the source.
+	denyDelay = 200 * time.Millisecond
 	// pollInterval is the pause between the reports that a promotion waits for.
 	pollInterval = 50 * time.Millisecond
-	// maxBlockers is how many a refusal lists.
-	maxBlockers = 10
 )
 
 // promotion is the request of cluster.CodeMirrorPromote.
@@ -38,12 +38,13 @@ type promotion struct {
 	Topics     []string // empty = all
 	DenyWrites bool
 	Failover   bool
+	Force      bool `json:",omitempty"`
 }
 
 // Promote makes topics writable once they have every record and offset of the source; no topics means all. It promotes all or none, and
 // fails with [command.ErrMirrorConflict] and the reason while that is not safe. Repeating it is harmless.
-func (s *Service) Promote(ctx context.Context, name string, topics []string, denyWrites bool) (*wire.MirrorStatus, error) {
-	return s.callPromote(ctx, promotion{Mirror: name, Topics: topics, DenyWrites: denyWrites})
+func (s *Service) Promote(ctx context.Context, q *wire.ControlMirror) (*wire.MirrorStatus, error) {
+	return s.callPromote(ctx, promotion{Mirror: q.Name, Topics: q.Topics, DenyWrites: q.DenyWrites, Force: q.Force})
 }
 
 // Failover makes topics writable as they are, without the source; no topics means all.
@@ -62,7 +63,7 @@ func (s *Service) servePromote(ctx context.Context, p promotion) (*wire.MirrorSt
 	if err != nil {
 		return nil, err
 	}
-	run := promoter{supervisor: sup, promotion: p}
+	run := promoter{supervisor: sup, promotion: p, whole: len(p.Topics) == 0}
 	if p.Failover {
 		err = run.failOver(ctx)
 	} else {
@@ -78,6 +79,8 @@ func (s *Service) servePromote(ctx context.Context, p promotion) (*wire.MirrorSt
 type promoter struct {
 	*supervisor
 	promotion
+
+	whole bool // the request names no topics
 }
 
 // pending returns the requested topics that are not promoted, from the current catalog. Its first call fixes what "all" means.
@@ -95,18 +98,43 @@ func (p *promoter) pending() ([]*metadata.Topic, error) {
 }
 
 func (p *promoter) failOver(ctx context.Context) error {
+	p.topics.failovers.Add(1)
+	defer p.topics.failovers.Add(-1)
 	reports := p.progress(ctx)
 	topics, err := p.pending()
 	if err != nil {
 		return err
 	}
-	if err = p.markPromoted(ctx, topics, reports); errors.Is(err, command.ErrMirrorConflict) {
+	if err = p.raiseLimits(ctx, topics, reports); err == nil {
+		err = p.markPromoted(ctx, topics, reports)
+	}
+	if errors.Is(err, command.ErrMirrorConflict) {
 		return wire.ErrTransientNotAccepted // a state has just changed, and the call is repeated
 	}
 	return err
 }
 
+// raiseLimits keeps a failover from deleting records.
+func (p *promoter) raiseLimits(ctx context.Context, topics []*metadata.Topic, reports map[source.Partition]progress) error {
+	_, m := p.mirror()
+	for _, t := range topics {
+		if exceeded := exceededLimits(m, t, reports); len(exceeded) > 0 {
+			note, err := p.topics.raiseLimits(ctx, t, exceeded)
+			if err != nil {
+				return err
+			}
+			p.attempts.note(t, note)
+			p.Logger.Warn("mirror topic exceeded its size limit", "mirror", p.name, "topic", t.Kafka.Name, "action", note)
+		}
+	}
+	return nil
+}
+
 func (p *promoter) markPromoted(ctx context.Context, topics []*metadata.Topic, reports map[source.Partition]progress) error {
+	_, settings := p.mirror()
+	for _, t := range topics {
+		p.attempts.note(t, expiryNote(settings, t, reports))
+	}
 	return p.changeTopics(ctx, topics, func(t *metadata.Topic, m *metadata.TopicMirror) {
 		m.State, m.Reason, m.Synced = wire.MirrorPromoted, "", syncedOf(t, reports)
 	})
@@ -126,6 +154,7 @@ func (p *promoter) promote(ctx context.Context) error {
 	if err != nil || len(topics) == 0 {
 		return err
 	}
+	began := time.Now()
 	err = p.changeTopics(ctx, topics, func(t *metadata.Topic, m *metadata.TopicMirror) {
 		m.State, m.DeniesWrites = wire.MirrorPromoting, m.DeniesWrites || slices.Contains(deny, t.Kafka.Name)
 	})
@@ -134,6 +163,9 @@ func (p *promoter) promote(ctx context.Context) error {
 	}
 	if err == nil {
 		return nil
+	}
+	if !errors.Is(err, kerr.ClusterAuthorizationFailed) { // callers do not retry that
+		p.attempts.cancel(topics, err, began, time.Now())
 	}
 	undoing, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -170,20 +202,32 @@ func blocked(why error) error {
 	return topicconfig.Errorf(command.ErrMirrorConflict, "cannot promote: %.4000v", why)
 }
 
-// prepare returns the topics to promote, and the names of those that need a deny ACL at the source.
+// prepare takes the inventory, which affects no client. It returns the topics to promote, and the names of those that need a deny ACL at
+// the source.
 func (p *promoter) prepare(ctx context.Context) (topics []*metadata.Topic, deny []string, err error) {
-	var unsynced error
+	var unsynced, missing error
 	if _, m := p.mirror(); m != nil && !m.Paused {
-		unsynced = p.syncACLsAndTopics(ctx) // the source may have new topics and partitions
+		if unsynced = p.syncACLsAndTopics(ctx); unsynced == nil && p.whole { // the source may have new topics and partitions
+			missing = refusalOf(p.topics.missingBlockers(), p.Force)
+		}
+	}
+	if missing != nil {
+		return nil, nil, blocked(missing)
 	}
 	if topics, err = p.pending(); err != nil || len(topics) == 0 {
 		return nil, nil, err
 	}
 	if err = unsynced; err == nil {
+		err = p.topics.syncConfigs(ctx) // the blockers depend on the limits
+	}
+	if err == nil {
+		topics, err = p.pending()
+	}
+	if err == nil {
 		err = p.checkBlockers(ctx, topics, p.progress(ctx))
 	}
 	if err == nil {
-		err = p.topics.syncConfigs(ctx)
+		_, err = p.decidedEnds(ctx, topics) // a transaction may have begun since the last fetch
 	}
 	if err != nil {
 		return nil, nil, blocked(err)
@@ -195,27 +239,35 @@ func (p *promoter) prepare(ctx context.Context) (topics []*metadata.Topic, deny 
 }
 
 func (p *promoter) checkBlockers(ctx context.Context, topics []*metadata.Topic, reports map[source.Partition]progress) error {
-	readers, err := p.groups.activeGroups(ctx, topics)
+	ofGroups, err := p.groups.blockers(ctx, topics)
 	_, m := p.mirror()
 	if m == nil {
 		return notFound(p.name)
 	}
-	var all []string
+	var all []blocker
+	inv := p.inventory(m, reports, ofGroups)
 	for _, t := range topics {
-		for _, blocker := range blockersOf(m, t, reports, readers[t.Kafka.Name]) {
-			all = append(all, fmt.Sprintf("topic %s: %s", t.Kafka.Name, blocker))
-		}
+		all = append(all, inv.blockersOf(t)...)
 	}
-	if len(all) > maxBlockers {
-		all = append(all[:maxBlockers], fmt.Sprintf("and %d more", len(all)-maxBlockers))
-	}
-	if len(all) > 0 {
-		return errors.New(strings.Join(all, "; "))
-	}
-	return err
+	return cmp.Or(refusalOf(all, p.Force), err)
 }
 
-// finish promotes topics whose writes are paused.
+// decidedEnds returns the ends of topics at the source. It fails if a transaction is open.
+func (p *promoter) decidedEnds(ctx context.Context, topics []*metadata.Topic) (map[source.Partition]logEnds, error) {
+	epochs := map[source.Partition]int32{}
+	for _, partition := range mirroredPartitions(topics...) {
+		epochs[partition] = -1
+	}
+	listed, err := listEnds(ctx, p.source, epochs)
+	for partition, ends := range listed {
+		if ends.undecided() {
+			return nil, fmt.Errorf("topic %s: partition %d %s", partition.Topic, partition.ID, openTransaction)
+		}
+	}
+	return listed, err
+}
+
+// finish promotes topics whose writes are paused. A deny is fatal to a producer at the source, so it follows all other steps.
 func (p *promoter) finish(ctx context.Context, deny []string) error {
 	topics, err := p.pending()
 	if err != nil {
@@ -223,9 +275,6 @@ func (p *promoter) finish(ctx context.Context, deny []string) error {
 	}
 	paused, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
-	if err := denyWrites(paused, p.source, deny); err != nil {
-		return err
-	}
 	reports, err := p.awaitSettled(paused, topics)
 	if err != nil {
 		return err
@@ -236,16 +285,27 @@ func (p *promoter) finish(ctx context.Context, deny []string) error {
 	if err := p.groups.round(paused); err != nil {
 		return fmt.Errorf("copy the group offsets: %v", err)
 	}
-	ends, err := p.source.ListOffsets(paused, mirroredPartitions(topics...), source.End)
+	if err = p.checkEnds(paused, topics, reports); err == nil && len(deny) > 0 {
+		if err = denyWrites(paused, p.source, deny); err == nil {
+			clock.Sleep(paused, denyDelay)
+			err = p.checkEnds(paused, topics, reports)
+		}
+	}
 	if err != nil {
 		return err
 	}
-	for partition, end := range ends {
-		if end != reports[partition].End {
+	return p.markPromoted(ctx, topics, reports)
+}
+
+// checkEnds fails unless the source's partitions end where their copies do.
+func (p *promoter) checkEnds(ctx context.Context, topics []*metadata.Topic, reports map[source.Partition]progress) error {
+	listed, err := p.decidedEnds(ctx, topics)
+	for partition, ends := range listed {
+		if ends.high != reports[partition].End {
 			return fmt.Errorf("%v was written directly at the source during the promotion", partition)
 		}
 	}
-	return p.markPromoted(ctx, topics, reports)
+	return err
 }
 
 // awaitSettled waits until every primary has paused its writes, and has then found the source's end equal to its own.
@@ -258,6 +318,8 @@ func (p *promoter) awaitSettled(ctx context.Context, topics []*metadata.Topic) (
 		}
 		if err = checkSettled(topics, reports); err == nil {
 			return reports, nil
+		} else if slices.ContainsFunc(mirroredPartitions(topics...), func(p source.Partition) bool { return reports[p].Undecided }) {
+			break // its producer would block the promotion even after the transaction
 		}
 	}
 	return nil, err
@@ -271,7 +333,7 @@ func checkSettled(topics []*metadata.Topic, reports map[source.Partition]progres
 			case r.blocker() != "":
 				return fmt.Errorf("%v %s", partition, r.blocker())
 			default:
-				return fmt.Errorf("%v ends at %d, and at %d in the source, where a transaction may be open", partition, r.End, r.SourceEnd)
+				return fmt.Errorf("%v ends at %d, and at %d in the source", partition, r.End, r.SourceEnd)
 			}
 		}
 	}

@@ -37,9 +37,9 @@ type session struct {
 
 	planned, answered uint64 // count its fetches
 
-	goal    uint64    // the source's last stable offset at goalAt
-	goalAt  time.Time // zero = there is no goal
-	settled uint64    // see progress.Settled
+	transactions           transactions
+	highGoals, stableGoals goals  // of copy.synced and copy.caughtUp
+	settled                uint64 // see progress.Settled
 
 	unsent   []*forward // in the order of their arrival
 	uncopied []*forward // stored at the source
@@ -54,13 +54,18 @@ func (s *session) end(err error) {
 	if err != nil {
 		s.copy.fail(err)
 	}
-	for _, f := range s.unsent {
-		f.finish(f.refusal("the connection to the source was interrupted"))
-	}
+	s.refuseUnsent("the connection to the source was interrupted")
 	for _, f := range s.uncopied { // the source may yet lose them, and give their offsets to other records
 		f.finish(wire.ErrTransientNotCommitted)
 	}
-	s.unsent, s.uncopied = nil, nil
+	s.uncopied = nil
+}
+
+func (s *session) refuseUnsent(why any) {
+	for _, f := range s.unsent {
+		f.finish(f.refusal(why))
+	}
+	s.unsent = nil
 }
 
 // drainedFor returns the revision of the promotion in progress if no forwarded write can reach the source any more, and otherwise 0.
@@ -72,12 +77,15 @@ func (s *session) drainedFor() uint64 {
 }
 
 // attribute notes who has written the batches of a fetch. Producers choose the timestamps, so these count only if the batches may be old.
-func (s *session) attribute(batches []convert.Span, nowMicros uint64) {
+func (s *session) attribute(fetched *convert.Result, nowMicros uint64) {
 	now := time.Now()
-	for _, b := range batches {
+	if n := len(fetched.Data); !fetched.Missing && (n == 0 || fetched.Data[n-1].Next < fetched.Next) {
+		s.copy.writers.noteDirect(s.copy.caughtUp) // a marker or an aborted batch, and transactions are never forwarded
+	}
+	for _, b := range fetched.Data {
 		written := now.Add(-max(0, time.UnixMicro(int64(nowMicros)).Sub(time.UnixMilli(b.MaxTimestamp))))
-		if written.Before(s.copy.synced) {
-			written = s.copy.synced
+		if written.Before(s.copy.caughtUp) {
+			written = s.copy.caughtUp
 		}
 		s.copy.writers.fetched(span{b.First, b.Next}, written)
 	}
@@ -89,9 +97,10 @@ func (s *session) observeEnd(p *kmsg.FetchResponseTopicPartition, sent time.Time
 	if stable < 0 { // a source without transactions
 		stable = p.HighWatermark
 	}
-	if s.answered = s.planned; s.goalAt.IsZero() {
-		s.goal, s.goalAt = uint64(stable), sent
-	}
+	s.answered = s.planned
+	s.highGoals.add(uint64(p.HighWatermark), sent)
+	s.stableGoals.add(uint64(stable), sent)
+	s.transactions.observe(logEnds{stable, p.HighWatermark}, time.Now())
 	if s.settled = 0; stable == p.HighWatermark && uint64(stable) == s.next {
 		s.settled = drainedFor
 	}
@@ -104,9 +113,7 @@ func (s *session) observeEnd(p *kmsg.FetchResponseTopicPartition, sent time.Time
 // observeApplied acknowledges the forwarded writes that the local log has, and notes whether it has caught up.
 func (s *session) observeApplied() {
 	end := s.copy.part.MirrorPosition().End
-	if !s.goalAt.IsZero() && end >= s.goal {
-		s.copy.synced, s.goalAt = s.goalAt, time.Time{}
-	}
+	s.copy.synced, s.copy.caughtUp = s.highGoals.reach(end, s.copy.synced), s.stableGoals.reach(end, s.copy.caughtUp)
 	s.uncopied = slices.DeleteFunc(s.uncopied, func(f *forward) bool {
 		copied := f.afterFetch <= s.answered && f.stored.next <= end
 		if copied {

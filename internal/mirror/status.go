@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -58,18 +57,20 @@ func (s *supervisor) status(ctx context.Context) (*wire.MirrorStatus, error) {
 	out := &wire.MirrorStatus{Settings: m.MirrorSettings, SourceCluster: m.SourceCluster, Paused: m.Paused}
 	out.Groups, out.OffsetSyncAgeMillis, out.Problems = s.groups.status()
 	out.Problems = append(s.problems(), out.Problems...)
-	readers, stranded := map[string][]string{}, s.strandedOffsets()
-	for _, g := range out.Groups {
-		for _, topic := range g.Topics {
-			if g.SourceMembers > 0 {
-				readers[topic] = append(readers[topic], g.Name)
-			}
-		}
-	}
+	out.Missing = s.topics.missing()
+	out.Missing = out.Missing[:min(len(out.Missing), maxMissing)]
+	inv, stranded := s.inventory(m, reports, s.groups.knownBlockers()), s.strandedOffsets()
 	for t := range cat.MirrorTopics(m.ID) {
 		topic := describeTopic(t, reports, s.Clock.Now())
 		topic.Skipped, topic.Stranded = skipped[t.Created], stranded[t.Created]
-		topic.Blockers = blockersOf(m, t, reports, readers[t.Kafka.Name])
+		for _, b := range inv.blockersOf(t) {
+			topic.Blockers = append(topic.Blockers, b.describe())
+		}
+		if !t.ReadOnly() {
+			topic.Notes = s.attempts.notesOf(t)
+		} else if note := expiryNote(m, t, reports); note != "" {
+			topic.Notes = []string{note}
+		}
 		out.Topics = append(out.Topics, topic)
 	}
 	slices.SortFunc(out.Topics, func(a, b wire.MirrorTopic) int { return cmp.Compare(a.Name, b.Name) })
@@ -128,45 +129,4 @@ func describeTopic(t *metadata.Topic, reports map[source.Partition]progress, now
 		}
 	}
 	return out
-}
-
-// blockersOf returns what prevents the promotion of a topic. readers are the groups that read it at the source.
-func blockersOf(m *metadata.Mirror, t *metadata.Topic, reports map[source.Partition]progress, readers []string) (blockers []string) {
-	switch {
-	case !t.ReadOnly():
-		return nil
-	case t.Mirror.State == wire.MirrorStopped:
-		return []string{"it is stopped: " + t.Mirror.Reason}
-	case m.Paused:
-		return []string{"the mirror is paused"}
-	}
-	for _, p := range mirroredPartitions(t) {
-		if why := reports[p].blocker(); why != "" { // the other partitions usually have the same reason
-			blockers = append(blockers, fmt.Sprintf("partition %d %s", p.ID, why))
-			break
-		}
-	}
-	for _, group := range readers {
-		blockers = append(blockers, fmt.Sprintf("group %q has members at the source", group))
-	}
-	return blockers
-}
-
-// blocker returns what prevents the promotion of a partition, or "". The zero progress is that of a partition without a report.
-func (p progress) blocker() string {
-	switch {
-	case p.Created == 0:
-		return "has no reachable primary"
-	case !p.Verified:
-		return "is not being copied: " + cmp.Or(p.Problem, "it is connecting to the source")
-	case p.Synced == 0:
-		return "is in its first copy"
-	case p.Lag > maxLag:
-		return fmt.Sprintf("is %v behind the source", p.Lag.Round(time.Second))
-	case p.Quiet < quietPeriod && p.Direct:
-		return fmt.Sprintf("was written directly at the source in the last %v", quietPeriod)
-	case p.Quiet < quietPeriod:
-		return fmt.Sprintf("has a new primary, which must watch the source's writes for %v", quietPeriod)
-	}
-	return ""
 }

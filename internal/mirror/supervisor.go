@@ -28,8 +28,9 @@ const (
 type supervisor struct {
 	*link
 
-	topics *topicSync
-	groups *groupSync
+	topics   *topicSync
+	groups   *groupSync
+	attempts attempts
 	// turn is held by a promotion, and by duties that must not overlap one. Its capacity is 1.
 	turn chan struct{}
 

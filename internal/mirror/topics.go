@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -21,12 +22,15 @@ const (
 )
 
 // topicSync copies the definitions of a mirror's topics: their partitions, configs, consumer groups and ACLs. Each pass compares the
-// source with the catalog, so one that is interrupted needs no recovery. Only problems may be called during a pass.
+// source with the catalog, so one that is interrupted needs no recovery. Its findings may be read during a pass.
 type topicSync struct {
 	*link
 
+	failovers atomic.Int32 // in progress; the limits that they raise must not be copied again
+
 	mu                          sync.Mutex
 	ofACLs, ofTopics, ofConfigs findings // of the last passes
+	listed                      []*sourceTopic
 }
 
 func newTopicSync(l *link) *topicSync { return &topicSync{link: l} }
@@ -73,6 +77,7 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 		return err
 	}
 	plan := planTopics(cat, m, listed.topics)
+	s.setListed(listed.topics)
 	for _, pair := range plan.follow {
 		err = cmp.Or(err, s.extendTopic(ctx, m, pair))
 	}

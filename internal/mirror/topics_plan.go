@@ -47,16 +47,18 @@ type topicPlan struct {
 	problems findings
 }
 
-var errNameTaken = errors.New("not copied, because a local topic has its name; delete that topic, or exclude it from the mirror")
+var errNameTaken = errors.New("not copied, because a local topic has its name; delete that topic, or add it to --exclude-topics")
 
-// planTopics leaves stopped and promoted topics alone. The patterns only select new topics: an existing copy continues without them.
+// planTopics leaves stopped and promoted topics alone. The patterns only select new topics: an existing copy continues without them. It
+// marks the listed topics whose names are taken as refused.
 func planTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (plan topicPlan) {
 	byName := make(map[string]*sourceTopic, len(listed))
 	for _, found := range listed {
 		byName[found.name] = found
 		switch t := cat.KafkaTopic(found.name); {
-		case t != nil && t.Mirror != nil && t.Mirror.Mirror == m.ID, !m.MatchesTopic(found.name):
+		case isCopyOf(m, t), !m.MatchesTopic(found.name):
 		case t != nil, namesake(cat, found) != nil:
+			found.refused = errNameTaken
 			plan.problems.addTopic(found.name, errNameTaken)
 		case found.err != nil:
 			plan.problems.addTopic(found.name, found.err)

@@ -24,6 +24,7 @@ type sourceTopic struct {
 	partitions int
 	native     *metadata.NativeTopic // nil unless the source is Whippet
 	err        error                 // if set, only the name is known
+	refused    error                 // why it cannot be copied
 }
 
 // topicListing has all topics that one broker shows to the mirror's login.

@@ -53,7 +53,8 @@ func (q verifyStep) resolve(cat *metadata.Catalog) (m *metadata.Mirror, t *metad
 }
 
 // Verify compares a bounded range of a partition's committed records with the source, on the partition's primary. It begins at the first
-// offset from the given one that both sides retain. What was written after a promotion is not compared.
+// offset from the given one that the source retains, or that both do if the copy has limits of its own or is promoted. What was written
+// after a promotion is not compared.
 func (s *Service) Verify(ctx context.Context, name, topic string, partition uint32, from uint64) (*wire.MirrorVerification, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
@@ -90,6 +91,10 @@ func (s *Service) serveVerify(ctx context.Context, step verifyStep) (*wire.Mirro
 	defer remote.client.Close()
 	if err := remote.locate(ctx, t.Mirror); err != nil {
 		return nil, remote.refusal(err)
+	}
+	if why := lacksOldest(m, t, position.Start, remote.start); why != "" && step.From < position.Start {
+		first := max(step.From, remote.start)
+		return &wire.MirrorVerification{From: first, Next: first, End: min(position.End, remote.end), Difference: "the mirror " + why}, nil
 	}
 	_, ownPolicy := m.Configs["cleanup.policy"] // the source's policy is unknown then
 	c := comparison{local: digestQueue{read: local.read}, source: digestQueue{read: remote.read}, compacts: ownPolicy || cat.Compacts(t)}

@@ -22,7 +22,7 @@ type writers struct {
 	early    []span // at most one batch that was fetched meanwhile, and may be that one
 	expected []span // forwarded batches that have not been fetched, in order
 
-	denied    bool               // the source has refused the last forwarded batch for lack of permission
+	problem   string             // with the last forwarded batch: writeDenied, writeThrottled or none
 	producers map[int64]struct{} // the idempotent producers of which the source has accepted a batch
 }
 

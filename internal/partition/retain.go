@@ -25,6 +25,8 @@ type Retention struct {
 	// Abandoned is the age from which a stored offset keeps nothing any more: that of the offset and of the first message
 	// that its consumer has not passed.
 	Abandoned uint64
+	// ExpiresBelow restricts Expiry to the segments below an offset; nil = all.
+	ExpiresBelow *uint64
 }
 
 // Holder is a consumer or group for which messages are kept that would have gone otherwise.
@@ -160,7 +162,8 @@ func (p *Replica) segmentsFrom(log *segment.Log, generation, keep, boundary uint
 // lowest is the lowest offset to keep when no consumer needs more. expired is the newest timestamp that may be deleted.
 func (r *Retention) lowest(segs []segment.Info, expired uint64) uint64 {
 	for _, s := range segs[:len(segs)-1] {
-		if s.NextOffset > max(r.Below, r.Excess) && (s.LastTimestamp == 0 || s.LastTimestamp > expired) {
+		spared := r.ExpiresBelow != nil && s.NextOffset > *r.ExpiresBelow
+		if s.NextOffset > max(r.Below, r.Excess) && (spared || s.LastTimestamp == 0 || s.LastTimestamp > expired) {
 			return s.BaseOffset
 		}
 	}

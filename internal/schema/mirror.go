@@ -37,6 +37,7 @@ type MirrorControl struct {
 	Topics     []string `json:"topics,omitempty"`
 	AcceptGaps bool     `json:"accept_gaps,omitempty"`
 	DenyWrites bool     `json:"deny_writes,omitempty"`
+	Force      bool     `json:"force,omitempty"`
 }
 
 // Mirror is the status of a mirror. Here and in its parts, nil is unknown or never.
@@ -48,6 +49,12 @@ type Mirror struct {
 	OffsetSyncAge *int64         `json:"offset_sync_age_ms"`
 	Topics        []mirrorTopic  `json:"topics"`
 	Groups        []mirrorGroup  `json:"groups"`
+	Missing       []missingTopic `json:"missing_topics,omitempty"`
+}
+
+type missingTopic struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason,omitempty"`
 }
 
 // MirrorOf converts a status.
@@ -57,6 +64,7 @@ func MirrorOf(m *wire.MirrorStatus) Mirror {
 		each(m.Groups, func(g *wire.MirrorGroup) mirrorGroup {
 			return mirrorGroup{g.Name, nonNil(g.Topics), g.SourceMembers, g.Local, g.Pending}
 		}),
+		each(m.Missing, func(t *wire.MirrorMissingTopic) missingTopic { return missingTopic(*t) }),
 	}
 }
 
@@ -75,7 +83,8 @@ func (list Mirrors) Reply() wire.Reply {
 		return wire.MirrorStatus{
 			Settings: wire.MirrorSettings(m.Settings), SourceCluster: m.SourceCluster, Paused: m.Paused, Problems: m.Problems,
 			OffsetSyncAgeMillis: or(m.OffsetSyncAge, -1), Topics: each(m.Topics, (*mirrorTopic).toWire),
-			Groups: each(m.Groups, func(g *mirrorGroup) wire.MirrorGroup { return wire.MirrorGroup(*g) }),
+			Groups:  each(m.Groups, func(g *mirrorGroup) wire.MirrorGroup { return wire.MirrorGroup(*g) }),
+			Missing: each(m.Missing, func(t *missingTopic) wire.MirrorMissingTopic { return wire.MirrorMissingTopic(*t) }),
 		}
 	})}
 }
@@ -91,6 +100,7 @@ type mirrorTopic struct {
 	Stranded   uint64            `json:"stranded_offsets"`
 	Blockers   []string          `json:"blockers"`
 	Partitions []mirrorPartition `json:"partitions,omitempty"`
+	Notes      []string          `json:"notes,omitempty"`
 }
 
 func mirrorTopicOf(t *wire.MirrorTopic) mirrorTopic {
@@ -99,13 +109,14 @@ func mirrorTopicOf(t *wire.MirrorTopic) mirrorTopic {
 		each(t.Partitions, func(p *wire.MirrorPartition) mirrorPartition {
 			return mirrorPartition{p.ID, known(p.End), known(p.SourceEnd), p.Problem}
 		}),
+		t.Notes,
 	}
 }
 
 func (t *mirrorTopic) toWire() wire.MirrorTopic {
 	return wire.MirrorTopic{
 		Name: t.Name, State: t.State, Reason: t.Reason, Synced: or(t.Synced, 0), LagOffsets: or(t.LagOffsets, -1),
-		LagMillis: or(t.LagMillis, -1), Skipped: t.Skipped, Stranded: t.Stranded, Blockers: t.Blockers,
+		LagMillis: or(t.LagMillis, -1), Skipped: t.Skipped, Stranded: t.Stranded, Blockers: t.Blockers, Notes: t.Notes,
 		Partitions: each(t.Partitions, func(p *mirrorPartition) wire.MirrorPartition {
 			return wire.MirrorPartition{ID: p.ID, End: or(p.End, -1), SourceEnd: or(p.SourceEnd, -1), Problem: p.Problem}
 		}),

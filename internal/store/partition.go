@@ -38,6 +38,7 @@ type Partition struct {
 	cutting       atomic.Bool   // retention has a cut in progress
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
 	disbanded     uint64        // Catalog.LastGroupDeletion at the last DeleteOrphanedOffsets
+	sourceStart   atomic.Uint64 // see SetSourceStart
 	measured      uint64        // the applied index at the last check of the topic's size limit; belongs to retentionLoop
 	caughtUp      bool          // the last result of CaughtUp
 }

@@ -65,7 +65,7 @@ func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segment
 		if part := s.Local(KeyOf(t, mp)); part == nil {
 			elsewhere = append(elsewhere, KeyOf(t, mp))
 		} else if part.Running() {
-			plan := retentionPlan{part, s.cfg.Retention.Policy(t, mp), part.raft.Status().Applied}
+			plan := retentionPlan{part, part.retentionPolicy(t, 0), part.raft.Status().Applied}
 			plans, sizes[mp.ID] = append(plans, plan), part.machine.Sizes(plan.want)
 			if part.Leadership().Ready {
 				leads, grown, part.measured = true, grown || part.measured != plan.applied, plan.applied
@@ -85,7 +85,7 @@ func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segment
 	}
 	excess := s.Excess(t, sizes)
 	for i := range plans {
-		plans[i].want.Excess = excess[plans[i].part.ID]
+		plans[i].want = plans[i].part.retentionPolicy(t, excess[plans[i].part.ID])
 	}
 	// Only growth is passed on. Otherwise two nodes whose deletions are blocked by consumers would wake each other forever.
 	if elsewhere = slices.DeleteFunc(elsewhere, func(k Key) bool { return excess[k.ID] == 0 }); grown && len(elsewhere) > 0 {
@@ -113,7 +113,7 @@ func (p *Partition) Sizes(t *metadata.Topic) []segment.Info {
 	if topic, each := c.sizeLimits(t); topic == wire.Unlimited && each == wire.Unlimited {
 		return nil
 	}
-	return p.machine.Sizes(c.Policy(t, t.Partitions[p.ID]))
+	return p.machine.Sizes(p.retentionPolicy(t, 0))
 }
 
 // CheckRetention schedules a check of the partition's limits.
@@ -121,9 +121,7 @@ func (p *Partition) CheckRetention() { p.store.retention.schedule(p) }
 
 // Holders returns the consumers that keep retention from deleting messages, given the partition's topic and its [Store.Excess].
 func (p *Partition) Holders(t *metadata.Topic, excess uint64) (holders []wire.Holder) {
-	want := p.store.cfg.Retention.Policy(t, t.Partitions[p.ID])
-	want.Excess = excess
-	for _, h := range p.machine.Holders(want) {
+	for _, h := range p.machine.Holders(p.retentionPolicy(t, excess)) {
 		holders = append(holders, wire.Holder{PartitionID: p.ID, Kind: h.Kind, ID: h.Key, Offset: h.Offset, Bytes: h.Bytes})
 	}
 	return holders

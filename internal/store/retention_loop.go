@@ -97,14 +97,14 @@ func (s *Store) checkRetention() (segments int) {
 	cat := s.Catalog()
 	limited := map[*metadata.Topic]struct{}{}
 	for part := range due {
-		t, mp, exists := part.find(cat)
+		t, _, exists := part.find(cat)
 		if !exists || !part.Running() {
 			continue
 		}
 		if topic, each := s.cfg.Retention.sizeLimits(t); topic != wire.Unlimited || each != wire.Unlimited {
 			limited[t] = struct{}{}
 		} else {
-			s.enforceRetention(t, part, s.cfg.Retention.Policy(t, mp))
+			s.enforceRetention(t, part, part.retentionPolicy(t, 0))
 		}
 	}
 	for t := range limited {

@@ -21,7 +21,7 @@ func translateMirror(q wire.Request) (e exchange) {
 			e.method, e.path = http.MethodPut, path("mirrors", q.Settings.Name)
 		}
 	case *wire.ControlMirror:
-		body := schema.MirrorControl{Topics: q.Topics, AcceptGaps: q.AcceptGaps, DenyWrites: q.DenyWrites}
+		body := schema.MirrorControl{Topics: q.Topics, AcceptGaps: q.AcceptGaps, DenyWrites: q.DenyWrites, Force: q.Force}
 		if e = create(path("mirrors", q.Name, string(q.Action)), body, readMirror); q.Action == wire.MirrorDelete {
 			e.method, e.path, e.body = http.MethodDelete, path("mirrors", q.Name), nil
 		}

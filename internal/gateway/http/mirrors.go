@@ -43,7 +43,7 @@ func controlMirror(action wire.MirrorAction) func(*call) error {
 			c.unprocessable("topics", "must not be empty; omit it to select all topics")
 		}
 		return answerMirror(c, &wire.ControlMirror{
-			Name: c.r.PathValue("name"), Action: action, Topics: b.Topics, AcceptGaps: b.AcceptGaps, DenyWrites: b.DenyWrites,
+			Name: c.r.PathValue("name"), Action: action, Topics: b.Topics, AcceptGaps: b.AcceptGaps, DenyWrites: b.DenyWrites, Force: b.Force,
 		})
 	}
 }

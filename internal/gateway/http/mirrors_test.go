@@ -76,6 +76,7 @@ func TestMirrorRoutes(t *testing.T) {
 		{root, 400, "POST /mirrors/m/failover?topics=other", "", "unknown query parameter"},
 		{root, 422, "POST /mirrors/m/failover", `{"topics":[]}`, "must not be empty"},
 		{root, 400, "POST /mirrors/m/failover", `{"deny_writes":true}`, "only promote"},
+		{root, 400, "POST /mirrors/m/failover", `{"force":true}`, "only promote"},
 		{root, 400, "POST /mirrors/m/failover", `{"accept_gaps":true}`, "only resume"},
 		{root, 400, "POST /mirrors/m/pause", `{"topics":["copied"]}`, "whole mirror"},
 		{operator, 204, "POST /mirrors/m/pause", "", ""},

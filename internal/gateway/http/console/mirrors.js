@@ -110,8 +110,9 @@ function topicTable(paused) {
       { title: 'State', by: (topic) => state(topic)[1], signature: state, render: (topic) => badge(...state(topic)) },
       ...lagColumns((topic) => (promoted(topic) ? [] : [topic])),
       {
-        title: 'Promotion', help: 'What blocks the promotion', signature: (topic) => [topic.state, topic.blockers],
-        render: (topic) => (topic.blockers.length > 0 ? lines(topic.blockers.map(sentence)) : muted(promoted(topic) ? 'Done' : 'Ready')),
+        title: 'Promotion', help: 'What blocks the promotion', signature: (topic) => [topic.state, topic.blockers, topic.notes],
+        render: (topic) => (topic.blockers.length > 0 ? lines(topic.blockers.map(sentence))
+          : muted([promoted(topic) ? 'Done' : 'Ready', ...topic.notes ?? []].join('; '))),
       },
     ],
   });
