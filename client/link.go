@@ -101,6 +101,7 @@ type call struct {
 	bulk  []byte
 	// effect is for the sender, which decides whether to repeat the call. A link never does.
 	effect command.Effect
+	pins   []byte // see [Client.Pin]
 	// awaits: the body is that of a poll that waits for messages. One that does not
 	// is sent where the server has no other, or where others wait enough.
 	awaits bool
@@ -137,7 +138,7 @@ type call struct {
 	copied [64]byte // body of an early inline reply
 }
 
-func (c *call) size() int { return wire.HeaderSize + len(c.meta) + len(c.bulk) }
+func (c *call) size() int { return wire.HeaderSize + len(c.meta) + len(c.bulk) + len(c.pins) }
 
 // roomWaiter is a call that waits for capacity on a link. It is guarded by link.mu.
 type roomWaiter struct {
@@ -423,6 +424,9 @@ func (l *link) admit(c *call) {
 		l.parked++
 	}
 	h.Put(c.header[:])
+	if len(c.pins) > 0 {
+		wire.PutPinsSize(c.header[:], len(c.pins))
+	}
 	l.seq++
 	c.seq, c.state, c.sent = l.seq, callQueued, time.Now()
 	if !c.probe {
@@ -547,6 +551,9 @@ func (l *link) write() {
 				}
 				if len(c.bulk) > 0 {
 					bufs = append(bufs, c.bulk)
+				}
+				if len(c.pins) > 0 {
+					bufs = append(bufs, c.pins)
 				}
 			}
 			_ = l.conn.SetWriteDeadline(time.Now().Add(l.writeTimeout(batch)))

@@ -53,6 +53,7 @@ func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d 
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	req.deadline, _ = ctx.Deadline()
+	req.pins = pinsOf(ctx)
 	refusals, renewed := 0, false
 	var last error
 	for {
@@ -161,6 +162,7 @@ func (c *Client) writeAs(ctx context.Context, key laneKey, stream, topic wire.Id
 	owner := &waiter{done: make(chan struct{})}
 	w := &write{name: req.Code().String(), owner: owner}
 	w.op, w.meta, w.effect = wire.OperationFor(req.Code()), body, command.EffectOf(req)
+	w.pins = pinsOf(ctx)
 	if w.op.Stamped() {
 		w.stamp = wire.BodyStamp(body)
 	}

@@ -11,6 +11,9 @@ info:
     A request that modifies state is never redirected: if its path has an empty, `.` or `..` segment, it is rejected with 400.
     Errors use the `Error` schema, except that a request that cannot be parsed gets a plain-text response.
     An unknown field of a request body is ignored and named in a `Warning` header.
+
+    Ids and names are reused. Administrative requests, offset writes and sends take any number of `pin` query parameters (see `/pin`),
+    and fail with 409 and `stale_pin` if a pinned id or name no longer refers to the same object.
 security:
   - bearer: []
 paths:
@@ -159,6 +162,27 @@ paths:
         - {$ref: "#/components/parameters/Consistency"}
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/StreamActivity"}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /pin:
+    get:
+      summary: |
+        Get the pin of an object, by the names or ids that a later request will use. The status is 404 if the object does not exist, if
+        the caller may not see it, and before cluster version 12.
+      parameters:
+        - name: kind
+          in: query
+          required: true
+          description: The pin of a topic also ends when its offsets restart, and that of a user's permissions when they change
+          schema: {type: string, enum: [stream, topic, kafka_topic, consumer_group, queue, user, permissions, token, mirror, node]}
+        - {name: stream, in: query, schema: {type: string}}
+        - {name: stream_id, in: query, schema: {type: integer}}
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: topic_id, in: query, schema: {type: integer}}
+        - {name: name, in: query, description: For all kinds except stream and topic, schema: {type: string}}
+        - {name: id, in: query, description: In place of the name of a user or consumer group, schema: {type: integer}}
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Pin"}}}}
         default: {$ref: "#/components/responses/Error"}
   /activity/history:
     get:
@@ -328,6 +352,7 @@ paths:
     get:
       summary: List users.
       parameters:
+        - {name: include, in: query, description: Add the pin of each user's id, schema: {type: string, enum: [pin]}}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/User"}}}}}
@@ -1507,6 +1532,13 @@ components:
         status: {type: string, enum: [active, inactive]}
         username: {type: string}
         options: {$ref: "#/components/schemas/Options"}
+        pin: {type: string}
+    Pin:
+      type: object
+      additionalProperties: false
+      required: [pin]
+      properties:
+        pin: {type: string}
     UserDetails:
       type: object
       additionalProperties: false
@@ -1971,6 +2003,7 @@ components:
       additionalProperties: false
       required: [id, name, topics]
       properties:
+        pin: {type: string, description: The pin of the id}
         id: {type: integer, minimum: 0}
         name: {type: string}
         topics: {type: array, items: {$ref: "#/components/schemas/TopicActivity"}}
@@ -1979,6 +2012,8 @@ components:
       additionalProperties: false
       required: [id, name, kafka_name, primaries, figures]
       properties:
+        pin: {type: string, description: The pin of the id}
+        kafka_pin: {type: string, description: The pin of the Kafka name}
         id: {type: integer, minimum: 0}
         name: {type: string}
         kafka_name: {type: string}

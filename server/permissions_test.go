@@ -59,6 +59,7 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		{&wire.GetTopicActivity{}, 0},
 		{&wire.GetKafkaTopics{}, 0},
 		{&wire.GetTieredTopics{}, 0},
+		{&wire.GetPin{Object: wire.Object{Kind: wire.ObjectUser}}, 0},
 		{&wire.GetClusterInfo{}, 0},
 		// The permissions on a Kafka group follow from its topics.
 		{&wire.ListTransactions{}, 0},

@@ -123,6 +123,7 @@ const (
 	CodeGetTieredTopic         Code = 9082
 	CodeVerifyTier             Code = 9083
 	CodeClaimObjectStore       Code = 9084
+	CodeGetPin                 Code = 9090
 )
 
 // String returns the command's name in the protocol's table.

@@ -427,6 +427,9 @@ var v0_11 = protocol{version: CurrentVersion, commands: []CommandInfo{
 	{Code: CodeClaimObjectStore, Name: "ClaimObjectStore", Registry: "whippet.tier.claim",
 		Operation: OpNonReplicated, Auth: AuthPermission, Replication: ReplicationNone,
 		New: func() Request { return new(ClaimObjectStore) }},
+	{Code: CodeGetPin, Name: "GetPin", Registry: "whippet.pin.get",
+		Operation: OpNonReplicated, Auth: AuthSession, Replication: ReplicationNone,
+		New: func() Request { return new(GetPin) }},
 }, codes: [256]Code{
 	OpCreateUser:                CodeCreateUser,
 	OpDeleteUser:                CodeDeleteUser,

@@ -1,11 +1,13 @@
 package wire
 
-// refusalCodes describes the codes that occur only in a [Refusal]. They are not in the protocol's table, so [ErrorCode.Known] is false.
+// refusalCodes describes the codes that only Whippet's extensions return. They are not in the protocol's table, so [ErrorCode.Known] is false.
 var refusalCodes = map[ErrorCode]struct{ name, text string }{
 	ErrMirrorNotFound: {"MirrorNotFound", "mirror not found"},
 	ErrMirrorExists:   {"MirrorAlreadyExists", "a mirror with this name exists"},
 	ErrMirrorConflict: {"MirrorConflict", "the mirror's state prevents the request"},
 	ErrMirrorSource:   {"MirrorSource", "the mirror cannot use its source"},
+
+	ErrStalePin: {"StalePin", "an object of the request has been deleted, replaced or changed since it was read"},
 
 	ErrObjectStore: {"ObjectStore", "the object store cannot be used"},
 

@@ -19,7 +19,7 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 	}
 	c.quiet.reset()
 	if q, ok := q.(store.OffsetRequest); ok {
-		return c.writeOffset(bound, q, number, to)
+		return c.writeOffset(bound.withPins(c.pins), q, number, to)
 	}
 	return c.change(bound, q, number, stamp, to)
 }
@@ -48,7 +48,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	cmd := &metadata.Command{
 		Client: bound.client, Session: bound.session, Request: number, Stamp: stamp, User: bound.user,
 		Node: c.b.cfg.Replica, Operation: metadata.OperationFor(q), Body: q.Append(nil), Secret: secret, Now: c.b.cfg.Clock.Now(),
-		Address: c.peer.Address.Addr(),
+		Address: c.peer.Address.Addr(), Pins: c.pins,
 	}
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err

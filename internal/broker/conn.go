@@ -46,8 +46,9 @@ type binding struct {
 	client  wire.U128
 	session uint64 // 0 for a sessionless client
 	user    uint32
-	login   Identity // how the user was authenticated
-	leased  bool     // the session outlives the connection
+	login   Identity  // how the user was authenticated
+	leased  bool      // the session outlives the connection
+	pins    wire.Pins // only in the copy for one request
 }
 
 func (b *binding) origin() store.Origin {
@@ -85,6 +86,7 @@ type Conn struct {
 
 	epoch        uint64 // session epoch at which the binding was last found to stand
 	attached     *wire.Attachment
+	pins         wire.Pins   // of the request in progress; see Pinned
 	routing      atomic.Bool // a routing link: it declared that, or attached a session
 	extended     atomic.Bool // it has queried the capabilities, so it is not an Iggy client
 	decompresses atomic.Bool // asked for compressed batches in poll replies

@@ -29,7 +29,7 @@ func kafkaGroupCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 
 func (c *Conn) runKafkaGroupCommand(bound *binding, q wire.Request, ref wire.KafkaGroupRef, t *metadata.Topic) (wire.Reply, error) {
 	b := c.b
-	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
+	ctx, cancel := context.WithTimeout(c.pinnedContext(bound), commitWait)
 	defer cancel()
 	if _, err := b.FindCoordinator(ctx, ref.Name); err != nil {
 		return nil, wire.ErrTransientNotAccepted

@@ -124,7 +124,7 @@ func replicaState(mp metadata.Partition, leader int32, alive func(uint8) bool) w
 }
 
 // configureKafkaTopic answers 9034.
-func configureKafkaTopic(c *Conn, _ *binding, q *wire.ConfigureKafkaTopic) (wire.Reply, error) {
+func configureKafkaTopic(c *Conn, bound *binding, q *wire.ConfigureKafkaTopic) (wire.Reply, error) {
 	a, err := c.accessWith(metadata.KafkaAdmin)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func configureKafkaTopic(c *Conn, _ *binding, q *wire.ConfigureKafkaTopic) (wire
 	case q.Create:
 		err = a.createTopic(q, changes, &reply.Topic)
 	default:
-		err = a.AlterTopicConfigs(c.ctx, q.Name, ConfigAlteration{Changes: changes, ValidateOnly: q.DryRun})
+		err = a.AlterTopicConfigs(c.pinnedContext(bound), q.Name, ConfigAlteration{Changes: changes, ValidateOnly: q.DryRun})
 	}
 	if refused, ok := errors.AsType[*topicconfig.Error](err); ok {
 		return &wire.KafkaTopicChange{Refusal: wire.Refusal(*refused)}, nil
@@ -179,14 +179,14 @@ func (a *KafkaAccess) createTopic(q *wire.ConfigureKafkaTopic, configs []topicco
 }
 
 // deleteRecords answers 9035 through the partition's primary.
-func deleteRecords(c *Conn, _ *binding, q *wire.DeleteRecords) (wire.Reply, error) {
+func deleteRecords(c *Conn, bound *binding, q *wire.DeleteRecords) (wire.Reply, error) {
 	b := c.b
 	a, err := c.accessWith(metadata.KafkaAdmin)
 	if err != nil {
 		return nil, err
 	}
 	t, err := a.CurrentTopic(q.Name, metadata.ActionDeleteTopic)
-	if err != nil {
+	if err = cmp.Or(a.Catalog.CheckPins(bound.pins), err); err != nil {
 		return nil, err
 	}
 	refuse := func(code wire.ErrorCode, reason string) (wire.Reply, error) {

@@ -143,11 +143,11 @@ func changeKafkaGroup(c *Conn, bound *binding, q wire.Request) (wire.Reply, erro
 	switch q := q.(type) {
 	case *wire.SeekKafkaGroup:
 		group, dryRun = q.Name, q.DryRun
-		change, err = b.seekKafkaGroup(c.ctx, c.subject(bound.user), q)
+		change, err = b.seekKafkaGroup(c.pinnedContext(bound), c.subject(bound.user), q)
 	case *wire.RemoveKafkaGroup:
 		group = q.Name
 		if err = checkRemoval(q); err == nil {
-			err = cmp.Or(b.askCoordinator(c.ctx, c.subject(bound.user), group, q, change), change.Err())
+			err = cmp.Or(b.askCoordinator(c.pinnedContext(bound), c.subject(bound.user), group, q, change), change.Err())
 		}
 	}
 	c.observeRefusal(bound.user, wire.StatusOf(err), groupOperation(q), groupResource(group))

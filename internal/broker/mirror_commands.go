@@ -22,7 +22,7 @@ type mirrorAdmin struct {
 }
 
 // mirrorCommand answers 9070 to 9073.
-func mirrorCommand(c *Conn, _ *binding, q wire.Request) (wire.Reply, error) {
+func mirrorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
 	access, err := c.adminAccess()
 	if err != nil {
 		return nil, err
@@ -32,9 +32,9 @@ func mirrorCommand(c *Conn, _ *binding, q wire.Request) (wire.Reply, error) {
 	case *wire.GetMirrors:
 		reply.Mirrors, err = a.getMirrors(c.ctx, q.Name)
 	case *wire.PutMirror:
-		err = a.putMirror(c.ctx, q)
+		err = a.putMirror(c.pinnedContext(bound), q)
 	case *wire.ControlMirror:
-		reply.Mirrors, err = a.controlMirror(c.ctx, q)
+		reply.Mirrors, err = a.controlMirror(c.pinnedContext(bound), q)
 	case *wire.VerifyMirror:
 		verified := new(wire.VerifiedMirror)
 		return mirrorReply(verified, &verified.Refusal, a.verifyMirror(c.ctx, q, &verified.MirrorVerification))

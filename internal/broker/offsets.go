@@ -144,7 +144,11 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 	if d, ok := w.q.(*wire.DeleteConsumerOffset); ok && !d.Rewind { // a rewind stores an offset
 		op = acl.Delete
 	}
-	consumer, err = c.caller(bound.user).resolveConsumer(member, metadata.ActionPoll, op, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	by := c.caller(bound.user)
+	if err := by.cat.CheckPins(bound.pins); err != nil {
+		return consumer, err
+	}
+	consumer, err = by.resolveConsumer(member, metadata.ActionPoll, op, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
 	switch err {
 	case nil:
 		part := c.b.cfg.Router.Partition(consumer.Key)

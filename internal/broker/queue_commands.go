@@ -14,7 +14,7 @@ import (
 )
 
 // queueCommand answers 9052 to 9055.
-func queueCommand(c *Conn, _ *binding, q wire.Request) (wire.Reply, error) {
+func queueCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
 	a, err := c.adminAccess()
 	if err != nil {
 		return nil, err
@@ -26,17 +26,17 @@ func queueCommand(c *Conn, _ *binding, q wire.Request) (wire.Reply, error) {
 		reply.Queues, err = a.getQueues(c.ctx, q)
 	case *wire.PutQueue:
 		if t, err = a.queueTopic(metadata.ActionPoll, q.QueueRef); err == nil {
-			err = a.putQueue(c.ctx, t, &metadata.PutQueue{
+			err = a.putQueue(c.pinnedContext(bound), t, &metadata.PutQueue{
 				QueueTarget: a.queueTarget(q.Name, t), Create: q.Create, Update: q.Update, Native: true, Configs: q.Configs,
 			})
 		}
 	case *wire.ResetQueue:
 		if t, err = a.queueTopic(metadata.ActionPoll, q.QueueRef); err == nil {
-			err = a.resetQueueWithinLog(c.ctx, q.Name, t, q.QueuePosition)
+			err = a.resetQueueWithinLog(c.pinnedContext(bound), q.Name, t, q.QueuePosition)
 		}
 	case *wire.DeleteQueue:
 		if t, err = a.queueTopic(metadata.ActionPoll, q.QueueRef); err == nil {
-			err = a.deleteQueue(c.ctx, t, &metadata.DeleteQueue{QueueTarget: a.queueTarget(q.Name, t)})
+			err = a.deleteQueue(c.pinnedContext(bound), t, &metadata.DeleteQueue{QueueTarget: a.queueTarget(q.Name, t)})
 		}
 	}
 	return queueReply(reply, &reply.Refusal, err)

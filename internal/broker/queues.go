@@ -137,7 +137,7 @@ func (a *KafkaAccess) ResetQueue(ctx context.Context, name string, t *metadata.T
 		return wire.ErrTransientNotAccepted
 	}
 	s, err := a.authorizedSubscription(metadata.ResetQueue, name, t)
-	if err = cmp.Or(err, validateQueuePosition(at)); err != nil {
+	if err = cmp.Or(err, validateQueuePosition(at), a.Catalog.CheckPins(metadata.PinsOf(ctx))); err != nil {
 		return err
 	}
 	details := []any{"to", string(at.To), "value", at.Value}

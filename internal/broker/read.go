@@ -31,16 +31,18 @@ func (c *Conn) Get(q wire.Request) (wire.Reply, error) {
 	if code := q.Code(); code != wire.CodeSyncConsumerGroup && code != wire.CodeGetConsumerOffset {
 		c.quiet.reset() // the two are what clients ask beside their polls
 	}
-	cmd := lookup(q.Code())
+	cmd, pinned := lookup(q.Code()), bound.withPins(c.pins)
 	switch {
 	case cmd.run == nil:
 		return nil, wire.ErrFeatureUnavailable
 	case !cmd.anyPosition && !c.caughtUp(c.watermark.Load()):
 		return nil, wire.ErrTransientNotAccepted
+	case c.b.cfg.Metadata.Catalog().CheckPins(c.pins) != nil: // a command that changes something checks them again when it does
+		return nil, wire.ErrStalePin
 	case asksOthers(q.Code()):
-		return c.Detached.read(func() (wire.Reply, error) { return cmd.run(c, bound, q) })
+		return c.Detached.read(func() (wire.Reply, error) { return cmd.run(c, pinned, q) })
 	}
-	return cmd.run(c, bound, q)
+	return cmd.run(c, pinned, q)
 }
 
 // lookup is the table: one row and one method per command.
@@ -146,6 +148,8 @@ func lookup(code wire.Code) read {
 		return row(acknowledgeMessages, false)
 	case wire.CodeGetQueues, wire.CodePutQueue, wire.CodeResetQueue, wire.CodeDeleteQueue:
 		return row(queueCommand, false)
+	case wire.CodeGetPin:
+		return row(getPin, false)
 	case wire.CodeGetConnections:
 		return row(getConnections, false)
 	case wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction:

@@ -85,7 +85,7 @@ func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error
 	if !b.syncCatalogFor(c.ctx, q) {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
+	ctx, cancel := context.WithTimeout(c.pinnedContext(bound), commitWait)
 	defer cancel()
 	cmd, err := b.planChange(ctx, c.caller(bound.user), q)
 	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {

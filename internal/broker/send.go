@@ -90,6 +90,9 @@ func (b *Broker) maxBatch() int { return b.cfg.MaxFrame - wire.HeaderSize - wire
 func (c *Conn) sendTarget(
 	cat *metadata.Catalog, t *metadata.Topic, bound *binding, request uint64, to wire.Partitioning,
 ) (*route.Partition, wire.ErrorCode) {
+	if c.pins != "" && cat.CheckPins(c.pins) != nil {
+		return nil, wire.ErrStalePin
+	}
 	if t == nil {
 		return nil, wire.ErrResourceNotFound
 	}

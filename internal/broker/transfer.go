@@ -14,6 +14,8 @@ func (c *Conn) transferLeader(bound *binding, m *wire.TransferLeader) (wire.Repl
 	switch err := a.cluster(metadata.ActionManageServers); {
 	case err != nil:
 		return nil, err
+	case a.cat.CheckPins(bound.pins) != nil:
+		return nil, wire.ErrStalePin
 	case m.Target != "" && to == 0:
 		return nil, wire.ErrResourceNotFound
 	}

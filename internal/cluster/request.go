@@ -159,6 +159,8 @@ type Request struct {
 	OwnerGeneration uint64
 	// Address is the client's, if the asked node authorizes the request. It is zero before cluster version 11.
 	Address netip.Addr
+	// Pins are those of the client's request. There are none before cluster version 12.
+	Pins wire.Pins
 	// Body and what follows it must not change until the call has ended.
 	Body []byte
 	// Batch is the end of the body of a send, in memory of its own. The node that is asked has all of it in Body.
@@ -175,6 +177,8 @@ const (
 	withOwner = 0x81
 	// withAddress is added to either when an address of 16 bytes follows.
 	withAddress = 0x40
+	// withPins is added when pins follow, with a u32 length.
+	withPins = 0x20
 )
 
 var errMalformed = errors.New("cluster: malformed request between nodes")
@@ -203,6 +207,10 @@ func (r *Request) header() []byte {
 		b[4] |= withAddress
 		b = append(b, address[:]...)
 	}
+	if r.Pins != "" {
+		b[4] |= withPins
+		b = append(le.AppendUint32(b, uint32(len(r.Pins))), r.Pins...)
+	}
 	return b
 }
 
@@ -211,7 +219,7 @@ func (r *Request) decode(b []byte) error {
 	if len(b) < requestHeader {
 		return fmt.Errorf("%w: %d bytes", errMalformed, len(b))
 	}
-	hop := b[4] &^ withAddress
+	hop := b[4] &^ (withAddress | withPins)
 	if hop != firstHop && (hop != withOwner || len(b) < requestHeader+8 || le.Uint64(b[requestHeader:]) == 0) {
 		return fmt.Errorf("%w: hop %d", errMalformed, b[4])
 	}
@@ -238,6 +246,13 @@ func (r *Request) decode(b []byte) error {
 			return fmt.Errorf("%w: address of %d bytes", errMalformed, len(r.Body))
 		}
 		r.Address, r.Body = netip.AddrFrom16([16]byte(r.Body)).Unmap(), r.Body[16:]
+	}
+	if b[4]&withPins != 0 {
+		if len(r.Body) < 4 || le.Uint32(r.Body) == 0 || uint64(le.Uint32(r.Body)) > uint64(len(r.Body)-4) {
+			return fmt.Errorf("%w: pins in %d bytes", errMalformed, len(r.Body))
+		}
+		end := 4 + le.Uint32(r.Body)
+		r.Pins, r.Body = wire.Pins(r.Body[4:end]), r.Body[end:]
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrMirrorConflict:              {"mirror_conflict", "the state of the mirror's topics does not allow this"},
 	ErrInvalidMirror:               {"invalid_mirror", "the mirror's settings are invalid"},
 	ErrMirrorSource:                {"mirror_source", "the mirror's source is unreachable or has refused a request"},
+	wire.ErrStalePin:               {"stale_pin", wire.ErrStalePin.Text()},
 	wire.ErrObjectStore:            {"object_store", wire.ErrObjectStore.Text()},
 	ErrMirrorTopic:                 {"mirror_topic", "a mirror topic is read-only until it is promoted"},
 	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},

@@ -157,6 +157,9 @@ func (c *conn) serve(h *Header, body *Buffer, r *Reply) (later bool, err error) 
 	if err := c.awaitRequestQuota(h, r.code, len(body.Bytes())); err != nil {
 		return false, err
 	}
+	if h.PinsSize != 0 {
+		return c.servePinned(h, body, r)
+	}
 	if is012(c.version) {
 		return c.serve012(h, body, r)
 	}

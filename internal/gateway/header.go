@@ -17,6 +17,8 @@ type Header struct {
 	Context command.Context
 	// Stream is the one on which the request came; nil = the transport has no streams.
 	Stream *carrier.Stream
+	// PinsSize is the number of bytes at the end of the frame that are [wire.Pins].
+	PinsSize uint32
 }
 
 // Decode reads a header. An error means that it is well-formed in no generation, and that the connection must be closed. An internal
@@ -25,7 +27,7 @@ func (h *Header) Decode(src []byte) error {
 	if err := h.DecodeLoose(src); err != nil {
 		return err
 	}
-	h.Context = v012.RequestContext(src)
+	h.Context, h.PinsSize = v012.RequestContext(src), wire.PinsSize(src)
 	var err error
 	if h.Operation == v012.OpUpdateResource {
 		replaced := h.RequestHeader // the same rules apply as to the updates that it replaces

@@ -74,7 +74,7 @@ func (m *Machine) apply(index uint64, h *header, body operation) Result {
 	}
 	o := body.(mutation)
 	if serverOperation(h.op) {
-		return m.finish(c, o.apply(c))
+		return m.finish(c, c.applyIfPinsHold(o))
 	}
 	s := m.sessions.find(h.client)
 	res, proceed := s.check(h.session, h.request, h.stamp)
@@ -85,7 +85,7 @@ func (m *Machine) apply(index uint64, h *header, body operation) Result {
 		return res
 	}
 	c.user = s.User
-	code := o.apply(c)
+	code := c.applyIfPinsHold(o)
 	res = m.finish(c, code)
 	if m.sessions.find(h.client) != s {
 		return res // the operation ended its own session

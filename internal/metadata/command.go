@@ -120,6 +120,8 @@ type Command struct {
 	Node uint8
 	// Address is the client's, which ACLs are matched against.
 	Address netip.Addr
+	// Pins must hold when the entry is applied.
+	Pins wire.Pins
 	// Operation is what to do.
 	Operation wire.Operation
 	// Body is read until Proposed or Done is called.
@@ -139,7 +141,7 @@ var (
 )
 
 // Size is the number of bytes the command holds.
-func (c *Command) Size() int { return len(c.Body) + entryHeader + len(c.Secret.Hash) }
+func (c *Command) Size() int { return len(c.Body) + entryHeader + len(c.Secret.Hash) + len(c.Pins) }
 
 // Vital reports whether the command is taken while the disk is full.
 func (c *Command) Vital() bool { return operations[replyOperation(c.Operation)].vital }

@@ -21,12 +21,14 @@ import (
 //	64     body, to the end
 //
 // Format 2, from version [ACLs] on, has the client's address before the body: 16 bytes, with IPv4 mapped to IPv6.
+// Format 3, from version [PinnedRequests] on, has two byte strings there instead: the address, which may be empty, and the pins.
 //
 // Texts and byte strings have a u32 length in front. The bodies are what the append methods in the apply files write.
 // CreateTopic and CreatePartitions are logged under 64 and 65, the values their replies carry, because they hold more than the client sent.
 const (
 	entryFormat   = 1
 	addressFormat = 2
+	pinnedFormat  = 3
 	entryHeader   = 64
 )
 
@@ -40,11 +42,14 @@ type header struct {
 	stamp   wire.U128
 	now     uint64
 	address netip.Addr
+	pins    wire.Pins
 }
 
 func (h *header) append(dst []byte) []byte {
 	format := byte(entryFormat)
-	if h.address.IsValid() {
+	if h.pins != "" {
+		format = pinnedFormat
+	} else if h.address.IsValid() {
 		format = addressFormat
 	}
 	dst = append(dst, format, byte(h.op), h.node, 0)
@@ -56,13 +61,17 @@ func (h *header) append(dst []byte) []byte {
 	if dst = le.AppendUint64(dst, h.now); format == addressFormat {
 		address := h.address.As16()
 		dst = append(dst, address[:]...)
+	} else if format == pinnedFormat {
+		for _, field := range [][]byte{h.address.AsSlice(), []byte(h.pins)} {
+			dst = append(le.AppendUint32(dst, uint32(len(field))), field...)
+		}
 	}
 	return dst
 }
 
 func (h *header) decode(r *reader) {
 	format := r.U8()
-	if format != entryFormat && format != addressFormat {
+	if format < entryFormat || format > pinnedFormat {
 		r.Failf("entry format %d", format)
 	}
 	h.op = wire.Operation(r.U8())
@@ -78,6 +87,9 @@ func (h *header) decode(r *reader) {
 	h.now = r.U64()
 	if format == addressFormat {
 		h.address, _ = netip.AddrFromSlice(r.Take(16))
+	} else if format == pinnedFormat {
+		h.address, _ = netip.AddrFromSlice(r.bytes())
+		h.pins = wire.Pins(r.bytes())
 	}
 	switch {
 	case h.client.IsZero() != serverOperation(h.op):
@@ -100,7 +112,7 @@ func decodeEntry(index uint64, data []byte) (header, operation, error) {
 	// Checked first, since the rest has an unknown layout otherwise. The log has verified the bytes, so this is not corruption.
 	format, op := data[0], wire.Operation(data[1])
 	body := newOperation(op)
-	if format > addressFormat || body == nil {
+	if format > pinnedFormat || body == nil {
 		return h, nil, unknown("operation %d in format %d", op, format)
 	}
 	h.decode(r)

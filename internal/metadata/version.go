@@ -183,6 +183,9 @@ const (
 
 	// Version 12, that of release 0.4.0
 
+	// Entries and requests between nodes can carry [wire.Pins]. An older node can read neither.
+	PinnedRequests Feature = 12
+
 	// The denies of topics bind the users of queues, and an ACL for the group * does not open another tenant's queue. An older node would
 	// accept the same entries.
 	QueueIsolation Feature = 12

@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -42,7 +43,7 @@ func (r *Router) serveProcedure(ctx context.Context, req *cluster.Request) *clus
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, min(req.Wait, maxCallTime))
 	defer cancel()
-	payload, err := r.procedures[req.Code](ctx, req.Body)
+	payload, err := r.procedures[req.Code](metadata.WithPins(ctx, req.Pins), req.Body)
 	if refusal, ok := errors.AsType[*topicconfig.Error](err); ok && refusal.Code != wire.ErrTransientNotAccepted {
 		return &cluster.Reply{Status: refusal.Code, Payload: []byte(refusal.Reason)}
 	} else if err != nil {
@@ -55,6 +56,7 @@ func (r *Router) serveProcedure(ctx context.Context, req *cluster.Request) *clus
 // until ctx ends, which must have a deadline.
 func (r *Router) CallLeader(ctx context.Context, g Group, code wire.Code, body []byte) (payload []byte, err error) {
 	req := r.procedureRequest(code, body)
+	req.Pins = metadata.PinsOf(ctx)
 	if p, ok := g.(placed); ok {
 		req.Group = p.GroupID()
 	}

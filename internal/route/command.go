@@ -17,7 +17,8 @@ import (
 // command and 57 otherwise. cmd.Done is not used. The body must not change before Commit returns or, after 57, at all.
 func (r *Router) Commit(ctx context.Context, cmd *metadata.Command) (res metadata.Result) {
 	req := encodeCommand(cmd)
-	req.Address = r.forwardedAddress(cmd.Address)
+	ctx = metadata.WithPins(ctx, cmd.Pins)
+	req.Address, req.Pins = r.forwardedAddress(cmd.Address), metadata.PinsOf(ctx)
 	reply, code := r.retry(ctx, call{
 		group: r.cfg.Store.Metadata(), need: Leader, request: req,
 		local: func() bool {
@@ -47,6 +48,7 @@ func (r *Router) commitLocally(ctx context.Context, cmd *metadata.Command) metad
 	err := r.cfg.Store.Propose(ctx, &metadata.Command{
 		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request, Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Address: cmd.Address,
 		Operation: cmd.Operation, Body: cmd.Body, Secret: cmd.Secret, Now: r.cfg.Clock.Now(), Done: func(res metadata.Result) { done <- res },
+		Pins: metadata.PinsOf(ctx),
 	})
 	if errors.Is(err, wire.ErrTransientNotAccepted) {
 		err = replica.ErrNotAdmitted
@@ -115,7 +117,7 @@ func decodeCommand(req *cluster.Request) (*metadata.Command, bool) {
 	end := commandPrefix + le.Uint32(b[26:])
 	return &metadata.Command{
 		Client: req.Client, Session: req.Session, Request: req.Request, User: req.User, Operation: req.Operation,
-		Stamp: wire.GetU128(b), Node: b[16], Body: b[end:], Address: req.Address,
+		Stamp: wire.GetU128(b), Node: b[16], Body: b[end:], Address: req.Address, Pins: req.Pins,
 		Secret: metadata.Secret{Verified: b[17]&1 != 0, Revision: le.Uint64(b[18:]), Hash: string(b[commandPrefix:end])},
 	}, true
 }

@@ -14,6 +14,7 @@ import (
 // RunGroupCommand has the leader run a user's command on a Kafka group, and returns the payload of its reply.
 func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) (payload []byte, status wire.ErrorCode) {
 	req := c.request(cluster.CodeKafkaGroup, q.Append(le.AppendUint32(nil, uint32(q.Code()))))
+	req.Pins = metadata.PinsOf(ctx)
 	req.User, req.Address, req.Large = who.User, c.r.forwardedAddress(who.Address), true
 	return c.run(ctx, Leader, command.EffectOf(q), req, func(ctx context.Context, own *store.Coordinator, _ []byte) ([]byte, wire.ErrorCode) {
 		return own.RunGroupCommand(ctx, who, q)
@@ -32,7 +33,7 @@ func (r *Router) serveGroupCommand(ctx context.Context, req *cluster.Request) *c
 	if rejected != nil {
 		return rejected
 	}
-	payload, code := c.RunGroupCommand(ctx, metadata.Subject{User: req.User, Address: req.Address}, q)
+	payload, code := c.RunGroupCommand(metadata.WithPins(ctx, req.Pins), metadata.Subject{User: req.User, Address: req.Address}, q)
 	if code != 0 {
 		return rejection(c, code)
 	}

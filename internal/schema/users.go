@@ -15,10 +15,11 @@ type User struct {
 	Status    string  `json:"status"`
 	Username  string  `json:"username"`
 	Options   options `json:"options"`
+	Pin       string  `json:"pin,omitempty"`
 }
 
 func userOf(u *wire.User) User {
-	return User{u.ID, u.CreatedAt, u.Status.String(), u.Username, optionsOf(u.Options, nil)}
+	return User{u.ID, u.CreatedAt, u.Status.String(), u.Username, optionsOf(u.Options, nil), ""}
 }
 
 func (u *User) wire() wire.User {

@@ -54,6 +54,9 @@ func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject,
 		return c.runWholeGroupCommand(ctx, who, q)
 	}
 	cat := c.store.Catalog()
+	if cat.CheckPins(metadata.PinsOf(ctx)) != nil {
+		return nil, wire.ErrStalePin
+	}
 	_, t := cat.Topic(ref.Stream, ref.Topic)
 	switch {
 	case t == nil:

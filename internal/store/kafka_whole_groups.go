@@ -87,6 +87,9 @@ type wholeGroups struct {
 // only the Offsets, which the broker has determined.
 func (c *Coordinator) runWholeGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) ([]byte, wire.ErrorCode) {
 	cat := c.store.Catalog()
+	if cat.CheckPins(metadata.PinsOf(ctx)) != nil {
+		return nil, wire.ErrStalePin
+	}
 	if cat.UserByID(who.User) == nil {
 		return nil, wire.ErrUnauthorized
 	}

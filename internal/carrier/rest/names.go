@@ -57,20 +57,27 @@ func consumerID(c wire.Consumer) string {
 	return number(key)
 }
 
-// resolveNames replaces the marked names of a path with ids. It returns errAbsent if one of them does not exist.
-func (s *speaker) resolveNames(ctx context.Context, path string) (string, error) {
+// resolveNames replaces the marked names of a path with ids, and optionally pins them. It returns errAbsent if one does not exist.
+func (s *speaker) resolveNames(ctx context.Context, e *exchange, pinned bool) error {
 	for {
-		collection, marked, ok := strings.Cut(path, "/"+lookupMark)
+		collection, marked, ok := strings.Cut(e.path, "/"+lookupMark)
 		if !ok {
-			return path, nil
+			return nil
 		}
 		escaped, _, _ := strings.Cut(marked, "/")
 		name, _ := url.PathUnescape(escaped) // identifierSegment escaped it
+		if pinned {
+			pin, err := s.pinName(ctx, collection, name)
+			if err != nil {
+				return err
+			}
+			e.pins += pin
+		}
 		id, err := s.lookup(ctx, collection, name)
 		if err != nil {
-			return "", err
+			return err
 		}
-		path = collection + "/" + number(id) + marked[len(escaped):]
+		e.path = collection + "/" + number(id) + marked[len(escaped):]
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/wire"
@@ -94,7 +95,8 @@ func (s *speaker) serve(ctx context.Context, frames io.ReadWriter) {
 		if _, err := io.ReadFull(frames, body); err != nil {
 			return
 		}
-		reply, err := s.answer(ctx, &h, body)
+		end := max(0, len(body)-int(wire.PinsSize(head)))
+		reply, err := s.answer(ctx, &h, body[:end], wire.Pins(body[end:]))
 		var frame []byte
 		switch code := wire.ErrorCode(0); {
 		case err == nil:
@@ -111,7 +113,7 @@ func (s *speaker) serve(ctx context.Context, frames io.ReadWriter) {
 }
 
 // answer has the server do what a request asks for. A nil reply is an empty one.
-func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte) (wire.Reply, error) {
+func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte, pins wire.Pins) (wire.Reply, error) {
 	if h.Operation == wire.OpRegister {
 		return s.signIn(ctx, body)
 	}
@@ -129,7 +131,8 @@ func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte
 	}
 	e.effect = command.EffectOf(q)
 	var answer []byte
-	if e.path, err = s.resolveNames(ctx, e.path); err == nil {
+	e.pins = pins
+	if err = s.resolveNames(ctx, &e, h.Operation.Stamped()); err == nil {
 		answer, err = s.do(ctx, e)
 	}
 	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
@@ -190,6 +193,7 @@ type exchange struct {
 	optional      bool                             // 404 is an answer
 	transactional bool                             // 409 is an answer
 	effect        command.Effect
+	pins          wire.Pins
 	// refused is set for a command whose reply carries a refusal with its reason.
 	refused func(wire.Refusal) wire.Reply
 }
@@ -212,6 +216,9 @@ func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
 	to := s.base
 	to.Path, _ = url.PathUnescape(e.path)
 	to.RawPath, to.RawQuery = e.path, e.query.Encode()
+	if e.pins != "" {
+		to.RawQuery = strings.TrimPrefix(to.RawQuery+"&pin="+e.pins.Text(), "&")
+	}
 	q, err := http.NewRequestWithContext(ctx, e.method, to.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", wire.ErrInvalidHttpRequest, err)
@@ -253,6 +260,9 @@ func codeOf(answer []byte) wire.ErrorCode {
 		Code string
 	}
 	if json.Unmarshal(answer, &b) == nil && b.ID.Known() && b.ID.Snake() == b.Code {
+		return b.ID
+	}
+	if b.ID == wire.ErrStalePin {
 		return b.ID
 	}
 	if b.Code == "mirror_topic" { // the other transports report a read-only topic with this code

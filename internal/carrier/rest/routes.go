@@ -15,6 +15,8 @@ func translate(q wire.Request) (exchange, error) {
 	switch q := q.(type) {
 	case *wire.Ping:
 		return get("/ping", nil), nil
+	case *wire.GetPin:
+		return findPin(q.Object), nil
 	case *wire.GetStats:
 		return get("/stats", as[schema.Stats]), nil
 	case *wire.DescribeOptions:

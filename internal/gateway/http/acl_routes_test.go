@@ -135,7 +135,7 @@ var routesWithoutAction = []string{
 	"POST /personal-access-tokens/login", "GET /personal-access-tokens", "POST /personal-access-tokens",
 	"DELETE /personal-access-tokens/{name}", "GET /options/{scope}", "GET /cluster/metadata", "GET /cluster/info", "GET /metadata/changes",
 	"GET /metrics", "GET /kafka/topics", "GET /activity/streams", "GET /activity/history", "GET /consumer-groups", "GET /kafka/groups",
-	"GET /transactions", "GET /blocked-partitions", "GET /queues", "GET /tier/topics",
+	"GET /transactions", "GET /blocked-partitions", "GET /queues", "GET /tier/topics", "GET /pin",
 }
 
 // TestEveryRouteUnderACLs runs every route with its operations allowed, denied, and neither. A new route needs a row.

@@ -56,6 +56,7 @@ type streamActivity struct {
 	ID     uint32          `json:"id"`
 	Name   string          `json:"name"`
 	Topics []topicActivity `json:"topics"`
+	Pin    string          `json:"pin,omitempty"`
 }
 
 type topicActivity struct {
@@ -66,6 +67,9 @@ type topicActivity struct {
 	Figures   *topicFigures `json:"figures"`
 
 	Mirror *schema.TopicMirror `json:"mirror,omitempty"`
+	// Pin is for requests by id, and KafkaPin for those by the Kafka name.
+	Pin      string `json:"pin,omitempty"`
+	KafkaPin string `json:"kafka_pin,omitempty"`
 }
 
 type topicFigures struct {
@@ -82,21 +86,25 @@ type groupActivity struct {
 }
 
 func listTopicActivity(c *call) error {
-	return read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} }, c.viewTopicActivity)(c)
+	pin := c.g.cfg.Broker.PinIssuer()
+	return read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} },
+		func(a *wire.TopicActivities) any { return c.viewTopicActivity(a, pin) })(c)
 }
 
-func (c *call) viewTopicActivity(a *wire.TopicActivities) any {
+func (c *call) viewTopicActivity(a *wire.TopicActivities, pin func(wire.Object) wire.Pins) any {
 	return each(a.Streams, func(s *wire.StreamActivity) streamActivity {
 		return streamActivity{s.ID, s.Name, each(s.Topics, func(t *wire.TopicActivity) topicActivity {
 			primaries := each(t.Primaries, func(node *uint32) int { return int(int32(*node)) }) // NoNode is -1
 			v := topicActivity{ID: t.ID, Name: t.Name, KafkaName: c.g.cfg.Broker.KafkaName(s.ID, t.ID), Primaries: primaries}
 			v.Mirror = schema.TopicMirrorOf(c.g.cfg.Broker.TopicMirror(s.ID, t.ID))
+			v.Pin = pin(wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(s.ID), Topic: wire.ID(t.ID)}).Text()
+			v.KafkaPin = pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(v.KafkaName)}).Text()
 			if t.Readable {
 				groups := each(t.Groups, func(g *wire.GroupActivity) groupActivity { return groupActivity(*g) })
 				v.Figures = &topicFigures{t.Messages, t.Bytes, t.Appended, groups, t.LagUnknown}
 			}
 			return v
-		})}
+		}), pin(wire.Object{Kind: wire.ObjectStream, Stream: wire.ID(s.ID)}).Text()}
 	})
 }
 

@@ -29,6 +29,7 @@ type call struct {
 	client   *client
 	who      broker.Identity
 	values   url.Values
+	pins     wire.Pins
 	reserved int64  // bytes for the body
 	received []byte // the body, once it is read
 	err      error
@@ -50,6 +51,10 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 	defer func() { g.cfg.Memory[memory.HTTP].Give(c.reserved) }()
 	if c.values, c.err = url.ParseQuery(q.URL.RawQuery); c.err != nil {
 		c.fail(&unreadable{http.StatusBadRequest, "cannot parse the query: " + c.err.Error()})
+		return
+	}
+	if c.takePins(); c.err != nil {
+		c.fail(c.err)
 		return
 	}
 	if !r.public {
@@ -257,7 +262,7 @@ func (c *call) body(into any, required ...string) {
 
 // get has the broker answer a request that changes nothing; no reply is an error.
 func (c *call) get(q wire.Request) (reply wire.Reply, err error) {
-	err = c.client.as(c.who, func(b *broker.Conn) (err error) {
+	err = c.onBroker(func(b *broker.Conn) (err error) {
 		reply, err = b.Get(q)
 		return err
 	})

@@ -291,14 +291,14 @@ func (r *reset) asOnlyMember(do func() error) error {
 	if err := r.only(0); err != nil {
 		return err
 	}
-	if _, err := r.c.client.change(r.c.who, &wire.JoinConsumerGroup{Stream: r.stream, Topic: r.topic, Group: group}); err != nil {
+	if _, err := r.c.client.change(r.c.who, r.c.pins, &wire.JoinConsumerGroup{Stream: r.stream, Topic: r.topic, Group: group}); err != nil {
 		return err
 	}
 	err := r.only(1) // who joined at the same time
 	if err == nil {
 		err = do()
 	}
-	_, left := r.c.client.change(r.c.who, &wire.LeaveConsumerGroup{Stream: r.stream, Topic: r.topic, Group: group})
+	_, left := r.c.client.change(r.c.who, "", &wire.LeaveConsumerGroup{Stream: r.stream, Topic: r.topic, Group: group})
 	return cmp.Or(err, left)
 }
 

@@ -37,10 +37,10 @@ func (c *call) contextQuery() (at *schema.Context) {
 // within has f call the broker for the request's user. With a context, the request is refused if that is stale.
 func (c *call) within(at *schema.Context, f func(*broker.Conn) error) error {
 	if at == nil {
-		return c.client.as(c.who, f)
+		return c.onBroker(f)
 	}
 	c.strictStatus = true
-	return c.client.as(c.who, func(b *broker.Conn) error {
+	return c.onBroker(func(b *broker.Conn) error {
 		return b.Routes.ExpectOnce(fromContext(at), func() error { return f(b) })
 	})
 }

@@ -211,7 +211,7 @@ func (c *client) call(who broker.Identity, f func(*broker.Conn) error) error {
 }
 
 // change performs a metadata change. Changes are serialized, because their request numbers must be committed in order.
-func (c *client) change(who broker.Identity, q wire.Request) (broker.Outcome, error) {
+func (c *client) change(who broker.Identity, pins wire.Pins, q wire.Request) (broker.Outcome, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.changing {
@@ -224,7 +224,9 @@ func (c *client) change(who broker.Identity, q wire.Request) (broker.Outcome, er
 	}()
 	c.request++
 	done := make(answer, 1)
-	if err := c.call(who, func(b *broker.Conn) error { return b.Change(q, c.request, wire.U128{}, done) }); err != nil {
+	if err := c.call(who, func(b *broker.Conn) error {
+		return b.Pinned(pins, func() error { return b.Change(q, c.request, wire.U128{}, done) })
+	}); err != nil {
 		return broker.Outcome{}, err
 	}
 	c.mu.Unlock()

@@ -96,6 +96,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"PUT /quotas", "", `{"entity":[{"type":"user","name":"alice"}],"delete":["producer_byte_rate"]}`, 403},
 		{"GET /tier", "", "", 403},
 		{"POST /tier/claim", "", "", 403},
+		{"GET /pin", "?kind=user&id=0", "", 404},
 		{"GET /tier/topics", "", "", 200},
 		{"GET" + topic + "/tier", "", "", 403},
 		{"POST" + topic + "/tier/verify", "", `{"partition_id":0}`, 403},

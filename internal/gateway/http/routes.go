@@ -30,6 +30,7 @@ var routes = []route{
 	{"GET /readyz", ready, true},
 	{"GET /stats", read(func(*call) *wire.GetStats { return &wire.GetStats{} }, schema.StatsOf), false},
 	{"GET /options/{scope}", optionCatalog, false},
+	{"GET /pin", getPin, false},
 	{"POST /snapshot", snapshot, false},
 	{"GET /cluster/metadata", read(func(*call) *wire.GetClusterMetadata { return &wire.GetClusterMetadata{} }, schema.RosterOf), false},
 	{"GET /cluster/placement", read(func(*call) *wire.GetPlacement { return &wire.GetPlacement{} }, viewPlacement), false},
@@ -67,7 +68,7 @@ var routes = []route{
 	{"POST /users/refresh-token", refresh, true},
 	{"DELETE /users/logout", logout, true}, // authenticates the caller itself
 	{"POST /personal-access-tokens/login", loginWithToken, true},
-	{"GET /users", read(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, schema.UsersOf), false},
+	{"GET /users", listUsers, false},
 	{"POST /users", create(createUser, schema.UserDetailsOf), false},
 	{"GET /users/{user_id}", read(func(c *call) *wire.GetUser { return &wire.GetUser{User: c.user()} }, schema.UserDetailsOf), false},
 	{"PUT /users/{user_id}", update(wire.ScopeUser, updateUser), false},
@@ -248,7 +249,7 @@ func (c *call) change(q wire.Request) (broker.Outcome, error) {
 	if code := misnamed(q); code != 0 {
 		return broker.Outcome{}, code
 	}
-	outcome, err := c.client.change(c.who, q)
+	outcome, err := c.client.change(c.who, c.pins, q)
 	return outcome, c.client.broker.ExplainTiering(c.who, q, err)
 }
 

@@ -45,8 +45,10 @@ func putTopic(c *call) error {
 	if len(c.configs) == 0 || c.err != nil {
 		return change(func(*call) wire.Request { return q })(c)
 	}
+	pin := c.g.cfg.Broker.PinIssuer()
 	t, err := c.applyConfigs(c.stream(), c.topic(), q != nil)
 	if err == nil && q != nil {
+		c.pins += pin(wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(t.StreamID), Topic: wire.ID(t.TopicID)})
 		if _, err = c.change(q); err == nil {
 			_, err = c.applyConfigs(wire.ID(t.StreamID), wire.ID(t.TopicID), false) // it may have been renamed
 		}
