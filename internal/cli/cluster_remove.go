@@ -72,6 +72,7 @@ func (c *clusterRemoveNodeCmd) Run(inv *invocation) error {
 	if err := conn.RemoveNode(inv.ctx, wire.RemoveNode{Name: c.Node, Dead: c.Dead, Discard: c.Discard, Undo: c.Undo}); err != nil {
 		return failed(err, "%s", action)
 	}
+	inv.unpin()
 	switch {
 	case c.Undo:
 		inv.out.Done(removalView{c.Node, "active"}, "%s stays in the cluster", c.Node)

@@ -192,10 +192,10 @@ func usesConnection(ctx *kong.Context) bool {
 	return true
 }
 
-// options are the client's options. Without a connection string credentials come in the order of the reference: those of
-// a login session with the address, then explicit ones. A connection string leaves sessions alone.
+// options are the client's options. A login session with the address yields only to credentials on the command line or in a connection
+// string.
 func (inv *invocation) options() (client.Options, error) {
-	if !hasLogin(inv.globals.Connect) && !inv.given["command-config"] {
+	if !hasLogin(inv.globals.Connect) && !inv.given["command-config"] && !inv.flagsOverrideSession() {
 		address, err := inv.address()
 		if err != nil {
 			return client.Options{}, err

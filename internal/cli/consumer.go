@@ -317,6 +317,10 @@ func (c *consumerResetCmd) Run(inv *invocation) error {
 		r = &reader{Consumer: wire.Consumer{Kind: wire.ConsumerKafkaGroup}}
 	case r == nil:
 		return c.explainMissing(inv)
+	case r.Kind != wire.ConsumerKafkaGroup:
+		if err := inv.refuseKafkaNamesake(c.topicArgs, c.Consumer); err != nil {
+			return err
+		}
 	}
 	topic, err := conn.Topic(inv.ctx, c.Stream.name(), c.Topic.name())
 	if err != nil {

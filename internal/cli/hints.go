@@ -28,6 +28,8 @@ func advice(node *kong.Node, err error) string {
 	switch {
 	case errors.As(err, &kafkaPort):
 		return kafkaPort.advice()
+	case errors.Is(err, wire.ErrStalePin):
+		return "The name or ID may belong to another object now. Check it before you run the command again."
 	case errors.Is(err, errMissingCredentials):
 		return "Pass a connection string (--connect iggy://user:password@host:port, or WHIPPET_CONNECT), --username and --password, or " +
 			"--token,\n" +

@@ -36,6 +36,9 @@ type invocation struct {
 
 	dialed client.Options // of conn
 
+	pinned   map[wire.Object]bool // the objects whose pins ctx has
+	unpinned context.Context      // ctx before the first pin
+
 	given       given // options that stand on the command line
 	resolved    given // options that come from WHIPPET_CONNECT or the context
 	byKafkaName bool  // the topic argument is a Kafka name, and the stream argument a placeholder, until connect
@@ -104,7 +107,9 @@ func (inv *invocation) connect(opts ...client.Option) (*client.Client, error) {
 		return nil, inv.expiredSession(o.Addresses[0])
 	}
 	if err == nil && inv.command != nil {
-		err = inv.resolveArgs(c, inv.command)
+		if err = inv.resolveArgs(c, inv.command); err == nil && readsBeforeChange(inv.command) {
+			err = inv.pinArguments()
+		}
 	}
 	return c, err
 }

@@ -195,6 +195,11 @@ func (c *kafkaOffsetDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	for _, t := range topics {
+		if err := inv.pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(t.Topic)}); err != nil {
+			return err
+		}
+	}
 	if err := c.confirm(inv, "Delete the offsets of group %s on %s?", c.Name, strings.Join(c.Topics, ", ")); err != nil {
 		return err
 	}

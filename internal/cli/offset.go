@@ -122,6 +122,9 @@ func (c *offsetSetCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkDefaultKind(inv); err != nil {
+		return err
+	}
 	if err := c.write(inv.ctx, conn, func() error {
 		if c.kafka() {
 			return c.setKafkaOffset(inv, conn, c.Offset)
@@ -148,6 +151,9 @@ func (c *offsetDeleteCmd) Run(inv *invocation) error {
 		c.kind(), c.Consumer, c.Stream, c.Topic, c.Partition)
 	conn, err := inv.connect()
 	if err != nil {
+		return err
+	}
+	if err := c.checkDefaultKind(inv); err != nil {
 		return err
 	}
 	if err := c.confirm(inv, "Delete the offset of %s?", c.subject()); err != nil {

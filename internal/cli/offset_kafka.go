@@ -58,11 +58,8 @@ func kafkaNameOf(inv *invocation, conn *client.Client, t topicArgs) (string, err
 	if err != nil {
 		return "", needsKafkaNames(err)
 	}
-	is := func(arg ident, id uint32, name string) bool {
-		return arg.Identifier == wire.ID(id) || arg.Identifier == wire.Name(name)
-	}
 	for _, k := range all {
-		if is(t.Stream, k.StreamID, k.Stream) && is(t.Topic, k.TopicID, k.Topic) {
+		if t.Stream.denotes(k.StreamID, k.Stream) && t.Topic.denotes(k.TopicID, k.Topic) {
 			return k.Name, nil
 		}
 	}

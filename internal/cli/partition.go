@@ -73,6 +73,7 @@ func (c *partitionDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.warnOfNewTopicID(c.Stream, c.Topic, "Deleting partitions gives it a new topic id")
 	if err := c.confirm(inv, "Delete the last %s of %s, including the messages?", n, c.path()); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/cli/secrets"
 	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // patCmd groups the commands about personal access tokens.
@@ -101,6 +102,9 @@ func (c *patDeleteCmd) Run(inv *invocation) error {
 	inv.out.Executing("delete personal access tokens with name: %s", c.Name)
 	conn, err := inv.connect()
 	if err != nil {
+		return err
+	}
+	if err := inv.pin(wire.Object{Kind: wire.ObjectToken, Name: wire.Name(c.Name)}); err != nil {
 		return err
 	}
 	if err := c.confirm(inv, "Delete token %s?", c.Name); err != nil {

@@ -127,6 +127,13 @@ func (inv *invocation) idOf(conn *client.Client) idOf {
 		if numeric && inv.Name == referenceName {
 			return number, nil // its scripts may make users first
 		}
+		object := wire.Object{Kind: wire.ObjectStream, Stream: s.Identifier}
+		if topic != "" {
+			object.Kind, object.Topic = wire.ObjectTopic, t.Identifier
+		}
+		if err := inv.pin(object); err != nil {
+			return 0, err
+		}
 		var id uint32
 		var err error
 		if topic == "" {

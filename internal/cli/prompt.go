@@ -19,9 +19,13 @@ type confirmFlag struct {
 }
 
 // confirm asks a yes-or-no question if a person typed the command, and returns errDeclined unless the answer is yes.
+// The answer applies only to the objects that the arguments name before the question.
 func (f confirmFlag) confirm(inv *invocation, format string, args ...any) error {
 	if f.Yes || !inv.attended() {
 		return nil
+	}
+	if err := inv.pinArguments(); err != nil {
+		return err
 	}
 	_, _ = fmt.Fprintf(inv.Stderr, "%s [y/N] ", output.Escape(fmt.Sprintf(format, args...)))
 	answer, err := inv.stdin.ReadString('\n')
@@ -43,11 +47,15 @@ func (f confirmFlag) confirmStream(inv *invocation, verb string, stream ident) e
 	if f.Yes || !inv.attended() {
 		return nil
 	}
+	if err := inv.pinArguments(); err != nil {
+		return err
+	}
+	describe := inv.messageCounter(stream.name(), "")
 	s, err := inv.conn.Stream(inv.ctx, stream.name())
 	if err != nil { // the action itself reports what is wrong, and may need other permissions
 		return f.confirm(inv, "%s stream %s?", verb, stream)
 	}
-	return f.confirm(inv, "%s stream %s (%s, %s)?", verb, s.Name, plural(s.TopicsCount, "topic"), plural(s.MessagesCount, "message"))
+	return f.confirm(inv, "%s stream %s (%s, %s)?", verb, s.Name, plural(s.TopicsCount, "topic"), describe(s.MessagesCount))
 }
 
 // confirmTopic is like confirmStream for a topic.
@@ -55,11 +63,33 @@ func (f confirmFlag) confirmTopic(inv *invocation, verb string, topic topicArgs)
 	if f.Yes || !inv.attended() {
 		return nil
 	}
+	if err := inv.pinArguments(); err != nil {
+		return err
+	}
+	describe := inv.messageCounter(topic.Stream.name(), topic.Topic.name())
 	t, err := inv.conn.Topic(inv.ctx, topic.Stream.name(), topic.Topic.name())
 	if err != nil {
 		return f.confirm(inv, "%s topic %s?", verb, topic.path())
 	}
-	return f.confirm(inv, "%s topic %s/%s (%s)?", verb, topic.Stream, t.Name, plural(t.MessagesCount, "message"))
+	return f.confirm(inv, "%s topic %s/%s (%s)?", verb, topic.Stream, t.Name, describe(t.MessagesCount))
+}
+
+// messageCounter returns a function that completes a count of readable messages with those after open transactions. The count must be
+// read afterwards, so that it covers a transaction that ends in between.
+func (inv *invocation) messageCounter(stream, topic string) func(readable uint64) string {
+	blocked, err := inv.conn.BlockedPartitions(inv.ctx, stream, topic)
+	return func(count uint64) string {
+		switch {
+		case err != nil, blocked.Unavailable > 0, int(blocked.Total) > len(blocked.Partitions):
+			return "at least " + plural(count, "message")
+		case blocked.Total == 0:
+			return plural(count, "message")
+		}
+		for _, p := range blocked.Partitions {
+			count += uint64(p.Blocked())
+		}
+		return "up to " + plural(count, "message") // some offsets may be markers
+	}
 }
 
 // attended reports whether a person typed the command and can answer a question.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/contexts"
 	"github.com/whippetmq/whippet/internal/cli/secrets"
 	"github.com/whippetmq/whippet/internal/units"
@@ -38,6 +39,28 @@ func (inv *invocation) cachedSession(address string) string {
 		_, _ = fmt.Fprintf(inv.Stderr, "Note: %v\n", err)
 	}
 	return token
+}
+
+// flagsOverrideSession reports whether the command line chooses the user. Iggy's CLI prefers the session, and logout has to end it.
+func (inv *invocation) flagsOverrideSession() bool {
+	return inv.given.first(whoOptions) != "" && inv.Name != referenceName && pathOf(inv.command) != "whippet logout"
+}
+
+// checkSessionUser fails unless the given credentials are valid, and those of the user of the connected session.
+func (inv *invocation) checkSessionUser(given client.Options) error {
+	session := inv.conn
+	inv.conn = nil
+	defer func() { _ = session.Close() }() // its token stays valid
+	conn, err := inv.dial(given)
+	if err != nil {
+		return err
+	}
+	saved, savedErr := session.Session(inv.ctx)
+	wanted, err := conn.Session(inv.ctx)
+	if err = errors.Join(savedErr, err); err == nil && saved.UserID != wanted.UserID {
+		return fmt.Errorf("another user is logged into %s: run \"whippet logout\" first", given.Addresses[0])
+	}
+	return err
 }
 
 // expiredSession forgets a login session that the server no longer takes, and says so.
@@ -86,6 +109,11 @@ func (c *loginCmd) Run(inv *invocation) error {
 		again := o
 		again.Username, again.Password, again.Token = "", "", token
 		if _, err := inv.dial(again); err == nil {
+			if inv.flagsOverrideSession() {
+				if err := inv.checkSessionUser(o); err != nil {
+					return err
+				}
+			}
 			inv.out.Done(sessionView{address, true}, "Already logged into %s; \"whippet logout\" ends the session", address)
 			return nil
 		}

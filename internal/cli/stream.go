@@ -169,6 +169,7 @@ func (c *streamPurgeCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.warnOfNewTopicID(c.Stream, ident{}, "A purge restarts the offsets at 0")
 	if err := c.confirmStream(inv, "Purge", c.Stream); err != nil {
 		return err
 	}

@@ -403,6 +403,9 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 		}
 		return failed(explainFactor(inv.ctx, conn, err), "update %s", c.topicArgs)
 	}
+	if c.Topic.IsName() && c.Topic.String() != string(c.Name) {
+		inv.unpin()
+	}
 	configured, err := inv.applyConfigs(c.Stream.name(), string(c.Name), configs, false)
 	if err != nil {
 		return failed(err, "set the Kafka configs of %s", c.topicArgs)
@@ -605,6 +608,7 @@ func (c *topicPurgeCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.warnOfNewTopicID(c.Stream, c.Topic, "A purge restarts the offsets at 0")
 	if err := c.confirmTopic(inv, "Purge", c.topicArgs); err != nil {
 		return err
 	}

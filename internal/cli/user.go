@@ -20,7 +20,7 @@ type userCmd struct {
 	Name        userNameCmd        `cmd:"" name:"name" aliases:"n" help:"Rename a user."`
 	Status      userStatusCmd      `cmd:"" name:"status" aliases:"s" help:"Activate or deactivate a user."`
 	Password    userPasswordCmd    `cmd:"" name:"password" aliases:"pwd" help:"Change a user's password."`
-	Permissions userPermissionsCmd `cmd:"" name:"permissions" aliases:"p" help:"Replace a user's permissions."`
+	Permissions userPermissionsCmd `cmd:"" name:"permissions" aliases:"p" help:"Replace a user's permissions. Without any, remove all."`
 }
 
 // permissionFlags are the two ways to name permissions.
@@ -277,6 +277,7 @@ func (c *userPasswordCmd) Run(inv *invocation) error {
 type userPermissionsCmd struct {
 	userArg         `embed:""`
 	permissionFlags `embed:""`
+	confirmFlag     `embed:""`
 }
 
 // Run replaces the permissions; without any, all are removed.
@@ -292,6 +293,12 @@ func (c *userPermissionsCmd) Run(inv *invocation) error {
 	p, err := c.parse(inv.idOf(conn))
 	if err != nil {
 		return err
+	}
+	if p == nil {
+		inv.warn("without -g or -s this removes all permissions; \"whippet user get\" shows them")
+		if err := c.confirm(inv, "Remove all permissions of user %s?", c.User); err != nil {
+			return err
+		}
 	}
 	if err := conn.UpdatePermissions(inv.ctx, c.User.name(), p); err != nil {
 		return failed(err, "update the permissions of user %s", c.User)
