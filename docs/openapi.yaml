@@ -159,6 +159,7 @@ paths:
     get:
       summary: Get this node's view of the activity in the streams and topics on which the caller has any permission.
       parameters:
+        - {name: include, in: query, description: Add the pins, schema: {type: string, enum: [pin]}}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/StreamActivity"}}}}}

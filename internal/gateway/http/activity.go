@@ -86,7 +86,7 @@ type groupActivity struct {
 }
 
 func listTopicActivity(c *call) error {
-	pin := c.g.cfg.Broker.PinIssuer()
+	pin := c.listedPins()
 	return read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} },
 		func(a *wire.TopicActivities) any { return c.viewTopicActivity(a, pin) })(c)
 }

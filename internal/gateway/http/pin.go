@@ -44,15 +44,20 @@ func (c *call) nameOrID(name, id string) wire.Identifier {
 	return wire.Name(c.values.Get(name))
 }
 
-// listUsers adds pins only on request, since the response is otherwise Iggy's.
+// listedPins returns the source of the pins in a list, which has them only on request. It is called before the list is read.
+func (c *call) listedPins() func(wire.Object) wire.Pins {
+	if c.values.Get("include") != "pin" {
+		return func(wire.Object) wire.Pins { return "" }
+	}
+	return c.g.cfg.Broker.PinIssuer()
+}
+
 func listUsers(c *call) error {
-	pin := c.g.cfg.Broker.PinIssuer()
+	pin := c.listedPins()
 	return read(func(*call) *wire.GetUsers { return &wire.GetUsers{} }, func(reply *wire.Users) schema.Users {
 		users := schema.UsersOf(reply)
-		if c.values.Get("include") == "pin" {
-			for i, u := range users {
-				users[i].Pin = pin(wire.Object{Kind: wire.ObjectUser, Name: wire.ID(u.ID)}).Text()
-			}
+		for i, u := range users {
+			users[i].Pin = pin(wire.Object{Kind: wire.ObjectUser, Name: wire.ID(u.ID)}).Text()
 		}
 		return users
 	})(c)
