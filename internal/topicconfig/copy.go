@@ -78,6 +78,13 @@ func describesBrokers(name string) bool {
 // defaultMatters reports whether a value that the topic inherits from its cluster would make a difference here. The segment size is
 // left to follow the size limits.
 func defaultMatters(name, value string) bool {
+	// Any flush limit makes the copy flush each write, for good. That is justified only if the source does so too.
+	switch name {
+	case flushMessages:
+		return value == "1"
+	case flushMs:
+		return value == "0"
+	}
 	row := find(name)
 	return row != nil && row.doc != "" && name != segmentBytes && (value != row.fallback || name == retentionMs)
 }

@@ -14,7 +14,10 @@ import (
 // withAdvice adds the setting to check to the error of a first request.
 func withAdvice(err error) error {
 	var advice string
+	_, wrongName := errors.AsType[x509.HostnameError](err)
 	switch _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); {
+	case wrongName:
+		advice = "use a host name among the certificate's alternative names, or set tls.verify_hostname = false in the profile"
 	case unknownCA:
 		advice = "set tls.ca_file in the profile to the source's CA certificate"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):

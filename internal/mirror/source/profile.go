@@ -53,6 +53,8 @@ type tlsSettings struct {
 	CAFile   string `toml:"ca_file"`
 	CertFile string `toml:"cert_file"`
 	KeyFile  string `toml:"key_file"`
+
+	VerifyHostname *bool `toml:"verify_hostname"` // nil = true
 }
 
 type saslSettings struct {
@@ -104,8 +106,8 @@ func (p *profile) parse(text []byte) error {
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(p)
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		line, _ := unknown.Errors[0].Position()
-		return fmt.Errorf("line %d has an unknown key; the keys are hosts and insecure, then enabled, ca_file, cert_file and key_file in [tls], "+
-			"and mechanism, username, password and password_file in [sasl]", line)
+		return fmt.Errorf("line %d has an unknown key; the keys are hosts and insecure, then enabled, ca_file, cert_file, key_file and "+
+			"verify_hostname in [tls], and mechanism, username, password and password_file in [sasl]", line)
 	}
 	if invalid, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, column := invalid.Position()
@@ -153,7 +155,7 @@ func (p *profile) loadTLS(d Profiles) error {
 	case s == tlsSettings{}:
 		return nil
 	case !s.Enabled:
-		return errors.New("the files in [tls] have no effect without tls.enabled = true")
+		return errors.New("the keys in [tls] have no effect without tls.enabled = true")
 	case (s.CertFile == "") != (s.KeyFile == ""):
 		return errors.New("tls.cert_file and tls.key_file must be set together")
 	}
@@ -166,6 +168,12 @@ func (p *profile) loadTLS(d Profiles) error {
 		if p.tls.RootCAs = x509.NewCertPool(); !p.tls.RootCAs.AppendCertsFromPEM(pem) {
 			return errors.New("tls.ca_file has no certificate in PEM format")
 		}
+	}
+	if verify := p.TLS.VerifyHostname; verify != nil && !*verify {
+		if p.tls.RootCAs == nil {
+			return errors.New("tls.verify_hostname = false needs tls.ca_file: anyone can get a certificate from one of the system's CAs")
+		}
+		p.tls.InsecureSkipVerify, p.tls.VerifyConnection = true, verifyChain(p.tls.RootCAs)
 	}
 	if p.TLS.CertFile == "" {
 		return nil
@@ -184,6 +192,18 @@ func (p *profile) loadTLS(d Profiles) error {
 	}
 	p.tls.Certificates = []tls.Certificate{pair}
 	return nil
+}
+
+// verifyChain returns the usual verification of a server's certificate, without that of its name.
+func verifyChain(roots *x509.CertPool) func(tls.ConnectionState) error {
+	return func(s tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+		for _, c := range s.PeerCertificates[1:] { // a handshake without a certificate has failed before
+			options.Intermediates.AddCert(c)
+		}
+		_, err := s.PeerCertificates[0].Verify(options)
+		return err
+	}
 }
 
 func (p *profile) loadSASL(d Profiles) error {
