@@ -144,3 +144,10 @@ func expected(t reflect.Type) string {
 	}
 	return "an object"
 }
+
+// refuseEmptyList refuses [] in a field whose absence selects everything: a filter that has matched nothing must not do that.
+func refuseEmptyList[T any](c *call, field string, list []T) {
+	if list != nil && len(list) == 0 {
+		c.unprocessable(field, "must not be empty; omit it to select all "+field)
+	}
+}

@@ -74,6 +74,8 @@ func TestWholeKafkaGroups(t *testing.T) {
 	root.want(404, "GET "+group, "")
 	root.want(400, "GET /kafka/group", "")
 	shows(404, seek, `{"to":"start"}`, "name its topics")
+	shows(422, seek, `{"to":"start","topics":[]}`, "select all topics")
+	shows(422, seek, `{"to":"start","topics":[{"topic":"s.t","partitions":[]}]}`, "select all partitions")
 
 	member, err := kgo.NewClient(kgo.SeedBrokers(node.KafkaAddr()), kgo.ConsumerGroup(".."), kgo.ConsumeTopics("s.t"),
 		kgo.DefaultProduceTopic("s.t"), kgo.DisableAutoCommit(), kgo.ClientID("worker"), kgo.SoftwareNameAndVersion("library", "1.2"))

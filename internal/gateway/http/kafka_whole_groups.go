@@ -50,6 +50,10 @@ func seekWholeGroup(c *call) error {
 	q := &wire.SeekKafkaGroup{Name: c.required("name")}
 	c.refuseUnknown("name")
 	c.body(&b, "to")
+	refuseEmptyList(c, "topics", b.Topics)
+	for _, t := range b.Topics {
+		refuseEmptyList(c, "partitions", t.Partitions)
+	}
 	q.To, q.Source, q.DryRun = seekTargets[b.To], b.Group, b.DryRun
 	q.Topics = each(b.Topics, func(t *schema.KafkaPartitions) wire.KafkaPartitions { return wire.KafkaPartitions(*t) })
 	switch needsValue := q.To == wire.SeekTime || q.To == wire.SeekOffset || q.To == wire.SeekShift; {

@@ -39,9 +39,7 @@ func controlMirror(action wire.MirrorAction) func(*call) error {
 		if c.refuseUnknown(); c.r.ContentLength != 0 {
 			c.body(&b)
 		}
-		if b.Topics != nil && len(b.Topics) == 0 {
-			c.unprocessable("topics", "must not be empty; omit it to select all topics")
-		}
+		refuseEmptyList(c, "topics", b.Topics)
 		return answerMirror(c, &wire.ControlMirror{
 			Name: c.r.PathValue("name"), Action: action, Topics: b.Topics, AcceptGaps: b.AcceptGaps, DenyWrites: b.DenyWrites, Force: b.Force,
 		})

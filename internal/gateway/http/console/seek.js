@@ -90,7 +90,8 @@ export function seekGroup({ group, topics, topic = '', done }) {
 function request({ to, topic, partitions = '', ...values }) {
   const ids = partitions.split(/[\s,]+/).filter(Boolean);
   if (!ids.every((id) => /^\d{1,9}$/.test(id))) throw new Error('Enter partition numbers separated by commas, such as 0, 2');
-  const body = { to, topics: topic ? [{ topic: topic.trim(), partitions: [...new Set(ids.map(Number))] }] : [] };
+  const selected = partitions.trim() ? [...new Set(ids.map(Number))] : undefined;
+  const body = { to, topics: topic ? [{ topic: topic.trim(), partitions: selected }] : undefined };
   if (to === 'group') body.group = values.source;
   else if (to === 'timestamp') body.value = parseTime(values.timestamp);
   else if (to in values) body.value = Number(values[to]);
