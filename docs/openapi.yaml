@@ -1439,6 +1439,7 @@ components:
         receipt: {type: string}
         partition_id: {type: integer, minimum: 0}
         deliveries: {type: integer, minimum: 1}
+        record: {$ref: "#/components/schemas/Record"}
         key: {type: string, format: byte}
         header: {$ref: "#/components/schemas/MessageHeader"}
         payload: {type: string, format: byte}
@@ -2848,7 +2849,7 @@ components:
         offsets:
           type: array
           items: {type: object, required: [topic, partition_id, offset], properties: {topic: {type: string}, partition_id: {type: integer, minimum: 0}, offset: {type: integer, minimum: 0}}}
-        topics: {type: array, items: {$ref: "#/components/schemas/KafkaPartitions"}, description: "Default: the group's topics, or all that `group` or `offsets` has"}
+        topics: {type: array, items: {$ref: "#/components/schemas/KafkaPartitions"}, description: "Default: the group's topics, or all that `group` or `offsets` has. An empty list of topics or partitions is refused"}
         dry_run: {type: boolean, description: Only compute the offsets; the group may have members}
     KafkaGroupChange:
       type: object

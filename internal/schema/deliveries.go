@@ -64,7 +64,10 @@ type FailedAck struct {
 }
 
 // AppendDeliveries writes the response to Receive and Acknowledge. describe returns the name and the text of an error code.
-func AppendDeliveries(b []byte, d *wire.Deliveries, describe func(wire.ErrorCode) (name, text string)) []byte {
+// view returns the JSON of a Kafka record, whose value is not always the payload of its message.
+func AppendDeliveries(
+	b []byte, d *wire.Deliveries, describe func(wire.ErrorCode) (name, text string), view func(kafkarecord.Record) []byte,
+) []byte {
 	failed, _ := json.Marshal(each(d.Failed, func(f *wire.FailedAck) FailedAck { // texts and numbers
 		name, text := describe(f.Refusal.Code)
 		return FailedAck{f.Index, f.Refusal.Code, name, cmp.Or(f.Refusal.Reason, text)}
@@ -76,8 +79,12 @@ func AppendDeliveries(b []byte, d *wire.Deliveries, describe func(wire.ErrorCode
 				b = append(b, ',')
 			}
 			b = fmt.Appendf(b, `{"receipt":"%v","partition_id":%d,"deliveries":%d,`, p.Receipt(m.Offset), p.ID, deliveries)
-			if key := kafkarecord.Decode(&m).Key; key != nil {
+			record := kafkarecord.Decode(&m)
+			if key := record.Key; key != nil {
 				b = append(base64.StdEncoding.AppendEncode(append(b, `"key":"`...), key), `",`...)
+			}
+			if record.Mapped {
+				b = fmt.Appendf(b, `"record":%s,`, view(record))
 			}
 			b = append(appendMessageFields(b, &m), '}')
 		}

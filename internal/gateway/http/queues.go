@@ -2,12 +2,16 @@ package http
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/kafkarecord"
+	"github.com/whippetmq/whippet/internal/recordview"
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
@@ -172,5 +176,12 @@ func (c *call) deliveries(reply wire.Reply, err error) error {
 	if err := d.Refusal.Err(); err != nil {
 		return err
 	}
-	return c.raw(http.StatusOK, schema.AppendDeliveries(nil, d, command.Describe))
+	return c.raw(http.StatusOK, schema.AppendDeliveries(nil, d, command.Describe, wholeRecord))
+}
+
+// wholeRecord returns a record as a search shows it, but never truncated. It asks no schema registry, since the lock is running.
+func wholeRecord(raw kafkarecord.Record) []byte {
+	record := recordview.Record{Record: raw, KeyField: recordview.Plain(raw.Key), ValueField: recordview.Plain(raw.Value)}
+	text, _ := json.Marshal(record.View(math.MaxInt)) // texts and numbers
+	return text
 }

@@ -76,3 +76,23 @@ func TestQueueRoutes(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkersGetRecordsAsTheyWereSent(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	const topic = " /streams/kafka/topics/jobs"
+	root.do("POST /kafka/topics", `{"name":"jobs"}`)
+	root.want(204, "PUT"+topic+"/queues/q", "")
+	long := strings.Repeat("eHh4", 3000)
+	for record, want := range map[string]string{
+		`"value":"e30=","headers":[{"name":"h","value":""}]`:             `"value":{"size":2,"format":"json","text":"{}","bytes":"e30="}`,
+		`"value":"e30=","headers":[{"name":"h","value":"` + long + `"}]`: `"bytes":"` + long + `"}}]`,
+		`"value":null`: `"value":null`,
+		`"value":""`:   `"value":{"size":0,`,
+	} {
+		root.want(201, "POST"+topic+"/records", `{"key":"aw==",`+record+"}")
+		if got := root.do("POST"+topic+"/queues/q/receive", `{"wait_ms":30000}`); !bytes.Contains(got.body, []byte(want)) {
+			t.Errorf("%.80s: got %.900s", record, got.body)
+		}
+	}
+}
