@@ -88,3 +88,21 @@ func TestWholeGroupCommandsCheckKafkasPermissions(t *testing.T) {
 		t.Errorf("the reader sees %+v", g)
 	}
 }
+
+func TestADeniedTopicDoesNotOpenItsKafkaGroups(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.raiseVersion(metadata.Newest)
+	root := r.root()
+	root.must(&wire.CreateStream{Name: "s"})
+	root.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 1})
+	root.must(&wire.SeekKafkaGroup{Name: "g", To: wire.SeekStart, Topics: []wire.KafkaPartitions{{Topic: "s.t"}}})
+	reader := r.user(root, "reader", &wire.Permissions{Global: wire.GlobalPermissions{PollMessages: true}})
+	root.must(&wire.CreateACLs{ACLs: []wire.ACL{{
+		Principal: "User:reader", Host: "*", Permission: "DENY", Operation: "READ", ResourceType: "TOPIC", PatternType: "LITERAL", Name: "s.t",
+	}}})
+	var got wire.KafkaGroupChange
+	if err := got.Decode(reader.must(&wire.RemoveKafkaGroup{Name: "g"})); err != nil || got.Status != wire.ErrUnauthorized {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
