@@ -102,7 +102,8 @@ func WithRetryPause(first, longest time.Duration) ConsumerOption {
 // WithDeadLetter sends a message to another topic, which must exist, after the given number of failed attempts to process it; see
 // [Consumer.Retry]. The dead letter keeps its headers and payload, and gets these additional headers: dead-letter-stream, -topic,
 // -partition (uint32), -offset (uint64), -attempts (uint32) and -error. They replace those of an earlier dead-lettering. If the topic is
-// missing, [Consumer.Messages] fails with [ErrNotFound] before the first message.
+// missing, [Consumer.Messages] fails with [ErrNotFound] before the first message. The headers -topic-id and -partitions (uint32) let a
+// replay follow a rename or resize of the consumer's topic.
 //
 // A message's size or headers never block its partition. If its headers are encrypted or malformed, or the additional ones do not fit, it
 // is sent unchanged, without them. If even that exceeds the server's size limit, the dead letter has only the additional headers and

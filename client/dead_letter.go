@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/deadletter"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,9 +17,6 @@ type deadLetter struct {
 	stream, topic wire.Identifier
 	attempts      int // 0 = they never do
 }
-
-// omittedHeader marks a dead letter that only refers to its message. Its value is the size of the omitted payload.
-const omittedHeader = "dead-letter-omitted"
 
 // checkDeadLetter fails if the dead-letter topic is known to be missing. Other errors do not count: the server may be
 // unavailable for now, or the user may be allowed to send to the topic but not to read its details.
@@ -56,15 +53,14 @@ func (k *Consumer) provenance(m *Received, attempts int, cause error) wire.Heade
 	if cause != nil {
 		why = cause.Error()
 	}
-	why = cmp.Or(strings.ToValidUTF8(why[:min(len(why), 255)], ""), "unknown")
-	return wire.Headers{
-		wire.Header("dead-letter-stream", wire.StringValue(k.stream.String())),
-		wire.Header("dead-letter-topic", wire.StringValue(k.topic.String())),
-		wire.Header("dead-letter-partition", wire.Uint32Value(m.Partition)),
-		wire.Header("dead-letter-offset", wire.Uint64Value(m.Offset)),
-		wire.Header("dead-letter-attempts", wire.Uint32Value(uint32(attempts))),
-		wire.Header("dead-letter-error", wire.StringValue(why)),
+	origin := deadletter.Origin{Stream: k.stream.String(), Topic: k.topic.String(), Partition: m.Partition, Offset: m.Offset}
+	if info := k.c.topics.entry(topicKey{k.stream, k.topic}).info.Load(); info != nil {
+		stream, streamKnown := info.stream.Number()
+		if topic, known := info.topic.Number(); known && streamKnown {
+			origin.TopicID, origin.Partitions = deadletter.TopicID{Stream: stream, Topic: topic, CreatedAt: info.created}, info.partitions
+		}
 	}
+	return origin.Headers(uint32(attempts), why)
 }
 
 // deadLetterForms returns the forms of a dead letter in the order of preference: the message with its provenance, if its headers can be
@@ -83,8 +79,7 @@ func deadLetterForms(m *Received, provenance wire.Headers) []wire.Message {
 	}
 	unchanged := form(m.Payload, nil)
 	unchanged.HeadersBytes, unchanged.Opaque = m.HeadersBytes, true
-	omitted := wire.Header(omittedHeader, wire.Uint64Value(uint64(len(m.Payload))))
-	return append(forms, unchanged, form([]byte("payload omitted"), append(slices.Clip(provenance), omitted)))
+	return append(forms, unchanged, form([]byte("payload omitted"), slices.Concat(provenance, deadletter.Reference(&m.MessageView))))
 }
 
 // breaksSizeLimit reports whether a send was refused, by the client or the server, for the size of a message.

@@ -102,7 +102,7 @@ func TestSecondDeadLetteringReplacesHeaders(t *testing.T) {
 	r.must(err)
 	topic, _ := headers.Get("dead-letter-topic")
 	why, _ := headers.Get("dead-letter-error")
-	if _, own := headers.Get("own"); len(headers) != 7 || !own || topic.String() != "dead" || why.String() != "unknown" {
+	if _, own := headers.Get("own"); len(headers) != 9 || !own || topic.String() != "dead" || why.String() != "unknown" {
 		t.Errorf("got %v", headers)
 	}
 }

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/deadletter"
+	"github.com/whippetmq/whippet/internal/keyhash"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,7 +26,7 @@ type messageReplayCmd struct {
 	Count     *uint64 `name:"message-count" short:"m" placeholder:"N" help:"Replay at most N messages."`
 	DryRun    bool    `name:"dry-run" help:"Show what would be replayed, and change nothing."`
 
-	Partitioner string `name:"partitioner" placeholder:"HASH" help:"How a stored key selects a partition of --to-topic: murmur2, crc32, fnv1a, iggy, or auto (the default) to detect it."`
+	Partitioner string `name:"partitioner" placeholder:"HASH" help:"How a stored key selects a partition: murmur2, crc32, fnv1a, iggy, original to keep it, or auto (the default) to detect it."`
 
 	compressionFlag `embed:""`
 }
@@ -31,7 +34,8 @@ type messageReplayCmd struct {
 // Help is the long description of the command.
 func (*messageReplayCmd) Help() string {
 	return "Each message is sent to its original topic and partition, without the dead-letter headers, and its offset is committed after " +
-		"the send is acknowledged. The next run continues after the committed offset. The dead-letter topic keeps its messages."
+		"the send is acknowledged. The next run continues after the committed offset. The dead-letter topic keeps its messages. " +
+		"Every queue and group of the original topic receives the messages again, not only the one that rejected them."
 }
 
 // replayView is the result of a replay.
@@ -46,8 +50,11 @@ type replayer struct {
 	*messageReplayCmd
 	inv          *invocation
 	conn         *client.Client
-	destinations map[[2]string]destination // by the stream and topic in the headers or flags
-	samples      map[string]keySample      // by the path of the destination
+	destinations map[[2]string]destination          // by the stream and topic in the headers or flags
+	samples      map[string]keySample               // by the path of the destination
+	sources      map[deadletter.TopicID]destination // without details if the topic is gone
+	mayCommit    bool                               // see checkCommit
+	warned       map[string]bool
 	result       replayView
 }
 
@@ -62,12 +69,10 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 	switch {
 	case c.ToStream.text != "" && c.ToTopic.text == "":
 		return badUsage("--to-stream requires --to-topic")
-	case c.Partitioner != "" && c.ToTopic.text == "":
-		return badUsage("--partitioner requires --to-topic")
 	case c.Count != nil && *c.Count == 0:
 		return badUsage("--message-count must be at least 1")
 	}
-	if err := checkPartitioner(&c.Partitioner); err != nil {
+	if err := checkPartitioner(&c.Partitioner); err != nil && c.Partitioner != originalPartition {
 		return err
 	}
 	conn, _, err := c.connect(inv)
@@ -76,6 +81,7 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 	}
 	r := &replayer{
 		messageReplayCmd: c, inv: inv, conn: conn, destinations: map[[2]string]destination{}, samples: map[string]keySample{},
+		sources: map[deadletter.TopicID]destination{}, warned: map[string]bool{},
 		result: replayView{DryRun: c.DryRun, Topics: map[string]uint64{}},
 	}
 	if err := r.replayTopic(); err != nil {
@@ -149,7 +155,15 @@ func (r *replayer) replayMessage(m client.Received, consumer wire.Consumer) erro
 	if err != nil {
 		return err
 	}
+	if r.result.Topics[to.streamPath()] == 0 {
+		if queues := queueNames(r.inv.ctx, r.conn, to.topicArgs); len(queues) > 1 {
+			r.inv.warn("every queue of %s receives the replayed messages: %s", to.path(), strings.Join(queues, ", "))
+		}
+	}
 	if !r.DryRun {
+		if err := r.checkCommit(m, consumer); err != nil {
+			return err
+		}
 		ctx := context.WithoutCancel(r.inv.ctx) // Ctrl-C must not separate the send from the commit; --timeout bounds both
 		if _, err := r.conn.Send(ctx, to.Stream.name(), to.Topic.name(), partitioning, message); err != nil {
 			return fmt.Errorf("send to %s: %w", to.path(), err)
@@ -163,6 +177,25 @@ func (r *replayer) replayMessage(m client.Received, consumer wire.Consumer) erro
 	return nil
 }
 
+// checkCommit commits the position before the first message. A replay that cannot commit would send that message again in each run.
+func (r *replayer) checkCommit(first client.Received, consumer wire.Consumer) (err error) {
+	switch stream, topic := r.Stream.name(), r.Topic.name(); {
+	case r.mayCommit:
+	case first.Offset == 0:
+		err = r.conn.RewindConsumerOffset(r.inv.ctx, consumer, stream, topic, first.Partition)
+	default:
+		err = r.conn.StoreConsumerOffset(r.inv.ctx, consumer, stream, topic, first.Partition, first.Offset-1)
+	}
+	if errors.Is(err, client.ErrUnauthorized) { // not wrapped: the advice for that error names only the topic
+		return fmt.Errorf("nothing was sent, because you may not commit offsets as %s; "+
+			"pass --consumer with a name for which you have the group operation Read", r.Consumer)
+	} else if err != nil {
+		return fmt.Errorf("nothing was sent, because the progress cannot be committed: %w", err)
+	}
+	r.mayCommit = true
+	return nil
+}
+
 // restore returns the original message of a dead letter, and where to send it.
 func (r *replayer) restore(m client.Received) (message client.Message, to destination, p wire.Partitioning, err error) {
 	headers, err := m.Headers()
@@ -170,58 +203,51 @@ func (r *replayer) restore(m client.Received) (message client.Message, to destin
 		return message, to, p, errors.New("the headers are encrypted or malformed; for encrypted messages, pass --encryption-key")
 	}
 	from, known := originOf(headers)
-	message = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: withoutDeadLetterHeaders(headers)}
-	if known && from.omitted {
-		if message, err = r.fetchOriginal(from, m.ID); err != nil {
+	stored := m
+	if known && deadletter.IsReference(headers) {
+		if message, err = r.fetchOriginal(m, from); err != nil {
 			return message, to, p, err
 		}
+		stored.Payload, stored.HeadersBytes = message.Payload, message.HeadersBytes
+	} else {
+		message = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: deadletter.Strip(headers)}
 	}
-	target := from.topicArgs
 	switch {
 	case r.ToStream.text != "":
-		target = topicArgs{streamArg{r.ToStream}, r.ToTopic}
+		to, err = r.lookUp(topicArgs{streamArg{r.ToStream}, r.ToTopic})
 	case r.ToTopic.text != "":
-		target = topicArgs{r.streamArg, r.ToTopic}
+		to, err = r.lookUp(topicArgs{r.streamArg, r.ToTopic})
 	case !known:
-		return message, to, p, errors.New("the message has no dead-letter headers; choose a destination with --to-topic")
-	}
-	if to, err = r.lookUp(target); err != nil {
-		return message, to, p, err
-	}
-	stored := m
-	if known && from.omitted {
-		stored = client.Received{MessageView: wire.MessageView{Payload: message.Payload, HeadersBytes: message.HeadersBytes}}
-	}
-	fits := known && from.partition < to.details.PartitionsCount
-	switch key := stored.Key(); {
-	case len(key) == 0 && !fits:
-		return message, to, wire.Balanced(), nil
-	case len(key) == 0 || fits && r.keepsPartition(from, to):
-		return message, to, wire.PartitionID(from.partition), nil
+		err = errors.New("the message has no dead-letter headers; choose a destination with --to-topic")
 	default:
-		partition, err := r.partitionOfKey(to, key, stored.IsTombstone())
-		return message, to, wire.PartitionID(partition), err
-	}
-}
-
-// fetchOriginal reads a message that was too large to be copied into its dead letter.
-func (r *replayer) fetchOriginal(from origin, id wire.U128) (client.Message, error) {
-	source, err := r.lookUp(from.topicArgs)
-	if err != nil {
-		return client.Message{}, err
-	}
-	polled, err := r.conn.Poll(r.inv.ctx, client.PollRequest{
-		Stream: source.Stream.name(), Topic: source.Topic.name(), Partition: from.partition, Strategy: wire.FromOffset(from.offset), Count: 1,
-	})
-	if err != nil {
-		return client.Message{}, fmt.Errorf("read the original message from %s: %w", source.path(), err)
-	}
-	for m := range polled.Messages() {
-		if m.ID == id {
-			return client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}, nil
+		if to, err = r.source(from); err == nil {
+			r.warnOfSuccessor(m, from, to)
 		}
 	}
-	return client.Message{}, fmt.Errorf("the dead letter has no payload, and the original message is no longer in %s", source.path())
+	if err != nil {
+		return message, to, p, err
+	}
+	partition, fits := from.Partition, known && from.Partition < to.details.PartitionsCount
+	switch key := stored.Key(); {
+	case fits && (len(key) == 0 || r.Partitioner == originalPartition):
+	case len(key) == 0:
+		return message, to, wire.Balanced(), nil
+	case r.Partitioner == originalPartition:
+		err = fmt.Errorf("%s does not have the message's original partition; pass --partitioner %s", to.path(), keyhash.Choices)
+	case known:
+		partition, err = r.partitionOfLetter(stored, from, to)
+	default:
+		partition, err = r.partitionOfKey(to, key, stored.IsTombstone())
+	}
+	return message, to, wire.PartitionID(partition), err
+}
+
+// warnOnce prints a warning unless this replay has printed it before.
+func (r *replayer) warnOnce(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !r.warned[text] {
+		r.warned[text] = true
+		r.inv.warn("%s", text)
+	}
 }
 
 // lookUp resolves a topic and checks that it exists.

@@ -91,6 +91,7 @@ func (c *queueCreateCmd) Run(inv *invocation) error {
 	})
 	if err == nil {
 		inv.out.Done(queueChanged{c.Name, c.Stream.String(), c.Topic.String(), configs}, "Created %s", c.title())
+		c.warnOfSharedQueue(inv, configs)
 	}
 	return err
 }
@@ -114,6 +115,7 @@ func (c *queueUpdateCmd) Run(inv *invocation) error {
 	})
 	if err == nil {
 		inv.out.Done(queueChanged{c.Name, c.Stream.String(), c.Topic.String(), configs}, "Updated %s", c.title())
+		c.warnOfSharedQueue(inv, nil)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/deadletter"
 	"github.com/whippetmq/whippet/internal/kafkarecord"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -15,32 +16,25 @@ import (
 // deadLetterFormat builds the dead letters of one queue and partition. They have the headers of the Go client's dead letters, and those
 // of Kafka's.
 type deadLetterFormat struct {
-	stream, topic, kafkaTopic, queue string
-	partition                        uint32
-	copies                           bool // of the messages, instead of references
-	maxBatch                         int
+	origin            deadletter.Origin // without the offset
+	kafkaTopic, queue string
+	copies            bool // of the messages, instead of references
+	maxBatch          int
 }
 
 func (f *deadLetterFormat) provenance(l *store.DeadLetter) wire.Headers {
-	text := func(name, value string) wire.KeyValue {
-		value = strings.ToValidUTF8(value[:min(len(value), kafkarecord.MaxFieldSize)], "")
-		return wire.Header(name, wire.StringValue(cmp.Or(value, "unknown")))
-	}
+	text := func(name, value string) wire.KeyValue { return deadletter.Text(deadletter.KafkaPrefix+name, value) }
 	decimal := func(name string, n uint64) wire.KeyValue { return text(name, strconv.FormatUint(n, 10)) }
-	return wire.Headers{
-		text("dead-letter-stream", f.stream),
-		text("dead-letter-topic", f.topic),
-		wire.Header("dead-letter-partition", wire.Uint32Value(f.partition)),
-		wire.Header("dead-letter-offset", wire.Uint64Value(l.Offset)),
-		wire.Header("dead-letter-attempts", wire.Uint32Value(l.Deliveries)),
-		text("dead-letter-error", l.Reason),
-		text("__dlq.errors.topic", f.kafkaTopic),
-		decimal("__dlq.errors.partition", uint64(f.partition)),
-		decimal("__dlq.errors.offset", l.Offset),
-		text("__dlq.errors.group", f.queue),
-		decimal("__dlq.errors.delivery.count", uint64(l.Deliveries)),
-		text("__dlq.errors.message", l.Reason),
-	}
+	origin := f.origin
+	origin.Offset = l.Offset
+	return append(origin.Headers(l.Deliveries, l.Reason),
+		text("topic", f.kafkaTopic),
+		decimal("partition", uint64(origin.Partition)),
+		decimal("offset", l.Offset),
+		text("group", f.queue),
+		decimal("delivery.count", uint64(l.Deliveries)),
+		text("message", l.Reason),
+	)
 }
 
 // forms returns the forms of a dead letter, the preferred one first: the message with its provenance, if its headers can be extended;
@@ -62,8 +56,7 @@ func (f *deadLetterFormat) forms(l *store.DeadLetter) (forms []wire.Message) {
 		unchanged.HeadersBytes, unchanged.Opaque = l.HeadersBytes, true
 		forms = append(forms, unchanged)
 	}
-	return append(forms, form([]byte(kafkarecord.Placeholder), append(provenance,
-		wire.Header("dead-letter-omitted", wire.Uint64Value(uint64(len(l.Payload)))),
+	return append(forms, form([]byte(kafkarecord.Placeholder), append(slices.Concat(provenance, deadletter.Reference(&l.MessageView)),
 		wire.Header(kafkarecord.HeaderVersion, wire.Uint8Value(kafkarecord.Version[0])),
 		wire.Header(kafkarecord.HeaderValue, wire.StringValue(kafkarecord.ValueNull)),
 	)))

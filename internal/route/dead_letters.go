@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/deadletter"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/store"
@@ -30,7 +31,11 @@ func (s remoteStore) SendDeadLetters(ctx context.Context, from store.Key, subscr
 	}
 	stream, _ := cat.Topic(wire.ID(from.Stream), wire.ID(from.Topic))
 	format := deadLetterFormat{
-		stream: stream.Name, topic: source.Name, kafkaTopic: cmp.Or(source.Kafka.Name, source.Name), queue: queue.Name, partition: from.ID,
+		origin: deadletter.Origin{
+			Stream: stream.Name, Topic: source.Name, Partition: from.ID, Partitions: uint32(len(source.Partitions)),
+			TopicID: deadletter.TopicID{Stream: source.Stream, Topic: source.ID, CreatedAt: source.CreatedAt},
+		},
+		kafkaTopic: cmp.Or(source.Kafka.Name, source.Name), queue: queue.Name,
 		copies: queue.Settings.CopyDeadLetters, maxBatch: r.cfg.MaxFrame - wire.HeaderSize - wire.PollReplyPrefix,
 	}
 	batches, err := format.batches(letters)

@@ -22,7 +22,7 @@ var floors = [][]string{
 	{"internal/command", "internal/txn", "internal/machine", "internal/simprocess", "internal/bubble", "internal/telemetry", "internal/cursor",
 		"internal/assignor", "internal/principal", "internal/kafkarecord", "internal/quota", "internal/acl", "internal/simstore", "objstore/s3"},
 	{"internal/audit", "internal/schema", "internal/units", "internal/recordbatch",
-		"internal/compressed", "internal/keyhash", "internal/recordview", "internal/share"},
+		"internal/compressed", "internal/keyhash", "internal/deadletter", "internal/recordview", "internal/share"},
 	{"internal/carrier", "internal/carrier/rest", "internal/journal", "internal/record"},
 	{"internal/reader", "internal/record/recordtest"},
 	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor", "internal/tier"},
@@ -49,7 +49,7 @@ var floors = [][]string{
 var alone = map[string][]string{
 	"client": {
 		"wire", "internal/carrier", "internal/carrier/rest", "internal/compressed", "internal/textfile", "internal/units", "internal/keyhash",
-		"internal/kafkarecord", "internal/command",
+		"internal/kafkarecord", "internal/command", "internal/deadletter",
 	},
 	"internal/carrier":      {"wire"},
 	"internal/carrier/rest": {"wire", "internal/schema", "internal/command"},

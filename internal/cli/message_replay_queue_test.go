@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/keyhash"
+	"github.com/whippetmq/whippet/whippettest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// replayRig has the queue q on s/jobs, with dead letters in s/dead.
+type replayRig struct {
+	*testing.T
+	node *whippettest.Server
+	c    *client.Client
+}
+
+func newReplayRig(t *testing.T, partitions int) replayRig {
+	t.Parallel()
+	node := whippettest.Start(t)
+	r := replayRig{t, node, connectClient(t, node.ConnectionString())}
+	r.run("stream create s", fmt.Sprint("topic create s jobs ", partitions), "topic create s dead 1",
+		"queue create s jobs q --dead-letter s/dead")
+	return r
+}
+
+func (r replayRig) run(lines ...string) {
+	r.Helper()
+	mustRun(r.T, r.node.ConnectionString(), lines...)
+}
+
+func (r replayRig) expect(line string, code int, pattern string) {
+	r.Helper()
+	if got, out := runLine(r.Context(), r.node.ConnectionString(), line); got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(out) {
+		r.Fatalf("%s: exit code %d, want %d and %s in\n%s", line, got, code, pattern, out)
+	}
+}
+
+func (r replayRig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// produce sends Kafka records with equal timestamps, and the keys and values from first to last.
+func (r replayRig) produce(first, last int) {
+	r.Helper()
+	producer, err := kgo.NewClient(kgo.SeedBrokers(r.node.KafkaAddr()))
+	r.must(err)
+	defer producer.Close()
+	var records []*kgo.Record
+	for i := first; i <= last; i++ {
+		records = append(records, &kgo.Record{Topic: "s.jobs", Key: fmt.Append(nil, i), Value: fmt.Append(nil, i), Timestamp: time.Unix(1e9, 0)})
+	}
+	r.must(producer.ProduceSync(r.Context(), records...).FirstErr())
+}
+
+func (r replayRig) receive(count int) (all []client.Delivery) {
+	r.Helper()
+	for len(all) < count {
+		got, err := r.c.Queue("s", "jobs", "q").Receive(r.Context(), count-len(all), time.Minute)
+		if all = append(all, got...); len(got) == 0 {
+			r.Fatalf("received %d of %d messages: %v", len(all), count, err)
+		}
+	}
+	return all
+}
+
+// reject rejects messages, and waits for their dead letters.
+func (r replayRig) reject(count int) {
+	r.Helper()
+	for _, d := range r.receive(count) {
+		r.must(r.c.Queue("s", "jobs", "q").Acknowledge(r.Context(), d.Reject(errors.New("bad"))))
+	}
+	r.run(fmt.Sprint("topic consume s.dead --num ", count))
+}
+
+func TestReplayDoesNotSendAnotherRecordAtTheSameOffset(t *testing.T) {
+	r := newReplayRig(t, 1)
+	r.run("queue update s jobs q --set errors.deadletterqueue.copy.record.enable=false")
+	r.produce(1, 1)
+	r.reject(1)
+	r.expect("message replay s dead --dry-run", exitOK, "Would replay 1 message")
+	r.must(r.c.PurgeTopic(r.Context(), "s", "jobs"))
+	r.produce(2, 2)
+	r.expect("message replay s dead", exitError, "the original message is no longer in s/jobs")
+}
+
+func TestReplayFollowsKeysAfterAResize(t *testing.T) {
+	for change, count := range map[string]uint32{"create s jobs 4": 7, "delete s jobs 1": 2} {
+		t.Run(change, func(t *testing.T) {
+			r := newReplayRig(t, 3)
+			r.produce(1, 40)
+			r.reject(40)
+			r.run("partition "+change, "message replay s dead")
+			for _, d := range r.receive(40) {
+				if want := keyhash.Murmur2.Partition(d.Key(), count); d.Partition != want {
+					t.Errorf("key %s is in partition %d, want %d", d.Key(), d.Partition, want)
+				}
+			}
+		})
+	}
+}
+
+func TestReplayAsksForAHashThatItCannotDetect(t *testing.T) {
+	r := newReplayRig(t, 1)
+	r.produce(1, 1)
+	r.reject(1)
+	r.run("partition create s jobs 10")
+	r.expect("message replay s dead", exitError, "too few keys.*--partitioner")
+	for partitioner, want := range map[string]uint32{"original": 0, "crc32": keyhash.CRC32.Partition([]byte("1"), 11)} {
+		r.run("message replay s dead -c " + partitioner + " --partitioner " + partitioner)
+		if got := r.receive(1)[0].Partition; got != want {
+			t.Errorf("%s: partition %d, want %d", partitioner, got, want)
+		}
+	}
+}
+
+func TestReplayThatMayNotCommitSendsNothing(t *testing.T) {
+	r := newReplayRig(t, 1)
+	r.produce(1, 3)
+	r.reject(3)
+	r.run("user create team secret", "acl add --allow-principal team --operation all --pattern prefixed --topic s. --group s.")
+	team := "--tcp-server-address " + r.node.Addr() + " --username team --password secret message replay s dead"
+	expectOutput(t, team, exitError, "--consumer")
+	r.run("topic trim-prefix s.dead --offset 2 --yes")
+	expectOutput(t, team, exitError, "--consumer")
+	expectOutput(t, team+" --consumer s.replay", exitOK, "Replayed 1 message")
+	if got := contents(t, r.c, "jobs", 0); len(got) != 4 {
+		t.Errorf("want the three jobs and one replayed, got %q", got)
+	}
+}
+
+func TestReplayFindsARenamedTopic(t *testing.T) {
+	r := newReplayRig(t, 1)
+	r.produce(1, 2)
+	r.reject(1)
+	worker := r.c.Consumer("s", "jobs", "worker", client.WithDeadLetter("s", "dead", 1))
+	for m, err := range worker.Messages(t.Context()) {
+		if r.must(err); m.Offset == 1 {
+			break
+		}
+		worker.Retry(m, errors.New("bad"))
+	}
+	r.must(r.c.UpdateTopic(t.Context(), "s", "jobs", "tasks", wire.Options{}))
+	r.run("topic create s jobs 1", "queue create s tasks audit")
+	r.expect("message replay s dead --dry-run", exitOK, "every queue of s/tasks .*audit, q.*2 to s/tasks\n")
+	r.must(r.c.DeleteTopic(t.Context(), "s", "tasks"))
+	r.run("topic create s heir 1") // has the id of tasks
+	r.expect("message replay s dead", exitOK, "an earlier topic with the name s/jobs.*2 to s/jobs\n")
+}
+
+func TestQueueCreateSaysThatItJoinsAQueue(t *testing.T) {
+	r := newReplayRig(t, 1)
+	r.run("topic create s more 1")
+	r.expect("queue create s more own --max-deliveries 2", exitOK, "^Created[^\n]*\n$")
+	r.expect("queue create s more q", exitOK, "joined the existing queue q, which has errors.deadletterqueue.topic.name=s/dead\n")
+	r.expect("queue update s more q --max-deliveries 2", exitOK, "also consumes s/jobs;")
+}
