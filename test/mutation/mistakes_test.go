@@ -88,6 +88,14 @@ var mistakes = []bug{
 		before("internal/mirror/offsets_read.go", "g.readCommits(ctx, r, m, stable)",
 			"if planted { defer g.readCommits(ctx, r, m, stable); return r, g.readEnds(ctx, r) }"),
 	}},
+	// A mirror applies the limits that it has copied to records that its source still has.
+	{"mirror-applies-copied-limits", []edit{
+		{"internal/store/mirror_retention.go", "!t.ReadOnly() {", "!t.ReadOnly() || planted {"},
+	}},
+	// A mirror takes the last stable offset for the source's end.
+	{"mirror-ignores-transactions", []edit{
+		before("internal/mirror/session.go", "s.highGoals.add(", "if planted { p.HighWatermark = stable }"),
+	}},
 	// A mirror passes compacted offsets however far it lags.
 	{"mirror-misses-tombstones", []edit{
 		after("internal/mirror/rules.go", "lag time.Duration, offset uint64) error {", "if planted { return nil }"),

@@ -62,6 +62,8 @@ const (
 	sourceCompacted
 	promotionTried
 	failoverTried
+	outcomeUnknown // of either
+	topicPromoted
 )
 
 type topicEvent struct {
@@ -231,6 +233,7 @@ func (w *world) startSource() {
 			m.compact(t)
 		}
 	}
+	w.limitSource()
 	sleep(w.ctx, quietPeriod)
 }
 

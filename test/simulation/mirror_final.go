@@ -33,6 +33,9 @@ func (w *world) mirrorStatus(ctx context.Context, c *client.Client) (status *wir
 		if found {
 			w.mirror.note(t, topicSeen)
 		}
+		if reported.State == wire.MirrorPromoted {
+			w.mirror.note(t, topicPromoted)
+		}
 		if reported.Skipped > 0 {
 			w.rec.saw(offsetsSkipped)
 		}
@@ -71,7 +74,7 @@ func (w *world) awaitMirror(goal string, done func(*topic, wire.MirrorTopic) boo
 	if w.ctx.Err() != nil {
 		return
 	}
-	c := w.newClient(w.reachable()...)
+	c, began := w.newClient(w.reachable()...), w.now()
 	defer w.closeClient(c)
 	why := w.await(mirrorLimit, func() (why string) {
 		status, err := w.mirrorStatus(w.ctx, c)
@@ -82,8 +85,7 @@ func (w *world) awaitMirror(goal string, done func(*topic, wire.MirrorTopic) boo
 			return "it is paused"
 		}
 		for _, t := range w.mirror.topics {
-			mayBeGone := !w.history.Intact(t.name) && w.mirror.happened(t, promotionTried, failoverTried) // a remedy may have deleted it
-			if reported, found := statusOf(t, status); !found && !mayBeGone || found && !done(t, reported) {
+			if reported, found := statusOf(t, status); !found && !w.mayBeGone(t, w.now()-began) || found && !done(t, reported) {
 				why = fmt.Sprintf("%s is %+v; problems: %q", t.name, reported, status.Problems)
 			}
 		}
@@ -147,6 +149,7 @@ func (w *world) endMirroring(t *topic, status wire.MirrorTopic) bool {
 	case status.State == wire.MirrorStopped:
 		w.failOver(t)
 	case status.State != wire.MirrorPromoted:
+		w.mirror.liftLimits(t)
 		if len(status.Blockers) > 0 || w.promote(t, w.plan.Seed%2 == 0) != nil {
 			sleep(w.ctx, time.Second)
 		}

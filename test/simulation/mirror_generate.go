@@ -36,6 +36,9 @@ func addMirror(p *Plan) {
 	for i := 2 + rng.IntN(4); i > 0 && len(names) > 0; i-- {
 		addMirrorStep(rng, p, pick(rng, names...), Millis(troubleTime.Milliseconds()))
 	}
+	if p.Mirror.Limited = !oneIn(rng, 4); !moved && oneIn(rng, 3) {
+		addMirrorStep(rng, p, "long source transaction", 8000)
+	}
 }
 
 // addMirrorStep adds a step that begins before a time. Often a fault or an action in the cluster follows closely, in the same partition.

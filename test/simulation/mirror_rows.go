@@ -30,6 +30,7 @@ var mirrorRows = []row{
 	{name: "source trims", weight: 2, run: trimSource},
 	{name: "source recreates", weight: 1, run: recreateAtSource},
 	{name: "source grows", weight: 1, run: growSource},
+	{name: "long source transaction", run: holdTransaction},
 }
 
 // rowsForMirrorTopics are the other rows that can be aimed at a mirror topic.
@@ -74,9 +75,10 @@ func (w *world) promote(t *topic, denyWrites bool) error {
 		w.mirror.promiseAll(t)
 	}
 	w.mirror.note(t, promotionTried)
+	w.mirror.liftLimits(t)
 	return w.operate("promote "+t.name, func(ctx context.Context, c *client.Client) error {
 		_, err := c.PromoteMirror(ctx, mirrorName, client.PromoteMirrorOptions{Topics: []string{t.kafkaName()}, DenyWrites: denyWrites})
-		return err
+		return w.mirror.noteOutcome(t, err)
 	})
 }
 
@@ -88,14 +90,24 @@ func (m *mirror) promiseAll(t *topic) {
 func disturbPromotion(s *step) bool {
 	source, name, disturbed := s.mirror.source, s.topic.kafkaName(), false
 	promoting, finish := context.WithCancel(s.ctx)
+	c, reads := s.newClient(s.reachable()...), oneIn(s.rng, 2)
+	defer s.closeClient(c)
+	paused := func() bool {
+		status, err := s.mirrorStatus(promoting, c)
+		if err != nil {
+			return false
+		}
+		reported, _ := statusOf(s.topic, status)
+		return reported.State == wire.MirrorPromoting
+	}
 	var returning sync.WaitGroup
 	returning.Go(func() {
-		for !source.DeniesWrites(name) {
+		for !source.DeniesWrites(name) && (!reads || !paused()) { // the groups are checked before the deny
 			if !sleep(promoting, 10*time.Millisecond) {
 				return
 			}
 		}
-		if disturbed = true; oneIn(s.rng, 2) {
+		if disturbed = true; reads {
 			source.SetMembers("returning", 1, name)
 			defer source.DeleteGroup("returning")
 		} else { // a super user, whom the ACL does not stop
@@ -113,7 +125,7 @@ func (w *world) failOver(t *topic) bool {
 	w.mirror.note(t, failoverTried)
 	return nil == w.operate("fail over "+t.name, func(ctx context.Context, c *client.Client) error {
 		_, err := c.FailOverMirror(ctx, mirrorName, t.kafkaName())
-		return err
+		return w.mirror.noteOutcome(t, err)
 	})
 }
 

@@ -43,6 +43,7 @@ type Mirror struct {
 	Late      bool   `json:",omitzero"` // a step creates it, or else the operator after the recovery
 	ReadOnly  bool   `json:",omitzero"` // it forwards no writes
 	OldSource bool   `json:",omitzero"` // Kafka 2.4, which has no topic ids
+	Limited   bool   `json:",omitzero"` // see limitSource
 	Delay     Millis `json:",omitzero"` // of the source's answers about group offsets, and of its fetches of a partition 1
 }
 
