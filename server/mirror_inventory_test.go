@@ -64,7 +64,7 @@ func (m scriptedMirror) exceedSizeLimit(changes ...func(*wire.MirrorSettings)) {
 	}
 }
 
-func TestMirrorDeletesOnlyWhatItsSourceHas(t *testing.T) {
+func TestMirrorDeletesOnlyWhatItsSourceDeleted(t *testing.T) {
 	withScriptedSource(t, "the size limit blocks a promotion", func(t *testing.T, m scriptedMirror) {
 		m.exceedSizeLimit()
 		m.wantNothingDeleted()

@@ -145,6 +145,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Topic {{ $labels.topic }} of mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."}
+      - alert: WhippetMirrorOffsetsStale
+        expr: max by (job, mirror) (whippet_mirror_offset_sync_age_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The group offsets of mirror {{ $labels.mirror }} are {{ $value | humanizeDuration }} old."}
       - alert: WhippetMirrorStopped
         expr: max by (job, mirror, topic) (whippet_mirror_stopped) > 0
         labels: {severity: critical}
