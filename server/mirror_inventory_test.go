@@ -164,6 +164,20 @@ func TestPromotionLeavesNothingOut(t *testing.T) {
 	})
 }
 
+func TestMirrorReportsAStreamWithoutTopics(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m := startMirrorTarget(f, 1)
+		m.startWhippetSource()
+		for _, name := range []string{"empty", "excluded"} {
+			m.mustReply(f.connect(sourceMachine).CreateStream(t.Context(), name))
+		}
+		m.create(func(s *wire.MirrorSettings) { s.ExcludeTopics = `excluded\..*` })
+		m.awaitProblems(`stream "empty" is not copied`)
+		m.mustReply(m.admin.CreateStream(t.Context(), "empty"))
+		m.awaitProblems()
+	})
+}
+
 func TestMirrorBehindAnOpenTransaction(t *testing.T) {
 	withScriptedSource(t, "it blocks a promotion", func(_ *testing.T, m scriptedMirror) {
 		m.source.SetACLs(sourcetest.TopicACL("t", "User:*", kmsg.ACLOperationAll, kmsg.ACLPermissionTypeAllow))

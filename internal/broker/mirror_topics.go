@@ -31,3 +31,14 @@ func (a *KafkaAccess) NativeTopic(t *metadata.Topic) []byte {
 	}
 	return native.Append(nil)
 }
+
+// EmptyStreams returns the field [metadata.NativeTopicTag] of a response, with the streams that the user may read.
+func (a *KafkaAccess) EmptyStreams() []byte {
+	var names []string
+	for s := range a.Catalog.Streams() {
+		if s.TopicCount() == 0 && a.check(metadata.Action{Rule: metadata.RuleReadStream}, metadata.StreamResource(s)).Decision.Allowed() {
+			names = append(names, s.Name)
+		}
+	}
+	return metadata.EncodeEmptyStreams(names)
+}

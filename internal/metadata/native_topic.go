@@ -9,7 +9,7 @@ import (
 )
 
 // NativeTopicTag is a private tagged field of Kafka's Metadata. In a request it asks for each topic's [NativeTopic]. In a topic of the
-// response it holds that, or nothing if the user may not read the topic.
+// response it holds that, or nothing if the user may not read the topic. In the response itself it lists the streams without topics.
 const NativeTopicTag = 0x5748
 
 // nativeOptions are the topic options that no Kafka config expresses, and that apply to any cluster.
@@ -47,6 +47,23 @@ func DecodeNativeTopic(field []byte) (*NativeTopic, error) {
 		return nil, fmt.Errorf("malformed description of a Whippet topic: %w", r.Err())
 	}
 	return n, nil
+}
+
+// EncodeEmptyStreams returns the tagged field of a response.
+func EncodeEmptyStreams(names []string) []byte { return appendNames(nil, names) }
+
+// DecodeEmptyStreams is the inverse of EncodeEmptyStreams.
+func DecodeEmptyStreams(field []byte) ([]string, error) {
+	r := newReader(field)
+	if names := r.names(); r.OK() {
+		return names, nil
+	}
+	return nil, fmt.Errorf("malformed list of Whippet streams: %w", r.Err())
+}
+
+// MatchesStream reports whether the mirror's patterns select a whole stream. [KafkaStream] is created on demand, and never matches.
+func (m *Mirror) MatchesStream(name string) bool {
+	return name != KafkaStream && m.MatchesTopic(naturalKafkaName(name, ""))
 }
 
 func onlyNative(options wire.Options) wire.Options {

@@ -82,7 +82,7 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 		err = cmp.Or(err, s.extendTopic(ctx, m, pair))
 	}
 	err = cmp.Or(err, s.createTopics(ctx, m, plan.create, &plan.problems), s.stopLostTopics(ctx, listed, plan.missing, &plan.problems))
-	s.publish(&s.ofTopics, plan.problems)
+	s.publish(&s.ofTopics, append(plan.problems, missingStreams(cat, m, listed.emptyStreams)...))
 	return err
 }
 

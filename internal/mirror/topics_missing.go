@@ -32,6 +32,16 @@ func missingTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (
 	return append(missing, pending...)
 }
 
+// missingStreams reports the selected streams that no topic will create. They hold no data, and block nothing.
+func missingStreams(cat *metadata.Catalog, m *metadata.Mirror, empty []string) (problems findings) {
+	for _, name := range empty {
+		if m.MatchesStream(name) && cat.Stream(wire.Name(name)) == nil {
+			problems = append(problems, fmt.Sprintf("stream %q is not copied until it has a topic: create it with `whippet stream create`", name))
+		}
+	}
+	return problems
+}
+
 func isCopyOf(m *metadata.Mirror, t *metadata.Topic) bool {
 	return t != nil && t.Mirror != nil && t.Mirror.Mirror == m.ID
 }

@@ -32,6 +32,8 @@ type topicListing struct {
 	cluster string
 	brokers []kmsg.MetadataResponseBroker
 	topics  []*sourceTopic
+
+	emptyStreams []string // of a Whippet source
 }
 
 func (s *topicSync) listTopics(ctx context.Context) (*topicListing, error) {
@@ -41,7 +43,13 @@ func (s *topicSync) listTopics(ctx context.Context) (*topicListing, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &topicListing{*resp.ClusterID, resp.Brokers, parseTopics(resp)}, nil
+	listed := &topicListing{cluster: *resp.ClusterID, brokers: resp.Brokers, topics: parseTopics(resp)}
+	resp.UnknownTags.Each(func(tag uint32, field []byte) {
+		if tag == metadata.NativeTopicTag {
+			listed.emptyStreams, err = metadata.DecodeEmptyStreams(field)
+		}
+	})
+	return listed, err
 }
 
 // parseTopics omits internal topics, and names that no Kafka broker allows.

@@ -79,6 +79,7 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 	req.UnknownTags.Each(func(tag uint32, _ []byte) {
 		if tag == metadata.NativeTopicTag {
 			addNativeTopics(access, resp.Topics)
+			resp.UnknownTags.Set(tag, access.EmptyStreams())
 		}
 	})
 	if req.IncludeClusterAuthorizedOperations {
