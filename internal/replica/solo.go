@@ -40,7 +40,9 @@ func (g *Group) advanceSolo() {
 	// There is no other replica to exchange messages with.
 	clear(g.msgs)
 	g.msgs = g.msgs[:0]
-	if g.mover.unfinished() && !g.closing() {
+	if !g.mover.unfinished() || g.closing() {
+		g.transfer.endStepDown()
+	} else if g.prepareStepDown() {
 		// A move needs raft. Requests are held until the writes have drained and a new raft node has won the next term.
 		if g.jobs.len() > 0 && !g.stalled || slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g }) {
 			return

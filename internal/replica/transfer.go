@@ -33,19 +33,21 @@ type leaderTransfer struct {
 	begun     bool          // requests are held; until then the target is catching up
 	stepped   bool          // raft was told
 	holdUntil time.Duration // 0 = requests are not held for lack of a leader
+	stepDown  *stepDown     // also of a solo group that begins a move; nil = none
 }
 
 func (t *leaderTransfer) pending() bool { return t.done != nil }
 
-// tryBegin starts to hold requests once the target is close enough to the leader's last index.
-func (t *leaderTransfer) tryBegin(leader *raft.RawNode, last uint64) {
+// tryBegin starts to hold requests once the target is close enough to the leader's last index, and prepare reports true.
+func (t *leaderTransfer) tryBegin(leader *raft.RawNode, last uint64, prepare func() bool) {
 	if t.begun || t.presence.Refuses(membership.Node(t.to)) {
 		return
 	}
+	caughtUp := false
 	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		t.begun = t.begun || id == t.to && pr.Match+transferWindow >= last && pr.State == tracker.StateReplicate
+		caughtUp = caughtUp || id == t.to && pr.Match+transferWindow >= last && pr.State == tracker.StateReplicate
 	})
-	if t.begun {
+	if t.begun = caughtUp && prepare(); t.begun {
 		t.since = t.cfg.Clock.Mono()
 		t.presence.TransferBegun() // the target will campaign regardless of promises, and may lead before this replica hears of it
 	}
@@ -58,7 +60,7 @@ func (t *leaderTransfer) tick(leader *raft.RawNode) {
 		t.holdUntil = 0
 	}
 	switch {
-	case !t.pending():
+	case !t.pending(), t.awaitsMachine():
 	// Raft silently abandons a transfer after an election timeout.
 	case t.stepped && leader.BasicStatus().LeadTransferee != t.to, t.begun && !t.stepped && now-t.since > t.cfg.electionTimeout():
 		t.fail(fmt.Errorf("%w: node %d did not become leader", ErrBusy, membership.Node(t.to)))
@@ -77,7 +79,7 @@ func (t *leaderTransfer) fail(err error) {
 
 // end reports the outcome if a transfer is pending, and returns whether one was. With nil this replica has just lost the leadership.
 func (t *leaderTransfer) end(err error) bool {
-	if !t.pending() {
+	if t.endStepDown(); !t.pending() {
 		return false
 	}
 	t.done <- err
