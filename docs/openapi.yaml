@@ -1440,6 +1440,7 @@ components:
         partition_id: {type: integer, minimum: 0}
         deliveries: {type: integer, minimum: 1}
         record: {$ref: "#/components/schemas/Record"}
+        isolate: {type: boolean, description: The message may have crashed earlier workers. Run no other beside it}
         key: {type: string, format: byte}
         header: {$ref: "#/components/schemas/MessageHeader"}
         payload: {type: string, format: byte}

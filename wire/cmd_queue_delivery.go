@@ -55,7 +55,8 @@ func (m *AcknowledgeMessages) Decode(src []byte) error {
 // Deliveries is the reply to ReceiveMessages and AcknowledgeMessages. Decoded records alias the input.
 //
 //	refusal, lock duration u32, list of failed acknowledgements (index u32, refusal),
-//	list of partitions (id u32, incarnation u64, token u64, list of (offset u64, count u32, deliveries u32), length u32, records)
+//	list of partitions (id u32, incarnation u64, token u64, list of (offset u64, count u32, deliveries u32), length u32, records),
+//	and optionally isolate u8
 type Deliveries struct {
 	Refusal Refusal
 	// LockMillis is the duration of the locks that the request has acquired or renewed.
@@ -81,6 +82,8 @@ type DeliveredPartition struct {
 	Ranges []DeliveredRange
 	// Records has plain batches in ascending order, as in PolledMessages. Messages outside Ranges are not delivered.
 	Records []byte
+	// Isolate means that the reply has only one message, which may have crashed earlier workers. A worker should run no other beside it.
+	Isolate bool
 }
 
 // DeliveredRange is a run of consecutive offsets with the same delivery count.
@@ -116,13 +119,17 @@ func (d *Deliveries) Append(dst []byte) []byte {
 	dst = appendEach(le.AppendUint32(d.Refusal.append(dst), d.LockMillis), d.Failed, func(dst []byte, f FailedAck) []byte {
 		return f.Refusal.append(le.AppendUint32(dst, f.Index))
 	})
-	return appendEach(dst, d.Partitions, func(dst []byte, p DeliveredPartition) []byte {
+	dst = appendEach(dst, d.Partitions, func(dst []byte, p DeliveredPartition) []byte {
 		dst = le.AppendUint64(le.AppendUint64(le.AppendUint32(dst, p.ID), p.Incarnation), p.Token)
 		dst = appendEach(dst, p.Ranges, func(dst []byte, r DeliveredRange) []byte {
 			return le.AppendUint32(le.AppendUint32(le.AppendUint64(dst, r.Offset), r.Count), r.Deliveries)
 		})
 		return append(le.AppendUint32(dst, uint32(len(p.Records))), p.Records...)
 	})
+	if len(d.Partitions) == 1 && d.Partitions[0].Isolate {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 // Decode reads the payload, and checks the layout of the records.
@@ -132,6 +139,9 @@ func (d *Deliveries) Decode(src []byte) error {
 		Refusal: r.refusal(), LockMillis: r.u32(),
 		Failed:     readEach(&r, "failed acknowledgements", 12, func() FailedAck { return FailedAck{r.u32(), r.refusal()} }),
 		Partitions: readEach(&r, "partitions", 28, r.deliveredPartition),
+	}
+	if len(d.Partitions) == 1 && r.left() > 0 {
+		d.Partitions[0].Isolate = r.u8() == 1
 	}
 	return r.err()
 }

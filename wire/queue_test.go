@@ -34,7 +34,7 @@ func TestQueueLayouts(t *testing.T) {
 		{
 			refusal + "01000000 01000000 02000000" + refusal +
 				"01000000 03000000 0400000000000000 0500000000000000 01000000 0600000000000000 07000000 08000000 00000000",
-			&Deliveries{r, 1, []FailedAck{{2, r}}, []DeliveredPartition{{3, 4, 5, []DeliveredRange{{6, 7, 8}}, []byte{}}}},
+			&Deliveries{r, 1, []FailedAck{{2, r}}, []DeliveredPartition{{3, 4, 5, []DeliveredRange{{6, 7, 8}}, []byte{}, false}}},
 		},
 	})
 }

@@ -79,6 +79,9 @@ func AppendDeliveries(
 				b = append(b, ',')
 			}
 			b = fmt.Appendf(b, `{"receipt":"%v","partition_id":%d,"deliveries":%d,`, p.Receipt(m.Offset), p.ID, deliveries)
+			if p.Isolate {
+				b = append(b, `"isolate":true,`...)
+			}
 			record := kafkarecord.Decode(&m)
 			if key := record.Key; key != nil {
 				b = append(base64.StdEncoding.AppendEncode(append(b, `"key":"`...), key), `",`...)
@@ -100,6 +103,7 @@ func ParseDeliveries(text []byte) (wire.Reply, error) {
 		Messages   []struct {
 			Receipt    string
 			Deliveries uint32
+			Isolate    bool
 			polledMessage
 		}
 	}
@@ -116,7 +120,7 @@ func ParseDeliveries(text []byte) (wire.Reply, error) {
 			return nil, err
 		}
 		d.Partitions = append(d.Partitions, wire.DeliveredPartition{
-			ID: r.Partition, Incarnation: r.Incarnation, Token: r.Token, Records: records,
+			ID: r.Partition, Incarnation: r.Incarnation, Token: r.Token, Records: records, Isolate: m.Isolate,
 			Ranges: []wire.DeliveredRange{{Offset: r.Offset, Count: 1, Deliveries: m.Deliveries}},
 		})
 	}
