@@ -103,3 +103,16 @@ func TestStalledPartitionDelaysOnlyOneReceive(t *testing.T) {
 		w.expect(1, 1, 10*time.Second, "x#1")
 	})
 }
+
+func TestShareConsumerCannotFetchAheadOfAnIsolatedRecord(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n, k := startShareNode(f, wire.QueueMaxDeliveries+"=2")
+		f.produceJobs(0, "a", "b")
+		crashed, c := k.shareConsumer("crashed"), k.shareConsumer("c")
+		crashed.fetch("a:1 b:1")
+		n.check(crashed.Close())
+		c.fetch("a:2", shareWaiting)
+		c.fetch("")
+		c.fetch("b:2", shareAcks(0, shareAccept))
+	})
+}

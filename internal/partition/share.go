@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/share"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -120,8 +121,22 @@ func (p *Replica) changeEachShare(change func(*sharedQueue)) {
 	})
 }
 
+// PrepareStepDown lets the queues log their locks (replica.StepDownPreparer).
+func (p *Replica) PrepareStepDown(ready func()) (wait bool) {
+	return p.cfg.Shares != nil && p.cfg.Shares.PrepareStepDown(ready)
+}
+
+// EndStepDown lets the queues deliver again (replica.StepDownPreparer).
+func (p *Replica) EndStepDown() {
+	if p.cfg.Shares != nil {
+		p.cfg.Shares.EndStepDown()
+	}
+}
+
 // ShareHost connects the queues of a partition with its node. Its methods must not block.
 type ShareHost interface {
+	replica.StepDownPreparer
+
 	// RetainingQueues returns the ids of the queues whose unfinished messages retention must keep. It is called on any goroutine.
 	RetainingQueues() []uint64
 	// SetProgressBytes reports the memory of the applied progress.

@@ -11,6 +11,8 @@ const (
 	maxReasons = 1024
 	// maxRanges stops the accepts of untracked messages, which made-up receipts could scatter over the whole log.
 	maxRanges = 2 * MaxWindow
+
+	sessionEnded = "the worker's session ended"
 )
 
 // Ack is an acknowledgement.
@@ -55,13 +57,14 @@ func (d *Dispatcher) Acknowledge(a Ack) bool {
 		switch held += s.Len(); a.Kind {
 		case wire.AckRelease:
 			d.Counters.Released += s.Len()
+			state.abandoned = 0
 			d.release(s, state, a.Delay, cmp.Or(a.Reason, "the delivery limit was reached"))
 		case wire.AckReject:
 			d.reject(s, state, cmp.Or(a.Reason, "rejected by the worker"))
 		case wire.AckRenew:
-			d.update(s, state, State{Due: d.now + d.cfg.LockDuration, Token: a.Token, Deliveries: state.Deliveries})
+			d.renew(s, state)
 		default:
-			d.update(s, state, State{Deliveries: state.Deliveries - 1})
+			d.update(s, state, state.returned())
 		}
 	}
 	return held == a.Len()
@@ -93,7 +96,7 @@ func (d *Dispatcher) mayAccept(a Ack, state State) bool {
 
 // ReleaseHeld releases all messages that a token locks.
 func (d *Dispatcher) ReleaseHeld(token uint64) {
-	d.Acknowledge(Ack{Span: Span{0, noEnd}, Token: token, Kind: wire.AckRelease, Reason: "the worker's session ended"})
+	d.Acknowledge(Ack{Span: Span{0, noEnd}, Token: token, Kind: wire.AckRelease, Reason: sessionEnded})
 }
 
 // release ends a failed delivery.
@@ -102,7 +105,7 @@ func (d *Dispatcher) release(s Span, state State, delay uint64, reason string) {
 		d.reject(s, state, reason)
 		return
 	}
-	released := State{Deliveries: state.Deliveries}
+	released := State{Deliveries: state.Deliveries, abandoned: state.abandoned}
 	if delay = cmp.Or(delay, d.cfg.backoff(state.Deliveries)); delay > 0 {
 		released.Due, released.DelayMillis = d.now+delay, uint32(delay/1000)
 	}
@@ -120,6 +123,9 @@ func (c Config) backoff(deliveries uint32) uint64 {
 
 func (d *Dispatcher) reject(s Span, state State, reason string) {
 	if d.Counters.Rejected += s.Len(); !d.cfg.DeadLetters {
+		if len(d.skipped) < maxReasons {
+			d.skipped = append(d.skipped, DeadRange{s, state.Deliveries, reason})
+		}
 		d.finish(s, state)
 		return
 	}
@@ -135,6 +141,12 @@ type DeadRange struct {
 
 	Deliveries uint32
 	Reason     string // empty if it is unknown
+}
+
+// TakeSkipped returns the messages that were rejected without becoming dead since its last call.
+func (d *Dispatcher) TakeSkipped() (skipped []DeadRange) {
+	skipped, d.skipped = d.skipped, nil
+	return skipped
 }
 
 // HasDead reports whether Dead would return a message.

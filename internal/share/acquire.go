@@ -9,11 +9,15 @@ type Delivery struct {
 	Limit uint32 // messages
 	// WholeBatches lets a call of Lock exceed Limit.
 	WholeBatches bool
+	// Session means that the token is valid only on this node.
+	Session bool
 
 	Ranges []wire.DeliveredRange // ascending
 	Count  uint32
-	// Alone means that the only message is on its last delivery. If it crashes its worker, no other message is rejected with it.
+	// Alone means that the only message is on its last delivery, or is to be isolated.
 	Alone bool
+	// Isolate means that the message may have crashed a worker, or shared one with a message that did. It should run with no other.
+	Isolate bool
 	// NeedsCommit means that the outcomes must be logged before the reply: they have the lock, or the count of the previous delivery.
 	NeedsCommit bool
 
@@ -37,7 +41,9 @@ func (v *Delivery) add(s Span, deliveries uint32) {
 
 func (d *Dispatcher) freeLocks() uint64 { return d.cfg.MaxLocks - min(d.locked, d.cfg.MaxLocks) }
 
-func (d *Dispatcher) windowSpace() uint64 { return d.cfg.Window - min(d.tracked, d.cfg.Window) }
+func (d *Dispatcher) windowSpace() uint64 {
+	return d.cfg.Window - min(d.tracked+uint64(len(d.parked)+len(d.keys.hot)), d.cfg.Window)
+}
 
 // trackable returns offsets by which the window can grow. Only the first is certain to be unfinished.
 func (d *Dispatcher) trackable() Span {
@@ -47,13 +53,9 @@ func (d *Dispatcher) trackable() Span {
 	return Span{d.firstUntracked(), d.end}.Head(d.windowSpace())
 }
 
-func (d *Dispatcher) lastDelivery(s State) bool {
-	return s.Deliveries > 0 && s.Deliveries+1 >= d.cfg.MaxDeliveries
-}
-
 // Available reports whether a delivery may get a message. If one gets none, it has made progress towards false.
 func (d *Dispatcher) Available() bool {
-	return d.freeLocks() > 0 && (len(d.ready) > 0 || d.trackable().Len() > 0)
+	return d.freeLocks() > 0 && (len(d.ready) > 0 || d.nextParked().Len() > 0 || d.trackable().Len() > 0)
 }
 
 // Next returns the offsets to read for a delivery, or none if it is complete. With scan, their keys must be passed to Index, and
@@ -65,10 +67,13 @@ func (d *Dispatcher) Next(v *Delivery) (s Span, scan bool) {
 	want := min(uint64(v.Limit-v.Count), d.freeLocks())
 	for {
 		if r, ok := d.ready.first(Span{v.from, noEnd}); ok {
-			if head, _ := d.ranges.first(r.Span); d.lastDelivery(head.value) {
+			if head, _ := d.ranges.first(r.Span); d.goesAlone(head.value) {
 				want = 1
 			}
 			return r.Head(want), false
+		}
+		if s = d.nextParked(); s.Len() > 0 {
+			return s, true
 		}
 		if s = d.trackable(); s.Len() == 0 || d.cfg.Ordered {
 			return s, s.Len() > 0
@@ -77,12 +82,29 @@ func (d *Dispatcher) Next(v *Delivery) (s Span, scan bool) {
 	}
 }
 
-// Index tracks a message of an ordered queue, with the hash of its key if it has one. It ignores a message that is not next in line.
-func (d *Dispatcher) Index(offset, key uint64, keyed bool) {
+// Key is the key of a message in an ordered queue.
+type Key struct {
+	Offset, Hash uint64
+	Present      bool
+}
+
+// Index takes the keys of all messages in a span, in ascending order.
+func (d *Dispatcher) Index(read Span, keys []Key) {
+	d.unpark(read, keys)
+	for _, k := range keys {
+		d.indexNext(k.Offset, k.Hash, k.Present)
+	}
+}
+
+// indexNext moves the cursor past a message. It ignores one that is not next in line.
+func (d *Dispatcher) indexNext(offset, key uint64, keyed bool) {
 	if s := d.trackable(); !d.cfg.Ordered || s.Len() == 0 || s.From != offset {
 		return
 	}
 	if keyed {
+		if d.park(offset, key) {
+			return
+		}
 		d.keys.add(offset, key)
 	}
 	d.track(offset+1, 1)
@@ -95,6 +117,8 @@ func (d *Dispatcher) Skip(absent Span) {
 			d.finish(s, state)
 		}
 	}
+	d.tracked += d.parked.count(absent) // no scan would find the remaining ones
+	d.parked.remove(absent)
 	if absent.From > d.firstUntracked() {
 		return
 	}
@@ -126,11 +150,11 @@ func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 			break
 		}
 		r, _ := d.ranges.first(ready.Head(want))
-		if v.closed = d.lastDelivery(r.value); v.closed {
+		if v.closed = d.goesAlone(r.value); v.closed {
 			if v.Count > 0 {
 				break
 			}
-			r.Span, v.Alone = r.Head(1), true
+			r.Span, v.Alone, v.Isolate = r.Head(1), true, d.isolates(r.value)
 		}
 		d.lock(v, r.Span, r.value)
 		if locked.Len() == 0 {
@@ -142,7 +166,11 @@ func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 }
 
 func (d *Dispatcher) lock(v *Delivery, s Span, state State) {
-	d.update(s, state, State{Due: d.now + d.cfg.LockDuration, Token: v.Token, Deliveries: state.Deliveries + 1})
+	locked := State{Due: d.now + d.cfg.LockDuration, Token: v.Token, Deliveries: state.Deliveries + 1, abandoned: state.abandoned}
+	if v.Session {
+		locked.lock = lockOfSession
+	}
+	d.update(s, state, locked)
 	v.add(s, state.Deliveries+1)
 	v.NeedsCommit = v.NeedsCommit || d.cfg.Ordered || state.Deliveries > 0
 	if d.Counters.Delivered += s.Len(); state.Deliveries > 0 {
@@ -155,7 +183,7 @@ func (d *Dispatcher) lock(v *Delivery, s Span, state State) {
 func (d *Dispatcher) Postpone(unreadable Span, delay uint64) (postponed bool) {
 	for s, state := range d.ranges.within(unreadable.below(d.ranges[len(d.ranges)-1].From)) {
 		if state.idle() {
-			d.change(s, state, State{Due: d.now + delay, Deliveries: state.Deliveries})
+			d.change(s, state, State{Due: d.now + delay, Deliveries: state.Deliveries, abandoned: state.abandoned})
 			d.nextDue, postponed = min(d.nextDue, d.now+delay), true
 		}
 	}

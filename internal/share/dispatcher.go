@@ -13,6 +13,7 @@ const (
 type Config struct {
 	LockDuration        uint64
 	Backoff, MaxBackoff uint64
+	Jitter              uint64 // the most that is added to the backoff of an isolated message that a session has abandoned
 	MaxLocks            uint64 // locked messages
 	Window              uint64 // tracked messages: locked, delayed, dead, blocked by their key, or next in line
 	MaxDeliveries       uint32
@@ -48,6 +49,7 @@ type Dispatcher struct {
 	nextDue  uint64       // when to search for ended locks and delays; noEnd = never
 	dirty    offsetSet    // changed since TakeOutcomes
 	reasons  runs[string] // of dead messages; at most about maxReasons
+	skipped  []DeadRange  // since TakeSkipped; at most maxReasons
 }
 
 // NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.
@@ -55,8 +57,15 @@ func NewDispatcher(p Progress, cfg Config, now, wall uint64) *Dispatcher {
 	d := &Dispatcher{cfg: cfg, now: now}
 	for _, r := range p.ranges {
 		state, longest := r.value, uint64(r.value.DelayMillis)*1000
+		failures := state.Deliveries
 		if state.Token != 0 {
 			longest = cfg.LockDuration
+			if state.lock, failures = lockInherited, failures-1; !cfg.Ordered {
+				state.Due = noEnd // later renewals were not logged, so the lock starts again
+			}
+		}
+		if failures > 0 && !state.Dead {
+			state.abandoned = 1 // the cause is unknown
 		}
 		if state.Due != 0 {
 			state.Due = max(1, now+min(state.Due-min(state.Due, wall), longest))
@@ -101,11 +110,10 @@ func (d *Dispatcher) Advance(now uint64, log Span) {
 	}
 	for _, r := range ended {
 		if r.value.Token == 0 {
-			d.change(r.Span, r.value, State{Deliveries: r.value.Deliveries})
+			d.change(r.Span, r.value, State{Deliveries: r.value.Deliveries, abandoned: r.value.abandoned})
 			continue
 		}
-		d.Counters.TimedOut += r.Len()
-		d.release(r.Span, r.value, 0, "the lock timed out")
+		d.expire(r.Span, r.value)
 	}
 	d.nextDue = max(d.nextDue, now+timerResolution)
 }
@@ -119,7 +127,7 @@ func (d *Dispatcher) update(s Span, from, to State) {
 	if to.Due != 0 {
 		d.nextDue = min(d.nextDue, to.Due)
 	}
-	if to.Token == 0 || d.cfg.Ordered {
+	if to.Token == 0 || d.cfg.Ordered || d.logsLock(to) && !d.logsLock(from) {
 		d.dirty.set(s, struct{}{})
 	}
 }
@@ -147,11 +155,12 @@ func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
 		at := changed.From
 		for s, state := range d.ranges.within(changed.Span) {
 			finished(Span{at, s.From})
-			if state.Token != 0 && !d.cfg.Ordered {
-				state = State{Deliveries: state.Deliveries - 1}
+			if state.Token != 0 && !d.logsLock(state) {
+				state = state.returned()
 			} else if state.Due != 0 {
 				state.Due = max(1, wall+state.Due-min(state.Due, d.now))
 			}
+			state.lock, state.abandoned = 0, 0
 			dst, at = append(dst, Outcome{Span: s, State: state}), s.To
 		}
 		finished(Span{at, changed.To})
@@ -174,7 +183,7 @@ type Status struct {
 
 // Status counts the unfinished messages.
 func (d *Dispatcher) Status() Status {
-	start, untracked := d.ranges[0].From, d.firstUntracked() < d.end
+	start, untracked := d.ranges[0].From, d.firstUntracked() < d.end || len(d.keys.drained) > 0
 	return Status{
 		Span: Span{start, max(start, d.end)}, Backlog: d.ranges.count(Span{0, d.end}), Locked: d.locked, Delayed: d.delayed, Dead: d.dead,
 		WindowFull: untracked && len(d.ready) == 0 && d.windowSpace() == 0, LocksFull: d.freeLocks() == 0 && (untracked || len(d.ready) > 0),
@@ -185,5 +194,6 @@ func (d *Dispatcher) Status() Status {
 // Bytes returns the approximate memory in use.
 func (d *Dispatcher) Bytes() int {
 	const spanBytes, reasonBytes = 16, 32 + wire.MaxAckReason
-	return cap(d.ranges)*rangeBytes + (cap(d.ready)+cap(d.dirty))*spanBytes + d.keys.peak*keyBytes + len(d.reasons)*reasonBytes
+	spans := cap(d.ready) + cap(d.dirty) + cap(d.parked)
+	return cap(d.ranges)*rangeBytes + spans*spanBytes + (d.keys.peak+len(d.keys.hot))*keyBytes + len(d.reasons)*reasonBytes
 }

@@ -50,23 +50,6 @@ func TestWindowBoundsAMillionFailingMessages(t *testing.T) {
 	}
 }
 
-func TestWindowBoundsAHotKey(t *testing.T) {
-	cfg := defaults
-	cfg.Ordered = true
-	m := newModel(cfg)
-	m.append(append(slices.Repeat([]message{{key: 1}}, MaxWindow), message{key: 2})...)
-	if v := m.deliver(10, false); v.Count != 1 || !m.d.Status().WindowFull || m.d.Bytes() > 4<<20 {
-		t.Fatalf("%v, %+v in %d bytes", v.Ranges, m.d.Status(), m.d.Bytes())
-	}
-	m.d.Acknowledge(Ack{Span: Span{0, 1}, Token: m.token, Kind: wire.AckAccept})
-	if got := fmt.Sprint(m.deliver(10, false).Ranges); got != "[{1 1 1} {32768 1 1}]" {
-		t.Fatal(got)
-	}
-	if m.d.Advance(m.now, Span{MaxWindow + 1, MaxWindow + 1}); m.d.Bytes() > 1024 {
-		t.Fatalf("an empty queue keeps %d bytes", m.d.Bytes())
-	}
-}
-
 func TestOrderCanBeSwitched(t *testing.T) {
 	m, ordered := newModel(defaults), defaults
 	ordered.Ordered = true

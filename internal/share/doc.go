@@ -9,7 +9,8 @@
 //   - A message has at most one lock, and is not locked before it is due.
 //   - In an ordered queue a message is locked only if no earlier unfinished message has its key. Keys are not replicated: a new
 //     dispatcher reads them from the log, in ascending order, before it delivers the messages.
-//   - The dispatcher tracks at most Config.Window unfinished messages, however far apart. That bounds all state.
+//   - The dispatcher tracks at most Config.Window unfinished messages, however far apart. A run of parked messages counts as one, and
+//     each hot key can exceed the limit by one. That bounds all state.
 //
 // Times and durations are in microseconds.
 package share

@@ -27,6 +27,7 @@ type model struct {
 	cfg               Config
 	messages          []message
 	now, start, token uint64
+	scanLength        uint64
 	d                 *Dispatcher
 	log               Progress
 	logged            []message // as of the last commit
@@ -36,7 +37,7 @@ type model struct {
 const wallAhead = 1000 * second
 
 func newModel(cfg Config) *model {
-	return &model{cfg: cfg, now: second, log: StartAt(0), d: NewDispatcher(StartAt(0), cfg, second, second+wallAhead)}
+	return &model{cfg: cfg, now: second, scanLength: 1, log: StartAt(0), d: NewDispatcher(StartAt(0), cfg, second, second+wallAhead)}
 }
 
 func (m *model) append(messages ...message) {
@@ -54,7 +55,7 @@ func (m *model) deliver(limit uint32, whole bool) Delivery {
 			m.d.Skip(s.Head(1))
 			m.messages[s.From].finished = true
 		case scan:
-			m.d.Index(s.From, first.key, first.key != 0)
+			m.scan(s.Head(m.scanLength))
 		default:
 			for s.To = s.From + 1; s.To%4 != 0 && s.To < uint64(len(m.messages)) && !m.messages[s.To].hidden; {
 				s.To++
@@ -63,6 +64,15 @@ func (m *model) deliver(limit uint32, whole bool) Delivery {
 		}
 	}
 	return v
+}
+
+// scan indexes messages up to the first hidden one.
+func (m *model) scan(s Span) {
+	var keys []Key
+	for i := s.From; i < s.To && !m.messages[i].hidden; i++ {
+		keys = append(keys, Key{i, m.messages[i].key, m.messages[i].key != 0})
+	}
+	m.d.Index(s.Head(uint64(len(keys))), keys)
 }
 
 func (m *model) deliverable(offset int) bool {
@@ -142,7 +152,7 @@ func (m *model) Acknowledge(t *rapid.T) {
 		case !held:
 			want = false
 		case a.Kind == wire.AckRenew:
-			x.Due = m.now + m.cfg.LockDuration
+			x.Due, x.lock = m.now+m.cfg.LockDuration, lockLogged
 		case a.Kind == wire.AckReturn:
 			x.State = State{Deliveries: x.Deliveries - 1}
 		default:
@@ -161,6 +171,8 @@ func (m *model) advance(by uint64) {
 		case uint64(i) < m.start:
 			x.finished = true
 		case x.finished, x.Due == 0, x.Due > m.now:
+		case x.Token != 0 && x.lock == lockInherited && (!m.cfg.Ordered || x.Deliveries == m.cfg.MaxDeliveries):
+			x.State = State{Deliveries: x.Deliveries - 1}
 		case x.Token != 0:
 			m.fail(x, false)
 		default:
@@ -198,7 +210,7 @@ func (m *model) Commit(t *rapid.T) {
 		}
 	}
 	for i, x := range m.messages {
-		if x.Token != 0 && !m.cfg.Ordered {
+		if x.Token != 0 && !m.cfg.Ordered && x.lock == lockUnlogged {
 			x.State = State{Deliveries: x.Deliveries - 1}
 		}
 		m.logged[i] = x
@@ -211,7 +223,22 @@ func (m *model) Failover(t *rapid.T) {
 		t.Fatal(c.Err())
 	}
 	copy(m.messages, m.logged)
+	for i := range m.messages {
+		x := &m.messages[i]
+		if x.lock = lockInherited; x.Token != 0 && !m.cfg.Ordered {
+			x.Due = m.now + m.cfg.LockDuration
+		}
+	}
 	m.advance(0)
+}
+
+func (m *model) Transfer(t *rapid.T) {
+	m.d.LogLocks()
+	for i := range m.messages {
+		m.messages[i].lock = lockLogged
+	}
+	m.Commit(t)
+	m.Failover(t)
 }
 
 func (m *model) status() (s Status) {
@@ -237,7 +264,9 @@ func (m *model) Check(t *rapid.T) {
 	if got.WindowFull, got.LocksFull = false, false; got != m.status() {
 		t.Fatalf("status %+v, want %+v", got, m.status())
 	}
-	if d := m.d; d.tracked != d.ranges.count(Span{0, d.cursor}) || d.tracked > m.cfg.Window || uint64(len(d.keys.links)) > d.tracked {
+	passed := Span{0, m.d.cursor}
+	tracked := m.d.ranges.count(passed) - m.d.parked.count(passed)
+	if d := m.d; d.tracked != tracked || d.tracked > m.cfg.Window || uint64(len(d.keys.links)) > d.tracked {
 		t.Fatalf("the window is inconsistent: %+v", d.window)
 	}
 }
@@ -246,7 +275,7 @@ func TestDispatcherMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(Config{
 			LockDuration: 3 * second, Backoff: rapid.Uint64Range(0, 1).Draw(t, "backoff") * second, MaxBackoff: 3 * second,
-			MaxLocks: 6, Window: rapid.SampledFrom([]uint64{9, 100}).Draw(t, "window"), MaxDeliveries: rapid.Uint32Range(2, 4).Draw(t, "limit"),
+			MaxLocks: 6, Window: rapid.SampledFrom([]uint64{9, 100}).Draw(t, "window"), MaxDeliveries: rapid.Uint32Range(1, 4).Draw(t, "limit"),
 			DeadLetters: rapid.Bool().Draw(t, "dead letters"), Ordered: rapid.Bool().Draw(t, "ordered"),
 		})
 		for range 4 {

@@ -14,6 +14,10 @@ type State struct {
 	Deliveries  uint32 // including the one that is in progress
 	DelayMillis uint32 // the length of its delay, which limits the effect of a wrong clock on Due
 	Dead        bool   // it waits to be sent to the dead-letter topic
+
+	// Only a dispatcher sets the remaining fields. They are not logged.
+	lock      lockKind
+	abandoned uint8 // consecutive deliveries that ended without an acknowledgement, up to isolateAfter
 }
 
 // idle reports whether only the order of its key can keep the message from being delivered.

@@ -1,10 +1,12 @@
 package share
 
-// window has the unfinished messages of a dispatcher, and derives which of them can be delivered. Those below the cursor are tracked.
+// window has the unfinished messages of a dispatcher, and derives which of them can be delivered. Those below the cursor are tracked
+// or parked.
 type window struct {
 	ranges runs[State]
 	cursor uint64
 	ready  offsetSet // tracked, idle and not blocked by their key
+	parked offsetSet // behind the tracked messages of a hot key
 	keys   keyIndex  // of the tracked messages, in an ordered queue
 	// The untracked messages below keyless have been compacted, so their keys are unknown.
 	keyless uint64
@@ -14,7 +16,7 @@ type window struct {
 
 // untrack resets the cursor.
 func (w *window) untrack() {
-	w.cursor, w.tracked, w.ready, w.keys, w.keyless = 0, 0, nil, keyIndex{}, 0
+	w.cursor, w.tracked, w.ready, w.parked, w.keys, w.keyless = 0, 0, nil, nil, keyIndex{}, 0
 }
 
 // awaitsUnknownKey reports whether the cursor is at a locked message without a known key. Any later message may have that key.
@@ -26,7 +28,7 @@ func (w *window) awaitsUnknownKey() bool {
 	return ok && r.value.Token != 0
 }
 
-// firstUntracked returns the lowest unfinished offset that is not tracked.
+// firstUntracked returns the lowest unfinished offset that the cursor has not passed.
 func (w *window) firstUntracked() uint64 {
 	r, _ := w.ranges.first(Span{w.cursor, noEnd})
 	return r.From
@@ -45,10 +47,10 @@ func (w *window) track(end, limit uint64) {
 	}
 }
 
-// markReady adds those of some idle, tracked messages that their key does not block.
+// markReady adds those of some idle messages below the cursor that their key does not block.
 func (w *window) markReady(s Span) {
-	for offset := s.From; offset < s.To && len(w.keys.links) > 0; offset++ {
-		if w.keys.blocked(offset) {
+	for offset := s.From; offset < s.To && len(w.keys.links)+len(w.parked) > 0; offset++ {
+		if w.keys.blocked(offset) || w.parked.count(Span{offset, offset + 1}) > 0 {
 			w.ready.set(Span{s.From, offset}, struct{}{})
 			s.From = offset + 1
 		}
@@ -88,6 +90,15 @@ func (w *window) remove(s Span, state State) {
 		w.ready.remove(s)
 	}
 	s = s.below(w.cursor)
+	for parked := range w.parked.within(s) {
+		w.removeTracked(Span{s.From, parked.From})
+		w.parked.remove(parked)
+		s.From = parked.To
+	}
+	w.removeTracked(s)
+}
+
+func (w *window) removeTracked(s Span) {
 	w.tracked -= s.Len()
 	for offset := s.From; offset < s.To && len(w.keys.links) > 0; offset++ {
 		if next, ok := w.keys.remove(offset); ok {

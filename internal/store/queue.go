@@ -5,19 +5,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/share"
 	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/wire"
-)
-
-const (
-	// queueBytes is the memory of an open queue without its dispatcher's tables.
-	queueBytes = 1024
-	// reducedWindow replaces share.MaxWindow while the memory account is full, so that no queue stops because of the others.
-	reducedWindow = 256
 )
 
 // Queue serves one queue on a partition's primary. It is closed when its lease ends or the queue is deleted, so callers get it from
@@ -26,6 +18,7 @@ type Queue struct {
 	Part *Partition
 
 	name        string
+	owner       metadata.Actor // whose share of the memory it uses
 	lease       partition.ShareLease
 	incarnation uint64          // of its receipts
 	ctx         context.Context // ends when it is closed
@@ -88,10 +81,7 @@ func (q *Queue) refresh() error {
 	}
 	// In a cluster the catalog can be stale, so only discardDead may conclude that there is no dead-letter topic.
 	q.config.DeadLetters = q.config.DeadLetters || !s.meta.Sole()
-	q.config.Window = share.MaxWindow
-	if account := &s.cfg.Memory[memory.Groups]; account.Used() >= account.Size {
-		q.config.Window = reducedWindow
-	}
+	q.config.Window = q.allowedWindow()
 	q.now = microseconds(s.cfg.Clock.Mono())
 	q.dispatcher.Configure(q.config)
 	q.dispatcher.Advance(q.now, bounds)
@@ -100,6 +90,7 @@ func (q *Queue) refresh() error {
 
 // leave starts the work that the dispatcher's state calls for, and unlocks the queue.
 func (q *Queue) leave() {
+	defer q.logSkipped(q.dispatcher.TakeSkipped())
 	defer q.mu.Unlock()
 	q.commitChanges()
 	if q.dispatcher.HasDead() && !q.sendingDead {
@@ -137,7 +128,8 @@ func (q *Queue) recheck() {
 }
 
 func (q *Queue) available() bool {
-	return q.now >= q.pausedUntil && (q.loading == nil || q.loading.Ended()) && !q.overdue.pending() && q.dispatcher.Available()
+	paused := q.now < q.pausedUntil || q.loading != nil && !q.loading.Ended() || q.overdue.pending() || q.suspended()
+	return !paused && q.dispatcher.Available()
 }
 
 // schedule has the queue rechecked at a time, or earlier.
@@ -151,19 +143,6 @@ func (q *Queue) schedule(at uint64) {
 		return
 	}
 	q.timer = time.AfterFunc(wait, func() { _ = q.update(func(*share.Dispatcher) { q.timerAt = 0 }) })
-}
-
-func (q *Queue) charge(bytes int64) {
-	q.Part.store.chargeGroups(bytes - q.charged)
-	q.charged = bytes
-}
-
-func (s *Store) chargeGroups(delta int64) {
-	if account := &s.cfg.Memory[memory.Groups]; delta > 0 {
-		account.Add(delta)
-	} else if delta < 0 {
-		account.Give(-delta)
-	}
 }
 
 // close requires q.mu. Changes that have not been logged are lost, as in a failover.

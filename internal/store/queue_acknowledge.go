@@ -126,16 +126,23 @@ func (q *Queue) AcknowledgeHeld(token uint64, acks []wire.Acknowledgement) (Comm
 	return q.commitChanges(), nil
 }
 
+// Holds reports whether a token locks a message.
+func (q *Queue) Holds(token, offset uint64) (held bool) {
+	_ = q.update(func(d *share.Dispatcher) { held = d.LockedBy(token, offset) }) // a closed queue has no locks
+	return held
+}
+
 // ReleaseHeld releases all messages that a token locks. Their delivery counts.
 func (q *Queue) ReleaseHeld(token uint64) {
 	_ = q.update(func(d *share.Dispatcher) { d.ReleaseHeld(token) }) // a closed queue has no locks
 }
 
 // AbandonHeld is ReleaseHeld for a worker that has lost its connection and may still be busy. An ordered queue lets its locks expire.
+// If this node has closed the connection in order to stop, the delivery does not count.
 func (q *Queue) AbandonHeld(token uint64) {
 	_ = q.update(func(d *share.Dispatcher) {
-		if !q.config.Ordered {
-			d.ReleaseHeld(token)
+		if !q.config.Ordered && !q.Part.store.queues.stopping.Load() {
+			d.AbandonHeld(token)
 		}
 	})
 }

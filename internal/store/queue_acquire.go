@@ -22,6 +22,8 @@ const (
 	maxQueueReads = 512
 	// keysPerRead is how many messages of an ordered queue are indexed at a time.
 	keysPerRead = 512
+	// maxIdleScans is how many reads of keys in a row may delay messages that are locked already. The backlog of a hot key has no limit.
+	maxIdleScans = 8
 	// loadDelay postpones old messages that are being loaded from the object store, and unreadableDelay those whose read has failed.
 	loadDelay       = 50 * time.Millisecond
 	unreadableDelay = time.Second
@@ -45,7 +47,7 @@ type Acquired struct {
 	wire.DeliveredPartition
 
 	Count uint32
-	// Alone means that the message is on its last delivery, so the reply should have no others.
+	// Alone means that the message is on its last delivery or isolated, so the reply should have no others.
 	Alone bool
 
 	res Reservation
@@ -77,7 +79,7 @@ func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error 
 		a.Token = q.newToken()
 	}
 	if want.Kafka {
-		a.form = reader.AsStored
+		a.form, a.Session = reader.AsStored, true
 	}
 	readErr := a.run(ctx, want.Budget)
 	var commit Commit
@@ -88,7 +90,7 @@ func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error 
 		return cmp.Or(err, readErr)
 	}
 	out.ID, out.Incarnation, out.Token, out.Ranges, out.Records = q.Part.ID, q.incarnation, a.Token, a.Ranges, a.records
-	out.Count, out.Alone, out.res = a.Count, a.Alone, Reservation{cap(a.records), want.Budget}
+	out.Count, out.Alone, out.Isolate, out.res = a.Count, a.Alone, a.Isolate, Reservation{cap(a.records), want.Budget}
 	want.Budget.add(int64(out.res.Bytes))
 	// A lock that expired during the wait would count as a failed delivery, although no worker has seen the message.
 	if a.NeedsCommit && commit.waitUpTo(ctx, min(CommitWait, lock*3/4)) != nil {
@@ -109,7 +111,8 @@ type acquisition struct {
 	maxBytes int
 	reader   *queueReader
 	records  []byte
-	full     bool // the next batch does not fit
+	scans    int  // since the last read of messages
+	full     bool // it takes no more messages
 }
 
 func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
@@ -133,8 +136,10 @@ func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
 		}
 		if scan {
 			err = a.indexKeys(ctx, next.Head(keysPerRead))
+			a.scans++
+			a.full = a.Count > 0 && a.scans >= maxIdleScans || a.q.suspended()
 		} else {
-			err = a.lockMessages(ctx, next)
+			a.scans, err = 0, a.lockMessages(ctx, next)
 		}
 		if err != nil {
 			if postponed, err := a.q.handleReadError(err, next, scan); !postponed {
@@ -160,22 +165,14 @@ func (a *acquisition) indexKeys(ctx context.Context, s share.Span) error {
 	if err := a.reader.read(ctx, s, reader.AsMessages, a.maxBytes); err != nil {
 		return err
 	}
-	type messageKey struct {
-		offset, hash uint64
-		keyed        bool
-	}
-	keys := make([]messageKey, 0, a.reader.result.Count)
+	keys := make([]share.Key, 0, a.reader.result.Count)
 	for _, b := range a.reader.batches {
 		for m := range wire.Batch(b.Data).Messages() {
 			key := kafkarecord.Decode(&m).Key
-			keys = append(keys, messageKey{m.Offset, xxh3.Hash(key), key != nil})
+			keys = append(keys, share.Key{Offset: m.Offset, Hash: xxh3.Hash(key), Present: key != nil})
 		}
 	}
-	return a.applyRead(func(d *share.Dispatcher) {
-		for _, k := range keys {
-			d.Index(k.offset, k.hash, k.keyed)
-		}
-	})
+	return a.applyRead(func(d *share.Dispatcher) { d.Index(share.Span{From: s.From, To: a.reader.result.Next}, keys) })
 }
 
 func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
@@ -188,6 +185,9 @@ func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
 	}
 	batches := a.reader.batches
 	if err := a.applyRead(func(d *share.Dispatcher) {
+		if a.q.suspended() { // its locks may have been logged already
+			batches, a.full = nil, true
+		}
 		for i := range batches {
 			batches[i].Span = d.Lock(&a.Delivery, batches[i].Span)
 		}
@@ -200,7 +200,7 @@ func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
 	for _, b := range batches {
 		a.appendLocked(b)
 	}
-	a.full = len(a.records) >= a.maxBytes
+	a.full = a.full || len(a.records) >= a.maxBytes
 	return nil
 }
 

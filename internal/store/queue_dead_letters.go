@@ -75,12 +75,22 @@ func (q *Queue) discardDead(dead []share.DeadRange) error {
 	case queue.Settings.DeadLetterTopic != "":
 		return nil
 	}
+	q.logSkipped(dead)
 	return q.update(func(d *share.Dispatcher) {
 		q.deadLetterError = nil
 		for _, r := range dead {
 			d.FinishDead(r.Span)
 		}
 	})
+}
+
+// logSkipped reports rejected messages that get no dead letter.
+func (q *Queue) logSkipped(skipped []share.DeadRange) {
+	s := q.Part.store
+	for _, r := range skipped {
+		s.skippedLog.Log(s.cfg.Logger.Warn, "skipped rejected messages: the queue has no dead-letter topic",
+			q.Part.labels("queue", q.name, "offset", r.From, "count", r.Len(), "deliveries", r.Deliveries, "reason", r.Reason)...)
+	}
 }
 
 // sendDead sends and finishes the first of some dead messages.

@@ -40,6 +40,7 @@ func dispatcherConfig(s *metadata.QueueSettings) share.Config {
 	return share.Config{
 		LockDuration: microseconds(s.LockDuration), Backoff: microseconds(s.Backoff), MaxBackoff: microseconds(s.MaxBackoff),
 		MaxLocks: uint64(s.MaxLocks), MaxDeliveries: s.MaxDeliveries, DeadLetters: s.DeadLetterTopic != "", Ordered: s.OrderByKey,
+		Jitter: microseconds(min(s.LockDuration, s.MaxBackoff)),
 	}
 }
 
@@ -102,7 +103,7 @@ func (p *Partition) openQueue(ctx context.Context, id uint64) (*Queue, error) {
 	clk := p.store.cfg.Clock
 	q := &Queue{
 		Part: p, name: queue.Name, lease: lease, incarnation: nonzeroHash(t.CreatedAt, p.Created, uint64(p.ID), id, lease.Epoch),
-		reading:    make(chan struct{}, 1),
+		owner: queue.Owner, reading: make(chan struct{}, 1),
 		dispatcher: share.NewDispatcher(progress, dispatcherConfig(&queue.Settings), microseconds(clk.Mono()), clk.Now()),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())

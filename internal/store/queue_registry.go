@@ -16,6 +16,8 @@ import (
 type queueRegistry struct {
 	tokens     atomic.Uint64
 	rechecking atomic.Bool // a recheck of all queues is about to begin
+	stopping   atomic.Bool // the node is shutting down
+	usage      ownerUsage
 
 	mu      sync.RWMutex // taken after Queue.mu; also orders the changes of Partition.queues
 	open    map[*Queue]struct{}
@@ -29,6 +31,7 @@ type partitionQueues struct {
 	open          atomic.Pointer[[]*Queue] // replaced, never modified
 	progressBytes atomic.Int64
 	reconciling   atomic.Bool
+	steppingDown  atomic.Bool
 }
 
 func (p *partitionQueues) all() []*Queue {

@@ -53,7 +53,8 @@ func (q *Queue) describeProblem(s share.Status) string {
 	case s.Backlog > 0 && q.readError != nil:
 		return "cannot read messages: " + q.readError.Error()
 	case s.WindowFull && q.config.Window < share.MaxWindow:
-		return fmt.Sprintf("new messages wait: the memory account groups is full, which limits unfinished messages to %d", q.config.Window)
+		return fmt.Sprintf("new messages wait: the queue's owner has used up its share of the memory account groups, "+
+			"which limits unfinished messages to %d", q.config.Window)
 	case s.WindowFull:
 		return fmt.Sprintf("new messages wait: %d earlier ones are locked, delayed, dead or waiting for their key", q.config.Window)
 	case s.UnknownKey:

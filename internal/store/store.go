@@ -80,7 +80,7 @@ type Store struct {
 	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
 
-	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog *loglimit.Limit
+	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog, skippedLog *loglimit.Limit
 
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
@@ -101,7 +101,8 @@ func New(cfg Config) *Store {
 	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
 	s := &Store{
 		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(), tierLog: limit(), queueLog: limit(),
-		wake: make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
+		skippedLog: loglimit.New(1000, time.Minute), // its lines are the only record of those offsets
+		wake:       make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
 		current: make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),

@@ -37,11 +37,15 @@ func (r *shareRequest) fetch(maxBytes int) {
 	if r.req.MaxRecords <= 0 {
 		return
 	}
+	wait := r.session.limitWait(min(time.Duration(r.req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	if r.session.holdsIsolated() {
+		clock.Sleep(r.c.closing, min(wait, shortWait))
+		return
+	}
 	idle := r.acquireRound(maxBytes)
 	if len(idle) == 0 {
 		return
 	}
-	wait := r.session.limitWait(min(time.Duration(r.req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	ctx, cancel := context.WithTimeout(r.c.closing, wait)
 	defer cancel()
 	for len(idle) > 0 && ctx.Err() == nil {
@@ -137,7 +141,7 @@ func (r *shareRequest) acquire(ctx context.Context, p sharePartition, index int,
 	}
 	// Only a response's first batch may exceed its size. A record on its last delivery goes alone, so that no other can make it fail.
 	unfit := held.size > 0 && (got.Alone || len(got.Records) > rest.MaxBytes)
-	if unfit || !r.session.recordDelivery(p, index, q, got.Count) {
+	if unfit || !r.session.recordDelivery(p, index, q, got) {
 		q.Return(got)
 		got.Release()
 		rest.Count = 0

@@ -61,7 +61,14 @@ type shareSession struct {
 	held         map[sharePartition]*store.Queue // where it may hold locks, which outlive a partition's removal from the session
 	owed         int64                           // records that were delivered and not acknowledged
 	lastDelivery time.Time
+	isolated     isolatedRecord // the last one that was delivered
 	memory       waitShare
+}
+
+// isolatedRecord may crash its consumer, which therefore gets no other while it holds this one. The zero value is none.
+type isolatedRecord struct {
+	queue  *store.Queue
+	offset uint64
 }
 
 // shareSessions has the share sessions of a node.
@@ -201,13 +208,23 @@ func (s *shareSession) rotation() (partitions []sharePartition, first int) {
 
 // recordDelivery notes records that were locked in the partition with an index of the rotation. It reports false if the session has been
 // closed meanwhile, in which case nothing would release them.
-func (s *shareSession) recordDelivery(p sharePartition, index int, q *store.Queue, records uint32) bool {
+func (s *shareSession) recordDelivery(p sharePartition, index int, q *store.Queue, got *store.Acquired) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
-		s.held[p], s.turn, s.owed, s.lastDelivery = q, index+1, s.owed+int64(records), time.Now()
+		s.held[p], s.turn, s.owed, s.lastDelivery = q, index+1, s.owed+int64(got.Count), time.Now()
+		if s.isolated = (isolatedRecord{}); got.Isolate {
+			s.isolated = isolatedRecord{q, got.Ranges[0].Offset}
+		}
 	}
 	return !s.closed
+}
+
+func (s *shareSession) holdsIsolated() bool {
+	s.mu.Lock()
+	r := s.isolated
+	s.mu.Unlock()
+	return r.queue != nil && r.queue.Holds(s.token, r.offset)
 }
 
 func (s *shareSession) recordAcknowledged(acks []wire.Acknowledgement) {

@@ -192,15 +192,15 @@ func (q queueChecker) conflict(a, b *Delivery) string {
 	return ""
 }
 
-// heldUntil returns a time before which a delivery's lock had not ended. Only an ordered queue keeps its locks in a failover, but in any
-// queue an acknowledgement that needs the lock proves it.
+// heldUntil returns a time before which a delivery's lock had not ended. A lock survives a failover if it was renewed or the queue is
+// ordered. In any queue an acknowledgement that needs the lock proves it.
 func (q queueChecker) heldUntil(d *Delivery) Time {
 	locked := max(d.Span.From, d.renewed)
 	switch {
 	case !d.Receipt:
 	case d.ended.To != forever && d.verdict != Accepted:
 		return d.ended.From
-	case q.queue.Ordered && !q.clockInDoubt(Span{d.Span.From, locked + q.queue.Lock}):
+	case (q.queue.Ordered || d.renewed != 0) && !q.clockInDoubt(Span{d.Span.From, locked + q.queue.Lock}):
 		return min(locked+q.queue.Lock, d.ended.From)
 	}
 	return locked

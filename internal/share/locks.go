@@ -1,0 +1,93 @@
+package share
+
+// lockKind says whether a lock outlives its dispatcher. An ordered queue logs locks of all kinds.
+type lockKind uint8
+
+const (
+	// lockUnlogged spares a short job the write. Its first renewal or LogLocks turns it into lockLogged.
+	lockUnlogged lockKind = iota
+	// lockOfSession is useless on another primary, where its worker cannot acknowledge it.
+	lockOfSession
+	lockLogged
+	// lockInherited is from an earlier dispatcher, and has not been renewed since.
+	lockInherited
+)
+
+// isolateAfter is the number of consecutive abandoned deliveries after which a message is suspected of crashing its workers. One is not
+// enough, or all jobs of a killed worker would have to run one at a time.
+const isolateAfter = 2
+
+// returned is the state of a locked message whose delivery does not count.
+func (s State) returned() State { return State{Deliveries: s.Deliveries - 1, abandoned: s.abandoned} }
+
+func (d *Dispatcher) logsLock(s State) bool {
+	return d.cfg.Ordered || s.lock == lockLogged || s.lock == lockInherited
+}
+
+// LockedBy reports whether a token locks a message.
+func (d *Dispatcher) LockedBy(token, offset uint64) bool {
+	r, ok := d.ranges.first(Span{offset, offset + 1})
+	return ok && r.value.heldBy(token)
+}
+
+// LogLocks adds the current locks to the outcomes, so that the next dispatcher honors them.
+func (d *Dispatcher) LogLocks() {
+	for s, state := range d.ranges.within(Span{0, noEnd}) {
+		if state.Token != 0 && state.lock == lockUnlogged {
+			logged := state
+			logged.lock = lockLogged
+			d.update(s, state, logged)
+		}
+	}
+}
+
+func (d *Dispatcher) renew(s Span, state State) {
+	renewed := state
+	if renewed.Due = d.now + d.cfg.LockDuration; state.lock != lockOfSession {
+		renewed.lock = lockLogged
+	}
+	d.update(s, state, renewed)
+}
+
+// expire ends a lock that has timed out. The worker of an inherited one may have given up because there was no primary, so that delivery
+// does not count. An ordered queue, whose late accepts rely on the count, makes this exception only to avoid a rejection.
+func (d *Dispatcher) expire(s Span, state State) {
+	d.Counters.TimedOut += s.Len()
+	if state.lock == lockInherited && (!d.cfg.Ordered || state.Deliveries >= d.cfg.MaxDeliveries) {
+		d.update(s, state, state.returned())
+		return
+	}
+	d.abandon(s, state, "the lock timed out")
+}
+
+// AbandonHeld is ReleaseHeld for a worker that may have crashed.
+func (d *Dispatcher) AbandonHeld(token uint64) {
+	for s, state := range d.ranges.within(Span{0, noEnd}) {
+		if state.heldBy(token) {
+			d.Counters.Released += s.Len()
+			d.abandon(s, state, sessionEnded)
+		}
+	}
+}
+
+// abandon ends a delivery whose worker has not answered. A Kafka consumer can get an isolated message from each node at once, so jitter
+// keeps those from being redelivered together.
+func (d *Dispatcher) abandon(s Span, state State, reason string) {
+	delay := d.cfg.backoff(state.Deliveries)
+	if state.abandoned == isolateAfter && state.lock == lockOfSession && d.cfg.Jitter > 0 {
+		const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing; each node has another token for the consumer
+		delay += (state.Token + d.now) * goldenRatio >> 32 % d.cfg.Jitter
+	}
+	state.abandoned = min(state.abandoned+1, isolateAfter)
+	d.release(s, state, delay, reason)
+}
+
+func (d *Dispatcher) lastDelivery(s State) bool { return s.Deliveries+1 >= d.cfg.MaxDeliveries }
+
+// isolates reports whether the next delivery of a message must not share its worker with another.
+func (d *Dispatcher) isolates(s State) bool {
+	return s.abandoned == isolateAfter || s.abandoned > 0 && d.lastDelivery(s)
+}
+
+// goesAlone reports whether the next delivery of a message must not share its reply with another.
+func (d *Dispatcher) goesAlone(s State) bool { return d.lastDelivery(s) || d.isolates(s) }

@@ -1,0 +1,70 @@
+package share
+
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestOnlyDeliveryGoesAlone(t *testing.T) {
+	m := newModel(Config{LockDuration: second, MaxLocks: 9, Window: 9, MaxDeliveries: 1})
+	m.append(make([]message, 4)...)
+	if v := m.deliver(9, true); v.Count != 1 || !v.Alone || v.Isolate {
+		t.Fatalf("%+v", v)
+	}
+	m.d.ReleaseHeld(m.token)
+	if skipped := m.d.TakeSkipped(); len(skipped) != 1 || skipped[0] != (DeadRange{Span{0, 1}, 1, sessionEnded}) {
+		t.Fatalf("%+v", skipped)
+	}
+}
+
+func TestAbandonedMessagesAreIsolated(t *testing.T) {
+	// The deliveries end with a timeout (t), a disconnection (d), a release (r) or a return (u).
+	for ends, want := range map[string]bool{"t": false, "tt": true, "dt": true, "tutu": true, "ttr": false, "rrrr": false, "rrrt": true} {
+		m := newModel(defaults)
+		m.append(message{})
+		for _, end := range ends {
+			switch m.deliver(1, false); end {
+			case 't':
+				m.advance(defaults.LockDuration)
+			case 'd':
+				m.d.AbandonHeld(m.token)
+			case 'r':
+				m.d.ReleaseHeld(m.token)
+			case 'u':
+				m.d.Acknowledge(Ack{Span: Span{0, 1}, Token: m.token, Kind: wire.AckReturn})
+			}
+		}
+		m.append(message{})
+		if v := m.deliver(9, true); v.Isolate != want || want && v.Count != 1 {
+			t.Errorf("after %q: %+v", ends, v)
+		}
+	}
+}
+
+func TestIsolatedMessagesOfOneConsumerAreNotDueTogether(t *testing.T) {
+	cfg, due := defaults, map[uint64]bool{}
+	cfg.Jitter = 30 * second
+	for node := range uint64(3) {
+		d := withBacklog(cfg, 1)
+		for range isolateAfter + 1 {
+			d.Lock(&Delivery{Token: 1 + node, Limit: 1, Session: true}, Span{0, 1})
+			d.AbandonHeld(1 + node)
+		}
+		due[d.ranges[0].value.Due] = true
+	}
+	if len(due) != 3 {
+		t.Fatal(due)
+	}
+}
+
+func TestOnlyTheFirstRenewalIsLogged(t *testing.T) {
+	d := withBacklog(defaults, 1)
+	renewal := Ack{Span: lockNext(d, 1), Token: 1, Kind: wire.AckRenew}
+	for renewals, want := range []int{0, 1, 0} {
+		if got := d.TakeOutcomes(nil, second); len(got) != want {
+			t.Fatalf("after %d renewals: %+v", renewals, got)
+		}
+		d.Acknowledge(renewal)
+	}
+}
