@@ -29,6 +29,7 @@ type QueueOption func(*queueOptions)
 
 type queueOptions struct {
 	concurrency, prefetch int
+	drainTimeout          time.Duration
 	onError               func(error)
 }
 
@@ -39,7 +40,14 @@ func WithConcurrency(n int) QueueOption { return func(o *queueOptions) { o.concu
 // those messages, and a crash counts as a failed delivery of each. The default is 0.
 func WithPrefetch(n int) QueueOption { return func(o *queueOptions) { o.prefetch = n } }
 
-// WithErrorHandler reports the errors after which [Queue.Work] continues: an unavailable cluster, a lost lock or a failed acknowledgement.
+// WithDrainTimeout lets running handlers continue for up to d after the context of [Queue.Work] is done, before their own contexts are
+// canceled. The default is 0.
+func WithDrainTimeout(d time.Duration) QueueOption {
+	return func(o *queueOptions) { o.drainTimeout = d }
+}
+
+// WithErrorHandler reports the errors after which [Queue.Work] continues: an unavailable cluster, a lost lock, a failed acknowledgement,
+// a handler's panic or a message that cannot be decrypted. Without it, the last two go to the default logger of log/slog.
 // f runs on the goroutine of Work, and must not block.
 func WithErrorHandler(f func(error)) QueueOption { return func(o *queueOptions) { o.onError = f } }
 
@@ -61,6 +69,8 @@ type Delivery struct {
 	Deliveries int
 	// LockDuration is the time from the delivery, or from a renewal, until the lock expires.
 	LockDuration time.Duration
+	// Isolate means that the message may have crashed earlier workers, so no other should run beside it. [Queue.Work] ensures that.
+	Isolate bool
 }
 
 // Receive locks and returns up to limit messages as soon as there are any, or none after wait. The caller must pass each to
@@ -68,6 +78,18 @@ type Delivery struct {
 //
 // If ctx ends during the wait, messages that arrive within the next second may stay locked until their locks expire.
 func (q *Queue) Receive(ctx context.Context, limit int, wait time.Duration) ([]Delivery, error) {
+	deliveries, err := q.receive(ctx, limit, wait)
+	if err == nil {
+		err = q.decrypt(ctx, deliveries)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return deliveries, nil
+}
+
+// receive is Receive without decryption.
+func (q *Queue) receive(ctx context.Context, limit int, wait time.Duration) ([]Delivery, error) {
 	if limit < 1 || wait < 0 {
 		return nil, fmt.Errorf("receive: the limit must be positive and the wait not negative, got %d and %v: %w",
 			limit, wait, wire.ErrInvalidCommand)
@@ -112,9 +134,6 @@ func (q *Queue) receiveOnce(ctx context.Context, count uint32, wait time.Duratio
 	if err == nil {
 		q.existed.Store(true)
 		deliveries, size = deliveriesOf(reply)
-		if err = q.decrypt(ctx, deliveries); err != nil {
-			deliveries = nil
-		}
 	}
 	c.h.onPoll(len(deliveries), size, time.Since(began), err)
 	return deliveries, err
@@ -169,7 +188,7 @@ func deliveriesOf(reply *wire.Deliveries) (deliveries []Delivery, size int) {
 	lock := time.Duration(reply.LockMillis) * time.Millisecond
 	for _, p := range reply.Partitions {
 		for m, n := range p.Messages() {
-			deliveries = append(deliveries, Delivery{Received{MessageView: m, Partition: p.ID}, p.Receipt(m.Offset), int(n), lock})
+			deliveries = append(deliveries, Delivery{Received{MessageView: m, Partition: p.ID}, p.Receipt(m.Offset), int(n), lock, p.Isolate})
 		}
 	}
 	return deliveries, size

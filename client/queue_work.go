@@ -17,18 +17,24 @@ const maxWorkerMessages = 1 << 16
 // It rides out failovers and lost connections. The handler's result decides what happens to the message:
 //
 //   - nil accepts it.
-//   - An error releases it. It is delivered again after the queue's backoff, or rejected at the delivery limit.
+//   - An error or a panic releases it. It is delivered again after the queue's backoff, or rejected at the delivery limit.
 //   - [RetryAfter] releases it with another delay, and [Reject] rejects it at once.
 //
 // Work renews a message's lock for as long as its handler runs, so a handler that can hang needs its own timeout. If the lock is lost,
 // another worker may get the message, and the handler's context is canceled with a cause that matches [wire.ErrLockLost].
 //
-// When ctx is done, so are the handlers' contexts. Work waits for the handlers, sends their outcomes, and returns nil unless that fails.
-// A plain error that a handler returns after ctx is done does not count as a failed delivery.
+// A message that may have crashed earlier workers runs alone: Work stops receiving, and first completes its other messages.
+//
+// When ctx is done, Work stops receiving, and cancels the handlers' contexts after the time of [WithDrainTimeout]. It waits for the
+// handlers, sends their outcomes, and returns nil unless that fails. A handler that stops early must return an error. A plain error after
+// ctx is done does not count as a failed delivery.
 func (q *Queue) Work(ctx context.Context, handle func(context.Context, Delivery) error) error {
 	if o := q.cfg; o.concurrency < 1 || o.prefetch < 0 || max(o.concurrency, o.prefetch) > maxWorkerMessages {
 		return fmt.Errorf("work: concurrency must be 1 to %d and prefetch 0 to %[1]d, got %d and %d: %w",
 			maxWorkerMessages, o.concurrency, o.prefetch, wire.ErrInvalidCommand)
+	}
+	if q.cfg.drainTimeout < 0 {
+		return fmt.Errorf("work: the drain timeout must not be negative, got %v: %w", q.cfg.drainTimeout, wire.ErrInvalidCommand)
 	}
 	return newWorker(q, handle).run(ctx)
 }
@@ -54,7 +60,7 @@ type handlerVerdict struct {
 func (v *handlerVerdict) Error() string { return v.cause.Error() }
 func (v *handlerVerdict) Unwrap() error { return v.cause }
 
-// ackForResult returns the acknowledgement for the result of a handler that ran with ctx.
+// ackForResult returns the acknowledgement for the result of a handler. ctx is done once the worker is stopping.
 func ackForResult(ctx context.Context, d *Delivery, err error) wire.Acknowledgement {
 	if err == nil {
 		return d.Accept()

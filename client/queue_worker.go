@@ -5,14 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"runtime/debug"
 	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/wire"
 )
 
-// drainTimeout is how long a stopping worker waits for its requests after the last handler has returned.
-const drainTimeout = 5 * time.Second
+// flushTimeout is how long a stopping worker waits for its requests after the last handler has returned.
+const flushTimeout = 5 * time.Second
 
 // lockChecks is how often per lock duration a worker checks its locks.
 const lockChecks = 10
@@ -29,6 +31,7 @@ type job struct {
 	ctx      context.Context         // of its handler
 	cancel   context.CancelCauseFunc // nil until its handler starts
 	outcome  wire.Acknowledgement    // set by the handler's goroutine
+	err      error                   // of its decryption, or its handler's panic
 }
 
 // ackBatch collects the acknowledgements of one request for one partition.
@@ -41,8 +44,9 @@ type ackBatch struct {
 }
 
 type receiveResult struct {
-	deliveries []Delivery
-	err        error
+	jobs []job
+	at   time.Time
+	err  error
 }
 
 // worker is the state of one call of Work. Only run's goroutine uses it. Handlers and requests run on other goroutines. Each
@@ -68,6 +72,11 @@ type worker struct {
 	running   int
 	receiving bool
 	failures  int // consecutive failed receives
+	// isolated is the last job that was received, if that must run alone and is unfinished. The worker receives nothing meanwhile.
+	isolated *job
+
+	undecrypted []*job // since the last message that was decrypted
+	keyWorks    bool   // a message has been decrypted
 
 	unsent   map[uint32]*ackBatch
 	inFlight map[uint32]bool
@@ -94,10 +103,18 @@ func (w *worker) run(ctx context.Context) error {
 	defer abort(nil)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	defer context.AfterFunc(w.q.c.ctx, func() { stop(ErrClosed) })()
+	handlers, interrupt := ctx, stop
+	if w.q.cfg.drainTimeout > 0 {
+		handlers, interrupt = context.WithCancelCause(context.WithoutCancel(ctx))
+	}
+	defer interrupt(nil)
+	defer context.AfterFunc(w.q.c.ctx, func() {
+		stop(ErrClosed)
+		interrupt(ErrClosed)
+	})()
 
 	for ctx.Err() == nil && w.err == nil {
-		w.startHandlers(ctx)
+		w.startHandlers(ctx, handlers)
 		w.sendBatches(requests)
 		w.startReceive(requests)
 		w.awaitEvent(ctx, ctx.Done())
@@ -105,6 +122,7 @@ func (w *worker) run(ctx context.Context) error {
 	if stop(w.err); errors.Is(context.Cause(ctx), ErrClosed) {
 		w.err = ErrClosed
 	}
+	defer time.AfterFunc(w.q.cfg.drainTimeout, func() { interrupt(context.Cause(ctx)) }).Stop()
 
 	drainWhile := func(busy func() bool) {
 		for w.returnWaiting(); busy(); w.returnWaiting() {
@@ -113,7 +131,7 @@ func (w *worker) run(ctx context.Context) error {
 		}
 	}
 	drainWhile(func() bool { return w.running > 0 })
-	defer time.AfterFunc(drainTimeout, func() { abort(errTimeout) }).Stop()
+	defer time.AfterFunc(flushTimeout, func() { abort(errTimeout) }).Stop()
 	drainWhile(func() bool { return w.receiving || w.pending > 0 })
 	return w.err
 }
@@ -138,7 +156,7 @@ func (w *worker) awaitEvent(ctx context.Context, interrupt <-chan struct{}) {
 func (w *worker) startReceive(ctx context.Context) {
 	cfg := &w.q.cfg
 	free := cfg.concurrency + cfg.prefetch - w.running - len(w.waiting)
-	if w.receiving || free == 0 || len(w.waiting) > cfg.prefetch/2 || w.pending >= maxWorkerMessages {
+	if w.receiving || w.isolated != nil || free == 0 || len(w.waiting) > cfg.prefetch/2 || w.pending >= maxWorkerMessages {
 		return
 	}
 	w.receiving = true
@@ -149,7 +167,10 @@ func (w *worker) startReceive(ctx context.Context) {
 	go func() {
 		r := receiveResult{err: sleep(ctx, pause)}
 		if r.err == nil {
-			r.deliveries, r.err = w.q.Receive(ctx, free, receiveWait)
+			var deliveries []Delivery
+			deliveries, r.err = w.q.receive(ctx, free, receiveWait)
+			r.at = time.Now()
+			r.jobs = w.q.decryptJobs(deliveries)
 		}
 		w.received <- r
 	}()
@@ -167,13 +188,21 @@ func (w *worker) completeReceive(ctx context.Context, r receiveResult) {
 		w.failures++
 		w.report(r.err)
 	}
-	jobs, now := make([]job, len(r.deliveries)), time.Now()
-	for i := range jobs {
-		j := &jobs[i]
-		j.Delivery = &r.deliveries[i]
-		w.recordLock(j, now, j.LockDuration)
+	for i := range r.jobs {
+		j := &r.jobs[i]
+		w.recordLock(j, r.at, j.LockDuration)
 		w.held[j.Receipt] = j
-		w.waiting = append(w.waiting, j)
+		if j.err != nil {
+			w.holdUndecrypted(j)
+			continue
+		}
+		w.confirmKey()
+		if w.waiting = append(w.waiting, j); j.Isolate {
+			w.isolated = j
+		}
+	}
+	if ctx.Err() == nil {
+		w.checkKey()
 	}
 }
 
@@ -192,34 +221,53 @@ func (w *worker) report(err error) {
 	}
 }
 
-func (w *worker) startHandlers(ctx context.Context) {
+// reportOrLog is report for errors that must not go unnoticed.
+func (w *worker) reportOrLog(err error) {
+	if w.report(err); w.q.cfg.onError == nil {
+		slog.Error("cannot process a message", "queue", w.q.ref.Name, "error", err)
+	}
+}
+
+// startHandlers derives the handlers' contexts from parent, which outlives ctx by the drain timeout.
+func (w *worker) startHandlers(ctx, parent context.Context) {
 	for now := time.Now(); len(w.waiting) > 0 && w.running < w.q.cfg.concurrency; {
 		j := w.waiting[0]
+		if j.Isolate && !j.lost && w.running+w.pending > 0 { // a crash would also lose the outcomes that are not committed
+			return
+		}
 		w.waiting[0], w.waiting = nil, w.waiting[1:]
 		if w.expireLock(j, now); j.lost {
+			w.finishJob(j, j.Return())
 			continue
 		}
-		j.ctx, j.cancel = context.WithCancelCause(ctx)
+		j.ctx, j.cancel = context.WithCancelCause(parent)
 		if w.running++; w.running > w.poolSize {
 			w.poolSize++
-			w.pool.Go(w.runHandlers)
+			w.pool.Go(func() { w.runHandlers(ctx) })
 		}
 		w.started <- j
 	}
 }
 
 // runHandlers is a goroutine of the pool. Reusing it saves growing a new stack for each message.
-func (w *worker) runHandlers() {
+func (w *worker) runHandlers(ctx context.Context) {
 	var current *job
 	defer func() {
-		if current != nil { // the handler has ended this goroutine, as t.Fatal does
-			w.pool.Go(w.runHandlers)
-			current.outcome = current.Release(0, nil)
-			w.handled <- current
+		if current == nil {
+			return
 		}
+		// The handler has panicked, or ended this goroutine as t.Fatal does.
+		var cause error
+		if value := recover(); value != nil {
+			cause = fmt.Errorf("panic: %v", value)
+			current.err = fmt.Errorf("handle offset %d of partition %d: %w\n%s", current.Offset, current.Partition, cause, debug.Stack())
+		}
+		w.pool.Go(func() { w.runHandlers(ctx) })
+		current.outcome = current.Release(0, cause)
+		w.handled <- current
 	}()
 	for current = range w.started {
-		current.outcome = ackForResult(current.ctx, current.Delivery, w.handle(current.ctx, *current.Delivery))
+		current.outcome = ackForResult(ctx, current.Delivery, w.handle(current.ctx, *current.Delivery))
 		w.handled <- current
 	}
 	current = nil
@@ -227,18 +275,23 @@ func (w *worker) runHandlers() {
 
 func (w *worker) completeJob(j *job) {
 	w.running--
-	j.cancel(nil)
+	if j.cancel(nil); j.err != nil {
+		w.reportOrLog(j.err)
+	}
 	w.finishJob(j, j.outcome)
 }
 
 func (w *worker) returnWaiting() {
-	for _, j := range w.waiting {
+	for _, j := range append(w.waiting, w.undecrypted...) {
 		w.finishJob(j, j.Return())
 	}
-	w.waiting = nil
+	w.waiting, w.undecrypted = nil, nil
 }
 
 func (w *worker) finishJob(j *job, outcome wire.Acknowledgement) {
+	if w.isolated == j {
+		w.isolated = nil
+	}
 	if !j.lost {
 		delete(w.held, j.Receipt)
 	}

@@ -10,13 +10,14 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx); err != nil {
 		log.Fatal(err)
@@ -39,7 +40,8 @@ func run(ctx context.Context) error {
 	if err := c.EnsureQueue(ctx, "shop", "jobs", "runners", config); err != nil {
 		return err
 	}
-	queue := c.Queue("shop", "jobs", "runners", client.WithConcurrency(8), client.WithErrorHandler(func(err error) { log.Print(err) }))
+	queue := c.Queue("shop", "jobs", "runners", client.WithConcurrency(8), client.WithDrainTimeout(time.Second),
+		client.WithErrorHandler(func(err error) { log.Print(err) }))
 	return queue.Work(ctx, func(ctx context.Context, job client.Delivery) error {
 		duration, err := time.ParseDuration(string(job.Payload))
 		if err != nil {
