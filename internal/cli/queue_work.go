@@ -8,12 +8,16 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -21,13 +25,27 @@ const (
 	exitReject = 65
 	// commandGrace is the time between asking a command to stop and killing it.
 	commandGrace = 10 * time.Second
+	// signalSkew is how long after its commands the worker may notice a signal that was sent to them all.
+	signalSkew = time.Second
 	// maxCommands limits --concurrency.
 	maxCommands = 1024
 	// maxKeyVariable is the size of the longest key that is passed in the environment.
 	maxKeyVariable = 16 << 10
 )
 
-var errCannotStart = errors.New("cannot start the command")
+var (
+	errCannotStart    = errors.New("cannot start the command")
+	errWorkerStopping = errors.New("the worker is stopping")
+)
+
+// stopSignals are those that end the invocation's context.
+var stopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
+
+// commandEnd says what may have cut a command short.
+type commandEnd struct {
+	canceled bool // its context
+	signaled bool // one of stopSignals
+}
 
 type queueWorkCmd struct {
 	queueArgs   `embed:""`
@@ -35,6 +53,7 @@ type queueWorkCmd struct {
 	Concurrency int           `name:"concurrency" short:"c" default:"1" placeholder:"N" help:"Run up to N commands at once (${default})."`
 	Count       uint64        `name:"count" short:"n" placeholder:"N" help:"Exit after N deliveries. Default: run until interrupted."`
 	Limit       time.Duration `name:"command-timeout" placeholder:"DURATION" help:"Fail a command after this long. Default: no limit."`
+	Drain       time.Duration `name:"drain-timeout" default:"15s" placeholder:"DURATION" help:"Wait for commands at a stop (${default})."`
 }
 
 // Help describes the interface of the command.
@@ -43,8 +62,9 @@ func (*queueWorkCmd) Help() string {
 MESSAGE_DELIVERIES. Exit status 0 accepts the message, 65 rejects it, and any other has it delivered again after the queue's backoff.
 A message that is rejected or reaches the delivery limit goes to the dead-letter topic. Without one it is skipped.
 
-The lock is renewed while the command runs. If the lock is lost or the worker is interrupted, the command gets SIGTERM, and 10 s later
-SIGKILL. An interrupted delivery does not count as failed.`
+The lock is renewed while the command runs. After SIGTERM or Ctrl-C the worker takes no new messages, and lets its commands finish.
+After --drain-timeout, a second signal or the loss of its lock, a command gets SIGTERM, and 10 s later SIGKILL. Its message is then not
+accepted, whatever the exit status. A delivery that a stopping worker interrupts does not count as failed.`
 }
 
 // Run works until it is interrupted or has reached the count.
@@ -54,6 +74,8 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 		return badUsage("specify a command after --, as in: whippet queue work shop orders billing -- ./bill.sh")
 	case c.Concurrency < 1 || c.Concurrency > maxCommands:
 		return badUsage("--concurrency must be from 1 to %d", maxCommands)
+	case c.Drain < 0:
+		return badUsage("--drain-timeout must not be negative")
 	}
 	if _, err := exec.LookPath(c.Command[0]); err != nil {
 		const advice = "Put -- before the command. It runs without a shell; to use one: -- sh -c '...'"
@@ -62,9 +84,15 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 	ctx, stop := context.WithCancelCause(inv.ctx)
 	defer stop(nil)
 	writing := new(sync.Mutex)
-	r := &commandRunner{flags: c, stop: stop, stdout: sharedWriter(inv.Stdout, writing), stderr: sharedWriter(inv.Stderr, writing)}
+	patience, stopWatching := untilSecondSignal()
+	defer stopWatching()
+	r := &commandRunner{
+		flags: c, working: ctx, patience: patience, stop: stop,
+		stdout: sharedWriter(inv.Stdout, writing), stderr: sharedWriter(inv.Stderr, writing),
+	}
 	return c.withClient(inv, "work on", func(_ *client.Client, stream, topic string) error {
-		q, err := openQueue(inv, stream, topic, c.Name, client.WithConcurrency(c.Concurrency), client.WithErrorHandler(r.warn))
+		q, err := openQueue(inv, stream, topic, c.Name,
+			client.WithConcurrency(c.Concurrency), client.WithDrainTimeout(c.Drain), client.WithErrorHandler(r.warn))
 		if err == nil {
 			err = q.Work(ctx, r.handle)
 		}
@@ -75,9 +103,34 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 	})
 }
 
+// untilSecondSignal returns a context that ends with the second stop signal. That would otherwise kill the worker, whose deliveries would
+// then count as failed. A third one does.
+func untilSecondSignal() (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, stopSignals...)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		defer signal.Stop(signals)
+		for range cap(signals) {
+			select {
+			case <-signals:
+			case <-ctx.Done():
+			}
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
+	}
+}
+
 // commandRunner is the handler of "queue work".
 type commandRunner struct {
 	flags             *queueWorkCmd
+	working           context.Context // ends when the worker begins to drain
+	patience          context.Context // ends the drain early
 	stop              context.CancelCauseFunc
 	stdout, stderr    io.Writer
 	started, finished atomic.Uint64
@@ -89,17 +142,25 @@ func (r *commandRunner) warn(err error) {
 
 func (r *commandRunner) handle(ctx context.Context, d client.Delivery) error {
 	if r.flags.Count > 0 && r.started.Add(1) > r.flags.Count {
-		<-ctx.Done() // the message is returned when the worker stops
-		return ctx.Err()
+		<-r.working.Done() // the message is returned when the worker stops
+		return errWorkerStopping
 	}
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	defer context.AfterFunc(r.patience, func() {
+		r.stop(nil)
+		interrupt(errWorkerStopping)
+	})()
 	err := r.runCommand(ctx, &d)
 	switch exit, exited := errors.AsType[*exec.ExitError](err); {
-	case err == nil, ctx.Err() != nil:
+	case err == nil, errors.Is(err, wire.ErrLockLost): // Work reports a lost lock
 	case errors.Is(err, errCannotStart): // no message is to blame
 		r.stop(err)
 	case exited && exit.ExitCode() == exitReject:
 		r.warn(fmt.Errorf("offset %d of partition %d was rejected: %w", d.Offset, d.Partition, err))
 		err = client.Reject(err)
+	case r.working.Err() != nil, ctx.Err() != nil:
+		r.warn(fmt.Errorf("offset %d of partition %d was interrupted, and will be delivered again", d.Offset, d.Partition))
 	default:
 		r.warn(fmt.Errorf("delivery %d of offset %d of partition %d failed: %w", d.Deliveries, d.Offset, d.Partition, err))
 		err = client.RetryAfter(0, err) // unlike a plain error, this counts even if the worker stops now
@@ -124,11 +185,13 @@ func (r *commandRunner) runCommand(ctx context.Context, d *client.Delivery) erro
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(record.Value), r.stdout, r.stderr, commandGrace
 	cmd.Env = append(os.Environ(), "MESSAGE_KEY="+string(record.Key), fmt.Sprint("MESSAGE_PARTITION=", d.Partition),
 		fmt.Sprint("MESSAGE_OFFSET=", d.Offset), fmt.Sprint("MESSAGE_DELIVERIES=", d.Deliveries))
-	switch err := runInProcessGroup(cmd); {
-	case cmd.ProcessState != nil && cmd.ProcessState.Success(): // even if it was asked to stop
-		return nil
-	case ctx.Err() != nil:
+	switch end, err := runInProcessGroup(cmd); {
+	case end.canceled, cmd.Process == nil && ctx.Err() != nil: // a command that was asked to stop may exit with 0 without having finished
 		return context.Cause(ctx)
+	case end.signaled && !clock.Sleep(r.working, signalSkew):
+		return errWorkerStopping
+	case cmd.ProcessState != nil && cmd.ProcessState.Success():
+		return nil
 	case cmd.Process == nil:
 		return fmt.Errorf("%w: %w", errCannotStart, err)
 	default:
