@@ -58,7 +58,9 @@ func TestStoppingAQueueWorker(t *testing.T) {
 			terminate(append(slices.DeleteFunc(childrenOf(worker), func(pid int) bool { return pid == command }), worker, command)...)
 		}, "returned"},
 		"command-timeout": {"--count 1 --command-timeout 200ms", exitsCleanly, nil, "failed"},
-		"kill":            {"", `cat >/dev/null; sleep 90 & echo $$; wait`, func(worker, _ int) { _ = syscall.Kill(-worker, syscall.SIGKILL) }, "locked"},
+		"kill": {"", `cat >/dev/null; sleep 90 & echo $$; wait`, func(worker, _ int) {
+			_ = syscall.Kill(-worker, syscall.SIGKILL)
+		}, "locked"},
 	} {
 		b.must(b.CreateQueue(b.ctx, "shop", "jobs", name, client.QueueConfig{Backoff: time.Minute}))
 		args := append(strings.Fields("queue work shop jobs "+name+" "+test.flags), "--", "sh", "-c", test.script)
