@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+
+	"github.com/whippetmq/whippet/client"
 )
 
 // The documents of commands that only confirm.
@@ -34,5 +37,8 @@ type purged struct {
 
 // failed says which action an error ended.
 func failed(err error, format string, args ...any) error {
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		return fmt.Errorf("the request to %s was not confirmed: %w", fmt.Sprintf(format, args...), err)
+	}
 	return fmt.Errorf("could not %s: %w", fmt.Sprintf(format, args...), err)
 }

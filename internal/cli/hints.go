@@ -26,6 +26,9 @@ func advice(node *kong.Node, err error) string {
 	var le *client.LinkError
 	var kafkaPort *kafkaPortError
 	switch {
+	case errors.Is(err, client.ErrOutcomeUnknown):
+		return "It may have taken effect. Check the current state before you repeat the command.\n" +
+			"Run \"whippet cluster status\" to find nodes that are down and partitions without a primary."
 	case errors.As(err, &kafkaPort):
 		return kafkaPort.advice()
 	case errors.Is(err, wire.ErrStalePin):

@@ -96,7 +96,8 @@ func (f mirrorWaitFlags) repeat(inv *invocation, resume string, attempt func() (
 		return last
 	}
 	err := waitFlags{Limit: f.Limit}.await(inv, resume, func(context.Context) (pending string, _ error) {
-		if pending, last = attempt(); last != nil && (errors.Is(last, client.ErrUnavailable) || inv.ctx.Err() != nil) {
+		pending, last = attempt()
+		if last != nil && (errors.Is(last, client.ErrUnavailable) || errors.Is(last, client.ErrOutcomeUnknown) || inv.ctx.Err() != nil) {
 			return "", last
 		}
 		return pending, nil
