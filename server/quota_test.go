@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/client"
@@ -503,7 +504,11 @@ func TestQuotaOnRequestsAndPartitions(t *testing.T) {
 		}{
 			{"an unrelated change", 0, func() { _, err = iggy.CreateStream(t.Context(), "other") }},
 			{"Iggy", 2 * time.Second, func() { err = iggy.CreatePartitions(t.Context(), "s", "large", 1) }},
-			{"Kafka", time.Second, func() { kafka.createTopic("k") }},
+			{"Kafka", time.Second, func() {
+				refused := kafka.at(kafka.seed).call(topicCreation(7, 3, "k")).(*kmsg.CreateTopicsResponse)
+				time.Sleep(time.Duration(refused.ThrottleMillis+1) * time.Millisecond)
+				kafka.createTopic("k")
+			}},
 			{"HTTP", 3 * time.Second, func() {
 				if resp, text := do("DELETE", "/streams/s/topics/large", ""); resp.StatusCode != http.StatusNoContent {
 					err = fmt.Errorf("status %d: %s", resp.StatusCode, text)

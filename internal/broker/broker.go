@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/audit"
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/internal/memory"
@@ -243,7 +244,7 @@ func (b *Broker) spawn(f func()) bool {
 // Connect takes in a new connection, which its gateway has to close.
 func (b *Broker) Connect(p Peer) *Conn {
 	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers)}
-	c.ctx, c.cancel = context.WithCancel(b.ctx)
+	c.ctx, c.cancel = context.WithCancel(command.WithClient(b.ctx, p.Left))
 	c.Routes.c, c.Detached.c = c, c
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
 	c.audit.c, c.auth.audit = c, &c.audit

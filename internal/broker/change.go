@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -56,6 +57,10 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	if err := c.prepareTieredChange(bound.user, q); err != nil {
 		return err
 	}
+	// The change of a client with several requests in flight may have waited behind others.
+	if (c.Extended() || c.peer.Transport == wire.TransportHTTP) && !command.EffectOf(q).Repeatable() && command.Abandoned(c.ctx) {
+		return wire.ErrTransientNotAccepted
+	}
 	by := c.caller(bound.user)
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
 	mutation := c.mutationOf(bound.user, q)
@@ -99,11 +104,11 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	cmd.Done = answer
 	if c.b.cfg.Forwarding {
 		cmd.Done = func(res metadata.Result) {
-			if !store.NotAdmitted(res.Err) || !c.b.commitLater(cmd, answer) {
+			if !store.NotAdmitted(res.Err) || !c.commitLater(cmd, answer) {
 				answer(res)
 			}
 		}
-		if c.b.meta.Follows() && c.b.commitLater(cmd, answer) {
+		if c.b.meta.Follows() && c.commitLater(cmd, answer) {
 			return nil
 		}
 	}
@@ -116,9 +121,10 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 
 // commitLater commits a command wherever the leader is, on a goroutine of its
 // own; false = the broker closes.
-func (b *Broker) commitLater(cmd *metadata.Command, done func(metadata.Result)) bool {
+func (c *Conn) commitLater(cmd *metadata.Command, done func(metadata.Result)) bool {
+	b := c.b
 	return b.spawn(func() {
-		ctx, cancel := context.WithTimeout(b.ctx, commitWait)
+		ctx, cancel := context.WithTimeout(command.WithClient(b.ctx, c.peer.Left), commitWait)
 		defer cancel()
 		done(b.cfg.Router.Commit(ctx, cmd))
 	})

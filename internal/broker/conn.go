@@ -29,6 +29,9 @@ type Peer struct {
 	// Panicked reports a panic in a detached or parked request, on that request's goroutine. The request will never be answered, so the
 	// gateway has to close the connection. Nil = a fetch is answered with an error, and other panics are not recovered.
 	Panicked func(value any)
+	// Left reports whether the client has stopped waiting for answers. A change that has had to wait then does not start. It is called from
+	// any goroutine, and must not block. May be nil.
+	Left func() bool
 }
 
 // Gateways receive results in these types.

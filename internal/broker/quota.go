@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/wire"
@@ -109,13 +110,13 @@ func (c *Conn) AwaitQuota(ctx context.Context, buckets *quota.Client, k quota.Ke
 	return c.awaitQuota(ctx, buckets, k, n, quotaWait, nil)
 }
 
-// awaitQuota gives up after a time, or when the optional abandoned returns true.
+// awaitQuota gives up after a time, when the client has left, or when the optional abandoned returns true.
 func (c *Conn) awaitQuota(
 	ctx context.Context, buckets *quota.Client, k quota.Key, n int, within time.Duration, abandoned func() bool,
 ) error {
 	if buckets.Await(ctx, k, n, within, func() bool {
 		c.markThrottled()
-		return abandoned == nil || !abandoned()
+		return (abandoned == nil || !abandoned()) && !command.Abandoned(c.ctx)
 	}) {
 		return nil
 	}
@@ -225,17 +226,23 @@ func (m mutation) inDebt() bool { return m.buckets.Debt(quota.ControllerMutation
 
 func (m mutation) charge() { m.buckets.Charge(quota.ControllerMutationRate, m.partitions) }
 
-// MutationsInDebt reports whether [quota.ControllerMutationRate] holds the user back. It is for changes that a gateway has not waited for.
+// MutationsInDebt reports whether [quota.ControllerMutationRate] holds the user back.
 func (a *KafkaAccess) MutationsInDebt() bool {
 	return mutation{buckets: a.c.Quotas(a.user)}.inDebt()
 }
 
-// await returns at once for a Kafka client, whose gateway has waited before the whole request.
+// await returns at once for a Kafka client, whose gateway applies the quota. The Go client is refused at once: it repeats the request
+// until its deadline, which the server does not know, and keeps its connection afterwards.
 func (m mutation) await(ctx context.Context, c *Conn) error {
-	if c.peer.Transport == wire.TransportKafka {
+	const key = quota.ControllerMutationRate
+	switch debt, bound := m.buckets.Debt(key), c.bound.Load(); {
+	case debt == 0, c.peer.Transport == wire.TransportKafka:
 		return nil
+	case c.Extended() && bound != nil && !bound.leased:
+		m.buckets.RecordThrottle(key, min(debt, time.Second))
+		return &QuotaError{key, debt}
 	}
-	return c.AwaitQuota(ctx, m.buckets, quota.ControllerMutationRate, 0)
+	return c.AwaitQuota(ctx, m.buckets, key, 0)
 }
 
 // commitThrottled commits a change once its quota allows, on a goroutine of its own.
@@ -243,7 +250,7 @@ func (c *Conn) commitThrottled(m mutation, cmd *metadata.Command, answer func(me
 	if !c.b.spawn(func() {
 		if err := m.await(c.ctx, c); err != nil {
 			to.Done(Outcome{Err: err, MayBlock: true})
-		} else if !c.b.cfg.Forwarding && c.b.meta.Follows() || !c.b.commitLater(cmd, answer) {
+		} else if !c.b.cfg.Forwarding && c.b.meta.Follows() || !c.commitLater(cmd, answer) {
 			to.Done(Outcome{Err: wire.ErrTransientNotAccepted, MayBlock: true})
 		}
 	}) {

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/store"
@@ -58,6 +59,10 @@ func (q *sendQueue) payQuotas(op *sendOp) bool {
 			q.c.markThrottled()
 			return false
 		}
+	}
+	if command.Abandoned(q.c.ctx) {
+		op.until = 1 // it fails at the pacer's next check
+		return false
 	}
 	q.endThrottle(op)
 	op.until = max(op.until, now+b.cfg.Router.HoldTime()) // the wait for a primary begins now

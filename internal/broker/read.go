@@ -7,7 +7,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// read is a row of the table of what changes nothing.
+// read is a row of the table of non-replicated commands. Some of them change state: see command.EffectOf.
 type read struct {
 	run func(*Conn, *binding, wire.Request) (wire.Reply, error)
 	// anyPosition commands do not wait for the connection's metadata position.
@@ -22,7 +22,7 @@ func row[Q wire.Request](run func(*Conn, *binding, Q) (wire.Reply, error), anyPo
 // ServesRead reports whether Get answers a command.
 func ServesRead(code wire.Code) bool { return lookup(code).run != nil }
 
-// Get answers a request that changes nothing and is no poll. No reply and no error is an empty answer.
+// Get answers a non-replicated request other than a poll. No reply and no error is an empty answer.
 func (c *Conn) Get(q wire.Request) (wire.Reply, error) {
 	bound, err := c.session()
 	if err != nil {

@@ -59,6 +59,9 @@ type quicServed struct {
 	answered chan struct{}
 }
 
+// PeerClosed reports whether the connection has ended.
+func (c *quicServed) PeerClosed() bool { return c.Context().Err() != nil }
+
 // Current implements Streams.
 func (c *quicServed) Current() *Stream { return c.current } // only the reader changes it
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/topicconfig"
@@ -63,7 +64,7 @@ func (r *Router) CallLeader(ctx context.Context, g Group, code wire.Code, body [
 	reply, status := r.retry(ctx, call{
 		group: g, need: ReadyLeader, request: req, effect: effectOfCall(code), patient: true,
 		local: func() bool {
-			payload, err = r.procedures[code](ctx, body)
+			payload, err = r.procedures[code](command.WithClient(ctx, nil), body) // once it has started, all its steps may
 			return !errors.Is(err, wire.ErrTransientNotAccepted)
 		},
 	})

@@ -85,7 +85,8 @@ func TestRetryWithoutReplica(t *testing.T) {
 			t.Errorf("calls to %v, want %v: the directory keeps a hint", peers.called, want)
 		}
 		deleted := &absentGroup{members: []uint8{3}, deletedAt: time.Now().Add(time.Second)}
-		if _, code := routerAt(t, 10, peers).retry(t.Context(), call{group: deleted}); code != wire.ErrResourceNotFound {
+		gone := call{group: deleted, request: new(cluster.Request)}
+		if _, code := routerAt(t, 10, peers).retry(t.Context(), gone); code != wire.ErrResourceNotFound {
 			t.Errorf("deleted during the wait: status %d", code)
 		}
 	})

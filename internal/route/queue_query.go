@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -93,6 +94,9 @@ func (r *Router) ResetQueue(ctx context.Context, s Subscribed, at wire.QueuePosi
 			reason := fmt.Sprintf("partition %d has no quorum: nothing was reset", it.key.ID)
 			return &wire.Refusal{Code: wire.ErrTransientNotAccepted, Reason: reason}
 		}
+	}
+	if command.Abandoned(ctx) {
+		return wire.ErrTransientNotAccepted
 	}
 	err := r.query(ctx, queryQueueReset, items)
 	if !errors.Is(err, wire.ErrTransientNotAccepted) && !errors.Is(err, wire.ErrTransientNotCommitted) {

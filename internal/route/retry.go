@@ -28,6 +28,12 @@ type call struct {
 	counted   bool // in the forwarding counters
 }
 
+// abandoned reports whether it is too late to attempt a change. The request of an Iggy session always gets its first attempt: such a client
+// may close its sending side and still read the replies.
+func (c *call) abandoned(ctx context.Context, first bool) bool {
+	return c.effect != command.Read && (!first || c.request.Client.IsZero()) && command.Abandoned(ctx)
+}
+
 func (c *call) attemptLocal() wire.ErrorCode {
 	switch {
 	case c.serve != nil:
@@ -39,8 +45,8 @@ func (c *call) attemptLocal() wire.ErrorCode {
 }
 
 // retry makes attempts until a node serves the call, and repeats one of unknown outcome only if the call's effect allows that. The reply is
-// nil unless it comes from another node. If ctx ends first, or this node is stranded, the status is 57 if an attempt may have changed
-// something, and otherwise 58.
+// nil unless it comes from another node. If the call is abandoned first, or this node is stranded, the status is 57 if an attempt may have
+// changed something, and otherwise 58.
 func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorCode) {
 	var cursor Cursor
 	unserved := wire.ErrTransientNotAccepted
@@ -53,7 +59,10 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 		}
 		return !c.effect.Repeatable()
 	}
-	for c.satisfied == nil || !c.satisfied() {
+	for first := true; c.satisfied == nil || !c.satisfied(); first = false {
+		if c.abandoned(ctx, first) {
+			return nil, unserved
+		}
 		switch dest := r.Resolve(c.group, c.need, &cursor); dest.Kind {
 		case Gone:
 			return nil, wire.ErrResourceNotFound

@@ -192,6 +192,13 @@ func (c *Conn) Close() error {
 // CloseWrite ends the stream to the peer, which can still write.
 func (c *Conn) CloseWrite() { c.peer.deliver(nil) }
 
+// PeerClosed reports whether the end of the peer's stream has arrived, even if bytes before it are unread, or this end is broken.
+func (c *Conn) PeerClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err != nil || c.ended && !c.cut && !c.frozen && expired(c.latest)
+}
+
 // SetDeadline implements net.Conn.
 func (c *Conn) SetDeadline(t time.Time) error {
 	_ = c.SetWriteDeadline(t)

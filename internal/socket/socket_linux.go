@@ -155,3 +155,15 @@ func consume(buffers *net.Buffers, n int) {
 	}
 	*buffers = rest
 }
+
+// hungUp reports whether the peer's FIN or reset has arrived, or this end is closed.
+func hungUp(conn *net.TCPConn) (closed bool) {
+	raw, err := conn.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) {
+			ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // an event takes precedence over EINTR
+			closed = ready > 0
+		})
+	}
+	return closed || err != nil
+}

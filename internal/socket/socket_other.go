@@ -18,3 +18,5 @@ func NewWriter(conn net.Conn) *Writer { return &Writer{conn} }
 
 // Write is buffers.WriteTo.
 func (w *Writer) Write(buffers *net.Buffers) (int64, error) { return buffers.WriteTo(w.conn) }
+
+func hungUp(*net.TCPConn) bool { return false }

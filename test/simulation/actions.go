@@ -167,7 +167,8 @@ func (w *world) create(t *topic) bool {
 	})
 }
 
-// insist repeats a command until it succeeds, which it must once the faults have ended.
+// insist repeats a command until it succeeds, which it must once the faults have ended. The command has to tolerate that an earlier
+// attempt has taken effect.
 func (w *world) insist(what string, command func(context.Context, *client.Client) error) bool {
 	why := w.await(recoveryLimit, func() string {
 		if err := w.operate(what, command); err != nil {
@@ -192,6 +193,15 @@ func growTopic(s *step) bool {
 	err := s.operate("add a partition", func(ctx context.Context, c *client.Client) error {
 		return c.CreatePartitions(ctx, stream, t.name, 1)
 	})
+	if errors.Is(err, client.ErrOutcomeUnknown) { // the operator looks, instead of adding another one
+		err = s.operate("count the partitions", func(ctx context.Context, c *client.Client) error {
+			d, err := c.Topic(ctx, stream, t.name)
+			if err == nil && d.PartitionsCount <= t.partitions.Load() {
+				return errors.New("none has been added")
+			}
+			return err
+		})
+	}
 	if err == nil {
 		t.partitions.Add(1)
 	}

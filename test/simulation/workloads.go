@@ -74,7 +74,10 @@ var workloads = []workload{
 	{name: "tenants with ACLs", run: runTenants, sometimes: tenantConditions},
 
 	{name: "throttled clients", run: runThrottledClients, throttled: true, follows: true, uncommitted: true},
-	{name: "greedy client", run: exceedQuota, throttled: true, unrouted: true, sometimes: []string{"delayed"}},
+	{
+		name: "greedy client", run: exceedQuota, throttled: true, unrouted: true,
+		sometimes: []string{"delayed", "mutation refused", "mutation timed out"},
+	},
 
 	{name: "transactions v1", run: transactWithKafka(version1), transactional: true, restartable: true, sometimes: endings},
 	{name: "transactions v2", run: transactWithKafka(version2), transactional: true, restartable: true, sometimes: endings},

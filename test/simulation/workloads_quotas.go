@@ -58,6 +58,9 @@ func (u *throttledUser) configure(ctx context.Context, c *client.Client, rate in
 			Entity: wire.QuotaEntity{{Type: "user", Name: u.name}}, QuotaValue: wire.QuotaValue{Key: key, Value: float64(rate)},
 		})
 	}
+	q.Changes = append(q.Changes, wire.QuotaChange{
+		Entity: q.Changes[0].Entity, QuotaValue: wire.QuotaValue{Key: "controller_mutation_rate", Value: mutationRate},
+	})
 	u.changes.Add(1)
 	if err := c.AlterQuotas(ctx, q); err != nil {
 		return err
@@ -67,7 +70,7 @@ func (u *throttledUser) configure(ctx context.Context, c *client.Client, rate in
 	}
 	_, err := c.CreateUser(ctx, wire.CreateUser{
 		Username: u.name, Password: u.name, Status: wire.UserActive,
-		Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ReadStreams: true, PollMessages: true, SendMessages: true}},
+		Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ManageStreams: true, PollMessages: true, SendMessages: true}},
 	})
 	return err
 }
@@ -101,6 +104,7 @@ func runThrottledClients(a *actor) {
 func exceedQuota(a *actor) {
 	defer a.helpers.Wait()
 	u := a.newThrottledUser("greedy", 2)
+	a.fork("Kafka admin", func(a *actor) { a.exceedMutationQuota(u) })
 	for a.pause(time.Second) {
 		if nodes := a.reachable(); len(nodes) > 0 {
 			a.exceedQuotaAt(pick(a.rng, nodes...), u)

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/memory"
 	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/textfile"
@@ -260,8 +261,11 @@ func (c *call) body(into any, required ...string) {
 	}
 }
 
-// get has the broker answer a request that changes nothing; no reply is an error.
+// get has the broker answer a non-replicated request; no reply is an error.
 func (c *call) get(q wire.Request) (reply wire.Reply, err error) {
+	if command.EffectOf(q) != command.Read {
+		defer c.watchClient()()
+	}
 	err = c.onBroker(func(b *broker.Conn) (err error) {
 		reply, err = b.Get(q)
 		return err

@@ -166,6 +166,8 @@ type client struct {
 	firstRequest *time.Timer // closes the connection unless a request stops it
 	probesOnly   bool        // it was accepted beyond the connection limit
 
+	abandoned atomic.Int32 // running changes whose request has been canceled
+
 	admission sync.Once // see admitAddress
 	refused   error
 

@@ -130,6 +130,7 @@ func deleteKafkaTopic(c *call) error {
 	}
 	t, err := c.kafkaTopic(wire.GetKafkaTopics{Select: wire.SelectByKafkaName, Name: c.r.PathValue("name")})
 	if err == nil { // by name, because an ID may be reused
+		defer c.watchClient()()
 		_, err = c.client.change(c.who, c.pins, &wire.DeleteTopic{Stream: wire.Name(t.Stream), Topic: wire.Name(t.Topic)})
 	}
 	if err != nil {

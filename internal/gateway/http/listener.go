@@ -34,7 +34,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	address, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
-	c := &client{Conn: nc, broker: l.cfg.Broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: address})}
+	c := &client{Conn: nc}
+	c.broker = l.cfg.Broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: address, Left: c.left})
 	c.idle.L = &c.mu
 	// The server's own header timeout does not cover an HTTP/2 connection that opens no stream. Its goroutine notices the close.
 	c.firstRequest = time.AfterFunc(cmp.Or(l.cfg.FirstRequestTimeout, headerTimeout), func() { _ = nc.Close() })

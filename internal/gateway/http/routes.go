@@ -249,6 +249,7 @@ func (c *call) change(q wire.Request) (broker.Outcome, error) {
 	if code := misnamed(q); code != 0 {
 		return broker.Outcome{}, code
 	}
+	defer c.watchClient()()
 	outcome, err := c.client.change(c.who, c.pins, q)
 	return outcome, c.client.broker.ExplainTiering(c.who, q, err)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
@@ -93,11 +94,13 @@ type conn struct {
 	identified   bool      // the broker has been told the client id
 	finishesNow  bool      // its finisher will not wait
 	retained     int64     // what it needs until it is answered; its handler may lower this
+	mutated      bool      // it has sent a change of topics that its quota could not refuse
 	largestBody  int       // of the requests that have arrived whole
 
 	// Owned by the writer, or by the reader while queued is 0.
 	out           *socket.Writer
 	records       heldRecords   // of the current Fetch response
+	changeArrived time.Time     // of the current request, if it administers
 	listingBytes  int64         // charged to the listings account for the current response
 	slowWrite     *time.Timer   // calls awaitClient after writeGrace
 	slowWriteDone chan struct{} // receives when that call has returned
@@ -126,7 +129,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	defer c.fetchSession.close()
 
 	var stopReading context.CancelFunc
-	c.ctx, c.abort = context.WithCancel(aborted)
+	c.ctx, c.abort = context.WithCancel(command.WithClient(aborted, c.clientLeft))
 	c.closing, stopReading = context.WithCancel(c.ctx)
 	defer context.AfterFunc(g.ctx, stopReading)()
 	// An expired deadline interrupts a blocked read, and leaves the socket open for the remaining responses.
@@ -246,7 +249,7 @@ func (c *conn) readRequest() error {
 	if err != nil {
 		return err
 	}
-	size := int64(be.Uint32(prefix))
+	size, arrived := int64(be.Uint32(prefix)), time.Now()
 	if c.auth == expectBareToken {
 		return c.readBareToken(size)
 	}
@@ -294,13 +297,13 @@ func (c *conn) readRequest() error {
 	// From here on the exchange owns the reservation, and only answer releases it, so it must be queued on every path.
 	defer func() { c.enqueue(x) }()
 	c.retained = cost
-	x.finish = c.start(a, h, payload)
+	x.finish = c.start(a, h, payload, arrived)
 	x.cost = c.requests.shrink(cost, c.retained)
 	return nil
 }
 
 // start decodes a request and passes it to its API.
-func (c *conn) start(a *api, h header, payload []byte) finisher {
+func (c *conn) start(a *api, h header, payload []byte, arrived time.Time) finisher {
 	if a.key == kmsg.ApiVersions && h.version > a.max {
 		return completed(c.g.apis.unsupportedVersion(), nil)
 	}
@@ -315,7 +318,7 @@ func (c *conn) start(a *api, h header, payload []byte) finisher {
 	}
 	c.clientID = h.clientID
 	defer func() { c.clientID = nil }()
-	return a.start(c, req)
+	return c.startInTime(a, req, arrived)
 }
 
 // completed is the finisher of a request whose result is known.

@@ -1,13 +1,13 @@
 package kafka
 
 import (
-	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -19,7 +19,7 @@ const maxConcurrentPartitions = 32
 // concurrently, and each writes only its own element of the response.
 func (c *conn) deleteRecords(access *broker.KafkaAccess, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
-	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(req.TimeoutMillis))
+	ctx, cancel := c.changeContext(req.TimeoutMillis)
 	defer cancel()
 	var running errgroup.Group
 	running.SetLimit(maxConcurrentPartitions)
@@ -39,6 +39,10 @@ func (c *conn) deleteRecords(access *broker.KafkaAccess, req *kmsg.DeleteRecords
 				continue
 			}
 			running.Go(func() error {
+				if command.Abandoned(ctx) {
+					out.ErrorCode = codeRequestTimedOut
+					return nil
+				}
 				switch start, err := p.DeleteRecords(ctx, asked.Offset); {
 				case errors.Is(err, wire.ErrInvalidOffset):
 					out.ErrorCode = codeOffsetOutOfRange

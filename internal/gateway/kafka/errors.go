@@ -75,6 +75,7 @@ const (
 	codeGroupSubscribedToTopic      = 86
 	codeInvalidRecord               = 87
 	codeUnstableOffsetCommit        = 88
+	codeThrottlingQuotaExceeded     = 89
 	codeProducerFenced              = 90
 	codeResourceNotFound            = 91
 	codeDuplicateResource           = 92

@@ -93,7 +93,7 @@ func (c *conn) electLeaders(access *broker.KafkaAccess, req *kmsg.ElectLeadersRe
 	if asked == nil && refusal == nil {
 		asked = c.g.needingElection(access.Catalog, req.ElectionType)
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(req.TimeoutMillis))
+	ctx, cancel := c.changeContext(req.TimeoutMillis)
 	defer cancel()
 	var running errgroup.Group
 	running.SetLimit(maxConcurrentPartitions)

@@ -59,14 +59,17 @@ func (c *conn) awaitQuotas(a *api, size int64) (t throttle, err error) {
 	case !passed:
 	case key == quota.ProducerByteRate:
 		passed = c.awaitQuota(&t, key, int(size), idleTimeout)
-	case key == quota.ControllerMutationRate: // the broker charges the partitions
-		passed = c.awaitQuota(&t, key, 0, idleTimeout)
+	case key == quota.ControllerMutationRate && !refusable(a.key, c.peekVersion()):
+		passed = !c.mutated || c.awaitQuota(&t, key, 0, idleTimeout)
+		c.mutated = true
 	case key == quota.ConsumerByteRate:
 		t.refused = !c.awaitQuota(&t, key, 0, fetchPause)
 	}
 	switch {
 	case c.closing.Err() != nil:
 		return t, net.ErrClosed
+	case !passed && c.clientLeft():
+		return t, errClientLeft
 	case !passed:
 		return t, refuse("%s request has waited %v for its quota", a.key.Name(), idleTimeout)
 	}
@@ -78,7 +81,18 @@ func (c *conn) awaitQuota(t *throttle, k quota.Key, n int, within time.Duration)
 		return true
 	}
 	defer func(began time.Time) { t.waited += time.Since(began) }(time.Now())
-	return t.buckets.Await(c.closing, k, n, within, nil)
+	// A producer with acks=0 does not wait for anything, so only the request itself tells whether it is still wanted.
+	return t.buckets.Await(c.closing, k, n, within, func() bool { return t.key == quota.ProducerByteRate || !c.clientLeft() })
+}
+
+// peekVersion returns the API version of the next request, once peekClientID has buffered it. A malformed header has version 0.
+func (c *conn) peekVersion() int16 {
+	const at = lengthSize + 2
+	if c.in.Buffered() < at+2 {
+		return 0
+	}
+	head, _ := c.in.Peek(at + 2)
+	return int16(be.Uint16(head[at:]))
 }
 
 // peekClientID returns the client id of the next request, cut off where no quota can name it any more. A malformed header has none.
@@ -118,6 +132,9 @@ func (t *throttle) report(resp kmsg.Response, recordBytes int) {
 	if _, clientPauses := throttled.Throttle(); clientPauses {
 		pause = 0
 		for _, k := range [...]quota.Key{quota.RequestPercentage, t.key} {
+			if k == quota.ControllerMutationRate && refusable(kmsg.Key(resp.Key()), resp.GetVersion()) && !refusesMutation(resp) {
+				continue
+			}
 			debt := t.buckets.Debt(k)
 			t.buckets.RecordThrottle(k, debt)
 			pause = max(pause, debt)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/topicconfig"
 	"github.com/whippetmq/whippet/wire"
@@ -54,15 +55,15 @@ func (c *conn) changeTopics(n int, millis int32, change func(context.Context, in
 		}
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(millis))
+	ctx, cancel := c.changeContext(millis)
 	defer cancel()
 	for i := range n {
 		err := error(wire.ErrTransientNotAccepted)
-		if ctx.Err() == nil {
+		if !command.Abandoned(ctx) {
 			err = change(ctx, i)
 		}
 		if errors.Is(err, wire.ErrTransientNotAccepted) {
-			err = errorf(codeRequestTimedOut, "the change was not made in time; the cluster may have lost its quorum")
+			err = errorf(codeRequestTimedOut, "the change was not made in time; the cluster may have lost its quorum, or a quota has delayed it")
 		}
 		code, message := describeError(err)
 		report(i, code, message)
@@ -80,6 +81,9 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 			return errRepeated
 		}
 		if plan, err = c.planTopic(access, &req.Topics[i], req.ValidateOnly); err != nil || req.ValidateOnly {
+			return err
+		}
+		if err := admitMutation(access, req); err != nil {
 			return err
 		}
 		return access.CreatePlanned(ctx, plan)
@@ -157,6 +161,9 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 			return errUnknownTopicID
 		}
 		out.Topic, out.TopicID = &t.Kafka.Name, id
+		if err := admitMutation(access, req); err != nil {
+			return err
+		}
 		return access.DeleteTopic(ctx, t)
 	}, func(i int, code int16, message *string) {
 		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = code, message
@@ -214,6 +221,9 @@ func (c *conn) createPartitions(access *broker.KafkaAccess, req *kmsg.CreatePart
 		}
 		replicas, err := c.g.assignmentOfGrowth(asked, added, c.g.cfg.Broker.ReplicationFactor(t))
 		if err != nil || req.ValidateOnly {
+			return err
+		}
+		if err := admitMutation(access, req); err != nil {
 			return err
 		}
 		grown = append(grown, asked.Topic)

@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/socket"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -60,6 +61,7 @@ type conn struct {
 	gone     chan struct{} // closed by abort
 	aborted  atomic.Bool
 	draining atomic.Bool
+	ended    atomic.Bool // the client has stopped writing
 
 	// Times are ns since the gateway's epoch; the janitor reads them.
 	idleUntil atomic.Int64 // when the next frame has to begin, unless the client has logged in
@@ -123,6 +125,9 @@ func (c *conn) Cork(on bool) {
 		c.out.uncork()
 	}
 }
+
+// clientLeft may be called from any goroutine, also while the reader waits for something else than the socket.
+func (c *conn) clientLeft() bool { return c.ended.Load() || socket.PeerClosed(c.nc) }
 
 // abort ends the connection from any goroutine without waiting.
 func (c *conn) abort() {
@@ -216,6 +221,7 @@ func (c *conn) drain() {
 func (c *conn) serve() {
 	defer c.g.wg.Done()
 	err := c.recovered()
+	c.ended.Store(!errors.Is(err, errStopping))
 	if errors.Is(err, errMalformed) || errors.Is(err, errTooLarge) {
 		c.g.stats.Malformed.Add(1)
 		c.g.cfg.Logger.Debug("connection closed", "remote", c.nc.RemoteAddr().String(), "error", err)

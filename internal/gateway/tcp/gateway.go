@@ -173,7 +173,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 		_ = t.SetNoDelay(true) // the default of the library; said here because latency depends on it
 	}
 	c.awaitFirstFrame()
-	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked}
+	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked, Left: c.clientLeft}
 	if limited, ok := nc.(interface{ MaxFrame() int }); ok {
 		peer.MaxFrame = limited.MaxFrame()
 	}

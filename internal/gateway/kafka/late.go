@@ -1,0 +1,62 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/socket"
+)
+
+// A request can wait for its quotas, for memory and for earlier requests. A client that has given up on it acts as if it had failed, so it
+// must not start afterwards.
+
+var errClientLeft = errors.New("the client has left before its request could start")
+
+// clientLeft may be called from any goroutine.
+func (c *conn) clientLeft() bool {
+	return c.closing.Err() != nil && c.g.ctx.Err() == nil || socket.PeerClosed(c.nc)
+}
+
+// administers reports whether an API makes an operator's changes. Consumers and producers may send their last requests and leave.
+func administers(key kmsg.Key) bool {
+	switch key {
+	case kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.DeleteRecords, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+		kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterClientQuotas, kmsg.AlterUserSCRAMCredentials,
+		kmsg.ElectLeaders, kmsg.AlterPartitionAssignments,
+		kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
+		return true
+	}
+	return false
+}
+
+// startInTime passes a request to its API, unless it has been throttled for longer than its client has waited. An operator's change is
+// checked again when its turn comes.
+func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher {
+	produce, _ := req.(*kmsg.ProduceRequest)
+	if c.throttle.waited > 0 && (produce == nil || produce.Acks != 0) && c.clientLeft() {
+		c.auth = failed // later requests must not overtake it
+		return completed(nil, errClientLeft)
+	}
+	finish := a.start(c, req)
+	if !administers(a.key) {
+		return finish
+	}
+	return func() (kmsg.Response, error) {
+		if c.clientLeft() {
+			return nil, errClientLeft
+		}
+		if waited := time.Since(arrived); waited >= maxRequestTimeout {
+			return nil, refuse("%s request has waited %v and was not executed; check the client's quotas", a.key.Name(), waited.Round(time.Second))
+		}
+		c.changeArrived = arrived
+		return finish()
+	}
+}
+
+// changeContext applies the timeout of a request that administers. It counts from the request's arrival.
+func (c *conn) changeContext(millis int32) (context.Context, context.CancelFunc) {
+	return context.WithDeadline(c.ctx, c.changeArrived.Add(requestTimeout(millis)))
+}
