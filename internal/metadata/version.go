@@ -183,6 +183,13 @@ const (
 
 	// Version 12, that of release 0.4.0
 
+	// A partition keeps the producers that may still retry. An older node would evict them, and does not know the record.
+	RetainedProducers Feature = 12
+
+	// Coordinators track how transactional ids are used, and delete one on request. An older node knows neither the longer records nor
+	// the call.
+	TrackedTransactions Feature = 12
+
 	// Entries and requests between nodes can carry [wire.Pins]. An older node can read neither.
 	PinnedRequests Feature = 12
 

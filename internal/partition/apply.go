@@ -102,7 +102,7 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 		p.dedup.record(from, remembered{o.Request, sendOutcome(base), contentOfBatch(e.Data)}, p.state.stamp)
 	}
 	if b, ok := sequencedOf(e.Data); ok {
-		p.state.table(b.protocol).record(b, p.state.stamp)
+		p.state.recordProducer(b)
 	}
 	if record.IsKept(e.Data) {
 		p.setImage(p.state.image.with(keptRecordOf(e.Index, e.Data))) // before the offsets become visible

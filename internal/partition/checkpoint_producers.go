@@ -10,18 +10,19 @@ var le = binary.LittleEndian
 
 // The producer tables in a checkpoint, Iggy's and then Kafka's:
 //
-//	[highest forgotten id + 1:8][rows:4] then per row, longest idle first:
+//	[highest forgotten id + 1:8][rows:4, with checkpointRetains] then per row, longest idle first:
 //	[id:8][used:8][epoch:2][batches:2] and per batch, oldest first: [base offset:8][first sequence:4][count:4]
 const (
 	checkpointTable    = 12
 	checkpointProducer = 20
 	checkpointBatch    = 16
+	checkpointRetains  = 1 << 31 // producerTable.retains
 )
 
 // applied reports whether any table has applied state; ps may be nil.
 func (ps *producers) applied() bool {
 	for t := range ps.all {
-		if t.byUse.Len() > 0 || t.forgotten > 0 {
+		if t.byUse.Len() > 0 || t.forgotten > 0 || t.retains {
 			return true
 		}
 	}
@@ -33,7 +34,11 @@ func appendProducers(dst []byte, ps *producers) []byte {
 		return append(dst, make([]byte, checkpointTable*int(record.Protocols))...)
 	}
 	for t := range ps.all {
-		dst = le.AppendUint32(le.AppendUint64(dst, t.forgotten), uint32(t.byUse.Len()))
+		rows := uint32(t.byUse.Len())
+		if t.retains {
+			rows |= checkpointRetains
+		}
+		dst = le.AppendUint32(le.AppendUint64(dst, t.forgotten), rows)
 		for e := t.byUse.Front(); e != nil; e = e.Next() {
 			r := e.Value.(*producerRow)
 			dst = le.AppendUint64(le.AppendUint64(dst, r.id), r.used)
@@ -54,7 +59,8 @@ func decodeProducers(b []byte, s *state) (_ []byte, err error) {
 		}
 		t, rows := s.table(protocol), le.Uint32(b[8:])
 		t.forgotten, b = le.Uint64(b), b[checkpointTable:]
-		if rows > MaxProducers {
+		t.retains, rows = rows&checkpointRetains != 0, rows&^checkpointRetains
+		if rows > maxRetainedProducers || rows > MaxProducers && !t.retains {
 			return nil, corrupt("%d producers", rows)
 		}
 		for range rows {

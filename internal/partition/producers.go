@@ -11,7 +11,7 @@ import (
 
 // Bounds of the producer table. Apply depends on the first two, so all replicas must agree on them.
 const (
-	// MaxProducers is how many producers of each protocol a partition remembers. A batch of one more evicts the longest idle one.
+	// MaxProducers is how many producers of each protocol a partition always remembers; see producerTable.evict.
 	MaxProducers = 4096
 	// RememberedBatches is how many committed batches of a producer are recognized when they are repeated.
 	RememberedBatches = 5
@@ -49,6 +49,8 @@ type producerTable struct {
 	byUse list.List // the rows with committed batches, longest idle first
 	// forgotten is the highest id that ever left the table, plus one; 0 = none has.
 	forgotten uint64
+	// retains says that the table keeps the producers that may still retry, beyond MaxProducers.
+	retains bool
 }
 
 // producers has a table for each protocol.
@@ -180,9 +182,6 @@ func (t *producerTable) record(b sequenced, at uint64) {
 		return
 	}
 	r.element = t.byUse.PushBack(r)
-	if t.byUse.Len() > MaxProducers {
-		t.forget(t.longestIdle())
-	}
 }
 
 // longestIdle is nil in a table without committed batches.
@@ -264,6 +263,12 @@ func (p *Replica) expireProducers(now uint64) []byte {
 }
 
 func (p *Replica) applyForgetProducers(e record.Entry, body []byte) error {
+	if len(body) == 0 { // the record of retainProducers
+		for protocol := range record.Protocols {
+			p.state.table(protocol).retains = true
+		}
+		return nil
+	}
 	if len(body) != 8 {
 		return p.broken(e, "forget producers", corrupt("cutoff of %d bytes", len(body)))
 	}

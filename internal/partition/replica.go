@@ -49,8 +49,10 @@ type Config struct {
 	// crowded. On the shard's goroutine; it must not block. Nil = all are.
 	HasSession func(client wire.U128) bool
 
-	// StepsBack reports whether all replicas understand the record of Preface. On the shard's goroutine; it must not block. Nil = no.
+	// StepsBack reports whether all replicas understand the record of stepBack. On the shard's goroutine; it must not block. Nil = no.
 	StepsBack func() bool
+	// RetainsProducers is the same for the record that lets the producer tables grow.
+	RetainsProducers func() bool
 
 	// Keys encrypt what is admitted. Nil = none.
 	Keys *record.Keys

@@ -66,8 +66,7 @@ func (p *Replica) dedupTime() uint64 {
 	return p.idleTime()
 }
 
-// Preface returns the record that steps entry time back, if that is far ahead of a trusted clock and r is a new send. The record seals
-// the segment, so timestamps still ascend within each segment.
+// Preface implements [replica.Prefacer]. Only a send may need a record before its own.
 func (p *Replica) Preface(r replica.Request) []byte {
 	s, ok := r.(*Send)
 	switch {
@@ -75,7 +74,17 @@ func (p *Replica) Preface(r replica.Request) []byte {
 		return nil
 	case s.Restored:
 		return p.sealBeforeRestored(s)
-	case p.cfg.StepsBack == nil:
+	}
+	if step := p.stepBack(); step != nil {
+		return step
+	}
+	return p.retainProducers()
+}
+
+// stepBack returns the record that steps entry time back, if that is far ahead of a trusted clock. The record seals the segment, so
+// timestamps still ascend within each segment.
+func (p *Replica) stepBack() []byte {
+	if p.cfg.StepsBack == nil {
 		return nil
 	}
 	now := p.cfg.Clock.Now()
@@ -96,7 +105,7 @@ func (p *Replica) sealBeforeRestored(s *Send) []byte {
 	return record.AppendControl(nil, record.KindSeal, nil)
 }
 
-// applySeal completes a seal, whose segment the log has ended. With a body it is the record of Preface: whatever was last used after its
+// applySeal completes a seal, whose segment the log has ended. With a body it is the record of stepBack: whatever was last used after its
 // time counts as used then, which keeps rows in order of use and lets them expire.
 func (p *Replica) applySeal(e record.Entry, body []byte, rs []replica.Request) error {
 	if len(body) == 0 {

@@ -252,6 +252,8 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher, Shares: shareHost{part},
 		OnSuperseded: func() { signal(s.superseded) },
 		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
+
+		RetainsProducers: func() bool { return s.Catalog().Supports(metadata.RetainedProducers) },
 	})
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.labels()
