@@ -11,6 +11,9 @@ import (
 // ErrTransactionNotOpen is wrapped by the error of [Client.AbortTransaction] for a transaction that has committed or never began.
 var ErrTransactionNotOpen = errors.New("nothing to abort")
 
+// ErrTransactionalIDInUse is wrapped by the error of [Client.DeleteTransactionalID] for an id with an open transaction or a newer producer.
+var ErrTransactionalIDInUse = errors.New("the transactional id is in use")
+
 // Transactions returns a page of the open transactions, or of all transactional ids, that the user may use. If a coordinator cannot be
 // reached, it returns the others with an error that wraps [wire.ErrTransientNotAccepted]. Whippet servers only, and not over HTTP.
 func (c *Client) Transactions(ctx context.Context, query wire.ListTransactions) (*wire.Transactions, error) {
@@ -38,6 +41,19 @@ func (c *Client) AbortTransaction(ctx context.Context, t wire.Transaction) error
 		return fmt.Errorf("%w: %s", ErrTransactionNotOpen, abort.Reason)
 	}
 	return err
+}
+
+// DeleteTransactionalID deletes the idle id that [Client.Transactions] or [Client.DescribeTransaction] has returned, so that another user
+// can take it. Only its owner and managers may do so. It may be repeated. Whippet 0.4 or later on all nodes, and not over HTTP.
+func (c *Client) DeleteTransactionalID(ctx context.Context, t wire.Transaction) error {
+	q := &wire.DeleteTransactionalID{ID: t.ID, Producer: wire.TransactionProducer{ID: t.ProducerID, Epoch: t.ProducerEpoch}}
+	switch deletion, err := get(ctx, c, q, new(wire.TransactionalIDDeletion)); {
+	case err != nil:
+		return err
+	case !deletion.Deleted:
+		return fmt.Errorf("%w: %s", ErrTransactionalIDInUse, deletion.Reason)
+	}
+	return nil
 }
 
 // BlockedPartitions returns the partitions in which an open transaction holds consumers back. An empty topic selects all topics of the

@@ -14,7 +14,8 @@ var (
 	// ErrConflict means that a transaction was aborted because its consumer's committed offset has changed, usually because another
 	// member of the group has processed the messages.
 	ErrConflict = errors.New("offset conflict")
-	// ErrFenced means that a newer Transactor has the same id, or that an operator has aborted a transaction. The Transactor is unusable.
+	// ErrFenced means that a newer Transactor has the same id, or that an operator has aborted a transaction. It also means that the
+	// id has expired, after which the server cannot tell whether there is a newer one. The Transactor is unusable.
 	ErrFenced = errors.New("transactor fenced")
 )
 
@@ -23,6 +24,7 @@ var (
 type Transactor struct {
 	c         *Client
 	id        string
+	randomID  bool // no other instance has the id
 	storeKeys bool
 
 	turn chan struct{} // held by the call that uses the fields below
@@ -47,13 +49,14 @@ func WithTransactionKeys() TransactorOption { return func(t *Transactor) { t.sto
 //
 // It fails with [wire.ErrFeatureUnavailable] if the server, or any node of its cluster, does not support transactions.
 func (c *Client) Transactor(ctx context.Context, id string, opts ...TransactorOption) (*Transactor, error) {
-	if id == "" {
+	randomID := id == ""
+	if randomID {
 		id = "whippet-" + rand.Text()
 	}
 	if err := wire.ValidateName(id); err != nil {
 		return nil, fmt.Errorf("transactional id: %w: %w", err, wire.ErrInvalidIdentifier)
 	}
-	t := &Transactor{c: c, id: id, turn: make(chan struct{}, 1)}
+	t := &Transactor{c: c, id: id, randomID: randomID, turn: make(chan struct{}, 1)}
 	for _, f := range opts {
 		f(t)
 	}
@@ -211,6 +214,9 @@ func (t *Transactor) commit(ctx context.Context, tx *Tx) error {
 	}
 	for attempt := 0; ; attempt++ {
 		if t.expired {
+			if !t.randomID {
+				return fmt.Errorf("%w: the id has expired or was deleted; create a new Transactor unless this one has been replaced", ErrFenced)
+			}
 			if err := t.initProducer(ctx, &t.producer); err != nil {
 				return err
 			}

@@ -649,7 +649,8 @@ paths:
     post:
       summary: |
         Take over a transactional id, fence its earlier producers, and get the producer for the first transaction. After the outcome
-        `expired`, pass the old `producer_id` and `epoch`: the request then fences nobody, and is refused if the id has another producer.
+        `expired`, and only if no other instance can have used the id, pass the old `producer_id` and `epoch`: the request then
+        fences nobody, and is refused if the id has another producer.
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Transactor"}}}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResult"}}}}

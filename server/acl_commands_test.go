@@ -157,7 +157,10 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 		"topic describe, group delete": {&wire.DeleteConsumerGroup{Stream: s, Topic: topic, Group: g}},
 		"transactional_id describe":    {&wire.DescribeTransaction{ID: "x"}},
 		"group describe":               {&wire.DescribeKafkaGroups{Name: "g"}},
-		"transactional_id write":       {&wire.InitTransactor{ID: "x"}, &wire.CommitTransaction{ID: "x"}, &wire.ResolveTransaction{ID: "x"}},
+		"transactional_id write": {
+			&wire.InitTransactor{ID: "x"}, &wire.CommitTransaction{ID: "x"}, &wire.ResolveTransaction{ID: "x"},
+			&wire.DeleteTransactionalID{ID: "x"},
+		},
 
 		"permission":                             {&wire.CreateStream{Name: "s"}, &wire.UpdateStream{Stream: s, Name: "s"}},
 		"permission, topic delete":               {&wire.PurgeStream{Stream: s}, &wire.DeleteStream{Stream: s}},

@@ -220,7 +220,8 @@ func checkEndOfVersion2(k *rawKafka) {
 		if k.want("the same outcome", retry.end(5, commit), nil); retry != p {
 			k.t.Errorf("the retry gets the epoch %d, and the first attempt got %d", retry.epoch, p.epoch)
 		}
-		k.want("the other outcome", before.end(5, !commit), kerr.InvalidTxnState)
+		refusal := map[bool]*kerr.Error{true: kerr.InvalidTxnState, false: kerr.ProducerFenced}[commit] // Kafka: INVALID_TXN_STATE for both
+		k.want("the other outcome", before.end(5, !commit), refusal)
 		if commit {
 			k.want("Flink repeats the commit", before.commit(4), nil) // Kafka: PRODUCER_FENCED
 		} else {
@@ -299,7 +300,7 @@ func checkTransactionTimeout(k *rawKafka) {
 	p.wantOffset("g", -1)
 	k.want("produce after the timeout", p.produce(12, 0, 1, "x"), kerr.InvalidProducerEpoch)
 	k.want("commit 4 after the timeout", p.commit(4), kerr.ProducerFenced)
-	k.want("commit 5 after the timeout", p.commit(5), kerr.InvalidTxnState)
+	k.want("commit 5 after the timeout", p.commit(5), kerr.ProducerFenced) // Kafka: INVALID_TXN_STATE until KAFKA-20785
 	k.want("init with the old pair", p.init(5, time.Minute), nil)
 	k.want("produce", p.produce(12, 0, 0, "committed"), nil)
 	k.want("commit", p.commit(5), nil)

@@ -64,6 +64,7 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		// The permissions on a Kafka group follow from its topics.
 		{&wire.ListTransactions{}, 0},
 		{&wire.DescribeTransaction{ID: "none"}, wire.ErrResourceNotFound},
+		{&wire.DeleteTransactionalID{ID: "none"}, wire.ErrResourceNotFound},
 		{&wire.AbortTransaction{ID: "none"}, wire.ErrResourceNotFound},
 		{&wire.GetBlockedPartitions{}, 0},
 		{&wire.DescribeKafkaGroups{}, 0},

@@ -195,16 +195,16 @@ func TestTransactorIsFenced(t *testing.T) {
 		old.must(successor.commit("out", "c"))
 		old.has("out", "c")
 
-		// A server that has lost the id takes the producer back, unless another has come first.
+		// A server that has lost the id cannot tell which instance was the last.
 		other := newTxRig(t, f.connect(1), "y")
 		f.wipe(1)
 		f.startStandalone()
 		fresh := newTxRig(t, f.connect(1), "y")
 		fresh.topic("new", client.TopicConfig{})
-		old.must(successor.commit("new", "d"))
+		old.fails(successor.commit("new", "d"), client.ErrFenced)
 		old.fails(other.commit("new", "zombie"), client.ErrFenced)
 		old.must(fresh.commit("new", "e"))
-		fresh.has("new", "d", "e")
+		fresh.has("new", "e")
 	})
 }
 

@@ -31,6 +31,7 @@ func (r *reader) transactionProducer() TransactionProducer {
 type InitTransactor struct {
 	ID string
 	// Current, if set, continues after OutcomeExpired. The request then fences nobody, and is refused if the id has another producer.
+	// Set it only for an id that no other instance can have used: an expired id no longer tells which instance was the last.
 	Current *TransactionProducer
 }
 
@@ -190,6 +191,7 @@ const (
 	// OutcomeAborted has a reason. If its code is ErrTransientNotAccepted, the same contents may be sent with the next producer.
 	OutcomeAborted TransactionOutcome = 2
 	// OutcomeConflict is an abort because a stored offset is not the expected one, or another transaction is about to change it.
+	// With the code ErrInvalidCommand it concerns only this request: the producer has committed other contents.
 	OutcomeConflict TransactionOutcome = 3
 	// OutcomeFenced means that the transactional id has a newer producer.
 	OutcomeFenced TransactionOutcome = 4

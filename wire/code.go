@@ -101,6 +101,7 @@ const (
 	CodeDescribeTransaction    Code = 9045
 	CodeAbortTransaction       Code = 9046
 	CodeGetBlockedPartitions   Code = 9047
+	CodeDeleteTransactionalID  Code = 9048
 	CodeReceiveMessages        Code = 9050
 	CodeAcknowledgeMessages    Code = 9051
 	CodeGetQueues              Code = 9052

@@ -21,6 +21,8 @@ func TestTransactionAdminLayouts(t *testing.T) {
 		"01000000 78":                           &DescribeTransaction{"x"},
 		transaction + "01 01000000" + partition: &TransactionDetails{x, true, []TransactionPartition{p}},
 		"01000000 78 0300000000000000":          &AbortTransaction{"x", 3},
+		"01000000 78 0300000000000000 0200":     &DeleteTransactionalID{"x", TransactionProducer{3, 2}},
+		"00 01000000 75":                        &TransactionalIDDeletion{false, "u"},
 		"00 01000000 72":                        &TransactionAbort{false, "r"},
 		"00 00":                                 &GetBlockedPartitions{},
 		"01 01 04 01000000 01 02 01 74":         &GetBlockedPartitions{new(ID(1)), new(Name("t"))},

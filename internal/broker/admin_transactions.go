@@ -19,7 +19,7 @@ import (
 // inspectWait is how long each of the two steps of an inspection waits for coordinators or partitions. Both fit in the console's timeout.
 const inspectWait = 2 * time.Second
 
-// transactionAdminCommand answers 9044 to 9047.
+// transactionAdminCommand answers 9044 to 9048.
 func transactionAdminCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
 	b, cat := c.b, c.b.cfg.Metadata.Catalog()
 	u := cat.UserByID(bound.user)
@@ -38,6 +38,8 @@ func transactionAdminCommand(c *Conn, bound *binding, q wire.Request) (wire.Repl
 		ctx, cancel := context.WithTimeout(c.ctx, store.ReadWait)
 		defer cancel()
 		return b.cfg.Router.ListTransactions(ctx, user, q)
+	case *wire.DeleteTransactionalID:
+		return c.onTransaction(user.ID, acl.Write, q.ID, func() (wire.Reply, error) { return deleteTransactionalID(c, user, q) })
 	case *wire.DescribeTransaction:
 		return c.onTransaction(user.ID, acl.Describe, q.ID, func() (wire.Reply, error) { return b.describeTransaction(c.ctx, user, q.ID) })
 	}
@@ -119,6 +121,27 @@ func abortTransaction(c *Conn, user store.Client, q *wire.AbortTransaction) (wir
 		c.audit.admin(user.ID, q.Code().String(), metadata.TransactionResource(q.ID), "producer_id", t.ProducerID)
 	}
 	return &wire.TransactionAbort{Aborted: true}, nil
+}
+
+func deleteTransactionalID(c *Conn, user store.Client, q *wire.DeleteTransactionalID) (wire.Reply, error) {
+	b := c.b
+	if !b.cfg.Metadata.Catalog().Supports(metadata.TrackedTransactions) {
+		return nil, wire.ErrFeatureUnavailable
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
+	defer cancel()
+	switch code := b.cfg.Router.DeleteTransactionalID(ctx, user, q.ID, txn.Producer(q.Producer)); code {
+	case 0:
+	case command.ErrTransactionState:
+		return &wire.TransactionalIDDeletion{Reason: "a transaction is open; stop its producer, and abort it or wait for its end"}, nil
+	case command.ErrProducerFenced:
+		return &wire.TransactionalIDDeletion{Reason: "a producer has just used it; stop that producer first"}, nil
+	default:
+		return nil, command.Coarse(code)
+	}
+	b.cfg.Logger.Info("transactional id deleted", "user", b.userName(user.ID), "transactional_id", q.ID, "producer_id", q.Producer.ID)
+	c.audit.admin(user.ID, q.Code().String(), metadata.TransactionResource(q.ID), "producer_id", q.Producer.ID)
+	return &wire.TransactionalIDDeletion{Deleted: true}, nil
 }
 
 // blockedPartitions asks the partitions, not the coordinators, so it also finds the transactions of other users and forgotten ones.

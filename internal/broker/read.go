@@ -116,7 +116,8 @@ func lookup(code wire.Code) read {
 		return row(getClusterInfo, false)
 	case wire.CodeGetHolders:
 		return row((*Conn).holders, false)
-	case wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions:
+	case wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
+		wire.CodeDeleteTransactionalID:
 		return row(transactionAdminCommand, false)
 	case wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup:
 		return row(kafkaGroupCommand, false)

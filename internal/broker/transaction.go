@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -18,12 +19,14 @@ import (
 // A client sends a whole transaction in one request, which any node runs: it begins the transaction, writes to the partitions in parallel,
 // and has the coordinator commit, or abort after any failure. Two rules make it safe to repeat a request, on any node and at any time:
 //
-//   - Every decision raises the producer's epoch, and the coordinator remembers the outcome of the previous one.
+//   - Every decision raises the producer's epoch, and the coordinator remembers the outcome and a digest of the previous one.
 //   - Only the request that has begun a transaction writes to it and commits it. Another one aborts it, or learns its outcome.
 //
 // So two executions never mix their writes, even if they choose different partitions for a key.
 
 const (
+	// participantWait bounds the wait for the primaries of a transaction before it begins. It is within the stall bound.
+	participantWait = 2500 * time.Millisecond
 	// transactionWait bounds the writes of a transaction.
 	transactionWait = 20 * time.Second
 	// transactionTimeout is when the coordinator aborts a transaction whose node has failed, unless the client has resolved it.
@@ -31,6 +34,11 @@ const (
 	// parallelWrites limits the partitions that one transaction writes to at a time.
 	parallelWrites = 64
 )
+
+var errPreviousIncomplete = &wire.Refusal{
+	Code:   wire.ErrTransientNotAccepted,
+	Reason: "the id's previous transaction is not complete: one of its partitions may be unavailable (see whippet transaction get)",
+}
 
 // Transaction is [Conn.Get] for the commands of a transactor, in two steps. The returned function may run on any goroutine.
 func (c *Conn) Transaction(q wire.Request) (run func() (wire.Reply, error), err error) {
@@ -91,6 +99,8 @@ func (b *Broker) initTransactor(t route.Transactor) (wire.Reply, error) {
 		return &wire.TransactorReply{Producer: wire.TransactionProducer(producer)}, nil
 	case command.ErrProducerFenced:
 		return &wire.TransactorReply{Refusal: fencedRefusal()}, nil
+	case command.ErrTransactionBusy:
+		return nil, errPreviousIncomplete
 	case command.ErrTooManyTransactions:
 		return &wire.TransactorReply{Refusal: wire.Refusal{
 			Code: wire.ErrTransientNotAccepted, Reason: "the memory budget for transactional ids is exhausted (account groups): reuse an id",
@@ -117,7 +127,11 @@ func (b *Broker) freshProducerID() (id int64, ok bool) {
 
 func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
 	b := c.b
+	t.Contents = digestTransaction(q) // first, because planning may overwrite the batches
 	plan, refusal := c.planTransaction(t, q)
+	if refusal == nil {
+		refusal = b.awaitParticipants(plan)
+	}
 	if refusal != nil {
 		return b.endTransaction(t, refusal) // an earlier request may have been valid, and the reply has to be final for that too
 	}
@@ -128,6 +142,8 @@ func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) 
 	defer b.cfg.Router.Release(plan.bytes)
 	number, code := b.cfg.Router.BeginTransaction(b.ctx, t, plan.participants(), plan.durable)
 	switch {
+	case code == command.ErrTransactionBusy:
+		return nil, errPreviousIncomplete
 	case command.Coarse(code) == wire.ErrTransientNotAccepted:
 		return nil, wire.ErrTransientNotAccepted // if it has begun, it is empty
 	case code != 0:
@@ -140,6 +156,19 @@ func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) 
 		b.meters.received.add(c.id, s.count, s.bytes)
 	}
 	return b.endTransaction(t, nil)
+}
+
+// awaitParticipants refuses a transaction with a partition that has no primary. Once begun, it would hold back the consumers of its other
+// partitions, and block its id until that partition has applied the marker.
+func (b *Broker) awaitParticipants(plan *transactionPlan) *wire.Refusal {
+	ctx, cancel := context.WithTimeout(b.ctx, participantWait)
+	defer cancel()
+	for _, p := range plan.partitions {
+		if !b.cfg.Router.AwaitParticipant(ctx, p.part) {
+			return transientAbort(fmt.Sprintf("partition %d of topic %s has no leader: retry, or see whippet cluster health", p.part.ID, p.topic))
+		}
+	}
+	return nil
 }
 
 // writeTransaction writes to all participants, and returns the first failure.
@@ -182,7 +211,8 @@ func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire
 	}
 	commit := refusal == nil
 	next, code := b.cfg.Router.EndTransaction(b.ctx, t, commit, fresh)
-	overruled := code == command.ErrTransactionState
+	otherContents := code == command.ErrOtherContents
+	overruled := code == command.ErrTransactionState || otherContents
 	if overruled {
 		next, code = b.cfg.Router.EndTransaction(b.ctx, t, !commit, fresh) // for the next producer
 	}
@@ -195,10 +225,16 @@ func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire
 		result = &wire.TransactionResult{Outcome: wire.OutcomeFenced, Refusal: fencedRefusal()}
 	case code == command.ErrProducerMismatch:
 		result = &wire.TransactionResult{Outcome: wire.OutcomeExpired, Refusal: wire.Refusal{
-			Code: wire.ErrResourceNotFound, Reason: "the transactional id is unknown or has another producer id: initialize it",
+			Code: wire.ErrResourceNotFound, Reason: "the transactional id has expired or was deleted, and another instance may have replaced this one",
 		}}
+	case code == command.ErrTransactionBusy:
+		return nil, errPreviousIncomplete
 	case code != 0:
 		return nil, command.Coarse(code)
+	case otherContents:
+		result.Outcome, result.Refusal = wire.OutcomeConflict, wire.Refusal{
+			Code: wire.ErrInvalidCommand, Reason: "another request has committed other contents with this epoch: give each handler its own id",
+		}
 	case commit != overruled:
 		result.Outcome, result.Duplicate = wire.OutcomeCommitted, overruled
 	case overruled:

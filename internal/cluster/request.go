@@ -98,6 +98,8 @@ const (
 	CodeListTransactions    wire.Code = 9167
 	CodeDescribeTransaction wire.Code = 9168
 	CodeAbortTransaction    wire.Code = 9169
+	// CodeDeleteTransactionalID is another such call, from cluster version 12.
+	CodeDeleteTransactionalID wire.Code = 9171
 
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170

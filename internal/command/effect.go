@@ -88,7 +88,7 @@ func effectOfCode(code wire.Code) Effect {
 
 	case wire.CodeLogoutUser, wire.CodeJoinConsumerGroup, wire.CodeLeaveConsumerGroup, // they concern only the caller's session
 		wire.CodeRestoreUser, wire.CodeRestoreTopic, wire.CodeRestoreQueue, wire.CodeRestoreMessages,
-		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction,
+		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction, wire.CodeDeleteTransactionalID,
 		wire.CodeSetKafkaOffsets, wire.CodeAcknowledgeMessages:
 		return Idempotent
 

@@ -35,7 +35,7 @@ const (
 	// ErrCannotModifyRootUser means that the root user cannot be renamed or deactivated.
 	ErrCannotModifyRootUser wire.ErrorCode = 4108
 
-	// ErrProducerMismatch means that a transactional id is unknown, or has another producer id.
+	// ErrProducerMismatch means that a transactional id is unknown, or that a request names no producer.
 	ErrProducerMismatch wire.ErrorCode = 9201
 	// ErrTransactionState means that the request contradicts the state of the producer's transaction.
 	ErrTransactionState wire.ErrorCode = 9202
@@ -51,6 +51,8 @@ const (
 	ErrTooManyParticipants wire.ErrorCode = 9207
 	// ErrOffsetConflict means that a transaction's consumer offset has been changed or prepared by someone else.
 	ErrOffsetConflict wire.ErrorCode = 9208
+	// ErrOtherContents means that the producer has committed a transaction with other messages or offsets than the request's.
+	ErrOtherContents wire.ErrorCode = 9209
 
 	// ErrInvalidACL means that an ACL or a filter is malformed.
 	ErrInvalidACL wire.ErrorCode = 9210
@@ -89,7 +91,7 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrTransientNotAccepted
 	case ErrProducerSequence, ErrProducerFenced, ErrProducerUnknown, ErrProducerPartitionRequired:
 		return wire.ErrInvalidCommand
-	case ErrProducerMismatch, ErrTransactionState, ErrNotInTransaction, ErrTooManyParticipants:
+	case ErrProducerMismatch, ErrTransactionState, ErrNotInTransaction, ErrTooManyParticipants, ErrOtherContents:
 		return wire.ErrInvalidCommand
 	case ErrInvalidACL, ErrTooManyACLs, ErrInvalidQuota, ErrTooManyQuotas:
 		return wire.ErrInvalidCommand

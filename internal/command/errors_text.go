@@ -33,6 +33,7 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	wire.ErrObjectStore:            {"object_store", wire.ErrObjectStore.Text()},
 	ErrMirrorTopic:                 {"mirror_topic", "a mirror topic is read-only until it is promoted"},
 	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},
+	ErrOtherContents:               {"other_contents", "the producer has committed another transaction with this epoch"},
 	ErrTransactionState:            {"invalid_transaction_state", "the request contradicts the state of the transaction"},
 	ErrNotInTransaction:            {"not_in_transaction", "the partition or group is not part of an open transaction"},
 	ErrTransactionBusy:             {"transaction_busy", "the producer's previous transaction has not completed"},

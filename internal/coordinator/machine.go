@@ -22,6 +22,10 @@ type Config struct {
 	UserExists func(User) bool
 	// Catalog returns the node's current catalog. Only consumer groups need it.
 	Catalog func() Catalog
+	// TracksUse reports whether all replicas can read tracked records (see transactionFields). nil = no.
+	TracksUse func() bool
+	// Report is told what an operator needs to know about a transactional id. It may be nil.
+	Report func(Notice)
 }
 
 // Machine is the [replica.Machine] of a coordinator. Do, Writes and Markers may be called from any goroutine.

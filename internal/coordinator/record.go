@@ -35,10 +35,15 @@ const (
 	recordMirrorCommit
 )
 
+// trackedFlag is set in the encoded kind of a record with transactionFields.tracked.
+const trackedFlag recordKind = 0x80
+
 const (
 	checkpointFormat = 1
 	// transactionsFormat is written only if there is transaction state, so that older releases can read all other checkpoints.
 	transactionsFormat = 2
+	// trackedFormat is written only once a tracked record has been applied.
+	trackedFormat = 3
 )
 
 var (
@@ -63,7 +68,11 @@ type logRecord struct {
 }
 
 func (r *logRecord) append(dst []byte) []byte {
-	dst = appendBytes(append(dst, byte(r.kind)), r.group)
+	kind := r.kind
+	if r.tracked {
+		kind |= trackedFlag
+	}
+	dst = appendBytes(append(dst, byte(kind)), r.group)
 	dst = appendTime(appendUser(dst, r.user), r.time)
 	switch r.kind {
 	case recordGeneration:
@@ -129,7 +138,9 @@ func appendList[T any](dst []byte, list []T, appendElement func([]byte, T) []byt
 
 // appendCheckpoint encodes the transactional ids, and the groups as the records that rebuild them.
 func (s *state) appendCheckpoint(dst []byte) []byte {
-	if s.transactions.last != 0 || len(s.transactions.byID) > 0 || len(s.pending) > 0 {
+	if s.transactions.tracked {
+		dst = s.transactions.append(append(dst, trackedFormat))
+	} else if s.transactions.last != 0 || len(s.transactions.byID) > 0 || len(s.pending) > 0 {
 		dst = s.transactions.append(append(dst, transactionsFormat))
 	} else {
 		dst = append(dst, checkpointFormat)
@@ -152,11 +163,12 @@ func decodeCheckpoint(data []byte) (*state, error) {
 	if len(data) == 0 {
 		return s, nil
 	}
-	if data[0] != checkpointFormat && data[0] != transactionsFormat {
+	if data[0] < checkpointFormat || data[0] > trackedFormat {
 		return nil, fmt.Errorf("coordinator checkpoint format %d: %w", data[0], replica.ErrUnknownEntry)
 	}
 	d := newDecoder(data[1:])
-	if data[0] == transactionsFormat {
+	if data[0] >= transactionsFormat {
+		s.transactions.tracked = data[0] == trackedFormat
 		d.transactionTable(&s.transactions)
 	}
 	for d.OK() && len(d.Rest()) > 0 {
@@ -198,6 +210,9 @@ func decodeList[T any](d *decoder, element func() T) (list []T) {
 
 func (d *decoder) record() *logRecord {
 	r := &logRecord{kind: recordKind(d.U8())}
+	if r.kind == recordAdd|trackedFlag || r.kind == recordForget|trackedFlag {
+		r.kind, r.tracked = r.kind&^trackedFlag, true
+	}
 	if r.kind > recordMirrorCommit {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}

@@ -93,6 +93,22 @@ func TestCheckpointFormat(t *testing.T) {
 	}
 }
 
+func TestTrackedFormats(t *testing.T) {
+	add := "87" + prefix + "0500000000000000 0600 1000000000000000 01 01000000 07000000 08000000 09000000 0a00000000000000 0b00000000000000"
+	prepared := slices.Concat(documentedRecords(t, recordInit, recordInit), unhex(t, add), documentedRecords(t, recordDecide, recordDecide))
+	deleted := slices.Concat(prepared, documentedRecords(t, recordComplete, recordComplete), unhex(t, "8a"+prefix+"0000000000000000"))
+	ids := strings.TrimPrefix(documentedCheckpoint, "02 1000000000000000")
+	for want, records := range map[string][]byte{
+		"03 1000000000000000 0000000000000000" + ids + "00 0b00000000000000": prepared,
+		"03 1000000000000000 0600000000000000 00000000":                      deleted,
+	} {
+		s, err := decodeCheckpoint(append([]byte{1}, records...))
+		if err != nil || !bytes.Equal(s.appendCheckpoint(nil), unhex(t, want)) {
+			t.Errorf("got %+v, %v; want %s", s, err, want)
+		}
+	}
+}
+
 func unhex(t testing.TB, text string) []byte {
 	b, err := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
 	if err != nil {
@@ -115,7 +131,7 @@ func TestRecordFormat(t *testing.T) {
 		}
 	}
 	_, errRecord := decodeRecord([]byte{17})
-	_, errCheckpoint := decodeCheckpoint([]byte{3})
+	_, errCheckpoint := decodeCheckpoint([]byte{4})
 	if !errors.Is(errRecord, replica.ErrUnknownEntry) || !errors.Is(errCheckpoint, replica.ErrUnknownEntry) {
 		t.Errorf("formats of a newer release: %v, %v", errRecord, errCheckpoint)
 	}

@@ -116,6 +116,9 @@ func (l *Leader) tryInit(who Caller, r InitRequest, reply func(txn.Producer, err
 	known := r.Current != txn.NoProducer
 	switch {
 	case err != nil && err != command.ErrProducerMismatch:
+		if foreign := l.state.transactions.byID[r.ID]; foreign != nil && who.verdict(acl.Write, transactionResource(r.ID)) == ByOwnership {
+			l.report(IDForeign, r.ID, foreign.owner)
+		}
 		return err
 	case l.isChanging(r.ID):
 		return errHold
@@ -147,7 +150,7 @@ func (l *Leader) tryInit(who Caller, r InitRequest, reply func(txn.Producer, err
 
 func (l *Leader) createTransactionalID(owner User, r InitRequest, reply func(txn.Producer, error)) error {
 	size := transactionalIDOverhead + len(r.ID)
-	if err := l.reserve(owner, size, fairShare, nil); err != nil {
+	if err := l.reserve(owner, size, fairShare, r.ID); err != nil {
 		return err
 	}
 	init := logRecord{kind: recordInit, group: r.ID, user: owner, time: l.timestamp()}
@@ -168,11 +171,12 @@ func replyWith(p txn.Producer, reply func(txn.Producer, error)) func(error) {
 // Grant replies with the number of the producer's ongoing transaction, once the log has all participants of the request.
 func (l *Leader) Grant(who Caller, r txn.GrantRequest, reply func(txn.Number, error)) {
 	fail := func(err error) { reply(0, err) }
-	l.serve(r.ID, len(r.Participants)*participantOverhead, fail, func() error { return l.tryGrant(who, r, reply) })
+	l.serve(r.ID, len(r.Participants)*participantOverhead, fail, func() error { return l.tryGrant(who, r, 0, reply) })
 }
 
 // Begin is a [Leader.Grant] that has to begin the transaction. It fails with [command.ErrTransactionState] if another request has done so.
-func (l *Leader) Begin(who Caller, r txn.GrantRequest, reply func(txn.Number, error)) {
+// contents is a digest of what the transaction writes, or 0. It tells a repeated request from another one with the same producer.
+func (l *Leader) Begin(who Caller, r txn.GrantRequest, contents uint64, reply func(txn.Number, error)) {
 	r.Add = true
 	fail := func(err error) { reply(0, err) }
 	l.serve(r.ID, len(r.Participants)*participantOverhead, fail, func() error {
@@ -186,7 +190,7 @@ func (l *Leader) Begin(who Caller, r txn.GrantRequest, reply func(txn.Number, er
 			return command.ErrTransactionState
 		}
 		earlier := l.lastNumber // an addition with an unknown outcome may still precede this one
-		return l.tryGrant(who, r, func(n txn.Number, err error) {
+		return l.tryGrant(who, r, contents, func(n txn.Number, err error) {
 			if err == nil && n <= earlier {
 				n, err = 0, command.ErrTransactionState
 			}
@@ -195,7 +199,7 @@ func (l *Leader) Begin(who Caller, r txn.GrantRequest, reply func(txn.Number, er
 	})
 }
 
-func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, reply func(txn.Number, error)) error {
+func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, contents uint64, reply func(txn.Number, error)) error {
 	t, err := l.findProducer(who, r.ID, r.Producer)
 	if err != nil {
 		return err
@@ -223,12 +227,13 @@ func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, reply func(txn.Number,
 		return command.ErrTooManyParticipants
 	}
 	growth += len(added) * participantOverhead
-	if err := l.reserve(t.owner, growth, workingShare, t); err != nil {
+	if err := l.reserve(t.owner, growth, workingShare, t.id); err != nil {
 		return err
 	}
 	l.lastNumber = txn.NextNumber(max(l.lastNumber, l.state.transactions.last), l.machine.cfg.Index, l.timestamp())
 	add := l.transactionRecord(recordAdd, t)
 	add.number, add.durable, add.participants = l.lastNumber, r.Durable, added
+	add.tracked, add.contents = l.tracksUse(), contents
 	add.flush = r.Durable || ongoing && t.durable
 	return l.logChange(add, growth, func(err error) {
 		if err != nil {
@@ -248,6 +253,10 @@ type EndRequest struct {
 	RaiseEpoch bool
 	// Fresh is a producer id that has never been used. It is ignored unless NeedsFresh returns true.
 	Fresh int64
+	// Whole says that a node runs the transaction for a client that has sent it in one request. That node has to tell an abort from fencing.
+	Whole bool
+	// Contents is as in [Leader.Begin]. An abort fails with [command.ErrOtherContents] if the producer has committed other ones.
+	Contents uint64
 }
 
 // NeedsFresh reports whether the request may replace the producer id, whose epochs are used up.
@@ -263,6 +272,8 @@ func (l *Leader) EndTransaction(who Caller, r EndRequest, reply func(txn.Produce
 func (l *Leader) tryEnd(who Caller, r EndRequest, reply func(txn.Producer, error)) error {
 	t, err := l.findTransaction(who, r.ID)
 	switch {
+	case err == command.ErrProducerMismatch && r.Commit && r.Producer.ID >= 0 && r.Producer.ID < l.state.transactions.forgotten:
+		return command.ErrProducerFenced // Flink repeats the commits of an old checkpoint, whose ids may have been evicted
 	case err != nil:
 		return err
 	case t.isPrevious(r.Producer):
@@ -297,6 +308,10 @@ func (l *Leader) tryRepeatedEnd(t *storedTransaction, r EndRequest, reply func(t
 		return nil
 	case !r.RaiseEpoch, t.phase == TransactionEmpty:
 		return command.ErrProducerFenced
+	case r.Commit && !r.Whole && t.phase.decidedAs(false): // applications handle a timeout only by this error (KAFKA-20785)
+		return command.ErrProducerFenced
+	case !r.Commit && t.phase.decidedAs(true) && r.Contents != 0 && t.contents != 0 && r.Contents != t.contents:
+		return command.ErrOtherContents
 	case !t.phase.decidedAs(r.Commit):
 		return command.ErrTransactionState
 	case t.producer.Epoch <= lastEpoch:
@@ -402,7 +417,7 @@ func (l *Leader) ListTransactions(who Caller) (list []Transaction) {
 		if who.Decide == nil && !l.mayUse(who, owner) {
 			continue
 		}
-		for t := ids.oldest; t != nil; t = t.newer {
+		for t := range ids.all {
 			if l.mayUseTransaction(who, acl.Describe, t.id, t) {
 				list = append(list, t.describe())
 			}

@@ -4,7 +4,9 @@ import (
 	"iter"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/txn"
 )
 
 const (
@@ -18,15 +20,15 @@ const (
 
 // reserve decides whether an owner's transactional ids may grow. If they are at their limit, it evicts as much as they grow by, except
 // for the id in use. The caller must pass the growth to logChange.
-func (l *Leader) reserve(owner User, growth int, share share, inUse *storedTransaction) error {
+func (l *Leader) reserve(owner User, growth int, share share, inUse string) error {
 	size := &l.state.transactions.size
 	if growth == 0 || size.admits(owner, l.reserved+growth, maxTransactionBytes, share) {
 		return nil
 	}
 	var victims []*storedTransaction
 	freed := 0
-	for t := range l.idleIDs(owner, evictionAge) {
-		if t != inUse {
+	for t := range l.idleIDs(l.state.transactions.byOwner[owner].evictable(), evictionAge) {
+		if t.id != inUse {
 			victims, freed = append(victims, t), freed+t.size()
 		}
 		if freed >= growth {
@@ -35,41 +37,71 @@ func (l *Leader) reserve(owner User, growth int, share share, inUse *storedTrans
 	}
 	if freed < growth {
 		size.budget.countRefusal(owner, l.reserved+growth, share)
+		l.report(IDRefused, inUse, owner)
 		return command.ErrTooManyTransactions
 	}
 	for _, t := range victims {
-		if err := l.logForget(t); err != nil {
+		if err := l.logForget(t, func(error) {}); err != nil {
 			return err
 		}
+		l.report(IDEvicted, t.id, owner)
 	}
 	return nil
 }
 
-// idleIDs yields the ids of an owner that have been idle for longer than age, the longest idle first.
-func (l *Leader) idleIDs(owner User, age time.Duration) iter.Seq[*storedTransaction] {
+// idleIDs yields the ids that have been idle for longer than age: class by class, and the longest idle first.
+func (l *Leader) idleIDs(ids ownerIDs, age time.Duration) iter.Seq[*storedTransaction] {
 	return func(yield func(*storedTransaction) bool) {
 		now, cutoff := l.timestamp(), l.cutoff(age)
-		for t := l.state.transactions.byOwner[owner].oldest; t != nil; t = t.newer {
-			switch {
-			case t.used > now: // from a wrong clock; it must not shield the ids after it
-			case t.used >= cutoff:
-				return
-			case !t.phase.Open() && !l.isChanging(t.id) && !yield(t):
-				return
+		for _, list := range ids {
+			// A time after now is from a wrong clock, and must not shield the ids that follow.
+			for t := list.oldest; t != nil && (t.used < cutoff || t.used > now); t = t.newer {
+				if t.used <= now && !t.phase.Open() && !l.isChanging(t.id) && !yield(t) {
+					return
+				}
 			}
 		}
 	}
 }
 
-func (l *Leader) logForget(t *storedTransaction) error {
-	return l.logChange(logRecord{kind: recordForget, group: t.id, time: t.used}, 0, func(error) {})
+func (l *Leader) logForget(t *storedTransaction, done func(error)) error {
+	forget := logRecord{kind: recordForget, group: t.id, time: t.used}
+	forget.tracked = l.tracksUse()
+	return l.logChange(forget, 0, done)
+}
+
+// DeleteTransactionalID deletes an idle id for its owner or a manager, so that another user can take it. It fails with
+// [command.ErrProducerFenced] unless p is still its producer, and with [command.ErrTransactionState] while a transaction is open. An unknown
+// id is no error, so the request may be repeated.
+func (l *Leader) DeleteTransactionalID(who Caller, id string, p txn.Producer, reply func(error)) {
+	l.serve(id, 0, reply, func() error {
+		switch t, err := l.findTransaction(who, id); {
+		case err == command.ErrProducerMismatch:
+			reply(nil)
+			return nil
+		case err != nil:
+			return err
+		case !l.mayUse(who, t.owner): // the next user becomes the owner, which would outlast an ACL
+			return &Denial{acl.Write, transactionResource(id)}
+		case l.isChanging(id):
+			return errHold
+		case t.producer != p:
+			return command.ErrProducerFenced
+		case t.currentPhase().Open():
+			return command.ErrTransactionState
+		case t.phase.Open(): // its completion is in flight
+			return command.ErrTransactionBusy
+		default:
+			return l.logForget(t, reply)
+		}
+	})
 }
 
 // expireTransactionalIDs deletes the ids whose retention has passed.
 func (l *Leader) expireTransactionalIDs() {
-	for owner := range l.state.transactions.byOwner {
-		for t := range l.idleIDs(owner, TransactionalIDRetention) {
-			if l.unfinished > maxWriteBytes/4 || l.logForget(t) != nil {
+	for _, ids := range l.state.transactions.byOwner {
+		for t := range l.idleIDs(ids, TransactionalIDRetention) {
+			if l.unfinished > maxWriteBytes/4 || l.logForget(t, func(error) {}) != nil {
 				return
 			}
 		}

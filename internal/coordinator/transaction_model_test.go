@@ -93,7 +93,7 @@ func (m *model) request(l *Leader) {
 		request := txn.GrantRequest{ID: id, Producer: p, Participants: []txn.Participant{participant}, Add: op < 12, Durable: op == 5}
 		l.Grant(alice, request, expect(m, func(n txn.Number) { m.granted(id, p, n, participant) }))
 	default:
-		request := EndRequest{id, p, m.random.IntN(3) > 0, m.random.IntN(2) == 0, m.fresh()}
+		request := EndRequest{id, p, m.random.IntN(3) > 0, m.random.IntN(2) == 0, m.fresh(), true, 0}
 		l.EndTransaction(alice, request, expect(m, func(next txn.Producer) {
 			remember(next)
 			m.ended(l, request)

@@ -17,6 +17,16 @@ type transactionFields struct {
 	number          txn.Number
 	commit, durable bool
 	participants    []txn.Participant
+
+	// tracked marks the longer form of recordAdd and recordForget, which ends with contents. Only that form changes the state that needs
+	// trackedFormat.
+	tracked  bool
+	contents uint64 // of recordAdd; see [Leader.Begin]
+}
+
+func (l *Leader) tracksUse() bool {
+	tracks := l.machine.cfg.TracksUse
+	return tracks != nil && tracks()
 }
 
 // ofTransactionalID reports whether the group id of a record is a transactional id.
@@ -27,7 +37,7 @@ func (r *logRecord) appendTransactionFields(dst []byte) []byte {
 	case recordInit:
 		return appendTime(appendProducers(dst, r.producer, r.next, r.previous), r.timeout)
 	case recordAdd:
-		return appendList(appendFlag(appendNumber(appendProducers(dst, r.producer), r.number), r.durable), r.participants, appendParticipant)
+		dst = appendList(appendFlag(appendNumber(appendProducers(dst, r.producer), r.number), r.durable), r.participants, appendParticipant)
 	case recordDecide:
 		return appendFlag(appendNumber(appendProducers(dst, r.producer, r.next, r.previous), r.number), r.commit)
 	case recordComplete:
@@ -36,6 +46,9 @@ func (r *logRecord) appendTransactionFields(dst []byte) []byte {
 		return appendList(appendNumber(appendProducers(dst, r.producer), r.number), r.offsets, appendOffset)
 	case recordEndOffsets:
 		return appendFlag(appendNumber(dst, r.number), r.commit)
+	}
+	if r.tracked {
+		dst = le.AppendUint64(dst, r.contents)
 	}
 	return dst
 }
@@ -55,18 +68,27 @@ func (d *decoder) transactionFields(r *logRecord) {
 	case recordEndOffsets:
 		r.number, r.commit = d.number(), d.Flag()
 	}
+	if r.tracked {
+		r.contents = d.U64()
+	}
 }
 
-// append encodes the table for a checkpoint. Each owner's ids keep their order of use.
+// append encodes the table for a checkpoint. The ids of each useList keep their order.
 func (tt *transactionTable) append(dst []byte) []byte {
-	dst = le.AppendUint32(appendNumber(dst, tt.last), uint32(len(tt.byID)))
+	if dst = appendNumber(dst, tt.last); tt.tracked {
+		dst = le.AppendUint64(dst, uint64(tt.forgotten))
+	}
+	dst = le.AppendUint32(dst, uint32(len(tt.byID)))
 	byID := func(a, b User) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.CreatedAt, b.CreatedAt)) }
 	for _, owner := range slices.SortedFunc(maps.Keys(tt.byOwner), byID) {
-		for t := tt.byOwner[owner].oldest; t != nil; t = t.newer {
+		for t := range tt.byOwner[owner].all {
 			dst = appendTime(appendUser(appendBytes(dst, t.id), t.owner), t.used)
 			dst = appendTime(le.AppendUint64(appendProducers(dst, t.producer, t.previous, t.marked), uint64(t.replaced)), t.timeout)
 			dst = appendFlag(appendFlag(append(dst, byte(t.phase)), t.commit), t.durable)
 			dst = appendList(appendTime(appendNumber(dst, t.number), t.start), t.participants, appendParticipant)
+			if tt.tracked {
+				dst = le.AppendUint64(appendFlag(dst, t.reused), t.contents)
+			}
 		}
 	}
 	return dst
@@ -74,11 +96,16 @@ func (tt *transactionTable) append(dst []byte) []byte {
 
 // transactionTable decodes the result of [transactionTable.append] into an empty table.
 func (d *decoder) transactionTable(tt *transactionTable) {
-	tt.last = d.number()
+	if tt.last = d.number(); tt.tracked {
+		tt.forgotten = int64(d.U64())
+	}
 	for n := d.U32(); n > 0 && d.OK(); n-- {
 		t := &storedTransaction{id: d.string(), owner: d.user(), used: d.time(), producer: d.producer(), previous: d.producer(),
 			marked: d.producer(), replaced: int64(d.U64()), timeout: d.time(), phase: TransactionPhase(d.U8()), commit: d.Flag(), durable: d.Flag(),
 			number: d.number(), start: d.time(), participants: decodeList(d, d.participant)}
+		if tt.tracked {
+			t.reused, t.contents = d.Flag(), d.U64()
+		}
 		switch {
 		case tt.byID[t.id] != nil, tt.byNumber[t.number] != nil, t.number > tt.last:
 			d.Failf("transactional id %q or its number is out of place", t.id)

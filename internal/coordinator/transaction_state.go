@@ -70,11 +70,13 @@ type storedTransaction struct {
 	timeout  time.Duration
 	used     time.Duration // the time of the last record
 
-	phase   TransactionPhase
-	commit  bool // the decision on number. The phase does not tell it once the epoch has been raised again
-	durable bool
-	number  txn.Number
-	start   time.Duration
+	phase    TransactionPhase
+	commit   bool // the decision on number. The phase does not tell it once the epoch has been raised again
+	durable  bool
+	reused   bool   // another transaction has preceded number
+	contents uint64 // see [Leader.Begin]
+	number   txn.Number
+	start    time.Duration
 	// marked is the producer in the markers. It keeps the id that the participants know, even if the decision has replaced that.
 	marked       txn.Producer
 	participants []txn.Participant // sorted; nil unless the transaction is open
@@ -123,22 +125,22 @@ func compareParticipants(a, b txn.Participant) int {
 		cmp.Compare(a.Created, b.Created))
 }
 
-// useList links the transactional ids of one owner in the order of their last records, for expiry and eviction.
-type useList struct{ oldest, newest *storedTransaction }
-
 // transactionTable is the replicated state of all transactional ids. An entry is changed only between unlink and link.
 type transactionTable struct {
 	byID     map[string]*storedTransaction
 	byNumber map[txn.Number]*storedTransaction // by the number of their open or last transaction
 	open     map[txn.Number]*storedTransaction
-	byOwner  map[User]useList
+	byOwner  map[User]ownerIDs
 	last     txn.Number // the highest that has begun
 	size     usage
+
+	tracked   bool  // a tracked record has been applied
+	forgotten int64 // the highest producer id that such a record has deleted, plus one; 0 = none
 }
 
 func newTransactionTable() transactionTable {
 	return transactionTable{byID: map[string]*storedTransaction{}, byNumber: map[txn.Number]*storedTransaction{},
-		open: map[txn.Number]*storedTransaction{}, byOwner: map[User]useList{}}
+		open: map[txn.Number]*storedTransaction{}, byOwner: map[User]ownerIDs{}}
 }
 
 // link adds an entry to the indexes by number and by owner, as its owner's newest, and charges its memory.
@@ -149,14 +151,9 @@ func (tt *transactionTable) link(t *storedTransaction) {
 	if t.phase.Open() {
 		tt.open[t.number] = t
 	}
-	list := tt.byOwner[t.owner]
-	if t.older, t.newer = list.newest, nil; t.older != nil {
-		t.older.newer = t
-	} else {
-		list.oldest = t
-	}
-	list.newest = t
-	tt.byOwner[t.owner] = list
+	ids := tt.byOwner[t.owner]
+	ids[t.useClass()].push(t)
+	tt.byOwner[t.owner] = ids
 	tt.size.add(t.owner, t.size())
 }
 
@@ -164,18 +161,9 @@ func (tt *transactionTable) link(t *storedTransaction) {
 func (tt *transactionTable) unlink(t *storedTransaction) {
 	delete(tt.byNumber, t.number)
 	delete(tt.open, t.number)
-	list := tt.byOwner[t.owner]
-	if t.older != nil {
-		t.older.newer = t.newer
-	} else {
-		list.oldest = t.newer
-	}
-	if t.newer != nil {
-		t.newer.older = t.older
-	} else {
-		list.newest = t.older
-	}
-	if tt.byOwner[t.owner] = list; list.oldest == nil {
+	ids := tt.byOwner[t.owner]
+	ids[t.useClass()].remove(t)
+	if tt.byOwner[t.owner] = ids; ids.count() == 0 {
 		delete(tt.byOwner, t.owner)
 	}
 	tt.size.add(t.owner, -t.size())
@@ -193,12 +181,14 @@ func (tt *transactionTable) apply(r *logRecord) error {
 	} else {
 		tt.unlink(t)
 	}
+	tt.tracked = tt.tracked || r.tracked
 	switch r.kind {
 	case recordInit:
 		t.owner, t.timeout, t.phase = r.user, r.timeout, TransactionEmpty
 		t.setProducer(r)
 	case recordAdd:
 		if t.phase != Ongoing {
+			t.reused, t.contents = t.reused || r.tracked && t.number != 0, r.contents
 			t.phase, t.number, t.start, t.previous, t.durable, tt.last = Ongoing, r.number, r.time, txn.NoProducer, false, r.number
 		}
 		t.participants, t.durable = merge(t.participants, missing(t.participants, r.participants)), t.durable || r.durable
@@ -207,7 +197,9 @@ func (tt *transactionTable) apply(r *logRecord) error {
 	case recordComplete:
 		t.phase, t.participants = t.phase.completed(), nil
 	case recordForget:
-		delete(tt.byID, t.id)
+		if delete(tt.byID, t.id); r.tracked {
+			tt.forgotten = max(tt.forgotten, t.producer.ID+1)
+		}
 		return nil
 	}
 	t.used = r.time

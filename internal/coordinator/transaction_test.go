@@ -66,11 +66,11 @@ func TestEndTransactionInEachState(t *testing.T) {
 		{"committed in version 1", end(commitV1), 0, "e0 48 48 e1"},
 		{"aborted in version 1", end(abortV1), 0, "48 e0 48 e1"},
 		{"committed in version 2, previous epoch", end(commitV2), 0, "e0 90 e1 48"},
-		{"aborted in version 2, previous epoch", end(abortV2), 0, "90 90 48 e1"},
+		{"aborted in version 2, previous epoch", end(abortV2), 0, "90 90 90 e1"},
 		{"committed in version 2, current epoch", end(commitV2), 1, "e1 48 48 e2"},
 		{"aborted in version 2, current epoch", end(abortV2), 1, "48 e1 48 e2"},
-		{"aborted with nothing begun", func(r *rig, p txn.Producer) { must(r, r.startEnd(p, abortV2)) }, 0, "90 90 48 e1"},
-		{"timed out", timeOut, 0, "90 90 48 e1"},
+		{"aborted with nothing begun", func(r *rig, p txn.Producer) { must(r, r.startEnd(p, abortV2)) }, 0, "90 90 90 e1"},
+		{"timed out", timeOut, 0, "90 90 90 e1"},
 		{"aborted by an operator", operator, 0, "90 90 90 90"},
 		{"initialized with its epoch", func(r *rig, p txn.Producer) { must(r, r.startInit(p)) }, 0, "90 90 90 90"},
 		{"replaced by a new instance", func(r *rig, _ txn.Producer) { must(r, r.startInit(txn.NoProducer)) }, 0, "90 90 90 90"},
@@ -113,7 +113,7 @@ func TestRaisingTheEpochKeepsTheLastOutcome(t *testing.T) {
 	p = must(r, r.startEnd(p, commitV2))
 	r.deliverMarkers()
 	must(r, r.startEnd(p, abortV2))
-	r.want(failure(r, r.startEnd(p, commitV2)), errState)
+	r.want(failure(r, r.startEnd(p, commitV2)), errFenced)
 	wantEqual(r, len(r.deliverMarkers()), 0)
 	must(r, r.startInit(txn.NoProducer))
 	r.failover()
@@ -306,7 +306,7 @@ func TestOnlyOneRequestBegins(t *testing.T) {
 	begin := func() *reply[txn.Number] {
 		result, done := await[txn.Number](t)
 		r.do(func(l *Leader) {
-			l.Begin(alice, txn.GrantRequest{ID: "t", Producer: p, Participants: []txn.Participant{partitionA}}, done)
+			l.Begin(alice, txn.GrantRequest{ID: "t", Producer: p, Participants: []txn.Participant{partitionA}}, 0, done)
 		})
 		return result
 	}

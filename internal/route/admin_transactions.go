@@ -141,6 +141,28 @@ func (r *Router) AbortTransaction(ctx context.Context, user store.Client, id str
 	return code
 }
 
+// DeleteTransactionalID is [coordinator.Leader.DeleteTransactionalID]. Its body is the user, the producer and the id.
+func (r *Router) DeleteTransactionalID(ctx context.Context, user store.Client, id string, p txn.Producer) wire.ErrorCode {
+	if r.cfg.Store.Catalog().Coordinators() == nil {
+		return wire.ErrResourceNotFound
+	}
+	body := append(appendFixed(appendFixed(nil, user), p), id...)
+	_, code := r.callForOperator(ctx, metadata.CoordinatorOf(id), cluster.CodeDeleteTransactionalID, body, r.serveDeleteTransactionalID)
+	return code
+}
+
+func (r *Router) serveDeleteTransactionalID(ctx context.Context, c *store.Coordinator, body []byte) ([]byte, wire.ErrorCode) {
+	var p txn.Producer
+	who, d := r.decodeOperator(body)
+	if d.fixed(&p); d.err != nil {
+		return nil, wire.ErrInvalidCommand
+	}
+	_, err := store.CallLeader(ctx, c, func(l *coordinator.Leader, reply func(struct{}, error)) {
+		l.DeleteTransactionalID(who, string(d.rest), p, func(err error) { reply(struct{}{}, err) })
+	})
+	return nil, coordinator.Code(err)
+}
+
 func (r *Router) callForOperator(
 	ctx context.Context, index int, code wire.Code, body []byte, serve coordinatorHandler,
 ) ([]byte, wire.ErrorCode) {
@@ -149,7 +171,7 @@ func (r *Router) callForOperator(
 		return nil, wire.ErrTransientNotAccepted
 	}
 	req := c.request(code, body)
-	req.Large = code != cluster.CodeAbortTransaction
+	req.Large = code == cluster.CodeListTransactions || code == cluster.CodeDescribeTransaction
 	payload, status := c.callWith(ctx, req, serve)
 	if status == command.ErrProducerMismatch {
 		status = wire.ErrResourceNotFound

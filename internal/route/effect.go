@@ -11,7 +11,7 @@ import (
 func effectOfCall(code wire.Code) command.Effect {
 	switch code {
 	case cluster.CodeMirrorPromote, cluster.CodeMirrorCommit, cluster.CodeHandOverGroup,
-		cluster.CodeTransactorInit, cluster.CodeAbortTransaction:
+		cluster.CodeTransactorInit, cluster.CodeAbortTransaction, cluster.CodeDeleteTransactionalID:
 		return command.Idempotent
 	case cluster.CodeGrant, cluster.CodeTransactionBegin, cluster.CodeTransactionEnd, cluster.CodePrepareStore:
 		return command.Read // idempotent steps of a larger request, whose outcome the caller determines itself

@@ -18,6 +18,7 @@ type Transactor struct {
 	ID       string
 	User     store.Client
 	Producer txn.Producer
+	Contents uint64 // see [coordinator.Leader.Begin]
 }
 
 // transactorHeader begins the body of a Transactor's calls to its coordinator. A block with the transactional id and then any
@@ -26,26 +27,26 @@ type transactorHeader struct {
 	User            store.Client
 	Producer        txn.Producer
 	Fresh           int64
-	Timeout         time.Duration
+	Argument        uint64 // the timeout of an init in ns, and otherwise Transactor.Contents, which older nodes ignore
 	Commit, Durable bool
 }
 
 // InitTransactor is [coordinator.Leader.InitProducer]. t.Producer is txn.NoProducer unless it continues.
 func (r *Router) InitTransactor(ctx context.Context, t Transactor, timeout time.Duration, fresh int64) (txn.Producer, wire.ErrorCode) {
-	h := transactorHeader{Fresh: fresh, Timeout: timeout}
+	h := transactorHeader{Fresh: fresh, Argument: uint64(timeout)}
 	return callForTransactor[txn.Producer](ctx, r, t, cluster.CodeTransactorInit, h, nil, r.serveTransactorInit)
 }
 
 // BeginTransaction is [coordinator.Leader.Begin].
 func (r *Router) BeginTransaction(ctx context.Context, t Transactor, parts []txn.Participant, durable bool) (txn.Number, wire.ErrorCode) {
-	h := transactorHeader{Durable: durable}
+	h := transactorHeader{Durable: durable, Argument: t.Contents}
 	return callForTransactor[txn.Number](ctx, r, t, cluster.CodeTransactionBegin, h, parts, r.serveTransactionBegin)
 }
 
 // EndTransaction is [coordinator.Leader.EndTransaction], and raises the epoch. After a commit it waits briefly for the markers, so that
 // the client reads its own writes.
 func (r *Router) EndTransaction(ctx context.Context, t Transactor, commit bool, fresh int64) (txn.Producer, wire.ErrorCode) {
-	h := transactorHeader{Fresh: fresh, Commit: commit}
+	h := transactorHeader{Fresh: fresh, Commit: commit, Argument: t.Contents}
 	return callForTransactor[txn.Producer](ctx, r, t, cluster.CodeTransactionEnd, h, nil, r.serveTransactionEnd)
 }
 
@@ -97,20 +98,22 @@ func serveTransactor[T any](
 
 func (r *Router) serveTransactorInit(ctx context.Context, c *store.Coordinator, body []byte) ([]byte, wire.ErrorCode) {
 	return serveTransactor(ctx, r, c, body, func(l *coordinator.Leader, q *transactorCall, reply func(txn.Producer, error)) {
-		l.InitProducer(q.who, coordinator.InitRequest{ID: q.id, Timeout: q.Timeout, Current: q.Producer, Fresh: q.Fresh}, reply)
+		l.InitProducer(q.who, coordinator.InitRequest{ID: q.id, Timeout: time.Duration(q.Argument), Current: q.Producer, Fresh: q.Fresh}, reply)
 	})
 }
 
 func (r *Router) serveTransactionBegin(ctx context.Context, c *store.Coordinator, body []byte) ([]byte, wire.ErrorCode) {
 	return serveTransactor(ctx, r, c, body, func(l *coordinator.Leader, q *transactorCall, reply func(txn.Number, error)) {
-		l.Begin(q.who, txn.GrantRequest{ID: q.id, Producer: q.Producer, Participants: q.parts, Durable: q.Durable}, reply)
+		l.Begin(q.who, txn.GrantRequest{ID: q.id, Producer: q.Producer, Participants: q.parts, Durable: q.Durable}, q.Argument, reply)
 	})
 }
 
 func (r *Router) serveTransactionEnd(ctx context.Context, c *store.Coordinator, body []byte) ([]byte, wire.ErrorCode) {
 	var end coordinator.EndRequest
 	payload, code := serveTransactor(ctx, r, c, body, func(l *coordinator.Leader, q *transactorCall, reply func(txn.Producer, error)) {
-		end = coordinator.EndRequest{ID: q.id, Producer: q.Producer, Commit: q.Commit, RaiseEpoch: true, Fresh: q.Fresh}
+		end = coordinator.EndRequest{
+			ID: q.id, Producer: q.Producer, Commit: q.Commit, RaiseEpoch: true, Fresh: q.Fresh, Whole: true, Contents: q.Argument,
+		}
 		l.EndTransaction(q.who, end, reply)
 	})
 	if code == 0 && end.Commit {

@@ -34,6 +34,11 @@ type preparedOffset struct {
 	Expected, Offset uint64
 }
 
+// AwaitParticipant waits until a write to a partition could reach its primary. It returns false if ctx ends first.
+func (r *Router) AwaitParticipant(ctx context.Context, part *Partition) bool {
+	return r.awaitDestination(ctx, part)
+}
+
 // WriteTransaction has a partition's primary prepare offsets and append a batch, for a transaction that has the partition as a
 // participant. It waits for a primary for at most the hold time, and repeats only what no log has admitted. After a failure the caller
 // must abort the transaction, and must not modify the batch, which a log or a link may still read. The caller accounts for the batch
@@ -70,7 +75,8 @@ func (r *Router) serveTransactionWrite(ctx context.Context, req *cluster.Request
 	var h transactionWriteHeader
 	d := decoder{rest: req.Body}
 	d.fixed(&h)
-	t, w := Transactor{string(d.block()), h.User, h.Producer}, TransactionWrite{Number: h.Number, Sequence: h.Sequence}
+	t := Transactor{ID: string(d.block()), User: h.User, Producer: h.Producer}
+	w := TransactionWrite{Number: h.Number, Sequence: h.Sequence}
 	for ; h.Offsets > 0 && d.err == nil; h.Offsets-- {
 		var o preparedOffset
 		d.fixed(&o)

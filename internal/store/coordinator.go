@@ -61,6 +61,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 	c.machine = coordinator.New(coordinator.Config{
 		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: lost,
 		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) }, Catalog: s.groupCatalog,
+		TracksUse: func() bool { return s.Catalog().Supports(metadata.TrackedTransactions) }, Report: s.noticeLogger(),
 	})
 	s.coordinators[c.id] = c
 	s.spawn(func() {
