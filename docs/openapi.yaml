@@ -1745,7 +1745,7 @@ components:
       required: [username, password, status]
       properties:
         username: {type: string}
-        password: {type: string}
+        password: {type: string, description: "May be empty for an inactive user, which is then external"}
         status: {type: string, enum: [active, inactive]}
         permissions: {nullable: true, allOf: [{$ref: "#/components/schemas/Permissions"}]}
       example: {username: billing, password: change-me, status: active}
@@ -1761,9 +1761,9 @@ components:
     PasswordChange:
       type: object
       additionalProperties: false
-      required: [current_password, new_password]
+      required: [new_password]
       properties:
-        current_password: {type: string}
+        current_password: {type: string, description: "Required, except when the root user changes another user's password"}
         new_password: {type: string}
       example: {current_password: change-me, new_password: changed}
     PermissionsUpdate:
@@ -2957,7 +2957,7 @@ components:
       properties:
         acls: {type: array, items: {$ref: "#/components/schemas/ACL"}}
         dry_run: {type: boolean}
-        lenient: {type: boolean, description: "Also accept ACLs that can never match, as Kafka does"}
+        lenient: {type: boolean, description: "Also accept ACLs that can never match, as Kafka does, and leave a mirror's copies to that mirror"}
     CreatedACLs:
       type: object
       additionalProperties: false

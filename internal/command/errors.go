@@ -58,6 +58,8 @@ const (
 	ErrInvalidACL wire.ErrorCode = 9210
 	// ErrTooManyACLs means that the cluster or the request would exceed its limit of ACLs.
 	ErrTooManyACLs wire.ErrorCode = 9211
+	// ErrRenameLiftsRevocation means that a user's new name would take it out of a deny ACL or a deactivation.
+	ErrRenameLiftsRevocation wire.ErrorCode = 9212
 
 	// ErrInvalidQuota means that a quota or a filter is malformed.
 	ErrInvalidQuota wire.ErrorCode = 9215
@@ -109,6 +111,8 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrFeatureUnavailable
 	case ErrOptionNotUpdatable, ErrOptionNotResettable, ErrReadOnlyOption:
 		return wire.ErrUnsupportedOptionKey
+	case ErrRenameLiftsRevocation:
+		return wire.ErrCannotChangePermissions
 	case ErrCannotModifyRootUser:
 		return wire.ErrUnauthorized
 	}

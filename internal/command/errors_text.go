@@ -2,6 +2,9 @@ package command
 
 import "github.com/whippetmq/whippet/wire"
 
+const renameLiftsRevocation = "the rename would lift a revocation: " +
+	"add the user's deny ACLs for the new name first, and let an inactive user keep its name"
+
 // errorTexts has the name and the description of the codes that package wire does not define.
 var errorTexts = map[wire.ErrorCode][2]string{
 	ErrRequestTooOld:               {"request_too_old", "the request's receipt is no longer kept"},
@@ -21,6 +24,7 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrCannotModifyRootUser:        {"cannot_modify_root_user", "the root user cannot be renamed or deactivated"},
 	ErrInvalidACL:                  {"invalid_acl", "the ACL or filter is malformed"},
 	ErrTooManyACLs:                 {"too_many_acls", "the limit of ACLs has been reached"},
+	ErrRenameLiftsRevocation:       {"rename_lifts_revocation", renameLiftsRevocation},
 	ErrInvalidQuota:                {"invalid_quota", "the quota or filter is malformed"},
 	ErrTooManyQuotas:               {"too_many_quotas", "the limit of quotas has been reached"},
 	ErrMirrorNotFound:              {"mirror_not_found", "the mirror does not exist"},

@@ -183,6 +183,13 @@ const (
 
 	// Version 12, that of release 0.4.0
 
+	// The catalog records [User.ReusedID]. An older node cannot read that, and would apply the same entries without these rules:
+	//   - A user cannot be renamed out of a deny or a deactivation.
+	//   - A user that is created inactive may have the name of any external user.
+	//   - A mirror takes over the allow ACLs that its source has too.
+	//   - A deny on a topic prevents its creation or deletion despite an allow on the cluster.
+	LastingRevocations Feature = 12
+
 	// A partition keeps the producers that may still retry. An older node would evict them, and does not know the record.
 	RetainedProducers Feature = 12
 
