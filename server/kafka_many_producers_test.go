@@ -18,7 +18,8 @@ func TestRetryAfterManyProducersAndAFailover(t *testing.T) {
 		for first := int64(0); first < others; first += perRequest {
 			req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t"}}}
 			for id := first; id < first+perRequest; id++ {
-				req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Records: oneRecordBatch(0, id, 0, 0, "x")})
+				batch := kmsg.ProduceRequestTopicPartition{Records: oneRecordBatch(0, id, 0, 0, "x")}
+				req.Topics[0].Partitions = append(req.Topics[0].Partitions, batch)
 			}
 			k.want("other producers", k.submit(req), nil)
 		}

@@ -225,7 +225,7 @@ func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire
 		result = &wire.TransactionResult{Outcome: wire.OutcomeFenced, Refusal: fencedRefusal()}
 	case code == command.ErrProducerMismatch:
 		result = &wire.TransactionResult{Outcome: wire.OutcomeExpired, Refusal: wire.Refusal{
-			Code: wire.ErrResourceNotFound, Reason: "the transactional id has expired or was deleted, and another instance may have replaced this one",
+			Code: wire.ErrResourceNotFound, Reason: "the transactional id has expired or was deleted: this instance may have been replaced",
 		}}
 	case code == command.ErrTransactionBusy:
 		return nil, errPreviousIncomplete

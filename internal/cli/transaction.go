@@ -21,6 +21,7 @@ type transactionCmd struct {
 	Get     transactionGetCmd     `cmd:"" name:"get" aliases:"g,describe" help:"Show a transaction and its partitions."`
 	Blocked transactionBlockedCmd `cmd:"" name:"blocked" help:"List the partitions in which an open transaction holds consumers back."`
 	Abort   transactionAbortCmd   `cmd:"" name:"abort" help:"Abort an open transaction and fence its producer."`
+	Delete  transactionDeleteCmd  `cmd:"" name:"delete" help:"Delete an idle transactional id, so that another user can take it."`
 }
 
 // transactionArg is a transactional id.

@@ -52,6 +52,7 @@ func TestTransactionCommands(t *testing.T) {
 	prints(exitOK, "transaction blocked a.t --list-mode list", "a|t|0|0|6|6|")
 	prints(exitError, "transaction blocked a none", "not found")
 	prints(exitError, "transaction blocked a.none", "not found")
+	prints(exitError, "transaction delete 007", "a transaction is open")
 	prints(exitError, "transaction get 7", `transactional id "7" not found`)
 	prints(exitUsage, "transaction get \xff", "not UTF-8")
 	prints(exitOK, "__complete transaction abort a", "a/b\t")
@@ -67,6 +68,8 @@ func TestTransactionCommands(t *testing.T) {
 	testwait.For(t, "the markers", func() bool { return mustRun(t, connect, "transaction list --list-mode list") == "" })
 	prints(exitError, "transaction abort 007", "has no open transaction (its state is CompleteAbort)")
 	prints(exitOK, "__complete transaction get 0", "007\t")
+	prints(exitOK, "transaction delete 007", "Deleted transactional id 007")
+	prints(exitError, "transaction delete 007", "not found")
 	if out := mustRun(t, connect, "consumer lag"); strings.Contains(out, "Warning") {
 		t.Errorf("without a transaction:\n%s", out)
 	}

@@ -71,8 +71,8 @@ func (l *Leader) logForget(t *storedTransaction, done func(error)) error {
 }
 
 // DeleteTransactionalID deletes an idle id for its owner or a manager, so that another user can take it. It fails with
-// [command.ErrProducerFenced] unless p is still its producer, and with [command.ErrTransactionState] while a transaction is open. An unknown
-// id is no error, so the request may be repeated.
+// [command.ErrProducerFenced] unless p is still its producer, and with [command.ErrTransactionState] while a transaction is open.
+// An unknown id is no error, so the request may be repeated.
 func (l *Leader) DeleteTransactionalID(who Caller, id string, p txn.Producer, reply func(error)) {
 	l.serve(id, 0, reply, func() error {
 		switch t, err := l.findTransaction(who, id); {
