@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,6 +56,9 @@ func configureGroup(ctx context.Context, access *broker.KafkaAccess, id string, 
 		switch _, repeated := values[change.Name]; {
 		case repeated:
 			return errorf(codeInvalidRequest, "group config %.100q is named more than once", change.Name)
+		case strings.HasPrefix(change.Name, "consumer."), strings.HasPrefix(change.Name, "streams."):
+			return errorf(codeInvalidConfig, "group config %.100q is not supported: only share groups have configs; "+
+				"to choose a consumer's timeouts, set group.protocol=classic in the client", change.Name)
 		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
 			values[change.Name] = ""
 		case change.Op != kmsg.IncrementalAlterConfigOpSet:
