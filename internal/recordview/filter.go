@@ -2,6 +2,7 @@ package recordview
 
 import (
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ const (
 
 // Filter selects the records that meet all its conditions. The zero value selects all.
 type Filter struct {
+	// AlsoHex lets keys and header values also match their hexadecimal digits; see [ParseHex].
+	AlsoHex bool
+
 	conditions []func(*Record) bool
 }
 
@@ -45,8 +49,9 @@ func (f *Filter) add(condition func(*Record) bool) error {
 
 // AddKey requires the key's bytes or its decoded text to equal want. A key that decodes to a JSON string also equals its content.
 func (f *Filter) AddKey(want string) error {
+	equals := f.comparison(want)
 	return f.add(func(r *Record) bool {
-		return r.KeyField.equals(want) || r.KeyField.HasSchema() && r.KeyField.Format != Bytes && jsonEquals(r.KeyField.Text, want)
+		return equals(&r.KeyField) || r.KeyField.HasSchema() && r.KeyField.Format != Bytes && jsonEquals(r.KeyField.Text, want)
 	})
 }
 
@@ -56,10 +61,11 @@ func (f *Filter) AddHeader(spec string) error {
 	if name == "" {
 		return fmt.Errorf("expected NAME or NAME=VALUE, got %q", spec)
 	}
+	equals := f.comparison(want)
 	return f.add(func(r *Record) bool {
 		for h := range r.Headers {
 			if string(h.Name) == name {
-				if value := HeaderField(h); !compare || value.equals(want) {
+				if value := HeaderField(h); !compare || equals(&value) {
 					return true
 				}
 			}
@@ -83,6 +89,27 @@ func (f *Filter) AddField(spec string) error {
 		value := lookUp(r.ValueField.Text, path)
 		return value != nil && (!compare || jsonEquals(value, want))
 	})
+}
+
+// comparison returns the test of a key or header value for equality with want.
+func (f *Filter) comparison(want string) func(*Field) bool {
+	data, explicit := ParseHex(want)
+	return func(field *Field) bool {
+		return field.equals(want) || f.AlsoHex && data != nil && (explicit || field.Format == Bytes) && bytes.Equal(field.Data, data)
+	}
+}
+
+var hexDigits = regexp.MustCompile(`^(?i)\s*(0x|hex:)?\s*((?:[0-9a-f]{2}\s*)+)$`)
+
+// ParseHex returns the bytes that a text such as "0a 0b" spells, or nil. Without the explicit prefix "hex:" or "0x", the digits stand only
+// for data that is not text.
+func ParseHex(text string) (data []byte, explicit bool) {
+	m := hexDigits.FindStringSubmatch(text)
+	if m == nil {
+		return nil, false
+	}
+	data, _ = hex.DecodeString(strings.Join(strings.Fields(m[2]), "")) // the pattern has checked it
+	return data, m[1] != ""
 }
 
 func (f *Field) equals(want string) bool {

@@ -138,9 +138,12 @@ func TestConsole(t *testing.T) {
 	p.click("Overview")
 	p.click("shop")
 	p.click("Purge stream")
+	p.says("Purge this stream?")
+	p.shot("purge")
 	p.click("Purge stream")
 	p.says("Stream purged.")
 	p.click("Delete stream")
+	p.says("Delete this stream?")
 	p.click("Delete stream")
 	p.says("No topics yet")
 	p.sound()
@@ -171,7 +174,7 @@ func (p *page) shots(name string) {
 // slowAndLostConnection delays a page's request, and then takes the browser offline.
 func slowAndLostConnection(p *page) {
 	p.click("Overview")
-	p.do("Fetch.enable", map[string]any{"patterns": []any{map[string]any{"urlPattern": "*/users"}}})
+	p.do("Fetch.enable", map[string]any{"patterns": []any{map[string]any{"urlPattern": "*/users?include=pin"}}})
 	p.click("Users")
 	p.says("Loading users…")
 	p.shot("loading")
@@ -412,7 +415,7 @@ func oddNames(t *testing.T, c *localnode.Cluster, p *page) {
 	p.wait(`document.querySelectorAll('tbody tr').length === 1`)
 	open("a/b")
 	p.check(conn.DeleteStream(t.Context(), longName))
-	p.says("Consumer group not found")
+	p.says("Topic not found")
 	p.shot("not found")
 }
 

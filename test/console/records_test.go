@@ -185,6 +185,8 @@ func (f *recordFixture) filterAndDownload(t *testing.T) {
 	search("Key equals", "gone", "tombstone")
 	search("Header", "via: <b>a", `{"n":9007199254740993}`)
 	search("Key equals", "hex: fe", "Schema #471100 00 00 12 67 02")
+	search("Header", "raw=ff 00", `{"n":9007199254740993}`)
+	search("Contains", "12 67", "Schema #471100 00 00 12 67 02")
 	search("Contains", `"ratio":0.5`, `Protobuf #8{"ratio":0.5}`)
 	search("JSON field", "total = 12", `JSON Schema #6{"total":12}`)
 	f.says("1 other message could not be decoded")

@@ -21,7 +21,7 @@ func (u *kafkaUser) enableTiering() {
 	u.click("Save")
 	u.says("must not exceed retention.ms")
 	u.fill("Local retention time", "12h")
-	u.fill("Local retention size per partition", "1")
+	u.fill("Local retention size per partition", "1 B")
 	u.click("Save")
 	u.says("Local retention time: 12")
 	u.click("Edit local retention") // the form accepts its own formatting

@@ -12,13 +12,19 @@ import (
 type searchFilter struct {
 	text   []byte // that a message must contain; empty = any will do
 	record recordview.Filter
+
+	binary      []byte // the text read as hexadecimal digits, which may occur instead; nil = it may not
+	explicitHex bool
 }
 
 // searchFilter reads the filters of the query.
 func (c *call) searchFilter() (f searchFilter) {
 	f.text = []byte(c.values.Get("text"))
+	f.record.AlsoHex = c.values.Get("also_hex") == "true"
 	if c.values.Has("hex") {
 		f.text = c.hexQuery("hex")
+	} else if f.record.AlsoHex {
+		f.binary, f.explicitHex = recordview.ParseHex(string(f.text))
 	}
 	add := func(name string, condition func(string) error, specs ...string) {
 		for _, spec := range specs {
@@ -51,5 +57,15 @@ func (f *searchFilter) match(m *wire.MessageView, r *recordview.Record) bool {
 	decodedHasText := func(field *recordview.Field) bool { return field.HasSchema() && bytes.Contains(field.Text, f.text) }
 	hasText := bytes.Contains(m.Payload, f.text) || bytes.Contains(m.HeadersBytes, f.text) ||
 		decodedHasText(&r.KeyField) || decodedHasText(&r.ValueField)
-	return hasText && f.record.Match(r)
+	return (hasText || f.hasBinary(m, r)) && f.record.Match(r)
+}
+
+func (f *searchFilter) hasBinary(m *wire.MessageView, r *recordview.Record) bool {
+	if f.explicitHex {
+		return bytes.Contains(m.Payload, f.binary) || bytes.Contains(m.HeadersBytes, f.binary)
+	}
+	shows := func(field *recordview.Field) bool {
+		return field.Format == recordview.Bytes && bytes.Contains(field.Data, f.binary)
+	}
+	return f.binary != nil && (shows(&r.KeyField) || shows(&r.ValueField))
 }

@@ -1,11 +1,10 @@
-// Dialogs that create, rename, purge and delete streams and topics.
+// Dialogs that create and rename streams and topics.
 
 import * as api from './api.js';
-import { name } from './dom.js';
 import { dialog, field } from './form.js';
-import { plural, sum } from './format.js';
 import { live, poll } from './live.js';
-import { topicLink } from './page.js';
+import { kafkaTopicLink, namedTopicLink, streamLink } from './page.js';
+import { requireUnit } from './retention.js';
 
 export function newStream() {
   dialog({
@@ -13,7 +12,7 @@ export function newStream() {
     async act(values) {
       const stream = await api.change('POST', 'streams', { name: values.name });
       await poll();
-      location.hash = `#/streams/${stream.id}`;
+      location.hash = streamLink(stream);
       return 'Stream created.';
     },
   });
@@ -55,16 +54,16 @@ export function newTopic(stream) {
       retentionField('never'), cleanupField('delete'), compressionField('none'),
     ],
     async act(values) {
-      const topic = await api.change('POST', `streams/${stream}/topics`, {
+      const topic = await api.change('POST', `streams/${stream.id}/topics`, {
         name: values.name, partitions_count: Number(values.partitions),
         options: {
-          message_expiry: values.message_expiry.trim(), replication_factor: values.replication_factor || undefined,
+          message_expiry: requireUnit('message_expiry', values.message_expiry), replication_factor: values.replication_factor || undefined,
           'cleanup.policy': values['cleanup.policy'] === 'delete' ? undefined : values['cleanup.policy'],
           'compression.type': values['compression.type'] === 'none' ? undefined : values['compression.type'],
         },
-      });
+      }, [stream.pin]);
       await poll();
-      location.hash = topicLink(stream, topic.id);
+      location.hash = namedTopicLink(stream, topic);
       return 'Topic created.';
     },
   });
@@ -94,7 +93,7 @@ export function newKafkaTopic() {
     ],
     async act(values) {
       const count = (input) => (input === '' ? undefined : Number(input));
-      const retention = values.message_expiry.trim();
+      const retention = requireUnit('message_expiry', values.message_expiry);
       const topic = await api.change('POST', 'kafka/topics', {
         name: values.name.trim(), partitions_count: count(values.partitions), replication_factor: count(values.replication_factor),
         configs: {
@@ -104,7 +103,7 @@ export function newKafkaTopic() {
         },
       });
       await poll();
-      location.hash = topicLink(topic.stream_id, topic.topic_id);
+      location.hash = kafkaTopicLink(topic.name);
       return 'Topic created.';
     },
   });
@@ -115,44 +114,9 @@ export function renameStream(path, stream) {
     title: 'Rename stream', action: 'Rename', words: 'Clients that use the old name will no longer find the stream.',
     fields: [field({ name: 'name', title: 'Name', value: stream.name, required: true })],
     async act(values) {
-      await api.change('PUT', path, { name: values.name });
+      await api.change('PUT', path, { name: values.name }, [stream.pin]);
       await poll();
       return 'Stream renamed.';
-    },
-  });
-}
-
-// contents describes the messages of a stream or topic.
-function contents(target) {
-  const count = sum((target.topics ?? [target]).map((topic) => topic.stats?.messages ?? null));
-  return count === null ? 'all messages' : plural(count, 'message');
-}
-
-// purge and remove take the kind of the target: Stream or Topic.
-export function purge(kind, path, target) {
-  const noun = kind.toLowerCase();
-  dialog({
-    title: `Purge this ${noun}?`, danger: true, action: `Purge ${noun}`,
-    words: [`This deletes ${contents(target)} in `, name(target.name), ` and cannot be undone. The ${noun} and its consumer groups are kept.`],
-    async act() {
-      await api.change('DELETE', `${path}/purge`);
-      await poll();
-      return `${kind} purged.`;
-    },
-  });
-}
-
-export function remove(kind, path, target, next) {
-  const noun = kind.toLowerCase();
-  const topics = target.topics?.length ? `${plural(target.topics.length, 'topic')} and ` : '';
-  dialog({
-    title: `Delete this ${noun}?`, danger: true, action: `Delete ${noun}`,
-    words: ['This deletes ', name(target.name), ` with ${topics}${contents(target)}, and cannot be undone.`],
-    async act() {
-      await api.change('DELETE', path);
-      location.hash = next;
-      await poll();
-      return `${kind} deleted.`;
     },
   });
 }

@@ -65,14 +65,28 @@ export async function get(path) {
   throw new Silence(busy?.message ?? 'no node is reachable');
 }
 
-// change asks once: when the answer is lost, it may have been done.
-export async function change(method, path, body) {
+const stale = 'This form is out of date: something that it refers to has been deleted, replaced or changed. Open it again to see the current state.';
+
+// change asks once: when the answer is lost, it may have been done. pins are those of the objects as the user saw them: the server
+// refuses the change if a name or id has passed to another object since. A cluster that is being upgraded issues none.
+export async function change(method, path, body, pins = []) {
+  for (const pin of new Set(await Promise.all(pins))) if (pin) path += `${path.includes('?') ? '&' : '?'}pin=${pin}`;
   try {
     return await ask(places[current], method, path, body, 15000);
   } catch (error) {
+    if (error.code === 'stale_pin') error.message = stale;
     if (error instanceof Refusal) throw error;
     throw new Silence('The connection was lost before the node responded. Check whether the change was applied before you retry.');
   }
+}
+
+// pinOf gets the pin of an object that no list has one for. A dialog may pass the promise to change, which reports its failure.
+export function pinOf(object) {
+  const pin = get(`pin?${new URLSearchParams(object)}`).then((found) => found.pin, (error) => {
+    if (error.status !== 404 && error.status !== 400) throw error; // 400: the name is too long for a pin
+  });
+  pin.catch(() => {});
+  return pin;
 }
 
 // elsewhere reports whether another node answers than the one that this page came from.

@@ -1,6 +1,7 @@
 // The console of a Whippet cluster. What it shows and does goes through the routes of docs/openapi.yaml, as the logged-in user.
 
 import { aclsPage } from './acls.js';
+import { ofStream, ofTopic, streamPattern, topicPattern } from './addressed.js';
 import * as api from './api.js';
 import { connectionsPage } from './connections.js';
 import { h, name, text } from './dom.js';
@@ -16,25 +17,26 @@ import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
 import { schemas, schemasLink } from './schemas.js';
 import { stream } from './stream.js';
-import { topic, topicByName } from './topic.js';
+import { topic } from './topic.js';
 import { topicsPage } from './topics.js';
 import { transactionPage, transactionsPage } from './transactions.js';
 import { password, users } from './users.js';
 
-// Each page has a pattern, a constructor and a link in the navigation bar. Addresses use ids or encoded names, so any name is safe.
+const belowTopic = (rest) => new RegExp(`^${topicPattern}(?<rest>${rest.source})$`);
+
+// Each page has a pattern, a constructor and a link in the navigation bar. Addresses use encoded names, so any name is safe.
 const pages = [
-  [/^#\/streams\/(?<stream>\d+)$/, stream, '#/topics'],
-  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)(?:\/(?<tab>[a-z]+))?$/, topic, '#/topics'],
-  [/^#\/topics\/(?<name>[^/]+)(?:\/(?<tab>[a-z]+))?$/, topicByName, '#/topics'],
+  [new RegExp(`^${streamPattern}$`), ofStream(stream), '#/topics'],
+  [belowTopic(/(?:\/(?<tab>[a-z]+))?/), ofTopic(topic), '#/topics'],
+  [belowTopic(/\/(?<kind>groups|consumers)\/(?<id>\d+)/), ofTopic(consumerPage), '#/groups'],
+  [belowTopic(/\/(?<kind>groups|kafka-group)(?<query>\?name=.+)/), ofTopic(consumerPage), '#/groups'],
+  [belowTopic(/\/queue(?<query>\?name=.+)/), ofTopic(queuePage), '#/queues'],
   [/^#\/topics$/, topicsPage, '#/topics'],
-  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/(?<kind>groups|consumers)\/(?<id>\d+)$/, consumerPage, '#/groups'],
-  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/(?<kind>kafka-group)(?<query>\?name=.+)$/, consumerPage, '#/groups'],
   [/^#\/kafka-group(?<query>\?name=.+)$/, kafkaGroupPage, '#/groups'],
   [/^#\/nodes\/(?<node>[^/]+)$/, nodePage, '#/'],
   [/^#\/connections(?<query>\?.*)?$/, connectionsPage, '#/connections'],
   [/^#\/groups$/, groups, '#/groups'],
   [/^#\/queues$/, queuesPage, '#/queues'],
-  [/^#\/streams\/(?<stream>\d+)\/topics\/(?<topic>\d+)\/queue(?<query>\?name=.+)$/, queuePage, '#/queues'],
   [/^#\/transactions$/, transactionsPage, '#/transactions'],
   [/^#\/transaction(?<query>\?id=.+)$/, transactionPage, '#/transactions'],
   [/^#\/mirrors$/, mirrorsPage, '#/mirrors'],
@@ -53,7 +55,7 @@ let page = null;
 
 // parameter converts a part of an address. A name stays text even if it consists of digits.
 function parameter(key, value) {
-  if (key !== 'name' && key !== 'node') return /^\d+$/.test(value) ? Number(value) : value;
+  if (value === undefined || !/name$|^node$/i.test(key)) return /^\d+$/.test(value) ? Number(value) : value;
   try {
     return decodeURIComponent(value);
   } catch {

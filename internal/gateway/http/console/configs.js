@@ -7,6 +7,7 @@ import { exactDuration, exactSize } from './format.js';
 import { kafkaTopicPath } from './names.js';
 import { button, filterInput } from './page.js';
 import { resource } from './resource.js';
+import { lossReview } from './retention.js';
 import { table } from './table.js';
 
 const isRetention = (config) => config.name === 'retention.ms' || config.name === 'retention.bytes';
@@ -37,7 +38,7 @@ function arrange(all) {
 }
 
 // configs is the tab that shows, edits and resets them.
-export function configs(_path, find) {
+export function configs(topicPath, find) {
   let all = [];
   const path = () => `${kafkaTopicPath(find().kafka_name)}/configs`;
   const list = table({
@@ -80,12 +81,18 @@ export function configs(_path, find) {
     list.update(filter.apply(all, (config) => [config.name]));
   }
 
+  function limitsWith(changed) {
+    const values = { ...Object.fromEntries(all.map((config) => [config.name, config.value])), ...changed };
+    return { policy: values['cleanup.policy'], time: values['retention.ms'], partitionSize: values['retention.bytes'] };
+  }
+
   async function alter(change) {
-    await api.change('PUT', path(), change);
+    await api.change('PUT', path(), change, [find().kafka_pin]);
     await source.reload();
   }
 
   function edit(config) {
+    const review = lossReview(topicPath);
     const units = config.name.endsWith('.ms') ? 'Milliseconds, or a duration such as 12h or 7d. '
       : config.name.endsWith('.bytes') ? 'Bytes, or a size such as 500 MB or 1 GiB. ' : '';
     dialog({
@@ -93,8 +100,9 @@ export function configs(_path, find) {
       fields: [field({
         name: 'value', title: 'Value', value: config.value, help: `${units}Default: ${describeValue(config, config.default)}.`,
         options: config.type.toLowerCase() === 'boolean' ? [['false', 'false'], ['true', 'true']] : undefined,
-      })],
+      }), review.element],
       async act({ value }) {
+        if (!await review.accepted(limitsWith(), limitsWith({ [config.name]: value.trim() }))) return false;
         await alter({ set: { [config.name]: value.trim() } });
         return `${config.name} saved.`;
       },
@@ -102,10 +110,12 @@ export function configs(_path, find) {
   }
 
   function reset(config) {
+    const review = lossReview(topicPath);
     dialog({
-      title: `Reset ${config.name}?`, action: 'Reset',
+      title: `Reset ${config.name}?`, action: 'Reset', fields: [review.element],
       words: ['It changes from ', name(describeValue(config, config.value)), ' to its default, ', name(describeValue(config, config.default)), '.'],
       async act() {
+        if (!await review.accepted(limitsWith(), limitsWith({ [config.name]: config.default }))) return false;
         await alter({ delete: [config.name] });
         return `${config.name} reset.`;
       },

@@ -3,7 +3,8 @@ import { badge, h, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
 import { duration, number } from './format.js';
 import { poll } from './live.js';
-import { button } from './page.js';
+import { groupQuery } from './names.js';
+import { addressOf, button } from './page.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
@@ -13,7 +14,7 @@ export const consumerName = (consumer) => consumer.name || `consumer ${consumer.
 export const isGroup = (consumer) => consumer.kind === 'consumer_group';
 export const isKafka = (consumer) => consumer.kind === 'kafka_group';
 // pageOf is the address of a consumer's page, relative to that of its topic.
-export const pageOf = (consumer) => (isKafka(consumer) ? `kafka-group?name=${encodeURIComponent(consumer.name)}` : `${isGroup(consumer) ? 'groups' : 'consumers'}/${consumer.id}`);
+export const pageOf = (consumer) => (consumer.kind === 'consumer' ? `consumers/${consumer.id}` : `${isKafka(consumer) ? 'kafka-group' : 'groups'}${groupQuery(consumer.name)}`);
 const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group', kafka_group: 'Kafka group' };
 export const groupState = (members) => (members > 0 ? badge('good', 'Active') : badge('plain', 'Empty', 'The group has no members'));
 
@@ -30,15 +31,15 @@ export function consumers(path, find) {
     caption: 'Consumers', key: pageOf, empty: 'This topic has no consumer groups and no committed offsets.',
     columns: [
       {
-        title: 'Name', class: 'topic', by: consumerName, signature: consumerName,
-        render: (consumer) => h('div', { class: 'path' }, h('a', { href: `#/${path}/${pageOf(consumer)}` }, name(consumerName(consumer)))),
+        title: 'Name', class: 'topic', by: consumerName, signature: (consumer) => [consumerName(consumer), addressOf(find())],
+        render: (consumer) => h('div', { class: 'path' }, h('a', { href: `${addressOf(find())}/${pageOf(consumer)}` }, name(consumerName(consumer)))),
       },
       { title: 'Type', minor: true, text: (consumer) => types[consumer.kind] },
       { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) || isKafka(consumer) ? number(consumer.members_count) : '–') },
       { title: 'Lag', number: true, by: (consumer) => consumer.behind, text: (consumer) => number(consumer.behind) },
       lagAgeColumn,
       {
-        title: unseen('Actions'), class: 'does', signature: consumerName,
+        title: unseen('Actions'), class: 'does', signature: (consumer) => [consumer.id, consumer.name],
         render: (consumer) => button('Reset offsets', () => reset(consumer), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` }),
       },
     ],
@@ -52,7 +53,7 @@ export function consumers(path, find) {
   function reset(consumer) {
     const topic = find().kafka_name;
     if (isKafka(consumer)) seekGroup({ group: consumer.name, topics: [topic], topic, done: source.reload });
-    else resetOffsets(path, consumer, source.reload);
+    else resetOffsets(path, find().pin, consumer, source.reload);
   }
 
   function add() {
@@ -60,7 +61,7 @@ export function consumers(path, find) {
       title: 'New consumer group', action: 'Create group', words: 'This creates a group for Iggy’s clients. Kafka’s consumers create their own groups.',
       fields: [field({ name: 'name', title: 'Name', required: true })],
       async act(values) {
-        await api.change('POST', `${path}/consumer-groups`, { name: values.name });
+        await api.change('POST', `${path}/consumer-groups`, { name: values.name }, [find().pin]);
         await Promise.all([source.reload(), poll()]);
         return 'Consumer group created.';
       },
@@ -70,8 +71,9 @@ export function consumers(path, find) {
   return source;
 }
 
-// resetOffsets asks for a new position of a consumer or group, commits it and calls reload.
-export function resetOffsets(path, consumer, reload) {
+// resetOffsets asks for a new position of a consumer or group, commits it and calls reload. pin is the topic's, in which no
+// group id is reused.
+export function resetOffsets(path, pin, consumer, reload) {
   const offset = field({ name: 'offset', title: 'Next offset to consume', type: 'number', min: 0, value: 0 });
   const time = field({ name: 'time', title: `Time (${zone()})`, type: 'datetime-local', step: 1 });
   const arrange = (to) => {
@@ -92,7 +94,7 @@ export function resetOffsets(path, consumer, reload) {
     async act({ to, partition, ...values }) {
       const value = to === 'timestamp' ? parseTime(values.time) : to === 'offset' ? Number(values.offset) : 0;
       const body = { kind: consumer.kind, id: isKafka(consumer) ? consumer.name : consumer.id, to, value, partition_id: partition === '' ? null : Number(partition) };
-      await api.change('POST', `${path}/consumers/reset`, body);
+      await api.change('POST', `${path}/consumers/reset`, body, [pin]);
       await Promise.all([reload(), poll()]);
       return 'Offsets reset.';
     },

@@ -3,9 +3,9 @@ import { consumerName, groupState, isGroup, lagAge, lagAgeColumn, resetOffsets }
 import { h, muted, name, redraw } from './dom.js';
 import { dialog } from './form.js';
 import { number, ranges, sum } from './format.js';
-import { findTopic, poll } from './live.js';
+import { poll } from './live.js';
 import { inKafkaStream } from './names.js';
-import { breadcrumbs, button, groupLink, section, summary } from './page.js';
+import { addressOf, breadcrumbs, button, groupLink, section, streamLink, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 import { blockedNotice } from './transactions.js';
@@ -16,11 +16,12 @@ const lagOf = (partition) => Math.max(0, partition.end_offset - partition.next_o
 
 // consumerPage is the page of a consumer group or a standalone consumer: members, assignment, committed offsets and lag. It shows a Kafka
 // group on one topic to users who may not see the whole group, and forwards all others to that group's page.
-export function consumerPage({ stream, topic, kind, id, query }) {
+export function consumerPage({ stream, topic, kind, id, query, find }) {
   const path = `streams/${stream}/topics/${topic}`;
   const kafka = kind === 'kafka-group';
   const group = kafka || kind === 'groups';
-  const groupPath = kafka ? `${path}/kafka-group${query}` : `${path}/consumer-groups/${id}`;
+  const groupPath = (one) => (kafka ? `${path}/kafka-group${query}` : `${path}/consumer-groups/${one.id}`);
+  const addressed = (one) => (query ? one.name === new URLSearchParams(query).get('name') : one.id === id);
   const noun = kafka ? 'Kafka group' : group ? 'Consumer group' : 'Consumer';
   let consumer = null;
   const crumbs = breadcrumbs();
@@ -32,7 +33,7 @@ export function consumerPage({ stream, topic, kind, id, query }) {
   if (kafka) members.setEmpty('Only users who may consume in this group can see its members.');
   const offsets = offsetTable(kind === 'groups', kafka);
   const actions = h('div', { class: 'actions', hidden: true },
-    button('Reset offsets', () => resetOffsets(path, consumer, source.reload)), group && button('Delete group', remove));
+    button('Reset offsets', () => resetOffsets(path, find().pin, consumer, source.reload)), group && button('Delete group', remove));
   const source = resource({
     what: `this ${kafka ? noun : noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
     content: [totals.element, blocked.element, group && section('Members', members.element), section('Offsets', offsets.element)],
@@ -40,11 +41,11 @@ export function consumerPage({ stream, topic, kind, id, query }) {
 
   async function load() {
     try {
-      if (kafka) return await api.get(groupPath);
-      const [all, details] = await Promise.all([api.get(`${path}/consumers`), group && api.get(groupPath)]);
-      const found = all.find((one) => one.id === id && isGroup(one) === group);
+      if (kafka) return await api.get(groupPath());
+      const all = await api.get(`${path}/consumers`);
+      const found = all.find((one) => addressed(one) && isGroup(one) === group);
       if (!found) throw new api.Refusal(404, 'not_found', 'not found');
-      return { ...found, members: group ? details.members : [] };
+      return { ...found, members: group ? (await api.get(groupPath(found))).members : [] };
     } catch (error) {
       actions.hidden = state.hidden = true;
       throw error;
@@ -74,13 +75,15 @@ export function consumerPage({ stream, topic, kind, id, query }) {
   }
 
   function remove() {
+    const shown = groupPath(consumer);
+    const pin = kafka && api.pinOf({ kind: 'kafka_group', name: consumer.name });
     dialog({
       title: 'Delete this consumer group?', danger: true, action: 'Delete group',
       words: kafka
         ? ['This deletes the committed offsets of ', name(consumer.name), ' on this topic, and the group unless it has others. The messages are kept.']
         : ['This deletes ', name(consumer.name), ' and its committed offsets. The messages are kept.'],
       async act() {
-        await api.change('DELETE', groupPath);
+        await api.change('DELETE', shown, undefined, [find().pin, pin]);
         location.hash = '#/groups';
         await poll();
         return 'Consumer group deleted.';
@@ -89,14 +92,13 @@ export function consumerPage({ stream, topic, kind, id, query }) {
   }
 
   return {
-    title: noun,
     element: h('div', { class: 'stack' }, h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, heading, state), actions), source.element),
     update() {
-      const parent = findTopic(stream, topic);
+      const parent = find();
       crumbs.update([
         group ? ['#/groups', 'Consumer groups'] : ['#/', 'Overview'],
-        ...(parent && !inKafkaStream(parent) ? [[`#/streams/${stream}`, parent.stream.name]] : []),
-        ...(parent ? [[`#/${path}/consumers`, parent.name]] : []),
+        ...(!inKafkaStream(parent) ? [[streamLink(parent.stream), parent.stream.name]] : []),
+        [`${addressOf(parent)}/consumers`, parent.name],
       ]);
       source.update();
     },

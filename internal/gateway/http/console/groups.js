@@ -6,17 +6,18 @@ import { known, number } from './format.js';
 import { kafkaGroupState } from './kafka_group.js';
 import { findTopic, live, poll, topics } from './live.js';
 import { groupQuery } from './names.js';
-import { button, filterInput, groupLink, nameLink, topicLink, topicPath } from './page.js';
+import { button, filterInput, groupLink, nameLink, namedTopicLink, topicPath } from './page.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
 
 const listedTopics = 3; // per group
 
+const parentLink = (group) => namedTopicLink({ name: group.stream_name }, { name: group.topic_name });
 const kafkaRow = (group) => ({ ...group, protocol: 'Kafka', link: groupLink(group.name) });
 
 const iggyRow = (group) => ({
-  ...group, protocol: 'Iggy', link: `${topicLink(group.stream_id, group.topic_id)}/groups/${group.id}`,
+  ...group, protocol: 'Iggy', link: `${parentLink(group)}/groups${groupQuery(group.name)}`,
   topics: [`${group.stream_name}/${group.topic_name}`], state: group.members_count > 0 ? 'Active' : 'Empty',
 });
 
@@ -29,7 +30,7 @@ async function partialRows(iggy, kafka) {
   if (topics().every((topic) => (topic.figures?.groups ?? []).every((group) => listed.has(group.name)))) return [];
   const perTopic = await api.get('consumer-groups?include=kafka_group');
   return perTopic.filter((group) => group.kind === 'kafka_group' && !whole.has(group.name)).map((group) => ({
-    ...group, protocol: 'Kafka', link: `${topicLink(group.stream_id, group.topic_id)}/kafka-group${groupQuery(group.name)}`,
+    ...group, protocol: 'Kafka', link: `${parentLink(group)}/kafka-group${groupQuery(group.name)}`,
     topics: [findTopic(group.stream_id, group.topic_id)?.kafka_name ?? group.topic_name], state: group.members_count > 0 ? 'Active' : 'Empty',
   }));
 }

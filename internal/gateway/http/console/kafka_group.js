@@ -3,9 +3,9 @@ import { lagAge } from './consumers.js';
 import { badge, h, muted, name, redraw } from './dom.js';
 import { dialog, field } from './form.js';
 import { known, number, plural, ranges, sum } from './format.js';
-import { live, poll } from './live.js';
+import { kafkaPins, live, poll } from './live.js';
 import { groupQuery } from './names.js';
-import { breadcrumbs, button, filterInput, nameLink, section, summary, topicLink } from './page.js';
+import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, section, summary } from './page.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
@@ -82,12 +82,14 @@ export function kafkaGroupPage({ query }) {
   }
 
   function deleteOffsets() {
+    const pin = api.pinOf({ kind: 'kafka_group', name: groupName });
+    const pins = kafkaPins();
     dialog({
       title: 'Delete the offsets on a topic?', danger: true, action: 'Delete offsets',
       words: [name(groupName), ' keeps its other offsets. No member may be subscribed to the topic.'],
       fields: [field({ name: 'topic', title: 'Topic', required: true, options: group.topics.map((topic) => [topic, topic]) })],
       async act({ topic }) {
-        await api.change('DELETE', `kafka/group/offsets${groupQuery(groupName)}&topic=${encodeURIComponent(topic)}`);
+        await api.change('DELETE', `kafka/group/offsets${groupQuery(groupName)}&topic=${encodeURIComponent(topic)}`, undefined, [pin, pins.get(topic)]);
         await Promise.all([source.reload(), poll()]);
         return 'Offsets deleted.';
       },
@@ -95,11 +97,12 @@ export function kafkaGroupPage({ query }) {
   }
 
   function remove() {
+    const pin = api.pinOf({ kind: 'kafka_group', name: groupName });
     dialog({
       title: 'Delete this consumer group?', danger: true, action: 'Delete group',
       words: ['This deletes ', name(groupName), ` and its committed offsets on ${plural(group.topics.length, 'topic')}. The messages are kept.`],
       async act() {
-        await api.change('DELETE', path);
+        await api.change('DELETE', path, undefined, [pin]);
         location.hash = '#/groups';
         await poll();
         return 'Consumer group deleted.';
@@ -156,7 +159,7 @@ function offsetTable() {
     columns: [
       {
         title: 'Topic', class: 'topic', by: (row) => row.topic, signature: (row) => [row.stream_id, row.topic_id],
-        render: (row) => nameLink(topicLink(row.stream_id, row.topic_id), row.topic),
+        render: (row) => nameLink(kafkaTopicLink(row.topic), row.topic),
       },
       { title: 'Partition', number: true, text: (row) => String(row.partition_id) },
       {

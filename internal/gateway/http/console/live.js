@@ -66,7 +66,7 @@ async function fetchActivity() {
   const attempt = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
   const missed = Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
   const [nodes, streams, history, placement] = await Promise.all([
-    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams')), missed ? attempt(api.get('activity/history')) : {},
+    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams?include=pin')), missed ? attempt(api.get('activity/history')) : {},
     attempt(api.get('cluster/placement')), attempt(api.refresh()),
   ]);
   if (mine !== session) return;
@@ -158,6 +158,7 @@ function updateStreams(streams, time, reshaped) {
 
 export const topics = () => (live.streams ?? []).flatMap((stream) => stream.topics);
 export const findTopic = (stream, id) => live.streams?.find((one) => one.id === stream)?.topics.find((one) => one.id === id);
+export const kafkaPins = () => new Map(topics().map((topic) => [topic.kafka_name, topic.kafka_pin]));
 export const findNode = (name) => live.nodes.find((node) => node.name === name);
 
 // nodeLabel is the number in a node's name if all names end in different numbers, so that it stays the same when other nodes leave.

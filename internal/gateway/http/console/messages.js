@@ -14,14 +14,11 @@ const pageSize = 50; // messages
 
 // filtersOf returns the search parameters for the values of the form.
 function filtersOf(values) {
-  const textOrHex = (input, asText, asHex) => {
-    const hex = /^(0x|hex:)\s*((?:[0-9a-f]{2}\s*)+)$/i.exec(input.trim());
-    return hex ? [asHex, hex[2].replace(/\s/g, '')] : [asText, input];
-  };
   // People write "name = value", and a header also as "name: value".
   const header = values.header.trim().replace(/\s*=\s*|\s*:\s+/, '=');
   const path = values.field.trim().replace(/^((?:\["[^"]*"\]|[^=])*?)\s*=\s*/, '$1=');
-  return [textOrHex(values.key, 'key', 'key_hex'), ['header', header], ['field', path], textOrHex(values.text, 'text', 'hex')].filter(([, value]) => value);
+  const filters = [['key', values.key], ['header', header], ['field', path], ['text', values.text]].filter(([, value]) => value);
+  return filters.length > 0 ? [...filters, ['also_hex', true]] : [];
 }
 
 // messages is the tab that browses and searches a topic's messages.

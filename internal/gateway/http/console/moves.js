@@ -16,10 +16,11 @@ function subject(move) {
 }
 
 function cancel(move) {
+  const pin = findTopic(move.stream_id, move.topic_id)?.pin;
   dialog({
     title: 'Cancel this move?', action: 'Cancel the move', words: 'The partition stays on its previous nodes, and the copied data is deleted.',
     async act() {
-      await api.change('DELETE', `streams/${move.stream_id}/topics/${move.topic_id}/partitions/${move.partition_id}/move`);
+      await api.change('DELETE', `streams/${move.stream_id}/topics/${move.topic_id}/partitions/${move.partition_id}/move`, undefined, [pin]);
       await poll();
       return 'Move canceled.';
     },

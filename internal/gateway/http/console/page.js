@@ -2,12 +2,24 @@
 
 import { h, name, redraw, value } from './dom.js';
 import { sentence } from './form.js';
-import { live } from './live.js';
-import { groupQuery } from './names.js';
+import { findTopic, live } from './live.js';
+import { groupQuery, inKafkaStream } from './names.js';
 
 export const button = (title, onclick, properties) => h('button', { type: 'button', onclick, ...properties }, title);
 
-export const topicLink = (stream, topic) => `#/streams/${stream}/topics/${topic}`;
+// Addresses have names, because ids are reused.
+export const streamLink = (stream) => `#/stream/${encodeURIComponent(stream.name)}`;
+export const namedTopicLink = (stream, topic) => `${streamLink(stream)}/topic/${encodeURIComponent(topic.name)}`;
+export const kafkaTopicLink = (kafkaName) => `#/topics/${encodeURIComponent(kafkaName)}`;
+
+// addressOf takes a topic of the live data.
+export const addressOf = (topic) => (inKafkaStream(topic) ? kafkaTopicLink(topic.name) : namedTopicLink(topic.stream, topic));
+
+// topicLink is for a response without names. If the topic is not in the live data yet, its page replaces the ids.
+export function topicLink(stream, id) {
+  const topic = findTopic(stream, id);
+  return topic ? addressOf(topic) : `#/streams/${stream}/topics/${id}`;
+}
 
 export const groupLink = (group) => `#/kafka-group${groupQuery(group)}`;
 export const nodeLink = (node) => `#/nodes/${encodeURIComponent(node)}`;
@@ -29,8 +41,8 @@ export function filterInput(label, oninput, hint = label) {
 
 // topicPath links to a stream and, if there is one, to a topic in it.
 export const topicPath = (stream, topic) => h('div', { class: 'path' },
-  h('a', { href: `#/streams/${stream.id}`, class: 'stream' }, name(stream.name)), h('span', { class: 'slash' }, '/'),
-  topic ? h('a', { href: topicLink(stream.id, topic.id) }, name(topic.name)) : h('small', null, 'no topics'));
+  h('a', { href: streamLink(stream), class: 'stream' }, name(stream.name)), h('span', { class: 'slash' }, '/'),
+  topic ? h('a', { href: namedTopicLink(stream, topic) }, name(topic.name)) : h('small', null, 'no topics'));
 
 // breadcrumbs shows the parent pages, each given as [link, title].
 export function breadcrumbs() {

@@ -91,7 +91,7 @@ export function partitions(path, find) {
       words: 'The node becomes the preferred primary of this partition. Sends and polls continue during the move.',
       fields: [field({ name: 'node', title: 'Node', required: true, options: targets.map((node) => [node.name, node.name]) })],
       async act({ node }) {
-        await api.change('PUT', `${path}/partitions/${id}/primary`, { node });
+        await api.change('PUT', `${path}/partitions/${id}/primary`, { node }, [find().pin]);
         await refresh();
         return `Moved the primary of partition ${id} to ${node}.`;
       },
@@ -108,7 +108,7 @@ export function partitions(path, find) {
         field({ name: 'to', title: 'To', required: true, options: choices(destinations(id)) }),
       ],
       async act({ from, to }) {
-        await api.change('PUT', `${path}/partitions/${id}/move`, { from, to });
+        await api.change('PUT', `${path}/partitions/${id}/move`, { from, to }, [find().pin]);
         await refresh();
         return `Started to move partition ${id} from ${from} to ${to}.`;
       },
@@ -128,7 +128,7 @@ export function partitions(path, find) {
         }),
       ],
       async act({ partition, before }) {
-        const log = await api.change('DELETE', `${kafkaTopicPath(find().kafka_name)}/partitions/${partition}/records?before=${Number(before)}`);
+        const log = await api.change('DELETE', `${kafkaTopicPath(find().kafka_name)}/partitions/${partition}/records?before=${Number(before)}`, undefined, [find().kafka_pin]);
         await refresh();
         return `Partition ${partition} now starts at offset ${number(log.start_offset)}.`;
       },
@@ -140,7 +140,7 @@ export function partitions(path, find) {
       title: 'Add partitions', action: 'Add', words: 'This changes which partition a message key maps to.',
       fields: [field({ name: 'count', title: 'Number of partitions to add', type: 'number', min: 1, max: 1000, value: 1, required: true })],
       async act({ count }) {
-        await api.change('POST', `${path}/partitions`, { partitions_count: Number(count) });
+        await api.change('POST', `${path}/partitions`, { partitions_count: Number(count) }, [find().pin]);
         await refresh();
         return `Added ${plural(Number(count), 'partition')}.`;
       },

@@ -38,10 +38,10 @@ function parseHeaders(input) {
 }
 
 // sendUnstored sends a message whose key only selects the partition, as Iggy's clients do.
-async function sendUnstored(path, { key, value, headers }) {
+async function sendUnstored(path, { key, value, headers }, pins) {
   const string = (base64) => ({ kind: 'string', value: base64 });
   const message = { id: 0, payload: value, user_headers: headers.map((one) => ({ key: string(encodeText(one.name)), value: string(one.value) })) };
-  const { confirmations: [sent] } = await api.change('POST', `${path}/messages`, { partitioning: { kind: 'messages_key', value: key }, messages: [message] });
+  const { confirmations: [sent] } = await api.change('POST', `${path}/messages`, { partitioning: { kind: 'messages_key', value: key }, messages: [message] }, pins);
   return { partition_id: sent.partition_id, offset: sent.base_offset };
 }
 
@@ -85,10 +85,10 @@ export async function sendMessage(path, topic) {
     const partition = values.to === 'any' ? undefined : Number(values.to);
     if (record.key !== null && !stored()) {
       if (partition !== undefined) throw new Error('A key that is not stored only selects the partition. Store the key, or set Partition to Automatic');
-      return sendUnstored(path, record);
+      return sendUnstored(path, record, [topic.pin]);
     }
     try {
-      return await api.change('POST', `${path}/records`, { ...record, partition_id: partition, partitioner: values.partitioner });
+      return await api.change('POST', `${path}/records`, { ...record, partition_id: partition, partitioner: values.partitioner }, [topic.pin]);
     } catch (error) {
       if (error.status === 422) control('partitioner').focus(); // the server could not detect it
       throw error;

@@ -3,7 +3,7 @@
 import * as api from './api.js';
 import { badge, h, name, redraw } from './dom.js';
 import { duration, known } from './format.js';
-import { breadcrumbs, facts, filterInput, nameLink, section, summary, topicLink, topicPath } from './page.js';
+import { breadcrumbs, facts, filterInput, nameLink, namedTopicLink, section, summary, topicLink, topicPath } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -12,7 +12,7 @@ const interval = 3000; // milliseconds; each request reaches every primary
 const listed = 5; // problems
 
 // A queue's name can be anything, including "..", which a path cannot hold.
-const queueLink = (queue) => `${topicLink(queue.stream_id, queue.topic_id)}/queue?name=${encodeURIComponent(queue.name)}`;
+const queueLink = (queue) => `${namedTopicLink({ name: queue.stream }, { name: queue.topic })}/queue?name=${encodeURIComponent(queue.name)}`;
 const millis = (ms) => (ms === 0 ? '–' : duration(ms * 1000));
 
 const counts = [
@@ -35,7 +35,7 @@ function queueTable(...columns) {
     caption: 'Queues', key: queueLink, empty: 'No queues. “whippet queue create” lets any number of workers share a topic’s messages.',
     columns: [
       {
-        title: 'Queue', class: 'topic', by: (queue) => queue.name, signature: problems,
+        title: 'Queue', class: 'topic', by: (queue) => queue.name, signature: (queue) => [queueLink(queue), problems(queue)],
         render: (queue) => nameLink(queueLink(queue), queue.name, problemBadge(queue)),
       },
       ...columns, ...counts,

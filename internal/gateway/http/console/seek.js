@@ -4,7 +4,7 @@ import * as api from './api.js';
 import { badge, h, muted, name, text } from './dom.js';
 import { dialog, field } from './form.js';
 import { number, plural } from './format.js';
-import { poll } from './live.js';
+import { kafkaPins, poll } from './live.js';
 import { groupQuery } from './names.js';
 import { table } from './table.js';
 import { parseTime, zone } from './zone.js';
@@ -17,6 +17,7 @@ const targets = [
 // group it asks for the names of a group and a topic. topics are the choices, and topic is the selected one. done gets the group's name.
 export function seekGroup({ group, topics, topic = '', done }) {
   let planned = null; // the previewed offsets; null once an input has changed
+  let pins = null; // of the topics before that preview
   let edits = 0;
   const inputs = {
     timestamp: field({ name: 'timestamp', title: `Time (${zone()})`, type: 'datetime-local', step: 1, required: true }),
@@ -63,13 +64,16 @@ export function seekGroup({ group, topics, topic = '', done }) {
 
   async function act(values) {
     const groupName = group ?? values.name;
-    const seek = (body) => api.change('POST', `kafka/group/seek${groupQuery(groupName)}`, body);
+    const seek = (body, pinned) => api.change('POST', `kafka/group/seek${groupQuery(groupName)}`, body, pinned);
     if (planned) {
-      await seek({ to: 'offsets', offsets: planned.map((row) => ({ topic: row.topic, partition_id: row.partition_id, offset: row.offset })) });
+      await seek({ to: 'offsets', offsets: planned.map((row) => ({ topic: row.topic, partition_id: row.partition_id, offset: row.offset })) },
+        planned.map((row) => pins.get(row.topic)));
       await Promise.all([done(groupName), poll()]);
       return group ? 'Offsets reset.' : 'Offsets committed.';
     }
     const before = edits;
+    await poll();
+    pins = kafkaPins();
     const plan = await seek({ ...request(values), dry_run: true });
     if (before !== edits) return false;
     planned = plan.offsets;

@@ -1,12 +1,14 @@
-import { cleanupField, compressionField, factorField, purge, remove, retentionField } from './actions.js';
+import { cleanupField, compressionField, factorField, retentionField } from './actions.js';
 import * as api from './api.js';
+import { clear, clearTitle, remove } from './deletion.js';
 import { badge, h, muted, redraw } from './dom.js';
 import { field, form, tell } from './form.js';
 import { exactDuration, exactSize } from './format.js';
 import { poll } from './live.js';
 import { inKafkaStream, kafkaTopicPath } from './names.js';
-import { button, section } from './page.js';
+import { addressOf, button, section, streamLink } from './page.js';
 import { resource } from './resource.js';
+import { lossReview, requireUnit } from './retention.js';
 import { table } from './table.js';
 
 const formats = { segment_size: exactSize, size_of_messages_required_to_save: exactSize };
@@ -17,6 +19,9 @@ function formatOption({ key, value }) {
 
 // partitionLimit formats retention.bytes. A number beyond 2^53 stays as it is, since it would be rounded.
 const partitionLimit = (value) => (value === '-1' ? 'unlimited' : value !== '0' && Number.isSafeInteger(Number(value)) ? exactSize(Number(value)) : value);
+
+const limitsOf = (options) => (
+  { policy: options['cleanup.policy'], time: options.message_expiry, partitionSize: options['retention.bytes'], topicSize: options.max_topic_size });
 
 // settings is the tab that shows and edits a topic's options, and purges or deletes it.
 export function settings(path, find) {
@@ -34,17 +39,19 @@ export function settings(path, find) {
   });
   const hazard = (title, words, act) => h('div', { class: 'hazard' }, h('p', null, words), button(title, act, { class: 'risky' }));
   const configsPath = () => `${kafkaTopicPath(find().kafka_name)}/configs`;
-  const parent = () => (inKafkaStream(find()) ? '#/topics' : `#/streams/${find().stream.id}`);
+  const parent = () => (inKafkaStream(find()) ? '#/topics' : streamLink(find().stream));
+  const configsLink = h('a', null, 'Kafka’s configs');
   const source = resource({
     what: 'settings', permission: 'Read topic', interval: 5000,
     fetch: () => Promise.all([api.get(path), api.get('options/topic'), find()?.kafka_name ? api.get(configsPath()) : []]),
     content: h('div', { class: 'settings' },
       h('div', { class: 'stack' }, section('General', editor),
         section('Danger zone', h('div', { class: 'card stack' },
-          hazard('Purge topic', 'Delete all messages and keep the topic.', () => purge('Topic', path, find())),
-          hazard('Delete topic', 'Delete the topic with its messages and consumer groups.', () => remove('Topic', path, find(), parent()))))),
-      section('All options', options.element, h('a', { href: `#/${path}/configuration` }, 'Kafka’s configs'))),
+          hazard(clearTitle(find()), 'Delete all messages and keep the topic.', () => clear(path, find)),
+          hazard('Delete topic', 'Delete the topic with its messages and consumer groups.', () => remove(path, find, parent()))))),
+      section('All options', options.element, configsLink)),
     show([topic, catalog, configs]) {
+      configsLink.href = `${addressOf(find())}/configuration`;
       const limit = configs.find((config) => config.name === 'retention.bytes');
       const descriptions = new Map(catalog.map((spec) => [spec.key, spec.description]));
       const current = {
@@ -65,6 +72,7 @@ export function settings(path, find) {
 
   // editForm sends only the options that were edited, so that the others keep their defaults.
   function editForm(current) {
+    const review = lossReview(path);
     return form({
       action: 'Save',
       fields: [
@@ -78,12 +86,14 @@ export function settings(path, find) {
           name: 'max_topic_size', title: 'Retention size of the topic', value: current.max_topic_size, required: true,
           help: 'Limit for all partitions together, at least one segment. For example 10 GB or unlimited.',
         }),
-        factorField(current.replication_factor), compressionField(current['compression.type']),
+        factorField(current.replication_factor), compressionField(current['compression.type']), review.element,
       ],
       async act({ name, ...limits }) {
         const edited = Object.entries(limits).map(([key, value]) => [key, value.trim()]).filter(([key, value]) => value !== current[key]);
+        for (const [key, value] of edited) requireUnit(key, value);
+        if (!await review.accepted(limitsOf(current), limitsOf({ ...current, ...Object.fromEntries(edited) }))) return;
         const renamed = name !== current.name.replace(/[\r\n]/g, ''); // an input drops line breaks
-        await api.change('PUT', path, { name: renamed ? name : find().name, options: Object.fromEntries(edited) });
+        await api.change('PUT', path, { name: renamed ? name : find().name, options: Object.fromEntries(edited) }, [find().pin]);
         await poll(); // a rename changes the Kafka name
         await source.reload();
         tell('Settings saved.');

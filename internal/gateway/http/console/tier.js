@@ -8,6 +8,7 @@ import { live } from './live.js';
 import { kafkaTopicPath } from './names.js';
 import { button, summary, topicLink } from './page.js';
 import { resource } from './resource.js';
+import { requireUnit } from './retention.js';
 import { table } from './table.js';
 
 // stalledAge is the threshold of the alert WhippetTieredUploadsStalled, in microseconds.
@@ -98,11 +99,11 @@ export function tiering(path, find) {
         name: limit.key, title: limit.title, value: limitText(limit, configs), help: `For example ${limit.example}. If empty, the topic’s retention applies.`,
       })),
       async act(values) {
-        const entered = limits.map(({ key }) => [key, values[key].trim()]);
+        const entered = limits.map(({ key }) => [key, values[key] === configs[key] ? values[key] : requireUnit(key, values[key])]);
         await api.change('PUT', configsPath(), {
           set: { 'remote.storage.enable': 'true', ...Object.fromEntries(entered.filter(([, value]) => value)) },
           delete: entered.filter(([, value]) => !value).map(([key]) => key),
-        });
+        }, [find().kafka_pin]);
         await source.reload();
         return 'Tiered storage settings saved.';
       },

@@ -3,7 +3,7 @@ import { badge, h, muted, name, redraw, text } from './dom.js';
 import { dialog } from './form.js';
 import { duration, known, number, plural } from './format.js';
 import { live } from './live.js';
-import { breadcrumbs, button, filterInput, nameLink, section, summary, topicLink } from './page.js';
+import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, section, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -25,7 +25,7 @@ function partitionTable(caption, empty, first, ...more) {
     columns: [
       {
         title: 'Topic', class: 'topic', signature: (row) => row.kafka_name,
-        render: (row) => nameLink(topicLink(row.stream_id, row.topic_id), row.kafka_name),
+        render: (row) => nameLink(kafkaTopicLink(row.kafka_name), row.kafka_name),
       },
       { title: 'Partition', number: true, text: (row) => String(row.partition_id) },
       { title: first, number: true, minor: true, text: (row) => (row.end_offset === null ? null : known(row.first_offset) ?? '–') },

@@ -1,7 +1,7 @@
 import * as api from './api.js';
 import { badge, h, name, text, unseen } from './dom.js';
 import { dialog, field, sentence, tell } from './form.js';
-import { live } from './live.js';
+import { live, poll } from './live.js';
 import { inKafkaStream } from './names.js';
 import { filterInput } from './page.js';
 import { resource } from './resource.js';
@@ -24,7 +24,7 @@ const isExternal = (user) => Boolean(user.options?.external);
 // users is the page of all users.
 export function users() {
   const list = table({
-    caption: 'Users', key: (user) => user.id, empty: '',
+    caption: 'Users', key: (user) => `${user.id}/${user.username}`, empty: '',
     columns: [
       {
         title: 'User', by: (user) => user.username, signature: (user) => [user.username, isExternal(user)],
@@ -55,7 +55,7 @@ export function users() {
     ],
   });
   const source = resource({
-    what: 'users', permission: 'Read users', content: list.element, fetch: () => api.get('users'), show: list.update,
+    what: 'users', permission: 'Read users', content: list.element, fetch: () => api.get('users?include=pin'), show: list.update,
   });
   const load = source.reload;
   const report = (error) => tell(sentence(error.message));
@@ -76,7 +76,7 @@ export function users() {
   }
 
   async function toggle(user) {
-    await api.change('PUT', `users/${user.id}`, { status: user.status === 'active' ? 'inactive' : 'active' }).catch(report);
+    await api.change('PUT', `users/${user.id}`, { status: user.status === 'active' ? 'inactive' : 'active' }, [user.pin]).catch(report);
     await load();
   }
 
@@ -90,7 +90,7 @@ export function users() {
       words: [name(user.username), ' will be deleted, and all sessions of this user will end. ACLs and quotas that name the user are kept.',
         isExternal(user) && ' A valid certificate or token creates an external user again: deactivate the user to lock it out.'],
       async act() {
-        await api.change('DELETE', `users/${user.id}`);
+        await api.change('DELETE', `users/${user.id}`, undefined, [user.pin]);
         await load();
         return 'User deleted.';
       },
@@ -113,7 +113,7 @@ export function password(user) {
       field({ name: 'new_password', title: 'New password', type: 'password', autocomplete: 'new-password', required: true }),
     ],
     async act(values) {
-      await api.change('PUT', `users/${user.id}/password`, values);
+      await api.change('PUT', `users/${user.id}/password`, values, [user.pin]);
       return 'Password changed.';
     },
   });
@@ -124,12 +124,17 @@ const topicTitle = (topic) => (inKafkaStream(topic) ? topic.name : `${topic.stre
 
 // editPermissions edits a user's global, stream and topic permissions.
 async function editPermissions(user) {
-  const told = await api.get(`users/${user.id}`);
+  // Deleting a stream or topic deletes the permissions on it, so this pin covers every id that the user has a permission on.
+  const pin = await api.pinOf({ kind: 'permissions', id: user.id });
+  const [told] = await Promise.all([api.get(`users/${user.id}`), poll()]);
+  if (told.created_at !== user.created_at) throw new Error('this user has been deleted');
+  const streams = live.streams ?? [];
+  const pins = [pin];
   const given = told.permissions ?? { global: {}, streams: null };
   const groups = h('div', { class: 'permissions' });
   const titleOf = (key) => {
     const [stream, topic] = key.split('/').map(Number);
-    const one = live.streams?.find((candidate) => candidate.id === stream);
+    const one = streams.find((candidate) => candidate.id === stream);
     const streamName = one?.name ?? `stream ${stream}`;
     const found = one?.topics.find((candidate) => candidate.id === topic);
     return topic === undefined ? streamName : found ? topicTitle(found) : `${streamName}/topic ${topic}`;
@@ -143,12 +148,15 @@ async function editPermissions(user) {
     part(stream, has);
     for (const [topic, its] of Object.entries(has.topics ?? {})) part(`${stream}/${topic}`, its);
   }
-  const places = (live.streams ?? []).flatMap((stream) => [[String(stream.id), stream.name], ...stream.topics.map((topic) => [topic.key, topicTitle(topic)])]);
+  const places = streams.flatMap((stream) => [[String(stream.id), stream.name, stream.pin], ...stream.topics.map((topic) => [topic.key, topicTitle(topic), topic.pin])]);
   const more = field({
     name: 'more', title: 'Add permissions for', options: [],
     onchange(event) {
       const key = event.target.value;
-      if (key && !groups.querySelector(`[data-key="${key}"]`)) part(key, {});
+      if (key && !groups.querySelector(`[data-key="${key}"]`)) {
+        part(key, {});
+        pins.push(places.find(([candidate]) => candidate === key)[2]);
+      }
       event.target.value = '';
     },
   });
@@ -171,7 +179,7 @@ async function editPermissions(user) {
         const of = (permissions.streams[stream] ??= { ...all(stream, ofStream), topics: {} });
         if (topic) of.topics[topic] = all(key, ofTopic);
       }
-      await api.change('PUT', `users/${user.id}/permissions`, { permissions });
+      await api.change('PUT', `users/${user.id}/permissions`, { permissions }, pins);
       return 'Permissions saved.';
     },
   });

@@ -1,0 +1,172 @@
+package console
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/whippettest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const outOfDate = "This form is out of date"
+
+// safetyUser checks that dialogs do what they say, to the object that they show.
+type safetyUser struct {
+	*kafkaUser
+
+	c *client.Client
+}
+
+func TestDialogsDoWhatTheySay(t *testing.T) {
+	t.Parallel()
+	b := launch(t)
+	u := safetyUser{kafkaUser: &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI = true }))}}
+	u.page = b.open(t, u.node.URL()+"/ui", 1280, 900)
+	u.admin = kadm.NewClient(u.kafkaClient())
+	var err error
+	u.c, err = client.Connect(t.Context(), u.node.ConnectionString())
+	u.check(err)
+	defer func() { _ = u.c.Close() }()
+	u.logIn(whippettest.Username, whippettest.Password)
+
+	u.replaceTopicsUnderDialogs()
+	u.replaceUnderUserDialogs()
+	u.lowerRetention()
+	u.emptyTopics()
+	u.sound()
+}
+
+func (u safetyUser) must(_ any, err error) {
+	u.t.Helper()
+	u.check(err)
+}
+
+// replace gives the id of a topic to a new one.
+func (u safetyUser) replace(old, successor string) {
+	u.check(u.c.DeleteTopic(u.t.Context(), "kafka", old))
+	u.must(u.admin.CreateTopic(u.t.Context(), 1, 1, nil, successor))
+	u.refresh()
+}
+
+func (u safetyUser) openDialog(button string) {
+	u.t.Helper()
+	u.click(button)
+	u.wait(`document.querySelector('dialog[open]')`)
+}
+
+func (u safetyUser) expectRefusal(button, reason string) {
+	u.t.Helper()
+	u.click(button)
+	u.says(reason)
+	u.shot("refused " + button)
+	u.click("Cancel")
+}
+
+func (u safetyUser) replaceTopicsUnderDialogs() {
+	u.must(u.admin.CreateTopic(u.t.Context(), 1, 1, nil, "scratch"))
+	for _, d := range []struct{ tab, open, submit string }{
+		{"messages", "Send message", "Send"}, {"partitions", "Add partitions", "Add"}, {"configuration", "Edit segment.ms", "Save"},
+	} {
+		u.visit("#/topics/scratch/" + d.tab)
+		u.openDialog(d.open)
+		u.replace("scratch", "scratch")
+		u.expectRefusal(d.submit, outOfDate)
+	}
+	u.visit("#/streams/0/topics/0/settings")
+	u.openDialog("Delete topic")
+	u.replace("scratch", "invoices")
+	u.expectRefusal("Delete topic", outOfDate)
+	u.wait(`location.hash === '#/topics/scratch/settings' && says('Topic not found')`)
+}
+
+func (u safetyUser) replaceUnderUserDialogs() {
+	ctx := u.t.Context()
+	reader := wire.CreateUser{Username: "reader", Password: "secret", Status: wire.UserActive, Permissions: &wire.Permissions{
+		Streams: []wire.StreamPermissions{{Topics: []wire.TopicPermissions{{PollMessages: true}}}},
+	}}
+	u.must(u.c.CreateUser(ctx, reader))
+	u.click("Users")
+	u.openDialog("Permissions of reader")
+	u.replace("invoices", "payroll")
+	u.expectRefusal("Save", outOfDate)
+
+	u.openDialog("Permissions of reader")
+	u.choose("Add permissions for", "payroll")
+	u.replace("payroll", "secrets")
+	u.expectRefusal("Save", outOfDate)
+
+	u.openDialog("Delete reader")
+	u.check(u.c.DeleteUser(ctx, "reader"))
+	u.must(u.c.CreateUser(ctx, reader))
+	u.expectRefusal("Delete user", outOfDate)
+}
+
+func (u safetyUser) lowerRetention() {
+	u.click("Topics")
+	u.click("New topic")
+	u.fill("Name", "orders")
+	u.fill("Retention time", "30")
+	u.expectRefusal("Create topic", "needs a unit, such as 30h or 30d")
+
+	u.must(u.admin.CreateTopic(u.t.Context(), 1, 1, nil, "orders"))
+	u.check(u.kafkaClient().ProduceSync(u.t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr())
+	u.visit("#/topics/orders/configuration")
+	u.click("Edit retention.ms")
+	u.fill("Value", "1")
+	u.expectRefusal("Save", "This deletes up to 2 messages older than 1 ms.")
+	u.expectConfig("retention.ms", "-1")
+
+	u.click("Settings")
+	u.fill("Retention size per partition", "10")
+	u.click("Save")
+	u.says("needs a unit")
+	u.fill("Retention size per partition", "10 B")
+	u.fill("Retention time", "1 week")
+	u.click("Save")
+	u.says("Not saved yet. A limit of 10 B deletes the oldest messages")
+	u.expectConfig("retention.bytes", "-1")
+	u.shot("lower limit")
+	u.clickOn(`field('Delete these messages')`)
+	u.click("Save")
+	u.says("Settings saved.")
+	u.expectConfig("retention.bytes", "10")
+}
+
+func (u safetyUser) emptyTopics() {
+	ctx := u.t.Context()
+	u.must(u.c.EnsureTopic(ctx, "shop", "a/..", client.TopicConfig{}))
+	native, err := u.c.KafkaTopicOf(ctx, "shop", "a/..")
+	u.check(err)
+	var offsets kadm.Offsets
+	offsets.AddOffset(native.Name, 0, 0, -1)
+	u.check(u.admin.CommitAllOffsets(ctx, "billing", offsets))
+	open, plain := u.kafkaClient(kgo.TransactionalID("job"), kgo.TransactionTimeout(time.Hour)), u.kafkaClient()
+	u.check(open.BeginTransaction())
+	for _, c := range []struct{ topic, page, open, submit string }{
+		{"secrets", "#/topics/secrets/settings", "Empty topic", "Empty topic"}, {native.Name, "#/stream/shop", "Purge stream", "Empty stream"},
+	} {
+		send := func(producer *kgo.Client) { u.check(producer.ProduceSync(ctx, &kgo.Record{Topic: c.topic}).FirstErr()) }
+		send(open)
+		send(plain)
+		u.visit(c.page)
+		u.wait(`!says('orders')`)
+		u.openDialog(c.open)
+		u.says("This deletes up to 2 messages")
+		u.shot(c.submit)
+		send(plain)
+		u.click(c.submit)
+		u.wait(`!document.querySelector('dialog')`)
+		described, err := u.c.DescribeKafkaTopic(ctx, c.topic)
+		if u.check(err); described.Partitions[0].Start != 2 || described.Partitions[0].End != 3 {
+			u.t.Errorf("%s: got %+v, want the offsets from 2 to 3", c.topic, described.Partitions[0])
+		}
+	}
+	u.click("a/..")
+	u.heading("a/..")
+	u.wait(`location.hash === '#/stream/shop/topic/a%2F..'`)
+}
