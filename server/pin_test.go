@@ -148,3 +148,24 @@ func TestPinnedFrames(t *testing.T) {
 		expect("its repetition", valid, 0)
 	})
 }
+
+func TestPinnedDeletionSparesANewKafkaGroup(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n, _ := startPinNodes(f)
+		group := wire.KafkaGroupRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "billing"}
+		create := &wire.SetKafkaOffsets{Group: group, Offsets: []wire.KafkaOffset{{}}}
+		r, c := n.login(0), f.connect(0)
+		r.must(create, nil)
+		pinned, err := c.Pin(t.Context(), wire.Object{Kind: wire.ObjectKafkaGroup, Name: wire.Name(group.Name)})
+		if err = errors.Join(err, c.RemoveKafkaGroup(pinned, group.Name)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		r.must(create, nil)
+		for _, err := range []error{c.RemoveKafkaGroup(pinned, group.Name), c.DeleteKafkaGroup(pinned, "s", "t", group.Name)} {
+			if !errors.Is(err, wire.ErrStalePin) {
+				t.Errorf("the deletion of the successor: %v", err)
+			}
+		}
+	})
+}

@@ -17,6 +17,7 @@ const (
 	ObjectTopic         ObjectKind = "topic"          // Stream, Topic. The pin also ends when offsets restart, as after a purge
 	ObjectKafkaTopic    ObjectKind = "kafka_topic"    // Name: a topic by its Kafka name
 	ObjectConsumerGroup ObjectKind = "consumer_group" // Stream, Topic, Name: a group of Iggy's clients
+	ObjectKafkaGroup    ObjectKind = "kafka_group"    // Name. The pin also ends with a rebalance, and only commands on the group check it
 	ObjectQueue         ObjectKind = "queue"          // Stream, Topic, Name
 	ObjectUser          ObjectKind = "user"           // Name
 	ObjectPermissions   ObjectKind = "permissions"    // Name: a user. The pin also ends when the user's permissions change

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -98,6 +99,8 @@ func (a caller) pin(o wire.Object) (wire.Pins, error) {
 		visible = a.may(metadata.ActionReadUsers, metadata.ClusterResource())
 	case wire.ObjectMirror, wire.ObjectNode:
 		visible = a.may(metadata.ActionReadServers, metadata.ClusterResource())
+	case wire.ObjectKafkaGroup:
+		return a.pinKafkaGroup(o)
 	case wire.ObjectToken:
 		return a.cat.Pin(a.user, o), nil
 	default:
@@ -107,4 +110,14 @@ func (a caller) pin(o wire.Object) (wire.Pins, error) {
 		return "", nil
 	}
 	return a.cat.Pin(0, o), nil
+}
+
+func (a caller) pinKafkaGroup(o wire.Object) (pin wire.Pins, err error) {
+	if a.cat.Supports(metadata.PinnedRequests) {
+		err = a.c.b.askCoordinator(a.c.ctx, a.c.subject(a.user), o.Name.String(), &wire.GetPin{Object: o}, &pin)
+	}
+	if errors.Is(err, wire.ErrUnauthorized) || errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
+		return "", nil
+	}
+	return pin, err
 }

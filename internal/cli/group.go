@@ -58,6 +58,11 @@ func (c *groupDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if c.Kafka {
+		if err := c.pinKafkaGroups(inv, c.Group.String()); err != nil {
+			return err
+		}
+	}
 	if err := c.confirm(inv, "Delete consumer group %s on %s and its offsets?", c.Group, c.path()); err != nil {
 		return err
 	}

@@ -162,6 +162,9 @@ func (c *kafkaGroupDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if err := c.pinKafkaGroups(inv, c.Names...); err != nil {
+		return err
+	}
 	if err := c.confirm(inv, "Delete %s and all committed offsets?", strings.Join(c.Names, ", ")); err != nil {
 		return err
 	}
@@ -199,6 +202,9 @@ func (c *kafkaOffsetDeleteCmd) Run(inv *invocation) error {
 		if err := inv.pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(t.Topic)}); err != nil {
 			return err
 		}
+	}
+	if err := c.pinKafkaGroups(inv, c.Name); err != nil {
+		return err
 	}
 	if err := c.confirm(inv, "Delete the offsets of group %s on %s?", c.Name, strings.Join(c.Topics, ", ")); err != nil {
 		return err

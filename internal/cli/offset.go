@@ -156,6 +156,11 @@ func (c *offsetDeleteCmd) Run(inv *invocation) error {
 	if err := c.checkDefaultKind(inv); err != nil {
 		return err
 	}
+	if c.kafka() {
+		if err := c.pinKafkaGroups(inv, c.Consumer.text); err != nil {
+			return err
+		}
+	}
 	if err := c.confirm(inv, "Delete the offset of %s?", c.subject()); err != nil {
 		return err
 	}

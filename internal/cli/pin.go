@@ -73,6 +73,18 @@ func (inv *invocation) pin(objects ...wire.Object) error {
 	return nil
 }
 
+// pinKafkaGroups pins groups only before a question, so that a rebalance does not fail a script.
+func (f confirmFlag) pinKafkaGroups(inv *invocation, names ...string) error {
+	if f.Yes || !inv.attended() {
+		return nil
+	}
+	var groups []wire.Object
+	for _, name := range names {
+		groups = append(groups, wire.Object{Kind: wire.ObjectKafkaGroup, Name: wire.Name(name)})
+	}
+	return inv.pin(groups...)
+}
+
 // unpin is for a command that continues after it has renamed or removed its object.
 func (inv *invocation) unpin() {
 	if inv.pinned != nil {

@@ -43,18 +43,19 @@ func TestConfirmationSparesASuccessor(t *testing.T) {
 	connect := node.ConnectionString()
 	create := []string{
 		"stream create s", "topic create s t 2", "message send s t a b", "consumer-group create s t g", "queue create s t q",
-		"user create ann secret", "pat create token",
+		"user create ann secret", "pat create token", "offset set billing s t 0 0 --kind kafka-group",
 	}
 	mustRun(t, connect, create...)
 	answers := map[string]func(string) string{}
 	for _, line := range []string{
 		"stream delete 0", "topic delete s.t", "topic purge s 0", "topic trim-prefix s.t -o end", "partition delete s t 1",
 		"consumer-group delete s t g", "queue reset s t q --last", "offset delete c s t 0", "group offset-delete g -t s.t", "user delete 1",
+		"group delete billing",
 		"user permissions ann", "pat delete token", "--transport http --http-api-url " + node.URL() + " topic delete s t",
 	} {
 		_, answers[line] = askOnTerminal(t, connect, line)
 	}
-	mustRun(t, connect, "stream delete s", "user delete ann")
+	mustRun(t, connect, "group delete billing", "stream delete s", "user delete ann")
 	_, deleteToken := askOnTerminal(t, connect, "pat delete token")
 	deleteToken("y")
 	mustRun(t, connect, create...)

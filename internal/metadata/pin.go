@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
+	"strconv"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -57,6 +58,8 @@ func (c *Catalog) incarnation(owner uint32, o wire.Object) []byte {
 		}
 	case o.Kind == wire.ObjectMirror && c.Mirror(name) != nil:
 		return pair(c.Mirror(name).ID, 0)
+	case o.Kind == wire.ObjectKafkaGroup:
+		return pair(0, 0) // see KafkaGroupObject
 	case o.Kind == wire.ObjectNode:
 		if n := c.table.ByName(name); n != nil {
 			return pair(uint64(n.ID), n.Joined)
@@ -71,19 +74,41 @@ func (c *Catalog) CheckPins(pins wire.Pins) error {
 		return nil
 	}
 	checked := map[wire.Pins]bool{} // bounds the work for a repeated pin of large permissions
+	if !everyPin(pins, func(pin wire.Pins, owner uint32, o wire.Object) bool {
+		checked[pin] = checked[pin] || hmac.Equal([]byte(pin), []byte(c.Pin(owner, o)))
+		return checked[pin]
+	}) {
+		return wire.ErrStalePin
+	}
+	return nil
+}
+
+// everyPin reports whether all pins are well-formed and satisfy holds.
+func everyPin(pins wire.Pins, holds func(pin wire.Pins, owner uint32, o wire.Object) bool) bool {
 	for r := newReader([]byte(pins)); pins != ""; {
 		var q wire.GetPin
 		owner, reference := r.U32(), r.bytes()
-		if r.Take(pinDigestSize); !r.OK() || q.Decode(reference) != nil {
-			return wire.ErrStalePin
+		size := 8 + len(reference) + pinDigestSize
+		if r.Take(pinDigestSize); !r.OK() || q.Decode(reference) != nil || !holds(pins[:size], owner, q.Object) {
+			return false
 		}
-		pin := pins[:8+len(reference)+pinDigestSize]
-		if !checked[pin] && !hmac.Equal([]byte(pin), []byte(c.Pin(owner, q.Object))) {
-			return wire.ErrStalePin
-		}
-		checked[pin], pins = true, pins[len(pin):]
+		pins = pins[size:]
 	}
-	return nil
+	return true
+}
+
+// KafkaGroupObject is what the pin of a Kafka group refers to. The catalog does not know these groups, so the reference itself has the
+// incarnation, and the coordinator compares it.
+func KafkaGroupObject(group string, incarnation int64) wire.Object {
+	return wire.Object{Kind: wire.ObjectKafkaGroup, Name: wire.Name(group), Topic: wire.Name(strconv.FormatInt(incarnation, 10))}
+}
+
+// KafkaGroupPinsHold reports whether all pins of a group name an incarnation.
+func KafkaGroupPinsHold(pins wire.Pins, group string, incarnation int64) bool {
+	now := KafkaGroupObject(group, incarnation)
+	return everyPin(pins, func(_ wire.Pins, _ uint32, o wire.Object) bool {
+		return o.Kind != now.Kind || o.Name != now.Name || o == now
+	})
 }
 
 // applyIfPinsHold checks the pins of an entry and applies it in one step.

@@ -66,7 +66,7 @@ func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject,
 	}
 	var payload []byte
 	caller := callerOf(cat, who)
-	err := c.runCommand(ctx, func(l *coordinator.Leader, reply func(error)) {
+	err := c.runCommand(ctx, ref.Name, func(l *coordinator.Leader, reply func(error)) {
 		payload = groupCommand{l, caller, t, ref.Name, reply}.run(q)
 	})
 	return payload, groupStatus(err)
@@ -74,9 +74,13 @@ func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject,
 
 // runCommand has the leader run a command, and waits for its reply. A command that does not reply at once has a record on its way to the
 // log, which may commit even if this leader fails: its outcome is then unknown.
-func (c *Coordinator) runCommand(ctx context.Context, run func(l *coordinator.Leader, reply func(error))) error {
+func (c *Coordinator) runCommand(ctx context.Context, group string, run func(l *coordinator.Leader, reply func(error))) error {
 	done, proposed := make(chan error, 1), false
 	if err := c.Do(ctx, func(l *coordinator.Leader) {
+		if !metadata.KafkaGroupPinsHold(metadata.PinsOf(ctx), group, l.Incarnation(group)) {
+			done <- wire.ErrStalePin
+			return
+		}
 		run(l, func(err error) { done <- err })
 		proposed = len(done) == 0
 	}); err != nil {

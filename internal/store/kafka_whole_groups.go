@@ -16,7 +16,7 @@ import (
 // IsGroupCommand reports whether [Coordinator.RunGroupCommand] runs a request.
 func IsGroupCommand(q wire.Request) bool {
 	switch q.(type) {
-	case *wire.DescribeKafkaGroups, *wire.SeekKafkaGroup, *wire.RemoveKafkaGroup:
+	case *wire.DescribeKafkaGroups, *wire.SeekKafkaGroup, *wire.RemoveKafkaGroup, *wire.GetPin:
 		return true
 	}
 	_, ok := KafkaGroupOf(q)
@@ -97,15 +97,22 @@ func (c *Coordinator) runWholeGroupCommand(ctx context.Context, who metadata.Sub
 	var groups []groupSnapshot
 	g := wholeGroups{cat: cat, who: callerOf(cat, who), subject: who}
 	var group string
-	err := c.runCommand(ctx, func(l *coordinator.Leader, reply func(error)) {
+	switch q := q.(type) {
+	case *wire.GetPin:
+		return c.pinGroup(ctx, g, q.Name.String())
+	case *wire.SeekKafkaGroup:
+		group = q.Name
+	case *wire.RemoveKafkaGroup:
+		group = q.Name
+	}
+	err := c.runCommand(ctx, group, func(l *coordinator.Leader, reply func(error)) {
 		switch g.leader = l; q := q.(type) {
 		case *wire.DescribeKafkaGroups:
 			groups = g.snapshot(q.Name, reply)
 		case *wire.SeekKafkaGroup:
-			group = q.Name
 			g.commit(q, reply)
 		case *wire.RemoveKafkaGroup:
-			group, change.Offsets = q.Name, g.remove(q, reply)
+			change.Offsets = g.remove(q, reply)
 		}
 	})
 	if q, ok := q.(*wire.DescribeKafkaGroups); ok {
@@ -123,6 +130,18 @@ func (c *Coordinator) runWholeGroupCommand(ctx context.Context, who metadata.Sub
 		change, err = wire.KafkaGroupChange{Status: refusal.Code, Reason: refusal.Reason}, nil
 	}
 	return change.Append(nil), groupStatus(err)
+}
+
+// pinGroup returns the pin of a group that the caller may describe.
+func (c *Coordinator) pinGroup(ctx context.Context, g wholeGroups, group string) (pin []byte, _ wire.ErrorCode) {
+	err := c.runCommand(ctx, group, func(l *coordinator.Leader, reply func(error)) {
+		_, err := l.Describe(g.who, group)
+		if err == nil {
+			pin = []byte(g.cat.Pin(0, metadata.KafkaGroupObject(group, l.Incarnation(group))))
+		}
+		reply(err)
+	})
+	return pin, groupStatus(err)
 }
 
 type groupSnapshot struct {
