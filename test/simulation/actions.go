@@ -29,6 +29,7 @@ var actions = []row{
 	{name: "discard partition", weight: 1, run: discardPartition},
 	{name: "purge topic", weight: 1, run: purgeTopic},
 	{name: "recreate topic", weight: 2, run: recreateTopic},
+	{name: "delete with a stale pin", weight: 1, run: deleteWithStalePin},
 	{name: "grow topic", weight: 1, run: growTopic},
 	{name: "grow with assignment", weight: 1, run: growWithAssignment, sometimes: []string{"checked"}},
 	{name: "reassign with Kafka", weight: 2, moves: true, run: reassignWithKafka},
