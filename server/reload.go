@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// reloadRetry is the pause after a failed load of files that look unchanged. The cause, such as their owner or mode, may have been fixed.
+const reloadRetry = time.Second
+
 // reloader holds certificates that are loaded again when their files change. Every handshake checks the files, which takes a thousandth of
 // its time, so no signal is needed and an idle node does nothing.
 type reloader[T any] struct {
@@ -19,6 +22,7 @@ type reloader[T any] struct {
 	mu    sync.Mutex
 	seen  []fileVersion // at the last attempt to load, successful or not
 	value T
+	retry time.Time // zero unless the last attempt has failed
 }
 
 // fileVersion identifies one version of a file's content.
@@ -49,14 +53,18 @@ func (r *reloader[T]) current() T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	versions := r.statFiles()
-	if slices.Equal(versions, r.seen) {
+	changed := !slices.Equal(versions, r.seen)
+	if !changed && (r.retry.IsZero() || time.Now().Before(r.retry)) {
 		return r.value
 	}
 	r.seen = versions
 	if value, err := r.load(); err != nil {
-		r.log.Warn("cannot reload the certificate; the previous one stays in use", "key", r.key, "error", err)
+		r.retry = time.Now().Add(reloadRetry)
+		if changed {
+			r.log.Warn("cannot reload the certificate; the previous one stays in use", "key", r.key, "error", err)
+		}
 	} else {
-		r.value = value
+		r.value, r.retry = value, time.Time{}
 		r.log.Info("certificate reloaded", "key", r.key, "file", r.files[0])
 	}
 	return r.value
