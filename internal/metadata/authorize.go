@@ -200,13 +200,13 @@ func (c *Catalog) checkCreate(who Subject, stream uint32, name string) Check {
 	return c.checkTopicOrCluster(who, actionCreateTopic, Resource{acl.Resource{Type: acl.Topic, Name: name}, stream, noID})
 }
 
-// checkTopicOrCluster decides the creation or deletion of a topic. As in Kafka, an allow ACL of either the cluster or the topic is
-// enough, whatever those of the other say. A deny of either overrides a permission.
+// checkTopicOrCluster decides the creation or deletion of a topic. The topic's ACLs decide first, and then the cluster's, so a
+// deny of either overrides a permission. Kafka differs in one case: there, an allow on the cluster overrides a deny on the topic.
 func (c *Catalog) checkTopicOrCluster(who Subject, action Action, r Resource) Check {
 	check, byACL := Check{Action: action, Resource: r}, Action{Operation: action.Operation}
 	cluster, topic := c.Authorize(who, byACL, ClusterResource()), c.Authorize(who, byACL, r)
 	switch {
-	case topic.Allowed():
+	case topic.Allowed(), topic.Reason == DeniedByACL && c.Supports(LastingRevocations):
 		check.Decision = topic
 	case cluster.Allowed(), cluster.Reason == DeniedByACL:
 		check.Decision = cluster

@@ -185,6 +185,19 @@ func randomBinding(r *rand.Rand) acl.Binding {
 	return b
 }
 
+// withoutOverriddenDenies avoids the one intended difference: in Kafka, Create or Delete on the cluster overrides a deny on a topic.
+func withoutOverriddenDenies(bindings []acl.Binding) []acl.Binding {
+	set, alice := (*acl.Set)(nil).With(bindings...), acl.Client{User: "alice", AnyHost: true}
+	for _, op := range []acl.Operation{acl.Create, acl.Delete} {
+		if b := set.Decide(alice, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}); b != nil && b.Permission == acl.Allow {
+			bindings = slices.DeleteFunc(bindings, func(b acl.Binding) bool {
+				return b.Type == acl.Topic && b.Permission == acl.Deny && (b.Operation == op || b.Operation == acl.All)
+			})
+		}
+	}
+	return bindings
+}
+
 // randomFilter keeps some fields of a binding.
 func randomFilter(r *rand.Rand) acl.Filter {
 	b := randomBinding(r)
@@ -215,6 +228,7 @@ func TestACLsMatchKafka(t *testing.T) {
 		for i := range bindings {
 			bindings[i] = randomBinding(r)
 		}
+		bindings = withoutOverriddenDenies(bindings)
 		compare := func(what, want, got string) {
 			if difference := want + got; got != want && !reported[difference] {
 				reported[difference] = true
