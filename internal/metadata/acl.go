@@ -88,7 +88,7 @@ func (r *reader) acls() (set *acl.Set) {
 }
 
 // CreateACLs is the body of [OpCreateACLs]. It adds all bindings or none. They replace a mirror's copies, so that a deletion at its
-// source does not remove them.
+// source does not remove them, unless it takes them back: see [Catalog.MirrorAdopts].
 type CreateACLs struct {
 	Actor    Actor
 	Bindings []acl.Binding

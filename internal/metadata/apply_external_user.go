@@ -6,7 +6,7 @@ import (
 )
 
 // External reports whether the user has no password hash. Such a user is created by the first login with a client certificate or a token of
-// a trusted issuer, or with its first SCRAM credential. Its name may have 1 to 255 bytes.
+// a trusted issuer, with its first SCRAM credential, or as an inactive user without a password. Its name may have 1 to 255 bytes.
 func (u *User) External() bool { return credential.WithoutScram(u.PasswordHash) == "" }
 
 // EnsureUser is the body of [OpEnsureUser]. The reply is empty if a user of that name existed already.
@@ -41,7 +41,7 @@ func (c *change) newExternalUser(name string) (*User, wire.ErrorCode) {
 	case c.catalog.users.len() >= maxUsers:
 		return nil, wire.ErrUsersLimitReached
 	}
-	return &User{ID: c.catalog.users.free(), Name: name, CreatedAt: c.time, Active: true, Revision: c.index}, 0
+	return c.newUser(name), 0
 }
 
 // putExternalUser stores an external user whose SCRAM credentials have changed. They stand in for a password, so the revision changes.

@@ -135,10 +135,11 @@ func (o *AlterScram) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
-// precheck refuses an external user, or one with SCRAM credentials, while some nodes could not verify its password.
+// precheck refuses a user that some nodes could not decode, or whose password they could not verify.
 func (o *RestoreUser) precheck(m *Machine, _ *Command) error {
 	hash := o.User.PasswordHash
-	if hash != credential.WithoutScram(hash) && !m.current.Supports(KafkaAdmin) || o.User.External() && !m.current.Supports(ExternalUsers) {
+	if hash != credential.WithoutScram(hash) && !m.current.Supports(KafkaAdmin) || o.User.External() && !m.current.Supports(ExternalUsers) ||
+		o.User.ReusedID && !m.current.Supports(LastingRevocations) {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	return nil

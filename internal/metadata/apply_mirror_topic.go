@@ -127,7 +127,8 @@ func (o *CreateMirrorGroups) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
-// CopyACLs is the body of [OpCopyACLs]. It removes only bindings that the mirror has added, and does not take over existing ones.
+// CopyACLs is the body of [OpCopyACLs]. It removes only the mirror's own bindings. Of the existing ones, it takes over those that
+// [Catalog.MirrorAdopts].
 type CopyACLs struct {
 	Mirror      uint64
 	Add, Remove []acl.Binding
@@ -147,15 +148,25 @@ func (o *CopyACLs) apply(c *change) wire.ErrorCode {
 		return command.ErrMirrorNotFound
 	}
 	added := slices.Clone(o.Add)
-	for i := range added {
-		added[i].Origin = o.Mirror
+	var adopted []acl.Filter
+	for i, b := range added {
+		if added[i].Origin = o.Mirror; c.catalog.MirrorAdopts(b) {
+			adopted = append(adopted, b.Filter())
+		}
 	}
-	next := withoutCopies(c.catalog.acls, o.Remove, func(origin uint64) bool { return origin == o.Mirror })
+	next, _ := c.catalog.acls.Without(adopted...)
+	next = withoutCopies(next, o.Remove, func(origin uint64) bool { return origin == o.Mirror })
 	if next = next.With(added...); next.Len() > acl.MaxBindings {
 		return command.ErrTooManyACLs
 	}
 	c.putACLs(next)
 	return 0
+}
+
+// MirrorAdopts reports whether a user's binding becomes a copy if a mirror's source has it too. An allow does, or its revocation at the
+// source would have no effect here. A deny stays the user's.
+func (c *Catalog) MirrorAdopts(b acl.Binding) bool {
+	return c.Supports(LastingRevocations) && b.Permission == acl.Allow && c.acls.OriginOf(b) == 0
 }
 
 // withoutCopies removes those of the bindings that the set has with a selected origin.

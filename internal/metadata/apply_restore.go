@@ -251,12 +251,21 @@ func RestoredName(op wire.Operation, body []byte) string {
 	return "topic " + topic.Stream.Name + "/" + topic.Topic.Name
 }
 
-func (o *RestoreUser) append(dst []byte) []byte { return appendUser(dst, &o.User) }
+// append omits the flag [User.ReusedID] unless it is set, so that older releases can read the body.
+func (o *RestoreUser) append(dst []byte) []byte {
+	if dst = appendUser(dst, &o.User); o.User.ReusedID {
+		dst = appendFlag(dst, true)
+	}
+	return dst
+}
 
 func (o *RestoreUser) decode(r *reader) {
 	d := restored{index: math.MaxUint64, catalog: newCatalog()}
 	before := int64(-1)
 	o.User = *d.user(r)
+	if o.User.ReusedID = r.OK() && len(r.Rest()) > 0; o.User.ReusedID && !r.Flag() {
+		r.Failf("trailing byte")
+	}
 	d.ascending(r, "user", o.User.ID, &before, maxUsers)
 }
 
@@ -289,5 +298,6 @@ func (o *RestoreUser) apply(c *change) wire.ErrorCode {
 		c.catalog.tokens = c.catalog.tokens.set(t.Hash, t)
 	}
 	c.putUser(&next)
+	c.markUserIDsUsed(maxUsers) // the original cluster may have used any free id after the backup
 	return 0
 }

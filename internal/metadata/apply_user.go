@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/credential"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -96,11 +97,16 @@ func (o *createUser) from(req wire.Request, p proposer) error {
 
 func (o *createUser) precheck(m *Machine, cmd *Command) error { return m.refuseLarge(cmd, o.check) }
 
+// validName accepts every name of a certificate or token for an inactive user, which revokes them before their first login.
+func (o *createUser) validName(c *Catalog) bool {
+	return credential.ValidUsername(o.name) || !o.active && c.Supports(LastingRevocations) && credential.ValidExternalName(o.name)
+}
+
 func (o *createUser) check(c *change) wire.ErrorCode {
 	switch {
 	case !c.allowed(ClusterResource()):
 		return wire.ErrUnauthorized
-	case !credential.ValidUsername(o.name):
+	case !o.validName(&c.catalog):
 		return wire.ErrInvalidUsername
 	case c.catalog.userNames.get(o.name) != nil:
 		return wire.ErrUserAlreadyExists
@@ -114,8 +120,8 @@ func (o *createUser) apply(c *change) wire.ErrorCode {
 	if code := o.check(c); code != 0 {
 		return code
 	}
-	u := &User{ID: c.catalog.users.free(), Name: o.name, CreatedAt: c.time, PasswordHash: o.hash, Active: o.active, Revision: c.index,
-		permissions: o.permissions}
+	u := c.newUser(o.name)
+	u.PasswordHash, u.Active, u.permissions = o.hash, o.active, o.permissions
 	c.putUser(u)
 	details := wire.UserDetails{User: u.Entry(), Permissions: u.Permissions()}
 	c.payload = details.Append(nil)
@@ -176,6 +182,9 @@ func (o *updateUser) apply(c *change) wire.ErrorCode {
 		}
 		next.Active = o.active
 	}
+	if c.catalog.renameLiftsRevocation(u.Name, &next) {
+		return command.ErrRenameLiftsRevocation
+	}
 	if next.Name != u.Name || next.Active != u.Active {
 		next.Revision = c.index
 	}
@@ -209,6 +218,7 @@ func (o *deleteUser) apply(c *change) wire.ErrorCode {
 		c.catalog.tokens = c.catalog.tokens.remove(t.Hash)
 	}
 	c.catalog.users = c.catalog.users.set(u.ID, nil)
+	c.markUserIDsUsed(u.ID + 1)
 	c.catalog.userNames = c.catalog.userNames.remove(u.Name)
 	c.changed = true
 	c.endLeases(u.ID, anySession)

@@ -58,6 +58,8 @@ type Catalog struct {
 
 	orphans []orphanedQueue // oldest first
 
+	usedUserIDs uint32 // a free id below it may have had a user
+
 	kafkaNames     index[topicRef]
 	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs
 	nextProducerID uint64
@@ -383,6 +385,8 @@ type User struct {
 	// Revision changes with the name, the password and the status: it is the log index of the latest such change. A ticket or a
 	// checked password is valid only for the revision it was made or checked for.
 	Revision uint64
+	// ReusedID means that the id may have belonged to another user, so a reference by the id alone may not mean this one.
+	ReusedID bool
 
 	permissions *permissions
 	tokens      []*Token // by name
