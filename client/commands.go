@@ -357,6 +357,7 @@ func (c *Client) UpdatePermissions(ctx context.Context, user string, p *wire.Per
 }
 
 // ChangePassword sets a user's password. If the client changes its own password, it uses the new one for reconnects.
+// The root user may leave current empty for another user.
 func (c *Client) ChangePassword(ctx context.Context, user, current, next string) error {
 	err := c.metadata(ctx, &wire.ChangePassword{User: ident(user), CurrentPassword: current, NewPassword: next})
 	if err == nil {

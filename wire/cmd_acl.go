@@ -107,6 +107,7 @@ func (l *ACLs) Decode(src []byte) error {
 type CreateACLs struct {
 	DryRun bool
 	// Lenient also accepts ACLs that can never match, as Kafka does: one for a host name, say, or for a principal that is no user.
+	// It is meant for imports, and leaves the ACLs that a mirror has copied to that mirror.
 	Lenient bool
 	ACLs    []ACL
 }

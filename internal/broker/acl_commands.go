@@ -97,6 +97,9 @@ func (a *KafkaAccess) createWireACLs(q *wire.CreateACLs) (uint32, error) {
 	if a.Catalog.ACLs().Len()+len(added) > acl.MaxBindings {
 		return 0, errTooManyACLs
 	}
+	if q.Lenient { // an import leaves a mirror's copies as they are
+		bindings = slices.DeleteFunc(bindings, func(b acl.Binding) bool { return a.Catalog.ACLs().OriginOf(b) != 0 })
+	}
 	if !q.DryRun {
 		if err := a.CreateACLs(a.c.ctx, bindings); err != nil {
 			return 0, err

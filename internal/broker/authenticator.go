@@ -120,7 +120,10 @@ func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{
 func (a *authenticator) extractSecret(caller uint32, q wire.Request) (secret metadata.Secret, token string, err error) {
 	switch q := q.(type) {
 	case *wire.CreateUser:
-		secret.Hash, err = a.hashPassword(q.Password)
+		external := q.Password == "" && q.Status == wire.UserInactive && a.cfg.Metadata.Catalog().Supports(metadata.LastingRevocations)
+		if !external {
+			secret.Hash, err = a.hashPassword(q.Password)
+		}
 		q.Password = ""
 	case *wire.ChangePassword:
 		secret, err = a.changePassword(caller, q)
@@ -162,7 +165,9 @@ func (a *authenticator) changePassword(caller uint32, q *wire.ChangePassword) (s
 	ctx, cancel := context.WithTimeout(a.ctx, loginWait)
 	defer cancel()
 	secret.Revision = user.Revision
-	if secret.Verified, err = a.cfg.Hasher.Verify(ctx, user.PasswordHash, q.CurrentPassword); err != nil {
+	if caller == metadata.RootUser && user.ID != caller && q.CurrentPassword == "" {
+		secret.Verified = true // root resets a forgotten or leaked password
+	} else if secret.Verified, err = a.cfg.Hasher.Verify(ctx, user.PasswordHash, q.CurrentPassword); err != nil {
 		return secret, wire.ErrTransientNotAccepted
 	}
 	if !secret.Verified {

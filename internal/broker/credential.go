@@ -26,7 +26,7 @@ type Identity struct {
 	Token string
 	// Login tells the logins with one access token apart: it identifies the connection or the HTTP token. Empty for a password.
 	Login string
-	// Delegated is set if a certificate or a token's claim named the user. Such a login cannot create access tokens, which would outlive it.
+	// Delegated is set if the login used a certificate or an issuer's token. It cannot create access tokens, which would outlive it.
 	Delegated bool
 }
 

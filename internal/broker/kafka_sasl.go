@@ -173,7 +173,7 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 		k.c.auth.penalize(mechanismOAuthBearer, name, reason)
 		return err
 	case bound == nil:
-		return k.completeLogin(mechanismOAuthBearer, identityOf(user, ""))
+		return k.completeLogin(mechanismOAuthBearer, Identity{User: user.ID, Created: user.CreatedAt, Delegated: true})
 	}
 	return k.completeLogin(mechanismOAuthBearer, bound.login)
 }

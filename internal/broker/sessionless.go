@@ -98,6 +98,15 @@ func (b *Broker) IdentityByName(name string) (Identity, bool) {
 	return Identity{User: user.ID, Created: user.CreatedAt}, true
 }
 
+// IdentityByID returns the identity of a user, and its [metadata.User.ReusedID]. If there is none, the identity is that of a deleted user.
+func (b *Broker) IdentityByID(id uint32) (who Identity, reused bool) {
+	user := b.cfg.Metadata.Catalog().UserByID(id)
+	if user == nil {
+		return Identity{User: metadata.NoUser}, false
+	}
+	return Identity{User: id, Created: user.CreatedAt}, user.ReusedID
+}
+
 // Active reports whether a user still exists and is active.
 func (b *Broker) Active(who Identity) bool {
 	user := b.user(who)

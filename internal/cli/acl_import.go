@@ -16,7 +16,8 @@ type aclImportCmd struct {
 
 // Help says what an import changes.
 func (*aclImportCmd) Help() string {
-	return "It adds all ACLs of the file or none, and keeps those that exist, so it can be repeated."
+	return "It adds all ACLs of the file or none, and keeps those that exist, so it can be repeated. " +
+		"Those that a mirror copies keep following its source."
 }
 
 // Run imports the ACLs.

@@ -58,14 +58,17 @@ func parseStatus(s string) wire.UserStatus {
 }
 
 type userCreateCmd struct {
-	Username        string `arg:"" name:"username" help:"Username, 3 to 50 bytes."`
-	Password        string `arg:"" name:"password" help:"Password, 3 to 100 bytes."`
+	Username        string `arg:"" name:"username" help:"Username, 3 to 50 bytes; 1 to 255 for an inactive user."`
+	Password        string `arg:"" optional:"" name:"password" help:"Password, 3 to 100 bytes. Omit it with --user-status inactive to revoke a certificate or token before its first login."`
 	Status          string `name:"user-status" short:"u" enum:"active,inactive" default:"active" help:"active or inactive."`
 	permissionFlags `embed:""`
 }
 
 // Run creates the user.
 func (c *userCreateCmd) Run(inv *invocation) error {
+	if c.Password == "" && parseStatus(c.Status) == wire.UserActive {
+		return badUsage(`expected "<password>"`)
+	}
 	inv.warnOfStray(c.Password)
 	if _, err := c.parse(inv.unasked()); err != nil {
 		return err
@@ -205,8 +208,12 @@ func (c *userNameCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	notices := inv.outlivingName(c.User, c.Name)
 	if err := conn.UpdateUser(inv.ctx, c.User.name(), &c.Name, nil); err != nil {
-		return failed(err, "rename user %s", c.User)
+		return failed(explainRename(err), "rename user %s", c.User)
+	}
+	for _, notice := range notices {
+		inv.warn("%s", notice)
 	}
 	inv.out.Result(updated{Updated: true, User: c.User.String(), Name: c.Name},
 		fmt.Sprintf("Renamed user %s to %s", c.User, c.Name),
@@ -228,6 +235,9 @@ func (c *userStatusCmd) Run(inv *invocation) error {
 	}
 	status := parseStatus(c.Status)
 	if err := conn.UpdateUser(inv.ctx, c.User.name(), nil, &status); err != nil {
+		if status == wire.UserInactive {
+			err = adviseOn(err, wire.ErrResourceNotFound, revokeUnknownHint)
+		}
 		return failed(err, "change the status of user %s", c.User)
 	}
 	inv.out.Result(updated{Updated: true, User: c.User.String(), Status: c.Status},
@@ -240,14 +250,22 @@ type userPasswordCmd struct {
 	userArg `embed:""`
 	Current string `arg:"" optional:"" name:"current" help:"Current password. Prompted for if omitted."`
 	New     string `arg:"" optional:"" name:"new" help:"New password. Prompted for if omitted."`
+	Reset   bool   `name:"reset" help:"As root, set another user's password without the current one: user password --reset USER [NEW]."`
 }
 
 // Run changes the password.
 func (c *userPasswordCmd) Run(inv *invocation) error {
+	if c.Reset {
+		if c.New != "" {
+			return badUsage("--reset takes only the new password")
+		}
+		c.Current, c.New = "", c.Current
+	}
 	inv.out.Executing("change password for user with ID: %s", c.User)
 	var err error
-	asked := c.Current == "" || c.New == ""
-	if c.Current == "" {
+	needsCurrent := c.Current == "" && !c.Reset
+	asked := needsCurrent || c.New == ""
+	if needsCurrent {
 		if c.Current, err = inv.secret("Current password: "); err != nil {
 			return failed(err, "read the current password")
 		}
@@ -263,7 +281,7 @@ func (c *userPasswordCmd) Run(inv *invocation) error {
 	}
 	inv.warnOfStray(c.New)
 	if err := conn.ChangePassword(inv.ctx, c.User.name(), c.Current, c.New); err != nil {
-		return failed(err, "change the password of user %s", c.User)
+		return failed(adviseOn(err, wire.ErrInvalidCredentials, currentPasswordHint), "change the password of user %s", c.User)
 	}
 	if asked {
 		inv.out.Quiet = false // who typed a password wants to know that it counts now

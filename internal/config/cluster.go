@@ -22,7 +22,9 @@ var tables = map[string][]string{
 		"name", "address", "tls", "advertised", "mechanisms", "cert_file", "key_file", "client_auth", "client_ca_file", "principal_rules",
 		"anonymous_user", "anonymous_remote", "connections_max",
 	},
-	"http.jwt.trusted_issuers": {"issuer", "jwks_url", "audience", "user_id", "username", "username_claim", "username_prefix"},
+	"http.jwt.trusted_issuers": {
+		"issuer", "jwks_url", "audience", "audience_claim", "user_id", "username", "username_claim", "username_prefix",
+	},
 }
 
 // nestedField splits a field of an inner array of tables.
@@ -162,7 +164,7 @@ func (l *loader) issuers() []TrustedIssuer {
 	var out []TrustedIssuer
 	for _, e := range l.elements("http.jwt.trusted_issuers") {
 		t := TrustedIssuer{
-			Issuer: e.text("issuer"), JWKSURL: e.text("jwks_url"), Audience: e.text("audience"),
+			Issuer: e.text("issuer"), JWKSURL: e.text("jwks_url"), Audience: e.text("audience"), AudienceClaim: e.text("audience_claim"),
 			Username: e.text("username"), UsernameClaim: e.text("username_claim"), UsernamePrefix: e.text("username_prefix"),
 		}
 		t.UserID = uint32(e.number("user_id", 1, 1<<32-1, e.get("username") == nil && t.UsernameClaim == ""))
@@ -186,7 +188,7 @@ func (l *loader) issuers() []TrustedIssuer {
 			e.bad("jwks_url", "the http or https URL of the issuer's key set")
 		}
 		if t.Audience == "" {
-			e.bad("audience", "the audience of the issuer's tokens for this server")
+			e.bad("audience", "the audience of the issuer's tokens for this server; if they have no \"aud\", also set audience_claim")
 		}
 		out = append(out, t)
 	}

@@ -143,6 +143,8 @@ type TrustedIssuer struct {
 	// UsernameClaim, in their place, is the claim that names the user of each token, after UsernamePrefix.
 	UsernameClaim  string
 	UsernamePrefix string
+	// AudienceClaim is the claim that must include Audience; empty = "aud".
+	AudienceClaim string
 }
 
 // QUIC is the binary protocol over QUIC.

@@ -68,7 +68,8 @@ kafka.listeners = [
   { name = "inherits", address = "127.0.0.1:1", tls = true },
   { name = "own", address = "127.0.0.1:2", tls = true, anonymous_user = "", connections_max = 0, principal_rules = "RULE:a,b/c/" },
 ]
-http.jwt.trusted_issuers = [{ issuer = "a", jwks_url = "http://b", audience = "c", username_claim = "sub", username_prefix = "sso:" }]
+http.jwt.trusted_issuers = [{ issuer = "a", jwks_url = "http://b", audience = "c", username_claim = "sub", username_prefix = "sso:" },
+  { issuer = "a", jwks_url = "http://b", audience = "c", audience_claim = "client_id", username = "app" }]
 [kafka.tls]
 client_auth = "requested"
 `+certificate, "IGGY_KAFKA_LISTENERS_1_MECHANISMS=[]", "IGGY_KAFKA_TLS_CLIENT_CA_FILE="+caFile)

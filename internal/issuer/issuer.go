@@ -2,6 +2,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,16 +39,23 @@ var ErrNotForeign = errors.New("the token is not signed with an RSA or ECDSA key
 // ErrKeysUnavailable means that a token may be valid: its key is not cached, and the issuer's keys could not be fetched.
 var ErrKeysUnavailable = errors.New("the issuer's keys could not be fetched")
 
+// Users resolves the user that a token names. [broker.Broker] implements it.
+type Users interface {
+	ExternalIdentity(ctx context.Context, name string) (broker.Identity, error)
+	IdentityByName(name string) (who broker.Identity, found bool)
+	IdentityByID(id uint32) (who broker.Identity, reused bool)
+}
+
 // Verifier verifies tokens. Its methods may be called from any goroutine.
 type Verifier struct {
 	cfg     config.JWT
-	broker  *broker.Broker
+	users   Users
 	keySets map[string]*keySet // by URL
 }
 
 // New returns the verifier of the configured issuers. It fetches their keys on first use.
-func New(c config.JWT, b *broker.Broker, log *slog.Logger) (v *Verifier, err error) {
-	v = &Verifier{cfg: c, broker: b, keySets: map[string]*keySet{}}
+func New(c config.JWT, users Users, log *slog.Logger) (v *Verifier, err error) {
+	v = &Verifier{cfg: c, users: users, keySets: map[string]*keySet{}}
 	for _, i := range c.TrustedIssuers {
 		if v.keySets[i.JWKSURL], err = newKeySet(i.JWKSURL, log.With("issuer", i.Issuer)); err != nil {
 			return nil, fmt.Errorf("http.jwt.trusted_issuers: %w", err)
@@ -88,45 +96,71 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	if !slices.Contains(keyPairMethods, parsed.Method.Alg()) {
 		return Grant{}, ErrNotForeign
 	}
-	err = jwt.ErrTokenInvalidIssuer
+	claims := jwt.MapClaims{}
+	if _, _, err := jwt.NewParser().ParseUnverified(token, claims); err != nil {
+		return Grant{}, err
+	}
+	mismatch := jwt.ErrTokenInvalidIssuer
 	for _, entry := range v.cfg.TrustedIssuers {
-		if canonicalIssuer(entry.Issuer) != canonicalIssuer(c.Issuer) || !slices.Contains(c.Audience, entry.Audience) {
+		if canonicalIssuer(entry.Issuer) != canonicalIssuer(c.Issuer) {
+			continue
+		}
+		if mismatch = checkAudience(&entry, claims); mismatch != nil {
 			continue
 		}
 		if err = v.verifyWith(ctx, token, v.keySets[entry.JWKSURL]); err != nil {
 			continue
 		}
-		who, err := v.identify(ctx, &entry, token)
+		who, err := v.identify(ctx, &entry, claims)
 		if err != nil {
 			return Grant{}, err
 		}
-		expires := c.ExpiresAt.Add(v.cfg.ClockSkew)
-		return Grant{who, expires, time.Now().Add(min(time.Until(expires), keysPause))}, nil
+		return newGrant(who, c.ExpiresAt.Add(v.cfg.ClockSkew)), nil
 	}
-	return Grant{}, err
+	return Grant{}, cmp.Or(err, mismatch)
+}
+
+func newGrant(who broker.Identity, expires time.Time) Grant {
+	who.Delegated = true
+	if who.User == metadata.NoUser { // the user may be about to be created
+		return Grant{who, expires, time.Now()}
+	}
+	return Grant{who, expires, time.Now().Add(min(time.Until(expires), keysPause))}
+}
+
+// checkAudience accepts a claim that is the entry's audience, or a list that includes it.
+func checkAudience(entry *config.TrustedIssuer, claims jwt.MapClaims) error {
+	name := cmp.Or(entry.AudienceClaim, "aud")
+	switch list, _ := claims[name].([]any); {
+	case claims[name] == entry.Audience, slices.Contains(list, any(entry.Audience)):
+		return nil
+	case claims[name] == nil:
+		return fmt.Errorf("%w: it has no claim %q; audience_claim selects another", jwt.ErrTokenInvalidAudience, name)
+	}
+	return fmt.Errorf("%w: its claim %q does not include %q", jwt.ErrTokenInvalidAudience, name, entry.Audience)
 }
 
 // identify returns the user of a token whose signature has been verified.
-func (v *Verifier) identify(ctx context.Context, entry *config.TrustedIssuer, token string) (broker.Identity, error) {
+func (v *Verifier) identify(ctx context.Context, entry *config.TrustedIssuer, claims jwt.MapClaims) (broker.Identity, error) {
 	switch {
 	case entry.UsernameClaim != "":
-		claims := jwt.MapClaims{}
-		if _, _, err := jwt.NewParser().ParseUnverified(token, claims); err != nil {
-			return broker.Identity{}, err
-		}
 		name, _ := claims[entry.UsernameClaim].(string)
 		if name == "" {
 			return broker.Identity{}, fmt.Errorf("the claim %q is missing, empty or not a string", entry.UsernameClaim)
 		}
-		return v.broker.ExternalIdentity(ctx, entry.UsernamePrefix+name)
+		return v.users.ExternalIdentity(ctx, entry.UsernamePrefix+name)
 	case entry.Username != "":
-		who, found := v.broker.IdentityByName(entry.Username)
+		who, found := v.users.IdentityByName(entry.Username)
 		if !found || who.User == metadata.RootUser {
 			return broker.Identity{}, jwt.ErrTokenInvalidSubject
 		}
 		return who, nil
 	}
-	return broker.Identity{User: entry.UserID}, nil
+	who, reused := v.users.IdentityByID(entry.UserID)
+	if reused {
+		return broker.Identity{}, fmt.Errorf("the issuer's user_id %d may mean an earlier user with that id: set username instead", entry.UserID)
+	}
+	return who, nil
 }
 
 // verifyWith checks a token's signature and times. If no cached key fits, the issuer may have a new one.

@@ -42,7 +42,7 @@ func newProvider(t *testing.T, keys ...object) *provider {
 	p.tokens, err = New(config.JWT{TrustedIssuers: []config.TrustedIssuer{
 		{Issuer: "https://sso.test", JWKSURL: "https://sso.test/keys", Audience: "readers", UserID: 1},
 		{Issuer: "https://sso.test", JWKSURL: "https://sso.test/keys", Audience: "writers", UserID: 2},
-	}}, nil, slog.New(slog.DiscardHandler))
+	}}, firstUsers{}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

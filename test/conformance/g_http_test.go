@@ -349,7 +349,7 @@ func TestG15OwnPassword(t *testing.T) {
 	h.want(200, "POST", "/users/login", object{"username": l.Username, "password": "another"})
 }
 
-// An administrator must also supply the current password. An unknown user gives 404.
+// A wrong current password is also refused for an administrator. An unknown user gives 404.
 func TestG16PasswordOfOthers(t *testing.T) {
 	h := overHTTP(t)
 	l := h.newUser()

@@ -108,4 +108,13 @@ func TestTrustedIssuer(t *testing.T) {
 	if n := looks.Load(); n != 1 {
 		t.Errorf("the issuer was asked for its keys %d times", n)
 	}
+
+	good.want(403, "POST /personal-access-tokens", `{"name":"laptop","expiry":0}`)
+	root.want(204, "DELETE /users/service", "")
+	root.want(200, "POST /users",
+		`{"username":"operator","password":"secret","status":"active","permissions":{"global":{"read_streams":true}}}`)
+	if a := good.do("GET /streams", ""); a.status != 401 && a.status != 403 { // 403 while its connection remembers the deleted user
+		t.Errorf("a token in use acts as the next user with the id: %d", a.status)
+	}
+	sign(jwt.SigningMethodES256, "e", ecKey, nil).want(401, "GET /streams", "")
 }

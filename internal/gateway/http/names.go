@@ -28,6 +28,9 @@ func misnamed(q wire.Request) wire.ErrorCode {
 	case *wire.CreatePersonalAccessToken:
 		return check(q.Name, 3, 30, wire.ErrInvalidPersonalAccessTokenName)
 	case *wire.CreateUser:
+		if q.Status == wire.UserInactive {
+			return check(q.Username, 1, credential.MaxExternalName, wire.ErrInvalidUsername)
+		}
 		return check(q.Username, credential.MinUsername, credential.MaxUsername, wire.ErrInvalidUsername)
 	case *wire.UpdateUser:
 		if q.Username != nil {

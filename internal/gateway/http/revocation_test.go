@@ -87,3 +87,51 @@ func TestTokenWithoutCredentialIsNotRefreshed(t *testing.T) {
 	nobody.as(token).want(200, "GET /streams", "")
 	nobody.as(token).refresh(401)
 }
+
+func TestTokenOfAnotherProgramEndsWithItsUser(t *testing.T) {
+	t.Parallel()
+	const secret = "a secret that another program knows, too"
+	root := startAsRoot(t, func(c *server.Config) { c.HTTP.JWT.EncodingSecret = secret })
+	issued := func(ago time.Duration) *caller {
+		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+			"iss": "iggy.apache.org", "aud": "iggy.apache.org", "sub": "1",
+			"iat": time.Now().Add(-ago).Unix(), "exp": time.Now().Add(time.Hour).Unix(),
+		}).SignedString([]byte(secret))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return root.as(token)
+	}
+	root.want(200, "POST /users", `{"username":"partner","password":"secret","status":"active"}`)
+	issued(time.Hour).want(200, "GET /users/me", "")
+	root.want(204, "DELETE /users/partner", "")
+	root.want(200, "POST /users", `{"username":"operator","password":"secret","status":"active"}`)
+	issued(time.Minute).want(401, "GET /users/me", "")
+	issued(0).want(200, "GET /users/me", "")
+}
+
+func TestOnlyRootResetsAnotherUsersPassword(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.want(200, "POST /users", `{"username":"alice","password":"secret","status":"active"}`)
+	root.want(200, "POST /users", `{"username":"admin","password":"secret","status":"active","permissions":{"global":{"manage_users":true}}}`)
+	login := root.want(200, "POST /users/login", `{"username":"admin","password":"secret"}`)
+	admin := root.as(login.at("access_token", "token").(string))
+	for _, user := range []string{"alice", "admin", "iggy"} {
+		admin.refused(400, 42, "invalid_credentials", "PUT /users/"+user+"/password", `{"current_password":"","new_password":"another"}`)
+	}
+	root.refused(400, 42, "invalid_credentials", "PUT /users/me/password", `{"new_password":"another"}`)
+	root.want(204, "PUT /users/alice/password", `{"new_password":"another"}`)
+	root.refused(400, 42, "invalid_credentials", "POST /users/login", `{"username":"alice","password":"secret"}`)
+	root.want(200, "POST /users/login", `{"username":"alice","password":"another"}`)
+}
+
+func TestExternalUserIsCreatedInactive(t *testing.T) {
+	t.Parallel()
+	root := startAsRoot(t)
+	root.refused(400, 44, "invalid_password", "POST /users", `{"username":"alice","password":"","status":"active"}`)
+	root.want(200, "POST /users", `{"username":"a","password":"","status":"inactive"}`)
+	root.refused(400, 9212, "rename_lifts_revocation", "PUT /users/a", `{"username":"revoked"}`)
+	root.want(204, "PUT /users/a", `{"status":"active"}`)
+	root.refused(400, 42, "invalid_credentials", "POST /users/login", `{"username":"a","password":""}`)
+}

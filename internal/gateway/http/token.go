@@ -129,6 +129,15 @@ func (t *tokens) own(token string) (*verified, error) {
 		who.Login = c.ID
 	}
 	left := c.ExpiresAt.Add(t.ClockSkew).Sub(t.broker.Now())
+	if who.Created == 0 { // another program has signed it, and named the user only by its id
+		holder, reused := t.broker.IdentityByID(who.User)
+		if reused && c.IssuedAt != nil && c.IssuedAt.Add(t.ClockSkew+time.Second).UnixMicro() < int64(holder.Created) {
+			return nil, fmt.Errorf("%w: it was issued for an earlier user with the id %d", jwt.ErrTokenInvalidSubject, id)
+		}
+		if who.User, who.Created = holder.User, holder.Created; who.Created == 0 {
+			left = 0 // the user may be about to be created
+		}
+	}
 	return &verified{token, time.Now().Add(min(left, ownRecheck)), who}, nil
 }
 

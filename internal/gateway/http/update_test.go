@@ -127,6 +127,7 @@ func TestTrustedIssuerByUsername(t *testing.T) {
 	if a := as("service").want(200, "GET /users/me", ""); a.at("username") != "service" {
 		t.Errorf("%s", a.body)
 	}
+	as("service").want(403, "POST /personal-access-tokens", `{"name":"laptop","expiry":0}`)
 }
 
 // Iggy 0.10's clients send an expiry in microseconds: as a number, or as a string if it is too large for JSON.

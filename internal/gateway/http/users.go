@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/internal/textfile"
 	"github.com/whippetmq/whippet/wire"
@@ -142,7 +143,11 @@ func changePassword(c *call) *wire.ChangePassword {
 		Current string `json:"current_password"`
 		New     string `json:"new_password"`
 	}
-	c.body(&b, "current_password", "new_password")
+	if c.who.User == metadata.RootUser {
+		c.body(&b, "new_password")
+	} else {
+		c.body(&b, "current_password", "new_password")
+	}
 	return &wire.ChangePassword{User: c.user(), CurrentPassword: b.Current, NewPassword: b.New}
 }
 
