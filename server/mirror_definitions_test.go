@@ -82,7 +82,7 @@ func TestPromotionIsFinal(t *testing.T) {
 		m.source.SetACLs(denyAtSource("*", "*"), denyAtSource("u", "bob"))
 		m.source.CreateTopic("u", 1)
 		m.awaitSynced("u")
-		m.wantPrincipals("User:*", "User:ann", "User:bob") // a new topic needs its denies, and the promoted one keeps its own
+		m.wantPrincipals("User:ann", "User:*", "User:bob") // a new topic needs its denies, and the promoted one keeps only its own
 	})
 }
 

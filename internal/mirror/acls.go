@@ -1,10 +1,11 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,13 +23,15 @@ func (s *topicSync) syncACLs(ctx context.Context) error {
 	return s.copyACLs(ctx)
 }
 
-// copyACLs copies the source's ACLs if the mirror asks for that. Otherwise, and while they are unknown, earlier copies stay.
-func (s *topicSync) copyACLs(ctx context.Context) error {
-	if _, m := s.mirror(); m == nil || !m.ACLs {
+// copyACLs copies the source's ACLs if the mirror asks for that. Otherwise, and while they are unknown, earlier copies stay. incoming has
+// the topics that the mirror is about to create.
+func (s *topicSync) copyACLs(ctx context.Context, incoming ...topicPair) error {
+	cat, m := s.mirror()
+	if m == nil || !m.ACLs {
 		s.publish(&s.ofACLs, nil)
 		return nil
 	}
-	resources, err := s.describeACLs(ctx)
+	resources, revoked, err := s.describeACLs(ctx, revokedUsers(cat.ACLs(), m))
 	if errors.Is(err, kerr.SecurityDisabled) {
 		s.publish(&s.ofACLs, findings{"no ACLs are copied: the source has no authorizer"})
 		return nil
@@ -39,12 +42,16 @@ func (s *topicSync) copyACLs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.publish(&s.ofACLs, problems)
-	cat, m := s.mirror()
-	if m == nil {
+	bindings = append(bindings, denyUsers(revoked, &problems)...)
+	if cat, m = s.mirror(); m == nil {
 		return nil
 	}
-	for _, op := range planACLs(cat, m, cat.ACLs(), bindings) {
+	ops, err := newACLScope(cat, m, incoming).plan(bindings, &problems)
+	if err != nil {
+		return err
+	}
+	s.publish(&s.ofACLs, problems)
+	for _, op := range ops {
 		lines := append(aclLines("CreateACLs", op.Add), aclLines("DeleteACLs", op.Remove)...)
 		if err := s.commitAudited(ctx, metadata.OpCopyACLs, op.Append(nil), lines...); err != nil {
 			return fmt.Errorf("store the source's ACLs: %s", explainError(err))
@@ -54,18 +61,59 @@ func (s *topicSync) copyACLs(ctx context.Context) error {
 	return nil
 }
 
-func (s *topicSync) describeACLs(ctx context.Context) ([]kmsg.DescribeACLsResponseResource, error) {
-	resp, err := (&kmsg.DescribeACLsRequest{
+// describeACLs also returns the source's revoked users. Kafka and older releases do not tell, so the known ones then stay revoked.
+func (s *topicSync) describeACLs(ctx context.Context, known []string) (_ []kmsg.DescribeACLsResponseResource, revoked []string, _ error) {
+	req := &kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	}).RequestWith(ctx, s.source)
+	}
+	req.UnknownTags.Set(metadata.RevokedUsersTag, metadata.EncodeUserNames(known))
+	resp, err := req.RequestWith(ctx, s.source)
 	if err == nil {
 		_, err = s.source.Topics(ctx, nil) // checks the cluster id, which the response lacks
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return resp.Resources, kerr.ErrorForCode(resp.ErrorCode)
+	revoked = known
+	resp.UnknownTags.Each(func(tag uint32, field []byte) {
+		if tag == metadata.RevokedUsersTag {
+			revoked, err = metadata.DecodeUserNames(field)
+		}
+	})
+	return resp.Resources, revoked, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), err)
+}
+
+// denyUsers returns the bindings that stand for the deactivation of users at the source. They also bind a user that does not exist here
+// until its certificate or token logs in.
+func denyUsers(names []string, problems *findings) (denies []acl.Binding) {
+	for _, user := range names {
+		if user == acl.Wildcard {
+			*problems = append(*problems, `the deactivation of the user "*" is not copied, because a deny for that name would apply to all users`)
+			continue
+		}
+		for _, kind := range []acl.ResourceType{acl.Topic, acl.Group, acl.TransactionalID, acl.Cluster} {
+			b := acl.Binding{
+				Type: kind, Pattern: acl.Literal, Name: acl.Wildcard,
+				Principal: acl.UserPrefix + user, Host: acl.Wildcard, Operation: acl.All, Permission: acl.Deny,
+			}
+			if kind == acl.Cluster {
+				b.Name = acl.ClusterName
+			}
+			denies = append(denies, b)
+		}
+	}
+	return denies
+}
+
+// revokedUsers is the inverse of denyUsers. A mirror has no other bindings on the cluster.
+func revokedUsers(local *acl.Set, m *metadata.Mirror) (names []string) {
+	for b := range local.Filter(acl.Filter{Type: acl.Cluster, Pattern: acl.Literal, Name: acl.ClusterName}) {
+		if b.Origin == m.ID {
+			names = append(names, strings.TrimPrefix(b.Principal, acl.UserPrefix))
+		}
+	}
+	return names
 }
 
 // parseACLs returns the bindings of topics, groups and transactional ids. It fails if a deny cannot be stored, since the other bindings
@@ -92,50 +140,4 @@ func parseACLs(resources []kmsg.DescribeACLsResponseResource) (bindings []acl.Bi
 		}
 	}
 	return bindings, problems, nil
-}
-
-// planACLs returns the operations that make a mirror's copies equal to the source's bindings. Those that restrict access come first, so
-// no state in between allows what both the old and the new one forbid. A deny that covers a promoted topic stays.
-func planACLs(cat localTopics, m *metadata.Mirror, local *acl.Set, atSource []acl.Binding) (ops []metadata.CopyACLs) {
-	add, remove := map[acl.Permission][]acl.Binding{}, map[acl.Permission][]acl.Binding{}
-	wanted := make(map[acl.Filter]bool, len(atSource))
-	for _, b := range atSource {
-		promoted, ownDeny := classifyACL(cat, m, b)
-		if wanted[b.Filter()] = !ownDeny; !promoted && !ownDeny && !local.Contains(b) {
-			add[b.Permission] = append(add[b.Permission], b)
-		}
-	}
-	for b := range local.All() {
-		if b.Origin != m.ID || wanted[b.Filter()] {
-			continue
-		}
-		protects := b.Type == acl.Topic && b.Permission == acl.Deny && slices.ContainsFunc(m.Promoted, b.Covers)
-		if promoted, ownDeny := classifyACL(cat, m, b); !promoted && !protects || ownDeny {
-			remove[b.Permission] = append(remove[b.Permission], b)
-		}
-	}
-	for _, step := range []metadata.CopyACLs{
-		{Add: add[acl.Deny], Remove: remove[acl.Allow]},
-		{Add: add[acl.Allow], Remove: remove[acl.Deny]},
-	} {
-		for bindings := range slices.Chunk(step.Remove, itemsPerCommit) {
-			ops = append(ops, metadata.CopyACLs{Mirror: m.ID, Remove: bindings})
-		}
-		for bindings := range slices.Chunk(step.Add, itemsPerCommit) {
-			ops = append(ops, metadata.CopyACLs{Mirror: m.ID, Add: bindings})
-		}
-	}
-	return ops
-}
-
-// classifyACL recognizes the bindings that are not copied: those that name a promoted topic, whose original may be locked or cleaned up,
-// and the deny that a promotion has added at the source.
-func classifyACL(cat localTopics, m *metadata.Mirror, b acl.Binding) (promoted, ownDeny bool) {
-	if b.Type != acl.Topic || b.Pattern != acl.Literal {
-		return false, false
-	}
-	t := cat.KafkaTopic(b.Name)
-	denied := t != nil && t.Mirror != nil && t.Mirror.Mirror == m.ID && t.Mirror.DeniesWrites
-	deniesAll := b.Permission == acl.Deny && b.Principal == acl.UserPrefix+acl.Wildcard && b.Host == acl.Wildcard
-	return m.HasPromoted(b.Name), denied && deniesAll && b.Operation == acl.Write
 }

@@ -41,7 +41,12 @@ func TestPlanACLs(t *testing.T) {
 			topic.Mirror.State, m.Promoted = wire.MirrorPromoted, []string{"t"}
 		}
 		local := (*acl.Set)(nil).With(writeACLs(c.local, 0)...).With(writeACLs(c.copies, 1)...)
-		for _, op := range planACLs(oneTopic{topic}, m, local, writeACLs(c.source, 0)) {
+		cat := accessCatalog{[]*metadata.Topic{topic}, local}
+		ops, err := newACLScope(cat, m, nil).plan(writeACLs(c.source, 0), new(findings))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, op := range ops {
 			for _, b := range op.Remove {
 				got += "-" + b.Principal
 			}

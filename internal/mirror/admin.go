@@ -155,10 +155,25 @@ func (s *Service) Delete(ctx context.Context, name string) error {
 		err = s.commitEverywhere(ctx, metadata.OpDeleteMirror, (&metadata.DeleteMirror{ID: m.ID}).Append(nil))
 	}
 	if errors.Is(err, command.ErrMirrorConflict) {
-		return topicconfig.Errorf(command.ErrMirrorConflict,
-			"mirror %s has topics that are not promoted: promote them, fail over, or pause the mirror and delete them", name)
+		return refuseDeletion(s.Store.Catalog(), m)
 	}
 	return err
+}
+
+// refuseDeletion names the unpromoted topics. The operator may not know them, since they can appear at the source after a promotion.
+func refuseDeletion(cat *metadata.Catalog, m *metadata.Mirror) error {
+	var names []string
+	for t := range cat.MirrorTopics(m.ID) {
+		if t.ReadOnly() {
+			names = append(names, t.Kafka.Name)
+		}
+	}
+	if len(names) > maxFindings {
+		names = append(names[:maxFindings], fmt.Sprintf("and %d more", len(names)-maxFindings))
+	}
+	return topicconfig.Errorf(command.ErrMirrorConflict, `mirror %[1]s has topics that are not promoted: %[2]s. Keep them with `+
+		`"whippet mirror promote %[1]s", or without the source "whippet mirror failover %[1]s"; or pause the mirror and delete them`,
+		m.Name, strings.Join(names, ", "))
 }
 
 func (s *Service) commitEverywhere(ctx context.Context, op wire.Operation, body []byte) error {

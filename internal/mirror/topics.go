@@ -87,11 +87,11 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 }
 
 func (s *topicSync) createTopics(ctx context.Context, m *metadata.Mirror, topics []topicPair, problems *findings) error {
-	finished := s.Store.Catalog().MirrorFinished(m) // syncACLs has then done nothing, and a new topic needs its denies
-	copyACLs := sync.OnceValue(func() error { return s.copyACLs(ctx) })
+	promoted := len(m.Promoted) > 0 // syncACLs has then left out the new topics, which need their denies
+	copyACLs := sync.OnceValue(func() error { return s.copyACLs(ctx, topics...) })
 	return s.applyConfigs(ctx, topics, problems, func(pair topicPair, configs sourceConfigs) error {
 		op, err := planCreation(s.configCluster(nil), m, pair.source, configs)
-		if err == nil && finished {
+		if err == nil && promoted {
 			err = copyACLs()
 		}
 		if err == nil {

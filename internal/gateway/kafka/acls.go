@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -56,6 +57,9 @@ func (*conn) describeACLs(access *broker.KafkaAccess, req *kmsg.DescribeACLsRequ
 	if err = aclError(err); err == nil {
 		err = invalid
 	}
+	if err == nil {
+		err = addRevokedUsers(access.Catalog, req, resp)
+	}
 	if resp.ErrorCode, resp.ErrorMessage = describeError(err); err != nil || !matchable {
 		return resp
 	}
@@ -71,6 +75,21 @@ func (*conn) describeACLs(access *broker.KafkaAccess, req *kmsg.DescribeACLsRequ
 		})
 	}
 	return resp
+}
+
+// addRevokedUsers answers the field [metadata.RevokedUsersTag]. Whoever may list the ACLs may also list the users.
+func addRevokedUsers(cat *metadata.Catalog, req *kmsg.DescribeACLsRequest, resp *kmsg.DescribeACLsResponse) (err error) {
+	req.UnknownTags.Each(func(tag uint32, field []byte) {
+		if tag != metadata.RevokedUsersTag {
+			return
+		}
+		if known, malformed := metadata.DecodeUserNames(field); malformed != nil {
+			err = errorf(codeInvalidRequest, "%v", malformed)
+		} else {
+			resp.UnknownTags.Set(tag, metadata.EncodeUserNames(cat.RevokedUsers(known)))
+		}
+	})
+	return err
 }
 
 // createACLs rejects invalid bindings one by one, and creates the others in one change, whose result they share.

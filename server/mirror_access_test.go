@@ -1,0 +1,94 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/mirror/sourcetest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func allowRead(topic, user string) wire.ACL {
+	return wire.ACL{
+		ResourceType: "TOPIC", PatternType: "LITERAL", Name: topic, Principal: "User:" + user, Host: "*", Operation: "READ", Permission: "ALLOW",
+	}
+}
+
+func allowReadAtSource(topic, user string) sourcetest.ACL {
+	return sourcetest.TopicACL(topic, "User:"+user, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow)
+}
+
+// certificateReads reports whether a certificate with a user's name may read a topic of the target.
+func (m *mirrorFixture) certificateReads(user, topic string) bool {
+	who, err := m.running[1].broker.ExternalIdentity(m.t.Context(), user)
+	m.must(err)
+	cat := m.running[1].Catalog()
+	return cat.Authorize(metadata.Subject{User: who.User}, metadata.ActionPoll, cat.KafkaTopicResource(topic)).Allowed()
+}
+
+func (m *mirrorFixture) awaitReads(user, topic string, want bool) {
+	m.t.Helper()
+	m.await(fmt.Sprintf("%s reads %s: %t", user, topic, want), func() bool { return m.certificateReads(user, topic) == want })
+}
+
+func TestDeactivationHoldsOnAStandby(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m, ctx := startMirrorTarget(f, 1), t.Context()
+		m.startWhippetSource()
+		source := f.connect(sourceMachine)
+		m.mustReply(source.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{allowRead("t", "*")}}))
+		for _, user := range []string{"CN=deleted", "CN=back"} {
+			m.mustReply(source.CreateUser(ctx, wire.CreateUser{Username: user, Status: wire.UserInactive}))
+		}
+		m.create(copyingACLs)
+		m.awaitSynced("t")
+		if m.certificateReads("CN=back", "t") || !m.certificateReads("CN=other", "t") {
+			t.Error("the standby does not deny exactly the inactive users")
+		}
+		m.must(source.DeleteUser(ctx, "CN=deleted"))
+		m.must(source.UpdateUser(ctx, "CN=back", nil, new(wire.UserActive)))
+		m.awaitReads("CN=back", "t", true)
+		m.mustReply(m.admin.FailOverMirror(ctx, "m"))
+		m.must(m.admin.DeleteMirror(ctx, "m"))
+		if m.certificateReads("CN=deleted", "t") {
+			t.Error("deleting the user or the mirror has lifted the revocation")
+		}
+	})
+}
+
+func TestImportedACLsFollowTheSource(t *testing.T) {
+	withScriptedSource(t, "before and after the copy", func(t *testing.T, m scriptedMirror) {
+		m.source.SetACLs(allowReadAtSource("t", "before"), allowReadAtSource("t", "after"), denyAtSource("t", "denied"))
+		m.mustReply(m.admin.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{allowRead("t", "before")}, Lenient: true}))
+		m.copyAll(copyingACLs)
+		all, err := m.admin.ACLs(t.Context(), wire.ACL{})
+		m.must(err)
+		m.mustReply(m.admin.CreateACLs(t.Context(), wire.CreateACLs{ACLs: append(all, allowRead("t", "local")), Lenient: true}))
+		m.source.SetACLs()
+		m.awaitPass()
+		m.wantPrincipals("User:local")
+	})
+}
+
+func TestRevokedACLStaysRevokedAfterAFailover(t *testing.T) {
+	withScriptedSource(t, "new topics at the source", func(t *testing.T, m scriptedMirror) {
+		m.source.SetACLs(allowReadAtSource(acl.Wildcard, "contractor"))
+		m.copyAll(copyingACLs)
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		m.mustReply(m.admin.DeleteACLs(t.Context(), allowRead(acl.Wildcard, "contractor")))
+		for _, name := range []string{"stray", "later"} {
+			m.source.CreateTopic(name, 1)
+			m.await(name, func() bool { return m.running[1].Catalog().KafkaTopic(name) != nil })
+			if m.certificateReads("contractor", "t") || !m.certificateReads("contractor", name) {
+				t.Errorf("the source's ACL must apply to %s from its creation, and not to the promoted topic", name)
+			}
+		}
+		m.wantError(m.admin.DeleteMirror(t.Context(), "m"), "not promoted: stray, later.")
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		m.must(m.admin.DeleteMirror(t.Context(), "m"))
+	})
+}
