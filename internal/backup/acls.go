@@ -5,16 +5,17 @@ import (
 	"fmt"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// restoreACLs adds the ACLs of a backup, in requests of at most maxBytes. It runs before the users exist, so that no user is ever without
-// its denies.
-func restoreACLs(ctx context.Context, c *client.Client, cat *metadata.Catalog, maxBytes int) error {
+// restoreACLs adds the denies or the allows of a backup, in requests of at most maxBytes. The denies precede the users, so that no user is
+// ever without them. The allows follow the users: until then, a revoked certificate can log in as a new, active user.
+func restoreACLs(ctx context.Context, c *client.Client, cat *metadata.Catalog, permission acl.Permission, maxBytes int) error {
 	var requests []wire.CreateACLs
 	size := 0
-	for b := range cat.ACLs().All() {
+	for b := range cat.ACLs().Filter(acl.Filter{Permission: permission}) {
 		next := b.Wire()
 		length := len(next.Append(nil))
 		if size += length; len(requests) == 0 || size > min(step, maxBytes) {

@@ -61,4 +61,29 @@ func TestACLsAreBackedUpAndRestored(t *testing.T) {
 	if got, err := target.ACLs(t.Context(), wire.ACL{}); err != nil || len(got) != len(acls) || !slices.Equal(got, want) {
 		t.Errorf("restored %d of %d ACLs: %v", len(got), len(acls), err)
 	}
+	_, err = target.DeleteACLs(t.Context(), acls[0])
+	must(t, err)
+	if err := Restore(t.Context(), target, v, m); err == nil || !strings.Contains(err.Error(), "was deleted after an earlier restore") {
+		t.Errorf("restore after an ACL was removed: %v", err)
+	}
+}
+
+// Until its inactive user is restored, a revoked certificate logs in as a new user, to which an allow would apply.
+func TestAllowsAreRestoredAfterTheUsers(t *testing.T) {
+	t.Parallel()
+	root, v := connect(t, whippettest.Start(t)), inDirectory(t)
+	_, err := root.CreateUser(t.Context(), wire.CreateUser{Username: "CN=revoked", Status: wire.UserInactive})
+	must(t, err)
+	acls := []wire.ACL{denyTopic("CN=revoked", "READ", "a"), denyTopic("CN=revoked", "READ", "b")}
+	acls[0].Permission = "ALLOW"
+	_, err = root.CreateACLs(t.Context(), wire.CreateACLs{ACLs: acls})
+	must(t, err)
+
+	target := connect(t, whippettest.Start(t))
+	must(t, Restore(t.Context(), target, v, create(t, root, v)))
+	cat, _, err := export(t.Context(), target)
+	must(t, err)
+	if restored := cat.UserByName("CN=revoked").Revision; cat.ACLs().Len() != 2 || cat.Index() <= restored {
+		t.Errorf("%d ACLs; the user was restored by entry %d, and the last change is entry %d", cat.ACLs().Len(), restored, cat.Index())
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/compressed"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
@@ -103,7 +104,7 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err := r.requireObjectStore(ctx, cat); err != nil {
 		return err
 	}
-	if err := restoreACLs(ctx, c, cat, r.maxBytes); err != nil {
+	if err := restoreACLs(ctx, c, cat, acl.Deny, r.maxBytes); err != nil {
 		return err
 	}
 	if err := r.quotas(ctx, cat.Quotas()); err != nil {
@@ -113,6 +114,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 		if err := restoreUser(ctx, c, u); err != nil {
 			return fmt.Errorf("user %s: %w", u.Name, err)
 		}
+	}
+	if err := restoreACLs(ctx, c, cat, acl.Allow, r.maxBytes); err != nil {
+		return err
 	}
 	// Limits count again when consumers' offsets are there too: what a consumer has not read may be kept for it.
 	if err := r.topics(ctx, cat, (*metadata.Topic).Unlimited); err != nil {
@@ -259,7 +263,14 @@ func (r *restoring) partition(ctx context.Context, p *Partition, uploads *upload
 const agreement = 10 * time.Second
 
 func restoreUser(ctx context.Context, c *client.Client, u *metadata.User) error {
-	return untilAgreed(ctx, func() error { return c.RestoreUser(ctx, (&metadata.RestoreUser{User: *u}).Append(nil)) })
+	entry := metadata.RestoreUser{User: *u}
+	request := func() error { return c.RestoreUser(ctx, entry.Append(nil)) }
+	err := untilAgreed(ctx, request)
+	if u.ReusedID && errors.Is(err, wire.ErrInvalidCommand) { // an older release, which does not record reused ids
+		entry.User.ReusedID = false
+		return untilAgreed(ctx, request)
+	}
+	return err
 }
 
 // untilAgreed repeats a request while a new cluster refuses it because of its version, and after an unknown outcome: like the

@@ -72,9 +72,14 @@ func foreign(what, name string) error {
 	return fmt.Errorf("the cluster has a %s %q that is not from this backup: restore into an empty cluster", what, name)
 }
 
-// checkNoneRevoked refuses a cluster that has streams of the backup but not all of its users and tokens. Those are restored first, so a
-// missing one was deleted since.
+// checkNoneRevoked refuses a cluster that has streams of the backup but not all of its users, tokens and ACLs. Those are restored first, so
+// a missing one was deleted since.
 func checkNoneRevoked(there, cat *metadata.Catalog) error {
+	for b := range cat.ACLs().All() {
+		if !there.ACLs().Contains(b) {
+			return fmt.Errorf("the ACL %v was deleted after an earlier restore and would reappear: restore into an empty cluster", b)
+		}
+	}
 	now := uint64(time.Now().UnixMicro())
 	for u := range cat.Users() {
 		restored := there.UserByID(u.ID)
