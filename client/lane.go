@@ -298,12 +298,14 @@ func (k *laneCore) limit(l *link) int {
 }
 
 // replayable reports whether a write of unknown outcome may be written to l. A partition remembers the numbers of an identity across
-// connections, which an Apache Iggy server cannot prove. The metadata forgets them when the session ends, as it may with its connection.
+// connections, which an Apache Iggy server cannot prove. The metadata forgets them when a closed connection is logged out. No change
+// passes one of unknown outcome, so a new session that has any numbers has inherited all.
 func replayable(w *write, l *link) bool {
-	if w.op.Partition() {
-		return w.on == l || l.ident == w.ident && l.caps.whippet && l.caps.cluster == w.cluster
+	carried := l.ident == w.ident && l.caps.whippet && l.caps.cluster == w.cluster
+	if w.op.Partition() || w.effect.Repeatable() {
+		return w.on == l || carried
 	}
-	return w.effect == command.Deduplicated && w.on == l || w.effect.Repeatable() && l.ident == w.ident
+	return w.effect == command.Deduplicated && (w.on == l || carried && l.caps.replay)
 }
 
 // firstUnsent is what is to be sent next, or nil.

@@ -53,6 +53,7 @@ type capabilities struct {
 	tickets     bool
 	await       bool
 	identify    bool
+	replay      bool
 	maxInFlight int
 	remembered  int
 	maxFrame    int

@@ -7,8 +7,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// CreateMirror starts to copy topics from another cluster, once every node has read the profile and reached the source. A creation that is
-// repeated because its reply was lost fails with [ErrAlreadyExists].
+// CreateMirror starts to copy topics from another cluster, once every node has read the profile and reached the source.
 //
 // The methods for mirrors work with Whippet servers only. They report a refusal as a [*wire.Refusal]. That of a missing mirror matches
 // [wire.ErrMirrorNotFound] and [ErrNotFound].

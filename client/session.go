@@ -647,6 +647,7 @@ func capabilitiesOf(r *wire.CapabilitiesReply) capabilities {
 		tickets:     r.Flags&wire.CanTicket != 0,
 		await:       r.Flags&wire.CanAwait != 0,
 		identify:    r.Flags&wire.CanIdentify != 0,
+		replay:      r.Flags&wire.CanReplay != 0,
 		maxInFlight: int(r.MaxInFlight), remembered: int(r.RememberedIDs), maxFrame: int(r.MaxFrame),
 		cluster: r.ClusterID, node: r.NodeName,
 	}

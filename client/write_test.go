@@ -243,7 +243,7 @@ func TestCutAtEveryByte(t *testing.T) {
 	}
 }
 
-// TestMetadataAtMostOnce: a metadata operation is replayed within its session, and never in a later one, which may not remember it.
+// TestMetadataAtMostOnce: a metadata operation is replayed within its session, and not in a later one without wire.CanReplay.
 func TestMetadataAtMostOnce(t *testing.T) {
 	t.Parallel()
 	for _, v := range []verdict{

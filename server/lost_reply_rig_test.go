@@ -32,6 +32,7 @@ const (
 
 	// forwardingNode is the operator's node if a reply is lost between nodes. Node 1 leads all groups then.
 	forwardingNode = 3
+	clientsHost    = "127.0.1.1"
 )
 
 // lossRig loses the first reply to an operator's command. The topic s/t has one partition with five messages.
@@ -74,6 +75,7 @@ func startLossRig(f *fleet, test lossCase, path lossPath) *lossRig {
 	r.admin = f.connect(1, client.WithRouting(false))
 	r.must(r.sendFive())
 	r.operator = f.connect(at, client.WithRouting(path == lostOverTCP), client.WithDialer(r.lossyDialer(path)))
+	r.must(r.operator.UpdateStream(r.ctx, "s", "s")) // its session has a request number to remember, or to forget
 	if test.prepare != nil {
 		r.must(test.prepare(r, r.admin))
 	}
@@ -104,7 +106,7 @@ func (r *lossRig) leadOnFirstNode() {
 // cutReplies delays everything that the nodes send to clients, or ends that.
 func (r *lossRig) cutReplies(on bool) {
 	for i := range r.running {
-		r.net.Cut(hostOf(i), "127.0.1.1", on)
+		r.net.Cut(hostOf(i), clientsHost, on)
 	}
 }
 

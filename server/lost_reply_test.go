@@ -116,6 +116,28 @@ func (r *lossRig) loseReply(path lossPath) {
 	}
 }
 
+// A node that fails logs nobody out, so the cluster still knows the request, and the client learns its result.
+func TestMetadataChangeSurvivesTheFailureOfItsNode(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		r := startLossRig(f, lossCase{nodes: 3}, lostOverTCP)
+		r.leadOnFirstNode()
+		operator, purged := f.connect(3), make(chan error, 1)
+		r.must(operator.UpdateStream(r.ctx, "s", "s"))
+		f.net.Cut(hostOf(3), clientsHost, true)
+		go func() { purged <- operator.PurgeTopic(r.ctx, "s", "t") }()
+		f.await("the purge", func() bool {
+			topic, err := r.admin.Topic(r.ctx, "s", "t")
+			return err == nil && topic.MessagesCount == 0
+		})
+		r.must(r.sendFive())
+		want := r.state()
+		f.kill(3)
+		if err, got := <-purged, r.state(); err != nil || got != want {
+			t.Errorf("got %v, and the state:\n%s\nwant:\n%s", err, got, want)
+		}
+	})
+}
+
 func errorOnly[T any](_ T, err error) error { return err }
 
 func lossSteps(steps ...lossStep) lossStep {

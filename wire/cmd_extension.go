@@ -28,6 +28,9 @@ const (
 	CanIdentify uint64 = 32
 	// CanCompress means that SendMessages may contain a compressed batch.
 	CanCompress uint64 = 64
+	// CanReplay means that the server remembers metadata changes of this client id. Directly after a login, it proves that a change whose
+	// reply was lost with the previous connection will not be executed twice.
+	CanReplay uint64 = 128
 )
 
 // Capabilities requests the server's features beyond the Iggy protocol (9000). An Apache Iggy server returns ErrInvalidCommand. Reply:

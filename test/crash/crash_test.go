@@ -128,6 +128,9 @@ func TestKillLoop(t *testing.T) {
 		load.Go(func() { o.consume(ctx, c) })
 	}
 	storing, making := connect(t, n), connect(t, n)
+	if err := making.UpdateStream(ctx, stream, stream); err != nil { // a crash during a session's first change leaves its outcome unknown
+		t.Fatal(err)
+	}
 	load.Go(func() { offsets.run(ctx, storing, topics[0]) })
 	load.Go(func() { created = makeTopics(ctx, making, topics[0]) })
 
