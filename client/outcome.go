@@ -65,6 +65,14 @@ func refusalIn(reply wire.Reply) error {
 		return r.Refusal.Err()
 	case *wire.Queues:
 		return r.Refusal.Err()
+	case *wire.TransactionAbort:
+		if !r.Aborted {
+			return fmt.Errorf("%w: %s", ErrTransactionNotOpen, r.Reason)
+		}
+	case *wire.TransactionalIDDeletion:
+		if !r.Deleted {
+			return fmt.Errorf("%w: %s", ErrTransactionalIDInUse, r.Reason)
+		}
 	case *wire.PlacementChange:
 		if r.Refusal != "" {
 			return fmt.Errorf("%w: %s", ErrRefused, r.Refusal)

@@ -37,23 +37,21 @@ func (c *Client) AbortTransaction(ctx context.Context, t wire.Transaction) error
 		return fmt.Errorf("%w: no transaction has begun", ErrTransactionNotOpen)
 	}
 	abort, err := get(ctx, c, &wire.AbortTransaction{ID: t.ID, Number: t.Number}, new(wire.TransactionAbort))
-	if err == nil && !abort.Aborted {
-		return fmt.Errorf("%w: %s", ErrTransactionNotOpen, abort.Reason)
+	if err != nil {
+		return err
 	}
-	return err
+	return refusalIn(abort)
 }
 
 // DeleteTransactionalID deletes the idle id that [Client.Transactions] or [Client.DescribeTransaction] has returned, so that another user
 // can take it. Only its owner and managers may do so. It may be repeated. Whippet 0.4 or later on all nodes, and not over HTTP.
 func (c *Client) DeleteTransactionalID(ctx context.Context, t wire.Transaction) error {
 	q := &wire.DeleteTransactionalID{ID: t.ID, Producer: wire.TransactionProducer{ID: t.ProducerID, Epoch: t.ProducerEpoch}}
-	switch deletion, err := get(ctx, c, q, new(wire.TransactionalIDDeletion)); {
-	case err != nil:
+	deletion, err := get(ctx, c, q, new(wire.TransactionalIDDeletion))
+	if err != nil {
 		return err
-	case !deletion.Deleted:
-		return fmt.Errorf("%w: %s", ErrTransactionalIDInUse, deletion.Reason)
 	}
-	return nil
+	return refusalIn(deletion)
 }
 
 // BlockedPartitions returns the partitions in which an open transaction holds consumers back. An empty topic selects all topics of the

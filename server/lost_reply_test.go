@@ -378,9 +378,12 @@ func transactionLosses() []lossCase {
 		}
 		return nil
 	}
-	leaveOpen := func(r *lossRig, c *client.Client) error {
+	leaveOpen := func(r *lossRig, _ *client.Client) error {
 		p := newRawKafka(r.fleet, 1).producer("id")
 		p.want("add", p.add(3, 0), nil)
+		return nil
+	}
+	describe := func(r *lossRig, c *client.Client) error {
 		details, err := c.DescribeTransaction(r.ctx, "id")
 		if err == nil {
 			r.open = details.Transaction
@@ -394,7 +397,9 @@ func transactionLosses() []lossCase {
 			run: lossSteps(start, func(r *lossRig, _ *client.Client) error { return commit(r.ctx, r) })},
 		{code: wire.CodeResolveTransaction, effect: effect, call: cluster.CodeTransactionEnd, prepare: start,
 			run: lossSteps(start, func(r *lossRig, _ *client.Client) error { return commit(r.ctx, r) }, resolve)},
-		{code: wire.CodeAbortTransaction, effect: effect, call: cluster.CodeAbortTransaction, prepare: leaveOpen,
+		{code: wire.CodeDeleteTransactionalID, effect: effect, call: cluster.CodeDeleteTransactionalID, prepare: lossSteps(start, describe),
+			run: func(r *lossRig, c *client.Client) error { return c.DeleteTransactionalID(r.ctx, r.open) }},
+		{code: wire.CodeAbortTransaction, effect: effect, call: cluster.CodeAbortTransaction, prepare: lossSteps(leaveOpen, describe),
 			run: func(r *lossRig, c *client.Client) error { return c.AbortTransaction(r.ctx, r.open) }},
 	}
 }
