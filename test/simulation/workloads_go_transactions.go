@@ -94,6 +94,20 @@ func (a *actor) resolve(transactor *client.Transactor, unknown error) model.Outc
 	return model.Refused
 }
 
+// deleteTransactionalID makes the coordinator forget an id, as its expiry would. That must not let a replaced instance continue.
+func (a *actor) deleteTransactionalID(c *client.Client, id string) {
+	_ = a.try("delete the id", func(ctx context.Context) error {
+		d, err := c.DescribeTransaction(ctx, id)
+		if err != nil {
+			return err
+		}
+		if err = c.DeleteTransactionalID(ctx, d.Transaction); err == nil {
+			a.saw("id deleted")
+		}
+		return err
+	})
+}
+
 // transactWithGo commits transactions, and now and then lets a new instance take over before the old one has finished.
 func transactWithGo(a *actor) {
 	c := a.connectForTransactions()
@@ -107,7 +121,9 @@ func transactWithGo(a *actor) {
 		old, t := transactor, a.beginWithGo(transactor)
 		if oneIn(a.rng, 15) {
 			transactor = a.takeOver(c, a.row.name)
-			a.saw("zombie")
+			if a.saw("zombie"); transactor != nil && oneIn(a.rng, 2) {
+				a.deleteTransactionalID(c, transactor.ID())
+			}
 		}
 		if !a.commitWithGo(old, t, a.somePartitions(), func(*client.Tx) {}) && transactor == old {
 			transactor = nil
