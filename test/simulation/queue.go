@@ -19,8 +19,8 @@ const (
 	queueLock = 4 * time.Second
 	// queueOwner creates the queue, so dead letters are sent with this user's permissions.
 	queueOwner = "dispatcher"
-	// queueAnchor is a second topic of the queue, without partitions. It keeps the settings while the first is being recreated: the worker
-	// that subscribes next would create the queue with the defaults.
+	// queueAnchor is a second topic of the queue, without partitions, in the plans that delete the queue from the first. It keeps the
+	// settings for the worker that subscribes next.
 	queueAnchor = "anchor"
 	// queueStream selects the random numbers of queues, so that they leave the rest of a seed's plan as it is.
 	queueStream = 0x7175657567eb
@@ -99,16 +99,21 @@ func (w *world) setUpQueue() {
 		config.DeadLetterTopic = t.kafkaName()
 	}
 	w.insist("create the queue", func(ctx context.Context, c *client.Client) error {
-		_, userErr := c.CreateUser(ctx, wire.CreateUser{
+		_, err := c.CreateUser(ctx, wire.CreateUser{
 			Username: queueOwner, Password: rootPassword, Status: wire.UserActive, Permissions: wire.RootPermissions(),
 		})
-		_, topicErr := c.CreateTopic(ctx, stream, queueAnchor, client.TopicConfig{Partitions: 1})
-		if err := cmp.Or(userErr, topicErr, c.DeletePartitions(ctx, stream, queueAnchor, 1)); err != nil {
+		first := w.topics[0].name
+		if slices.ContainsFunc(w.plan.Steps, func(s Step) bool { return s.Row == "delete queue" }) {
+			first = queueAnchor
+			_, topicErr := c.CreateTopic(ctx, stream, queueAnchor, client.TopicConfig{Partitions: 1})
+			err = cmp.Or(err, topicErr, c.DeletePartitions(ctx, stream, queueAnchor, 1))
+		}
+		if err != nil {
 			return err
 		}
 		owner := w.newClientWith(nil, client.WithCredentials(queueOwner, rootPassword))
 		defer w.closeClient(owner)
-		return cmp.Or(owner.Connect(ctx), owner.EnsureQueue(ctx, stream, queueAnchor, queueName, config), w.subscribeQueue(ctx, owner))
+		return cmp.Or(owner.Connect(ctx), owner.EnsureQueue(ctx, stream, first, queueName, config), w.subscribeQueue(ctx, owner))
 	})
 }
 
@@ -154,6 +159,9 @@ func (w *world) recordQueueStatus(ctx context.Context, c *client.Client, reporte
 	status, err := c.QueueStatus(ctx, stream, t.name, queueName)
 	if err != nil {
 		return nil, err
+	}
+	if got := status.Configs[wire.QueueMaxDeliveries]; got != fmt.Sprint(w.plan.Queue.maxDeliveries()) {
+		w.fail(model.NoLostJob, "%s: the queue has lost its settings: %v", reporter, status.Configs)
 	}
 	span := *cmp.Or(asOf, new(w.since(began)))
 	for _, p := range status.Partitions {
