@@ -53,6 +53,7 @@ func WithErrorHandler(f func(error)) QueueOption { return func(o *queueOptions) 
 
 // Queue returns the queue with the given name on a topic. If it does not exist, its first use creates it with the default settings,
 // starting at the oldest message. For other settings, call [Client.EnsureQueue] first.
+// On a recreated topic it keeps its earlier settings.
 func (c *Client) Queue(stream, topic, name string, opts ...QueueOption) *Queue {
 	q := &Queue{c: c, ref: queueRef(stream, topic, name), cfg: queueOptions{concurrency: 1}}
 	for _, apply := range opts {
@@ -125,8 +126,8 @@ func (q *Queue) receiveOnce(ctx context.Context, count uint32, wait time.Duratio
 
 	reply, err := q.exchange(ctx, request)
 	if errors.Is(err, wire.ErrQueueNotFound) && !existed {
-		create := &wire.PutQueue{QueueRef: q.ref, Create: true}
-		if err = c.ensure(ctx, func(ctx context.Context) error { return c.changeQueue(ctx, q.ref.Name, create) }); err == nil {
+		// With Update the request can be repeated, and resumes the queue of a recreated topic.
+		if err = c.changeQueue(ctx, q.ref.Name, &wire.PutQueue{QueueRef: q.ref, Create: true, Update: true}); err == nil {
 			reply, err = q.exchange(ctx, request)
 		}
 	}

@@ -1381,7 +1381,7 @@ components:
       nullable: true
       description: Null if a partition is unavailable
       additionalProperties: false
-      required: [backlog, locked, delayed, dead, oldest_age_ms, redelivered, dead_lettered]
+      required: [backlog, locked, delayed, dead, oldest_age_ms, redelivered, dead_lettered, skipped, trimmed]
       properties:
         backlog: {type: integer, minimum: 0, description: All unfinished offsets}
         locked: {type: integer, minimum: 0}
@@ -1390,6 +1390,8 @@ components:
         oldest_age_ms: {type: integer, minimum: 0}
         redelivered: {type: integer, minimum: 0, description: Since the election of the primary}
         dead_lettered: {type: integer, minimum: 0, description: Since the election of the primary}
+        skipped: {type: integer, minimum: 0, description: "Finished without an accept or a dead letter, since the election of the primary"}
+        trimmed: {type: integer, minimum: 0, description: The skipped messages that were deleted from the topic while unfinished}
     Receive:
       type: object
       example: {count: 10, wait_ms: 5000}

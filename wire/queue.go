@@ -60,6 +60,9 @@ type QueueCounts struct {
 	OldestAgeMillis uint64
 	// Redelivered and DeadLettered count events since the partition's primary was elected.
 	Redelivered, DeadLettered uint64
+	// Skipped counts the messages that were finished without an accept or a dead letter since that election. Trimmed are those of them that
+	// were deleted from the topic while unfinished; the others were rejected without a dead-letter topic. Both need cluster version 12.
+	Skipped, Trimmed uint64
 }
 
 // Add adds the counts of another partition, and keeps the higher age.
@@ -71,6 +74,8 @@ func (c *QueueCounts) Add(other QueueCounts) {
 	c.OldestAgeMillis = max(c.OldestAgeMillis, other.OldestAgeMillis)
 	c.Redelivered += other.Redelivered
 	c.DeadLettered += other.DeadLettered
+	c.Skipped += other.Skipped
+	c.Trimmed += other.Trimmed
 }
 
 // Total adds up the counts of the partitions, with the highest age. complete is false if a partition is unavailable.
@@ -88,7 +93,7 @@ func (s *QueueStatus) Total() (total QueueCounts, complete bool) {
 //
 //	name str32, stream id and topic id u32, stream, topic and owner str32, list of (config str32, value str32),
 //	partitions: records of (id u32, unavailable u8, start, end, backlog, locked, delayed, dead, oldest age, redelivered and
-//	dead-lettered u64, problem str32), holder id u32
+//	dead-lettered u64, problem str32, skipped and trimmed u64 unless both are 0), holder id u32
 func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
 	dst = le.AppendUint32(le.AppendUint32(appendStr32(dst, s.Name), s.StreamID), s.TopicID)
 	dst = appendConfigMap(appendTexts(dst, s.Stream, s.Topic, s.Owner), s.Configs)
@@ -97,7 +102,10 @@ func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
 		for _, n := range [...]uint64{p.Start, p.End, p.Backlog, p.Locked, p.Delayed, p.Dead, p.OldestAgeMillis, p.Redelivered, p.DeadLettered} {
 			dst = le.AppendUint64(dst, n)
 		}
-		return appendStr32(dst, p.Problem)
+		if dst = appendStr32(dst, p.Problem); p.Skipped == 0 && p.Trimmed == 0 {
+			return dst
+		}
+		return le.AppendUint64(le.AppendUint64(dst, p.Skipped), p.Trimmed)
 	})
 	return le.AppendUint32(dst, s.HolderID)
 }
@@ -107,10 +115,14 @@ func readQueueStatus(r *reader) QueueStatus {
 		Name: r.str32("queue name"), StreamID: r.u32(), TopicID: r.u32(), Stream: r.str32("stream name"), Topic: r.str32("topic name"),
 		Owner: r.str32("owner"), Configs: r.configMap(),
 		Partitions: readRecords(r, "partitions", func(r *reader) QueuePartition {
-			return QueuePartition{
+			p := QueuePartition{
 				ID: r.u32(), Unavailable: r.bool(), Start: r.u64(), End: r.u64(),
-				QueueCounts: QueueCounts{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64()}, Problem: r.str32("problem"),
+				QueueCounts: QueueCounts{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), 0, 0}, Problem: r.str32("problem"),
 			}
+			if r.left() > 0 {
+				p.Skipped, p.Trimmed = r.u64(), r.u64()
+			}
+			return p
 		}),
 		HolderID: r.u32(),
 	}

@@ -29,7 +29,7 @@ func TestQueueLayouts(t *testing.T) {
 		{queue + "04000000 74696d65 0500000000000000 01 06000000", &ResetQueue{q, QueuePosition{QueueToTime, 5, SomePartition(6)}}},
 		{queue, &DeleteQueue{q}},
 		{refusal + "01000000" + status, &Queues{r, []QueueStatus{
-			{"q", 1, 2, "s", "t", "o", c, []QueuePartition{{10, true, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9}, "p"}}, 11},
+			{"q", 1, 2, "s", "t", "o", c, []QueuePartition{{10, true, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9, 0, 0}, "p"}}, 11},
 		}}},
 		{
 			refusal + "01000000 01000000 02000000" + refusal +

@@ -104,7 +104,8 @@ func queueDetails(q *wire.QueueStatus) [][]string {
 		rows = append(rows, []string{queueCountsHeader[i], text})
 	}
 	if complete {
-		rows = append(rows, []string{"Redelivered", fmt.Sprint(total.Redelivered)}, []string{"Dead-lettered", fmt.Sprint(total.DeadLettered)})
+		rows = append(rows, []string{"Redelivered", fmt.Sprint(total.Redelivered)}, []string{"Dead-lettered", fmt.Sprint(total.DeadLettered)},
+			[]string{"Skipped", fmt.Sprint(total.Skipped)}, []string{"Skipped by retention or trim", fmt.Sprint(total.Trimmed)})
 	}
 	var configs, partitions [][]string
 	for _, key := range slices.Sorted(maps.Keys(q.Configs)) {

@@ -52,6 +52,7 @@ func TestQueueCommands(t *testing.T) {
 			queue("work", "007 -n 2 -c 2 -- sh "+script, 0, `a k 0/0 #2.*b k 0/1 #1.*rejected`)
 			queue("work", "007 -n 1 --command-timeout 10ms -- sleep 600", 0, `delivery 1 of offset 2 .*timed out`)
 			queue("receive", "007 --wait 1min", 0, `"value":"c".*"deliveries":2`)
+			queue("get", "007", 0, `Skipped +\| 1 .*or trim +\| 0 `)
 			queue("list", "", 0, `007 +\| 1 +\| 1 +\| 0 +\| 0 `)
 			expectOutput(t, direct+" consumer lag --json", 0, `"kind":"queue".*"lag_messages":1,.*"locked":1`)
 			expectOutput(t, direct+" consumer reset jobs 007 --first", 1, "has a queue of that name")

@@ -207,6 +207,9 @@ const (
 	// A queue follows the rename of its dead-letter topic, and resumes with its settings on a recreated topic. An older node would do
 	// neither, and cannot read the checkpoint field.
 	StableQueueSettings Feature = 12
+
+	// Primaries report how many messages a queue has skipped. An older node would answer without the counts.
+	SkippedCounts Feature = 12
 )
 
 // Version returns the cluster version that introduces f.

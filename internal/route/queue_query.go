@@ -34,25 +34,35 @@ func (s Subscribed) queryItems(more ...byte) []*queryItem {
 // QueueProgress returns the partitions of each queue, as their primaries report them.
 func (r *Router) QueueProgress(ctx context.Context, queues ...Subscribed) [][]wire.QueuePartition {
 	var items []*queryItem
+	withSkipped := r.cfg.Store.Catalog().Supports(metadata.SkippedCounts)
 	for _, s := range queues {
-		items = append(items, s.queryItems()...)
+		items = append(items, s.queryItems(appendFixed(nil, withSkipped)...)...) // older nodes ignore the argument
 	}
 	r.queryStatus(ctx, queryQueueProgress, items)
 	all := make([][]wire.QueuePartition, len(queues))
 	for i, s := range queues {
 		for range s.Topic.Partitions {
-			all[i], items = append(all[i], decodeQueueProgress(items[0])), items[1:]
+			all[i], items = append(all[i], decodeQueueProgress(items[0], withSkipped)), items[1:]
 		}
 	}
 	return all
 }
 
-func decodeQueueProgress(it *queryItem) wire.QueuePartition {
+// progressNumbers lists the numbers of a partition's progress in the order of their encoding.
+func progressNumbers(p *wire.QueuePartition, withSkipped bool) []*uint64 {
+	numbers := []*uint64{&p.Start, &p.End, &p.Backlog, &p.Locked, &p.Delayed, &p.Dead, &p.OldestAgeMillis, &p.Redelivered, &p.DeadLettered}
+	if withSkipped {
+		return append(numbers, &p.Skipped, &p.Trimmed)
+	}
+	return numbers
+}
+
+func decodeQueueProgress(it *queryItem, withSkipped bool) wire.QueuePartition {
 	p, d := wire.QueuePartition{ID: it.key.ID}, decoder{rest: it.result}
 	d.fixed(&p.Unavailable)
-	d.fixed(&p.Start)
-	d.fixed(&p.End)
-	d.fixed(&p.QueueCounts)
+	for _, n := range progressNumbers(&p, withSkipped) {
+		d.fixed(n)
+	}
 	if p.Problem = string(d.rest); it.status != 0 || d.err != nil {
 		return wire.QueuePartition{ID: it.key.ID, Unavailable: true}
 	}
@@ -60,9 +70,10 @@ func decodeQueueProgress(it *queryItem) wire.QueuePartition {
 }
 
 func runQueueProgress(ctx context.Context, j *queryJob) ([]byte, error) {
-	q, _, err := j.openQueue(ctx)
+	q, args, err := j.openQueue(ctx)
+	withSkipped := len(args) > 0 && args[0] == 1
 	if errors.Is(err, store.ErrQueueStart) {
-		return encodeQueueProgress(wire.QueuePartition{Unavailable: true, Problem: err.Error()}), nil
+		return encodeQueueProgress(wire.QueuePartition{Unavailable: true, Problem: err.Error()}, withSkipped), nil
 	} else if err != nil {
 		return nil, err
 	}
@@ -70,12 +81,15 @@ func runQueueProgress(ctx context.Context, j *queryJob) ([]byte, error) {
 	if p.Unavailable {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	return encodeQueueProgress(p.QueuePartition), nil
+	return encodeQueueProgress(p.QueuePartition, withSkipped), nil
 }
 
-func encodeQueueProgress(p wire.QueuePartition) []byte {
-	b := le.AppendUint64(le.AppendUint64(appendFixed(nil, p.Unavailable), p.Start), p.End)
-	return append(appendFixed(b, p.QueueCounts), p.Problem...)
+func encodeQueueProgress(p wire.QueuePartition, withSkipped bool) []byte {
+	b := appendFixed(nil, p.Unavailable)
+	for _, n := range progressNumbers(&p, withSkipped) {
+		b = le.AppendUint64(b, *n)
+	}
+	return append(b, p.Problem...)
 }
 
 // ResetQueue restarts a queue in one partition or in all. After status 57, some of them may have been reset.

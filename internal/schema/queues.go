@@ -89,6 +89,8 @@ type QueueCounts struct {
 	OldestAgeMillis uint64 `json:"oldest_age_ms"`
 	Redelivered     uint64 `json:"redelivered"`
 	DeadLettered    uint64 `json:"dead_lettered"`
+	Skipped         uint64 `json:"skipped"`
+	Trimmed         uint64 `json:"trimmed"`
 }
 
 // QueueOf returns the JSON form of a status.

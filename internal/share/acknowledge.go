@@ -123,6 +123,7 @@ func (c Config) backoff(deliveries uint32) uint64 {
 
 func (d *Dispatcher) reject(s Span, state State, reason string) {
 	if d.Counters.Rejected += s.Len(); !d.cfg.DeadLetters {
+		d.Counters.Discarded += s.Len()
 		if len(d.skipped) < maxReasons {
 			d.skipped = append(d.skipped, DeadRange{s, state.Deliveries, reason})
 		}

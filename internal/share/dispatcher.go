@@ -27,6 +27,7 @@ type Counters struct {
 	Accepted, Released, Rejected, TimedOut uint64 // Rejected includes the messages that reached the delivery limit
 	DeadLettered, DeadLetterFailures       uint64
 	Trimmed                                uint64 // unfinished offsets that were deleted from the log
+	Discarded                              uint64 // rejected without a dead-letter topic
 }
 
 // Add adds other counters.
@@ -34,6 +35,7 @@ func (c *Counters) Add(o Counters) {
 	*c = Counters{
 		c.Delivered + o.Delivered, c.Redelivered + o.Redelivered, c.Accepted + o.Accepted, c.Released + o.Released, c.Rejected + o.Rejected,
 		c.TimedOut + o.TimedOut, c.DeadLettered + o.DeadLettered, c.DeadLetterFailures + o.DeadLetterFailures, c.Trimmed + o.Trimmed,
+		c.Discarded + o.Discarded,
 	}
 }
 

@@ -79,7 +79,7 @@ func (q *Queue) discardDead(dead []share.DeadRange) error {
 	return q.update(func(d *share.Dispatcher) {
 		q.deadLetterError = nil
 		for _, r := range dead {
-			d.FinishDead(r.Span)
+			d.Counters.Discarded += d.FinishDead(r.Span)
 		}
 	})
 }

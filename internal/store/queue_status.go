@@ -25,6 +25,7 @@ func (q *Queue) Status(ctx context.Context) QueueStatus {
 		out.Start, out.End, out.WindowFull, out.Problem, oldest = s.From, s.To, s.WindowFull, q.describeProblem(s), q.oldest
 		out.Backlog, out.Locked, out.Delayed, out.Dead = s.Backlog, s.Locked, s.Delayed, s.Dead
 		out.Redelivered, out.DeadLettered = d.Counters.Redelivered, d.Counters.DeadLettered
+		out.Skipped, out.Trimmed = d.Counters.Discarded+d.Counters.Trimmed, d.Counters.Trimmed
 	}) != nil
 	if out.Backlog == 0 {
 		return out

@@ -34,7 +34,7 @@ func TestQueueRedeliversAfterTimeoutAndBackoff(t *testing.T) {
 		k.ack(k.expect(9, "0#3"), 0, wire.AckRelease, 0)
 		k.ack(first, 2, wire.AckAccept, 0)
 		k.ack(first, 2, wire.AckAccept, 0)
-		k.expectCounts(wire.QueueCounts{Redelivered: 2})
+		k.expectCounts(wire.QueueCounts{Redelivered: 2, Skipped: 1})
 	})
 }
 
