@@ -100,6 +100,7 @@ export function queuePage({ stream, topic, query }) {
     totals.update([
       ...counts.map((column) => [column.title, column.text(queue)]),
       ['Redelivered', known(queue.counts?.redelivered)], ['Dead-lettered', known(queue.counts?.dead_lettered)],
+      ['Skipped', known(queue.counts?.skipped)],
     ]);
     partitions.update(queue.partitions);
     settings.update([['Owner', queue.owner], ...Object.entries(queue.configs).map(([key, value]) => [key, value || 'none'])]);
