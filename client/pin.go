@@ -9,7 +9,7 @@ import (
 
 type pinsKey struct{}
 
-// Pin returns a context under which administrative commands and offset writes fail with [wire.ErrStalePin] once the object has been deleted,
+// Pin returns a context under which administrative commands and offset writes fail with [wire.ErrStalePin] once the object is deleted,
 // or its name or id refers to another one. Call it before reading what a later change depends on, and refer to the object as that change
 // does. The pins of ctx are kept. Do not use the context for producers or consumers.
 //

@@ -173,8 +173,8 @@ paths:
         - name: kind
           in: query
           required: true
-          description: The pin of a topic also ends when its offsets restart, and that of a user's permissions when they change
-          schema: {type: string, enum: [stream, topic, kafka_topic, consumer_group, queue, user, permissions, token, mirror, node]}
+          description: The pin of a topic also ends when its offsets restart, that of a Kafka group with a rebalance, and that of a user's permissions when they change
+          schema: {type: string, enum: [stream, topic, kafka_topic, consumer_group, kafka_group, queue, user, permissions, token, mirror, node]}
         - {name: stream, in: query, schema: {type: string}}
         - {name: stream_id, in: query, schema: {type: integer}}
         - {name: topic, in: query, schema: {type: string}}
@@ -951,6 +951,10 @@ paths:
         - {name: text, in: query, required: false, description: "Text that the payload, the headers, or the decoded key or value must contain", schema: {type: string}}
         - {name: hex, in: query, required: false, description: Hex-encoded bytes that the payload or headers must contain, schema: {type: string}}
         - {name: key, in: query, required: false, description: Text that the key or its decoded form must equal, schema: {type: string}}
+        - name: also_hex
+          in: query
+          description: Key, header and text also match as hexadecimal digits. Without the prefix `hex:` or `0x`, this applies only to binary data
+          schema: {type: boolean}
         - {name: key_hex, in: query, required: false, description: Hex-encoded bytes that the key must equal, schema: {type: string}}
         - {name: header, in: query, required: false, description: A header as NAME or NAME=VALUE, schema: {type: array, items: {type: string}}}
         - name: field

@@ -1,6 +1,6 @@
 package wire
 
-// refusalCodes describes the codes that only Whippet's extensions return. They are not in the protocol's table, so [ErrorCode.Known] is false.
+// refusalCodes describes the codes of Whippet's extensions. They are not in the protocol's table, so [ErrorCode.Known] is false.
 var refusalCodes = map[ErrorCode]struct{ name, text string }{
 	ErrMirrorNotFound: {"MirrorNotFound", "mirror not found"},
 	ErrMirrorExists:   {"MirrorAlreadyExists", "a mirror with this name exists"},
