@@ -76,3 +76,18 @@ func (c *Client) onPrimary(ctx context.Context, stream, topic, partition uint32,
 	m := readMode{code: q.code, body: q.meta, pool: pool, effect: q.effect}
 	return c.readPrimary(ctx, c.partition(ctx, wire.ID(stream), wire.ID(topic), partition), m)
 }
+
+// ExportQueueProgress returns the unfinished messages of a queue in a partition, in the form that a backup stores.
+func (c *Client) ExportQueueProgress(ctx context.Context, req wire.ExportQueueProgress) ([]byte, error) {
+	reply, err := get(ctx, c, &req, new(wire.QueueProgressExport))
+	if err != nil {
+		return nil, err
+	}
+	return reply.Progress, reply.Refusal.Err()
+}
+
+// RestoreQueueProgress restores what ExportQueueProgress returned, after the partition's messages.
+func (c *Client) RestoreQueueProgress(ctx context.Context, req wire.RestoreQueueProgress) error {
+	_, err := c.requestQueues(ctx, &req)
+	return err
+}

@@ -167,6 +167,9 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreQueue{}, &wire.RestoreTopic{}},
 		"permission, cluster alter, topic read":  {&wire.ExportCatalog{}, &wire.ExportMessages{MaxBytes: 1024}},
 		"permission, cluster alter, topic write": {&wire.RestoreMessages{}},
+
+		"permission, cluster alter, topic read, group describe": {&wire.ExportQueueProgress{Queue: "g"}},
+		"permission, cluster alter, topic write, group read":    {&wire.RestoreQueueProgress{Queue: "g"}},
 	}
 }
 

@@ -160,6 +160,8 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.ResetQueue{QueueRef: queue},
 		&wire.DeleteQueue{QueueRef: queue},
 		&wire.RestoreQueue{},
+		&wire.ExportQueueProgress{Queue: "q"},
+		&wire.RestoreQueueProgress{Queue: "q"},
 		&wire.ExportCatalog{},
 		&wire.ExportMessages{MaxBytes: 1024},
 		&wire.RestoreUser{},

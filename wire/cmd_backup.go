@@ -172,7 +172,7 @@ type RestoredOffset struct {
 	Offset uint64       `json:"offset"`         // may be OffsetBeforeFirst
 	Name   string       `json:"name,omitempty"` // of a standalone consumer, if known
 
-	Metadata string `json:"metadata,omitempty"` // of the offset of a Kafka group
+	Metadata string `json:"metadata,omitempty"` // of the offset of a Kafka group; in a backup also a queue's progress, in base64
 }
 
 // RestoreMessages appends batches from a backup to a partition, with their original offsets and timestamps, and then commits consumer

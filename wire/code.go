@@ -109,6 +109,8 @@ const (
 	CodeResetQueue             Code = 9054
 	CodeDeleteQueue            Code = 9055
 	CodeRestoreQueue           Code = 9056
+	CodeExportQueueProgress    Code = 9057
+	CodeRestoreQueueProgress   Code = 9058
 	CodeListACLs               Code = 9060
 	CodeCreateACLs             Code = 9061
 	CodeDeleteACLs             Code = 9062

@@ -85,13 +85,13 @@ type MirrorPartition struct {
 	Problem string
 }
 
-// MirrorGroup describes a consumer group of the source that has offsets in a mirror's topics.
+// MirrorGroup describes a group or queue of the source that reads a mirror's topics. A group that is no consumer has no Topics.
 type MirrorGroup struct {
 	Name   string
 	Topics []string
 	// SourceMembers is its number of members at the source.
 	SourceMembers uint32
-	// Local is set once it has been used in this cluster, which ends the copying of its offsets.
+	// Local is set once it has been used in this cluster, after which only changes at the source are copied.
 	Local bool
 	// Pending is set until the present metadata leader has copied its offsets once.
 	Pending bool

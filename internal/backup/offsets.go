@@ -148,6 +148,9 @@ func (r *restoring) restoreOffsets(ctx context.Context, p *Partition, next uint6
 			return fmt.Errorf("a consumer positioned before offset 0 needs cluster version %d; upgrade all nodes and repeat the restore: %w",
 				metadata.RewoundOffsets.Version(), err)
 		}
+		if err == nil {
+			err = r.restoreUnfinishedRanges(ctx, p, offsets[:n])
+		}
 		if err != nil {
 			return err
 		}

@@ -2,15 +2,18 @@ package backup
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/share"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // A backup stores a queue's lowest unfinished offset like that of a consumer. Its id is the lower half of the subscription's.
+// Its metadata has the unfinished ranges, if they say more than the offset. Older releases ignore them, and repeat finished messages.
 
 // queueOffsets reads those offsets for the queues of a topic.
 func (r *copying) queueOffsets(ctx context.Context, t *metadata.Topic) (offsets []wire.Lag, _ error) {
@@ -29,10 +32,52 @@ func (r *copying) queueOffsets(ctx context.Context, t *metadata.Topic) (offsets 
 			}
 			l := wire.Lag{Stored: true}
 			l.Kind, l.ID, l.Name, l.PartitionID, l.Offset = wire.ConsumerQueue, uint32(s.ID), s.Queue, p.ID, p.Start
+			if p.Backlog > 0 && r.latest.Supports(metadata.PortableQueues) {
+				if err := r.addUnfinishedRanges(ctx, t, &l); err != nil && !errors.Is(err, wire.ErrQueueNotFound) {
+					return nil, fmt.Errorf("queue %s: partition %d: %w", s.Queue, p.ID, err)
+				}
+			}
 			offsets = append(offsets, l)
 		}
 	}
 	return offsets, nil
+}
+
+func (r *copying) addUnfinishedRanges(ctx context.Context, t *metadata.Topic, l *wire.Lag) error {
+	req := wire.ExportQueueProgress{StreamID: t.Stream, TopicID: t.ID, PartitionID: l.PartitionID, Queue: l.Name}
+	encoded, err := r.client.ExportQueueProgress(ctx, req)
+	if err != nil {
+		return err
+	}
+	progress, err := share.ParseProgress(encoded)
+	if err != nil {
+		return err
+	}
+	if l.Offset = progress.Start(); !progress.Equal(share.StartAt(l.Offset)) {
+		l.Metadata = base64.StdEncoding.EncodeToString(encoded)
+	}
+	return nil
+}
+
+// restoreUnfinishedRanges refines the queues' offsets, which have been restored. A cluster of an older version keeps only those.
+func (r *restoring) restoreUnfinishedRanges(ctx context.Context, p *Partition, offsets []wire.RestoredOffset) (err error) {
+	for _, o := range offsets {
+		if o.Kind != wire.ConsumerQueue || o.Metadata == "" {
+			continue
+		}
+		req := wire.RestoreQueueProgress{StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Queue: o.Name}
+		if req.Progress, err = base64.StdEncoding.DecodeString(o.Metadata); err != nil {
+			return fmt.Errorf("queue %s: %w", o.Name, err)
+		}
+		if size := len(req.Progress) + len(o.Name); size > r.maxBytes {
+			return fmt.Errorf("queue %s: its progress has %d bytes; %s", o.Name, size, raiseLimit(int64(size)))
+		}
+		err = r.client.RestoreQueueProgress(ctx, req)
+		if err != nil && !errors.Is(err, wire.ErrInvalidCommand) && !errors.Is(err, wire.ErrFeatureUnavailable) {
+			return fmt.Errorf("queue %s: %w", o.Name, err)
+		}
+	}
+	return nil
 }
 
 // queues restores the queues and their subscriptions. Their offsets follow the messages.

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/whippettest"
@@ -35,4 +36,35 @@ func TestStreamWithAQueueIsRenamedDuringTheBackup(t *testing.T) {
 	if must(t, err); len(m.Partitions[0].Offsets) != 1 || m.Partitions[0].Offsets[0].Offset != 1 {
 		t.Errorf("the backup has the offsets %+v", m.Partitions[0].Offsets)
 	}
+}
+
+func TestRestoreRepeatsOnlyUnfinishedJobs(t *testing.T) {
+	t.Parallel()
+	c, ctx := connect(t, whippettest.Start(t)), t.Context()
+	_, err := c.EnsureTopic(ctx, "shop", "jobs", client.TopicConfig{Partitions: 1})
+	must(t, err)
+	job := client.Message{Payload: []byte("x")}
+	_, err = c.Send(ctx, "shop", "jobs", wire.PartitionID(0), job, job, job, job)
+	must(t, err)
+	must(t, c.CreateQueue(ctx, "shop", "jobs", "q", client.QueueConfig{LockDuration: time.Hour, OrderByKey: true}))
+	q := c.Queue("shop", "jobs", "q")
+	jobs, err := q.Receive(ctx, 4, time.Minute)
+	if must(t, err); len(jobs) != 4 {
+		t.Fatalf("got %d jobs", len(jobs))
+	}
+	must(t, q.Acknowledge(ctx, jobs[0].Release(time.Hour, nil), jobs[1].Accept(), jobs[3].Accept()))
+	v, target := inDirectory(t), connect(t, whippettest.Start(t))
+	m := create(t, c, v)
+	restoreAndExpect := func(backlog, delayed uint64) {
+		t.Helper()
+		must(t, Restore(ctx, target, v, m))
+		status, err := target.QueueStatus(ctx, "shop", "jobs", "q")
+		must(t, err)
+		if p := status.Partitions[0]; p.Start != 0 || p.Backlog != backlog || p.Delayed != delayed || p.Locked != 0 {
+			t.Errorf("restored %+v", p)
+		}
+	}
+	restoreAndExpect(2, 1)
+	m.Partitions[0].Offsets[0].Metadata = "" // as in a backup of 0.3.0
+	restoreAndExpect(4, 0)
 }

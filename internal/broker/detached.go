@@ -159,7 +159,7 @@ func asksOthers(code wire.Code) bool {
 		wire.CodeListACLs, wire.CodeCreateACLs, wire.CodeDeleteACLs, wire.CodeCheckAccess, wire.CodeListQuotas, wire.CodeAlterQuotas,
 		wire.CodeGetMirrors, wire.CodePutMirror, wire.CodeControlMirror, wire.CodeVerifyMirror,
 		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction,
-		wire.CodeGetQueues, wire.CodePutQueue, wire.CodeResetQueue, wire.CodeDeleteQueue,
+		wire.CodeGetQueues, wire.CodePutQueue, wire.CodeResetQueue, wire.CodeDeleteQueue, wire.CodeExportQueueProgress,
 		wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup,
 		wire.CodeDescribeKafkaGroups, wire.CodeSeekKafkaGroup, wire.CodeRemoveKafkaGroup, wire.CodeGetConnections:
 		return true

@@ -167,6 +167,10 @@ func lookup(code wire.Code) read {
 		return row((*Conn).restoreTopic, false)
 	case wire.CodeRestoreQueue:
 		return row(restoreQueue, false)
+	case wire.CodeExportQueueProgress:
+		return row(exportQueueProgress, false)
+	case wire.CodeRestoreQueueProgress:
+		return row(restoreQueueProgress, false)
 	case wire.CodeRestoreMessages:
 		return row((*Conn).restoreMessages, false)
 	case wire.CodeGetNodeActivity:

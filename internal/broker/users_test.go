@@ -189,6 +189,8 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{needs{}, &wire.RestoreUser{}},
 		{needs{}, &wire.RestoreTopic{}},
 		{needs{}, &wire.RestoreQueue{}},
+		{needs{}, &wire.ExportQueueProgress{}},
+		{needs{}, &wire.RestoreQueueProgress{}},
 		{needs{}, &wire.RestoreMessages{}},
 	} {
 		table[row.req.Code()], requests[row.req.Code()] = row.needs, row.req.Append(nil)

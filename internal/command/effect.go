@@ -87,7 +87,7 @@ func effectOfCode(code wire.Code) Effect {
 		return Deduplicated
 
 	case wire.CodeLogoutUser, wire.CodeJoinConsumerGroup, wire.CodeLeaveConsumerGroup, // they concern only the caller's session
-		wire.CodeRestoreUser, wire.CodeRestoreTopic, wire.CodeRestoreQueue, wire.CodeRestoreMessages,
+		wire.CodeRestoreUser, wire.CodeRestoreTopic, wire.CodeRestoreQueue, wire.CodeRestoreMessages, wire.CodeRestoreQueueProgress,
 		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction, wire.CodeDeleteTransactionalID,
 		wire.CodeSetKafkaOffsets, wire.CodeAcknowledgeMessages:
 		return Idempotent
@@ -101,7 +101,7 @@ func effectOfCode(code wire.Code) Effect {
 		wire.CodeGetConsumerGroup, wire.CodeGetConsumerGroups, wire.CodeSyncConsumerGroup, wire.CodeGetHolders, wire.CodeGetLags,
 		wire.CodeGetKafkaGroup, wire.CodeDescribeKafkaGroups, wire.CodeGetQueues, wire.CodeExportCatalog, wire.CodeExportMessages,
 		wire.CodeClusterStatus, wire.CodeGetClusterInfo, wire.CodeGetNodeActivity, wire.CodeGetTopicActivity,
-		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeGetMirrors, wire.CodeVerifyMirror,
+		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeGetMirrors, wire.CodeVerifyMirror, wire.CodeExportQueueProgress,
 		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeGetBlockedPartitions,
 		wire.CodeGetObjectStore, wire.CodeGetTieredTopics, wire.CodeGetTieredTopic, wire.CodeVerifyTier:
 		return Read

@@ -98,6 +98,9 @@ func (o *PutQueue) execute(c *change) error {
 	if err != nil || !reconfigured && !subscribes {
 		return err
 	}
+	if err := c.catalog.checkNotFollowing(old, &next); err != nil {
+		return err
+	}
 	if subscribes && !o.Update && len(next.topics) > 0 && next.Settings != old.Settings {
 		return refusef(wire.ErrQueueConflict, "queue %q exists on another topic with other settings, which all of its topics share: "+
 			"use another name, omit the settings, or update the queue first", o.Name)

@@ -86,6 +86,8 @@ const (
 	OpDeleteQueue wire.Operation = 233
 	// OpRestoreQueue creates a queue of a backup; body: [RestoreQueue.Append].
 	OpRestoreQueue wire.Operation = 234
+	// OpCopyQueue creates or updates a mirror's copy of a queue; body: [CopyQueue.Append].
+	OpCopyQueue wire.Operation = 235
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -146,6 +148,7 @@ var operations = [256]row{
 	OpPutQueue:     {new: func() operation { return new(PutQueue) }, server: true, vital: true, since: ShareGroups},
 	OpDeleteQueue:  {new: func() operation { return new(DeleteQueue) }, server: true, vital: true, since: ShareGroups},
 	OpRestoreQueue: {new: func() operation { return new(RestoreQueue) }, server: true, since: ShareGroups},
+	OpCopyQueue:    {new: func() operation { return new(CopyQueue) }, server: true, since: PortableQueues},
 
 	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
 	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},

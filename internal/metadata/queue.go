@@ -20,7 +20,7 @@ const (
 // Queue is a work queue, which Kafka calls a share group. Its progress is stored in the partitions of its topics. Immutable.
 type Queue struct {
 	Name  string
-	Owner Actor
+	Owner Actor // zero if a mirror has copied the queue
 	// Native is false if a Kafka client created the queue. It selects the defaults.
 	Native bool
 	// Configs has the configs that were set, and Settings the effective values of all.

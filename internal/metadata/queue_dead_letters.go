@@ -18,6 +18,8 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 		return nil, nil
 	}
 	switch u := c.UserOf(q.DeadLetterSender); {
+	case q.DeadLetterSender == Actor{}:
+		return nil, refusef(wire.ErrUnauthorized, "the dead-letter topic %q was set in another cluster: set it again", name)
 	case u == nil:
 		return nil, refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
 	case !c.Authorize(AtAnyHost(u.ID), ActionPoll, TopicResource(source)).Allowed():

@@ -20,6 +20,7 @@ const (
 	minLockMillis       = 100
 	maxQueueLocks       = 32768
 	maxQueueConfigBytes = 511 // STREAM/TOPIC
+	queueIsolation      = "share.isolation.level"
 	// wholeLog is the lookback of a queue that starts at the earliest message.
 	wholeLog = time.Duration(math.MaxInt64)
 )
@@ -66,7 +67,7 @@ var QueueConfigs = []QueueConfig{
 		func(s *QueueSettings, v string) error { return parseInRange(&s.MaxLocks, v, 1, maxQueueLocks) }},
 	{wire.QueueStart, QueueConfigString, "Where a new subscription starts: earliest, latest or by_duration:PnDTnHnMnS.", "latest", "earliest",
 		parseQueueStart},
-	{"share.isolation.level", QueueConfigString, "Always read_committed.", "read_committed", "", parseQueueIsolation},
+	{queueIsolation, QueueConfigString, "Always read_committed.", "read_committed", "", parseQueueIsolation},
 	{wire.QueueDeadLetterTopic, QueueConfigString, "The topic for rejected messages: a Kafka name, or STREAM/TOPIC.", "", "",
 		parseDeadLetterTopic},
 	{wire.QueueDeadLetterCopy, QueueConfigBool, "Whether a dead letter contains the message, besides its origin.", "false", "true",

@@ -204,6 +204,12 @@ const (
 	// accept the same entries.
 	QueueIsolation Feature = 12
 
+	// Mirrors copy queues, and backups keep their unfinished ranges. An older node knows neither [OpCopyQueue], the records nor the calls.
+	PortableQueues Feature = 12
+
+	// Coordinators remember the offsets of a mirror's source, so that a group can move again. An older node does not know the records.
+	RepeatedHandovers Feature = 12
+
 	// A queue follows the rename of its dead-letter topic, and resumes with its settings on a recreated topic. An older node would do
 	// neither, and cannot read the checkpoint field.
 	StableQueueSettings Feature = 12

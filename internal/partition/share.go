@@ -22,6 +22,7 @@ type sharedQueue struct {
 
 	epoch   uint64 // the index of the entry that last started it: a start, a reset or a purge
 	touched uint64 // entry time of its last record
+	copied  bool   // it equals the last copy from a mirror's source
 }
 
 // sharedQueueBytes is the memory of a queue without its ranges.

@@ -19,12 +19,15 @@ const (
 	ResetShare                       // start again at Offset
 	DropShare                        // delete the progress
 	ShareOutcomes                    // apply Outcomes
+	RestoreShare                     // start again with Progress
+	CopyShare                        // follow the Progress of a mirror's source, whose log starts at Offset
 )
 
 // ShareWrite changes the progress of a queue: a replica.Request. Its record is
 //
 //	[op:1][queue:8][entry time µs:8], then for a start or reset [generation:8][offset:8], and for outcomes [epoch:8] and the outcomes
 //
+// A restore or a copy has the fields of a reset, and then the progress.
 // It has no effect, and fails with status 58, if its generation or its lease has ended.
 type ShareWrite struct {
 	Op ShareOp
@@ -33,6 +36,7 @@ type ShareWrite struct {
 
 	Generation, Offset uint64
 	Outcomes           []share.Outcome
+	Progress           share.Progress
 
 	// Done is called exactly once, on the shard's goroutine. It must not block. See StatusOf for the error.
 	Done func(error)
@@ -42,10 +46,15 @@ type ShareWrite struct {
 const outcomeSize = 41
 
 // Size is what the request counts for (replica.Request).
-func (w *ShareWrite) Size() int { return cutSize + len(w.Outcomes)*outcomeSize }
+func (w *ShareWrite) Size() int { return cutSize + len(w.Outcomes)*outcomeSize + w.Progress.Bytes() }
 
-// Vital is true, because acknowledgements let retention free a full disk (replica.Vital).
-func (w *ShareWrite) Vital() bool { return true }
+// Carries exempts the write from the limit on batches, since share.MaxWindow bounds it (replica.Carrier).
+func (w *ShareWrite) Carries() {}
+
+// Vital is true except for imports, because acknowledgements let retention free a full disk (replica.Vital).
+func (w *ShareWrite) Vital() bool { return !w.imports() }
+
+func (w *ShareWrite) imports() bool { return w.Op == RestoreShare || w.Op == CopyShare }
 
 // Proposed does nothing (replica.Request).
 func (w *ShareWrite) Proposed() {}
@@ -64,6 +73,8 @@ func (p *Replica) admitShare(w *ShareWrite) []byte {
 	switch w.Op {
 	case StartShare, ResetShare:
 		rec = le.AppendUint64(le.AppendUint64(rec, w.Generation), w.Offset)
+	case RestoreShare, CopyShare:
+		rec = w.Progress.Append(le.AppendUint64(le.AppendUint64(rec, w.Generation), w.Offset))
 	case ShareOutcomes:
 		rec = le.AppendUint64(rec, w.Epoch)
 		for _, o := range w.Outcomes {
@@ -85,6 +96,8 @@ func (p *Replica) applyShare(e record.Entry, body []byte, rs []replica.Request) 
 	switch w.Op {
 	case StartShare, ResetShare:
 		w.Generation, w.Offset = c.U64(), c.U64()
+	case RestoreShare, CopyShare:
+		w.Generation, w.Offset, w.Progress = c.U64(), c.U64(), share.ReadProgress(&c)
 	case ShareOutcomes:
 		for w.Epoch = c.U64(); c.OK() && len(c.Rest()) > 0; {
 			w.Outcomes = append(w.Outcomes, share.ReadOutcome(&c))
@@ -119,12 +132,16 @@ func (p *Replica) executeShareWrite(queues map[uint64]*sharedQueue, w *ShareWrit
 	case w.Op == ShareOutcomes && q != nil && q.epoch == w.Epoch:
 		for _, o := range w.Outcomes {
 			q.Apply(o)
+			q.copied = q.copied && o.To <= p.state.keep // a dispatcher without workers also logs what a trim has finished
 		}
 		q.touched = p.state.stamp
 	case w.Op == ShareOutcomes, w.Generation != p.state.generation:
 		return wire.ErrTransientNotAccepted
+	case w.imports():
+		p.importShare(queues, w, index)
 	case w.Op == ResetShare, q == nil:
-		queues[w.Queue] = &sharedQueue{share.StartAt(min(max(w.Offset, p.state.keep), p.state.next)), index, p.state.stamp}
+		start := min(max(w.Offset, p.state.keep), p.state.next)
+		queues[w.Queue] = &sharedQueue{Progress: share.StartAt(start), epoch: index, touched: p.state.stamp}
 	}
 	return nil
 }

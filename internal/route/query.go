@@ -36,6 +36,8 @@ const (
 	queryTierInventory // from cluster version 11
 	queryQueueProgress // from cluster version 11
 	queryQueueReset    // from cluster version 11
+	queryQueueExport   // from cluster version 12
+	queryQueueImport   // from cluster version 12
 )
 
 const (
@@ -57,13 +59,16 @@ type queryJob struct {
 
 // needsPrimary reports whether a follower cannot answer.
 func (k queryKind) needsPrimary() bool {
-	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset
+	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset ||
+		k == queryQueueExport || k == queryQueueImport
 }
 
 // effect says whether an item is asked again after its reply was lost. The queries that it does not name only report, or wait.
 func (k queryKind) effect() command.Effect {
 	if k == queryQueueReset {
 		return command.EffectOf(&wire.ResetQueue{})
+	} else if k == queryQueueImport {
+		return command.Idempotent
 	}
 	return command.Read
 }
@@ -90,6 +95,10 @@ func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
 		return runQueueProgress(ctx, j)
 	case queryQueueReset:
 		return runQueueReset(ctx, j)
+	case queryQueueExport:
+		return runQueueExport(ctx, j)
+	case queryQueueImport:
+		return runQueueImport(ctx, j)
 	case querySizes:
 		return appendSizes(nil, j.part.Sizes(j.topic)), nil
 	case queryHolders:

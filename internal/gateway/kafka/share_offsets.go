@@ -58,6 +58,7 @@ func (c *conn) describeShareOffsets(access *broker.KafkaAccess, req *kmsg.Descri
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(0))
 	defer cancel()
 	resp, seen := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse), map[string]bool{}
+	exporter := progressExporter{access: access}
 	for _, asked := range req.Groups {
 		if seen[asked.GroupID] { // a repeated group must not multiply the response
 			continue
@@ -67,6 +68,9 @@ func (c *conn) describeShareOffsets(access *broker.KafkaAccess, req *kmsg.Descri
 		_, err := c.findShareGroup(access, acl.Describe, asked.GroupID)
 		if err == nil || errors.Is(err, coordinator.ErrGroupNotFound) { // which has no offsets
 			group.Topics, err = readShareOffsets(ctx, access, asked.GroupID, asked.Topics)
+		}
+		if err == nil {
+			err = exporter.export(ctx, &asked, group.Topics)
 		}
 		group.ErrorCode, group.ErrorMessage = describeError(retriableAtCoordinator(err))
 		resp.Groups = append(resp.Groups, group)

@@ -1,0 +1,71 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// maxExportedProgressBytes is the size after which a response has only the start offsets of further partitions.
+	maxExportedProgressBytes = 16 << 20
+	// partitionsPerExport bounds by how much a response exceeds that size.
+	partitionsPerExport = 16
+)
+
+// progressExporter answers store.QueueProgressTag in one DescribeShareGroupOffsets request.
+type progressExporter struct {
+	access *broker.KafkaAccess
+	bytes  int
+}
+
+// export adds the tags to the description of all topics of a group.
+func (e *progressExporter) export(
+	ctx context.Context, asked *kmsg.DescribeShareGroupOffsetsRequestGroup, topics []describedShareTopic,
+) error {
+	wanted := false
+	asked.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == store.QueueProgressTag })
+	if !wanted || asked.Topics != nil || !e.access.Catalog.Supports(metadata.PortableQueues) {
+		return nil
+	}
+	for _, t := range topics {
+		if err := e.exportTopic(ctx, asked.GroupID, t); err != nil && !errors.Is(err, wire.ErrUnauthorized) { // which its partitions report
+			return wire.ErrTransientNotAccepted
+		}
+	}
+	return nil
+}
+
+func (e *progressExporter) exportTopic(ctx context.Context, group string, described describedShareTopic) error {
+	t, err := e.access.Topic(described.Topic, metadata.ActionReadOffsets)
+	if err != nil {
+		return err
+	}
+	for partitions := range slices.Chunk(described.Partitions, partitionsPerExport) {
+		if e.bytes >= maxExportedProgressBytes {
+			break
+		}
+		ids := make([]uint32, len(partitions))
+		for i, p := range partitions {
+			ids[i] = uint32(p.Partition)
+		}
+		exports, err := e.access.ExportQueue(ctx, group, t, ids...)
+		if err != nil {
+			return err
+		}
+		for i, export := range exports {
+			e.bytes += len(export.Progress)
+			if partitions[i].UnknownTags.Set(store.QueueProgressTag, export.Progress); export.HasWorkers {
+				partitions[i].UnknownTags.Set(store.QueueWorkersTag, nil)
+			}
+		}
+	}
+	return nil
+}
