@@ -126,7 +126,6 @@ func TestMirrorCopiesOffsetsOnlyAfterTheOutput(t *testing.T) {
 		m.commitAt(sourceMachine, "g", "t", 2)
 		m.awaitMirror("the delay", reportsProblem("t/1 is copied up to offset 0 of 2"))
 		m.wantOffset("g", 1)
-		m.wantHeld("g", "t")
 		open.want("EndTxn", open.abort(5), nil)
 		const report = "[{beyond [t] 0 true false} {g [t] 0 false false} {local [t] 0 true false}] []"
 		if s := m.awaitRound(); fmt.Sprint(s.Groups, s.Problems) != report {
@@ -141,6 +140,7 @@ func TestMirrorCopiesOffsetsOnlyAfterTheOutput(t *testing.T) {
 		m.wantError(err, "a transaction that commits its offset in t/0 is open")
 		open.want("EndTxn", open.commit(5), nil)
 		open.wantOffset("g", 3)
+		m.wantBlocker(`group "g" has committed at the source`)
 		m.promote("t")
 		m.wantOffset("g", 3)
 		m.wantOffset("local", 0)
@@ -215,7 +215,7 @@ func TestMirrorHoldsOnlyItsOwnGroups(t *testing.T) {
 		m.commitAt(sourceMachine, "active", "u", 0)
 		m.wantHeld("both", "u") // which does not exist here yet
 		m.awaitSynced("u")
-		if s := m.awaitRound(); !reportsProblem(`group "active" has offsets at the source`)(s) {
+		if s := m.awaitRound(); !reportsProblem(`group "active": it has been used here, and has later offsets at the source`)(s) {
 			t.Errorf("problems %q", s.Problems)
 		}
 

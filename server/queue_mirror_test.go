@@ -37,8 +37,7 @@ func TestMirrorCopiesNoGroupWithTheNameOfAQueue(t *testing.T) {
 		if len(status.Groups) != 1 || !status.Groups[0].Pending {
 			t.Errorf("the group is not reported as pending: %+v", status.Groups)
 		}
-		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
-		m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})), cause)
+		newGroupMirror(m.mirrorFixture).wantBlocker(cause)
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeGroups = "q" })))
 		m.promote("t")
 	})

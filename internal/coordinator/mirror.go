@@ -20,6 +20,8 @@ type MirrorCommit struct {
 	Defaults []Offset
 	// CompareOnly stores nothing.
 	CompareOnly bool
+	// Repeatable allows the records with which a group can move again. It is not encoded: the coordinator's node sets it.
+	Repeatable bool
 }
 
 // MirrorOutcome is the result of a MirrorCommit. Nodes exchange its values.
@@ -27,13 +29,13 @@ type MirrorOutcome uint8
 
 // The outcomes of a mirror commit.
 const (
-	MirrorUnknown         MirrorOutcome = iota // it may be repeated
-	MirrorStored                               // the group has these offsets
-	MirrorDiffers                              // it has others, and CompareOnly is set
-	MirrorLocal                                // it is in use in this cluster
-	MirrorLocalIncomplete                      // the same, and it has no offset in one of the topics
-	MirrorFull                                 // see ErrOffsetsFull
-	MirrorInvalid                              // see ErrInvalidGroupID
+	MirrorUnknown     MirrorOutcome = iota // it may be repeated
+	MirrorStored                           // the group has these offsets
+	MirrorDiffers                          // it has others, and CompareOnly is set
+	MirrorLocal                            // it has been used in this cluster
+	MirrorLocalBehind                      // the same, and the source has a later offset that cannot replace the local one
+	MirrorFull                             // see ErrOffsetsFull
+	MirrorInvalid                          // see ErrInvalidGroupID
 )
 
 // isOwned reports whether a join or a commit of a user has been applied to a group.
@@ -47,13 +49,16 @@ func (l *Leader) isLocal(id string) bool { return l.state.isOwned(id) || l.activ
 // applyMirrorCommit repeats the leader's check, which cannot see a local commit that is still in flight. A record without
 // offsets restarts the retention of the whole group.
 func (s *state) applyMirrorCommit(r *logRecord) error {
-	if s.isOwned(r.group) {
+	if r.kind != recordSourceAdopted && s.isOwned(r.group) {
 		return errOwned
 	}
 	if len(r.offsets) > 0 {
 		s.applyToGroup(&logRecord{kind: recordCommit, group: r.group, time: r.time, offsets: r.offsets})
 	} else if g := s.groups[r.group]; g != nil {
 		g.changed = r.time
+	}
+	if r.kind != recordMirrorCommit {
+		s.noteSource(r)
 	}
 	return nil
 }
@@ -77,34 +82,32 @@ func (l *Leader) KeepCopies(synced func(Key) (at time.Duration, mirrored bool)) 
 	}
 }
 
-// Mirror stores the offsets of a group that has not been used in this cluster. It logs only those that have changed or need renewal.
+// Mirror stores the offsets that a group has at the source. It logs only those that have changed or need renewal.
 func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
-	if l.isLocal(c.Group) {
-		reply(l.localOutcome(c))
-		return
+	switch {
+	case l.isLocal(c.Group):
+		l.followSource(c, reply)
+	case c.Repeatable:
+		l.logCopies(c, recordSourceCopied, l.dueOffsets(c), MirrorStored, reply)
+	default:
+		l.logCopies(c, recordMirrorCommit, l.dueOffsets(c), MirrorStored, reply)
 	}
-	offsets := l.dueOffsets(c)
+}
+
+func (l *Leader) logCopies(c MirrorCommit, kind recordKind, offsets []Offset, success MirrorOutcome, reply func(MirrorOutcome)) {
 	err := l.authorizeWrite(Caller{Manager: true}, c.Group)
 	if err == nil {
 		err = l.checkOffsets(nobody, c.Group, offsets)
 	}
 	switch {
 	case err != nil, len(offsets) == 0:
-		reply(mirrorOutcome(err))
+		reply(mirrorOutcome(err, success))
 	case c.CompareOnly:
 		reply(MirrorDiffers)
 	default:
-		r := logRecord{kind: recordMirrorCommit, group: c.Group, time: l.timestamp(), offsets: offsets}
-		l.log(r, l.trackWidening(c.Group, offsets, func(err error) { reply(mirrorOutcome(err)) }))
+		r := logRecord{kind: kind, group: c.Group, time: l.timestamp(), offsets: offsets}
+		l.log(r, l.trackWidening(c.Group, offsets, func(err error) { reply(mirrorOutcome(err, success)) }))
 	}
-}
-
-func (l *Leader) localOutcome(c MirrorCommit) MirrorOutcome {
-	g := l.state.groups[c.Group]
-	if slices.ContainsFunc(c.Offsets, func(o Offset) bool { return g == nil || g.topics[o.topic()].offsets == 0 }) {
-		return MirrorLocalIncomplete
-	}
-	return MirrorLocal
 }
 
 // dueOffsets returns the offsets that have to be logged. They have no leader epoch, since the source's epochs mean nothing here.
@@ -119,7 +122,8 @@ func (l *Leader) dueOffsets(c MirrorCommit) (due []Offset) {
 		if exists = exists && old.Key == o.Key; exists && i >= len(c.Offsets) {
 			o = old
 		}
-		if !exists || old.Offset != o.Offset || old.Metadata != o.Metadata || !c.CompareOnly && now-old.committed >= mirrorRenewal {
+		renew := now-old.committed >= mirrorRenewal || c.Repeatable && old.source != markOf(o)
+		if !exists || old.Offset != o.Offset || old.Metadata != o.Metadata || renew && !c.CompareOnly {
 			o.LeaderEpoch, o.committed = -1, now
 			due = append(due, o)
 		}
@@ -127,10 +131,10 @@ func (l *Leader) dueOffsets(c MirrorCommit) (due []Offset) {
 	return due
 }
 
-func mirrorOutcome(err error) MirrorOutcome {
+func mirrorOutcome(err error, success MirrorOutcome) MirrorOutcome {
 	switch {
 	case err == nil:
-		return MirrorStored
+		return success
 	case errors.Is(err, errOwned):
 		return MirrorLocal
 	case errors.Is(err, ErrOffsetsFull):
@@ -143,9 +147,9 @@ func mirrorOutcome(err error) MirrorOutcome {
 
 // GroupOrigin tells whether a join has to wait for a mirror.
 type GroupOrigin struct {
-	// Local means that the group is in use in this cluster.
-	Local bool
-	// Topics has, for any other group, a key of each topic in which it has offsets.
+	// Local means that the group has members in this cluster, and Used that it has ever had a member or a commit.
+	Local, Used bool
+	// Topics has, unless it is Local, a key of each topic in which it has offsets.
 	Topics []Key
 }
 
@@ -154,7 +158,7 @@ func (l *Leader) Origin(who Caller, id string) (GroupOrigin, error) {
 	if err := l.authorize(who, id); err != nil {
 		return GroupOrigin{}, err
 	}
-	origin := GroupOrigin{Local: l.isLocal(id)}
+	origin := GroupOrigin{Local: l.active[id].hasMembers(), Used: l.isLocal(id)}
 	if g := l.state.groups[id]; g != nil && !origin.Local {
 		for topic, t := range g.topics {
 			origin.Topics = append(origin.Topics, t.key(topic))
@@ -173,7 +177,9 @@ func (c *MirrorCommit) Append(dst []byte) []byte {
 func DecodeMirrorCommits(data []byte) (commits []MirrorCommit, _ error) {
 	d := newDecoder(data)
 	for d.OK() && len(d.Rest()) > 0 {
-		commits = append(commits, MirrorCommit{d.string(), decodeList(d, d.offset), decodeList(d, d.offset), d.Flag()})
+		commits = append(commits, MirrorCommit{
+			Group: d.string(), Offsets: decodeList(d, d.offset), Defaults: decodeList(d, d.offset), CompareOnly: d.Flag(),
+		})
 	}
 	return commits, d.Err()
 }

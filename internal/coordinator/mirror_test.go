@@ -99,8 +99,9 @@ func TestMirrorCommitNeverEntersALocalGroup(t *testing.T) {
 			r := newRig(t)
 			r.mirror(copyOf(offset(0, 7)), MirrorStored)
 			use(r)
-			r.mirror(copyOf(offset(0, 9)), MirrorLocal)
-			r.mirror(copyOf(Offset{Key: Key{Partition{Topic: 1}, 6}}), MirrorLocalIncomplete)
+			r.mirror(copyOf(offset(0, 5)), MirrorLocal)
+			r.mirror(copyOf(offset(0, 9)), MirrorLocalBehind)
+			r.mirror(copyOf(Offset{Key: Key{Partition{Topic: 1}, 6}}), MirrorLocalBehind)
 			r.wantPositions(7)
 		})
 	}
@@ -117,7 +118,7 @@ func TestMirrorCommitLimits(t *testing.T) {
 }
 
 func TestMirrorCommitEncoding(t *testing.T) {
-	want := []MirrorCommit{{"a", []Offset{offset(0, 1)}, []Offset{offset(1, 2)}, true}, {Group: "b"}}
+	want := []MirrorCommit{{"a", []Offset{offset(0, 1)}, []Offset{offset(1, 2)}, true, false}, {Group: "b"}}
 	data := want[1].Append(want[0].Append(nil))
 	if got, err := DecodeMirrorCommits(data); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("decoded %+v, %v", got, err)

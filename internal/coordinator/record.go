@@ -33,6 +33,9 @@ const (
 	recordRemoveConsumers
 	recordConsumerGroup
 	recordMirrorCommit
+	recordSourceCopied
+	recordSourceAdopted
+	recordSourceNoted
 )
 
 // trackedFlag is set in the encoded kind of a record with transactionFields.tracked.
@@ -61,7 +64,7 @@ type logRecord struct {
 	flush bool          // replicas flush the record before they acknowledge it; not part of its body
 
 	generation Generation // of recordGeneration
-	offsets    []Offset   // of recordCommit, recordMirrorCommit and recordPendingOffsets
+	offsets    []Offset   // of recordCommit, recordPendingOffsets and a mirror's records
 	keys       []Key      // of recordDeleteOffsets
 	transactionFields
 	consumerFields
@@ -77,7 +80,7 @@ func (r *logRecord) append(dst []byte) []byte {
 	switch r.kind {
 	case recordGeneration:
 		dst = appendGeneration(dst, &r.generation)
-	case recordCommit, recordMirrorCommit:
+	case recordCommit, recordMirrorCommit, recordSourceCopied, recordSourceAdopted, recordSourceNoted:
 		dst = appendList(dst, r.offsets, appendOffset)
 	case recordDeleteOffsets:
 		dst = appendList(dst, r.keys, appendKey)
@@ -153,7 +156,7 @@ func (s *state) appendCheckpoint(dst []byte) []byte {
 		}
 		dst = g.appendAccess(r.append(dst), id)
 		r.kind = recordCommit
-		dst = s.appendPending(r.append(dst), id, g)
+		dst = s.appendPending(appendSourceMarks(r.append(dst), id, r.offsets), id, g)
 	}
 	return dst
 }
@@ -213,7 +216,7 @@ func (d *decoder) record() *logRecord {
 	if r.kind == recordAdd|trackedFlag || r.kind == recordForget|trackedFlag {
 		r.kind, r.tracked = r.kind&^trackedFlag, true
 	}
-	if r.kind > recordMirrorCommit {
+	if r.kind > recordSourceNoted {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}
 	r.group, r.user, r.time = d.string(), d.user(), d.time()
@@ -222,7 +225,7 @@ func (d *decoder) record() *logRecord {
 		d.Failf("kind 0")
 	case recordGeneration:
 		r.generation = Generation{int32(d.U32()), d.string(), d.string(), d.string(), d.Flag(), decodeList(d, d.member)}
-	case recordCommit, recordMirrorCommit:
+	case recordCommit, recordMirrorCommit, recordSourceCopied, recordSourceAdopted, recordSourceNoted:
 		r.offsets = decodeList(d, d.offset)
 	case recordDeleteOffsets:
 		r.keys = decodeList(d, d.key)
@@ -241,5 +244,5 @@ func (d *decoder) member() Member {
 func (d *decoder) protocol() Protocol { return Protocol{d.string(), d.bytes()} }
 func (d *decoder) key() Key           { return Key{Partition{d.U32(), d.U32(), d.U32()}, d.U64()} }
 func (d *decoder) offset() Offset {
-	return Offset{d.key(), int64(d.U64()), int32(d.U32()), d.string(), d.time()}
+	return Offset{Key: d.key(), Offset: int64(d.U64()), LeaderEpoch: int32(d.U32()), Metadata: d.string(), committed: d.time()}
 }

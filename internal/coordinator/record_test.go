@@ -25,7 +25,7 @@ var documented = map[string]logRecord{
 			[]Member{{"m", "i", "", "h", 5, 6, []Protocol{{"r", []byte{0xaa}}}, []byte{0xbb}}}},
 	},
 	"02" + prefix + "01000000 04000000 05000000 06000000 0700000000000000 0800000000000000 ffffffff 01000000 78 0900000000000000": {
-		kind: recordCommit, offsets: []Offset{{Key{Partition{4, 5, 6}, 7}, 8, -1, "x", 9}},
+		kind: recordCommit, offsets: []Offset{{Key{Partition{4, 5, 6}, 7}, 8, -1, "x", 9, 0}},
 	},
 	"03" + prefix + "01000000 04000000 05000000 06000000 0700000000000000": {kind: recordDeleteOffsets, keys: []Key{{Partition{4, 5, 6}, 7}}},
 
@@ -48,7 +48,7 @@ var documented = map[string]logRecord{
 	"0a" + prefix:                      {kind: recordForget},
 	"0b" + prefix + "0500000000000000 0600 1000000000000000" +
 		"01000000 04000000 05000000 06000000 0700000000000000 0800000000000000 ffffffff 01000000 78 0000000000000000": {
-		kind: recordPendingOffsets, offsets: []Offset{{Key{Partition{4, 5, 6}, 7}, 8, -1, "x", 0}},
+		kind: recordPendingOffsets, offsets: []Offset{{Key{Partition{4, 5, 6}, 7}, 8, -1, "x", 0, 0}},
 		transactionFields: transactionFields{producer: producer(5, 6), number: 16},
 	},
 	"0c" + prefix + "1000000000000000 01": {kind: recordEndOffsets, transactionFields: transactionFields{number: 16, commit: true}},
@@ -130,7 +130,7 @@ func TestRecordFormat(t *testing.T) {
 			}
 		}
 	}
-	_, errRecord := decodeRecord([]byte{17})
+	_, errRecord := decodeRecord([]byte{20})
 	_, errCheckpoint := decodeCheckpoint([]byte{4})
 	if !errors.Is(errRecord, replica.ErrUnknownEntry) || !errors.Is(errCheckpoint, replica.ErrUnknownEntry) {
 		t.Errorf("formats of a newer release: %v, %v", errRecord, errCheckpoint)

@@ -77,6 +77,7 @@ type Offset struct {
 	Metadata    string
 
 	committed time.Duration
+	source    sourceMark
 }
 
 // Estimates of the memory of an entry, without its strings.
@@ -166,8 +167,11 @@ func (s *state) apply(r *logRecord) error {
 		return s.transactions.apply(r)
 	case r.kind == recordEndOffsets:
 		return s.endPending(r)
-	case r.kind == recordMirrorCommit:
+	case r.kind == recordMirrorCommit, r.kind == recordSourceCopied, r.kind == recordSourceAdopted:
 		return s.applyMirrorCommit(r)
+	case r.kind == recordSourceNoted:
+		s.noteSource(r)
+		return nil
 	}
 	s.applyToGroup(r)
 	return nil
@@ -251,7 +255,9 @@ func (s *state) grow(g *storedGroup, bytes int) {
 func (s *state) putOffset(g *storedGroup, o Offset) {
 	t := g.topics[o.topic()]
 	if old, ok := g.offsets[o.Partition]; ok {
-		s.grow(g, -old.size())
+		if s.grow(g, -old.size()); old.Key == o.Key {
+			o.source = old.source
+		}
 	} else {
 		s.byTopic = nil
 		t.offsets++

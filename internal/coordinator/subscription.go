@@ -38,12 +38,16 @@ type Interest struct {
 	Pattern string // has passed [CheckPattern]
 	// Unresolved is set for a classic consumer without topics, whose own pattern may match some later.
 	Unresolved bool
+	// Opaque is set for a member that is not a consumer, such as a schema registry. It may use any topic.
+	Opaque bool
+	// Share is set for a member of a share group.
+	Share bool
 }
 
-// Interest is empty for a member that is not a consumer.
+// Interest returns what the member is going to read.
 func (j *Join) Interest() Interest {
 	if j.ProtocolType != consumerProtocol || len(j.Member.Protocols) == 0 {
-		return Interest{}
+		return Interest{Opaque: true}
 	}
 	topics, _ := SubscribedTopics(j.Member.Protocols[0].Metadata)
 	return Interest{Topics: topics, Unresolved: len(topics) == 0}

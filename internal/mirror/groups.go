@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"sync"
+	"maps"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,11 +23,7 @@ const (
 	storeRoundTimeout = 4 * time.Second
 )
 
-var (
-	errSuperseded    = errors.New("a later round has been stored")
-	errOffsetsDiffer = errors.New("its last offsets at the source have not been copied yet")
-	errQueueName     = errors.New("a queue in this cluster has its name: delete the queue, or exclude the group from the mirror")
-)
+var errSuperseded = errors.New("a later round has been stored")
 
 // groupSync copies the committed offsets of a mirror's source, in rounds (see offsetRound). It runs on the metadata leader. Every round
 // offers all offsets, and their owners log what has changed, so a new leader needs no state. Its methods may be called concurrently.
@@ -41,13 +35,18 @@ type groupSync struct {
 	hurry     chan struct{}               // capacity 1; a handover waits for the next round
 	report    groupReport
 	handovers handovers
+	activity  *activity
 
-	storing *semaphore.Weighted // guards stored, so that no round overwrites a later one
-	stored  uint64              // the number of the latest round that has been offered
+	storing    *semaphore.Weighted // guards the fields below, so that no round overwrites a later one
+	stored     uint64              // the number of the latest round that has been offered
+	handedOver map[string]uint64   // the same for the groups that storeHandovers has taken from a later one
 }
 
 func newGroupSync(l *link) *groupSync {
-	return &groupSync{link: l, hurry: make(chan struct{}, 1), storing: semaphore.NewWeighted(1)}
+	return &groupSync{
+		link: l, hurry: make(chan struct{}, 1), activity: newActivity(l.topicsWhere((*metadata.Topic).ReadOnly)),
+		storing: semaphore.NewWeighted(1), handedOver: map[string]uint64{},
+	}
 }
 
 // run copies offsets until ctx ends.
@@ -76,6 +75,7 @@ func (g *groupSync) advance(ctx context.Context, m *metadata.Mirror, waiting *of
 	r, delay := g.readRound(ctx, m, (*metadata.Topic).ReadOnly, false)
 	if delay == nil {
 		g.report.setRead(m, r)
+		g.storeHandovers(ctx, r)
 		var targets offsetTargets
 		if targets, delay = g.awaitPassed(ctx, r, roundInterval-roundPause); delay == nil {
 			_ = g.store(ctx, r, targets) // the report has the failures
@@ -116,7 +116,7 @@ func (g *groupSync) round(ctx context.Context) error {
 		if m == nil || m.Groups == "" {
 			return nil
 		}
-		r, err := g.readLastRound(ctx, m)
+		r, err := g.readLastRound(ctx, m, func(t *metadata.Topic) bool { return t.Mirror.State == wire.MirrorPromoting })
 		if err != nil {
 			return err
 		}
@@ -132,8 +132,8 @@ func (g *groupSync) round(ctx context.Context) error {
 
 // readLastRound reads a round for the topics that are being promoted. It includes the other topics only if there is a new commit, whose
 // output they may have to hold.
-func (g *groupSync) readLastRound(ctx context.Context, m *metadata.Mirror) (*offsetRound, error) {
-	r, err := g.readRound(ctx, m, func(t *metadata.Topic) bool { return t.Mirror.State == wire.MirrorPromoting }, true)
+func (g *groupSync) readLastRound(ctx context.Context, m *metadata.Mirror, promoted func(*metadata.Topic) bool) (*offsetRound, error) {
+	r, err := g.readRound(ctx, m, promoted, true)
 	if err != nil || !r.partial || r.repeats(cmp.Or(g.passed.Load(), new(offsetRound))) {
 		return r, err
 	}
@@ -146,68 +146,35 @@ func (g *groupSync) store(ctx context.Context, r *offsetRound, targets offsetTar
 		return err
 	}
 	defer g.storing.Release(1)
+	if !g.confirmLeader(ctx) {
+		return wire.ErrTransientNotAccepted
+	}
 	_, m := g.mirror()
 	if m == nil || r.number < g.stored {
 		return errSuperseded
 	}
-	g.stored = r.number
-	ctx, cancel := context.WithTimeout(ctx, storeRoundTimeout)
-	defer cancel()
-	var iggy sync.WaitGroup
-	var iggyFailure error
-	iggy.Go(func() { iggyFailure = g.storeConsumerOffsets(ctx, m, r, targets) })
-	outcomes, failures := g.storeGroupOffsets(ctx, m, r, targets)
-	iggy.Wait()
-	failures = slices.DeleteFunc(append(failures, r.incomplete, iggyFailure), func(err error) bool { return err == nil })
+	groups := r.groups.where(func(name string, _ *sourceGroup) bool { return m.MatchesGroup(name) && g.handedOver[name] <= r.number })
+	if r.handover {
+		for name := range groups {
+			g.handedOver[name] = r.number
+		}
+	} else {
+		g.stored = r.number
+		maps.DeleteFunc(g.handedOver, func(_ string, number uint64) bool { return number <= r.number })
+	}
+	result := g.offer(ctx, m, r, groups, targets, false)
 	if !r.partial {
 		g.passed.Store(r)
-		if iggyFailure == nil {
-			g.report.setIggyStored(m, r)
-		}
-		g.report.setStored(r, outcomes, failures)
+		g.report.setStored(m, r, result)
 	}
-	return cmp.Or(failures...)
+	return cmp.Or(result.failure(), r.incomplete)
 }
 
-func (l *link) storeGroupOffsets(
-	ctx context.Context, m *metadata.Mirror, r *offsetRound, targets offsetTargets,
-) (outcomes map[string]coordinator.MirrorOutcome, failures []error) {
-	var commits []coordinator.MirrorCommit
-	for name, group := range r.groups {
-		switch c, err := targets.commit(name, group); {
-		case !m.MatchesGroup(name): // the settings have changed
-		case err != nil:
-			failures = append(failures, groupError(name, err))
-		case len(c.Offsets)+len(c.Defaults) == 0:
-		case l.Store.Catalog().Queue(name) != nil: // offsets would make it a consumer group, which share consumers cannot join
-			failures = append(failures, groupError(name, errQueueName))
-		default:
-			commits = append(commits, c)
-		}
-	}
-	outcomes = l.Router.MirrorCommits(ctx, commits)
-	for _, c := range commits {
-		if err := outcomeError(outcomes[c.Group]); err != nil {
-			failures = append(failures, groupError(c.Group, err))
-		}
-	}
-	return outcomes, failures
-}
-
-// outcomeError returns nil if nothing is left to copy.
-func outcomeError(o coordinator.MirrorOutcome) error {
-	switch o {
-	case coordinator.MirrorStored, coordinator.MirrorLocal, coordinator.MirrorLocalIncomplete:
-		return nil
-	case coordinator.MirrorDiffers:
-		return errOffsetsDiffer
-	case coordinator.MirrorFull:
-		return coordinator.ErrOffsetsFull
-	case coordinator.MirrorInvalid:
-		return coordinator.ErrInvalidGroupID
-	default:
-		return coordinator.ErrUnavailable
-	}
+// confirmLeader keeps a deposed leader from storing an old round, which would look like a change at the source.
+func (g *groupSync) confirmLeader(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, storeRoundTimeout)
+	defer cancel()
+	return g.Store.Metadata().ReadBarrier(ctx)
 }
 
 // status does no I/O. The age is that of the last round that was stored completely; -1 = none.

@@ -2,14 +2,13 @@ package mirror
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,13 +23,21 @@ type groupReport struct {
 }
 
 type groupFindings struct {
-	kafka      map[string]wire.MirrorGroup
+	kafka      map[string]reportedGroup
 	iggy       []wire.MirrorGroup
-	outcomes   map[string]coordinator.MirrorOutcome
+	inUse      []blocker             // of the last round that was read
+	uncopied   []blocker             // of the last round that was stored
 	iggyCopied map[iggyGroupKey]bool // the groups of the last round whose Iggy offsets were all stored
 	synced     time.Time             // when the last round began that was stored completely
 	failures   []string              // of the last round that was stored
 	delay      error                 // why the latest round has not been stored
+}
+
+type reportedGroup struct {
+	wire.MirrorGroup
+
+	share   bool
+	invalid bool // it is only a problem, since it would be pending forever
 }
 
 type iggyGroupKey struct{ name, topic string }
@@ -51,22 +58,21 @@ func (s *groupReport) setDelay(err error) (began bool) {
 
 // setRead lists the groups of a round. A Kafka group that could not be read keeps its entry.
 func (s *groupReport) setRead(m *metadata.Mirror, r *offsetRound) {
-	mirrored := map[string]bool{}
-	for _, t := range r.topics {
-		mirrored[t.Kafka.Name] = true
-	}
+	mirrored, inUse := r.topicNames(), r.inUse()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kafka := map[string]wire.MirrorGroup{}
+	kafka := map[string]reportedGroup{}
 	for name, g := range r.groups {
 		topics := slices.DeleteFunc(g.topics(), func(topic string) bool { return !mirrored[topic] })
 		if old, known := s.kafka[name]; known && g.err != nil {
 			kafka[name] = old
-		} else if len(topics) > 0 {
-			kafka[name] = wire.MirrorGroup{Name: name, Topics: topics, SourceMembers: uint32(g.members), Pending: !known || old.Pending}
+		} else if len(topics) > 0 || g.readsUnknownTopics() {
+			old.Name, old.Topics, old.SourceMembers = strings.ToValidUTF8(name, "?"), topics, uint32(g.members)
+			old.Pending, old.share = (!known || old.Pending) && len(g.offsets)+len(g.queue.partitions()) > 0, g.queue != nil
+			kafka[name] = old
 		}
 	}
-	s.kafka, s.iggy = kafka, iggyGroupsOf(m, r)
+	s.kafka, s.iggy, s.inUse = kafka, iggyGroupsOf(m, r), inUse
 }
 
 // iggyGroupsOf has an entry for each group and topic, because Iggy's groups belong to their topic.
@@ -89,51 +95,61 @@ func iggyGroupsOf(m *metadata.Mirror, r *offsetRound) (groups []wire.MirrorGroup
 	return groups
 }
 
-func (s *groupReport) setStored(r *offsetRound, outcomes map[string]coordinator.MirrorOutcome, failures []error) {
+func (s *groupReport) setStored(m *metadata.Mirror, r *offsetRound, result roundResult) {
+	uncopied := result.blockers(r)
 	var problems []string
-	for _, err := range failures {
-		problems = append(problems, fmt.Sprintf("cannot copy some offsets: %.500v", err))
+	for _, b := range uncopied {
+		problems = append(problems, b.reason)
 	}
-	for name, o := range outcomes {
-		if o == coordinator.MirrorLocalIncomplete {
-			problems = append(problems, fmt.Sprintf(
-				"group %.255q has offsets at the source for a topic in which it has none here; they are not copied, because it is in use", name))
+	for _, err := range []error{r.incomplete, result.iggyFailure} {
+		if err != nil {
+			problems = append(problems, fmt.Sprintf("cannot copy some offsets: %.500v", err))
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, g := range s.kafka {
-		if o, offered := outcomes[name]; offered && outcomeError(o) == nil {
-			g.Pending = false
-			s.kafka[name] = g
+		if offered := result.groups[name]; offered.copied {
+			g.Pending, g.Local = false, offered.local
+		} else {
+			g.invalid = errors.Is(offered.err, errInvalidID)
 		}
+		s.kafka[name] = g
 	}
-	if s.outcomes, s.failures = outcomes, limitGroupProblems(problems); len(failures) == 0 {
+	if s.uncopied, s.failures = uncopied, limitGroupProblems(problems); r.incomplete == nil && result.failure() == nil {
 		s.synced = r.began
 	}
-}
-
-func (s *groupReport) setIggyStored(m *metadata.Mirror, r *offsetRound) {
-	copied := map[iggyGroupKey]bool{}
-	for _, g := range iggyGroupsOf(m, r) {
-		copied[iggyGroupKey{g.Name, g.Topics[0]}] = true
+	if result.iggyFailure == nil {
+		s.iggyCopied = map[iggyGroupKey]bool{}
+		for _, g := range iggyGroupsOf(m, r) {
+			s.iggyCopied[iggyGroupKey{g.Name, g.Topics[0]}] = true
+		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.iggyCopied = copied
 }
 
 func limitGroupProblems(problems []string) []string {
-	if slices.Sort(problems); len(problems) <= maxGroupProblems {
+	slices.Sort(problems)
+	if problems = slices.Compact(problems); len(problems) <= maxGroupProblems {
 		return problems
 	}
 	return append(problems[:maxGroupProblems], fmt.Sprintf("and %d more problems with groups", len(problems)-maxGroupProblems))
 }
 
-func (s *groupReport) kafkaGroups() []string {
+// knownGroups returns the Kafka groups of the last round, unread.
+func (s *groupReport) knownGroups() sourceGroups {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.kafka))
+	groups := sourceGroups{}
+	for name, g := range s.kafka {
+		groups[name] = newSourceGroup(g.share)
+	}
+	return groups
+}
+
+func (s *groupReport) blockers() []blocker {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Concat(s.inUse, s.uncopied)
 }
 
 func (s *groupReport) describe() (groups []wire.MirrorGroup, ageMillis int64, problems []string) {
@@ -143,10 +159,10 @@ func (s *groupReport) describe() (groups []wire.MirrorGroup, ageMillis int64, pr
 	for i, g := range groups {
 		groups[i].Pending = !g.Local && !s.iggyCopied[iggyGroupKey{g.Name, g.Topics[0]}]
 	}
-	for name, g := range s.kafka {
-		o := s.outcomes[name]
-		g.Name, g.Local = strings.ToValidUTF8(name, "?"), o == coordinator.MirrorLocal || o == coordinator.MirrorLocalIncomplete
-		groups = append(groups, g)
+	for _, g := range s.kafka {
+		if !g.invalid {
+			groups = append(groups, g.MirrorGroup)
+		}
 	}
 	slices.SortFunc(groups, func(a, b wire.MirrorGroup) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), slices.Compare(a.Topics, b.Topics))

@@ -24,6 +24,8 @@ var errGroupOmitted = errors.New("the source's response omits the group")
 type sourceGroup struct {
 	err error // if set, the other fields are unknown
 
+	queue      *sourceQueue // nil unless it is a share group
+	protocol   string       // its type, if its members are no consumers
 	members    int
 	subscribed []string // the members' topics, with repeats; empty while a classic group rebalances
 	offsets    map[source.Partition]sourceOffset
@@ -41,21 +43,54 @@ func (g *sourceGroup) topics() []string {
 	for p := range g.offsets {
 		topics[p.Topic] = true
 	}
+	for p := range g.queue.partitions() {
+		topics[p.Topic] = true
+	}
 	for _, name := range g.subscribed {
 		topics[name] = true
 	}
 	return slices.Sorted(maps.Keys(topics))
 }
 
+// topicsOfMembers returns what the members read. If they do not tell, the offsets do.
+func (g *sourceGroup) topicsOfMembers() []string {
+	if g.members > 0 && len(g.subscribed) == 0 {
+		return g.topics()
+	}
+	return slices.Compact(slices.Sorted(slices.Values(g.subscribed)))
+}
+
+// readsUnknownTopics is true for a running schema registry or Connect cluster, which uses its group only to elect a leader.
+func (g *sourceGroup) readsUnknownTopics() bool {
+	return g.members > 0 && g.protocol != "" && len(g.offsets) == 0
+}
+
+func newSourceGroup(share bool) *sourceGroup {
+	if share {
+		return &sourceGroup{queue: new(sourceQueue)}
+	}
+	return new(sourceGroup)
+}
+
 // sourceGroups reads groups in batches. A failure affects only the groups that it concerns.
 type sourceGroups map[string]*sourceGroup
 
-// listGroups returns the source's groups, except share groups. With an error it still returns those of the brokers that have answered.
+func (groups sourceGroups) where(keep func(name string, g *sourceGroup) bool) sourceGroups {
+	kept := sourceGroups{}
+	for name, g := range groups {
+		if keep(name, g) {
+			kept[name] = g
+		}
+	}
+	return kept
+}
+
+// listGroups returns the source's groups of all types. With an error it still returns those of the brokers that have answered.
 func listGroups(ctx context.Context, from kmsg.Requestor) (groups []kmsg.ListGroupsResponseGroup, _ error) {
 	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, from)
 	if resp != nil {
 		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
-		groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.ProtocolType == "share" })
+		groups = resp.Groups
 	}
 	if err != nil {
 		err = fmt.Errorf("list the source's groups: %w", err)
@@ -91,7 +126,8 @@ func (groups sourceGroups) ask(send func(names []string, answer groupAnswer) err
 
 // readMembers tries each type of group in turn, because an API reports a group of another type as not found.
 func (groups sourceGroups) readMembers(ctx context.Context, from kmsg.Requestor) {
-	groups.describeClassic(ctx, from).describeConsumers(ctx, from).describeByState(ctx, from)
+	groups.queues().describeShareGroups(ctx, from)
+	groups.exceptQueues().describeClassic(ctx, from).describeConsumers(ctx, from).describeByState(ctx, from)
 }
 
 func (groups sourceGroups) describeClassic(ctx context.Context, from kmsg.Requestor) (notFound sourceGroups) {
@@ -104,7 +140,9 @@ func (groups sourceGroups) describeClassic(ctx context.Context, from kmsg.Reques
 			case d.ErrorCode != 0, d.State == "Dead":
 				notFound[d.Group] = g
 			default:
-				g.members = len(d.Members)
+				if g.members = len(d.Members); d.ProtocolType != "consumer" {
+					g.protocol = d.ProtocolType
+				}
 				for _, m := range d.Members {
 					if topics, ok := coordinator.SubscribedTopics(m.ProtocolMetadata); ok && d.ProtocolType == "consumer" {
 						g.subscribed = append(g.subscribed, topics...)
@@ -126,10 +164,7 @@ func (groups sourceGroups) describeConsumers(ctx context.Context, from kmsg.Requ
 	groups.ask(func(names []string, answer groupAnswer) error {
 		resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: names}).RequestWith(ctx, from)
 		for _, d := range cmp.Or(resp, new(kmsg.ConsumerGroupDescribeResponse)).Groups {
-			if d.ErrorCode == kerr.UnsupportedVersion.Code { // the protocol is disabled
-				d.ErrorCode = kerr.GroupIDNotFound.Code
-			}
-			if g := answer(d.Group, d.ErrorCode); g != nil && d.ErrorCode != 0 {
+			if g := answer(d.Group, disabledAsNotFound(d.ErrorCode)); g != nil && d.ErrorCode != 0 {
 				notFound[d.Group] = g
 			} else if g != nil {
 				g.setConsumers(d.Members)
@@ -138,6 +173,14 @@ func (groups sourceGroups) describeConsumers(ctx context.Context, from kmsg.Requ
 		return err
 	})
 	return notFound
+}
+
+// disabledAsNotFound translates the error of a source that has disabled a type of groups.
+func disabledAsNotFound(code int16) int16 {
+	if code == kerr.UnsupportedVersion.Code {
+		return kerr.GroupIDNotFound.Code
+	}
+	return code
 }
 
 func (g *sourceGroup) setConsumers(members []kmsg.ConsumerGroupDescribeResponseGroupMember) {
@@ -169,7 +212,7 @@ func (groups sourceGroups) describeByState(ctx context.Context, from kmsg.Reques
 	for _, l := range listed {
 		if g := groups[l.Group]; g != nil {
 			if g.err = nil; l.GroupState != "Empty" && l.GroupState != "Dead" {
-				g.members = 1
+				g.members, g.protocol = 1, l.ProtocolType
 			}
 		}
 	}
@@ -178,7 +221,7 @@ func (groups sourceGroups) describeByState(ctx context.Context, from kmsg.Reques
 // readOffsets reads the committed offsets. With stable, an offset that an open transaction may replace is reported as unstable instead,
 // from Kafka 2.5 on.
 func (groups sourceGroups) readOffsets(ctx context.Context, from kmsg.Requestor, stable bool) {
-	groups.ask(func(names []string, answer groupAnswer) error {
+	groups.exceptQueues().ask(func(names []string, answer groupAnswer) error {
 		req := &kmsg.OffsetFetchRequest{RequireStable: stable} // the transport splits it for brokers before Kafka 3.0
 		for _, name := range names {
 			req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})

@@ -104,3 +104,11 @@ func (t *handovers) problems(now time.Time) (problems []string) {
 	}
 	return limitGroupProblems(problems)
 }
+
+// awaitsOffsets reports whether only the copy of its last offsets keeps a group from joining.
+func (t *handovers) awaitsOffsets(group string, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.groups[group]
+	return h != nil && !h.abandoned(now) && errors.Is(h.reason, errOffsetsDiffer)
+}

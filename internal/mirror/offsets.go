@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/coordinator"
@@ -21,12 +20,14 @@ var errUnknownEnd = errors.New("its end at the source is unknown")
 // offsetRound is one reading of the source's committed offsets, with the ends that its logs had afterwards. The offsets are stored only
 // once the mirror has passed those ends. Otherwise a failover could keep a pipeline's commit and lose its output. It is immutable.
 type offsetRound struct {
-	number  uint64 // ascends with began
-	began   time.Time
-	topics  []*metadata.Topic // those that were not promoted
-	partial bool              // it has only the topics of a promotion
+	number   uint64 // ascends with began
+	began    time.Time
+	topics   []*metadata.Topic // those that were not promoted
+	partial  bool              // it has only the topics of a promotion, or the groups of a handover
+	handover bool              // the latter; see storeHandovers
 
 	groups     sourceGroups
+	excluded   sourceGroups // not read
 	consumers  map[source.Partition][]store.ConsumerOffset
 	incomplete error // why some groups or consumers may be missing
 
@@ -47,9 +48,14 @@ func (e sourceEnd) verifiedBy(p progress) bool {
 // repeats reports whether an earlier round has each offset of this round's topics.
 func (r *offsetRound) repeats(earlier *offsetRound) bool {
 	for name, g := range r.groups {
-		before := cmp.Or(earlier.groups[name], new(sourceGroup)).offsets
+		before := cmp.Or(earlier.groups[name], new(sourceGroup))
+		for p, in := range g.queue.partitions() {
+			if !in.Progress.Equal(before.queue.partitions()[p].Progress) && r.hasEnd(p) {
+				return false
+			}
+		}
 		for p, o := range g.offsets {
-			if old, known := before[p]; (!known || old != o) && r.hasEnd(p) {
+			if old, known := before.offsets[p]; (!known || old != o) && r.hasEnd(p) {
 				return false
 			}
 		}
@@ -67,6 +73,14 @@ func (r *offsetRound) repeats(earlier *offsetRound) bool {
 	return true
 }
 
+func (r *offsetRound) topicNames() map[string]bool {
+	names := map[string]bool{}
+	for _, t := range r.topics {
+		names[t.Kafka.Name] = true
+	}
+	return names
+}
+
 func (r *offsetRound) hasEnd(p source.Partition) bool {
 	_, known := r.ends[p]
 	return known
@@ -81,6 +95,7 @@ func onlyCopied(topics []*metadata.Topic) []*metadata.Topic {
 type offsetTarget struct {
 	topic *metadata.Topic
 	end   int64 // of the copy
+	final bool  // it is being promoted, so no later round follows
 }
 
 // stopped means that the source's offsets may refer to other records by now, so they must replace no earlier copy.
@@ -108,7 +123,7 @@ func (r *offsetRound) targets(current func(name string) *metadata.Topic, reports
 				}
 			}
 			if known && (!copying(t) || r.hasEnd(p) && r.ends[p].verifiedBy(report)) {
-				targets[p] = offsetTarget{t, report.End}
+				targets[p] = offsetTarget{t, report.End, t.Mirror.State == wire.MirrorPromoting}
 			}
 		}
 	}
@@ -140,7 +155,7 @@ func localOffset(t *metadata.Topic, id int32, o sourceOffset) (coordinator.Offse
 func (targets offsetTargets) commit(name string, g *sourceGroup) (coordinator.MirrorCommit, error) {
 	c := coordinator.MirrorCommit{Group: name}
 	for _, p := range g.unstable {
-		if target, ok := targets[p]; ok && target.topic.Mirror.State == wire.MirrorPromoting {
+		if targets[p].final {
 			return c, unstableOffset(p)
 		}
 	}
@@ -149,21 +164,22 @@ func (targets offsetTargets) commit(name string, g *sourceGroup) (coordinator.Mi
 		if !ok {
 			continue
 		}
-		committed.next = min(committed.next, target.end)
 		switch o, err := localOffset(target.topic, p.ID, committed); {
 		case err != nil:
 			return c, err
 		case target.stopped():
-			c.Defaults = append(c.Defaults, o)
+			c.Defaults = append(c.Defaults, o.ClampTo(target.end))
 		default:
-			c.Offsets = append(c.Offsets, o)
+			c.Offsets = append(c.Offsets, o.ClampTo(target.end))
 		}
 	}
 	return c, g.err
 }
 
+var errUnstableOffset = errors.New("a transaction that commits its offset")
+
 func unstableOffset(p source.Partition) error {
-	return fmt.Errorf("a transaction that commits its offset in %v is open at the source", p)
+	return fmt.Errorf("%w in %v is open at the source", errUnstableOffset, p)
 }
 
 // consumerOffsets returns the offsets of the Iggy consumers that a mirror selects, clamped to the copied end.
@@ -172,7 +188,7 @@ func (t offsetTarget) consumerOffsets(m *metadata.Mirror, all []store.ConsumerOf
 		if o.Kind != wire.ConsumerExternalGroup { // whose offset may be any number
 			o.Offset = min(o.Offset+1, uint64(t.end)) - 1 // wire.OffsetBeforeFirst precedes 0
 		}
-		if o.Stored && m.MatchesGroup(cmp.Or(o.Name, strconv.FormatUint(uint64(o.Key), 10))) {
+		if o.Stored && m.MatchesGroup(iggyReader(o, "").name) {
 			selected = append(selected, o)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -89,85 +89,110 @@ func consumerOffsetsIn(answer *kmsg.ListOffsetsResponseTopicPartition) (offsets 
 	return offsets, err
 }
 
-// activeIggyGroups returns the source's Iggy groups with members, by topic. Any partition of the topic reports them.
-func (l *link) activeIggyGroups(ctx context.Context, topics []*metadata.Topic) (map[string][]string, error) {
-	first := slices.DeleteFunc(mirroredPartitions(onlyCopied(topics)...), func(p source.Partition) bool { return p.ID != 0 })
-	found, err := readConsumerOffsets(ctx, l.source, first)
-	readers := map[string][]string{}
-	for p, offsets := range found {
-		for _, o := range offsets {
-			if o.Members > 0 {
-				readers[p.Topic] = append(readers[p.Topic], o.Name)
-			}
-		}
-	}
-	return readers, err
-}
-
 // partitionOffsets is an element of the request of cluster.CodeMirrorOffsets.
 type partitionOffsets struct {
-	Partition store.Key
-	Offsets   []store.ConsumerOffset
+	Partition   store.Key
+	Offsets     []store.ConsumerOffset
+	CompareOnly bool `json:",omitempty"` // needs metadata.RepeatedHandovers
 }
 
-// storeConsumerOffsets makes one attempt to store a round's Iggy offsets on their primaries.
-func (l *link) storeConsumerOffsets(ctx context.Context, m *metadata.Mirror, r *offsetRound, targets offsetTargets) (failure error) {
+type consumerOffsetsReply struct {
+	// Behind has, by topic, the offsets that are ahead of local ones which they do not replace.
+	Behind map[string][]store.ConsumerOffset
+}
+
+// offerConsumerOffsets makes one attempt to store a round's Iggy offsets on their primaries.
+func (l *link) offerConsumerOffsets(
+	ctx context.Context, m *metadata.Mirror, r *offsetRound, targets offsetTargets, compareOnly bool,
+) (behind []reader, failure error) {
+	if compareOnly && !l.Store.Catalog().Supports(metadata.RepeatedHandovers) {
+		return nil, nil
+	}
 	byNode := map[uint64][]partitionOffsets{}
 	for p, target := range targets {
 		if offsets := target.consumerOffsets(m, r.consumers[p]); len(offsets) > 0 {
 			key := store.KeyOf(target.topic, target.topic.Partitions[p.ID])
 			// Without a known leader this node is asked, and its refusal names the partition.
 			node := cmp.Or(l.Router.Partition(key).Leader().Leader, l.Peers.Self())
-			byNode[node] = append(byNode[node], partitionOffsets{key, offsets})
-			failure = cmp.Or(failure, checkGroupsExist(target.topic, offsets))
+			byNode[node] = append(byNode[node], partitionOffsets{key, offsets, compareOnly})
+			failure = cmp.Or(failure, target.checkGroupsExist(offsets))
 		}
 	}
+	var mu sync.Mutex
 	var calls errgroup.Group
 	for node, partitions := range byNode {
-		calls.Go(func() error { return l.sendConsumerOffsets(ctx, node, partitions) })
+		calls.Go(func() error {
+			found, err := l.sendConsumerOffsets(ctx, node, partitions)
+			mu.Lock()
+			defer mu.Unlock()
+			behind = append(behind, found...)
+			return err
+		})
 	}
-	return cmp.Or(calls.Wait(), failure)
+	failure = cmp.Or(calls.Wait(), failure)
+	return behind, failure
 }
 
 // checkGroupsExist keeps a promotion from dropping the offsets of a group that has yet to be created. Otherwise a later round stores them.
-func checkGroupsExist(t *metadata.Topic, offsets []store.ConsumerOffset) error {
+func (t offsetTarget) checkGroupsExist(offsets []store.ConsumerOffset) error {
 	for _, o := range offsets {
-		if t.Mirror.State == wire.MirrorPromoting && o.Kind == wire.ConsumerGroup && t.Group(wire.Name(o.Name)) == nil {
-			return groupError(o.Name, fmt.Errorf("it has not been created in topic %s yet, or the profile's user may not describe it", t.Kafka.Name))
+		if t.final && o.Kind == wire.ConsumerGroup && t.topic.Group(wire.Name(o.Name)) == nil {
+			return groupError(o.Name, fmt.Errorf("it has not been created in topic %s yet, or the profile's user may not describe it",
+				t.topic.Kafka.Name))
 		}
 	}
 	return nil
 }
 
-func (l *link) sendConsumerOffsets(ctx context.Context, node uint64, partitions []partitionOffsets) (failure error) {
+func (l *link) sendConsumerOffsets(ctx context.Context, node uint64, partitions []partitionOffsets) (behind []reader, failure error) {
 	first, count := 0, 0
 	for i, p := range partitions {
-		if count += len(p.Offsets); count >= consumerOffsetsPerCall || i == len(partitions)-1 {
-			_, err := route.CallNodeJSON[struct{}](ctx, l.Router, node, cluster.CodeMirrorOffsets, partitions[first:i+1])
-			first, count, failure = i+1, 0, cmp.Or(failure, err)
+		if count += len(p.Offsets); count < consumerOffsetsPerCall && i < len(partitions)-1 {
+			continue
+		}
+		reply, err := route.CallNodeJSON[consumerOffsetsReply](ctx, l.Router, node, cluster.CodeMirrorOffsets, partitions[first:i+1])
+		first, count, failure = i+1, 0, cmp.Or(failure, err)
+		for topic, offsets := range reply.Behind {
+			for _, o := range offsets {
+				behind = append(behind, iggyReader(o, topic))
+			}
 		}
 	}
-	return failure
+	return behind, failure
 }
 
-func (s *Service) serveConsumerOffsets(ctx context.Context, partitions []partitionOffsets) (struct{}, error) {
+func (s *Service) serveConsumerOffsets(ctx context.Context, partitions []partitionOffsets) (consumerOffsetsReply, error) {
+	var mu sync.Mutex
 	var writes errgroup.Group
-	cat := s.Store.Catalog()
+	cat, reply := s.Store.Catalog(), consumerOffsetsReply{map[string][]store.ConsumerOffset{}}
 	for _, p := range partitions {
 		t, _, exists := p.Partition.Find(cat)
 		if !exists || !t.ReadOnly() {
 			continue
 		}
 		writes.Go(func() error {
-			var err error = wire.ErrTransientNotAccepted
-			if local := s.Router.Partition(p.Partition).Local(); local != nil {
-				err = local.CopyOffsets(ctx, t, p.Offsets, !copying(t))
-			}
+			behind, err := s.copyConsumerOffsets(ctx, t, p)
 			if err != nil {
 				return topicconfig.Errorf(wire.StatusOf(err), "store the Iggy offsets of %s/%d: %v", t.Kafka.Name, p.Partition.ID, err)
 			}
+			mu.Lock()
+			defer mu.Unlock()
+			reply.Behind[t.Kafka.Name] = append(reply.Behind[t.Kafka.Name], behind...)
 			return nil
 		})
 	}
-	return struct{}{}, writes.Wait()
+	return reply, writes.Wait()
+}
+
+func (s *Service) copyConsumerOffsets(ctx context.Context, t *metadata.Topic, p partitionOffsets) ([]store.ConsumerOffset, error) {
+	local, copies := s.Router.Partition(p.Partition).Local(), p.Offsets
+	if local == nil {
+		return nil, wire.ErrTransientNotAccepted
+	} else if p.CompareOnly {
+		copies = nil // the call still confirms that this node is the primary
+	}
+	if err := local.CopyOffsets(ctx, t, copies, !copying(t)); err != nil {
+		return nil, err
+	}
+	return local.LocalOffsetsBehind(t, p.Offsets), nil
 }

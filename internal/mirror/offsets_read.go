@@ -3,13 +3,9 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/metadata"
@@ -26,18 +22,23 @@ func (g *groupSync) readRound(ctx context.Context, m *metadata.Mirror, of func(*
 	r := &offsetRound{number: g.rounds.Add(1), began: time.Now(), topics: g.topicsWhere(of)}
 	r.partial = len(g.topicsWhere(func(t *metadata.Topic) bool { return t.ReadOnly() && !of(t) })) > 0
 	g.readCommits(ctx, r, m, stable)
-	if err := g.readEnds(ctx, r); err != nil {
+	if err := g.readEnds(ctx, r, source.End); err != nil {
 		return nil, err
 	}
+	g.activity.observe(r)
+	g.defineQueues(ctx, r.groups)
 	return r, nil
 }
 
 func (g *groupSync) readCommits(ctx context.Context, r *offsetRound, m *metadata.Mirror, stable bool) {
-	var unlisted, unread error
-	r.groups, unlisted = g.findGroups(ctx)
-	maps.DeleteFunc(r.groups, func(name string, _ *sourceGroup) bool { return !m.MatchesGroup(name) })
+	var unread error
+	all, unlisted := g.findGroups(ctx)
+	r.groups = all.where(func(name string, _ *sourceGroup) bool { return m.MatchesGroup(name) })
+	r.excluded = all.where(func(name string, _ *sourceGroup) bool { return r.groups[name] == nil })
 	r.groups.readMembers(ctx, g.source)
 	r.groups.readOffsets(ctx, g.source, stable)
+	topics := r.topicNames()
+	r.groups.readQueues(ctx, g.source, func(name string) bool { return topics[name] })
 	// A stopped topic may no longer exist at the source, and must not delay or fail the round.
 	r.consumers, unread = readConsumerOffsets(ctx, g.source, mirroredPartitions(onlyCopied(r.topics)...))
 	r.incomplete = cmp.Or(unlisted, unread)
@@ -45,19 +46,16 @@ func (g *groupSync) readCommits(ctx context.Context, r *offsetRound, m *metadata
 
 // findGroups adds the groups of the last round to the listed ones, because a list can miss a group whose coordinator is moving.
 func (g *groupSync) findGroups(ctx context.Context) (sourceGroups, error) {
-	groups := sourceGroups{}
+	groups := g.report.knownGroups()
 	listed, err := listGroups(ctx, g.source)
 	for _, l := range listed {
-		groups[l.Group] = new(sourceGroup)
-	}
-	for _, name := range g.report.kafkaGroups() {
-		groups[name] = new(sourceGroup)
+		groups[l.Group] = newSourceGroup(l.ProtocolType == shareProtocol)
 	}
 	return groups, err
 }
 
 // readEnds also checks that the offsets have come from the right cluster. It leaves the ends of a recreated or grown topic unknown.
-func (l *link) readEnds(ctx context.Context, r *offsetRound) error {
+func (l *link) readEnds(ctx context.Context, r *offsetRound, bound source.Bound) error {
 	topics := onlyCopied(r.topics)
 	found, err := l.source.Topics(ctx, namesOf(topics))
 	if err != nil {
@@ -73,7 +71,7 @@ func (l *link) readEnds(ctx context.Context, r *offsetRound) error {
 			epochs[source.Partition{Topic: t.Kafka.Name, ID: p.Partition}] = p.LeaderEpoch
 		}
 	}
-	listed, err := source.ListBounds(ctx, l.source, epochs, source.End) // a leader refuses the epoch of stale metadata
+	listed, err := source.ListBounds(ctx, l.source, epochs, bound) // a leader refuses the epoch of stale metadata
 	r.ends = make(map[source.Partition]sourceEnd, len(epochs))
 	for p, epoch := range epochs {
 		if end := listed[p]; end.Err == nil {
@@ -92,33 +90,4 @@ func checkWholeTopic(t *metadata.Topic, found *kmsg.MetadataResponseTopic) error
 		return fmt.Errorf("topic %s has %d of the source's %d partitions", t.Kafka.Name, len(t.Partitions), len(found.Partitions))
 	}
 	return err
-}
-
-// activeGroups returns, by topic, the source's groups whose members read it. That includes groups which the mirror does not copy, as far
-// as it may describe them. The result is complete only for the given topics, and without an error.
-func (g *groupSync) activeGroups(ctx context.Context, topics []*metadata.Topic) (map[string][]string, error) {
-	_, m := g.mirror()
-	if m == nil {
-		return nil, notFound(g.name)
-	}
-	groups, failure := g.findGroups(ctx)
-	groups.readMembers(ctx, g.source)
-	opaque := maps.Clone(groups) // only their offsets tell what they read
-	maps.DeleteFunc(opaque, func(_ string, group *sourceGroup) bool { return group.members == 0 || len(group.subscribed) > 0 })
-	opaque.readOffsets(ctx, g.source, false)
-	readers, err := g.activeIggyGroups(ctx, topics)
-	for name, group := range groups {
-		denied := errors.Is(group.err, kerr.GroupAuthorizationFailed) || errors.Is(group.err, kerr.TopicAuthorizationFailed)
-		if group.err != nil && (!denied || m.MatchesGroup(name)) {
-			failure = cmp.Or(failure, groupError(name, group.err))
-		}
-		for _, topic := range group.topics() {
-			readers[topic] = append(readers[topic], name)
-		}
-	}
-	for topic, names := range readers {
-		slices.Sort(names)
-		readers[topic] = slices.Compact(names)
-	}
-	return readers, cmp.Or(failure, err)
 }

@@ -78,6 +78,25 @@ func (p *Partition) ConsumerOffsets(ctx context.Context, t *metadata.Topic) (off
 	return offsets, nil
 }
 
+// LocalOffsetsBehind returns those offsets from the source of a mirror that are ahead of the local ones, and that CopyOffsets skips.
+func (p *Partition) LocalOffsetsBehind(t *metadata.Topic, offsets []ConsumerOffset) (behind []ConsumerOffset) {
+	for _, o := range offsets {
+		key, hasMembers := o.Key, false
+		if o.Kind == wire.ConsumerGroup {
+			g := t.Group(wire.Name(o.Name))
+			if g == nil {
+				continue
+			}
+			key, hasMembers = g.ID, g.MemberCount() > 0
+		}
+		local, exists := p.machine.StoredOffset(o.Kind, key)
+		if (!exists || local+1 < o.Offset+1) && (hasMembers || !p.machine.CopyChanges(o.Kind, key, o.Offset)) { // OffsetBeforeFirst precedes 0
+			behind = append(behind, o)
+		}
+	}
+	return behind
+}
+
 // CopyOffsets stores offsets from the source of a mirror on the primary, and waits for their commit. It skips groups that are unknown or
 // have members, and never replaces a local commit. With keep, it replaces no earlier copy either.
 func (p *Partition) CopyOffsets(ctx context.Context, t *metadata.Topic, offsets []ConsumerOffset, keep bool) (failure error) {

@@ -14,9 +14,11 @@ func (c *Coordinator) Mirror(ctx context.Context, commits []coordinator.MirrorCo
 	if len(commits) == 0 {
 		return nil, nil
 	}
+	repeatable := c.store.Catalog().Supports(metadata.RepeatedHandovers)
 	return CallLeader(ctx, c, func(l *coordinator.Leader, reply func([]coordinator.MirrorOutcome, error)) {
 		outcomes, left := make([]coordinator.MirrorOutcome, len(commits)), len(commits) // guarded by the machine's lock
 		for i, commit := range commits {
+			commit.Repeatable = repeatable
 			l.Mirror(commit, func(o coordinator.MirrorOutcome) {
 				outcomes[i] = o
 				if left--; left == 0 {

@@ -86,7 +86,7 @@ var mistakes = []bug{
 	// A mirror reads the source's ends before its group offsets.
 	{"mirror-reads-ends-first", []edit{
 		before("internal/mirror/offsets_read.go", "g.readCommits(ctx, r, m, stable)",
-			"if planted { defer g.readCommits(ctx, r, m, stable); return r, g.readEnds(ctx, r) }"),
+			"if planted { defer g.readCommits(ctx, r, m, stable); return r, g.readEnds(ctx, r, source.End) }"),
 	}},
 	// A mirror applies the limits that it has copied to records that its source still has.
 	{"mirror-applies-copied-limits", []edit{

@@ -7,7 +7,7 @@ import (
 	"github.com/whippetmq/whippet/internal/coordinator"
 )
 
-// checkHandover refuses a join of either protocol while a mirror's source still has the group. Asking the source counts as a wait, so
+// checkHandover refuses a join of any protocol while a mirror's source still has the group. Asking the source counts as a wait, so
 // that a source that hangs holds no memory of other requests. reads is called only for a group that may have to wait.
 func (c *conn) checkHandover(access *broker.KafkaAccess, group string, reads func() coordinator.Interest) error {
 	origin, err := access.GroupOrigin(group)

@@ -80,6 +80,12 @@ func (c *conn) sendShareHeartbeat(
 			return none, err
 		}
 	}
+	if h.Epoch == coordinator.JoinEpoch {
+		reads := func() coordinator.Interest { return coordinator.Interest{Topics: h.Topics, Share: true} }
+		if err := c.checkHandover(access, h.Group, reads); err != nil {
+			return none, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
 	defer cancel()
 	return broker.CallCoordinator(ctx, access, h.Group,

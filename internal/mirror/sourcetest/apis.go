@@ -25,6 +25,8 @@ var apis = []api{
 	{kmsg.CreateACLs, 3, handler((*Source).createACLs)},
 	{kmsg.DeleteACLs, 3, handler((*Source).deleteACLs)},
 	{kmsg.DescribeConfigs, 4, handler((*Source).describeConfigs)},
+	{kmsg.ShareGroupDescribe, 1, handler((*Source).describeShareGroups)},
+	{kmsg.DescribeShareGroupOffsets, 1, handler((*Source).shareOffsets)},
 }
 
 func handler[Q kmsg.Request, R kmsg.Response](fill func(*Source, int32, Q, R)) func(*Source, int32, kmsg.Request) kmsg.Response {
@@ -52,7 +54,10 @@ func (s *Source) apiVersions() kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	for _, a := range apis {
 		if s.release != nil {
-			released, _ := s.release.LookupMaxKeyVersion(a.key.Int16())
+			released, known := s.release.LookupMaxKeyVersion(a.key.Int16())
+			if !known {
+				continue
+			}
 			a.maxVersion = min(a.maxVersion, released)
 		}
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.key.Int16(), MaxVersion: a.maxVersion})

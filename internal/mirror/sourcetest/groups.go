@@ -10,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// group is a consumer group of the classic protocol.
+// group is a group of the classic protocol, or a share group.
 type group struct {
+	protocol   string
+	configs    map[string]string
 	members    int
 	subscribed []string
 	offsets    map[string]map[int32]int64
@@ -41,7 +43,7 @@ func (s *Source) DeleteGroup(group string) { s.change(func() { delete(s.groups, 
 
 func (s *Source) ensureGroup(name string) *group {
 	if s.groups[name] == nil {
-		s.groups[name] = &group{offsets: map[string]map[int32]int64{}}
+		s.groups[name] = &group{protocol: "consumer", offsets: map[string]map[int32]int64{}}
 	}
 	return s.groups[name]
 }
@@ -72,7 +74,11 @@ func (s *Source) findCoordinator(_ int32, req *kmsg.FindCoordinatorRequest, resp
 
 func (s *Source) listGroups(broker int32, req *kmsg.ListGroupsRequest, resp *kmsg.ListGroupsResponse) {
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
-		listed := kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: "consumer", GroupState: s.groups[name].state(), GroupType: "classic"}
+		g := s.groups[name]
+		listed := kmsg.ListGroupsResponseGroup{Group: name, ProtocolType: g.protocol, GroupState: g.state(), GroupType: "classic"}
+		if g.protocol == ShareProtocol {
+			listed.GroupType = ShareProtocol
+		}
 		if coordinatorError(broker) == 0 && (len(req.StatesFilter) == 0 || slices.Contains(req.StatesFilter, listed.GroupState)) {
 			resp.Groups = append(resp.Groups, listed)
 		}
@@ -83,7 +89,7 @@ func (s *Source) describeGroups(broker int32, req *kmsg.DescribeGroupsRequest, r
 	for _, name := range req.Groups {
 		g, described := s.groups[name], kmsg.NewDescribeGroupsResponseGroup()
 		if described.Group, described.State, described.ErrorCode = name, g.state(), coordinatorError(broker); g != nil {
-			described.ProtocolType = "consumer"
+			described.ProtocolType = g.protocol
 			for i := range g.members {
 				described.Protocol, described.Members = "roundrobin", append(described.Members, s.describeMember(g, i))
 			}

@@ -160,7 +160,9 @@ func (s *Source) describeConfigs(_ int32, req *kmsg.DescribeConfigsRequest, resp
 	for _, asked := range req.Resources {
 		t, code := s.findTopic(asked.ResourceName, [16]byte{})
 		described := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName, ErrorCode: code}
-		if t != nil {
+		if asked.ResourceType == kmsg.ConfigResourceTypeGroupConfig {
+			described.ErrorCode, described.Configs = 0, s.groupConfigs(asked.ResourceName)
+		} else if t != nil {
 			described.Configs = t.describeConfigs(asked.ConfigNames)
 		}
 		resp.Resources = append(resp.Resources, described)

@@ -1,0 +1,101 @@
+package coordinator
+
+import "time"
+
+// A group that has been used in this cluster can go back to the source of its mirror, and later move again. Each offset therefore
+// remembers the source's: only a change of that shows that the group has worked there. A mere difference may be a deliberate local reset.
+
+// recentCommit is how long after a local commit a reader without membership counts as running.
+const recentCommit = 30 * time.Second
+
+// clampedEpoch marks an offset of a MirrorCommit, whose leader epoch is never stored.
+const clampedEpoch = -2
+
+// ClampTo limits an offset of a MirrorCommit to the end of a log. The result changes with that end, so a local group ignores it.
+func (o Offset) ClampTo(end int64) Offset {
+	if o.Offset > end {
+		o.Offset, o.LeaderEpoch = end, clampedEpoch
+	}
+	return o
+}
+
+// sourceMark is the offset that a mirror's source was last known to have, plus one; 0 = unknown.
+type sourceMark int64
+
+func markOf(atSource Offset) sourceMark { return sourceMark(atSource.Offset + 1) }
+
+// sourceChanges is what the offsets at the source mean for a local group.
+type sourceChanges struct {
+	adopted []Offset // they replace the local ones
+	noted   []Offset // the local ones stay
+	behind  bool     // the source is ahead in a partition, and cannot be adopted
+}
+
+func (l *Leader) compareWithSource(c MirrorCommit) (changes sourceChanges) {
+	g, now := l.state.groups[c.Group], l.timestamp()
+	if g == nil {
+		g = new(storedGroup)
+	}
+	inUse := l.active[c.Group].hasMembers() || len(g.pending) > 0 || g.isShare()
+	for _, o := range c.Offsets {
+		old, exists := g.offsets[o.Partition]
+		if exists = exists && old.Key == o.Key; o.LeaderEpoch == clampedEpoch || exists && old.source == markOf(o) {
+			continue
+		}
+		o.LeaderEpoch, o.committed = -1, now
+		ahead, keep := !exists || o.Offset > old.Offset, inUse || !c.Repeatable || exists && old.source == 0
+		switch committedHere := old.source != markOf(old) && now-old.committed < recentCommit; {
+		case ahead && keep:
+			changes.behind = true
+		case ahead, !keep && !committedHere:
+			changes.adopted = append(changes.adopted, o)
+		case c.Repeatable:
+			changes.noted = append(changes.noted, o)
+		}
+	}
+	return changes
+}
+
+// followSource is [Leader.Mirror] for a group that has been used in this cluster.
+func (l *Leader) followSource(c MirrorCommit, reply func(MirrorOutcome)) {
+	changes, outcome := l.compareWithSource(c), MirrorLocal
+	if changes.behind {
+		outcome = MirrorLocalBehind
+	}
+	if len(changes.noted) > 0 && !c.CompareOnly && l.unfinished <= maxWriteBytes { // otherwise the next commit repeats it
+		l.log(logRecord{kind: recordSourceNoted, group: c.Group, time: l.timestamp(), offsets: changes.noted}, func(error) {})
+	}
+	if len(changes.adopted) == 0 || changes.behind && c.CompareOnly {
+		reply(outcome)
+		return
+	}
+	l.logCopies(c, recordSourceAdopted, changes.adopted, outcome, reply)
+}
+
+// noteSource marks the group's offsets with those of a record.
+func (s *state) noteSource(r *logRecord) {
+	g := s.groups[r.group]
+	if g == nil {
+		return
+	}
+	for _, atSource := range r.offsets {
+		if o, exists := g.offsets[atSource.Partition]; exists && o.Key == atSource.Key {
+			o.source = markOf(atSource)
+			g.offsets[o.Partition] = o
+		}
+	}
+}
+
+// appendSourceMarks encodes the record that restores the marks of a group's offsets, if they have any.
+func appendSourceMarks(dst []byte, group string, offsets []Offset) []byte {
+	r := logRecord{kind: recordSourceNoted, group: group}
+	for _, o := range offsets {
+		if o.source != 0 {
+			r.offsets = append(r.offsets, Offset{Key: o.Key, Offset: int64(o.source - 1)})
+		}
+	}
+	if len(r.offsets) == 0 {
+		return dst
+	}
+	return r.append(dst)
+}

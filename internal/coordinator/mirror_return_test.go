@@ -1,0 +1,62 @@
+package coordinator
+
+import "testing"
+
+func repeatable(offsets ...Offset) MirrorCommit {
+	return MirrorCommit{Group: "g", Offsets: offsets, Repeatable: true}
+}
+
+// The group has moved at offset 100.
+func TestLocalGroupFollowsOnlyChangesAtTheSource(t *testing.T) {
+	idle, running, joined := func(r *rig) { r.pass(2 * recentCommit) }, func(*rig) {}, func(r *rig) { r.join("") }
+	for name, c := range map[string]struct {
+		local   int64
+		then    func(*rig)
+		source  Offset
+		outcome MirrorOutcome
+		want    int64
+	}{
+		"unchanged":              {110, idle, offset(0, 100), MirrorLocal, 110},
+		"rewound here":           {50, idle, offset(0, 100), MirrorLocal, 50},
+		"gone back":              {110, running, offset(0, 900), MirrorLocal, 900},
+		"only tried out here":    {500, idle, offset(0, 105), MirrorLocal, 105},
+		"a late last commit":     {110, running, offset(0, 105), MirrorLocal, 110},
+		"members on both sides":  {110, joined, offset(0, 900), MirrorLocalBehind, 110},
+		"beyond the end of logs": {110, idle, offset(0, 900).ClampTo(200), MirrorLocal, 110},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.mirror(repeatable(offset(0, 100)), MirrorStored)
+			r.want(r.commit(from("", -1), offset(0, c.local)), nil)
+			r.failover()
+			c.then(r)
+			r.mirror(repeatable(c.source), c.outcome)
+			if r.wantPositions(c.want); c.outcome == MirrorLocal {
+				idle(r)
+				r.mirror(repeatable(c.source), MirrorLocal)
+				r.wantPositions(c.want)
+			}
+		})
+	}
+}
+
+func TestLocalGroupOfAnOlderReleaseIsNeverOverwritten(t *testing.T) {
+	r := newRig(t)
+	r.mirror(copyOf(offset(0, 100)), MirrorStored)
+	r.want(r.commit(from("", -1), offset(0, 50)), nil)
+	r.mirror(repeatable(offset(0, 100)), MirrorLocalBehind)
+	r.wantPositions(50)
+}
+
+func TestCheckpointKeepsTheOffsetsOfTheSource(t *testing.T) {
+	s, o := newState(), offset(0, 100)
+	_ = s.apply(&logRecord{kind: recordSourceCopied, group: "g", offsets: []Offset{o}})
+	_ = s.apply(&logRecord{kind: recordCommit, group: "g", user: alice.User, offsets: []Offset{offset(0, 110)}})
+	restored, err := decodeCheckpoint(s.appendCheckpoint(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := restored.groups["g"].offsets[o.Partition]; got.Offset != 110 || got.source != 101 {
+		t.Errorf("restored %+v", got)
+	}
+}

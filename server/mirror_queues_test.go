@@ -1,0 +1,150 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/mirror/sourcetest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// wantJobs receives from the queue "q" of "t". A job has the form "offset:deliveries".
+func (m *groupMirror) wantJobs(c *client.Client, limit int, want string) []client.Delivery {
+	m.t.Helper()
+	jobs, err := c.Queue(metadata.KafkaStream, "t", "q").Receive(m.t.Context(), limit, 5*time.Second)
+	var got []string
+	for _, j := range jobs {
+		got = append(got, fmt.Sprint(j.Offset, ":", j.Deliveries))
+	}
+	if m.must(err); fmt.Sprint(got) != want {
+		m.t.Fatalf("got the jobs %v, want %s", got, want)
+	}
+	return jobs
+}
+
+func (m *groupMirror) acknowledge(c *client.Client, acks ...wire.Acknowledgement) {
+	m.t.Helper()
+	m.must(c.Queue(metadata.KafkaStream, "t", "q").Acknowledge(m.t.Context(), acks...))
+}
+
+func TestQueueSurvivesAFailover(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m, ctx := startGroupMirror(f, 3), t.Context()
+		m.source.createTopic("dead")
+		old, config := f.connect(sourceMachine), client.QueueConfig{DeadLetterTopic: "dead", OrderByKey: true, LockDuration: time.Hour}
+		m.must(old.CreateQueue(ctx, metadata.KafkaStream, "t", "q", config))
+		jobs := m.wantJobs(old, 3, "[0:1 1:1 2:1]")
+		m.acknowledge(old, jobs[0].Release(time.Second, nil), jobs[1].Accept())
+		original, err := old.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
+		m.must(err)
+		m.create()
+		m.awaitSynced("t")
+		m.awaitRound()
+		m.wantBlocker(`queue "q" has workers or locked messages at the source`)
+		m.must(m.admin.EnsureQueue(ctx, metadata.KafkaStream, "t", "q", config))
+		m.wantError(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{MaxDeliveries: 9}), "change them at the source")
+
+		f.kill(sourceMachine)
+		m.mustReply(m.admin.FailOverMirror(ctx, "m"))
+		copied, err := m.admin.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
+		if m.must(err); !maps.Equal(copied.Configs, original.Configs) {
+			t.Errorf("the copy has the configs %v, want %v", copied.Configs, original.Configs)
+		}
+		jobs = m.wantJobs(m.admin, 3, "[0:2 2:1]")
+		m.acknowledge(m.admin, jobs[0].Reject(nil), jobs[1].Accept())
+		f.await("the dead letter", func() bool {
+			q, err := m.admin.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
+			return err == nil && q.Partitions[0].DeadLettered == 1
+		})
+	})
+}
+
+func TestQueueGoesBackAndMovesAgain(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m := startGroupMirror(f, 1)
+		old := f.connect(sourceMachine)
+		m.must(old.CreateQueue(t.Context(), metadata.KafkaStream, "t", "q", client.QueueConfig{}))
+		m.create()
+		m.awaitSynced("t")
+		m.awaitRound()
+		m.acknowledge(m.admin, m.wantJobs(m.admin, 1, "[0:1]")[0].Accept())
+		jobs := m.wantJobs(old, 3, "[0:1 1:1 2:1]")
+		m.acknowledge(old, jobs[0].Return(), jobs[1].Return(), jobs[2].Accept())
+		m.wantBlocker(`queue "q" has committed at the source`)
+		m.promote("t")
+		m.wantJobs(m.admin, 3, "[1:1]")
+	})
+}
+
+func TestMirrorHandsOverAShareGroup(t *testing.T) {
+	withScriptedSource(t, "from Kafka", func(t *testing.T, s scriptedMirror) {
+		s.source.SetGroupType("q", sourcetest.ShareProtocol, nil)
+		s.source.SetMembers("q", 1, "t")
+		s.source.Commit("q", "t", 0, 0)
+		s.copyAll()
+		worker := s.producer(1, kgo.ShareGroup("q"), kgo.ConsumeTopics("t"))
+		poll := func() []*kgo.Record {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			return worker.PollFetches(ctx).Records()
+		}
+		if newGroupMirror(s.mirrorFixture).wantBlocker(`queue "q" has members at the source`); len(poll()) > 0 {
+			t.Fatal("both clusters serve the group")
+		}
+		s.source.Commit("q", "t", 0, 1)
+		s.source.SetMembers("q", 0)
+		if got := poll(); len(got) != 1 || got[0].Offset != 1 {
+			t.Fatalf("the moved worker got %v, want offset 1", got)
+		}
+	})
+}
+
+func TestQueueThatIsNotCopiedBlocksAPromotion(t *testing.T) {
+	withScriptedSource(t, "each cause and its remedy", func(t *testing.T, s scriptedMirror) {
+		m, ctx := s.copyGroup(), t.Context()
+		configure := func(name, value string) {
+			s.source.SetGroupType("q", sourcetest.ShareProtocol, map[string]string{name: value})
+		}
+		m.must(m.admin.CreateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{}))
+		configure(wire.QueueLockDuration, "1")
+		s.source.Commit("q", "t", 0, 1)
+		m.wantBlocker("a queue that was created in this cluster has its name")
+		m.must(m.admin.DeleteQueue(ctx, metadata.KafkaStream, "t", "q"))
+		m.wantBlocker(`share.record.lock.duration.ms="1" is refused`)
+
+		m.must(controls{m.running[1]}.CreateTopic(ctx, "own", 1))
+		configure(wire.QueueDeadLetterTopic, "own")
+		m.wantBlocker(`its dead-letter topic "own" is not mirrored`)
+		m.must(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{DeadLetterTopic: "own"}))
+
+		s.source.Intercept(func(req kmsg.Request) kmsg.Response {
+			asked, ok := req.(*kmsg.DescribeConfigsRequest)
+			if !ok || asked.Resources[0].ResourceName != "q" {
+				return nil
+			}
+			denied := kmsg.DescribeConfigsResponseResource{ResourceName: "q", ErrorCode: kerr.GroupAuthorizationFailed.Code}
+			return &kmsg.DescribeConfigsResponse{Version: asked.Version, Resources: []kmsg.DescribeConfigsResponseResource{denied}}
+		})
+		m.wantBlocker("grant the profile's user DescribeConfigs")
+		s.source.Intercept(nil)
+
+		s.source.Commit("q", "t", 0, -1)
+		m.wantBlocker("Kafka has stored no start offset for t/0")
+		s.source.Commit("q", "t", 0, 1)
+
+		s.source.SetGroupType("g", sourcetest.ShareProtocol, nil)
+		m.wantBlocker("a consumer group in this cluster has its name")
+		s.source.DeleteGroup("g")
+		m.promote("t")
+		m.wantJobs(m.admin, 2, "[1:1]")
+	})
+}
