@@ -328,6 +328,10 @@ func createUser(p *page) {
 	p.click("Save")
 	p.says("Permissions saved.")
 	p.shots("users")
+	p.clickOn(`document.querySelector('[aria-label="Password of sender"]')`) // root needs no current password
+	p.fill("New password", "secret-1")
+	p.press("Enter")
+	p.says("Password changed.")
 }
 
 // awaitHistory waits until the node has sampled sends and lag.

@@ -104,12 +104,13 @@ export function users() {
   };
 }
 
-// password asks for a user's current and new password.
+// password asks for a user's current and new password. The root user needs only its own current one.
 export function password(user) {
+  const resets = api.user()?.id === 0 && user.id !== 0 && user.id !== 'me';
   dialog({
     title: 'Change password', action: 'Change password', words: ['User: ', name(user.username)],
     fields: [
-      field({ name: 'current_password', title: 'Current password', type: 'password', autocomplete: 'current-password', required: true }),
+      !resets && field({ name: 'current_password', title: 'Current password', type: 'password', autocomplete: 'current-password', required: true }),
       field({ name: 'new_password', title: 'New password', type: 'password', autocomplete: 'new-password', required: true }),
     ],
     async act(values) {
