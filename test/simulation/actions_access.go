@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// deleteUser deletes a user that is logged in.
+// deleteUser deletes a user that is logged in, or locks it out with a deny.
 func deleteUser(s *step) bool {
 	name, began := fmt.Sprint("user", s.Seed), s.now()
 	if s.operate("create "+name, func(ctx context.Context, c *client.Client) error {
@@ -23,8 +23,26 @@ func deleteUser(s *step) bool {
 	}) != nil {
 		return false
 	}
-	return s.revoke(model.Credential{Name: name, Created: s.since(began)}, client.WithCredentials(name, name),
-		func(ctx context.Context, c *client.Client) error { return c.DeleteUser(ctx, name) })
+	user, login := model.Credential{Name: name, Created: s.since(began)}, client.WithCredentials(name, name)
+	if oneIn(s.rng, 3) {
+		return s.denyAndRename(user, login)
+	}
+	return s.revoke(user, login, func(ctx context.Context, c *client.Client) error { return c.DeleteUser(ctx, name) })
+}
+
+// denyAndRename revokes a user's access with an ACL, which must hold whether or not the user can then be renamed.
+func (s *step) denyAndRename(user model.Credential, login client.Option) bool {
+	denied := s.revoke(user, login, func(ctx context.Context, c *client.Client) error {
+		_, err := c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{{
+			ResourceType: "CLUSTER", PatternType: "LITERAL", Name: "kafka-cluster",
+			Principal: "User:" + user.Name, Host: "*", Operation: "ALL", Permission: "DENY",
+		}}})
+		return err
+	})
+	_ = s.operate("rename "+user.Name, func(ctx context.Context, c *client.Client) error {
+		return c.UpdateUser(ctx, user.Name, new("former-"+user.Name), nil)
+	})
+	return denied
 }
 
 // revokeToken deletes an access token that a client has logged in with.
