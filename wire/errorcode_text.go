@@ -61,7 +61,7 @@ func errorText(c ErrorCode) string {
 	case ErrCannotDeleteUser:
 		return "the root user cannot be deleted"
 	case ErrCannotChangePermissions:
-		return "the permissions of the root user cannot be changed, and it cannot be deactivated"
+		return "the permissions of the root user cannot be changed, and it cannot be deactivated; or a rename would lift a revocation"
 	case ErrInvalidPersonalAccessTokenName:
 		return "a token name must have 3 to 30 bytes"
 	case ErrPersonalAccessTokenAlreadyExists:
