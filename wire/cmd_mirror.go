@@ -99,7 +99,8 @@ func (c *ControlMirror) Append(dst []byte) []byte {
 // Decode reads the body.
 func (c *ControlMirror) Decode(src []byte) error {
 	r := reader{b: src}
-	*c = ControlMirror{r.str32("mirror name"), MirrorAction(r.str32("action")), r.texts("topics"), r.bool(), r.bool(), r.left() > 0 && r.bool()}
+	*c = ControlMirror{r.str32("mirror name"), MirrorAction(r.str32("action")), r.texts("topics"), r.bool(), r.bool(), false}
+	c.Force = r.left() > 0 && r.bool()
 	return r.err()
 }
 
