@@ -133,7 +133,7 @@ func parseACLs(resources []kmsg.DescribeACLsResponseResource) (bindings []acl.Bi
 			case err == nil:
 				bindings = append(bindings, b)
 			case b.Permission == acl.Allow:
-				problems = append(problems, fmt.Sprintf("the ACL %.300v is not copied: %.200v", b, err))
+				problems = append(problems, fmt.Sprintf("the ACL %.300v is not copied: %.200v; replace or delete it at the source", b, err))
 			default:
 				return nil, nil, fmt.Errorf("the ACL %.300v cannot be copied: %w", b, err)
 			}

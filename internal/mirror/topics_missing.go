@@ -82,7 +82,7 @@ func (s *topicSync) aclBlockers() (blockers []blocker) {
 	defer s.mu.Unlock()
 	for _, problem := range s.ofACLs {
 		if strings.HasPrefix(problem, "the ACL ") {
-			blockers = append(blockers, blocker{"", problem + "; replace or delete it at the source", true})
+			blockers = append(blockers, blocker{"", problem, true})
 		}
 	}
 	return blockers
