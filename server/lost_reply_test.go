@@ -339,7 +339,7 @@ func queueLosses() []lossCase {
 		opposites(command.Once, wire.CodePutQueue, wire.CodeDeleteQueue, createLossQueue,
 			func(r *lossRig, c *client.Client) error { return c.DeleteQueue(r.ctx, "s", "t", "q") }),
 		lossCase{code: wire.CodePutQueue, variant: " update", prepare: createLossQueue, run: update(3), meanwhile: update(4)},
-		lossCase{code: wire.CodePutQueue, variant: " by a worker", survives: true, run: receive},
+		lossCase{code: wire.CodePutQueue, variant: " by a worker", effect: command.Idempotent, run: receive},
 		lossCase{code: wire.CodePutQueue, variant: " by EnsureQueue", effect: command.Idempotent,
 			run: func(r *lossRig, c *client.Client) error {
 				return c.EnsureQueue(r.ctx, "s", "t", "q", client.QueueConfig{})
@@ -429,6 +429,11 @@ func restoreLosses() []lossCase {
 		{code: wire.CodeRestoreQueue, effect: effect, prepare: lossSteps(backUpAndDelete, topic), run: func(r *lossRig, c *client.Client) error {
 			return c.RestoreQueue(r.ctx, (&metadata.RestoreQueue{Queue: *r.backup.Queue("q")}).Append(nil))
 		}},
+		{code: wire.CodeRestoreQueueProgress, effect: effect, call: cluster.CodeQuery, prepare: createLossQueue,
+			run: func(r *lossRig, c *client.Client) error {
+				progress, err := c.ExportQueueProgress(r.ctx, wire.ExportQueueProgress{Queue: "q"})
+				return cmp.Or(err, c.RestoreQueueProgress(r.ctx, wire.RestoreQueueProgress{Queue: "q", Progress: progress}))
+			}},
 		{code: wire.CodeRestoreMessages, effect: effect, call: wire.CodeRestoreMessages, prepare: lossSteps(backUpAndDelete, topic),
 			run: func(r *lossRig, c *client.Client) error {
 				next, err := c.RestoreMessages(r.ctx, wire.RestoreMessages{Records: r.records})

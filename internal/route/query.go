@@ -63,14 +63,16 @@ func (k queryKind) needsPrimary() bool {
 		k == queryQueueExport || k == queryQueueImport
 }
 
-// effect says whether an item is asked again after its reply was lost. The queries that it does not name only report, or wait.
+// effect says whether an item is asked again after its reply was lost.
 func (k queryKind) effect() command.Effect {
-	if k == queryQueueReset {
-		return command.EffectOf(&wire.ResetQueue{})
-	} else if k == queryQueueImport {
+	switch k {
+	case queryStats, queryLags, querySizes, queryHolders, queryCut, querySealedEnd, queryCheckRetention, queryLost, queryKafkaLag,
+		queryBlockage, queryTierStatus, queryTierInventory, queryQueueProgress, queryQueueExport:
+		return command.Read
+	case queryQueueImport:
 		return command.Idempotent
 	}
-	return command.Read
+	return command.Once
 }
 
 func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
@@ -120,9 +122,10 @@ type queryItem struct {
 	args     []byte
 	optional bool // it is given up as soon as no node is left to ask
 
-	status wire.ErrorCode // 0, 58 while it has no answer, wire.ErrResourceNotFound if it has been deleted, or another failure
-	result []byte
-	cursor Cursor
+	status  wire.ErrorCode // 0, 58 while it has no answer, wire.ErrResourceNotFound if it has been deleted, or another failure
+	result  []byte
+	cursor  Cursor
+	inDoubt bool // an attempt may have changed something, so the final status is not 58
 }
 
 func itemsOf(keys []store.Key, optional bool) []*queryItem {
@@ -143,6 +146,11 @@ func (r *Router) query(ctx context.Context, kind queryKind, items []*queryItem) 
 		pending = r.queryRound(ctx, kind, pending)
 		if len(pending) > 0 && (r.Stranded() || !r.directory.await(ctx)) {
 			break
+		}
+	}
+	for _, it := range items {
+		if it.inDoubt && it.status == wire.ErrTransientNotAccepted {
+			it.status = wire.ErrTransientNotCommitted
 		}
 	}
 	for _, it := range items {
@@ -251,8 +259,10 @@ func (r *Router) queryNode(ctx context.Context, node uint64, kind queryKind, ite
 		results.fixed(&answer.Status)
 		if answer.Payload = results.block(); results.err == nil {
 			it.status, it.result = answer.Status, answer.Payload
-		} else if !repeatable && status != wire.ErrTransientNotAccepted {
-			it.status = wire.ErrTransientNotCommitted
+		} else if kind.effect() != command.Read && status != wire.ErrTransientNotAccepted {
+			if it.inDoubt = true; !repeatable {
+				it.status = wire.ErrTransientNotCommitted
+			}
 		}
 		if it.status == wire.ErrTransientNotAccepted {
 			it.cursor.Learn(answer.Hint(), node)
