@@ -127,7 +127,7 @@ func (w *world) hasCaughtUp(t *topic, status wire.MirrorTopic, since model.Time)
 	return true
 }
 
-// servesClients reports whether each partition has taken a write since a time, and the topic's moving group has arrived.
+// servesClients reports whether each partition has taken a write since a time, and the topic's moving readers have arrived.
 func (w *world) servesClients(t *topic, status wire.MirrorTopic, since model.Time) bool {
 	var expected []service
 	for _, p := range status.Partitions {
@@ -136,7 +136,8 @@ func (w *world) servesClients(t *topic, status wire.MirrorTopic, since model.Tim
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for a := range w.progress {
-		if a.row.name == "moving group" && a.topic == t && w.served[service{a.row.name, t.partition(0), delivery}] == 0 {
+		followed := status.State == wire.MirrorPromoted && (a.row.name == movingQueue || a.row.name == returningGroup)
+		if (a.row.name == "moving group" || followed) && a.topic == t && w.served[service{a.row.name, t.partition(0), delivery}] == 0 {
 			return !w.history.Intact(t.name)
 		}
 	}

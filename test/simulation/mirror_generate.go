@@ -15,9 +15,14 @@ func addMirror(p *Plan) {
 		return
 	}
 	p.Mirror = &Mirror{Late: oneIn(rng, 5), ReadOnly: oneIn(rng, 6), OldSource: oneIn(rng, 5), Delay: pick[Millis](rng, 0, 900)}
-	moved := oneIn(rng, 3) // no client is left at the source, so a step's promotion can succeed
+	moved := oneIn(rng, 3)                                   // no client is left at the source, so a step's promotion can succeed
+	readers := rand.New(rand.NewPCG(p.Seed, mirrorStream+1)) // so that these workloads leave the mirror's steps as they are
 	for _, w := range workloads {
-		if w.mirrored && !moved && !oneIn(rng, 3) {
+		rng := rng
+		if w.name == movingQueue || w.name == returningGroup {
+			rng = readers
+		}
+		if w.mirrored && !moved && !oneIn(rng, 3) && (w.name != movingQueue || !p.Mirror.OldSource) {
 			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: rng.IntN(len(mirrorTopics)), Seed: rng.Uint32()})
 		}
 	}

@@ -91,6 +91,8 @@ var workloads = []workload{
 
 	{name: "moving producer", run: moveProducer, mirrored: true},
 	{name: "moving group", run: moveGroup, mirrored: true, sometimes: []string{"before the promotion"}},
+	{name: movingQueue, run: moveQueue, mirrored: true, sometimes: []string{afterPromotion}},
+	{name: returningGroup, run: returnGroup, mirrored: true, sometimes: []string{"went back", afterPromotion}},
 	{name: "source transactions", run: transactAtSource, mirrored: true},
 	{name: "source pipeline", run: runSourcePipeline, mirrored: true},
 	{name: "source cleaner", run: cleanSource, mirrored: true},
