@@ -122,7 +122,7 @@ var knownBugs = []bug{
 	}},
 	// After a clock that was ahead, all later messages of a partition get the same future timestamp.
 	{"timestamps-stay-ahead", []edit{
-		{"internal/partition/time.go", "case p.cfg.StepsBack == nil:", "case planted || p.cfg.StepsBack == nil:"},
+		{"internal/partition/time.go", "if p.cfg.StepsBack == nil {", "if planted || p.cfg.StepsBack == nil {"},
 	}},
 	// Messages expire by the node time, also after it has stepped forward.
 	{"expiry-after-clock-step", []edit{
