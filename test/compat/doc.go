@@ -1,8 +1,8 @@
 // Package compat checks that this build is compatible with every release recorded in testdata, one directory per commit:
 //
 //   - The Go API of client, wire, server, objstore and whippettest has no incompatible change (apidiff).
-//   - No command, flag, environment variable, configuration key, HTTP route, metric, label or Kafka API version is missing. Each flag parses
-//     in each position.
+//   - No command, flag, environment variable, configuration key, HTTP route, metric, label or Kafka API version is missing.
+//     Each flag parses in each position.
 //   - Data directories and backups that the release wrote open with all their contents, and accept writes. From commit c6ffc5cf on
 //     they include a cluster that has grown, Kafka's groups and producers, compaction, compression and a journal that must be replayed.
 //     From 3208f408 on they also include transactions, both group protocols, ACLs, quotas, queues, mirrors and tiered topics.
