@@ -74,9 +74,6 @@ func (c *Client) RemoveKafkaOffsets(ctx context.Context, group string, topics ..
 }
 
 func (c *Client) changeKafkaGroup(ctx context.Context, req wire.Request) (*wire.KafkaGroupChange, error) {
-	if err := checkSelection(req); err != nil {
-		return nil, err
-	}
 	change, err := get(ctx, c, req, new(wire.KafkaGroupChange))
 	if err == nil {
 		err = change.Err()

@@ -32,7 +32,7 @@ func (c *Client) PauseMirror(ctx context.Context, name string) error {
 
 // ResumeMirrorOptions are the options of [Client.ResumeMirror].
 type ResumeMirrorOptions struct {
-	// Topics has the Kafka names of the stopped topics to restart; nil = all. An empty list is refused.
+	// Topics has the Kafka names of the stopped topics to restart; empty = all.
 	Topics []string
 	// AcceptGaps continues compacted topics that may have missed a tombstone, and so may keep a key that the source has deleted.
 	AcceptGaps bool
@@ -58,7 +58,7 @@ func (c *Client) Mirror(ctx context.Context, name string) (*wire.MirrorStatus, e
 
 // PromoteMirrorOptions are the options of [Client.PromoteMirror].
 type PromoteMirrorOptions struct {
-	// Topics has the Kafka names of the topics to promote; nil = all. An empty list is refused.
+	// Topics has the Kafka names of the topics to promote; empty = all.
 	Topics []string
 	// DenyWrites adds an ACL at the source that denies all users Write on these topics.
 	DenyWrites bool
@@ -96,9 +96,6 @@ func (c *Client) VerifyMirror(ctx context.Context, name, topic string, partition
 }
 
 func (c *Client) requestMirrors(ctx context.Context, req wire.Request) ([]wire.MirrorStatus, error) {
-	if err := checkSelection(req); err != nil {
-		return nil, err
-	}
 	reply, err := get(ctx, c, req, new(wire.Mirrors))
 	if err != nil {
 		return nil, err

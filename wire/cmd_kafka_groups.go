@@ -63,7 +63,7 @@ type KafkaGroupMember struct {
 	Assignment     []KafkaPartitions // empty while a classic group rebalances
 }
 
-// KafkaPartitions names partitions of a topic. In a request, no partitions means all; the Go client accepts only nil for that.
+// KafkaPartitions names partitions of a topic. In a request, no partitions means all.
 //
 //	topic str32, count u32, partition u32...
 type KafkaPartitions struct {
