@@ -216,6 +216,9 @@ const (
 
 	// Primaries report how many messages a queue has skipped. An older node would answer without the counts.
 	SkippedCounts Feature = 12
+
+	// Unordered queues log locks, but not their later renewals. An older node would expire such a lock early, and count a failed delivery.
+	LoggedLocks Feature = 12
 )
 
 // Version returns the cluster version that introduces f.

@@ -19,6 +19,7 @@ type Config struct {
 	MaxDeliveries       uint32
 	DeadLetters         bool // rejected messages become dead instead of finished
 	Ordered             bool // by key
+	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
 }
 
 // Counters count messages, except for DeadLetterFailures, which counts attempts.

@@ -33,7 +33,7 @@ func (d *Dispatcher) LockedBy(token, offset uint64) bool {
 // LogLocks adds the current locks to the outcomes, so that the next dispatcher honors them.
 func (d *Dispatcher) LogLocks() {
 	for s, state := range d.ranges.within(Span{0, noEnd}) {
-		if state.Token != 0 && state.lock == lockUnlogged {
+		if state.Token != 0 && state.lock == lockUnlogged && !d.cfg.VolatileLocks {
 			logged := state
 			logged.lock = lockLogged
 			d.update(s, state, logged)
@@ -43,7 +43,8 @@ func (d *Dispatcher) LogLocks() {
 
 func (d *Dispatcher) renew(s Span, state State) {
 	renewed := state
-	if renewed.Due = d.now + d.cfg.LockDuration; state.lock != lockOfSession {
+	renewed.Due = d.now + d.cfg.LockDuration
+	if state.lock == lockInherited || state.lock == lockUnlogged && !d.cfg.VolatileLocks {
 		renewed.lock = lockLogged
 	}
 	d.update(s, state, renewed)

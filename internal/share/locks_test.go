@@ -68,3 +68,20 @@ func TestOnlyTheFirstRenewalIsLogged(t *testing.T) {
 		d.Acknowledge(renewal)
 	}
 }
+
+func TestLocksAreLoggedOnlyAfterTheUpgrade(t *testing.T) {
+	cfg := defaults
+	cfg.VolatileLocks = true
+	d := withBacklog(cfg, 1)
+	renewal := Ack{Span: lockNext(d, 1), Token: 1, Kind: wire.AckRenew}
+	d.Acknowledge(renewal)
+	d.LogLocks()
+	if got := d.TakeOutcomes(nil, second); len(got) != 0 {
+		t.Fatalf("before: %+v", got)
+	}
+	d.Configure(defaults)
+	d.Acknowledge(renewal)
+	if got := d.TakeOutcomes(nil, second); len(got) != 1 {
+		t.Fatalf("after: %+v", got)
+	}
+}

@@ -73,7 +73,7 @@ func (q *Queue) refresh() error {
 		if queue == nil {
 			return q.Part.missingQueue(cat, q.lease.Queue)
 		}
-		q.catalog, q.config = cat, dispatcherConfig(&queue.Settings)
+		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
 	}
 	bounds, ok := q.Part.machine.ShareBounds(q.lease)
 	if !ok || q.Part.Deleted() || s.ctx.Err() != nil {

@@ -36,11 +36,11 @@ func (k Key) missingQueue(cat *metadata.Catalog, subscription uint64) wire.Error
 	return wire.ErrQueueNotFound
 }
 
-func dispatcherConfig(s *metadata.QueueSettings) share.Config {
+func dispatcherConfig(cat *metadata.Catalog, s *metadata.QueueSettings) share.Config {
 	return share.Config{
 		LockDuration: microseconds(s.LockDuration), Backoff: microseconds(s.Backoff), MaxBackoff: microseconds(s.MaxBackoff),
 		MaxLocks: uint64(s.MaxLocks), MaxDeliveries: s.MaxDeliveries, DeadLetters: s.DeadLetterTopic != "", Ordered: s.OrderByKey,
-		Jitter: microseconds(min(s.LockDuration, s.MaxBackoff)),
+		Jitter: microseconds(min(s.LockDuration, s.MaxBackoff)), VolatileLocks: !cat.Supports(metadata.LoggedLocks),
 	}
 }
 
@@ -104,7 +104,7 @@ func (p *Partition) openQueue(ctx context.Context, id uint64) (*Queue, error) {
 	q := &Queue{
 		Part: p, name: queue.Name, lease: lease, incarnation: nonzeroHash(t.CreatedAt, p.Created, uint64(p.ID), id, lease.Epoch),
 		owner: queue.Owner, reading: make(chan struct{}, 1),
-		dispatcher: share.NewDispatcher(progress, dispatcherConfig(&queue.Settings), microseconds(clk.Mono()), clk.Now()),
+		dispatcher: share.NewDispatcher(progress, dispatcherConfig(p.store.Catalog(), &queue.Settings), microseconds(clk.Mono()), clk.Now()),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q = p.store.queues.add(q)
