@@ -148,3 +148,44 @@ func TestQueueThatIsNotCopiedBlocksAPromotion(t *testing.T) {
 		m.wantJobs(m.admin, 2, "[1:1]")
 	})
 }
+
+func TestCopiedQueueRefusesLocalChangesUntilItsPromotion(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m, ctx := startGroupMirror(f, 1), t.Context()
+		m.must(f.connect(sourceMachine).CreateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{}))
+		m.create()
+		m.awaitSynced("t")
+		m.awaitRound()
+		m.must(controls{m.running[1]}.CreateTopic(ctx, "own", 1))
+		latest := wire.QueuePosition{To: wire.QueueToLatest}
+		m.wantError(m.admin.ResetQueue(ctx, metadata.KafkaStream, "t", "q", latest), "reset it at the source")
+		m.wantError(m.admin.EnsureQueue(ctx, metadata.KafkaStream, "own", "q", client.QueueConfig{}), `but not topic "own"`)
+		m.promote("t")
+		m.must(m.admin.ResetQueue(ctx, metadata.KafkaStream, "t", "q", latest))
+		m.must(m.admin.EnsureQueue(ctx, metadata.KafkaStream, "own", "q", client.QueueConfig{}))
+	})
+}
+
+func TestRevokedDeadLetterSenderBlocksAPromotion(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m, ctx := startGroupMirror(f, 1), t.Context()
+		m.source.createTopic("dead")
+		old, config := f.connect(sourceMachine), client.QueueConfig{DeadLetterTopic: "dead"}
+		allowed := &wire.Permissions{Global: wire.GlobalPermissions{PollMessages: true, SendMessages: true}}
+		_, err := old.CreateUser(ctx, wire.CreateUser{Username: "alice", Password: "password", Status: wire.UserActive, Permissions: allowed})
+		m.must(err)
+		alice, err := client.Connect(ctx, "iggy://alice:password@"+hostOf(sourceMachine)+":8090", client.WithDialer(f.dialer()))
+		m.must(err)
+		t.Cleanup(func() { _ = alice.Close() })
+		m.must(alice.CreateQueue(ctx, metadata.KafkaStream, "t", "q", config))
+		m.create()
+		m.awaitSynced("t")
+		m.awaitRound()
+		allowed.Global.PollMessages = false
+		m.must(old.UpdatePermissions(ctx, "alice", allowed))
+		m.wantBlocker("does not confirm that the queue may send to it")
+		m.promote("dead")
+		m.must(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", config))
+		m.promote("t")
+	})
+}

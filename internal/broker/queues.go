@@ -140,6 +140,9 @@ func (a *KafkaAccess) ResetQueue(ctx context.Context, name string, t *metadata.T
 	if err = cmp.Or(err, validateQueuePosition(at), a.Catalog.CheckPins(metadata.PinsOf(ctx))); err != nil {
 		return err
 	}
+	if err := a.Catalog.CheckQueueReset(name, s.Topic); err != nil {
+		return err
+	}
 	details := []any{"to", string(at.To), "value", at.Value}
 	if at.Partition.Given {
 		details = append(details, "partition", at.Partition.ID)

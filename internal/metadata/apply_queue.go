@@ -98,7 +98,7 @@ func (o *PutQueue) execute(c *change) error {
 	if err != nil || !reconfigured && !subscribes {
 		return err
 	}
-	if err := c.catalog.checkNotFollowing(old, &next); err != nil {
+	if err := c.catalog.checkNotFollowing(old, &next, t); err != nil {
 		return err
 	}
 	if subscribes && !o.Update && len(next.topics) > 0 && next.Settings != old.Settings {

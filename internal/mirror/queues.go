@@ -26,7 +26,7 @@ import (
 const queuesAtOnce = 16
 
 const (
-	errLocalQueue   omission = "a queue that was created in this cluster has its name: delete that queue"
+	errLocalQueue   omission = "a queue that was created in this cluster has its name, or one with topics from elsewhere: delete that queue"
 	errGroupName    omission = "a consumer group in this cluster has its name: delete that group"
 	errQueueConfigs omission = "its settings are not copied: grant the profile's user DescribeConfigs on the group at the source"
 	errQueueVersion omission = "copying a queue needs cluster version 12: upgrade all nodes"
@@ -52,7 +52,7 @@ func (l *link) defineQueues(ctx context.Context, groups sourceGroups) {
 	ctx, cancel := context.WithTimeout(ctx, storeRoundTimeout)
 	defer cancel()
 	groups.eachQueue(func(name string, q *sourceQueue) {
-		op := &metadata.CopyQueue{Mirror: l.id, Name: name, Topics: slices.Sorted(maps.Keys(q.byTopic()))}
+		op := &metadata.CopyQueue{Mirror: l.id, Name: name, Topics: slices.Sorted(maps.Keys(q.byTopic())), SendsDeadLetters: q.sendsDeadLetters}
 		if q.configs == nil {
 			q.refusal = errQueueConfigs
 		} else if err := op.SetConfigs(q.configs); err != nil {
@@ -91,8 +91,9 @@ func checkDeadLetters(q *metadata.Queue) error {
 	if q == nil || q.Settings.DeadLetterTopic == "" || q.DeadLetterSender != (metadata.Actor{}) {
 		return nil
 	}
-	return omission(fmt.Sprintf("its dead-letter topic %q is not mirrored, or lacks %s=true in Kafka: correct that, or create the topic "+
-		"here and set it again with `whippet queue update`", q.Settings.DeadLetterTopic, metadata.KafkaAcceptsDeadLetters))
+	return omission(fmt.Sprintf("its dead-letter topic %q is not mirrored, lacks %s=true in Kafka, or a Whippet source does not confirm "+
+		"that the queue may send to it: correct that, or create or promote that topic here and set it again with `whippet queue update`",
+		q.Settings.DeadLetterTopic, metadata.KafkaAcceptsDeadLetters))
 }
 
 // offerQueues imports the progress of the share groups.

@@ -29,6 +29,8 @@ type sourceQueue struct {
 	// workedOn has, with repeats, the topics in which workers hold locks or wait. Those of Whippet's own protocols are no members.
 	workedOn []string
 	configs  map[string]metadata.SourceConfig // nil = the profile's user may not describe them
+	// sendsDeadLetters means that every selected topic has store.QueueDeadLettersTag.
+	sendsDeadLetters bool
 
 	defined bool  // the catalog has its copy
 	refusal error // why not, or why that is incomplete
@@ -109,10 +111,14 @@ func (groups sourceGroups) readProgress(ctx context.Context, from kmsg.Requestor
 
 func (q *sourceQueue) setProgress(topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic, selected func(topic string) bool) error {
 	*q = sourceQueue{progress: map[source.Partition]store.QueueImport{}, drained: map[source.Partition]share.Progress{}}
+	q.sendsDeadLetters = true
 	for _, t := range topics {
 		if !selected(t.Topic) {
 			continue
 		}
+		sends := false
+		t.UnknownTags.Each(func(tag uint32, _ []byte) { sends = sends || tag == store.QueueDeadLettersTag })
+		q.sendsDeadLetters = q.sendsDeadLetters && sends
 		for _, p := range t.Partitions {
 			partition := source.Partition{Topic: t.Topic, ID: p.Partition}
 			if err := q.setPartition(partition, &p); err != nil {

@@ -13,6 +13,9 @@ func (q *sharedQueue) follow(source share.Progress, sourceStart uint64, log shar
 	}
 	merged := q.Clone()
 	merged.Merge(source, sourceStart)
+	if !q.Equal(merged) { // a change voids the receipts, so no worker could release a lock
+		merged = merged.Portable(log)
+	}
 	merged.Bound()
 	return merged, false
 }

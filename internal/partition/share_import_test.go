@@ -38,3 +38,14 @@ func TestCopiedQueueFollowsItsSource(t *testing.T) {
 	r.apply(r.p.Admit(&Cut{Kind: EndMirror}))
 	copyAndExpect("after the promotion", 0, 9, 6)
 }
+
+func TestCopyReleasesLocksOnlyIfItEndsTheLease(t *testing.T) {
+	q, log := &sharedQueue{Progress: share.StartAt(0)}, share.Span{To: 10}
+	q.Apply(share.Outcome{Span: share.Span{From: 5, To: 6}, State: share.State{Due: 99, Token: 1, Deliveries: 1}})
+	if got, _ := q.follow(share.StartAt(0), 0, log); !q.Equal(got) {
+		t.Errorf("a copy without news has changed the queue to %v", got)
+	}
+	if got, _ := q.follow(share.StartAt(2), 0, log); !got.Equal(share.StartAt(2)) {
+		t.Errorf("the lock has outlived its receipt: %v", got)
+	}
+}

@@ -14,6 +14,8 @@ const (
 	QueueProgressTag = 0x5749
 	// QueueWorkersTag on a partition of the response is empty, and stands for QueueExport.HasWorkers.
 	QueueWorkersTag = 0x574a
+	// QueueDeadLettersTag on a topic of the response is empty, and means that nothing forbids sending its dead letters.
+	QueueDeadLettersTag = 0x574b
 )
 
 // QueueExport is the state of a queue in a partition, for a backup or a mirror.

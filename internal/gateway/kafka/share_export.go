@@ -35,18 +35,24 @@ func (e *progressExporter) export(
 	if !wanted || asked.Topics != nil || !e.access.Catalog.Supports(metadata.PortableQueues) {
 		return nil
 	}
-	for _, t := range topics {
-		if err := e.exportTopic(ctx, asked.GroupID, t); err != nil && !errors.Is(err, wire.ErrUnauthorized) { // which its partitions report
+	for i := range topics {
+		err := e.exportTopic(ctx, asked.GroupID, &topics[i])
+		if err != nil && !errors.Is(err, wire.ErrUnauthorized) { // which its partitions report
 			return wire.ErrTransientNotAccepted
 		}
 	}
 	return nil
 }
 
-func (e *progressExporter) exportTopic(ctx context.Context, group string, described describedShareTopic) error {
+func (e *progressExporter) exportTopic(ctx context.Context, group string, described *describedShareTopic) error {
 	t, err := e.access.Topic(described.Topic, metadata.ActionReadOffsets)
 	if err != nil {
 		return err
+	}
+	if q := e.access.Catalog.Queue(group); q != nil {
+		if _, err := e.access.Catalog.DeadLetterTarget(q, t); err == nil {
+			described.UnknownTags.Set(store.QueueDeadLettersTag, nil)
+		}
 	}
 	for partitions := range slices.Chunk(described.Partitions, partitionsPerExport) {
 		if e.bytes >= maxExportedProgressBytes {
