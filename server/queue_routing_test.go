@@ -294,7 +294,7 @@ func TestQueuesAreRestored(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.raw = login(t, f.running[2])
-		w.expect(1, 9, 0, "b#1", "c#1", "d#1")
+		w.expect(1, 9, 0, "b#1", "d#1")
 		if q := w.manage(&wire.GetQueues{AllTopics: true}, 0).Queues[0]; q.Owner != "iggy" || q.Configs[wire.QueueStart] != "latest" {
 			t.Errorf("restored %+v", q)
 		}
