@@ -67,10 +67,14 @@ func (c *mirrorStatusCmd) Run(inv *invocation) error {
 	}
 	var m *wire.MirrorStatus
 	err := c.withClient(inv, action, func(conn *client.Client) error {
+		topics := 0
 		return c.repeat(inv, "The mirror continues", func() (_ string, err error) {
 			elapsed := time.Since(start)
 			if m, err = conn.Mirror(inv.ctx, c.Name); err != nil || !c.Wait {
 				return "", err
+			}
+			if len(m.Topics) > topics { // the groups that were read before do not cover a new topic
+				topics, start, elapsed = len(m.Topics), time.Now(), 0
 			}
 			return catchUpProgress(m, elapsed)
 		})
@@ -101,7 +105,8 @@ func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error
 	}
 	offsets, _ := mirrorLag(m.Topics)
 	progress := fmt.Sprintf("%d of %s caught up, lag %s", done, plural(uint64(total), "topic"), offsetText(offsets, "unknown"))
-	groupsUnread := copying && m.Settings.Groups != "" && m.OffsetSyncAgeMillis < 0 && len(m.Groups) == 0
+	outdated := m.OffsetSyncAgeMillis > elapsed.Milliseconds() && len(m.Problems) == 0 // a group's problem may keep the age from falling
+	groupsUnread := copying && m.Settings.Groups != "" && (outdated || m.OffsetSyncAgeMillis < 0 && len(m.Groups) == 0)
 	groupsPending := copying && len(pendingGroups(m)) > 0
 	switch {
 	case done > 0 && done == total && !groupsUnread && !groupsPending:

@@ -171,6 +171,16 @@ func TestCatchUpWaitsForPendingGroups(t *testing.T) {
 	}
 }
 
+// The first round of a new mirror may know only some of its topics, and so none of its groups.
+func TestCatchUpWaitsForCurrentGroups(t *testing.T) {
+	for age, want := range map[int64]string{4000: "Waiting for the source's groups", 900: ""} {
+		m := &wire.MirrorStatus{Settings: wire.MirrorSettings{Groups: ".*"}, Topics: []wire.MirrorTopic{{Synced: 1}}, OffsetSyncAgeMillis: age}
+		if got, err := catchUpProgress(m, time.Second); got != want || err != nil {
+			t.Errorf("after %d ms: got %q, %v", age, got, err)
+		}
+	}
+}
+
 func TestMirrorProblemsOfManyTopicsShareALine(t *testing.T) {
 	failing := func(name, problem string) []wire.MirrorTopic {
 		return []wire.MirrorTopic{{Name: name, Partitions: []wire.MirrorPartition{{Problem: problem}}}}
