@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/quota"
 	"github.com/whippetmq/whippet/internal/topicconfig"
 )
@@ -39,14 +40,16 @@ func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 	file := newAuditFile(t)
 	s := start(t, file.configure)
 	access := rootAccess(t, s)
-	gone, cancel := context.WithCancel(t.Context())
-	cancel()
+	leaving := func() context.Context { // right after the check that lets its change start
+		ctx, cancel := context.WithCancel(t.Context())
+		return command.WithClient(ctx, func() bool { cancel(); return false })
+	}
 	if err := access.CreateACLs(t.Context(), []acl.Binding{readACL("doomed", "ann")}); err != nil {
 		t.Fatal(err)
 	}
-	_ = access.CreateACLs(gone, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
-	_, _ = access.DeleteACLs(gone, []acl.Filter{readACL("doomed", "ann").Filter()})
-	_ = access.AlterQuotas(gone, []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
+	_ = access.CreateACLs(leaving(), []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
+	_, _ = access.DeleteACLs(leaving(), []acl.Filter{readACL("doomed", "ann").Filter()})
+	_ = access.AlterQuotas(leaving(), []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
 	if err := access.CreateACLs(t.Context(), []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
 		t.Fatalf("the abandoned changes have not been applied: %v", err)
 	}
