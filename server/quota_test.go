@@ -497,28 +497,29 @@ func TestQuotaOnRequestsAndPartitions(t *testing.T) {
 		iggy := n.iggy("tenant")
 		_, err := iggy.CreateTopic(t.Context(), "s", "large", client.TopicConfig{Partitions: 12})
 		n.check(err)
+		const backoff = 180 * time.Millisecond // the Go client is refused, and by then pauses for up to twice this between attempts
+		began := time.Now()
 		for _, step := range []struct {
 			what string
-			wait time.Duration // for the partitions of the step before
+			end  time.Duration // when the partitions of the earlier steps are paid for
 			run  func()
 		}{
 			{"an unrelated change", 0, func() { _, err = iggy.CreateStream(t.Context(), "other") }},
-			{"Iggy", 2 * time.Second, func() { err = iggy.CreatePartitions(t.Context(), "s", "large", 1) }},
-			{"Kafka", time.Second, func() {
+			{"Iggy", 2*time.Second + backoff, func() { err = iggy.CreatePartitions(t.Context(), "s", "large", 1) }},
+			{"Kafka", 3 * time.Second, func() {
 				refused := kafka.at(kafka.seed).call(topicCreation(7, 3, "k")).(*kmsg.CreateTopicsResponse)
 				time.Sleep(time.Duration(refused.ThrottleMillis+1) * time.Millisecond)
 				kafka.createTopic("k")
 			}},
-			{"HTTP", 3 * time.Second, func() {
+			{"HTTP", 6 * time.Second, func() {
 				if resp, text := do("DELETE", "/streams/s/topics/large", ""); resp.StatusCode != http.StatusNoContent {
 					err = fmt.Errorf("status %d: %s", resp.StatusCode, text)
 				}
 			}},
 		} {
-			began := time.Now()
 			step.run()
 			n.check(err)
-			wantTook(t, step.what, began, step.wait)
+			wantTook(t, step.what, began, step.end)
 		}
 		if resp, text := do("POST", "/kafka/topics", `{"name":"more"}`); resp.StatusCode != http.StatusTooManyRequests {
 			t.Errorf("after 13 deleted partitions: status %d: %s", resp.StatusCode, text)
