@@ -22,6 +22,10 @@ import (
 	"github.com/whippetmq/whippet/internal/virtualtime"
 )
 
+// restartTime is how long a simulated process takes to restart. Without it, a node would be ready while the ends of its former connections
+// are still crossing the network.
+const restartTime = 5 * time.Millisecond
+
 const (
 	joinSecret = "a secret of at least thirty-two bytes"
 	dataDir    = "/data"
@@ -110,6 +114,12 @@ func founder(i, count int) func(*Config) {
 
 // try starts a standalone node, or what the changes make of it.
 func (f *fleet) try(i int, changes ...func(*Config)) error {
+	f.mu.Lock()
+	restarts := f.processes[i] != nil
+	f.mu.Unlock()
+	if restarts {
+		time.Sleep(restartTime)
+	}
 	cfg := DefaultConfig()
 	cfg.Path, cfg.Root.Default, cfg.NodeName, cfg.TCP.Address, cfg.Sharding.Shards = dataDir, true, fmt.Sprint("n", i), hostOf(i)+":8090", 1
 	cfg.HTTP.Enabled, cfg.QUIC.Enabled, cfg.WebSocket.Enabled, cfg.Kafka.Enabled = false, false, false, false

@@ -89,7 +89,6 @@ func mirrorSettings(changes ...func(*wire.MirrorSettings)) wire.MirrorSettings {
 
 func (m *mirrorFixture) create(changes ...func(*wire.MirrorSettings)) {
 	m.t.Helper()
-	m.must(errorOnly(m.admin.Ping(m.t.Context()))) // a restart takes no virtual time, so the client may not have noticed it yet
 	m.must(m.admin.CreateMirror(m.t.Context(), mirrorSettings(changes...)))
 }
 
