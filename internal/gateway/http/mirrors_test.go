@@ -38,7 +38,11 @@ func (c *caller) createMirror() string {
 // useMirror makes the series of mirrors exist.
 func useMirror(t *testing.T) func(*whippettest.Server) {
 	return func(srv *whippettest.Server) {
-		visit(t, srv.URL()).login(whippettest.Username, whippettest.Password).createMirror()
+		root := visit(t, srv.URL()).login(whippettest.Username, whippettest.Password)
+		root.createMirror()
+		testwait.For(t, "the first copy of the group offsets", func() bool {
+			return bytes.Contains(root.want(200, "GET /metrics", "").body, []byte("whippet_mirror_offset_sync_age_seconds{"))
+		})
 	}
 }
 
