@@ -128,7 +128,11 @@ func (s *aclSystem) probe(target aclprobe.Target) (lines []string) {
 	byID := target.Doomed + "-id"
 	s.createTopics(target.Doomed, byID)
 	target.TopicID, target.DoomedID, target.Broker = s.topicIDs[target.Topic], s.topicIDs[byID], s.broker
-	for _, p := range aclprobe.All(aclprobe.Target{Topic: "a", Group: target.Group}) {
+	subscribed := "a"
+	if slices.Contains(aclTopics, target.Topic) { // unlike in Kafka, an ACL for the group * does not let alice add it to another's group
+		subscribed = target.Topic
+	}
+	for _, p := range aclprobe.All(aclprobe.Target{Topic: subscribed, Group: target.Group}) {
 		if p.Name == "AlterShareGroupOffsets" {
 			s.admin.must(p.Request) // creates the share group, which in Kafka even a request for a denied topic does
 		}
@@ -153,6 +157,13 @@ func describeOutcome(p aclprobe.Probe, resp kmsg.Response) string {
 			resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return other(*t.Topic) })
 			slices.SortFunc(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
 			codes, operations = aclprobe.Errors(resp), aclprobe.Operations(resp)
+		}
+	case *kmsg.ProduceResponse, *kmsg.AddPartitionsToTxnResponse, *kmsg.AddOffsetsToTxnResponse, *kmsg.TxnOffsetCommitResponse,
+		*kmsg.EndTxnResponse:
+		for i, code := range codes { // Whippet takes any other producer of a known transactional id for an earlier one
+			if code == kerr.ProducerFenced.Code || code == kerr.InvalidProducerEpoch.Code {
+				codes[i] = kerr.InvalidProducerIDMapping.Code
+			}
 		}
 	case *kmsg.ConsumerGroupHeartbeatResponse, *kmsg.ShareGroupHeartbeatResponse:
 		if slices.Contains(codes, kerr.GroupIDNotFound.Code) { // Whippet tells the member of an unknown group to join again
@@ -185,7 +196,7 @@ func randomBinding(r *rand.Rand) acl.Binding {
 	return b
 }
 
-// withoutOverriddenDenies avoids the one intended difference: in Kafka, Create or Delete on the cluster overrides a deny on a topic.
+// withoutOverriddenDenies avoids an intended difference: in Kafka, Create or Delete on the cluster overrides a deny on a topic.
 func withoutOverriddenDenies(bindings []acl.Binding) []acl.Binding {
 	set, alice := (*acl.Set)(nil).With(bindings...), acl.Client{User: "alice", AnyHost: true}
 	for _, op := range []acl.Operation{acl.Create, acl.Delete} {
