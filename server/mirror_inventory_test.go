@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -249,5 +250,23 @@ func TestMirrorReportsThrottledWrites(t *testing.T) {
 		})
 		m.rawSender()(0, "c", nil)
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return strings.Contains(t.Partitions[0].Problem, "raise the quota") })
+	})
+}
+
+// Each read prolongs the pause, and with a slow source two of them exceed its limit.
+func TestPausedPromotionReadsTheOffsetsOnce(t *testing.T) {
+	withScriptedSource(t, "one group", func(t *testing.T, m scriptedMirror) {
+		m.source.Commit("g", "t", 0, 1)
+		m.copyAll()
+		var reads atomic.Int32
+		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+			if fetch, ok := req.(*kmsg.OffsetFetchRequest); ok && fetch.RequireStable && m.localTopic().Mirror.State == wire.MirrorPromoting {
+				reads.Add(1)
+			}
+			return nil
+		})
+		if m.promote("t"); reads.Load() != 1 {
+			t.Errorf("%d reads", reads.Load())
+		}
 	})
 }

@@ -109,22 +109,22 @@ func (g *groupSync) awaitPassed(ctx context.Context, r *offsetRound, limit time.
 	}
 }
 
-// round stores the offsets that the source has now, for a promotion. Writes are paused meanwhile, so it fails rather than retry.
-func (g *groupSync) round(ctx context.Context) error {
+// storeLast stores the round that a promotion has checked. Writes are paused meanwhile, so it fails rather than retry.
+func (g *groupSync) storeLast(ctx context.Context, r *offsetRound) error {
 	for {
 		_, m := g.mirror()
 		if m == nil || m.Groups == "" {
 			return nil
-		}
-		r, err := g.readLastRound(ctx, m, func(t *metadata.Topic) bool { return t.Mirror.State == wire.MirrorPromoting })
-		if err != nil {
-			return err
 		}
 		targets, err := g.awaitPassed(ctx, r, roundInterval)
 		if err == nil {
 			err = g.store(ctx, r, targets)
 		}
 		if !errors.Is(err, errSuperseded) { // the later round may have failed in part, and has not asked for stable offsets
+			return err
+		}
+		r, err = g.readLastRound(ctx, m, func(t *metadata.Topic) bool { return t.Mirror.State == wire.MirrorPromoting })
+		if err != nil {
 			return err
 		}
 	}

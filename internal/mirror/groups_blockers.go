@@ -18,11 +18,12 @@ import (
 // otherTopicsWait is how long the check of a promotion waits for the topics that are not part of it.
 const otherTopicsWait = 3 * time.Second
 
-// blockers asks the source what keeps the readers of some topics from moving. The result may also name other topics.
-func (g *groupSync) blockers(ctx context.Context, topics []*metadata.Topic) ([]blocker, error) {
+// blockers asks the source what keeps the readers of some topics from moving. The result may also name other topics. It comes with
+// the round that it is based on.
+func (g *groupSync) blockers(ctx context.Context, topics []*metadata.Topic) ([]blocker, *offsetRound, error) {
 	_, m := g.mirror()
 	if m == nil {
-		return nil, notFound(g.name)
+		return nil, nil, notFound(g.name)
 	}
 	promoted := map[uint64]bool{}
 	for _, t := range topics {
@@ -30,7 +31,7 @@ func (g *groupSync) blockers(ctx context.Context, topics []*metadata.Topic) ([]b
 	}
 	r, err := g.readLastRound(ctx, m, func(t *metadata.Topic) bool { return promoted[t.Created] })
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	excluded, err := g.excludedMembers(ctx, r.excluded)
 	result := g.offer(ctx, m, r, r.groups, r.finalTargets(promoted), true)
@@ -40,7 +41,7 @@ func (g *groupSync) blockers(ctx context.Context, topics []*metadata.Topic) ([]b
 			all = append(all, blocker{reason: fmt.Sprintf("the last offsets wait for a topic that may have their output: %v", err)})
 		}
 	}
-	return distinctBlockers(all), cmp.Or(r.incomplete, err, result.iggyFailure)
+	return distinctBlockers(all), r, cmp.Or(r.incomplete, err, result.iggyFailure)
 }
 
 // knownBlockers is blockers as of the last round. It does no I/O.

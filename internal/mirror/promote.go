@@ -224,7 +224,7 @@ func (p *promoter) prepare(ctx context.Context) (topics []*metadata.Topic, deny 
 		topics, err = p.pending()
 	}
 	if err == nil {
-		err = p.checkBlockers(ctx, topics, p.progress(ctx))
+		_, err = p.checkBlockers(ctx, topics, p.progress(ctx))
 	}
 	if err == nil {
 		_, err = p.decidedEnds(ctx, topics) // a transaction may have begun since the last fetch
@@ -238,18 +238,21 @@ func (p *promoter) prepare(ctx context.Context) (topics []*metadata.Topic, deny 
 	return topics, deny, err
 }
 
-func (p *promoter) checkBlockers(ctx context.Context, topics []*metadata.Topic, reports map[source.Partition]progress) error {
-	ofGroups, err := p.groups.blockers(ctx, topics)
+// checkBlockers returns the group offsets that it has read.
+func (p *promoter) checkBlockers(
+	ctx context.Context, topics []*metadata.Topic, reports map[source.Partition]progress,
+) (*offsetRound, error) {
+	ofGroups, offsets, err := p.groups.blockers(ctx, topics)
 	_, m := p.mirror()
 	if m == nil {
-		return notFound(p.name)
+		return nil, notFound(p.name)
 	}
 	var all []blocker
 	inv := p.inventory(m, reports, ofGroups)
 	for _, t := range topics {
 		all = append(all, inv.blockersOf(t)...)
 	}
-	return cmp.Or(refusalOf(all, p.Force), err)
+	return offsets, cmp.Or(refusalOf(all, p.Force), err)
 }
 
 // decidedEnds returns the ends of topics at the source. It fails if a transaction is open.
@@ -279,10 +282,11 @@ func (p *promoter) finish(ctx context.Context, deny []string) error {
 	if err != nil {
 		return err
 	}
-	if err := p.checkBlockers(paused, topics, reports); err != nil { // a client may have returned to the source
+	offsets, err := p.checkBlockers(paused, topics, reports) // a client may have returned to the source
+	if err != nil {
 		return err
 	}
-	if err := p.groups.round(paused); err != nil {
+	if err := p.groups.storeLast(paused, offsets); err != nil {
 		return fmt.Errorf("copy the group offsets: %v", err)
 	}
 	if err = p.checkEnds(paused, topics, reports); err == nil && len(deny) > 0 {
