@@ -608,6 +608,10 @@ func leaderElsewhere(l *link, roster *wire.Roster) string {
 // leaderCheckAfter is how long a node of an Apache Iggy cluster may refuse metadata operations before the session looks for the leader.
 const leaderCheckAfter = 2 * time.Second
 
+// redirectGrace is how long a session waits for outstanding replies before it moves to the leader. The refused change may be in flight
+// again, and without its reply its outcome would be unknown.
+const redirectGrace = 500 * time.Millisecond
+
 // refused: a metadata operation was not accepted. Without forwarding only the leader
 // accepts them, and it may be another node. A Whippet session did not go to the
 // leader at its login, so it looks at the first refusal.
@@ -633,7 +637,7 @@ func (s *session) refused(l *link) {
 			s.mu.Lock()
 			s.redirect, s.redirects = a, 0
 			s.mu.Unlock()
-			l.fail("redirect", errRedirect)
+			l.retire(redirectGrace, &LinkError{Address: l.address, Op: "redirect", Err: errRedirect})
 		}
 	})
 }
