@@ -190,6 +190,9 @@ const (
 	//   - A deny on a topic prevents its creation or deletion despite an allow on the cluster.
 	LastingRevocations Feature = 12
 
+	// Nodes report their faults and the latency of their disks to each other. An older node neither sends nor reads these frames.
+	NodeConditions Feature = 12
+
 	// A partition keeps the producers that may still retry. An older node would evict them, and does not know the record.
 	RetainedProducers Feature = 12
 

@@ -32,6 +32,8 @@ type others struct {
 	frozen   atomic.Bool  // the metadata applies nothing any more, see newer.go
 	left     atomic.Int64 // shards that noticed
 
+	conditions conditions
+
 	alive struct {
 		sync.Mutex
 		answered map[uint64]time.Duration // by node: when the newest ping of the metadata's shard was sent that it answered

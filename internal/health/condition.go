@@ -1,0 +1,44 @@
+// Package health decides whether a node that is alive is also fit to lead. It has no clock and does no I/O.
+package health
+
+import "strings"
+
+// Condition is the set of a node's faults; 0 = it has none, or none is known. Nodes exchange these values.
+type Condition uint8
+
+// The faults. A disk is hung or slow only by comparison: if all disks are slow, none is.
+const (
+	DiskHung        Condition = 1 << iota // an operation does not return
+	DiskSlow                              // operations return far later than on other nodes, or did so recently
+	DiskFull                              // the node rejects sends
+	NoObjectStore                         // other nodes reach the object store, but this one does not
+	NoKafkaListener                       // other nodes serve Kafka's clients, but this one does not
+)
+
+var faultNames = [...]string{"disk hung", "disk slow", "disk full", "no object store", "no Kafka listener"}
+
+// Has reports whether c includes any of the faults.
+func (c Condition) Has(faults Condition) bool { return c&faults != 0 }
+
+// Stalled reports whether requests that need the node's disk would wait too long.
+func (c Condition) Stalled() bool { return c.Has(DiskHung | DiskSlow) }
+
+// CanWrite reports whether the node's disk takes messages in time.
+func (c Condition) CanWrite() bool { return !c.Has(DiskHung | DiskSlow | DiskFull) }
+
+// String lists the faults.
+func (c Condition) String() string {
+	if c == 0 {
+		return "healthy"
+	}
+	var names []string
+	for i, name := range faultNames {
+		if c.Has(1 << i) {
+			names = append(names, name)
+		}
+	}
+	if c>>len(faultNames) != 0 {
+		names = append(names, "unknown fault") // of a newer release
+	}
+	return strings.Join(names, ", ")
+}
