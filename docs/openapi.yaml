@@ -2434,7 +2434,7 @@ components:
     ClusterHealth:
       type: object
       additionalProperties: false
-      required: [healthy, controller, nodes_down, nodes_not_ready, partitions_count, offline_count, under_replicated_count, offline, under_replicated]
+      required: [healthy, controller, nodes_down, nodes_not_ready, partitions_count, offline_count, under_replicated_count, offline, under_replicated, findings]
       properties:
         healthy: {type: boolean}
         controller: {type: string, nullable: true}
@@ -2445,6 +2445,15 @@ components:
         under_replicated_count: {type: integer, minimum: 0}
         offline: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         under_replicated: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
+        findings: {type: array, items: {$ref: "#/components/schemas/HealthFinding"}, description: "Other problems that need an operator; at most 1,000"}
+    HealthFinding:
+      type: object
+      additionalProperties: false
+      required: [node, problem]
+      properties:
+        node: {type: string}
+        partition: {$ref: "#/components/schemas/NamedPartition"}
+        problem: {type: string, description: "The cause and the remedy"}
     NodeProblem:
       type: object
       additionalProperties: false

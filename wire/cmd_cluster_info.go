@@ -71,13 +71,26 @@ const CoordinatorTopic = "__consumer_offsets"
 // ClusterHealth counts the partitions that are not fully available. The coordinators of Kafka's groups count as partitions.
 //
 //	partitions u32, offline u32, under-replicated u32, two lists of records (topic str32, partition u32),
-//	records of (node str32, reason str32)
+//	records of (node str32, reason str32), and records of findings unless there are none
 type ClusterHealth struct {
 	PartitionsCount, OfflineCount, UnderReplicatedCount uint32
-	// An Offline partition has no leader, or has lost its majority. An UnderReplicated one has fewer reachable replicas than its factor.
+	// An Offline partition has no leader, or has lost its majority. An UnderReplicated one has fewer in-sync replicas than its factor.
 	Offline, UnderReplicated []NamedPartition
 	// NotReady are the reachable nodes that fail their readiness check.
 	NotReady []NodeProblem
+	// Findings are all other problems that need an operator. Servers before 0.4.0 report none.
+	Findings []HealthFinding
+}
+
+// HealthFinding is a problem that a node has found, such as corrupt data.
+//
+//	node str32, at most one record of (topic str32, partition u32), problem str32
+type HealthFinding struct {
+	Node string
+	// Partition is nil unless the problem concerns one partition.
+	Partition *NamedPartition
+	// Problem names the cause and the remedy.
+	Problem string
 }
 
 // NamedPartition is a partition of a topic with a Kafka name. Topic is empty if the user may not see the topic.
@@ -148,18 +161,30 @@ func appendHealth(dst []byte, h *ClusterHealth) []byte {
 	}
 	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, h.PartitionsCount), h.OfflineCount), h.UnderReplicatedCount)
 	dst = appendRecords(appendRecords(dst, h.Offline, partition), h.UnderReplicated, partition)
-	return appendRecords(dst, h.NotReady, func(dst []byte, p *NodeProblem) []byte { return appendStr32(appendStr32(dst, p.Node), p.Reason) })
+	dst = appendRecords(dst, h.NotReady, func(dst []byte, p *NodeProblem) []byte { return appendStr32(appendStr32(dst, p.Node), p.Reason) })
+	if len(h.Findings) == 0 {
+		return dst
+	}
+	return appendRecords(dst, h.Findings, func(dst []byte, f *HealthFinding) []byte {
+		return appendStr32(appendOptionalRecord(appendStr32(dst, f.Node), f.Partition, partition), f.Problem)
+	})
 }
 
 func readHealth(r *reader) ClusterHealth {
 	partition := func(r *reader) NamedPartition {
 		return NamedPartition{Topic: r.str32("topic name"), Partition: r.u32()}
 	}
-	return ClusterHealth{
+	h := ClusterHealth{
 		PartitionsCount: r.u32(), OfflineCount: r.u32(), UnderReplicatedCount: r.u32(),
 		Offline: readRecords(r, "offline partitions", partition), UnderReplicated: readRecords(r, "under-replicated partitions", partition),
 		NotReady: readRecords(r, "nodes", func(r *reader) NodeProblem { return NodeProblem{r.str32("node name"), r.str32("reason")} }),
 	}
+	if r.left() > 0 {
+		h.Findings = readRecords(r, "findings", func(r *reader) HealthFinding {
+			return HealthFinding{r.str32("node name"), readOptionalRecord(r, "partition", partition), r.str32("problem")}
+		})
+	}
+	return h
 }
 
 // Append encodes the details.

@@ -36,6 +36,10 @@ func TestKafkaTopicLayouts(t *testing.T) {
 			"c", "i", []NodeInfo{{"n", 2, "r", true, false, "a", []KafkaListener{{"", "k"}}}},
 			&ClusterHealth{PartitionsCount: 3, OfflineCount: 1, Offline: []NamedPartition{{"t", 2}}}, nil,
 		},
+		"00000000 00000000 00000000 01000000 3b000000 00000000 00000000 00000000 00000000 00000000 00000000" +
+			"01000000 1b000000 01000000 6e 01000000 09000000 01000000 74 02000000 01000000 70 00000000": &ClusterInfo{
+			Health: &ClusterHealth{Findings: []HealthFinding{{"n", &NamedPartition{"t", 2}, "p"}}},
+		},
 	} {
 		data, _ := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
 		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(codec)

@@ -74,6 +74,7 @@ func (b *Broker) health(ctx context.Context, a caller) *wire.ClusterHealth {
 			h.NotReady = append(h.NotReady, wire.NodeProblem{Node: b.cfg.Peers.Name(order[i]), Reason: cmp.Or(condition, "no answer")})
 		}
 	}
+	h.Findings = b.collectFindings(ctx, a, order)
 	var alive [256]bool
 	for _, node := range order {
 		alive[node-1] = b.ReplicaAlive(uint8(node - 1))

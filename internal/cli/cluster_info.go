@@ -90,8 +90,8 @@ type clusterHealthCmd struct{}
 
 // Help is the long description of the command.
 func (*clusterHealthCmd) Help() string {
-	return "The cluster is healthy if all nodes are up and ready, and every partition has a leader and all its replicas. " +
-		"Otherwise the exit code is 1."
+	return "The cluster is healthy if all nodes are up and ready, every partition has a leader and all its replicas in sync, " +
+		"and no node reports a problem. Otherwise the exit code is 1."
 }
 
 var errUnhealthy = &advisedError{"the cluster is not healthy", "Run \"whippet cluster status\" for details."}
@@ -111,6 +111,9 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	}
 	v := schema.ClusterHealthOf(info)
 	inv.out.Details("Property", "Value", healthRows(v), v)
+	for _, line := range findingLines(v.Findings) {
+		inv.out.Line("%s", line)
+	}
 	if !v.Healthy {
 		return errUnhealthy
 	}
@@ -134,6 +137,25 @@ func healthRows(v schema.ClusterHealth) [][]string {
 	}
 }
 
+// findingLines describes the first findings.
+func findingLines(findings []schema.HealthFinding) (lines []string) {
+	for _, f := range findings[:min(len(findings), mostPartitionsShown)] {
+		where := f.Node
+		if f.Partition != nil {
+			where = healthPartitionName(*f.Partition) + " on " + f.Node
+		}
+		lines = append(lines, where+": "+f.Problem)
+	}
+	if more := len(findings) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more; --json lists them", more))
+	}
+	return lines
+}
+
+func healthPartitionName(p schema.NamedPartition) string {
+	return fmt.Sprintf("%s/%d", cmp.Or(p.Topic, "(hidden topic)"), p.Partition)
+}
+
 // mostPartitionsShown keeps the verdict on the screen; --json has more.
 const mostPartitionsShown = 10
 
@@ -142,7 +164,7 @@ func partitionList(count uint32, list []schema.NamedPartition) string {
 	lines := []string{fmt.Sprint(count)}
 	list = list[:min(len(list), mostPartitionsShown)]
 	for _, p := range list {
-		lines = append(lines, fmt.Sprintf("%s/%d", cmp.Or(p.Topic, "(hidden topic)"), p.Partition))
+		lines = append(lines, healthPartitionName(p))
 	}
 	if more := int(count) - len(list); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))

@@ -41,6 +41,10 @@ const (
 	CodeLeases wire.Code = 9107
 	// CodeHasLink asks whether the session of the request's client has a connection to the node; status 0 means that it has.
 	CodeHasLink wire.Code = 9108
+	// CodeFindings has a node run its health checks, and CodeOutOfSync tells which replicas a node knows to be out of sync. Both exist from
+	// cluster version 12.
+	CodeFindings  wire.Code = 9110
+	CodeOutOfSync wire.Code = 9111
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120
 	// CodeKafkaGroup has a coordinator's leader run a client's command on a Kafka group. Body: the command's code u32 and its body.

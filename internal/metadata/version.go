@@ -200,6 +200,9 @@ const (
 	// the call.
 	TrackedTransactions Feature = 12
 
+	// Nodes announce the replicas that are out of sync, and report their health checks. An older node does not know the calls.
+	ReplicaHealth Feature = 12
+
 	// Entries and requests between nodes can carry [wire.Pins]. An older node can read neither.
 	PinnedRequests Feature = 12
 

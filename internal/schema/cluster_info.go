@@ -112,6 +112,14 @@ type ClusterHealth struct {
 	UnderReplicatedCount uint32           `json:"under_replicated_count"`
 	Offline              []NamedPartition `json:"offline"`
 	UnderReplicated      []NamedPartition `json:"under_replicated"`
+	Findings             []HealthFinding  `json:"findings"`
+}
+
+// HealthFinding is a problem that a node has found. Partition is nil unless it concerns one.
+type HealthFinding struct {
+	Node      string          `json:"node"`
+	Partition *NamedPartition `json:"partition,omitempty"`
+	Problem   string          `json:"problem"`
 }
 
 // NodeProblem is why a node is not ready.
@@ -133,6 +141,9 @@ func ClusterHealthOf(c *wire.ClusterInfo) ClusterHealth {
 		NodesDown: []string{}, NotReady: each(h.NotReady, func(p *wire.NodeProblem) NodeProblem { return NodeProblem(*p) }),
 		PartitionsCount: h.PartitionsCount, OfflineCount: h.OfflineCount, UnderReplicatedCount: h.UnderReplicatedCount,
 		Offline: each(h.Offline, partition), UnderReplicated: each(h.UnderReplicated, partition),
+		Findings: each(h.Findings, func(f *wire.HealthFinding) HealthFinding {
+			return HealthFinding{f.Node, (*NamedPartition)(f.Partition), f.Problem}
+		}),
 	}
 	for _, n := range c.Nodes {
 		if !n.Reachable {
@@ -141,6 +152,6 @@ func ClusterHealthOf(c *wire.ClusterInfo) ClusterHealth {
 			v.Controller = &n.Name
 		}
 	}
-	v.Healthy = v.Controller != nil && len(v.NodesDown)+len(v.NotReady) == 0 && h.OfflineCount == 0 && h.UnderReplicatedCount == 0
+	v.Healthy = v.Controller != nil && len(v.NodesDown)+len(v.NotReady)+len(v.Findings) == 0 && h.OfflineCount+h.UnderReplicatedCount == 0
 	return v
 }
