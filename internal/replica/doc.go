@@ -43,6 +43,7 @@
 // A Group owns the raft node, the write path and its phase (phase.go). It delegates the rest:
 //
 //   - membership.Config says which replicas exist, and Mover changes that.
+//   - lag.Tracker tells a leader which followers have caught up, and which are out of sync (in_sync.go).
 //   - recovery.Machine keeps a replica that may have lost acknowledged data from voting until it has resynchronized. Package nodedir
 //     detects such a loss at startup, for example a reboot without a graceful shutdown. A killed process loses nothing.
 //   - snapshot.Sender and snapshot.Receiver copy a checkpoint and segments to a replica that needs entries which the log no longer has.
@@ -56,7 +57,7 @@
 // own log holds the actual membership. On every tick the leader takes the step that membership.Config.Next computes: it records the
 // target, adds learners, promotes them when they have caught up, transfers the leadership if it has to go itself, demotes the old voters
 // and removes them. One voter changes at a time, without joint consensus. No progress is stored, so a new leader simply continues, and a
-// cancellation is just another target. Once Config.Reached is true on any replica, the removed replicas may be deleted.
+// cancellation is just another target. Once Mover.Finished is true, the removed replicas may be deleted.
 //
 //   - A raft ID is an epoch and a node, and is never reused. Messages and heartbeats name both replicas. Status, TransferLeader, the
 //     transport and package presence use node IDs.

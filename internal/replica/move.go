@@ -32,6 +32,9 @@ type Mover struct {
 	assigning  sync.Mutex
 	assignment atomic.Pointer[membership.Assignment]
 	status     atomic.Pointer[MoveStatus]
+	// unconfirmed is set from a change of the configuration until a quorum of its voters is known to have all committed entries. The
+	// former voters commit a promotion, and the entries around it, without the new one.
+	unconfirmed atomic.Bool
 
 	// The rest belongs to the shard.
 	logged     *membership.Config // of the newest configuration entry, until that is applied or overwritten; else nil
@@ -96,7 +99,17 @@ func (m *Mover) Status() MoveStatus {
 	if st := m.status.Load(); st != nil && m.g.ready.Load() && m.unfinished() {
 		return *st
 	}
+	if m.g.ready.Load() && !m.unfinished() && !m.Finished(0) {
+		return MoveStatus{Step: membership.Step{Action: membership.CatchUp}}
+	}
 	return MoveStatus{}
+}
+
+// Finished reports whether this replica leads, the members match a target of at least the given epoch, and a quorum of them has every
+// acknowledged entry.
+func (m *Mover) Finished(epoch uint64) bool {
+	members := m.Members() // first, since unconfirmed is set before the members change
+	return m.g.ready.Load() && members.Reached(epoch) && (members.Quorum() == 1 || !m.unconfirmed.Load())
 }
 
 // unfinished reports whether a leader has steps to take.
@@ -111,6 +124,9 @@ func (m *Mover) moved() bool {
 func (m *Mover) tick(rn *raft.RawNode) {
 	if m.logged == nil {
 		m.releaseRequests() // unless the step below is still that demotion
+	}
+	if m.g.admits && m.unconfirmed.Load() && m.Members().MatchWithout(0, matchIndexes(rn)) >= m.g.commit.Load() {
+		m.unconfirmed.Store(false)
 	}
 	switch g := m.g; {
 	case g.leader.Load() == 0:
@@ -150,8 +166,9 @@ func (m *Mover) healthy(leader *raft.RawNode) (ids []uint64) {
 	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		node := membership.Node(id)
 		reachable := pr.RecentActive && !g.presence.Refuses(node) && (g.host.controls == nil || g.presence.Up(node))
-		caughtUp := pr.State == tracker.StateReplicate && pr.Match+transferWindow >= g.last.Load()
-		if id == members.Self() || reachable && caughtUp && !g.recovery.FollowerSuspect(id) {
+		// A voter counts as long as it keeps up, or no replica could leave a set of full disks.
+		writable := members.IsVoter(id) || g.host.KeepsUpWith(node, g.host.cfg.NodeID)
+		if id == members.Self() || reachable && writable && g.caughtUp(id, pr) && !g.recovery.FollowerSuspect(id) {
 			ids = append(ids, id)
 		}
 	})
@@ -189,6 +206,7 @@ func (m *Mover) noteAppend(entries []*raftpb.Entry) (found bool) {
 // noteApplied must be called when the configuration entry at an index is applied.
 func (m *Mover) noteApplied(index uint64) {
 	m.progressAt = 0
+	m.unconfirmed.Store(true)
 	if m.logged != nil && m.logged.Index() <= index {
 		m.logged = nil
 		m.releaseRequests()

@@ -38,12 +38,16 @@ type others struct {
 		sync.Mutex
 		answered map[uint64]time.Duration // by node: when the newest ping of the metadata's shard was sent that it answered
 		runs     map[uint64]uint64        // by node: Peer.Run of its newest link
+		departed map[uint64]bool          // by node: that run has announced its shutdown
 	}
+
+	outOfSync OutOfSync
 }
 
 func (h *Host) openOthers() {
 	h.controls, _ = h.cfg.Transport.(Controls)
 	h.alive.answered, h.alive.runs = map[uint64]time.Duration{}, map[uint64]uint64{}
+	h.alive.departed, h.outOfSync.changed = map[uint64]bool{}, make(chan struct{}, 1)
 }
 
 // Shards is the number of shards for partitions.
@@ -65,6 +69,9 @@ func (h *Host) Control(from uint64, kind uint8, number uint16, body []byte) {
 		h.shards[number].inbox.putControl(c, c.Urgent())
 	case presence.KindGoodbye:
 		h.cfg.Logger.Info("peer is shutting down", "node", from)
+		h.alive.Lock()
+		h.alive.departed[from] = true
+		h.alive.Unlock()
 		h.doOnShards(func(s *shard) {
 			for _, g := range s.groups {
 				g.cancelTransfer(from)
@@ -121,6 +128,13 @@ func (h *Host) AnsweredWithin(node uint64, period time.Duration) bool {
 	return ever && h.cfg.Clock.Mono()-at < period
 }
 
+// Departed reports whether a peer has announced its shutdown. It stays alive for a moment, to vote and to finish its requests.
+func (h *Host) Departed(node uint64) bool {
+	h.alive.Lock()
+	defer h.alive.Unlock()
+	return h.alive.departed[node]
+}
+
 func (h *Host) answered(node uint64, sent time.Duration) {
 	h.alive.Lock()
 	defer h.alive.Unlock()
@@ -134,6 +148,7 @@ func (h *Host) countHandshake(p Peer) {
 	defer h.alive.Unlock()
 	if run, known := h.alive.runs[p.Node]; !known || run != p.Run {
 		h.alive.runs[p.Node], h.alive.answered[p.Node] = p.Run, h.cfg.Clock.Mono()
+		delete(h.alive.departed, p.Node)
 	}
 }
 

@@ -12,10 +12,7 @@ import (
 )
 
 const (
-	// transferWindow is how many entries the target may lack when a transfer begins. It must get them within an election timeout, while
-	// requests are held.
-	transferWindow = 1024
-	// behindTicks is how long a leader waits for the target to get that close. A new leader does not know its followers' logs yet.
+	// behindTicks is how long a leader waits for the target to catch up. A new leader does not know its followers' logs yet.
 	behindTicks = 3
 	// leaderlessTicks is how long a replica holds requests after it has lost its leader, most often to a quick transfer between two others.
 	leaderlessTicks = 2
@@ -38,14 +35,14 @@ type leaderTransfer struct {
 
 func (t *leaderTransfer) pending() bool { return t.done != nil }
 
-// tryBegin starts to hold requests once the target is close enough to the leader's last index, and prepare reports true.
-func (t *leaderTransfer) tryBegin(leader *raft.RawNode, last uint64, prepare func() bool) {
+// tryBegin starts to hold requests once the target has caught up, and prepare reports true.
+func (t *leaderTransfer) tryBegin(leader *raft.RawNode, hasCaughtUp func(uint64, tracker.Progress) bool, prepare func() bool) {
 	if t.begun || t.presence.Refuses(membership.Node(t.to)) {
 		return
 	}
 	caughtUp := false
 	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		caughtUp = caughtUp || id == t.to && pr.Match+transferWindow >= last && pr.State == tracker.StateReplicate
+		caughtUp = caughtUp || id == t.to && hasCaughtUp(id, pr)
 	})
 	if t.begun = caughtUp && prepare(); t.begun {
 		t.since = t.cfg.Clock.Mono()

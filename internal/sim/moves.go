@@ -133,7 +133,10 @@ func (m *moves) assign(g *movedGroup, voters []uint64, learners ...uint64) {
 func (m *moves) finishMoves() {
 	for _, g := range m.groups {
 		a, leader := g.at(m.index), m.leader(g)
-		if m.keepOld || g.finished(a) || leader == nil || !leader.group.Mover().Members().Reached(a.Epoch) {
+		if leader == nil || !leader.group.Mover().Finished(a.Epoch) {
+			continue
+		}
+		if m.checkFinished(leader); m.keepOld || g.finished(a) {
 			continue
 		}
 		m.c.w.after(m.c.w.between(0, 150*time.Millisecond), func() {

@@ -121,6 +121,20 @@ func (m *moves) checkReads() {
 	}
 }
 
+// checkFinished fails if a move is reported as finished although no quorum of its voters has the committed log. A replica that is down
+// or suspect may have had it.
+func (m *moves) checkFinished(leader *movedReplica) {
+	members, commit, lacking := leader.group.Mover().Members(), leader.group.Status().Commit, 0
+	for _, n := range m.c.nodes {
+		if r := m.replica(leader.g, n); r != nil && members.IsVoter(r.id) && !r.group.Suspect() && r.group.Status().LastIndex < commit {
+			lacking++
+		}
+	}
+	if leader.strict() && len(members.Voters())-lacking < members.Quorum() {
+		m.c.w.fail("group %s: the move is finished, but %d of the voters %v lack index %d", leader.g.id, lacking, members.Voters(), commit)
+	}
+}
+
 // unsettled names a group that has not reached its target, or whose replicas are not yet equal.
 func (m *moves) unsettled() string {
 	for _, g := range m.groups {

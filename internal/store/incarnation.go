@@ -51,7 +51,7 @@ func AssignmentOf(cat *metadata.Catalog, mp metadata.Partition) membership.Assig
 // FinishedMove returns the report that a group's leader must propose once the group has reached its target.
 func FinishedMove(cat *metadata.Catalog, ref metadata.GroupRef, g *replica.Group) (metadata.FinishedMove, bool) {
 	mp, _ := cat.Lookup(ref)
-	return metadata.FinishedMove{Group: ref, Epoch: mp.Epoch()}, mp.Moving() && g.Status().Ready && g.Mover().Members().Reached(mp.Epoch())
+	return metadata.FinishedMove{Group: ref, Epoch: mp.Epoch()}, mp.Moving() && g.Mover().Finished(mp.Epoch())
 }
 
 func (k Key) ref() metadata.GroupRef {

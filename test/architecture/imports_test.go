@@ -26,7 +26,7 @@ var floors = [][]string{
 	{"internal/carrier", "internal/carrier/rest", "internal/journal", "internal/record"},
 	{"internal/reader", "internal/record/recordtest"},
 	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor", "internal/tier"},
-	{"internal/nodedir", "internal/replica/presence", "internal/replica/membership", "internal/replica/side",
+	{"internal/nodedir", "internal/replica/presence", "internal/replica/membership", "internal/replica/side", "internal/replica/lag",
 		"internal/cli/output", "internal/cli/contexts", "internal/localnode", "internal/cli/secrets"},
 	{"internal/replica/recovery", "internal/replica/snapshot", "internal/placement"},
 	{"internal/replica"},

@@ -86,7 +86,7 @@ func (c *Config) Next(a *Assignment, healthy []uint64, matches map[uint64]uint64
 
 // demote returns the step that demotes one of the surplus voters. The leader is the last.
 //
-// A replica with a full disk is healthy while it lacks few entries, but never catches up. So the shortest log leaves first, and the longest
+// A replica with a full disk may still be healthy for a moment, but never catches up. So the shortest log leaves first, and the longest
 // takes over the leadership.
 func (c *Config) demote(surplus, healthy []uint64, matches map[uint64]uint64) Step {
 	shortestFirst := func(a, b uint64) int { return cmp.Compare(matches[a], matches[b]) }

@@ -71,6 +71,11 @@ func (g *Group) Refuses(node uint64) bool {
 	return slices.ContainsFunc(g.acks, func(a ack) bool { return a.node.id == node && a.excepted != 0 })
 }
 
+// Follows reports whether a replica has accepted this leader's heartbeats since its node started, and still does.
+func (g *Group) Follows(node uint64) bool {
+	return slices.ContainsFunc(g.acks, func(a ack) bool { return a.node.id == node && a.sent != 0 && a.excepted == 0 })
+}
+
 // renewLease computes the lease from the promises.
 func (g *Group) renewLease() {
 	if !g.replica.State().Serves {

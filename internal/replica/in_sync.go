@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/whippetmq/whippet/internal/replica/lag"
+	"github.com/whippetmq/whippet/internal/replica/membership"
+)
+
+// This file connects leaders to package lag. A group sleeps only while all its replicas run and have the whole log, so a sleeping group
+// needs no tracker.
+
+// Location names a group's replica on a node.
+type Location struct {
+	Group GroupID
+	Node  uint64
+}
+
+// OutOfSync is the set of followers that are out of sync, in the groups that a node leads. It is safe for concurrent use.
+type OutOfSync struct {
+	mu        sync.RWMutex
+	followers map[Location]struct{}
+	changed   chan struct{} // capacity 1
+}
+
+// OutOfSync returns this node's set.
+func (h *Host) OutOfSync() *OutOfSync { return &h.outOfSync }
+
+// Has reports whether a follower is in the set.
+func (o *OutOfSync) Has(l Location) bool {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	_, found := o.followers[l]
+	return found
+}
+
+// All returns the followers in no particular order.
+func (o *OutOfSync) All() []Location {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	return slices.Collect(maps.Keys(o.followers))
+}
+
+// Changed is signaled after each change. It has one receiver.
+func (o *OutOfSync) Changed() <-chan struct{} { return o.changed }
+
+func (o *OutOfSync) set(l Location, out bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.followers == nil {
+		o.followers = map[Location]struct{}{}
+	}
+	if out {
+		o.followers[l] = struct{}{}
+	} else if delete(o.followers, l); len(o.followers) == 0 {
+		o.followers = nil // a map never shrinks
+	}
+	select {
+	case o.changed <- struct{}{}:
+	default:
+	}
+}
+
+// trackLag is called on each tick of a leader.
+func (g *Group) trackLag() {
+	end := lag.Mark{At: g.shard.lastTick, Index: g.last.Load(), Bytes: g.log.Appended()}
+	if g.lag == nil {
+		g.lag = lag.New(g.host.cfg.electionTimeout(), end)
+	}
+	followers, self := make([]lag.Follower, 0, 4), g.members.Load().Self()
+	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == self {
+			return
+		}
+		node, suspect := membership.Node(id), g.recovery.FollowerSuspect(id)
+		responsive := g.responsive(node)
+		followers = append(followers, lag.Follower{
+			ID: id, Match: pr.Match, Absent: suspect || !responsive, Confirmed: g.host.controls == nil || g.presence.Follows(node),
+		})
+		if suspect && responsive && g.caughtUp(id, pr) {
+			g.recovery.Probe(id) // it does not announce its recovery
+		}
+	})
+	g.lag.Observe(end, followers, g.reportLag)
+}
+
+// forgetLag must be called when the group falls asleep or stops leading.
+func (g *Group) forgetLag() {
+	if g.lag != nil {
+		g.lag.Observe(lag.Mark{}, nil, g.reportLag)
+		g.lag = nil
+	}
+}
+
+func (g *Group) reportLag(id uint64, out bool) {
+	g.host.outOfSync.set(Location{g.cfg.ID, membership.Node(id)}, out)
+}
+
+// caughtUp reports whether a follower is close enough to this leader to take over, or to become a voter.
+func (g *Group) caughtUp(id uint64, pr tracker.Progress) bool {
+	return pr.State == tracker.StateReplicate && g.lag.CaughtUp(id, pr.Match, g.commit.Load())
+}
+
+// KeepsUpWith reports whether a follower's disk can write what its leader's can. Any goroutine.
+func (h *Host) KeepsUpWith(follower, leader uint64) bool {
+	return h.Condition(follower).CanWrite() || !h.Condition(leader).CanWrite()
+}
