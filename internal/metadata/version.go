@@ -213,6 +213,9 @@ const (
 	// Mirrors copy queues, and backups keep their unfinished ranges. An older node knows neither [OpCopyQueue], the records nor the calls.
 	PortableQueues Feature = 12
 
+	// A new partition can import objects, and a restored topic can name its first term. An older node knows neither the record nor the field.
+	ImportedObjects Feature = 12
+
 	// Coordinators remember the offsets of a mirror's source, so that a group can move again. An older node does not know the records.
 	RepeatedHandovers Feature = 12
 

@@ -19,6 +19,8 @@ const (
 	TierOffload
 	// TierReset deletes the offloaded messages, drops all objects and begins the next epoch.
 	TierReset
+	// TierImport puts the objects of a former partition before the log start of a new one, and begins tier.ImportEpoch.
+	TierImport
 )
 
 // ErrStaleChange is the result of a TierChange that had no effect, because the partition has changed since it was planned.
@@ -32,6 +34,7 @@ type TierChange struct {
 	Object     tier.Object    // of TierUpload
 	Keys       []record.KeyID // of TierUpload
 	LocalStart uint64         // of TierOffload
+	Run        tier.Run       // of TierImport
 
 	// Term is the only one in which it is admitted. It is not part of the record.
 	Term uint64
@@ -40,7 +43,7 @@ type TierChange struct {
 }
 
 // Size is what the request counts for (replica.Request).
-func (c *TierChange) Size() int { return cutSize }
+func (c *TierChange) Size() int { return cutSize + len(c.Run.Objects)*objectLen }
 
 // Vital has it admitted on a full disk: after an outage of the store, only an upload and its offload free space (replica.Vital).
 func (c *TierChange) Vital() bool { return true }
@@ -71,7 +74,11 @@ func (p *Replica) applyTier(e record.Entry, body []byte, rs []replica.Request) e
 		if c.Op == TierReset {
 			p.raiseStart(p.state.manifest.LocalStart)
 		}
-		p.setManifest(m)
+		if c.Op == TierImport {
+			p.applyImport(m, c.Run)
+		} else {
+			p.setManifest(m)
+		}
 		outcome = nil
 	}
 	for _, r := range rs {
@@ -88,6 +95,8 @@ func (s *state) changedManifest(c *TierChange) *Manifest {
 	case c.Generation != m.Generation, c.Epoch != m.Epoch:
 	case c.Op == TierUpload && s.image == nil && c.Object.Next <= s.next:
 		return m.with(c.Object, c.Keys, s.keep)
+	case c.Op == TierImport:
+		return s.importedManifest(m, c.Run)
 	case c.Op == TierOffload:
 		return m.offload(c.LocalStart)
 	case c.Op == TierReset && len(m.Objects) > 0:

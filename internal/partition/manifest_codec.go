@@ -14,7 +14,7 @@ import (
 //
 //	object:     [base:8][next:8][first time:8][last time:8][highest timestamp:8][sum:8][size:4][data bytes:4][footer bytes:4][flags:4]
 //	record:     [operation:1][generation:8][epoch:4], then for an upload an object and [key id:8] up to the end, for an offload
-//	            [local start:8], for a reset nothing
+//	            [local start:8], for a reset nothing, for an import a run (see AppendRun)
 //	checkpoint: [format:4 = 10][0:4][epoch:4][local start:8][objects:4] objects [keys:4] then per key [id:8][next:8], and then a
 //	            checkpoint of a lower format
 const (
@@ -62,6 +62,8 @@ func appendTierChange(dst []byte, c *TierChange) []byte {
 		}
 	case TierOffload:
 		dst = le.AppendUint64(dst, c.LocalStart)
+	case TierImport:
+		dst = AppendRun(dst, c.Run)
 	case TierReset:
 	}
 	return dst
@@ -77,6 +79,8 @@ func decodeTierChange(body []byte) (*TierChange, error) {
 		}
 	case TierOffload:
 		c.LocalStart = r.U64()
+	case TierImport:
+		c.Run = readRun(&r)
 	case TierReset:
 	default:
 		r.Fail(fmt.Errorf("tier operation %d: %w", c.Op, replica.ErrUnknownEntry))

@@ -126,7 +126,7 @@ func TestManifestFormats(t *testing.T) {
 	if r.apply(trimEntry(10)); len(r.p.Manifest().Keys) != 0 {
 		t.Error("a key is needed after its last object was deleted")
 	}
-	if err := r.p.Apply(record.Entry{Data: tierEntry(TierChange{Op: 4})}, nil); !errors.Is(err, replica.ErrUnknownEntry) {
+	if err := r.p.Apply(record.Entry{Data: tierEntry(TierChange{Op: 99})}, nil); !errors.Is(err, replica.ErrUnknownEntry) {
 		t.Errorf("an operation of a newer release: %v", err)
 	}
 	if err := r.p.Apply(record.Entry{Data: tierEntry(uploadOf(20, 20))}, nil); !errors.As(err, new(*InvariantError)) {

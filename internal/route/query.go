@@ -38,6 +38,7 @@ const (
 	queryQueueReset    // from cluster version 11
 	queryQueueExport   // from cluster version 12
 	queryQueueImport   // from cluster version 12
+	queryTierImport    // from cluster version 12
 )
 
 const (
@@ -60,7 +61,7 @@ type queryJob struct {
 // needsPrimary reports whether a follower cannot answer.
 func (k queryKind) needsPrimary() bool {
 	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset ||
-		k == queryQueueExport || k == queryQueueImport
+		k == queryQueueExport || k == queryQueueImport || k == queryTierImport
 }
 
 // effect says whether an item is asked again after its reply was lost.
@@ -69,7 +70,7 @@ func (k queryKind) effect() command.Effect {
 	case queryStats, queryLags, querySizes, queryHolders, queryCut, querySealedEnd, queryCheckRetention, queryLost, queryKafkaLag,
 		queryBlockage, queryTierStatus, queryTierInventory, queryQueueProgress, queryQueueExport:
 		return command.Read
-	case queryQueueImport:
+	case queryQueueImport, queryTierImport:
 		return command.Idempotent
 	}
 	return command.Once
@@ -93,6 +94,8 @@ func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
 		return runTierStatus(j)
 	case queryTierInventory:
 		return runTierInventory(ctx, j)
+	case queryTierImport:
+		return nil, j.part.Import(ctx, j.args)
 	case queryQueueProgress:
 		return runQueueProgress(ctx, j)
 	case queryQueueReset:

@@ -1,0 +1,64 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Import puts a run that [tier.Copy] has copied before the partition's first offset, on the primary. It is idempotent, and returns when a
+// quorum has flushed the change. wire.ErrInvalidOffset means that the partition can never take the run.
+func (p *Partition) Import(ctx context.Context, encoded []byte) error {
+	run, err := partition.ParseRun(encoded)
+	if err != nil {
+		return wire.ErrInvalidCommand
+	}
+	cat := p.store.Catalog()
+	t, mp, exists := p.find(cat)
+	switch {
+	case !cat.Supports(metadata.ImportedObjects):
+		return wire.ErrFeatureUnavailable
+	case !exists:
+		return wire.ErrResourceNotFound
+	case !t.Tiered(), mp.First != run.End(), mp.FirstTerm() < run.LastTerm:
+		return wire.ErrInvalidOffset
+	}
+	if !p.imported() {
+		if err := p.commitImport(ctx, run); err != nil {
+			return err
+		}
+	}
+	if !p.imported() {
+		return wire.ErrInvalidOffset
+	} else if p.flushQuorum(ctx) != nil {
+		return wire.ErrTransientNotAccepted
+	}
+	return nil
+}
+
+// imported tells an import from a reset, which also begins an epoch, but without a local start.
+func (p *Partition) imported() bool {
+	m := p.machine.Manifest()
+	return m.Offloaded() > 0 && m.Generation == 0 && m.Epoch == tier.ImportEpoch
+}
+
+// commitImport returns when the record is applied, with or without effect.
+func (p *Partition) commitImport(ctx context.Context, run tier.Run) error {
+	done := make(chan error, 1)
+	c := &partition.TierChange{Op: partition.TierImport, Run: run, Term: p.Leadership().Term, Done: func(err error) { done <- err }}
+	if code := p.submit(ctx, c, Submit{}); code != 0 {
+		return code
+	}
+	select {
+	case err := <-done:
+		if err == nil || errors.Is(err, partition.ErrStaleChange) {
+			return nil
+		}
+	case <-ctx.Done():
+	}
+	return wire.ErrTransientNotAccepted // it can be repeated whatever its outcome
+}
