@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5" // detects transmission errors
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -13,6 +14,9 @@ import (
 
 // ToEnd is the length with which [Store.Open] reads a whole object. The offset must then be 0.
 const ToEnd = -1
+
+// ErrArchived is matched by the error of [Store.Open] for an object that must be restored from an archive before it can be read.
+var ErrArchived = errors.New("the object is archived")
 
 // Store holds immutable objects. A name is a slash-separated path that satisfies [io/fs.ValidPath]. Reads and listings reflect every write
 // that has returned, on any node. The methods are safe for concurrent use.
@@ -39,6 +43,8 @@ type Store interface {
 type Object struct {
 	Name string // includes the prefix
 	Size int64  // in bytes
+	// Archived means that the object has a storage class in which reads may fail with ErrArchived.
+	Archived bool
 }
 
 // Write stores an object from memory.

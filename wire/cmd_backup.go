@@ -41,12 +41,15 @@ type ExportMessages struct {
 	Gaps bool
 	// Bounds requests no messages: the reply's Records are an encoded PartitionBounds. It requires Packed and cluster version 11.
 	Bounds bool
+	// Extent, with Bounds, also requests the PartitionBounds.ExtentEnd of Offset. Servers before 0.4 ignore it.
+	Extent bool
 }
 
 // Flags in the second trailing byte of ExportMessages.
 const (
 	exportGaps   = 1
 	exportBounds = 2
+	exportExtent = 4
 )
 
 // Code is CodeExportMessages.
@@ -66,6 +69,9 @@ func (e *ExportMessages) Append(dst []byte) []byte {
 	if e.Bounds {
 		flags |= exportBounds
 	}
+	if e.Extent {
+		flags |= exportExtent
+	}
 	if dst = append(dst, 1); flags != 0 {
 		dst = append(dst, flags)
 	}
@@ -78,35 +84,41 @@ func (e *ExportMessages) Decode(src []byte) error {
 	*e = ExportMessages{StreamID: r.u32(), TopicID: r.u32(), PartitionID: r.u32(), Offset: r.u64(), MaxBytes: r.u32()}
 	if e.Packed = r.left() > 0 && r.u8() == 1; e.Packed && r.left() > 0 {
 		flags := r.u8()
-		e.Gaps, e.Bounds = flags&exportGaps != 0, flags&exportBounds != 0
+		e.Gaps, e.Bounds, e.Extent = flags&exportGaps != 0, flags&exportBounds != 0, flags&exportExtent != 0
 	}
 	return r.err()
 }
 
 // PartitionBounds is the result of ExportMessages with Bounds.
 //
-//	start u64, stable u64, next u64, transactional u8
+//	start u64, stable u64, next u64, transactional u8, extent end u64 unless it is 0
 type PartitionBounds struct {
 	Start  uint64 // the log start
 	Stable uint64 // the first offset of the oldest open transaction, or Next
 	Next   uint64 // the offset that the next message will get
 	// Transactional says that the partition has had a transaction or a gap, so not every offset is a visible message.
 	Transactional bool
+	// ExtentEnd is the offset after the messages that are lost together with the requested one: its batch, or its block or object in tiered
+	// storage. 0 = unknown.
+	ExtentEnd uint64
 }
 
 // Append encodes the bounds.
 func (b *PartitionBounds) Append(dst []byte) []byte {
 	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, b.Start), b.Stable), b.Next)
-	if b.Transactional {
-		return append(dst, 1)
+	if dst = appendBool(dst, b.Transactional); b.ExtentEnd != 0 {
+		dst = le.AppendUint64(dst, b.ExtentEnd)
 	}
-	return append(dst, 0)
+	return dst
 }
 
 // Decode reads the bounds.
 func (b *PartitionBounds) Decode(src []byte) error {
 	r := reader{b: src}
 	*b = PartitionBounds{Start: r.u64(), Stable: r.u64(), Next: r.u64(), Transactional: r.u8() == 1}
+	if r.left() > 0 {
+		b.ExtentEnd = r.u64()
+	}
 	return r.err()
 }
 

@@ -1,38 +1,61 @@
 package wire
 
 // ErrObjectStore means that the object store is not configured, is unreachable, or has refused a request. It occurs only in the [Refusal]
-// of VerifyTier and ClaimObjectStore.
+// of GetObjectStore, VerifyTier and ClaimObjectStore.
 const ErrObjectStore ErrorCode = 9230
 
 // GetObjectStore requests the status of the object store (9080). It needs the permission read_servers. Reply: ObjectStore.
-type GetObjectStore struct{}
+//
+//	optionally count unreferenced u8
+type GetObjectStore struct {
+	// CountUnreferenced lists the store, and sets ObjectStore.Unreferenced. Servers before 0.4 ignore it.
+	CountUnreferenced bool
+}
 
 // Code is CodeGetObjectStore.
 func (*GetObjectStore) Code() Code { return CodeGetObjectStore }
 
-// Append encodes the empty body.
-func (*GetObjectStore) Append(dst []byte) []byte { return dst }
+// Append encodes the body.
+func (g *GetObjectStore) Append(dst []byte) []byte {
+	if g.CountUnreferenced {
+		dst = append(dst, 1)
+	}
+	return dst
+}
 
-// Decode ignores the body.
-func (*GetObjectStore) Decode([]byte) error { return nil }
+// Decode reads the body.
+func (g *GetObjectStore) Decode(src []byte) error {
+	g.CountUnreferenced = len(src) > 0 && src[0] == 1
+	return nil
+}
 
 // ObjectStore is the reply to GetObjectStore.
 //
-//	refusal, location and error str32, foreign claims, missing objects and last collection u64
+//	refusal, location and error str32, foreign claims, missing objects and last collection u64,
+//	optionally unreferenced objects, bytes and partitions u64
 type ObjectStore struct {
 	Refusal Refusal
 	ObjectStoreStatus
+	// Unreferenced is nil unless it was requested.
+	Unreferenced *UnreferencedObjects
 }
 
 // Append encodes the payload.
 func (o *ObjectStore) Append(dst []byte) []byte {
-	return appendU64s(appendTexts(o.Refusal.append(dst), o.Location, o.Error), o.ForeignClaims, o.MissingObjects, o.LastCollection)
+	dst = appendU64s(appendTexts(o.Refusal.append(dst), o.Location, o.Error), o.ForeignClaims, o.MissingObjects, o.LastCollection)
+	if u := o.Unreferenced; u != nil {
+		dst = appendU64s(dst, u.Objects, u.Bytes, u.Partitions)
+	}
+	return dst
 }
 
 // Decode reads the payload.
 func (o *ObjectStore) Decode(src []byte) error {
 	r := reader{b: src}
-	*o = ObjectStore{r.refusal(), ObjectStoreStatus{r.str32("location"), r.str32("error"), r.u64(), r.u64(), r.u64()}}
+	*o = ObjectStore{r.refusal(), ObjectStoreStatus{r.str32("location"), r.str32("error"), r.u64(), r.u64(), r.u64()}, nil}
+	if r.left() > 0 {
+		o.Unreferenced = &UnreferencedObjects{r.u64(), r.u64(), r.u64()}
+	}
 	return r.err()
 }
 
@@ -122,7 +145,8 @@ func (v *VerifyTier) Decode(src []byte) error {
 
 // VerifiedTier is the reply to VerifyTier.
 //
-//	refusal, objects and bytes u64, problems: records of (object str32, start and end u64, cause str32), more u8, next u64
+//	refusal, objects and bytes u64, problems: records of (object str32, start and end u64, cause str32, optionally local u8),
+//	more u8, next u64
 type VerifiedTier struct {
 	Refusal Refusal
 	TierVerification
@@ -131,7 +155,10 @@ type VerifiedTier struct {
 // Append encodes the payload.
 func (v *VerifiedTier) Append(dst []byte) []byte {
 	dst = appendRecords(appendU64s(v.Refusal.append(dst), v.Objects, v.Bytes), v.Problems, func(dst []byte, p *ObjectProblem) []byte {
-		return appendStr32(appendU64s(appendStr32(dst, p.Object), p.Start, p.End), p.Cause)
+		if dst = appendStr32(appendU64s(appendStr32(dst, p.Object), p.Start, p.End), p.Cause); p.Local {
+			dst = append(dst, 1)
+		}
+		return dst
 	})
 	return le.AppendUint64(appendBool(dst, v.More), v.Next)
 }
@@ -140,7 +167,7 @@ func (v *VerifiedTier) Append(dst []byte) []byte {
 func (v *VerifiedTier) Decode(src []byte) error {
 	r := reader{b: src}
 	problem := func(r *reader) ObjectProblem {
-		return ObjectProblem{r.str32("object name"), r.u64(), r.u64(), r.str32("cause")}
+		return ObjectProblem{r.str32("object name"), r.u64(), r.u64(), r.str32("cause"), r.left() > 0 && r.bool()}
 	}
 	*v = VerifiedTier{r.refusal(), TierVerification{r.u64(), r.u64(), readRecords(&r, "problems", problem), r.bool(), r.u64()}}
 	return r.err()

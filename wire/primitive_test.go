@@ -281,7 +281,7 @@ func TestExtensionCommands(t *testing.T) {
 		&GetLags{ID(1), Name("t"), 7, true, false},
 		&ExportCatalog{},
 		&ExportQueueProgress{1, 2, 3, "q"},
-		&ExportMessages{1, 2, 3, 4, 5, true, true, true},
+		&ExportMessages{1, 2, 3, 4, 5, true, true, true, false},
 		&GetNodeActivity{},
 		&GetTopicActivity{},
 		&IdentifyTopic{ID(1), Name("t")},

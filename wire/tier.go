@@ -18,10 +18,17 @@ type ObjectStoreStatus struct {
 	Error string
 	// ForeignClaims counts the claims of copies of this cluster. No object is deleted while there is one.
 	ForeignClaims uint64
-	// MissingObjects counts the objects that the last garbage collection did not find.
+	// MissingObjects counts the objects that are known to be missing, corrupt or archived.
 	MissingObjects uint64
 	// LastCollection is in microseconds since 1970; 0 = none since the leader's election.
 	LastCollection uint64
+}
+
+// UnreferencedObjects counts the objects under a cluster's prefix that none of its partitions lists. Garbage collection may delete them.
+type UnreferencedObjects struct {
+	Objects, Bytes uint64
+	// Partitions is the number of partitions to which they belong, or belonged.
+	Partitions uint64
 }
 
 // TierUsage describes the data of a tiered partition on its primary, or the sum over a topic's partitions.
@@ -80,11 +87,13 @@ type TierVerification struct {
 	Next uint64
 }
 
-// ObjectProblem describes a missing or corrupt object.
+// ObjectProblem describes a missing, corrupt or archived object.
 type ObjectProblem struct {
 	// Object is its path or URL.
 	Object string
 	// Start and End are its offsets; End is exclusive.
 	Start, End uint64
 	Cause      string
+	// Local means that the messages are still on local disks. The primary uploads them again, unless uploads are paused.
+	Local bool
 }

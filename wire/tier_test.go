@@ -1,6 +1,9 @@
 package wire
 
-import "testing"
+import (
+	"reflect"
+	"testing"
+)
 
 func TestTierLayouts(t *testing.T) {
 	const (
@@ -15,15 +18,30 @@ func TestTierLayouts(t *testing.T) {
 	r, u := Refusal{ErrObjectStore, "r"}, TierUsage{1, 2, 3, 4, 5}
 	tiered := TieredTopic{7, 8, "s", "t", "k", true, false, 9, 10, u, "e", []TieredPartition{{6, true, 1, 2, 3, 4, u, "p"}}}
 	checkReplyLayouts(t, []replyLayout{
-		{refusal + "01000000 6c 01000000 65" + two + "0300000000000000", &ObjectStore{r, ObjectStoreStatus{"l", "e", 1, 2, 3}}},
+		{refusal + "01000000 6c 01000000 65" + two + "0300000000000000", &ObjectStore{r, ObjectStoreStatus{"l", "e", 1, 2, 3}, nil}},
 		{names, &GetTieredTopic{Name("s"), Name("t")}},
 		{topic, &tiered},
 		{"01000000 a8000000" + topic, &TieredTopics{[]TieredTopic{tiered}}},
 		{names + "02000000 0300000000000000 01", &VerifyTier{Name("s"), Name("t"), 2, 3, true}},
 		{
 			refusal + two + "01000000 1a000000 01000000 6f" + two + "01000000 63 01 0900000000000000",
-			&VerifiedTier{r, TierVerification{1, 2, []ObjectProblem{{"o", 1, 2, "c"}}, true, 9}},
+			&VerifiedTier{r, TierVerification{1, 2, []ObjectProblem{{"o", 1, 2, "c", false}}, true, 9}},
 		},
 		{refusal + "0200000000000000", &ClaimedObjectStore{r, 2}},
 	})
+}
+
+func TestOptionalTierFields(t *testing.T) {
+	for _, want := range []Reply{
+		&GetObjectStore{CountUnreferenced: true},
+		&ObjectStore{Unreferenced: &UnreferencedObjects{1, 2, 3}},
+		&VerifiedTier{TierVerification: TierVerification{Problems: []ObjectProblem{{Local: true}, {}}, More: true}},
+		&ExportMessages{Packed: true, Bounds: true, Extent: true},
+		&PartitionBounds{ExtentEnd: 7},
+	} {
+		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(Reply)
+		if err := got.Decode(want.Append(nil)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+	}
 }

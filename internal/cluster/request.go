@@ -118,6 +118,16 @@ const (
 	CodeClaimStore wire.Code = 9178
 	// CodeStoreStatus asks the metadata leader for the state of the store.
 	CodeStoreStatus wire.Code = 9179
+	// CodeProbeStore has a node write and read an object. It and the next five exist from cluster version 12.
+	CodeProbeStore wire.Code = 9154
+	// CodeRelayGet and CodeRelayPut have a node use the store for one that cannot. CodeRelayBody fetches the content of such a put.
+	CodeRelayGet  wire.Code = 9155
+	CodeRelayPut  wire.Code = 9156
+	CodeRelayBody wire.Code = 9157
+	// CodeReportObjects tells the metadata leader of lost objects.
+	CodeReportObjects wire.Code = 9158
+	// CodeReplaceObjects has a primary upload lost objects again.
+	CodeReplaceObjects wire.Code = 9159
 
 	// The following serve queues, from cluster version 11. Package route has their formats.
 

@@ -226,6 +226,9 @@ const (
 	// Primaries report how many messages a queue has skipped. An older node would answer without the counts.
 	SkippedCounts Feature = 12
 
+	// Nodes use the object store for each other, and report and replace lost objects. An older node does not know the calls.
+	TierRepair Feature = 12
+
 	// Unordered queues log locks, but not their later renewals. An older node would expire such a lock early, and count a failed delivery.
 	LoggedLocks Feature = 12
 )

@@ -132,6 +132,7 @@ type objectProblem struct {
 	Start  uint64 `json:"start_offset"`
 	End    uint64 `json:"end_offset"`
 	Cause  string `json:"cause"`
+	Local  bool   `json:"local,omitempty"`
 }
 
 // TierVerificationOf converts a result.
