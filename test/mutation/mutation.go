@@ -1,5 +1,5 @@
-// Package mutation compiles tests against source files that contain planted bugs. It uses the go command's overlays, so the files on disk
-// stay as they are and the product needs no switches.
+// Package mutation compiles tests against source files that contain planted bugs, and against a deterministic runtime. It uses the go
+// command's overlays, so the files on disk stay as they are and the product needs no switches.
 //
 // Its own tests plant known bugs, and check that the simulation of the whole product finds each (docs/simulation.md).
 package mutation
@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -40,6 +41,11 @@ func (o Overlay) Replace(file, old, replacement string) error {
 
 // Build compiles the tests of a package, and returns the binary. It writes its files to dir.
 func (o Overlay) Build(ctx context.Context, dir, pkg string, flags ...string) (binary string, err error) {
+	return o.build(exec.CommandContext(ctx, "go"), dir, pkg, flags...)
+}
+
+// build adds the arguments to a go command, and runs it.
+func (o Overlay) build(compile *exec.Cmd, dir, pkg string, flags ...string) (binary string, err error) {
 	replaced := map[string]string{}
 	for path, text := range o {
 		replaced[path] = filepath.Join(dir, fmt.Sprintf("overlay%d.txt", len(replaced)))
@@ -55,8 +61,8 @@ func (o Overlay) Build(ctx context.Context, dir, pkg string, flags ...string) (b
 	if err := os.WriteFile(index, list, 0o600); err != nil {
 		return "", err
 	}
-	args := append([]string{"test", "-c", "-vet=off", "-overlay", index, "-o", binary}, flags...)
-	if out, err := exec.CommandContext(ctx, "go", append(args, pkg)...).CombinedOutput(); err != nil {
+	compile.Args = slices.Concat(compile.Args, []string{"test", "-c", "-vet=off", "-overlay", index, "-o", binary}, flags, []string{pkg})
+	if out, err := compile.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("compile the mutated %s: %w\n%s", pkg, err, out)
 	}
 	return binary, nil

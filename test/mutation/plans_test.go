@@ -1,6 +1,7 @@
 package mutation
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,8 +11,8 @@ import (
 
 const (
 	plansDir = "testdata/plans" // in the simulation's package
-	// planRuns is how often in a row a saved plan must fail with its bug. The gate runs it only once.
-	planRuns = 3
+	// planSchedules is under how many schedules in a row a saved plan must fail with its bug. The gate runs it only once.
+	planSchedules = 3
 )
 
 // savedPlans maps the name of each saved plan to that of its bug, which is the part before the first dot.
@@ -40,10 +41,11 @@ func TestSavedPlansFailWithTheirBugs(t *testing.T) {
 	for plan, name := range savedPlans(t) {
 		t.Run(plan, func(t *testing.T) {
 			t.Parallel()
-			for run := 1; run <= planRuns; run++ {
-				violation := simulate(t, binary, name, plan, "-test.run", "^TestSimulatedPlans$", "-plan", filepath.Join(plansDir, plan+".json"))
+			for schedule := 1; schedule <= planSchedules; schedule++ {
+				violation := simulate(t, binary, name, plan, "-test.run", "^TestSimulatedPlans$", "-plan", filepath.Join(plansDir, plan+".json"),
+					"-schedule", fmt.Sprint(schedule))
 				if violation == "" {
-					t.Fatalf("run %d passes with the bug %s", run, name)
+					t.Fatalf("schedule %d passes with the bug %s", schedule, name)
 				}
 				t.Log(violation)
 			}

@@ -28,8 +28,8 @@ const (
 	simulation = "../simulation"
 	// selector is the environment variable with the names of the bugs that are active in the mutated binary, separated by commas.
 	selector = "WHIPPET_PLANTED"
-	// controlRuns is how often a failing seed must pass without the bug. Two runs of a seed are not identical.
-	controlRuns = 3
+	// controlSchedules is under how many schedules a failing seed must pass without the bug, whose absence changes the interleaving.
+	controlSchedules = 3
 )
 
 // bug is a set of edits. All bugs are compiled into one binary, so an edit must change nothing unless the condition `planted` holds.
@@ -108,7 +108,7 @@ func buildMutated(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary, err := plantAll(t).Build(t.Context(), dir, simulation, "-tags", "synctests")
+	binary, err := plantAll(t).BuildReplayable(t.Context(), dir, simulation)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,11 +123,11 @@ func TestSimulationFindsMutations(t *testing.T) {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
 			for seed := first; seed < first+*seedsFlag; seed++ {
-				violation := runSeed(t, binary, b.name, seed)
+				violation := runSeed(t, binary, b.name, seed, 1)
 				if violation == "" {
 					continue
 				}
-				if own := failsWithoutBugs(t, binary, seed); own != "" {
+				if own := runSeed(t, binary, "", seed, controlSchedules); own != "" {
 					t.Logf("seed %d does not count, because it also fails without the bug: %s", seed, own)
 					continue
 				}
@@ -142,18 +142,13 @@ func TestSimulationFindsMutations(t *testing.T) {
 	}
 }
 
-func failsWithoutBugs(t *testing.T, binary string, seed uint64) (violation string) {
-	for i := 0; i < controlRuns && violation == ""; i++ {
-		violation = runSeed(t, binary, "", seed)
-	}
-	return violation
+func runSeed(t *testing.T, binary, bugName string, seed uint64, schedules int) (violation string) {
+	return simulate(t, binary, bugName, fmt.Sprint("seed-", seed),
+		"-test.run", "^TestSimulatedSeeds$", "-seed", fmt.Sprint(seed), "-schedules", fmt.Sprint(schedules))
 }
 
-var crash = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
-
-func runSeed(t *testing.T, binary, bugName string, seed uint64) (violation string) {
-	return simulate(t, binary, bugName, fmt.Sprint("seed-", seed), "-test.run", "^TestSimulatedSeeds$", "-seed", fmt.Sprint(seed))
-}
+// runSlots limits the simulations that run at a time.
+var runSlots = make(chan struct{}, ParallelRuns())
 
 // simulate returns what a run violates with a bug, or "". A failure's plan and trace are saved beside the binary, under the run's name.
 func simulate(t *testing.T, binary, bugName, runName string, flags ...string) (violation string) {
@@ -162,13 +157,12 @@ func simulate(t *testing.T, binary, bugName, runName string, flags ...string) (v
 		t.Fatal(err)
 	}
 	run := exec.CommandContext(t.Context(), binary, append(flags, "-out", dir)...)
-	run.Dir, run.Env = simulation, append(os.Environ(), selector+"="+bugName, "GOMAXPROCS=1") // on one core, runs are more alike
+	run.Dir, run.Env = simulation, append(os.Environ(), selector+"="+bugName)
+	runSlots <- struct{}{}
 	out, err := run.CombinedOutput()
+	<-runSlots
 	if err == nil {
 		return ""
-	}
-	if line := crash.Find(out); line != nil {
-		return string(line)
 	}
 	trace, readErr := os.ReadFile(filepath.Join(dir, runName+".log"))
 	if readErr != nil {

@@ -1,11 +1,8 @@
 package simulation
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -85,33 +82,6 @@ func (c Coverage) Add(other Coverage) {
 	for condition, n := range other {
 		c[condition] += n
 	}
-}
-
-// Save writes the counts to a directory, under a name that no other process uses.
-func (c Coverage) Save(dir, name string) error {
-	text, _ := json.Marshal(c) // it has no type that can fail
-	return os.WriteFile(filepath.Join(dir, name+".counts"), text, 0o644)
-}
-
-// LoadCoverage returns the sum of the counts that were saved in a directory.
-func LoadCoverage(dir string) (Coverage, error) {
-	files, _ := filepath.Glob(filepath.Join(dir, "*.counts"))
-	if len(files) == 0 {
-		return nil, fmt.Errorf("%s has no coverage counts", dir)
-	}
-	sum := Coverage{}
-	for _, file := range files {
-		var counts Coverage
-		text, err := os.ReadFile(file)
-		if err == nil {
-			err = json.Unmarshal(text, &counts)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("coverage counts %s: %w", file, err)
-		}
-		sum.Add(counts)
-	}
-	return sum, nil
 }
 
 // Missing returns the conditions that never occurred.

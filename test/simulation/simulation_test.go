@@ -1,16 +1,18 @@
 package simulation
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
 var (
@@ -22,13 +24,18 @@ var (
 	tieredFlag   = flag.Bool("tiered", false, "skip the seeds whose plans have no tiered storage")
 	planFlag     = flag.String("plan", "", "run the plan in this file")
 	shrinkFlag   = flag.Bool("shrink", false, "shrink a plan that fails")
-	triesFlag    = flag.Int("tries", 5, "with -shrink, how often a plan runs before it counts as passing")
 	outFlag      = flag.String("out", os.TempDir(), "the directory for the plans and traces of failures")
 	printFlag    = flag.Bool("print", false, "print the trace")
 	detailFlag   = flag.Bool("detail", false, "add the nodes' informational logs and the clients' errors to the trace")
-	coverageFlag = flag.Bool("coverage", false, "print the coverage conditions, and fail if one never occurred")
-	countsFlag   = flag.String("counts", "", "the directory in which processes save their coverage counts, for TestSavedCoverage")
+	coverageFlag = flag.Bool("coverage", false, "print the coverage conditions; from 500 seeds on, fail if one never occurred")
+
+	scheduleFlag  = flag.Int("schedule", 1, "with test/replay, the first schedule, which selects an interleaving of the goroutines")
+	schedulesFlag = flag.Int("schedules", 0, "how many schedules a plan must pass (default: 1, or 5 with -shrink)")
+	twiceFlag     = flag.Bool("twice", false, "with test/replay, repeat each run, and fail if the traces differ")
 )
+
+// With fewer seeds than this, a rare coverage condition may be missing by chance.
+const seedsForCoverage = 500
 
 func seedsChosen() bool { return *seedFlag != 0 || *seedsFlag > 0 }
 
@@ -51,49 +58,33 @@ func TestSimulatedSeeds(t *testing.T) {
 	case testing.Short():
 		seeds = seeds[:1]
 	}
-	coverage := Coverage{}
-	if *countsFlag != "" {
-		defer func() {
-			if err := coverage.Save(*countsFlag, fmt.Sprint(seeds[0])); err != nil {
-				t.Error(err)
-			}
-		}()
-	}
-	for _, seed := range seeds {
-		if *mirrorsFlag && Generate(seed).Mirror == nil || *tieredFlag && Generate(seed).Tiering == nil {
-			continue
-		}
-		if *queuesFlag && Generate(seed).Queue == nil {
-			continue
-		}
+	seeds = slices.DeleteFunc(slices.Clone(seeds), func(seed uint64) bool {
+		plan := Generate(seed)
+		return *mirrorsFlag && plan.Mirror == nil || *tieredFlag && plan.Tiering == nil || *queuesFlag && plan.Queue == nil
+	})
+	var mu sync.Mutex
+	coverage, passed := Coverage{}, 0
+	forEach(seeds, func(seed uint64) {
 		var result Result
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { result = check(t, fmt.Sprint("seed-", seed), Generate(seed)) })
-		if coverage.Add(result.Coverage); result.Stuck {
+		ok := t.Run(fmt.Sprint(seed), func(t *testing.T) { result = check(t, fmt.Sprint("seed-", seed), Generate(seed)) })
+		if result.Stuck {
 			t.Fatalf("the seeds after %d need a new process", seed)
 		}
-	}
+		mu.Lock()
+		defer mu.Unlock()
+		if coverage.Add(result.Coverage); ok {
+			passed++
+		}
+	})
 	if *coverageFlag {
-		reportCoverage(t, coverage)
+		fmt.Printf("runs in which each condition occurred:\n%v", coverage)
+		if missing := coverage.Missing(); len(missing) > 0 && len(seeds) >= seedsForCoverage {
+			t.Errorf("conditions that never occurred: %q", missing)
+		}
 	}
-}
-
-func reportCoverage(t *testing.T, coverage Coverage) {
-	t.Logf("runs in which each condition occurred:\n%v", coverage)
-	if missing := coverage.Missing(); len(missing) > 0 && *coverageFlag {
-		t.Errorf("conditions that never occurred: %q", missing)
+	if *seedsFlag > 0 {
+		fmt.Printf("%d of %d seeds from %d on passed\n", passed, len(seeds), *firstFlag)
 	}
-}
-
-// TestSavedCoverage adds up the counts of several processes.
-func TestSavedCoverage(t *testing.T) {
-	if *countsFlag == "" || seedsChosen() {
-		t.Skip("it needs -counts, and no seeds")
-	}
-	coverage, err := LoadCoverage(*countsFlag)
-	if err != nil {
-		t.Fatal(err)
-	}
-	reportCoverage(t, coverage)
 }
 
 // TestPlanOnTheRealClock is the only run that the race detector sees.
@@ -105,7 +96,7 @@ func TestPlanOnTheRealClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	report(t, "real-clock", plan, RunOnRealClock(plan, *detailFlag))
+	report(t, "real-clock", plan, outcome{Result: RunOnRealClock(plan, *detailFlag)})
 }
 
 // TestSimulatedPlans runs the saved plans, each of which once showed a bug.
@@ -116,7 +107,7 @@ func TestSimulatedPlans(t *testing.T) {
 	} else if seedsChosen() || testing.Short() {
 		t.Skip("-seed, -seeds or -short is set")
 	}
-	for _, file := range files {
+	forEach(files, func(file string) {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		t.Run(name, func(t *testing.T) {
 			plan, err := LoadPlan(file)
@@ -125,45 +116,54 @@ func TestSimulatedPlans(t *testing.T) {
 			}
 			check(t, name, plan)
 		})
-	}
+	})
 }
 
 // check runs a plan, and shrinks it if the flags ask for that.
 func check(t *testing.T, name string, plan Plan) Result {
 	requireSuitableBuild(t)
-	result := Run(t, plan, *detailFlag)
-	for try := 1; *shrinkFlag && try < *triesFlag && result.Violation == nil; try++ {
-		result = Run(t, plan, *detailFlag)
-	}
+	result, _ := trySchedules(t, plan, func(*model.Violation) bool { return true })
 	if *shrinkFlag && result.Violation != nil && !result.Stuck {
 		name = strings.TrimSuffix(name, "-shrunk") + "-shrunk"
 		plan = Shrink(plan, func(smaller Plan) bool {
-			for range *triesFlag {
-				if r := Run(t, smaller, *detailFlag); r.Violation != nil && r.Violation.Invariant == result.Violation.Invariant {
-					result = r
-					return true
-				}
+			r, failed := trySchedules(t, smaller, func(v *model.Violation) bool { return v.Invariant == result.Violation.Invariant })
+			if failed {
+				result = r
 			}
-			return false
+			return failed
 		})
 	}
 	report(t, name, plan, result)
-	return result
+	return result.Result
+}
+
+// trySchedules runs a plan until a schedule has a wanted violation, and returns the last run.
+func trySchedules(t *testing.T, plan Plan, wanted func(*model.Violation) bool) (last outcome, failed bool) {
+	schedules := 1
+	if *shrinkFlag {
+		schedules = 5 // any change to a plan changes its interleaving
+	}
+	for i := 0; i < cmp.Or(*schedulesFlag, schedules) && !failed; i++ {
+		last = runWithSchedule(t, plan, *scheduleFlag+i)
+		failed = last.Violation != nil && wanted(last.Violation)
+	}
+	return last, failed
 }
 
 // report fails the test if a run has violated an invariant, and saves its plan and its trace.
-func report(t *testing.T, name string, plan Plan, result Result) {
+func report(t *testing.T, name string, plan Plan, result outcome) {
 	trace := strings.Join(result.Trace, "\n") + "\n"
 	if *printFlag {
 		fmt.Print(plan, trace)
 	}
 	if result.Violation != nil {
 		file := filepath.Join(*outFlag, name)
-		t.Errorf("%v\n%vtrace: %s.log\nrepeat: go test -tags synctests ./test/simulation -plan %[3]s.json", result.Violation, plan, file)
+		repeat := result.instructions(file + ".json")
+		t.Errorf("%v\n%vtrace: %s.log\n%s", result.Violation, plan, file, repeat)
 		if err := plan.Save(file + ".json"); err != nil {
 			t.Error(err)
 		}
-		if err := os.WriteFile(file+".log", []byte(result.Violation.String()+"\n"+trace), 0o644); err != nil {
+		if err := os.WriteFile(file+".log", []byte(result.Violation.String()+"\n"+repeat+"\n"+trace), 0o644); err != nil {
 			t.Error(err)
 		}
 	}
@@ -171,10 +171,14 @@ func report(t *testing.T, name string, plan Plan, result Result) {
 
 func requireSuitableBuild(t *testing.T) {
 	virtualtime.Require(t)
-	build, _ := debug.ReadBuildInfo()
+	if *scheduleFlag < 1 || *schedulesFlag < 0 {
+		t.Fatal("-schedule and -schedules must be positive")
+	}
+	if !replayable && (*scheduleFlag != 1 || *twiceFlag) {
+		t.Fatal("-schedule and -twice need the deterministic runtime: go run ./test/replay")
+	}
 	// Without the tag, franz-go stops the virtual time by holding mutexes across requests.
-	isTag := func(s debug.BuildSetting) bool { return s.Key == "-tags" && strings.Contains(s.Value, "synctests") }
-	if !slices.ContainsFunc(build.Settings, isTag) {
+	if !hasBuildTag("synctests") {
 		if seedsChosen() || *planFlag != "" {
 			t.Fatal("the simulation needs -tags synctests")
 		}
