@@ -48,56 +48,35 @@ SYNCTEST = -tags synctests
 FIXED = RAPID_SEED=1
 FRESH = RAPID_SEED=0 WHIPPET_SEED=fresh
 
-ALL_PACKAGES = $(shell $(GO) list ./... | sed 's|^github.com/whippetmq/whippet|.|')
+# A package's file .gate has the marks with which it departs from the defaults (CONTRIBUTING.md).
+marked = $(sort $(patsubst %/.gate,%,$(shell grep -rlw --include=.gate --exclude-dir='.?*' $(1) .)))
 
-# Each package is in one of the lists COMPUTE, PROCESSES and UNITS, which run without the race detector.
+LISTED       = $(shell $(GO) list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed 's|^github.com/whippetmq/whippet|.|')
+ALL_PACKAGES = $(call marked,first) $(filter-out $(call marked,first),$(LISTED))
 
-# Packages that only compute and have no deadlines. They use idle time, at a low priority. Those in SAMPLED run with -short.
-SAMPLED = ./internal/segment
-COMPUTE = ./test/simulation ./internal/sim $(SAMPLED) ./internal/compaction ./internal/partition ./internal/metadata ./internal/recordbatch \
-          ./internal/config ./internal/placement ./internal/vfs ./wire ./test/architecture ./test/simulation/model ./internal/record ./internal/reader \
-          ./internal/assignor ./internal/share
+# Each package is in one of the first three lists, which run without the race detector.
+COMPUTE    = $(filter $(call marked,compute),$(ALL_PACKAGES))
+PROCESSES  = $(filter-out $(call marked,compute),$(filter ./test/% $(call marked,processes),$(ALL_PACKAGES)))
+UNITS      = $(filter-out ./test/% $(call marked,compute) $(call marked,processes),$(ALL_PACKAGES))
+CONCURRENT = $(call marked,race) $(filter-out ./test/% $(call marked,norace),$(ALL_PACKAGES))
+SAMPLED    = $(call marked,short)
+SKIPPED    = $(call marked,manual)
 
-# Packages that build and run programs. They need -count=1, because Go does not see that a program under test has changed.
-# The slowest packages of a list come first.
-PROCESSES = ./test/cluster ./test/console ./internal/cli ./test/conformance ./test/disk ./deploy/pack \
-            $(filter-out $(COMPUTE),$(filter ./test/%,$(ALL_PACKAGES)))
-
-# Packages whose tests all need WHIPPET_SLOW or other programs. The gate compiles them, but does not link them.
-SKIPPED = ./test/chaos ./test/scaling ./test/tenancy ./test/tiering ./test/interop/%
-
-# All others.
-UNITS = ./server ./client ./internal/replica ./whippettest $(filter-out $(COMPUTE) $(PROCESSES),$(ALL_PACKAGES))
-
-# The race detector runs on every package outside test/, except those in which no goroutines share state.
-SEQUENTIAL = ./deploy/pack ./examples/% ./internal/bench/report ./internal/cli/% ./internal/command ./internal/compaction ./internal/config \
-             ./internal/controller ./internal/coordinator ./internal/gateway/v012 ./internal/keyhash ./internal/lease ./internal/placement \
-             ./internal/recordbatch ./internal/replica/membership ./internal/replica/presence ./internal/replica/side ./internal/schema \
-             ./internal/sim ./internal/testport ./internal/textfile ./internal/units ./wire ./cmd/% \
-             ./internal/record ./internal/record/recordtest ./internal/cursor ./internal/testalloc ./internal/testwait ./internal/assignor \
-             ./internal/share
-CONCURRENT = ./server ./internal/segment ./internal/cli ./client ./test/simulation ./whippettest \
-             $(filter-out $(SEQUENTIAL) ./test/%,$(ALL_PACKAGES))
-
-# Long tests of concurrent packages that use one goroutine, or only other programs. They run only without the race detector.
-SWEEP_NAMES = BufferClasses CommandsOfTheReference Complete ConnectionLevels ConnectionRefusals ConsoleFormatsJSON Crash FlippedBits \
-              HelpOfEveryCommand InputForms InstallCrashes KeysGoWhereKafkaProducersPutThem ListManyReaders \
-              ParserHasAllCommandsUnlessOneIsSelected Readme ReconnectLevels ReplaySendsKeysToTheirPartitions Scripts SearchGoesOn \
-              LongAbortedRangeIsSkippedInSteps PollsAgainstAModelOfTransactions SkippingTakesLittleMemory \
-              SimulatedClusters UsageErrors WorkersOfThePage
-SWEEPS      = ^Test($(subst $() ,|,$(strip $(SWEEP_NAMES))))$$
+# stage-NAME makes the target NAME, and prints how long that took.
+stage-%:
+	@start=$$(date +%s); $(MAKE) --no-print-directory $*; status=$$?; echo "$*: $$(($$(date +%s) - start)) s"; exit $$status
 
 GATE = -vet=off -timeout 15m
 IDLE = $(CHECK) $(FIXED) GOGC=400 nice -n 5 $(GO) test $(GATE) $(SYNCTEST) -p 1
 
 # The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
 .PHONY: test
-test: lint test-compile ## the gate: lint, all packages, the race detector, the simulation, and real processes under faults
-	$(MAKE) --no-print-directory -j2 test-timed test-exhaustive
+test: stage-lint stage-test-compile ## the gate: lint, all packages, the race detector, the simulation, and real processes under faults
+	$(MAKE) --no-print-directory -j2 test-timed stage-test-exhaustive
 
 .PHONY: test-timed
 test-timed:
-	$(MAKE) --no-print-directory -j1 test-processes test-virtual test-race
+	$(MAKE) --no-print-directory -j1 stage-test-processes stage-test-virtual stage-test-race
 
 # With a cold build cache, compiling would otherwise compete with tests that have deadlines. This links nothing.
 .PHONY: test-compile
@@ -106,6 +85,7 @@ test-compile:
 	@$(RACE) $(GO) list -race -export -test $(CONCURRENT) >/dev/null
 
 # Most tests wait more than they compute, so more of them run at a time than there are cores.
+# These need -count=1, because Go does not see that a program under test has changed.
 .PHONY: test-processes
 test-processes: ## part of the gate: real processes, conformance, the command line and compatibility
 	@$(CHECK) $(FIXED) $(GO) test $(GATE) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(filter-out $(SKIPPED),$(PROCESSES))
@@ -116,7 +96,7 @@ test-virtual: ## part of the gate: unit tests without the race detector, includi
 
 .PHONY: test-race
 test-race: ## part of the gate: the short unit tests of concurrent packages under the race detector
-	@$(RACE) $(FIXED) $(GO) test $(GATE) -race -p 3 -parallel 2 -short -skip '$(SWEEPS)' $(CONCURRENT)
+	@$(RACE) $(FIXED) $(GO) test $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
 
 .PHONY: test-exhaustive
 test-exhaustive: ## part of the gate: the simulations, the architecture rules and other tests that only compute

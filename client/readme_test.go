@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -41,6 +42,7 @@ func pageProgram(t *testing.T, page, example string) (file string) {
 
 // TestReadme: the program in the README runs as it stands there, and is the package's example.
 func TestReadme(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	run := exec.CommandContext(t.Context(), "go", "run", pageProgram(t, "README.md", "Example"))
 	run.Env = append(os.Environ(), "WHIPPET_CONNECT="+whippettest.Start(t).ConnectionString())
@@ -51,6 +53,7 @@ func TestReadme(t *testing.T) {
 
 // TestWorkersOfThePage: of the worker in docs/groups.md one, three and one again run while messages flow. Each is delivered, once.
 func TestWorkersOfThePage(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	file := pageProgram(t, "docs/groups.md", "ExampleInGroup")
 	program := strings.TrimSuffix(file, ".go")

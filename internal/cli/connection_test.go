@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 // optionsOf gives the options of a client as a command line, WHIPPET_CONNECT and the active context say.
@@ -45,6 +46,7 @@ func optionsOf(t *testing.T, line, connect, context string) (client.Options, err
 // The levels: command line, WHIPPET_CONNECT, active context, defaults; where the server is and who signs in are decided
 // separately.
 func TestConnectionLevels(t *testing.T) {
+	testrace.SkipSequential(t)
 	const (
 		env      = "iggy://env:env@env:1"
 		separate = "username = \"ctx\"\npassword = \"ctx\"\ntcp_server_address = \"ctx:1\"\ntimeout = \"7s\"\n"
@@ -125,6 +127,7 @@ func TestConnectionLevels(t *testing.T) {
 }
 
 func TestConnectionRefusals(t *testing.T) {
+	testrace.SkipSequential(t)
 	const full = "--connect iggy://a:b@c:1 me "
 	for _, line := range []string{
 		full + "-u x", full + "-p x", full + "-t x", full + "-n x", full + "--tcp-server-address x:1", full + "--tcp-tls-enabled",
@@ -143,6 +146,7 @@ func TestConnectionRefusals(t *testing.T) {
 
 // A number of retries and a pause on the command line win over those of WHIPPET_CONNECT.
 func TestReconnectLevels(t *testing.T) {
+	testrace.SkipSequential(t)
 	for line, want := range map[string]client.Reconnect{
 		"me":                                  {Retries: 3, Interval: 2e9},
 		"me --tcp-reconnection-max-retries 0": {Retries: -1, Interval: 2e9},

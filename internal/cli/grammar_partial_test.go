@@ -3,9 +3,12 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 func TestParserHasAllCommandsUnlessOneIsSelected(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	full, err := newParser(&grammar{}, Process{})
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 // run runs a command line in this process.
@@ -45,6 +47,7 @@ func commands(t *testing.T) map[string]*kong.Node {
 }
 
 func TestHelpOfEveryCommand(t *testing.T) {
+	testrace.SkipSequential(t)
 	for name := range commands(t) {
 		for _, flag := range []string{"-h", "--help"} {
 			stdout, stderr, code := run(t, append(strings.Fields(name), flag)...)
@@ -152,6 +155,7 @@ func TestExpandShorts(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
+	testrace.SkipSequential(t)
 	for _, line := range []string{
 		"nonsense", "stream", "stream create", "stream list --list-mode xml", "ping --count x", "topic create s t many",
 		"message send s t x --partition-id 1 --message-key k", "stats -o yaml", "partition create s t 0", "--json", "client get x",
@@ -195,6 +199,7 @@ func TestCompletionScriptsParse(t *testing.T) {
 }
 
 func TestComplete(t *testing.T) {
+	testrace.SkipSequential(t)
 	for _, c := range []struct {
 		words string // "_" is the empty word
 		want  string

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestInputForms(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node, dir := whippettest.Start(t), t.TempDir()
 	env := map[string]string{"WHIPPET_CONNECT": node.ConnectionString() + "\r\n", "WHIPPET_HOME": dir, "WHIPPET_KEYRING": "off"}

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/keyhash"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestReplaySendsKeysToTheirPartitions(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	connect := whippettest.Start(t).ConnectionString()
 	c := connectClient(t, connect)

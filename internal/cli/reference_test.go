@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -21,6 +22,7 @@ var referenceScript string
 
 // Every command of the reference's tool does what it says, over every transport.
 func TestCommandsOfTheReference(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Setenv("TZ", "UTC")
 	node := whippettest.Start(t)
 	tcp := "--tcp-server-address " + node.Addr()

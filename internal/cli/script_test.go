@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/testwait"
 	"github.com/whippetmq/whippet/test/testbin"
 	"github.com/whippetmq/whippet/whippettest"
@@ -34,6 +35,7 @@ func searchPath(t *testing.T) string {
 
 // TestScripts runs testdata/script: one file per group of commands, each against a node of its own.
 func TestScripts(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	path := searchPath(t)
 	testscript.Run(t, testscript.Params{

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 // TestBufferUses: a buffer is used again after the last of its users has released it, whoever that is.
@@ -42,6 +44,7 @@ func TestBufferUses(t *testing.T) {
 }
 
 func TestBufferClasses(t *testing.T) {
+	testrace.SkipSequential(t)
 	prev := -1
 	for n := 1; n <= 70<<20; n += 1 + n/7 {
 		c := classOf(n)

@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/record/recordtest"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/testseed"
 	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
@@ -169,6 +170,7 @@ func TestCurrentOffsetWithTransactions(t *testing.T) {
 }
 
 func TestPollsAgainstAModelOfTransactions(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	for name, cache := range map[string]int64{"files": 0, "both": 20 << 10, "memory": 1 << 30} {
 		t.Run(name, func(t *testing.T) {
@@ -274,6 +276,7 @@ func (c slowClock) Mono() time.Duration {
 }
 
 func TestLongAbortedRangeIsSkippedInSteps(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	l := newTransactionalLog(newShelf(t, 16<<20))
 	l.plain(1, 10)
@@ -333,6 +336,7 @@ func TestHiddenRangesAreBounded(t *testing.T) {
 
 // A skipped batch must not cost a buffer of the size of the whole read.
 func TestSkippingTakesLittleMemory(t *testing.T) {
+	testrace.SkipSequential(t)
 	l := newTransactionalLog(newShelfWith(t, segment.Options{SegmentBytes: 128 << 20, Cache: segment.NewCache(0)}))
 	for range 200 {
 		l.plain(1, 10)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -75,6 +76,7 @@ func (tt *installTest) manifest(t *testing.T, fs vfs.FS, dir string) (*snapshot.
 // TestInstallCrashes ends a node before each change that it makes on the disk while a copy takes the place of its files, as a
 // killed process and as a lost power. The next start finds the old log or the new one, and all of it.
 func TestInstallCrashes(t *testing.T) {
+	testrace.SkipSequential(t)
 	for _, tt := range []installTest{
 		{"many segments", 4 << 10, 8, 5, upTo(60), upTo(90)[60:], upTo(180)[100:], [3]int{300, 300, 500}},
 		{"a longer segment", 1 << 20, 0, 20, upTo(20), upTo(60)[20:], upTo(103)[100:], [3]int{9000, 9000, 100}},

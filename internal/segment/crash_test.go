@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/record/recordtest"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -225,6 +226,7 @@ func (c *crashMachine) newEntries(t *rapid.T, at record.State) []record.Entry {
 }
 
 func TestCrash(t *testing.T) {
+	testrace.SkipSequential(t)
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		c := &crashMachine{

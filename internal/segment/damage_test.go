@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/record/recordtest"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -88,6 +89,7 @@ func outcome(t *testing.T, fs vfs.FS, o Options, verified uint64, all []record.E
 // never served. In the last record it is a torn end when the machine has gone
 // down; else, and elsewhere, it is damage.
 func TestFlippedBits(t *testing.T) {
+	testrace.SkipSequential(t)
 	e, all := damaged(t)
 	segs := e.l.Segments()
 	lastSeg := segs[2]

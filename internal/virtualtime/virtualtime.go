@@ -7,6 +7,8 @@ package virtualtime
 import (
 	"testing"
 	"testing/synctest"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 // Test is [synctest.Test], except that it skips the test under the race detector.
@@ -26,7 +28,7 @@ func Run(t *testing.T, name string, f func(*testing.T)) {
 // wait, but whose outcome does not depend on the speed of the machine.
 func Prefer(t *testing.T, f func(*testing.T)) {
 	t.Helper()
-	if raceEnabled {
+	if testrace.Enabled {
 		t.Parallel()
 		f(t)
 	} else {
@@ -37,10 +39,10 @@ func Prefer(t *testing.T, f func(*testing.T)) {
 // Require skips the test under the race detector. It is for tests that call [Test] on another goroutine.
 func Require(t *testing.T) {
 	t.Helper()
-	if raceEnabled {
+	if testrace.Enabled {
 		t.Skip("virtual time does not run under the race detector")
 	}
 }
 
 // Available reports whether [Test] runs tests in this build. It is for tests that fall back to the real clock.
-func Available() bool { return !raceEnabled }
+func Available() bool { return !testrace.Enabled }

@@ -52,3 +52,15 @@ func TestScriptsHaveATarget(t *testing.T) {
 		}
 	}
 }
+
+// A misspelled mark would have no effect, and nothing else would say so.
+func TestGateMarksAreKnown(t *testing.T) {
+	makefile := string(read(t, "Makefile"))
+	for _, file := range files(t, ".gate") {
+		for mark := range strings.FieldsSeq(string(read(t, file))) {
+			if !strings.Contains(makefile, "$(call marked,"+mark+")") {
+				t.Errorf("%s: the Makefile knows no mark %q", file, mark)
+			}
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 const search = "GET /streams/s/topics/t/messages/search?partition_id=1&"
@@ -115,6 +117,7 @@ func TestSearchOfMessages(t *testing.T) {
 
 // A search is bounded whatever the log holds, and goes on where it ended.
 func TestSearchGoesOn(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	root := startAsRoot(t)
 	root.topic()

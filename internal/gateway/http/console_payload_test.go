@@ -5,10 +5,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 // The console's JSON view shows all of a payload and stays linear in it, however deep its nesting or long its strings.
 func TestConsoleFormatsJSON(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node, err := exec.LookPath("node")
 	if err != nil {

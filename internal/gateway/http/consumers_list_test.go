@@ -3,11 +3,13 @@ package http
 import (
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // With so many consumers a search of the list for each lag takes minutes.
 func TestListManyReaders(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	const consumers = 200_000
 	lags := []wire.Lag{{Kind: wire.ConsumerGroup, ID: 1, End: 7}, {Kind: wire.ConsumerGroup, ID: 2, End: 9}}

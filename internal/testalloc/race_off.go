@@ -1,5 +1,0 @@
-//go:build !race
-
-package testalloc
-
-const raceEnabled = false

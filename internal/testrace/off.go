@@ -1,0 +1,6 @@
+//go:build !race
+
+package testrace
+
+// Enabled says whether the race detector is compiled in.
+const Enabled = false
