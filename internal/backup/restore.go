@@ -196,6 +196,7 @@ func (r *restoring) messages(ctx context.Context, cat *metadata.Catalog) (*LossE
 	var lost atomic.Uint64
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
+	frees := anyTopicOffloads(cat)
 	for i := range r.m.Partitions {
 		g.Go(func() error {
 			p := &r.m.Partitions[i]
@@ -207,7 +208,7 @@ func (r *restoring) messages(ctx context.Context, cat *metadata.Catalog) (*LossE
 			if p.damage != nil {
 				miss(p.began, p.First, p.damage)
 			}
-			next, err := r.partition(ctx, p, r.newUploadWait(cat, p))
+			next, err := r.partition(ctx, p, r.newUploadWait(cat, p, frees))
 			var damage *CorruptError
 			if errors.As(err, &damage) {
 				miss(next, p.Next, damage)
@@ -239,7 +240,10 @@ func (r *restoring) partition(ctx context.Context, p *Partition, uploads *upload
 		if err := uploads.admit(ctx, len(records)); err != nil {
 			return next, err
 		}
-		if next, err = r.appendBatches(ctx, p, records, next); err != nil {
+		if err := uploads.retryWhileFull(ctx, func() (err error) {
+			next, err = r.appendBatches(ctx, p, records, next)
+			return err
+		}); err != nil {
 			return next, err
 		}
 		if damage != nil {

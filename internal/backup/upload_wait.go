@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
@@ -22,14 +24,15 @@ const (
 type uploadWait struct {
 	status    func(context.Context) (wire.TieredPartition, error) // nil = the partition offloads nothing
 	unchecked int                                                 // bytes
+	frees     bool                                                // some topic of the backup offloads
 }
 
-func (r *restoring) newUploadWait(cat *metadata.Catalog, p *Partition) *uploadWait {
+func (r *restoring) newUploadWait(cat *metadata.Catalog, p *Partition, frees bool) *uploadWait {
 	s, t := cat.Topic(wire.ID(p.Stream), wire.ID(p.Topic))
 	if t == nil || !t.Tiering().Offloads() {
-		return new(uploadWait)
+		return &uploadWait{frees: frees}
 	}
-	return &uploadWait{status: func(ctx context.Context) (wire.TieredPartition, error) {
+	return &uploadWait{frees: frees, status: func(ctx context.Context) (wire.TieredPartition, error) {
 		topic, err := r.client.TieredTopic(ctx, s.Name, t.Name)
 		if err != nil || int(p.ID) >= len(topic.Partitions) {
 			return wire.TieredPartition{}, err
@@ -55,6 +58,24 @@ func (w *uploadWait) admit(ctx context.Context, bytes int) error {
 			return fmt.Errorf("uploads to the object store have stalled; fix the cause and repeat the restore: %s", p.Error)
 		}
 		if !clock.Sleep(ctx, time.Second) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func anyTopicOffloads(cat *metadata.Catalog) bool {
+	return slices.ContainsFunc(slices.Collect(cat.Topics()), func(t *metadata.Topic) bool { return t.Tiering().Offloads() })
+}
+
+// retryWhileFull repeats a write that a full disk refuses, since the backlog that admit allows may be more than the disks have free.
+func (w *uploadWait) retryWhileFull(ctx context.Context, write func() error) error {
+	for began := time.Now(); ; {
+		switch err := write(); {
+		case !w.frees || !errors.Is(err, wire.ErrCannotAppendMessage):
+			return err
+		case time.Since(began) >= uploadPatience:
+			return fmt.Errorf("the disks are full and offloads have freed too little; see `whippet tier status`, and repeat the restore: %w", err)
+		case !clock.Sleep(ctx, time.Second):
 			return context.Cause(ctx)
 		}
 	}

@@ -40,3 +40,23 @@ func TestRestoreWaitsForUploads(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreWaitsForOffloadsOnAFullDisk(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		for _, tt := range []struct {
+			frees       bool
+			full, waits time.Duration
+		}{{true, time.Minute, time.Minute}, {true, time.Hour, uploadPatience}, {false, time.Minute, 0}} {
+			w, began := uploadWait{frees: tt.frees}, time.Now()
+			err := w.retryWhileFull(t.Context(), func() error {
+				if time.Since(began) < tt.full {
+					return wire.ErrCannotAppendMessage
+				}
+				return nil
+			})
+			if time.Since(began) != tt.waits || (err == nil) != (tt.waits == tt.full) {
+				t.Errorf("%+v: got %v after %v", tt, err, time.Since(began))
+			}
+		}
+	})
+}

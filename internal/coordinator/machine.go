@@ -127,9 +127,6 @@ func (w *Write) Size() int { return len(w.data) }
 // Proposed implements [replica.Request].
 func (*Write) Proposed() {}
 
-// Vital implements [replica.Vital]: consumers continue on a full disk.
-func (*Write) Vital() bool { return true }
-
 // Fail implements [replica.Request]. Whatever the cause, the client finds the coordinator again and retries.
 func (w *Write) Fail(error) {
 	m := w.leader.machine

@@ -133,6 +133,8 @@ type Command struct {
 	Now uint64
 	// Done gets the outcome, exactly once, on the goroutine that runs the group: it must not block. It may be nil.
 	Done func(Result)
+
+	operatorLogin bool // set at admission
 }
 
 var (
@@ -142,9 +144,6 @@ var (
 
 // Size is the number of bytes the command holds.
 func (c *Command) Size() int { return len(c.Body) + entryHeader + len(c.Secret.Hash) + len(c.Pins) }
-
-// Vital reports whether the command is taken while the disk is full.
-func (c *Command) Vital() bool { return operations[replyOperation(c.Operation)].vital }
 
 // Proposed is called when the log has its own copy of the entry.
 func (c *Command) Proposed() {}

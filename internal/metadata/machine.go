@@ -193,6 +193,7 @@ func (m *Machine) Admit(r replica.Request) []byte {
 		cmd.done(Result{Err: err, ReplyOperation: replyOperation(cmd.Operation)})
 		return nil
 	}
+	cmd.operatorLogin = m.current.isOperatorLogin(cmd)
 	if remembered(cmd.Operation) {
 		m.inFlight[cmd.Client] = struct{}{}
 	}

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -94,43 +95,43 @@ const (
 // log does not have yet. A new one is a row here and a body with its methods in the apply file of its subject.
 var operations = [256]row{
 	OpBootstrap:    {new: func() operation { return new(Bootstrap) }, server: true},
-	OpNodeStarted:  {new: func() operation { return new(NodeStart) }, server: true, vital: true},
+	OpNodeStarted:  {new: func() operation { return new(NodeStart) }, server: true, class: startup},
 	OpSetPreferred: {new: func() operation { return new(SetPreferred) }, server: true},
-	OpResetRoot:    {new: func() operation { return new(ResetRoot) }, server: true},
-	OpRaiseVersion: {new: func() operation { return new(RaiseVersion) }, server: true},
+	OpResetRoot:    {new: func() operation { return new(ResetRoot) }, server: true, class: startup},
+	OpRaiseVersion: {new: func() operation { return new(RaiseVersion) }, server: true, class: startup},
 	OpRestoreTopic: {new: func() operation { return new(RestoreTopic) }, server: true, since: Restorable},
 	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true, since: Restorable},
 
-	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, vital: true, since: LeasedSessions},
+	OpExpireSessions: {new: func() operation { return new(ExpireSessions) }, server: true, class: remedy, since: LeasedSessions},
 
 	OpCreateKafkaTopic: {
 		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic, since: KafkaTopics,
 	},
 	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, action: ActionGrowTopic, since: KafkaTopics},
-	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, vital: true, since: KafkaTopics},
-	OpCreateCoordinators: {new: func() operation { return new(createCoordinators) }, server: true, vital: true, since: KafkaGroups},
+	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, class: traffic, since: KafkaTopics},
+	OpCreateCoordinators: {new: func() operation { return new(createCoordinators) }, server: true, class: traffic, since: KafkaGroups},
 	OpDeleteKafkaTopic: {
-		new: func() operation { return new(DeleteKafkaTopic) }, server: true, action: ActionDeleteTopic, vital: true, since: KafkaTopics,
+		new: func() operation { return new(DeleteKafkaTopic) }, server: true, action: ActionDeleteTopic, class: remedy, since: KafkaTopics,
 	},
 	OpConfigureKafkaTopic: {
-		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, action: ActionConfigureTopic, vital: true, since: KafkaAdmin,
+		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, action: ActionConfigureTopic, class: remedy, since: KafkaAdmin,
 	},
-	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, since: KafkaAdmin},
+	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, class: remedy, since: KafkaAdmin},
 
-	OpCreateACLs: {new: func() operation { return new(CreateACLs) }, server: true, action: ActionManageUsers, vital: true, since: ACLs},
-	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, vital: true, since: ACLs},
+	OpCreateACLs: {new: func() operation { return new(CreateACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
+	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
 
-	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, vital: true, since: ExternalUsers},
+	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, class: traffic, since: ExternalUsers},
 
-	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, vital: true, since: Quotas},
+	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, class: remedy, since: Quotas},
 
-	OpSetStore:   {new: func() operation { return new(SetStore) }, server: true, vital: true, since: TieredStorage},
-	OpClaimStore: {new: func() operation { return new(ClaimStore) }, server: true, vital: true, since: TieredStorage},
+	OpSetStore:   {new: func() operation { return new(SetStore) }, server: true, class: remedy, since: TieredStorage},
+	OpClaimStore: {new: func() operation { return new(ClaimStore) }, server: true, class: remedy, since: TieredStorage},
 
-	OpPutMirror:       {new: func() operation { return new(PutMirror) }, server: true, vital: true, since: Mirrors},
-	OpDeleteMirror:    {new: func() operation { return new(DeleteMirror) }, server: true, vital: true, since: Mirrors},
-	OpSetMirrorTopics: {new: func() operation { return new(SetMirrorTopics) }, server: true, vital: true, since: Mirrors},
-	OpCopyACLs:        {new: func() operation { return new(CopyACLs) }, server: true, vital: true, since: Mirrors},
+	OpPutMirror:       {new: func() operation { return new(PutMirror) }, server: true, class: remedy, since: Mirrors},
+	OpDeleteMirror:    {new: func() operation { return new(DeleteMirror) }, server: true, class: remedy, since: Mirrors},
+	OpSetMirrorTopics: {new: func() operation { return new(SetMirrorTopics) }, server: true, class: remedy, since: Mirrors},
+	OpCopyACLs:        {new: func() operation { return new(CopyACLs) }, server: true, class: remedy, since: Mirrors},
 	OpCreateMirrorTopic: {
 		new: func() operation { return new(CreateMirrorTopic) }, server: true, mirror: true, action: actionCreateTopic, since: Mirrors,
 	},
@@ -139,63 +140,63 @@ var operations = [256]row{
 	},
 	OpConfigureMirrorTopic: {
 		new:    func() operation { return new(ConfigureKafkaTopic) },
-		server: true, mirror: true, action: ActionConfigureTopic, vital: true, since: Mirrors,
+		server: true, mirror: true, action: ActionConfigureTopic, class: remedy, since: Mirrors,
 	},
 	OpCreateMirrorGroups: {
 		new: func() operation { return new(CreateMirrorGroups) }, server: true, mirror: true, action: actionJoin, since: Mirrors,
 	},
 
-	OpPutQueue:     {new: func() operation { return new(PutQueue) }, server: true, vital: true, since: ShareGroups},
-	OpDeleteQueue:  {new: func() operation { return new(DeleteQueue) }, server: true, vital: true, since: ShareGroups},
+	OpPutQueue:     {new: func() operation { return new(PutQueue) }, server: true, class: traffic, since: ShareGroups},
+	OpDeleteQueue:  {new: func() operation { return new(DeleteQueue) }, server: true, class: remedy, since: ShareGroups},
 	OpRestoreQueue: {new: func() operation { return new(RestoreQueue) }, server: true, since: ShareGroups},
 	OpCopyQueue:    {new: func() operation { return new(CopyQueue) }, server: true, since: PortableQueues},
 
-	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, vital: true, since: Elastic},
-	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, vital: true, since: Elastic},
-	OpUpdateNode:  {new: func() operation { return new(UpdateNode) }, server: true, vital: true, since: Elastic},
-	OpDrainNode:   {new: func() operation { return new(DrainNode) }, server: true, vital: true, since: Elastic},
-	OpRemoveNode:  {new: func() operation { return new(RemoveNode) }, server: true, vital: true, since: Elastic},
-	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, vital: true, since: Elastic},
-	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, vital: true, since: Elastic},
+	OpSeedNodes:   {new: func() operation { return new(SeedNodes) }, server: true, class: startup, since: Elastic},
+	OpAddNode:     {new: func() operation { return new(AddNode) }, server: true, class: remedy, since: Elastic},
+	OpUpdateNode:  {new: func() operation { return new(UpdateNode) }, server: true, class: startup, since: Elastic},
+	OpDrainNode:   {new: func() operation { return new(DrainNode) }, server: true, class: remedy, since: Elastic},
+	OpRemoveNode:  {new: func() operation { return new(RemoveNode) }, server: true, class: remedy, since: Elastic},
+	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, class: remedy, since: Elastic},
+	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, class: remedy, since: Elastic},
 
-	wire.OpRegister: {new: func() operation { return new(register) }, vital: true},
-	wire.OpLogout:   {new: func() operation { return new(logout) }, vital: true},
+	wire.OpRegister: {new: func() operation { return new(register) }, class: traffic},
+	wire.OpLogout:   {new: func() operation { return new(logout) }, class: remedy},
 
 	wire.OpCreateStream: {new: func() operation { return new(createStream) }, action: ActionCreateStream},
 	wire.OpUpdateStream: {new: func() operation { return new(updateStream) }, action: actionManageStream},
-	wire.OpDeleteStream: {new: func() operation { return new(deleteStream) }, action: actionManageStream, vital: true},
-	wire.OpPurgeStream:  {new: func() operation { return new(purgeStream) }, action: actionManageStream, vital: true},
+	wire.OpDeleteStream: {new: func() operation { return new(deleteStream) }, action: actionManageStream, class: remedy},
+	wire.OpPurgeStream:  {new: func() operation { return new(purgeStream) }, action: actionManageStream, class: remedy},
 
 	wire.OpCreateTopicWithAssignments: {new: func() operation { return new(createTopic) }, action: actionCreateTopic},
-	wire.OpUpdateTopic:                {new: func() operation { return new(updateTopic) }, action: ActionConfigureTopic, vital: true},
-	wire.OpDeleteTopic:                {new: func() operation { return new(deleteTopic) }, action: ActionDeleteTopic, vital: true},
-	wire.OpPurgeTopic:                 {new: func() operation { return new(purgeTopic) }, action: ActionDeleteTopic, vital: true},
+	wire.OpUpdateTopic:                {new: func() operation { return new(updateTopic) }, action: ActionConfigureTopic, class: remedy},
+	wire.OpDeleteTopic:                {new: func() operation { return new(deleteTopic) }, action: ActionDeleteTopic, class: remedy},
+	wire.OpPurgeTopic:                 {new: func() operation { return new(purgeTopic) }, action: ActionDeleteTopic, class: remedy},
 
 	wire.OpCreatePartitionsWithAssignments: {new: func() operation { return new(createPartitions) }, action: ActionGrowTopic},
-	wire.OpDeletePartitions:                {new: func() operation { return new(deletePartitions) }, action: ActionDeleteTopic, vital: true},
+	wire.OpDeletePartitions:                {new: func() operation { return new(deletePartitions) }, action: ActionDeleteTopic, class: remedy},
 	wire.OpTruncatePartition: {
-		new: func() operation { return new(truncatePartition) }, action: ActionDeleteTopic, vital: true,
+		new: func() operation { return new(truncatePartition) }, action: ActionDeleteTopic, class: remedy,
 	},
 
 	wire.OpCreateUser:        {new: func() operation { return new(createUser) }, action: ActionManageUsers},
-	wire.OpUpdateUser:        {new: func() operation { return new(updateUser) }, action: ActionManageUsers},
-	wire.OpDeleteUser:        {new: func() operation { return new(deleteUser) }, action: ActionManageUsers, vital: true},
-	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, action: ActionManageUsers},
-	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, action: ActionManageUsers},
+	wire.OpUpdateUser:        {new: func() operation { return new(updateUser) }, action: ActionManageUsers, class: remedy},
+	wire.OpDeleteUser:        {new: func() operation { return new(deleteUser) }, action: ActionManageUsers, class: remedy},
+	wire.OpUpdatePermissions: {new: func() operation { return new(updatePermissions) }, action: ActionManageUsers, class: remedy},
+	wire.OpChangePassword:    {new: func() operation { return new(changePassword) }, action: ActionManageUsers, class: remedy},
 
-	OpUpdateResource: {new: func() operation { return new(Update) }, vital: true, since: ResourceOptions}, // see applyAs for the action
+	OpUpdateResource: {new: func() operation { return new(Update) }, class: remedy, since: ResourceOptions}, // see applyAs for the action
 
 	wire.OpCreatePersonalAccessToken: {new: func() operation { return new(createToken) }},
-	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, vital: true},
+	wire.OpDeletePersonalAccessToken: {new: func() operation { return new(deleteToken) }, class: remedy},
 
 	wire.OpCreateConsumerGroup: {new: func() operation { return new(createGroup) }, action: actionJoin},
 	wire.OpDeleteConsumerGroup: {
-		new: func() operation { return new(deleteGroup) }, action: ActionDescribeTopic, onGroup: acl.Delete, vital: true,
+		new: func() operation { return new(deleteGroup) }, action: ActionDescribeTopic, onGroup: acl.Delete, class: remedy,
 	},
-	wire.OpJoinConsumerGroup:  {new: func() operation { return new(joinGroup) }, action: actionJoin, vital: true},
-	wire.OpLeaveConsumerGroup: {new: func() operation { return new(leaveGroup) }, action: actionJoin, vital: true},
+	wire.OpJoinConsumerGroup:  {new: func() operation { return new(joinGroup) }, action: actionJoin, class: traffic},
+	wire.OpLeaveConsumerGroup: {new: func() operation { return new(leaveGroup) }, action: actionJoin, class: traffic},
 
-	wire.OpCompleteConsumerGroupRevocation: {new: func() operation { return new(HandedOver) }, server: true, vital: true},
+	wire.OpCompleteConsumerGroupRevocation: {new: func() operation { return new(HandedOver) }, server: true, class: traffic},
 }
 
 type row struct {
@@ -209,9 +210,8 @@ type row struct {
 	server bool
 	// mirror: a mirror proposes it for one of its read-only topics. Its actor is ignored.
 	mirror bool
-	// vital operations are admitted while the disk is full, because they begin or end a session, which polls need, or free disk space, or
-	// remove something.
-	vital bool
+	// class ranks the operation for a full disk.
+	class nodedir.Class
 	// since is the version of the cluster from which on it is proposed; before, it is refused with 5.
 	since Feature
 }

@@ -229,6 +229,10 @@ const (
 	// Nodes use the object store for each other, and report and replace lost objects. An older node does not know the calls.
 	TierRepair Feature = 12
 
+	// The logs of the metadata and the coordinators are sealed early on full disks, and forwarded dead letters are marked. An older node
+	// takes the seal for corruption.
+	EmergencySpace Feature = 12
+
 	// Unordered queues log locks, but not their later renewals. An older node would expire such a lock early, and count a failed delivery.
 	LoggedLocks Feature = 12
 )

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/loglimit"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -21,6 +22,8 @@ const (
 	// Startup writes a few small files. With less than startRoom free, the ballast shrinks by startStep for them.
 	startRoom = 256 << 10
 	startStep = 1 << 20
+	// refusalMemory is how long an entry that did not fit keeps the disk full.
+	refusalMemory = 10 * time.Second
 )
 
 // Space keeps requests out of the logs when the disk is nearly full. A single node cannot take back a replicated entry: it must retry the
@@ -28,28 +31,29 @@ const (
 // ballast file is deleted if a write fails anyway.
 //
 //	free ≥ reserve:    requests are admitted
-//	free < reserve:    requests are rejected; entries that are already replicated, and vital requests, are written
-//	free < reserve/2:  messages that other nodes have accepted wait, because those nodes would continue until this disk is full
-//	a write failed:    the ballast is deleted and the write retried; requests are rejected until the ballast is recreated
-//
-// Vital requests may use the ballast and the upper half of the reserve. The lower half is for writes that can neither be rejected nor wait.
+//	free < reserve:    the disk is full, and admits writes by their [Class]
+//	nothing is free:   the ballast is deleted; the disk counts as full until it is recreated
 type Space struct {
-	fs      vfs.FS
-	dir     string
-	log     *slog.Logger
-	reserve int64
-	ballast int64
+	fs       vfs.FS
+	dir      string
+	log      *slog.Logger
+	levelLog *loglimit.Limit
+	reserve  int64
+	ballast  int64
 
 	budget atomic.Int64 // bytes that may be admitted before the next look
 	full   atomic.Bool
-	next   atomic.Int64 // monotonic time of the next look
+	level  atomic.Uint32 // a Class; counts while full
+	next   atomic.Int64  // monotonic time of the next look
 
-	mu   sync.Mutex
-	have int64 // bytes of the ballast that are there
+	mu        sync.Mutex
+	have      int64 // bytes of the ballast that are there
+	refused   int64 // see NoteRefused
+	refusedAt time.Duration
 }
 
 func openSpace(cfg *Config) *Space {
-	s := &Space{fs: cfg.FS, dir: cfg.Path, log: cfg.Logger}
+	s := &Space{fs: cfg.FS, dir: cfg.Path, log: cfg.Logger, levelLog: loglimit.New(5, time.Minute)}
 	// The sizes depend on the disk's total size, not on its free space, so that a restart on a full disk does not shrink them.
 	_, total, err := cfg.FS.Free(cfg.Path)
 	if err != nil {
@@ -104,7 +108,10 @@ func sizeOr(configured, byDefault int64) int64 {
 }
 
 // Admit reports whether n more bytes may go into the log.
-func (s *Space) Admit(n int64) bool {
+func (s *Space) Admit(n int64) bool { return s.AdmitAfter(0, n) }
+
+// AdmitAfter is Admit for a caller that has yet to write pending bytes that were admitted before.
+func (s *Space) AdmitAfter(pending, n int64) bool {
 	if s.reserve < 0 {
 		return true
 	}
@@ -114,19 +121,19 @@ func (s *Space) Admit(n int64) bool {
 	if s.budget.Add(-n) >= 0 {
 		return true
 	}
-	left := s.checkFreeSpace()
-	if n <= spaceStep {
-		return s.budget.Add(-n) >= 0 && !s.full.Load()
-	}
+	left := s.checkFreeSpace() - pending
+	s.budget.Store(min(left, spaceStep) - n)
 	return n <= left && !s.full.Load()
 }
 
-// AdmitVital reports whether a vital request may go into the log although Admit refused it.
-func (s *Space) AdmitVital() bool {
+// NoteRefused records that a replicated entry of n bytes did not fit. The disk is full while that is so, even above the reserve: otherwise
+// the entry's leader would go on admitting messages after it. now is a monotonic time.
+func (s *Space) NoteRefused(n int64, now time.Duration) {
 	s.mu.Lock()
-	ballast := s.have > 0
-	s.mu.Unlock()
-	return ballast || s.HasHeadroom(0) // releasing the ballast lets the write succeed
+	defer s.mu.Unlock()
+	if n >= s.refused {
+		s.refused, s.refusedAt = n, now
+	}
 }
 
 // HasHeadroom reports whether a write of n bytes leaves half of the reserve.
@@ -135,22 +142,17 @@ func (s *Space) HasHeadroom(n int64) bool {
 	return err == nil && int64(free)-n >= s.reserve/2
 }
 
-// Headroom returns the most bytes that HasHeadroom allows.
-func (s *Space) Headroom() (bytes uint64, known bool) {
-	free, _, err := s.fs.Free(s.dir)
-	return free - min(free, uint64(max(0, s.reserve/2))), err == nil
-}
-
-// CanBorrow reports whether n bytes may be written by an operation that will free more than that. It may use a quarter of the reserve more
-// than waiting writes, which have already used up the headroom.
-func (s *Space) CanBorrow(n int64) bool { return s.HasHeadroom(n - s.reserve/4) }
-
 // Tick checks the free space periodically. now is a monotonic time.
 func (s *Space) Tick(now time.Duration) {
 	next := s.next.Load()
 	if s.reserve < 0 || int64(now) < next || !s.next.CompareAndSwap(next, int64(now+spaceEvery)) {
 		return
 	}
+	s.mu.Lock()
+	if now-s.refusedAt > refusalMemory {
+		s.refused = 0
+	}
+	s.mu.Unlock()
 	s.checkFreeSpace()
 }
 
@@ -179,7 +181,8 @@ func (s *Space) checkFreeSpace() int64 {
 			left -= lacks
 		}
 	}
-	full := left <= 0 || s.have < s.ballast/2
+	s.updateLevel(left + s.reserve)
+	full := left <= s.refused || s.have < s.ballast/2
 	if full != s.full.Swap(full) {
 		if full {
 			s.log.Warn("disk is full; rejecting writes: add capacity or reduce topic retention",
@@ -215,11 +218,15 @@ func (s *Space) createBallast() error {
 func (s *Space) ReleaseBallast() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.releaseBallast()
+}
+
+func (s *Space) releaseBallast() bool {
 	s.full.Store(true)
 	if s.have <= 0 {
 		return false
 	}
-	s.log.Warn("write failed on a full disk; releasing the ballast file", "dir", s.dir, "bytes", s.have)
+	s.log.Warn("disk is full; releasing the ballast file", "dir", s.dir, "bytes", s.have)
 	s.have = 0
 	return s.fs.Remove(filepath.Join(s.dir, ballastName)) == nil
 }

@@ -49,9 +49,6 @@ const cutSize = 128
 // Size is what the request counts for (replica.Request).
 func (c *Cut) Size() int { return cutSize }
 
-// Vital has it admitted on a full disk, where it makes room (replica.Vital).
-func (c *Cut) Vital() bool { return true }
-
 // Proposed does nothing: a cut lends no memory (replica.Request).
 func (c *Cut) Proposed() {}
 

@@ -91,9 +91,6 @@ func (k *Keep) Size() int { return len(k.entry) }
 // Carries exempts it from the size limit of new batches (replica.Carrier).
 func (k *Keep) Carries() {}
 
-// Vital has it admitted on a full disk. Its pass must check that the rest of the image fits (replica.Vital).
-func (k *Keep) Vital() bool { return true }
-
 // Proposed does nothing: the entry is not reused (replica.Request).
 func (k *Keep) Proposed() {}
 

@@ -45,9 +45,6 @@ type TierChange struct {
 // Size is what the request counts for (replica.Request).
 func (c *TierChange) Size() int { return cutSize + len(c.Run.Objects)*objectLen }
 
-// Vital has it admitted on a full disk: after an outage of the store, only an upload and its offload free space (replica.Vital).
-func (c *TierChange) Vital() bool { return true }
-
 // Proposed does nothing: the request lends no memory (replica.Request).
 func (c *TierChange) Proposed() {}
 

@@ -24,9 +24,6 @@ type Marker struct {
 // Size is what the request counts for (replica.Request).
 func (m *Marker) Size() int { return record.HeaderSize }
 
-// Vital has it admitted on a full disk: an open transaction blocks retention (replica.Vital).
-func (m *Marker) Vital() bool { return true }
-
 // Proposed does nothing: a marker lends no memory (replica.Request).
 func (m *Marker) Proposed() {}
 

@@ -40,9 +40,6 @@ type Prepare struct {
 // Size is what the request counts for (replica.Request).
 func (q *Prepare) Size() int { return offsetWriteSize + len(q.Offset.Name) }
 
-// Vital is true, as for an OffsetWrite (replica.Vital).
-func (q *Prepare) Vital() bool { return true }
-
 // Proposed does nothing: the request lends no memory (replica.Request).
 func (q *Prepare) Proposed() {}
 

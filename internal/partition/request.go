@@ -29,6 +29,8 @@ type Send struct {
 	Restored bool
 	// Resumes says that the producer has no earlier batch to retry, so Batch may begin its sequence here with any number.
 	Resumes bool
+	// DeadLetter says that a queue sends Batch for messages that it has rejected.
+	DeadLetter bool
 
 	// Grant, unless it is zero, makes Batch part of a transaction. A packed record must be of the grant's producer. An Iggy batch is
 	// given that producer, and Sequence as the sequence number of its first message.
@@ -197,10 +199,6 @@ func (w *OffsetWrite) Reset() {
 
 // Size is what the request counts for (replica.Request).
 func (w *OffsetWrite) Size() int { return offsetWriteSize + len(w.Name) }
-
-// Vital is true: retention keeps what a consumer has not passed, so that a full disk has room again when consumers get on
-// (replica.Vital).
-func (w *OffsetWrite) Vital() bool { return true }
 
 // Proposed does nothing: an offset write lends no memory (replica.Request).
 func (w *OffsetWrite) Proposed() {}

@@ -51,9 +51,6 @@ func (w *ShareWrite) Size() int { return cutSize + len(w.Outcomes)*outcomeSize +
 // Carries exempts the write from the limit on batches, since share.MaxWindow bounds it (replica.Carrier).
 func (w *ShareWrite) Carries() {}
 
-// Vital is true except for imports, because acknowledgements let retention free a full disk (replica.Vital).
-func (w *ShareWrite) Vital() bool { return !w.imports() }
-
 func (w *ShareWrite) imports() bool { return w.Op == RestoreShare || w.Op == CopyShare }
 
 // Proposed does nothing (replica.Request).

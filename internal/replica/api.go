@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/segment"
 )
@@ -45,8 +46,8 @@ type Giver interface {
 // Vital is a Request that may be needed most when the disk is full, such as one that frees disk space. It is admitted while others are
 // rejected with ErrDiskFull, and may use the reserve and the ballast.
 type Vital interface {
-	// Vital reports whether the request is of that kind. It must not change. A large one must fit into Host.DiskHeadroom.
-	Vital() bool
+	// Class says how much of them. It is called after Machine.Admit.
+	Class() nodedir.Class
 }
 
 // Machine is a deterministic state machine. All methods are called on the group's shard goroutine, never concurrently,

@@ -68,6 +68,8 @@ type Config struct {
 	// ReserveBytes is the free space below which requests are refused with ErrDiskFull. 0 = 16 MiB, but never more than
 	// a 32nd of the disk; negative = none.
 	ReserveBytes int64
+	// RecyclingAllowed reports whether the logs of the metadata and the coordinators may be sealed early on full disks. nil = never.
+	RecyclingAllowed func() bool
 
 	// CheckpointBytes is the log between two checkpoints of a group. 0 = 64 MiB.
 	CheckpointBytes int64
@@ -165,6 +167,7 @@ type GroupConfig struct {
 	PersistSome    bool     // the Machine writes record.KindCoordinatorFlushed, so a start flushes what the last process may not have
 	Preferred      bool     // this node is the preferred leader
 	LargeEntries   bool     // Config.MaxBatchBytes does not apply, as in the metadata group
+	StateOnly      bool     // the log has no messages, so a checkpoint replaces it, as in the metadata group
 	Machine        Machine
 	Labels         []any // what log lines say of the group, beside its id: keys and values
 

@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/testseed"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -520,7 +521,7 @@ func testBallast(t *testing.T) {
 }
 
 // TestVital: below the reserve only what is vital is admitted, with the ballast's room if need be, and without the ballast
-// as long as half of the reserve is left.
+// down to the floor of its class.
 func TestVital(t *testing.T) { inVirtualTime(t, testVital) }
 
 func testVital(t *testing.T) {
@@ -535,7 +536,7 @@ func testVital(t *testing.T) {
 	vital := func() error {
 		value++
 		c := newCommand(value)
-		c.vital = true
+		c.class = nodedir.Remedy
 		if err := g.Submit(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
@@ -543,7 +544,7 @@ func testVital(t *testing.T) {
 	}
 	ordinary := func() error { value++; return submit(t, g, value).wait(t) }
 
-	free.Store(0)
+	free.Store(200 << 10)
 	waitFor(t, "a refusal", func() bool { return errors.Is(ordinary(), ErrDiskFull) })
 	if err := vital(); err != nil {
 		t.Errorf("a vital request with no room but the ballast's: %v", err)
@@ -557,14 +558,14 @@ func testVital(t *testing.T) {
 	}
 	free.Store(600 << 10)
 	if err := vital(); err != nil {
-		t.Errorf("a vital request while more than half of the reserve is left: %v", err)
+		t.Errorf("a vital request above its floor: %v", err)
 	}
 	if err := ordinary(); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("an ordinary request below the reserve: %v", err)
 	}
-	free.Store(400 << 10)
+	free.Store(200 << 10)
 	if err := vital(); !errors.Is(err, ErrDiskFull) {
-		t.Errorf("a vital request while less than half of the reserve is left: %v", err)
+		t.Errorf("a vital request below its floor: %v", err)
 	}
 	free.Store(40 << 20)
 	waitFor(t, "room", func() bool { return ordinary() == nil })
@@ -590,12 +591,12 @@ func TestVitalsMeetTheBallast(t *testing.T) {
 			gc := groupConfig(5, &listMachine{t: t})
 			gc.Persisted = persisted
 			g := startGroup(t, h, gc)
-			free.Store(0)
+			free.Store(900 << 10)
 			full.Store(true)
 			var all []*command
 			for v := range uint64(2000) {
 				c := newCommand(v + 1)
-				c.vital = true
+				c.class = nodedir.Remedy
 				if err := g.Submit(t.Context(), c); err != nil {
 					t.Fatal(err)
 				}
@@ -624,12 +625,14 @@ func testVitalAmongOthers(t *testing.T) {
 	h := openHost(t, cfg)
 	m := &listMachine{t: t}
 	g := startGroup(t, h, groupConfig(5, m))
-	free.Store(0)
+	free.Store(200 << 10)
 	waitFor(t, "a refusal", func() bool { return errors.Is(submit(t, g, 1000).wait(t), ErrDiskFull) })
 	var all []*command
 	for v := range uint64(300) {
 		c := newCommand(v + 1)
-		c.vital = v%3 == 1
+		if v%3 == 1 {
+			c.class = nodedir.Remedy
+		}
 		if err := g.Submit(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
@@ -638,12 +641,12 @@ func testVitalAmongOthers(t *testing.T) {
 	next := uint64(0)
 	for _, c := range all {
 		err := c.wait(t)
-		switch {
-		case !c.vital && !errors.Is(err, ErrDiskFull), c.vital && err != nil:
-			t.Fatalf("request %d, vital %v: %v", c.value, c.vital, err)
-		case c.vital && c.index < next:
+		switch vital := c.class > nodedir.Ordinary; {
+		case !vital && !errors.Is(err, ErrDiskFull), vital && err != nil:
+			t.Fatalf("request %d, vital %v: %v", c.value, vital, err)
+		case vital && c.index < next:
 			t.Fatalf("request %d has position %d, behind those of later ones", c.value, c.index)
-		case c.vital:
+		case vital:
 			next = c.index + 1
 		}
 	}

@@ -87,6 +87,9 @@ func (k *keeper) run(tasks []keeperTask) {
 
 func (t keeperTask) run() {
 	err := t.do()
+	if isDiskFull(err) && t.g.host.dir.Space.ReleaseBallast() { // no segment is deleted without a checkpoint
+		err = t.do()
+	}
 	t.g.shard.inbox.post(item{g: t.g, ctl: &keeperDone{t, err}})
 }
 

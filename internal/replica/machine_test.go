@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -22,7 +23,7 @@ type command struct {
 	fold     bool // kept for Fold
 	answer   bool // answered by Admit
 	pad      int
-	vital    bool
+	class    nodedir.Class
 	flushed  bool // its entry is of record.KindCoordinatorFlushed
 	proposed int
 	outcomes int
@@ -36,7 +37,7 @@ func newCommand(value uint64) *command { return &command{value: value, done: mak
 
 func (c *command) Size() int { return 64 + c.pad }
 
-func (c *command) Vital() bool { return c.vital }
+func (c *command) Class() nodedir.Class { return c.class }
 
 func (c *command) Proposed() { c.proposed++ }
 

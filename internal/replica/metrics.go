@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/whippetmq/whippet/internal/journal"
 	"github.com/whippetmq/whippet/internal/metrics"
+	"github.com/whippetmq/whippet/internal/nodedir"
 )
 
 // Metrics holds a host's counters since its start, and the state of its disk reserve.
@@ -38,8 +39,10 @@ func (h *Host) Elected() uint64 { return h.elected.Load() }
 // SpaceLow reports whether requests that are not Vital are refused for lack of disk space.
 func (h *Host) SpaceLow() bool { return h.dir.Space.Full() }
 
-// DiskHeadroom returns how many bytes Vital requests may write.
-func (h *Host) DiskHeadroom() (bytes uint64, known bool) { return h.dir.Space.Headroom() }
+// DiskHeadroom returns how many bytes compaction may write.
+func (h *Host) DiskHeadroom() (bytes uint64, known bool) {
+	return h.dir.Space.Available(nodedir.Rewrite)
+}
 
 // LeadershipChanged is signaled after a group has become ready to lead here, or has ceased to. It has one receiver.
 func (h *Host) LeadershipChanged() <-chan struct{} { return h.leadership }

@@ -32,7 +32,8 @@ type others struct {
 	frozen   atomic.Bool  // the metadata applies nothing any more, see newer.go
 	left     atomic.Int64 // shards that noticed
 
-	conditions conditions
+	conditions  conditions
+	spaceLevels [len(conditions{})]atomic.Uint32 // a nodedir.Class for each node ID
 
 	alive struct {
 		sync.Mutex

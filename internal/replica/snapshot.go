@@ -67,6 +67,7 @@ func (g *Group) prepareOffer() {
 	g.rn.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
 		move = move && (pr.IsLearner || !pr.RecentActive || pr.Next > g.log.FirstIndex())
 	})
+	g.reap() // what the previous offer has pinned
 	if o := g.sender.Prepare(g.log, move); o != nil {
 		g.toKeeper(keeperTask{g: g, offer: o})
 	}
@@ -139,11 +140,8 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 		return
 	}
 	g.logger().Info("downloading snapshot", "index", manifest.Index, "segments", len(manifest.Pieces), "leader", membership.Node(m.GetFrom()))
-	if first := &manifest.Pieces[0]; g.host.dir.Space.Full() {
-		// The entry that deletes these segments is queued after messages that do not fit, and the download needs space too.
-		g.log.TrimBefore(first.Generation, first.BaseOffset)
-		g.reap()
-	}
+	g.trimAhead(manifest.Pieces[0].Generation, manifest.Pieces[0].BaseOffset) // the download needs space
+	d.StateOnly = g.stateOnly()
 	unpin := g.log.Pin()
 	g.host.background(func() {
 		defer unpin()

@@ -23,6 +23,7 @@ type storeState struct {
 	stalled bool        // the first failed on a full disk; the tick retries it
 	storing storageWork // argument of storeNext
 	acked   sentAck
+	space   spaceState
 }
 
 // job is one MsgStorageAppend that could not be done at once. A group's jobs are done in order: the vote first (votes
@@ -70,7 +71,7 @@ func (g *Group) storeNext() {
 	var w *segment.Write
 	// The usual case needs no job. With one before it, this write would overtake it; with a vote, entries would be acknowledged in a term
 	// that a restart does not know.
-	if g.jobs.len() == 0 && !needVote && !flush && g.hasSpaceFor(m) {
+	if g.jobs.len() == 0 && !needVote && !flush {
 		var err error
 		if w, err = g.place(m); err != nil {
 			g.fence(err)
@@ -115,12 +116,6 @@ func (g *Group) pump() {
 			s.votes = append(s.votes, j)
 			return
 		}
-		if j.write == nil && j.solo == nil && !g.hasSpaceFor(j.m) {
-			if g.started == 0 {
-				g.stall()
-			}
-			return // else when what is being flushed is done
-		}
 		if j.write == nil && (j.solo != nil || len(j.m.Entries) > 0) {
 			w, err := g.placeJob(j)
 			if err != nil {
@@ -132,6 +127,7 @@ func (g *Group) pump() {
 		// Several of a group may be with the writer at a time, which is what makes one flush of many.
 		if j.flush {
 			g.started++
+			s.unwritten.writer += j.write.Bytes()
 			s.writer.jobs.put(j)
 			continue
 		}
@@ -182,6 +178,7 @@ func (s *shard) storageDone(j *job) {
 		j.needVote = err != nil
 	} else {
 		g.started--
+		s.unwritten.writer -= j.write.Bytes()
 	}
 	s.touch(g)
 	switch {
@@ -255,35 +252,6 @@ func (g *Group) do(w *segment.Write) error {
 		return fmt.Errorf("write entries from index %d: %w", w.First(), err)
 	}
 	return nil
-}
-
-// hasSpaceFor reports whether entries from another node may be written now. That node has disk space and keeps accepting messages. Without
-// a limit they would consume the space that is reserved here for logins, commits and deletions, which are needed to recover from a full
-// disk. The other replicas continue without this one meanwhile.
-func (g *Group) hasSpaceFor(m *raftpb.Message) bool {
-	if g.leadTerm != 0 || g.cfg.ID == MetadataGroup {
-		return true // what this node takes is admitted, and the metadata is vital
-	}
-	n, space := messageBytes(m.Entries), g.shard.host.dir.Space
-	return n == 0 || space.Admit(n) || space.HasHeadroom(n)
-}
-
-// messageBytes returns the size of the entries that carry messages: batches, and the kept records of compaction.
-func messageBytes(entries []*raftpb.Entry) (n int64) {
-	for _, e := range entries {
-		if e.GetType() == raftpb.EntryNormal && carriesMessages(e.Data) {
-			n += int64(len(e.Data))
-		}
-	}
-	return n
-}
-
-// carriesMessages is false for the marker of a transaction, which must be written on a full disk too.
-func carriesMessages(data []byte) bool {
-	if isControl(data) {
-		return record.KindOf(data) == record.KindKept
-	}
-	return !record.IsMarker(data) || record.IsGap(data)
 }
 
 // stall holds the group's writes until there is free disk space. Raft is not told of them, so none is acknowledged, and new requests are

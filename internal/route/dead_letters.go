@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/deadletter"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/store"
@@ -47,7 +48,7 @@ func (s remoteStore) SendDeadLetters(ctx context.Context, from store.Key, subscr
 	}
 	part := r.Partition(store.KeyOf(target, target.Partitions[int(from.ID)%len(target.Partitions)]))
 	for _, batch := range batches {
-		if code := r.sendAs(ctx, queue.DeadLetterSender.User, part, batch); code != 0 {
+		if code := r.sendLetters(ctx, queue.DeadLetterSender.User, part, batch); code != 0 {
 			return 0, fmt.Errorf("partition %d of the dead-letter topic %q: %w", part.ID, queue.Settings.DeadLetterTopic, code)
 		}
 	}
@@ -64,8 +65,11 @@ func (r *Router) confirmNoDeadLetterTopic(ctx context.Context, from store.Key, s
 	return fmt.Errorf("this node's metadata may be stale: %w", wire.ErrTransientNotAccepted)
 }
 
-// sendAs appends a batch on behalf of a user, without deduplication. It waits for a primary for at most the hold time.
-func (r *Router) sendAs(ctx context.Context, user uint32, part *Partition, batch wire.Batch) (status wire.ErrorCode) {
+// deadLetterCode marks a forwarded send of dead letters. Other sends have no code.
+const deadLetterCode = wire.CodeSendMessages
+
+// sendLetters appends dead letters on behalf of a user, without deduplication. It waits for a primary for at most the hold time.
+func (r *Router) sendLetters(ctx context.Context, user uint32, part *Partition, batch wire.Batch) (status wire.ErrorCode) {
 	if !r.Hold(len(batch)) {
 		return wire.ErrTransientNotAccepted
 	}
@@ -75,8 +79,11 @@ func (r *Router) sendAs(ctx context.Context, user uint32, part *Partition, batch
 	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
 	req := r.clientRequest(part, store.Origin{User: user}, wire.CodeSendMessages, 0, m.AppendPrefix(nil))
 	req.Position, req.Batch = part.Created, batch
+	if r.cfg.Store.Catalog().Supports(metadata.EmergencySpace) {
+		req.Code = deadLetterCode
+	}
 	reply, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, local: func() bool {
-		status = sendLocally(ctx, part.Local(), &partition.Send{User: user, Batch: slices.Clone(batch)}) // admission stamps it
+		status = sendLocally(ctx, part.Local(), &partition.Send{User: user, Batch: slices.Clone(batch), DeadLetter: true}) // admission stamps it
 		return status != wire.ErrTransientNotAccepted
 	}})
 	if code != 0 || reply != nil {

@@ -85,7 +85,7 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 	if r.expandsTooFar(batch) {
 		return rejection(part, wire.ErrTooBigMessagePayload)
 	}
-	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: batch}
+	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: batch, DeadLetter: req.Code == deadLetterCode}
 	if err := s.Verify(); err != nil {
 		return rejection(part, err)
 	}

@@ -122,7 +122,7 @@ func (p *Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compact
 		}
 		return max(age, now-min(now, clock.Cutoff(age)))
 	}
-	if p.store.cfg.Host.SpaceLow() {
+	if p.raft.SpaceLow() {
 		policy.SegmentAge = 0 // the active segment would never fill
 	}
 	policy.DeleteRetention, policy.MinLag = extend(policy.DeleteRetention), extend(policy.MinLag)

@@ -37,7 +37,7 @@ func (i Incarnation) newerThan(cat *metadata.Catalog) bool {
 func (i Incarnation) GroupConfig(cat *metadata.Catalog, mp metadata.Partition) replica.GroupConfig {
 	return replica.GroupConfig{
 		ID: i.Group(), Voters: cluster.NodeIDs(mp.Founders()), Epoch: i.Epoch, Assignment: AssignmentOf(cat, mp), FirstOffset: mp.First,
-		FirstTerm: mp.FirstTerm(),
+		FirstTerm: mp.FirstTerm(), StateOnly: !i.IsPartition(),
 		// Only another node can tell that a directory was replaced. A lost coordinator restarts empty without an operator.
 		RefuseLost: len(cat.NodeTable().Nodes) > 1 && i.IsPartition(),
 	}

@@ -19,6 +19,7 @@ func (p *Partition) SourceStart() uint64 { return p.sourceStart.Load() }
 // retentionPolicy returns what a partition of t is to keep, given its [Store.Excess].
 func (p *Partition) retentionPolicy(t *metadata.Topic, excess uint64) partition.Retention {
 	want := p.store.cfg.Retention.Policy(t, t.Partitions[p.ID])
+	p.sealForLocalLimits(t, &want)
 	if want.Excess = excess; !t.ReadOnly() {
 		return want
 	}

@@ -25,6 +25,9 @@ const (
 	Overtaken                    // recovery election to a learner whose log is ahead of the best voter's, which ends at Index and LogTerm
 )
 
+// LogStart goes from a leader to a follower that reports a full disk. Its log starts at offset Index of purge generation Nonce.
+const LogStart Kind = 32
+
 const (
 	contextMagic  = "WPS1"
 	contextLength = 16

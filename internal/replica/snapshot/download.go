@@ -13,6 +13,8 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/segment"
@@ -29,7 +31,8 @@ const (
 // Download fetches the files of a manifest into a staging directory. A fetched segment is valid for any manifest that lists it, so an
 // interrupted download resumes even under another leader.
 type Download struct {
-	Manifest *Manifest
+	Manifest  *Manifest
+	StateOnly bool // the group has no messages; set before Run
 
 	service *Service
 	dir     Dir
@@ -159,6 +162,9 @@ func (d *Download) fetchCheckpoint(ctx context.Context) error {
 	if _, _, _, err := DecodeCheckpoint(body, 0); err != nil {
 		return err
 	}
+	if n := int64(len(body)); !d.service.cfg.Space.Admit(n) && !d.service.cfg.Space.AdmitAs(d.class(), n) {
+		return Local(segment.ErrDiskFull)
+	}
 	return Local(segment.WriteCheckpoint(fs, dir, id, d.Manifest.Index, body))
 }
 
@@ -268,7 +274,7 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.SnapshotFile, f vf
 		return Local(fmt.Errorf("the copy needs %d more bytes: %w", need, segment.ErrDiskFull))
 	}
 	return d.source.FetchSegment(ctx, d.Manifest.Group, p.First, p.Generation, have, p.Length, func(chunk []byte) error {
-		if n, space := int64(len(chunk)), d.service.cfg.Space; !space.Admit(n) && !(d.freesSpace() && space.CanBorrow(n)) {
+		if !d.admit(int64(len(chunk)), d.later+p.Length-have) {
 			return Local(segment.ErrDiskFull) // the remaining space is reserved for acknowledged writes
 		}
 		if _, err := f.WriteAt(chunk, have); err != nil {
@@ -279,6 +285,21 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.SnapshotFile, f vf
 		d.lastProgress = time.Now()
 		return nil
 	})
+}
+
+// admit reports whether n of the remaining bytes may be written. A full disk takes a snapshot that frees space, or one without messages,
+// but only if all of it fits: half a download would keep the emergency space.
+func (d *Download) admit(n, remaining int64) bool {
+	space := d.service.cfg.Space
+	return space.Admit(n) || (d.freesSpace() || d.StateOnly) && space.AdmitAs(d.class(), remaining)
+}
+
+// class keeps the state of a coordinator, which clients enlarge, out of the space for remedies.
+func (d *Download) class() nodedir.Class {
+	if d.StateOnly && d.Manifest.Group != group.Metadata {
+		return nodedir.Session
+	}
+	return nodedir.Remedy
 }
 
 // leavesHeadroom reports whether the disk stays well above its reserve after n more bytes. A move must not fill the disk, since every

@@ -194,17 +194,21 @@ func (s *Sender) Tick(leader Leader) {
 	leader.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		waiting[id] = pr.State == tracker.StateSnapshot
 	})
+	silent := false
 	for id, heard := range s.lastHeard {
 		if !waiting[id] {
 			delete(s.lastHeard, id)
 		} else if expired || now-heard >= silentTimeouts*timeout {
 			s.Fail(leader, id)
+			silent = true
 		}
 	}
 	switch {
 	case s.offer == nil:
 	case len(s.lastHeard) > 0:
 		s.offer.used = now
+	case silent: // its disk may be full, and retries of this offer would keep both logs from shrinking
+		s.Withdraw()
 	case expired || now-s.offer.used >= timeout: // it lingers, because a follower whose download failed asks again at once
 		s.Withdraw()
 	}

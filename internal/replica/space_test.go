@@ -1,0 +1,31 @@
+package replica
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/record/recordtest"
+	"github.com/whippetmq/whippet/internal/txn"
+)
+
+// A transaction must be able to end on a full follower too. A gap is part of a restore, which can wait.
+func TestClassOfReplicatedEntries(t *testing.T) {
+	control := func(kind record.Kind) []byte { return record.AppendControl(nil, kind, nil) }
+	for class, entries := range map[nodedir.Class][][]byte{
+		nodedir.Ordinary: {recordtest.Gap(1, 1, 5)},
+		nodedir.Rewrite:  {control(record.KindKept)},
+		nodedir.Progress: {control(record.KindShare), control(record.KindCommands), control(record.KindEndTransaction)},
+		nodedir.Session:  {control(record.KindCoordinator)},
+		nodedir.Remedy:   {control(record.KindTrim), control(record.KindTier), recordtest.Marker(0, 1, txn.Producer{ID: 1}, 16, false)},
+		nodedir.Start:    {nil},
+	} {
+		for i, data := range entries {
+			if got := classOf(&raftpb.Entry{Data: data}); got != class {
+				t.Errorf("entry %d of class %d has class %d", i, class, got)
+			}
+		}
+	}
+}
