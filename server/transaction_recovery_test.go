@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -143,7 +144,8 @@ func TestTransactionOfALostCoordinatorIsAborted(t *testing.T) {
 		k.want("produce", p.produce(12, 0, 0, "open"), nil)
 		k.want("offset", p.sendOffset(5, "g", 1), nil)
 		f.stop(1)
-		if err := f.disks[1].RemoveAll(f.only(1, fmt.Sprintf("coordinators/%d-*", metadata.CoordinatorOf(p.name)))); err != nil {
+		dir := f.only(1, fmt.Sprintf("coordinators/%d-*", metadata.CoordinatorOf(p.name)))
+		if err := errors.Join(f.disks[1].RemoveAll(dir), f.disks[1].MkdirAll(dir)); err != nil { // an empty directory accepts the loss
 			t.Fatal(err)
 		}
 		f.startStandalone(withKafka, func(c *Config) { c.Kafka.Address = kafkaAddressOf(1) })

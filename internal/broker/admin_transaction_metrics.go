@@ -16,6 +16,8 @@ type TransactionMetrics struct {
 	LostAborts     uint64
 	BlockedOffsets uint64             // between the stable offset and the end, in all partitions
 	Blocked        []BlockedPartition // those that have been blocked longest
+
+	OfflineCoordinators int // those without a leader of which this node has a replica
 }
 
 // BlockedPartition is a partition in which an open transaction holds consumers back.
@@ -29,8 +31,11 @@ type BlockedPartition struct {
 // TransactionMetrics collects the node's metrics of transactions.
 func (b *Broker) TransactionMetrics() TransactionMetrics {
 	cat, st := b.cfg.Metadata.Catalog(), b.cfg.Store
-	m := TransactionMetrics{LostAborts: uint64(b.cfg.Router.Counters.LostAborts.Load())}
+	m := TransactionMetrics{LostAborts: b.cfg.Router.Counters.LostAborts.Load() + st.LostMarkers()}
 	for _, mp := range cat.Coordinators() {
+		if b.votes(mp) && b.cfg.Router.Coordinator(mp).Leader().Leader == 0 {
+			m.OfflineCoordinators++
+		}
 		c := st.LocalCoordinator(mp)
 		if c == nil {
 			continue
@@ -45,7 +50,7 @@ func (b *Broker) TransactionMetrics() TransactionMetrics {
 	now := st.Since(0)
 	for part, blockage := range st.Blockages() {
 		if t, _, exists := part.Key.Find(cat); exists {
-			age := max(0, now-blockage.Number.Time())
+			age := max(0, now-blockage.Since)
 			p := BlockedPartition{cat.StreamByID(t.Stream).Name, t.Name, part.ID, blockage.End - blockage.First, age}
 			m.BlockedOffsets, m.Blocked = m.BlockedOffsets+p.Offsets, append(m.Blocked, p)
 		}

@@ -161,7 +161,9 @@ func (c *Conn) blockedPartitions(ctx context.Context, user store.Client, q *wire
 			blocked = append(blocked, i)
 		}
 	}
-	slices.SortStableFunc(blocked, func(i, j int) int { return cmp.Compare(blockages[i].Number, blockages[j].Number) })
+	slices.SortStableFunc(blocked, func(i, j int) int {
+		return cmp.Or(cmp.Compare(blockages[i].Since, blockages[j].Since), cmp.Compare(blockages[i].Number, blockages[j].Number))
+	})
 	reply.Total, blocked = uint32(len(blocked)), blocked[:min(len(blocked), wire.MaxTransactionList)]
 	var numbers []txn.Number
 	for _, i := range blocked {
@@ -169,12 +171,13 @@ func (c *Conn) blockedPartitions(ctx context.Context, user store.Client, q *wire
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectWait)
 	defer cancel()
+	slices.Sort(numbers)
 	found, unreachable := b.cfg.Router.FindTransactions(ctx, user, slices.Compact(numbers))
 	for _, i := range blocked {
 		number := blockages[i].Number
 		reply.Partitions = append(reply.Partitions, wire.BlockedPartition{
 			TransactionPartition: transactionPartition(cat, keys[i], blockages[i]), ProducerID: blockages[i].ProducerID,
-			Age:        cmp.Or(found[number].Age, uint64(b.cfg.Store.Since(number.Time()).Microseconds())),
+			Age:        cmp.Or(found[number].Age, uint64(b.cfg.Store.Since(blockages[i].Since).Microseconds())),
 			Incomplete: unreachable[number.Coordinator()], TransactionalID: found[number].ID,
 		})
 	}

@@ -24,6 +24,7 @@ type finding struct {
 func (b *Broker) ownFindings(ctx context.Context, _ struct{}) (all []finding, _ error) {
 	for _, check := range []func(context.Context) []finding{
 		// One check per line.
+		b.coordinatorFindings,
 	} {
 		found := check(ctx)
 		all = append(all, found[:min(len(found), wire.MaxListedPartitions)]...)

@@ -32,7 +32,7 @@ func (c *Conn) runKafkaGroupCommand(bound *binding, q wire.Request, ref wire.Kaf
 	ctx, cancel := context.WithTimeout(c.pinnedContext(bound), commitWait)
 	defer cancel()
 	if _, err := b.FindCoordinator(ctx, ref.Name); err != nil {
-		return nil, wire.ErrTransientNotAccepted
+		return nil, err
 	}
 	mp := b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(ref.Name)]
 	payload, code := b.cfg.Router.Coordinator(mp).RunGroupCommand(ctx, c.subject(bound.user), q)

@@ -16,20 +16,21 @@ import (
 )
 
 // FindCoordinator returns the replica id of the node that coordinates a consumer group or a transactional id. It creates the
-// coordinators on first use, and waits for an election until ctx ends.
+// coordinators on first use, and waits for an election until ctx ends. Its error matches [wire.ErrTransientNotAccepted].
 func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, error) {
 	coordinators, err := b.cfg.Router.EnsureCoordinators(ctx)
 	if err != nil {
-		return -1, err
+		return -1, wire.ErrTransientNotAccepted
 	}
-	for c := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]); ; {
+	mp := coordinators[metadata.CoordinatorOf(group)]
+	for c := b.cfg.Router.Coordinator(mp); ; {
 		// A broken link shows a crash before the peer times out. Clients that are sent to a dead node repeatedly give up their membership.
 		leader, peers := c.Leader().Leader, b.cfg.Peers
 		if leader == peers.Self() || leader != 0 && peers.Up(leader) && peers.Alive(leader) {
 			return int32(leader - 1), nil
 		}
-		if !clock.Sleep(ctx, store.RetryInterval) {
-			return -1, coordinator.ErrUnavailable
+		if c.Sole() && b.coordinatorProblem(mp) != "" || !clock.Sleep(ctx, store.RetryInterval) {
+			return -1, b.coordinatorRefusal(mp)
 		}
 	}
 }

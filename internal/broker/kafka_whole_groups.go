@@ -57,7 +57,7 @@ func (b *Broker) askCoordinator(ctx context.Context, who metadata.Subject, group
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	if _, err := b.FindCoordinator(ctx, group); err != nil {
-		return wire.ErrTransientNotAccepted
+		return err
 	}
 	payload, code := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, who, q)
 	if code != 0 {

@@ -82,8 +82,11 @@ func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, err
 		return nil, wire.ErrInvalidCommand
 	}
 	return c.onTransaction(user.ID, acl.Write, t.ID, func() (wire.Reply, error) {
-		if b.cfg.Router.Stranded() || !b.awaitCoordinator(t.ID) {
+		if b.cfg.Router.Stranded() {
 			return nil, wire.ErrTransientNotAccepted
+		}
+		if err := b.awaitCoordinator(t.ID); err != nil {
+			return nil, err
 		}
 		return run()
 	})
@@ -111,11 +114,11 @@ func (b *Broker) initTransactor(t route.Transactor) (wire.Reply, error) {
 }
 
 // awaitCoordinator creates the coordinators on first use, and waits until that of an id has a leader.
-func (b *Broker) awaitCoordinator(id string) bool {
+func (b *Broker) awaitCoordinator(id string) error {
 	ctx, cancel := context.WithTimeout(b.ctx, commitWait)
 	defer cancel()
 	_, err := b.FindCoordinator(ctx, id)
-	return err == nil
+	return err
 }
 
 func (b *Broker) freshProducerID() (id int64, ok bool) {

@@ -21,5 +21,7 @@
 //
 // A mirror copies offsets only into groups without an owner, so the first local join or commit ends the copying (mirror.go).
 //
+// The machine stops at a lost record until an operator has accepted the loss (hole.go).
+//
 // Times are durations since 1970.
 package coordinator

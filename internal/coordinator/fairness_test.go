@@ -87,11 +87,11 @@ func TestOwnerNeedsThePermissionToPoll(t *testing.T) {
 	r.want(owner(func(Key) (bool, bool) { return false, false }), nil) // the topics have been deleted
 }
 
-func TestLostRecordIsReported(t *testing.T) {
+func TestLostRecordStopsTheMachine(t *testing.T) {
 	var lost []uint64
 	m := New(Config{Notify: func() {}, Lost: func(index uint64) { lost = append(lost, index) }})
 	err := m.Apply(record.Entry{Index: 7, Data: record.AppendControl(nil, record.KindLost, make([]byte, 8))}, nil)
-	if err != nil || len(lost) != 1 || lost[0] != 7 {
+	if !errors.Is(err, ErrLostRecord) || len(lost) != 1 || lost[0] != 7 {
 		t.Errorf("reported %v, error %v", lost, err)
 	}
 }

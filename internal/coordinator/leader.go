@@ -53,6 +53,7 @@ type transactionTerm struct {
 	began      time.Duration
 	inherited  txn.Number // the highest of earlier terms
 	lastNumber txn.Number // the highest that has been proposed
+	skippedTo  txn.Number // see nextNumber; 0 = none were skipped
 
 	changing  map[string]*recordsInFlight
 	reserved  int // the memory that those records will take

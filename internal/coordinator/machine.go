@@ -14,7 +14,7 @@ import (
 // Config configures a Machine. Its functions must not block.
 type Config struct {
 	Notify func()             // called when the leader needs [Leader.Tick] or has Writes, Markers or an Assignment
-	Lost   func(index uint64) // called for an entry that is skipped because no replica has an intact copy
+	Lost   func(index uint64) // called before Apply fails with [ErrLostRecord]
 	Budget *Budget            // may be nil
 	Clock  clock.Clock        // for the timestamps and the expiry of records; nil = the time that Do is given
 	Index  int                // the coordinator's number
@@ -157,7 +157,7 @@ func (m *Machine) Apply(e record.Entry, rs []replica.Request) error {
 	kind, body, _ := record.ParseControl(e.Data)
 	if kind == record.KindLost {
 		m.cfg.Lost(e.Index)
-		return nil // later records do not depend on it; the group keeps its earlier state
+		return fmt.Errorf("entry %d: %w", e.Index, ErrLostRecord)
 	}
 	if kind != record.KindCoordinator && kind != record.KindCoordinatorFlushed {
 		return fmt.Errorf("coordinator entry %d has kind %d: %w", e.Index, kind, replica.ErrUnknownEntry)

@@ -97,7 +97,7 @@ func (l *Leader) logCompletion(t *storedTransaction) {
 // Outcome returns what the log says about a transaction.
 func (l *Leader) Outcome(n txn.Number) txn.Outcome {
 	switch t := l.state.transactions.byNumber[n]; {
-	case t == nil:
+	case t == nil, t.phase == Ongoing && t.inDoubt():
 		return txn.Forgotten
 	case t.phase == Ongoing:
 		return txn.Undecided

@@ -165,7 +165,7 @@ func TestLostRecords(t *testing.T) {
 	}
 	for lost := range log {
 		for name, remaining := range map[string][]record.Entry{
-			"one":  append(append(log[:lost:lost], record.Entry{Data: record.AppendControl(nil, record.KindLost, nil)}), log[lost+1:]...),
+			"one":  append(append(log[:lost:lost], record.Entry{Data: HoleEntry()}), log[lost+1:]...),
 			"tail": log[:lost],
 		} {
 			t.Run(fmt.Sprint(name, lost), func(t *testing.T) {

@@ -36,6 +36,9 @@ const (
 	recordSourceCopied
 	recordSourceAdopted
 	recordSourceNoted
+	recordHole
+
+	lastRecordKind = recordHole
 )
 
 // trackedFlag is set in the encoded kind of a record with transactionFields.tracked.
@@ -216,7 +219,7 @@ func (d *decoder) record() *logRecord {
 	if r.kind == recordAdd|trackedFlag || r.kind == recordForget|trackedFlag {
 		r.kind, r.tracked = r.kind&^trackedFlag, true
 	}
-	if r.kind > recordSourceNoted {
+	if r.kind > lastRecordKind {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}
 	r.group, r.user, r.time = d.string(), d.user(), d.time()

@@ -165,6 +165,9 @@ func (s *state) apply(r *logRecord) error {
 	switch {
 	case r.kind.ofTransactionalID():
 		return s.transactions.apply(r)
+	case r.kind == recordHole:
+		s.transactions.applyHole()
+		return nil
 	case r.kind == recordEndOffsets:
 		return s.endPending(r)
 	case r.kind == recordMirrorCommit, r.kind == recordSourceCopied, r.kind == recordSourceAdopted:

@@ -65,7 +65,7 @@ func (l *Leader) isDeleted(user User) bool {
 // ids, in any order, so every other one counts as an earlier instance. Flink continues only after that answer.
 func (t *storedTransaction) checkProducer(p txn.Producer) error {
 	switch {
-	case p == t.producer && p.Epoch <= lastEpoch:
+	case p == t.producer && p.Epoch <= lastEpoch && !t.inDoubt():
 		return nil
 	case p.ID >= 0:
 		return command.ErrProducerFenced
@@ -230,11 +230,11 @@ func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, contents uint64, reply
 	if err := l.reserve(t.owner, growth, workingShare, t.id); err != nil {
 		return err
 	}
-	l.lastNumber = txn.NextNumber(max(l.lastNumber, l.state.transactions.last), l.machine.cfg.Index, l.timestamp())
+	number, flush := l.nextNumber()
 	add := l.transactionRecord(recordAdd, t)
-	add.number, add.durable, add.participants = l.lastNumber, r.Durable, added
+	add.number, add.durable, add.participants = number, r.Durable, added
 	add.tracked, add.contents = l.tracksUse(), contents
-	add.flush = r.Durable || ongoing && t.durable
+	add.flush = flush || r.Durable || ongoing && t.durable
 	return l.logChange(add, growth, func(err error) {
 		if err != nil {
 			reply(0, err)
@@ -328,6 +328,9 @@ func (l *Leader) tryRepeatedEnd(t *storedTransaction, r EndRequest, reply func(t
 
 // logAbort aborts the ongoing transaction against its producer's will. Only the instance previous, if any, may recover from that.
 func (l *Leader) logAbort(t *storedTransaction, previous txn.Producer, done func(error)) error {
+	if t.inDoubt() {
+		return l.logForgetDoubtful(t, done)
+	}
 	abort := l.transactionRecord(recordDecide, t)
 	abort.number, abort.flush = t.number, t.durable || l.isChanging(t.id) // an addition in flight may make it durable
 	abort.next, abort.previous = txn.Producer{ID: t.producer.ID, Epoch: t.producer.Epoch + 1}, previous

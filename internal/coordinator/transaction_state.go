@@ -171,7 +171,7 @@ func (tt *transactionTable) unlink(t *storedTransaction) {
 
 // apply applies a record of a transactional id, unless the id has changed since the leader checked the request.
 func (tt *transactionTable) apply(r *logRecord) error {
-	t := tt.byID[r.group]
+	t := tt.bridgeHole(r)
 	if !tt.accepts(t, r) {
 		return errRaced
 	}
@@ -216,7 +216,7 @@ func (tt *transactionTable) accepts(t *storedTransaction, r *logRecord) bool {
 		return !t.phase.Open() && t.used == r.time
 	case r.kind == recordComplete:
 		return t.phase.prepared() && t.number == r.number
-	case r.producer != t.producer, t.phase.prepared():
+	case r.producer != t.producer && (r.kind != recordAdd || !t.inDoubt()), t.phase.prepared():
 		return false
 	case r.kind == recordAdd:
 		return (t.phase == Ongoing || r.number > tt.last) && len(t.participants)+len(missing(t.participants, r.participants)) <= MaxParticipants

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/whippetmq/whippet/internal/record"
@@ -49,19 +48,7 @@ func (p *Replica) Apply(e record.Entry, rs []replica.Request) error {
 	case record.KindShare:
 		return p.applyShare(e, body, rs)
 	case record.KindLost:
-		// Of what was in it only the offsets behind it are known: they are not given again.
-		if len(body) < 8 {
-			return p.broken(e, "lost entry without an offset", nil)
-		}
-		if next := binary.LittleEndian.Uint64(body); next > p.state.next {
-			p.forgetSourceEpoch()
-			if p.state.next = next; p.state.transactions != nil {
-				p.state.transactions.visibleEnd = next // they may have been messages, whose loss a reader must learn of
-			}
-		}
-		p.publish()
-		p.notifyProgress()
-		return nil
+		return p.applyLost(e, body)
 	case record.KindTerm, record.KindConfChange:
 		return nil // the host's own
 	default:

@@ -52,6 +52,9 @@ func decodeTransactional(b []byte, dedup *dedupTable) (state, map[offsetKey]stor
 	if end := t.highestOffset(); end > s.next {
 		return state{}, nil, corrupt("transactions up to offset %d, next offset %d", end, s.next)
 	}
+	for _, row := range t.open {
+		row.since = s.stamp
+	}
 	s.transactions, t.aborts.floor = t, max(s.keep, s.image.Boundary())
 	return s, offsets, nil
 }

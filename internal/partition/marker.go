@@ -84,7 +84,7 @@ func (p *Replica) undoMarker(m *Marker) {
 func (p *Replica) trackTransaction(e record.Entry, next uint64) (closed bool) {
 	switch producer, number, transactional := record.TransactionOf(e.Data); {
 	case transactional:
-		p.transactionTable().recordBatch(producer, number, p.state.next, next)
+		p.transactionTable().recordBatch(producer, number, p.state.next, next, p.state.stamp)
 		p.admission.complete(producer.ID)
 	case record.IsGap(e.Data):
 		p.transactionTable()

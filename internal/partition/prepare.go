@@ -77,6 +77,7 @@ func (p *Replica) applyPrepare(e record.Entry, body []byte, rs []replica.Request
 	if err != nil {
 		return p.broken(e, "prepared offset", err)
 	}
+	p.waiveExpectation(e, &rec.offset)
 	code := p.prepareOffset(rec)
 	p.admission.complete(rec.producer.ID)
 	p.publish()

@@ -80,6 +80,10 @@ type Config struct {
 	OnProgress func()
 	// OnSuperseded is called for each request that is refused because an older transaction of its producer has no marker.
 	OnSuperseded func()
+	// OnRecordLost is called for a corrupt entry that takes no offsets.
+	OnRecordLost func(index uint64)
+	// OnMarkerLost is called when a producer's next transaction shows that the marker of its open one was lost.
+	OnMarkerLost func(LostMarker)
 
 	window int // ids a dedup row remembers; RememberedIDs except in tests
 }
@@ -152,6 +156,8 @@ type Replica struct {
 	state   state  // applied
 	applied uint64 // index of state
 	dedup   dedupTable
+
+	lostTerm uint64 // of the last lost entry that was applied; 0 = none
 
 	leading   bool
 	failed    bool   // an invariant broke: nothing is applied any more
@@ -232,6 +238,9 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 		log.Trim(s.generation, s.keep)
 		log.SetImage(index, s.logImage())
 	}
+	if t := s.transactions; t != nil {
+		t.onMarkerLost = p.cfg.OnMarkerLost
+	}
 	p.state, p.applied, p.dedup = s, index, dedup
 	p.offsets.reset(stored)
 	p.stopLeading()
@@ -287,6 +296,9 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 	if log := p.log.Load(); log != nil && log.NextOffset() != p.state.next {
 		what := fmt.Sprintf("the log ends at offset %d, the state at %d", log.NextOffset(), p.state.next)
 		return p.broken(record.Entry{Index: log.LastIndex(), Term: term}, what, nil)
+	}
+	if err := p.checkLostPurge(term); err != nil {
+		return err
 	}
 	p.turns.reset(p.cfg.Position(), p.Ends().Readable)
 	p.leading, p.term, p.leadsSince = true, term, p.cfg.Clock.Mono()

@@ -126,6 +126,7 @@ func (p *Replica) applySeal(e record.Entry, body []byte, rs []replica.Request) e
 			r.used = min(r.used, at)
 		}
 	}
+	p.state.transactions.stepBack(at)
 	p.changeEachShare(func(q *sharedQueue) { q.touched = min(q.touched, at) })
 	p.offsets.mu.Lock()
 	defer p.offsets.mu.Unlock()

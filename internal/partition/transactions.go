@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"slices"
 	"sync"
+	"time"
 
 	cmd "github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/txn"
@@ -70,13 +71,15 @@ type transactionRow struct {
 	prepared    []PreparedOffset // of the open transaction
 	element     *list.Element    // in transactionTable.idle; nil while a transaction is open
 
-	superseded bool // see txn.Open; not replicated
+	superseded bool   // see txn.Open; not replicated
+	since      uint64 // see OpenSince; not replicated
 }
 
 // transactionTable is the applied state of transactions. It exists from a partition's first transaction or gap on. The shard's goroutine
 // is its only writer; it reads without the lock, everybody else with it.
 type transactionTable struct {
-	hidden hiddenRanges // a cache of readers, with its own lock
+	hidden       hiddenRanges     // a cache of readers, with its own lock
+	onMarkerLost func(LostMarker) // may be nil
 
 	mu       sync.RWMutex
 	rows     map[int64]*transactionRow
@@ -118,6 +121,9 @@ func (t *transactionTable) rowFor(producer txn.Producer, number txn.Number) *tra
 		r.element = nil
 	case r.open < number:
 		// No primary admits this, so the marker was in a lost entry. It came after the last batch, and its outcome is unknown.
+		if t.onMarkerLost != nil {
+			t.onMarkerLost(LostMarker{r.id, r.first, r.next})
+		}
 		t.close(r, false, r.next)
 	}
 	r.epoch = max(r.epoch, producer.Epoch)
@@ -133,13 +139,13 @@ func (t *transactionTable) begin(producer txn.Producer, number txn.Number) *tran
 	return r
 }
 
-// recordBatch adds a range of offsets to a transaction.
-func (t *transactionTable) recordBatch(producer txn.Producer, number txn.Number, base, next uint64) {
+// recordBatch adds a range of offsets to a transaction, at an entry time.
+func (t *transactionTable) recordBatch(producer txn.Producer, number txn.Number, base, next, at uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.begin(producer, number)
 	if !r.batches {
-		r.batches, r.first = true, base
+		r.batches, r.first, r.since = true, base, at
 		t.removeOpen(r)
 		t.open = append(t.open, r)
 	}
@@ -218,6 +224,18 @@ func (t *transactionTable) evictAll() {
 	t.open, t.visibleEnd = nil, 0
 }
 
+// stepBack follows a step back of the entry time; t may be nil.
+func (t *transactionTable) stepBack(to uint64) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.open {
+		r.since = min(r.since, to)
+	}
+}
+
 // publish computes the ends of a log with the offsets from keep up to next.
 func (t *transactionTable) publish(keep, next uint64) {
 	stable := next
@@ -233,6 +251,7 @@ func (t *transactionTable) publish(keep, next uint64) {
 func (p *Replica) transactionTable() *transactionTable {
 	if p.state.transactions == nil {
 		p.state.transactions = newTransactionTable(p.state.next)
+		p.state.transactions.onMarkerLost = p.cfg.OnMarkerLost
 		p.publish()
 	}
 	return p.state.transactions
@@ -264,6 +283,19 @@ func (p *Replica) GrantValid(g txn.Grant) bool {
 	s, forgotten := t.standingOf(g.Producer.ID)
 	code := s.checkGrant(g, forgotten)
 	return code == 0 || code == cmd.ErrTransactionBusy
+}
+
+// OpenSince returns a time since 1970 by which an open transaction had begun. Its number is in the future if a clock was ever ahead, so
+// the time of its first batch counts too, or that of the checkpoint that restored it. It may be called from any goroutine.
+func (p *Replica) OpenSince(producerID int64, n txn.Number) time.Duration {
+	if t := p.transactions.Load(); t != nil {
+		t.mu.RLock()
+		defer t.mu.RUnlock()
+		if r := t.rows[producerID]; r != nil && r.open == n && r.batches {
+			return min(n.Time(), time.Duration(r.since)*time.Microsecond)
+		}
+	}
+	return n.Time()
 }
 
 // OpenTransactions lists the transactions that have batches or prepared offsets but no marker. One without batches has Ends.Next as its

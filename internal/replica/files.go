@@ -101,7 +101,7 @@ func (f *groupFiles) open() (l loaded, err error) {
 	case perr == nil:
 		whole.damage.first = damage
 		return whole, nil
-	case end && !unreadable && f.cfg.ID != MetadataGroup:
+	case end && !unreadable && f.cfg.ID != MetadataGroup && !f.cfg.KeepCorruptTail:
 		// The number of lost messages is unknown. The metadata is exempt: it would forget partitions whose files still exist.
 		f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", err)
 		return f.load(f.list(), segment.Options{TruncateCorruptTail: true})

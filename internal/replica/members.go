@@ -144,16 +144,16 @@ func (f *groupFiles) lost(log *segment.Log) bool {
 func (h *Host) HasVoted(id GroupID) bool { return h.dir.Votes.Get(id).Term != 0 }
 
 // CheckMissing must be called before the directory of a group is created. If the node has a vote of the group, its replica has run and
-// the files are lost. A replica with others is then made suspect. A sole one gets ErrReplicaLost if refuse is set, and the directory must
+// the files are lost. A replica with others is then made suspect. A sole one gets ErrReplicaLost, and the directory must
 // stay absent, so that the loss is found again and the operator can put the files back. The directory must be flushed before
 // the group first starts.
-func (h *Host) CheckMissing(cfg *GroupConfig, refuse bool) error {
+func (h *Host) CheckMissing(cfg *GroupConfig) error {
 	if !h.HasVoted(cfg.ID) {
 		return nil
 	}
 	f := groupFiles{host: h, cfg: cfg, assignment: new(atomic.Pointer[membership.Assignment])}
 	f.assignment.Store(&cfg.Assignment)
-	if refuse && !f.hasAssignedPeers() && (cfg.Assignment.Epoch != 0 || f.founders().Sole()) {
+	if !f.hasAssignedPeers() && (cfg.Assignment.Epoch != 0 || f.founders().Sole()) {
 		return &FencedError{cfg.ID, fmt.Errorf("%w: restore %s, or create it empty to accept the loss", ErrReplicaLost, cfg.Dir)}
 	}
 	f.logger().Error("the directory of a replica is missing; it restarts empty and resynchronizes from any other replicas", "dir", cfg.Dir)

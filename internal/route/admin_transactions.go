@@ -273,7 +273,13 @@ func (r *Router) Blockages(ctx context.Context, keys []store.Key, number txn.Num
 	found := make([]*store.Blockage, len(keys))
 	for i, it := range items {
 		d, b := decoder{rest: it.result}, new(store.Blockage)
-		if d.fixed(b); it.status == wire.ErrResourceNotFound || it.status == 0 && d.err == nil {
+		for _, field := range []any{&b.Number, &b.ProducerID, &b.First, &b.End} {
+			d.fixed(field)
+		}
+		if b.Since = b.Number.Time(); len(d.rest) > 0 { // older nodes neither send nor read it
+			d.fixed(&b.Since)
+		}
+		if it.status == wire.ErrResourceNotFound || it.status == 0 && d.err == nil {
 			found[i] = b
 		}
 	}

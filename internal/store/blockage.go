@@ -11,7 +11,8 @@ import (
 type Blockage struct {
 	Number     txn.Number // 0 = there is none, and only End is set
 	ProducerID int64
-	First, End uint64 // the first offset of the transaction, and the next offset of the log
+	First, End uint64        // the first offset of the transaction, and the next offset of the log
+	Since      time.Duration // when the transaction began, since 1970
 }
 
 // Transactional reports whether the partition has ever had a transaction.
@@ -27,6 +28,7 @@ func (p *Partition) Blockage(number txn.Number) Blockage {
 			b.Number, b.ProducerID, b.First = o.Number, o.Producer.ID, first
 		}
 	}
+	b.Since = p.machine.OpenSince(b.ProducerID, b.Number)
 	return b
 }
 

@@ -54,12 +54,8 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 	if !s.register(&c.Replica, cat, ref) {
 		return nil
 	}
-	lost := func(index uint64) {
-		s.startLog.Log(s.cfg.Logger.Error, "corrupt coordinator record skipped: a Kafka group may resume from an earlier offset",
-			"coordinator", ref.Partition, "index", index)
-	}
 	c.machine = coordinator.New(coordinator.Config{
-		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: lost,
+		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: c.reportLostRecord,
 		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) }, Catalog: s.groupCatalog,
 		TracksUse: func() bool { return s.Catalog().Supports(metadata.TrackedTransactions) }, Report: s.noticeLogger(),
 	})
@@ -70,8 +66,10 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		close(urgent) // consumers must not wait until thousands of partitions have started
 		err := s.startGroup(&c.Replica, urgent, func(cfg *replica.GroupConfig) {
 			cfg.Machine, cfg.LargeEntries, cfg.PersistSome, cfg.Labels = c.machine, true, true, labels
+			cfg.KeepCorruptTail = true
 		})
-		if s.completeStart(&c.Replica, err, "coordinator could not be started", labels); err == nil {
+		withRemedy := []any{"coordinator", ref.Partition, "remedy", CoordinatorRemedy(ref.Partition)}
+		if s.completeStart(&c.Replica, err, "coordinator could not be started", withRemedy); err == nil {
 			c.run()
 		}
 	})
@@ -102,6 +100,7 @@ func (c *Coordinator) run() {
 				}
 			})
 		case <-expiry.C:
+			c.reportStop()
 			cat := c.store.Catalog()
 			c.do(func(l *coordinator.Leader) {
 				l.KeepCopies(func(k coordinator.Key) (time.Duration, bool) { return mirrorSynced(cat, k) })

@@ -49,12 +49,12 @@ func parseDir(dir string) (i Incarnation, ok bool) {
 func (s *Store) dirOf(i Incarnation) string { return path.Join(s.cfg.Dir, relativeDir(i)) }
 
 // prepareDir makes the directory of a replica durable before the replica first votes, so that no power loss can explain its absence
-// afterwards. It fails if a partition's only replica has lost its directory.
+// afterwards. It fails if a group's only replica has lost its directory.
 func (s *Store) prepareDir(cfg *replica.GroupConfig, i Incarnation) error {
 	_, err := s.cfg.FS.Stat(cfg.Dir)
 	switch {
 	case vfs.IsNotExist(err):
-		if err := s.cfg.Host.CheckMissing(cfg, i.IsPartition()); err != nil { // a coordinator cannot be discarded
+		if err := s.cfg.Host.CheckMissing(cfg); err != nil {
 			return err
 		}
 	case err != nil:

@@ -38,8 +38,8 @@ func (i Incarnation) GroupConfig(cat *metadata.Catalog, mp metadata.Partition) r
 	return replica.GroupConfig{
 		ID: i.Group(), Voters: cluster.NodeIDs(mp.Founders()), Epoch: i.Epoch, Assignment: AssignmentOf(cat, mp), FirstOffset: mp.First,
 		FirstTerm: mp.FirstTerm(), StateOnly: !i.IsPartition(),
-		// Only another node can tell that a directory was replaced. A lost coordinator restarts empty without an operator.
-		RefuseLost: len(cat.NodeTable().Nodes) > 1 && i.IsPartition(),
+		// Only another node can tell that a directory was replaced.
+		RefuseLost: len(cat.NodeTable().Nodes) > 1,
 	}
 }
 

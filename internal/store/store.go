@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/clock"
@@ -79,6 +80,7 @@ type Store struct {
 	readCache              *reader.Cache
 	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
+	lostMarkers            atomic.Uint64
 
 	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog, skippedLog *loglimit.Limit
 

@@ -28,10 +28,17 @@ func NextNumber(last Number, coordinator int, now time.Duration) Number {
 	return max(last>>coordinatorBits+1, Number(max(0, now.Microseconds())))<<coordinatorBits | Number(coordinator)
 }
 
+// SkipNumbers returns a number beyond all that an unflushed log tail can have used after last. The distance varies with the clock, so
+// that two starts from the same log, such as a restored volume, are unlikely to meet.
+func SkipNumbers(last Number, now time.Duration) Number {
+	const skip = 1 << 24
+	return last + (skip+Number(now.Microseconds())%skip)<<coordinatorBits
+}
+
 // Coordinator returns the index of the coordinator that decides the transaction.
 func (n Number) Coordinator() int { return int(n & (1<<coordinatorBits - 1)) }
 
-// Time returns when the transaction began, since 1970. It is too late if the coordinator's clock has stepped back.
+// Time returns when the transaction began, since 1970. It is an upper bound only, because the clock may once have been ahead.
 func (n Number) Time() time.Duration { return time.Duration(n>>coordinatorBits) * time.Microsecond }
 
 // Participant is a partition that a transaction writes to, or the coordinator of a group whose offsets it commits.

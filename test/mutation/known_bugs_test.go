@@ -74,7 +74,7 @@ var knownBugs = []bug{
 
 	// A replica whose directory is missing restarts at offset 0.
 	{"missing-directory", []edit{
-		after("internal/replica/members.go", "refuse bool) error {", "if planted { return nil }"),
+		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {", "if planted { return nil }"),
 	}},
 	// After a power loss, a missing directory is taken for one that was never flushed.
 	{"missing-directory-after-power-loss", []edit{

@@ -12,12 +12,13 @@ func (s series) transactions(b *broker.Broker) {
 	for outcome, n := range map[string]uint64{"committed": m.Committed, "aborted": m.Aborted, "timed_out": m.TimedOut} {
 		s.count("whippet_transactions_total", "Transactions decided by this node, by outcome.", n, "outcome", outcome)
 	}
+	s.gauge("whippet_offline_coordinators", "Coordinators with a replica on this node that have no leader.", float64(m.OfflineCoordinators))
 	s.gauge("whippet_transactional_ids", "Transactional ids that this node coordinates.", float64(m.IDs))
 	s.gauge("whippet_open_transactions", "Open transactions that this node coordinates.", float64(m.Open))
 	s.gauge("whippet_oldest_transaction_seconds", "Age of the oldest open transaction that this node coordinates.", m.OldestAge.Seconds())
 	s.gauge("whippet_pending_transaction_markers", "Participants of decided transactions that have not completed.", float64(m.PendingMarkers))
 	s.count("whippet_transaction_lost_aborts_total",
-		"Transactions aborted in a participant because their coordinator no longer knew them, after log entries were lost.", m.LostAborts)
+		"Transactions aborted in a participant because the log entries with their outcome were lost.", m.LostAborts)
 	s.gauge("whippet_blocked_offsets",
 		"Offsets after the last stable offset, summed over the partitions for which this node is the primary.", float64(m.BlockedOffsets))
 	for _, p := range m.Blocked {

@@ -2,12 +2,14 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // findCoordinator serves both forms of the request: one key before version 4, and a list from then on. All keys share one electionWait.
@@ -49,6 +51,9 @@ func (c *conn) coordinatorNode(ctx context.Context, access *broker.KafkaAccess, 
 	id, err := c.g.cfg.Broker.FindCoordinator(ctx, key)
 	if n, found := findNode(c.nodes(), id); err == nil && found {
 		return n, nil
+	}
+	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
+		return none, errorf(codeCoordinatorNotAvailable, "%s", refusal.Reason)
 	}
 	return none, coordinator.ErrUnavailable
 }

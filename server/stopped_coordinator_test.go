@@ -1,0 +1,112 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// wantStoppedCoordinator checks that node 1 tells clients and operators how to recover the coordinator of a name, and serves the others.
+func wantStoppedCoordinator(f *fleet, k *rawKafka, log *logText, name string) {
+	f.t.Helper()
+	clear(k.conns)
+	remedy := fmt.Sprint("whippet partition recover kafka __consumer_offsets ", metadata.CoordinatorOf(name))
+	time.Sleep(70 * time.Second) // virtual: it must stay stopped
+	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: name}
+	found := k.at(kafkaAddressOf(1)).call(find).(*kmsg.FindCoordinatorResponse)
+	k.want("FindCoordinator", found.ErrorCode, kerr.CoordinatorNotAvailable)
+	fetch := &kmsg.OffsetFetchRequest{Version: 7, Group: name}
+	k.want("OffsetFetch", k.at(kafkaAddressOf(1)).call(fetch).(*kmsg.OffsetFetchResponse).ErrorCode, kerr.NotCoordinator)
+	var info *wire.ClusterInfo
+	f.with(1, func(ctx context.Context, c *client.Client) (err error) {
+		info, err = c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+		return err
+	})
+	for where, text := range map[string]string{"error": *found.ErrorMessage, "log": log.String(), "health": fmt.Sprint(info.Health.Findings)} {
+		if !strings.Contains(text, remedy) {
+			f.t.Errorf("the %s lacks the remedy: %s", where, text)
+		}
+	}
+	if offline := f.running[1].broker.TransactionMetrics().OfflineCoordinators; offline != 1 {
+		f.t.Errorf("%d coordinators count as offline", offline)
+	}
+	k.producer("other")
+}
+
+func TestCoordinatorStopsAtCorruption(t *testing.T) {
+	t.Parallel()
+	for name, corrupt := range map[string]func(f *fleet, file string, data []byte){
+		"old decision": func(f *fleet, file string, data []byte) {
+			f.flipBits(1, file, int64(bytes.Index(data, []byte("\x08\x07\x00\x00\x00billing"))+6), 1)
+		},
+		"tail": func(f *fleet, file string, data []byte) {
+			for at := len(data) - 200; at < len(data); at++ {
+				f.flipBits(1, file, int64(at), 0x55)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				log := new(logText)
+				f.log = slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})
+				start := func() { f.startStandalone(withKafka, func(c *Config) { c.Kafka.Address = kafkaAddressOf(1) }) }
+				start()
+				k := newRawKafka(f, 1)
+				p := k.producer("billing")
+				for i := range int32(3) {
+					k.want("add", p.add(3, 0), nil)
+					if k.want("produce", p.produce(9, 0, i, fmt.Sprint(i)), nil); i < 2 {
+						k.want("add offsets", p.addOffsets(3, p.name), nil)
+						k.want("offset", p.sendOffset(3, p.name, int64(i)), nil)
+						k.want("commit", p.commit(3), nil)
+					}
+				}
+				f.kill(1)
+				file := f.only(1, fmt.Sprintf("coordinators/%d-*/*/*.log", metadata.CoordinatorOf(p.name)))
+				corrupt(f, file, f.readFile(1, file))
+				start()
+				f.stop(1) // no checkpoint may hide the loss
+				start()
+				wantStoppedCoordinator(f, k, log, p.name)
+			})
+		})
+	}
+}
+
+func TestCoordinatorWithoutFilesStaysOffline(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		log := new(logText)
+		f.log = slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})
+		n, k := startRawKafka(f)
+		p := k.producer("billing")
+		id := uint32(metadata.CoordinatorOf(p.name))
+		f.awaitReady()
+		for i := range 3 {
+			n.halt(i)
+			if err := f.disks[i].RemoveAll(f.only(i, fmt.Sprintf("coordinators/%d-*", id))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range 3 {
+			n.restart(i)
+		}
+		wantStoppedCoordinator(f, k, log, p.name)
+		f.with(1, func(ctx context.Context, c *client.Client) error {
+			return c.DiscardPartition(ctx, metadata.KafkaStream, wire.CoordinatorTopic, id)
+		})
+		k.producer(p.name)
+		f.awaitReady()
+	})
+}
