@@ -91,7 +91,7 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 		const interval = 10 * time.Second // of this log line, which counts the waits that have ended
 		n.w.history.PollsExhausted(model.Span{From: n.w.now() - interval - model.StallBound, To: n.w.now()})
 	}
-	if strings.Contains(r.Message, lostMarkerMessage) {
+	if strings.Contains(r.Message, lostMarkerMessage) || strings.Contains(r.Message, "transaction whose marker is corrupt") {
 		n.w.history.MarkerLost(n.name + " logs " + text)
 	}
 	for condition, message := range loggedConditions {

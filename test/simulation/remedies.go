@@ -43,7 +43,7 @@ func (w *world) applyRemedies() {
 	if !w.hasMetadataLeader() {
 		return
 	}
-	if w.checkObstacles(); w.ctx.Err() != nil || w.replaceLostPartitions() || w.replaceLostCoordinators() {
+	if w.checkObstacles(); w.ctx.Err() != nil || w.recoverCoordinators() || w.replaceLostPartitions() || w.replaceLostCoordinators() {
 		return
 	}
 	for name, placed := range w.view.Load().nodes {

@@ -74,7 +74,7 @@ func (c *checker) passedAt(s *Send) Time {
 func (c *checker) checkIsolation(log []*entry) {
 	for _, e := range log {
 		t := e.Transaction
-		if t == nil || e.seen == forever || c.mayBeTorn(t, e.seen) {
+		if t == nil || e.seen == forever || c.mayBeRevived(t, e.seen) {
 			continue
 		}
 		if t.KeepsEpoch && c.excused(e.Partition, forever, Span{e.span.From, e.seen}) { // the sequence numbers may be gone

@@ -110,7 +110,7 @@ func (h *History) NotFenced(id string, answer error) {
 	h.unfenced = append(h.unfenced, unfenced{id, answer, h.now()})
 }
 
-// MarkerLost records that a node has aborted a transaction because its coordinator did not know it.
+// MarkerLost records that a node has aborted a transaction because its outcome was lost.
 func (h *History) MarkerLost(report string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

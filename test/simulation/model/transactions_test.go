@@ -74,6 +74,30 @@ func skippedAndLaterRead(damage func(*script)) func(*script) {
 	}
 }
 
+// seenAndHidden has a reader skip a committed message that was read before its partition became corrupt.
+func seenAndHidden(then func(*script)) func(*script) {
+	return func(s *script) {
+		before, t := s.ack(0), s.begin()
+		m, after := s.write(t, 1), s.ack(2)
+		s.commit(t, Acknowledged)
+		s.readAll(before, m, after)
+		s.damage(Corrupt, "a", "b")
+		then(s)
+		s.readFinally(before, after)
+	}
+}
+
+// readWithoutCommit reads an open transaction after the coordinators have lost entries, and another one of its id has been committed.
+func readWithoutCommit(between func(*script)) func(*script) {
+	return func(s *script) {
+		m := s.write(s.begin(), 0)
+		s.damageCoordinators(Unflushed)
+		between(s)
+		s.commit(s.begin(), Acknowledged)
+		s.readFinally(m)
+	}
+}
+
 // heldBack sends a timed message after that of a transaction, which then ends or not. No reader gets the message.
 func heldBack(end func(*script, *Transaction)) func(*script) {
 	return func(s *script) {
@@ -106,6 +130,11 @@ func TestVerdictsOnTransactions(t *testing.T) {
 			s.topics[only.Topic].persisted = true
 			s.damageCoordinators(Lost)
 		}), ""},
+		{"corrupt marker", KeepAll, seenAndHidden(func(*script) {}), NoLoss},
+		{"corrupt marker reported", KeepAll, seenAndHidden(func(s *script) { s.MarkerLost("") }), ""},
+		{"committed with its producer's next one", KeepAll, readWithoutCommit(func(*script) {}), ""},
+		{"committed by another producer", KeepAll, readWithoutCommit(func(s *script) { s.Initialized("id") }), Atomicity},
+		{"loss accepted", KeepAll, committedAndLost(func(s *script) { s.AcceptCoordinatorLoss() }), ""},
 		{"marker lost", KeepAll, committedAndLost(func(s *script) { s.Settle(s.now()); s.damage(Unflushed, "a", "b") }), ""},
 		{"lost by a producer that started after the damage", KeepAll, func(s *script) {
 			s.damageCoordinators(Lost)
