@@ -127,6 +127,8 @@ const (
 	CodeVerifyTier             Code = 9083
 	CodeClaimObjectStore       Code = 9084
 	CodeGetPin                 Code = 9090
+	CodeGetScrub               Code = 9095
+	CodeStartScrub             Code = 9096
 )
 
 // String returns the command's name in the protocol's table.

@@ -439,6 +439,12 @@ var v0_11 = protocol{version: CurrentVersion, commands: []CommandInfo{
 	{Code: CodeGetPin, Name: "GetPin", Registry: "whippet.pin.get",
 		Operation: OpNonReplicated, Auth: AuthSession, Replication: ReplicationNone,
 		New: func() Request { return new(GetPin) }},
+	{Code: CodeGetScrub, Name: "GetScrub", Registry: "whippet.scrub.get",
+		Operation: OpNonReplicated, Auth: AuthPermission, Replication: ReplicationNone,
+		New: func() Request { return new(GetScrub) }},
+	{Code: CodeStartScrub, Name: "StartScrub", Registry: "whippet.scrub.start",
+		Operation: OpNonReplicated, Auth: AuthPermission, Replication: ReplicationNone,
+		New: func() Request { return new(StartScrub) }},
 }, codes: [256]Code{
 	OpCreateUser:                CodeCreateUser,
 	OpDeleteUser:                CodeDeleteUser,

@@ -108,6 +108,9 @@ const (
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170
 
+	// CodeScrub asks a node for the state of its scrub, and may begin a pass.
+	CodeScrub wire.Code = 9174
+
 	// The following serve tiered storage, from cluster version 11. Package tier/keeper has their formats.
 
 	// CodeCheckStore has a node read a marker in its object store.

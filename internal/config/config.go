@@ -37,6 +37,7 @@ type Config struct {
 	Heartbeat Heartbeat
 	Groups    Groups
 	Cleaner   Cleaner
+	Scrub     Scrub
 	Tokens    Tokens
 	Metadata  Metadata
 	Partition Partition
@@ -214,6 +215,17 @@ type Cleaner struct {
 	Interval time.Duration
 	// KeepUnread is how long messages are kept for a consumer that has not passed them and is not heard of.
 	KeepUnread time.Duration
+}
+
+// Scrub verifies the node's segments in the background.
+type Scrub struct {
+	Enabled bool
+	// Interval is the time from the end of a pass to the start of the next.
+	Interval time.Duration
+	// Rate limits the bytes per second that a pass reads.
+	Rate ByteSize
+	// BeforeRemoval verifies the replicas that stay before a move or a lower replication factor removes one.
+	BeforeRemoval bool
 }
 
 // Tokens are personal access tokens.

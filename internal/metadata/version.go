@@ -223,6 +223,9 @@ const (
 	// neither, and cannot read the checkpoint field.
 	StableQueueSettings Feature = 12
 
+	// Nodes scrub on request, and before a voter is demoted. An older node knows neither the call nor the messages between replicas.
+	Scrub Feature = 12
+
 	// Primaries report how many messages a queue has skipped. An older node would answer without the counts.
 	SkippedCounts Feature = 12
 

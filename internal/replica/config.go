@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
@@ -90,6 +91,9 @@ type Config struct {
 	// MoveRate limits the copies that fill learners, in bytes per second for each direction. 0 = unlimited; otherwise at least 1 MiB/s.
 	// A manual host cannot wait, so it must have none.
 	MoveRate int64
+
+	// VerifyCopies reports whether the voters that stay are scrubbed before one is demoted. All nodes must understand that. nil = never.
+	VerifyCopies func() bool
 
 	// Manual starts no goroutines: the host's owner calls Host.Turn until it reports false. For simulations, in which nothing may wait for
 	// another goroutine.
@@ -181,6 +185,10 @@ type GroupConfig struct {
 	// ConfirmCopy reports whether other nodes have every committed entry of the metadata group. It must work without links, and return
 	// within seconds. If it is nil, an unreadable log is always kept.
 	ConfirmCopy func(context.Context) bool
+
+	// Archive writes the bytes of a corrupt range from a copy outside the group, or returns ErrNoCopy. The caller verifies them. It is
+	// called on any goroutine, and must give up when it makes no progress. nil = there is no such copy.
+	Archive func(context.Context, *segment.CorruptRange, io.Writer) error
 }
 
 func (c *GroupConfig) validate() error {

@@ -63,6 +63,7 @@
 //     transport and package presence use node IDs.
 //   - A learner catches up from a snapshot, within Config.MoveRate. Two of the eight transfer slots are reserved for voters.
 //   - After a demotion, a quorum of the remaining voters has every acknowledged entry (demotion.go).
+//   - Before a demotion, the voters that stay scrub and repair their logs (verification.go).
 //   - The configuration survives a restart without a checkpoint (members.go).
 //   - A solo group holds its requests, drains its writes and wins a new term with a new raft node. A sleeping leader wakes up, and sends
 //     a removed follower its resignation.

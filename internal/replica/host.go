@@ -47,6 +47,10 @@ type Host struct {
 	manual    *backlog[func()] // instead of goroutines in a manual host
 	hands     []Worker         // of a manual host
 
+	damage      damageTable
+	verifySlots chan struct{} // these two limit the scrubs that precede demotions
+	verifyRate  *snapshot.Pacer
+
 	stop    chan struct{}  // ends writers, votes writer and keeper, after the shards
 	workers sync.WaitGroup // of these
 
@@ -91,6 +95,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	})
 	h.life, h.die = context.WithCancel(context.WithoutCancel(ctx))
 	h.manual = newBacklog[func()]()
+	h.verifySlots, h.verifyRate = make(chan struct{}, verifyParallel), snapshot.NewPacer(verifySpeedup*c.MoveRate)
 	h.openOthers()
 	h.handles = segment.NewHandles(h.cfg.MaxOpenFiles, h.cfg.Memory[memory.Indexes].Part)
 	h.handles.Parallel = h.parallel(flushParallel)

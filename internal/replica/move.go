@@ -22,7 +22,7 @@ const stalledAfter = time.Minute
 // MoveStatus is the progress of a membership change, as its leader sees it.
 type MoveStatus struct {
 	Step      membership.Step // None if the target is reached, or if this replica does not lead
-	BytesLeft int64           // of the running copies, as last reported by the learners
+	BytesLeft int64           // of the running copies or scrubs, as the replicas have last reported them
 	Stalled   bool            // for a minute the configuration has not changed, and BytesLeft has not reached a new low
 }
 
@@ -42,6 +42,8 @@ type Mover struct {
 	progressAt time.Duration      // 0 = the clock for MoveStatus.Stalled is not running
 	leastLeft  int64
 	demotion   demotion
+
+	verification *verification // nil until it is needed
 
 	reportedAhead bool // it was logged that the voters lack entries which this replica keeps
 	keyLogged     bool // see lacksKey
@@ -136,7 +138,8 @@ func (m *Mover) tick(rn *raft.RawNode) {
 		m.progressAt = 0
 	case m.logged == nil && !g.transfer.pending() && !g.closing() && !g.onlyFollows() && !g.full.Load():
 		a := m.assignment.Load()
-		step := m.Members().Next(a, m.healthy(rn), matchIndexes(rn))
+		healthy := m.healthy(rn)
+		step := m.awaitIntactCopies(m.Members().Next(a, healthy, matchIndexes(rn)), healthy)
 		if m.Members().LowersRedundancy(step) {
 			step = m.prepareDemotion(rn, step)
 		} else {
@@ -180,6 +183,9 @@ func (m *Mover) healthy(leader *raft.RawNode) (ids []uint64) {
 
 func (m *Mover) publish(step membership.Step) {
 	now, left := m.g.shard.lastTick, m.g.sender.BytesLeft()
+	if step.Action == membership.Verify {
+		left = m.bytesToVerify()
+	}
 	if m.progressAt == 0 {
 		m.progressAt, m.leastLeft = now, 0
 	}

@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -17,9 +19,9 @@ import (
 	"github.com/whippetmq/whippet/internal/vfs"
 )
 
-// Corruption is repaired in place: the corrupt byte ranges are fetched from other replicas, whose files are identical. If a reader finds
-// it (Group.Repair), the reader waits and the group keeps running. If the group finds it, the group is suspended (suspend.go). A sole
-// voter has no source, so it skips the corrupt entries and logs which messages are lost.
+// Corruption is repaired in place: the corrupt byte ranges are fetched from other replicas, whose files are identical, or from the object
+// store. If a reader (Group.Repair) or a scrub finds it, the group keeps running. If the group finds it, the group is suspended
+// (suspend.go). A sole voter instead skips the entries that it cannot repair, and logs which messages are lost.
 
 // repairInterval is the minimum time between two repairs of a segment, each of which reads all of it.
 const repairInterval = 5 * time.Second
@@ -37,6 +39,7 @@ type repairer struct {
 	// running is held by one repair at a time, because they share a temporary file. It is no mutex: its holder waits for other nodes, and
 	// virtual time would stop while a second repair waits for it.
 	running chan struct{}
+	changed *segment.Log // guarded by running: the log in which a range was last repaired
 }
 
 type repairAttempt struct {
@@ -91,7 +94,8 @@ func (r *repairer) start(file string) (*repairAttempt, error) {
 	if a := r.attempts[file]; a != nil && a.log == log {
 		select {
 		case <-a.done:
-			if r.members.Load().Sole() || h.cfg.Clock.Mono()-a.ended < repairInterval {
+			final := r.members.Load().Sole() && r.files.cfg.Archive == nil && errors.Is(a.err, ErrNoCopy)
+			if final || h.cfg.Clock.Mono()-a.ended < repairInterval {
 				return a, nil
 			}
 		default:
@@ -142,30 +146,78 @@ func (r *repairer) repairFile(ctx context.Context, log *segment.Log, file string
 		}
 		return 0, fmt.Errorf("inspect corrupt segment: %w", err)
 	}
-	var errs []error
-	for i := range found {
-		d := &found[i]
-		logger := r.files.logger().With("file", d.File, "first_offset", d.Offset, "next_offset", d.NextOffset,
-			"first_index", d.Index, "next_index", d.NextIndex)
-		if len(r.members.Load().Peers()) == 0 {
-			logger.Error("log range is corrupt and no other replica exists")
-			errs = append(errs, ErrNoCopy)
-			continue
-		}
-		err := r.repairRange(ctx, d)
-		if err == nil {
-			logger.Warn("repaired a corrupt log range from another replica")
-			continue
-		}
-		logger.Error("log range is corrupt and cannot be repaired yet", "error", err)
-		errs = append(errs, err)
+	if len(found) > 0 { // finding nothing disproves no scrub, which sees more
+		_, err = r.repairRanges(ctx, log, found, r.repairRange)
 	}
-	return len(found), errors.Join(errs...)
+	return len(found), err
 }
 
-// repairRange tries each other replica once. It returns ErrNoCopy only if all of them answered, apart from those that are dead or no
+// rangeRepair repairs one range, and names its source for the log.
+type rangeRepair func(context.Context, *segment.CorruptRange) (source string, _ error)
+
+// repairRanges repairs the corrupt ranges of one segment, records the outcome, and returns those that are left. The error is ErrNoCopy
+// only if that is true of all of them. It requires r.running.
+func (r *repairer) repairRanges(
+	ctx context.Context, log *segment.Log, found []segment.CorruptRange, repair rangeRepair,
+) (left []segment.CorruptRange, _ error) {
+	table := &r.files.host.damage
+	var transient []error
+	var noCopy error
+	for _, d := range found {
+		logger := r.files.logger().With("file", d.File, "first_offset", d.Offset, "next_offset", d.NextOffset,
+			"first_index", d.Index, "next_index", d.NextIndex)
+		source, err := repair(ctx, &d)
+		switch {
+		case err == nil:
+			r.changed = log
+			table.repaired.Add(1)
+			logger.Warn("repaired a corrupt log range from " + source)
+			continue
+		case errors.Is(err, ErrNoCopy) && len(r.members.Load().Peers()) == 0:
+			logger.Error("log range is corrupt and no other replica exists")
+		default:
+			logger.Error("log range is corrupt and cannot be repaired yet", "error", err)
+		}
+		if left = append(left, d); errors.Is(err, ErrNoCopy) {
+			noCopy = err
+		} else {
+			transient = append(transient, err)
+		}
+	}
+	err := cmp.Or(errors.Join(transient...), noCopy)
+	if !interrupted(ctx, err) {
+		table.record(r.files.cfg.ID, found[0].File, left, err)
+	}
+	return left, err
+}
+
+// repairRange is the rangeRepair that tries every source.
+func (r *repairer) repairRange(ctx context.Context, d *segment.CorruptRange) (source string, err error) {
+	archive, alone := r.files.cfg.Archive, len(r.members.Load().Peers()) == 0
+	if err = ErrNoCopy; !alone {
+		err = r.repairFromPeers(ctx, d)
+	}
+	switch {
+	case err == nil || snapshot.IsLocal(err) || ctx.Err() != nil:
+		return "another replica", err
+	case d.HeaderOnly():
+		return "the adjacent records", snapshot.Local(d.RewriteHeader(r.files.host.cfg.FS))
+	case archive == nil:
+		return "", err
+	}
+	switch stored := r.repairWith(d, func(to io.Writer) error { return archive(ctx, d, to) }); {
+	case errors.Is(stored, ErrNoCopy), snapshot.IsMissing(stored):
+		return "", err
+	case stored == nil, alone, snapshot.IsLocal(stored):
+		return "the object store", stored
+	default: // an outage of the store must not keep a suspended replica from being replaced by a snapshot
+		return "", errors.Join(err, stored)
+	}
+}
+
+// repairFromPeers tries each other replica once. It returns ErrNoCopy only if all of them answered, apart from those that are dead or no
 // longer assigned: a suspended replica applies no membership change, so its configuration names them for ever.
-func (r *repairer) repairRange(ctx context.Context, d *segment.CorruptRange) error {
+func (r *repairer) repairFromPeers(ctx context.Context, d *segment.CorruptRange) error {
 	var errs []error
 	nowhere, awaited := true, r.files.otherReplicas()
 	for _, node := range r.members.Load().Peers() {
@@ -184,26 +236,40 @@ func (r *repairer) repairRange(ctx context.Context, d *segment.CorruptRange) err
 
 // repairFrom fetches a corrupt range from a node and writes it into the segment.
 func (r *repairer) repairFrom(ctx context.Context, node uint64, d *segment.CorruptRange) error {
-	h, cfg := r.files.host, r.files.cfg
-	s := h.snapshots.NewSource(node)
+	s := r.files.host.snapshots.NewSource(node)
 	defer s.Close()
-	fs, name := h.cfg.FS, filepath.Join(cfg.Dir, snapshot.RepairName)
+	return r.repairWith(d, func(to io.Writer) error {
+		return s.FetchSegment(ctx, r.files.cfg.ID, d.First, d.Generation, d.From, d.To, func(chunk []byte) error {
+			_, err := to.Write(chunk)
+			return err
+		})
+	})
+}
+
+// stagingWriter writes a fetched range to the temporary file.
+type stagingWriter struct {
+	host *Host
+	file io.Writer
+}
+
+func (w stagingWriter) Write(chunk []byte) (int, error) {
+	if !w.host.dir.Space.Admit(int64(len(chunk))) {
+		return 0, snapshot.Local(ErrDiskFull) // the remaining space is reserved for acknowledged writes
+	}
+	n, err := w.file.Write(chunk)
+	return n, snapshot.Local(err)
+}
+
+// repairWith verifies the bytes that fetch supplies for a corrupt range, and writes them into the segment.
+func (r *repairer) repairWith(d *segment.CorruptRange, fetch func(to io.Writer) error) error {
+	h := r.files.host
+	fs, name := h.cfg.FS, filepath.Join(r.files.cfg.Dir, snapshot.RepairName)
 	f, err := fs.Create(name)
 	if err != nil {
 		return snapshot.Local(err)
 	}
 	defer fs.Remove(name) // the next start removes it too
-	at := d.From
-	err = s.FetchSegment(ctx, cfg.ID, d.First, d.Generation, d.From, d.To, func(chunk []byte) error {
-		if !h.dir.Space.Admit(int64(len(chunk))) {
-			return snapshot.Local(ErrDiskFull) // the remaining space is reserved for acknowledged writes
-		}
-		if _, err := f.WriteAt(chunk, at); err != nil {
-			return snapshot.Local(err)
-		}
-		at += int64(len(chunk))
-		return nil
-	})
+	err = fetch(stagingWriter{h, io.NewOffsetWriter(f, d.From)})
 	if cerr := f.Close(); err == nil && cerr != nil {
 		err = snapshot.Local(cerr)
 	}
@@ -222,6 +288,7 @@ func (r *repairer) repairFrom(ctx context.Context, node uint64, d *segment.Corru
 func (r *repairer) repairSuspended(ctx context.Context, log *segment.Log, s *suspension) (loaded, error) {
 	if s.quarantine {
 		_ = log.Close() // its content is discarded
+		r.files.host.damage.forget(r.files.cfg.ID)
 		return r.files.quarantine(s.cause)
 	}
 	if !s.repaired {
@@ -248,7 +315,7 @@ func (r *repairer) repairAndClose(ctx context.Context, log *segment.Log, s *susp
 		}
 		ranges += n
 	}
-	if ranges == 0 && !s.needed && s.cause.Err == nil {
+	if ranges == 0 && r.changed != log && !s.needed && s.cause.Err == nil {
 		return fmt.Errorf("%w: %w", ErrNoCopy, s.cause) // the bytes are intact and readable, yet the log is unusable
 	}
 	return errors.Join(log.Sync(), log.Close()) // open cannot tell what was flushed

@@ -234,6 +234,7 @@ func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
 	g.changes.notify()
 	old := g.log
 	g.host.background(func() {
+		defer g.host.damage.forget(g.cfg.ID)
 		l, err := g.files.install(old, index)
 		g.shard.doFor(g, func(g *Group) {
 			g.receiver.Discard()

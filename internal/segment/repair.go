@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"path/filepath"
 
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/vfs"
@@ -20,6 +21,8 @@ type CorruptRange struct {
 	// first record, name it on other replicas.
 	File              string
 	Generation, First uint64
+	// BaseOffset is the first offset of the segment, which names its object.
+	BaseOffset uint64
 	// From and To are the first byte, and the first one after.
 	From, To int64
 	// Index is the first entry that cannot be read, NextIndex the first one
@@ -27,22 +30,23 @@ type CorruptRange struct {
 	Index, NextIndex   uint64
 	Offset, NextOffset uint64
 
-	log  *Log
-	cuts uint32 // of the log, when this was found
+	log     *Log
+	cuts    uint32 // of the log, when this was found
+	missing bool   // the range is the whole file, which does not exist
 	// before and after are the states on both sides. They tie what is between
 	// them: the chain covers the headers, and those cover the bodies.
 	before, after record.State
 }
 
-// errChanged ends an inspection or a repair: what was not committed may be other bytes now, and a closed log's files may be another's.
-var errChanged = errors.New("the log was truncated or closed during the repair")
+// ErrChanged ends an inspection or a repair: what was not committed may be other bytes now, and a closed log's files may be another's.
+var ErrChanged = errors.New("the log was truncated or closed during the repair")
 
 // unchanged checks that the log is open, and has had so many cuts.
 func (l *Log) unchanged(cuts uint32) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if l.closed || l.cuts != cuts {
-		return errChanged
+		return ErrChanged
 	}
 	return nil
 }
@@ -58,12 +62,7 @@ func (l *Log) awaitRepair() {
 // Entries in memory are left out. stop is asked now and then and ends the work with its error. Any goroutine.
 func (l *Log) Inspect(file string, stop func() error) ([]CorruptRange, error) {
 	l.mu.RLock()
-	var s *seg
-	for _, o := range l.segs {
-		if o.path+logSuffix == file {
-			s = o
-		}
-	}
+	s := l.segmentNamed(file)
 	if s == nil || !s.created || l.closed {
 		l.mu.RUnlock()
 		return nil, nil
@@ -93,7 +92,7 @@ func (l *Log) Inspect(file string, stop func() error) ([]CorruptRange, error) {
 type inspection struct {
 	record.Anchors
 
-	f     vfs.File
+	f     io.ReaderAt
 	log   *Log
 	cuts  uint32
 	file  string
@@ -163,7 +162,7 @@ func (in *inspection) add(before, after record.State) {
 		before, in.found = in.found[0].before, nil
 	}
 	in.found = append(in.found, CorruptRange{
-		File: in.file, Generation: in.Start.Generation, First: in.Start.Index + 1,
+		File: in.file, Generation: in.Start.Generation, First: in.Start.Index + 1, BaseOffset: in.Start.Offset,
 		From: before.Pos, To: after.Pos, Index: before.Index + 1, NextIndex: after.Index + 1,
 		Offset: before.Offset, NextOffset: after.Offset,
 		log: in.log, cuts: in.cuts, before: before, after: after,
@@ -184,6 +183,41 @@ func (d *CorruptRange) Repair(fs vfs.FS, source string) error {
 	if err := d.verify(from, source); err != nil {
 		return err
 	}
+	if d.missing {
+		return d.replaceFile(fs, source)
+	}
+	return d.write(fs, from)
+}
+
+// HeaderOnly reports whether the range is the segment's header, and so can be repaired by RewriteHeader.
+func (d *CorruptRange) HeaderOnly() bool { return d.To == record.SegmentHeaderSize && !d.missing }
+
+// RewriteHeader repairs a HeaderOnly range without a copy: the log knows everything that the header says.
+func (d *CorruptRange) RewriteHeader(fs vfs.FS) error {
+	header := make([]byte, record.SegmentHeaderSize)
+	record.PutSegmentHeader(header, d.log.o.Group, d.after)
+	return d.write(fs, bytes.NewReader(header))
+}
+
+// replaceFile moves a verified file into the place of a missing one.
+func (d *CorruptRange) replaceFile(fs vfs.FS, source string) error {
+	if err := truncateDurably(fs, source, d.To); err != nil {
+		return err
+	}
+	defer d.log.Pin()() // a segment that retention has deleted must not come back
+	d.log.repairing.Lock()
+	defer d.log.repairing.Unlock()
+	if d.log.unchanged(d.cuts) != nil || !d.log.HasSegment(d.File) {
+		return ErrChanged
+	}
+	if err := fs.Rename(source, d.File); err != nil {
+		return err
+	}
+	return fs.SyncDir(filepath.Dir(d.File))
+}
+
+// write durably replaces the range with verified bytes.
+func (d *CorruptRange) write(fs vfs.FS, from io.ReaderAt) error {
 	to, err := fs.OpenFile(d.File, os.O_RDWR)
 	if err != nil {
 		return err
@@ -201,7 +235,7 @@ func (d *CorruptRange) Repair(fs vfs.FS, source string) error {
 }
 
 // overwrite copies the corrupt range from one file to the other.
-func (d *CorruptRange) overwrite(to, from vfs.File) error {
+func (d *CorruptRange) overwrite(to vfs.File, from io.ReaderAt) error {
 	d.log.repairing.Lock()
 	defer d.log.repairing.Unlock()
 	if err := d.log.unchanged(d.cuts); err != nil {

@@ -308,7 +308,7 @@ func TestRepairOfChangedLog(t *testing.T) {
 				meanwhile("repair")
 				err = found[0].Repair(e.fs, copyStretch(t, e.fs, other, found[0]))
 			}
-			if same := slices.Equal(fileOf(t, e.fs, file), want); !errors.Is(err, errChanged) || !same {
+			if same := slices.Equal(fileOf(t, e.fs, file), want); !errors.Is(err, ErrChanged) || !same {
 				t.Errorf("%s during the %s: %v; the file is as it was: %v", name, when, err, same)
 			}
 		}

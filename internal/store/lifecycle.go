@@ -259,6 +259,9 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.labels()
 		c.Persisted, c.PersistControl = cfg.Durability == wire.DurabilityPersisted, cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
+		if s.Bucket() != nil {
+			c.Archive = part.copyFromObject
+		}
 	})
 	if err == nil && part.raft.Mover().Members().Sole() { // a larger group may have no leader for a long time
 		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)

@@ -10,6 +10,10 @@ import (
 	"syscall"
 )
 
+// ReadUncached is a flag of OpenFile, in place of os.O_RDONLY. Reads then come from the device, and neither load nor evict cached pages.
+// Where the system cannot do that, it equals os.O_RDONLY.
+const ReadUncached = os.O_RDONLY | 1<<30
+
 // FS is a file system. Names are paths in the form of path/filepath; all
 // methods may be called from any goroutine.
 type FS interface {

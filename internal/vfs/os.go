@@ -22,11 +22,15 @@ type osFS struct{}
 func OS() FS { return osFS{} }
 
 func (osFS) OpenFile(name string, flag int) (File, error) {
-	f, err := open(name, flag)
+	f, err := open(name, flag&^ReadUncached)
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f: f, fd: int(f.Fd())}, nil
+	file := &osFile{f: f, fd: int(f.Fd())}
+	if flag == ReadUncached {
+		return bypassCache(file), nil
+	}
+	return file, nil
 }
 
 func (o osFS) Create(name string) (File, error) {

@@ -11,6 +11,8 @@ const dirFlags = os.O_RDONLY
 
 func open(name string, flag int) (*os.File, error) { return os.OpenFile(name, flag, filePerm) }
 
+func bypassCache(f *osFile) File { return f }
+
 func (osFS) OpenVolume(string) (Volume, error) { return nil, errors.ErrUnsupported }
 func (osFS) MountID(string) string             { return "" }
 

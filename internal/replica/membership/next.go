@@ -20,10 +20,14 @@ const (
 	Demote                    // make the voter Replica a learner
 	Remove                    // remove the learner Replica
 	AwaitQuorum               // wait until the voters that result from the next change have a healthy quorum
+	Verify                    // wait until Replica, which stays, has scrubbed its log
+	AwaitRepair               // wait until Replica, which stays, has repaired its log
 )
 
 func (a Action) String() string {
-	names := [...]string{"none", "record", "add learner", "catch up", "promote", "transfer", "demote", "remove", "await quorum"}
+	names := [...]string{
+		"none", "record", "add learner", "catch up", "promote", "transfer", "demote", "remove", "await quorum", "verify", "await repair",
+	}
 	if int(a) < len(names) {
 		return names[a]
 	}
@@ -104,6 +108,15 @@ func (c *Config) demote(surplus, healthy []uint64, matches map[uint64]uint64) St
 		}
 	}
 	return Step{Action: AwaitQuorum}
+}
+
+// Staying returns the voters that the target keeps. If it keeps none of them, it returns all but the one that leaves next.
+func (c *Config) Staying(leaving uint64) []uint64 {
+	dropped := func(id uint64) bool { return !slices.Contains(c.target.Voters, id) }
+	if kept := slices.DeleteFunc(slices.Clone(c.state.Voters), dropped); len(kept) > 0 {
+		return kept
+	}
+	return without(c.state.Voters, leaving)
 }
 
 // LowersRedundancy reports whether a quorum of the present voters may include less than a quorum of those that remain after a step.

@@ -28,6 +28,12 @@ const (
 // LogStart goes from a leader to a follower that reports a full disk. Its log starts at offset Index of purge generation Nonce.
 const LogStart Kind = 32
 
+// The verification of logs before a demotion.
+const (
+	Verify   Kind = iota + 20 // leader to a voter that stays: requests a scrub for the assignment whose epoch is Nonce
+	Verified                  // the reply: the verdict so far in Flags, and the bytes left in Index
+)
+
 const (
 	contextMagic  = "WPS1"
 	contextLength = 16

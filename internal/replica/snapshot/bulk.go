@@ -144,7 +144,7 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 	for at := q.from; at < q.to; {
 		n := min(q.to-at, bulkBytes)
 		if q.move {
-			if err := s.sending.wait(ctx, n); err != nil {
+			if err := s.sending.Wait(ctx, n); err != nil {
 				return err
 			}
 		}

@@ -70,8 +70,8 @@ func (s slots) release(move bool) {
 	}
 }
 
-// pacer is a token bucket that limits the bytes of all moves in one direction.
-type pacer struct {
+// Pacer is a token bucket that limits a rate of bytes, such as that of all moves in one direction.
+type Pacer struct {
 	rate  int64        // bytes per second, 0 = unlimited
 	total atomic.Int64 // bytes that have asked to pass
 
@@ -79,8 +79,11 @@ type pacer struct {
 	paidAt time.Time // when the bytes admitted so far are paid for
 }
 
-// wait returns when n more bytes may pass.
-func (p *pacer) wait(ctx context.Context, n int64) error {
+// NewPacer returns a pacer for a rate in bytes per second; 0 = unlimited.
+func NewPacer(rate int64) *Pacer { return &Pacer{rate: rate} }
+
+// Wait returns when n more bytes may pass.
+func (p *Pacer) Wait(ctx context.Context, n int64) error {
 	if p.total.Add(n); p.rate == 0 {
 		return nil
 	}

@@ -32,12 +32,12 @@ func TestMovesLeaveSlotsForRepairs(t *testing.T) {
 
 func TestPacerIsSharedByAllMoves(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		p, start := &pacer{rate: 1 << 20}, time.Now()
+		p, start := &Pacer{rate: 1 << 20}, time.Now()
 		var moves sync.WaitGroup
 		for range 4 {
 			moves.Go(func() {
 				for range 16 {
-					if err := p.wait(t.Context(), 64<<10); err != nil {
+					if err := p.Wait(t.Context(), 64<<10); err != nil {
 						t.Error(err)
 					}
 				}

@@ -43,7 +43,7 @@ type Config struct {
 type Service struct {
 	cfg                                   Config
 	offerSlots, downloadSlots, serveSlots slots
-	sending, receiving                    pacer
+	sending, receiving                    Pacer
 	offers                                sync.Map // group.ID to *Offer
 }
 
@@ -51,7 +51,7 @@ type Service struct {
 func NewService(cfg Config) *Service {
 	return &Service{
 		cfg: cfg, offerSlots: newSlots(), downloadSlots: newSlots(), serveSlots: newSlots(),
-		sending: pacer{rate: cfg.MoveRate}, receiving: pacer{rate: cfg.MoveRate},
+		sending: Pacer{rate: cfg.MoveRate}, receiving: Pacer{rate: cfg.MoveRate},
 	}
 }
 

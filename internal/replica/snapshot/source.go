@@ -21,7 +21,7 @@ type Source struct {
 	dialer  Dialer
 	replica uint64 // raft ID
 	move    bool   // its copies fill a learner
-	pacer   *pacer
+	pacer   *Pacer
 	conn    net.Conn // nil = not connected
 }
 
@@ -51,7 +51,7 @@ func (s *Source) fetch(ctx context.Context, q request, take func([]byte) error) 
 			if err := take(chunk); err != nil || !s.move {
 				return err
 			}
-			return s.pacer.wait(ctx, int64(len(chunk)))
+			return s.pacer.Wait(ctx, int64(len(chunk)))
 		})
 	}
 	if err != nil {
