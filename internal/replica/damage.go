@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -16,7 +17,7 @@ type Damage struct {
 	File  string
 	// Offset and NextOffset enclose the affected messages. They are equal if there is none, or if the file could not be inspected.
 	Offset, NextOffset uint64
-	Err                error // why the last repair failed
+	NoCopy             bool // no source has the data, so a retry is unlikely to help
 }
 
 // damageTable has the outcomes of all repairs of a node, whoever found the corruption.
@@ -35,7 +36,7 @@ func (t *damageTable) record(id GroupID, file string, left []segment.CorruptRang
 		delete(t.byFile, file)
 		return
 	}
-	d := Damage{Group: id, File: file, Err: err}
+	d := Damage{Group: id, File: file, NoCopy: errors.Is(err, ErrNoCopy)}
 	if len(left) > 0 {
 		d.Offset, d.NextOffset = left[0].Offset, left[len(left)-1].NextOffset
 	}

@@ -32,8 +32,9 @@ type groupFiles struct {
 
 // foundDamage is the corruption that was skipped while a log was opened.
 type foundDamage struct {
-	first *record.CorruptionError // nil = none
-	files []string
+	first     *record.CorruptionError // nil = none
+	files     []string
+	tolerable bool // see loaded.tolerates
 }
 
 func (f *groupFiles) logger() *slog.Logger {
@@ -96,9 +97,10 @@ func (f *groupFiles) open() (l loaded, err error) {
 			return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 		}
 	}
-	whole, perr := f.load(f.list(), segment.Options{SkipCorrupt: true, AwaitsRepair: !l.members.Sole()})
+	whole, perr := f.load(f.list(), segment.Options{SkipCorrupt: true, AwaitsRepair: !l.members.Sole() && !l.tolerates(damage)})
 	switch {
 	case perr == nil:
+		whole.damage.tolerable = l.tolerates(damage) && whole.tolerates(damage) && whole.damage.first == nil
 		whole.damage.first = damage
 		return whole, nil
 	case end && !unreadable && f.cfg.ID != MetadataGroup && !f.cfg.KeepCorruptTail:
@@ -109,6 +111,12 @@ func (f *groupFiles) open() (l loaded, err error) {
 		return loaded{}, f.unconfirmed(err)
 	}
 	return f.quarantineIfCopied(err, l.index, enough)
+}
+
+// tolerates reports whether a replica runs on although it has peers. That holds for the only voter if the checkpoint covers the corrupt
+// entry: nothing has to be replayed from it, and a learner that is still empty could never end a suspension.
+func (l *loaded) tolerates(damage *record.CorruptionError) bool {
+	return len(l.members.OtherVoters()) == 0 && l.members.IsVoter(l.members.Self()) && damage.Index <= l.index
 }
 
 // mayBeShared reports whether another replica can have entries of a log, given the configuration of its checkpoint.

@@ -168,7 +168,7 @@ func (g *Group) handleDamage(d foundDamage) (suspended bool) {
 	if d.first == nil {
 		return g.checkStart(g.applied.Load())
 	}
-	if !g.members.Load().Sole() {
+	if !g.members.Load().Sole() && !d.tolerable {
 		g.suspend(d.first, d.files...)
 		return true
 	}

@@ -113,7 +113,9 @@ func (m *Mover) handleVerification(msg side.Message) {
 	case msg.Term != g.term.Load():
 	case msg.Kind == side.Verify:
 		r := m.checkLog(msg.Nonce)
-		g.sendSide(side.Message{Kind: side.Verified, To: msg.From, Term: msg.Term, Nonce: r.epoch, Flags: uint8(r.verdict), Index: uint64(r.left)})
+		g.sendSide(side.Message{
+			Kind: side.Verified, To: msg.From, Term: msg.Term, Nonce: r.epoch, Flags: uint8(r.verdict), Index: uint64(r.left),
+		})
 	default:
 		m.verifying().reports[msg.From] = checkReport{verdict(msg.Flags), int64(msg.Index), msg.Nonce, g.host.cfg.Clock.Mono()}
 	}
