@@ -123,6 +123,29 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ClusterHealth"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /cluster/scrub:
+    get:
+      summary: Get the progress and the results of the scrub. Requires `read_servers`.
+      parameters:
+        - {name: node, in: query, description: "Default: all nodes", schema: {type: string}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ScrubStatus"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Start verifying and repairing all segments, in place of a running pass. Requires `manage_servers`.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              example: {rate: 67108864}
+              additionalProperties: false
+              properties:
+                node: {type: string, description: "Default: all nodes"}
+                rate: {type: integer, description: "Bytes per second on each node. Default: 64 MiB"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ScrubStatus"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /cluster/nodes/{node}:
     parameters:
       - {name: node, in: path, required: true, schema: {type: string}}
@@ -2092,6 +2115,27 @@ components:
         members_count: {type: integer, minimum: 0}
         partitions_count: {type: integer, minimum: 0}
         lag: {type: integer, nullable: true, minimum: 0, description: Lag in messages; null while a partition of the topic has no primary}
+    ScrubStatus:
+      type: object
+      additionalProperties: false
+      required: [nodes]
+      properties:
+        nodes:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [node, running, rate, verified_bytes, total_bytes, last_completed, repaired, damaged_segments]
+            properties:
+              node: {type: string}
+              error: {type: string, description: Present if the node has not answered}
+              running: {type: boolean}
+              rate: {type: integer, description: Bytes per second of the running pass}
+              verified_bytes: {type: integer}
+              total_bytes: {type: integer}
+              last_completed: {type: integer, description: Microseconds since 1970; 0 = never}
+              repaired: {type: integer, description: Ranges and index files since the node started}
+              damaged_segments: {type: integer}
     ObjectStore:
       type: object
       additionalProperties: false

@@ -490,6 +490,9 @@ func clusterLosses() []lossCase {
 			}
 			return err
 		}},
+		{code: wire.CodeStartScrub, call: cluster.CodeScrub, effect: command.Idempotent, run: func(r *lossRig, c *client.Client) error {
+			return errorOnly(c.StartScrub(r.ctx, client.ScrubOptions{}))
+		}},
 		{code: wire.CodeClaimObjectStore, call: cluster.CodeClaimStore, unobserved: true, prepare: tier,
 			run: func(r *lossRig, c *client.Client) error {
 				return errorOnly(c.ClaimObjectStore(r.ctx, client.ClaimOptions{}))

@@ -107,6 +107,8 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.AlterQuotas{},
 		&wire.GetObjectStore{},
 		&wire.GetTieredTopic{Stream: stream, Topic: topic},
+		&wire.GetScrub{},
+		&wire.StartScrub{},
 		&wire.VerifyTier{Stream: stream, Topic: topic},
 		&wire.ClaimObjectStore{},
 		&wire.GetMirrors{},

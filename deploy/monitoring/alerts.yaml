@@ -123,6 +123,14 @@ groups:
         expr: increase(whippet_transaction_lost_aborts_total[1h]) > 0 or (whippet_transaction_lost_aborts_total > 0 unless whippet_transaction_lost_aborts_total offset 1h)
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} aborted a transaction after log entries were lost: it may be committed in other partitions."}
+      - alert: WhippetSegmentsDamaged
+        expr: whippet_segments_damaged > 0
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has {{ $value }} corrupt segments that it could not repair."}
+      - alert: WhippetSegmentsRepaired
+        expr: increase(whippet_segment_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has repaired corrupt data: its disk may be failing."}
       - alert: WhippetTieredUploadsStalled
         expr: max by (job, stream, topic) (whippet_tiered_pending_age_seconds) > 900
         labels: {severity: warning}

@@ -23,6 +23,7 @@ import (
 	"github.com/whippetmq/whippet/internal/mirror"
 	"github.com/whippetmq/whippet/internal/mirror/source"
 	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/scrub"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/tier/keeper"
 	"github.com/whippetmq/whippet/wire"
@@ -103,6 +104,9 @@ type Config struct {
 	MirrorDial     source.Dialer
 	// TierDeleteDelay is tiered.delete_delay; 0 = one hour.
 	TierDeleteDelay time.Duration
+
+	// Scrubber is run by the broker, and serves the scrub commands. nil = none.
+	Scrubber *scrub.Scrubber
 }
 
 // Broker serves the requests of all connections of a node. Its methods may be
@@ -166,6 +170,7 @@ func New(cfg Config) *Broker {
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
+	cfg.Router.HandleNodeCall(cluster.CodeScrub, route.JSONProcedure(b.serveScrub))
 	cfg.Router.HandleWatches(b.parking.parkWatch)
 	cfg.Router.Handle(cluster.CodeNodeDetails, b.serveNodeDetails)
 	b.refusals = newRefusals()
@@ -200,6 +205,9 @@ func New(cfg Config) *Broker {
 	b.mirrors.Start()
 	b.wg.Go(func() { b.keeper.Run(b.ctx) })
 	b.wg.Go(b.leases.run)
+	if cfg.Scrubber != nil {
+		b.wg.Go(func() { cfg.Scrubber.Run(b.ctx) })
+	}
 	b.wg.Go(func() { b.pacer.run(b) })
 	b.wg.Go(b.reconcileGroups)
 	b.wg.Add(1)

@@ -150,7 +150,7 @@ func asksOthers(code wire.Code) bool {
 	switch code {
 	case wire.CodeGetStats, wire.CodeGetStream, wire.CodeGetStreams, wire.CodeGetTopic, wire.CodeGetTopics, wire.CodeFlushUnsavedBuffer,
 		wire.CodeGetHolders, wire.CodeGetLags, wire.CodeClusterStatus, wire.CodeGetNodeActivity, wire.CodeGetTopicActivity,
-		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeTransferLeader, wire.CodeGetPin,
+		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeTransferLeader, wire.CodeGetPin, wire.CodeGetScrub, wire.CodeStartScrub,
 		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
 		wire.CodeDeleteTransactionalID,
 		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,

@@ -23,6 +23,7 @@ type finding struct {
 // the metadata leader.
 func (b *Broker) ownFindings(ctx context.Context, _ struct{}) (all []finding, _ error) {
 	for _, check := range []func(context.Context) []finding{
+		b.segmentFindings,
 		// One check per line.
 		b.coordinatorFindings,
 	} {

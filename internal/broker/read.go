@@ -133,6 +133,10 @@ func lookup(code wire.Code) read {
 		return row(alterQuotasCommand, false)
 	case wire.CodeGetObjectStore:
 		return row(getObjectStore, false)
+	case wire.CodeGetScrub:
+		return row(getScrub, false)
+	case wire.CodeStartScrub:
+		return row(startScrub, false)
 	case wire.CodeGetTieredTopics:
 		return row(getTieredTopics, false)
 	case wire.CodeGetTieredTopic:

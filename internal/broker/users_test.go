@@ -122,8 +122,10 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{users, &wire.CreateACLs{}},
 		{users, &wire.DeleteACLs{}},
 		{users, &wire.AlterQuotas{}},
+		{servers, &wire.GetScrub{}},
 		{servers, &wire.GetObjectStore{}},
 		{read, &wire.GetTieredTopic{Stream: s, Topic: tp}},
+		{needs{"ManageServers"}, &wire.StartScrub{}},
 		{needs{"ManageServers"}, &wire.ClaimObjectStore{}},
 		{needs{}, &wire.VerifyTier{Stream: s, Topic: tp}}, // ReadServers and the permission to poll
 		{servers, &wire.GetMirrors{}},

@@ -16,6 +16,7 @@ type clusterCmd struct {
 	Wait       clusterWaitCmd       `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
 	Moves      clusterMovesCmd      `cmd:"" name:"moves" help:"List or cancel replica moves."`
 	RemoveNode clusterRemoveNodeCmd `cmd:"" name:"remove-node" help:"Move a node's replicas to the other nodes, and remove it from the cluster."`
+	Scrub      clusterScrubCmd      `cmd:"" name:"scrub" help:"Verify all segments on disk now, and repair corrupt ones."`
 	Transfer   clusterTransferCmd   `cmd:"" name:"transfer" help:"Temporarily transfer leadership of the metadata or of a partition to another node."`
 }
 

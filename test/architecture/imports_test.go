@@ -32,7 +32,10 @@ var floors = [][]string{
 	{"internal/replica/recovery", "internal/replica/snapshot", "internal/placement"},
 	{"internal/replica"},
 	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/coordinator", "internal/config"},
-	{"internal/cluster", "internal/backup", "internal/compaction", "internal/lease", "internal/controller", "internal/topicconfig"},
+	{
+		"internal/cluster", "internal/backup", "internal/compaction", "internal/lease", "internal/controller", "internal/topicconfig",
+		"internal/scrub",
+	},
 	{"internal/store"},
 	{"internal/route", "internal/mirror/convert", "internal/mirror/source", "internal/mirror/sourcetest"},
 	{"internal/mirror", "internal/tier/keeper"},

@@ -55,6 +55,8 @@ func translate(q wire.Request) (exchange, error) {
 			nil
 	case *wire.UpdatePermissions:
 		return update(path("users", q.User, "permissions"), map[string]any{"permissions": permissions(q.Permissions)}), nil
+	case *wire.GetScrub, *wire.StartScrub:
+		return translateScrub(q), nil
 	case *wire.GetPersonalAccessTokens:
 		return get("/personal-access-tokens", as[schema.Tokens]), nil
 	case *wire.CreatePersonalAccessToken:

@@ -46,7 +46,7 @@ var aclRoutes = map[string][]string{
 	"cluster describe": {
 		"GET /stats", "GET /activity/nodes", "GET /clients", "GET /clients/{client_id}", "GET /connections", "GET /users", "GET /users/{user_id}",
 		"GET /cluster/placement", "GET /cluster/health", "GET /acls", "GET /acls/check?user=victim&operation=alter&resource_type=cluster",
-		"GET /tier", "GET /mirrors", "GET /mirrors/{name}",
+		"GET /tier", "GET /cluster/scrub", "GET /mirrors", "GET /mirrors/{name}",
 	},
 	"cluster describe_configs":                   {`POST /snapshot {"compression":"Stored","snapshot_types":["Test"]}`, "GET /quotas"},
 	"cluster describe, cluster describe_configs": {"GET /cluster/nodes/{node}"},
@@ -58,7 +58,7 @@ var aclRoutes = map[string][]string{
 		"POST /mirrors/{name}/resume", "POST /mirrors/{name}/promote", "POST /mirrors/{name}/failover",
 	},
 	"cluster alter": {
-		"POST /tier/claim",
+		"POST /tier/claim", "POST /cluster/scrub",
 		`POST /users {"username":"new","password":"password","status":"active"}`, `PUT /users/{user_id} {"status":"active"}`,
 		`PUT /users/{user_id}/password {"current_password":"password","new_password":"password"}`,
 		`PUT /users/{user_id}/permissions {"permissions":null}`, "DELETE /users/{user_id}",

@@ -149,6 +149,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
 	out.compaction(b)
+	out.scrub(b)
 	out.tiered(b)
 	out.transactions(b)
 	out.quotas(b)

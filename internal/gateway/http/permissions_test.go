@@ -95,6 +95,8 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /quotas", "", "", 403},
 		{"PUT /quotas", "", `{"entity":[{"type":"user","name":"alice"}],"delete":["producer_byte_rate"]}`, 403},
 		{"GET /tier", "", "", 403},
+		{"GET /cluster/scrub", "", "", 403},
+		{"POST /cluster/scrub", "", "", 403},
 		{"POST /tier/claim", "", "", 403},
 		{"GET /pin", "?kind=user&id=0", "", 404},
 		{"GET /tier/topics", "", "", 200},

@@ -38,6 +38,8 @@ var routes = []route{
 	{"GET /cluster/health", read(func(*call) *wire.GetClusterInfo {
 		return &wire.GetClusterInfo{Health: true}
 	}, schema.ClusterHealthOf), false},
+	{"GET /cluster/scrub", getScrub, false},
+	{"POST /cluster/scrub", startScrub, false},
 	{"GET /cluster/nodes/{node}", describeNode, false},
 	{"PUT /cluster/nodes/{node}/removal", removeNode, false},
 	{"DELETE /cluster/nodes/{node}/removal", cancelRemoval, false},
