@@ -35,6 +35,7 @@ var actions = []row{
 	{name: "reassign with Kafka", weight: 2, moves: true, run: reassignWithKafka},
 	{name: "delete records", weight: 1, run: trimPartition, sometimes: []string{"checked"}},
 	{name: "alter configs", weight: 2, run: alterConfigs, sometimes: []string{"checked"}},
+	{name: "scrub", weight: 2, run: startScrub},
 	{name: "delete user", weight: 1, run: deleteUser},
 	{name: "revoke token", weight: 1, run: revokeToken},
 	{name: "issue token", weight: 1, run: issueToken, sometimes: []string{"short-lived"}},
@@ -68,8 +69,9 @@ func moveReplica(s *step) bool {
 	return err == nil
 }
 
-func changeFactor(s *step) bool {
-	factor := 1 + s.rng.IntN(min(5, len(s.members())))
+func changeFactor(s *step) bool { return s.setFactor(1 + s.rng.IntN(min(5, len(s.members())))) }
+
+func (s *step) setFactor(factor int) bool {
 	s.history.LimitFactor(s.topic.name, factor)
 	return nil == s.operate(fmt.Sprint("set the replication factor to ", factor), func(ctx context.Context, c *client.Client) error {
 		options := wire.Options{}.Set("replication_factor", wire.Uint32Value(uint32(factor)))

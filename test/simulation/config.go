@@ -66,6 +66,9 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	c.Sharding.Shards, c.Cleaner.Interval = 1+n.rng.IntN(2), 5*time.Second
 	c.Partition.MaxConsumerOffsets, c.Partition.MaxDedupClients = 20+n.rng.Int64N(1000), 200+n.rng.Int64N(1000)
 	c.Crypt.Enabled, c.Crypt.Key = len(settings.keys) > 0, strings.Join(settings.keys, ",")
+	if n.index == 1 { // on the other nodes, corruption stays latent
+		c.Scrub.Interval = 15 * time.Second
+	}
 	if n.w.bucket != nil {
 		c.Cleaner.Interval, c.Tiered.DeleteDelay, c.Tiered.ReadTimeout = time.Second, deleteDelay, 3*time.Second
 	}

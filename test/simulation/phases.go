@@ -54,6 +54,7 @@ func (w *world) run() {
 	if w.bucket != nil {
 		w.phase("4: offloading", w.finishTiering)
 	}
+	w.phase("4: scrub", w.scrubEverything)
 	w.phase("4: final reads", w.readEverything)
 	if w.ctx.Err() == nil {
 		w.history.DeadLettersRead()

@@ -15,6 +15,7 @@ const (
 	OneHistory   Invariant = "S2 one history"
 	NoSilentLoss Invariant = "S3 no silent loss"
 	LastCopy     Invariant = "S4 last copy"
+	Scrubbed     Invariant = "S4 scrub"
 	Compaction   Invariant = "S5 compaction"
 	Backups      Invariant = "S6 backups"
 	Access       Invariant = "S7 access"

@@ -26,10 +26,11 @@ func (h *History) Discard(node string, how Disposal, p Partition, offsets []uint
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	corrupt := h.damage[p][node] == Corrupt
+	verified := how == Deleted && h.corruptAtRest[p] && h.faults[p] == 1
 	for other, d := range h.damage[p] {
 		// Corruption may be unnoticed. A replica that was replaced need not know what became of its successor, and one with a corrupt tail
 		// leaves it to the recovery election to find the longest log.
-		if other != node && (d == Corrupt || how == Deleted || how == Truncated && corrupt) {
+		if other != node && !verified && (d == Corrupt || how == Deleted || how == Truncated && corrupt) {
 			return
 		}
 	}

@@ -34,14 +34,16 @@ const (
 // A partition is intact while at most half of its copies are damaged, because every acknowledged write is on a majority. Beyond that it
 // may lose messages, but not the settled ones: they were flushed on every replica, so either a copy remains or reads must fail.
 type promise struct {
-	settled     Time                            // messages that were committed before are on the disks of all replicas
-	damage      map[Partition]map[string]Damage // by node
-	mayFail     map[Partition]bool
-	excuses     []excuse
-	tornWrites  map[string]bool // by node: it has lost unflushed writes
-	trims       []trim
-	wrongClocks []wrongClock
-	aheadSince  Time // when a node first started with its clock ahead
+	settled       Time                            // messages that were committed before are on the disks of all replicas
+	damage        map[Partition]map[string]Damage // by node
+	mayFail       map[Partition]bool
+	faults        map[Partition]int // how often a copy was damaged
+	corruptAtRest map[Partition]bool
+	excuses       []excuse
+	tornWrites    map[string]bool // by node: it has lost unflushed writes
+	trims         []trim
+	wrongClocks   []wrongClock
+	aheadSince    Time // when a node first started with its clock ahead
 }
 
 // excuse is a time in which a partition may have lost messages, and used their offsets again.
@@ -65,6 +67,7 @@ type trim struct {
 func newPromise() promise {
 	return promise{
 		damage: map[Partition]map[string]Damage{}, mayFail: map[Partition]bool{}, tornWrites: map[string]bool{}, aheadSince: forever,
+		faults: map[Partition]int{}, corruptAtRest: map[Partition]bool{},
 	}
 }
 
@@ -92,8 +95,16 @@ func (h *History) addDamage(node string, d Damage, p Partition) {
 	if h.damage[p] == nil {
 		h.damage[p] = map[string]Damage{}
 	}
+	h.faults[p]++
 	h.damage[p][node] = max(h.damage[p][node], d)
 	h.assess(p)
+}
+
+// CorruptAtRest records that a partition was not moving after a copy was corrupted, so every later move must notice that.
+func (h *History) CorruptAtRest(p Partition) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.corruptAtRest[p] = true
 }
 
 // DamageMetadata records damage to a node's metadata and returns true, unless the cluster might not survive it. All copies but one may
