@@ -116,15 +116,20 @@ func (r *router) inspectLinks(now time.Time) {
 func (s *session) answersPing(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*hedgeAfter)
 	defer cancel()
+	_, err := s.askWithoutLogin(ctx, address, call{op: wire.OpNonReplicated, code: wire.CodePing})
+	return err == nil
+}
+
+// askWithoutLogin makes one call on a new connection.
+func (s *session) askWithoutLogin(ctx context.Context, address string, c call) (*syncCall, error) {
 	conn, err := s.o.Dialer.Dial(ctx, address)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	l := newLink(s.o, new(hooks), conn, address, newIdentity(), &s.watermark)
 	l.start()
-	_, err = l.roundTrip(ctx, call{op: wire.OpNonReplicated, code: wire.CodePing})
-	l.retire(0, errRetired)
-	return err == nil
+	defer l.retire(0, errRetired)
+	return l.roundTrip(ctx, c)
 }
 
 // alongside runs watch on a goroutine. The returned function ends its context and waits for it.

@@ -506,14 +506,11 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	version := wire.ClientVersion{Protocol: wire.CurrentVersion, SDKName: s.o.Name, SDKVersion: s.o.Version}
 	what := "login"
-	var req wire.Request = &wire.LoginRegister{Version: version, Username: creds.username, Password: creds.password}
 	if creds.token != "" {
 		what = "login with an access token (a connection string without a password is read as a token)"
-		req = &wire.LoginRegisterWithPat{Version: version, Token: creds.token}
 	}
-	body := req.Append(nil)
+	body := s.loginRequest(creds).Append(nil)
 	payload, err := replayUntil(ctx, l, call{op: wire.OpRegister, stamp: wire.BodyStamp(body), meta: body})
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -529,6 +526,14 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 	l.session, l.user = reply.Session, reply.UserID
 	l.mu.Unlock()
 	return s.discover(ctx, l, flags)
+}
+
+func (s *session) loginRequest(creds credentials) wire.Request {
+	version := wire.ClientVersion{Protocol: wire.CurrentVersion, SDKName: s.o.Name, SDKVersion: s.o.Version}
+	if creds.token != "" {
+		return &wire.LoginRegisterWithPat{Version: version, Token: creds.token}
+	}
+	return &wire.LoginRegister{Version: version, Username: creds.username, Password: creds.password}
 }
 
 // discover queries the capabilities. Any rejection means an Apache Iggy server.

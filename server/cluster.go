@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/health"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/replica"
@@ -33,7 +34,7 @@ func (s *Server) metadataConfig() metadata.Config {
 			return store.SealedEnd(s.host, t, p, n)
 		},
 		DefaultFactor: s.cfg.Cluster.DefaultFactor(),
-		NodeStatus:    func(id uint8) (bool, uint64) { return s.mesh.Alive(cluster.NodeID(id)), s.placer.FreeBytes(id) },
+		NodeStatus:    func(id uint8) (bool, uint64) { return s.takesNewGroups(cluster.NodeID(id)), s.placer.FreeBytes(id) },
 	}
 	for _, id := range s.mesh.Nodes() {
 		mc.Nodes = append(mc.Nodes, uint8(id-1))
@@ -104,6 +105,11 @@ func (s *Server) redirectPeers(header []byte) []byte {
 		return transport.Redirect(header, 0)
 	}
 	return transport.Redirect(header, portOf(s.ports.peers.Addr().String()))
+}
+
+// takesNewGroups reports whether a node could serve a new group. Other nodes get one only if its replication factor needs them.
+func (s *Server) takesNewGroups(node uint64) bool {
+	return s.mesh.Alive(node) && !s.host.Departed(node) && !s.host.Condition(node).Has(health.DiskHung|health.DiskSlow|health.NoKafkaListener)
 }
 
 // warnOfAddresses warns if clients on other machines would be sent to an address that they cannot reach.

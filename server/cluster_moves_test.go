@@ -75,8 +75,9 @@ func TestClusterMovesUnderSends(t *testing.T) {
 		}
 		eventually(t, func() bool {
 			return slices.ContainsFunc(n.s, func(s *Server) bool {
-				inSync, _ := s.store.Lookup(ref.Group()).InSync(t.Context())
-				return len(inSync) == 3 && len(s.store.Moves()) == 0
+				part := s.store.Lookup(ref.Group())
+				inSync := slices.DeleteFunc(part.Voters(), func(node uint64) bool { return !s.router.InSync(ref.Group(), s.self, node) })
+				return part.Leadership().Ready && len(inSync) == 3 && len(s.store.Moves()) == 0
 			})
 		})
 	})

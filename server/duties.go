@@ -54,6 +54,7 @@ func (s *Server) startDuties() {
 	s.duties.wg.Go(func() { s.router.CompareClocks(ctx, s.clock) })
 	s.duties.wg.Go(func() { s.placer.Run(ctx) })
 	s.duties.wg.Go(func() { s.membership.Run(ctx) })
+	s.duties.wg.Go(func() { s.watchKafkaListeners(ctx) })
 	s.duties.wg.Go(func() { s.watchMembership(ctx) })
 	s.duties.wg.Go(func() { s.stopWithoutStore(ctx) })
 	s.duties.wg.Go(func() { s.logFailovers(ctx) })

@@ -80,6 +80,9 @@ func (s *Server) describeLocal() (cluster.Local, error) {
 		if int(n.ReplicaID) == c.ReplicaID {
 			founder.Zone = cmp.Or(founder.Zone, c.Zone)
 			local.Self = founder
+			if s.ports.kafkaAddress() == "" {
+				local.Self.Endpoints.Ports.Kafka = 0
+			}
 		} else if !config.Listed(c) {
 			founder.Endpoints.Kafka = nil // the named listeners are described for this node only
 		}

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/machine"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -36,7 +37,7 @@ func (c controls) CheckReady() error {
 	return nil
 }
 
-func (c controls) Reaches(replica uint8) bool { return c.s.broker.ReplicaAlive(replica) }
+func (c controls) Reaches(replica uint8) bool { return c.s.mesh.Alive(cluster.NodeID(replica)) }
 
 func (c controls) CreateTopic(ctx context.Context, name string, partitions uint32) error {
 	root := c.s.machine.Catalog().UserByID(metadata.RootUser)

@@ -45,7 +45,7 @@ type Move struct {
 type Placement struct {
 	Nodes []NodePlacement
 	Moves []Move
-	// UnderReplicated counts the partitions that have fewer complete replicas on reachable nodes than their replication factor.
+	// UnderReplicated counts the partitions that have fewer in-sync replicas than their replication factor.
 	UnderReplicated uint32
 }
 

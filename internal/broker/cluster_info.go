@@ -19,8 +19,24 @@ var actionReadConfiguration = metadata.ActionOf(acl.Cluster, acl.DescribeConfigs
 
 // getClusterInfo answers 9036. Without health and details it tells what any Kafka client learns from a Metadata request.
 func getClusterInfo(c *Conn, bound *binding, q *wire.GetClusterInfo) (wire.Reply, error) {
-	a := c.caller(bound.user)
-	b, cat := c.b, a.cat
+	return c.caller(bound.user).clusterInfo(q)
+}
+
+// ProbeHealth answers 9036 for a client that has sent its credentials in place of a login, which needs a quorum. It authenticates as a
+// sessionless client does, and leaves the connection logged out.
+func (c *Conn) ProbeHealth(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (wire.Reply, error) {
+	who, err := c.AfterFirstSync(func() (Identity, error) { return c.Authenticate(pw, token) })
+	if err == nil {
+		err = c.AdmitUser(who)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.callerOf(who).clusterInfo(&wire.GetClusterInfo{Health: true})
+}
+
+func (a caller) clusterInfo(q *wire.GetClusterInfo) (wire.Reply, error) {
+	c, b, cat := a.c, a.c.b, a.cat
 	if q.Health || q.Node != "" {
 		if err := a.cluster(metadata.ActionReadServers); err != nil {
 			return nil, err
@@ -40,7 +56,7 @@ func getClusterInfo(c *Conn, bound *binding, q *wire.GetClusterInfo) (wire.Reply
 	}
 	leader := b.meta.Leadership().Leader
 	for _, n := range view.members() {
-		info := wire.NodeInfo{Name: n.Name, BrokerID: uint32(n.ID), Rack: n.Zone, Reachable: view.reachable(n.ID), Listeners: listeners[n.ID]}
+		info := wire.NodeInfo{Name: n.Name, BrokerID: uint32(n.ID), Rack: n.Zone, Reachable: b.ReplicaAlive(n.ID), Listeners: listeners[n.ID]}
 		if n.ID == b.cfg.Replica {
 			info.Rack = cmp.Or(info.Rack, b.cfg.Zone)
 		}
@@ -75,12 +91,8 @@ func (b *Broker) health(ctx context.Context, a caller) *wire.ClusterHealth {
 		}
 	}
 	h.Findings = b.collectFindings(ctx, a, order)
-	var alive [256]bool
-	for _, node := range order {
-		alive[node-1] = b.ReplicaAlive(uint8(node - 1))
-	}
 	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
-		countHealth(h, topic, replicaState(mp, int32(leader)-1, func(node uint8) bool { return alive[node] }), factor)
+		countHealth(h, topic, b.describeReplicas(mp, int32(leader)-1), factor)
 	}
 	for t, mp := range cat.Partitions() {
 		name := ""

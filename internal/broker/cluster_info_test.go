@@ -22,7 +22,7 @@ func TestHealthOfAPartition(t *testing.T) {
 		"an election":               {-1, []uint8{0, 1, 2}, 1, 0},
 	} {
 		p := replicaState(metadata.Partition{Members: []uint8{0, 1, 2}, Preferred: 2}, c.leader,
-			func(node uint8) bool { return slices.Contains(c.alive, node) })
+			func(node uint8) bool { return slices.Contains(c.alive, node) }, func(uint8) bool { return true })
 		var h wire.ClusterHealth
 		for range wire.MaxListedPartitions + 1 {
 			countHealth(&h, "t", p, 3)

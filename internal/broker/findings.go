@@ -24,8 +24,8 @@ type finding struct {
 func (b *Broker) ownFindings(ctx context.Context, _ struct{}) (all []finding, _ error) {
 	for _, check := range []func(context.Context) []finding{
 		b.segmentFindings,
-		// One check per line.
 		b.coordinatorFindings,
+		b.faultFindings,
 	} {
 		found := check(ctx)
 		all = append(all, found[:min(len(found), wire.MaxListedPartitions)]...)

@@ -69,9 +69,9 @@ func awaitFailover(ctx context.Context, leader func() uint64, connected func(nod
 	return true
 }
 
-// ReplicaAlive reports whether a node is this one, or has been heard from recently.
+// ReplicaAlive reports whether a node is this one, or has been heard from recently and is not shutting down.
 func (b *Broker) ReplicaAlive(replica uint8) bool {
-	return replica == b.cfg.Replica || b.cfg.Peers.Alive(cluster.NodeID(replica))
+	return replica == b.cfg.Replica || b.cfg.Store.Serving(cluster.NodeID(replica))
 }
 
 // ReplicaAnsweredWithin reports whether a node was alive during the last period.

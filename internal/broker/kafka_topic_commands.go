@@ -97,7 +97,7 @@ func (a *KafkaAccess) describePartitions(t *metadata.Topic) (all []wire.KafkaPar
 	showOffsets := a.May(metadata.ActionReadOffsets, metadata.TopicResource(t))
 	for _, mp := range t.Partitions {
 		part := b.partition(t, mp)
-		p := replicaState(mp, kafkaLeader(part).Replica, b.ReplicaAlive)
+		p := b.describeReplicas(mp, kafkaLeader(part).Replica)
 		if st, err := part.Stats(); err == nil && showOffsets && p.Leader != wire.NoNode {
 			p.Known, p.Start, p.End, p.Bytes = true, st.FirstOffset, st.NextOffset, st.Bytes
 		}
@@ -107,17 +107,17 @@ func (a *KafkaAccess) describePartitions(t *metadata.Topic) (all []wire.KafkaPar
 }
 
 // replicaState describes the replicas of a group. leader is the last one known, or negative; it counts only while it has a majority.
-func replicaState(mp metadata.Partition, leader int32, alive func(uint8) bool) wire.KafkaPartition {
+func replicaState(mp metadata.Partition, leader int32, alive, inSync func(uint8) bool) wire.KafkaPartition {
 	p := wire.KafkaPartition{ID: mp.ID, Leader: wire.NoNode}
 	for _, node := range mp.Replicas() {
-		if p.Replicas = append(p.Replicas, uint32(node)); alive(node) {
-			p.InSync = append(p.InSync, uint32(node))
-		} else {
+		if p.Replicas = append(p.Replicas, uint32(node)); !alive(node) {
 			p.Offline = append(p.Offline, uint32(node))
+		} else if inSync(node) {
+			p.InSync = append(p.InSync, uint32(node))
 		}
 	}
 	// During a move the voters may already differ from the members.
-	if leader >= 0 && alive(uint8(leader)) && (len(p.InSync) > len(p.Offline) || mp.Moving()) {
+	if leader >= 0 && alive(uint8(leader)) && (len(p.Replicas) > 2*len(p.Offline) || mp.Moving()) {
 		p.Leader = uint32(leader)
 	}
 	return p

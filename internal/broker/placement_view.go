@@ -42,10 +42,6 @@ func (v placementView) liveness() controller.View {
 	return view
 }
 
-func (v placementView) underReplicated() uint32 {
-	return uint32(controller.UnderReplicated(v.cat, v.liveness()))
-}
-
 func (v placementView) nodes() (nodes []wire.NodePlacement) {
 	var replicas [256]uint32
 	for _, p := range v.cat.Partitions() {

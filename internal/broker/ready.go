@@ -30,14 +30,15 @@ const (
 	Fenced     Condition = "fenced"     // it stopped itself, and says why in the log
 	Suspect    Condition = "suspect"    // it may have lost data, and cannot vote until it has resynchronized
 	Leaderless Condition = "leaderless" // no quorum, or an election is under way
-	Lagging    Condition = "lagging"    // it has not yet what was committed a moment ago
-	Stalled    Condition = "stalled"    // of the metadata only: a flush to the disk does not return
+	Lagging    Condition = "lagging"    // it lacks what was committed a moment ago, or is not in sync
+	Stalled    Condition = "stalled"    // of the metadata only: the disk hangs, or is far slower than the others
 )
 
 // Readiness says whether another node may be restarted, and what speaks against it.
 type Readiness struct {
 	Ready bool
-	// CaughtUp is Ready without the partitions that have no primary on any node: there is nothing to catch up with.
+	// CaughtUp is Ready without the partitions that have no primary on any node: there is nothing to catch up with. It asks only for the
+	// committed entries of the voters, so that neither a full disk nor a move keeps a restarted node from its clients.
 	CaughtUp bool
 	Metadata Condition
 	// Coordinators is the condition of the first coordinator that is not Healthy; empty if there is none.
@@ -110,13 +111,21 @@ func (b *Broker) Readiness() Readiness {
 func (b *Broker) ComputeReadiness() Readiness {
 	r := Readiness{Metadata: b.MetadataCondition(), Conditions: map[Condition]int{}}
 	r.Ready, r.CaughtUp = r.Metadata == Healthy, r.Metadata == Healthy
+	if r.Ready && !b.inSync(b.meta) {
+		r.Ready, r.Metadata = false, Lagging
+	}
 	reports := b.cfg.Router.CollectFollowedReports(b.ctx)
 	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all partitions together
 	defer cancel()
 	for t, mp := range b.cfg.Metadata.Catalog().Partitions() {
 		part, c := b.cfg.Store.Local(store.KeyOf(t, mp)), Starting
-		if part != nil && (part.Running() || b.votes(mp)) {
-			c = b.condition(ctx, part, reports)
+		behind := b.restores(t, mp)
+		if behind {
+			c = Lagging
+		} else if part != nil && (part.Running() || b.votes(mp)) {
+			if c = b.condition(ctx, part, reports); c == Healthy && !b.inSync(&part.Replica) {
+				c, behind = Lagging, true
+			}
 		} else if _, _, exists := store.KeyOf(t, mp).Find(b.cfg.Metadata.Catalog()); !exists || !b.votes(mp) || mp.Moving() {
 			continue
 		}
@@ -126,7 +135,9 @@ func (b *Broker) ComputeReadiness() Readiness {
 			continue
 		}
 		// Without other nodes, no node could serve the healthy partitions instead.
-		if c == Starting || !part.Sole() {
+		if behind {
+			r.Ready = false
+		} else if c == Starting || !part.Sole() {
 			r.Ready = false
 			r.CaughtUp = r.CaughtUp && c != Starting && !hasPrimary(part, reports)
 		}
@@ -138,8 +149,23 @@ func (b *Broker) ComputeReadiness() Readiness {
 	return r
 }
 
-// votes reports whether this node is a voter of a group as of its last finished move. A learner does not affect readiness.
+// votes reports whether this node is a voter of a group as of its last finished move.
 func (b *Broker) votes(mp metadata.Partition) bool { return slices.Contains(mp.Members, b.cfg.Replica) }
+
+// inSync reports whether a running replica of this node is in sync.
+func (b *Broker) inSync(g *store.Replica) bool {
+	return b.cfg.Router.InSync(g.Group(), g.Leadership().Leader, b.cfg.Peers.Self())
+}
+
+// restores reports whether this node is copying a group that is under-replicated without it. Other learners do not affect readiness.
+// t is nil for a coordinator.
+func (b *Broker) restores(t *metadata.Topic, mp metadata.Partition) bool {
+	if !mp.Moving() || b.votes(mp) || !slices.Contains(mp.Target(), b.cfg.Replica) {
+		return false
+	}
+	leader := b.cfg.Router.Leader(mp.Group()).Leader
+	return leader != 0 && b.countInSync(mp, leader) < b.cfg.Metadata.Catalog().ReplicationFactor(t)
+}
 
 // addCoordinators applies the rules for partitions to the coordinators.
 func (b *Broker) addCoordinators(r *Readiness) {
@@ -147,6 +173,9 @@ func (b *Broker) addCoordinators(r *Readiness) {
 	defer cancel()
 	for _, mp := range b.cfg.Metadata.Catalog().Coordinators() {
 		g, c := b.cfg.Store.LocalCoordinator(mp), Starting
+		if b.restores(nil, mp) || g != nil && replicaCondition(&g.Replica) == Healthy && !b.inSync(&g.Replica) {
+			r.Ready, r.Coordinators = false, cmp.Or(r.Coordinators, Lagging)
+		}
 		if g != nil && (g.Running() || b.votes(mp)) {
 			c = replicaCondition(&g.Replica)
 		} else if !b.votes(mp) || mp.Moving() {
@@ -160,7 +189,7 @@ func (b *Broker) addCoordinators(r *Readiness) {
 		}
 		r.Coordinators = cmp.Or(r.Coordinators, c)
 		if c == Starting || !g.Sole() {
-			r.Ready, r.CaughtUp = false, r.CaughtUp && c == Leaderless
+			r.Ready, r.CaughtUp = false, r.CaughtUp && c != Starting && !b.cfg.Router.HasLeader(mp.Group())
 		}
 	}
 }
@@ -177,7 +206,7 @@ func (b *Broker) MetadataCondition() Condition {
 	switch cat := b.cfg.Metadata.Catalog(); {
 	case g.Fenced(), g.Frozen():
 		return Fenced
-	case b.DiskStalled():
+	case b.DiskStalled(), b.cfg.Store.Condition(b.cfg.Peers.Self()).Stalled(): // the latter never holds for all nodes
 		return Stalled
 	case g.Leadership().Leader == 0:
 		return Leaderless

@@ -27,7 +27,7 @@ func getPlacement(c *Conn, bound *binding, _ *wire.GetPlacement) (wire.Reply, er
 		return nil, err
 	}
 	v := placementView{cat, b.cfg.Peers}
-	out := &wire.Placement{Nodes: v.nodes(), UnderReplicated: v.underReplicated()}
+	out := &wire.Placement{Nodes: v.nodes(), UnderReplicated: b.underReplicated(v.cat)}
 	moving, now := v.moving(), b.cfg.Clock.Now()
 	var progress map[group.ID]route.MoveReport
 	if len(moving) > 0 {
@@ -225,7 +225,7 @@ type PlacementMetrics struct {
 // PlacementMetrics asks no other node.
 func (b *Broker) PlacementMetrics() PlacementMetrics {
 	v := placementView{b.cfg.Metadata.Catalog(), b.cfg.Peers}
-	m := PlacementMetrics{Nodes: v.nodes(), UnderReplicated: v.underReplicated(), Moving: len(v.moving())}
+	m := PlacementMetrics{Nodes: v.nodes(), UnderReplicated: b.underReplicated(v.cat), Moving: len(v.moving())}
 	for _, move := range b.cfg.Store.Moves() {
 		if m.BytesLeft += move.BytesLeft; move.Stalled {
 			m.Stalled++

@@ -96,25 +96,25 @@ func (*clusterHealthCmd) Help() string {
 
 var errUnhealthy = &advisedError{"the cluster is not healthy", "Run \"whippet cluster status\" for details."}
 
+var errNoController = &advisedError{
+	"the cluster is not healthy: this node knows no controller",
+	"Logins and writes need a majority of the nodes. Start those that are down, or see docs/operations/lost-quorum.md.",
+}
+
 // Run prints the verdict.
 func (*clusterHealthCmd) Run(inv *invocation) error {
-	conn, err := inv.connect()
+	info, err := inv.clusterHealth()
 	if err != nil {
 		return err
-	}
-	info, err := conn.ClusterInfo(inv.ctx, wire.GetClusterInfo{Health: true})
-	if err == nil && info.Health == nil {
-		err = wire.ErrFeatureUnavailable
-	}
-	if err != nil {
-		return failed(needsKafkaNames(err), "check the cluster's health")
 	}
 	v := schema.ClusterHealthOf(info)
 	inv.out.Details("Property", "Value", healthRows(v), v)
 	for _, line := range findingLines(v.Findings) {
 		inv.out.Line("%s", line)
 	}
-	if !v.Healthy {
+	if v.Controller == nil {
+		return errNoController
+	} else if !v.Healthy {
 		return errUnhealthy
 	}
 	return nil

@@ -40,7 +40,8 @@ func advice(node *kong.Node, err error) string {
 	case errors.As(err, &le) && le.Op == "dial" && closedByPeer(err), errors.As(err, new(tls.RecordHeaderError)):
 		return "The server ended the handshake. Use TLS only if this listener has it, and the reverse: tcp.tls is separate from kafka.tls."
 	case errors.Is(err, errNoSignIn) && !errors.Is(err, io.EOF):
-		return "Is a server running at that address? If so, the cluster may have lost quorum: logins require a majority of the nodes."
+		return "Is a server running at that address? If so, the cluster may have lost quorum: logins require a majority of the nodes. " +
+			"\"whippet cluster health\" works without one."
 	case errors.Is(err, wire.ErrInvalidCredentials):
 		return "Check the username and password.\n" +
 			"If no root password was configured, the generated one is in the file root.password in the data directory.\n" +

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/whippetmq/whippet/internal/config"
@@ -31,6 +32,17 @@ func rosterEntry(n *metadata.Node) Node {
 		out.Kafka[k.Listener] = k.Address
 	}
 	return out
+}
+
+// withRecordedListeners corrects a founder's endpoints in this node's configuration: only the founder knows which Kafka listeners it has.
+func withRecordedListeners(configured metadata.Endpoints, recorded *metadata.Endpoints) metadata.Endpoints {
+	if configured.Ports.Kafka == 0 || recorded.Ports.Kafka == 0 {
+		configured.Ports.Kafka = recorded.Ports.Kafka
+	}
+	if !slices.EqualFunc(configured.Kafka, recorded.Kafka, func(a, b metadata.KafkaEndpoint) bool { return a.Listener == b.Listener }) {
+		configured.Kafka = recorded.Kafka
+	}
+	return configured
 }
 
 func peerAddress(e *metadata.Endpoints) string {

@@ -294,7 +294,7 @@ func (m *Membership) rosterOf(t *metadata.NodeTable) []Node {
 		if n.ID == m.local.Self.ID {
 			n.Endpoints = m.local.Self.Endpoints
 		} else if listed >= 0 && n.Joined == 0 && n.Endpoints.Configured {
-			n.Endpoints = m.local.Founders[listed].Endpoints
+			n.Endpoints = withRecordedListeners(m.local.Founders[listed].Endpoints, &n.Endpoints)
 		}
 		roster[i] = rosterEntry(&n)
 	}

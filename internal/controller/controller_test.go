@@ -160,7 +160,7 @@ func TestGrowAndShrink(t *testing.T) {
 	r.topic("t", 8, 0)
 	r.must(Command{Operation: metadata.OpCreateCoordinators}, nil)
 	r.seed().join(1)
-	if n := UnderReplicated(r.cat(), r.view); n != 24 {
+	if n := underReplicated(r.cat(), r.view); n != 24 {
 		t.Errorf("%d groups are under-replicated", n)
 	}
 	r.converge()
@@ -257,7 +257,7 @@ func TestRemovalsThatLoseDataAreRefused(t *testing.T) {
 			t.Errorf("%+v became %+v", before[i], p)
 		}
 	}
-	if n := r.cat().NodeTable().Node(0); n != nil || UnderReplicated(r.cat(), r.view) != 0 {
+	if n := r.cat().NodeTable().Node(0); n != nil || underReplicated(r.cat(), r.view) != 0 {
 		t.Errorf("node %+v is left, or a group is under-replicated", n)
 	}
 
@@ -374,4 +374,15 @@ func TestDeadNodeOfTwoMustBeReplaced(t *testing.T) {
 	r.converge()
 	r.view.Nodes[0] = NodeStatus{}
 	r.refused("no quorum for the metadata group: start a node named n0")(r.remove("n0", RemoveOptions{Dead: true}))
+}
+
+// underReplicated counts the partitions and coordinators that have fewer live voters than their replication factor.
+func underReplicated(cat *metadata.Catalog, view View) int {
+	n := 0
+	for g := range groups(cat) {
+		if countNodes(g.Members, view.alive) < g.factor {
+			n++
+		}
+	}
+	return n
 }

@@ -250,17 +250,6 @@ func holdsAny(cat *metadata.Catalog, node uint8) bool {
 	return false
 }
 
-// UnderReplicated counts the partitions and coordinators that have fewer live voters than their replication factor.
-func UnderReplicated(cat *metadata.Catalog, view View) int {
-	n := 0
-	for g := range groups(cat) {
-		if countNodes(g.Members, view.alive) < g.factor {
-			n++
-		}
-	}
-	return n
-}
-
 func (v *View) alive(id uint8) bool { return v.Nodes[id].Alive }
 
 // hasQuorum reports whether a majority of a group's voters is alive.

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"log/slog"
 	"slices"
 
@@ -36,7 +37,7 @@ type Conn interface {
 	//
 	// Handle may wait, as the methods of broker.Conn do.
 	Handle(h *Header, body *Buffer) *Reply
-	// Bound reports whether the connection is logged in. Until then, only the body of a register request needs to be read.
+	// Bound reports whether the connection is logged in. Until then, only a small body with credentials needs to be read.
 	Bound() bool
 	// Multiplexed tells whether the client expects requests on different streams to be served concurrently.
 	Multiplexed() bool
@@ -174,6 +175,8 @@ func (c *conn) serve011(h *Header, body *Buffer, r *Reply) (later bool, err erro
 		return false, c.invalid(wire.ErrInvalidCommand)
 	case h.VerifyBody(b) != nil:
 		return false, status(wire.ErrInvalidFormat)
+	case h.Code == wire.CodeGetClusterInfo && h.Operation == wire.OpNonReplicated && !c.client.Bound():
+		return false, c.probeHealth(b, r)
 	case !c.client.Bound():
 		return false, unbound(h)
 	case namesExternalGroup(r.code, b) && !c.client.Extended():
@@ -284,18 +287,11 @@ func (c *conn) getWith(q wire.Request, r *Reply, encode func(wire.Reply, error))
 	return err
 }
 
-// login decodes a login in the layout of protocol 0.11 and passes it to authenticate. The two kinds of login share an operation, and a
-// body may decode as both.
+// login decodes a login in the layout of protocol 0.11 and passes it to authenticate.
 func (c *conn) login(
 	body []byte, r *Reply, authenticate func(*wire.LoginRegister, *wire.LoginRegisterWithPat) (*wire.LoginReply, error),
 ) error {
-	pw, token := new(wire.LoginRegister), new(wire.LoginRegisterWithPat)
-	if pw.Decode(body) != nil {
-		pw = nil
-	}
-	if token.Decode(body) != nil {
-		token = nil
-	}
+	pw, token := decodeLogin(body)
 	if pw == nil && token == nil {
 		return evict(wire.EvictMalformedLogin)
 	}
@@ -303,6 +299,32 @@ func (c *conn) login(
 	if err == nil {
 		reply.ProtocolVersion = r.version
 		r.frame = reply.Append(wire.AppendResultOK(r.frame))
+	}
+	return err
+}
+
+// decodeLogin returns nil for each kind of login that a body is not. The two share an operation, and a body may decode as both.
+func decodeLogin(body []byte) (*wire.LoginRegister, *wire.LoginRegisterWithPat) {
+	pw, token := new(wire.LoginRegister), new(wire.LoginRegisterWithPat)
+	if pw.Decode(body) != nil {
+		pw = nil
+	}
+	if token.Decode(body) != nil {
+		token = nil
+	}
+	return pw, token
+}
+
+// probeHealth serves a request for the cluster's health that is followed by the body of a login.
+func (c *conn) probeHealth(body []byte, r *Reply) error {
+	login, found := bytes.CutPrefix(body, (&wire.GetClusterInfo{Health: true}).Append(nil))
+	pw, token := decodeLogin(login)
+	if !found || pw == nil && token == nil {
+		return status(wire.ErrUnauthenticated)
+	}
+	info, err := c.client.ProbeHealth(pw, token)
+	if err == nil {
+		r.frame = info.Append(r.frame)
 	}
 	return err
 }

@@ -95,6 +95,7 @@ func (r *Router) Start(meta *metadata.Machine) {
 	meta.Subscribe(func(*metadata.Catalog) { r.announcer.signal() }) // the version or the nodes may have changed
 	r.announcer.signal()
 	r.spawn(r.announceLoop)
+	r.spawn(r.outOfSyncLoop)
 	r.spawn(r.outcomeLoop)
 }
 

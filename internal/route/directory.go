@@ -117,3 +117,23 @@ func (r *Router) learn(g Group, h cluster.Hint) {
 		r.directory.learn(g.GroupID(), h)
 	}
 }
+
+// LeadsAny reports whether a node leads any partition or coordinator. It looks at all of them.
+func (r *Router) LeadsAny(node uint64) bool {
+	if node == r.cfg.Peers.Self() {
+		return len(r.cfg.Store.Led()) > 0
+	}
+	r.directory.mu.RLock()
+	defer r.directory.mu.RUnlock()
+	for _, h := range r.directory.leaders {
+		if h.Leader == node {
+			return true
+		}
+	}
+	return false
+}
+
+// HasLeader reports whether any live node is known to lead a group, even if the local replica does not follow it.
+func (r *Router) HasLeader(id group.ID) bool {
+	return r.Leader(id).Leader != 0 || r.reachable(r.directory.get(id).Leader)
+}

@@ -62,6 +62,7 @@ type Router struct {
 	queues     queues
 	directory  *directory
 	announcer  announcer
+	outOfSync  outOfSyncLists
 	sends      sendGate
 
 	delivering    atomic.Int32 // transactions, see maxDeliveries

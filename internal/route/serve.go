@@ -41,6 +41,9 @@ func (r *Router) Serve(from uint64, req *cluster.Request, answer func(*cluster.R
 	case cluster.CodeLeaders: // in the order of their arrival
 		done(r.serveLeaders(from, req))
 		return
+	case cluster.CodeOutOfSync: // likewise
+		done(r.outOfSync.serve(from, req.Body))
+		return
 	case cluster.CodeClock: // without a delay that would count as skew
 		done(r.serveClock())
 		return

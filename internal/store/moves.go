@@ -61,18 +61,6 @@ func (s *Store) Moves() (moves []Move) {
 	return moves
 }
 
-// InSync returns the nodes of the voters that are alive, follow the log and are not suspect. Only the leader knows; others return false.
-func (r *Replica) InSync(ctx context.Context) (nodes []uint64, ok bool) {
-	all, err := r.raft.Progress(ctx)
-	peers := r.store.cfg.Peers
-	for _, p := range all {
-		if p.Node == peers.Self() || !p.Learner && !p.Suspect && p.Replicating && peers.Alive(p.Node) {
-			nodes = append(nodes, p.Node)
-		}
-	}
-	return nodes, err == nil
-}
-
 // ReportMoves tells the metadata which groups led by this node have reached their targets, so that their old replicas are deleted.
 // commit proposes a [metadata.OpFinishMoves] through the metadata leader. ReportMoves runs until ctx ends.
 func (s *Store) ReportMoves(ctx context.Context, commit func(ctx context.Context, body []byte) error) {

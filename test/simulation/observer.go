@@ -21,6 +21,8 @@ type view struct {
 	leader     string     // of the metadata
 	nodes      map[string]wire.NodePlacement
 	conditions map[string]string // by node
+	order      []string          // the nodes, as groups refers to them
+	groups     map[model.Partition]wire.GroupState
 	moves      []wire.Move
 	primaries  map[model.Partition]string
 	placements map[model.Partition]wire.PartitionPlacement
@@ -41,6 +43,7 @@ func (w *world) observe(ctx context.Context) {
 	}
 	defer disconnect()
 	quietSince := -1 // world.changes at the previous view, if nothing was wrong then
+	var deficits map[follower]deficit
 	for turn := 0; sleep(ctx, observeEvery); turn++ {
 		if members := len(w.members()); members > 1 && 2*len(w.reachable()) <= members {
 			w.history.ClocksIncomparable()
@@ -48,7 +51,7 @@ func (w *world) observe(ctx context.Context) {
 		if nodes := w.reachable(); len(nodes) > 0 && (c == nil || !via.reachable()) {
 			disconnect()
 			via = nodes[turn%len(nodes)]
-			c = w.newClient(via)
+			c, deficits = w.newClient(via), nil
 		}
 		if c == nil {
 			continue
@@ -69,6 +72,7 @@ func (w *world) observe(ctx context.Context) {
 			quietSince = changes
 		}
 		w.view.Store(v)
+		deficits = w.checkInSync(ctx, c, v, deficits)
 	}
 }
 
@@ -83,7 +87,7 @@ func (w *world) inspect(ctx context.Context, c *client.Client) (*view, error) {
 	defer cancel()
 	v := &view{
 		at: w.now(), nodes: map[string]wire.NodePlacement{}, conditions: map[string]string{}, primaries: map[model.Partition]string{},
-		placements: map[model.Partition]wire.PartitionPlacement{}, factors: map[string]int{},
+		placements: map[model.Partition]wire.PartitionPlacement{}, factors: map[string]int{}, groups: map[model.Partition]wire.GroupState{},
 	}
 	if err := c.Connect(ctx); err != nil {
 		return nil, err
@@ -93,6 +97,7 @@ func (w *world) inspect(ctx context.Context, c *client.Client) (*view, error) {
 		return nil, err
 	}
 	for i, n := range status.Nodes {
+		v.order = append(v.order, n.Name)
 		if v.conditions[n.Name] = status.Conditions[i]; n.Role == wire.RoleLeader {
 			v.leader = n.Name
 		}
@@ -101,6 +106,7 @@ func (w *world) inspect(ctx context.Context, c *client.Client) (*view, error) {
 		for _, t := range w.allTopics() {
 			if int(g.StreamID) == t.streamID && int(g.TopicID) == t.id && g.Primary != wire.NoNode {
 				v.primaries[t.partition(g.PartitionID)] = status.Nodes[g.Primary].Name
+				v.groups[t.partition(g.PartitionID)] = g
 			}
 		}
 	}

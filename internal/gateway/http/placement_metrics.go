@@ -11,7 +11,7 @@ func (s series) placement(m broker.PlacementMetrics, leadsMetadata bool) {
 		m = broker.PlacementMetrics{}
 	}
 	const byLeader = " Reported by the metadata leader; 0 on other nodes."
-	s.gauge("whippet_under_replicated_partitions", "Partitions with fewer reachable replicas than their replication factor."+byLeader,
+	s.gauge("whippet_under_replicated_partitions", "Partitions with fewer in-sync replicas than their replication factor."+byLeader,
 		float64(m.UnderReplicated))
 	s.gauge("whippet_moves_running", "Replica moves in the cluster."+byLeader, float64(m.Moving))
 	states, unreachable := map[string]int{"joining": 0, "active": 0, "draining": 0}, 0

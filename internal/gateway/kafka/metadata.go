@@ -29,7 +29,7 @@ const (
 
 // liveNodes returns the nodes that clients can use now.
 func (c *conn) liveNodes() []Node {
-	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool { return !c.g.cfg.Broker.ReplicaAlive(uint8(n.ID)) })
+	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool { return !c.g.cfg.Broker.ServesClients(uint8(n.ID)) })
 }
 
 // listedNodes returns the brokers of a response: the live nodes, or all if this node may be the one that has failed. A client forgets
@@ -55,6 +55,15 @@ func (c *conn) metadataBrokers(live []Node) []Node {
 		_, found := findNode(listed, n.ID)
 		return !found && !c.g.cfg.Broker.ReplicaAnsweredWithin(uint8(n.ID), failedNodeGrace)
 	})
+}
+
+// controllerID returns this node if it is listed, and otherwise another. Any node serves admin requests.
+func (c *conn) controllerID(listed []Node) int32 {
+	self := int32(c.g.cfg.Replica)
+	if _, found := findNode(listed, self); found || len(listed) == 0 {
+		return self
+	}
+	return listed[0].ID
 }
 
 // isLibrdkafka recognizes the library, and the bindings that report a software name of their own.
@@ -107,7 +116,7 @@ func addNativeTopics(access *broker.KafkaAccess, topics []kmsg.MetadataResponseT
 
 func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	resp.ClusterID, resp.ControllerID = new(clusterID(access.Catalog)), int32(c.g.cfg.Replica) // any node serves admin requests
+	resp.ClusterID = new(clusterID(access.Catalog))
 	var failures map[string]error
 	if c.g.cfg.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
 		failures = c.autoCreate(access, req.Topics)
@@ -115,6 +124,7 @@ func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequ
 	c.awaitFailover(access, req.Topics)
 	// One list serves the whole response, so that every leader that it names is also among its brokers.
 	nodes := c.liveNodes()
+	resp.ControllerID = c.controllerID(nodes)
 	for _, n := range c.metadataBrokers(nodes) {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: nullIfEmpty(n.Rack)})
 	}
@@ -280,7 +290,7 @@ func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []N
 	return topic
 }
 
-// describePartition reports every replica on a live node as in sync; it does not ask the leader for its followers' progress.
+// describePartition asks no other node.
 func (c *conn) describePartition(t *metadata.Topic, p metadata.Partition, live []Node) kmsg.MetadataResponseTopicPartition {
 	leader := c.g.cfg.Broker.KafkaLeader(t, p)
 	out := kmsg.MetadataResponseTopicPartition{
@@ -292,10 +302,10 @@ func (c *conn) describePartition(t *metadata.Topic, p metadata.Partition, live [
 		out.Replicas = append(out.Replicas, out.Leader)
 	}
 	for _, id := range out.Replicas {
-		if _, ok := findNode(live, id); ok {
-			out.ISR = append(out.ISR, id)
-		} else {
+		if _, ok := findNode(live, id); !ok {
 			out.OfflineReplicas = append(out.OfflineReplicas, id)
+		} else if c.g.cfg.Broker.ReplicaInSync(p.Group(), leader.Replica, uint8(id)) {
+			out.ISR = append(out.ISR, id)
 		}
 	}
 	return out
@@ -313,11 +323,11 @@ func (c *conn) describeCluster(access *broker.KafkaAccess, req *kmsg.DescribeClu
 		}
 		return resp
 	}
-	resp.ClusterID, resp.ControllerID = clusterID(access.Catalog), int32(c.g.cfg.Replica)
+	listed := c.listedNodes(c.liveNodes())
+	resp.ClusterID, resp.ControllerID = clusterID(access.Catalog), c.controllerID(listed)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations(access)
 	}
-	listed := c.listedNodes(c.liveNodes())
 	for _, n := range c.nodes() {
 		if _, up := findNode(listed, n.ID); up || req.IncludeFencedBrokers {
 			resp.Brokers = append(resp.Brokers,

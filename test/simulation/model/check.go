@@ -24,6 +24,7 @@ const (
 	Atomicity    Invariant = "S8 atomicity"
 	ExactlyOnce  Invariant = "S9 exactly once"
 	OneOwner     Invariant = "S10 one owner"
+	InSync       Invariant = "S3 in sync"
 	NoStall      Invariant = "L1 no stall"
 
 	Revocation    Invariant = "S7 revocation"

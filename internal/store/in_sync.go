@@ -1,0 +1,19 @@
+package store
+
+import "github.com/whippetmq/whippet/internal/replica"
+
+// Location names a group's replica on a node.
+type Location = replica.Location
+
+// OutOfSync returns the followers that are out of sync in the groups that this node leads.
+func (s *Store) OutOfSync() *replica.OutOfSync { return s.cfg.Host.OutOfSync() }
+
+// KeepsUpWith is [replica.Host.KeepsUpWith].
+func (s *Store) KeepsUpWith(follower, leader uint64) bool {
+	return s.cfg.Host.KeepsUpWith(follower, leader)
+}
+
+// Serving reports whether a node is this one, or is alive and has not announced its shutdown.
+func (s *Store) Serving(node uint64) bool {
+	return node == s.cfg.Peers.Self() || s.cfg.Peers.Alive(node) && !s.cfg.Host.Departed(node)
+}

@@ -1,0 +1,187 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// foundWithKafka starts three founders with a topic, all of whose partitions n1 leads.
+func (f *fleet) foundWithKafka() {
+	for i := 1; i <= 3; i++ {
+		f.start(i, founder(i, 3), withKafka)
+	}
+	f.settle()
+	f.createTopic(1)
+	f.send(1, "a")
+	for p := range joinPartitions {
+		f.await("a transfer", func() bool { return controls{f.running[1]}.Lead(f.t.Context(), "s.t", p) == nil })
+	}
+}
+
+func (f *fleet) kafkaMetadataOn(i int) *kmsg.MetadataResponse {
+	f.t.Helper()
+	c := f.kafkaClient(i)
+	defer c.Close()
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(f.t.Context(), c.SeedBrokers()[0])
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return resp
+}
+
+// listsInSync reports whether all running nodes list the brokers as the in-sync replicas of each partition.
+func (f *fleet) listsInSync(brokers ...int32) bool {
+	for i := range f.running {
+		for _, p := range f.kafkaMetadataOn(i).Topics[0].Partitions {
+			if slices.Sort(p.ISR); !slices.Equal(p.ISR, brokers) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (f *fleet) verdictOn(i int) (v schema.ClusterHealth) {
+	f.with(i, func(ctx context.Context, c *client.Client) error {
+		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+		if err == nil {
+			v = schema.ClusterHealthOf(info)
+		}
+		return err
+	})
+	return v
+}
+
+func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*fleet) (heal func()){
+		"full disk": func(f *fleet) func() {
+			defer f.send(1, "b")
+			return f.fill(3, "streams")
+		},
+		"replaced disk": func(f *fleet) func() {
+			f.wipe(3)
+			defer f.start(3, founder(3, 3), withKafka)
+			return f.fill(3, "streams")
+		},
+		"idle replicas that cannot start": func(f *fleet) func() {
+			f.stop(3)
+			f.replaceWithFile(3, f.only(3, "streams/*/topics/*/partitions"))
+			f.start(3, founder(3, 3), withKafka)
+			return func() { f.wipe(3); f.start(3, founder(3, 3), withKafka) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				f.foundWithKafka()
+				if time.Sleep(10 * time.Second); !f.listsInSync(0, 1, 2) {
+					t.Fatal("idle replicas are out of sync")
+				}
+				heal := fault(f)
+				for range 2 { // the second time, the first announcement has expired
+					time.Sleep(7 * time.Second)
+					if v := f.verdictOn(2); !f.listsInSync(0, 1) || v.UnderReplicatedCount != joinPartitions || v.OfflineCount != 0 {
+						t.Fatalf("%+v, %+v", v, f.kafkaMetadataOn(2).Topics)
+					}
+				}
+				if p, err := f.connect(2).Placement(t.Context()); err != nil || p.UnderReplicated != joinPartitions {
+					t.Errorf("placement: %+v, %v", p, err)
+				}
+				if !f.running[1].broker.Readiness().Ready || f.running[3].broker.Readiness().Ready {
+					t.Errorf("n1: %s; n3: %s", f.running[1].Condition(), f.running[3].Condition())
+				}
+				heal()
+				f.await("the recovery", func() bool { return f.verdictOn(2).Healthy && f.listsInSync(0, 1, 2) })
+			})
+		})
+	}
+}
+
+func TestStoppedNodeIsUnlistedAtOnce(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.foundWithKafka()
+		f.stop(3)
+		if m := f.kafkaMetadataOn(2); len(m.Brokers) != 2 || !f.listsInSync(0, 1) {
+			t.Errorf("%+v", m)
+		}
+		f.start(3, founder(3, 3), withKafka)
+		f.settle()
+		f.await("its return", func() bool { return f.listsInSync(0, 1, 2) })
+	})
+}
+
+func TestSuccessorOfDeadNodeIsNotReadyWithoutItsCopies(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.grow(3)
+		f.kill(3)
+		free := f.fill(4, "streams")
+		f.start(4, joining(1))
+		f.await("the removal", func() bool { return f.running[1].Drain(t.Context(), "n3", true) == nil })
+		time.Sleep(10 * time.Second)
+		if r := f.running[4].broker.Readiness(); r.Ready || !r.CaughtUp {
+			t.Errorf("%#v", r)
+		}
+		free()
+		f.settle()
+	})
+}
+
+func TestProbeHealthWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.grow(3)
+		f.with(1, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateUser(ctx, wire.CreateUser{Username: "guest", Password: "password", Status: wire.UserActive})
+			return err
+		})
+		f.kill(2)
+		f.kill(3)
+		time.Sleep(5 * time.Second)
+		for login, want := range map[[2]string]error{
+			{"iggy", "iggy"}: nil, {"guest", "password"}: wire.ErrUnauthorized,
+			{"iggy", "wrong"}: wire.ErrTransientNotAccepted, // the other nodes may know a newer password
+		} {
+			c, err := client.New(client.Options{
+				Addresses: []string{hostOf(2) + ":8090", hostOf(1) + ":8090"}, Username: login[0], Password: login[1], Dialer: f.dialer(),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			info, err := c.ProbeHealth(t.Context())
+			if _ = c.Close(); !errors.Is(err, want) {
+				t.Errorf("%q: got %v, want %v", login, err, want)
+			} else if err == nil {
+				if v := schema.ClusterHealthOf(info); v.Healthy || len(v.NodesDown) != 2 || v.OfflineCount != joinPartitions {
+					t.Errorf("%+v", v)
+				}
+			}
+		}
+	})
+}
+
+func TestMissingListeners(t *testing.T) {
+	nodes := []cluster.Node{
+		{Node: config.Node{ReplicaID: 0, Ports: config.Ports{Kafka: 1}}, Kafka: map[string]string{"external": "a:1", "new": "a:2"}},
+		{Node: config.Node{ReplicaID: 1, Ports: config.Ports{Kafka: 1}}, Kafka: map[string]string{"external": "b:1"}},
+		{Node: config.Node{ReplicaID: 2}},
+	}
+	all := []string{"", "external"}
+	for open := range len(all) + 1 {
+		if got := missingListeners(nodes, 2, all[:open]); !slices.Equal(got, all[open:]) {
+			t.Errorf("with %q: %q", all[:open], got)
+		}
+	}
+}
