@@ -139,6 +139,27 @@ func TestSuccessorOfDeadNodeIsNotReadyWithoutItsCopies(t *testing.T) {
 	})
 }
 
+// Otherwise no node would pass its startup probe, and an operator could not reach the cluster to recover the partitions.
+func TestPartitionsWithoutAnyCopyDoNotBlockStartup(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.foundWithKafka()
+		f.stopAll()
+		for i := 1; i <= 3; i++ {
+			if err := f.disks[i].RemoveAll(f.only(i, "streams")); err != nil {
+				t.Fatal(err)
+			}
+			f.start(i, founder(i, 3), withKafka)
+		}
+		time.Sleep(10 * time.Second)
+		for i, s := range f.running {
+			if r := s.broker.Readiness(); r.Ready || !r.CaughtUp {
+				t.Errorf("n%d: %#v", i, r)
+			}
+		}
+	})
+}
+
 func TestProbeHealthWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {

@@ -119,6 +119,11 @@ func (b *Broker) ComputeReadiness() Readiness {
 	defer cancel()
 	for t, mp := range b.cfg.Metadata.Catalog().Partitions() {
 		part, c := b.cfg.Store.Local(store.KeyOf(t, mp)), Starting
+		if part == nil && b.votes(mp) {
+			if held := b.cfg.Store.Lookup(mp.Group()); held != nil && held.Emptied() {
+				part = held // it has started, and may have no copy to catch up with
+			}
+		}
 		behind := b.restores(t, mp)
 		if behind {
 			c = Lagging
@@ -173,6 +178,11 @@ func (b *Broker) addCoordinators(r *Readiness) {
 	defer cancel()
 	for _, mp := range b.cfg.Metadata.Catalog().Coordinators() {
 		g, c := b.cfg.Store.LocalCoordinator(mp), Starting
+		if g == nil && b.votes(mp) {
+			if held := b.cfg.Store.Coordinator(mp); held != nil && held.Emptied() {
+				g = held
+			}
+		}
 		if b.restores(nil, mp) || g != nil && replicaCondition(&g.Replica) == Healthy && !b.inSync(&g.Replica) {
 			r.Ready, r.Coordinators = false, cmp.Or(r.Coordinators, Lagging)
 		}
