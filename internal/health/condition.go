@@ -26,6 +26,12 @@ func (c Condition) Stalled() bool { return c.Has(DiskHung | DiskSlow) }
 // CanWrite reports whether the node's disk takes messages in time.
 func (c Condition) CanWrite() bool { return !c.Has(DiskHung | DiskSlow | DiskFull) }
 
+// FitterThan reports whether a node in condition c makes a better leader than one in the other. The relation has no cycles, so leaderships
+// come to rest.
+func (c Condition) FitterThan(other Condition) bool {
+	return c.CanWrite() && (!other.CanWrite() || c != other && c&^other == 0)
+}
+
 // String lists the faults.
 func (c Condition) String() string {
 	if c == 0 {

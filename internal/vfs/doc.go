@@ -11,7 +11,7 @@
 //   - [NewFaulty] puts a hook in front of every operation of another one, for
 //     full disks, I/O errors, slow disks and for choosing the point of a crash.
 //
-// [WatchFlushes] wraps any of them to tell when a flush hangs.
+// [WatchFlushes] wraps any of them to tell when a flush hangs, and [WatchOps] to tell how long other operations have been running.
 //
 // Invariants that callers may rely on:
 //
