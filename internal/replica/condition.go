@@ -2,28 +2,41 @@ package replica
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/health"
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
-// conditions holds a health.Condition for each node ID. Replica IDs have one byte.
-type conditions [257]atomic.Uint32
+// conditions holds the health.Condition of each node.
+type conditions struct {
+	byNode    [membership.MaxNode + 1]atomic.Uint32
+	reported  [membership.MaxNode + 1]atomic.Bool // false for the peers of a cluster whose version has no reports
+	fullUntil atomic.Int64                        // Clock.Mono; see Group.refusalForSpace
+
+	peerChanged atomic.Bool   // since ReviewLeaderships
+	reviewed    atomic.Uint32 // this node's condition at that time
+}
 
 // Condition returns the faults of this node, or those that a peer has reported lately. Any goroutine.
 func (h *Host) Condition(node uint64) health.Condition {
-	if node >= uint64(len(h.conditions)) {
+	if node > membership.MaxNode {
 		return 0
 	}
-	c := health.Condition(h.conditions[node].Load())
-	if node == h.cfg.NodeID && h.dir.Space.Full() {
+	c := health.Condition(h.conditions.byNode[node].Load())
+	if node == h.cfg.NodeID && (h.dir.Space.Full() || h.conditions.fullUntil.Load() != 0) {
 		c |= health.DiskFull
 	}
 	return c
 }
 
+// SpaceLevel returns the lowest class of writes that this node's disk takes. It does not use the disk. Any goroutine.
+func (h *Host) SpaceLevel() nodedir.Class { return h.dir.Space.Level() }
+
 // SetFault adds faults to this node's condition, or removes them. Any goroutine.
 func (h *Host) SetFault(faults health.Condition, present bool) {
-	if own := &h.conditions[h.cfg.NodeID]; present {
+	if own := &h.conditions.byNode[h.cfg.NodeID]; present {
 		own.Or(uint32(faults))
 	} else {
 		own.And(^uint32(faults))
@@ -31,4 +44,40 @@ func (h *Host) SetFault(faults health.Condition, present bool) {
 }
 
 // SetCondition records a peer's condition. Any goroutine.
-func (h *Host) SetCondition(peer uint64, c health.Condition) { h.conditions[peer].Store(uint32(c)) }
+func (h *Host) SetCondition(peer uint64, c health.Condition) {
+	before := h.conditions.byNode[peer].Swap(uint32(c))
+	if known := h.conditions.reported[peer].Swap(true); !known || before != uint32(c) {
+		h.conditions.peerChanged.Store(true)
+	}
+}
+
+// ReviewLeaderships wakes the sleeping leaders that a changed condition has made unfit. It is called at every tick, and never blocks.
+func (h *Host) ReviewLeaderships() {
+	c := &h.conditions
+	if until := c.fullUntil.Load(); until != 0 && h.cfg.Clock.Mono() >= time.Duration(until) {
+		c.fullUntil.CompareAndSwap(until, 0)
+	}
+	own := uint32(h.Condition(h.cfg.NodeID))
+	if before, peerChanged := c.reviewed.Swap(own), c.peerChanged.Swap(false); own == 0 || own == before && !peerChanged {
+		return
+	}
+	h.doOnShards(func(s *shard) {
+		for _, g := range s.groups {
+			if g.leadTerm != 0 && g.unfit() {
+				g.presence.Wake()
+			}
+		}
+	})
+}
+
+// LeadsAny reports whether this node is certain to lead some group. It waits for no shard: one that hangs loses its leases.
+func (h *Host) LeadsAny() bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for _, g := range h.groups {
+		if g != nil && (g.members.Load().Quorum() == 1 && g.ready.Load() || h.HoldsLease(g)) {
+			return true
+		}
+	}
+	return false
+}

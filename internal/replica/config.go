@@ -40,6 +40,9 @@ type Config struct {
 	Bulk      Bulk         // nil = the Transport, if it is one; else replicas cannot be filled by copying
 	Keys      *record.Keys // for checking the encrypted batches that other nodes send; nil = none
 
+	// DiskWaits counts the rounds of the log writers and the votes writer. nil = nobody asks.
+	DiskWaits *vfs.OpCounter
+
 	// Memory has the accounts from which the bounds in bytes come that are not given below. nil = those of a node of its own.
 	Memory *memory.Accounts
 
@@ -122,6 +125,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.Shards, runtime.GOMAXPROCS(0))
 	setDefault(&c.Tick, 100*time.Millisecond)
 	setDefault(&c.ElectionTicks, 10)
+	setDefault(&c.DiskWaits, new(vfs.OpCounter))
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Unlimited, c.Shards+1, 1)
 	}

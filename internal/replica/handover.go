@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/whippetmq/whippet/internal/health"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
@@ -36,17 +37,21 @@ func (g *Group) planTransfer(to uint64, done chan<- error) {
 	case !g.members.Load().IsVoter(to):
 		done <- fmt.Errorf("replica: group %s: node %d is not a voter", g.cfg.ID, membership.Node(to))
 	default:
-		g.presence.Wake()
-		g.transfer.to, g.transfer.done, g.transfer.since = to, done, g.host.cfg.Clock.Mono()
-		g.recovery.Probe(to)
-		g.shard.touch(g)
+		g.startTransfer(to, done)
 	}
+}
+
+func (g *Group) startTransfer(to uint64, done chan<- error) {
+	g.presence.Wake()
+	g.transfer.to, g.transfer.done, g.transfer.since = to, done, g.host.cfg.Clock.Mono()
+	g.recovery.Probe(to)
+	g.shard.touch(g)
 }
 
 // stepTransfer lets raft begin when nothing is in flight any more.
 func (g *Group) stepTransfer() {
 	t := &g.transfer
-	if !t.begun || t.stepped || g.waiters.len() > 0 || g.applied.Load() != g.last.Load() || g.jobs.len() > 0 {
+	if !t.begun || t.stepped || (g.waiters.len() > 0 || g.applied.Load() != g.last.Load() || g.jobs.len() > 0) && !g.abandonsWrites() {
 		return
 	}
 	t.stepped = true
@@ -120,7 +125,7 @@ func (g *Group) handOver(ctx context.Context) error {
 		if err != nil || to == 0 {
 			return cmp.Or(err, ErrBehind)
 		}
-		switch err = g.giveUp(ctx, membership.Node(to)); {
+		switch err = await(ctx, g, "transfer leadership", func(done chan<- error) { g.planTransfer(to, done) }); {
 		case err == nil:
 			return g.awaitLeader(ctx)
 		case Role(g.role.Load()) != Leader:
@@ -159,7 +164,7 @@ func (g *Group) awaitLeader(ctx context.Context) error {
 	return nil
 }
 
-// bestTransferee is the voter with the most of the log among those that would take over at once, 0 = there is none.
+// bestTransferee is the fittest voter with the most of the log among those that would take over at once, 0 = there is none.
 func (g *Group) bestTransferee() uint64 {
 	if g.phase != phaseReplicating || g.leadTerm == 0 {
 		return 0
@@ -179,7 +184,11 @@ func (g *Group) bestTransferee() uint64 {
 		if pr.State != tracker.StateReplicate || !g.responsive(node) {
 			return
 		}
-		if best == 0 || pr.Match > most.Match || pr.Match == most.Match && g.cfg.ID.Rank(id) > g.cfg.ID.Rank(best) {
+		condition, rival := g.host.Condition(node), g.host.Condition(membership.Node(best))
+		if condition.Has(health.DiskHung) || best != 0 && rival.FitterThan(condition) {
+			return
+		}
+		if best == 0 || condition.FitterThan(rival) || pr.Match > most.Match || pr.Match == most.Match && g.cfg.ID.Rank(id) > g.cfg.ID.Rank(best) {
 			best, most = id, pr
 		}
 	})

@@ -33,7 +33,7 @@ type others struct {
 	left     atomic.Int64 // shards that noticed
 
 	conditions  conditions
-	spaceLevels [len(conditions{})]atomic.Uint32 // a nodedir.Class for each node ID
+	spaceLevels [len(conditions{}.byNode)]atomic.Uint32 // a nodedir.Class for each node ID
 
 	alive struct {
 		sync.Mutex

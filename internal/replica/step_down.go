@@ -1,5 +1,7 @@
 package replica
 
+import "github.com/whippetmq/whippet/internal/health"
+
 // StepDownPreparer is a Machine whose leader has state that it should log before a planned end of its term.
 type StepDownPreparer interface {
 	// PrepareStepDown must not block. If it returns true, the group goes on admitting requests until another goroutine calls ready. That
@@ -17,6 +19,9 @@ type stepDown struct {
 
 // prepareStepDown reports whether the Machine is ready for the end of the term. If not, the group gets a turn when it is.
 func (g *Group) prepareStepDown() bool {
+	if !g.admits || g.ownCondition().Has(health.DiskHung) {
+		return true // it could not apply what it logs
+	}
 	t := &g.transfer
 	if machine, ok := g.machine.(StepDownPreparer); ok && t.stepDown == nil {
 		attempt := &stepDown{machine: machine}

@@ -89,6 +89,7 @@ func newWriter(s *shard) *writer { return &writer{shard: s, jobs: newBacklog[*jo
 // run is one round. Every job goes back to the shard, also one that was skipped, and in the order in which it came: the shard counts them
 // (started), and takes the next one of a group for its first.
 func (w *writer) run(jobs []*job) {
+	defer w.shard.host.cfg.DiskWaits.Begin(uint32(w.shard.number)).End()
 	w.writes, w.round = w.writes[:0], w.round[:0]
 	for _, j := range jobs {
 		j.err = nil
@@ -153,6 +154,7 @@ func newVotesWriter(votes *nodedir.Votes) *votesWriter {
 }
 
 func (w *votesWriter) run(turns []votesTurn) {
+	defer turns[0].shard.host.cfg.DiskWaits.Begin(0).End()
 	w.changes = w.changes[:0]
 	for _, t := range turns {
 		for _, j := range t.jobs {

@@ -13,7 +13,7 @@ type State struct {
 	Active   bool   // it takes part: not stopped, fenced, or without its files, and the group has other replicas to hear from
 	Leads    bool   // in Term
 	Serves   bool   // leads, admits requests, and is not about to hand the leadership over
-	Eligible bool   // it is willing to lead: its node neither leaves nor lacks a newer release
+	Eligible bool   // it is willing to lead: its node does not leave, lack a newer release, or have a fault that others lack
 	Pending  bool   // a message has arrived for it that it has not processed
 	Mute     bool   // it must not even answer a leader: it may have voted that one out
 	Leader   uint64 // node, 0 = not known
