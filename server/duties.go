@@ -62,9 +62,10 @@ func (s *Server) startDuties() {
 		return
 	}
 	bc := cluster.BalancerConfig{
-		Self: s.self, Nodes: s.mesh.Nodes, Leader: s.router.Leader, Metadata: s.machine,
-		Leads: func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
-		Up:    s.mesh.Alive, Transfer: s.router.TransferPartition, Logger: s.log,
+		Nodes: s.mesh.Nodes, Leader: s.router.Leader, Metadata: s.machine,
+		Leads:    func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
+		Up:       func(node uint64) bool { return s.mesh.Alive(node) && s.host.Condition(node) == 0 },
+		Transfer: s.router.TransferPartition, Logger: s.log,
 	}
 	s.duties.wg.Go(func() { cluster.NewBalancer(bc).Run(ctx) })
 }

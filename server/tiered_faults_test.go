@@ -173,7 +173,7 @@ func TestOffloadedMessagesSurviveAdoptionAndANewLocation(t *testing.T) {
 	})
 }
 
-// fillFollowers leaves the record of an upload waiting after a message that n2 and n3 cannot write.
+// fillFollowers fills the disks of n2 and n3 while the object store is down.
 func (a *archive) fillFollowers() {
 	a.startFounders()
 	a.configure("remote.storage.enable=true local.retention.bytes=0")
@@ -190,15 +190,13 @@ func (a *archive) fillFollowers() {
 			a.t.Fatal("the disks do not fill")
 		}
 	}
-	a.objects.SetFaults(simstore.Faults{})
-	a.awaitTiers(0, 0, 0, "disks are full")
 }
 
-func TestUploadReportsFullFollowers(t *testing.T) {
+func TestUploadsFreeFullFollowers(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
 		a.fillFollowers()
-		a.disks[2].SetCapacity(a.disks[2].Used() + 20<<20)
-		a.awaitTiers(0, a.sent+1, a.sent+1, "")
+		a.objects.SetFaults(simstore.Faults{})
+		a.awaitTiers(0, a.sent, a.sent, "")
 	})
 }
 
@@ -207,6 +205,7 @@ func TestFullFollowersOffloadWithoutTheirPrimary(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
 		a.fillFollowers()
 		a.stop(1)
+		a.objects.SetFaults(simstore.Faults{})
 		for i := 2; i <= 3; i++ {
 			a.stop(i)
 			a.start(i, founder(i, 3))

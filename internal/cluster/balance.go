@@ -14,12 +14,11 @@ import (
 // BalancerConfig configures a Balancer. Zero times take the defaults in
 // parentheses; everything else must be set.
 type BalancerConfig struct {
-	Self     uint64
 	Nodes    func() []uint64
 	Leader   func(replica.GroupID) Hint // wherever the group's replicas are
 	Metadata *metadata.Machine
 	Leads    func() bool            // this node leads the metadata
-	Up       func(node uint64) bool // a node can be reached
+	Up       func(node uint64) bool // a node, which may be this one, can be reached and has no fault
 	Transfer func(ctx context.Context, group replica.GroupID, to uint64) error
 	Logger   *slog.Logger
 
@@ -88,7 +87,7 @@ func (b *Balancer) look(now time.Time) []move {
 	maps.DeleteFunc(b.up, func(n uint64, _ time.Time) bool { return !slices.Contains(nodes, n) })
 	for _, n := range nodes {
 		switch since := b.up[n]; {
-		case n == b.cfg.Self || b.cfg.Up(n):
+		case b.cfg.Up(n):
 			if since.IsZero() {
 				b.up[n] = now
 			}
@@ -204,7 +203,7 @@ func (b *Balancer) move(ctx context.Context, moves []move) {
 		if ctx.Err() != nil || !b.cfg.Leads() {
 			break
 		}
-		if refused[m.to] >= refusals || m.to != b.cfg.Self && !b.cfg.Up(m.to) {
+		if refused[m.to] >= refusals || !b.cfg.Up(m.to) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, b.cfg.Limit)

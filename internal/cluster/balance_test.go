@@ -16,9 +16,9 @@ import (
 func TestBalancerPassesOverWhoCannotLead(t *testing.T) {
 	var asked []replica.GroupID
 	b := NewBalancer(BalancerConfig{
-		Self: 1, Nodes: func() []uint64 { return []uint64{1, 2, 3} }, Logger: slog.New(slog.DiscardHandler), Pace: time.Microsecond,
+		Nodes: func() []uint64 { return []uint64{1, 2, 3} }, Logger: slog.New(slog.DiscardHandler), Pace: time.Microsecond,
 		Leads: func() bool { return true },
-		Up:    func(node uint64) bool { return node != 1 }, // of itself a node has no link
+		Up:    func(uint64) bool { return true },
 		Transfer: func(_ context.Context, g replica.GroupID, to uint64) error {
 			asked = append(asked, g)
 			if to == 2 {

@@ -46,9 +46,10 @@ type Mesh struct {
 	changing sync.Mutex // orders SetNodes and Start
 	roster   atomic.Pointer[roster]
 
-	host   atomic.Pointer[replica.Host]
-	t      atomic.Pointer[transport.Transport]
-	server atomic.Pointer[Server]
+	host    atomic.Pointer[replica.Host]
+	t       atomic.Pointer[transport.Transport]
+	server  atomic.Pointer[Server]
+	monitor atomic.Pointer[Monitor]
 }
 
 var (
@@ -292,7 +293,11 @@ func (h *handler) Messages(from uint64, messages []replica.Message) {
 
 // Control implements transport.Handler.
 func (h *handler) Control(from uint64, kind uint8, shard uint16, body []byte) {
-	h.host.Load().Control(from, kind, shard, body)
+	if kind != kindReport {
+		h.host.Load().Control(from, kind, shard, body)
+	} else if m := h.monitor.Load(); m != nil {
+		m.receive(from, body)
+	}
 }
 
 // Call implements transport.Handler.

@@ -3,9 +3,12 @@ package route
 import (
 	"context"
 	"sync"
+	"time"
 
+	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/health"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
@@ -21,7 +24,7 @@ func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(no
 			continue
 		}
 		wg.Go(func() {
-			if reply, err := r.cfg.Peers.Ask(ctx, node, new(req)); statusOf(reply, err) == 0 {
+			if reply, err := r.askUnlessHung(ctx, node, new(req)); statusOf(reply, err) == 0 {
 				mu.Lock()
 				defer mu.Unlock()
 				got(node, reply.Payload)
@@ -29,6 +32,25 @@ func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(no
 		})
 	}
 	return wg.Wait
+}
+
+// hungGrace is how long a broadcast waits for a node whose disk hangs. What needs no disk is answered by then.
+const hungGrace = 100 * time.Millisecond
+
+// askUnlessHung is Peers.Ask, but gives up early on a node whose disk hangs, also if that turns out during the call.
+func (r *Router) askUnlessHung(ctx context.Context, node uint64, req *cluster.Request) (*cluster.Reply, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		for clock.Sleep(ctx, hungGrace) {
+			if r.cfg.Store.Condition(node).Has(health.DiskHung) {
+				cancel()
+			}
+		}
+	})
+	return r.cfg.Peers.Ask(ctx, node, req)
 }
 
 // AwaitAppliedEverywhere waits until all live nodes have applied the metadata up to index. Otherwise a client that was told of a change

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -275,15 +276,17 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 	s.retention.schedule(part) // checks that were scheduled during the start have been ignored
 }
 
-// initialLeader returns the first live member from the preferred one on, so that a new partition need not wait for an election timeout.
-func (s *Store) initialLeader(mp metadata.Partition) uint64 {
+// initialLeader returns the first of the fittest live members from the preferred one on, so that a new partition need not wait for an
+// election timeout.
+func (s *Store) initialLeader(mp metadata.Partition) (best uint64) {
 	at := max(0, slices.Index(mp.Members, mp.Preferred))
 	for i := range mp.Members {
-		if id := cluster.NodeID(mp.Members[(at+i)%len(mp.Members)]); id == s.cfg.Peers.Self() || s.cfg.Peers.Alive(id) {
-			return id
+		id := cluster.NodeID(mp.Members[(at+i)%len(mp.Members)])
+		if (id == s.cfg.Peers.Self() || s.cfg.Peers.Alive(id)) && (best == 0 || s.Condition(id).FitterThan(s.Condition(best))) {
+			best = id
 		}
 	}
-	return cluster.NodeID(mp.Preferred)
+	return cmp.Or(best, cluster.NodeID(mp.Preferred))
 }
 
 // stopReplica unregisters a replica that the catalog has dropped, and has it deleted. It requires s.mu.

@@ -75,6 +75,7 @@ type conn struct {
 	queue    chan exchange
 	queued   atomic.Int32 // exchanges that the writer has not finished with
 	requests requestMemory
+	progress progress
 
 	carriesData  atomic.Bool // it has sent a Produce or Fetch request
 	librdkafka   atomic.Bool // its ApiVersions request named that library
@@ -141,6 +142,9 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 		close(closed)
 	})
 
+	g.conns.Store(c, nil)
+	defer g.conns.Delete(c)
+
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		defer close(c.queue)
@@ -182,6 +186,7 @@ func (c *conn) answer(x exchange) {
 		}
 	}
 	c.release(x)
+	c.progress.answered.Add(1)
 }
 
 // rawConn returns the connection below TLS. Closing that never blocks.
@@ -249,6 +254,7 @@ func (c *conn) readRequest() error {
 	if err != nil {
 		return err
 	}
+	c.progress.started.Add(1)
 	size, arrived := int64(be.Uint32(prefix)), time.Now()
 	if c.auth == expectBareToken {
 		return c.readBareToken(size)

@@ -83,6 +83,9 @@ type Gateway struct {
 	abort  context.CancelFunc // cuts off all connections
 	wg     sync.WaitGroup
 	active atomic.Int64 // connections
+	conns  sync.Map     // a set of *conn
+
+	leadsNothing atomic.Bool // as of the last CloseStuck
 }
 
 // Serve accepts connections from the listeners, which it takes over, until Close.
@@ -123,6 +126,8 @@ func (g *Gateway) accept(aborted context.Context, ln Listener) {
 			case <-g.ctx.Done():
 				return
 			}
+		case g.refusesClients():
+			_ = nc.Close()
 		case ln.MaxConnections > 0 && open.Load() >= ln.MaxConnections:
 			g.warnings.Log(g.cfg.Logger.Warn, "connection refused: connections_max of the Kafka listener reached",
 				"listener", ln.Name, "limit", ln.MaxConnections)

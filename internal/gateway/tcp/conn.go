@@ -55,6 +55,8 @@ type conn struct {
 	mu       sync.Mutex
 	requests int
 	bytes    int
+	replies  uint32
+	stuck    gateway.StuckCounter
 	crash    crashState
 	waiting  bool          // the reader is blocked at a limit
 	room     chan struct{} // capacity 1
@@ -198,6 +200,7 @@ func (c *conn) answered(r *gateway.Reply) {
 	}
 	c.mu.Lock()
 	c.requests--
+	c.replies++
 	c.bytes -= r.Cost()
 	if c.crash != budgetReturned {
 		c.g.cfg.Memory[memory.Requests].Give(int64(r.Cost()))

@@ -1,0 +1,162 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// diskDelay delays some kinds of operations on the logs and the probe. Other files are used under mutexes, which stop the virtual time.
+type diskDelay struct {
+	by    time.Duration
+	kinds []vfs.OpKind
+}
+
+// badDiskRig is a failoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
+type badDiskRig struct {
+	*failoverRig
+	delays [4]atomic.Pointer[diskDelay]
+	admin  *client.Client
+}
+
+func (r *badDiskRig) delay(node int, op vfs.Op) {
+	d := r.delays[node].Load()
+	if d == nil || !slices.Contains(d.kinds, op.Kind) || path.Ext(op.Name) != ".log" && path.Base(op.Name) != nodedir.ProbeName {
+		return
+	}
+	for end := time.Now().Add(d.by); time.Now().Before(end) && r.delays[node].Load() == d && r.ctx.Err() == nil; {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func runBadDiskRig(t *testing.T, run func(*badDiskRig)) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		ctx, cancel := context.WithCancel(context.Background())
+		r := &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: ctx}}
+		defer func() {
+			cancel()
+			r.running.Wait()
+			for _, c := range r.clients {
+				_ = c.Close()
+			}
+		}()
+		for i := 1; i <= 3; i++ {
+			f.fault = func(op vfs.Op) error { r.delay(i, op); return nil }
+			f.start(i, founder(i, 3), withKafka)
+		}
+		f.awaitReady()
+		r.admin = r.connect(2)
+		f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
+		for name, persisted := range map[string]bool{"t": false, "p": true, "k": false} {
+			cfg := client.TopicConfig{Partitions: 1, Persisted: persisted}
+			if _, err := r.admin.EnsureTopic(ctx, "s", name, cfg); err != nil {
+				t.Fatal(err)
+			}
+			f.await(name+" on n1", func() bool { return r.transferToFirst(name) == nil })
+		}
+		run(r)
+	})
+}
+
+func (r *badDiskRig) transferToFirst(topic string) error {
+	req := wire.TransferLeader{Kind: wire.TransferMetadata, Target: "n1"}
+	if topic != "" {
+		req.Kind, req.Stream, req.Topic = wire.TransferPartition, wire.Name("s"), wire.Name(topic)
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+	defer cancel()
+	_, err := r.admin.TransferLeader(ctx, req)
+	return err
+}
+
+// terms describes the terms of all groups.
+func (r *badDiskRig) terms() string {
+	var b strings.Builder
+	host := r.fleet.running[2].host
+	for _, id := range slices.Sorted(slices.Values(host.RecordedGroups())) {
+		fmt.Fprint(&b, id, ":", host.Group(id).Status().Term, " ")
+	}
+	return b.String()
+}
+
+func (r *badDiskRig) sendPersisted() *stallMeter {
+	c := r.connect(2)
+	return r.repeat("persisted send", func(int) error {
+		_, err := c.Send(r.ctx, "s", "p", wire.PartitionID(0), client.Message{Payload: []byte("m")})
+		return err
+	})
+}
+
+func TestClientsAreServedBesideABadDisk(t *testing.T) {
+	t.Parallel()
+	for name, delay := range map[string]*diskDelay{
+		"flushes hang":  {time.Hour, []vfs.OpKind{vfs.OpSync}},
+		"writes hang":   {time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpRead}},
+		"flushes crawl": {700 * time.Millisecond, []vfs.OpKind{vfs.OpSync}},
+		"full":          nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			runBadDiskRig(t, func(r *badDiskRig) {
+				kafka := r.kafkaClient(1, kgo.MetadataMinAge(250*time.Millisecond))
+				context.AfterFunc(r.ctx, kafka.Close)
+				produces := r.repeat("produce", func(int) error { return kafka.ProduceSync(r.ctx, &kgo.Record{Topic: "s.k"}).FirstErr() })
+				session := 1
+				if name == "flushes crawl" {
+					session = 2 // a slow node keeps its sessions, and they follow the metadata at its pace
+				}
+				persisted, meters := r.sendPersisted(), r.startWorkload(session)
+				meters["persisted sends"], meters["Kafka"] = persisted, produces
+				if r.delays[1].Store(delay); delay == nil {
+					r.disks[1].SetCapacity(r.disks[1].Used())
+				}
+				time.Sleep(failoverPace)
+				r.useNewClient(2, 3)
+				time.Sleep(2 * clientStallLimit)
+				r.expectNoStall(meters, clientStallLimit)
+
+				began := time.Now()
+				if _, err := r.admin.EnsureTopic(r.ctx, "s", "new", client.TopicConfig{Partitions: 3}); err != nil {
+					r.t.Error(err)
+				}
+				if _, err := r.admin.ClusterStatus(r.ctx, true); err != nil || time.Since(began) > clientStallLimit {
+					r.t.Errorf("a new topic and the status took %v: %v", time.Since(began), err)
+				}
+				if r.transferToFirst("t") == nil || r.transferToFirst("") == nil {
+					r.t.Error("the node leads before it has recovered")
+				}
+				r.delays[1].Store(nil)
+				r.disks[1].SetCapacity(0)
+				r.await("the recovery", func() bool { return r.transferToFirst("p") == nil })
+			})
+		})
+	}
+}
+
+func TestLeadersStayWhenAllDisksAreSlow(t *testing.T) {
+	t.Parallel()
+	runBadDiskRig(t, func(r *badDiskRig) {
+		r.sendPersisted()
+		time.Sleep(time.Second)
+		before := r.terms()
+		for _, by := range []time.Duration{400 * time.Millisecond, 1500 * time.Millisecond, time.Hour, 0} {
+			for node := 1; node <= 3; node++ {
+				r.delays[node].Store(&diskDelay{by + by/time.Duration(node), []vfs.OpKind{vfs.OpSync}})
+			}
+			if time.Sleep(5 * time.Second); r.terms() != before {
+				r.t.Fatalf("with flushes of %v, the terms went from %s to %s", by, before, r.terms())
+			}
+		}
+	})
+}

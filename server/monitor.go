@@ -1,0 +1,36 @@
+package server
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/nodedir"
+)
+
+// startMonitor compares the node's disk with those of its peers. It outlasts the other duties, because a shutdown needs the conditions for
+// its leadership transfers, and must not wait for a hung probe before them.
+func (s *Server) startMonitor() {
+	ctx, cancel := context.WithCancel(context.Background())
+	if s.monitor = (&duties{cancel: cancel}); !s.cfg.Cluster.Enabled {
+		return
+	}
+	s.monitor.wg.Go(func() {
+		cluster.RunMonitor(ctx, cluster.MonitorConfig{
+			Mesh: s.mesh, Host: s.host, Disk: s.disk, Tick: s.cfg.Cluster.HeartbeatTimeout / electionTicks, Logger: s.log,
+			Probe:   func() error { return nodedir.Probe(s.fs, s.cfg.Path) },
+			Enabled: func() bool { return s.machine.Catalog().Supports(metadata.NodeConditions) },
+			Hung:    s.closeStuckConnections,
+		})
+	})
+}
+
+func (s *Server) closeStuckConnections() {
+	if !s.broker.CutOff() {
+		return // the other nodes are no better
+	}
+	s.gateway.CloseStuck()
+	if s.kafka != nil {
+		s.kafka.CloseStuck(!s.host.LeadsAny())
+	}
+}
