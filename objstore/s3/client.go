@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 )
 
 const (
@@ -52,9 +53,19 @@ func (o Options) newClient(ctx context.Context) (*s3.Client, error) {
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		o.HTTPClient = httpClient(o.HTTPClient.(*awshttp.BuildableClient).GetTransport(), stall)
 		o.Retryer = retry.AddWithMaxBackoffDelay(retryTooManyRequests{o.Retryer}, maxBackoff)
+		o.APIOptions = append(o.APIOptions, unsignAcceptEncoding)
 		o.UsePathStyle, err = usePathStyle(o.BaseEndpoint)
 	})
 	return client, err
+}
+
+// unsignAcceptEncoding has the header set after the signature. Google Cloud Storage and some proxies rewrite it before they check that.
+func unsignAcceptEncoding(stack *middleware.Stack) error {
+	setHeader, err := stack.Finalize.Remove("DisableAcceptEncodingGzip")
+	if err != nil {
+		return err
+	}
+	return stack.Finalize.Add(setHeader, middleware.After)
 }
 
 var errNoCredentials = errors.New("no credentials for S3")

@@ -75,13 +75,23 @@ func (s *Store) String() string { return "s3://" + path.Join(s.bucket, s.prefix)
 
 func (s *Store) key(name string) *string { return aws.String(s.prefix + name) }
 
+// isDirectoryBucket recognizes S3 Express One Zone by the reserved suffixes of its buckets and access points.
+func (s *Store) isDirectoryBucket() bool {
+	return strings.HasSuffix(s.bucket, "--x-s3") || strings.HasSuffix(s.bucket, "--xa-s3")
+}
+
 // Put implements [objstore.Store] with one request, which S3 limits to 5 GiB.
 func (s *Store) Put(ctx context.Context, name string, content io.ReaderAt, size int64, sum [md5.Size]byte) error {
-	// Content-MD5 is the checksum that all compatible services verify. It is signed, so the content need not be read for the signature.
-	_, err := s.client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &s.bucket, Key: s.key(name), Body: io.NewSectionReader(content, 0, size), ContentLength: &size,
-		ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
-	}, s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
+	request := &s3.PutObjectInput{Bucket: &s.bucket, Key: s.key(name), ContentLength: &size}
+	if s.isDirectoryBucket() || s.client.Options().RequestChecksumCalculation == aws.RequestChecksumCalculationWhenSupported {
+		// Directory buckets do not support Content-MD5, and Cloudflare refuses it beside the SDK's checksum.
+		request.ChecksumAlgorithm, content = types.ChecksumAlgorithmCrc32, &checkedContent{content, size, sum, md5.New()}
+	} else {
+		// Content-MD5 is the checksum that compatible services verify. It is signed, so the content need not be read for the signature.
+		request.ContentMD5 = aws.String(base64.StdEncoding.EncodeToString(sum[:]))
+	}
+	request.Body = io.NewSectionReader(content, 0, size)
+	_, err := s.client.PutObject(ctx, request, s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
 	return s.describe(name, err)
 }
 
@@ -95,6 +105,8 @@ func (s *Store) Open(ctx context.Context, name string, offset, length int64) (io
 	switch code := errorCode(err); {
 	case code == "NoSuchKey":
 		return nil, fmt.Errorf("%s/%s: %w", s, name, fs.ErrNotExist)
+	case code == "InvalidObjectState":
+		return nil, s.describe(name, objstore.ErrArchived)
 	case code == "InvalidRange":
 		return nil, s.describe(name, fmt.Errorf("the object ends before byte %d: %w", offset, io.ErrUnexpectedEOF))
 	case err != nil:
@@ -137,8 +149,30 @@ func (d *download) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// List implements [objstore.Store].
+// List implements [objstore.Store]. A directory bucket lists in no order, so its whole listing is sorted in memory.
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
+	if !s.isDirectoryBucket() {
+		return s.listPages(ctx, prefix)
+	}
+	return func(yield func(objstore.Object, error) bool) {
+		var all []objstore.Object
+		for o, err := range s.listPages(ctx, prefix) {
+			if err != nil {
+				yield(o, err)
+				return
+			}
+			all = append(all, o)
+		}
+		slices.SortFunc(all, func(a, b objstore.Object) int { return strings.Compare(a.Name, b.Name) })
+		for _, o := range all {
+			if !yield(o, nil) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Store) listPages(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
 	return func(yield func(objstore.Object, error) bool) {
 		pages := s3.NewListObjectsV2Paginator(s.client, &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: s.key(prefix)},
 			func(o *s3.ListObjectsV2PaginatorOptions) { o.StopOnDuplicateToken = true })
@@ -154,7 +188,8 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[objstore.Obje
 			for _, o := range page.Contents {
 				name := strings.TrimPrefix(aws.ToString(o.Key), s.prefix)
 				isFolder := name == "" || strings.HasSuffix(name, "/") // web consoles and some services create such keys
-				if !isFolder && !yield(objstore.Object{Name: name, Size: aws.ToInt64(o.Size)}, nil) {
+				archived := o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive
+				if !isFolder && !yield(objstore.Object{Name: name, Size: aws.ToInt64(o.Size), Archived: archived}, nil) {
 					return
 				}
 			}
@@ -179,7 +214,7 @@ func (s *Store) deleteBatch(ctx context.Context, names []string) error {
 	}
 	// Older services require Content-MD5, which the SDK does not send by itself.
 	result, err := s.client.DeleteObjects(ctx, request, s3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware))
-	if errorCode(err) == "NotImplemented" {
+	if code := errorCode(err); code == "NotImplemented" || code == "InvalidRequest" { // the latter may refuse two checksums
 		return s.deleteEach(ctx, names)
 	} else if err != nil {
 		return s.describe(names[0], err)
