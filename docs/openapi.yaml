@@ -750,6 +750,8 @@ paths:
   /tier:
     get:
       summary: Get the status of the object store of tiered topics. Requires `read_servers`.
+      parameters:
+        - {name: unreferenced, in: query, schema: {type: boolean}, description: "List the store, and count the objects that no partition lists"}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ObjectStore"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -1233,6 +1235,7 @@ components:
         ready: {type: boolean}
         metadata: {$ref: "#/components/schemas/Condition"}
         coordinators: {$ref: "#/components/schemas/Condition"} # only while a coordinator of Kafka groups is unfit
+        object_store: {$ref: "#/components/schemas/Condition"} # only while the node has started without access that other nodes have
         partitions: {type: integer, minimum: 0}
         unfit: {type: integer, minimum: 0}
         first_unfit:
@@ -2144,7 +2147,16 @@ components:
         location: {type: string, description: "Empty if none is configured"}
         error: {type: string, description: "Why tiering was last refused, or why garbage collection fails"}
         foreign_claims: {type: integer, minimum: 0, description: "No object is deleted while there is one"}
-        missing_objects: {type: integer, minimum: 0, description: "As of the last garbage collection"}
+        missing_objects: {type: integer, minimum: 0, description: "Known to be missing, corrupt or archived"}
+        unreferenced:
+          type: object
+          additionalProperties: false
+          required: [objects, bytes, partitions]
+          description: What garbage collection may delete after a claim
+          properties:
+            objects: {type: integer, minimum: 0}
+            bytes: {type: integer, minimum: 0}
+            partitions: {type: integer, minimum: 0}
         last_collection: {type: integer, minimum: 0, description: "Microseconds since 1970; absent until the metadata leader's first"}
     StoreClaim:
       type: object
@@ -2217,6 +2229,7 @@ components:
         start_offset: {type: integer, minimum: 0}
         end_offset: {type: integer, minimum: 0, description: "Exclusive"}
         cause: {type: string}
+        local: {type: boolean, description: "The segment is still local, and is uploaded again"}
     MirrorSettings:
       type: object
       example: {name: legacy, profile: legacy, bootstrap: ["kafka-1:9092"], topics: "orders|payments", forward: true}

@@ -176,7 +176,7 @@ func (c *coldTopic) transcript(times []time.Time) (lines []string) {
 		q := pollRequest(c.stream, c.topic, 0, 0, count)
 		q.Strategy = from
 		got, reply := c.poll(q)
-		note("poll", from, count, fmt.Sprintf("%.10q", got[:min(1, len(got))]), reply.CurrentOffset)
+		note("poll", from, count, fmt.Sprintf("%.10q", got), reply.CurrentOffset)
 	}
 	for epoch := range int32(6) {
 		note("epoch", epoch, c.endOfEpoch(epoch))

@@ -240,8 +240,9 @@ func TestCollectionAcrossAFailover(t *testing.T) {
 		s.stop(1)
 		s.await("the collection", func() bool { return slices.Equal(s.shared.Names("/data/"), kept) })
 		s.shared.Lose(kept[0])
-		s.awaitStatus(c, "the loss", func(status *wire.ObjectStoreStatus) bool {
-			return status.MissingObjects == 1 && status.ForeignClaims == 0
+		s.await("a new upload of the local segment", func() bool { return s.shared.Content(kept[0]) != nil })
+		s.awaitStatus(c, "the end of the loss", func(status *wire.ObjectStoreStatus) bool {
+			return status.MissingObjects == 0 && status.ForeignClaims == 0
 		})
 	})
 }

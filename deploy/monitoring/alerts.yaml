@@ -138,7 +138,7 @@ groups:
       - alert: WhippetTieredObjectsMissing
         expr: max by (job) (whippet_tiered_missing_objects) > 0
         labels: {severity: critical}
-        annotations: {summary: "The object store lacks {{ $value }} objects of tiered topics."}
+        annotations: {summary: "{{ $value }} objects of tiered topics are missing, corrupt or archived."}
       - alert: WhippetTieredForeignClaim
         expr: max by (job) (whippet_tiered_foreign_claims) > 0
         labels: {severity: critical}

@@ -26,6 +26,7 @@ func (b *Broker) ownFindings(ctx context.Context, _ struct{}) (all []finding, _ 
 		b.segmentFindings,
 		b.coordinatorFindings,
 		b.faultFindings,
+		b.tierFindings,
 	} {
 		found := check(ctx)
 		all = append(all, found[:min(len(found), wire.MaxListedPartitions)]...)

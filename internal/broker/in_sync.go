@@ -59,7 +59,6 @@ func (b *Broker) faultFindings(context.Context) (found []finding) {
 	}{
 		{health.DiskHung | health.DiskSlow, "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"},
 		{health.DiskFull, "the disk is full: free space as docs/operations/full-disk.md describes"},
-		{health.NoObjectStore, "only other nodes reach the object store: check this node's network and credentials"},
 		{health.NoKafkaListener, "a Kafka listener of the other nodes is missing, so its clients cannot reach partitions whose only replica " +
 			"is here: check the kafka settings and the log, and restart the node"},
 	} {

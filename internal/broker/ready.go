@@ -43,9 +43,11 @@ type Readiness struct {
 	Metadata Condition
 	// Coordinators is the condition of the first coordinator that is not Healthy; empty if there is none.
 	Coordinators Condition
-	Partitions   int                  // that the node has a replica of
-	Unhealthy    int                  // of these
-	First        []UnhealthyPartition // maxUnhealthy at most
+	// ObjectStore is Starting or Failed if only other nodes may have had access to it since this one started; otherwise it is empty.
+	ObjectStore Condition
+	Partitions  int                  // that the node has a replica of
+	Unhealthy   int                  // of these
+	First       []UnhealthyPartition // maxUnhealthy at most
 	// Conditions counts the replicas of partitions by theirs.
 	Conditions map[Condition]int
 }
@@ -58,6 +60,9 @@ func (r Readiness) String() string {
 	}
 	if r.Coordinators != "" {
 		why = append(why, "coordinator "+string(r.Coordinators))
+	}
+	if r.ObjectStore != "" {
+		why = append(why, "object store "+string(r.ObjectStore))
 	}
 	for _, c := range Conditions() {
 		if n := r.Conditions[c]; n > 0 && c != Healthy {
@@ -151,6 +156,7 @@ func (b *Broker) ComputeReadiness() Readiness {
 		}
 	}
 	b.addCoordinators(&r)
+	b.addObjectStore(&r)
 	return r
 }
 

@@ -18,7 +18,7 @@ const (
 )
 
 // getObjectStore answers 9080.
-func getObjectStore(c *Conn, bound *binding, _ *wire.GetObjectStore) (wire.Reply, error) {
+func getObjectStore(c *Conn, bound *binding, q *wire.GetObjectStore) (wire.Reply, error) {
 	if _, err := c.adminAccess(); err != nil {
 		return nil, err
 	}
@@ -32,6 +32,15 @@ func getObjectStore(c *Conn, bound *binding, _ *wire.GetObjectStore) (wire.Reply
 		Location: s.Location, Error: s.Error, LastCollection: s.LastCollection,
 		ForeignClaims: uint64(s.ForeignClaims), MissingObjects: uint64(s.MissingObjects),
 	}}
+	if err == nil && q.CountUnreferenced {
+		ctx, cancel := context.WithTimeout(c.ctx, storeTimeout)
+		defer cancel()
+		count, err := c.b.keeper.CountUnreferenced(ctx)
+		if err == nil {
+			reply.Unreferenced = &count
+		}
+		return storeReply(reply, &reply.Refusal, err)
+	}
 	return replyOrRefusal(reply, &reply.Refusal, err)
 }
 
@@ -60,7 +69,7 @@ func verifyTier(c *Conn, bound *binding, q *wire.VerifyTier) (wire.Reply, error)
 	reply := new(wire.VerifiedTier)
 	reply.Objects, reply.Bytes, reply.More, reply.Next = uint64(page.Objects), page.Bytes, page.More, page.Next
 	for _, p := range page.Problems {
-		reply.Problems = append(reply.Problems, wire.ObjectProblem{Object: p.Object, Start: p.Base, End: p.Next, Cause: p.Cause})
+		reply.Problems = append(reply.Problems, wire.ObjectProblem{Object: p.Object, Start: p.Base, End: p.Next, Cause: p.Cause, Local: p.Local})
 	}
 	return storeReply(reply, &reply.Refusal, err)
 }

@@ -146,7 +146,7 @@ func (c *messagePollCmd) Run(inv *invocation) (err error) {
 		return c.all(inv, conn, r, file)
 	}
 	start := time.Now()
-	polled, err := conn.Poll(inv.ctx, r)
+	polled, err := pollCount(inv.ctx, conn, r)
 	if err != nil {
 		return failed(err, "poll partition %d of %s", r.Partition, c.topicArgs)
 	}
@@ -188,7 +188,7 @@ func (c *messagePollCmd) member(inv *invocation, conn *client.Client, r client.P
 // memberPoll reads a partition, and takes what it read off the count.
 func (c *messagePollCmd) memberPoll(inv *invocation, conn *client.Client, r *client.PollRequest, file io.Writer) error {
 	start := time.Now()
-	polled, err := conn.Poll(inv.ctx, *r)
+	polled, err := pollCount(inv.ctx, conn, *r)
 	if err != nil {
 		return err
 	}

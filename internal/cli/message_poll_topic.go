@@ -29,7 +29,7 @@ func (c *messagePollCmd) all(inv *invocation, conn *client.Client, r client.Poll
 	var found []client.Received
 	for _, p := range topic.Partitions {
 		r.Partition = p.ID
-		polled, err := conn.Poll(inv.ctx, r) // not released: what is found points into it
+		polled, err := pollCount(inv.ctx, conn, r) // not released: what is found points into it
 		if err != nil {
 			return failed(err, "poll partition %d of %s", p.ID, c.topicArgs)
 		}

@@ -3,10 +3,12 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -59,12 +61,14 @@ func tierFailed(err error, format string, args ...any) error {
 type tierClaimCmd struct {
 	confirmFlag `embed:""`
 	AllowEmpty  bool `name:"allow-empty" help:"Accept a location without any object of this cluster, because the store was lost."`
+	DryRun      bool `name:"dry-run" help:"Only show how much garbage collection would delete."`
 }
 
 // Help says when a claim is safe.
 func (*tierClaimCmd) Help() string {
 	return "A cluster that was started from a copy of the data directories shares this cluster's objects, so both stop deleting. " +
-		"Shut the copy down for good before you run this.\n\n" +
+		"Shut the copy down for good before you run this. Garbage collection then deletes the objects that this cluster does not list. " +
+		"After a restore from volume snapshots, those are all later uploads.\n\n" +
 		"It also replaces a deleted marker object. Check first that tiered.location is correct, and that its volume is mounted."
 }
 
@@ -74,13 +78,41 @@ func (c *tierClaimCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	if err := c.confirm(inv, "Claim the object store? Objects that only a copy of this cluster needs will be deleted."); err != nil {
+	count, err := conn.UnreferencedObjects(inv.ctx)
+	if err != nil {
+		if err = tierFailed(err, "count the objects that will be deleted"); c.DryRun {
+			return err
+		}
+		inv.warn("%v", err)
+	}
+	view, effect := tierClaimView{Unreferenced: (*schema.UnreferencedObjects)(count)}, describeUnreferenced(count)
+	if c.DryRun {
+		inv.out.Done(view, "After a claim, %s", effect)
+		return nil
+	}
+	if err := c.confirm(inv, "After a claim, %s. Claim the object store?", effect); err != nil {
 		return err
 	}
-	removed, err := conn.ClaimObjectStore(inv.ctx, client.ClaimOptions{AllowEmpty: c.AllowEmpty})
+	view.Removed, err = conn.ClaimObjectStore(inv.ctx, client.ClaimOptions{AllowEmpty: c.AllowEmpty})
 	if err != nil {
 		return tierFailed(err, "claim the object store")
 	}
-	inv.out.Done(schema.StoreClaim{Removed: removed}, "Claimed the object store (%s removed)", plural(removed, "foreign claim"))
+	inv.out.Done(view, "Claimed the object store (%s removed); %s", plural(view.Removed, "foreign claim"), effect)
 	return nil
+}
+
+type tierClaimView struct {
+	schema.StoreClaim
+	Unreferenced *schema.UnreferencedObjects `json:"unreferenced"` // null = unknown
+}
+
+func describeUnreferenced(count *wire.UnreferencedObjects) string {
+	switch {
+	case count == nil:
+		return "garbage collection deletes an unknown number of objects that this cluster does not list"
+	case count.Objects == 0:
+		return "garbage collection has nothing to delete"
+	}
+	return fmt.Sprintf("garbage collection deletes up to %s (%s, in %s) that this cluster does not list",
+		plural(count.Objects, "object"), units.Size(count.Bytes), plural(count.Partitions, "partition"))
 }

@@ -110,10 +110,11 @@ func printObjectStore(inv *invocation, s *wire.ObjectStoreStatus) {
 		inv.warn("%s", s.Error)
 	}
 	if s.MissingObjects > 0 {
-		inv.warn(`the store lacks %s; run "whippet tier verify" for the offsets`, plural(s.MissingObjects, "object"))
+		inv.warn(`missing, corrupt or archived: %s; run "whippet tier verify --deep" for the offsets`, plural(s.MissingObjects, "object"))
 	}
 	if s.ForeignClaims > 0 {
-		inv.warn(`a copy of this cluster has claimed the store, so no object is deleted; stop the copy, then run "whippet tier claim"`)
+		inv.warn(`a copy of this cluster has claimed the store, so no object is deleted; stop the copy, then run "whippet tier claim" ` +
+			`(--dry-run shows how much that deletes)`)
 	}
 }
 

@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/internal/simstore"
 	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -88,7 +90,11 @@ func TestTierCommands(t *testing.T) {
 		run("tier verify", 1, "^Error: .*partition 1: cannot read the object store")
 		run("tier claim", 1, "could not claim the object store: .*simulated")
 		objects.SetFaults(simstore.Faults{})
-		run("tier claim", 0, "1 foreign claim removed")
+		later := path.Dir(objects.Names("/store-")[0]) + "/" + tier.Name{Group: group.Partition(1000, 0), Next: 1}.String()
+		objects.Restore(later, make([]byte, 2000))
+		run("tier claim --dry-run", 0, `deletes up to 1 object \(2.00 KB, in 1 partition\)`)
+		run("tier claim", 0, "1 foreign claim removed.*up to 1 object")
+		run("message poll shop orders 1 --offset 0 -m 5 --json", 0, `^{[^[]*"count":2`)
 	}
 	objects.Lose(object)
 	tcp("topic trim-prefix shop.orders --partitions 1 --offset 1", 0, "")

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -19,7 +20,8 @@ type tierVerifyCmd struct {
 
 // Help says what is read.
 func (*tierVerifyCmd) Help() string {
-	return "A node reads the footer of each object, which finds missing and truncated objects. " +
+	return "A node reads the footer of each object, which finds missing, archived and truncated objects. " +
+		"Those whose segments are still local are then uploaded again. " +
 		"The exit code is 1 if an object is missing or corrupt, or could not be checked."
 }
 
@@ -103,9 +105,13 @@ func sumVerifications(page func(from uint64) (*wire.TierVerification, error)) (w
 func printVerifiedObjects(inv *invocation, results []verifiedObjects, failure error) error {
 	sheet := output.Sheet{Header: []string{"Topic", "Partition", "Start", "End", "Problem", "Object"}, Doc: results}
 	var objects, bytes uint64
+	var local int
 	for _, r := range results {
 		objects, bytes = objects+r.Objects, bytes+r.Bytes
 		for _, p := range r.Problems {
+			if p.Local {
+				local, p.Cause = local+1, p.Cause+" (still local)"
+			}
 			sheet.Rows = append(sheet.Rows, []string{r.Topic, fmt.Sprint(r.Partition), fmt.Sprint(p.Start), fmt.Sprint(p.End), p.Cause, p.Object})
 		}
 	}
@@ -118,9 +124,22 @@ func printVerifiedObjects(inv *invocation, results []verifiedObjects, failure er
 	case len(sheet.Rows) > 0:
 		return &advisedError{
 			fmt.Sprintf("missing or corrupt: %d of %s", len(sheet.Rows), plural(objects, "object")),
-			`Restore the objects, or delete all records before their end with "whippet topic trim-prefix TOPIC -p PARTITION -o END".`,
+			adviseOnLostObjects(local, len(sheet.Rows)-local),
 		}
 	}
 	inv.out.Done(results, "Verified %s (%s) in %s", plural(objects, "object"), units.Size(bytes), plural(uint64(len(results)), "partition"))
 	return nil
+}
+
+func adviseOnLostObjects(local, offloaded int) string {
+	var advice []string
+	if local > 0 {
+		advice = append(advice, "Segments that are still local have lost no record, and are being uploaded again unless uploads are paused.")
+	}
+	if offloaded > 0 {
+		advice = append(advice, `Restore the objects that are not local. If one is lost for good, move its consumers past it with `+
+			`"whippet group seek GROUP --topic TOPIC:PARTITION --to-offset END", or delete ALL records before its end with `+
+			`"whippet topic trim-prefix TOPIC -p PARTITION -o END".`)
+	}
+	return strings.Join(advice, " ")
 }

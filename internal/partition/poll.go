@@ -86,7 +86,8 @@ func (r *PollResult) Release() {
 // Poll reads committed messages into out, from any goroutine. It skips the offsets that are hidden or that compaction has deleted, so there
 // may be fewer messages than First and Last suggest.
 // Nothing to read is an empty result with the current offset.
-// Offloaded messages that are not in the cache are a *tier.Pending or a *tier.LoadError, and a result ends before them.
+// Offloaded messages that are not in the cache are a *tier.Pending or a *tier.LoadError, and a result ends before them,
+// except that of the last messages.
 // It does not store anything: with auto-commit the caller submits an OffsetWrite that raises the offset to out.Last.
 func (p *Replica) Poll(q PollQuery, out *PollResult) error {
 	out.Release()
@@ -151,6 +152,12 @@ func (p *Replica) poll(s readState, q *PollQuery, out *PollResult) error {
 
 // readRange reads the messages of a poll. visible is nil if nothing is to be hidden.
 func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r offsetRange, start uint64, out *PollResult) (err error) {
+	coldLast := r.from < s.manifest.Offloaded() && q.needsNewest()
+	if coldLast {
+		if r.from, err = p.loadLast(s, r); err != nil {
+			return err
+		}
+	}
 	query, result := reader.Query{
 		From: r.from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches,
 		Aligned: q.Aligned, Form: q.Form, KeepCompressed: q.KeepCompressed,
@@ -161,6 +168,14 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 		err = visible.read(query, start, r.to, q.Isolation == Visible, result)
 	} else if err = p.takeView(s, r.from, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
 		err = s.reader.Read(localReads, s.view, query, result)
+	}
+	if coldLast && err == nil {
+		if visible == nil {
+			err = p.crossObjects(s, query, start, r.to, result)
+		} else {
+			query.Filter = visible.visible
+			err = visible.check(p.crossObjects(s, query, start, r.to, result))
+		}
 	}
 	if err == nil {
 		out.Count, out.First, out.Last, out.Next = result.Count, result.First, result.Last, result.Next

@@ -48,11 +48,14 @@ func (p *Replica) offsetAtTime(s readState, at, end uint64) (uint64, error) {
 	if start := p.keep.Load(); block.Next <= start {
 		return start, nil
 	}
-	if err := remote.View(s.view, block.Base, 1, 0); err != nil {
-		return 0, err
+	for from := block.Base; ; from = s.view.End { // the cache may have split the block
+		if err := remote.View(s.view, from, 1, 0); err != nil {
+			return 0, err
+		}
+		if offset, found, err := s.reader.OffsetAtTime(localReads, s.view, at, horizon); found || err != nil || s.view.End >= block.Next {
+			return offset, err
+		}
 	}
-	offset, _, err := s.reader.OffsetAtTime(localReads, s.view, at, horizon)
-	return offset, err
 }
 
 // objectAtTime returns the object with the first message that was appended at or after a time.

@@ -16,6 +16,9 @@ import (
 // maxCallTime limits how long a Procedure runs for another node.
 const maxCallTime = 30 * time.Second
 
+// MaxRelayTime replaces maxCallTime for the upload of another node's segment.
+const MaxRelayTime = time.Hour
+
 // Procedure is a call between nodes whose format belongs to a higher layer. effectOfCall classifies it. It runs with the caller's
 // deadline, on a catalog that is at least as new as the caller's. A [*topicconfig.Error] reaches the caller with its reason, and any other
 // error as a status.
@@ -42,7 +45,11 @@ func (r *Router) serveProcedure(ctx context.Context, req *cluster.Request) *clus
 	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
 		return cluster.Refusal(cluster.Hint{})
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, min(req.Wait, maxCallTime))
+	limit := maxCallTime
+	if req.Code == cluster.CodeRelayPut {
+		limit = MaxRelayTime
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, min(req.Wait, limit))
 	defer cancel()
 	payload, err := r.procedures[req.Code](metadata.WithPins(ctx, req.Pins), req.Body)
 	if refusal, ok := errors.AsType[*topicconfig.Error](err); ok && refusal.Code != wire.ErrTransientNotAccepted {

@@ -16,6 +16,15 @@ func (r *Router) TierStatus(ctx context.Context, topics ...*metadata.Topic) []*s
 	for _, t := range topics {
 		items = append(items, itemsOf(store.KeysOf(t), false)...)
 	}
+	return r.tierStatuses(ctx, items)
+}
+
+// PartitionTierStatus is TierStatus for one partition.
+func (r *Router) PartitionTierStatus(ctx context.Context, k store.Key) *store.TierStatus {
+	return r.tierStatuses(ctx, []*queryItem{{key: k}})[0]
+}
+
+func (r *Router) tierStatuses(ctx context.Context, items []*queryItem) []*store.TierStatus {
 	r.queryStatus(ctx, queryTierStatus, items)
 	all := make([]*store.TierStatus, len(items))
 	for i, it := range items {

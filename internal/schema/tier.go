@@ -11,9 +11,24 @@ type ObjectStore struct {
 	LastCollection uint64 `json:"last_collection,omitempty"`
 }
 
+// CountedStore is the status with the unreferenced objects, if they were requested.
+type CountedStore struct {
+	ObjectStore
+	Unreferenced *UnreferencedObjects `json:"unreferenced,omitempty"`
+}
+
+// UnreferencedObjects counts the objects that no partition lists.
+type UnreferencedObjects struct {
+	Objects    uint64 `json:"objects"`
+	Bytes      uint64 `json:"bytes"`
+	Partitions uint64 `json:"partitions"`
+}
+
 // Reply converts the status back.
-func (s ObjectStore) Reply() wire.Reply {
-	return &wire.ObjectStore{ObjectStoreStatus: wire.ObjectStoreStatus(s)}
+func (s CountedStore) Reply() wire.Reply {
+	return &wire.ObjectStore{
+		ObjectStoreStatus: wire.ObjectStoreStatus(s.ObjectStore), Unreferenced: (*wire.UnreferencedObjects)(s.Unreferenced),
+	}
 }
 
 // StoreClaim is the result of claiming the object store.

@@ -23,8 +23,7 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 		return ErrNotCurrent
 	}
 	if q.Bounds {
-		out.SetBounds(p.ID, p.bounds().Append(nil))
-		return nil
+		return p.exportBounds(q, out)
 	}
 	res, err := budget.Reserve(ctx, maxBytes)
 	if err != nil {
@@ -57,6 +56,17 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 		return wire.ErrFeatureUnavailable // an older backup program cannot parse a gap record
 	}
 	out.PartitionID = p.ID
+	return nil
+}
+
+func (p *Partition) exportBounds(q *wire.ExportMessages, out *Polled) (err error) {
+	bounds := p.bounds()
+	if q.Extent {
+		if bounds.ExtentEnd, err = p.machine.ExtentEnd(q.Offset); err != nil {
+			return p.readError(err)
+		}
+	}
+	out.SetBounds(p.ID, bounds.Append(nil))
 	return nil
 }
 

@@ -30,11 +30,7 @@ func (j *tierJob) offload(segs []segment.Info) error {
 	case errors.Is(problem, errNoSlot), j.store.ctx.Err() != nil:
 		return problem
 	}
-	if err := j.upload(segs[0], true); err != nil { // so that a store that corrupts it again causes an error, and not an endless loop
-		return err
-	}
-	j.store.tierLog.Log(j.store.cfg.Logger.Warn, "an object failed verification and was uploaded again", j.part.labels("error", problem)...)
-	return nil
+	return j.uploadAgain(segs[0], problem)
 }
 
 // verifyObjects returns how many of the first segments it has found intact in the store, and what is wrong with the next one.

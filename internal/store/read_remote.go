@@ -40,7 +40,7 @@ func (s *Store) newTierCache() *tier.Cache {
 	}
 	return tier.NewCache(tier.CacheConfig{
 		Store: s.Bucket(), Memory: &s.cfg.Memory[memory.Remote], Requests: cmp.Or(s.cfg.Tier.Requests, defaultTierRequests),
-		Timeout: s.TierReadTimeout(), Logger: s.cfg.Logger,
+		Timeout: s.TierReadTimeout(), Logger: s.cfg.Logger, Lost: s.Bucket().Losses().Add,
 		Loaded: func(id group.ID) {
 			if part := s.lookup(id); part != nil {
 				part.notifyWatcher()

@@ -3,6 +3,7 @@ package store
 import (
 	"time"
 
+	"github.com/whippetmq/whippet/internal/health"
 	"github.com/whippetmq/whippet/internal/tier"
 )
 
@@ -17,3 +18,6 @@ type TierConfig struct {
 
 // Bucket returns the cluster's part of the object store, or nil if this node has none.
 func (s *Store) Bucket() *tier.Bucket { return s.cfg.Tier.Bucket }
+
+// SetNoObjectStore says whether this node alone lacks access to the object store, and should therefore lead as little as possible.
+func (s *Store) SetNoObjectStore(lacks bool) { s.cfg.Host.SetFault(health.NoObjectStore, lacks) }

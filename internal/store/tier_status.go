@@ -40,6 +40,7 @@ type tierState struct {
 	err          error     // of the job's last step
 	term, end    uint64    // and the manifest's end, at the last progress
 	pendingSince time.Time // zero while nothing is pending
+	lost         []uint64  // see ReplaceObjects; sorted
 }
 
 func (p *Partition) tierState() *tierState {

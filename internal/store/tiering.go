@@ -149,6 +149,9 @@ func (j *tierJob) nextStep() func() error {
 	if segs := plan.Offloadable(now-min(now, plan.policy.LocalAge), plan.policy.LocalBytes); len(segs) > 0 {
 		return func() error { return j.offload(segs[:min(len(segs), offloadBatch)]) }
 	}
+	if seg, lost := j.part.tierState().nextLost(plan); lost {
+		return func() error { return j.replace(seg) }
+	}
 	if seg, _ := plan.NextUpload(plan.applied); seg != nil { // TierStatus reports the error
 		return func() error { return j.upload(*seg, false) }
 	}

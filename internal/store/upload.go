@@ -22,6 +22,11 @@ const (
 	storeTimeout = 30 * time.Second
 	// assumedWriteRate, in bytes per second, extends that time for a store that has received an object and is making it durable.
 	assumedWriteRate = 4 << 20
+	// An object that cannot be read back is stored again only after a pause, because a versioned bucket keeps every copy. The pause begins
+	// at lostPause if the object is known to be lost and otherwise at unreadablePause, and grows fourfold with each copy.
+	lostPause       = time.Second
+	unreadablePause = 5 * time.Minute
+	maxStorePause   = 6 * time.Hour
 )
 
 var errStoreStalled = errors.New("the object store does not respond")
@@ -31,6 +36,19 @@ type preparedUpload struct {
 	*tier.Upload
 
 	term, lastIndex uint64
+
+	stored   *tier.Upload // the store has accepted it, but the manifest does not have it yet
+	storedAt time.Time
+	copies   int
+}
+
+// needsNewCopy reports whether the stored object is to be replaced after a verification has failed.
+func (p *preparedUpload) needsNewCopy(failure error) bool {
+	pause := unreadablePause
+	if tier.IsLost(failure) {
+		pause = lostPause
+	}
+	return time.Since(p.storedAt) >= min(pause<<(2*min(p.copies-1, 8)), maxStorePause)
 }
 
 // upload copies a segment to the store, reads back its footer or with deep all of it, and adds it to the manifest.
@@ -51,7 +69,10 @@ func (j *tierJob) upload(seg segment.Info, deep bool) error {
 	if err != nil {
 		return fmt.Errorf("upload offsets %d to %d: %w", seg.BaseOffset, seg.NextOffset-1, err)
 	}
-	return j.commit(&partition.TierChange{Op: partition.TierUpload, Object: u.Object, Keys: u.Keys})
+	if err = j.commit(&partition.TierChange{Op: partition.TierUpload, Object: u.Object, Keys: u.Keys}); err == nil {
+		j.prepared.stored = nil
+	}
+	return err
 }
 
 func (j *tierJob) repair(corruption error) error {
@@ -70,6 +91,11 @@ func (j *tierJob) copySegment(seg segment.Info, deep bool) (u *tier.Upload, err 
 		return nil, err
 	}
 	defer slots.release()
+	if u = j.prepared.stored; u != nil {
+		if err := j.verifyObject(u.Object, deep); err == nil || !j.prepared.needsNewCopy(err) {
+			return u, err
+		}
+	}
 	if u, j.prepared.Upload = j.prepared.Upload, nil; u == nil {
 		if u, err = j.prepare(seg); err != nil {
 			return nil, err
@@ -78,6 +104,7 @@ func (j *tierJob) copySegment(seg segment.Info, deep bool) (u *tier.Upload, err 
 	if err := j.put(u); err != nil {
 		return nil, err
 	}
+	j.prepared.stored, j.prepared.storedAt, j.prepared.copies = u, time.Now(), j.prepared.copies+1
 	return u, j.verifyObject(u.Object, deep)
 }
 

@@ -14,6 +14,7 @@ import (
 // is its own reader.File.
 type blockSource struct {
 	name       Name
+	data       []byte // the whole block
 	records    []byte // at the position record.SegmentHeaderSize
 	index      record.Index
 	start, end record.State
@@ -24,11 +25,12 @@ func newBlockSource(name Name, b Block, data []byte) (*blockSource, error) {
 	if err := b.checkSum(xxh3.Hash(data)); err != nil {
 		return nil, err
 	}
+	whole := data
 	if b.Pos == 0 {
 		data = data[record.SegmentHeaderSize:]
 	}
 	first, _ := record.ParseHeader(data) // the loop checks it
-	s := &blockSource{name: name, records: data, start: record.State{
+	s := &blockSource{name: name, data: whole, records: data, start: record.State{
 		Index: first.Index - 1, Term: first.Term, Offset: b.Base, Chain: first.ChainBefore, Pos: record.SegmentHeaderSize,
 	}}
 	var indexer record.Indexer

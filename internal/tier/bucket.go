@@ -33,15 +33,22 @@ func (id Identity) Marker() string { return fmt.Sprintf("%sstore-%016x", id.pref
 // Bucket is a cluster's part of an object store, with names relative to its prefix. A location without the cluster's marker, such as
 // an empty mount point, counts as down: it takes no uploads, has no listing, and no object is reported as missing from it.
 type Bucket struct {
+	routing
+
 	store    meteredStore
 	identity func() Identity
+	losses   Losses
 }
 
 var _ objstore.Store = (*Bucket)(nil)
 
 // NewBucket returns a bucket that calls identity for each request.
 func NewBucket(store objstore.Store, identity func() Identity) *Bucket {
-	return &Bucket{store: meteredStore{Store: store}, identity: identity}
+	return &Bucket{
+		store: meteredStore{Store: store}, identity: identity,
+		routing: routing{doubts: make(chan struct{}, 1), awaiting: map[*context.CancelFunc]struct{}{}},
+		losses:  Losses{added: make(chan struct{}, 1), names: map[Name]struct{}{}},
+	}
 }
 
 // Location returns the location of the whole store.
@@ -76,16 +83,16 @@ func (b *Bucket) Empty(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (b *Bucket) checkAvailable(ctx context.Context, id Identity) error {
-	err := b.CheckMarker(ctx, id)
+func (b *Bucket) checkAvailable(ctx context.Context, id Identity) (err error) {
+	defer b.watchRead()(&err)
+	err = b.CheckMarker(ctx, id)
 	if errors.Is(err, ErrNoMarker) {
 		return fmt.Errorf("%w: check tiered.location and its volume, or run `whippet tier claim` if the marker was deleted", err)
 	}
 	return err
 }
 
-// Put implements [objstore.Store].
-func (b *Bucket) Put(ctx context.Context, name string, content io.ReaderAt, size int64, sum [md5.Size]byte) error {
+func (b *Bucket) putDirectly(ctx context.Context, name string, content io.ReaderAt, size int64, sum [md5.Size]byte) error {
 	id := b.identity()
 	if err := b.checkAvailable(ctx, id); err != nil {
 		return err
@@ -93,8 +100,7 @@ func (b *Bucket) Put(ctx context.Context, name string, content io.ReaderAt, size
 	return b.store.Put(ctx, id.prefix()+name, content, size, sum)
 }
 
-// Open implements [objstore.Store].
-func (b *Bucket) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+func (b *Bucket) openDirectly(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	id := b.identity()
 	body, err := b.store.Open(ctx, id.prefix()+name, offset, length)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -111,7 +117,18 @@ func (b *Bucket) List(ctx context.Context, prefix string) iter.Seq2[objstore.Obj
 			yield(objstore.Object{}, err)
 			return
 		}
-		root := id.prefix()
+		b.WithoutMarker().List(ctx, prefix)(yield)
+	}
+}
+
+// WithoutMarker returns the bucket with a List that does not require the marker. Its result is no evidence of a loss.
+func (b *Bucket) WithoutMarker() objstore.Store { return unmarkedBucket{b} }
+
+type unmarkedBucket struct{ *Bucket }
+
+func (b unmarkedBucket) List(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
+	return func(yield func(objstore.Object, error) bool) {
+		root := b.identity().prefix()
 		for object, err := range b.store.List(ctx, root+prefix) {
 			if object.Name = strings.TrimPrefix(object.Name, root); !yield(object, err) {
 				return

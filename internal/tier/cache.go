@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"sync"
 	"time"
@@ -62,10 +61,8 @@ func (e *LoadError) Error() string { return fmt.Sprintf("read object %s: %v", e.
 
 func (e *LoadError) Unwrap() error { return e.Err }
 
-// Lost reports whether the object is missing or corrupt. Otherwise the store is unavailable.
-func (e *LoadError) Lost() bool {
-	return errors.Is(e.Err, fs.ErrNotExist) || errors.Is(e.Err, ErrCorrupt)
-}
+// Lost reports whether the object is missing, corrupt or archived. Otherwise the store is unavailable.
+func (e *LoadError) Lost() bool { return IsLost(e.Err) }
 
 // CacheConfig configures a Cache. All fields are required.
 type CacheConfig struct {
@@ -76,6 +73,8 @@ type CacheConfig struct {
 	Logger   *slog.Logger
 	// Loaded is called after a Pending of a partition has ended. It must not block.
 	Loaded func(group.ID)
+	// Lost is called when a load has found an object lost. It must not block.
+	Lost func(Name)
 }
 
 // CacheStats counts the blocks that reads have found in the cache, and those that they had to wait for.
@@ -108,6 +107,7 @@ func NewCache(cfg CacheConfig) *Cache {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.footers.init(cfg.Memory, cfg.Memory.Size/footerShare)
 	c.blocks.init(cfg.Memory, cfg.Memory.Size-c.footers.limit)
+	c.blocks.interrupted = c.splitEvicted
 	return c
 }
 

@@ -68,7 +68,7 @@ func newCacheRig(t *testing.T, size int64, requests int) *cacheRig {
 	r.store.SetFaults(simstore.Faults{Latency: storeLatency})
 	r.Cache = NewCache(CacheConfig{
 		Store: r.store, Memory: r.account, Requests: requests, Timeout: readTimeout, Logger: slog.New(slog.NewTextHandler(&r.logged, nil)),
-		Loaded: func(group.ID) { r.woken.Add(1) },
+		Loaded: func(group.ID) { r.woken.Add(1) }, Lost: func(Name) {},
 	})
 	t.Cleanup(r.Close)
 	return r

@@ -2,6 +2,7 @@
 //
 //	<cluster>/store-<id>                                              the marker, see [Bucket]
 //	<cluster>/claims/<token>                                          shows which clusters use the prefix
+//	<cluster>/probes/<node>                                           written by a node that tests its access
 //	<cluster>/data/<group>/<generation>-<epoch>/<base>-<next>-<sum>   a sealed segment and its footer
 //
 // A name contains the object's checksum, so it never has two contents, and a late or repeated upload is harmless. An object is deleted

@@ -73,9 +73,11 @@ func (f *Footer) SegmentSize() int64 {
 }
 
 // BlocksFrom returns the blocks from the first one that ends after an offset.
-func (f *Footer) BlocksFrom(offset uint64) []Block {
-	offset = max(offset, f.Base())
-	return f.Blocks[sort.Search(len(f.Blocks), func(i int) bool { return f.Blocks[i].Next > offset }):]
+func (f *Footer) BlocksFrom(offset uint64) []Block { return blocksFrom(f.Blocks, offset) }
+
+func blocksFrom(blocks []Block, offset uint64) []Block {
+	offset = max(offset, blocks[0].Base)
+	return blocks[sort.Search(len(blocks), func(i int) bool { return blocks[i].Next > offset }):]
 }
 
 // TermAt returns the first range that ends after an offset, which must be below Next.

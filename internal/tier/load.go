@@ -58,7 +58,9 @@ func (c *Cache) readParts(ctx context.Context, entries []*entry, progressed func
 		}
 		var result content
 		if e.isFooter() {
-			result.footer, err = e.object.parseFooter(data)
+			if result.footer, err = e.object.parseFooter(data); err == nil {
+				result.layout = result.footer.Blocks
+			}
 		} else {
 			result.block, err = newBlockSource(e.name, e.Block, data)
 		}
@@ -114,7 +116,8 @@ func (c *Cache) fail(entries []*entry, cause error) {
 		"store", c.cfg.Store.String(), "object", name.String(), "first_offset", name.Base, "last_offset", name.Next - 1, "error", cause,
 	}
 	if err.Lost() {
-		c.errorLog.Log(c.cfg.Logger.Error, "tiered object is missing or corrupt: restore it, or delete the records up to its end", args...)
+		c.cfg.Lost(name)
+		c.errorLog.Log(c.cfg.Logger.Error, "tiered object is missing or corrupt: restore it, or move its consumers past it", args...)
 	} else if c.ctx.Err() == nil {
 		c.errorLog.Log(c.cfg.Logger.Warn, "cannot read from the object store", args...)
 	}

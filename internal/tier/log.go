@@ -41,30 +41,35 @@ func (l Log) footerOf(o Object) part {
 
 // Footer returns the footer of one of the objects.
 func (l Log) Footer(o Object) (*Footer, error) {
+	loaded, err := l.loadFooter(o)
+	return loaded.footer, err
+}
+
+func (l Log) loadFooter(o Object) (content, error) {
 	c, footer := l.Cache, l.footerOf(o)
 	if c == nil {
-		return nil, &LoadError{footer.name, errNoStore}
+		return content{}, &LoadError{footer.name, errNoStore}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, err := c.demand(footer, time.Now())
 	if err != nil {
-		return nil, err
+		return content{}, err
 	}
-	return e.footer, nil
+	return e.content, nil
 }
 
-// View replaces dst with a view for a read of some offsets and about maxBytes bytes from an offset below End. It has at least the block
+// View replaces dst with a view for a read of some offsets and about maxBytes bytes from an offset below End. It has at least the batch
 // with that offset, and ends with the cached blocks or with the object. Consecutive calls start read-ahead.
 func (l Log) View(dst *reader.View, from, offsets uint64, maxBytes int) error {
 	dst.Release()
 	o := l.ObjectsFrom(from)[0]
-	f, err := l.Footer(o)
+	f, err := l.loadFooter(o)
 	if err != nil {
 		return err
 	}
 	from = max(from, o.Base)
-	c, blocks := l.Cache, f.BlocksFrom(from)
+	c, blocks := l.Cache, blocksFrom(f.layout, from)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -75,7 +80,8 @@ func (l Log) View(dst *reader.View, from, offsets uint64, maxBytes int) error {
 	if err != nil {
 		return err
 	}
-	dst.Group, dst.Remote, dst.Aborts = uint64(l.Group), true, f.Aborts
+	dst.Group, dst.Remote, dst.Aborts = uint64(l.Group), true, f.footer.Aborts
+	e.read = true
 	add := func(e *entry) {
 		e.block.appendTo(dst)
 		s.end, s.viewed = e.Next, append(s.viewed, e)
@@ -86,7 +92,7 @@ func (l Log) View(dst *reader.View, from, offsets uint64, maxBytes int) error {
 		if b.Base == b.Next {
 			continue
 		}
-		if e = c.blocks.find(partKey{e.name, b.Pos}, now); e == nil || !e.loaded() || b.Base-from >= offsets || maxBytes <= 0 {
+		if e = c.blocks.find(partKey{e.name, b.Pos, b.Size}, now); e == nil || !e.loaded() || b.Base-from >= offsets || maxBytes <= 0 {
 			break
 		}
 		add(e)

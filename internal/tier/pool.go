@@ -31,17 +31,18 @@ type part struct {
 }
 
 type partKey struct {
-	name Name
-	pos  int64
+	name      Name
+	pos, size int64
 }
 
-func (p *part) key() partKey { return partKey{p.name, p.Pos} }
+func (p *part) key() partKey { return partKey{p.name, p.Pos, p.Size} }
 
 func (p *part) isFooter() bool { return p.Pos == p.object.footerPos() }
 
-// content is the result of a load. One field is set.
+// content is the result of a load. It has a footer, a block or an error.
 type content struct {
 	footer *Footer
+	layout []Block // the footer's blocks, some of which may have been split; it is replaced, never changed
 	block  *blockSource
 	err    error
 }
@@ -52,6 +53,7 @@ type entry struct {
 	content
 
 	pending *Pending
+	read    bool  // a view has begun in it
 	charged int64 // bytes of the pool; 0 while it is queued
 
 	demandedAt     time.Time // when a reader began to wait; zero for read-ahead
@@ -95,6 +97,8 @@ type pool struct {
 	queue       fairQueue
 	// Entries whose load has ended, least recently used first. spent has the failures, and the blocks that their reader has passed.
 	active, spent list.List
+	// interrupted is called before a block is evicted that its reader has not passed. It is nil in the pool of footers.
+	interrupted func(*entry)
 }
 
 func (p *pool) init(account *memory.Account, limit int64) {
@@ -143,6 +147,9 @@ func (p *pool) reserve(e *entry, now time.Time) bool {
 		if victim == nil {
 			return false
 		}
+		if victim.read && victim.list == &p.active {
+			p.interrupted(victim)
+		}
 		p.remove(victim)
 	}
 	p.charge(e, e.cost())
@@ -159,15 +166,29 @@ func (p *pool) dropSpent(now time.Time) {
 	}
 }
 
-// findUnneeded returns an entry that no reader is expected to use, or nil. Read-ahead may evict only those.
+// findUnneeded returns an entry that no reader is expected to use, or nil. Read-ahead may evict only those. An idle entry may belong to a
+// slow reader, so it goes after a spent one, unless a second reader may be about to need that.
 func (p *pool) findUnneeded(now time.Time) *entry {
+	spent := firstUnprotected(&p.spent, now)
+	if spent != nil && now.Sub(spent.usedAt) >= spentTime {
+		return spent
+	}
 	if oldest := p.active.Front(); oldest != nil && now.Sub(oldest.Value.(*entry).usedAt) >= idleTime {
 		return oldest.Value.(*entry)
 	}
-	return firstUnprotected(&p.spent, now)
+	return spent
 }
 
-func (p *pool) findUnprotected(now time.Time) *entry { return firstUnprotected(&p.active, now) }
+// findUnprotected prefers the block that was read last. Readers take turns, so the least recently used one is needed next, and evicting
+// it would make every read a miss.
+func (p *pool) findUnprotected(now time.Time) *entry {
+	for at := p.active.Back(); at != nil && p.interrupted != nil; at = at.Prev() {
+		if e := at.Value.(*entry); e.read && !now.Before(e.protectedUntil) {
+			return e
+		}
+	}
+	return firstUnprotected(&p.active, now)
+}
 
 func firstUnprotected(l *list.List, now time.Time) *entry {
 	for at := l.Front(); at != nil; at = at.Next() {

@@ -19,10 +19,11 @@ const (
 
 // stream is a reader that is recognized by its offsets, since consumers have no identity in common across protocols and nodes.
 type stream struct {
-	from, end uint64   // of its last view; its next read begins in this range, or at its end
-	blockEnd  uint64   // of the block with from
-	window    int64    // bytes to load ahead; it grows as the reader advances
-	viewed    []*entry // the blocks of its last view
+	from, end uint64    // of its last view; its next read begins in this range, or at its end
+	blockEnd  uint64    // of the block with from
+	window    int64     // bytes to load ahead; it grows as the reader advances
+	viewed    []*entry  // the blocks of its last view
+	enteredAt time.Time // when it reached the block with from
 	usedAt    time.Time
 }
 
@@ -59,8 +60,14 @@ func (t *streams) follow(id group.ID, from uint64, b Block, now time.Time) *stre
 		}
 	case from >= s.blockEnd:
 		s.window = min(4*max(s.window, 2*blockSize), maxWindow)
+		if took := now.Sub(s.enteredAt); took > 0 { // what the reader does not reach within idleTime may be evicted unread
+			s.window = min(s.window, blockSize*max(1, int64(idleTime/2/took))*int64(max(1, len(s.viewed))))
+		}
 	case from > s.from:
 		s.window = max(s.window, 2*blockSize)
+	}
+	if s.blockEnd != b.Next {
+		s.enteredAt = now
 	}
 	s.from, s.end, s.blockEnd, s.usedAt = from, b.Next, b.Next, now
 	return s
@@ -99,7 +106,7 @@ func (l Log) readAhead(s *stream, now time.Time) {
 		case e == nil || !e.loaded():
 			left -= int64(o.Size)
 		default:
-			left = l.prefetchBlocks(o, e.footer.BlocksFrom(s.blockEnd), left, window/rangesPerWindow, now)
+			left = l.prefetchBlocks(o, blocksFrom(e.layout, s.blockEnd), left, window/rangesPerWindow, now)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package rest
 
 import (
+	"net/url"
+
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -13,7 +15,9 @@ func translateTier(q wire.Request) (e exchange) {
 	case *wire.GetTieredTopic:
 		e = get(topicPath(q.Stream, q.Topic, "tier"), as[schema.TieredTopic])
 	case *wire.GetObjectStore:
-		e = get("/tier", as[schema.ObjectStore])
+		if e = get("/tier", as[schema.CountedStore]); q.CountUnreferenced {
+			e.query = url.Values{"unreferenced": {"true"}}
+		}
 		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ObjectStore{Refusal: r} }
 	case *wire.ClaimObjectStore:
 		e = create("/tier/claim", schema.ClaimOptions(*q), as[schema.StoreClaim])

@@ -23,7 +23,7 @@ func (s series) tiered(b *broker.Broker) {
 	}
 	s.count("whippet_tiered_cache_hits_total", "Reads of offloaded data that were served from memory.", m.Cache.Hits)
 	s.count("whippet_tiered_cache_misses_total", "Reads of offloaded data that waited for the object store.", m.Cache.Misses)
-	s.gauge("whippet_tiered_missing_objects", "Objects that the last garbage collection did not find; 0 except on the metadata leader.",
+	s.gauge("whippet_tiered_missing_objects", "Objects that are missing, corrupt or archived; 0 except on the metadata leader.",
 		float64(m.Store.MissingObjects))
 	s.gauge("whippet_tiered_foreign_claims", "Claims of other clusters on the object store; 0 except on the metadata leader.",
 		float64(m.Store.ForeignClaims))

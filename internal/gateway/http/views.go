@@ -21,6 +21,7 @@ type readiness struct {
 	First      []unfit          `json:"first_unfit"`
 
 	Coordinators broker.Condition `json:"coordinators,omitempty"`
+	ObjectStore  broker.Condition `json:"object_store,omitempty"`
 }
 
 type unfit struct {
@@ -31,7 +32,7 @@ type unfit struct {
 }
 
 func viewReadiness(r broker.Readiness) any {
-	v := readiness{r.Ready, r.Metadata, r.Partitions, r.Unhealthy, make([]unfit, 0, len(r.First)), r.Coordinators}
+	v := readiness{r.Ready, r.Metadata, r.Partitions, r.Unhealthy, make([]unfit, 0, len(r.First)), r.Coordinators, r.ObjectStore}
 	for _, u := range r.First {
 		v.First = append(v.First, unfit(u))
 	}

@@ -56,11 +56,12 @@ type observedFloor struct {
 
 // listing has the sizes of a group's objects in the store.
 type listing struct {
-	group group.ID
-	sizes map[tier.Name]int64
+	group    group.ID
+	sizes    map[tier.Name]int64
+	archived map[tier.Name]bool
 }
 
-// collector deletes dead objects and finds missing ones. Only report may be called concurrently.
+// collector deletes dead objects and finds missing ones. Calls of collect must not overlap.
 type collector struct {
 	store  objstore.Store
 	source partitionSource
@@ -70,23 +71,23 @@ type collector struct {
 	logger *slog.Logger
 
 	floors map[group.ID]observedFloor
+	lost   *lostObjects
 
 	mu       sync.Mutex
-	missing  map[group.ID]int // a partition that cannot be checked keeps its count
-	finished uint64           // the node time of the last complete round
+	finished uint64 // the node time of the last complete round
 }
 
 func newCollector(store objstore.Store, source partitionSource, claims *claims, cfg Config) *collector {
 	return &collector{
 		store: store, source: source, claims: claims, delay: cfg.DeleteDelay, clock: cfg.Clock, logger: cfg.Logger,
-		floors: map[group.ID]observedFloor{}, missing: map[group.ID]int{},
+		floors: map[group.ID]observedFloor{}, lost: newLostObjects(),
 	}
 }
 
 func (c *collector) report() (missing int, finished uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, count := range c.missing {
+	for _, count := range c.lost.counts() {
 		missing += count
 	}
 	return missing, c.finished
@@ -120,7 +121,7 @@ func (c *collector) collect(ctx context.Context) error {
 	maps.DeleteFunc(c.floors, func(id group.ID, _ observedFloor) bool { return !visited[id] })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.missing, func(id group.ID, _ int) bool { return !visited[id] || partitions[id].topic == nil })
+	c.lost.forgetGroups(func(id group.ID) bool { return !visited[id] || partitions[id].topic == nil })
 	if failure == nil {
 		c.finished = c.clock.Now()
 	}
@@ -170,27 +171,6 @@ func (c *collector) deleteIfSole(ctx context.Context, names []string) error {
 	return c.store.Delete(ctx, names)
 }
 
-// findMissing reads the footers of the objects that the listing lacks, since they may have been uploaded after it.
-func (c *collector) findMissing(ctx context.Context, listed listing, v inventory) error {
-	unlisted := slices.DeleteFunc(slices.Clone(v.objects), func(o tier.Object) bool { return listed.sizes[v.name(o)] == int64(o.Size) })
-	count := 0
-	for batch := range slices.Chunk(unlisted, concurrentFooters) {
-		problems, err := verifyObjects(ctx, c.store, v, batch, false)
-		if err != nil {
-			return err
-		}
-		if count == 0 && len(problems) > 0 {
-			c.logger.Error("objects are missing from the object store; `whippet tier verify` lists them", "topic", v.topic.Kafka.Name,
-				"partition", v.ID, "object", problems[0].Object)
-		}
-		count += len(problems)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.missing[listed.group] = count
-	return nil
-}
-
 var errListingStalled = errors.New("the listing of the object store has stalled")
 
 // listGroups streams the segment objects by group, and skips names of any other form.
@@ -212,9 +192,11 @@ func listGroups(ctx context.Context, store objstore.Store) iter.Seq2[listing, er
 					if current.sizes != nil && !yield(current, nil) {
 						return
 					}
-					current = listing{name.Group, map[tier.Name]int64{}}
+					current = listing{name.Group, map[tier.Name]int64{}, map[tier.Name]bool{}}
 				}
-				current.sizes[name] = object.Size
+				if current.sizes[name] = object.Size; object.Archived {
+					current.archived[name] = true
+				}
 			}
 			stall.Reset(requestTimeout)
 		}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/group"
@@ -180,14 +183,22 @@ func TestMissingObjectsAreCounted(t *testing.T) {
 		p := f.addPartition(1)
 		f.upload(p, 0)
 		f.objects.Restore(f.upload(p, 10), []byte{0}) // truncated
-		lost := f.upload(f.addPartition(2), 0)
-		content := f.objects.Lose(lost)
+		content, err := os.ReadFile("../testdata/object-v1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		q := f.addPartition(2)
+		q.objects = []tier.Object{{Base: 100, Next: 110, Size: 906, FooterBytes: 168, Sum: xxh3.Hash(content[906-168:])}}
+		lost := q.name(q.objects[0]).String()
 		f.failOnly(simstore.Get)
 		expect("unconfirmed", 0)
 		f.objects.SetFaults(simstore.Faults{})
 		expect("confirmed", 2)
 		f.unavailable = 1
 		expect("without a primary", 2)
+		f.objects.Restore(lost, content)
+		content = f.objects.Corrupt(lost, 400)
+		expect("restored with a corrupt block", 2)
 		f.objects.Restore(lost, content)
 		expect("restored", 1)
 		delete(f.inventories, 1)

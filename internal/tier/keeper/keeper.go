@@ -3,7 +3,10 @@
 //   - Before a topic is tiered, it writes a marker and has every node read it, which proves that they share one store (check.go).
 //   - It keeps a claim in the store. A copy of the data directories has the same prefix but draws other claims, and neither cluster
 //     deletes while it sees the other's (claims.go).
-//   - It deletes the objects that have been below their partition's floor for the delete delay, and reports missing ones (collect.go).
+//   - It deletes the objects that have been below their partition's floor for the delete delay (collect.go).
+//   - It keeps the list of lost objects (lost.go), and has those replaced whose segments are still local (repair.go).
+//
+// A node that alone cannot use the store (access.go) reads and uploads through another one (relay.go).
 //
 // A deposed leader may continue for a moment. That is harmless, because a dead object never becomes live again.
 package keeper
@@ -55,6 +58,8 @@ type Config struct {
 type Keeper struct {
 	cfg    Config
 	bucket *tier.Bucket // nil = this node has no store
+	access access
+	relay  *relay
 
 	checking, verifying *semaphore.Weighted
 	refusal             lastError              // of the last check that this node made as the leader
@@ -78,6 +83,10 @@ func New(cfg Config) *Keeper {
 	cfg.Router.HandleCall(cluster.CodePrepareStore, route.JSONProcedure(k.servePrepare))
 	cfg.Router.HandleCall(cluster.CodeClaimStore, route.JSONProcedure(k.serveClaim))
 	cfg.Router.HandleCall(cluster.CodeStoreStatus, route.JSONProcedure(k.serveStatus))
+	cfg.Router.HandleNodeCall(cluster.CodeProbeStore, route.JSONProcedure(k.serveProbe))
+	cfg.Router.HandleCall(cluster.CodeReportObjects, route.JSONProcedure(k.serveReport))
+	cfg.Router.HandleCall(cluster.CodeReplaceObjects, route.JSONProcedure(k.serveReplace))
+	k.relay = newRelay(k)
 	return k
 }
 
@@ -86,13 +95,19 @@ func (k *Keeper) Run(ctx context.Context) {
 	if k.bucket == nil {
 		return
 	}
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { k.watchAccess(ctx) })
+	background.Go(func() { k.reportLosses(ctx) })
 	k.awaitFirstUse(ctx)
 	for meta := k.cfg.Store.Metadata(); ctx.Err() == nil; clock.Sleep(ctx, leaderInterval) {
 		if term := meta.Leadership(); term.Ready {
+			// After a new marker, the store may have lost anything. New duties find that out at once.
+			marker := k.cfg.Store.Catalog().ObjectStore().ID
 			leading, resign := context.WithCancel(ctx)
 			var wg sync.WaitGroup
 			wg.Go(func() { k.lead(leading) })
-			for clock.Sleep(ctx, leaderInterval) && meta.Leadership() == term {
+			for clock.Sleep(ctx, leaderInterval) && meta.Leadership() == term && k.cfg.Store.Catalog().ObjectStore().ID == marker {
 			}
 			resign()
 			wg.Wait()
@@ -125,6 +140,7 @@ func (k *Keeper) lead(ctx context.Context) {
 	wg.Go(func() {
 		k.repeat(ctx, "cannot renew the claim on the object store", d.claims.renew, &d.renewalError, interval, min(interval, maxRenewalRetry))
 	})
+	wg.Go(func() { k.repairLosses(ctx, d.collector) })
 	select {
 	case <-d.claims.written:
 		k.repeat(ctx, "garbage collection of the object store failed", d.collector.collect, &d.collectError, delay, interval)

@@ -3,9 +3,11 @@ package keeper
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync/atomic"
 
 	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/health"
 )
 
 // Status is the state of the object store as the metadata leader sees it.
@@ -14,7 +16,7 @@ type Status struct {
 	// Error is why tiering was last refused or, once a topic is tiered, why the last claim or collection failed.
 	Error          string
 	ForeignClaims  int
-	MissingObjects int    // as of the last collection
+	MissingObjects int    // or corrupt, or archived
 	LastCollection uint64 // node time in µs; 0 = none since the leader's election
 }
 
@@ -27,6 +29,11 @@ func (k *Keeper) serveStatus(context.Context, none) (Status, error) {
 	status := k.LocalStatus()
 	if !k.cfg.Store.Catalog().UsesObjectStore() {
 		status.Error = cmp.Or(k.refusal.String(), status.Error)
+	}
+	for _, node := range k.cfg.Peers.Others() {
+		if status.Error == "" && k.cfg.Store.Condition(node).Has(health.NoObjectStore) {
+			status.Error = fmt.Sprintf("node %q cannot use the object store; `whippet cluster health` shows the cause", k.cfg.Peers.Name(node))
+		}
 	}
 	return status, nil
 }

@@ -3,7 +3,6 @@ package keeper
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"slices"
 	"sync"
@@ -22,13 +21,18 @@ const (
 	// A page ends after this time or number of problems.
 	pageTime     = 2 * time.Second
 	pageProblems = 1000
+	// downloadTimeout limits the deep verification of a few objects.
+	downloadTimeout = 20 * time.Minute
 )
 
-// Problem is an object that is missing or corrupt.
+// Problem is an object that is missing, corrupt or archived.
 type Problem struct {
 	Object     string // with the location
 	Base, Next uint64 // its offsets
 	Cause      string
+	Local      bool // its segment is still on the disks
+
+	name tier.Name
 }
 
 // Verification is one page of the result of [Keeper.Verify].
@@ -38,9 +42,12 @@ type Verification struct {
 	Problems []Problem
 	More     bool
 	Next     uint64 // the offset at which the next page begins
+
+	intact []tier.Name // verified completely
 }
 
-// Verify reads the footers of a partition's objects from an offset on, and with deep all their blocks.
+// Verify reads the footers of a partition's objects from an offset on, and with deep all their blocks. It reports its results to
+// the metadata leader, which has lost objects replaced.
 func (k *Keeper) Verify(ctx context.Context, t *metadata.Topic, p metadata.Partition, from uint64, deep bool) (Verification, error) {
 	if k.bucket == nil {
 		return Verification{}, topicconfig.Errorf(wire.ErrFeatureUnavailable, "%v", ErrNoLocation)
@@ -49,7 +56,20 @@ func (k *Keeper) Verify(ctx context.Context, t *metadata.Topic, p metadata.Parti
 		return Verification{}, wire.ErrTransientNotAccepted
 	}
 	defer k.verifying.Release(1)
-	return verifyPage(ctx, k.bucket, clusterView{k.cfg}, partition{t, p}, from, deep)
+	page, err := verifyPage(ctx, k.bucket, clusterView{k.cfg}, partition{t, p}, from, deep)
+	var localStart uint64
+	if err == nil && len(page.Problems) > 0 {
+		localStart, err = k.localStart(ctx, partition{t, p})
+	}
+	if err != nil {
+		return Verification{}, err
+	}
+	found := objectReport{Intact: page.intact}
+	for i, problem := range page.Problems {
+		page.Problems[i].Local, found.Lost = problem.Next > localStart, append(found.Lost, problem.name)
+	}
+	k.report(ctx, found)
+	return page, nil
 }
 
 func verifyPage(ctx context.Context, store objstore.Store, source partitionSource, p partition, from uint64, deep bool) (
@@ -75,6 +95,9 @@ func verifyPage(ctx context.Context, store objstore.Store, source partitionSourc
 		page.Problems = append(page.Problems, problems...)
 		for _, o := range batch {
 			page.Objects, page.Bytes, page.Next = page.Objects+1, page.Bytes+uint64(o.Size), o.Next
+			if deep && len(problems) == 0 {
+				page.intact = append(page.intact, v.name(o))
+			}
 		}
 	}
 	if len(page.Problems) == 0 {
@@ -87,11 +110,12 @@ func verifyPage(ctx context.Context, store objstore.Store, source partitionSourc
 
 // verifyObjects checks objects concurrently. It fails if the store does not say what has become of one.
 func verifyObjects(ctx context.Context, store objstore.Store, v inventory, objects []tier.Object, deep bool) ([]Problem, error) {
-	if !deep {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
+	limit := requestTimeout
+	if deep {
+		limit = downloadTimeout
 	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	results := make([]error, len(objects))
 	var wg sync.WaitGroup
 	for i, o := range objects {
@@ -100,13 +124,15 @@ func verifyObjects(ctx context.Context, store objstore.Store, v inventory, objec
 	wg.Wait()
 	var problems []Problem
 	for i, o := range objects {
-		problem := Problem{Object: store.String() + "/" + v.name(o).String(), Base: o.Base, Next: o.Next}
+		problem := Problem{Object: store.String() + "/" + v.name(o).String(), Base: o.Base, Next: o.Next, name: v.name(o)}
 		switch err := results[i]; {
 		case err == nil:
 			continue
 		case errors.Is(err, fs.ErrNotExist):
 			problem.Cause = "missing"
-		case errors.Is(err, tier.ErrCorrupt), errors.Is(err, io.ErrUnexpectedEOF):
+		case errors.Is(err, objstore.ErrArchived):
+			problem.Cause = "archived"
+		case tier.IsLost(err):
 			problem.Cause = err.Error()
 		default:
 			return nil, err

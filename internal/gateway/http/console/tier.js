@@ -129,7 +129,7 @@ export function tierWarnings() {
     const [first] = stalled;
     const link = first && `${topicLink(first.stream_id, first.topic_id)}/tiering`;
     redraw(element, [store, link, stalled.length], () => [
-      ...(store.missing_objects > 0 ? [`The object store lacks ${plural(store.missing_objects, 'object')}. Run `, h('code', null, 'whippet tier verify'), '. '] : []),
+      ...(store.missing_objects > 0 ? [`The object store lacks ${plural(store.missing_objects, 'object')}. Run `, h('code', null, 'whippet tier verify --deep'), '. '] : []),
       ...(store.foreign_claims > 0
         ? ['A copy of this cluster has claimed the object store, so no object is deleted. Stop the copy, then run ', h('code', null, 'whippet tier claim'), '. '] : []),
       ...(first ? ['Uploads are stalled in ', h('a', { href: link }, name(first.kafka_name || first.topic)),
