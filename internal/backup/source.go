@@ -79,25 +79,74 @@ func (r *copying) firstCorrupt(ctx context.Context, p *Partition, counted uint64
 	return counted, nil
 }
 
-// skipCorrupt returns the first readable offset after a corrupt one, or end. The server does not say how far corruption reaches, so
-// this searches with doubling steps and then by bisection. Of a run of intact messages between two corrupt ones it may skip one
-// that is shorter than the corrupt run before it.
+// skipCorrupt returns the first readable offset after a corrupt one, or end. It passes one batch, block or object at a time.
 func (r *copying) skipCorrupt(ctx context.Context, p *Partition, bad, end uint64) (uint64, error) {
+	for {
+		next, err := r.extentEnd(ctx, p, bad)
+		if err == nil && next <= bad {
+			next, err = r.findIntactHeader(ctx, p, bad, end)
+		}
+		if err != nil || next >= end {
+			return end, err
+		}
+		if ok, err := r.canRead(ctx, p, next); ok || err != nil {
+			return next, err
+		}
+		bad = next
+	}
+}
+
+// findIntactHeader returns the first offset after a corrupt one that is readable or has a known extent, or end. It searches with doubling
+// steps and then by bisection, so between two ranges without headers it may skip a run that is shorter than the first range.
+func (r *copying) findIntactHeader(ctx context.Context, p *Partition, bad, end uint64) (uint64, error) {
 	good := end
 	for stride := uint64(1); good-bad > 1; {
 		probe := bad + min(stride, (good-bad)/2)
-		got, _, err := r.read(ctx, p, probe, 1)
+		extent, err := r.extentEnd(ctx, p, probe)
+		intact := extent > probe
+		if !intact && err == nil {
+			intact, err = r.canRead(ctx, p, probe)
+		}
 		switch {
-		case corrupt(err):
-			bad, stride = probe, min(2*stride, end)
 		case err != nil:
 			return 0, err
-		default:
-			got.Release()
+		case intact:
 			good = probe
+		default:
+			bad, stride = probe, min(2*stride, end)
 		}
 	}
 	return good, nil
+}
+
+func (r *copying) canRead(ctx context.Context, p *Partition, offset uint64) (bool, error) {
+	got, _, err := r.read(ctx, p, offset, 1)
+	if corrupt(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	got.Release()
+	return true, nil
+}
+
+// extentEnd returns wire.PartitionBounds.ExtentEnd, which is 0 if the server cannot tell.
+func (r *copying) extentEnd(ctx context.Context, p *Partition, offset uint64) (uint64, error) {
+	if !r.transactions { // such a cluster does not know the request for bounds
+		return 0, nil
+	}
+	got, err := r.client.ExportMessages(ctx, wire.ExportMessages{
+		StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Offset: offset, MaxBytes: 1, Packed: true, Bounds: true, Extent: true,
+	})
+	if corrupt(err) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	defer got.Release()
+	var b wire.PartitionBounds
+	err = b.Decode(got.Records)
+	return b.ExtentEnd, err
 }
 
 // segmentBuffer collects the batches of a segment. A server may return a batch in slices, which it joins again.
