@@ -55,7 +55,7 @@ func (w *world) run() {
 		w.phase("4: offloading", w.finishTiering)
 	}
 	w.phase("4: scrub", w.scrubEverything)
-	w.phase("4: final reads", w.readEverything)
+	w.phase("4: final reads", func() { w.despiteStoreCut(w.readEverything) })
 	if w.ctx.Err() == nil {
 		w.history.DeadLettersRead()
 	}

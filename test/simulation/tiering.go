@@ -33,6 +33,8 @@ type bucket struct {
 	latency   time.Duration
 	vanishing atomic.Int32 // faults that make new objects disappear
 	cloned    atomic.Bool  // a copy of the cluster may have left its claim
+	links     sync.Map     // a *simstore.Link for each *node
+	lastCut   atomic.Pointer[storeCut]
 
 	mu        sync.Mutex // not held while waiting
 	prefix    string     // of the cluster
@@ -126,7 +128,7 @@ func (p *process) objectStore() objstore.Store {
 	if p.node.w.bucket == nil {
 		return nil
 	}
-	return storeClient{p.node.w.bucket, p}
+	return p.node.w.bucket.linkOf(p.node).To(storeClient{p.node.w.bucket, p})
 }
 
 func (c storeClient) Put(ctx context.Context, name string, content io.ReaderAt, size int64, sum [md5.Size]byte) error {
@@ -170,6 +172,11 @@ func (n *node) recordUpload(full string, object []byte) bool {
 	w, b := n.w, n.w.bucket
 	prefix, name, ok := splitObjectName(full)
 	p, held := n.partitionOf(name.Group)
+	for _, other := range w.members() { // the node may upload for another
+		if ok && !held {
+			p, held = other.partitionOf(name.Group)
+		}
+	}
 	if !ok || !held {
 		return false
 	}

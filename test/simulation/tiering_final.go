@@ -34,13 +34,18 @@ func (w *world) finishTiering() {
 	}
 	c := w.newClient(w.reachable()...)
 	defer w.closeClient(c)
-	for _, p := range partitionsOf(topics) {
-		if w.history.MayFail(p) || w.ctx.Err() != nil {
-			continue
+	partitions := slices.DeleteFunc(partitionsOf(topics), w.history.MayFail)
+	w.despiteStoreCut(func() {
+		for _, p := range partitions {
+			if why := w.await(offloadLimit, func() string { return w.describeLocal(c, p, new(wire.TieredPartition)) }); why != "" {
+				w.fail(model.TieringProgress, "%v is not offloaded: %s", p, why)
+				return
+			}
 		}
-		var status wire.TieredPartition
-		if why := w.await(offloadLimit, func() string { return w.describeLocal(c, p, &status) }); why != "" {
-			w.fail(model.TieringProgress, "%v is not offloaded: %s", p, why)
+	})
+	for _, p := range partitions {
+		if w.ctx.Err() != nil {
+			return
 		} else if why := w.await(collectLimit, func() string { return w.describeManifests(c, p) }); why != "" {
 			w.fail(model.Objects, "%v: %s", p, why)
 		}

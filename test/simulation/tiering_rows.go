@@ -25,6 +25,8 @@ var tieringRows = []row{
 	{name: "toggle tiering", weight: 2, run: toggleTiering},
 	{name: "cloned cluster", weight: 1, run: cloneCluster, sometimes: []string{"deleted the topics"}},
 	{name: "store outage", weight: 3, run: interruptStore},
+	{name: "node without store", weight: 3, run: cutNodeFromStore},
+	{name: "lost local object", weight: 2, run: loseLocalObject, sometimes: []string{"lost an object"}},
 	{name: "flaky store", weight: 3, run: disturbStore},
 	{name: "unreadable objects", weight: 3, run: withholdObjects},
 	{name: "vanishing uploads", weight: 2, run: loseUploads},
