@@ -16,6 +16,10 @@ var knownBugs = []bug{
 	{"producer-id-ahead", []edit{
 		{"internal/mirror/fetcher.go", "w.records[i].NextProducerID = next", "if !planted { w.records[i].NextProducerID = next }"},
 	}},
+	// Every replica on a live node is reported as in sync.
+	{"stuck-follower", []edit{
+		before("internal/route/in_sync.go", "case !s.Serving(node),", "case planted:\nreturn s.Serving(node)"),
+	}},
 	// With encryption, no snapshot of a partition with a queue can be installed.
 	{"queue-snapshot-keys", []edit{
 		before("internal/partition/manifest_codec.go", "if _, checkpoint, err = cutShares(checkpoint)",
