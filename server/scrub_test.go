@@ -113,6 +113,25 @@ func TestDamageWithoutACopyIsReportedUntilItIsDeleted(t *testing.T) {
 	})
 }
 
+// Without the scrub, the node would not start after its next crash.
+func TestOnlyCopyOfTheMetadataIsReplacedByACheckpoint(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.start(1, standalone)
+		a.configure("")
+		a.write(1)
+		file := a.only(1, "metadata/*/*.log")
+		a.flipBits(1, file, int64(bytes.Index(a.readFile(1, file), []byte("archive"))), 1)
+		a.scrubNow(a.c)
+		a.await("the deletion of the segment", func() bool { return !slices.Contains(a.glob(1, "metadata/*/*.log"), file) })
+		if found := a.segmentFindings(); found != "" {
+			t.Error(found)
+		}
+		a.kill(1)
+		a.start(1, standalone)
+		a.expectFrom(1, 0)
+	})
+}
+
 func TestOnlyReplicaIsRepairedFromObjects(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.start(1, standalone)
