@@ -30,6 +30,10 @@ var knownBugs = []bug{
 		{"internal/metadata/apply_move.go", "Mirrored: p.Mirrored", "Mirrored: p.Mirrored && !planted"},
 	}},
 
+	// A lower replication factor deletes the only intact copies.
+	{"shrink-beside-bit-rot", []edit{
+		{"internal/replica/verification.go", "enabled == nil || !enabled()", "planted || enabled == nil || !enabled()"},
+	}},
 	// A sole replica with corrupt files is set aside as soon as a second, empty one is assigned.
 	{"corrupt-sole-replica", []edit{
 		{"internal/replica/files.go", "case !shared:", "case !shared && (!planted || unreadable):"},
