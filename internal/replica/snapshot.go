@@ -146,19 +146,21 @@ func (g *Group) handleSnapshot(m *raftpb.Message) {
 	g.host.background(func() {
 		defer unpin()
 		err := d.Run()
-		g.shard.doFor(g, func(g *Group) { g.finishDownload(manifest.Index, err) })
+		g.shard.doFor(g, func(g *Group) { g.finishDownload(d, err) })
 	})
 }
 
-func (g *Group) finishDownload(index uint64, err error) {
+func (g *Group) finishDownload(d *snapshot.Download, err error) {
 	if !g.phase.active() || g.closing() {
 		g.receiver.Discard()
 	} else if next := g.receiver.TakeNext(); next != nil {
 		g.handleSnapshot(next)
 	} else if report, send := g.receiver.Finish(err); err != nil {
-		g.logger().Warn("snapshot download failed", "index", index, "error", err)
+		g.logger().Warn("snapshot download failed", "index", d.Manifest.Index, "error", err)
 		if report.Term = g.term.Load(); send {
 			g.sendSide(report)
+		} else if isDiskFull(err) && d.NeedsSpaceOfLog() {
+			g.deleteObsoleteLog()
 		}
 	}
 }
@@ -214,8 +216,17 @@ func (g *Group) advanceSnapshot() {
 	}
 }
 
-// installSnapshot has another goroutine replace the group's files, and resumes with them.
 func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
+	g.replaceFiles(func(old *segment.Log) (loaded, error) { return g.files.install(old, index) }, func() {
+		g.logger().Info("snapshot installed", "index", index)
+		if m.GetTerm() >= g.term.Load() {
+			_ = g.rn.Step(m) // raft acknowledges it
+		}
+	})
+}
+
+// replaceFiles has another goroutine replace the files of a quiescent group, and resumes with them.
+func (g *Group) replaceFiles(replace func(old *segment.Log) (loaded, error), resumed func()) {
 	// Stalled writes were never acknowledged. The snapshot covers them, or they are sent again.
 	for g.jobs.len() > 0 {
 		j := g.jobs.pop()
@@ -235,16 +246,13 @@ func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
 	old := g.log
 	g.host.background(func() {
 		defer g.host.damage.forget(g.cfg.ID)
-		l, err := g.files.install(old, index)
+		l, err := replace(old)
 		g.shard.doFor(g, func(g *Group) {
 			g.receiver.Discard()
 			if err != nil {
 				g.fence(err)
 			} else if g.resume(l); g.phase.active() {
-				g.logger().Info("snapshot installed", "index", index)
-				if m.GetTerm() >= g.term.Load() {
-					_ = g.rn.Step(m) // raft acknowledges it
-				}
+				resumed()
 			}
 		})
 	})

@@ -1,10 +1,17 @@
 package replica
 
 import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/segment"
 )
 
 // refusedAppend describes entries that a follower may have no space for.
@@ -121,4 +128,37 @@ func (g *Group) trimAhead(generation, offset uint64) {
 		g.log.TrimBefore(generation, offset)
 		g.reap()
 	}
+}
+
+// deleteObsoleteLog frees the active segment, which no trim can, for a snapshot that does not fit beside it. If the group is busy, the
+// next failed download tries again.
+func (g *Group) deleteObsoleteLog() {
+	if g.state != raft.StateFollower || !g.quiescent() || g.recovery.Clearing() || g.jobs.len() > 0 {
+		return
+	}
+	if !g.host.dir.Space.AdmitAs(nodedir.Remedy, 0) { // the suspicion must be recorded
+		return
+	}
+	g.replaceFiles(g.files.deleteAll, func() {
+		g.setRefused(nil)
+		g.logger().Warn("deleted an obsolete log to make space for a snapshot; the replica cannot vote until it has resynchronized")
+	})
+}
+
+// deleteAll restarts the replica empty and suspect. It takes the steps of a quarantine, whose interruption the next start handles.
+func (f *groupFiles) deleteAll(old *segment.Log) (loaded, error) {
+	err := old.Close()
+	if !errors.Is(err, segment.ErrSyncFailed) { // else the journal's records of the old files are still valid
+		err = f.recordLoss(nodedir.TailLost | nodedir.LogLost)
+	}
+	if err == nil {
+		err = f.dir().Quarantine()
+	}
+	if err == nil {
+		err = f.host.cfg.FS.RemoveAll(filepath.Join(f.cfg.Dir, snapshot.QuarantineName))
+	}
+	if err != nil {
+		return loaded{}, fmt.Errorf("delete an obsolete log: %w", err)
+	}
+	return f.load(f.list(), segment.Options{})
 }

@@ -29,3 +29,17 @@ func TestClassOfReplicatedEntries(t *testing.T) {
 		}
 	}
 }
+
+// The follower has one segment, which the others have deleted. What they retain fits only in its place.
+func TestFullFollowerDeletesItsObsoleteActiveSegment(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f, full := fullFollower(t, 3<<20, 290)
+		f.c.kill(full)
+		f.send(130, 10_000)
+		leader := f.c.leader().g
+		waitFor(t, "the trim", func() bool { return leader.Log().FirstIndex() > 1 })
+		f.c.start(full)
+		f.c.waitEqual(upTo(f.next))
+		waitFor(t, "its vote", func() bool { return !full.g.Suspect() })
+	})
+}

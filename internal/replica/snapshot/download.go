@@ -313,6 +313,14 @@ func (d *Download) leavesHeadroom(n int64) bool {
 // that was purged or deleted in the meantime.
 func (d *Download) freesSpace() bool { return d.Manifest.segmentBytes() < d.log.Extent().Bytes }
 
+// NeedsSpaceOfLog reports whether the snapshot would fit in place of the local log, all of whose entries the leader has deleted.
+func (d *Download) NeedsSpaceOfLog() bool {
+	spare, known := d.service.cfg.Space.Available(nodedir.Rewrite)
+	freed := d.log.Extent().Bytes
+	fits := known && int64(spare)+freed > d.left.Load()+d.service.cfg.Space.Emergency()/2
+	return fits && freed > 0 && d.Manifest.Pieces[0].First > d.log.LastIndex()
+}
+
 func syncFile(fs vfs.FS, name string) error {
 	f, err := fs.OpenFile(name, os.O_RDWR)
 	if err != nil {
