@@ -1,0 +1,201 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// startSmall starts nodes with 160 KiB of emergency space, and writes three segments of a partition that n1 leads.
+func (a *archive) startSmall(nodes int) {
+	for i := 1; i <= nodes; i++ {
+		a.disks[i] = vfs.NewMem(uint64(i))
+		a.disks[i].SetCapacity(1 << 20)
+		a.start(i, founder(i, nodes))
+		a.disks[i].SetCapacity(0)
+	}
+	a.settle()
+	a.configure("")
+	a.write(3)
+	for i := range a.running {
+		a.await("the segments", func() bool { return len(a.glob(i, segmentPattern)) == 4 })
+	}
+	a.await("n1 to lead", func() bool { return a.replica(1).Status().Ready })
+}
+
+func (a *archive) replica(i int) *replica.Group {
+	s := a.running[i]
+	return s.host.Group(s.Catalog().KafkaTopic("archive").Partitions[0].Group())
+}
+
+func (a *archive) fillDisks(nodes ...int) {
+	for _, i := range nodes {
+		a.disks[i].SetCapacity(a.disks[i].Used() + 24<<10)
+	}
+}
+
+func (a *archive) awaitFull(nodes ...int) {
+	for _, i := range nodes {
+		a.await("a full disk", a.running[i].host.SpaceLow)
+	}
+}
+
+// awaitSpace waits until no disk is full, and every replica has a new message.
+func (a *archive) awaitSpace() {
+	a.t.Helper()
+	a.await("a send", func() bool { return a.trySend() == nil })
+	var commit uint64
+	for i := range a.running {
+		commit = max(commit, a.replica(i).Status().Commit)
+	}
+	for i, s := range a.running {
+		a.await(fmt.Sprintf("space on n%d", i), func() bool { return !s.host.SpaceLow() && a.replica(i).Status().Applied >= commit })
+	}
+}
+
+// The primary admits a message before it learns that its followers are full, and the message exceeds their emergency space.
+func TestTrimPassesAMessageThatFollowersCannotWrite(t *testing.T) {
+	for name, tt := range map[string]struct {
+		nodes   int
+		full    []int
+		restart bool
+	}{
+		"one of three": {3, []int{3}, false}, "two of three": {3, []int{2, 3}, false}, "one of two": {2, []int{2}, false},
+		"two of three, new term": {3, []int{2, 3}, true}, "one of two, new term": {2, []int{2}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				a.startSmall(tt.nodes)
+				a.c = a.connect(1, client.WithRequestTimeout(500*time.Millisecond))
+				for _, i := range tt.full {
+					a.disks[i].SetCapacity(a.disks[i].Used() + 200<<10)
+				}
+				time.Sleep(time.Second) // the nodes measure their disks, which are above the reserve
+				if err, quorum := a.trySend(), 2*len(tt.full) < tt.nodes; (err == nil) != quorum {
+					t.Fatalf("the send: %v", err)
+				}
+				if tt.restart {
+					a.kill(1)
+					a.start(1, founder(1, tt.nodes))
+				}
+				a.c = a.connect(1)
+				a.await("the trim", func() bool { return a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 2) == nil })
+				a.awaitFiles(2)
+				a.awaitSpace()
+				a.expectFrom(tt.nodes, 2)
+			})
+		})
+	}
+}
+
+func TestTrafficLeavesSpaceForTheRemedy(t *testing.T) {
+	for name, tt := range map[string]struct {
+		nodes int
+		full  []int
+	}{"single node": {1, []int{1}}, "one follower": {3, []int{3}}, "both followers": {3, []int{2, 3}}, "all": {3, []int{1, 2, 3}}} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				a.startSmall(tt.nodes)
+				ctx, last := t.Context(), tt.nodes
+				_, err := a.c.CreateUser(ctx, wire.CreateUser{Username: "app", Password: "secret", Status: wire.UserActive})
+				a.must(err)
+				a.fillDisks(tt.full...)
+				a.awaitFull(tt.full...)
+
+				// Each kind of request amounts to more than the emergency space.
+				consumer := wire.SingleConsumer(wire.Name(strings.Repeat("c", 250)))
+				commits := 0
+				for ; commits < 1500 && a.c.StoreConsumerOffset(ctx, consumer, metadata.KafkaStream, "archive", 0, 0) == nil; commits++ {
+					time.Sleep(5 * time.Millisecond)
+				}
+				if quorum := 2*len(tt.full) < tt.nodes; commits < 100 || (commits == 1500) != quorum {
+					t.Fatalf("%d commits succeeded", commits)
+				}
+				for range 600 {
+					a.must(login(t, a.running[1]).nc.Close())
+					time.Sleep(5 * time.Millisecond)
+				}
+				if free, _, _ := a.disks[last].Free(""); free < 30<<10 {
+					t.Fatalf("%d bytes are left", free)
+				}
+
+				a.c = a.connect(last)
+				inactive := wire.UserInactive
+				a.must(errors.Join(
+					a.c.ChangePassword(ctx, "app", "secret", "another"), a.c.UpdatePermissions(ctx, "app", nil), a.c.UpdateUser(ctx, "app", nil, &inactive),
+				))
+				a.must(a.c.DeleteConsumerOffset(ctx, consumer, metadata.KafkaStream, "archive", 0))
+				a.kill(last)
+				a.start(last, founder(last, tt.nodes))
+				a.c = a.connect(last)
+				a.must(a.c.DeleteSegments(ctx, metadata.KafkaStream, "archive", 0, 3))
+				a.awaitFiles(3)
+				a.awaitSpace()
+			})
+		})
+	}
+}
+
+// The dead-letter topic has another primary, so the letter is forwarded.
+func TestRejectedJobDoesNotKeepTheDisksFull(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.startSmall(3)
+		ctx := t.Context()
+		_, err := a.c.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: "dead", Create: true})
+		a.must(err)
+		a.must(a.c.PurgeTopic(ctx, metadata.KafkaStream, "archive"))
+		a.must(a.c.CreateQueue(ctx, metadata.KafkaStream, "archive", "q", client.QueueConfig{DeadLetterTopic: "dead"}))
+		_, err = a.c.Send(ctx, metadata.KafkaStream, "archive", wire.PartitionID(0), client.Message{Payload: make([]byte, 30<<10)})
+		a.must(err)
+		a.write(2)
+		a.configure("retention.ms=1000")
+		for i := range a.running {
+			a.await("the segments", func() bool {
+				log := a.replica(i).Log()
+				return log.Segments()[0].Generation > 0 && log.Extent().Bytes > 2<<20
+			})
+		}
+		a.fillDisks(1, 2, 3)
+		a.awaitFull(1, 2, 3)
+		q := a.c.Queue(metadata.KafkaStream, "archive", "q")
+		for i := range 3 {
+			jobs, err := q.Receive(ctx, 1, 10*time.Second)
+			if a.must(err); len(jobs) != 1 {
+				t.Fatalf("job %d is not delivered", i)
+			}
+			ack := jobs[0].Accept()
+			if i == 0 {
+				ack = jobs[0].Reject(nil)
+			}
+			a.must(q.Acknowledge(ctx, ack))
+		}
+		a.awaitSpace()
+	})
+}
+
+func TestLocalLimitsSealTheActiveSegment(t *testing.T) {
+	for name, cfg := range map[string]client.TopicConfig{"age": {LocalRetention: time.Second}, "size": {LocalRetentionBytes: 1 << 20}} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				a.start(1)
+				a.c = a.connect(1)
+				_, err := a.c.EnsureTopic(t.Context(), metadata.KafkaStream, "archive", cfg)
+				a.must(err)
+				a.write(1)
+				a.await("an upload", func() bool { return len(a.objects.Names("/data/")) == 1 })
+				if cfg.LocalRetentionBytes > 0 {
+					a.write(1) // the newer segments must reach the limit
+				}
+				a.awaitFiles(1)
+			})
+		})
+	}
+}
