@@ -20,7 +20,11 @@ func WatchOps(fs FS) *OpWatch { return &OpWatch{FS: fs} }
 // OpenFile implements FS.
 func (w *OpWatch) OpenFile(name string, flag int) (File, error) {
 	defer w.Other.Begin(0).End()
-	return w.countFile(w.FS.OpenFile(name, flag))
+	f, err := w.countFile(w.FS.OpenFile(name, flag))
+	if err == nil && flag == ReadUncached { // no request waits for such a read, which first writes dirty pages back
+		f.(*countedFile).reads = &w.Other
+	}
+	return f, err
 }
 
 // Create implements FS.
@@ -63,17 +67,18 @@ func (w *OpWatch) countFile(f File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &countedFile{f, w, w.files.Add(1)}, nil
+	return &countedFile{f, w, &w.Awaited, w.files.Add(1)}, nil
 }
 
 type countedFile struct {
 	File
 	watch *OpWatch
+	reads *OpCounter
 	lane  uint32
 }
 
 func (f *countedFile) ReadAt(p []byte, off int64) (int, error) {
-	defer f.watch.Awaited.Begin(f.lane).End()
+	defer f.reads.Begin(f.lane).End()
 	return f.File.ReadAt(p, off)
 }
 

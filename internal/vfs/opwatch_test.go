@@ -32,6 +32,26 @@ func TestOpCounterTellsBusyFromStuck(t *testing.T) {
 	}
 }
 
+func TestUncachedReadsAreNotAwaited(t *testing.T) {
+	var w *OpWatch
+	w = WatchOps(NewFaulty(NewMem(1), func(op Op) error {
+		if op.Kind == OpRead && (w.Awaited.Sample() != 0 || w.Other.Sample() != 1) {
+			t.Error("a scrub would make a busy disk look slow")
+		}
+		return nil
+	}))
+	if err := ReplaceFile(w, "/f", []byte{1}); err != nil {
+		t.Fatal(err)
+	}
+	f, err := w.OpenFile("/f", ReadUncached)
+	if err == nil {
+		_, err = f.ReadAt(make([]byte, 1), 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestOpWatchCountsReadsAsAwaited(t *testing.T) {
 	var w *OpWatch
 	w = WatchOps(NewFaulty(NewMem(1), func(op Op) error {
