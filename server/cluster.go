@@ -23,6 +23,8 @@ const (
 	electionTicks = 10
 	// leaveLimit bounds the handing over of primaries at a stop.
 	leaveLimit = 5 * time.Second
+	// goodbyeLimit bounds the wait for the other nodes to hear of a stop.
+	goodbyeLimit = 100 * time.Millisecond
 )
 
 func (s *Server) metadataConfig() metadata.Config {
@@ -109,7 +111,12 @@ func (s *Server) redirectPeers(header []byte) []byte {
 
 // takesNewGroups reports whether a node could serve a new group. Other nodes get one only if its replication factor needs them.
 func (s *Server) takesNewGroups(node uint64) bool {
-	return s.mesh.Alive(node) && !s.host.Departed(node) && !s.host.Condition(node).Has(health.DiskHung|health.DiskSlow|health.NoKafkaListener)
+	return s.mesh.Alive(node) && !s.host.Departed(node) && !s.unfitForGroups(node)
+}
+
+// unfitForGroups ignores a full disk, which placement judges by the free space.
+func (s *Server) unfitForGroups(node uint64) bool {
+	return s.host.Condition(node).Has(health.DiskHung | health.DiskSlow | health.NoKafkaListener)
 }
 
 // warnOfAddresses warns if clients on other machines would be sent to an address that they cannot reach.
@@ -140,6 +147,19 @@ func (s *Server) leave(ctx context.Context) {
 		s.log.Info("leadership of all partitions transferred")
 	}
 	s.log.Debug("forwarding", s.forwardCounters()...)
+	s.awaitGoodbye(ctx)
+}
+
+// awaitGoodbye waits until the other nodes have received the announcement of this one's shutdown, which closing the links could drop.
+// The shards queue it in their next turn, and any call then follows it on the same link.
+func (s *Server) awaitGoodbye(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, goodbyeLimit)
+	defer cancel()
+	select {
+	case <-s.host.ProbeShards():
+		s.router.Broadcast(ctx, cluster.Request{Code: cluster.CodeClock}, func(uint64, []byte) {})()
+	case <-ctx.Done():
+	}
 }
 
 // forwardCounters are what the node did for others and for clients that cannot route, for the log.

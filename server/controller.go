@@ -19,6 +19,7 @@ func (s *Server) newController() *controller.Loop {
 		Policy:    controller.Policy{Balance: c.AutoBalance, KeepPrimaries: c.Placement == "leader" || !c.Rebalance, MetadataVoters: voters},
 		Catalog:   func() *metadata.Catalog { return s.machine.Catalog() },
 		Leads:     func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
+		Unfit:     func(id uint8) bool { return s.unfitForGroups(cluster.NodeID(id)) },
 		Alive:     func(id uint8) bool { return s.mesh.Alive(cluster.NodeID(id)) },
 		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.broker.FreeBytes(ctx) },
 		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.broker.GroupSizes(ctx) },

@@ -4,15 +4,19 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -188,6 +192,64 @@ func TestProbeHealthWithoutQuorum(t *testing.T) {
 				if v := schema.ClusterHealthOf(info); v.Healthy || len(v.NodesDown) != 2 || v.OfflineCount != joinPartitions {
 					t.Errorf("%+v", v)
 				}
+			}
+		}
+	})
+}
+
+func TestNodeWithoutKafkaListenerLeadsNothing(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.foundWithKafka()
+		consume := func(group string) {
+			c := f.kafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"))
+			defer c.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			defer cancel()
+			for n := 0; n < joinPartitions; n += c.PollFetches(ctx).NumRecords() {
+				if ctx.Err() != nil {
+					t.Fatalf("group %s has read %d records", group, n)
+				}
+			}
+		}
+		consume("before")
+		f.stop(3)
+		f.start(3, founder(3, 3), withKafka, func(c *Config) { c.Kafka.Enabled = false })
+		time.Sleep(70 * time.Second) // the balancer's quiet period
+		if led, brokers := f.running[3].store.Led(), f.kafkaMetadataOn(1).Brokers; len(led) > 0 || len(brokers) != 2 {
+			t.Fatalf("n3 leads %v, and the brokers are %v", led, brokers)
+		}
+		consume("after")
+		v := f.verdictOn(1)
+		if v.Healthy || len(v.Findings) != 1 || v.Findings[0].Node != "n3" || !strings.Contains(v.Findings[0].Problem, "Kafka listener") {
+			t.Errorf("%+v", v)
+		}
+		f.stop(3)
+		f.start(3, founder(3, 3), withKafka)
+		f.await("the recovery", func() bool { return f.verdictOn(1).Healthy && f.listsInSync(0, 1, 2) })
+	})
+}
+
+func TestNodeWithHungDiskIsAvoided(t *testing.T) {
+	t.Parallel()
+	runBadDiskRig(t, func(r *badDiskRig) {
+		t, nodes := r.t, r.fleet.running
+		r.delays[1].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
+		r.sendPersisted()
+		time.Sleep(4 * time.Second)
+		m, v := r.kafkaMetadataOn(2), r.verdictOn(2)
+		if len(m.Brokers) != 2 || v.UnderReplicatedCount != 3 || len(v.Findings) != 1 || v.Findings[0].Node != "n1" {
+			t.Errorf("%+v, %+v", m, v)
+		}
+		if nodes[1].broker.MetadataCondition() != broker.Stalled || !nodes[2].broker.Readiness().Ready {
+			t.Errorf("n1: %s; n2: %s", nodes[1].Condition(), nodes[2].Condition())
+		}
+		if _, err := r.connect(2).CreateTopic(r.ctx, "s", "new", client.TopicConfig{Partitions: 6, ReplicationFactor: 1}); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range nodes[2].Catalog().KafkaTopic("s.new").Partitions {
+			if p.Holds(0) {
+				t.Errorf("the new partition %d is on n1", p.ID)
 			}
 		}
 	})

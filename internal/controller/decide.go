@@ -31,6 +31,8 @@ type NodeStatus struct {
 	Alive bool
 	// FreeBytes is the free disk space; 0 = unknown.
 	FreeBytes uint64
+	// Unfit is [placement.Node.Unfit].
+	Unfit bool
 }
 
 func (v *View) size(id replica.GroupID) uint64 {
@@ -95,6 +97,7 @@ func placementNodes(table *metadata.NodeTable, view *View) []placement.Node {
 		if status := view.Nodes[n.ID]; n.State != metadata.NodeJoining {
 			nodes = append(nodes, placement.Node{
 				ID: n.ID, Zone: n.Zone, Alive: status.Alive, Leaving: n.State == metadata.NodeDraining, FreeBytes: status.FreeBytes,
+				Unfit: status.Unfit,
 			})
 		}
 	}

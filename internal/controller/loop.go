@@ -28,13 +28,14 @@ const (
 	callTimeout = 5 * time.Second
 )
 
-// Config of a [Loop]. All fields but Moves are required.
+// Config of a [Loop]. All fields but Unfit and Moves are required.
 type Config struct {
 	Policy  Policy
 	Catalog func() *metadata.Catalog
 	// Leads reports whether this node is the metadata leader.
 	Leads func() bool
 	Alive func(replica uint8) bool
+	Unfit func(replica uint8) bool
 	// FreeBytes asks the nodes for their free disk space, and Sizes the primaries for the sizes of partitions. Both omit what is unknown.
 	FreeBytes func(context.Context) map[uint8]uint64
 	Sizes     func(context.Context) map[replica.GroupID]uint64
@@ -55,6 +56,7 @@ type Loop struct {
 	// State of the current leadership.
 	leadsSince      time.Time
 	alive           map[uint8]bool // by node, of those that have started
+	unfit           [256]bool
 	failedAt        time.Time
 	sizes           map[replica.GroupID]uint64
 	freeAt, sizesAt time.Time
@@ -133,7 +135,7 @@ func (l *Loop) reconcile(ctx context.Context, now time.Time) {
 func (l *Loop) decide(ctx context.Context, cat *metadata.Catalog, now time.Time) []Command {
 	view := View{Nodes: map[uint8]NodeStatus{}, Moves: l.moves, RecentFailure: l.paused}
 	for _, n := range cat.NodeTable().Nodes {
-		view.Nodes[n.ID] = NodeStatus{Alive: l.cfg.Alive(n.ID)}
+		view.Nodes[n.ID] = NodeStatus{Alive: l.cfg.Alive(n.ID), Unfit: l.unfit[n.ID]}
 	}
 	view.Size = func(replica.GroupID) uint64 { return 1 } // the least that a move can cost
 	if l.deferred = false; len(Decide(cat, view, l.cfg.Policy)) == 0 {
@@ -146,7 +148,8 @@ func (l *Loop) decide(ctx context.Context, cat *metadata.Catalog, now time.Time)
 		cancel()
 	}
 	for id, status := range view.Nodes {
-		view.Nodes[id] = NodeStatus{Alive: status.Alive, FreeBytes: l.FreeBytes(id)}
+		status.FreeBytes = l.FreeBytes(id)
+		view.Nodes[id] = status
 	}
 	view.Size = func(id replica.GroupID) uint64 { return l.sizes[id] }
 	commands := Decide(cat, view, l.cfg.Policy)
@@ -193,6 +196,9 @@ func (l *Loop) observeNodes(table *metadata.NodeTable, now time.Time) {
 	}
 	maps.DeleteFunc(l.alive, func(id uint8, _ bool) bool { return table.Node(id) == nil })
 	for _, n := range table.Nodes {
+		if unfit := l.cfg.Unfit != nil && l.cfg.Unfit(n.ID); unfit != l.unfit[n.ID] {
+			l.unfit[n.ID], l.stale = unfit, true
+		}
 		alive := l.cfg.Alive(n.ID)
 		was, known := l.alive[n.ID]
 		if n.State == metadata.NodeJoining || known && was == alive {

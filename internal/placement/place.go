@@ -22,6 +22,8 @@ type Node struct {
 	Leaving bool
 	// FreeBytes is the free disk space; 0 = unknown.
 	FreeBytes uint64
+	// Unfit means that the node could not serve a group well. It is avoided, and pauses balancing.
+	Unfit bool
 }
 
 // CanReceive reports whether the node is up and has the disk space for a replica.
@@ -123,8 +125,10 @@ func (c *cluster) fitness(id uint8, voters []uint8, size uint64) fitness {
 	f := fitness{inZone: c.inZoneOf(id, voters), topic: c.topic[id], total: c.total[id]}
 	switch {
 	case !c.node[id].Alive:
-		f.unusable = 2
+		f.unusable = 3
 	case !c.canReceive(id, size):
+		f.unusable = 2
+	case c.node[id].Unfit:
 		f.unusable = 1
 	}
 	return f

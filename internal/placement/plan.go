@@ -88,7 +88,7 @@ func Plan(v *View, limits Limits) []Move {
 		}
 	}
 	p.drainPrimaries()
-	if v.RecentFailure || slices.ContainsFunc(v.Nodes, func(n Node) bool { return !n.Alive || n.Leaving }) {
+	if v.RecentFailure || slices.ContainsFunc(v.Nodes, func(n Node) bool { return !n.Alive || n.Leaving || n.Unfit }) {
 		return p.moves
 	}
 	if limits.BalanceReplicas {
