@@ -26,8 +26,8 @@ const (
 	KindPurge Kind = 5
 	// KindForget is a list of deduplication rows to delete.
 	KindForget Kind = 6
-	// KindLost stands for a corrupt entry that no replica can supply. It is
-	// never in a log. Its body is the offset of the next message as a u64.
+	// KindLost stands for a corrupt entry that no replica can supply. Its body is the offset of the next message as a u64.
+	// Only a recovery writes it to a log, with offset 0.
 	KindLost Kind = 7
 	// KindSeal ends its segment, whatever its size.
 	KindSeal Kind = 8
