@@ -73,6 +73,8 @@ func refusalIn(reply wire.Reply) error {
 		if !r.Deleted {
 			return fmt.Errorf("%w: %s", ErrTransactionalIDInUse, r.Reason)
 		}
+	case *wire.PartitionRecovery:
+		return refusalIn(&wire.PlacementChange{Refusal: r.Refusal})
 	case *wire.PlacementChange:
 		if r.Refusal != "" {
 			return fmt.Errorf("%w: %s", ErrRefused, r.Refusal)

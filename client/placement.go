@@ -39,7 +39,8 @@ func (c *Client) RemoveNode(ctx context.Context, req wire.RemoveNode) error {
 }
 
 // DiscardPartition replaces a partition that has lost its replicas by an empty one. Its messages and committed offsets are deleted, and
-// offsets start again at 0. It is refused for a partition that has a primary. Whippet servers only.
+// offsets start again at 0. It is refused for a partition that has a primary, or of which [Client.RecoverPartition] can save something.
+// Whippet servers only.
 func (c *Client) DiscardPartition(ctx context.Context, stream, topic string, partition uint32) error {
 	return c.changePlacement(ctx, &wire.DiscardPartition{Stream: ident(stream), Topic: ident(topic), Partition: partition})
 }

@@ -483,6 +483,10 @@ func clusterLosses() []lossCase {
 		{code: wire.CodeMoveReplica, nodes: 3, prepare: place("n1"), run: place("n2"), meanwhile: place("n1")},
 		{code: wire.CodeDiscardPartition, nodes: 3, unobserved: true, prepare: lossSteps(place("n2"), killSecond),
 			run: func(r *lossRig, c *client.Client) error { return c.DiscardPartition(r.ctx, "s", "single", 0) }},
+		{code: wire.CodeRecoverPartition, nodes: 3, unobserved: true, prepare: lossSteps(place("n2"), killSecond),
+			run: func(r *lossRig, c *client.Client) error {
+				return errorOnly(c.RecoverPartition(r.ctx, "s", "single", 0, client.RecoverOptions{Force: true}))
+			}},
 		{code: wire.CodeRemoveNode, effect: command.Idempotent, nodes: 4, run: func(r *lossRig, c *client.Client) error {
 			err := c.RemoveNode(r.ctx, wire.RemoveNode{Name: "n4"})
 			if errors.Is(err, client.ErrOutcomeUnknown) && errors.Is(err, client.ErrRefused) && strings.Contains(err.Error(), "n4") {

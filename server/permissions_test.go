@@ -98,6 +98,7 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.MoveReplica{Stream: stream, Topic: topic},
 		&wire.RemoveNode{},
 		&wire.DiscardPartition{Stream: stream, Topic: topic},
+		&wire.RecoverPartition{Stream: stream, Topic: topic},
 		&wire.GetUsers{},
 		&wire.ListACLs{},
 		&wire.CreateACLs{},

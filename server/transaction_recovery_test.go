@@ -127,7 +127,7 @@ func TestUndeliverableMarkers(t *testing.T) {
 		clear(k.conns)
 		first.awaitState("PrepareCommit")
 		f.with(1, func(ctx context.Context, c *client.Client) error {
-			return c.DiscardPartition(ctx, metadata.KafkaStream, "alone", 0)
+			return c.ForceDiscardPartition(ctx, metadata.KafkaStream, "alone", 0)
 		})
 		for _, p := range producers {
 			p.awaitState("CompleteCommit")

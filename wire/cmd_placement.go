@@ -187,6 +187,8 @@ func (n *RemoveNode) Decode(src []byte) error {
 type DiscardPartition struct {
 	Stream, Topic Identifier
 	Partition     uint32
+	// Force also deletes what RecoverPartition could save. It is encoded only if it is set.
+	Force bool
 }
 
 // Code is CodeDiscardPartition.
@@ -194,13 +196,17 @@ func (*DiscardPartition) Code() Code { return CodeDiscardPartition }
 
 // Append encodes the body.
 func (d *DiscardPartition) Append(dst []byte) []byte {
-	return le.AppendUint32(d.Topic.Append(d.Stream.Append(dst)), d.Partition)
+	if dst = le.AppendUint32(d.Topic.Append(d.Stream.Append(dst)), d.Partition); d.Force {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (d *DiscardPartition) Decode(src []byte) error {
 	r := reader{b: src}
 	*d = DiscardPartition{Stream: r.ident("stream id"), Topic: r.ident("topic id"), Partition: r.u32()}
+	d.Force = r.left() > 0 && r.bool()
 	return r.err()
 }
 

@@ -26,8 +26,16 @@ func TestPlacementLayouts(t *testing.T) {
 		"cancel":              {&MoveReplica{ID(1), Name("t"), 3, "", "", true}, topic + "03000000" + empty + empty + "01"},
 		"remove":              {&RemoveNode{Name: "a", Dead: true}, a + "01 00 00"},
 		"undo":                {&RemoveNode{Name: "a", Undo: true}, a + "00 00 01"},
-		"discard":             {&DiscardPartition{ID(1), Name("t"), 3}, topic + "03000000"},
+		"discard":             {&DiscardPartition{ID(1), Name("t"), 3, false}, topic + "03000000"},
 		"refusal":             {&PlacementChange{"b"}, b},
+		"recover": {
+			&RecoverPartition{ID(1), Name("t"), 3, "a", 4, 5, true, false}, topic + "03000000" + a + "0400000000000000 0500000000000000 01 00",
+		},
+		"recovery": {
+			&PartitionRecovery{"a", true, []PartitionCopy{{"a", "b", 1, 9, []LostOffsets{{2, 3}}, 7, 1, false, true}}, "b", 10, []string{"a"}},
+			a + "01 01000000 44000000" + a + b + "0100000000000000 0900000000000000 01000000 10000000 0200000000000000 0300000000000000" +
+				"0700000000000000 0100000000000000 00 01" + b + "0a00000000000000" + onlyA,
+		},
 		"topic placement": {
 			&TopicPlacement{1, []PartitionPlacement{{2, []string{"a", "b"}, []string{"b"}, []string{"a"}}}},
 			"01000000 01000000 24000000 02000000 02000000" + a + b + onlyB + onlyA,

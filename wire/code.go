@@ -83,6 +83,7 @@ const (
 	CodeMoveReplica            Code = 9018
 	CodeRemoveNode             Code = 9019
 	CodeDiscardPartition       Code = 9020
+	CodeRecoverPartition       Code = 9021
 	CodeGetKafkaGroup          Code = 9030
 	CodeSetKafkaOffsets        Code = 9031
 	CodeDeleteKafkaGroup       Code = 9032

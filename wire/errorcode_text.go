@@ -186,7 +186,8 @@ func errorText(c ErrorCode) string {
 	case ErrCannotAppendMessage:
 		return "the messages could not be written; the disk may be full"
 	case ErrCannotReadMessage:
-		return "the messages could not be read: the partition's log may be corrupt or lost, or its object store down; see the server log"
+		return "the messages could not be read: the partition's log may be corrupt or lost, or its object store down; see the server log, " +
+			`and "whippet partition recover"`
 	case ErrTooBigUserHeaders:
 		return "the headers of a message must not exceed 100,000 bytes"
 	case ErrInvalidHeaderKey:

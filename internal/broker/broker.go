@@ -189,6 +189,7 @@ func New(cfg Config) *Broker {
 	cfg.Router.Handle(cluster.CodeCondition, func(context.Context, *cluster.Request) *cluster.Reply {
 		return &cluster.Reply{Payload: []byte(b.Readiness().String())}
 	})
+	cfg.Router.HandleNodeCall(cluster.CodeSurveyLog, route.JSONProcedure(cfg.Store.SurveyLog))
 	cfg.Router.HandleNodeCall(cluster.CodeFindings, route.JSONProcedure(b.ownFindings))
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
 	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)

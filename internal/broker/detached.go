@@ -154,7 +154,7 @@ func asksOthers(code wire.Code) bool {
 		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
 		wire.CodeDeleteTransactionalID,
 		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,
-		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeExportCatalog,
+		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeRecoverPartition, wire.CodeExportCatalog,
 		wire.CodeGetObjectStore, wire.CodeGetTieredTopics, wire.CodeGetTieredTopic, wire.CodeVerifyTier, wire.CodeClaimObjectStore,
 		wire.CodeListACLs, wire.CodeCreateACLs, wire.CodeDeleteACLs, wire.CodeCheckAccess, wire.CodeListQuotas, wire.CodeAlterQuotas,
 		wire.CodeGetMirrors, wire.CodePutMirror, wire.CodeControlMirror, wire.CodeVerifyMirror,

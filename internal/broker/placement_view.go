@@ -125,5 +125,8 @@ func (v placementView) describeMove(ref metadata.GroupRef, reports map[group.ID]
 	} else {
 		m.Step, m.Stalled = "await leader", controller.StalledUnreported(p.MoveStarted(), now)
 	}
+	if r := p.Recovery(); r != nil && r.Pending {
+		m.Step, m.To = wire.StepRecover, v.names(p.Target(), nil)
+	}
 	return m
 }

@@ -106,6 +106,8 @@ func lookup(code wire.Code) read {
 		return row(getTopicPlacement, false)
 	case wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition:
 		return row(changePlacement, false)
+	case wire.CodeRecoverPartition:
+		return row(recoverPartition, false)
 	case wire.CodeGetKafkaTopics:
 		return row(getKafkaTopics, false)
 	case wire.CodeConfigureKafkaTopic:

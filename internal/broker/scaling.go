@@ -87,20 +87,33 @@ func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error
 	}
 	ctx, cancel := context.WithTimeout(c.pinnedContext(bound), commitWait)
 	defer cancel()
-	cmd, err := b.planChange(ctx, c.caller(bound.user), q)
+	a := c.caller(bound.user)
+	cmd, err := b.planChange(ctx, a, q)
+	if err == nil {
+		err = b.checkNothingLeft(ctx, a, q)
+	}
 	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
 		return &wire.PlacementChange{Refusal: refusal.Reason}, nil
+	}
+	if err == nil {
+		err = a.commitPlacement(ctx, q, cmd)
 	}
 	if err != nil {
 		return nil, err
 	}
-	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body})
-	c.caller(bound.user).logRequest(q, &res)
-	if code := res.Code(); code != 0 {
-		return nil, code
-	}
-	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
 	return &wire.PlacementChange{}, nil
+}
+
+// commitPlacement commits and logs the command that was planned for a request.
+func (a caller) commitPlacement(ctx context.Context, q wire.Request, cmd controller.Command) error {
+	router := a.c.b.cfg.Router
+	res := router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body})
+	a.logRequest(q, &res)
+	if code := res.Code(); code != 0 {
+		return code
+	}
+	router.AwaitAppliedEverywhere(ctx, res.Index)
+	return nil
 }
 
 // syncCatalogFor makes the catalog current. Before a change that gives up replicas it also lets unreachable nodes reconnect: the catalog
@@ -109,7 +122,7 @@ func (b *Broker) syncCatalogFor(ctx context.Context, q wire.Request) bool {
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	removal, _ := q.(*wire.RemoveNode)
-	_, discards := q.(*wire.DiscardPartition)
+	discards := q.Code() == wire.CodeDiscardPartition || q.Code() == wire.CodeRecoverPartition
 	if synced := b.cfg.Store.SyncMetadata(ctx); !synced || !discards && (removal == nil || !removal.Dead) {
 		return synced
 	}
@@ -162,18 +175,16 @@ func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none
 		}
 		return controller.StartMove(cat, view, ref, m.From, m.To)
 	case *wire.DiscardPartition:
-		if namesCoordinator(cat, m) {
+		if namesCoordinator(cat, m.Stream, m.Topic) {
 			return b.planCoordinatorDiscard(ctx, a, view, m.Partition)
 		}
-		if _, err := a.topic(metadata.ActionDeleteTopic, m.Stream, m.Topic); err != nil {
-			return none, err
-		}
-		ref, err := findRef(m.Stream, m.Topic, m.Partition)
+		ref, err := a.lostGroup(m.Stream, m.Topic, m.Partition)
 		if err != nil {
 			return none, err
 		}
 		if _, led := b.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
-			return none, &controller.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic"}
+			return none, &controller.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic; " +
+				`if it takes no sends or has corrupt messages, run "whippet partition recover"`}
 		}
 		view.Lost = func(ref metadata.GroupRef) bool {
 			return b.cfg.Router.AllReplicasLost(ctx, store.Key{Stream: ref.Stream, Topic: ref.Topic, ID: ref.Partition, Created: ref.Created})
@@ -192,9 +203,9 @@ func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none
 }
 
 // namesCoordinator reports whether a request names a partition of Kafka's offsets topic, which no ordinary topic hides.
-func namesCoordinator(cat *metadata.Catalog, m *wire.DiscardPartition) bool {
-	_, t := cat.Topic(m.Stream, m.Topic)
-	return t == nil && m.Stream == wire.Name(metadata.KafkaStream) && m.Topic == wire.Name(controller.OffsetsTopic)
+func namesCoordinator(cat *metadata.Catalog, stream, topic wire.Identifier) bool {
+	_, t := cat.Topic(stream, topic)
+	return t == nil && stream == wire.Name(metadata.KafkaStream) && topic == wire.Name(controller.OffsetsTopic)
 }
 
 func (b *Broker) planCoordinatorDiscard(ctx context.Context, a caller, view controller.View, id uint32) (none controller.Command, _ error) {

@@ -96,6 +96,11 @@ func (*clusterHealthCmd) Help() string {
 
 var errUnhealthy = &advisedError{"the cluster is not healthy", "Run \"whippet cluster status\" for details."}
 
+var errOffline = &advisedError{
+	"the cluster is not healthy",
+	`Run "whippet cluster status" for details. If its nodes cannot bring an offline partition back, run "whippet partition recover".`,
+}
+
 var errNoController = &advisedError{
 	"the cluster is not healthy: this node knows no controller",
 	"Logins and writes need a majority of the nodes. Start those that are down, or see docs/operations/lost-quorum.md.",
@@ -112,9 +117,12 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	for _, line := range findingLines(v.Findings) {
 		inv.out.Line("%s", line)
 	}
-	if v.Controller == nil {
+	switch {
+	case v.Controller == nil:
 		return errNoController
-	} else if !v.Healthy {
+	case v.OfflineCount > 0:
+		return errOffline
+	case !v.Healthy:
 		return errUnhealthy
 	}
 	return nil

@@ -28,7 +28,8 @@ func advice(node *kong.Node, err error) string {
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return "It may have taken effect. Check the current state before you repeat the command.\n" +
-			"Run \"whippet cluster status\" to find nodes that are down and partitions without a primary."
+			"Run \"whippet cluster status\" to find nodes that are down and partitions without a primary. " +
+			`If one stays offline, see "whippet partition recover".`
 	case errors.As(err, &kafkaPort):
 		return kafkaPort.advice()
 	case errors.Is(err, wire.ErrStalePin):
@@ -80,7 +81,8 @@ func advice(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrInvalidKeyValueLength):
 		return "Set the key with --message-key."
 	case errors.Is(err, wire.ErrCannotReadMessage):
-		return `Run "whippet cluster status" to find partitions without a primary, and "whippet tier verify" if the topic is tiered.`
+		return `Run "whippet cluster status" to find partitions without a primary, and "whippet tier verify" if the topic is tiered. ` +
+			`"whippet partition recover" saves what is left of a lost or corrupt partition.`
 	case errors.Is(err, client.ErrUnavailable) && node != nil && !strings.HasPrefix(pathOf(node), "whippet cluster"):
 		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a primary."
 	}

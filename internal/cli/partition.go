@@ -20,6 +20,7 @@ type partitionCmd struct {
 	Delete partitionDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete the partitions with the highest IDs."`
 
 	Move        partitionMoveCmd    `cmd:"" name:"move" help:"Move a partition's replica from one node to another."`
+	Recover     partitionRecoverCmd `cmd:"" name:"recover" help:"Resume an offline partition from the best copy that is left."`
 	Discard     partitionDiscardCmd `cmd:"" name:"discard" help:"Replace a partition whose replicas are lost by an empty one."`
 	MovePrimary movePrimaryCmd      `cmd:"" name:"move-primary" help:"Move a partition's primary to another node, and make that its preferred node."`
 }
@@ -89,6 +90,7 @@ func (c *partitionDeleteCmd) Run(inv *invocation) error {
 type partitionDiscardCmd struct {
 	topicArgs   `embed:""`
 	Partition   uint32 `arg:"" name:"partition" help:"Partition ID."`
+	Force       bool   `name:"force" help:"Also delete the replicas and objects that \"partition recover\" could save."`
 	confirmFlag `embed:""`
 }
 
@@ -99,10 +101,14 @@ func (c *partitionDiscardCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	if err := c.confirm(inv, "Delete all messages and committed offsets of %s/%d?", c.path(), c.Partition); err != nil {
+	if err := c.confirm(inv, "Delete all messages, tiered objects and committed offsets of %s/%d?", c.path(), c.Partition); err != nil {
 		return err
 	}
-	if err := conn.DiscardPartition(inv.ctx, c.Stream.name(), c.Topic.name(), c.Partition); err != nil {
+	discard := conn.DiscardPartition
+	if c.Force {
+		discard = conn.ForceDiscardPartition
+	}
+	if err := discard(inv.ctx, c.Stream.name(), c.Topic.name(), c.Partition); err != nil {
 		return placementFailed(err, "discard %s/%d", c.path(), c.Partition)
 	}
 	effect := "it starts again at offset 0"

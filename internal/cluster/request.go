@@ -108,6 +108,9 @@ const (
 	// CodeClock asks for the node's wall clock: the timestamp of the reply.
 	CodeClock wire.Code = 9170
 
+	// CodeSurveyLog asks what is left of a group's log on the node, from cluster version 12.
+	CodeSurveyLog wire.Code = 9172
+
 	// CodeScrub asks a node for the state of its scrub, and may begin a pass.
 	CodeScrub wire.Code = 9174
 

@@ -39,6 +39,8 @@ func EffectOf(q wire.Request) Effect {
 		return Read // the locks of a lost reply expire
 	case *wire.ConfigureKafkaTopic:
 		return onceUnless(q.DryRun, Read)
+	case *wire.RecoverPartition:
+		return onceUnless(q.DryRun, Read)
 	case *wire.CreateACLs:
 		return onceUnless(q.DryRun, Read)
 	case *wire.AlterQuotas:

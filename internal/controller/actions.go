@@ -167,11 +167,11 @@ func checkSurvivors(cat *metadata.Catalog, view *View, n *metadata.Node, discard
 	switch {
 	case len(uncopied) > 0:
 		return refuse(wire.ErrInvalidReplicationFactor, "node %s may have the only complete replica of %s, whose move has not finished: "+
-			`bring the node back, or delete such a partition's messages with "whippet partition discard"`, n.Name, listGroups(cat, uncopied))
+			`bring the node back, or resume such a partition with "whippet partition recover"`, n.Name, listGroups(cat, uncopied))
 	case slices.ContainsFunc(stuck, func(ref metadata.GroupRef) bool { return !ref.IsPartition() }): // see DiscardCoordinator
 		return refuse(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, listGroups(cat, stuck))
 	case len(stuck) > 0:
-		return refuse(wire.ErrInvalidReplicationFactor, noQuorum+`; or delete such a partition's messages with "whippet partition discard"`,
+		return refuse(wire.ErrInvalidReplicationFactor, noQuorum+`; or resume such a partition with "whippet partition recover"`,
 			n.Name, listGroups(cat, stuck))
 	case len(lost) > 0 && !discard:
 		return refuse(wire.ErrInvalidReplicationFactor, "node %s has the only replica of %s: bring the node back, or use --discard to "+
@@ -274,14 +274,15 @@ func CancelMove(cat *metadata.Catalog, ref metadata.GroupRef) (Command, error) {
 func DiscardPartition(cat *metadata.Catalog, view View, ref metadata.GroupRef) (Command, error) {
 	if !cat.NodeTable().Seeded() {
 		return Command{}, refuse(wire.ErrFeatureUnavailable, "a partition can be discarded only in a cluster whose nodes are all upgraded; "+
-			`on a standalone node, follow the log line "partition could not be started"`)
+			`on a standalone node, use "whippet partition recover"`)
 	}
 	p, err := findGroup(cat, ref)
 	if err != nil {
 		return Command{}, err
 	}
 	if view.keepsQuorum(p, view.alive) && (view.Lost == nil || !view.Lost(ref)) {
-		return Command{}, refuse(wire.ErrInvalidCommand, "%s has a quorum and needs no discarding", groupName(cat, ref))
+		return Command{}, refuse(wire.ErrInvalidCommand, `%s has a quorum of running nodes, and one of them has a log: if it gets no leader, `+
+			`run "whippet partition recover"`, groupName(cat, ref))
 	}
 	t := discardTarget(placementNodes(cat.NodeTable(), &view), ref, p, cat.ReplicationFactor(topicOf(cat, ref)))
 	t.Manual = true

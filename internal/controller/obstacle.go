@@ -57,10 +57,10 @@ func groupObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, g 
 	case !view.hasQuorum(g.Members), g.ref != metadata.MetadataRef && !view.keepsQuorum(g.Partition, view.alive):
 		return explain("%s has no quorum: start %s, with an empty data directory if its own is lost", view.downNodes(table, g.Holders()))
 	case progress.Stalled && progress.Leaderless && g.ref != metadata.MetadataRef && !g.ref.IsPartition():
-		return explain(`%s has no leader: the logs of its nodes have the cause, and "whippet partition discard %s %s %d" replaces a lost one`,
+		return explain(`%s has no leader: the logs of its nodes have the cause, and "whippet partition recover %s %s %d" resumes a lost one`,
 			metadata.KafkaStream, OffsetsTopic, g.ID)
 	case progress.Stalled && progress.Leaderless:
-		return explain(`%s has no leader: the logs of its nodes have the cause, and "whippet partition discard" replaces a lost partition`)
+		return explain(`%s has no leader: the logs of its nodes have the cause, and "whippet partition recover" resumes a lost partition`)
 	case progress.Stalled:
 		return explain(`the move of %s is stalled: "whippet cluster moves" shows its step, and the logs of its nodes have the cause`)
 	case g.Moving():

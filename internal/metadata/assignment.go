@@ -20,6 +20,7 @@ type assignment struct {
 	moving   bool   // the group has not reported reaching the target
 	// preferred becomes the preferred primary when the move finishes.
 	preferred uint8
+	recovery  *Recovery // nil = none
 }
 
 const (
@@ -216,7 +217,7 @@ func nodesOf(raftIDs []uint64) []uint8 {
 // retarget returns the group with a new target. A node that still keeps a replica keeps its raft ID.
 func (p Partition) retarget(voters, learners []uint8, preferred uint8, index, time uint64) Partition {
 	a := &assignment{Assignment: membership.Assignment{Epoch: index}, founders: p.Founders(), started: time, moving: true,
-		preferred: preferred}
+		preferred: preferred, recovery: p.Recovery()}
 	for _, node := range p.Holders() {
 		id, _ := p.RaftID(node)
 		a.Replicas = append(a.Replicas, id)
@@ -241,6 +242,10 @@ func (p Partition) retarget(voters, learners []uint8, preferred uint8, index, ti
 func (p Partition) finishMove() Partition {
 	a := *p.assigned
 	a.Replicas, a.moving = slices.Concat(a.Voters, a.Learners), false
+	if a.recovery != nil {
+		a.recovery = new(*a.recovery)
+		a.recovery.Pending = false
+	}
 	p.Members, p.Preferred, p.assigned = nodesOf(a.Voters), a.preferred, &a
 	return p
 }
@@ -264,12 +269,15 @@ func (p *Partition) appendAssignment(dst []byte) []byte {
 }
 
 func (d *restored) assignment(r *reader, p *Partition) {
-	d.optionalFields(r, p)
+	recovery := d.optionalFields(r, p)
 	if !r.Flag() {
+		if recovery != nil {
+			r.Failf("recovery without an assignment")
+		}
 		return
 	}
 	a := &assignment{Assignment: membership.Assignment{Epoch: d.entry(r, r.U64())}, started: r.U64(), founders: r.replicas("founders"),
-		moving: r.Flag(), preferred: r.U8()}
+		moving: r.Flag(), preferred: r.U8(), recovery: recovery}
 	for _, ids := range [...]*[]uint64{&a.Voters, &a.Learners, &a.Replicas} {
 		for range r.count(8) {
 			*ids = append(*ids, r.U64())

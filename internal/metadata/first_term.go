@@ -83,10 +83,12 @@ const (
 	hasPinned    = 1 << iota
 	hasFirstTerm // from version RisingTerms
 	hasOrder     // from version AssignedReplicas
+	hasRecovery  // from version RecoveredGroups
 )
 
 func (p *Partition) appendOptionalFields(dst []byte) []byte {
-	dst = append(dst, bit[uint8](p.pinned != 0, hasPinned)|bit[uint8](p.firstTerm != 0, hasFirstTerm)|bit[uint8](p.order != "", hasOrder))
+	dst = append(dst, bit[uint8](p.pinned != 0, hasPinned)|bit[uint8](p.firstTerm != 0, hasFirstTerm)|bit[uint8](p.order != "", hasOrder)|
+		bit[uint8](p.Recovery() != nil, hasRecovery))
 	if p.pinned != 0 {
 		dst = le.AppendUint64(dst, p.pinned)
 	}
@@ -96,16 +98,23 @@ func (p *Partition) appendOptionalFields(dst []byte) []byte {
 	if p.order != "" {
 		dst = appendBytes(dst, []uint8(p.order))
 	}
+	if v := p.Recovery(); v != nil {
+		dst = v.append(dst)
+	}
 	return dst
 }
 
-func (d *restored) optionalFields(r *reader, p *Partition) {
+// optionalFields returns the one that belongs to the assignment.
+func (d *restored) optionalFields(r *reader, p *Partition) *Recovery {
 	fields, known := r.U8(), uint8(hasPinned)
 	if p.ID != metadataID && d.catalog.Supports(RisingTerms) {
 		known |= hasFirstTerm
 	}
 	if p.ID != metadataID && d.catalog.Supports(AssignedReplicas) {
 		known |= hasOrder
+	}
+	if p.ID != metadataID && d.catalog.Supports(RecoveredGroups) {
+		known |= hasRecovery
 	}
 	if fields&^known != 0 {
 		r.Failf("optional fields %#x", fields)
@@ -119,4 +128,8 @@ func (d *restored) optionalFields(r *reader, p *Partition) {
 	if fields&hasOrder != 0 {
 		p.order = string(r.replicaOrder())
 	}
+	if fields&hasRecovery != 0 {
+		return d.recovery(r)
+	}
+	return nil
 }

@@ -55,6 +55,8 @@ const (
 	OpSetTargets wire.Operation = 210
 	// OpFinishMoves records that groups have reached their targets; body: [FinishMoves.Append].
 	OpFinishMoves wire.Operation = 211
+	// OpRecoverGroup restarts a group from one copy; body: [RecoverGroup.Append].
+	OpRecoverGroup wire.Operation = 240
 	// OpCreateACLs adds ACLs; body: [CreateACLs.Append].
 	OpCreateACLs wire.Operation = 212
 	// OpDeleteACLs deletes ACLs; body: [DeleteACLs.Append].
@@ -158,6 +160,8 @@ var operations = [256]row{
 	OpRemoveNode:  {new: func() operation { return new(RemoveNode) }, server: true, class: remedy, since: Elastic},
 	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, class: remedy, since: Elastic},
 	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, class: remedy, since: Elastic},
+
+	OpRecoverGroup: {new: func() operation { return new(RecoverGroup) }, server: true, class: remedy, since: RecoveredGroups},
 
 	wire.OpRegister: {new: func() operation { return new(register) }, class: traffic},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, class: remedy},

@@ -206,6 +206,9 @@ const (
 	// Entries and requests between nodes can carry [wire.Pins]. An older node can read neither.
 	PinnedRequests Feature = 12
 
+	// A group without a quorum can be recovered. An older node knows neither [OpRecoverGroup], the checkpoint field nor the call.
+	RecoveredGroups Feature = 12
+
 	// The denies of topics bind the users of queues, and an ACL for the group * does not open another tenant's queue. An older node would
 	// accept the same entries.
 	QueueIsolation Feature = 12

@@ -314,5 +314,6 @@ func (p *Replica) Stats() Stats {
 	s.NextOffset, s.FirstOffset = ends.Next, min(s.FirstOffset, ends.Next)
 	readable := max(ends.Readable, s.FirstOffset)
 	s.CurrentOffset, s.Messages = offsetBefore(readable), min(s.Messages+readable-min(first, readable), readable-s.FirstOffset)
+	s.Messages -= min(s.Messages, p.cfg.Unused.between(s.Generation, first, readable))
 	return s
 }

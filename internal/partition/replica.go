@@ -35,7 +35,8 @@ type Config struct {
 	Stream, Topic, Partition uint32 // numeric ids; Partition is stamped into batches
 	Mirrored                 bool   // it begins as the copy of another cluster's partition; equal on all replicas
 	Clock                    clock.Clock
-	FirstOffset              uint64 // of a new partition; as in replica.GroupConfig
+	FirstOffset              uint64         // of a new partition; as in replica.GroupConfig
+	Unused                   *UnusedOffsets // nil = none
 
 	Clients     int           // remembered (client, user) pairs; DefaultClients
 	OffsetKeys  int           // stored offsets per kind while this node leads; DefaultOffsetKeys

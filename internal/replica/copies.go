@@ -22,7 +22,7 @@ const (
 )
 
 var errCopyUnconfirmed = errors.New("no other replica has confirmed a copy, so the files are kept: restore them, " +
-	"start the other replicas, or remove the replica's directory to give them up")
+	`start the other replicas, or save the intact parts with "whippet partition recover"`)
 
 var errMetadataUnconfirmed = errors.New("the other nodes have not confirmed a quorum without this one, so the files are kept: " +
 	"fix the disk, start the other nodes, or replace this node (see docs/operations/lost-quorum.md)")

@@ -161,7 +161,9 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 		if l.term, members, l.state, err = snapshot.DecodeCheckpoint(body, f.self()); err != nil {
 			return l, fmt.Errorf("load checkpoint %s: %w", filepath.Join(cfg.Dir, segment.CheckpointName(index)), err)
 		}
-		l.members = members
+		if l.members = members; len(l.state) == 0 { // a recovery has written it only for the members
+			l.state = nil
+		}
 	}
 	o.Group, o.SegmentBytes, o.ControlBytes = uint64(cfg.ID), cfg.SegmentBytes, cfg.ControlBytes
 	o.FirstOffset = cfg.FirstOffset

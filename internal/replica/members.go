@@ -154,7 +154,7 @@ func (h *Host) CheckMissing(cfg *GroupConfig) error {
 	f := groupFiles{host: h, cfg: cfg, assignment: new(atomic.Pointer[membership.Assignment])}
 	f.assignment.Store(&cfg.Assignment)
 	if !f.hasAssignedPeers() && (cfg.Assignment.Epoch != 0 || f.founders().Sole()) {
-		return &FencedError{cfg.ID, fmt.Errorf("%w: restore %s, or create it empty to accept the loss", ErrReplicaLost, cfg.Dir)}
+		return &FencedError{cfg.ID, fmt.Errorf(`%w: restore %s, or run "whippet partition recover"`, ErrReplicaLost, cfg.Dir)}
 	}
 	f.logger().Error("the directory of a replica is missing; it restarts empty and resynchronizes from any other replicas", "dir", cfg.Dir)
 	return f.recordLoss(nodedir.TailLost | nodedir.LogLost)

@@ -102,7 +102,8 @@ func (g *Group) suspend(cause *record.CorruptionError, files ...string) {
 	if g.phase == phaseSuspended || g.phase == phaseFenced {
 		return
 	}
-	g.logger().Error("replica is suspended until its log is repaired", "error", cause)
+	g.logger().Error("replica is suspended until its log is repaired", "error", cause,
+		"hint", `if a partition stays without a primary, run "whippet partition recover"`)
 	g.presence.Resign()
 	g.phase.enter(phaseSuspended)
 	g.damaged = &suspension{cause: cause, files: append(files, cause.File), timeout: g.host.cfg.electionTimeout()}

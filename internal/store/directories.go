@@ -158,6 +158,9 @@ func (s *Store) deleteLeftovers(cat *metadata.Catalog, current bool) {
 		},
 	})
 	for _, i := range actions.Delete {
+		if s.keepSuperseded(i) {
+			continue
+		}
 		if err := s.removeDir(s.dirOf(i)); err != nil {
 			s.cfg.Logger.Warn("leftover of a deleted partition could not be removed", "dir", s.dirOf(i), "error", err)
 		} else {

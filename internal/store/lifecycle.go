@@ -119,7 +119,7 @@ func (s *Store) reconcile() (retry bool) {
 		s.reconciled = cat
 	}
 	s.execute(cat, Diff(cat, have))
-	if !s.swept {
+	if s.releaseSuperseded(cat); !s.swept {
 		s.swept = true
 		s.spawn(func() { s.deleteLeftovers(cat, current) })
 	}
@@ -182,6 +182,9 @@ func (s *Store) startGroup(r *Replica, urgent <-chan struct{}, configure func(*r
 	if !s.await(s.current) || r.predecessor != nil && !s.await(r.predecessor) {
 		return s.ctx.Err()
 	}
+	if err := s.buildRecovered(r.incarnation); err != nil { // on no worker: it reads the whole log
+		return err
+	}
 	return s.runOnWorker(urgent, func() (err error) {
 		cat := s.Catalog() // the one that registered the replica may not have been current
 		i, mp, assigned := IncarnationOf(cat, r.incarnation.GroupRef, s.node())
@@ -239,7 +242,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 	part.machine = partition.New(partition.Config{
 		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First, Mirrored: mp.Mirrored,
 		Clients: s.cfg.Clients, OffsetKeys: s.cfg.OffsetKeys, Position: s.cfg.Metadata.Applied, Keys: s.cfg.Keys, ReadCache: s.readCache,
-		Remote: s.tierCache, Group: part.Group(),
+		Remote: s.tierCache, Group: part.Group(), Unused: unusedOffsets(mp),
 		HasSession: func(client wire.U128) bool {
 			_, ok := s.cfg.Metadata.Session(client)
 			return ok
@@ -321,9 +324,12 @@ func (s *Store) deleteReplica(r *Replica) {
 	dir := s.dirOf(r.incarnation)
 	err := s.runOnWorker(nil, func() error {
 		if r.err == nil {
-			if err := s.cfg.Host.StopGroup(s.ctx, r.id, true); err != nil {
+			if err := s.cfg.Host.StopGroup(s.ctx, r.id, !r.incarnation.Superseded(s.Catalog())); err != nil {
 				return err
 			}
+		}
+		if s.keepSuperseded(r.incarnation) {
+			return nil
 		}
 		return s.removeDir(dir)
 	})

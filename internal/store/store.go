@@ -77,6 +77,7 @@ type Store struct {
 	uploads                uploadLimits
 	orphans                orphanScan // belongs to DeleteOrphanedOffsets
 	queues                 queueRegistry
+	surveys                surveys
 	readCache              *reader.Cache
 	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
@@ -92,6 +93,7 @@ type Store struct {
 	moving       map[group.ID]*Replica // running replicas of groups with an unfinished move
 	reconciled   *metadata.Catalog     // nil before the first reconciliation
 	swept        bool                  // leftovers of earlier runs have been deleted
+	keptDirs     map[Incarnation]bool  // see keepSuperseded
 	// A partition that a request waits for is in both queues, and is started by whichever reaches it first.
 	background, urgent startQueue
 }
@@ -107,7 +109,8 @@ func New(cfg Config) *Store {
 		wake:       make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
-		current: make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
+		keptDirs: map[Incarnation]bool{},
+		current:  make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
 	}
 	s.readCache = reader.NewCache(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.readCache.Bytes)

@@ -30,6 +30,13 @@ func New(self uint64, state *raftpb.ConfState) *Config {
 	return c
 }
 
+// Alone returns the configuration of a replica that is the only member, and has reached the target of its own epoch.
+func Alone(self uint64) *Config {
+	c := New(self, &raftpb.ConfState{Voters: []uint64{self}})
+	c.target = Assignment{Epoch: Epoch(self), Voters: c.Voters()}
+	return c
+}
+
 // Self returns the raft ID of the local replica.
 func (c *Config) Self() uint64 { return c.self }
 

@@ -1,0 +1,42 @@
+package partition
+
+import "github.com/whippetmq/whippet/internal/record"
+
+// SalvagedState is a checkpoint that is prepared for a log with gaps in place of lost batches.
+type SalvagedState struct {
+	Checkpoint              []byte
+	Generation, Start, Next uint64
+	// History is the offset up to which objects or an image have the messages, so that segments are not needed for them.
+	History uint64
+}
+
+// SalvageState decodes a checkpoint.
+func SalvageState(checkpoint []byte) (SalvagedState, error) {
+	p := New(Config{})
+	if err := p.Restore(nil, checkpoint, 0); err != nil {
+		return SalvagedState{}, err
+	}
+	p.transactionTable() // readers skip gaps only if it exists
+	s := &p.state
+	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(s.manifest.End(), s.image.Boundary())}, nil
+}
+
+// EmptyCheckpoint returns the checkpoint of a partition that has nothing before an offset.
+func EmptyCheckpoint(generation, offset uint64) []byte {
+	return appendCheckpoint(nil, state{next: offset, keep: offset, generation: generation}, new(offsetTable), new(dedupTable))
+}
+
+// HoleEntry returns the entry that stands for a lost one without offsets in a salvaged log.
+func HoleEntry() []byte { return record.AppendControl(nil, record.KindLost, make([]byte, 8)) }
+
+// UnusedOffsets are those from First up to Next, which a recovery has skipped. They do not count as messages.
+type UnusedOffsets struct{ Generation, First, Next uint64 }
+
+// between returns how many of them are in a range.
+func (u *UnusedOffsets) between(generation, first, next uint64) uint64 {
+	if u == nil || u.Generation != generation {
+		return 0
+	}
+	next = min(next, u.Next)
+	return next - min(next, max(first, u.First))
+}

@@ -1,0 +1,299 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// resumed is the first offset after the recovery of a short log whose end is unknown.
+const resumed = 1_000_000_000
+
+func (a *archive) placed() metadata.Partition {
+	return a.running[1].Catalog().KafkaTopic("archive").Partitions[0]
+}
+
+// foundWithReplicasOn starts a cluster whose topic is on some nodes other than n1.
+func (a *archive) foundWithReplicasOn(size int, configs string, nodes ...uint8) (start func(int)) {
+	start = func(i int) { a.start(i, founder(i, size), withKafka) }
+	for i := 1; i <= size; i++ {
+		start(i)
+	}
+	a.settle()
+	a.configure(configs)
+	factor := wire.Options{}.Set("replication_factor", wire.Uint32Value(uint32(len(nodes))))
+	a.must(a.c.UpdateTopic(a.t.Context(), metadata.KafkaStream, "archive", "archive", factor))
+	for _, to := range nodes {
+		a.awaitFactor(len(nodes))
+		if members := a.placed().Members; !slices.Contains(members, to-1) {
+			from := members[slices.IndexFunc(members, func(id uint8) bool { return !slices.Contains(nodes, id+1) })] + 1
+			a.must(a.c.MoveReplica(a.t.Context(), metadata.KafkaStream, "archive", 0, fmt.Sprint("n", from), fmt.Sprint("n", to)))
+		}
+	}
+	a.awaitFactor(len(nodes))
+	return start
+}
+
+func (a *archive) awaitFactor(n int) {
+	a.t.Helper()
+	a.await("the replicas", func() bool { return !a.placed().Moving() && len(a.placed().Members) == n })
+}
+
+func (a *archive) tryRecover(o client.RecoverOptions) (*wire.PartitionRecovery, error) {
+	return a.connect(1).RecoverPartition(a.t.Context(), metadata.KafkaStream, "archive", 0, o)
+}
+
+func (a *archive) wantRefusal(err error, text string) {
+	if a.t.Helper(); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), text) {
+		a.t.Fatalf("got %v, want a refusal with %q", err, text)
+	}
+}
+
+func (a *archive) wantNoDiscard(text string) {
+	a.t.Helper()
+	a.wantRefusal(a.connect(1).DiscardPartition(a.t.Context(), metadata.KafkaStream, "archive", 0), text)
+}
+
+// recoverAndSend checks the report of a recovery, and sends one more message.
+func (a *archive) recoverAndSend(o client.RecoverOptions, source string, next, resumeAt uint64, lost ...wire.LostOffsets) {
+	a.t.Helper()
+	r, err := a.tryRecover(o)
+	a.must(err)
+	chosen := func(c wire.PartitionCopy) bool {
+		return c.Source == source && c.Next == next && reflect.DeepEqual(c.Lost, lost)
+	}
+	if r.Source != source || r.ResumeAt != resumeAt || source != "" && !slices.ContainsFunc(r.Copies, chosen) {
+		a.t.Fatalf("the report: %+v", r)
+	}
+	a.c, a.sent = a.connect(1), resumeAt
+	a.write(1)
+}
+
+func (a *archive) expectOffsets(i int, from uint64, want ...uint64) {
+	a.t.Helper()
+	c := a.connect(i, client.WithRouting(false))
+	var got []uint64
+	for before := -1; len(got) > before; {
+		before = len(got)
+		polled, err := c.Poll(a.t.Context(), client.PollRequest{
+			Stream: metadata.KafkaStream, Topic: "archive", Strategy: wire.FromOffset(from), Count: 10,
+		})
+		a.must(err)
+		for m := range polled.Messages() {
+			if got, from = append(got, m.Offset), m.Offset+1; !bytes.Equal(m.Payload, archived(m.Offset)) {
+				a.t.Errorf("offset %d has another message", m.Offset)
+			}
+		}
+	}
+	if !slices.Equal(got, want) {
+		a.t.Fatalf("n%d returns the offsets %d, want %d", i, got, want)
+	}
+}
+
+// The two replicas that return were a quorum, and have a longer log.
+func TestRecoverFromALaggingReplica(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(5, "", 2, 3, 4)
+		a.write(2)
+		a.expectOffsets(2, 0, 0, 1)
+		_, err := a.tryRecover(client.RecoverOptions{Force: true})
+		a.wantRefusal(err, "has a leader")
+		a.stop(2)
+		a.write(1)
+		consumer := a.kafkaClient(1, kgo.ConsumeTopics("archive"))
+		defer consumer.Close()
+		for read := 0; read < 3; {
+			read += consumer.PollFetches(t.Context()).NumRecords()
+		}
+		longer := a.glob(3, segmentPattern)
+		a.kill(3)
+		a.kill(4)
+		start(2)
+		time.Sleep(5 * time.Second) // the others time them out
+
+		a.wantNoDiscard("node n2 still has offsets 0 to 1")
+		_, err = a.tryRecover(client.RecoverOptions{})
+		a.wantRefusal(err, "node n3 may have a better copy")
+		_, err = a.tryRecover(client.RecoverOptions{Force: true, MinKept: 3})
+		a.wantRefusal(err, "only 2 offsets")
+		_, err = a.tryRecover(client.RecoverOptions{Force: true, ResumeAt: 1})
+		a.wantRefusal(err, "must be between 2")
+		a.recoverAndSend(client.RecoverOptions{Force: true}, "n2", 2, resumed)
+		a.expectOffsets(1, 3, resumed) // a consumer that had read the lost message
+		if loss, ok := errors.AsType[*kgo.ErrDataLoss](consumer.PollFetches(t.Context()).Err()); !ok || loss.ResetTo != 2 {
+			t.Errorf("the Kafka consumer reports %v", loss)
+		}
+		if records := consumer.PollFetches(t.Context()).Records(); len(records) != 1 || records[0].Offset != resumed {
+			t.Errorf("the Kafka consumer continues with %d records", len(records))
+		}
+		if topic, err := a.c.Topic(t.Context(), metadata.KafkaStream, "archive"); err != nil || topic.MessagesCount != 3 {
+			t.Errorf("the statistics: %+v, %v", topic, err)
+		}
+
+		start(3)
+		start(4)
+		a.awaitFactor(3)
+		a.awaitReady()
+		for i := range a.running {
+			a.expectOffsets(i, 0, 0, 1, resumed)
+		}
+		if kept := a.partitionFiles(3, longer[2]); len(kept) != 1 {
+			t.Errorf("the longer log was deleted: %v", a.glob(3, segmentPattern))
+		}
+		a.must(a.c.DeleteTopic(t.Context(), metadata.KafkaStream, "archive"))
+		a.await("the deletion of the longer log", func() bool { return len(a.glob(3, segmentPattern)) == 0 })
+	})
+}
+
+func TestRecoverFromACorruptSurvivor(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "", 2, 3)
+		a.write(3)
+		a.stop(2)
+		a.wipe(3)
+		a.flipBits(2, a.glob(2, segmentPattern)[1], 5000, 1)
+		start(2)
+		start(3)
+		time.Sleep(15 * time.Second) // the resynchronization reaches the corrupt batch
+		a.wantNoDiscard("whippet partition recover")
+		a.recoverAndSend(client.RecoverOptions{}, "n2", 3, 3, wire.LostOffsets{First: 1, Next: 2})
+		a.awaitFactor(2)
+		a.wipe(2)
+		start(2)
+		a.awaitReady()
+		a.expectOffsets(2, 0, 0, 2, 3)
+	})
+}
+
+func TestRecoverFromTheDestinationOfAMove(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		var source atomic.Value
+		var copied atomic.Bool
+		a.fault = func(op vfs.Op) error { // the source cannot log the promotion
+			if dir, ok := source.Load().(string); ok && strings.Contains(op.Name, "incoming-complete") {
+				copied.Store(true)
+			} else if ok && copied.Load() && op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, dir+"/") {
+				return syscall.EIO
+			}
+			return nil
+		}
+		start := a.foundWithReplicasOn(3, "", 2)
+		a.write(2)
+		source.Store(path.Dir(a.glob(2, segmentPattern)[0]))
+		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n2", "n3"))
+		a.await("the failure", func() bool { return strings.Contains(a.running[2].Condition(), "fenced") })
+		a.kill(2)
+		delete(a.disks, 2)
+		start(2)
+		time.Sleep(10 * time.Second) // the recovery election finds no voter with a log
+		a.wantNoDiscard("node n3 still has offsets 0 to 1")
+		a.recoverAndSend(client.RecoverOptions{}, "n3", 2, resumed)
+		a.expectOffsets(1, 0, 0, 1, resumed)
+	})
+}
+
+func TestRecoverFromObjects(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "remote.storage.enable=true local.retention.ms=1000", 2)
+		a.write(2)
+		a.awaitTiers(0, 2, 2, "")
+		a.wipe(2)
+		time.Sleep(5 * time.Second) // the others time it out
+		const refusal = "the object store still has offsets 0 to 1"
+		a.wantRefusal(a.connect(1).RemoveNode(t.Context(), wire.RemoveNode{Name: "n2", Dead: true, Discard: true}), refusal)
+		start(2)
+		a.await("the failure", func() bool { return a.running[2].Condition() == "1 fenced" })
+		a.wantNoDiscard(refusal)
+		a.recoverAndSend(client.RecoverOptions{}, wire.ObjectsSource, 2, resumed)
+		a.awaitTiers(0, resumed+1, resumed+1, "")
+		a.expectOffsets(1, 0, 0, 1, resumed)
+
+		a.wipe(2) // the first recovery must not repeat itself
+		start(2)
+		a.await("the failure", func() bool { return a.running[2].Condition() == "1 fenced" })
+		a.recoverAndSend(client.RecoverOptions{}, wire.ObjectsSource, resumed+1, 2*resumed)
+		a.expectOffsets(1, 0, 0, 1, resumed, 2*resumed)
+	})
+}
+
+func TestRecoverOnAStandaloneNode(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		restart := func(damage func(segments []string)) {
+			a.stop(1)
+			damage(a.glob(1, segmentPattern))
+			a.start(1, standalone)
+		}
+		a.start(1, standalone)
+		a.configure("")
+		a.write(3)
+		restart(func(segments []string) { a.flipBits(1, segments[0], 5000, 1) }) // it still has a primary
+		damaged := path.Dir(path.Dir(a.glob(1, segmentPattern)[0]))
+		a.recoverAndSend(client.RecoverOptions{}, "n1", 3, 3, wire.LostOffsets{First: 0, Next: 1})
+		a.expectOffsets(1, 0, 1, 2, 3)
+		a.awaitFactor(1)
+		a.must(a.disks[1].RemoveAll(damaged))
+
+		restart(func(segments []string) { a.must(a.disks[1].Remove(segments[2])) }) // it cannot start
+		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4}, "n1", 4, 4, wire.LostOffsets{First: 2, Next: 3})
+		a.expectOffsets(1, 0, 1, 3, 4)
+
+		a.must(a.c.PurgeTopic(t.Context(), metadata.KafkaStream, "archive"))
+		a.awaitFactor(1)
+		restart(func([]string) { a.must(a.disks[1].RemoveAll(path.Dir(damaged))) })
+		_, err := a.tryRecover(client.RecoverOptions{})
+		a.wantRefusal(err, "no copy is left")
+		a.recoverAndSend(client.RecoverOptions{Force: true}, "", 0, resumed)
+
+		a.stop(1)
+		a.start(1, first)
+		a.start(2, joining(1))
+		a.awaitFactor(2)
+		a.expectOffsets(2, 0, resumed)
+	})
+}
+
+func TestRecoverACoordinator(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n, k := startRawKafka(f)
+		commit := func(offset int64) {
+			p := k.producer("g")
+			k.want("offset", p.sendOffset(5, "g", offset), nil)
+			k.want("commit", p.commit(5), nil)
+			p.wantOffset("g", offset)
+		}
+		commit(1)
+		id := metadata.CoordinatorOf("g")
+		time.Sleep(time.Second) // the followers apply it
+		f.stopAll()
+		for i := range 3 { // only the checkpoints are left
+			if err := f.disks[i].RemoveAll(f.only(i, fmt.Sprintf("coordinators/%d-*/0", id))); err != nil {
+				t.Fatal(err)
+			}
+			n.restart(i)
+		}
+		if _, err := f.connect(0).RecoverPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id), client.RecoverOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		f.await("the replicas", func() bool { return len(f.running[0].Catalog().Coordinators()[id].Members) == 3 })
+		clear(k.conns)
+		p := k.producer("g")
+		p.wantOffset("g", 1)
+		commit(2)
+	})
+}
