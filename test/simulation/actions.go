@@ -27,6 +27,7 @@ var actions = []row{
 	{name: "change factor", weight: 3, moves: true, run: changeFactor},
 	{name: "transfer leader", weight: 2, run: transferLeader, sometimes: []string{"of the metadata"}},
 	{name: "discard partition", weight: 1, run: discardPartition},
+	{name: "recover partition", weight: 2, moves: true, needs: severalNodes, run: recoverPartition},
 	{name: "purge topic", weight: 1, run: purgeTopic},
 	{name: "recreate topic", weight: 2, run: recreateTopic},
 	{name: "delete with a stale pin", weight: 1, run: deleteWithStalePin},
@@ -123,7 +124,7 @@ func (w *world) expectNew(p model.Partition) {
 func (w *world) discard(p model.Partition) error {
 	w.expectNew(p)
 	return w.operate(fmt.Sprint("discard ", p), func(ctx context.Context, c *client.Client) error {
-		return c.DiscardPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID)
+		return c.ForceDiscardPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID)
 	})
 }
 

@@ -32,7 +32,8 @@ func (w *world) recoverCoordinators() (found bool) {
 	for id := range stopped {
 		w.history.AcceptCoordinatorLoss()
 		err := w.operate(fmt.Sprint("recover coordinator ", id), func(ctx context.Context, c *client.Client) error {
-			return c.DiscardPartition(ctx, "kafka", wire.CoordinatorTopic, id)
+			_, err := c.RecoverPartition(ctx, "kafka", wire.CoordinatorTopic, id, client.RecoverOptions{Force: true})
+			return err
 		})
 		found = found || err == nil
 	}

@@ -111,7 +111,7 @@ func (n *node) visitOffsets(replica string, visit func(file string, end int64, o
 			case *segment.DumpSegment:
 				file = path.Join(dir, item.File)
 			case *segment.DumpRecord:
-				for i := uint32(0); item.DumpData != nil && !item.Corrupt() && i < item.Count; i++ {
+				for i := uint32(0); item.DumpData != nil && !item.Corrupt() && item.Marker != "gap" && i < item.Count; i++ {
 					visit(file, item.Position+item.Bytes, item.Offset+uint64(i))
 				}
 			}

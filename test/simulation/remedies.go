@@ -101,6 +101,9 @@ func (w *world) replaceLostPartitions() (found bool) {
 		}
 		found = true
 		w.rec.saw(partitionLost)
+		if w.salvage(c, p) {
+			continue
+		}
 		// A partition that has a primary cannot be discarded, even if some of its messages are unreadable.
 		if w.discard(p) != nil && !w.recreating.Swap(true) {
 			t := w.topic(p.Topic)
@@ -123,7 +126,7 @@ func (w *world) replaceLostCoordinators() (replaced bool) {
 		}
 		w.history.Reset(model.Coordinators)
 		err := w.operate(fmt.Sprint("discard coordinator ", m.Partition), func(ctx context.Context, c *client.Client) error {
-			return c.DiscardPartition(ctx, "kafka", "__consumer_offsets", m.Partition)
+			return c.ForceDiscardPartition(ctx, "kafka", "__consumer_offsets", m.Partition)
 		})
 		replaced = replaced || err == nil
 	}

@@ -97,6 +97,8 @@ type Read struct {
 	// EndAsOf is not zero if the read reported the end of the partition. It must then include what was committed before that time.
 	EndAsOf Time
 	Checks  Invariant // what a missing message violates
+	// Demanded are offsets whose loss nothing excuses.
+	Demanded map[uint64]bool
 	// Uncommitted is set for Kafka's isolation level read_uncommitted, which includes open and aborted transactions.
 	Uncommitted bool
 	// SearchedTo is the result of a search with Kafka's protocol for the time of the message at From. If that message has been deleted

@@ -55,6 +55,8 @@ type excuse struct {
 	permanent  bool
 	// onlyUnflushed is set if what was flushed is still on a majority.
 	onlyUnflushed bool
+	// kept are the offsets that a recovery must not lose.
+	kept map[uint64]bool
 }
 
 // trim is an operator's deletion of the messages before an offset.
@@ -174,6 +176,13 @@ func (h *History) Reset(p Partition) {
 	h.excuses = append(h.excuses, excuse{partition: p, span: Span{h.now(), forever}, deliberate: true, total: true})
 }
 
+// Recover is Reset for a recovery from a copy. Readers must still get the messages at the offsets that the copy has.
+func (h *History) Recover(p Partition, kept map[uint64]bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.excuses = append(h.excuses, excuse{partition: p, span: Span{h.now(), forever}, deliberate: true, total: true, kept: kept})
+}
+
 // Trim records that an operator is about to delete the messages of a partition before an offset.
 func (h *History) Trim(p Partition, before uint64) {
 	h.mu.Lock()
@@ -257,8 +266,13 @@ func (e excuse) covers(p Partition) bool {
 
 // excused reports whether something that was committed by a time may have been lost within a span.
 func (h *History) excused(p Partition, committed Time, within Span) bool {
+	return h.excusedAt(p, math.MaxUint64, committed, within)
+}
+
+// excusedAt is excused for the message at an offset.
+func (h *History) excusedAt(p Partition, offset uint64, committed Time, within Span) bool {
 	return slices.ContainsFunc(h.excuses, func(e excuse) bool {
-		return e.covers(p) && e.span.overlaps(within) && (e.total || committed >= h.settled)
+		return e.covers(p) && !e.kept[offset] && e.span.overlaps(within) && (e.total || committed >= h.settled)
 	})
 }
 

@@ -1,0 +1,105 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/test/simulation/model"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// recoverPartition is an operator who does not wait for the nodes of an offline partition. They return afterwards, with their logs.
+func recoverPartition(s *step) bool {
+	p := s.topic.partition(s.partition)
+	replicas := slices.Clone(s.view.Load().placements[p].Replicas)
+	s.rng.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
+	down := replicas[:(len(replicas)+1)/2]
+	if len(replicas) < 2 || 2*len(down) >= len(s.members()) { // the metadata must be able to keep its quorum
+		return false
+	}
+	for _, name := range down {
+		if n := s.member(name); n != nil {
+			defer n.kill()()
+		}
+	}
+	if !s.sleepUntil(s.troubleOver, 2*time.Second) {
+		return false
+	}
+	_, recovered := s.recoverFromLog(p)
+	s.last()
+	return recovered
+}
+
+// recoverFromLog recovers a partition if a node has some of its messages, and returns the offsets of those.
+func (w *world) recoverFromLog(p model.Partition) (held map[uint64]bool, recovered bool) {
+	o := client.RecoverOptions{Force: true, DryRun: true}
+	var plan *wire.PartitionRecovery
+	run := func(ctx context.Context, c *client.Client) (err error) {
+		plan, err = c.RecoverPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID, o)
+		return err
+	}
+	hasMessages := func(c wire.PartitionCopy) bool { return c.Source == plan.Source && c.Kept() > 0 }
+	if w.operate(fmt.Sprint("plan to recover ", p), run) != nil || w.member(plan.Source) == nil ||
+		!slices.ContainsFunc(plan.Copies, hasMessages) {
+		return nil, false
+	}
+	held = w.member(plan.Source).intactOffsets(p)
+	w.history.Recover(p, held)
+	w.history.LimitFactor(p.Topic, 1)
+	o.From, o.DryRun = plan.Source, false
+	return held, w.operate(fmt.Sprintf("recover %v from %s, which has %d messages", p, plan.Source, len(held)), run) == nil
+}
+
+// intactOffsets returns those of the plain messages in the node's log of a partition that has the latest term.
+func (n *node) intactOffsets(p model.Partition) (newest map[uint64]bool) {
+	var disk *vfs.Mem
+	n.withDisk(func(d *vfs.Mem) { disk = d })
+	var latest uint64
+	for dir, of := range n.replicaDirs() {
+		if of != p {
+			continue
+		}
+		offsets, term := map[uint64]bool{}, uint64(0)
+		_ = segment.Dump(disk, dir, func(item segment.DumpItem) error { // what it cannot read is not demanded
+			if r, ok := item.(*segment.DumpRecord); ok && !r.Corrupt() {
+				if term = r.Term; r.Generation != nil {
+					clear(offsets)
+				}
+				plain := r.DumpData != nil && r.Marker == "" && r.Transaction == 0 && r.Survivors == nil
+				for i := uint32(0); plain && i < r.Count; i++ {
+					offsets[r.Offset+uint64(i)] = true
+				}
+			}
+			return nil
+		})
+		if term > latest {
+			newest, latest = offsets, term
+		}
+	}
+	return newest
+}
+
+// salvage is the remedy for a lost partition. The faults are over, so no damage excuses the absence of a message that the copy had.
+func (w *world) salvage(c *client.Client, p model.Partition) bool {
+	if w.topic(p.Topic).mirrored() || slices.Contains(w.deadLetterTopics, w.topic(p.Topic)) {
+		return false
+	}
+	held, recovered := w.recoverFromLog(p)
+	for from, more := uint64(0), recovered; more; {
+		r, err := w.poll(w.ctx, c, "the operator", p, from, 1000)
+		if err != nil {
+			return false
+		}
+		if from, more = next(r); !more {
+			r.EndAsOf = r.Span.From
+		}
+		r.Checks, r.Demanded = model.NoLoss, held
+		w.history.Read(r)
+	}
+	return recovered
+}
