@@ -183,3 +183,29 @@ func TestRestartWithoutAccessIsNotReady(t *testing.T) {
 		a.awaitReady()
 	})
 }
+
+func TestOnlyALoneOutageMovesLeaders(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		links := a.linkStores()
+		a.startFounders()
+		a.configure("remote.storage.enable=true local.retention.bytes=0")
+		a.objects.SetFaults(simstore.Faults{Down: true})
+		a.write(1)
+		part := a.running[1].store.Running()[0]
+		before := part.Leadership()
+		time.Sleep(time.Minute)
+		a.objects.SetFaults(simstore.Faults{})
+		if a.awaitTiers(0, 1, 1, ""); part.Leadership() != before {
+			t.Fatalf("an outage for all nodes has changed %+v to %+v", before, part.Leadership())
+		}
+		links[before.Leader].SetFaults(simstore.Faults{Down: true})
+		a.write(1)
+		a.await("another primary", func() bool { return part.Leadership().Leader != before.Leader })
+		a.awaitTiers(0, 2, 2, "")
+		a.expectFrom(int(before.Leader), 0)
+		a.await("the status", func() bool {
+			status, err := a.c.ObjectStore(t.Context())
+			return err == nil && strings.Contains(status.Error, fmt.Sprintf(`"n%d" cannot use`, before.Leader))
+		})
+	})
+}
