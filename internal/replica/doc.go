@@ -50,6 +50,7 @@
 //   - groupFiles opens and replaces the files, and repairer fixes corrupt ranges with data from other replicas (suspend.go).
 //
 // recovery.go and snapshot.go connect those packages to raft. guard.go rejects the peer messages that raft must not see.
+// space.go has the rules for full disks.
 //
 // # Membership changes
 //
