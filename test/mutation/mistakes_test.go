@@ -10,6 +10,10 @@ var mistakes = []bug{
 	{"refused-send-overtaken", []edit{
 		{"internal/broker/send_queue.go", "\tq.findFirst()\n\tq.watch()\n", "\tif !planted { q.findFirst() }\n\tq.watch()\n"},
 	}},
+	// A leader whose disk hangs keeps its leadership.
+	{"hung-disk-leads", []edit{
+		after("internal/replica/unfit.go", "func (g *Group) yieldIfUnfit() {", "if planted { return }"),
+	}},
 	// A forwarded send keeps its memory.
 	{"forwarded-send-keeps-memory", []edit{
 		{"internal/broker/send_queue.go", "if first.held {", "if first.held && !planted {"},

@@ -51,6 +51,7 @@ var loggedConditions = map[string]string{
 	"log: a wall clock step was noticed":   "clock",
 	"log: a standalone node was clustered": "the standalone node is now the first node",
 	"log: an object was uploaded again":    "uploading it again",
+	"log: a disk has stalled":              stalledDiskMessage,
 	"log: a lost marker was replaced":      lostMarkerMessage,
 }
 

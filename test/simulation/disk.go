@@ -79,6 +79,7 @@ func (p *process) interceptDisk(op vfs.Op) (err error) {
 		}
 	}
 	n.mu.Unlock()
+	p.awaitDisk(op)
 	if time.Sleep(delay); err == nil && n.index < maxNodes && !p.Dead() {
 		n.watchDisposal(op)
 	}

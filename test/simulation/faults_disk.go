@@ -280,10 +280,10 @@ func fillDisk(s *step) bool {
 }
 
 func slowDisk(s *step) bool {
+	s.node.hadSlowDisk.Store(true)
 	most := time.Millisecond + upTo(s.rng, 300*time.Millisecond)
 	defer s.node.addDiskFault(func(op vfs.Op) (time.Duration, error) {
-		// Other files are small and flushed under a mutex, whose waiters would stop the virtual time.
-		if op.Kind != vfs.OpSync || path.Ext(op.Name) != ".log" {
+		if !delayable(op) {
 			return 0, nil
 		}
 		return upTo(s.node.rng, most), nil

@@ -62,6 +62,7 @@ func Generate(seed uint64) Plan {
 	addQueue(&p)
 	addMirror(&p)
 	addTiering(&p)
+	addBadDisks(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	addThrottled(&p)
 	return p

@@ -39,6 +39,9 @@ type node struct {
 	hangs    atomic.Int32
 	skew     atomic.Int64 // of its wall clock
 
+	diskHangs   atomic.Int32
+	hadSlowDisk atomic.Bool // slower than the others, at some time
+
 	unreadable sync.Map // the names of the logs whose reads a fault is failing
 
 	mu           sync.Mutex // not held while waiting

@@ -84,6 +84,7 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	n.w.logLines.Add(1)
+	n.checkDiskVerdict(text)
 	if advice := copyMetadataAdvice.FindStringSubmatch(text); advice != nil {
 		n.w.advice.Store(&advice)
 	}

@@ -13,7 +13,7 @@ import (
 // tookEffect is the coverage condition that every row has.
 const tookEffect = "took effect"
 
-// row is an entry of the table actions, faults, mirrorRows, tieringRows or queueRows.
+// row is an entry of the table actions, faults, mirrorRows, tieringRows, queueRows or badDiskRows.
 type row struct {
 	name   string
 	weight int  // its frequency relative to the other enabled rows
@@ -31,7 +31,9 @@ type row struct {
 func severalNodes(c Cluster) bool { return c.Nodes > 1 }
 func encryption(c Cluster) bool   { return c.Encrypted }
 
-func allRows() []row { return slices.Concat(actions, faults, mirrorRows, tieringRows, queueRows) }
+func allRows() []row {
+	return slices.Concat(actions, faults, mirrorRows, tieringRows, queueRows, badDiskRows)
+}
 
 func findRow(name string) *row {
 	for _, r := range allRows() {

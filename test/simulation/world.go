@@ -53,6 +53,8 @@ type world struct {
 	rotating    atomic.Bool  // an action changes the encryption keys
 	clientHosts atomic.Int32 // how many machines the workloads have used
 
+	flushDelay atomic.Int64 // of all disks
+
 	mu       sync.Mutex // not held while waiting
 	nodes    []*node    // all that ever existed
 	settings clusterSettings

@@ -26,6 +26,7 @@ const (
 	OneOwner     Invariant = "S10 one owner"
 	InSync       Invariant = "S3 in sync"
 	NoStall      Invariant = "L1 no stall"
+	NoFlapping   Invariant = "L1 no flapping"
 
 	Revocation    Invariant = "S7 revocation"
 	NoFalseDenial Invariant = "S7 no false denial"
