@@ -136,6 +136,9 @@ func TestClientsAreServedBesideABadDisk(t *testing.T) {
 				if r.transferToFirst("t") == nil || r.transferToFirst("") == nil {
 					r.t.Error("the node leads before it has recovered")
 				}
+				if _, err := r.admin.TransferLeader(r.ctx, wire.TransferLeader{Kind: wire.TransferMetadata}); err != nil {
+					r.t.Errorf("a transfer to any other node: %v", err)
+				}
 				r.delays[1].Store(nil)
 				r.disks[1].SetCapacity(0)
 				r.await("the recovery", func() bool { return r.transferToFirst("p") == nil })

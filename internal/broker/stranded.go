@@ -1,7 +1,5 @@
 package broker
 
-import "github.com/whippetmq/whippet/internal/health"
-
 // Stranded is [route.Router.Stranded]. A gateway then closes a connection after a transient error, if its client would otherwise keep
 // retrying here.
 func (b *Broker) Stranded() bool { return b.cfg.Router.Stranded() }
@@ -12,6 +10,3 @@ func (b *Broker) CutOff() bool { return b.meta.CutOff() }
 // SeesQuorum reports whether this node hears from a majority of the metadata's voters. Otherwise its view of who is alive says more about
 // itself than about the others.
 func (b *Broker) SeesQuorum() bool { return !b.meta.QuorumLost() }
-
-// Faults returns this node's condition.
-func (b *Broker) Faults() health.Condition { return b.cfg.Store.Condition(b.cfg.Peers.Self()) }

@@ -17,6 +17,15 @@ const (
 
 var faultNames = [...]string{"disk hung", "disk slow", "disk full", "no object store", "no Kafka listener"}
 
+// Faults yields each fault.
+func Faults(yield func(Condition) bool) {
+	for i := range faultNames {
+		if !yield(1 << i) {
+			return
+		}
+	}
+}
+
 // Has reports whether c includes any of the faults.
 func (c Condition) Has(faults Condition) bool { return c&faults != 0 }
 

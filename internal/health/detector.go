@@ -9,7 +9,7 @@ import (
 const (
 	hungTicks     = 10  // one wait of this length makes a disk hung
 	slowTicks     = 3   // recurring waits of this length make it slow
-	sustainTicks  = 20  // how long they must recur
+	sustainTicks  = 10  // how long they must recur
 	recoveryTicks = 100 // how long a disk counts as slow after its last fault
 	windowTicks   = 8   // how long a wait or a probe is remembered
 	doubtTicks    = 5   // an operation in the background that takes this long starts the probes
@@ -70,6 +70,9 @@ func (d *Detector) Tick(s Sample) (silent []uint64) {
 	if s.Probed {
 		// The samples have covered a long probe. Its own time could include a pause of the process.
 		wait, d.probedUntil = max(wait, min(s.ProbeTime, slowTicks*d.tick)), d.now+windowTicks
+		if s.ProbeTime >= d.tick/2 { // a shard writes for one group after the other, so shorter delays add up
+			wait = max(wait, time.Duration(min(s.Shards, slowTicks))*d.tick)
+		}
 	}
 	d.waits[d.now%windowTicks] = wait
 
@@ -89,13 +92,13 @@ func (d *Detector) Tick(s Sample) (silent []uint64) {
 	if doubt {
 		d.probeUntil = d.now + windowTicks
 	}
-	d.updateFaults(latency, faster)
+	d.updateFaults(wait, latency, faster)
 	return silent
 }
 
 // updateFaults needs a majority of the nodes to be faster for a new fault. One faster peer keeps it, so that a failure of another node does
 // not pass for a recovery.
-func (d *Detector) updateFaults(latency time.Duration, faster int) {
+func (d *Detector) updateFaults(wait, latency time.Duration, faster int) {
 	outpaced := 2*faster > len(d.peers)+1 || d.faults != 0 && faster > 0
 	if d.lagging++; !outpaced || latency < slowTicks*d.tick {
 		d.lagging = 0
@@ -103,7 +106,7 @@ func (d *Detector) updateFaults(latency time.Duration, faster int) {
 	switch {
 	case latency >= hungTicks*d.tick && outpaced:
 		d.faults, d.faultyUntil = DiskHung, d.now+recoveryTicks
-	case d.lagging >= sustainTicks:
+	case d.lagging >= sustainTicks && wait >= slowTicks*d.tick: // not just the memory of one long wait
 		d.faults, d.faultyUntil = DiskSlow, d.now+recoveryTicks
 	case d.now < d.faultyUntil:
 		d.faults = DiskSlow

@@ -135,6 +135,13 @@ func TestOnlyWaitsOfRequestsCount(t *testing.T) {
 	}
 }
 
+func TestShortDelaysThatAddUpInAShardMakeADiskSlow(t *testing.T) {
+	all := newNodes(80*time.Millisecond, fast, fast)
+	all[0].background.Shards = 8
+	all.pass(1500 * time.Millisecond)
+	all[0].expect(t, "after 1.5 s", DiskSlow)
+}
+
 func TestOneShortHiccupIsNoFault(t *testing.T) {
 	all := newNodes(never, fast, fast)
 	all.pass(900 * time.Millisecond)

@@ -37,15 +37,15 @@ func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(no
 // hungGrace is how long a broadcast waits for a node whose disk hangs. What needs no disk is answered by then.
 const hungGrace = 100 * time.Millisecond
 
-// askUnlessHung is Peers.Ask, but gives up early on a node whose disk hangs, also if that turns out during the call.
+// askUnlessHung is Peers.Ask, but gives up early on a node whose disk hangs or is slow, also if that turns out during the call.
 func (r *Router) askUnlessHung(ctx context.Context, node uint64, req *cluster.Request) (*cluster.Reply, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
 	watcher.Go(func() {
-		for clock.Sleep(ctx, hungGrace) {
-			if r.cfg.Store.Condition(node).Has(health.DiskHung) {
+		for waited := hungGrace; clock.Sleep(ctx, hungGrace); waited += hungGrace {
+			if c := r.cfg.Store.Condition(node); c.Has(health.DiskHung) || c.Stalled() && waited >= store.SyncWait {
 				cancel()
 			}
 		}

@@ -158,13 +158,17 @@ func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (_ cluster.
 	return cluster.Hint{Leader: to, Term: r.Leadership().Term}, err
 }
 
-// pickTransferee returns the reachable voter with the longest log.
+// pickTransferee returns the fittest reachable voter with the longest log.
 func (r *Replica) pickTransferee(ctx context.Context) (uint64, error) {
 	all, err := r.raft.Progress(ctx)
 	peers := r.store.cfg.Peers
 	var best replica.Progress
 	for _, p := range all {
-		if p.Node != peers.Self() && !p.Learner && !p.Suspect && p.Active && peers.Up(p.Node) && (best.Node == 0 || p.Match > best.Match) {
+		if p.Node == peers.Self() || p.Learner || p.Suspect || !p.Active || !peers.Up(p.Node) {
+			continue
+		}
+		condition, rival := r.store.Condition(p.Node), r.store.Condition(best.Node)
+		if best.Node == 0 || condition.FitterThan(rival) || p.Match > best.Match && !rival.FitterThan(condition) {
 			best = p
 		}
 	}

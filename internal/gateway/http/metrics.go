@@ -156,6 +156,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.mirrors(b)
 	out.queues(b)
 	out.clock(b)
+	out.faults(b)
 
 	r := b.Readiness()
 	out.gauge("whippet_ready", "1 if the node is ready, as reported by /readyz.", number(r.Ready))
