@@ -125,6 +125,11 @@ func TestClientsAreServedBesideABadDisk(t *testing.T) {
 				r.useNewClient(2, 3)
 				time.Sleep(2 * clientStallLimit)
 				r.expectNoStall(meters, clientStallLimit)
+				for _, n := range r.fleet.running[2].broker.NodeFaults() {
+					if n.Condition.CanWrite() == (n.Name == "n1") {
+						r.t.Errorf("n2 sees %s as: %v", n.Name, n.Condition)
+					}
+				}
 
 				began := time.Now()
 				if _, err := r.admin.EnsureTopic(r.ctx, "s", "new", client.TopicConfig{Partitions: 3}); err != nil {

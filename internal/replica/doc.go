@@ -37,6 +37,7 @@
 // answers a ping promises to stay out of elections for a while, and the promises of a quorum are the leader's lease; presence/doc.go tells
 // why that makes a sleeping group safe. Rules for campaigning are in presence/campaign.go; how leadership is handed on is in handover.go.
 // While a large entry delays the heartbeats on a link, no replica treats that as a failure (congestion.go).
+// A node that answers pings may still be unable to write; its replicas then leave the leadership to others (unfit.go).
 //
 // # Parts of a group
 //

@@ -24,7 +24,7 @@ func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(no
 			continue
 		}
 		wg.Go(func() {
-			if reply, err := r.askUnlessHung(ctx, node, new(req)); statusOf(reply, err) == 0 {
+			if reply, err := r.askUnlessStalled(ctx, node, new(req)); statusOf(reply, err) == 0 {
 				mu.Lock()
 				defer mu.Unlock()
 				got(node, reply.Payload)
@@ -37,8 +37,8 @@ func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(no
 // hungGrace is how long a broadcast waits for a node whose disk hangs. What needs no disk is answered by then.
 const hungGrace = 100 * time.Millisecond
 
-// askUnlessHung is Peers.Ask, but gives up early on a node whose disk hangs or is slow, also if that turns out during the call.
-func (r *Router) askUnlessHung(ctx context.Context, node uint64, req *cluster.Request) (*cluster.Reply, error) {
+// askUnlessStalled is Peers.Ask, but gives up early on a node whose disk hangs or is slow, also if that turns out during the call.
+func (r *Router) askUnlessStalled(ctx context.Context, node uint64, req *cluster.Request) (*cluster.Reply, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()

@@ -78,7 +78,7 @@ func (c *Coordinator) groupCount(ctx context.Context, members []uint8) (count ui
 		if node == peers.Self() || !peers.Alive(node) {
 			continue
 		}
-		if reply, err := c.r.askUnlessHung(ctx, node, c.request(cluster.CodeKafkaGroupCount, nil)); statusOf(reply, err) == 0 {
+		if reply, err := c.r.askUnlessStalled(ctx, node, c.request(cluster.CodeKafkaGroupCount, nil)); statusOf(reply, err) == 0 {
 			d := decoder{rest: reply.Payload}
 			d.fixed(&count)
 			return count, d.err == nil
