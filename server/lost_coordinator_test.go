@@ -42,7 +42,10 @@ func TestLostCoordinatorIsDiscarded(t *testing.T) {
 		n.restart(1)
 		discard(uint32(id), "may recover with node n2")
 		n.restart(2)
-		discard(uint32(id), "<nil>")
+		discard(uint32(id), "none of its records is readable")
+		f.await("a discard between the replicas' attempts to start", func() bool {
+			return f.connect(0).ForceDiscardPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id)) == nil
+		})
 		clear(k.conns)
 		p.wantOffset("g", -1)
 		p = k.producer("g")

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -264,6 +266,63 @@ func TestRecoverOnAStandaloneNode(t *testing.T) {
 		a.start(2, joining(1))
 		a.awaitFactor(2)
 		a.expectOffsets(2, 0, resumed)
+	})
+}
+
+// corruptRecord restarts the standalone node with a flipped bit in the last selected record.
+func (a *archive) corruptRecord(selected func(*segment.DumpRecord) bool) {
+	a.stop(1)
+	dir := path.Dir(path.Dir(a.glob(1, segmentPattern)[0]))
+	var current, file string
+	var position int64
+	a.must(segment.Dump(a.disks[1], dir, func(item segment.DumpItem) error {
+		if s, ok := item.(*segment.DumpSegment); ok {
+			current = path.Join(dir, s.File)
+		} else if r, ok := item.(*segment.DumpRecord); ok && r.DumpData != nil && selected(r) {
+			file, position = current, r.Position
+		}
+		return nil
+	}))
+	a.flipBits(1, file, position+200, 1)
+	a.start(1, standalone, withKafka)
+}
+
+// A Kafka consumer drops a producer's batches from the start of an abort until it sees the marker.
+func TestRecoverWithoutAnAbortMarker(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.start(1, standalone, withKafka)
+		a.configure("")
+		producer := a.kafkaClient(1, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+			a.must(producer.BeginTransaction())
+			a.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: []byte("v")}).FirstErr())
+			a.must(producer.EndTransaction(t.Context(), end))
+		}
+		producer.Close()
+		a.corruptRecord(func(r *segment.DumpRecord) bool { return r.Marker == "abort" })
+		a.must(errorOnly(a.tryRecover(client.RecoverOptions{})))
+		consumer := a.kafkaClient(1, kgo.ConsumeTopics("archive"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		defer consumer.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		if records := consumer.PollFetches(ctx).Records(); len(records) != 1 || records[0].Offset != 2 {
+			t.Errorf("got %+v, want the committed record", records)
+		}
+	})
+}
+
+func TestRecoverWithoutACompactedRecord(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		a.start(1, standalone)
+		a.configure("cleanup.policy=compact max.compaction.lag.ms=3000")
+		a.write(2)
+		a.awaitFiles(2)
+		a.corruptRecord(func(r *segment.DumpRecord) bool { return r.Survivors != nil })
+		a.recoverAndSend(client.RecoverOptions{ResumeAt: resumed}, "n1", 2, resumed, wire.LostOffsets{First: 0, Next: 2})
+		a.expectOffsets(1, 0, resumed)
+		a.write(1)
+		time.Sleep(3 * time.Minute) // the next pass
+		a.expectOffsets(1, 0, resumed+1)
 	})
 }
 

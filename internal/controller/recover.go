@@ -28,7 +28,8 @@ type Copy struct {
 	Epoch, Term uint64 // of the replica that had the log, and of its last entry
 	Scanning    bool   // nothing else is known yet
 	Leads       bool
-	Votes       bool // its replica runs as a voter, is not suspect, and has the end of its log
+	HasTail     bool // it belongs to the assigned replica, and nothing is missing at its end
+	Votes       bool // that replica also runs as a voter, and is not suspect
 	// MissingBytes is the disk space that the node lacks for a recovery.
 	MissingBytes uint64
 }
@@ -82,7 +83,7 @@ func Recover(cat *metadata.Catalog, view View, s Survey, q wire.RecoverPartition
 	op := metadata.RecoverGroup{Group: s.Group, Epoch: r.placed.Epoch()}
 	var eligible []Copy
 	for _, c := range s.Copies {
-		c.Current = c.Votes && !r.placed.Moving() && len(r.placed.Members) <= 2 // it belongs to every quorum
+		c.Current = r.isCurrent(&c)
 		r.report.Copies, r.report.Scanning = append(r.report.Copies, c.PartitionCopy), r.report.Scanning || c.Scanning
 		if op.Term = max(op.Term, c.Term); q.From == "" || q.From == c.Source {
 			eligible = append(eligible, c)
@@ -98,10 +99,17 @@ func Recover(cat *metadata.Catalog, view View, s Survey, q wire.RecoverPartition
 	return r.report, Command{metadata.OpRecoverGroup, op.Append(nil)}
 }
 
+// isCurrent reports whether a copy belongs to every quorum, and has its last entries. The only replica of a coordinator stops at any
+// corrupt entry, so its files must tell.
+func (r *recovery) isCurrent(c *Copy) bool {
+	members := len(r.placed.Members)
+	return !r.placed.Moving() && (members <= 2 && c.Votes || members == 1 && c.HasTail && !r.Group.IsPartition())
+}
+
 func (r *recovery) plan() metadata.RecoveryPlan {
 	c := &r.chosen
 	p := metadata.RecoveryPlan{Node: c.Node, Source: metadata.FromLog, LogEpoch: c.Epoch, LogIndex: c.Entries, Next: c.Next, Resume: c.Next}
-	switch {
+	switch p.Current = c.Current; {
 	case c.inObjects():
 		p.Source, p.Node = metadata.FromObjects, r.anyNode()
 	case !c.exists():

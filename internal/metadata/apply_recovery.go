@@ -24,6 +24,8 @@ type RecoveryPlan struct {
 	// Next is the offset at which the source ends in a purge generation, and Resume that of the first new message. The offsets in between
 	// may have belonged to lost messages, and stay unused.
 	Generation, Next, Resume uint64
+	// Current means that nothing was committed after the end of the source.
+	Current bool
 }
 
 func (p *RecoveryPlan) append(dst []byte) []byte {
@@ -31,11 +33,11 @@ func (p *RecoveryPlan) append(dst []byte) []byte {
 	for _, v := range [...]uint64{p.LogEpoch, p.LogIndex, p.Generation, p.Next, p.Resume} {
 		dst = le.AppendUint64(dst, v)
 	}
-	return dst
+	return appendFlag(dst, p.Current)
 }
 
 func (r *reader) recoveryPlan() RecoveryPlan {
-	p := RecoveryPlan{r.U8(), RecoverySource(r.U8()), r.U64(), r.U64(), r.U64(), r.U64(), r.U64()}
+	p := RecoveryPlan{r.U8(), RecoverySource(r.U8()), r.U64(), r.U64(), r.U64(), r.U64(), r.U64(), r.Flag()}
 	if p.Source > FromObjects || p.Resume < p.Next || p.Node == membership.MaxNode {
 		r.Failf("invalid recovery plan %+v", p)
 	}

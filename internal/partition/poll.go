@@ -146,6 +146,13 @@ func (p *Replica) poll(s readState, q *PollQuery, out *PollResult) error {
 		if from = max(from, s.image.Boundary()); from <= out.Last {
 			out.Aborts, err = p.abortsInView(s, from, out.Last+1)
 		}
+		if p.cfg.Unused != nil && err == nil { // a recovery may have lost such a marker, and only the end of a response replaces it
+			if s.Stable = gapWithAbort(out); s.Stable != 0 && s.Stable <= out.Last {
+				s.view.Release()
+				err = p.poll(s, q, out)
+				out.CurrentOffset, out.Stable = offsetBefore(end), end
+			}
+		}
 	}
 	return err
 }

@@ -1,6 +1,11 @@
 package partition
 
-import "github.com/whippetmq/whippet/internal/record"
+import (
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/txn"
+)
 
 // SalvagedState is a checkpoint that is prepared for a log with gaps in place of lost batches.
 type SalvagedState struct {
@@ -8,6 +13,8 @@ type SalvagedState struct {
 	Generation, Start, Next uint64
 	// History is the offset up to which objects or an image have the messages, so that segments are not needed for them.
 	History uint64
+
+	image *Image
 }
 
 // SalvageState decodes a checkpoint.
@@ -18,7 +25,34 @@ func SalvageState(checkpoint []byte) (SalvagedState, error) {
 	}
 	p.transactionTable() // readers skip gaps only if it exists
 	s := &p.state
-	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(s.manifest.End(), s.image.Boundary())}, nil
+	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(s.manifest.End(), s.image.Boundary()), s.image}, nil
+}
+
+// CompactedIn returns the range of offsets whose compacted messages are in the entries from one index up to another.
+func (s *SalvagedState) CompactedIn(index, end uint64) (first, next uint64) {
+	if s.image == nil {
+		return 0, 0
+	}
+	for _, r := range s.image.Records {
+		if r.Index < index {
+			first = r.Next
+		}
+		if r.Index < end {
+			next = r.Next
+		}
+	}
+	return first, next
+}
+
+// gapWithAbort returns the end of the first gap of a result that has replaced an abort marker, or 0.
+func gapWithAbort(out *PollResult) uint64 {
+	for _, r := range out.Stored() {
+		replaced := func(a txn.Abort) bool { return r.First() <= a.MarkerOffset && a.MarkerOffset < r.Next() }
+		if record.IsGap(r.Data) && slices.ContainsFunc(out.Aborts, replaced) {
+			return r.Next()
+		}
+	}
+	return 0
 }
 
 // EmptyCheckpoint returns the checkpoint of a partition that has nothing before an offset.

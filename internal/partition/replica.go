@@ -36,7 +36,7 @@ type Config struct {
 	Mirrored                 bool   // it begins as the copy of another cluster's partition; equal on all replicas
 	Clock                    clock.Clock
 	FirstOffset              uint64         // of a new partition; as in replica.GroupConfig
-	Unused                   *UnusedOffsets // nil = none
+	Unused                   *UnusedOffsets // nil = the partition was never recovered
 
 	Clients     int           // remembered (client, user) pairs; DefaultClients
 	OffsetKeys  int           // stored offsets per kind while this node leads; DefaultOffsetKeys

@@ -25,7 +25,7 @@ type Remains struct {
 
 // Hole is a range of corrupt or missing entries, and the offsets that they had.
 type Hole struct {
-	Entries                        uint64
+	Index, Entries                 uint64 // the first one, and their number
 	Generation, Offset, NextOffset uint64
 
 	term   uint64 // of its last entry
@@ -248,7 +248,7 @@ func (s *survey) skipTo(to record.State) error {
 			continue
 		}
 		hole := &Hole{Entries: at.Index - s.End.Index, Generation: s.End.Generation, Offset: s.End.Offset, NextOffset: s.End.Offset}
-		hole.term = max(at.Term, s.End.Term, 1)
+		hole.Index, hole.term = s.End.Index+1, max(at.Term, s.End.Term, 1)
 		p := s.parts[len(s.parts)-1]
 		p.spans, p.intact, s.End.Index, s.End.Term = append(p.spans, span{hole: hole}), false, at.Index, hole.term
 		if s.unsized == nil {

@@ -99,6 +99,9 @@ func (f *sourceFile) Close() error {
 // ReadKept implements reader.KeptSource for an applied entry.
 func (l *Log) ReadKept(_ context.Context, index uint64) (record.Entry, error) {
 	e, err := l.copyEntry(index)
+	if kind, _, _ := record.ParseControl(e.Data); kind == record.KindLost || record.IsData(e.Data) && record.IsGap(e.Data) {
+		return e, reader.ErrLost // a salvage has replaced it
+	}
 	if !errors.Is(err, ErrTrimmed) {
 		return e, err
 	}

@@ -47,7 +47,9 @@ func (s *Store) salvage(i Incarnation, mp metadata.Partition) error {
 		Lost: partition.HoleEntry(),
 	}
 	if !i.IsPartition() {
-		to.Lost, to.Last = coordinator.HoleEntry(), coordinator.HoleEntry() // entries may have followed
+		if to.Lost = coordinator.HoleEntry(); !v.Current {
+			to.Last = to.Lost
+		}
 	}
 	self, _ := mp.RaftID(s.node())
 	if to.Checkpoint, err = snapshot.AppendCheckpoint(nil, log.covered.Term, membership.Alone(self)); err != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -112,7 +113,8 @@ func (s *Store) SurveyLog(ctx context.Context, ref metadata.GroupRef) (c control
 	c = s.awaitSurvey(ctx, surveyKey{ref.Group(), mp.Epoch(), false}, func() (controller.Copy, error) { return s.findBestLog(cat, ref) })
 	runs := r != nil && r.Running() && !r.Fenced()
 	c.Leads = runs && r.Leadership().Ready
-	c.Votes = runs && (c.Votes || c.Leads) && r.incarnation.Epoch == c.Epoch && r.Serves() && !r.Suspect()
+	c.HasTail = (c.HasTail || c.Leads) && r != nil && r.incarnation.Epoch == c.Epoch // a leader's last write may be incomplete
+	c.Votes = runs && c.HasTail && r.Serves() && !r.Suspect()
 	if free, known := s.cfg.Host.DiskHeadroom(); known && free < c.MissingBytes {
 		c.MissingBytes -= free
 	} else {
@@ -121,23 +123,30 @@ func (s *Store) SurveyLog(ctx context.Context, ref metadata.GroupRef) (c control
 	return c, nil
 }
 
-// findBestLog knows only the files, so Votes and MissingBytes of its result are upper bounds.
+// findBestLog knows only the files, so HasTail and MissingBytes of its result are upper bounds.
 func (s *Store) findBestLog(cat *metadata.Catalog, ref metadata.GroupRef) (controller.Copy, error) {
 	parent := path.Dir(relativeDir(Incarnation{GroupRef: ref}))
 	listed := segment.List(s.cfg.FS, path.Join(s.cfg.Dir, parent))
 	var copies []controller.Copy
+	problem := listed.Err
 	for _, e := range listed.Entries {
 		if i, ok := parseDir(path.Join(parent, e.Name)); ok && i.GroupRef == ref {
 			log, err := s.readRemains(i)
 			if err != nil {
 				return controller.Copy{}, err
 			}
+			if log.End.Index == 0 && log.TailLost {
+				problem = errors.New("none of its records is readable")
+			}
 			c := log.describe(floorOf(cat, ref).Generation)
 			c.Epoch = i.Epoch
 			copies = append(copies, c)
 		}
 	}
-	return controller.BestCopy(copies), listed.Err
+	if best := controller.BestCopy(copies); best.Entries > 0 {
+		return best, nil
+	}
+	return controller.Copy{}, problem
 }
 
 // floorOf returns what the catalog knows to be deleted of a group.
@@ -187,7 +196,7 @@ func (s *Store) readRemains(i Incarnation) (log logRemains, err error) {
 
 // describe counts only the offsets of the current purge generation.
 func (l *logRemains) describe(generation uint64) controller.Copy {
-	c := controller.Copy{Term: l.End.Term, Votes: !l.TailLost, MissingBytes: l.SalvageBytes()}
+	c := controller.Copy{Term: l.End.Term, HasTail: !l.TailLost, MissingBytes: l.SalvageBytes()}
 	c.Entries, c.StateLost = l.End.Index, l.state.Checkpoint == nil && l.Start.Index > 0
 	if l.End.Generation == generation {
 		c.Next = l.End.Offset
@@ -197,7 +206,12 @@ func (l *logRemains) describe(generation uint64) controller.Copy {
 	}
 	holes := l.Holes()
 	if s := l.state; s.Checkpoint != nil && s.Generation == generation {
-		holes = slices.Insert(holes, 0, segment.Hole{Generation: generation, Offset: s.History, NextOffset: c.First})
+		for _, h := range append(l.Holes(), segment.Hole{Entries: l.Start.Index + 1}) {
+			first, next := s.CompactedIn(h.Index, h.Index+h.Entries)
+			holes = append(holes, segment.Hole{Generation: generation, Offset: first, NextOffset: next})
+		}
+		holes = append(holes, segment.Hole{Generation: generation, Offset: s.History, NextOffset: c.First})
+		slices.SortFunc(holes, func(a, b segment.Hole) int { return cmp.Compare(a.Offset, b.Offset) })
 		c.First = min(s.Start, c.Next)
 	}
 	for _, h := range holes {
@@ -205,8 +219,8 @@ func (l *logRemains) describe(generation uint64) controller.Copy {
 		lost, n := wire.LostOffsets{First: max(h.Offset, c.First), Next: min(h.NextOffset, c.Next)}, len(c.Lost)
 		switch {
 		case h.Generation != generation || lost.First >= lost.Next:
-		case n == maxLostRanges || n > 0 && c.Lost[n-1].Next == lost.First:
-			c.Lost[n-1].Next = lost.Next
+		case n == maxLostRanges || n > 0 && c.Lost[n-1].Next >= lost.First:
+			c.Lost[n-1].Next = max(c.Lost[n-1].Next, lost.Next)
 		default:
 			c.Lost = append(c.Lost, lost)
 		}
