@@ -91,3 +91,14 @@ func (c *Client) RestoreQueueProgress(ctx context.Context, req wire.RestoreQueue
 	_, err := c.requestQueues(ctx, &req)
 	return err
 }
+
+// ImportTarget returns where `whippet tier rebuild` copies objects to.
+func (c *Client) ImportTarget(ctx context.Context) (*wire.ImportTarget, error) {
+	return get(ctx, c, &wire.GetImportTarget{}, new(wire.ImportTarget))
+}
+
+// ImportObjects adds the objects that `whippet tier rebuild` has copied to a restored partition.
+func (c *Client) ImportObjects(ctx context.Context, req wire.ImportObjects) error {
+	_, err := c.read(ctx, &req, needSession)
+	return err
+}

@@ -164,9 +164,9 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 
 		"permission":                             {&wire.CreateStream{Name: "s"}, &wire.UpdateStream{Stream: s, Name: "s"}},
 		"permission, topic delete":               {&wire.PurgeStream{Stream: s}, &wire.DeleteStream{Stream: s}},
-		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreQueue{}, &wire.RestoreTopic{}},
+		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreQueue{}, &wire.RestoreTopic{}, &wire.GetImportTarget{}},
 		"permission, cluster alter, topic read":  {&wire.ExportCatalog{}, &wire.ExportMessages{MaxBytes: 1024}},
-		"permission, cluster alter, topic write": {&wire.RestoreMessages{}},
+		"permission, cluster alter, topic write": {&wire.RestoreMessages{}, &wire.ImportObjects{}},
 
 		"permission, cluster alter, topic read, group describe": {&wire.ExportQueueProgress{Queue: "g"}},
 		"permission, cluster alter, topic write, group read":    {&wire.RestoreQueueProgress{Queue: "g"}},

@@ -25,6 +25,7 @@ func (s *Server) makeKeys() error {
 	if err != nil {
 		return err
 	}
+	s.secrets = keys
 	s.keys, err = record.NewKeys(keys...)
 	return err
 }

@@ -165,6 +165,8 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.RestoreQueue{},
 		&wire.ExportQueueProgress{Queue: "q"},
 		&wire.RestoreQueueProgress{Queue: "q"},
+		&wire.GetImportTarget{},
+		&wire.ImportObjects{},
 		&wire.ExportCatalog{},
 		&wire.ExportMessages{MaxBytes: 1024},
 		&wire.RestoreUser{},

@@ -39,6 +39,11 @@ func (s *Server) tierConfig(maxBacklog uint64) store.TierConfig {
 	}
 }
 
+func (s *Server) pointConfig() keeper.PointConfig {
+	t := s.cfg.Tiered
+	return keeper.PointConfig{Interval: t.RecoveryInterval, Keys: s.secrets, Encrypt: s.cfg.Crypt.Enabled, Credentials: t.RecoveryCredentials}
+}
+
 // checkStore runs before the node joins a cluster with tiered topics.
 func (s *Server) checkStore(ctx context.Context, id tier.Identity) error {
 	return keeper.CheckNode(ctx, s.bucket, id)

@@ -127,6 +127,8 @@ const (
 	CodeGetTieredTopic         Code = 9082
 	CodeVerifyTier             Code = 9083
 	CodeClaimObjectStore       Code = 9084
+	CodeGetImportTarget        Code = 9088
+	CodeImportObjects          Code = 9089
 	CodeGetPin                 Code = 9090
 	CodeGetScrub               Code = 9095
 	CodeStartScrub             Code = 9096

@@ -86,17 +86,9 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 			return err
 		}
 	}
-	caps, err := c.Capabilities(ctx)
+	r, err := newRestoring(ctx, c, v, m, cat)
 	if err != nil {
 		return err
-	}
-	r := &restoring{
-		client: c, vault: v, m: m, catalog: cat, partitions: map[place]*Partition{}, resume: map[*Partition]uint64{},
-		maxBytes: cmp.Or(caps.MaxFrame, wire.DefaultMaxFrame) - restoreOverhead,
-	}
-	for i := range m.Partitions {
-		p := &m.Partitions[i]
-		r.partitions[place{p.Stream, p.Topic, p.ID}] = p
 	}
 	if err := r.checkTarget(ctx, there, cat); err != nil {
 		return err
@@ -104,18 +96,7 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err := r.requireObjectStore(ctx, cat); err != nil {
 		return err
 	}
-	if err := restoreACLs(ctx, c, cat, acl.Deny, r.maxBytes); err != nil {
-		return err
-	}
-	if err := r.quotas(ctx, cat.Quotas()); err != nil {
-		return err
-	}
-	for u := range cat.Users() {
-		if err := restoreUser(ctx, c, u); err != nil {
-			return fmt.Errorf("user %s: %w", u.Name, err)
-		}
-	}
-	if err := restoreACLs(ctx, c, cat, acl.Allow, r.maxBytes); err != nil {
+	if err := r.access(ctx); err != nil {
 		return err
 	}
 	// Limits count again when consumers' offsets are there too: what a consumer has not read may be kept for it.
@@ -152,6 +133,40 @@ type restoring struct {
 	partitions map[place]*Partition
 	resume     map[*Partition]uint64 // where the partitions end that an earlier run has created
 	maxBytes   int                   // of the content of one request; the server closes the connection on more
+	origin     string                // what errors call the source
+}
+
+func newRestoring(ctx context.Context, c *client.Client, v *Vault, m *Manifest, cat *metadata.Catalog) (*restoring, error) {
+	caps, err := c.Capabilities(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &restoring{
+		client: c, vault: v, m: m, catalog: cat, partitions: map[place]*Partition{}, resume: map[*Partition]uint64{},
+		maxBytes: cmp.Or(caps.MaxFrame, wire.DefaultMaxFrame) - restoreOverhead, origin: "backup",
+	}
+	for i := range m.Partitions {
+		p := &m.Partitions[i]
+		r.partitions[place{p.Stream, p.Topic, p.ID}] = p
+	}
+	return r, nil
+}
+
+// access restores the users, ACLs and quotas.
+func (r *restoring) access(ctx context.Context) error {
+	c, cat := r.client, r.catalog
+	if err := restoreACLs(ctx, c, cat, acl.Deny, r.maxBytes); err != nil {
+		return err
+	}
+	if err := r.quotas(ctx, cat.Quotas()); err != nil {
+		return err
+	}
+	for u := range cat.Users() {
+		if err := restoreUser(ctx, c, u); err != nil {
+			return fmt.Errorf("user %s: %w", u.Name, err)
+		}
+	}
+	return restoreACLs(ctx, c, cat, acl.Allow, r.maxBytes)
 }
 
 // topics restores streams and topics, or sets the options of those that exist.
@@ -168,10 +183,12 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 			}
 			t := *as(t)
 			t.Partitions = slices.Clone(t.Partitions)
+			op := metadata.RestoreTopic{Stream: *s, Topic: &t}
 			for i := range t.Partitions {
-				t.Partitions[i].First = r.partitions[place{s.ID, t.ID, uint32(i)}].First
+				p := r.partitions[place{s.ID, t.ID, uint32(i)}]
+				t.Partitions[i].First, op.AfterTerm = p.First, max(op.AfterTerm, p.term)
 			}
-			entry := (&metadata.RestoreTopic{Stream: *s, Topic: &t}).Append(nil)
+			entry := op.Append(nil)
 			if len(entry) > r.maxBytes {
 				return fmt.Errorf("topic %s of stream %s: its metadata has %d bytes; %s", t.Name, s.Name, len(entry), raiseLimit(int64(len(entry))))
 			}

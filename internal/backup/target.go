@@ -22,13 +22,13 @@ func (r *restoring) checkTarget(ctx context.Context, there, cat *metadata.Catalo
 	}
 	for u := range there.Users() {
 		if known := cat.UserByID(u.ID); u.ID != metadata.RootUser && (known == nil || known.Name != u.Name || known.CreatedAt != u.CreatedAt) {
-			return foreign("user", u.Name)
+			return r.foreign("user", u.Name)
 		}
 	}
 	for s := range there.Streams() {
 		known := cat.StreamByID(s.ID)
 		if known == nil || known.Name != s.Name || known.CreatedAt != s.CreatedAt {
-			return foreign("stream", s.Name)
+			return r.foreign("stream", s.Name)
 		}
 		for t := range s.Topics() {
 			if err := r.checkTopic(ctx, s, t, known.TopicByID(t.ID)); err != nil {
@@ -68,8 +68,8 @@ func (r *restoring) checkNoneDeleted(there, cat *metadata.Catalog) error {
 	return nil
 }
 
-func foreign(what, name string) error {
-	return fmt.Errorf("the cluster has a %s %q that is not from this backup: restore into an empty cluster", what, name)
+func (r *restoring) foreign(what, name string) error {
+	return fmt.Errorf("the cluster has a %s %q that is not from this %s: restore into an empty cluster", what, name, r.origin)
 }
 
 // checkNoneRevoked refuses a cluster that has streams of the backup but not all of its users, tokens and ACLs. Those are restored first, so
@@ -98,7 +98,7 @@ func checkNoneRevoked(there, cat *metadata.Catalog) error {
 // checkTopic compares a topic of the cluster with the backup's of the same id, which may be nil.
 func (r *restoring) checkTopic(ctx context.Context, s *metadata.Stream, t, known *metadata.Topic) error {
 	if known == nil || known.Name != t.Name || known.CreatedAt != t.CreatedAt || len(known.Partitions) != len(t.Partitions) {
-		return foreign("topic", t.Name)
+		return r.foreign("topic", t.Name)
 	}
 	name := fmt.Sprintf("topic %s of stream %s", t.Name, s.Name)
 	if t.Purged != 0 {
@@ -129,6 +129,9 @@ func (r *restoring) checkTopic(ctx context.Context, s *metadata.Stream, t, known
 func (r *restoring) checkMessages(ctx context.Context, p *Partition, next uint64) error {
 	if next == p.First {
 		return nil
+	}
+	if p.term != 0 { // a rebuild appends nothing
+		return errors.New("producers have written to it: rebuild into an empty cluster")
 	}
 	want, err := r.batchEndingAt(ctx, p, next)
 	if err != nil {

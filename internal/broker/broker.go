@@ -104,6 +104,7 @@ type Config struct {
 	MirrorDial     source.Dialer
 	// TierDeleteDelay is tiered.delete_delay; 0 = one hour.
 	TierDeleteDelay time.Duration
+	RecoveryPoints  keeper.PointConfig
 
 	// Scrubber is run by the broker, and serves the scrub commands. nil = none.
 	Scrubber *scrub.Scrubber
@@ -200,7 +201,7 @@ func New(cfg Config) *Broker {
 	})
 	b.keeper = keeper.New(keeper.Config{
 		Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Clock: cfg.Clock, Logger: cfg.Logger,
-		DeleteDelay: cfg.TierDeleteDelay,
+		DeleteDelay: cfg.TierDeleteDelay, Points: cfg.RecoveryPoints,
 	})
 	cfg.Router.Start(cfg.Metadata)
 	b.mirrors.Start()

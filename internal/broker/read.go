@@ -177,6 +177,10 @@ func lookup(code wire.Code) read {
 		return row(exportQueueProgress, false)
 	case wire.CodeRestoreQueueProgress:
 		return row(restoreQueueProgress, false)
+	case wire.CodeGetImportTarget:
+		return row(getImportTarget, false)
+	case wire.CodeImportObjects:
+		return row(importObjects, false)
 	case wire.CodeRestoreMessages:
 		return row((*Conn).restoreMessages, false)
 	case wire.CodeGetNodeActivity:

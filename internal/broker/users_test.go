@@ -194,6 +194,8 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{needs{}, &wire.RestoreQueue{}},
 		{needs{}, &wire.ExportQueueProgress{}},
 		{needs{}, &wire.RestoreQueueProgress{}},
+		{needs{}, &wire.GetImportTarget{}},
+		{needs{}, &wire.ImportObjects{}},
 		{needs{}, &wire.RestoreMessages{}},
 	} {
 		table[row.req.Code()], requests[row.req.Code()] = row.needs, row.req.Append(nil)

@@ -17,6 +17,8 @@ type tierCmd struct {
 	Status tierStatusCmd `cmd:"" name:"status" help:"Show the object store, and the local and remote data of tiered topics."`
 	Verify tierVerifyCmd `cmd:"" name:"verify" help:"Find missing and corrupt objects."`
 	Claim  tierClaimCmd  `cmd:"" name:"claim" help:"Resume garbage collection after a copy of this cluster has used its object store."`
+
+	Rebuild tierRebuildCmd `cmd:"" name:"rebuild" help:"Rebuild a lost cluster from its object store."`
 }
 
 // tierScope selects all tiered topics, those of a stream, or one topic.

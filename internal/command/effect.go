@@ -92,12 +92,13 @@ func effectOfCode(code wire.Code) Effect {
 		wire.CodeRestoreUser, wire.CodeRestoreTopic, wire.CodeRestoreQueue, wire.CodeRestoreMessages, wire.CodeRestoreQueueProgress,
 		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction, wire.CodeDeleteTransactionalID,
 		wire.CodeStartScrub, // the pass only starts over
-		wire.CodeSetKafkaOffsets, wire.CodeAcknowledgeMessages:
+		wire.CodeSetKafkaOffsets, wire.CodeImportObjects, wire.CodeAcknowledgeMessages:
 		return Idempotent
 
 	case wire.CodeLoginRegister, wire.CodeLoginRegisterWithPat, wire.CodeAttachConsumerSession, wire.CodeCapabilities, wire.CodeTicket,
 		wire.CodePing, wire.CodeGetStats, wire.CodeGetSnapshot, wire.CodeGetClusterMetadata, wire.CodeDescribeOptions,
 		wire.CodeGetMe, wire.CodeGetClient, wire.CodeGetClients, wire.CodeGetConnections, wire.CodeGetPin, wire.CodeGetScrub,
+		wire.CodeGetImportTarget,
 		wire.CodeGetUser, wire.CodeGetUsers, wire.CodeGetPersonalAccessTokens, wire.CodeListACLs, wire.CodeCheckAccess, wire.CodeListQuotas,
 		wire.CodeGetStream, wire.CodeGetStreams, wire.CodeGetTopic, wire.CodeGetTopics, wire.CodeIdentifyTopic, wire.CodeGetKafkaTopics,
 		wire.CodeGetPollRouting, wire.CodeGetConsumerOffsetRouting, wire.CodeGetConsumerOffset, wire.CodeFlushUnsavedBuffer,

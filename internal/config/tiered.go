@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"strings"
 	"time"
 )
@@ -16,6 +17,10 @@ type Tiered struct {
 	ReadTimeout time.Duration
 	// DeleteDelay is how long an object that is no longer needed stays in the store, at least.
 	DeleteDelay time.Duration
+	// RecoveryInterval is how often a recovery point records committed offsets; 0 = every ten minutes.
+	RecoveryInterval time.Duration
+	// RecoveryCredentials puts password hashes and access tokens into recovery points even without encryption.
+	RecoveryCredentials bool
 }
 
 // InS3 reports whether the location is a bucket.
@@ -32,6 +37,8 @@ func tieredKeys() []key {
 		num("tiered.requests", func(c *Config) *int64 { return &c.Tiered.Requests }, 1, 1024),
 		dur("tiered.read_timeout", func(c *Config) *time.Duration { return &c.Tiered.ReadTimeout }, above()),
 		dur("tiered.delete_delay", func(c *Config) *time.Duration { return &c.Tiered.DeleteDelay }, atLeast(time.Second)),
+		dur("tiered.recovery_interval", func(c *Config) *time.Duration { return &c.Tiered.RecoveryInterval }, atLeast(time.Second)),
+		flag("tiered.recovery_credentials", func(c *Config) *bool { return &c.Tiered.RecoveryCredentials }),
 	}
 }
 
@@ -49,9 +56,10 @@ func (c *Config) unusableTiered() (problems []*Problem) {
 	if c.Tiered == (Tiered{}) { // a program from before these keys may have built its configuration without the defaults
 		return nil
 	}
-	var scratch Config
+	scratch, given := Config{}, Config{Tiered: c.Tiered}
+	given.Tiered.RecoveryInterval = cmp.Or(c.Tiered.RecoveryInterval, time.Second) // older programs do not set it
 	for _, k := range tieredKeys() {
-		if value := k.get(c); k.set(&scratch, value) != nil {
+		if value := k.get(&given); k.set(&scratch, value) != nil {
 			problems = append(problems, &Problem{Key: k.path, Given: show(redact(k.path, value)), Takes: "expected " + k.takes})
 		}
 	}

@@ -95,6 +95,8 @@ type RestoreTopic struct {
 	Stream Stream
 	// Topic is nil for a stream without any. One that is there gets these options.
 	Topic *Topic
+	// AfterTerm is a term that the original partitions had reached. The new ones begin in a later one. It needs [ImportedObjects]; 0 = none.
+	AfterTerm uint32
 
 	layout layout
 }
@@ -115,13 +117,17 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 	if o.hasKafkaPart() {
 		dst = o.Topic.Kafka.append(dst)
 	}
+	if o.AfterTerm != 0 {
+		dst = le.AppendUint32(dst, min(o.AfterTerm, maxFirstTerm))
+	}
 	return dst
 }
 
 // hasKafkaPart reports whether the topic has Kafka state that its name does not imply. Without it, older releases can read the body.
 func (o *RestoreTopic) hasKafkaPart() bool {
 	t := o.Topic
-	return t != nil && t.Kafka.Name != "" && (len(t.Kafka.Settings) > 0 || t.Kafka.Name != naturalKafkaName(o.Stream.Name, t.Name))
+	return t != nil && t.Kafka.Name != "" &&
+		(o.AfterTerm != 0 || len(t.Kafka.Settings) > 0 || t.Kafka.Name != naturalKafkaName(o.Stream.Name, t.Name))
 }
 
 func (o *RestoreTopic) decode(r *reader) {
@@ -144,6 +150,9 @@ func (o *RestoreTopic) decode(r *reader) {
 	if o.Topic != nil && r.OK() && len(r.Rest()) > 0 {
 		o.Topic.Kafka.decode(r)
 	}
+	if o.Topic != nil && r.OK() && len(r.Rest()) > 0 {
+		o.AfterTerm = r.firstTerm()
+	}
 }
 
 func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
@@ -151,7 +160,8 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 	if o.Topic == nil {
 		return nil
 	}
-	if o.hasKafkaPart() && !m.current.Supports(KafkaTopics) || o.Topic.ID >= m.current.topicIDLimit() {
+	if o.hasKafkaPart() && !m.current.Supports(KafkaTopics) || o.Topic.ID >= m.current.topicIDLimit() ||
+		o.AfterTerm != 0 && !m.current.Supports(ImportedObjects) {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	if err := m.current.checkStore(o.Topic); err != nil {
@@ -195,6 +205,9 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 		c.continueTerms(&next, next.Partitions)
 		for i, p := range o.Topic.Partitions {
 			next.Partitions[i].CreatedAt, next.Partitions[i].First = p.CreatedAt, p.First
+			if p.firstTerm = o.AfterTerm; o.AfterTerm != 0 {
+				next.Partitions[i].firstTerm = max(next.Partitions[i].firstTerm, c.termAfter(p))
+			}
 		}
 		c.catalog.topicCount++
 		c.catalog.partitionCount += len(next.Partitions)

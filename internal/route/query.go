@@ -39,6 +39,7 @@ const (
 	queryQueueExport   // from cluster version 12
 	queryQueueImport   // from cluster version 12
 	queryTierImport    // from cluster version 12
+	queryTierPosition  // from cluster version 12
 )
 
 const (
@@ -61,14 +62,14 @@ type queryJob struct {
 // needsPrimary reports whether a follower cannot answer.
 func (k queryKind) needsPrimary() bool {
 	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset ||
-		k == queryQueueExport || k == queryQueueImport || k == queryTierImport
+		k == queryQueueExport || k == queryQueueImport || k == queryTierImport || k == queryTierPosition
 }
 
 // effect says whether an item is asked again after its reply was lost.
 func (k queryKind) effect() command.Effect {
 	switch k {
 	case queryStats, queryLags, querySizes, queryHolders, queryCut, querySealedEnd, queryCheckRetention, queryLost, queryKafkaLag,
-		queryBlockage, queryTierStatus, queryTierInventory, queryQueueProgress, queryQueueExport:
+		queryBlockage, queryTierStatus, queryTierInventory, queryTierPosition, queryQueueProgress, queryQueueExport:
 		return command.Read
 	case queryQueueImport, queryTierImport:
 		return command.Idempotent
@@ -94,6 +95,8 @@ func (k queryKind) run(ctx context.Context, j *queryJob) ([]byte, error) {
 		return runTierStatus(j)
 	case queryTierInventory:
 		return runTierInventory(ctx, j)
+	case queryTierPosition:
+		return runTierPosition(j)
 	case queryTierImport:
 		return nil, j.part.Import(ctx, j.args)
 	case queryQueueProgress:

@@ -49,3 +49,13 @@ func objectKeys(dir segment.Dir, i Incarnation) ([]record.KeyID, error) {
 	}
 	return partition.CheckpointKeys(state)
 }
+
+// KeyIDs returns the ids of this node's encryption keys.
+func (s *Store) KeyIDs() (ids []string) {
+	if s.cfg.Keys != nil {
+		for _, id := range s.cfg.Keys.IDs() {
+			ids = append(ids, id.String())
+		}
+	}
+	return ids
+}

@@ -2,7 +2,6 @@ package tier
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/record"
@@ -76,12 +75,4 @@ func (r Remains) Last() Run {
 		return Run{}
 	}
 	return r.Runs[len(r.Runs)-1]
-}
-
-// EndingAt returns the run with an end.
-func (r Remains) EndingAt(end uint64) (Run, bool) {
-	if i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.End() == end }); i >= 0 {
-		return r.Runs[i], true
-	}
-	return Run{}, false
 }

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/group"
@@ -99,11 +98,7 @@ func fetchFooter(ctx context.Context, source Source, name Name, size int64) (*Fo
 	if err != nil {
 		return nil, err
 	}
-	trailer := b[max(0, len(b)-trailerSize):]
-	if len(trailer) < trailerSize || le.Uint64(trailer[56:]) != xxh3.Hash(trailer[:56]) { // first, or damage could pass for a newer version
-		return nil, corrupt("it does not end with an intact footer")
-	}
-	n, err := footerSize(trailer)
+	n, err := footerSize(b[max(0, len(b)-trailerSize):])
 	if err == nil && n > usualFooter {
 		b, err = tail(n)
 	}

@@ -43,6 +43,13 @@ func TestS3Servers(t *testing.T) {
 		const location = "s3://" + s3server.Bucket + "/a prefix+é"
 		must(t, objstore.Write(t.Context(), openS3(t, location+"-sibling"), "list/a", []byte("other")))
 		testContract(t, openS3(t, location), 1010) // more than one page, and one request for deletion
+		t.Run("copy", func(t *testing.T) {
+			to, from, got := objstore.Store(openS3(t, location)), openS3(t, location+"-sibling"), make([]byte, 5)
+			must(t, to.(objstore.Copier).Copy(t.Context(), "copy", from, "list/a"))
+			if must(t, objstore.Read(t.Context(), to, "copy", 0, got)); string(got) != "other" {
+				t.Errorf("the copy has %q", got)
+			}
+		})
 		t.Run("missing bucket", func(t *testing.T) {
 			wantFailure(t, objstore.Read(t.Context(), openS3(t, "s3://missing"), "a", 0, make([]byte, 1)), "NoSuchBucket")
 		})

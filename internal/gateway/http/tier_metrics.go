@@ -27,7 +27,7 @@ func (s series) tiered(b *broker.Broker) {
 		float64(m.Store.MissingObjects))
 	s.gauge("whippet_tiered_foreign_claims", "Claims of other clusters on the object store; 0 except on the metadata leader.",
 		float64(m.Store.ForeignClaims))
-	s.gauge("whippet_tiered_collection_failing", "1 if the metadata leader's last claim or garbage collection failed.",
+	s.gauge("whippet_tiered_collection_failing", "1 if the metadata leader's last claim, recovery point or garbage collection failed.",
 		number(m.Store.Error != ""))
 	if at := m.Store.LastCollection; at != 0 {
 		s.gauge("whippet_tiered_last_collection_timestamp_seconds", "Time of the metadata leader's last garbage collection.", float64(at)/1e6)

@@ -3,6 +3,7 @@
 //   - Before a topic is tiered, it writes a marker and has every node read it, which proves that they share one store (check.go).
 //   - It keeps a claim in the store. A copy of the data directories has the same prefix but draws other claims, and neither cluster
 //     deletes while it sees the other's (claims.go).
+//   - It writes the recovery points from which a lost cluster is rebuilt (points.go).
 //   - It deletes the objects that have been below their partition's floor for the delete delay (collect.go).
 //   - It keeps the list of lost objects (lost.go), and has those replaced whose segments are still local (repair.go).
 //
@@ -51,6 +52,7 @@ type Config struct {
 	Clock       clock.Clock
 	Logger      *slog.Logger
 	DeleteDelay time.Duration // 0 = one hour
+	Points      PointConfig
 }
 
 // Keeper exists on every node, with or without a store. Its methods are safe for concurrent use. Their contexts must have a deadline,
@@ -71,6 +73,7 @@ type duties struct {
 	claims                     *claims
 	collector                  *collector
 	renewalError, collectError lastError
+	pointError                 lastError
 }
 
 // New registers the keeper's calls with the router, which must not serve yet.
@@ -141,6 +144,7 @@ func (k *Keeper) lead(ctx context.Context) {
 		k.repeat(ctx, "cannot renew the claim on the object store", d.claims.renew, &d.renewalError, interval, min(interval, maxRenewalRetry))
 	})
 	wg.Go(func() { k.repairLosses(ctx, d.collector) })
+	wg.Go(func() { k.writePoints(ctx, d) })
 	select {
 	case <-d.claims.written:
 		k.repeat(ctx, "garbage collection of the object store failed", d.collector.collect, &d.collectError, delay, interval)

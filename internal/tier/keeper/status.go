@@ -45,6 +45,7 @@ func (k *Keeper) LocalStatus() (status Status) {
 	}
 	if d := k.duties.Load(); d != nil {
 		status.Error, status.ForeignClaims = cmp.Or(d.renewalError.String(), d.collectError.String()), d.claims.foreignCount()
+		status.Error = cmp.Or(status.Error, d.pointError.String())
 		status.MissingObjects, status.LastCollection = d.collector.report()
 	}
 	return status

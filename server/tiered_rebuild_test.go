@@ -1,0 +1,474 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/simnet"
+	"github.com/whippetmq/whippet/internal/simstore"
+	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// lostCluster is the prefix of a cluster in a store that the new cluster shares.
+type lostCluster struct {
+	objects *simstore.Store
+	id      string
+	key     []byte
+}
+
+func clusterIn(objects *simstore.Store, s *Server) *lostCluster {
+	return &lostCluster{objects: objects, id: fmt.Sprintf("%x", s.Catalog().KafkaClusterID())}
+}
+
+func (l *lostCluster) rebuild(ctx context.Context, c *client.Client, onDamage backup.OnDamage) (*backup.RebuildPlan, error) {
+	found, err := backup.FindLostCluster(ctx, l.objects, l.id, "")
+	if err != nil {
+		return nil, err
+	}
+	plan, err := found.PlanRebuild(ctx, l.key, onDamage)
+	if err != nil {
+		return nil, err
+	}
+	return plan, backup.Rebuild(ctx, c, plan, l.objects, nil)
+}
+
+// awaitPoint waits for a recovery point.
+func (l *lostCluster) awaitPoint(f *fleet, wanted func(*tier.Point) bool) (p *tier.Point) {
+	f.t.Helper()
+	f.await("a recovery point", func() bool {
+		p, _, _ = tier.NewestPoint(f.t.Context(), tier.NewArchive(l.objects, l.id), [][]byte{l.key})
+		return p != nil && wanted(p)
+	})
+	return p
+}
+
+// awaitSample waits until a recovery point has positions from after the call.
+func (l *lostCluster) awaitSample(f *fleet) *tier.Point {
+	f.t.Helper()
+	now := uint64(time.Now().UnixMicro())
+	return l.awaitPoint(f, func(p *tier.Point) bool {
+		for _, at := range p.Positions {
+			if at.Time <= now {
+				return false
+			}
+		}
+		return len(p.Positions) > 0
+	})
+}
+
+// protect fails the test if the lost cluster's prefix is written to. each is called for every request.
+func (l *lostCluster) protect(t *testing.T, each func()) {
+	l.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, op simstore.Op, name string) error {
+		if (op == simstore.Put || op == simstore.Delete) && strings.HasPrefix(name, l.id) {
+			t.Errorf("%s was written or deleted", name)
+		}
+		each()
+		return nil
+	}})
+}
+
+func frequentPoints(c *Config) { c.Tiered.RecoveryInterval = time.Second }
+
+// uploadOn starts node 1 with an uploaded topic and the user bob.
+func (a *archive) uploadOn(segments int, changes ...func(*Config)) *lostCluster {
+	a.start(1, changes...)
+	a.configure("remote.storage.enable=true retention.ms=86400000")
+	a.write(segments)
+	a.awaitTiers(0, 0, uint64(segments), "")
+	a.must(errorOf(a.c.CreateUser(a.t.Context(), wire.CreateUser{Username: "bob", Password: "secret", Status: wire.UserActive})))
+	return clusterIn(a.objects, a.running[1])
+}
+
+// loseDisk replaces node 1 by an empty one.
+func (a *archive) loseDisk(changes ...func(*Config)) {
+	_ = a.c.Close()
+	a.wipe(1)
+	a.start(1, changes...)
+	a.c = a.connect(1)
+}
+
+// expectRefusal also checks that nothing was changed.
+func (a *archive) expectRefusal(l *lostCluster, onDamage backup.OnDamage, text string) *backup.RebuildPlan {
+	a.t.Helper()
+	before, objects := a.running[1].Catalog(), len(a.objects.Names("/data/"))
+	plan, err := l.rebuild(a.t.Context(), a.c, onDamage)
+	if err == nil || !strings.Contains(err.Error(), text) {
+		a.t.Fatalf("got %v, want %q", err, text)
+	}
+	if now := a.running[1].Catalog(); now.OutdatesRecoveryPoint(before) || now.StreamCount() != before.StreamCount() ||
+		len(a.objects.Names("/data/")) > objects {
+		a.t.Errorf("the refusal %q has changed the cluster", text)
+	}
+	return plan
+}
+
+func (a *archive) logsIn(user, password string) bool {
+	c, err := client.Connect(a.t.Context(), "iggy://"+user+":"+password+"@"+hostOf(1)+":8090", client.WithDialer(a.dialer()))
+	return err == nil && c.Close() == nil
+}
+
+// The log is encrypted, has two leader epochs, and ends with an aborted transaction that spans objects. An undecided one follows.
+func TestRebuildChangesNoRead(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		c, times := startColdTopic(f, true), []time.Time{time.Now()}
+		aborting, committing := c.kafka.producer("a"), c.kafka.producer("b")
+		aborting.topic, committing.topic = "cold", "cold"
+		c.say(0, "deleted", "plain")
+		c.kafka.want("produce", aborting.produce(12, 0, 0, "aborted"), nil)
+		c.seal()
+		c.move(c.stream, c.topic, 0, (c.entry+1)%len(c.s))
+		times = append(times, time.Now())
+		c.kafka.want("produce", committing.produce(12, 0, 0, "committed"), nil)
+		c.kafka.want("commit", committing.commit(5), nil)
+		c.kafka.want("produce", aborting.produce(12, 0, 1, "aborted"), nil)
+		c.kafka.want("abort", aborting.abort(5), nil)
+		c.seal()
+		if _, err := c.admin.DeleteRecords(t.Context(), "cold", 0, 1); err != nil {
+			t.Fatal(err)
+		}
+		c.offload(7)
+		c.objects.SetFaults(simstore.Faults{})
+		const epochLines = 6
+		want, epoch := c.transcript(times)[epochLines:], c.listOffset(11, -1).LeaderEpoch
+		c.kafka.want("produce", committing.produce(12, 0, 0, "undecided"), nil)
+		c.configure("segment.ms", "1000")
+		c.seal()
+		c.configure("segment.ms", "86400000") // which causes a new sample
+		lost := clusterIn(c.objects, c.s[0])
+		lost.key = c.s[0].secrets[0]
+		lost.awaitSample(f)
+
+		_ = c.admin.Close()
+		f.wipe(0, 1, 2)
+		c.nodes = startNodes(f, c.change)
+		plan, err := lost.rebuild(t.Context(), f.connect(0), backup.RefuseDamage)
+		if err != nil || plan.Partitions[0].Run.End() != 7 || plan.Partitions[0].Next != 8 || !slices.Equal(plan.Untiered, []string{"t"}) {
+			t.Fatalf("%+v, %v", plan, err)
+		}
+		for _, name := range c.objects.Names(lost.id) {
+			c.objects.Lose(name)
+		}
+		f.wipe(c.entry) // it gets the import from the others
+		c.restart(c.entry)
+		f.awaitReady()
+		c.settled(c.stream, c.topic)
+		c.raw, c.kafka = c.nodes.login(c.entry), c.kafka.another()
+		if got := c.transcript(times)[epochLines:]; !slices.Equal(got, want) {
+			t.Errorf("rebuilt:\n%s\noriginal:\n%s", got, want)
+		}
+		c.say(0, "new")
+		if now, end := c.listOffset(11, -1), c.endOfEpoch(epoch); now.LeaderEpoch <= epoch || now.Offset != 8 || end.EndOffset != 7 {
+			t.Errorf("the end is %+v, and epoch %d ends at %d", now, epoch, end.EndOffset)
+		}
+	})
+}
+
+type observedConn struct {
+	net.Conn
+
+	written func()
+}
+
+func (c observedConn) Write(b []byte) (int, error) {
+	defer c.written()
+	return c.Conn.Write(b)
+}
+
+func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		const stream, topic = metadata.KafkaStream, "archive"
+		ctx, lost := t.Context(), a.uploadOn(2, frequentPoints, withKafka)
+		a.must(errorOf(a.c.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("not uploaded")})))
+		deny := wire.ACL{
+			ResourceType: "TOPIC", PatternType: "LITERAL", Name: topic, Principal: "User:bob", Host: "*", Operation: "READ", Permission: "DENY",
+		}
+		a.must(errorOf(a.c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{deny}})))
+		a.must(a.c.SetKafkaOffsets(ctx, stream, topic, "ahead", []wire.KafkaOffset{{Next: 3}}))
+		a.must(a.c.SetKafkaOffsets(ctx, stream, topic, "behind", []wire.KafkaOffset{{Next: 1}}))
+		a.must(a.c.StoreConsumerOffset(ctx, wire.Consumer{Kind: wire.ConsumerSingle, ID: wire.Name("single")}, stream, topic, 0, 2))
+		for q, left := a.c.Queue(stream, topic, "q"), 3; left > 0; left-- {
+			got, err := q.Receive(ctx, 1, time.Second)
+			if a.must(err); got[0].Offset > 0 {
+				a.must(q.Acknowledge(ctx, got[0].Accept()))
+			}
+		}
+		lost.awaitSample(a.fleet)
+		a.loseDisk(withKafka, shortDeleteDelay)
+
+		var left atomic.Int64
+		var interrupt atomic.Value
+		count := func() {
+			if left.Add(-1) == 0 {
+				interrupt.Load().(context.CancelFunc)()
+			}
+		}
+		lost.protect(t, count)
+		c := a.connect(1, client.WithDialer(simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
+			conn, err := a.dialer()(ctx, to)
+			return observedConn{conn, count}, err
+		})))
+		for requests := int64(1); ; requests++ {
+			attempt, cancel := context.WithCancel(ctx)
+			interrupt.Store(cancel)
+			left.Store(requests)
+			_, err := lost.rebuild(attempt, c, backup.RefuseDamage)
+			interrupted := attempt.Err() != nil
+			if cancel(); !interrupted {
+				if a.must(err); requests < 20 {
+					t.Fatalf("only %d requests were counted", requests)
+				}
+				break
+			}
+			time.Sleep(testDeleteDelay) // the collector sees each intermediate state
+		}
+
+		a.stop(1)
+		a.start(1, withKafka)
+		a.c = a.connect(1)
+		a.write(1)
+		a.awaitTiers(0, 2, 3, "")
+		a.expectFrom(1, 0)
+		groups, err := a.c.KafkaGroupLags(ctx, stream, topic)
+		a.must(err)
+		consumers, err := a.c.Lags(ctx, stream, topic)
+		a.must(err)
+		var got string
+		for _, l := range slices.Concat(groups, consumers) {
+			got += fmt.Sprintf("%s@%d ", l.Name, l.Offset)
+		}
+		var delivered []uint64
+		for range 3 {
+			deliveries, err := a.c.Queue(stream, topic, "q").Receive(ctx, 1, time.Second)
+			a.must(err)
+			for _, d := range deliveries {
+				delivered = append(delivered, d.Offset)
+			}
+		}
+		if slices.Sort(delivered); got != "ahead@2 behind@1 single@1 " || !slices.Equal(delivered, []uint64{0, 2}) {
+			t.Errorf("offsets %s, and the queue delivers %v", got, delivered)
+		}
+		acls, err := a.c.ACLs(ctx, wire.ACL{})
+		if expiry := a.running[1].Catalog().KafkaTopic(topic).Config.MessageExpiry; !slices.Equal(acls, []wire.ACL{deny}) || expiry != 86400e6 {
+			t.Errorf("ACLs %v, %v; retention %d", acls, err, expiry)
+		}
+		a.expectRefusal(lost, backup.RefuseDamage, "producers have written")
+	})
+}
+
+func TestRebuildRefusesWrongKeysAndForeignData(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		encrypted := func(c *Config) {
+			c.Crypt.Enabled = true
+			c.Crypt.Key, _ = testKey(1)
+		}
+		lost := a.uploadOn(1, frequentPoints, encrypted)
+		key := a.running[1].secrets[0]
+		lost.key = key
+		if p := lost.awaitSample(a.fleet); bytes.Contains(a.objects.Content(lost.id+"/"+p.Name()), []byte("Catalog")) {
+			t.Error("the recovery point is not encrypted")
+		}
+		a.expectRefusal(lost, backup.RefuseDamage, "from this cluster")
+		a.loseDisk()
+		for _, lost.key = range [][]byte{nil, make([]byte, 32)} {
+			a.expectRefusal(lost, backup.RefuseDamage, "is encrypted with the key")
+		}
+		lost.key = key
+		a.expectRefusal(lost, backup.RefuseDamage, "lacks the encryption key")
+		a.loseDisk(encrypted)
+		a.must(errorOf(a.c.CreateStream(t.Context(), "other")))
+		a.expectRefusal(lost, backup.RefuseDamage, `stream "other" that is not from this recovery point`)
+		a.must(a.c.DeleteStream(t.Context(), "other"))
+		a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.RefuseDamage)))
+		if a.expectFrom(1, 0); !a.logsIn("bob", "secret") {
+			t.Error("the password was not restored")
+		}
+	})
+}
+
+func TestRebuildReportsMissingObjects(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		lost := a.uploadOn(3, frequentPoints)
+		lost.awaitSample(a.fleet)
+		a.loseDisk()
+		names := a.objects.Names("/data/")
+		for i, name := range names {
+			content := a.objects.Lose(name)
+			if gaps := a.expectRefusal(lost, backup.RefuseDamage, "missing").Partitions[0].Gaps; len(gaps) != 1 || gaps[0].From != uint64(i) {
+				t.Errorf("without object %d: %v", i, gaps)
+			}
+			a.objects.Restore(name, content)
+		}
+		a.objects.Lose(names[1])
+		a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.BehindDamage)))
+		a.expectFrom(1, 2)
+		a.expectRefusal(lost, backup.BeforeDamage, "different offsets")
+		a.loseDisk()
+		a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.BeforeDamage)))
+		a.awaitTiers(0, 1, 1, "")
+	})
+}
+
+func TestRecoveryPointHasCredentialsOnlyOnRequest(t *testing.T) {
+	for _, optIn := range []bool{false, true} {
+		t.Run(fmt.Sprint(optIn), func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				lost := a.uploadOn(1, frequentPoints, func(c *Config) { c.Tiered.RecoveryCredentials = optIn })
+				a.must(errorOf(a.c.CreateToken(t.Context(), "token", time.Hour)))
+				cat, p := a.running[1].Catalog(), lost.awaitSample(a.fleet)
+				for _, secret := range []string{cat.UserByID(0).PasswordHash, cat.UserByID(1).PasswordHash, cat.UserByID(0).Token("token").Hash} {
+					if bytes.Contains(p.Catalog, []byte(secret[len(secret)-16:])) != optIn || slices.Equal(p.Locked, []string{"bob"}) == optIn {
+						t.Errorf("the secret %s, with the locked users %v", secret, p.Locked)
+					}
+				}
+				a.loseDisk()
+				a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.RefuseDamage)))
+				if a.logsIn("bob", "secret") != optIn || a.running[1].Catalog().UserByID(1).External() {
+					t.Error("bob has the wrong credentials")
+				}
+				if a.must(a.c.ChangePassword(t.Context(), "bob", "", "another")); !a.logsIn("bob", "another") {
+					t.Error("the new password does not work")
+				}
+			})
+		})
+	}
+}
+
+// The positions of the last point are from before the purge, and the collector has not deleted the objects.
+func TestRevocationAndPurgeAreInARecoveryPointAtOnce(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		ctx, lost := t.Context(), a.uploadOn(1)
+		abandoned := lost.awaitSample(a.fleet) // as if the metadata had been rolled back since
+		a.objects.Restore(lost.id+"/"+tier.PointID{Index: 1 << 40}.Name(), a.objects.Content(lost.id+"/"+abandoned.Name()))
+		everyone := wire.ACL{
+			ResourceType: "TOPIC", PatternType: "LITERAL", Name: "*", Principal: "User:*", Host: "*", Operation: "READ", Permission: "ALLOW",
+		}
+		for i, change := range []func() error{
+			func() error { return errorOf(a.c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{everyone}})) },
+			func() error { return errorOf(a.c.DeleteACLs(ctx, everyone)) },
+			func() error { return errorOf(a.c.CreateToken(ctx, "token", time.Hour)) },
+			func() error { return a.c.DeleteToken(ctx, "token") },
+			func() error { return a.c.DeleteUser(ctx, "bob") },
+			func() error { return a.c.PurgeTopic(ctx, metadata.KafkaStream, "archive") },
+		} {
+			a.must(change())
+			began, index := time.Now(), a.running[1].Catalog().Index()
+			if lost.awaitPoint(a.fleet, func(p *tier.Point) bool { return p.Index >= index }); time.Since(began) > 1200*time.Millisecond {
+				t.Errorf("change %d took %v", i, time.Since(began))
+			}
+		}
+		a.await("the deletion of old points", func() bool { return len(a.objects.Names("/recovery/")) == 6 })
+		a.loseDisk()
+		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		if a.awaitTiers(0, 0, 0, ""); a.running[1].Catalog().UserByName("bob") != nil {
+			t.Error("a deleted user is back")
+		}
+	})
+}
+
+func TestRecoveryPointKeepsTheOffsetsOfAnUnavailablePartition(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		for i := 1; i <= 3; i++ {
+			a.start(i, founder(i, 3), frequentPoints)
+		}
+		a.settle()
+		ctx, c, lost := t.Context(), a.connect(1), clusterIn(a.objects, a.running[1])
+		a.must(errorOf(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 3, Tiered: true, ReplicationFactor: 1})))
+		for id := range uint32(3) {
+			a.must(errorOf(c.Send(ctx, "s", "t", wire.PartitionID(id), client.Message{Payload: []byte("x")})))
+			a.must(c.StoreConsumerOffset(ctx, wire.Consumer{Kind: wire.ConsumerSingle}, "s", "t", id, 0))
+		}
+		lost.awaitSample(a.fleet)
+		for i, s := range a.running {
+			if s.store.Metadata().Leadership().Ready {
+				a.kill(i)
+				break
+			}
+		}
+		killed := uint64(time.Now().UnixMicro())
+		lost.awaitPoint(a.fleet, func(p *tier.Point) bool {
+			fresh, offsets := 0, 0
+			for _, at := range p.Positions {
+				if offsets += len(at.Offsets); at.Time > killed {
+					fresh++
+				}
+			}
+			if offsets != 3 {
+				t.Fatalf("%d offsets are left", offsets)
+			}
+			return fresh == 2
+		})
+	})
+}
+
+func TestRebuildFromDamagedRecoveryPoints(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		ctx, lost := t.Context(), a.uploadOn(2, frequentPoints)
+		lost.awaitSample(a.fleet)
+		lost.awaitSample(a.fleet)
+		a.loseDisk()
+		points := a.objects.Names("/recovery/")
+		a.objects.Corrupt(points[len(points)-1], 40)
+		if plan, err := lost.rebuild(ctx, a.c, backup.RefuseDamage); err != nil || len(plan.DamagedPoints) != 1 {
+			t.Fatalf("%+v, %v", plan, err)
+		}
+		a.loseDisk()
+		if _, err := backup.FindLostCluster(ctx, a.objects, "", ""); err == nil || !strings.Contains(err.Error(), lost.id) {
+			t.Errorf("with two clusters: %v", err)
+		}
+
+		a.must(a.objects.Delete(ctx, points))
+		unnamed := a.expectRefusal(lost, backup.RefuseDamage, "no intact recovery point").Unnamed
+		if len(unnamed) != 1 || unnamed[0].End != 2 {
+			t.Fatalf("found %+v", unnamed)
+		}
+		found, err := backup.FindLostCluster(ctx, a.objects, lost.id, "")
+		a.must(err)
+		importAs := func(name string) error {
+			topic := backup.TopicImport{Stream: metadata.KafkaStream, Topic: name, Sets: []uint64{unnamed[0].Set}, Partitions: 2}
+			plan, err := found.PlanImport(ctx, topic, backup.RefuseDamage)
+			a.must(err)
+			return backup.Rebuild(ctx, a.c, plan, a.objects, nil)
+		}
+		a.must(errorOf(a.c.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: "taken", Create: true})))
+		if err := importAs("taken"); err == nil || !strings.Contains(err.Error(), "choose another name") {
+			t.Errorf("into an existing topic: %v", err)
+		}
+		a.must(errors.Join(importAs("archive"), importAs("archive")))
+		a.write(1)
+		a.expectFrom(1, 0)
+	})
+}
+
+// importLoss imports a run whose object nobody reads.
+func importLoss() lossCase {
+	return lossCase{code: wire.CodeImportObjects, effect: command.Idempotent, call: cluster.CodeQuery, unobserved: true,
+		prepare: func(r *lossRig, c *client.Client) error {
+			cat, err := r.running[1].Catalog().PlanImport("s", "imported", 1, 1)
+			for t := range cat.Topics() {
+				t.Partitions[0].First = 2
+				err = cmp.Or(err, c.RestoreTopic(r.ctx, (&metadata.RestoreTopic{Stream: *cat.StreamByID(t.Stream), Topic: t}).Append(nil)))
+			}
+			return err
+		},
+		run: func(r *lossRig, c *client.Client) error {
+			t, run := r.running[1].Catalog().KafkaTopic("s.imported"), tier.Run{Objects: []tier.Object{{Next: 2}}}
+			return c.ImportObjects(r.ctx, wire.ImportObjects{StreamID: t.Stream, TopicID: t.ID, Objects: partition.AppendRun(nil, run)})
+		}}
+}
