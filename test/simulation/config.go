@@ -71,6 +71,7 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	}
 	if n.w.bucket != nil {
 		c.Cleaner.Interval, c.Tiered.DeleteDelay, c.Tiered.ReadTimeout = time.Second, deleteDelay, 3*time.Second
+		c.Tiered.RecoveryInterval = recoveryInterval
 	}
 	if !settings.clustered || n.index >= maxNodes {
 		return c

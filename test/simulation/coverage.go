@@ -30,6 +30,7 @@ const (
 	offsetsSkipped      = "mirror: a trim overtook it"
 	recordsStranded     = "mirror: records were stranded"
 	segmentOffloaded    = "disk: a node gave up messages that the object store has"
+	clusterRebuilt      = "store: a cluster was rebuilt from it"
 
 	deliveryLimitReached = "queue: a message was dead-lettered at the delivery limit"
 	checkpointsCompared  = "queue: two replicas had a checkpoint of the same entry"
@@ -61,7 +62,7 @@ func conditions() []string {
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
 		deliveryLimitReached, checkpointsCompared,
 		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
-		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded,
+		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {
 		for _, c := range sometimes {

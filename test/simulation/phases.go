@@ -56,6 +56,9 @@ func (w *world) run() {
 	}
 	w.phase("4: scrub", w.scrubEverything)
 	w.phase("4: final reads", func() { w.despiteStoreCut(w.readEverything) })
+	if w.bucket != nil {
+		w.phase("4: rebuild", w.verifyRebuild)
+	}
 	if w.ctx.Err() == nil {
 		w.history.DeadLettersRead()
 	}
