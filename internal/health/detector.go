@@ -42,6 +42,7 @@ type Detector struct {
 	peers map[uint64]peerReport
 
 	waits       [windowTicks]time.Duration
+	probeTime   time.Duration // of the last probe
 	probedUntil int
 	probeUntil  int
 	lagging     int // consecutive ticks for which the disk has been far slower than the others
@@ -65,15 +66,10 @@ func (d *Detector) Receive(peer uint64, r Report) { d.peers[peer] = peerReport{r
 // Tick takes a sample, and returns the peers whose reports have expired.
 func (d *Detector) Tick(s Sample) (silent []uint64) {
 	d.now++
-	// A late shard may only lack CPU time, and a long operation may delay nobody. Both at once mean that the shard waits for the disk.
-	wait := time.Duration(max(s.Awaited, min(s.Shards, s.Other))) * d.tick
 	if s.Probed {
-		// The samples have covered a long probe. Its own time could include a pause of the process.
-		wait, d.probedUntil = max(wait, min(s.ProbeTime, slowTicks*d.tick)), d.now+windowTicks
-		if s.ProbeTime >= d.tick/2 { // a shard writes for one group after the other, so shorter delays add up
-			wait = max(wait, time.Duration(min(s.Shards, slowTicks))*d.tick)
-		}
+		d.probeTime, d.probedUntil = s.ProbeTime, d.now+windowTicks
 	}
+	wait := d.currentWait(s)
 	d.waits[d.now%windowTicks] = wait
 
 	latency, faster := slices.Max(d.waits[:]), 0
@@ -94,6 +90,26 @@ func (d *Detector) Tick(s Sample) (silent []uint64) {
 	}
 	d.updateFaults(wait, latency, faster)
 	return silent
+}
+
+// currentWait returns how long requests have been waiting for the disk.
+func (d *Detector) currentWait(s Sample) time.Duration {
+	// A late shard may only lack CPU time. The disk is to blame as far as one operation lasts as long, or the probe is slow too: a shard
+	// writes for one group after the other, so short delays add up.
+	blamed := s.Other
+	switch {
+	case d.now >= d.probedUntil:
+	case d.probeTime >= slowTicks*d.tick:
+		blamed = s.Shards
+	case d.probeTime >= d.tick/2:
+		blamed = max(blamed, slowTicks)
+	}
+	wait := time.Duration(max(s.Awaited, min(s.Shards, blamed))) * d.tick
+	if s.Probed {
+		// The samples have covered a long probe. Its own time could include a pause of the process.
+		wait = max(wait, min(s.ProbeTime, slowTicks*d.tick))
+	}
+	return wait
 }
 
 // updateFaults needs a majority of the nodes to be faster for a new fault. One faster peer keeps it, so that a failure of another node does

@@ -140,6 +140,9 @@ func TestShortDelaysThatAddUpInAShardMakeADiskSlow(t *testing.T) {
 	all[0].background.Shards = 8
 	all.pass(1500 * time.Millisecond)
 	all[0].expect(t, "after 1.5 s", DiskSlow)
+	all[0].delay, all[0].background.Shards = 4*tick, 12
+	all.pass(5 * tick)
+	all[0].expect(t, "with a shard that misses an election timeout", DiskHung)
 }
 
 func TestOneShortHiccupIsNoFault(t *testing.T) {

@@ -14,6 +14,7 @@ type conditions struct {
 	byNode    [membership.MaxNode + 1]atomic.Uint32
 	reported  [membership.MaxNode + 1]atomic.Bool // false for the peers of a cluster whose version has no reports
 	fullUntil atomic.Int64                        // Clock.Mono; see Group.refusalForSpace
+	stalledAt atomic.Int64                        // Clock.Mono at which this node's disk last became hung or slow
 
 	peerChanged atomic.Bool   // since ReviewLeaderships
 	reviewed    atomic.Uint32 // this node's condition at that time
@@ -58,7 +59,11 @@ func (h *Host) ReviewLeaderships() {
 		c.fullUntil.CompareAndSwap(until, 0)
 	}
 	own := uint32(h.Condition(h.cfg.NodeID))
-	if before, peerChanged := c.reviewed.Swap(own), c.peerChanged.Swap(false); own == 0 || own == before && !peerChanged {
+	before, peerChanged := c.reviewed.Swap(own), c.peerChanged.Swap(false)
+	if health.Condition(own).Stalled() && !health.Condition(before).Stalled() {
+		c.stalledAt.Store(int64(h.cfg.Clock.Mono()))
+	}
+	if own == 0 || own == before && !peerChanged {
 		return
 	}
 	h.doOnShards(func(s *shard) {

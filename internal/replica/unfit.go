@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/health"
 	"github.com/whippetmq/whippet/internal/replica/membership"
@@ -17,6 +18,8 @@ const (
 	unfitSlowdown = 4
 	// fullTimeouts is for how many election timeouts a node counts as full after it has refused a request for lack of space.
 	fullTimeouts = 5
+	// reliefTimeouts is for how many election timeouts followers that no quorum needs stop writing, once their disk has stalled.
+	reliefTimeouts = 3
 	// maxHungJobs is how many appends a follower queues for a hung disk.
 	maxHungJobs = 4
 )
@@ -68,7 +71,8 @@ func (g *Group) yieldIfUnfit() {
 
 // abandonsWrites reports whether a transfer that has begun goes ahead although entries are not applied here.
 func (g *Group) abandonsWrites() bool {
-	return !g.ownCondition().CanWrite() && g.host.cfg.Clock.Mono()-g.transfer.since >= drainTicks*g.host.cfg.Tick && g.unfit()
+	late := g.shard.tickedBy > 1 // its next turn may be far off
+	return !g.ownCondition().CanWrite() && (late || g.host.cfg.Clock.Mono()-g.transfer.since >= drainTicks*g.host.cfg.Tick) && g.unfit()
 }
 
 // skipsElectionTick slows the election clock of an unfit replica whose vote the others do not need.
@@ -82,10 +86,18 @@ func (g *Group) sparesFollower(node uint64) bool {
 	return g.host.Condition(node).Has(health.DiskHung) && g.hasFitterVoter(health.DiskHung)
 }
 
-// dropsAppend reports whether a follower ignores an append, which the leader repeats after the recovery. Even an empty one takes memory
-// until the earlier writes return.
+// dropsAppend reports whether a follower on a stalled disk ignores an append, which the leader repeats later.
 func (g *Group) dropsAppend() bool {
-	return g.jobs.len() >= maxHungJobs && g.leadTerm == 0 && g.leader.Load() != 0 && g.ownCondition().Has(health.DiskHung)
+	h, own := g.host, g.ownCondition()
+	switch {
+	case !own.Stalled() || g.leadTerm != 0 || g.leader.Load() == 0:
+		return false
+	case own.Has(health.DiskHung) && g.jobs.len() >= maxHungJobs:
+		return true // even an empty append takes memory until the earlier writes return
+	}
+	// At first the shard needs its time to transfer leaderships, and to refuse the requests that clients have queued.
+	stalledFor := h.cfg.Clock.Mono() - time.Duration(h.conditions.stalledAt.Load())
+	return g.cfg.ID != MetadataGroup && stalledFor < reliefTimeouts*h.cfg.electionTimeout() && g.unfit()
 }
 
 // refusalForSpace returns the error for a request that does not fit on this node's disk. If the other voters have space, the client is to

@@ -103,3 +103,18 @@ func TestUnfitReplicaLeavesTheElectionToOthers(t *testing.T) {
 		t.Errorf("the slow node has won %d elections", n)
 	}
 }
+
+func TestSlowFollowerPausesOnlyWhileItIsNotNeeded(t *testing.T) {
+	const id = 5
+	for nodes, pauses := range map[int]bool{2: false, 3: true} {
+		s := newUnseededStage(t, nodes, id)
+		l := s.leader(id)
+		slow := s.nodes[int(l.id)%nodes]
+		s.reportConditions(slow, health.DiskSlow)
+		s.write(l, id, 1)
+		took := s.until("the entry", 4*time.Second, func() bool { return len(slow.ms[id].list()) == 1 })
+		if paused := took > time.Second; paused != pauses {
+			t.Errorf("one of %d replicas got the entry after %v", nodes, took)
+		}
+	}
+}
