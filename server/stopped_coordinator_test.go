@@ -44,6 +44,15 @@ func wantStoppedCoordinator(f *fleet, k *rawKafka, log *logText, name string) {
 	k.producer("other")
 }
 
+func recoverCoordinator(f *fleet, name string, force bool) {
+	f.t.Helper()
+	f.with(1, func(ctx context.Context, c *client.Client) error {
+		id := uint32(metadata.CoordinatorOf(name))
+		_, err := c.RecoverPartition(ctx, metadata.KafkaStream, wire.CoordinatorTopic, id, client.RecoverOptions{Force: force})
+		return err
+	})
+}
+
 func TestCoordinatorStopsAtCorruption(t *testing.T) {
 	t.Parallel()
 	for name, corrupt := range map[string]func(f *fleet, file string, data []byte){
@@ -51,7 +60,7 @@ func TestCoordinatorStopsAtCorruption(t *testing.T) {
 			f.flipBits(1, file, int64(bytes.Index(data, []byte("\x08\x07\x00\x00\x00billing"))+6), 1)
 		},
 		"tail": func(f *fleet, file string, data []byte) {
-			for at := len(data) - 200; at < len(data); at++ {
+			for at := len(data) - 160; at < len(data); at++ {
 				f.flipBits(1, file, int64(at), 0x55)
 			}
 		},
@@ -79,6 +88,20 @@ func TestCoordinatorStopsAtCorruption(t *testing.T) {
 				f.stop(1) // no checkpoint may hide the loss
 				start()
 				wantStoppedCoordinator(f, k, log, p.name)
+
+				recoverCoordinator(f, p.name, name == "tail")
+				p.wantOffset(p.name, 1)
+				want := []string{"0", "1", "next"}
+				if code := p.commit(3); code == 0 {
+					want = []string{"0", "1", "2", "next"}
+				} else {
+					k.want("the open transaction", code, kerr.ProducerFenced)
+				}
+				p = k.producer(p.name)
+				k.want("produce", p.produce(12, 0, 0, "next"), nil)
+				k.want("commit", p.commit(5), nil)
+				time.Sleep(30 * time.Second) // the partition asks for the outcome
+				k.wantCommitted("t", 0, want...)
 			})
 		})
 	}
@@ -103,9 +126,10 @@ func TestCoordinatorWithoutFilesStaysOffline(t *testing.T) {
 			n.restart(i)
 		}
 		wantStoppedCoordinator(f, k, log, p.name)
-		f.with(1, func(ctx context.Context, c *client.Client) error {
-			return c.DiscardPartition(ctx, metadata.KafkaStream, wire.CoordinatorTopic, id)
-		})
+		if r := f.running[1].broker.ComputeReadiness(); !r.CaughtUp {
+			t.Errorf("the node cannot serve its other clients: %v", r)
+		}
+		recoverCoordinator(f, p.name, true)
 		k.producer(p.name)
 		f.awaitReady()
 	})

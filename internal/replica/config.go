@@ -183,9 +183,6 @@ type GroupConfig struct {
 	Assignment membership.Assignment // as of the start; see Mover.Assign
 	RefuseLost bool                  // never restart a group whose replicas were all lost; a sole one fails with ErrReplicaLost
 
-	// KeepCorruptTail fails the start instead of truncating a corrupt tail that no other replica has.
-	KeepCorruptTail bool
-
 	// ConfirmCopy reports whether other nodes have every committed entry of the metadata group. It must work without links, and return
 	// within seconds. If it is nil, an unreadable log is always kept.
 	ConfirmCopy func(context.Context) bool

@@ -103,8 +103,9 @@ func (f *groupFiles) open() (l loaded, err error) {
 		whole.damage.tolerable = l.tolerates(damage) && whole.tolerates(damage) && whole.damage.first == nil
 		whole.damage.first = damage
 		return whole, nil
-	case end && !unreadable && f.cfg.ID != MetadataGroup && !f.cfg.KeepCorruptTail:
+	case end && !unreadable && f.cfg.ID != MetadataGroup && !f.cfg.StateOnly:
 		// The number of lost messages is unknown. The metadata is exempt: it would forget partitions whose files still exist.
+		// So is a coordinator, which would forget offsets and decisions.
 		f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", err)
 		return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 	case !shared:

@@ -66,7 +66,6 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		close(urgent) // consumers must not wait until thousands of partitions have started
 		err := s.startGroup(&c.Replica, urgent, func(cfg *replica.GroupConfig) {
 			cfg.Machine, cfg.LargeEntries, cfg.PersistSome, cfg.Labels = c.machine, true, true, labels
-			cfg.KeepCorruptTail = true
 		})
 		withRemedy := []any{"coordinator", ref.Partition, "remedy", CoordinatorRemedy(ref.Partition)}
 		if s.completeStart(&c.Replica, err, "coordinator could not be started", withRemedy); err == nil {

@@ -84,6 +84,10 @@ var knownBugs = []bug{
 	{"missing-directory", []edit{
 		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {", "if planted { return nil }"),
 	}},
+	// A coordinator whose directory is missing restarts without its offsets.
+	{"missing-coordinator", []edit{
+		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {", "if planted && cfg.StateOnly { return nil }"),
+	}},
 	// After a power loss, a missing directory is taken for one that was never flushed.
 	{"missing-directory-after-power-loss", []edit{
 		{"internal/replica/members.go", "if !h.HasVoted(cfg.ID) {",

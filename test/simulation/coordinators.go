@@ -3,11 +3,103 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"path"
+	"slices"
+	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
+
+// damageCoordinator corrupts a record in the only copy of a coordinator, or deletes all its copies, during a crash. That excuses nothing:
+// the coordinator must stop, and only the operator's remedy may lose its state.
+func damageCoordinator(s *step) bool {
+	if s.awaitView(5*time.Second, s.obstacle) != "" || !s.history.CoordinatorsIntact() || !s.crashAndDamageCoordinator() {
+		return false
+	}
+	s.last()
+	s.recoverCoordinators() // if it is too early for that, the recovery phase does it
+	return true
+}
+
+func (s *step) crashAndDamageCoordinator() bool {
+	nodes := s.members()
+	for _, n := range nodes {
+		defer n.kill()()
+	}
+	var records []coordinatorRecord
+	s.node.withDisk(func(disk *vfs.Mem) { records = replayedCoordinatorRecords(disk) })
+	if len(records) == 0 {
+		return false
+	}
+	victim := pick(s.rng, records...)
+	s.history.StopCoordinator()
+	if len(nodes) == 1 && !oneIn(s.rng, 3) {
+		s.saw("corrupt record")
+		at := victim.Position + s.rng.Int64N(victim.Bytes)
+		s.log(s.node.name, "has a flipped bit at byte %d of %s, in entry %d", at, victim.file, victim.Index)
+		s.node.withDisk(func(disk *vfs.Mem) { disk.Corrupt(victim.file, at, 1) })
+		return true
+	}
+	s.saw("missing")
+	s.log("step", "all nodes lose coordinator %d", victim.coordinator)
+	for _, n := range nodes {
+		n.withDisk(func(disk *vfs.Mem) {
+			for _, dir := range coordinatorDirs(disk) {
+				if dir.coordinator == victim.coordinator {
+					_, _ = disk.RemoveAll(dir.path), disk.SyncDir(path.Dir(dir.path)) // neither fails in memory
+				}
+			}
+		})
+	}
+	return true
+}
+
+type coordinatorDir struct {
+	coordinator uint32
+	path        string
+}
+
+func coordinatorDirs(disk *vfs.Mem) (dirs []coordinatorDir) {
+	const parent = dataDir + "/coordinators"
+	entries, _ := disk.List(parent)
+	for _, e := range entries {
+		dir := coordinatorDir{path: path.Join(parent, e.Name)}
+		if _, err := fmt.Sscanf(e.Name, "%d-", &dir.coordinator); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+type coordinatorRecord struct {
+	segment.DumpRecord
+
+	coordinator uint32
+	file        string
+}
+
+// replayedCoordinatorRecords returns the records of clients that no checkpoint covers.
+func replayedCoordinatorRecords(disk *vfs.Mem) (records []coordinatorRecord) {
+	for _, dir := range coordinatorDirs(disk) {
+		checkpoint, file := newestCheckpoint(disk, dir.path), ""
+		_ = segment.Dump(disk, dir.path, func(item segment.DumpItem) error { // what it cannot read is corrupt already
+			switch item := item.(type) {
+			case *segment.DumpSegment:
+				file = path.Join(dir.path, item.File)
+			case *segment.DumpRecord:
+				if item.Index > checkpoint && slices.Contains([]string{"coordinator", "coordinator-flushed"}, item.Kind) {
+					records = append(records, coordinatorRecord{*item, dir.coordinator, file})
+				}
+			}
+			return nil
+		})
+	}
+	return records
+}
 
 // recoverCoordinators applies the remedy to the coordinators that the cluster reports as stopped, if the model allows them to fail. It
 // reports whether there were any.

@@ -29,6 +29,7 @@ var faults = []row{
 	{name: "corruption", weight: 4, masks: true, run: corruptFile, sometimes: []string{"metadata", "flipped bit", "bad sector", "truncation"}},
 	{name: "failing disk", weight: 4, masks: true, run: corruptLogs},
 	{name: "bit rot", weight: 3, masks: true, needs: severalNodes, run: rotOldData, sometimes: []string{"then a shrink"}},
+	{name: "damaged coordinator", weight: 2, masks: true, run: damageCoordinator, sometimes: []string{"corrupt record", "missing"}},
 	{name: "I/O errors", weight: 4, run: failOperations, sometimes: []string{"read", "flush"}},
 	{name: "unreadable files", weight: 3, run: failReads},
 	{name: "full disk", weight: 2, run: fillDisk},

@@ -2,10 +2,22 @@ package model
 
 import "slices"
 
+// StopCoordinator records damage to all copies of a coordinator that the nodes can detect. It may then fail, but loses nothing unless a
+// further fault hides that damage.
+func (h *History) StopCoordinator() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mayFail[Coordinators], h.coordinatorStopped = true, true
+}
+
 // AcceptCoordinatorLoss records that an operator is about to restart a coordinator with what is left of it.
 func (h *History) AcceptCoordinatorLoss() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.excuseCoordinators()
+}
+
+func (h *History) excuseCoordinators() {
 	h.excuses = append(h.excuses, excuse{partition: Coordinators, span: Span{h.now(), forever}, total: true})
 }
 

@@ -44,6 +44,8 @@ type promise struct {
 	trims         []trim
 	wrongClocks   []wrongClock
 	aheadSince    Time // when a node first started with its clock ahead
+
+	coordinatorStopped bool // see StopCoordinator
 }
 
 // excuse is a time in which a partition may have lost messages, and used their offsets again.
@@ -93,6 +95,9 @@ func (h *History) addDamage(node string, d Damage, p Partition) {
 	h.tornWrites[node] = h.tornWrites[node] || d == Unflushed
 	if d == Unflushed && h.topics[p.Topic].persisted {
 		return
+	}
+	if p == Coordinators && h.coordinatorStopped {
+		h.excuseCoordinators()
 	}
 	if h.damage[p] == nil {
 		h.damage[p] = map[string]Damage{}

@@ -134,6 +134,7 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		{"corrupt marker reported", KeepAll, seenAndHidden(func(s *script) { s.MarkerLost("") }), ""},
 		{"committed with its producer's next one", KeepAll, readWithoutCommit(func(*script) {}), ""},
 		{"committed by another producer", KeepAll, readWithoutCommit(func(s *script) { s.Initialized("id") }), Atomicity},
+		{"coordinator that should have stopped", KeepAll, committedAndLost(func(s *script) { s.StopCoordinator() }), NoLoss},
 		{"loss accepted", KeepAll, committedAndLost(func(s *script) { s.AcceptCoordinatorLoss() }), ""},
 		{"marker lost", KeepAll, committedAndLost(func(s *script) { s.Settle(s.now()); s.damage(Unflushed, "a", "b") }), ""},
 		{"lost by a producer that started after the damage", KeepAll, func(s *script) {
