@@ -119,6 +119,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "A transaction that has been open for {{ $value | humanizeDuration }} holds back the consumers of {{ $labels.stream }}/{{ $labels.topic }}."}
+      - alert: WhippetCoordinatorOffline
+        expr: whippet_offline_coordinators > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} coordinators on {{ $labels.instance }} have no leader: their Kafka groups and transactions are stopped."}
       - alert: WhippetTransactionLost
         expr: increase(whippet_transaction_lost_aborts_total[1h]) > 0 or (whippet_transaction_lost_aborts_total > 0 unless whippet_transaction_lost_aborts_total offset 1h)
         labels: {severity: critical}
