@@ -17,6 +17,15 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+func coordinatorHealth(f *fleet) string {
+	var info *wire.ClusterInfo
+	f.with(1, func(ctx context.Context, c *client.Client) (err error) {
+		info, err = c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+		return err
+	})
+	return fmt.Sprint(info.Health.Findings)
+}
+
 // wantStoppedCoordinator checks that node 1 tells clients and operators how to recover the coordinator of a name, and serves the others.
 func wantStoppedCoordinator(f *fleet, k *rawKafka, log *logText, name string) {
 	f.t.Helper()
@@ -28,12 +37,14 @@ func wantStoppedCoordinator(f *fleet, k *rawKafka, log *logText, name string) {
 	k.want("FindCoordinator", found.ErrorCode, kerr.CoordinatorNotAvailable)
 	fetch := &kmsg.OffsetFetchRequest{Version: 7, Group: name}
 	k.want("OffsetFetch", k.at(kafkaAddressOf(1)).call(fetch).(*kmsg.OffsetFetchResponse).ErrorCode, kerr.NotCoordinator)
-	var info *wire.ClusterInfo
-	f.with(1, func(ctx context.Context, c *client.Client) (err error) {
-		info, err = c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-		return err
-	})
-	for where, text := range map[string]string{"error": *found.ErrorMessage, "log": log.String(), "health": fmt.Sprint(info.Health.Findings)} {
+	advice := remedy
+	if len(f.running) > 1 {
+		advice = "whippet cluster health"
+	}
+	if !strings.Contains(*found.ErrorMessage, advice) {
+		f.t.Errorf("the error lacks %q: %s", advice, *found.ErrorMessage)
+	}
+	for where, text := range map[string]string{"log": log.String(), "health": coordinatorHealth(f)} {
 		if !strings.Contains(text, remedy) {
 			f.t.Errorf("the %s lacks the remedy: %s", where, text)
 		}
@@ -122,9 +133,13 @@ func TestCoordinatorWithoutFilesStaysOffline(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for i := range 3 {
-			n.restart(i)
+		n.restart(0)
+		n.restart(1)
+		time.Sleep(10 * time.Second) // virtual: the replicas start
+		if findings := coordinatorHealth(f); strings.Contains(findings, "partition recover") {
+			t.Errorf("the third node may still have the log: %s", findings)
 		}
+		n.restart(2)
 		wantStoppedCoordinator(f, k, log, p.name)
 		if r := f.running[1].broker.ComputeReadiness(); !r.CaughtUp {
 			t.Errorf("the node cannot serve its other clients: %v", r)

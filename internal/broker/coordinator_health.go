@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/store"
@@ -27,18 +28,28 @@ func (b *Broker) coordinatorProblem(mp metadata.Partition) string {
 // resetting their offsets.
 func (b *Broker) coordinatorRefusal(mp metadata.Partition) error {
 	reason := b.coordinatorProblem(mp)
-	if reason == "" {
+	if reason == "" || !b.cfg.Router.Coordinator(mp).Sole() { // another replica may have the log
 		reason = fmt.Sprintf("coordinator %d has no leader: retry, or see whippet cluster health", mp.ID)
 	}
 	return &wire.Refusal{Code: wire.ErrTransientNotAccepted, Reason: reason}
 }
 
-// coordinatorFindings reports the coordinators that have stopped on this node.
-func (b *Broker) coordinatorFindings(context.Context) (found []finding) {
+// coordinatorFindings reports the coordinators that have stopped on this node, and that no other replica can restore.
+func (b *Broker) coordinatorFindings(ctx context.Context) (found []finding) {
 	for _, mp := range b.cfg.Metadata.Catalog().Coordinators() {
-		if problem := b.coordinatorProblem(mp); problem != "" {
+		if problem := b.coordinatorProblem(mp); problem != "" && !b.mayHaveCoordinatorLog(ctx, mp) {
 			found = append(found, finding{Group: mp.Group(), Problem: problem})
 		}
 	}
 	return found
+}
+
+// mayHaveCoordinatorLog reports whether a voter has a log of the coordinator, or does not answer and has not been declared dead.
+func (b *Broker) mayHaveCoordinatorLog(ctx context.Context, mp metadata.Partition) bool {
+	logs, table := b.cfg.Router.Coordinator(mp).FindLogs(ctx), b.cfg.Metadata.Catalog().NodeTable()
+	return slices.ContainsFunc(mp.Members, func(id uint8) bool {
+		has, answered := logs[id]
+		n := table.Node(id)
+		return has || !answered && (n == nil || !n.Dead)
+	})
 }

@@ -36,7 +36,7 @@ func (c *Coordinator) StopCause() string {
 
 // CoordinatorRemedy tells an operator how to bring back a coordinator whose state is damaged or missing.
 func CoordinatorRemedy(index uint32) string {
-	return fmt.Sprintf(`restore its files and restart the node, or run "whippet partition recover %s %s %d"`,
+	return fmt.Sprintf(`if no other node has its files, restore them and restart, or run "whippet partition recover %s %s %d"`,
 		metadata.KafkaStream, wire.CoordinatorTopic, index)
 }
 
