@@ -65,7 +65,8 @@ func (c *checker) checkRead(r Read) {
 		if e.at >= next && committed >= r.EndAsOf {
 			continue
 		}
-		if !c.mayBeCleanedUp(e, r) && ((r.Demanded[e.at] || !c.excusedAt(r.Partition, e.at, committed, span.union(e.stored))) || c.silentlyAborted(e, r)) {
+		if !c.mayBeCleanedUp(e, r) &&
+			(r.Demanded[e.at] || !c.excusedAt(r.Partition, e.at, committed, span.union(e.stored)) || c.silentlyAborted(e, r)) {
 			c.report(r.Checks, r.Span.To, "%v: %s read %d messages from offset %d at %v, but not %v at offset %d, committed by %v",
 				r.Partition, r.Reader, len(r.Records), r.From, r.Span.From, e, e.at, e.stored.To)
 			return
