@@ -61,6 +61,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} keeps data {{ $value | humanizeDuration }} longer since its clock stepped forward."}
+      - alert: WhippetDiskStalled
+        expr: max by (job, name) (whippet_node_fault{fault=~"disk hung|disk slow"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The disk of node {{ $labels.name }} hangs, or is far slower than the others."}
       - alert: WhippetDiskFull
         expr: whippet_disk_full == 1
         labels: {severity: critical}
