@@ -188,7 +188,8 @@ func (g *Group) bestTransferee() uint64 {
 		if condition.Has(health.DiskHung) || best != 0 && rival.FitterThan(condition) {
 			return
 		}
-		if best == 0 || condition.FitterThan(rival) || pr.Match > most.Match || pr.Match == most.Match && g.cfg.ID.Rank(id) > g.cfg.ID.Rank(best) {
+		if best == 0 || condition.FitterThan(rival) ||
+			pr.Match > most.Match || pr.Match == most.Match && g.cfg.ID.Rank(id) > g.cfg.ID.Rank(best) {
 			best, most = id, pr
 		}
 	})
