@@ -157,7 +157,7 @@ groups:
         expr: max by (job) (whippet_tiered_collection_failing) > 0
         for: 30m
         labels: {severity: warning}
-        annotations: {summary: "Garbage collection of the object store is failing, so deleted messages stay in it."}
+        annotations: {summary: "The metadata leader cannot delete old objects or write recovery points."}
       - alert: WhippetMirrorLag
         expr: max by (job, mirror, topic) (whippet_mirror_lag_seconds) > 60
         for: 5m
