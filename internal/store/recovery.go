@@ -16,6 +16,8 @@ import (
 	"github.com/whippetmq/whippet/internal/tier"
 )
 
+const keptLogMessage = "keeping the log of a replica from before a recovery; delete it if the lost messages are not needed"
+
 var errSourceShrunk = errors.New(`the chosen copy has less than it had: run "whippet partition recover" again`)
 
 // buildRecovered writes the directory of the replica that a pending recovery has created, and does nothing for any other. The previous
@@ -68,7 +70,11 @@ func (s *Store) salvage(i Incarnation, mp metadata.Partition) error {
 	kept := log.describe(v.Generation)
 	s.cfg.Logger.Warn("log recovered", "dir", dir, "next_offset", kept.Next, "lost_offsets", kept.Lost, "lost_entries", kept.LostEntries,
 		"resume_offset", max(v.Resume, kept.Next))
-	if v.Source == metadata.FromLog && kept.LostEntries == 0 && !log.TailLost {
+	switch {
+	case v.Source != metadata.FromLog:
+	case kept.LostEntries > 0 || log.TailLost:
+		s.cfg.Logger.Warn(keptLogMessage, "dir", s.dirOf(source))
+	default:
 		return s.removeDir(s.dirOf(source)) // the new log has all of it
 	}
 	return nil
@@ -131,7 +137,7 @@ func (s *Store) keepSuperseded(i Incarnation) bool {
 		return true
 	}
 	if !isSource {
-		s.cfg.Logger.Warn("keeping the log of a replica from before a recovery; delete it if the lost messages are not needed", "dir", dir)
+		s.cfg.Logger.Warn(keptLogMessage, "dir", dir)
 	}
 	s.keptDirs[i] = true
 	signal(s.wake) // the group may have been deleted meanwhile
