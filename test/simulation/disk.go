@@ -164,7 +164,8 @@ func (n *node) replicaDirs() map[string]model.Partition {
 			entries, _ := disk.List(parent)
 			for _, e := range entries {
 				var id uint32
-				if _, err := fmt.Sscanf(e.Name, "%d-", &id); err == nil {
+				_, superseded := n.superseded.Load(path.Join(parent, e.Name))
+				if _, err := fmt.Sscanf(e.Name, "%d-", &id); err == nil && !superseded {
 					dirs[path.Join(parent, e.Name)] = t.partition(id)
 				}
 			}

@@ -15,6 +15,9 @@ import (
 // committedSnapshot is the subdirectory of a replica from which a snapshot's files move into place.
 const committedSnapshot = "/incoming-complete"
 
+// A kept record may span the offsets that a recovery has skipped, up to a multiple of resumeStep. Only the first can have had messages.
+const resumeStep, mostMessages = 1_000_000_000, 10_000
+
 // watchDisposal runs before a file operation. If that takes messages which no disk of the cluster has otherwise, it tells the model.
 func (n *node) watchDisposal(op vfs.Op) {
 	n.watchQuarantine(op)
@@ -111,8 +114,14 @@ func (n *node) visitOffsets(replica string, visit func(file string, end int64, o
 			case *segment.DumpSegment:
 				file = path.Join(dir, item.File)
 			case *segment.DumpRecord:
-				for i := uint32(0); item.DumpData != nil && !item.Corrupt() && item.Marker != "gap" && i < item.Count; i++ {
-					visit(file, item.Position+item.Bytes, item.Offset+uint64(i))
+				if item.DumpData == nil || item.Corrupt() || item.Marker == "gap" {
+					return nil
+				}
+				for offset, end := item.Offset, item.Offset+uint64(item.Count); offset < end; offset++ {
+					visit(file, item.Position+item.Bytes, offset)
+					if resumed := offset - offset%resumeStep + resumeStep; offset%resumeStep >= mostMessages && resumed <= end {
+						offset = resumed - 1
+					}
 				}
 			}
 			return nil

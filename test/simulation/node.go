@@ -43,6 +43,7 @@ type node struct {
 	hadSlowDisk atomic.Bool // slower than the others, at some time
 
 	unreadable sync.Map // the names of the logs whose reads a fault is failing
+	superseded sync.Map // the directories that it reports to keep from before a recovery; they are no replicas
 
 	mu           sync.Mutex // not held while waiting
 	rng          *rand.Rand

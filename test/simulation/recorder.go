@@ -78,6 +78,9 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	r.AddAttrs(l.attrs...)
 	r.Attrs(func(a slog.Attr) bool {
 		text, panicked = text+" "+a.String(), panicked || a.Key == "stack"
+		if a.Key == "dir" && strings.Contains(r.Message, "from before a recovery") {
+			n.superseded.Store(a.Value.String(), true)
+		}
 		if a.Key == "step" {
 			n.w.noteMoveStep(a.Value.String())
 		}
