@@ -130,7 +130,8 @@ func TestTrafficLeavesSpaceForTheRemedy(t *testing.T) {
 				a.c = a.connect(last)
 				inactive := wire.UserInactive
 				a.must(errors.Join(
-					a.c.ChangePassword(ctx, "app", "secret", "another"), a.c.UpdatePermissions(ctx, "app", nil), a.c.UpdateUser(ctx, "app", nil, &inactive),
+					a.c.ChangePassword(ctx, "app", "secret", "another"), a.c.UpdatePermissions(ctx, "app", nil),
+					a.c.UpdateUser(ctx, "app", nil, &inactive),
 				))
 				a.must(a.c.DeleteConsumerOffset(ctx, consumer, metadata.KafkaStream, "archive", 0))
 				a.kill(last)

@@ -116,7 +116,8 @@ var operations = [256]row{
 		new: func() operation { return new(DeleteKafkaTopic) }, server: true, action: ActionDeleteTopic, class: remedy, since: KafkaTopics,
 	},
 	OpConfigureKafkaTopic: {
-		new: func() operation { return new(ConfigureKafkaTopic) }, server: true, action: ActionConfigureTopic, class: remedy, since: KafkaAdmin,
+		new:    func() operation { return new(ConfigureKafkaTopic) },
+		server: true, action: ActionConfigureTopic, class: remedy, since: KafkaAdmin,
 	},
 	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, class: remedy, since: KafkaAdmin},
 

@@ -60,7 +60,7 @@ var loggedConditions = map[string]string{
 func conditions() []string {
 	all := slices.AppendSeq([]string{
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
-		deliveryLimitReached, checkpointsCompared,
+		deliveryLimitReached, checkpointsCompared, disksFreed,
 		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt,
 	}, maps.Keys(loggedConditions))

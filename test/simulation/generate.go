@@ -65,6 +65,7 @@ func Generate(seed uint64) Plan {
 	addBadDisks(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	addThrottled(&p)
+	addFullDisks(&p)
 	return p
 }
 

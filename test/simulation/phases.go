@@ -68,6 +68,9 @@ func (w *world) run() {
 		w.mirror.source.Close()
 	}
 	w.phase("4: audit logs", w.checkAuditLogs)
+	if w.plan.DiskRemedy != "" {
+		w.phase("4: full disks", w.recoverFromFullDisks)
+	}
 	w.phase("4: deletion", w.deleteEverything)
 	if w.bucket != nil {
 		w.phase("4: garbage collection", w.awaitEmptyBucket)

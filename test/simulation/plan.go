@@ -25,6 +25,8 @@ type Plan struct {
 	Steps     []Step
 	// Outage begins when the cluster has calmed down after the steps, unless one of their faults stays.
 	Outage *Step `json:",omitzero"`
+	// DiskRemedy, if set, must free the disks that fill up after the final reads: delete, purge, trim or retention.
+	DiskRemedy string `json:",omitzero"`
 }
 
 // Cluster is the topology at the start, and the settings that all nodes share.

@@ -48,6 +48,7 @@ const (
 	Objects         Invariant = "S12 objects"
 	TieringProgress Invariant = "L6 tiering progress"
 	QueuesDrain     Invariant = "L7 queues drain"
+	DisksAreFreed   Invariant = "L8 disks are freed"
 	ResourcesReturn Invariant = "R1 resources return"
 	NoPanic         Invariant = "R2 no panic or deadlock"
 )
