@@ -119,7 +119,9 @@ var operations = [256]row{
 		new:    func() operation { return new(ConfigureKafkaTopic) },
 		server: true, action: ActionConfigureTopic, class: remedy, since: KafkaAdmin,
 	},
-	OpAlterScram: {new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, class: remedy, since: KafkaAdmin},
+	OpAlterScram: {
+		new: func() operation { return new(AlterScram) }, server: true, action: ActionManageUsers, class: remedy, since: KafkaAdmin,
+	},
 
 	OpCreateACLs: {new: func() operation { return new(CreateACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
 	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
