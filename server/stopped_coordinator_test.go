@@ -102,8 +102,10 @@ func TestCoordinatorStopsAtCorruption(t *testing.T) {
 
 				recoverCoordinator(f, p.name, name == "tail")
 				p.wantOffset(p.name, 1)
+				clear(k.conns) // an inherited transaction cannot be ended on a connection from before the term
 				want := []string{"0", "1", "next"}
-				if code := p.commit(3); code == 0 {
+				if code := p.commit(3); name == "old decision" {
+					k.want("the open transaction", code, nil)
 					want = []string{"0", "1", "2", "next"}
 				} else {
 					k.want("the open transaction", code, kerr.ProducerFenced)

@@ -15,6 +15,8 @@ type Remains struct {
 	Start, End record.State
 	// TailLost means that the files have had entries after the last intact one.
 	TailLost bool
+	// EndsIntact means that the last entry is intact. TailLost is still set if no message follows a hole, which may have had the last ones.
+	EndsIntact bool
 
 	dir       Dir
 	group     uint64
@@ -107,7 +109,7 @@ func (d Dir) Survey(ctx context.Context, group uint64, covered record.State) (*R
 			s.Start, s.End, s.parts = covered, covered, nil
 		}
 	}
-	s.TailLost = s.TailLost || s.unsized != nil
+	s.EndsIntact, s.TailLost = !s.TailLost, s.TailLost || s.unsized != nil
 	return s.Remains, nil
 }
 

@@ -191,6 +191,9 @@ func (s *Store) readRemains(i Incarnation) (log logRemains, err error) {
 	if log.Remains, err = dir.Survey(s.ctx, uint64(i.Group()), log.covered); err == nil && (body == nil || log.Start.Index > index) {
 		log.covered, log.state = log.Start, partition.SalvagedState{}
 	}
+	if err == nil && !i.IsPartition() { // it has no messages
+		log.TailLost = !log.EndsIntact
+	}
 	return log, err
 }
 
