@@ -230,6 +230,10 @@ bench-tenancy: ## the cost of ACLs, quotas and the audit log, and how well quota
 bench-tiered: ## reads from a slow object store, their neighbours, uploads, and what a new node copies (under three minutes)
 	$(CHECK) $(GO) test -vet=off -count=1 -timeout 10m ./test/tiering -bench . -benchtime 1x
 
+.PHONY: bench-scrub
+bench-scrub: ## the scrub's cost in throughput and page cache (Linux; TMPDIR must be on a disk; under three minutes)
+	WHIPPET_SPEED=1 $(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 10m ./test/scrub -bench . -benchtime 1x
+
 .PHONY: cover
 cover: ## coverage by function in cover.out
 	$(GO) test -short -coverprofile=cover.out $(PACKAGES)
