@@ -18,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
@@ -266,6 +267,56 @@ func TestRecoverOnAStandaloneNode(t *testing.T) {
 		a.start(2, joining(1))
 		a.awaitFactor(2)
 		a.expectOffsets(2, 0, resumed)
+	})
+}
+
+// A replica has quarantined its log, and has copied only the first segment again when its peer is lost.
+func TestRecoverFromAQuarantinedLog(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "", 2, 3)
+		a.write(3)
+		a.stop(2)
+		a.kill(3)
+		disk, oldest := a.disks[2], a.glob(2, segmentPattern)[0]
+		copied, err := vfs.ReadFile(disk, oldest, 1<<30)
+		a.must(err)
+		a.must(snapshot.Dir{FS: disk, Path: path.Dir(path.Dir(oldest))}.Quarantine())
+		a.must(disk.MkdirAll(path.Dir(oldest)))
+		a.must(vfs.ReplaceFile(disk, oldest, copied))
+		start(2)
+		time.Sleep(5 * time.Second) // the others time n3 out
+		a.recoverAndSend(client.RecoverOptions{Force: true}, "n2", 3, resumed)
+		a.expectOffsets(1, 0, 0, 1, 2, resumed)
+	})
+}
+
+func TestRecoverAfterAHalfFinishedRecovery(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		var failing, failed atomic.Bool
+		a.fault = func(op vfs.Op) error {
+			if failing.Load() && op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log") {
+				failed.Store(true)
+				return syscall.EIO
+			}
+			return nil
+		}
+		a.start(1, standalone)
+		a.configure("")
+		a.write(4)
+		a.stop(1)
+		a.flipBits(1, a.glob(1, segmentPattern)[0], 5000, 1)
+		a.start(1, standalone)
+		failing.Store(true)
+		_, err := a.tryRecover(client.RecoverOptions{})
+		a.must(err)
+		a.await("the failure", failed.Load)
+		_, err = a.tryRecover(client.RecoverOptions{})
+		a.wantRefusal(err, "finish the previous recovery")
+		failing.Store(false)
+		_, err = a.tryRecover(client.RecoverOptions{})
+		a.must(err)
+		a.awaitFactor(1)
+		a.expectOffsets(1, 0, 1, 2, 3)
 	})
 }
 

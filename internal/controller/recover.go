@@ -175,10 +175,16 @@ func (r *recovery) warnings() (all []string) {
 		all = append(all, "a quorum of the replicas is intact, and should elect a leader without a loss")
 	case !r.chosen.exists():
 		all = append(all, "no copy is left, so it would restart empty")
-	case r.chosen.inObjects() && len(r.chosen.Lost) > 0:
-		all = append(all, "an object is missing or corrupt, and only the last contiguous run of objects is kept")
+	case slices.ContainsFunc(r.Copies, r.dropsObjects):
+		all = append(all, "an object is missing or corrupt, and the intact objects before it would be deleted")
 	}
 	return all
+}
+
+// dropsObjects reports whether c has objects that the recovered manifest would lack. A copy without a manifest of its own gets only the
+// contiguous run of objects that leads up to it.
+func (r *recovery) dropsObjects(c Copy) bool {
+	return r.chosen.StateLost && c.inObjects() && c.exists() && (len(c.Lost) > 0 || c.Next < r.chosen.First)
 }
 
 func (r *recovery) refusal() string {

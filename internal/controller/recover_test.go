@@ -44,8 +44,11 @@ func TestRecover(t *testing.T) {
 	last := logCopy(members[0], 5000, 10)
 	full := last
 	full.MissingBytes = 1
+	bare := last
+	bare.First, bare.StateLost = 5, true
 	for want, copies := range map[string][]Copy{
 		"a quorum of the replicas is intact": {last, logCopy(members[1], 1, 9)},
+		"objects before it would be deleted": {bare, {PartitionCopy: wire.PartitionCopy{Source: wire.ObjectsSource, Next: 4}}},
 		"1 MiB more free disk space":         {full},
 		"the object store may have a better": {last, {PartitionCopy: wire.PartitionCopy{Source: wire.ObjectsSource, Problem: "down"}}},
 	} {

@@ -72,7 +72,7 @@ func (s *Store) salvage(i Incarnation, mp metadata.Partition) error {
 		"resume_offset", max(v.Resume, kept.Next))
 	switch {
 	case v.Source != metadata.FromLog:
-	case kept.LostEntries > 0 || log.TailLost:
+	case kept.LostEntries > 0 || log.TailLost || s.listQuarantine(source).HasSegments():
 		s.cfg.Logger.Warn(keptLogMessage, "dir", s.dirOf(source))
 	default:
 		return s.removeDir(s.dirOf(source)) // the new log has all of it
@@ -128,7 +128,7 @@ func (s *Store) keepSuperseded(i Incarnation) bool {
 	mp, _ := cat.Lookup(i.GroupRef)
 	v := mp.Recovery()
 	isSource := v.Pending && v.Source == metadata.FromLog && v.Node == s.node() && v.LogEpoch == i.Epoch
-	if !isSource && !s.listLog(i).HasSegments() {
+	if !isSource && !s.listLog(i).HasSegments() && !s.listQuarantine(i).HasSegments() {
 		return false
 	}
 	s.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"sync"
@@ -125,6 +126,12 @@ func (s *Store) SurveyLog(ctx context.Context, ref metadata.GroupRef) (c control
 
 // findBestLog knows only the files, so HasTail and MissingBytes of its result are upper bounds.
 func (s *Store) findBestLog(cat *metadata.Catalog, ref metadata.GroupRef) (controller.Copy, error) {
+	// Until an interrupted recovery has moved all segments, each of its two directories has only a part of the log.
+	if mp, _ := cat.Lookup(ref); mp.Recovery() != nil && mp.Recovery().Pending {
+		if _, err := segment.FinishSalvage(s.cfg.FS, s.dirOf(Incarnation{ref, mp.Recovery().Index})); err != nil {
+			return controller.Copy{}, fmt.Errorf("finish the previous recovery: %w", err)
+		}
+	}
 	parent := path.Dir(relativeDir(Incarnation{GroupRef: ref}))
 	listed := segment.List(s.cfg.FS, path.Join(s.cfg.Dir, parent))
 	var copies []controller.Copy
@@ -166,17 +173,31 @@ type logRemains struct {
 	state   partition.SalvagedState // a coordinator has only its Checkpoint; that is nil if there is none
 }
 
-// listLog lists a replica's log, or else the one that it has quarantined.
-func (s *Store) listLog(i Incarnation) segment.Dir {
-	dir := segment.List(s.cfg.FS, s.dirOf(i))
-	if aside := segment.List(s.cfg.FS, path.Join(s.dirOf(i), snapshot.QuarantineName)); !dir.HasSegments() && aside.HasSegments() {
-		return aside
-	}
-	return dir
+func (s *Store) listLog(i Incarnation) segment.Dir { return segment.List(s.cfg.FS, s.dirOf(i)) }
+
+func (s *Store) listQuarantine(i Incarnation) segment.Dir {
+	return segment.List(s.cfg.FS, path.Join(s.dirOf(i), snapshot.QuarantineName))
 }
 
-func (s *Store) readRemains(i Incarnation) (log logRemains, err error) {
-	dir := s.listLog(i)
+// readRemains reads a replica's log, or the one that it has quarantined if its resynchronization has not got as far.
+func (s *Store) readRemains(i Incarnation) (logRemains, error) {
+	current, quarantine := s.listLog(i), s.listQuarantine(i)
+	if !quarantine.HasSegments() {
+		return s.readRemainsIn(current, i)
+	}
+	old, oldErr := s.readRemainsIn(quarantine, i)
+	if !current.HasSegments() {
+		return old, oldErr
+	}
+	log, err := s.readRemainsIn(current, i)
+	if err == nil && oldErr == nil && cmp.Or(cmp.Compare(old.End.Term, log.End.Term), cmp.Compare(old.End.Index, log.End.Index)) > 0 {
+		old.TailLost = true // the group went on without it
+		return old, nil
+	}
+	return log, err
+}
+
+func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, err error) {
 	index, body, err := dir.LoadCheckpoint(uint64(i.Group()))
 	if err == nil {
 		log.covered.Term, _, log.state.Checkpoint, err = snapshot.DecodeCheckpoint(body, 0)
