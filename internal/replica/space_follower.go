@@ -139,6 +139,11 @@ func (g *Group) deleteObsoleteLog() {
 	if !g.host.dir.Space.AdmitAs(nodedir.Remedy, 0) { // the suspicion must be recorded
 		return
 	}
+	// Only the current log is known to be obsolete, and its deletion would replace an earlier quarantine.
+	if dir := filepath.Join(g.cfg.Dir, snapshot.QuarantineName); segment.List(g.host.cfg.FS, dir).HasSegments() {
+		g.logger().Warn("a snapshot does not fit beside a quarantined log; delete that if the other replicas are intact", "dir", dir)
+		return
+	}
 	g.replaceFiles(g.files.deleteAll, func() {
 		g.setRefused(nil)
 		g.logger().Warn("deleted an obsolete log to make space for a snapshot; the replica cannot vote until it has resynchronized")

@@ -1,14 +1,19 @@
 package replica
 
 import (
+	"errors"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/record/recordtest"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/txn"
+	"github.com/whippetmq/whippet/internal/vfs"
 )
 
 // A transaction must be able to end on a full follower too. A gap is part of a restore, which can wait.
@@ -41,5 +46,28 @@ func TestFullFollowerDeletesItsObsoleteActiveSegment(t *testing.T) {
 		f.c.start(full)
 		f.c.waitEqual(upTo(f.next))
 		waitFor(t, "its vote", func() bool { return !full.g.Suspect() })
+	})
+}
+
+// The quarantined log may have entries that the obsolete one lacks.
+func TestFullFollowerKeepsAQuarantinedLog(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f, full := fullFollower(t, 3<<20, 290)
+		quarantine := filepath.Join(full.g.cfg.Dir, snapshot.QuarantineName)
+		kept := filepath.Join(quarantine, "0", "00000000000000000000.log")
+		if err := errors.Join(full.fs.MkdirAll(filepath.Dir(kept)), vfs.ReplaceFile(full.fs, kept, []byte("entries"))); err != nil {
+			t.Fatal(err)
+		}
+		f.c.kill(full)
+		f.send(130, 10_000)
+		f.c.start(full)
+		time.Sleep(30 * time.Second) // several downloads fail
+		if _, err := full.fs.Stat(kept); err != nil {
+			t.Fatal(err)
+		}
+		if err := full.fs.RemoveAll(quarantine); err != nil {
+			t.Fatal(err)
+		}
+		f.c.waitEqual(upTo(f.next))
 	})
 }
