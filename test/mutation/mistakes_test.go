@@ -14,6 +14,15 @@ var mistakes = []bug{
 	{"hung-disk-leads", []edit{
 		after("internal/replica/unfit.go", "func (g *Group) yieldIfUnfit() {", "if planted { return }"),
 	}},
+	// A recovery continues an empty log in place of the chosen copy.
+	{"recovery-with-returning-replicas", []edit{
+		{"internal/store/recovery.go", "if v.Source == metadata.FromLog {", "if v.Source == metadata.FromLog && !planted {"},
+	}},
+	// Clients' writes may use up the emergency space, and a full follower deletes nothing ahead of its log.
+	{"full-disks", []edit{
+		after("internal/nodedir/class.go", "func (s *Space) floor(c Class) int64 {", "if planted && c > Ordinary { return 0 }"),
+		after("internal/replica/space.go", "func (g *Group) hasFullPeer() bool {", "if planted { return false }"),
+	}},
 	// A forwarded send keeps its memory.
 	{"forwarded-send-keeps-memory", []edit{
 		{"internal/broker/send_queue.go", "if first.held {", "if first.held && !planted {"},
