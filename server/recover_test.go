@@ -304,7 +304,7 @@ func TestRecoverAfterAHalfFinishedRecovery(t *testing.T) {
 		a.configure("")
 		a.write(4)
 		a.stop(1)
-		a.flipBits(1, a.glob(1, segmentPattern)[0], 5000, 1)
+		a.flipBits(1, a.glob(1, segmentPattern)[2], 5000, 1) // the segments before it are moved
 		a.start(1, standalone)
 		failing.Store(true)
 		_, err := a.tryRecover(client.RecoverOptions{})
@@ -316,7 +316,7 @@ func TestRecoverAfterAHalfFinishedRecovery(t *testing.T) {
 		_, err = a.tryRecover(client.RecoverOptions{})
 		a.must(err)
 		a.awaitFactor(1)
-		a.expectOffsets(1, 0, 1, 2, 3)
+		a.expectOffsets(1, 0, 0, 1, 3)
 	})
 }
 
