@@ -124,6 +124,9 @@ func (c *Coordinator) do(f func(*coordinator.Leader)) bool {
 func (c *Coordinator) Do(ctx context.Context, f func(*coordinator.Leader)) error {
 	ctx, cancel := context.WithTimeout(ctx, ReadWait)
 	defer cancel()
+	if c.Running() && c.Sole() { // no other node can answer during its election
+		_ = c.raft.WaitReady(ctx) // the result is in the state
+	}
 	if !c.Running() || !c.AwaitLeadership(ctx).Ready || !c.VerifyLeader(ctx) || !c.do(f) {
 		return coordinator.ErrNotCoordinator
 	}
