@@ -90,8 +90,9 @@ func crawlAllDisks(s *step) bool {
 }
 
 // checkDiskVerdict fails if a node gives up its leaderships although its disk has never been slower than the others.
+// On the real clock, a starved process can make any operation slow.
 func (n *node) checkDiskVerdict(logged string) {
-	if strings.Contains(logged, stalledDiskMessage) && !n.hadSlowDisk.Load() {
+	if strings.Contains(logged, stalledDiskMessage) && !n.hadSlowDisk.Load() && !n.w.realClock {
 		n.w.fail(model.NoFlapping, "%s logs %s", n.name, logged)
 	}
 }
