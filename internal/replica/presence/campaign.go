@@ -110,6 +110,17 @@ func (g *Group) turn(gone uint64) int {
 	return turn
 }
 
+// SplitVote is called when this replica and a rival are candidates in the same term. The one of higher rank soon campaigns again, unless
+// there is a leader by then; the result is whether that is this one. The other keeps raft's long random timeout, because two fixed delays
+// could split every further vote on a slow link.
+func (g *Group) SplitVote(now time.Duration, rival uint64) bool {
+	retries := g.id.Rank(g.table.cfg.Node) > g.id.Rank(rival)
+	if retries {
+		g.campaignSoon(now+campaignStep, survivorTries, survivorEvery)
+	}
+	return retries
+}
+
 // LeaderSilent reports whether the leader's node has been silent lately, but not for an election timeout yet. Raft's election
 // clock stands meanwhile, since it would ask for votes by itself: if the silence goes on, all groups of the node are dealt with at
 // once, one survivor each.

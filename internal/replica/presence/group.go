@@ -44,7 +44,7 @@ type Replica interface {
 	Acknowledged(by uint64) bool
 	// Unfollow says that the leader is gone: the replica may follow another one.
 	Unfollow()
-	// Campaign requests votes unless an election is in progress, and reports whether it does.
+	// Campaign requests votes unless an election without a split vote is in progress, and reports whether it does.
 	Campaign() bool
 }
 
