@@ -93,6 +93,32 @@ func TestNodeIsAProxyUntilTheSessionReachesThePrimary(t *testing.T) {
 	})
 }
 
+// The link to the primary opens between a lookup and the request that follows its route.
+func TestProxyRouteIsHonouredAfterTheLinkOpens(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startNodes(f, nil)
+		stream, topic := n.topicOn(n.login(0), 1)
+		n.move(stream, topic, 0, 1)
+		s := newLeasedSession(t)
+		link := s.login(n.s[0], rootCredentials)
+		proxy := s.route(link, stream, topic)
+		if proxy.Replica != 0 {
+			t.Fatalf("route without a link to the primary: %+v", proxy)
+		}
+		s.bind(n.s[1])
+		eventually(t, func() bool { return s.route(link, stream, topic).Replica == 1 })
+		at := command.Context{Incarnation: proxy.Incarnation, MetadataPosition: proxy.MetadataPosition}
+		poll := pollRequest(stream, topic, 0, 0, 1)
+		store := &wire.StoreConsumerOffset{Consumer: poll.Consumer, Stream: stream, Topic: topic, Partition: poll.Partition}
+		for _, q := range []wire.Request{sendTo(t, stream, topic, 0, "a"), poll, store} {
+			if code := s.doIn(link, at, q).code(); code != 0 {
+				t.Errorf("%v on the proxy route: %v", q.Code(), code)
+			}
+		}
+	})
+}
+
 func TestStaleContextsAreRefused(t *testing.T) {
 	t.Parallel()
 	node := start(t, nil)

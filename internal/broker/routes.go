@@ -23,8 +23,9 @@ type Routes struct {
 	c        *Conn
 	expected expectation
 
-	mu    sync.Mutex
-	links map[uint64]linkState // by node
+	mu      sync.Mutex
+	links   map[uint64]linkState     // by node
+	proxied map[uint64]time.Duration // by the primary's node: when the last proxy route expires, since the broker's start
 }
 
 // expectation is the context that a request names. The zero value, for clients that name none, accepts every partition.
@@ -69,6 +70,8 @@ const (
 	linkStateAge = 100 * time.Millisecond
 	// linkQueryWait bounds the question to another node, which delays the connection's requests.
 	linkQueryWait = 25 * time.Millisecond
+	// proxyRouteAge is how long requests are forwarded after a proxy route was given, even if the link to the primary has opened since.
+	proxyRouteAge = time.Second
 )
 
 // Expect sets the context of the next request, and waits until this node has applied the metadata that it refers to.
@@ -144,8 +147,24 @@ func (r *Routes) complete(found command.Route, part *route.Partition, client wir
 	default:
 		found.View, found.Replica = found.View-1, uint8(self-1)
 		found.MetadataPosition = max(known, 1) - 1
+		r.becomeProxy(l.Leader)
 	}
 	return found, nil
+}
+
+func (r *Routes) becomeProxy(primary uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.proxied == nil {
+		r.proxied = map[uint64]time.Duration{}
+	}
+	r.proxied[primary] = r.c.b.since() + proxyRouteAge
+}
+
+func (r *Routes) isProxy(primary uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.c.b.since() < r.proxied[primary]
 }
 
 // admit refuses a request for another incarnation of the partition, or one that the client should send to the primary itself.
@@ -159,8 +178,11 @@ func (r *Routes) admit(expected expectation, part *route.Partition, client wire.
 // redirects reports whether the client should be told that this node is not the primary. Otherwise its request is served or forwarded.
 // It may be called from any goroutine, and only for a client that names a context in its requests.
 func (r *Routes) redirects(part *route.Partition, client wire.U128) bool {
-	routes := r.c.peer.Transport != wire.TransportHTTP
-	return routes && part.Follows() && r.reaches(part.Leader().Leader, client)
+	if r.c.peer.Transport == wire.TransportHTTP || !part.Follows() {
+		return false
+	}
+	primary := part.Leader().Leader
+	return !r.isProxy(primary) && r.reaches(primary, client)
 }
 
 // reaches reports whether the client is to send to another node itself: it has a link to it, or nothing is forwarded.
