@@ -221,7 +221,7 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 		r := newTxRig(t, f.connect(2), "reader")
 		runner := login(t, f.running[1])
 		q := runner.transaction(runner.initTransactor("x"), "abandoned", led[2][0], led[3][0])
-		f.net.SlowDown(hostOf(1), hostOf(3), time.Second)
+		f.net.Cut(hostOf(1), hostOf(3), true)
 		runner.write(runner.frame(q))
 		time.Sleep(100 * time.Millisecond)
 		f.kill(1)
