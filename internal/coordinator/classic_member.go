@@ -20,7 +20,12 @@ func (c *consumerGroup) joinClassic(user User, j *Join, reply func(Joined, error
 	if j.ProtocolType != consumerProtocol || !ok || !slices.ContainsFunc(j.Member.Protocols, isCommon) {
 		return ErrInconsistentProtocol
 	}
-	if j.Member.ID == "" && j.Member.Instance == "" && j.RequireID {
+	// An id is handed out in advance only to a member without partitions, so an unknown one with partitions has been removed. It must learn
+	// that it has lost them, or it would commit its stale positions in the new epoch.
+	switch owner := len(s.owned) > 0; {
+	case owner && j.Member.ID != "" && m == nil:
+		return ErrUnknownMember
+	case !owner && j.Member.ID == "" && j.Member.Instance == "" && j.RequireID:
 		reply(Joined{MemberID: j.NewID}, ErrMemberIDRequired)
 		return nil
 	}

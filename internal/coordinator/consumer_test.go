@@ -365,6 +365,22 @@ func TestClassicMemberMustJoinWhenAsked(t *testing.T) {
 	r.want(r.heartbeat(from("m1", 1)), ErrUnknownMember)
 }
 
+func TestRemovedClassicMemberLearnsThatItLostItsPartitions(t *testing.T) {
+	r := classicRig(t, "")
+	z := r.consumer("z")
+	z.want("2:")
+	r.keepAlive(rebalance, z)
+	r.want(r.heartbeat(from("m1", 1)), ErrUnknownMember)
+	joined := r.join("m1", classicJoin(0, 1, 2, 3))
+	r.settle()
+	r.want(joined.err, ErrUnknownMember)
+
+	// A client that still names its former partitions can join as a new member.
+	joined = r.join("", classicJoin(0, 1, 2, 3), func(j *Join) { j.RequireID = true })
+	r.settle()
+	r.want(joined.err, nil)
+}
+
 func TestStaticMemberChangesItsProtocol(t *testing.T) {
 	r := classicRig(t, "i")
 	z := r.consumer("z")
