@@ -40,6 +40,8 @@ var runtimeEdits = []struct{ file, old, new string }{
 	// Nothing depends on addresses. Only the portable hash function is written in Go.
 	{"alg.go", "useAeshash = true", "for i := range hashkey { hashkey[i] = uintptr(bootstrapRand()) }"},
 	{"hash64.go", "\ta := r8(p)", "@; a = replayKey(a)"},
+	{"chan.go", "\tlock mutex", "@; replayOrdinal uintptr"},
+	{"select.go", "func (c *hchan) sortkey() uintptr {", "@ if replay.active { return replayChannelKey(c) }"},
 
 	// Virtual time advances while a goroutine waits for a mutex.
 	{"runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",

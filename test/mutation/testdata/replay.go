@@ -11,6 +11,7 @@ var replay struct {
 
 	ordinals *[replaySlots]struct{ address, ordinal uintptr } // an open-addressing table outside the heap
 	pointers uintptr                                          // in that table
+	channels uintptr                                          // that have an ordinal
 }
 
 const replaySlots = 1 << 22
@@ -92,4 +93,13 @@ func replayKey(word uintptr) uintptr {
 			return slot.ordinal
 		}
 	}
+}
+
+// replayChannelKey replaces a channel's address in the lock order of a select, which is also the order in which its timers are queued.
+func replayChannelKey(c *hchan) uintptr {
+	if c.replayOrdinal == 0 {
+		replay.channels++
+		c.replayOrdinal = replay.channels
+	}
+	return c.replayOrdinal
 }
