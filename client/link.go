@@ -25,6 +25,9 @@ const firstReadID = uint64(1) << 63
 const (
 	gatherCalls = 64
 	gatherBytes = 1 << 20
+	// largeWrite is the size from which a completed write counts as a sign of life. A socket's buffer accepts smaller ones for minutes
+	// after the other side has stopped reading.
+	largeWrite = 64 << 10
 )
 
 // scratchSize is the largest reply body that is read into the link's own memory.
@@ -609,8 +612,8 @@ func (l *link) takeQueued(batch []*call) []*call {
 func (l *link) written(batch []*call, n int64, err error) {
 	var early []*call
 	l.mu.Lock()
-	if len(batch) > 1 || !batch[0].probe {
-		l.replies++ // the other side reads
+	if n >= largeWrite {
+		l.replies++
 	}
 	end := int64(0)
 	for _, c := range batch {

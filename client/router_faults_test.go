@@ -696,3 +696,36 @@ func TestRouterBehind(t *testing.T) {
 		}
 	})
 }
+
+// A connection that accepts requests and answers none is replaced in time, although sends to other partitions keep arriving.
+func TestRouterReplacesASilentLinkThatIsInUse(t *testing.T) {
+	t.Parallel()
+	const partitions = 8
+	bubble(t, 3, partitions, func(t *testing.T, s *fakeCluster) {
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		for p := range partitions {
+			s.move(p, 1)
+			sendTo(t, c, uint32(p), "a")
+		}
+		var once sync.Once
+		s.on(func(r *clusterRequest) (v verdict) {
+			if r.command == wire.CodeSendMessages {
+				once.Do(func() { v.kind = ignore })
+			}
+			return v
+		})
+		var sending sync.WaitGroup
+		defer sending.Wait()
+		for p := range uint32(partitions) {
+			sending.Go(func() {
+				start := time.Now()
+				_, err := c.Send(t.Context(), stream, topic, wire.PartitionID(p), text("b"))
+				if took := time.Since(start); err != nil || took > DefaultAttemptTimeout*3/2 {
+					t.Errorf("the send to partition %d took %v: %v", p, took, err)
+				}
+			})
+			time.Sleep(DefaultAttemptTimeout / 2)
+		}
+	})
+}
