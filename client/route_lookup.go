@@ -186,7 +186,11 @@ func (rt *route) ask(l *link, src source) (n *node, err error) {
 			Consumer: wire.SingleConsumer(wire.ID(1)), Stream: rt.stream, Topic: rt.topic, Partition: wire.SomePartition(rt.key.partition),
 		}}
 	}
-	got, err := l.roundTrip(ctx, readOf(req))
+	lookup := readOf(req)
+	if l.lockstep { // no heartbeat can pass it, so it has the deadline of one
+		lookup.deadline = start.Add(min(l.o.RequestTimeout, l.o.AttemptTimeout))
+	}
+	got, err := l.roundTrip(ctx, lookup)
 	var payload []byte
 	if err == nil {
 		payload, err = got.reply.Payload(got.body)

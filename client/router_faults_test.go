@@ -729,3 +729,24 @@ func TestRouterReplacesASilentLinkThatIsInUse(t *testing.T) {
 		}
 	})
 }
+
+// An Apache Iggy server gets one request at a time, so a lookup without a reply blocks the session, including its heartbeats.
+func TestUnansweredLookupDoesNotBlockALockstepSession(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, 1, func(t *testing.T, s *fakeCluster) {
+		s.whippet = false
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		s.on(func(r *clusterRequest) (v verdict) {
+			if r.command == wire.CodeGetPollRouting && r.n == 0 {
+				v.kind = swallow
+			}
+			return v
+		})
+		start := time.Now()
+		sendTo(t, c, 0, "a")
+		if _, err := c.Topic(t.Context(), stream, topic); err != nil || time.Since(start) > 2*DefaultAttemptTimeout {
+			t.Errorf("the session answered after %v: %v", time.Since(start), err)
+		}
+	})
+}
