@@ -87,6 +87,24 @@ func (a *archive) recoverAndSend(o client.RecoverOptions, source string, next, r
 	a.write(1)
 }
 
+// awaitFailureDetection waits until each running node knows a running metadata leader, and which of the others are down.
+func (a *archive) awaitFailureDetection() {
+	a.t.Helper()
+	a.await("the detection of the failed nodes", func() bool {
+		for _, s := range a.running {
+			for i := range a.processes {
+				if s.host.Alive(uint64(i)) != (a.running[i] != nil) {
+					return false
+				}
+			}
+			if a.running[int(s.store.Metadata().Leadership().Leader)] == nil {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 func (a *archive) expectOffsets(i int, from uint64, want ...uint64) {
 	a.t.Helper()
 	c := a.connect(i, client.WithRouting(false))
@@ -127,7 +145,7 @@ func TestRecoverFromALaggingReplica(t *testing.T) {
 		a.kill(3)
 		a.kill(4)
 		start(2)
-		time.Sleep(5 * time.Second) // the others time them out
+		a.awaitFailureDetection()
 
 		a.wantNoDiscard("node n2 still has offsets 0 to 1")
 		_, err = a.tryRecover(client.RecoverOptions{})
@@ -216,7 +234,7 @@ func TestRecoverFromObjects(t *testing.T) {
 		a.write(2)
 		a.awaitTiers(0, 2, 2, "")
 		a.wipe(2)
-		time.Sleep(5 * time.Second) // the others time it out
+		a.awaitFailureDetection()
 		const refusal = "the object store still has offsets 0 to 1"
 		a.wantRefusal(a.connect(1).RemoveNode(t.Context(), wire.RemoveNode{Name: "n2", Dead: true, Discard: true}), refusal)
 		start(2)
@@ -284,7 +302,7 @@ func TestRecoverFromAQuarantinedLog(t *testing.T) {
 		a.must(disk.MkdirAll(path.Dir(oldest)))
 		a.must(vfs.ReplaceFile(disk, oldest, copied))
 		start(2)
-		time.Sleep(5 * time.Second) // the others time n3 out
+		a.awaitFailureDetection()
 		a.recoverAndSend(client.RecoverOptions{Force: true}, "n2", 3, resumed)
 		a.expectOffsets(1, 0, 0, 1, 2, resumed)
 	})
