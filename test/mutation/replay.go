@@ -46,6 +46,9 @@ var runtimeEdits = []struct{ file, old, new string }{
 	// Virtual time advances while a goroutine waits for a mutex.
 	{"runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
 		"@ waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"},
+
+	// Without the collector every allocation touches new memory, and huge pages save most of the page faults.
+	{"mem_linux.go", "if debug.disablethp != 0 {", "sysHugePageOS(v, n); @"},
 }
 
 // BuildReplayable is [Overlay.Build] with a deterministic runtime, whose edits it adds to the overlay. The binary has the tags synctests
