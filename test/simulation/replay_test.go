@@ -11,8 +11,6 @@ import (
 	"regexp"
 	"runtime"
 	"runtime/debug"
-	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -24,16 +22,6 @@ import (
 
 // runLimit ends a run that computes for ever. Without preemption, the run cannot notice that itself.
 const runLimit = 10 * time.Minute
-
-// replayable says whether this binary has the deterministic runtime.
-var replayable = hasBuildTag("replay")
-
-func hasBuildTag(tag string) bool {
-	build, _ := debug.ReadBuildInfo()
-	return slices.ContainsFunc(build.Settings, func(s debug.BuildSetting) bool {
-		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), tag)
-	})
-}
 
 // forEach calls run for each item: in parallel if runs have processes of their own, and otherwise in turn.
 func forEach[T any](items []T, run func(T)) {

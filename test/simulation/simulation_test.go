@@ -114,6 +114,9 @@ func TestSimulatedPlans(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			if plan.needsReplay() && !replayable {
+				t.Skip("the plan needs the deterministic runtime: go run ./test/replay")
+			}
 			check(t, name, plan)
 		})
 	})

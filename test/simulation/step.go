@@ -20,6 +20,8 @@ type row struct {
 	outage bool // it takes one node out of service, and may stay
 	moves  bool // it makes replicas move
 	masks  bool // the model may excuse any later loss, so fewer plans enable it
+	// replayOnly is set if the row makes the holder of a mutex wait. That stops the time of the ordinary runtime, which leaves the step out.
+	replayOnly bool
 	// needs reports whether the row can take effect in a cluster that starts like this; nil = always.
 	needs func(Cluster) bool
 	// run returns when the action or fault is over, and reports whether it took effect. It must leave nothing behind that needs healing,
@@ -93,7 +95,7 @@ func (w *world) sleepUntil(end <-chan struct{}, d time.Duration) bool {
 }
 
 func (s *step) execute(triggering *node) {
-	if s.node = s.target(triggering); s.node == nil {
+	if s.node = s.target(triggering); s.node == nil || s.row.replayOnly && !replayable {
 		return
 	}
 	s.log("step", "%s begins: %s, %v", s.Row, s.node.name, s.topic.partition(s.partition))
