@@ -39,15 +39,17 @@ func TestEverySavedPlanHasItsBug(t *testing.T) {
 func TestSavedPlansFailWithTheirBugs(t *testing.T) {
 	binary := buildMutated(t)
 	for plan, name := range savedPlans(t) {
+		if !slices.Contains(chosenBugs(), name) {
+			continue
+		}
 		t.Run(plan, func(t *testing.T) {
 			t.Parallel()
 			for schedule := 1; schedule <= planSchedules; schedule++ {
-				violation := simulate(t, binary, name, plan, "-test.run", "^TestSimulatedPlans$", "-plan", filepath.Join(plansDir, plan+".json"),
-					"-schedule", fmt.Sprint(schedule))
-				if violation == "" {
+				v := simulate(t, binary, []string{name}, plan, "-plan", filepath.Join(plansDir, plan+".json"), "-schedule", fmt.Sprint(schedule))
+				if v.violation == "" {
 					t.Fatalf("schedule %d passes with the bug %s", schedule, name)
 				}
-				t.Log(violation)
+				t.Log(v.violation)
 			}
 		})
 	}

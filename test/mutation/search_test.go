@@ -4,170 +4,194 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"go/parser"
-	"go/token"
+	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 var (
-	plantFlag = flag.Bool("plant", false, "plant each bug, and run seeds of the simulation until one finds it")
 	seedsFlag = flag.Uint64("seeds", 500, "within how many seeds a bug must be found")
 	firstFlag = flag.Uint64("first", 0, "the first of the consecutive seeds (default: a fresh one)")
-	outFlag   = flag.String("out", "", "the directory that keeps the mutated binary, and the plans and traces of failures")
 )
 
-const (
-	root       = "../.."
-	simulation = "../simulation"
-	// selector is the environment variable with the names of the bugs that are active in the mutated binary, separated by commas.
-	selector = "WHIPPET_PLANTED"
-	// controlSchedules is under how many schedules a failing seed must pass without the bug, whose absence changes the interleaving.
-	controlSchedules = 3
-)
+// controlSchedules is under how many schedules a failing seed must pass without bugs, whose absence changes the interleaving.
+const controlSchedules = 3
 
-// bug is a set of edits. All bugs are compiled into one binary, so an edit must change nothing unless the condition `planted` holds.
-type bug struct {
-	name  string
-	edits []edit
+// rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
+var rareBugs = []string{
+	"accept-before-commit", "drain-behind-drain", "members-ahead-of-commit", "producer-id-ahead", "removed-node-awaited",
+	"replay-without-forwarding", "stale-roster", "stalled-moves",
 }
 
-// edit replaces text that occurs once in a file, whose path is relative to the module.
-type edit struct{ file, old, new string }
-
-// after returns an edit that inserts lines after the given text, which ends a line.
-func after(file, anchor, lines string) edit {
-	return edit{file, anchor + "\n", anchor + "\n" + lines + "\n"}
-}
-
-// before returns an edit that inserts lines before the given text, which begins a line.
-func before(file, anchor, lines string) edit {
-	return edit{file, "\t" + anchor, lines + "\n\t" + anchor}
-}
-
-func all() []bug { return slices.Concat(knownBugs, mistakes) }
-
-var condition = regexp.MustCompile(`\bplanted\b`)
-
-const selectorSource = `package %s
-
-import (
-	"os"
-	"slices"
-	"strings"
-)
-
-var plantedBugs = strings.Split(os.Getenv(%q), ",")
-
-func isPlanted(name string) bool { return slices.Contains(plantedBugs, name) }
-`
-
-// plantAll returns the source with all bugs, and with the function that selects them in each package.
-func plantAll(t *testing.T) Overlay {
-	overlay := Overlay{}
-	for _, b := range all() {
-		for _, e := range b.edits {
-			file, err := filepath.Abs(filepath.Join(root, e.file))
-			if err == nil {
-				err = overlay.Replace(file, e.old, condition.ReplaceAllLiteralString(e.new, fmt.Sprintf("isPlanted(%q)", b.name)))
-			}
-			if err != nil {
-				t.Fatalf("%s: %v", b.name, err)
-			}
-			if !condition.MatchString(e.new) {
-				t.Fatalf("%s: an edit of %s does not depend on the condition `planted`", b.name, e.file)
-			}
-			parsed, err := parser.ParseFile(token.NewFileSet(), file, overlay[file], parser.SkipObjectResolution)
-			if err != nil {
-				t.Fatalf("%s: %v", b.name, err)
-			}
-			overlay[filepath.Join(filepath.Dir(file), "planted.go")] = fmt.Sprintf(selectorSource, parsed.Name, selector)
-		}
-	}
-	return overlay
-}
-
-// TestEditsMatchTheSource fails when a change to the product has to be followed in the table of bugs.
-func TestEditsMatchTheSource(t *testing.T) { plantAll(t) }
-
-// buildMutated returns the simulation's test binary with all bugs.
-func buildMutated(t *testing.T) string {
-	if !*plantFlag {
-		t.Skip("run by make sim-mutations")
-	}
-	dir, err := filepath.Abs(cmp.Or(*outFlag, t.TempDir()))
-	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary, err := plantAll(t).BuildReplayable(t.Context(), dir, simulation)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
-
-// TestSimulationFindsMutations activates one bug at a time, and runs seeds until one fails that passes without it.
+// TestSimulationFindsMutations demands for each bug a seed that fails with that bug alone, and passes without it.
 func TestSimulationFindsMutations(t *testing.T) {
 	binary := buildMutated(t)
+	s := newSearch(chosenBugs(), t.Logf, func(seed uint64, bugs []string, schedules int) verdict {
+		return simulate(t, binary, bugs, fmt.Sprint("seed-", seed), "-seed", fmt.Sprint(seed), "-schedules", fmt.Sprint(schedules))
+	})
 	first := cmp.Or(*firstFlag, uint64(time.Now().UnixMilli()))
-	for _, b := range all() {
-		t.Run(b.name, func(t *testing.T) {
-			t.Parallel()
-			for seed := first; seed < first+*seedsFlag; seed++ {
-				violation := runSeed(t, binary, b.name, seed, 1)
-				if violation == "" {
-					continue
-				}
-				if own := runSeed(t, binary, "", seed, controlSchedules); own != "" {
-					t.Logf("seed %d does not count, because it also fails without the bug: %s", seed, own)
-					continue
-				}
-				t.Logf("%s: found after %d seeds, by seed %d: %s", b.name, seed-first+1, seed, violation)
-				return
+	t.Logf("searching %d seeds from %d on for %d bugs", *seedsFlag, first, len(s.remaining()))
+	saveProgress := func(next uint64) {
+		flags := fmt.Sprintf("-first %d -bugs=%s\n", next, strings.Join(s.remaining(), ","))
+		if err := os.WriteFile(filepath.Join(filepath.Dir(binary), "remaining"), []byte(flags), 0o644); err != nil {
+			t.Error(err)
+		}
+	}
+	var workers errgroup.Group
+	workers.SetLimit(ParallelRuns())
+	next := first
+	for ; next < first+*seedsFlag && len(s.remaining()) > 0; next++ {
+		seed := next
+		workers.Go(func() error {
+			if own := s.trySeed(seed); own.violation != "" {
+				t.Errorf("seed %d fails without any bug: %s\n%s", seed, own.violation, own.replay)
 			}
-			if slices.Contains(rareBugs, b.name) {
-				t.Skipf("%s: not found in %d seeds from %d on, which is a known gap", b.name, *seedsFlag, first)
+			return nil
+		})
+		saveProgress(seed)
+	}
+	_ = workers.Wait() // they return no errors
+	saveProgress(next)
+	for _, name := range s.remaining() {
+		if slices.Contains(rareBugs, name) {
+			t.Logf("missed %s, which is a known gap", name)
+		} else {
+			t.Errorf("missed %s: %d runs reached it and passed", name, s.survived[name])
+		}
+	}
+}
+
+// search runs seeds with all bugs that have not been found, so that a seed that finds none costs one run.
+type search struct {
+	logf func(format string, args ...any)
+	run  func(seed uint64, bugs []string, schedules int) verdict
+
+	mu       sync.Mutex
+	survived map[string]int // for each bug that has not been found, the runs that have reached it and passed
+}
+
+func newSearch(bugs []string, logf func(string, ...any), run func(uint64, []string, int) verdict) *search {
+	s := &search{logf: logf, run: run, survived: map[string]int{}}
+	for _, name := range bugs {
+		s.survived[name] = 0
+	}
+	return s
+}
+
+func (s *search) remaining() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.survived))
+}
+
+// trySeed repeats a seed for as long as it finds bugs, because a violation hides the later ones. It returns a failure without bugs.
+func (s *search) trySeed(seed uint64) (own verdict) {
+	control := sync.OnceValue(func() verdict { return s.run(seed, nil, controlSchedules) })
+	for bugs := s.remaining(); len(bugs) > 0; bugs = s.remaining() {
+		together := s.runWith(seed, bugs)
+		if together.violation == "" {
+			break
+		}
+		if control().violation != "" {
+			return control()
+		}
+		name, alone := s.bisect(seed, together.reached)
+		if name == "" {
+			s.logf("seed %d fails, but no single bug was confirmed: %.300s", seed, together.violation)
+			break
+		}
+		if s.markFound(name) {
+			s.logf("found %s by seed %d: %.300s\n%s", name, seed, alone.violation, alone.replay)
+		}
+	}
+	return verdict{}
+}
+
+// bisect returns a suspect with which alone the seed fails. It may find none if the failure needs several, or a certain interleaving.
+func (s *search) bisect(seed uint64, suspects []string) (name string, alone verdict) {
+	for len(suspects) > 0 {
+		tried, others := s.split(suspects)
+		switch v := s.runWith(seed, tried); {
+		case v.violation == "":
+			suspects = others
+		case len(tried) == 1:
+			return tried[0], v
+		default:
+			suspects = v.reached
+		}
+	}
+	return "", verdict{}
+}
+
+// split divides suspects into parts that are about equally likely to have the cause. A bug that has often survived is unlikely to be it.
+func (s *search) split(suspects []string) (likeliest, others []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	weight := func(name string) float64 { return 1 / float64(1+s.survived[name]) }
+	suspects = slices.SortedStableFunc(slices.Values(suspects), func(a, b string) int { return cmp.Compare(weight(b), weight(a)) })
+	total := 0.0
+	for _, name := range suspects {
+		total += weight(name)
+	}
+	n := 1
+	for sum := weight(suspects[0]); n < len(suspects) && sum+weight(suspects[n]) <= total/2; n++ {
+		sum += weight(suspects[n])
+	}
+	return suspects[:n], suspects[n:]
+}
+
+func (s *search) runWith(seed uint64, bugs []string) verdict {
+	v := s.run(seed, bugs, 1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range v.reached {
+		if _, wanted := s.survived[name]; wanted && v.violation == "" {
+			s.survived[name]++
+		}
+	}
+	return v
+}
+
+// markFound returns false if another seed has found the bug meanwhile.
+func (s *search) markFound(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, wanted := s.survived[name]
+	delete(s.survived, name)
+	return wanted
+}
+
+func TestSearchCreditsOnlyBugsThatFailAlone(t *testing.T) {
+	const bugs = "abcdefgh"
+	for name, c := range map[string]struct {
+		failsWith, remaining string // a pattern of the active bugs, and those that are not found
+		failsWithout         bool
+	}{
+		"no failure":           {"z", bugs, false},
+		"the last bug":         {"h", "abcdefg", false},
+		"any of three":         {"[adg]", "bcefh", false},
+		"only two together":    {"a.*b|b.*a", bugs, false},
+		"a bug of the product": {"", bugs, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSearch(strings.Split(bugs, ""), t.Logf, func(_ uint64, active []string, _ int) verdict {
+				if regexp.MustCompile(c.failsWith).MatchString(strings.Join(active, "")) {
+					return verdict{violation: "S1", reached: active}
+				}
+				return verdict{reached: active}
+			})
+			failsWithout := s.trySeed(1).violation != ""
+			if got := strings.Join(s.remaining(), ""); got != c.remaining || failsWithout != c.failsWithout {
+				t.Errorf("remaining %s, fails without bugs: %t; want %s, %t", got, failsWithout, c.remaining, c.failsWithout)
 			}
-			t.Errorf("%s: not found in %d seeds from %d on", b.name, *seedsFlag, first)
 		})
 	}
-}
-
-func runSeed(t *testing.T, binary, bugName string, seed uint64, schedules int) (violation string) {
-	return simulate(t, binary, bugName, fmt.Sprint("seed-", seed),
-		"-test.run", "^TestSimulatedSeeds$", "-seed", fmt.Sprint(seed), "-schedules", fmt.Sprint(schedules))
-}
-
-// runSlots limits the simulations that run at a time.
-var runSlots = make(chan struct{}, ParallelRuns())
-
-// simulate returns what a run violates with a bug, or "". A failure's plan and trace are saved beside the binary, under the run's name.
-func simulate(t *testing.T, binary, bugName, runName string, flags ...string) (violation string) {
-	dir := filepath.Join(filepath.Dir(binary), cmp.Or(bugName, "without-bugs"))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	run := exec.CommandContext(t.Context(), binary, append(flags, "-out", dir)...)
-	run.Dir, run.Env = simulation, append(os.Environ(), selector+"="+bugName)
-	runSlots <- struct{}{}
-	out, err := run.CombinedOutput()
-	<-runSlots
-	if err == nil {
-		return ""
-	}
-	trace, readErr := os.ReadFile(filepath.Join(dir, runName+".log"))
-	if readErr != nil {
-		t.Fatalf("%s ends with %v, but names no violation: %v\n%s", runName, err, readErr, out)
-	}
-	violation, _, _ = strings.Cut(string(trace), "\n")
-	return violation
 }

@@ -2,6 +2,8 @@
 // Run it in the module's root, with the flags of the simulation's tests:
 //
 //	go run ./test/replay -seed 4711 -schedule 2 -print
+//
+// WHIPPET_PLANTED names bugs of test/mutation to plant, separated by commas.
 package main
 
 import (
@@ -11,6 +13,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strings"
 
 	"github.com/whippetmq/whippet/test/mutation"
 )
@@ -43,7 +46,13 @@ func run(flags []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	binary, err := mutation.Overlay{}.BuildReplayable(ctx, dir, simulation)
+	overlay := mutation.Overlay{}
+	if bugs := os.Getenv(mutation.PlantedVariable); bugs != "" {
+		if overlay, err = mutation.PlantAll(".", strings.Split(bugs, ",")...); err != nil {
+			return err
+		}
+	}
+	binary, err := overlay.BuildReplayable(ctx, dir, simulation)
 	if err != nil {
 		return err
 	}

@@ -138,6 +138,9 @@ var sourceVersion = sync.OnceValue(func() string {
 // instructions tells how to repeat the run from its saved plan.
 func (o outcome) instructions(planFile string) string {
 	command := "go run ./test/replay -plan " + planFile
+	if bugs := os.Getenv(mutation.PlantedVariable); bugs != "" {
+		command = mutation.PlantedVariable + "=" + bugs + " " + command
+	}
 	switch {
 	case o.Schedule == 0:
 		return "find a schedule that fails: " + command + " -schedules 20"

@@ -1,11 +1,5 @@
 package mutation
 
-// rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
-var rareBugs = []string{
-	"accept-before-commit", "drain-behind-drain", "members-ahead-of-commit", "producer-id-ahead", "removed-node-awaited",
-	"replay-without-forwarding", "stale-roster", "stalled-moves",
-}
-
 // knownBugs are real bugs, most of release 0.2.0. Each entry reverts a fix.
 var knownBugs = []bug{
 	// A restarted leader whose checkpoint predates a move can send no snapshot, and so never gets a quorum of emptied followers.
