@@ -21,6 +21,15 @@ var badDiskRows = []row{
 	{name: "all disks crawl", run: crawlAllDisks},
 }
 
+// lastingDiskRows are faults of disks that an operator must end.
+var lastingDiskRows = []row{
+	{name: "frozen disk", outage: true, replayOnly: true, run: freezeDisk, sometimes: []string{"replaced", "recovered"}},
+	{
+		name: "overflowing topic", outage: true, run: overflowDisks,
+		sometimes: []string{"delete", "purge", "trim", "retention", "beside a dead node"},
+	},
+}
+
 // addBadDisks has its own random numbers, so that it leaves the rest of a seed's plan as it is.
 func addBadDisks(p *Plan) {
 	rng := rand.New(rand.NewPCG(p.Seed, 0x6469736b73))
@@ -42,6 +51,7 @@ func delayable(op vfs.Op) bool {
 
 // awaitDisk delays an operation while the node's disk hangs or all disks crawl.
 func (p *process) awaitDisk(op vfs.Op) {
+	p.awaitThaw(op)
 	if n := p.node; delayable(op) {
 		time.Sleep(time.Duration(n.w.flushDelay.Load()))
 		for n.diskHangs.Load() > 0 && !p.Dead() && !n.held() { // an operator would repair the disk if a shutdown waited for it

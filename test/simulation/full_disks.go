@@ -66,21 +66,15 @@ func (w *world) recoverFromFullDisks() {
 	rng.Shuffle(len(holders), func(i, j int) { holders[i], holders[j] = holders[j], holders[i] })
 	full := holders[:1+rng.IntN(len(holders))]
 	for _, n := range full {
-		w.log(n.name, "has a nearly full disk")
-		n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(disk.Used() + rng.Int64N(1<<20)) })
+		n.nearlyFillDisk(rng)
 		defer n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(0) })
 	}
 	sleep(w.ctx, time.Second) // a node measures its disk at least that often
-	w.exhaustDisks(pick(rng, 100<<10, 1500<<10))
+	w.exhaustDisks(pick(rng, 100<<10, 1500<<10), 250)
 	if oneIn(rng, 2) {
 		pick(rng, holders...).kill()()
 	}
-	w.insist(w.plan.DiskRemedy+" on full disks", func(ctx context.Context, c *client.Client) error {
-		if stream, err := c.Stream(ctx, fillerName); err != nil || len(stream.Topics) == 0 {
-			return err // or an earlier attempt has deleted the topic
-		}
-		return diskRemedies[w.plan.DiskRemedy](ctx, c)
-	})
+	w.insist(w.plan.DiskRemedy+" on full disks", remedyCommand(w.plan.DiskRemedy))
 	if why := w.await(2*time.Minute, func() string { return describeFull(full) }); why != "" {
 		w.fail(model.DisksAreFreed, "after the %s, %s", w.plan.DiskRemedy, why)
 	} else if why := w.await(time.Minute, w.describeRefusedSend); why != "" {
@@ -89,30 +83,61 @@ func (w *world) recoverFromFullDisks() {
 	w.rec.saw(disksFreed)
 }
 
+func (n *node) nearlyFillDisk(rng *rand.Rand) {
+	n.w.log(n.name, "has a nearly full disk")
+	n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(disk.Used() + rng.Int64N(1<<20)) })
+}
+
+// remedyCommand returns one of diskRemedies in a form that may be repeated.
+func remedyCommand(name string) func(context.Context, *client.Client) error {
+	return func(ctx context.Context, c *client.Client) error {
+		if stream, err := c.Stream(ctx, fillerName); err != nil || len(stream.Topics) == 0 {
+			return err // or an earlier attempt has deleted the topic
+		}
+		return diskRemedies[name](ctx, c)
+	}
+}
+
 // createFiller returns the nodes of the new topic once they have its segments.
 func (w *world) createFiller(factor int) (holders []*node) {
 	w.insist("create the filler", func(ctx context.Context, c *client.Client) error {
-		small := wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(1 << 20)}}
-		_, err := c.EnsureTopic(ctx, fillerName, fillerName, client.TopicConfig{ReplicationFactor: uint32(factor), Options: small})
-		for i := 0; i < fillerSegments && err == nil; i++ {
-			err = sendFiller(ctx, c, 1<<20)
-		}
-		return err
-	})
-	sleep(w.ctx, 3*time.Second)
-	w.insist("locate the filler", func(ctx context.Context, c *client.Client) error {
-		placed, err := c.TopicPlacement(ctx, fillerName, fillerName)
-		if err != nil {
+		if _, err := ensureFiller(ctx, c, factor); err != nil {
 			return err
 		}
-		p := placed.Partitions[0]
-		if len(p.Adding)+len(p.Removing) > 0 {
-			return errors.New("the balancer is moving it")
-		}
-		holders = slices.DeleteFunc(w.members(), func(n *node) bool { return !slices.Contains(p.Replicas, n.name) })
-		return nil
+		return writeFiller(ctx, c)
+	})
+	sleep(w.ctx, 3*time.Second)
+	w.insist("locate the filler", func(ctx context.Context, c *client.Client) (err error) {
+		holders, err = w.locateFiller(ctx, c)
+		return err
 	})
 	return holders
+}
+
+func ensureFiller(ctx context.Context, c *client.Client, factor int) (*wire.TopicDetails, error) {
+	small := wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(1 << 20)}}
+	return c.EnsureTopic(ctx, fillerName, fillerName, client.TopicConfig{ReplicationFactor: uint32(factor), Options: small})
+}
+
+func writeFiller(ctx context.Context, c *client.Client) (err error) {
+	for i := 0; i < fillerSegments && err == nil; i++ {
+		err = sendFiller(ctx, c, 1<<20)
+	}
+	return err
+}
+
+var errFillerMoves = errors.New("the filler is being moved")
+
+func (w *world) locateFiller(ctx context.Context, c *client.Client) ([]*node, error) {
+	placed, err := c.TopicPlacement(ctx, fillerName, fillerName)
+	if err != nil {
+		return nil, err
+	}
+	p := placed.Partitions[0]
+	if len(p.Adding)+len(p.Removing) > 0 {
+		return nil, errFillerMoves
+	}
+	return slices.DeleteFunc(w.members(), func(n *node) bool { return !slices.Contains(p.Replicas, n.name) }), nil
 }
 
 func sendFiller(ctx context.Context, c *client.Client, size int) error {
@@ -121,7 +146,7 @@ func sendFiller(ctx context.Context, c *client.Client, size int) error {
 }
 
 // exhaustDisks sends, and then commits offsets into the emergency space. Each stops when it is refused.
-func (w *world) exhaustDisks(messageSize int) {
+func (w *world) exhaustDisks(messageSize, commitsEach int) {
 	c := w.newClient(w.reachable()...)
 	defer w.closeClient(c)
 	repeat := func(times int, what string, request func(context.Context, *client.Client) error) {
@@ -134,7 +159,7 @@ func (w *world) exhaustDisks(messageSize int) {
 	defer committers.Wait()
 	for range 32 {
 		committers.Go(func() {
-			repeat(250, "commit", func(ctx context.Context, c *client.Client) error {
+			repeat(commitsEach, "commit", func(ctx context.Context, c *client.Client) error {
 				return c.StoreConsumerOffset(ctx, fillerConsumer, fillerName, fillerName, 0, 0)
 			})
 		})

@@ -63,6 +63,7 @@ func Generate(seed uint64) Plan {
 	addMirror(&p)
 	addTiering(&p)
 	addBadDisks(&p)
+	addOperations(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	addThrottled(&p)
 	addFullDisks(&p)

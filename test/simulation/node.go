@@ -39,6 +39,7 @@ type node struct {
 	hangs    atomic.Int32
 	skew     atomic.Int64 // of its wall clock
 
+	frozen      atomic.Pointer[freeze]
 	diskHangs   atomic.Int32
 	hadSlowDisk atomic.Bool // slower than the others, at some time
 

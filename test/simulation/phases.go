@@ -183,6 +183,10 @@ func (w *world) measureStalls() {
 	sleep(w.ctx, adaptTime) // the clients end the calls and the pauses that earlier faults have caused
 	before := w.view.Load()
 	if lasting == 0 && w.plan.Outage != nil {
+		if isMaintenanceRow(w.plan.Outage.Row) {
+			w.newStep(*w.plan.Outage).execute(nil)
+			return
+		}
 		w.lastingSteps.Go(func() { w.newStep(*w.plan.Outage).execute(nil) })
 		sleep(w.ctx, time.Millisecond)
 	}
@@ -191,6 +195,8 @@ func (w *world) measureStalls() {
 		return
 	}
 	w.log("phase", "these partitions have a quorum: %v", healthy)
+	w.measuring.Store(true)
+	defer w.measuring.Store(false)
 	sleep(w.ctx, adaptTime)
 	w.steady.Store(true)
 	sleep(w.ctx, steadyTime)

@@ -5,13 +5,17 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/backup"
 	"github.com/whippetmq/whippet/internal/simstore"
 	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
@@ -35,6 +39,45 @@ func (w *world) verifyRebuild() {
 		w.fail(model.Backups, "the cluster cannot be rebuilt: %s", why)
 		return
 	}
+	w.rebuild(plan, w.newRand(tieringStream), w.partitions(), func(r model.Read) {
+		r.Span = w.since(began)
+		w.history.Read(r)
+	})
+	w.rec.saw(clusterRebuilt)
+}
+
+// rebuildFromNow copies the store in the middle of the steps, as a disaster would leave it. A cluster is later rebuilt from the copy. Its
+// partitions may begin and end anywhere, but have all messages in between.
+func rebuildFromNow(s *step) bool {
+	if len(s.bucket.objects()) == 0 {
+		return false
+	}
+	plan, why := s.planRebuild()
+	if why != "" {
+		s.log("operator", "rebuild: %s", why)
+		return false
+	}
+	history := s.since(0)
+	s.afterRecovery(func() {
+		if len(s.currentSettings().removedKeys) > 0 || !s.history.Intact(model.Metadata.Topic) {
+			return
+		}
+		original := slices.DeleteFunc(s.partitions(), func(p model.Partition) bool { return !s.history.Untouched(p.Topic) })
+		s.rebuild(plan, s.rng, original, func(r model.Read) {
+			if len(r.Records) > 0 {
+				if r.Span = history; r.From == 0 {
+					r.From = r.Records[0].Offset
+				}
+				s.history.Read(r)
+			}
+		})
+	})
+	return true
+}
+
+// rebuild executes a plan in a new standalone node, and reads its partitions. In half of the runs the node is killed in the middle, and
+// the operator repeats the command.
+func (w *world) rebuild(plan *backup.RebuildPlan, rng *rand.Rand, partitions []model.Partition, record func(model.Read)) {
 	n := w.newNode(maxNodes)
 	n.start()
 	defer func() { n.stop() }() // never released: the node stays down
@@ -42,25 +85,48 @@ func (w *world) verifyRebuild() {
 	defer w.closeClient(c)
 	ctx, cancel := context.WithTimeout(w.ctx, offloadLimit)
 	defer cancel()
-	if err := connected(c, func(ctx context.Context, c *client.Client) error {
+	run := connected(c, func(ctx context.Context, c *client.Client) error {
 		return backup.Rebuild(ctx, c, plan, w.bucket.Store, nil)
-	})(ctx); err != nil {
-		w.fail(model.Backups, "the rebuild has failed: %v", err)
-		return
+	})
+	done := oneIn(rng, 2) && c.Connect(ctx) == nil && n.killDuring(ctx, 1+rng.IntN(pick(rng, 20, 100)), run) == nil
+	if !done {
+		if err := run(ctx); err != nil {
+			w.fail(model.Backups, "the rebuild has failed: %v", err)
+			return
+		}
 	}
-	for _, p := range w.partitions() {
+	for _, p := range partitions {
 		for from, more := uint64(0), w.topic(p.Topic).tiering != nil && w.history.Intact(p.Topic) && !w.history.MayFail(p); more; {
 			r, err := w.poll(w.ctx, c, "the rebuilt cluster", p, from, 1000)
 			if err != nil {
 				w.fail(model.Backups, "%v of the rebuilt cluster cannot be read: %v", p, err)
 				return
 			}
-			r.Span, r.Checks = w.since(began), model.Backups
+			r.Checks = model.Backups
 			from, more = next(r)
-			w.history.Read(r)
+			record(r)
 		}
 	}
-	w.rec.saw(clusterRebuilt)
+}
+
+// killDuring runs a command. If that makes the node change its files so many times, the node restarts and the command is interrupted.
+func (n *node) killDuring(ctx context.Context, changes int, command func(context.Context) error) error {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	var restart sync.WaitGroup
+	defer restart.Wait()
+	defer n.addDiskFault(func(op vfs.Op) (time.Duration, error) {
+		if op.Kind.Changes() {
+			if changes--; changes == 0 {
+				restart.Go(func() {
+					n.kill()()
+					interrupt()
+				})
+			}
+		}
+		return 0, nil
+	})()
+	return command(ctx)
 }
 
 // planRebuild copies the cluster's objects, since it still deletes some, and returns a plan or why there is none.

@@ -22,6 +22,7 @@ const maxLateWrite = 2 * time.Minute
 // tieringRows is the table of the actions and faults that need an object store.
 var tieringRows = []row{
 	{name: "enable tiering", run: func(s *step) bool { return s.topic.tiering != nil && s.setTiered(true) }},
+	{name: "rebuild", run: rebuildFromNow},
 	{name: "toggle tiering", weight: 2, run: toggleTiering},
 	{name: "cloned cluster", weight: 1, run: cloneCluster, sometimes: []string{"deleted the topics"}},
 	{name: "store outage", weight: 3, run: interruptStore},

@@ -27,6 +27,7 @@ func probe(a *actor) {
 			}
 		})
 	}
+	a.fork("newcomer", probeAsNewcomers)
 	for started := map[model.Partition]bool{}; a.ctx.Err() == nil; sleep(a.ctx, time.Second) {
 		for _, p := range a.partitions() {
 			if !started[p] {

@@ -53,7 +53,9 @@ type world struct {
 	rotating    atomic.Bool  // an action changes the encryption keys
 	clientHosts atomic.Int32 // how many machines the workloads have used
 
-	flushDelay atomic.Int64 // of all disks
+	flushDelay  atomic.Int64 // of all disks
+	overflowing atomic.Bool  // a step uses the filler
+	measuring   atomic.Bool  // stalls are being measured
 
 	mu       sync.Mutex // not held while waiting
 	nodes    []*node    // all that ever existed
