@@ -114,6 +114,7 @@ func (h *History) Check() *Violation {
 	c.checkOffsets()
 	c.checkGroups()
 	c.checkQueue()
+	c.checkEndings()
 	c.checkTimestamps()
 	for _, w := range h.windows {
 		c.checkStalls(w)

@@ -163,7 +163,7 @@ func (c *checker) mayHaveCommitted(t *Transaction) bool {
 	return t.outcome == Unknown && !slices.ContainsFunc(t.sends, func(s *Send) bool {
 		cleanup := c.topics[s.Partition.Topic].cleanup
 		trimmed := slices.ContainsFunc(c.trims, func(t trim) bool { return t.partition == s.Partition })
-		keptAll := cleanup == KeepAll || cleanup == ByAge && !c.mayHaveExpired(Span{0, forever}, c.now())
+		keptAll := cleanup == KeepAll || cleanup == ByAge && !c.expiresMessages(s.Partition.Topic) && !c.mayHaveExpired(Span{0, forever}, c.now())
 		return keptAll && !trimmed && c.allEnded != forever && !c.excused(s.Partition, forever, Span{s.span.From, forever})
 	})
 }
@@ -171,6 +171,6 @@ func (c *checker) mayHaveCommitted(t *Transaction) bool {
 // offsetsMayBeLost reports whether a processor's committed offset in a partition may have been lost, or become void, by a time.
 func (c *checker) offsetsMayBeLost(own []*Transaction, p Partition, by Time) bool {
 	span := Span{0, by}
-	return c.excused(p, forever, span) || c.mayHaveExpired(span, by) ||
+	return c.excused(p, forever, span) || c.mayHaveExpired(span, by) || c.processorMayHaveIdled(own[0].processor, by) ||
 		slices.ContainsFunc(own, func(t *Transaction) bool { return c.coordinatorMayForget(t, span) })
 }

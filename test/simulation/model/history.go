@@ -31,7 +31,7 @@ func (p Partition) String() string { return fmt.Sprint(p.Topic, "/", p.ID) }
 // Cleanup says which messages a topic deletes by itself.
 type Cleanup string
 
-// The cleanup policies. No run lasts long enough for a message to expire by the true time.
+// The cleanup policies. A message expires by the true time only after [History.ExpireMessages].
 const (
 	KeepAll   Cleanup = ""
 	Compacted Cleanup = "compact"
@@ -136,6 +136,7 @@ type History struct {
 	transactions
 	groups groupHistory
 	queue  queueHistory
+	expiry expiryHistory
 
 	pollsExhausted []Span
 }

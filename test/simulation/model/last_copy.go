@@ -46,12 +46,17 @@ func (c *checker) checkDiscard(d discard) {
 		if e.stored.To >= d.at || !slices.Contains(d.offsets, e.at) || c.mayBeCleanedUp(e, Read{Span: Span{d.at, d.at}}) {
 			continue
 		}
-		if !slices.ContainsFunc(c.excuses, func(x excuse) bool {
-			takesIt := x.deliberate || x.total && x.partition == Metadata || e.stored.To >= c.settled
-			return takesIt && x.covers(d.partition) && x.span.overlaps(Span{e.stored.From, d.at})
-		}) {
+		if !c.mayDiscard(d, e.stored) {
 			c.report(LastCopy, d.at, "%v: %s %s the last copy of %v, committed at offset %d by %v", d.partition, d.node, d.how, e, e.at, e.stored.To)
 			return
 		}
 	}
+}
+
+// mayDiscard reports whether a message that was stored within a span may have been lost or deleted before its last copy was given up.
+func (h *History) mayDiscard(d discard, stored Span) bool {
+	return slices.ContainsFunc(h.excuses, func(x excuse) bool {
+		takesIt := x.deliberate || x.total && x.partition == Metadata || stored.To >= h.settled
+		return takesIt && x.covers(d.partition) && x.span.overlaps(Span{stored.From, d.at})
+	})
 }

@@ -56,6 +56,7 @@ type MirrorPartition struct {
 	End, Promised int64
 	Writes        []*MirrorWrite // in the order of the calls
 	Scans         []MirrorScan
+	Waits         []MirrorWait
 }
 
 // quickScan is much less than the time for which tombstones are kept.
@@ -70,7 +71,7 @@ func (h *History) CheckMirror(p Partition, m *MirrorPartition) *Violation {
 	// A remedy may delete the whole topic of a damaged partition, which the mirror may then copy again.
 	damagedTopic := slices.ContainsFunc(h.excuses, func(e excuse) bool { return !e.deliberate && e.partition.Topic == p.Topic })
 	excused := slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.covers(p) && (!e.deliberate || damagedTopic) })
-	if v := c.checkOrigins(); v != nil || excused {
+	if v := cmp.Or(c.checkOrigins(), h.checkMirrorDiscards(&c)); v != nil || excused {
 		return v
 	}
 	if m.End < m.Promised && len(m.Abandoned) == 0 {
@@ -82,7 +83,7 @@ func (h *History) CheckMirror(p Partition, m *MirrorPartition) *Violation {
 			v = other
 		}
 	}
-	return v
+	return cmp.Or(v, h.checkMirrorStalls(&c))
 }
 
 type mirrorChecker struct {

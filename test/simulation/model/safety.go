@@ -19,6 +19,9 @@ func (c *checker) checkOneHistory(p Partition, log []*entry) {
 			conflict(log[i-1], e, "an offset was used twice")
 		}
 		if other := bySend[e.ID]; other != nil {
+			if c.mayBeLateRetry(e) {
+				continue
+			}
 			conflict(other, e, "a message was stored twice")
 		}
 		bySend[e.ID] = e
@@ -100,7 +103,7 @@ func (c *checker) mayBeCleanedUp(e *entry, r Read) bool {
 	case BySize:
 		return inPrefix && t.fullSince <= r.Span.To
 	case ByAge:
-		return inPrefix && c.mayHaveExpired(e.stored, r.Span.To)
+		return inPrefix && (c.mayHaveExpired(e.stored, r.Span.To) || c.mayHaveAged(e, r.Span.To))
 	case Compacted:
 		return e.Tombstone || !c.visible(e) || slices.ContainsFunc(c.byKey[e.Key], func(s *Send) bool {
 			mayFollow := s.ID > e.ID || s.outcome == Unknown
@@ -157,6 +160,8 @@ func (c *checker) checkOffsets() {
 		case !known || o.Offset >= before.Offset:
 			highest[k] = o
 		case c.excused(o.Partition, forever, span), o.Kafka && (c.excused(Coordinators, forever, span) || c.mayHaveExpired(span, span.To)):
+			delete(highest, k)
+		case c.offsetMayHaveExpired(o):
 			delete(highest, k)
 		case !o.Stored && before.Span.To < o.Span.From:
 			c.report(NoLoss, o.Span.To, "%v: the committed offset of %s went back from %d (at %v) to %d",
