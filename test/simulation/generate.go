@@ -59,6 +59,7 @@ func Generate(seed uint64) Plan {
 	if oneIn(rng, 2) {
 		addTransactions(rng, &p, busy)
 	}
+	addIdleClient(&p)
 	addQueue(&p)
 	addMirror(&p)
 	addTiering(&p)

@@ -71,11 +71,11 @@ type topicEvent struct {
 	event mirrorEvent
 }
 
-func newMirror(h *model.History) *mirror {
+func newMirror(h *model.History, prefix string) *mirror {
 	m := &mirror{partitions: map[model.Partition]*mirrorPartition{}, events: map[topicEvent]bool{}}
 	for i, plan := range mirrorTopics {
 		t := newTopic(0, plan)
-		t.name, t.stream, t.streamID = fmt.Sprint("m", i), fmt.Sprint("mirror", i), 1+i
+		t.name, t.stream, t.streamID = fmt.Sprint("m", i), fmt.Sprint(prefix+"mirror", i), 1+i
 		m.topics = append(m.topics, t)
 		h.AddTopic(t.name, t.Cleanup, false)
 	}
@@ -267,7 +267,7 @@ func (w *world) createMirror(ctx context.Context, c *client.Client) error {
 		configs = t.configs()
 	}
 	err := c.CreateMirror(ctx, wire.MirrorSettings{
-		Name: mirrorName, Profile: mirrorName, Bootstrap: []string{address(sourceHost, kafkaPort)}, Topics: `mirror\d\..*`, Groups: ".*",
+		Name: mirrorName, Profile: mirrorName, Bootstrap: []string{address(sourceHost, kafkaPort)}, Topics: `.*mirror\d\..*`, Groups: ".*",
 		Forward: !w.plan.Mirror.ReadOnly, Configs: configs,
 	})
 	if errors.Is(err, wire.ErrMirrorExists) {

@@ -44,6 +44,7 @@ func addMirror(p *Plan) {
 	if p.Mirror.Limited = !oneIn(rng, 4); !moved && oneIn(rng, 3) {
 		addMirrorStep(rng, p, "long source transaction", 8000)
 	}
+	p.Mirror.Prefix = pick(readers, "", "", "", "", "_", "__")
 }
 
 // addMirrorStep adds a step that begins before a time. Often a fault or an action in the cluster follows closely, in the same partition.

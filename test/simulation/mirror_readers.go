@@ -21,14 +21,16 @@ const (
 
 // followReader advances a reader of partition 0 at the source, from the offset last, until a promotion is tried or the steps are over. Its
 // position in the cluster must never be ahead of that at the source, and must equal it after a promotion. A position below the log start
-// counts as the log start.
+// counts as the log start. A recent commit must block the promotion, if the mirror has existed to see it.
 func (a *actor) followReader(c *client.Client, last int64, position func() (offset int64, known bool)) {
 	m, t := a.mirror, a.topic
+	var committed time.Time
 	for {
 		if a.pauseAtSource(500*time.Millisecond) && !m.happened(t, promotionTried, failoverTried) {
 			if _, stable, _ := m.atSource(t.partition(0)).Bounds(); stable > last {
 				last += 1 + a.rng.Int64N(stable-last)
 				m.source.Commit(a.name, t.kafkaName(), 0, last)
+				committed = time.Now()
 			}
 		} else if !a.pause(time.Second) {
 			return
@@ -52,6 +54,8 @@ func (a *actor) followReader(c *client.Client, last int64, position func() (offs
 		case !a.history.Intact(t.name), !a.history.Intact(model.Coordinators.Topic), m.diverged(t):
 		case offset > max(last, start), promoted && offset < last && !m.happened(t, failoverTried):
 			a.fail(model.MirrorOffsets, "%s is at offset %d of the %s topic, and at %d at the source", a.name, offset, reported.State, last)
+		case promoted && time.Since(committed) < quietPeriod*2/3 && !m.happened(t, failoverTried) && !a.plan.Mirror.Late:
+			a.fail(model.MirrorOffsets, "%s is promoted, although %s committed at the source %v ago", t.name, a.name, time.Since(committed))
 		case promoted:
 			a.saw(afterPromotion)
 		}

@@ -46,6 +46,7 @@ type Mirror struct {
 	ReadOnly  bool   `json:",omitzero"` // it forwards no writes
 	OldSource bool   `json:",omitzero"` // Kafka 2.4, which has no topic ids
 	Limited   bool   `json:",omitzero"` // see limitSource
+	Prefix    string `json:",omitzero"` // of the topics' names
 	Delay     Millis `json:",omitzero"` // of the source's answers about group offsets, and of its fetches of a partition 1
 }
 

@@ -34,7 +34,7 @@ func severalNodes(c Cluster) bool { return c.Nodes > 1 }
 func encryption(c Cluster) bool   { return c.Encrypted }
 
 func allRows() []row {
-	return slices.Concat(actions, faults, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows, maintenanceRows)
+	return slices.Concat(actions, faults, idleClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows, maintenanceRows)
 }
 
 func findRow(name string) *row {

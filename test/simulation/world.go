@@ -89,7 +89,7 @@ func newWorld(plan Plan, rec *recorder) *world {
 		w.bucket = newBucket(plan)
 	}
 	if plan.Mirror != nil {
-		w.mirror = newMirror(w.history)
+		w.mirror = newMirror(w.history, plan.Mirror.Prefix)
 	}
 	if plan.Queue != nil {
 		w.declareQueue()
