@@ -1,0 +1,105 @@
+package mutation
+
+// bugsOf030 lost messages or caused outages in release 0.3.0. Each entry reverts a fix.
+var bugsOf030 = []bug{
+	// After a lost reply, the Go client repeats a purge in a session that does not remember it.
+	{"purge-repeated", []edit{
+		{"client/lane.go", "l.caps.replay", "(l.caps.replay || planted)"},
+	}},
+	// After a lost reply, the Go client repeats a trim to the end.
+	{"trim-repeated", []edit{
+		before("client/outcome.go", "return d.effect.Repeatable()", "if d.code == wire.CodeDeleteRecords && planted { return true }"),
+	}},
+	// After a lost reply, the Go client repeats the reset of a queue.
+	{"queue-reset-repeated", []edit{
+		before("client/outcome.go", "return d.effect.Repeatable()", "if d.code == wire.CodeResetQueue && planted { return true }"),
+	}},
+	// A throttled change of a topic starts after its timeout.
+	{"throttled-change-runs-late", []edit{
+		after("internal/gateway/kafka/late.go", "c.changeArrived = arrived",
+			"if time.Since(arrived) > 0 && planted { c.changeArrived = time.Now() }"),
+	}},
+	// A Kafka listener without logins closes a connection that is silent at first.
+	{"silent-connection-closed", []edit{
+		{"internal/gateway/kafka/deadline.go", "if c.owesCredentials()",
+			"if c.owesCredentials() || c.auth == undecided && c.largestBody == 0 && planted"},
+	}},
+
+	// A member of a consumer group has to confirm the revocation of partitions that it never took.
+	{"revocation-never-confirmed", []edit{
+		{"internal/coordinator/reconcile.go", "report.hasReleased(next.Revoking)",
+			"report.hasReleased(next.Revoking) && (report.epoch == 0 || !planted)"},
+	}},
+	// Only the last two producer ids of a transactional id are told that they are fenced.
+	{"earlier-producer-unknown", []edit{
+		{"internal/coordinator/transaction.go", "case p.ID >= 0:",
+			"case p.ID >= 0 && (p.ID == t.producer.ID || p.ID == t.replaced || !planted):"},
+	}},
+	// A coordinator skips a corrupt record.
+	{"corrupt-coordinator-record", []edit{
+		before("internal/coordinator/machine.go", "m.cfg.Lost(e.Index)", "if planted { return nil }"),
+	}},
+	// A transaction whose marker is corrupt is aborted without a report.
+	{"corrupt-marker-unreported", []edit{
+		{"internal/partition/transactions.go", "t.onMarkerLost != nil", "t.onMarkerLost != nil && !planted"},
+	}},
+	// After a clock that was ahead, a coordinator that loses its tail uses a transaction's number again.
+	{"transaction-number-reused", []edit{
+		{"internal/coordinator/number.go", "applied.Time() > now", "applied.Time() > now && !planted"},
+	}},
+
+	// Acknowledgements and offset commits use up the space that a deletion or a start needs.
+	{"commits-use-up-reserve", []edit{
+		after("internal/nodedir/class.go", "floor(c Class) int64 {", "if c > Rewrite && s.Full() && planted { return 0 }"),
+	}},
+	// A primary admits messages that its full followers cannot write, and deletions wait behind them.
+	{"full-followers", []edit{
+		before("internal/replica/space.go", "return max(nodedir.Rewrite,", "if planted { return nodedir.Ordinary }"),
+	}},
+	// A move ends while the new replica lacks up to 1,024 entries of any size.
+	{"move-ends-early", []edit{
+		{"internal/replica/in_sync.go", "g.lag.CaughtUp(id, pr.Match, g.commit.Load())",
+			"(g.lag.CaughtUp(id, pr.Match, g.commit.Load()) || pr.Match+1024 >= g.last.Load() && planted)"},
+		{"internal/replica/move.go", "!m.unconfirmed.Load()", "!m.unconfirmed.Load() || planted"},
+	}},
+	// A log with a corrupt entry cannot be recovered.
+	{"corrupt-survivor-unused", []edit{
+		before("internal/controller/recover.go", "c.Current = r.isCurrent(&c)",
+			"if !c.inObjects() && c.damaged() && s.Group.IsPartition() && planted { continue }"),
+	}},
+	// A recovery and a discard ignore the log at the destination of a move.
+	{"destination-unused", []edit{
+		before("internal/broker/recover.go", "return !mp.Holds(c.Node)",
+			"if mp.Holds(c.Node) && !slices.Contains(mp.Members, c.Node) && planted { return true }"),
+	}},
+	// A recovery and a discard ignore the objects of a tiered partition.
+	{"objects-unused", []edit{
+		{"internal/broker/recover.go", "t != nil && t.Tiered() {\n\t\tobjects", "t != nil && t.Tiered() && !planted {\n\t\tobjects"},
+	}},
+	// A corrupt segment is not repaired from its object.
+	{"repair-ignores-object", []edit{
+		{"internal/replica/repair.go", "case archive == nil:", "case archive == nil || planted:"},
+	}},
+	// A node that alone cannot reach the object store neither uploads nor reads through a peer.
+	{"node-without-store", []edit{
+		after("internal/tier/route.go", "SetRelay(relay Route, probing bool) {", "if relay != nil && planted { relay = nil }"),
+	}},
+
+	// A mirror silently leaves out the topics whose names begin with two underscores.
+	{"mirror-omits-topics", []edit{
+		after("internal/metadata/mirror.go", "MatchesTopic(name string) bool {",
+			`if len(name) > 2 && name[:2] == "__" && planted { return false }`),
+	}},
+	// A mirror does not copy share groups.
+	{"mirror-omits-queues", []edit{
+		before("internal/mirror/offsets_read.go", "groups[l.Group] =", "if l.ProtocolType == shareProtocol && planted { continue }"),
+	}},
+	// A group that has gone back to the source keeps its old offsets in the mirror.
+	{"mirror-ignores-return", []edit{
+		before("internal/coordinator/mirror.go", "l.followSource(c, reply)", "if planted { reply(MirrorLocal); return }"),
+	}},
+	// A reader that commits at the source without being a member does not block a promotion.
+	{"promotion-strands-reader", []edit{
+		{"internal/mirror/groups_activity.go", "!m.MatchesGroup(who.name)", "!m.MatchesGroup(who.name) || planted"},
+	}},
+}
