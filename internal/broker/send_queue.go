@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/partition"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/route"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -151,7 +152,7 @@ func (c *Conn) sendQueue(part *route.Partition) *sendQueue {
 	if c.queues == nil {
 		c.queues = map[group.ID]*sendQueue{}
 	}
-	if len(c.queues) >= maxSendQueues {
+	if len(c.queues) >= scale.SendQueues.Or(maxSendQueues) {
 		for id, q := range c.queues {
 			if q.idle() {
 				delete(c.queues, id)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/scale"
 )
 
 const (
@@ -135,7 +136,7 @@ func (l *Leader) DeleteOffsets(who Caller, group string, keys []Key, reply func(
 func (l *Leader) Expire(void func(Key) bool) {
 	l.expireTransactionalIDs()
 	ignore := func(error) {}
-	offsetCutoff, groupCutoff := l.cutoff(OffsetRetention), l.cutoff(groupRetention)
+	offsetCutoff, groupCutoff := l.cutoff(scale.IdleOffset.Or(OffsetRetention)), l.cutoff(scale.EmptyGroup.Or(groupRetention))
 	for id, g := range l.state.groups {
 		if l.unfinished > maxExpiryBytes {
 			return

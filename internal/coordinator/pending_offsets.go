@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/txn"
 )
 
@@ -124,20 +125,20 @@ type recentMarkers struct {
 }
 
 func (m *recentMarkers) add(n txn.Number) {
-	if len(m.numbers) < rememberedMarkers {
+	if len(m.numbers) < scale.RememberedMarkers.Or(rememberedMarkers) {
 		m.numbers = append(m.numbers, n)
 	}
-	m.numbers[m.count%rememberedMarkers] = n
+	m.numbers[m.count%uint64(len(m.numbers))] = n
 	m.count++
 }
 
 // mayInclude reports whether n may be among the markers that followed the first seen ones.
 func (m *recentMarkers) mayInclude(n txn.Number, seen uint64) bool {
-	if m.count-seen > rememberedMarkers {
+	if m.count-seen > uint64(len(m.numbers)) {
 		return true
 	}
 	for i := seen; i < m.count; i++ {
-		if m.numbers[i%rememberedMarkers] == n {
+		if m.numbers[i%uint64(len(m.numbers))] == n {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/txn"
 )
 
@@ -22,12 +23,12 @@ const (
 // for the id in use. The caller must pass the growth to logChange.
 func (l *Leader) reserve(owner User, growth int, share share, inUse string) error {
 	size := &l.state.transactions.size
-	if growth == 0 || size.admits(owner, l.reserved+growth, maxTransactionBytes, share) {
+	if growth == 0 || size.admits(owner, l.reserved+growth, scale.TransactionBytes.Or(maxTransactionBytes), share) {
 		return nil
 	}
 	var victims []*storedTransaction
 	freed := 0
-	for t := range l.idleIDs(l.state.transactions.byOwner[owner].evictable(), evictionAge) {
+	for t := range l.idleIDs(l.state.transactions.byOwner[owner].evictable(), scale.EvictableID.Or(evictionAge)) {
 		if t.id != inUse {
 			victims, freed = append(victims, t), freed+t.size()
 		}
@@ -100,7 +101,7 @@ func (l *Leader) DeleteTransactionalID(who Caller, id string, p txn.Producer, re
 // expireTransactionalIDs deletes the ids whose retention has passed.
 func (l *Leader) expireTransactionalIDs() {
 	for _, ids := range l.state.transactions.byOwner {
-		for t := range l.idleIDs(ids, TransactionalIDRetention) {
+		for t := range l.idleIDs(ids, scale.IdleID.Or(TransactionalIDRetention)) {
 			if l.unfinished > maxWriteBytes/4 || l.logForget(t, func(error) {}) != nil {
 				return
 			}

@@ -1,6 +1,10 @@
 package mirror
 
-import "time"
+import (
+	"time"
+
+	"github.com/whippetmq/whippet/internal/scale"
+)
 
 // maxGoals bounds the goals of a copy that lags. Beyond it every other one is dropped, which can only overstate the lag.
 const maxGoals = 32
@@ -18,7 +22,7 @@ func (g *goals) add(end uint64, at time.Time) {
 	switch n := len(*g); {
 	case n > 0 && (*g)[n-1].end == end:
 		*g = (*g)[:n-1]
-	case n == maxGoals:
+	case n == scale.MirrorGoals.Or(maxGoals):
 		for i := range n / 2 {
 			(*g)[i] = (*g)[2*i]
 		}

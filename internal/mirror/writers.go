@@ -3,6 +3,8 @@ package mirror
 import (
 	"slices"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/scale"
 )
 
 // maxForwardedProducers bounds the producers that a partition remembers. One that is forgotten retries once.
@@ -62,7 +64,7 @@ func (w *writers) knows(producer int64) bool {
 }
 
 func (w *writers) remember(producer int64) {
-	if w.producers == nil || len(w.producers) == maxForwardedProducers && !w.knows(producer) {
+	if w.producers == nil || len(w.producers) == scale.ForwardedProducers.Or(maxForwardedProducers) && !w.knows(producer) {
 		w.producers = map[int64]struct{}{}
 	}
 	w.producers[producer] = struct{}{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/txn"
 )
@@ -66,13 +67,13 @@ func (p *Replica) dropAborts() {
 
 // indexAborts appends the index records that are due to entries.
 func (p *Replica) indexAborts(entries [][]byte) [][]byte {
-	t := p.state.transactions
-	if t == nil || len(t.aborts.recent) < 2*abortsPerIndex || p.cfg.Clock.Mono() < p.transactionAdmission().indexAfter {
+	t, size := p.state.transactions, scale.AbortsPerIndex.Or(abortsPerIndex)
+	if t == nil || len(t.aborts.recent) < 2*size || p.cfg.Clock.Mono() < p.transactionAdmission().indexAfter {
 		return entries
 	}
 	p.admission.indexAfter = p.cfg.Clock.Mono() + abortIndexRetry
-	for rest := t.aborts.recent; len(rest) >= 2*abortsPerIndex; rest = rest[abortsPerIndex:] {
-		body := appendAborts(le.AppendUint64(nil, p.state.generation), rest[:abortsPerIndex])
+	for rest := t.aborts.recent; len(rest) >= 2*size; rest = rest[size:] {
+		body := appendAborts(le.AppendUint64(nil, p.state.generation), rest[:size])
 		entries = append(entries, record.AppendControl(nil, record.KindAbortIndex, body))
 	}
 	return entries

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/scale"
 )
 
 // ErrSkipping means that a poll has found only hidden batches for maxSkipTime. The next attempt continues where it stopped.
@@ -54,7 +56,7 @@ func (h *hiddenRanges) add(generation uint64, added offsetRange) {
 		}
 		return touches
 	})
-	if len(h.ranges) == maxHiddenRanges {
+	if len(h.ranges) == scale.HiddenRanges.Or(maxHiddenRanges) {
 		h.ranges = slices.Delete(h.ranges, 0, 1)
 	}
 	h.ranges = append(h.ranges, added)

@@ -60,3 +60,17 @@ func TestProducerTableKeepsItsSizeBeforeTheUpgrade(t *testing.T) {
 	r.crowd(record.Kafka, 1, MaxProducers+100, false)
 	r.wantProducers(record.Kafka, MaxProducers)
 }
+
+func TestProducerWithAnOpenTransactionDoesNotExpire(t *testing.T) {
+	r := newRig(t, Config{})
+	r.crowd(record.Kafka, 2, 1, true)
+	r.clock.Advance(time.Hour)
+	g := grantTo(r.p, 1, 0, 16)
+	r.expect(sendUnder(g, 0, 1), 0)
+	r.clock.Advance(48 * time.Hour)
+	r.tick()
+	r.wantProducers(record.Kafka, 1)
+	if !r.commit(sendUnder(g, 0, 1)).Duplicate {
+		t.Error("the retry was appended")
+	}
+}

@@ -6,6 +6,7 @@ import (
 
 	cmd "github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -250,11 +251,15 @@ func (p *Replica) admitSequence(s *Send) bool {
 
 // expireProducers returns the record that forgets idle producers, or nil if none is due.
 func (p *Replica) expireProducers(now uint64) []byte {
-	if now < p.expiredAt+forgetEvery || p.mirroring() { // see applyEndMirror
+	if now < p.expiredAt+scale.ExpiryInterval.OrMicros(forgetEvery) || p.mirroring() { // see applyEndMirror
 		return nil
 	}
 	for t := range p.state.producers.all {
-		if cutoff := p.idleCutoff(producerExpiry); cutoff > 0 && t.idleSince(cutoff) {
+		cutoff := p.idleCutoff(scale.IdleProducer.OrMicros(producerExpiry))
+		if !t.idleSince(cutoff) {
+			continue
+		}
+		if cutoff = p.state.spareOpenTransactions(cutoff); cutoff > 0 && t.idleSince(cutoff) {
 			p.expiredAt = now
 			return record.AppendControl(nil, record.KindForgetProducers, le.AppendUint64(nil, cutoff))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/reader"
 	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/wire"
@@ -191,7 +192,7 @@ func New(cfg Config) *Replica {
 		cfg.OffsetKeys = DefaultOffsetKeys
 	}
 	if cfg.ForgetAfter <= 0 {
-		cfg.ForgetAfter = DefaultForgetAfter
+		cfg.ForgetAfter = scale.IdleClient.Or(DefaultForgetAfter)
 	}
 	if cfg.Folded <= 0 {
 		cfg.Folded = DefaultFolded

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/scale"
 )
 
 // Least time between two forget records, in µs: normally, and while the table is crowded or rows are left over. Without
@@ -64,7 +65,7 @@ func (p *Replica) forgetIdle(now uint64) []byte {
 		return nil
 	}
 	idle := p.idleTime()
-	pause := uint64(forgetEvery)
+	pause := scale.ExpiryInterval.OrMicros(forgetEvery)
 	if p.crowded || crowded {
 		pause = forgetUrgent
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	cmd "github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -168,7 +169,7 @@ func (t *transactionTable) recordMarker(m txn.Marker, index, offset uint64) (clo
 	if r.open == 0 {
 		r.element = t.idle.PushBack(r)
 	}
-	if t.idle.Len() > MaxEndedTransactions {
+	if t.idle.Len() > scale.EndedTransactions.Or(MaxEndedTransactions) {
 		t.evict(t.idle.Remove(t.idle.Front()).(*transactionRow))
 	}
 	return closed, committed

@@ -1,5 +1,7 @@
 package share
 
+import "github.com/whippetmq/whippet/internal/scale"
+
 // A key is hot while it has parked messages: those that the cursor has passed although the key had keyDepth messages in the index. A run of
 // parked messages takes one place in the window, whatever its length and its keys. When a hot key has drained, which means that it has no
 // indexed message left, the keys of parked messages are read again. That scan refills all hot keys that have reached its start.
@@ -11,7 +13,7 @@ const keyDepth = 64
 func (w *window) park(offset, key uint64) bool {
 	s, hot := w.keys.hot[key]
 	if !hot {
-		if w.keys.chains[key].length < keyDepth {
+		if w.keys.chains[key].length < uint64(scale.KeyDepth.Or(keyDepth)) {
 			return false
 		}
 		s.From = offset
@@ -26,7 +28,7 @@ func (w *window) park(offset, key uint64) bool {
 // that has nothing but runs would never shrink.
 func (d *Dispatcher) mayUnpark(offset, key uint64) bool {
 	length := d.keys.chains[key].length
-	return length < keyDepth && d.windowSpace() > 0 || length == 0 && offset == d.parked[0].From
+	return length < uint64(scale.KeyDepth.Or(keyDepth)) && d.windowSpace() > 0 || length == 0 && offset == d.parked[0].From
 }
 
 // nextParked returns the offsets to scan for the next message of a drained key.

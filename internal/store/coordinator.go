@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/coordinator"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -78,7 +79,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 // run drives the leader's timers, and starts its records, markers and assignments, until the replica is removed or the store closes.
 func (c *Coordinator) run() {
 	ctx := c.store.ctx
-	expiry := time.NewTicker(expiryInterval)
+	expiry := time.NewTicker(scale.ExpiryInterval.Or(expiryInterval))
 	defer expiry.Stop()
 	var tick <-chan time.Time // nil while no timer runs
 	for {

@@ -16,7 +16,7 @@ const module = "github.com/whippetmq/whippet/"
 // floors lists the packages from the ground up. A package may import only packages of lower floors (and, where they
 // share a floor, none of that floor), so that a change is never felt below.
 var floors = [][]string{
-	{"internal/testrace"},
+	{"internal/testrace", "internal/scale"},
 	{"wire", "internal/group", "internal/health", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
 		"internal/socket", "internal/textfile", "internal/testport", "internal/simnet", "internal/virtualtime",
 		"internal/testca", "internal/testalloc", "internal/testseed", "internal/testwait", "objstore"},

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/scale"
 )
 
 const (
@@ -59,7 +60,7 @@ func (l *sessionSlot) acquire(req *kmsg.FetchRequest) (_ *fetchSession, code int
 			l.drop()
 			return nil, 0
 		}
-		l.scheduleEviction(sessionIdleTimeout)
+		l.scheduleEviction(scale.IdleFetchSession.Or(sessionIdleTimeout))
 	case !found:
 		return nil, codeFetchSessionIDNotFound
 	case req.SessionEpoch != l.session.epoch:
@@ -140,9 +141,9 @@ func (l *sessionSlot) scheduleEviction(after time.Duration) {
 func (l *sessionSlot) evictIfIdle() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch left := sessionIdleTimeout - time.Since(l.lastUsed); {
+	switch left := scale.IdleFetchSession.Or(sessionIdleTimeout) - time.Since(l.lastUsed); {
 	case l.inUse:
-		l.scheduleEviction(sessionIdleTimeout)
+		l.scheduleEviction(scale.IdleFetchSession.Or(sessionIdleTimeout))
 	case l.session != nil && left > 0:
 		l.scheduleEviction(left)
 	default:

@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/recordbatch"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/txn"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -55,7 +56,7 @@ func (c *grantCache) get(key grantKey) (txn.Grant, bool) {
 func (c *grantCache) put(key grantKey, grant txn.Grant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.grants = putBounded(c.grants, maxCachedGrants, key, grant)
+	c.grants = putBounded(c.grants, scale.CachedGrants.Or(maxCachedGrants), key, grant)
 }
 
 func (c *grantCache) remove(key grantKey) {

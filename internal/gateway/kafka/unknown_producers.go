@@ -1,6 +1,10 @@
 package kafka
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/scale"
+)
 
 // maxUnknownProducers bounds the entries of one connection. A producer whose entry is dropped retries once more.
 const maxUnknownProducers = 4096
@@ -44,7 +48,7 @@ func (u *unknownProducers) refuse(p producerKey, sequence int32) {
 	if _, refused := u.last[p]; refused {
 		return // the retries may have begun
 	}
-	u.last = putBounded(u.last, maxUnknownProducers, p, sequence)
+	u.last = putBounded(u.last, scale.UnknownProducers.Or(maxUnknownProducers), p, sequence)
 }
 
 // expect notes that all batches of a producer below a sequence number are acknowledged, so that the one with this number has no predecessor
@@ -52,7 +56,7 @@ func (u *unknownProducers) refuse(p producerKey, sequence int32) {
 func (u *unknownProducers) expect(p producerKey, sequence int32) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.last = putBounded(u.last, maxUnknownProducers, p, sequence)
+	u.last = putBounded(u.last, scale.UnknownProducers.Or(maxUnknownProducers), p, sequence)
 }
 
 // accept notes that the partition knows the producer.
