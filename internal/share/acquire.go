@@ -146,7 +146,9 @@ func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 	v.from = max(v.from, batch.To)
 	for want > 0 && !v.closed {
 		ready, ok := d.ready.first(batch)
-		if !ok {
+		if !ok && d.extendWindow(batch.To, want) { // some of the tracked offsets were finished or locked
+			continue
+		} else if !ok {
 			break
 		}
 		r, _ := d.ranges.first(ready.Head(want))
@@ -163,6 +165,15 @@ func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 		locked.To, want = r.To, want-r.Len()
 	}
 	return locked
+}
+
+// extendWindow tracks up to n more offsets below end, and reports whether there were any. An ordered queue needs their keys for that.
+func (d *Dispatcher) extendWindow(end, n uint64) bool {
+	before := d.tracked
+	if !d.cfg.Ordered {
+		d.track(min(end, d.end), min(n, d.windowSpace()))
+	}
+	return d.tracked > before
 }
 
 func (d *Dispatcher) lock(v *Delivery, s Span, state State) {

@@ -117,3 +117,15 @@ func TestDeadMessagesKeepTheirReasons(t *testing.T) {
 		t.Fatal(got)
 	}
 }
+
+func TestLimitedDeliveryTakesTheLowestOffsetsOfABatch(t *testing.T) {
+	d := withBacklog(defaults, 20)
+	lockNext(d, 10)
+	d.Acknowledge(Ack{Span: Span{0, 5}, Token: 1, Kind: wire.AckRelease})
+	d.Acknowledge(Ack{Span: Span{5, 10}, Token: 1, Kind: wire.AckAccept})
+	v := Delivery{Token: 2, Limit: 10}
+	d.Lock(&v, Span{0, 20})
+	if got := fmt.Sprint(v.Ranges); got != "[{0 5 2} {10 5 1}]" {
+		t.Fatal(got)
+	}
+}
