@@ -38,8 +38,9 @@ type PollQuery struct {
 	Isolation Isolation
 	// Form is how records are returned: in PollResult.Records, or with reader.AsStored in PollResult.Stored.
 	Form reader.Form
-	// Aligned and KeepCompressed are those of reader.Query.
+	// Aligned, KeepCompressed and HeaderAllowance are those of reader.Query.
 	Aligned, KeepCompressed bool
+	HeaderAllowance         int
 
 	// Kind and Key name the consumer whose stored offset StrategyNext continues.
 	Kind wire.ConsumerKind
@@ -167,7 +168,7 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 	}
 	query, result := reader.Query{
 		From: r.from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches,
-		Aligned: q.Aligned, Form: q.Form, KeepCompressed: q.KeepCompressed,
+		Aligned: q.Aligned, Form: q.Form, KeepCompressed: q.KeepCompressed, HeaderAllowance: q.HeaderAllowance,
 	}, &out.result
 	if visible != nil && q.Form == reader.AsExport {
 		err = visible.export(query, start, r.to, result)
@@ -175,6 +176,12 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 		err = visible.read(query, start, r.to, q.Isolation == Visible, result)
 	} else if err = p.takeView(s, r.from, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
 		err = s.reader.Read(localReads, s.view, query, result)
+		// A view takes entries from the tail cache by their whole length.
+		for err == nil && q.HeaderAllowance > 0 && result.Starved && !s.view.Remote {
+			if err = p.takeView(s, result.Next, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
+				s.reader.Continue(localReads, s.view, query, result)
+			}
+		}
 	}
 	if coldLast && err == nil {
 		if visible == nil {

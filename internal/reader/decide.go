@@ -109,7 +109,7 @@ func (rd *read) decide(h *record.Header, at location) (action, error) {
 	switch {
 	case indivisible && h.NextOffset() > rd.view.End:
 		return actionStop, nil
-	case (indivisible || all) && rd.Count > 0 && size > rd.bytesLeft:
+	case (indivisible || all) && rd.Count > 0 && size > rd.bytesLeft+rd.exemption(h.Packed):
 		return actionStop, nil // the next read can take it in one piece
 	case convert && q.Aligned && h.Compressed && rd.Count > 0:
 		return actionStop, nil

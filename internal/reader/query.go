@@ -11,6 +11,9 @@ type Query struct {
 	// MaxBytes limits Result.Bytes. The first message, or the first record that is returned whole, may exceed it, so that a consumer
 	// always makes progress.
 	MaxBytes int
+	// HeaderAllowance is how many bytes of record headers are exempt from MaxBytes, in the form AsStored. It is for a caller that replaces
+	// them with Kafka's smaller ones.
+	HeaderAllowance int
 	// MaxBatch is the caller's memory budget for one batch. A first batch that needs more is a *LargeError. 0 = no limit.
 	MaxBatch int
 	// WholeBatches applies MaxBatch also to a batch of which a slice could be read on its own.

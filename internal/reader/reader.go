@@ -64,7 +64,8 @@ func (r *Reader) Continue(ctx context.Context, v *View, q Query, out *Result) {
 		out.Hidden = 0
 	}
 	rd := read{
-		Result: out, reader: r, view: v, query: q, next: q.From, countLeft: q.MaxCount - out.Count, bytesLeft: q.MaxBytes - out.Bytes - out.Saved,
+		Result: out, reader: r, view: v, query: q, next: q.From, countLeft: q.MaxCount - out.Count,
+		bytesLeft: q.MaxBytes - out.Bytes - out.Saved + out.exempt,
 	}
 	_ = rd.run(ctx)
 	out.Next = rd.next

@@ -19,6 +19,7 @@ type Result struct {
 	// Starved means that the read ended only because the view has no further entries of the tail cache. See Reader.Continue.
 	Starved bool
 
+	exempt int // the part of Query.HeaderAllowance that is used
 	chunks [][]byte
 	stored []Record
 
@@ -97,7 +98,7 @@ func (r *Result) Release() {
 	r.chunks, r.stored, r.buffers, r.borrowed = emptied(r.chunks), emptied(r.stored), emptied(r.buffers), emptied(r.borrowed)
 	r.arena, r.arenaUsed, r.last = nil, 0, nil
 	r.First, r.Last, r.Next, r.Count, r.Bytes, r.Saved = 0, 0, 0, 0, 0, 0
-	r.Hidden, r.Starved = 0, false
+	r.Hidden, r.Starved, r.exempt = 0, false, 0
 	if cap(r.scratch) > record.MaxReadSize {
 		r.scratch = nil
 	}
@@ -143,11 +144,6 @@ func (r *Result) appendOwned(buf []byte, from, to int) {
 	}
 	r.to = to
 	r.Bytes += to - from
-}
-
-func (r *Result) appendStored(stored Record) {
-	r.stored = append(r.stored, stored)
-	r.Bytes += len(stored.Data)
 }
 
 // retain keeps an entry of the tail cache from being reused until Release. m may be nil.

@@ -122,7 +122,8 @@ func (rd *read) scan(ctx context.Context, s *Segment, f File, start *scanStart) 
 func (rd *read) initScanner(sc *record.Scanner, s *Segment, f File, start *scanStart) {
 	dataBytes := s.End.DataBytes()
 	perMessage := uint64(dataBytes)/(s.End.Offset-s.Start.Offset) + 1
-	want := rd.bytesLeft
+	perRecord := dataBytes / int64(s.End.Index-s.Start.Index)
+	want := rd.bytesLeft + rd.expectedExemption(perRecord)
 	if n := uint64(rd.countLeft) * perMessage; n < uint64(want) {
 		want = int(n + n/16)
 	}
@@ -138,7 +139,7 @@ func (rd *read) initScanner(sc *record.Scanner, s *Segment, f File, start *scanS
 	}
 	sc.File, sc.End, sc.State, sc.Chained, sc.Grow = f, rd.view.sourceEnd(s).Pos, start.state, start.chained, rd.grow
 	first := min(int64(want), sc.End-sc.State.Pos)
-	if sc.ReadAheadEnd = sc.State.Pos; dataBytes/int64(s.End.Index-s.Start.Index) < largeRecord {
+	if sc.ReadAheadEnd = sc.State.Pos; perRecord < largeRecord {
 		sc.ReadAheadEnd += first
 	}
 	sc.Buf = rd.newBuffer(int(min(first, 4*record.MaxReadSize)))

@@ -72,13 +72,14 @@ func (p *Partition) Fetch(
 	case offset >= out.End.next, maxBytes <= 0, budget.held.Load() >= MaxUnwritten:
 		return nil
 	}
-	res, err := budget.Reserve(ctx, min(maxBytes, MaxUnwritten))
+	maxBytes = min(maxBytes, MaxUnwritten)
+	res, err := budget.Reserve(ctx, maxBytes+out.headerAllowance(maxBytes, budget))
 	if err != nil {
 		return err
 	}
 	read := &out.read
-	query := storedQuery(wire.FromOffset(offset), res.Bytes, level)
-	query.KeepCompressed = out.Wrapped
+	query := storedQuery(wire.FromOffset(offset), min(maxBytes, res.Bytes), level)
+	query.KeepCompressed, query.HeaderAllowance = out.Wrapped, res.Bytes-query.MaxBytes
 	if err = p.readLog(ctx, query, &res, &read.PollResult); err != nil {
 		out.End.loading, _ = errors.AsType[*tier.Pending](err)
 		err = p.readError(err)
@@ -107,6 +108,16 @@ func (p *Partition) Fetch(
 	read.charged += converted
 	budget.add(converted)
 	return nil
+}
+
+// headerAllowance returns the memory for the log's headers, which are read but not sent. That of the smallest batch has almost four times
+// its size. The allowance never makes the node's account scarce.
+func (f *Fetched) headerAllowance(maxBytes int, budget *Budget) int {
+	if f.Wrapped {
+		return 0
+	}
+	spare := int(budget.account.Size/4 - budget.account.Used())
+	return max(0, min(4*maxBytes, min(MaxUnwritten, spare)-maxBytes))
 }
 
 // convert fills Batches from the stored records, and returns how much memory that took. Packed records are not copied.

@@ -39,3 +39,22 @@ func TestFetchMixesBorrowedAndCopiedBatches(t *testing.T) {
 	}
 	n.eventually("the responses' memory to be released", func() bool { return n.metric(`whippet_memory_used_bytes{account="polls"}`) == 0 })
 }
+
+func TestFetchLimitCountsTheBytesThatAreSent(t *testing.T) {
+	n := start(t)
+	c, b := n.dial(), batch(nil, "a")
+	c.mustCreate("t", 1)
+	for range 100 {
+		c.produce("t", b)
+	}
+	check := func(from string) {
+		for _, limit := range []int{2 * len(b), 80*len(b) - 1, 80 * len(b)} {
+			if got := len(n.dial().fetch(fetchRequest("t", int32(limit), 0))[0].RecordBatches); got != limit/len(b)*len(b) {
+				t.Errorf("from %s: %d of %d bytes, in batches of %d", from, got, limit, len(b))
+			}
+		}
+	}
+	check("memory")
+	n.Restart()
+	check("the disk")
+}
