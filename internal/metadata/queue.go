@@ -41,7 +41,15 @@ type Subscription struct {
 	from uint64 // see StartTime
 }
 
-// StartTime returns the append time from which the queue consumes a partition, in µs since 1970. It is 0 for the whole log, which is
+// SeeksByRecordTime reports whether a time that a user gives refers to the timestamps in the records, as in Kafka, or to append times.
+func (q *Queue) SeeksByRecordTime() bool { return !q.Native }
+
+// StartsByRecordTime is SeeksByRecordTime for [Subscription.StartTime]. "latest" always refers to append times.
+func (q *Queue) StartsByRecordTime() bool {
+	return q.SeeksByRecordTime() && q.Settings.lookback != 0 && q.Settings.lookback != wholeLog
+}
+
+// StartTime returns the time from which the queue consumes a partition, in µs since 1970. It is 0 for the whole log, which is
 // always so if the partition was created or purged after the subscription.
 func (s Subscription) StartTime(t *Topic, p Partition) uint64 {
 	if max(p.Created, t.Purged) > s.ID {

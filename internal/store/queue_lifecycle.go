@@ -92,7 +92,7 @@ func (p *Partition) openQueue(ctx context.Context, id uint64) (*Queue, error) {
 		if start.Value = sub.StartTime(t, t.Partitions[p.ID]); start.Value != 0 {
 			start.To = wire.QueueToTime
 		}
-		if err := p.startQueue(ctx, partition.StartShare, id, start); err != nil {
+		if err := p.startQueue(ctx, partition.StartShare, id, start, queue.StartsByRecordTime()); err != nil {
 			return nil, err
 		}
 	}
@@ -115,10 +115,11 @@ func (p *Partition) openQueue(ctx context.Context, id uint64) (*Queue, error) {
 // Reset restarts the queue at a position, which is limited to the log. That closes q, and voids all locks, delays and receipts.
 func (q *Queue) Reset(ctx context.Context, at wire.QueuePosition) error {
 	defer q.Part.CheckRetention() // reopens the queue, and deletes what it no longer holds
-	return q.Part.startQueue(ctx, partition.ResetShare, q.lease.Queue, at)
+	_, queue := q.Part.FindQueue(q.Part.store.Catalog(), q.lease.Queue)
+	return q.Part.startQueue(ctx, partition.ResetShare, q.lease.Queue, at, queue != nil && queue.SeeksByRecordTime())
 }
 
-func (p *Partition) startQueue(ctx context.Context, op partition.ShareOp, id uint64, at wire.QueuePosition) error {
+func (p *Partition) startQueue(ctx context.Context, op partition.ShareOp, id uint64, at wire.QueuePosition, byRecordTime bool) error {
 	ctx, cancel := context.WithTimeout(ctx, CommitWait)
 	defer cancel()
 	w := partition.ShareWrite{Op: op, ShareLease: partition.ShareLease{Queue: id}, Generation: p.machine.Generation()}
@@ -129,14 +130,12 @@ func (p *Partition) startQueue(ctx context.Context, op partition.ShareOp, id uin
 	case wire.QueueToLatest:
 		w.Offset = p.machine.Ends().Stable
 	case wire.QueueToTime:
-		w.Offset = p.machine.Ends().Readable // before the search, so that no message falls between the two
-		if err := p.untilLoaded(ctx, func() error {
-			first, err := p.firstMessage(ctx, wire.FromTimestamp(at.Value))
-			if first.time != 0 {
-				w.Offset = first.offset
-			}
-			return err
-		}); err != nil {
+		seek := p.seekAppendTime
+		if byRecordTime {
+			seek = p.seekRecordTime
+		}
+		var err error
+		if w.Offset, err = seek(ctx, at.Value); err != nil {
 			return fmt.Errorf("%w: %w", ErrQueueStart, err)
 		}
 	default:

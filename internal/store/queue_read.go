@@ -96,14 +96,19 @@ func (r *queueReader) join() []byte {
 	}
 }
 
-// untilLoaded is AwaitLoads for a function that returns the errors of readLog. It ends with status 58 if the object store is unavailable.
+// untilLoaded is awaitLoads for a function that returns the errors of readLog.
 func (p *Partition) untilLoaded(ctx context.Context, read func() error) error {
-	err := AwaitLoads(ctx, p.store.TierReadTimeout(), func() error {
+	return p.awaitLoads(ctx, func() error {
 		if err := read(); err != nil {
 			return p.readError(err)
 		}
 		return nil
 	})
+}
+
+// awaitLoads is AwaitLoads, but ends with status 58 if the object store is unavailable.
+func (p *Partition) awaitLoads(ctx context.Context, read func() error) error {
+	err := AwaitLoads(ctx, p.store.TierReadTimeout(), read)
 	if errors.Is(err, ErrStoreUnavailable) {
 		return fmt.Errorf("the object store is unavailable: %w", wire.ErrTransientNotAccepted)
 	}

@@ -249,7 +249,7 @@ func TestReceiptsEndWithResetPurgeAndDeletion(t *testing.T) {
 func TestUnknownQueueIsNeitherMissingNorDropped(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		const future = 1 << 40
-		k.require(k.part.startQueue(k.t.Context(), partition.StartShare, future, wire.QueuePosition{To: wire.QueueToEarliest}))
+		k.require(k.part.startQueue(k.t.Context(), partition.StartShare, future, wire.QueuePosition{To: wire.QueueToEarliest}, false))
 		k.pass(5 * time.Minute)
 		_, err := k.part.Queue(k.t.Context(), future)
 		if started := k.part.machine.Shares(); !errors.Is(err, wire.ErrTransientNotAccepted) || !slices.Contains(started, future) {

@@ -1,0 +1,53 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestShareGroupSeeksByRecordTime(t *testing.T) {
+	t.Parallel()
+	for start, want := range map[string]string{"by_duration:PT1H": "new:1 ahead:1", "latest": ""} {
+		t.Run(start, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				n, k := startShareNode(f)
+				k.wantErrors("the start", alterGroupConfigs(wire.QueueStart+"="+start))
+				producer, now := f.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner())), time.Now()
+				defer producer.Close()
+				for i, value := range []string{"older", "old", "new", "ahead"} {
+					r := &kgo.Record{Topic: "t", Value: []byte(value), Timestamp: now.AddDate(0, 0, i-2)}
+					n.check(producer.ProduceSync(t.Context(), r).FirstErr())
+				}
+				time.Sleep(time.Second)
+				k.shareConsumer("a").fetch(want)
+				at := wire.QueuePosition{To: wire.QueueToTime, Value: uint64(now.Add(-30 * time.Hour).UnixMicro())}
+				n.check(n.root.ResetQueue(t.Context(), metadata.KafkaStream, "t", "g", at))
+				k.shareConsumer("b").fetch("old:1 new:1 ahead:1")
+			})
+		})
+	}
+}
+
+func TestShareFetchFillsItsLimitWithSmallBatches(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n, k := startShareNode(f)
+		producer := f.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		defer producer.Close()
+		for range 100 {
+			n.check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		}
+		const limit = 5000
+		c := k.shareConsumer("a")
+		resp := c.call(c.request(func(r *kmsg.ShareFetchRequest) { r.MaxBytes = limit })).(*kmsg.ShareFetchResponse)
+		if got := len(resp.Topics[0].Partitions[0].Records); got < limit*9/10 || got > limit {
+			t.Errorf("got %d of %d bytes", got, limit)
+		}
+	})
+}
