@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -129,7 +130,25 @@ func (s *Server) seedNewCluster(ctx context.Context) error {
 	if cat := s.machine.Catalog(); !cat.Supports(metadata.Elastic) || cat.NodeTable().Seeded() {
 		return nil
 	}
-	return s.membership.Seed(ctx)
+	if err := s.membership.Seed(ctx); err != nil {
+		return err
+	}
+	return s.awaitFounderZones(ctx)
+}
+
+// awaitFounderZones keeps the first topics from being placed without zones. A founder whose zone is not in cluster.nodes reports it after
+// the seeding. If one founder has a zone, the others probably do too.
+func (s *Server) awaitFounderZones(ctx context.Context) error {
+	incomplete := func() bool {
+		nodes := s.machine.Catalog().NodeTable().Nodes
+		return slices.ContainsFunc(nodes, func(n metadata.Node) bool { return (n.Zone == "") != (nodes[0].Zone == "") })
+	}
+	for deadline := time.Now().Add(founderWait); incomplete() && time.Now().Before(deadline); {
+		if !clock.Sleep(ctx, dutyPause) {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // watchVersion makes the metadata leader raise the cluster version once all nodes support a newer one.

@@ -172,7 +172,7 @@ func (m *Membership) updateCatalog(ctx context.Context, cat *metadata.Catalog) (
 	defer cancel()
 	t, self := cat.NodeTable(), &m.local.Self
 	switch n := t.Node(self.ID); {
-	case !cat.Supports(metadata.Elastic) || !cat.Bootstrapped():
+	case !cat.Supports(metadata.Elastic) || !cat.Bootstrapped() && !t.Seeded():
 		return true
 	case !t.Seeded():
 		return m.leads() && m.Seed(ctx) == nil
