@@ -193,6 +193,7 @@ func New(cfg Config) *Broker {
 	cfg.Router.HandleNodeCall(cluster.CodeSurveyLog, route.JSONProcedure(cfg.Store.SurveyLog))
 	cfg.Router.HandleNodeCall(cluster.CodeFindings, route.JSONProcedure(b.ownFindings))
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
+	cfg.Router.HandleCall(cluster.CodeQuorum, route.JSONProcedure(b.serveQuorum))
 	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)
 	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
 	b.mirrors = mirror.New(mirror.Config{

@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/controller"
 	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/route"
 	"github.com/whippetmq/whippet/internal/store"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/wire"
@@ -61,30 +62,43 @@ func (b *Broker) LogSize(t *metadata.Topic, mp metadata.Partition) (size uint64,
 	return 0, false
 }
 
-// Reassign moves a partition to the replicas, or cancels its move if there are none. A refusal is a [*controller.Refusal].
-func (a *KafkaAccess) Reassign(ctx context.Context, t *metadata.Topic, mp metadata.Partition, replicas []uint8) error {
-	b, view := a.c.b, controller.View{Nodes: map[uint8]controller.NodeStatus{}}
+// Reassign carries out [controller.Reassign]. err is the outcome for the partitions that are not refused.
+func (a *KafkaAccess) Reassign(ctx context.Context, r controller.Reassignment) (refused map[uint32]error, err error) {
+	b, t, view := a.c.b, r.Topic, controller.View{Nodes: map[uint8]controller.NodeStatus{}}
 	for _, n := range a.Catalog.NodeTable().Nodes {
 		view.Nodes[n.ID] = controller.NodeStatus{Alive: b.ReplicaAlive(n.ID)}
 	}
-	cmd, err := controller.CancelMove(a.Catalog, t.Ref(mp))
-	if len(replicas) > 0 {
-		cmd, err = controller.Reassign(a.Catalog, view, t.Ref(mp), replicas)
-	}
-	if err != nil || cmd.Body == nil {
-		return err
+	plan := controller.Reassign(a.Catalog, view, r)
+	if len(plan.Targets) == 0 {
+		return plan.Refused, nil
 	}
 	defer a.Refresh()
+	cmd := plan.Command()
 	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body, Node: b.cfg.Replica})
-	a.c.audit.change(failure(&res), res.Index, a.user, "ReassignPartition", metadata.TopicResource(t), "partition", mp.ID,
-		"replicas", fmt.Sprint(replicas))
-	if res.Err != nil {
-		return res.Code()
+	for _, target := range plan.Targets {
+		id := target.Group.Partition
+		replicas := fmt.Sprint(r.Replicas[id])
+		a.c.audit.change(failure(&res), res.Index, a.user, "ReassignPartition", metadata.TopicResource(t), "partition", id, "replicas", replicas)
+		if res.Err == nil {
+			b.cfg.Logger.Info("partition reassigned", "user", b.userName(a.user), "topic", t.Kafka.Name, "partition", id, "replicas", replicas)
+		}
 	}
-	b.cfg.Logger.Info("partition reassigned", "user", b.userName(a.user), "topic", t.Kafka.Name, "partition", mp.ID,
-		"replicas", fmt.Sprint(replicas))
+	if res.Err != nil {
+		return plan.Refused, res.Code()
+	}
 	b.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
-	return nil
+	return plan.Refused, nil
+}
+
+// MetadataQuorum asks the metadata leader for the state of its group. It needs [metadata.KafkaTools].
+func (b *Broker) MetadataQuorum(ctx context.Context) (store.QuorumStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
+	defer cancel()
+	return route.CallLeaderJSON[store.QuorumStatus](ctx, b.cfg.Router, b.meta, cluster.CodeQuorum, struct{}{})
+}
+
+func (b *Broker) serveQuorum(ctx context.Context, _ struct{}) (store.QuorumStatus, error) {
+	return b.meta.QuorumStatus(ctx)
 }
 
 // ElectPreferred makes the preferred replica the leader of a partition.

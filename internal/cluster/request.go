@@ -83,6 +83,9 @@ const (
 	// CodeNodeDetails requests a node's configuration and disk use; the payload is a wire.NodeDetails.
 	CodeNodeDetails wire.Code = 9151
 
+	// CodeQuorum asks the metadata leader for a store.QuorumStatus as JSON, from cluster version 12.
+	CodeQuorum wire.Code = 9126
+
 	// The following carry transactions, from cluster version 11. Package route has their formats.
 
 	// CodeGrant asks a transaction's coordinator for a grant.

@@ -253,20 +253,29 @@ func CancelMove(cat *metadata.Catalog, ref metadata.GroupRef) (Command, error) {
 	if err != nil {
 		return Command{}, err
 	}
-	name := groupName(cat, ref)
-	if !p.Moving() {
-		return Command{}, refuse(wire.ErrInvalidCommand, "%s is not being moved", name)
-	}
-	for _, id := range p.Members {
-		if n := cat.NodeTable().Node(id); n.State == metadata.NodeDraining && !slices.Contains(p.Target(), id) {
-			return Command{}, refuse(wire.ErrInvalidCommand, "the move of %s drains node %s: undo the removal of the node first", name, n.Name)
-		}
+	target, err := cancellation(cat, ref, p)
+	if err != nil {
+		return Command{}, err
 	}
 	if factor := cat.ReplicationFactor(topicOf(cat, ref)); len(p.Members) != factor {
 		return Command{}, refuse(wire.ErrInvalidReplicationFactor, "the move gives %s its replication factor of %d: change the factor first",
-			name, factor)
+			groupName(cat, ref), factor)
 	}
-	return setTargets(metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: p.Members, Preferred: p.Preferred, Manual: true}), nil
+	return setTargets(target), nil
+}
+
+// cancellation returns the target that cancels a move, whatever the replication factor.
+func cancellation(cat *metadata.Catalog, ref metadata.GroupRef, p metadata.Partition) (none metadata.Target, _ error) {
+	name := groupName(cat, ref)
+	if !p.Moving() {
+		return none, refuse(wire.ErrInvalidCommand, "%s is not being moved", name)
+	}
+	for _, id := range p.Members {
+		if n := cat.NodeTable().Node(id); n.State == metadata.NodeDraining && !slices.Contains(p.Target(), id) {
+			return none, refuse(wire.ErrInvalidCommand, "the move of %s drains node %s: undo the removal of the node first", name, n.Name)
+		}
+	}
+	return metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: p.Members, Preferred: p.Preferred, Manual: true}, nil
 }
 
 // DiscardPartition replaces a group by an empty one, and so deletes its messages and offsets. It is for a group that has lost its

@@ -57,6 +57,8 @@ const (
 	OpFinishMoves wire.Operation = 211
 	// OpRecoverGroup restarts a group from one copy; body: [RecoverGroup.Append].
 	OpRecoverGroup wire.Operation = 240
+	// OpReassignTopic moves the partitions of a topic and changes its replication factor; body: [ReassignTopic.Append].
+	OpReassignTopic wire.Operation = 245
 	// OpCreateACLs adds ACLs; body: [CreateACLs.Append].
 	OpCreateACLs wire.Operation = 212
 	// OpDeleteACLs deletes ACLs; body: [DeleteACLs.Append].
@@ -164,7 +166,8 @@ var operations = [256]row{
 	OpSetTargets:  {new: func() operation { return new(SetTargets) }, server: true, class: remedy, since: Elastic},
 	OpFinishMoves: {new: func() operation { return new(FinishMoves) }, server: true, class: remedy, since: Elastic},
 
-	OpRecoverGroup: {new: func() operation { return new(RecoverGroup) }, server: true, class: remedy, since: RecoveredGroups},
+	OpRecoverGroup:  {new: func() operation { return new(RecoverGroup) }, server: true, class: remedy, since: RecoveredGroups},
+	OpReassignTopic: {new: func() operation { return new(ReassignTopic) }, server: true, class: remedy, since: KafkaTools},
 
 	wire.OpRegister: {new: func() operation { return new(register) }, class: traffic},
 	wire.OpLogout:   {new: func() operation { return new(logout) }, class: remedy},

@@ -200,6 +200,10 @@ const (
 	// the call.
 	TrackedTransactions Feature = 12
 
+	// A reassignment can change the replication factor, topics can limit the timestamps of records, and the metadata leader describes its
+	// quorum. An older node knows neither [OpReassignTopic] nor the call, and would not enforce the limits.
+	KafkaTools Feature = 12
+
 	// Nodes announce the replicas that are out of sync, and report their health checks. An older node does not know the calls.
 	ReplicaHealth Feature = 12
 

@@ -72,7 +72,7 @@ func TestConfigsConverge(t *testing.T) {
 			source: "retention.ms=9", overrides: "remote.storage.enable=true local.retention.ms=10",
 			want: size + " remote.storage.enable=true retention.ms=9", refused: 1,
 		},
-		"refused":    {source: "vendor.x=1 message.timestamp.after.max.ms=5 retention.ms=9", want: size + " retention.ms=9", refused: 2},
+		"refused":    {source: "vendor.x=1 max.decompressed.message.bytes=5 retention.ms=9", want: size + " retention.ms=9", refused: 2},
 		"overridden": {overrides: "retention.ms=-1 min.insync.replicas=2", want: size + " min.insync.replicas=2 retention.ms=-1"},
 	} {
 		t.Run(name, func(t *testing.T) {

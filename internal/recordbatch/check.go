@@ -14,6 +14,8 @@ const MaxUnpackedSize = wire.MaxPayloadSize
 type Summary struct {
 	// MaxTimestamp is the highest timestamp, in milliseconds. Some clients leave that field of the header unset.
 	MaxTimestamp int64
+	// MinTimestamp is the lowest.
+	MinTimestamp int64
 	// UnpackedSize is the size of the Iggy batch that [AppendMessages] builds.
 	UnpackedSize int
 	// Keyless is the number of records with a null key.
@@ -71,7 +73,9 @@ func checkRecords(b Batch, limit int) (Summary, error) {
 	if size > int64(limit) {
 		return Summary{}, tooLarge(limit)
 	}
-	return Summary{MaxTimestamp: highest, UnpackedSize: int(size), Keyless: keyless, extraGzipMembers: d.gzipMembers > 1}, nil
+	return Summary{
+		MaxTimestamp: highest, MinTimestamp: lowest, UnpackedSize: int(size), Keyless: keyless, extraGzipMembers: d.gzipMembers > 1,
+	}, nil
 }
 
 // countClamped returns how many of the valid records in data need a timestamp header.

@@ -17,7 +17,7 @@ func effectOfCall(code wire.Code) command.Effect {
 		return command.Idempotent
 	case cluster.CodeGrant, cluster.CodeTransactionBegin, cluster.CodeTransactionEnd, cluster.CodePrepareStore:
 		return command.Read // idempotent steps of a larger request, whose outcome the caller determines itself
-	case cluster.CodeOutcome, cluster.CodeListTransactions, cluster.CodeDescribeTransaction,
+	case cluster.CodeOutcome, cluster.CodeListTransactions, cluster.CodeDescribeTransaction, cluster.CodeQuorum,
 		cluster.CodeMirrorStatus, cluster.CodeMirrorVerify, cluster.CodeStoreStatus:
 		return command.Read
 	}

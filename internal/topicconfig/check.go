@@ -34,6 +34,10 @@ func invalid(format string, args ...any) error {
 }
 
 func unknown(name string) error {
+	if strings.Contains(name, "diskless") || strings.Contains(name, "iceberg") { // each vendor has its own names
+		return Errorf(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q: diskless and Iceberg topics are not supported; "+
+			"use remote.storage.enable, or the Iceberg sink of Kafka Connect", name)
+	}
 	return Errorf(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q", name)
 }
 
@@ -44,6 +48,9 @@ func Check(name, value string) error {
 		return unknown(name)
 	}
 	value = strings.TrimSpace(value)
+	if isThrottle(name) {
+		return checkThrottle(name, value)
+	}
 	if c.refused != "" {
 		if !strings.EqualFold(value, c.fallback) {
 			return invalid("%s must be %q: %s", name, c.fallback, c.refused)

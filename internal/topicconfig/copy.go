@@ -71,8 +71,7 @@ func copiedValues(source map[string]Foreign) map[string]string {
 
 // describesBrokers reports whether a config is about one cluster's replicas or storage tiers, and means nothing in another.
 func describesBrokers(name string) bool {
-	return name == minISR || strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.") ||
-		strings.HasSuffix(name, ".throttled.replicas")
+	return name == minISR || strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.") || isThrottle(name)
 }
 
 // defaultMatters reports whether a value that the topic inherits from its cluster would make a difference here. The segment size is
@@ -84,6 +83,8 @@ func defaultMatters(name, value string) bool {
 		return value == "1"
 	case flushMs:
 		return value == "0"
+	case maxAhead, maxBehind: // the source enforces them until the promotion, and its default is not a property of the topic
+		return false
 	}
 	row := find(name)
 	return row != nil && row.doc != "" && name != segmentBytes && (value != row.fallback || name == retentionMs)

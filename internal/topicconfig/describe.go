@@ -3,6 +3,7 @@ package topicconfig
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,4 +151,16 @@ func BatchLimit(t *metadata.Topic, most int) int {
 func UsesAppendTime(t *metadata.Topic) bool {
 	value, _ := t.Kafka.Setting(timestampType)
 	return value == logAppendTime
+}
+
+// TimestampLimits returns by how many milliseconds the timestamps of Kafka producers may be behind and ahead of the clock.
+// [math.MaxInt64] means no limit.
+func TimestampLimits(t *metadata.Topic) (behind, ahead int64) {
+	limit := func(name string) int64 {
+		if value, set := t.Kafka.Setting(name); set {
+			return number(value)
+		}
+		return math.MaxInt64
+	}
+	return limit(maxBehind), limit(maxAhead)
 }

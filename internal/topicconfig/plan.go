@@ -50,13 +50,21 @@ func (p *plan) build(before, after map[string]string) error {
 }
 
 func (p *plan) set(name, value string) error {
+	if isThrottle(name) && len(value) > maxValue {
+		value = allReplicas
+	}
 	implied := false // by an option
 	switch n := number(value); name {
 	case flushMessages, flushMs:
 		if n != math.MaxInt64 && p.topic == nil {
 			p.setOption(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))
 		} else if n != math.MaxInt64 && p.topic.Config.Durability != wire.DurabilityPersisted {
-			return invalid("%s and %s can be set only when a topic is created", flushMessages, flushMs)
+			return invalid("%s and %s can be set only when a topic is created, because its durability is fixed: create a topic with the "+
+				"config, and copy the records", flushMessages, flushMs)
+		}
+	case maxAhead, maxBehind:
+		if n != math.MaxInt64 && !p.cluster.Supports(metadata.KafkaTools) {
+			return invalid("%s %s", name, metadata.NeedsUpgrade)
 		}
 	case minISR:
 		if !p.cluster.honours(n) {

@@ -38,6 +38,8 @@ const (
 	flushMs         = "flush.ms"
 	maxMessageBytes = "max.message.bytes"
 	timestampType   = "message.timestamp.type"
+	maxAhead        = "message.timestamp.after.max.ms"
+	maxBehind       = "message.timestamp.before.max.ms"
 	minISR          = "min.insync.replicas"
 	retentionMs     = "retention.ms"
 	segmentBytes    = metadata.KafkaSegmentBytes
@@ -53,8 +55,7 @@ const (
 	noLevels   = "the server compresses at a fixed level"
 	noIndexes  = "indexes size themselves"
 	noCopyLag  = "a segment is uploaded as soon as it is sealed"
-	noThrottle = "replica moves cannot be throttled per topic"
-	noSkew     = "the timestamps of records are not checked"
+	noThrottle = "cluster.move_rate limits all moves of replicas"
 )
 
 // config is a row of the table. It has one of doc, ignored and refused.
@@ -91,9 +92,9 @@ var table = []config{
 		doc: "With any limit, each write is flushed before it is acknowledged. That is decided when the topic is created."},
 	{name: flushMs, broker: "log.flush.interval.ms", kind: Long, fallback: unlimited,
 		doc: "With any limit, each write is flushed before it is acknowledged. That is decided when the topic is created."},
-	{name: "follower.replication.throttled.replicas", kind: List, refused: noThrottle},
+	{name: "follower.replication.throttled.replicas", kind: List, ignored: noThrottle},
 	{name: "index.interval.bytes", broker: "log.index.interval.bytes", kind: Int, fallback: "4096", ignored: noIndexes},
-	{name: "leader.replication.throttled.replicas", kind: List, refused: noThrottle},
+	{name: "leader.replication.throttled.replicas", kind: List, ignored: noThrottle},
 	{name: metadata.KafkaLocalRetentionBytes, broker: "log.local.retention.bytes", kind: Long, fallback: "-2", min: -2,
 		doc: "Each partition deletes uploaded segments from its disks beyond this size; -2 means retention.bytes."},
 	{name: metadata.KafkaLocalRetentionMs, broker: "log.local.retention.ms", kind: Long, fallback: "-2", min: -2,
@@ -104,8 +105,10 @@ var table = []config{
 		refused: "only the node's batch limit applies to decompressed records"},
 	{name: maxMessageBytes, broker: "message.max.bytes", kind: Int,
 		doc: "The largest batch that Kafka producers may send. The node's batch limit, which is the default, applies too."},
-	{name: "message.timestamp.after.max.ms", broker: "log.message.timestamp.after.max.ms", kind: Long, fallback: unlimited, refused: noSkew},
-	{name: "message.timestamp.before.max.ms", broker: "log.message.timestamp.before.max.ms", kind: Long, fallback: unlimited, refused: noSkew},
+	{name: maxAhead, broker: "log.message.timestamp.after.max.ms", kind: Long, fallback: unlimited,
+		doc: "How far the timestamps of Kafka producers may be ahead of the leader's clock. It does not apply with LogAppendTime."},
+	{name: maxBehind, broker: "log.message.timestamp.before.max.ms", kind: Long, fallback: unlimited,
+		doc: "How far the timestamps of Kafka producers may be behind the leader's clock. It does not apply with LogAppendTime."},
 	{name: timestampType, broker: "log.message.timestamp.type", kind: String, fallback: "CreateTime",
 		choices: []string{"CreateTime", logAppendTime}, doc: "LogAppendTime replaces the timestamps of Kafka producers."},
 	{name: metadata.KafkaMinDirtyRatio, broker: "log.cleaner.min.cleanable.ratio", kind: Double, fallback: "0.5",

@@ -46,7 +46,9 @@ func TestRefusalsNameTheReason(t *testing.T) {
 		{"segment.ms", strings.Repeat("0", maxValue) + "1", wire.ErrInvalidOptionValue, "a whole number"},
 		{"cleanup.policy", "", wire.ErrInvalidOptionValue, "one or more of compact, delete"},
 		{"min.cleanable.dirty.ratio", "NaN", wire.ErrInvalidOptionValue, "a number from 0 to 1"},
-		{"leader.replication.throttled.replicas", "*", wire.ErrInvalidOptionValue, "cannot be throttled"},
+		{"leader.replication.throttled.replicas", "0:1,2", wire.ErrInvalidOptionValue, "PARTITION:BROKER"},
+		{"max.decompressed.message.bytes", "1", wire.ErrInvalidOptionValue, "only the node's batch limit"},
+		{"diskless.enable", "true", wire.ErrUnsupportedOptionKey, "not supported"},
 		{"min.insync.replicas", "3", wire.ErrInvalidOptionValue, "cannot exceed 2"},
 	} {
 		_, _, err := withFactor(3).Create([]Change{{Name: tc.name, Value: tc.value}})
@@ -82,7 +84,9 @@ func TestMinInSyncReplicasIsAcceptedOnlyIfEveryWriteMeetsIt(t *testing.T) {
 func TestConfigsThatOlderNodesWouldIgnoreAreRefused(t *testing.T) {
 	old := Cluster{Factor: 3, Supports: func(metadata.Feature) bool { return false }}
 	topic := &metadata.Topic{Config: wire.DefaultTopicOptions()}
-	for _, change := range []Change{{Name: segmentBytes, Value: "1048576"}, {Name: wire.OptCompressionType, Value: "zstd"}} {
+	for _, change := range []Change{
+		{Name: segmentBytes, Value: "1048576"}, {Name: wire.OptCompressionType, Value: "zstd"}, {Name: maxAhead, Value: "1"},
+	} {
 		if _, err := old.Alter(topic, []Change{change}, false); err == nil || !strings.Contains(err.Error(), "upgraded") {
 			t.Errorf("%s: %v", change.Name, err)
 		}
@@ -106,6 +110,17 @@ func TestRaisedSegmentSizeIsReportedAsWithoutEffect(t *testing.T) {
 		e := entry(withFactor(1).Describe(topic), segmentBytes)
 		if err != nil || e.Value != value || e.Effective != want || strings.HasPrefix(e.Doc, "No effect") == want {
 			t.Errorf("%s: %+v, %v", value, e, err)
+		}
+	}
+}
+
+func TestThrottledReplicasAreStoredWithoutEffect(t *testing.T) {
+	const name = "follower.replication.throttled.replicas"
+	for value, want := range map[string]string{"": "", "*": "*", "0:1,0:2": "0:1,0:2", strings.Repeat("10:1,", 100) + "0:0": "*"} {
+		_, settings, err := withFactor(3).Create([]Change{{Name: name, Value: value}})
+		e := entry(withFactor(3).Describe(&metadata.Topic{Kafka: metadata.KafkaTopic{Settings: settings}}), name)
+		if err != nil || e.Value != want || e.Effective {
+			t.Errorf("%.20s: %+v, %v", value, e, err)
 		}
 	}
 }

@@ -93,6 +93,9 @@ func fetch(t Target, version int16) *kmsg.FetchRequest {
 
 func (l *list) addData(t Target) {
 	l.add("Produce", produce(t, nil), topic(acl.Write))
+	byID := produce(t, nil)
+	byID.Version, byID.Topics[0].TopicID = 13, t.TopicID
+	l.add("Produce by id", byID, topic(acl.Write))
 	l.add("Fetch", fetch(t, 12), topic(acl.Read))
 	l.add("Fetch by id", fetch(t, 13), topic(acl.Read))
 	l.add("ListOffsets", &kmsg.ListOffsetsRequest{Version: 6, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
@@ -223,6 +226,16 @@ func (l *list) addCluster(t Target) {
 	})
 	l.addConfigs("a broker", kmsg.ConfigResourceTypeBroker, t.Broker, cluster)
 	l.add("DescribeLogDirs", &kmsg.DescribeLogDirsRequest{Version: 4, Topics: []kmsg.DescribeLogDirsRequestTopic{}}, describe)
+	l.add("AlterReplicaLogDirs", &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+		{Dir: "/missing", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: t.Topic, Partitions: []int32{0}}}},
+	}}, alter)
+	l.add("DescribeQuorum", &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+	}}, describe)
+	l.add("CreateDelegationToken", &kmsg.CreateDelegationTokenRequest{Version: 2})
+	l.add("RenewDelegationToken", &kmsg.RenewDelegationTokenRequest{Version: 2})
+	l.add("ExpireDelegationToken", &kmsg.ExpireDelegationTokenRequest{Version: 2})
+	l.add("DescribeDelegationToken", &kmsg.DescribeDelegationTokenRequest{Version: 2})
 	l.add("ElectLeaders", &kmsg.ElectLeadersRequest{
 		Version: 2, TimeoutMillis: timeout, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: t.Topic, Partitions: []int32{0}}},
 	}, alter)

@@ -75,7 +75,7 @@ func (r *rig) reassign(admin *kadm.Client) {
 	}
 	r.eventually("the node table", func() bool { return alter(partition().Replicas...) == nil })
 	to := (partition().Replicas[0] + 1) % 3
-	for _, replicas := range [][]int32{{0, 1}, {7}, {256 + to}} {
+	for _, replicas := range [][]int32{{0, 0}, {7}, {256 + to}} {
 		if err := alter(replicas...); !errors.Is(err, kerr.InvalidReplicaAssignment) {
 			r.t.Errorf("replicas %v: %v", replicas, err)
 		}

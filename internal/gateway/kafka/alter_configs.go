@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -62,30 +64,49 @@ func (c *conn) incrementalAlterConfigs(access *broker.KafkaAccess, req *kmsg.Inc
 func configure(
 	ctx context.Context, access *broker.KafkaAccess, r configResource, changes []configChange, alter broker.ConfigAlteration,
 ) error {
-	sets := func(change configChange) bool { return change.Op != kmsg.IncrementalAlterConfigOpDelete }
-	alterBroker := metadata.ActionOf(acl.Cluster, acl.AlterConfigs)
-	if r.kind == kmsg.ConfigResourceTypeBroker && access.HasACLs() {
-		if err := authorizeCluster(access, alterBroker); err != nil {
-			return err
-		}
-	}
 	switch {
-	case r.kind == kmsg.ConfigResourceTypeBroker && !slices.ContainsFunc(changes, sets):
-		// A broker has no dynamic configs, so deleting them succeeds. kafka-reassign-partitions does that to remove its throttles.
-		return authorizeCluster(access, alterBroker)
+	case r.kind == kmsg.ConfigResourceTypeBroker:
+		return configureBroker(access, changes)
+	case r.kind == kmsg.ConfigResourceTypeClientMetrics:
+		return errClientMetrics
 	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
 		return configureGroup(ctx, access, r.name, changes, alter)
 	case r.kind != kmsg.ConfigResourceTypeTopic:
-		return errorf(codeInvalidRequest, "only topic and group configs can be altered; a node's settings are in its configuration file")
+		return errStaticConfig
 	}
 	for _, change := range changes {
 		next := topicconfig.Change{Name: change.Name, Op: topicconfig.Op(change.Op)}
 		if change.Value != nil {
 			next.Value = *change.Value
-		} else if sets(change) {
+		} else if change.Op != kmsg.IncrementalAlterConfigOpDelete {
 			return errorf(codeInvalidRequest, "topic config %.100q has no value", change.Name)
 		}
 		alter.Changes = append(alter.Changes, next)
 	}
 	return asPolicyViolation(access.AlterTopicConfigs(ctx, r.name, alter))
+}
+
+var errStaticConfig = errorf(codeInvalidRequest, "only topic and group configs can be altered; a node's settings are in its "+
+	"configuration file")
+
+// throttleRates are the broker configs that tools set before they move replicas. cluster.move_rate limits the moves instead.
+var throttleRates = []string{
+	"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second",
+}
+
+// configureBroker stores nothing. It accepts deletions and throttles, because tools abandon a reassignment if those are refused.
+func configureBroker(access *broker.KafkaAccess, changes []configChange) error {
+	if err := authorizeCluster(access, metadata.ActionOf(acl.Cluster, acl.AlterConfigs)); err != nil {
+		return err
+	}
+	for _, change := range changes {
+		switch rate, err := strconv.ParseInt(strings.TrimSpace(stringOf(change.Value)), 10, 64); {
+		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
+		case !slices.Contains(throttleRates, change.Name):
+			return errStaticConfig
+		case change.Op != kmsg.IncrementalAlterConfigOpSet || err != nil || rate < 0:
+			return errorf(codeInvalidRequest, "%s can only be deleted, or set to a number of bytes per second", change.Name)
+		}
+	}
+	return nil
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/whippetmq/whippet/internal/broker"
 )
 
-// defaultSizeLimit is the size of the largest request of most APIs. It is enough to fetch from 30,000 partitions.
+// defaultSizeLimit is the size of the largest request of most APIs.
 const defaultSizeLimit = 1 << 20
 
-// allTopicsLimit is the size of the largest request in which tools name every topic of the cluster.
+// allTopicsLimit is the size of the largest request in which tools name every topic or group of the cluster.
 const allTopicsLimit = 4 << 20
 
 // javaSoftware is the name that Apache Kafka's client sends in ApiVersions.
@@ -36,18 +36,18 @@ type apiTable []api
 func newAPITable() apiTable {
 	return apiTable{
 		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
-		{key: kmsg.Produce, min: 0, max: 12, start: onReader((*conn).produce)},
-		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch)},
+		{key: kmsg.Produce, min: 0, max: 13, start: onReader((*conn).produce)},
+		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch), maxSize: allTopicsLimit},
 		{key: kmsg.ListOffsets, min: 1, max: 11, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
 		{key: kmsg.Metadata, min: 0, max: 13, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 9, start: onWriter((*conn).offsetCommit)},
-		{key: kmsg.OffsetFetch, min: 1, max: 9, start: onWriter((*conn).offsetFetch)},
-		{key: kmsg.FindCoordinator, min: 0, max: 6, start: onAnyNode(onWriter((*conn).findCoordinator))},
+		{key: kmsg.OffsetFetch, min: 1, max: 9, start: onWriter((*conn).offsetFetch), maxSize: allTopicsLimit},
+		{key: kmsg.FindCoordinator, min: 0, max: 6, start: onAnyNode(onWriter((*conn).findCoordinator)), maxSize: allTopicsLimit},
 		{key: kmsg.JoinGroup, min: 0, max: 9, start: onReader((*conn).joinGroup)},
 		{key: kmsg.Heartbeat, min: 0, max: 4, start: onWriter((*conn).heartbeat)},
 		{key: kmsg.LeaveGroup, min: 0, max: 5, start: onWriter((*conn).leaveGroup)},
 		{key: kmsg.SyncGroup, min: 0, max: 5, start: onReader((*conn).syncGroup), maxSize: 4 << 20},
-		{key: kmsg.DescribeGroups, min: 0, max: 6, start: onWriter((*conn).describeGroups)},
+		{key: kmsg.DescribeGroups, min: 0, max: 6, start: onWriter((*conn).describeGroups), maxSize: allTopicsLimit},
 		{key: kmsg.ListGroups, min: 0, max: 5, start: onWriter((*conn).listGroups)},
 		{key: kmsg.SASLHandshake, min: 0, max: 1, start: onReader((*conn).saslHandshake), public: true},
 		{key: kmsg.ApiVersions, min: 0, max: 4, start: onReader((*conn).apiVersions), public: true},
@@ -55,7 +55,7 @@ func newAPITable() apiTable {
 		{key: kmsg.DeleteTopics, min: 1, max: 6, start: onWriter((*conn).deleteTopics)},
 		{key: kmsg.DeleteRecords, min: 0, max: 2, start: onWriter((*conn).deleteRecords)},
 		{key: kmsg.InitProducerID, min: 0, max: 5, start: onWriter((*conn).initProducerID)},
-		{key: kmsg.OffsetForLeaderEpoch, min: 2, max: 4, start: onWriter((*conn).offsetForLeaderEpoch)},
+		{key: kmsg.OffsetForLeaderEpoch, min: 2, max: 4, start: onWriter((*conn).offsetForLeaderEpoch), maxSize: allTopicsLimit},
 		{key: kmsg.AddPartitionsToTxn, min: 0, max: 3, start: onTransaction((*conn).addPartitionsToTxn)}, // later versions are for brokers
 		{key: kmsg.AddOffsetsToTxn, min: 0, max: 4, start: onTransaction((*conn).addOffsetsToTxn)},
 		{key: kmsg.EndTxn, min: 0, max: 5, start: onTransaction((*conn).endTxn)},
@@ -65,32 +65,38 @@ func newAPITable() apiTable {
 		{key: kmsg.DeleteACLs, min: 1, max: 3, start: onWriter((*conn).deleteACLs)},
 		{key: kmsg.DescribeConfigs, min: 1, max: 4, start: onListing(configsSize, (*conn).describeConfigs), maxSize: allTopicsLimit},
 		{key: kmsg.AlterConfigs, min: 0, max: 2, start: onWriter((*conn).alterConfigs)},
+		{key: kmsg.AlterReplicaLogDirs, min: 1, max: 2, start: onWriter((*conn).alterLogDirs)},
 		{key: kmsg.DescribeLogDirs, min: 1, max: 4, start: onListing(allTopicsSize, (*conn).describeLogDirs), maxSize: allTopicsLimit},
 		{key: kmsg.SASLAuthenticate, min: 0, max: 2, start: onReader((*conn).saslAuthenticate), public: true},
 		{key: kmsg.CreatePartitions, min: 0, max: 3, start: onWriter((*conn).createPartitions)},
+		{key: kmsg.CreateDelegationToken, min: 1, max: 3, start: onWriter((*conn).refuseDelegationToken)},
+		{key: kmsg.RenewDelegationToken, min: 1, max: 2, start: onWriter((*conn).refuseDelegationToken)},
+		{key: kmsg.ExpireDelegationToken, min: 1, max: 2, start: onWriter((*conn).refuseDelegationToken)},
+		{key: kmsg.DescribeDelegationToken, min: 1, max: 3, start: onWriter((*conn).refuseDelegationToken)},
 		{key: kmsg.DeleteGroups, min: 0, max: 2, start: onWriter((*conn).deleteGroups)},
-		{key: kmsg.ElectLeaders, min: 0, max: 2, start: onWriter((*conn).electLeaders)},
+		{key: kmsg.ElectLeaders, min: 0, max: 2, start: onWriter((*conn).electLeaders), maxSize: allTopicsLimit},
 		{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1, start: onWriter((*conn).incrementalAlterConfigs)},
-		{key: kmsg.AlterPartitionAssignments, min: 0, max: 0, start: onWriter((*conn).alterReassignments)},
+		{key: kmsg.AlterPartitionAssignments, min: 0, max: 1, start: onWriter((*conn).alterReassignments)},
 		{key: kmsg.ListPartitionReassignments, min: 0, max: 0, start: onWriter((*conn).listReassignments), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetDelete, min: 0, max: 0, start: onWriter((*conn).offsetDelete)},
 		{key: kmsg.DescribeClientQuotas, min: 0, max: 1, start: onListing(quotasSize, (*conn).describeQuotas)},
 		{key: kmsg.AlterClientQuotas, min: 0, max: 1, start: onWriter((*conn).alterQuotas)},
 		{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, start: onWriter((*conn).describeScram)},
 		{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0, start: onReader((*conn).alterScram)},
+		{key: kmsg.DescribeQuorum, min: 0, max: 2, start: onWriter((*conn).describeQuorum)},
 		{key: kmsg.DescribeCluster, min: 0, max: 2, start: onAnyNode(onWriter((*conn).describeCluster))},
-		{key: kmsg.DescribeProducers, start: onListing(producersSize, (*conn).describeProducers)},
-		{key: kmsg.DescribeTransactions, start: onWriter((*conn).describeTransactions)},
+		{key: kmsg.DescribeProducers, start: onListing(producersSize, (*conn).describeProducers), maxSize: allTopicsLimit},
+		{key: kmsg.DescribeTransactions, start: onWriter((*conn).describeTransactions), maxSize: allTopicsLimit},
 		{key: kmsg.ListTransactions, min: 0, max: 2, start: onListing(transactionsSize, (*conn).listTransactions)},
 		{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, start: onReader((*conn).consumerGroupHeartbeat)},
-		{key: kmsg.ConsumerGroupDescribe, min: 0, max: 1, start: onWriter((*conn).consumerGroupDescribe)},
+		{key: kmsg.ConsumerGroupDescribe, min: 0, max: 1, start: onWriter((*conn).consumerGroupDescribe), maxSize: allTopicsLimit},
 		{key: kmsg.ListConfigResources, min: 0, max: 1, start: onListing(configResourcesSize, (*conn).listConfigResources)},
 		{key: kmsg.DescribeTopicPartitions, start: onListing(pageSize, (*conn).describeTopicPartitions), maxSize: allTopicsLimit},
 		{key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, start: onReader((*conn).shareGroupHeartbeat)},
-		{key: kmsg.ShareGroupDescribe, min: 1, max: 1, start: onWriter((*conn).shareGroupDescribe)},
+		{key: kmsg.ShareGroupDescribe, min: 1, max: 1, start: onWriter((*conn).shareGroupDescribe), maxSize: allTopicsLimit},
 		{key: kmsg.ShareFetch, min: 1, max: 2, start: onReader((*conn).startShareFetch)},
 		{key: kmsg.ShareAcknowledge, min: 1, max: 2, start: onWriter((*conn).shareAcknowledge)},
-		{key: kmsg.DescribeShareGroupOffsets, min: 0, max: 1, start: onListing(shareOffsetsSize, (*conn).describeShareOffsets)},
+		{key: kmsg.DescribeShareGroupOffsets, max: 1, start: onListing(shareOffsetsSize, (*conn).describeShareOffsets), maxSize: allTopicsLimit},
 		{key: kmsg.AlterShareGroupOffsets, start: onWriter((*conn).alterShareOffsets)},
 		{key: kmsg.DeleteShareGroupOffsets, start: onWriter((*conn).deleteShareOffsets)},
 	}
@@ -153,17 +159,18 @@ func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
 		c.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
 	}
 	resp := c.g.apis.versions(req.Version)
-	if !mayFetchByID(req.ClientSoftwareName, req.ClientSoftwareVersion) {
+	if !adoptsTopicIDs(req.ClientSoftwareName, req.ClientSoftwareVersion) {
 		limitVersion(resp, kmsg.Fetch, fetchByIDSince-1)
+		limitVersion(resp, kmsg.Produce, produceByIDSince-1)
 	}
 	announceFeatures(resp, c.g.cfg.Broker.KafkaCatalog())
 	return completed(resp, nil)
 }
 
-// mayFetchByID reports whether a client is offered the versions of Fetch that address topics by id. A purge or a recreation changes the
-// id. Java and librdkafka adopt the new one; franz-go never does, but continues if it fetches by name. Applications can replace the name
-// of franz-go, so unknown software fetches by name too. Only old libraries and probes send no name.
-func mayFetchByID(software, version string) bool {
+// adoptsTopicIDs reports whether a client is offered the versions of Fetch and Produce that address topics by id. A purge or a recreation
+// changes the id. Java and librdkafka adopt the new one; franz-go never does, but continues if it fetches by name. Applications can
+// replace the name of franz-go, so unknown software uses names too. Only old libraries and probes send no name.
+func adoptsTopicIDs(software, version string) bool {
 	return software == "" || software == javaSoftware || isLibrdkafka(software, version)
 }
 

@@ -146,6 +146,8 @@ func (l *configListing) entries(r configResource) ([]configEntry, error) {
 		return l.ofTopic(t), nil
 	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
 		return groupConfigs(l.access, r.name, l.req)
+	case r.kind == kmsg.ConfigResourceTypeClientMetrics:
+		return nil, errClientMetrics
 	case r.kind == kmsg.ConfigResourceTypeBroker && r.name == "":
 		return nil, nil // there are no dynamic defaults
 	case r.kind == kmsg.ConfigResourceTypeBroker && r.name == strconv.Itoa(int(l.c.g.cfg.Replica)):

@@ -19,6 +19,7 @@ const (
 	codeLeaderNotAvailable          = 5
 	codeNotLeaderOrFollower         = 6
 	codeRequestTimedOut             = 7
+	codeReplicaNotAvailable         = 9
 	codeMessageTooLarge             = 10
 	codeOffsetMetadataTooLarge      = 12
 	codeCoordinatorLoadInProgress   = 14
@@ -37,6 +38,7 @@ const (
 	codeTopicAuthorizationFailed    = 29
 	codeGroupAuthorizationFailed    = 30
 	codeClusterAuthorizationFailed  = 31
+	codeInvalidTimestamp            = 32
 	codeUnsupportedSASLMechanism    = 33
 	codeIllegalSASLState            = 34
 	codeUnsupportedVersion          = 35
@@ -58,7 +60,9 @@ const (
 	codeSecurityDisabled            = 54
 	codeOperationNotAttempted       = 55
 	codeStorageError                = 56
+	codeLogDirNotFound              = 57
 	codeSASLAuthenticationFailed    = 58
+	codeDelegationTokenAuthDisabled = 61
 	codeNonEmptyGroup               = 68
 	codeGroupIDNotFound             = 69
 	codeFetchSessionIDNotFound      = 70

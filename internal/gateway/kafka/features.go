@@ -17,6 +17,8 @@ var features = []struct {
 	{"transaction.version", 2, metadata.Transactions}, // no add requests, and a new epoch for each transaction (KIP-890)
 	{"group.version", 1, metadata.ConsumerProtocol},
 	{"share.version", 1, metadata.ShareGroups},
+	// Consoles derive Kafka's version from this one, and find none if the level is newer than they are. 25 is that of Kafka 4.0.
+	{"metadata.version", 25, metadata.ConsumerProtocol},
 }
 
 // announceFeatures gives the features the cluster version as their epoch. Clients use those of the node with the highest.

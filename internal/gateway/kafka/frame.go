@@ -61,7 +61,11 @@ func (a *api) decodedSize(version int16, payload []byte) (int64, error) {
 	}
 	s.skip(2 + 4) // acks and timeout
 	for topics := s.length(); topics > 0 && s.countEntry(); topics-- {
-		s.skipString()
+		if version >= produceByIDSince {
+			s.skip(16)
+		} else {
+			s.skipString()
+		}
 		for partitions := s.length(); partitions > 0 && s.countEntry(); partitions-- {
 			s.skip(4)
 			s.skip(s.length()) // the records

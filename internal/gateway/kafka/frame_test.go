@@ -54,7 +54,7 @@ func TestProduceEntriesAreCountedBeforeDecoding(t *testing.T) {
 	if testing.Short() {
 		t.Skip("large payloads are slow under the race detector")
 	}
-	for _, version := range []int16{0, 3, 8, 9, 12} {
+	for _, version := range []int16{0, 3, 8, 9, 12, 13} {
 		request := encodeRequest(produceWith(version, 3))
 		if _, err := decode(request); err != nil {
 			t.Errorf("version %d: %v", version, err)

@@ -11,7 +11,6 @@ import (
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/recordbatch"
 	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/txn"
@@ -100,7 +99,7 @@ func (c *conn) obtainGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest
 			if err != nil || !batch.Transactional() {
 				continue
 			}
-			partition, err := access.Partition(t.Topic, p.Partition, metadata.ActionSend)
+			partition, err := producedPartition(access, req.Version, &t, p.Partition)
 			if err != nil {
 				continue
 			}

@@ -85,12 +85,16 @@ func TestRepeatOfDeletedBatchIsNotAppended(t *testing.T) {
 	}
 }
 
-// kafka-reassign-partitions deletes the throttles of all brokers after --verify and --cancel, and fails if that is refused.
-func TestDeletingBrokerConfigsSucceeds(t *testing.T) {
+// kafka-reassign-partitions sets and deletes the throttles of brokers, and fails if that is refused.
+func TestBrokersAcceptOnlyThrottles(t *testing.T) {
 	c := start(t).dial()
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "leader.replication.throttled.rate"}
 	change.Op = kmsg.IncrementalAlterConfigOpDelete
 	wantCode(t, "delete", c.alterIncrementally(kmsg.ConfigResourceTypeBroker, "0", change), nil)
 	change.Op, change.Value = kmsg.IncrementalAlterConfigOpSet, new("1000")
-	wantCode(t, "set", c.alterIncrementally(kmsg.ConfigResourceTypeBroker, "0", change), kerr.InvalidRequest)
+	wantCode(t, "set", c.alterIncrementally(kmsg.ConfigResourceTypeBroker, "0", change), nil)
+	for name, value := range map[string]string{change.Name: "fast", "num.io.threads": "1"} {
+		change.Name, change.Value = name, &value
+		wantCode(t, name, c.alterIncrementally(kmsg.ConfigResourceTypeBroker, "0", change), kerr.InvalidRequest)
+	}
 }

@@ -11,6 +11,8 @@ const (
 	maxNamed = 1 << 15
 	// maxNamedTopics replaces maxNamed for the requests in which tools name every topic of the cluster.
 	maxNamedTopics = 1 << 16
+	// maxNamedPartitions limits the requests of allTopicsLimit in which a partition takes only four bytes.
+	maxNamedPartitions = 1 << 18
 	// maxConfigNames limits the config names of all resources of a request together.
 	maxConfigNames = 4 * maxNamed
 )
@@ -54,13 +56,46 @@ func checkEntries(req kmsg.Request) error {
 			}
 		}
 	}
-	switch {
+	switch partitions := namedPartitions(req); {
+	case partitions > maxNamedPartitions:
+		return refuse("%s request names %d partitions; the limit is %d", kmsg.NameForKey(req.Key()), partitions, maxNamedPartitions)
 	case entries > limit:
 		return refuse("%s request names %d topics, groups or transactional ids; the limit is %d", kmsg.NameForKey(req.Key()), entries, limit)
 	case configNames > maxConfigNames:
 		return refuse("DescribeConfigs request names %d configs; the limit is %d", configNames, maxConfigNames)
 	}
 	return nil
+}
+
+// namedPartitions counts what maxNamedPartitions limits. A topic without partitions counts as one.
+func namedPartitions(req kmsg.Request) (n int) {
+	add := func(partitions []int32) { n += max(len(partitions), 1) }
+	switch req := req.(type) {
+	case *kmsg.OffsetFetchRequest:
+		for _, t := range req.Topics {
+			add(t.Partitions)
+		}
+		for _, g := range req.Groups {
+			for _, t := range g.Topics {
+				add(t.Partitions)
+			}
+		}
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		for _, g := range req.Groups {
+			for _, t := range g.Topics {
+				add(t.Partitions)
+			}
+		}
+	case *kmsg.DescribeProducersRequest:
+		for _, t := range req.Topics {
+			add(t.Partitions)
+		}
+	case *kmsg.ElectLeadersRequest:
+		for _, t := range req.Topics {
+			add(t.Partitions)
+		}
+	}
+	return n
 }
 
 var errRepeatedPartition = errorf(codeInvalidRequest, "the request names the partition more than once")

@@ -22,6 +22,7 @@ func TestRequestsWithTooManyEntriesAreRefused(t *testing.T) {
 		&kmsg.DescribeGroupsRequest{Groups: make([]string, limit+1)},
 		&kmsg.DeleteGroupsRequest{Groups: make([]string, limit+1)},
 		&kmsg.DescribeTransactionsRequest{TransactionalIDs: make([]string, limit+1)},
+		&kmsg.OffsetFetchRequest{Version: 4, Topics: []kmsg.OffsetFetchRequestTopic{{Partitions: make([]int32, 8*limit+1)}}},
 		&kmsg.OffsetFetchRequest{Version: 8, Groups: make([]kmsg.OffsetFetchRequestGroup, limit+1)},
 		&kmsg.DescribeConfigsRequest{Version: 4, Resources: make([]kmsg.DescribeConfigsRequestResource, 2*limit+1)},
 		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ConfigNames: make([]string, 8*limit)}}},
@@ -45,6 +46,12 @@ func TestRequestsThatNameEveryTopicAreAnswered(t *testing.T) {
 		&kmsg.DescribeConfigsRequest{Version: 4, Resources: slices.Repeat([]kmsg.DescribeConfigsRequestResource{{ResourceName: name}}, n)},
 		&kmsg.DescribeLogDirsRequest{Version: 4, Topics: slices.Repeat([]kmsg.DescribeLogDirsRequestTopic{{Topic: name}}, n)},
 		&kmsg.ListOffsetsRequest{Version: 7, Topics: slices.Repeat([]kmsg.ListOffsetsRequestTopic{{Topic: name}}, n)},
+		&kmsg.OffsetFetchRequest{Version: 4, Topics: slices.Repeat([]kmsg.OffsetFetchRequestTopic{{Topic: name}}, n)},
+		&kmsg.FetchRequest{Version: 4, Topics: slices.Repeat([]kmsg.FetchRequestTopic{{Topic: name}}, n)},
+		&kmsg.OffsetForLeaderEpochRequest{Version: 4, Topics: slices.Repeat([]kmsg.OffsetForLeaderEpochRequestTopic{{Topic: name}}, n)},
+		&kmsg.ElectLeadersRequest{Version: 2, Topics: slices.Repeat([]kmsg.ElectLeadersRequestTopic{{Topic: name}}, n)},
+		&kmsg.DescribeProducersRequest{Version: 0, Topics: slices.Repeat([]kmsg.DescribeProducersRequestTopic{{Topic: name}}, n)},
+		&kmsg.DescribeGroupsRequest{Groups: slices.Repeat([]string{name}, n)},
 		&kmsg.ListPartitionReassignmentsRequest{Topics: slices.Repeat([]kmsg.ListPartitionReassignmentsRequestTopic{{Topic: name}}, n)},
 	} {
 		call[kmsg.Response](c, req)

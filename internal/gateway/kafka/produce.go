@@ -22,8 +22,10 @@ import (
 const (
 	// unpackedPerRequest is how many batches of the largest size one request may decompress to.
 	unpackedPerRequest = 4
-	// maxRecordErrors is how many records without a key one response names.
+	// maxRecordErrors is how many records without a key or with a refused timestamp one response names.
 	maxRecordErrors = 1000
+	// produceByIDSince is the first version that addresses topics by id instead of by name.
+	produceByIDSince = 13
 )
 
 // produceCall is a Produce request in progress. The reader builds it and submits the batches; from then on it belongs to the goroutine that
@@ -35,7 +37,7 @@ type produceCall struct {
 	done     chan *producedBatch // has capacity for all batches
 	inFlight int
 	unpacked int // how many more bytes may be decompressed
-	keyless  int // how many such records the response names
+	named    int // how many refused records the response names
 
 	transaction *requestGrants // nil unless the request has a transactional id
 }
@@ -86,13 +88,18 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	call.resp.Topics = make([]kmsg.ProduceResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		partitions := make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
-		call.resp.Topics[i] = kmsg.ProduceResponseTopic{Topic: t.Topic, Partitions: partitions}
+		call.resp.Topics[i] = kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: partitions}
+		if req.Version >= produceByIDSince { // the connection tracks producers by name; submit reports an unknown id
+			if found, err := topicByID(access, t.TopicID); err == nil {
+				t.Topic = found.Kafka.Name
+			}
+		}
 		for j, p := range t.Partitions {
 			partitions[j].Default()
 			partitions[j].Partition = p.Partition
 			call.batches = append(call.batches, producedBatch{call: call, out: &partitions[j], producer: producerKey{t.Topic, p.Partition, -1}})
 			b := &call.batches[len(call.batches)-1]
-			if b.err = b.submit(access, req, p.Records); b.err == nil {
+			if b.err = b.submit(access, req, &t, p.Records); b.err == nil {
 				// This stays the result unless await receives the outcome in time.
 				b.err = wire.ErrTransientNotCommitted
 				call.inFlight++
@@ -112,9 +119,26 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	}
 }
 
+// producedPartition finds and authorizes a partition of a request.
+func producedPartition(access *broker.KafkaAccess, version int16, t *kmsg.ProduceRequestTopic, id int32) (broker.KafkaPartition, error) {
+	if version < produceByIDSince {
+		return access.Partition(t.Topic, id, metadata.ActionSend)
+	}
+	found, err := topicByID(access, t.TopicID)
+	if err != nil {
+		return broker.KafkaPartition{}, err
+	}
+	cat := access.Catalog
+	p, err := access.Partition(found.Kafka.Name, id, metadata.ActionSend)
+	if access.Catalog != cat { // see fetchedPartition
+		return producedPartition(access, version, t, id)
+	}
+	return p, err
+}
+
 // submit validates a batch and passes it to its partition. After an error the batch was not appended, and Done is not called. Otherwise
 // Done is called once, possibly before submit returns.
-func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequest, records []byte) error {
+func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequest, t *kmsg.ProduceRequestTopic, records []byte) error {
 	batch, rest, err := recordbatch.Parse(records)
 	switch {
 	case err != nil:
@@ -130,7 +154,7 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	}
 	b.producer.id, b.sequence = batch.ProducerID(), batch.BaseSequence()
 	how := store.Submit{Resumes: b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence)} // also if the batch fails below
-	if b.partition, err = access.Partition(b.producer.topic, b.producer.partition, metadata.ActionSend); err != nil {
+	if b.partition, err = producedPartition(access, req.Version, t, b.producer.partition); err != nil {
 		return err
 	}
 	if err := checkProducerID(access, b.producer.id); err != nil {
@@ -167,6 +191,9 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 	if topic.ReadOnly() {
 		return b.partition.Forward(batch, how, b)
 	}
+	if err := b.checkTimestamps(access, batch, summary); err != nil {
+		return err
+	}
 	received := len(batch)
 	batch, code := b.partition.Compress(batch)
 	if code != 0 {
@@ -182,15 +209,15 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 // reportKeyless names the records without a key. The Java client gives only those the error, and the others a general one.
 func (b *producedBatch) reportKeyless(batch recordbatch.Batch) {
 	call, g := b.call, b.call.c.g
-	if call.keyless == maxRecordErrors {
+	if call.named == maxRecordErrors {
 		return
 	}
 	g.decompressing <- struct{}{} // holders only compute, so the wait is short
 	defer func() { <-g.decompressing }()
 	message := new("the topic is compacted, and the record has no key")
-	for _, index := range recordbatch.KeylessRecords(batch, g.maxBatch, maxRecordErrors-call.keyless) {
+	for _, index := range recordbatch.KeylessRecords(batch, g.maxBatch, maxRecordErrors-call.named) {
 		b.out.ErrorRecords = append(b.out.ErrorRecords, recordError{RelativeOffset: index, ErrorMessage: message})
-		call.keyless++
+		call.named++
 	}
 }
 

@@ -15,55 +15,71 @@ import (
 
 func (c *conn) alterReassignments(access *broker.KafkaAccess, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
+	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange // true in version 0
 	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionManageServers)); resp.ErrorCode != 0 {
 		return resp
 	}
-	type item struct {
-		topic    string
-		replicas []int32
-		out      *kmsg.AlterPartitionAssignmentsResponseTopicPartition
-	}
-	var items []item
 	for _, t := range req.Topics {
 		results := make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
-		for i, p := range t.Partitions {
-			results[i].Partition, items = p.Partition, append(items, item{t.Topic, p.Replicas, &results[i]})
-		}
 		resp.Topics = append(resp.Topics, kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic, Partitions: results})
 	}
 	access.SyncCatalog()
-	c.changeTopics(len(items), req.TimeoutMillis, func(ctx context.Context, i int) error {
-		return reassign(ctx, access, items[i].topic, items[i].out.Partition, items[i].replicas)
+	refused := make([]map[uint32]error, len(req.Topics))
+	c.changeTopics(len(req.Topics), req.TimeoutMillis, func(ctx context.Context, i int) (err error) {
+		refused[i], err = reassign(ctx, access, &req.Topics[i], !req.AllowReplicationFactorChange)
+		return err
 	}, func(i int, code int16, message *string) {
-		items[i].out.ErrorCode, items[i].out.ErrorMessage = code, message
+		for j, p := range req.Topics[i].Partitions {
+			out := &resp.Topics[i].Partitions[j]
+			out.Partition, out.ErrorCode, out.ErrorMessage = p.Partition, code, message
+			if err := refused[i][uint32(p.Partition)]; err != nil {
+				out.ErrorCode, out.ErrorMessage = describeError(err)
+			}
+		}
 	})
 	return resp
 }
 
-// reassign starts a move, or cancels one if replicas is nil.
-func reassign(ctx context.Context, access *broker.KafkaAccess, topic string, id int32, replicas []int32) error {
-	t := access.Catalog.KafkaTopic(topic)
-	if t == nil {
-		return wire.ErrTopicIdNotFound
+// reassign starts and cancels the moves of one topic. The last entry of a repeated partition counts. err is the outcome for the
+// partitions that are not refused.
+func reassign(
+	ctx context.Context, access *broker.KafkaAccess, asked *kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool,
+) (refused map[uint32]error, err error) {
+	r := controller.Reassignment{Topic: access.Catalog.KafkaTopic(asked.Topic), Replicas: map[uint32][]uint8{}, KeepFactor: keepFactor}
+	if r.Topic == nil {
+		return nil, wire.ErrTopicIdNotFound
 	}
-	p, exists := t.Partition(uint32(id))
-	var nodes []uint8
-	for _, node := range replicas {
-		if nodes = append(nodes, uint8(node)); node < 0 || node > math.MaxUint8 {
-			return errorf(codeInvalidReplicaAssignment, "broker %d does not exist", node)
+	refused = map[uint32]error{}
+	for _, p := range asked.Partitions {
+		id := uint32(p.Partition)
+		if r.Replicas[id], refused[id] = reassignedNodes(r.Topic, id, p.Replicas); refused[id] != nil {
+			delete(r.Replicas, id)
 		}
 	}
-	switch {
+	impossible, err := access.Reassign(ctx, r)
+	for id, refusal := range impossible {
+		if !keepFactor || !errors.Is(refusal, wire.ErrInvalidReplicationFactor) {
+			refusal = errorf(codeInvalidReplicaAssignment, "%v", refusal)
+		}
+		refused[id] = refusal
+	}
+	return refused, err
+}
+
+// reassignedNodes checks the entry of a partition. A null list cancels its move.
+func reassignedNodes(t *metadata.Topic, id uint32, replicas []int32) (nodes []uint8, _ error) {
+	for _, node := range replicas {
+		if nodes = append(nodes, uint8(node)); node < 0 || node > math.MaxUint8 {
+			return nil, errorf(codeInvalidReplicaAssignment, "broker %d does not exist", node)
+		}
+	}
+	switch p, exists := t.Partition(id); {
 	case !exists:
-		return wire.ErrPartitionNotFound
+		return nil, wire.ErrPartitionNotFound
 	case replicas == nil && !p.Moving():
-		return errorf(codeNoReassignmentInProgress, "the partition is not being moved")
+		return nil, errorf(codeNoReassignmentInProgress, "the partition is not being moved")
 	case replicas != nil && len(replicas) == 0:
-		return errorf(codeInvalidReplicaAssignment, "the list of replicas is empty")
+		return nil, errorf(codeInvalidReplicaAssignment, "the list of replicas is empty")
 	}
-	err := access.Reassign(ctx, t, p, nodes)
-	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
-		return errorf(codeInvalidReplicaAssignment, "%s", refusal.Reason)
-	}
-	return err
+	return nodes, nil
 }

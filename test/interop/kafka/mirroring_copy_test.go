@@ -184,7 +184,7 @@ func testCopyConfigs(t *testing.T, m *mirror) {
 	m.to.awaitConfig(t, m.name, "retention.ms", "604800000")
 	m.awaitStatus(t, "no problem with Kafka's defaults", func(s *wire.MirrorStatus) bool { return len(s.Problems) == 0 })
 
-	const refused = "message.timestamp.before.max.ms"
+	const refused = "max.decompressed.message.bytes"
 	later := m.name + "-later"
 	m.from.createTopic(t, later, 2, "min.insync.replicas=3", "max.message.bytes=50000", "cleanup.policy=compact,delete")
 	m.from.setConfig(t, m.name, refused, "86400000")
