@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"io"
 	"net"
 	"os"
@@ -10,7 +11,7 @@ import (
 	"time"
 )
 
-// windowProbe is how often a blocked writer checks the receiver's window.
+// windowProbe is how often a blocked writer checks its deadline.
 const windowProbe = 50 * time.Millisecond
 
 // Conn is one end of a connection. It implements net.Conn.
@@ -18,7 +19,10 @@ type Conn struct {
 	n             *Network
 	local, remote address
 	inbound       path
+	dialed        path // from the host that has opened the connection
 	peer          *Conn
+	writing       chan struct{} // a lock that keeps writes whole, and whose waiters let virtual time advance
+	writable      chan struct{} // wakes a blocked writer
 
 	mu            sync.Mutex
 	arrival       sync.Cond
@@ -43,7 +47,9 @@ type packet struct {
 func newPair(n *Network, from, to address) (near, far *Conn) {
 	near = &Conn{n: n, local: from, remote: to, inbound: path{to.host(), from.host()}}
 	far = &Conn{n: n, local: to, remote: from, inbound: path{from.host(), to.host()}}
-	near.arrival.L, far.arrival.L = &near.mu, &far.mu
+	for _, c := range []*Conn{near, far} {
+		c.arrival.L, c.dialed, c.writing, c.writable = &c.mu, far.inbound, make(chan struct{}, 1), make(chan struct{}, 1)
+	}
 	near.peer, far.peer = far, near
 	return near, far
 }
@@ -83,6 +89,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 		if p.bytes, c.unread = p.bytes[n:], c.unread-n; len(p.bytes) == 0 {
 			c.packets = c.packets[1:]
 		}
+		c.peer.wakeWriter()
 		return n, nil
 	}
 }
@@ -91,6 +98,15 @@ func expired(deadline time.Time) bool { return !deadline.IsZero() && !time.Now()
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
+	if limit := c.n.capacity(c.peer.inbound); limit != (Capacity{}) {
+		return c.writeSegments(b, limit.Window)
+	}
+	return c.writePacket(b, 0)
+}
+
+func (c *Conn) writePacket(b []byte, pathWindow int) (int, error) {
 	for {
 		c.mu.Lock()
 		err, deadline := c.err, c.writeDeadline
@@ -98,7 +114,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		switch {
 		case err != nil:
 			return 0, err
-		case !c.peer.windowFull():
+		case !c.peer.windowFull(pathWindow):
 			if len(b) > 0 {
 				c.peer.deliver(slices.Clone(b))
 			}
@@ -106,20 +122,31 @@ func (c *Conn) Write(b []byte) (int, error) {
 		case expired(deadline):
 			return 0, os.ErrDeadlineExceeded
 		}
-		time.Sleep(windowProbe)
+		select {
+		case <-c.writable:
+		case <-time.After(windowProbe):
+		}
 	}
 }
 
-func (c *Conn) windowFull() bool {
+func (c *Conn) wakeWriter() {
+	select {
+	case c.writable <- struct{}{}:
+	default:
+	}
+}
+
+func (c *Conn) windowFull(pathWindow int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.window > 0 && c.unread > c.window
+	window := cmp.Or(c.window, pathWindow)
+	return window > 0 && c.unread > window
 }
 
 // deliver puts a packet in transit to this end.
 func (c *Conn) deliver(b []byte) {
 	c.n.mu.Lock()
-	at := time.Now().Add(c.n.delay(c.inbound))
+	at := time.Now().Add(c.n.transmit(c.inbound, len(b)) + c.n.delay(c.inbound))
 	c.n.mu.Unlock()
 	c.deliverAt(b, at)
 }
@@ -178,6 +205,7 @@ func (c *Conn) fail(err error) {
 	if c.err == nil {
 		c.err, c.dropped, c.packets, c.unread = err, len(c.packets) > 0, nil, 0
 		c.arrival.Broadcast()
+		c.wakeWriter()
 		c.n.conns = slices.DeleteFunc(c.n.conns, func(other *Conn) bool { return other == c })
 	}
 }

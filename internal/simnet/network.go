@@ -1,7 +1,7 @@
 // Package simnet is an in-memory TCP network with delays and faults, for tests in the virtual time of testing/synctest. It also works in
 // real time, where a [Bridge] connects it to real sockets.
 //
-// Writes do not block, except towards a connection that was given a window with [Conn.LimitWindow]: virtual time stops while a goroutine
+// Writes do not block, unless [Conn.LimitWindow] or [Network.Limit] has set a window: virtual time stops while a goroutine
 // waits for a mutex whose holder is blocked.
 package simnet
 
@@ -38,6 +38,10 @@ type Network struct {
 	cuts      map[path]bool
 	delays    map[path]time.Duration
 	frozen    map[string]bool
+	blocks    map[path]bool
+
+	capacities map[path]Capacity
+	busyUntil  map[path]time.Time // when the last queued packet has left
 }
 
 // New returns a network without faults. The seed determines the delays.
@@ -45,6 +49,7 @@ func New(seed uint64) *Network {
 	return &Network{
 		rng: rand.New(rand.NewPCG(seed, 1)), listeners: map[string]*listener{},
 		cuts: map[path]bool{}, delays: map[path]time.Duration{}, frozen: map[string]bool{},
+		blocks: map[path]bool{}, capacities: map[path]Capacity{}, busyUntil: map[path]time.Time{},
 	}
 }
 
@@ -63,7 +68,7 @@ func (n *Network) Dialer(from string) Dialer {
 		}
 		for {
 			n.mu.Lock()
-			silent, pause, l := n.cuts[out] || n.cuts[path{out.to, from}] || n.frozen[from], n.delay(out), n.listeners[to]
+			silent, pause, l := n.cuts[out] || n.cuts[path{out.to, from}] || n.blocks[out] || n.frozen[from], n.delay(out), n.listeners[to]
 			n.mu.Unlock()
 			if silent {
 				pause = synInterval
@@ -111,7 +116,7 @@ func (n *Network) delay(p path) time.Duration {
 
 // applyFaults requires n.mu.
 func (n *Network) applyFaults(c *Conn) {
-	c.setFaults(n.cuts[c.inbound], n.frozen[c.inbound.from] || n.frozen[c.inbound.to])
+	c.setFaults(n.cuts[c.inbound] || n.blocks[c.dialed], n.frozen[c.inbound.from] || n.frozen[c.inbound.to])
 }
 
 // Cut drops, or again delivers, the packets from one host to another. A connection with undelivered bytes breaks after a second.
@@ -121,6 +126,18 @@ func (n *Network) Cut(from, to string, on bool) {
 	n.cuts[path{from, to}] = on
 	for _, c := range n.conns {
 		if c.inbound == (path{from, to}) {
+			n.applyFaults(c)
+		}
+	}
+}
+
+// Block is a stateful firewall: it cuts the connections that one host opens to another, but not those that the other opens.
+func (n *Network) Block(from, to string, on bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.blocks[path{from, to}] = on
+	for _, c := range n.conns {
+		if c.dialed == (path{from, to}) {
 			n.applyFaults(c)
 		}
 	}
