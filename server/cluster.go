@@ -52,7 +52,7 @@ func (s *Server) openMesh(ctx context.Context, rc *replica.Config, o options) er
 	c := s.cfg
 	tc := transport.Config{
 		Memory: s.memory, Dial: o.dial, HandshakeTimeout: c.Bus.HandshakeGrace, SilentTimeout: c.Cluster.HeartbeatTimeout,
-		RedialMax: min(c.Bus.Reconnect, time.Second),
+		RedialMax: min(c.Bus.Reconnect, time.Second), Hello: transport.Hello{Newest: o.version},
 	}
 	if c.Cluster.AuthEnabled {
 		tc.Secret, tc.PreviousSecret = []byte(c.Cluster.Secret), []byte(c.Cluster.PreviousSecret)

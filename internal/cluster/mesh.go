@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -30,7 +31,7 @@ type Config struct {
 	Joined uint64        // of this node
 	Logger *slog.Logger
 
-	// Transport has what concerns secrets, TLS and timeouts; the rest is filled in.
+	// Transport has what concerns secrets, TLS and timeouts, and optionally Hello.Newest; the rest is filled in.
 	Transport transport.Config
 }
 
@@ -85,7 +86,7 @@ func (m *Mesh) Start(host *replica.Host, id [16]byte, listener net.Listener) err
 	defer m.changing.Unlock()
 	c := m.cfg.Transport
 	c.Logger, c.Handler, c.CanRelay = m.cfg.Logger, &handler{m}, metadata.RelayedLinks.SupportedBy
-	c.Hello = transport.Hello{NodeID: m.self, Joined: m.cfg.Joined, ClusterID: id, Shards: uint16(host.Shards()), Newest: metadata.Newest}
+	c.Hello = transport.Hello{NodeID: m.self, Joined: m.cfg.Joined, ClusterID: id, Shards: uint16(host.Shards()), Newest: m.newest()}
 	c.Current = func() transport.Hello {
 		founding := m.membership != nil && m.membership.founding.marked.Load()
 		own := host.Self()
@@ -202,10 +203,13 @@ func (m *Mesh) Unreachable(node uint64) bool {
 	return t != nil && t.Unreachable(node)
 }
 
+// newest is the highest cluster version that this node offers.
+func (m *Mesh) newest() uint16 { return cmp.Or(m.cfg.Transport.Hello.Newest, metadata.Newest) }
+
 // Version is the newest version that all nodes speak; 0 = one of them is not connected. Nodes that are joining or were declared dead
 // count only while they are connected.
 func (m *Mesh) Version() uint16 {
-	t, common := m.t.Load(), metadata.Newest
+	t, common := m.t.Load(), m.newest()
 	for _, n := range m.roster.Load().all {
 		id, newest := NodeID(n.ReplicaID), uint16(0)
 		if t != nil {

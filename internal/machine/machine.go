@@ -13,13 +13,15 @@ import (
 
 // Machine replaces what a node gets from the operating system. A zero field keeps the real thing.
 type Machine struct {
-	FS                    vfs.FS
-	Clients, Peers, Kafka net.Listener
-	Dial                  func(ctx context.Context, address string) (net.Conn, error)
-	BootID                string // changes after a power loss
-	Workers               int    // goroutines that start and stop partitions
-	Memory                int64  // bytes available to the process, from which the memory budgets are derived
+	FS                          vfs.FS
+	Clients, Peers, Kafka, HTTP net.Listener
+	Dial                        func(ctx context.Context, address string) (net.Conn, error)
+	BootID                      string // changes after a power loss
+	Workers                     int    // goroutines that start and stop partitions
+	Memory                      int64  // bytes available to the process, from which the memory budgets are derived
 
+	// Version is the highest cluster version that the node offers, as if it ran an older release.
+	Version uint16
 	// Audit replaces the file that audit.file names. The node closes it.
 	Audit io.WriteCloser
 	// Skew returns how far the wall clock is ahead of the true time. It is called concurrently, and may change at any time.
