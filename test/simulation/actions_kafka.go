@@ -20,7 +20,9 @@ var errNothingToDo = errors.New("nothing to do")
 
 // operateWithKafka runs one command of an operator who uses Kafka's admin API.
 func (s *step) operateWithKafka(what string, command func(context.Context, *kadm.Client) error) bool {
-	admin := kadm.NewClient(s.newKafkaClient())
+	dial, wait := s.operatorDialer()
+	defer wait()
+	admin := kadm.NewClient(s.newKafkaClientWith(dial, nil))
 	defer admin.Close()
 	err := s.callKafka(s.ctx, "operator", what, func(ctx context.Context) error { return command(ctx, admin) })
 	s.log("operator", "%s: %v", what, err)

@@ -54,7 +54,7 @@ type reply012 struct {
 func (s *session012) login(ctx context.Context, n *node) (*link012, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	conn, err := n.w.net.Dialer(clientHost)(ctx, address(n.host, clientPort))
+	conn, err := n.w.dialer(clientHost)(ctx, address(n.host, clientPort))
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func isClientConn(c *simnet.Conn) bool {
 func (w *world) newClient(preferred ...*node) *client.Client { return w.newClientWith(preferred) }
 
 func (w *world) newClientWith(preferred []*node, options ...client.Option) *client.Client {
-	o := client.Options{Username: rootUser, Password: rootPassword, Dialer: w.net.Dialer(clientHost), RequestTimeout: w.stretch(patience)}
+	o := client.Options{Username: rootUser, Password: rootPassword, Dialer: w.dialer(clientHost), RequestTimeout: w.stretch(patience)}
 	for _, n := range preferred {
 		o.Addresses = append(o.Addresses, address(n.host, clientPort))
 	}

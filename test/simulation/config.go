@@ -32,10 +32,11 @@ type clusterSettings struct {
 	reshaped    bool     // a node was added or removed, so the founders alone may not lead to the cluster
 	keys        []string // the first one encrypts
 	removedKeys []string
+	version     uint16 // that the installed release offers; 0 = the newest
 }
 
 func newClusterSettings(plan Plan) clusterSettings {
-	s := clusterSettings{clustered: plan.Cluster.Nodes > 1, reshaped: plan.Cluster.Nodes > plan.Cluster.Founders}
+	s := clusterSettings{clustered: plan.Cluster.Nodes > 1, reshaped: plan.Cluster.Nodes > plan.Cluster.Founders, version: plan.Cluster.Version}
 	if plan.Cluster.Encrypted {
 		s.keys = []string{encryptionKey(0)}
 	}
@@ -60,7 +61,8 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	plan := n.w.plan.Cluster
 	c := server.DefaultConfig()
 	c.Path, c.Root.Default, c.NodeName, c.TCP.Address = dataDir, true, n.name, address(n.host, clientPort)
-	c.HTTP.Enabled, c.QUIC.Enabled, c.WebSocket.Enabled = false, false, false
+	c.QUIC.Enabled, c.WebSocket.Enabled = false, false
+	n.configureListeners(c)
 	c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Kafka.AutoCreate = true, rootUser, false
 	c.Audit.File, c.Mirror.ProfilesDir = "audit.jsonl", profilesDir
 	c.Sharding.Shards, c.Cleaner.Interval = 1+n.rng.IntN(2), 5*time.Second
@@ -78,6 +80,7 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	}
 	c.Cluster.Enabled, c.Cluster.AuthEnabled, c.Cluster.Secret = true, true, "a secret of at least thirty-two bytes"
 	c.Cluster.Forwarding = !plan.NoForwarding
+	c.Cluster.TLS.Enabled, c.Cluster.TLS.SelfSigned = n.w.usesTLS(), true
 	if plan.Zones > 0 {
 		c.Zone = fmt.Sprint("zone", n.index%plan.Zones)
 	}
@@ -86,7 +89,8 @@ func (n *node) config(settings clusterSettings) *server.Config {
 		c.ReplicaID = n.index
 		for i := range plan.Founders {
 			c.Cluster.Nodes = append(c.Cluster.Nodes, config.Node{
-				Name: nodeName(i), Host: nodeHost(i), ReplicaID: uint8(i), Ports: config.Ports{TCP: clientPort, Replica: peerPort, Kafka: kafkaPort},
+				Name: nodeName(i), Host: nodeHost(i), ReplicaID: uint8(i),
+				Ports: config.Ports{TCP: clientPort, HTTP: httpPort, Replica: peerPort, Kafka: kafkaPort},
 			})
 		}
 	}

@@ -62,6 +62,7 @@ func conditions() []string {
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
 		deliveryLimitReached, checkpointsCompared, disksFreed,
 		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
+		replyLost, replyLate, peerReplyLost,
 		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {

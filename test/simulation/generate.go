@@ -18,7 +18,7 @@ func Generate(seed uint64) Plan {
 	}
 	busy := oneIn(rng, 10)
 	for _, w := range workloads {
-		if !w.transactional && !w.throttled && !w.mirrored && !w.queued && rng.IntN(5) < 2 {
+		if !w.transactional && !w.throttled && !w.mirrored && !w.queued && w.name != httpWorkload && rng.IntN(5) < 2 {
 			p.Workloads = append(p.Workloads, Workload{Row: w.name, Topic: rng.IntN(len(p.Topics)), Busy: busy, Seed: rng.Uint32()})
 		}
 	}
@@ -65,6 +65,7 @@ func Generate(seed uint64) Plan {
 	addTiering(&p)
 	addBadDisks(&p)
 	addOperations(&p)
+	addNetwork(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	addThrottled(&p)
 	addFullDisks(&p)

@@ -28,7 +28,7 @@ func idleWithKafka(s *step) bool {
 			return
 		}
 		n := pick(s.rng, nodes...)
-		conn, err := s.net.Dialer(clientHost)(s.ctx, address(n.host, kafkaPort))
+		conn, err := s.dialer(clientHost)(s.ctx, address(n.host, kafkaPort))
 		if err == nil {
 			defer conn.Close()
 		}

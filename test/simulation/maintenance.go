@@ -152,7 +152,7 @@ func (w *world) askHealth(ctx context.Context, via *node) error {
 
 // askInSyncList returns nil if Kafka's Metadata has all nodes and topics, and no under-replicated partition.
 func (w *world) askInSyncList(ctx context.Context, via *node) error {
-	c := w.newSeedClient(w.net.Dialer(clientHost), via, kgo.WithContext(ctx))
+	c := w.newSeedClient(w.dialer(clientHost), via, kgo.WithContext(ctx))
 	defer c.Close()
 	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.SeedBrokers()[0])
 	if err != nil {

@@ -102,6 +102,7 @@ func (n *node) start() {
 	p.Network, p.Host = n.w.net, n.host
 	cfg := n.config(settings)
 	m := n.machine(p, cfg.Cluster.Enabled)
+	m.Version = settings.version
 	if n.skew.Load() > 0 {
 		n.w.history.StartedAhead()
 	}
@@ -124,6 +125,9 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 		FS: p.Mount(n.disk, p.interceptDisk), Dial: p.Dial, BootID: fmt.Sprint(n.boots), Workers: 1 + n.rng.IntN(8), Memory: 4 << 30,
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
 		Skew: func() time.Duration { return time.Duration(n.skew.Load()) }, Audit: p.audit,
+	}
+	if n.w.usesHTTP() {
+		m.HTTP = network.Listen(address(n.host, httpPort))
 	}
 	if clustered {
 		m.Peers = network.Listen(address(n.host, peerPort))

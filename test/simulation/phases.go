@@ -37,6 +37,9 @@ func (w *world) run() {
 	if w.plan.Queue != nil {
 		w.clients.Go(func() { w.compareCheckpoints(clients) })
 	}
+	if w.plan.Cluster.Version != 0 {
+		w.phase("1: upgrade", w.runUpgrade)
+	}
 	w.phase("1: steps", w.runSteps)
 	w.phase("2: liveness", w.measureStalls)
 	close(w.livenessOver)

@@ -17,6 +17,7 @@ type Plan struct {
 	Note      string `json:",omitzero"` // for readers of a saved plan
 	Seed      uint64 // of network delays, node settings and keys
 	Cluster   Cluster
+	Network   Network  `json:",omitzero"`
 	Mirror    *Mirror  `json:",omitzero"`
 	Tiering   *Tiering `json:",omitzero"`
 	Queue     *Queue   `json:",omitzero"`
@@ -33,6 +34,7 @@ type Plan struct {
 type Cluster struct {
 	Nodes        int
 	Founders     int    `json:",omitzero"` // listed in cluster.nodes; the others join. 0 = the first node starts alone
+	Version      uint16 `json:",omitzero"` // an older cluster version, from which the nodes are upgraded before the steps
 	Zones        int    `json:",omitzero"`
 	Encrypted    bool   `json:",omitzero"`
 	SmallMemory  bool   `json:",omitzero"`

@@ -16,7 +16,8 @@ func hasBuildTag(tag string) bool {
 	})
 }
 
-// needsReplay reports whether the plan has a step that the ordinary runtime leaves out.
+// needsReplay reports whether the plan has anything that the ordinary runtime leaves out.
 func (p Plan) needsReplay() bool {
-	return slices.ContainsFunc(p.allSteps(), func(s Step) bool { return findRow(s.Row).replayOnly })
+	return p.Network.TLS || p.Network.Rate > 0 ||
+		slices.ContainsFunc(p.allSteps(), func(s Step) bool { return findRow(s.Row).replayOnly })
 }

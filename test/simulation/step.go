@@ -34,7 +34,8 @@ func severalNodes(c Cluster) bool { return c.Nodes > 1 }
 func encryption(c Cluster) bool   { return c.Encrypted }
 
 func allRows() []row {
-	return slices.Concat(actions, faults, idleClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows, maintenanceRows)
+	return slices.Concat(actions, faults, idleClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows, maintenanceRows,
+		networkRows)
 }
 
 func findRow(name string) *row {
@@ -165,7 +166,9 @@ func (s *step) otherNode() *node {
 
 // operate runs one command of an operator, with a new client, as the CLI does.
 func (w *world) operate(what string, command func(context.Context, *client.Client) error) error {
-	c := w.newClient(w.reachable()...)
+	dial, wait := w.operatorDialer()
+	defer wait()
+	c := w.newClientWith(w.reachable(), client.WithDialer(dial))
 	defer w.closeClient(c)
 	err := w.call(w.ctx, "operator", what, connected(c, command))
 	if err == nil {

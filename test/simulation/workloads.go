@@ -56,6 +56,7 @@ var workloads = []workload{
 	{name: "topic churn", run: churnTopics},
 	{name: "protocol 0.12", run: useProtocol012, unrouted: true, sometimes: []string{"send repeated"}},
 	{name: "protocol 0.11", run: useProtocol011, unrouted: true, sometimes: []string{"send repeated", "one request number"}},
+	{name: httpWorkload, run: useHTTP, unrouted: true, sometimes: []string{"outcome unknown", "commit"}},
 	{name: "inspector", run: inspect},
 	{name: "misbehaving client", run: misbehave, neverReads: true},
 	{name: "Kafka producer", run: produceWithKafka, restartable: true},
@@ -176,7 +177,7 @@ func (w *world) startActor(parent context.Context, row *workload, name string, p
 
 // dial connects from the workload's machine.
 func (a *actor) dial(ctx context.Context, to string) (net.Conn, error) {
-	conn, err := a.net.Dialer(a.machine.host)(ctx, to)
+	conn, err := a.dialer(a.machine.host)(ctx, to)
 	if err == nil && a.machine.dead.Load() {
 		return nil, errors.Join(syscall.ENETDOWN, conn.Close())
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/simnet"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -136,7 +135,7 @@ func misbehave(a *actor) {
 		if err != nil {
 			continue
 		}
-		l.conn.(*simnet.Conn).LimitWindow(4 << 10)
+		socketOf(l.conn).LimitWindow(4 << 10)
 		incarnation := uint64(0)
 		body := binary.LittleEndian.AppendUint32(wire.Name(a.topic.name).Append(wire.Name(stream).Append(nil)), 0)
 		_, _ = l.conn.Write(l.frame(l.newRequest(codeGetPartitionRoute), 0, body))

@@ -18,7 +18,7 @@ import (
 
 // newKafkaClient returns a franz-go client with default options. Its seed is a service name, which leads to the current members in turn.
 func (w *world) newKafkaClient(options ...kgo.Opt) *kgo.Client {
-	return w.newKafkaClientWith(w.net.Dialer(clientHost), options)
+	return w.newKafkaClientWith(w.dialer(clientHost), options)
 }
 
 func (a *actor) newKafkaClient(options ...kgo.Opt) *kgo.Client {

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/simnet"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -166,7 +165,7 @@ func (a *actor) pipelineUnread(n *node, p model.Partition, stay time.Duration) {
 	}
 	defer conn.Close()
 	a.succeeded()
-	conn.(*simnet.Conn).LimitWindow(4 << 10)
+	socketOf(conn).LimitWindow(4 << 10)
 	for i := range 1 + a.rng.Int32N(10) {
 		var request kmsg.Request = &kmsg.FetchRequest{
 			Version: 4, ReplicaID: -1, MaxWaitMillis: a.rng.Int32N(60_000), MinBytes: 1 << 20, MaxBytes: 1 << 20,

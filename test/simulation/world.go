@@ -26,6 +26,7 @@ type world struct {
 	rec     *recorder
 	began   time.Time
 	net     *simnet.Network
+	links   linkFaults
 	history *model.History
 	topics  []*topic
 	mirror  *mirror // nil = the plan has none
@@ -77,6 +78,7 @@ func newWorld(plan Plan, rec *recorder) *world {
 		served: map[service]model.Time{},
 	}
 	w.history = model.New(w.now)
+	w.resetLinks()
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i, t := range plan.Topics {
 		w.topics = append(w.topics, newTopic(i, t))
