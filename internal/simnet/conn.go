@@ -37,6 +37,8 @@ type Conn struct {
 	readDeadline  time.Time
 	writeDeadline time.Time
 	timer         *time.Timer // of readDeadline
+
+	unacknowledged *time.Timer // runs from the first write during a cut of the inbound path
 }
 
 type packet struct {
@@ -117,6 +119,7 @@ func (c *Conn) writePacket(b []byte, pathWindow int) (int, error) {
 		case !c.peer.windowFull(pathWindow):
 			if len(b) > 0 {
 				c.peer.deliver(slices.Clone(b))
+				c.expectAcknowledgement()
 			}
 			return len(b), nil
 		case expired(deadline):
@@ -127,6 +130,20 @@ func (c *Conn) writePacket(b []byte, pathWindow int) (int, error) {
 		case <-time.After(windowProbe):
 		}
 	}
+}
+
+// expectAcknowledgement breaks the connection if the way back stays cut, even though the written bytes have arrived.
+func (c *Conn) expectAcknowledgement() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cut && c.unacknowledged == nil {
+		c.unacknowledged = time.AfterFunc(userTimeout, c.timeOut)
+	}
+}
+
+func (c *Conn) timeOut() {
+	c.fail(syscall.ETIMEDOUT)
+	time.AfterFunc(keepAlive, func() { c.peer.fail(syscall.ECONNRESET) })
 }
 
 func (c *Conn) wakeWriter() {
@@ -182,8 +199,7 @@ func (c *Conn) breakIfUndelivered() {
 	lost := c.cut && (len(c.packets) > 0 || c.dropped)
 	c.mu.Unlock()
 	if lost {
-		c.peer.fail(syscall.ETIMEDOUT)
-		time.AfterFunc(keepAlive, func() { c.fail(syscall.ECONNRESET) })
+		c.peer.timeOut()
 	}
 }
 
@@ -192,6 +208,9 @@ func (c *Conn) setFaults(cut, frozen bool) {
 	defer c.mu.Unlock()
 	if c.cut, c.frozen = cut, frozen; cut {
 		time.AfterFunc(userTimeout, c.breakIfUndelivered)
+	} else if c.unacknowledged != nil {
+		c.unacknowledged.Stop()
+		c.unacknowledged = nil
 	}
 	c.arrival.Broadcast()
 }

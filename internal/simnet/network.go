@@ -119,7 +119,7 @@ func (n *Network) applyFaults(c *Conn) {
 	c.setFaults(n.cuts[c.inbound] || n.blocks[c.dialed], n.frozen[c.inbound.from] || n.frozen[c.inbound.to])
 }
 
-// Cut drops, or again delivers, the packets from one host to another. A connection with undelivered bytes breaks after a second.
+// Cut drops, or again delivers, the packets from one host to another. A connection with unacknowledged bytes breaks after a second.
 func (n *Network) Cut(from, to string, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -75,3 +75,18 @@ func TestBlockSparesTheConnectionsOfTheOtherHost(t *testing.T) {
 		}
 	})
 }
+
+func TestOneWayCutDropsAcknowledgements(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		n := New(1)
+		near, far := openPair(n, hostA, hostB)
+		n.Cut(hostB, hostA, true)
+		_, _ = near.Write([]byte("a"))
+		if _, err := far.Read(make([]byte, 1)); err != nil {
+			t.Errorf("the receiver: %v", err)
+		}
+		if _, err := near.Read(make([]byte, 1)); err != syscall.ETIMEDOUT {
+			t.Errorf("the sender: %v", err)
+		}
+	})
+}
