@@ -12,19 +12,31 @@ import (
 
 func TestCutOffNodeSendsIggyClientsAway(t *testing.T) {
 	t.Parallel()
+	t.Run("cut links", func(t *testing.T) {
+		testClientsAreSentAway(t, false, func(f *fleet, on bool) { f.cutLinks(on, 1, 2, 3) })
+	})
+	t.Run("inbound firewall", func(t *testing.T) { testClientsAreSentAway(t, true, (*fleet).blockInbound) })
+}
+
+// callsWork says that the node still gets the answers to the requests that it forwards.
+func testClientsAreSentAway(t *testing.T, callsWork bool, cut func(f *fleet, on bool)) {
+	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		led := f.startWithTopic(client.TopicConfig{Partitions: 3})
 		idle, extended, late := f.loginFrames011(1), f.loginFrames011(1), f.loginFrames011(1)
 		extended.do(&wire.Capabilities{})
 		local, forwarded, consumer := f.loginFrames011(1), f.loginFrames011(1), f.loginFrames011(1)
 		leased := f.loginFrames012(1)
-		f.cutLinks(true, 1, 2, 3)
-		defer f.cutLinks(false, 1, 2, 3)
+		cut(f, true)
+		defer cut(f, false)
 		began := time.Now()
 
 		// After an eviction the client would repeat these sends in a new session, which could store them twice.
 		ended := make(chan frameReply)
 		writers := map[*frameClient]uint32{local: led[1][0], forwarded: led[2][0], leased: led[1][0]}
+		if callsWork {
+			delete(writers, forwarded)
+		}
 		for c, partition := range writers {
 			go func() {
 				last, _ := c.persist(c.sendRequest(partition))

@@ -54,11 +54,12 @@ type Mesh struct {
 }
 
 var (
-	_ replica.Transport  = (*Mesh)(nil)
-	_ replica.Controls   = (*Mesh)(nil)
-	_ replica.Congestion = (*Mesh)(nil)
-	_ replica.Bulk       = (*Mesh)(nil)
-	_ transport.Handler  = (*handler)(nil)
+	_ replica.Transport   = (*Mesh)(nil)
+	_ replica.Controls    = (*Mesh)(nil)
+	_ replica.Congestion  = (*Mesh)(nil)
+	_ replica.OneWayLinks = (*Mesh)(nil)
+	_ replica.Bulk        = (*Mesh)(nil)
+	_ transport.Handler   = (*handler)(nil)
 )
 
 // NodeID is the id of a node in groups and on links: its replica id + 1.
@@ -161,6 +162,12 @@ func (m *Mesh) Congested(node uint64) (from, to bool) {
 	return false, false
 }
 
+// OneWay implements replica.OneWayLinks.
+func (m *Mesh) OneWay(node uint64) bool {
+	t := m.t.Load()
+	return t != nil && t.OneWay(node)
+}
+
 // DialBulk implements replica.Bulk.
 func (m *Mesh) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 	t := m.t.Load()
@@ -197,7 +204,7 @@ func (m *Mesh) AnsweredWithin(node uint64, period time.Duration) bool {
 	return node == m.self || h != nil && h.AnsweredWithin(node, period)
 }
 
-// Unreachable reports whether there is no link to a node, and its machine does not answer a dial, not even with a refusal.
+// Unreachable is [transport.Transport.Unreachable].
 func (m *Mesh) Unreachable(node uint64) bool {
 	t := m.t.Load()
 	return t != nil && t.Unreachable(node)

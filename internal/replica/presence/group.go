@@ -73,7 +73,7 @@ type Group struct {
 	asleep     bool
 	sleepy     bool          // heartbeats ask to sleep
 	sleepSince time.Duration // when the first of them was made
-	sleepTerm  uint64        // in which it has told its followers to sleep, 0 = it has not
+	sleepTerm  uint64        // whose end it must announce, as after telling its followers to sleep; 0 = none
 	untold     []*node       // to be told that it does not sleep; it is in their node.awake
 
 	// See campaign.go.

@@ -109,6 +109,9 @@ func (g *Group) SteppedDown() {
 	}
 }
 
+// AnnounceStepDown makes SteppedDown tell the followers even if they have never slept, so that they campaign at once.
+func (g *Group) AnnounceStepDown() { g.sleepTerm = g.replica.State().Term }
+
 // releaseRemoved sends a leader's resignation to the nodes that are not among the next members. A replica that has missed its removal
 // would sleep on, trusting this node's pings. A node that returns is no longer sent that resignation.
 func (g *Group) releaseRemoved(next []uint64) {

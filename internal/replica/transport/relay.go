@@ -26,10 +26,11 @@ const (
 	relayWait = 600 * time.Millisecond
 )
 
-// Unreachable reports whether there is no link to a node, and its machine does not answer a dial, not even with a refusal.
+// Unreachable reports whether there is no link to a node, and its machine does not answer a dial, not even with a refusal. It also
+// holds for a node that answers, but whose own connections do not arrive.
 func (t *Transport) Unreachable(node uint64) bool {
 	p := t.peer(node)
-	return p != nil && p.unanswered.Load() && !p.up()
+	return p != nil && (p.unanswered.Load() && !p.up() || p.oneWay())
 }
 
 // relayedConn is a connection that leads through another node.

@@ -1,0 +1,42 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/clock"
+)
+
+// A firewall may drop the connections to this node and pass those that it opens. Its links then stay up and its peers fall silent, just as
+// if they hung. But they continue without it, so it must send its clients away. A hung process answers no hello, which tells the two apart.
+
+// watchSilence greets the peer for as long as it is silent. It returns when ctx, that of the link, ends.
+func (p *peer) watchSilence(ctx context.Context) {
+	timeout := p.t.cfg.SilentTimeout
+	// The first pause is for the peer to open its own link.
+	for pause := timeout; clock.Sleep(ctx, pause); pause = timeout / 4 {
+		if began := p.t.now(); p.silent() {
+			if conn, _, err := p.t.dial(ctx, p.address(), p.id, Proxy); err == nil {
+				p.greetedAt.Store(began)
+				_ = conn.Close()
+			}
+		}
+	}
+}
+
+// silent reports whether neither heartbeats nor the data that delays them have arrived for the timeout.
+func (p *peer) silent() bool {
+	heardAt := max(p.traffic.controlAt.Load(), p.traffic.dataAt.Load())
+	return p.t.now()-heardAt > int64(p.t.cfg.SilentTimeout) && p.t.cfg.Alive != nil && !p.t.cfg.Alive(p.id)
+}
+
+// OneWay implements replica.OneWayLinks.
+func (t *Transport) OneWay(node uint64) bool {
+	p := t.peer(node)
+	return p != nil && p.oneWay()
+}
+
+// oneWay reports whether the peer runs, but does not reach this node.
+func (p *peer) oneWay() bool {
+	at := p.greetedAt.Load()
+	return at != 0 && p.t.now()-at < int64(p.t.cfg.SilentTimeout) && p.silent()
+}

@@ -1,0 +1,38 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// blockInbound drops the connections of nodes 2 and 3 to node 1, but not those of node 1 to them.
+func (f *fleet) blockInbound(on bool) {
+	f.net.Block(hostOf(2), hostOf(1), on)
+	f.net.Block(hostOf(3), hostOf(1), on)
+}
+
+// The primary's heartbeats still arrive, so its followers see no reason for an election.
+func TestPrimaryBehindAnInboundFirewallIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, phase := range []time.Duration{0, 350 * time.Millisecond, 700 * time.Millisecond} { // of raft's own quorum check
+		t.Run(fmt.Sprint(phase), func(t *testing.T) {
+			runFailoverRig(t, 1, func(r *failoverRig) {
+				c := r.connect(2)
+				time.Sleep(2*time.Second + phase) // virtual
+				r.blockInbound(true)
+				defer r.blockInbound(false)
+				time.Sleep(1800 * time.Millisecond) // which leaves clients the rest of the stall bound
+				status, err := c.ClusterStatus(r.ctx, true)
+				if err != nil {
+					r.t.Fatal(err)
+				}
+				if primary := status.Groups[0].Primary; primary == wire.NoNode || status.Nodes[primary].Name == "n1" {
+					r.t.Errorf("no other node leads: %+v", status.Groups[0])
+				}
+			})
+		})
+	}
+}
