@@ -145,6 +145,28 @@ func TestTrafficLeavesSpaceForTheRemedy(t *testing.T) {
 	}
 }
 
+// The full nodes replace the metadata log with checkpoints, so the learner that was cut off needs a snapshot to learn of the deletion.
+func TestDeletionReachesAFullLearnerOfTheMetadata(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.startSmall(3)
+		a.start(4, joining(1))
+		a.awaitReady()
+		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n3", "n4"))
+		a.await("the move", func() bool { return !a.placed().Moving() })
+		a.cutLinks(true, 4, 1, 2, 3)
+		a.fillDisks(1, 2, 3)
+		a.disks[4].SetCapacity(a.disks[4].Used() + 400<<10) // below its reserve, but it keeps its ballast
+		a.awaitFull(1, 2, 3)
+		for range 200 {
+			a.must(login(t, a.running[1]).nc.Close())
+			time.Sleep(50 * time.Millisecond)
+		}
+		a.must(a.c.DeleteTopic(t.Context(), metadata.KafkaStream, "archive"))
+		a.cutLinks(false, 4, 1, 2, 3)
+		a.await("the deletion on n4", func() bool { return len(a.glob(4, segmentPattern)) == 0 })
+	})
+}
+
 // The dead-letter topic has another primary, so the letter is forwarded.
 func TestRejectedJobDoesNotKeepTheDisksFull(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {

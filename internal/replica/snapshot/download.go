@@ -303,10 +303,10 @@ func (d *Download) class() nodedir.Class {
 }
 
 // leavesHeadroom reports whether the disk stays well above its reserve after n more bytes. A move must not fill the disk, since every
-// other partition on it would then reject writes.
+// other partition on it would then reject writes. The metadata is exempt: its learners need it to learn of deletions.
 func (d *Download) leavesHeadroom(n int64) bool {
 	space := d.service.cfg.Space
-	return space.Reserve() < 0 || space.HasHeadroom(n+2*space.Reserve()) || d.freesSpace()
+	return d.Manifest.Group == group.Metadata || space.Reserve() < 0 || space.HasHeadroom(n+2*space.Reserve()) || d.freesSpace()
 }
 
 // freesSpace reports whether the snapshot is smaller than the log it replaces. That is how a node with a full disk gets rid of data
