@@ -36,10 +36,44 @@ var diskRemedies = map[string]func(context.Context, *client.Client) error{
 	"trim": func(ctx context.Context, c *client.Client) error {
 		return errors.Join(releaseFiller(ctx, c), c.DeleteSegments(ctx, fillerName, fillerName, 0, fillerSegments))
 	},
-	"retention": func(ctx context.Context, c *client.Client) error {
-		limit := wire.Options{{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(1 << 20)}}
-		return errors.Join(releaseFiller(ctx, c), c.UpdateTopic(ctx, fillerName, fillerName, fillerName, limit))
-	},
+	"retention": limitFiller,
+	"drain":     drainFiller,
+}
+
+func limitFiller(ctx context.Context, c *client.Client) error {
+	limit := wire.Options{{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(1 << 20)}}
+	return errors.Join(releaseFiller(ctx, c), c.UpdateTopic(ctx, fillerName, fillerName, fillerName, limit))
+}
+
+// queueFiller gives the empty filler a queue that holds its retention, and a first job whose dead letter fits into the emergency space.
+func queueFiller(ctx context.Context, c *client.Client, factor int) error {
+	if _, err := c.EnsureTopic(ctx, fillerName, "dead", client.TopicConfig{ReplicationFactor: uint32(factor)}); err != nil {
+		return err
+	}
+	config := client.QueueConfig{DeadLetterTopic: fillerName + "/dead", Configs: map[string]string{wire.QueueHoldRetention: "true"}}
+	if err := c.CreateQueue(ctx, fillerName, fillerName, fillerName, config); err != nil && !errors.Is(err, client.ErrAlreadyExists) {
+		return err
+	}
+	return sendFiller(ctx, c, 10<<10)
+}
+
+// drainFiller rejects the first job, and accepts the others.
+func drainFiller(ctx context.Context, c *client.Client) error {
+	for q := c.Queue(fillerName, fillerName, fillerName); ; {
+		jobs, err := q.Receive(ctx, 1, 3*time.Second)
+		if err != nil {
+			return err
+		} else if len(jobs) == 0 {
+			return limitFiller(ctx, c)
+		}
+		ack := jobs[0].Accept()
+		if jobs[0].Offset == 0 {
+			ack = jobs[0].Reject(nil)
+		}
+		if err := q.Acknowledge(ctx, ack); err != nil {
+			return err
+		}
+	}
 }
 
 func releaseFiller(ctx context.Context, c *client.Client) error {
@@ -52,7 +86,7 @@ func releaseFiller(ctx context.Context, c *client.Client) error {
 // addFullDisks has its own random numbers, so that it leaves the rest of a seed's plan as it is.
 func addFullDisks(p *Plan) {
 	if rng := rand.New(rand.NewPCG(p.Seed, 0x66756c6c)); oneIn(rng, 8) {
-		p.DiskRemedy = pick(rng, "delete", "purge", "trim", "retention")
+		p.DiskRemedy = pick(rng, "delete", "purge", "trim", "retention", "drain")
 	}
 }
 
@@ -69,13 +103,23 @@ func (w *world) recoverFromFullDisks() {
 		n.nearlyFillDisk(rng)
 		defer n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(0) })
 	}
-	sleep(w.ctx, time.Second) // a node measures its disk at least that often
-	w.exhaustDisks(pick(rng, 100<<10, 1500<<10), 250)
+	sleep(w.ctx, time.Second)         // a node measures its disk at least that often
+	if w.plan.DiskRemedy == "drain" { // it needs the part of the emergency space that commits would use up
+		w.exhaustDisks(100<<10, 0)
+	} else {
+		w.exhaustDisks(pick(rng, 100<<10, 1500<<10), 250)
+	}
 	if oneIn(rng, 2) {
 		pick(rng, holders...).kill()()
 	}
 	w.insist(w.plan.DiskRemedy+" on full disks", remedyCommand(w.plan.DiskRemedy))
-	if why := w.await(2*time.Minute, func() string { return describeFull(full) }); why != "" {
+	if why := w.await(2*time.Minute, func() string {
+		why := describeFull(full)
+		if why != "" && w.plan.DiskRemedy == "drain" {
+			_ = w.operate("drain", drainFiller) // workers keep running, and get the jobs whose locks a failover has left
+		}
+		return why
+	}); why != "" {
 		w.fail(model.DisksAreFreed, "after the %s, %s", w.plan.DiskRemedy, why)
 	} else if why := w.await(time.Minute, w.describeRefusedSend); why != "" {
 		w.fail(model.DisksAreFreed, "after the %s, a send fails: %s", w.plan.DiskRemedy, why)
@@ -101,7 +145,11 @@ func remedyCommand(name string) func(context.Context, *client.Client) error {
 // createFiller returns the nodes of the new topic once they have its segments.
 func (w *world) createFiller(factor int) (holders []*node) {
 	w.insist("create the filler", func(ctx context.Context, c *client.Client) error {
-		if _, err := ensureFiller(ctx, c, factor); err != nil {
+		_, err := ensureFiller(ctx, c, factor)
+		if err == nil && w.plan.DiskRemedy == "drain" {
+			err = queueFiller(ctx, c, factor)
+		}
+		if err != nil {
 			return err
 		}
 		return writeFiller(ctx, c)

@@ -68,11 +68,12 @@ func (w *world) hasCorruptCopy(p model.Partition) bool {
 	return slices.ContainsFunc(w.members(), func(n *node) bool { return w.history.Damaged(n.name, p) == model.Corrupt })
 }
 
-// takeDown stops a node with halt, and returns after its downtime. While stalls are measured, that exceeds the stall bound.
+// takeDown stops a node with halt, and returns after its downtime. While stalls are measured, that mostly exceeds the stall bound.
 func (m *maintenance) takeDown(halt func() (release func()), downtime time.Duration) (release func()) {
 	m.endWindow()
 	if release = halt(); len(m.redundant) > 0 {
-		m.downSince, downtime = m.now(), model.StallBound+1500*time.Millisecond
+		const long = model.StallBound + 1500*time.Millisecond
+		m.downSince, downtime = m.now(), pick(m.rng, downtime, long, long)
 		m.measuring.Store(true)
 	}
 	sleep(m.ctx, downtime)
@@ -207,7 +208,7 @@ func (n *node) openLogsSlowly(most time.Duration) (remove func()) {
 }
 
 func restartWhenInSync(m *maintenance) bool {
-	return m.roll(func(n *node) func() { return m.takeDown(n.stop, upTo(m.rng, time.Second)) })
+	return m.roll(func(n *node) func() { return m.takeDown(n.stop, pick(m.rng, 0, upTo(m.rng, time.Second))) })
 }
 
 func replaceWhenInSync(m *maintenance) bool { return m.roll(m.destroy) }

@@ -105,7 +105,9 @@ func (w *world) replaceLostPartitions() (found bool) {
 			continue
 		}
 		// A partition that has a primary cannot be discarded, even if some of its messages are unreadable.
-		if w.discard(p) != nil && !w.recreating.Swap(true) {
+		if overlooked, err := w.overlookedCopy(p, placed.Replicas), w.discard(p); err == nil && overlooked != "" {
+			w.fail(model.NoLoss, "%v had to be discarded, because a recovery does not offer the intact messages on %s", p, overlooked)
+		} else if err != nil && !w.recreating.Swap(true) {
 			t := w.topic(p.Topic)
 			for id := range t.partitions.Load() {
 				_ = w.readToEnd(c, "the operator", t.partition(id)) // the last chance to check them
@@ -116,6 +118,27 @@ func (w *world) replaceLostPartitions() (found bool) {
 		}
 	}
 	return found
+}
+
+// overlookedCopy returns a replica with intact messages that the plan of a recovery lacks, or "".
+func (w *world) overlookedCopy(p model.Partition, replicas []string) string {
+	holders := slices.DeleteFunc(w.reachable(), func(n *node) bool {
+		return !slices.Contains(replicas, n.name) || len(n.intactOffsets(p)) == 0
+	})
+	if len(holders) == 0 || w.history.Resetting(p) {
+		return ""
+	}
+	var plan *wire.PartitionRecovery
+	_ = w.operate(fmt.Sprint("list the copies of ", p), func(ctx context.Context, c *client.Client) (err error) { // a refusal has them too
+		plan, err = c.RecoverPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID, client.RecoverOptions{Force: true, DryRun: true})
+		return err
+	})
+	for _, n := range holders {
+		if plan == nil || !slices.ContainsFunc(plan.Copies, func(c wire.PartitionCopy) bool { return c.Source == n.name && c.Next > 0 }) {
+			return n.name
+		}
+	}
+	return ""
 }
 
 // replaceLostCoordinators discards the coordinators whose moves find no leader, if most copies may be lost. It reports whether it has.
