@@ -126,6 +126,27 @@ func TestStoppedNodeIsUnlistedAtOnce(t *testing.T) {
 	})
 }
 
+// The node is back before the leaders have missed it. A rolling restart that believed the list would stop the next node.
+func TestRestartedNodeIsNotListedBeforeItsReplicasRun(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.foundWithKafka()
+		time.Sleep(3 * time.Second)
+		f.stop(3)
+		f.replaceWithFile(3, f.only(3, "streams/*/topics/*/partitions"))
+		f.start(3, founder(3, 3), withKafka)
+		for began := time.Now(); time.Since(began) < 3*time.Second; time.Sleep(50 * time.Millisecond) {
+			for i := 1; i <= 3; i++ {
+				for _, topic := range f.kafkaMetadataOn(i).Topics {
+					if slices.Contains(topic.Partitions[0].ISR, 2) {
+						t.Fatalf("n%d lists n3 as in sync, %v after its start", i, time.Since(began))
+					}
+				}
+			}
+		}
+	})
+}
+
 func TestSuccessorOfDeadNodeIsNotReadyWithoutItsCopies(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {

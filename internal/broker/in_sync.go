@@ -10,8 +10,14 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// ReplicaInSync is [route.Router.InSync] for replica IDs. leader is -1 if there is none.
+// ReplicaInSync decides on Kafka's in-sync list. Unlike the health check, that asks no node for its readiness, so it leaves out a follower
+// that has just restarted.
 func (b *Broker) ReplicaInSync(id group.ID, leader int32, replica uint8) bool {
+	return b.keepsUp(id, leader, replica) && (leader == int32(replica) || !b.cfg.Store.JustRestarted(cluster.NodeID(replica)))
+}
+
+// keepsUp is [route.Router.InSync] for replica IDs. leader is -1 if there is none.
+func (b *Broker) keepsUp(id group.ID, leader int32, replica uint8) bool {
 	return b.cfg.Router.InSync(id, uint64(leader+1), cluster.NodeID(replica))
 }
 
@@ -24,7 +30,7 @@ func (b *Broker) ServesClients(replica uint8) bool {
 
 // describeReplicas is replicaState by what this node knows.
 func (b *Broker) describeReplicas(mp metadata.Partition, leader int32) wire.KafkaPartition {
-	return replicaState(mp, leader, b.ReplicaAlive, func(replica uint8) bool { return b.ReplicaInSync(mp.Group(), leader, replica) })
+	return replicaState(mp, leader, b.ReplicaAlive, func(replica uint8) bool { return b.keepsUp(mp.Group(), leader, replica) })
 }
 
 // underReplicated counts the partitions and coordinators that have fewer in-sync replicas than their replication factor.

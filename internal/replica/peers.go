@@ -40,6 +40,7 @@ type others struct {
 		answered map[uint64]time.Duration // by node: when the newest ping of the metadata's shard was sent that it answered
 		runs     map[uint64]uint64        // by node: Peer.Run of its newest link
 		departed map[uint64]bool          // by node: that run has announced its shutdown
+		returned map[uint64]time.Duration // by node, including this one: when a process took the place of an earlier one
 	}
 
 	outOfSync OutOfSync
@@ -49,6 +50,9 @@ func (h *Host) openOthers() {
 	h.controls, _ = h.cfg.Transport.(Controls)
 	h.alive.answered, h.alive.runs = map[uint64]time.Duration{}, map[uint64]uint64{}
 	h.alive.departed, h.outOfSync.changed = map[uint64]bool{}, make(chan struct{}, 1)
+	if h.alive.returned = map[uint64]time.Duration{}; h.dir.Identity().Starts > 1 {
+		h.noteOwnReturn()
+	}
 }
 
 // Shards is the number of shards for partitions.
@@ -111,6 +115,7 @@ func (h *Host) ForgetPeer(node uint64) {
 	h.alive.Lock()
 	delete(h.alive.answered, node)
 	delete(h.alive.runs, node)
+	delete(h.alive.returned, node)
 	h.alive.Unlock()
 	h.doOnShards(func(s *shard) { s.presence.Forget(node) })
 }
@@ -136,6 +141,20 @@ func (h *Host) Departed(node uint64) bool {
 	return h.alive.departed[node]
 }
 
+// JustRestarted reports whether the leaders may not have found and announced yet which of a restarted node's replicas are out of sync.
+func (h *Host) JustRestarted(node uint64) bool {
+	h.alive.Lock()
+	defer h.alive.Unlock()
+	at, returned := h.alive.returned[node]
+	return returned && h.cfg.Clock.Mono()-at < 3*h.cfg.electionTimeout()/2
+}
+
+func (h *Host) noteOwnReturn() {
+	h.alive.Lock()
+	defer h.alive.Unlock()
+	h.alive.returned[h.cfg.NodeID] = h.cfg.Clock.Mono()
+}
+
 func (h *Host) answered(node uint64, sent time.Duration) {
 	h.alive.Lock()
 	defer h.alive.Unlock()
@@ -149,7 +168,9 @@ func (h *Host) countHandshake(p Peer) {
 	defer h.alive.Unlock()
 	if run, known := h.alive.runs[p.Node]; !known || run != p.Run {
 		h.alive.runs[p.Node], h.alive.answered[p.Node] = p.Run, h.cfg.Clock.Mono()
-		delete(h.alive.departed, p.Node)
+		if delete(h.alive.departed, p.Node); known {
+			h.alive.returned[p.Node] = h.cfg.Clock.Mono()
+		}
 	}
 }
 
@@ -188,6 +209,7 @@ func (h *Host) Self() Peer {
 func (h *Host) Outdated(directory [16]byte) error {
 	renewed, err := h.dir.Renew(directory)
 	if renewed {
+		h.noteOwnReturn()
 		h.doOnShards(func(s *shard) {
 			for _, g := range s.groups {
 				if g.phase != phaseFenced {
