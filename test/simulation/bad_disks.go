@@ -53,7 +53,10 @@ func delayable(op vfs.Op) bool {
 func (p *process) awaitDisk(op vfs.Op) {
 	p.awaitThaw(op)
 	if n := p.node; delayable(op) {
-		time.Sleep(time.Duration(n.w.flushDelay.Load()))
+		// All disks recover at once. One whose last flush went on would really be slower than the others.
+		for began := time.Now(); time.Since(began) < time.Duration(n.w.flushDelay.Load()); {
+			time.Sleep(50 * time.Millisecond)
+		}
 		for n.diskHangs.Load() > 0 && !p.Dead() && !n.held() { // an operator would repair the disk if a shutdown waited for it
 			time.Sleep(100 * time.Millisecond)
 		}
