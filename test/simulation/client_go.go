@@ -198,7 +198,7 @@ func (w *world) newRead(who string, p model.Partition, from uint64, began model.
 		r.EndAsOf = max(1, began-staleness)
 	case r.Records[0].Offset > from && t.Cleanup == model.Compacted:
 		w.rec.saw(readsCompacted)
-	case r.Records[0].Offset > from && t.Cleanup == model.BySize:
+	case r.Records[0].Offset > from && (t.Cleanup == model.BySize || t.Expiry > 0):
 		w.rec.saw(readsTrimmed)
 	}
 	return r

@@ -75,6 +75,7 @@ func (n *node) config(settings clusterSettings) *server.Config {
 		c.Cleaner.Interval, c.Tiered.DeleteDelay, c.Tiered.ReadTimeout = time.Second, deleteDelay, 3*time.Second
 		c.Tiered.RecoveryInterval = recoveryInterval
 	}
+	n.scaleConfig(c)
 	if !settings.clustered || n.index >= maxNodes {
 		return c
 	}

@@ -74,7 +74,7 @@ func conditions() []string {
 	for _, r := range allRows() {
 		declare(r.name, append([]string{tookEffect}, r.sometimes...))
 	}
-	for _, w := range workloads {
+	for _, w := range allWorkloads() {
 		declare(w.name, append([]string{tookEffect}, w.sometimes...))
 	}
 	return slices.Sorted(slices.Values(all))

@@ -69,6 +69,7 @@ func Generate(seed uint64) Plan {
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	addThrottled(&p)
 	addFullDisks(&p)
+	addProportions(&p)
 	return p
 }
 

@@ -205,7 +205,7 @@ func (w *world) healthyPartitions(v *view) []model.Partition {
 	if !hasQuorum(slices.Collect(maps.Keys(v.nodes)), w.history.Factor(model.Metadata.Topic)) {
 		return nil
 	}
-	return slices.DeleteFunc(w.partitions(), func(p model.Partition) bool {
+	return slices.DeleteFunc(append(w.partitions(), w.mirrorPartitions()...), func(p model.Partition) bool {
 		placed := v.placements[p]
 		voters := len(placed.Replicas) - max(len(placed.Adding), len(placed.Removing))
 		changing := w.history.Factor(p.Topic) < voters && len(v.moves) > 0

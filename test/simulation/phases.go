@@ -209,7 +209,7 @@ func (w *world) measureStalls() {
 	healthy = slices.DeleteFunc(healthy, func(p model.Partition) bool { return !slices.Contains(after, p) })
 	if len(healthy) > 0 && w.ctx.Err() == nil {
 		w.history.Healthy(began, healthy)
-		if w.rec.saw(stallsMeasured); len(healthy) < len(w.partitions()) {
+		if w.rec.saw(stallsMeasured); len(healthy) < len(w.partitions())+len(w.mirrorPartitions()) {
 			w.rec.saw(besideDeadPartition)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
@@ -28,6 +29,8 @@ type Plan struct {
 	Outage *Step `json:",omitzero"`
 	// DiskRemedy, if set, must free the disks that fill up after the final reads: delete, purge, trim or retention.
 	DiskRemedy string `json:",omitzero"`
+	// Scale reduces the limits of all nodes: 1 = small tables, 2 = also short expiry of producers, transactional ids and offsets.
+	Scale scale.Level `json:",omitzero"`
 }
 
 // Cluster is the topology at the start, and the settings that all nodes share.
@@ -66,6 +69,7 @@ type Topic struct {
 	Cleanup    model.Cleanup `json:",omitzero"`
 	Persisted  bool          `json:",omitzero"`
 	Compressed bool          `json:",omitzero"`
+	Expiry     Millis        `json:",omitzero"` // with the cleanup by age; 0 = a day
 }
 
 // Queue is a work queue on the first topic.
@@ -78,10 +82,11 @@ type Queue struct {
 
 // Workload is a client that runs a row of the table workloads.
 type Workload struct {
-	Row   string
-	Topic int    // index, modulo the number of topics
-	Busy  bool   `json:",omitzero"` // five times the usual rate
-	Seed  uint32 // of its choices
+	Row    string
+	Topic  int    // index, modulo the number of topics
+	Busy   bool   `json:",omitzero"` // five times the usual rate
+	Pauses Millis `json:",omitzero"` // the longest time for which it is idle, or busy between two polls
+	Seed   uint32 // of its choices
 }
 
 // Step runs a row of the table actions, faults, mirrorRows, tieringRows or queueRows.

@@ -8,6 +8,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/internal/virtualtime"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
@@ -28,6 +29,8 @@ type Result struct {
 // A process runs one simulation at a time: the product's free lists hold channels, and a channel belongs to one synctest bubble.
 func Run(t *testing.T, plan Plan, verbose bool) Result {
 	cryptotest.SetGlobalRandom(t, plan.Seed)
+	scale.Set(plan.Scale)
+	defer scale.Set(scale.Full)
 	runtime.GC() // twice, to empty the free lists
 	runtime.GC()
 	rec := &recorder{verbose: verbose, coverage: Coverage{}}

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -69,7 +70,7 @@ func (t *topic) config(nodes int) client.TopicConfig {
 	case model.BySize:
 		c.MaxSize = model.SizeLimit
 	case model.ByAge:
-		c.Expiry = 24 * time.Hour
+		c.Expiry = cmp.Or(t.Expiry.duration(), 24*time.Hour)
 	case model.KeepAll:
 	}
 	return c

@@ -117,8 +117,9 @@ func (w *world) hasClientThatNeverReads() bool {
 }
 
 func findWorkload(name string) *workload {
-	if i := slices.IndexFunc(workloads, func(w workload) bool { return w.name == name }); i >= 0 {
-		return &workloads[i]
+	all := allWorkloads()
+	if i := slices.IndexFunc(all, func(w workload) bool { return w.name == name }); i >= 0 {
+		return &all[i]
 	}
 	return nil
 }
@@ -137,6 +138,9 @@ type actor struct {
 	helpers  *sync.WaitGroup
 	keys     map[model.Partition]string // that it currently writes
 	retired  int                        // keys
+
+	pauses    time.Duration // see linger
+	nextPause model.Time
 }
 
 // clientMachine is where one workload runs.
@@ -163,7 +167,7 @@ func (w *world) startActor(parent context.Context, row *workload, name string, p
 	ctx, stop := context.WithCancel(parent)
 	a := &actor{
 		world: w, ctx: ctx, row: row, name: name, rng: w.newRand(uint64(plan.Seed)), topic: w.topicAt(plan.Topic, row.mirrored),
-		busy: plan.Busy, helpers: new(sync.WaitGroup), keys: map[model.Partition]string{}, received: received,
+		busy: plan.Busy, helpers: new(sync.WaitGroup), keys: map[model.Partition]string{}, received: received, pauses: plan.Pauses.duration(),
 		machine: &clientMachine{host: fmt.Sprint(clientNetwork, 1+w.clientHosts.Add(1)), parent: parent, stop: stop},
 	}
 	w.mu.Lock()
@@ -193,6 +197,7 @@ func (a *actor) fork(name string, work func(*actor)) {
 
 // pause waits for a random time of about mean. It returns false when the workload is to end.
 func (a *actor) pause(mean time.Duration) bool {
+	a.linger(a.ctx)
 	if a.waiting.Load() {
 		mean = max(mean, 2*time.Second)
 	} else if a.busy {

@@ -50,6 +50,7 @@ func (a *actor) consume(ctx context.Context, consumer *client.Consumer) {
 			continue
 		}
 		a.received.record(a, a.topic.partition(m.Partition), a.record(a.topic, m))
+		a.linger(ctx)
 	}
 }
 
@@ -144,7 +145,7 @@ func (a *actor) readOffset(c *client.Client, consumer wire.Consumer, name string
 		return err
 	})
 	if err == nil {
-		a.history.Offset(model.Offset{Consumer: name, Partition: p, Span: a.since(began), Offset: offset})
+		a.history.HoldingOffset(model.Offset{Consumer: name, Partition: p, Span: a.since(began), Offset: offset})
 	}
 	return offset, err
 }
@@ -218,7 +219,7 @@ func runPipeline(a *actor) {
 			return c.StoreConsumerOffset(ctx, consumer, stream, in.Topic, in.ID, end-1)
 		}
 		if a.try("commit", commit) == nil {
-			a.history.Offset(model.Offset{Consumer: pipelineConsumer, Partition: in, Span: a.since(began), Offset: int64(end - 1), Stored: true})
+			a.history.HoldingOffset(model.Offset{Consumer: pipelineConsumer, Partition: in, Span: a.since(began), Offset: int64(end - 1), Stored: true})
 		}
 	}
 }

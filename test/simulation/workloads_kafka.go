@@ -118,6 +118,7 @@ func (a *actor) runKafkaGroup(group string, options func(*actor) []kgo.Opt) {
 
 // fetchWithKafka records the result of one poll.
 func (a *actor) fetchWithKafka(ctx context.Context, c *kgo.Client) {
+	a.linger(ctx)
 	fetches := c.PollFetches(ctx)
 	for _, r := range fetches.Records() {
 		a.received.record(a, a.topic.partition(uint32(r.Partition)), a.kafkaRecord(a.topic, r))

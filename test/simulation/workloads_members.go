@@ -94,7 +94,7 @@ func runMixedGroup(a *actor) {
 	var owned model.Time
 	for a.pause(time.Second) {
 		recovered := model.Time(a.recovered.Load())
-		switch why := a.unownedPartition(c); {
+		switch why := a.unownedPartition(c, mixedGroup); {
 		case why == "":
 			owned = a.now()
 			a.succeeded()
@@ -139,8 +139,8 @@ func (w *world) faultsAreOver() bool {
 	}
 }
 
-// unownedPartition describes a partition that no member of the mixed group consumes, or returns "". It also names the topic ids.
-func (a *actor) unownedPartition(c *kgo.Client) (why string) {
+// unownedPartition describes a partition that no member of a group consumes, or returns "". It also names the topic ids.
+func (a *actor) unownedPartition(c *kgo.Client, group string) (why string) {
 	resp, err := askKafka(a, c, kmsg.NewPtrMetadataRequest(), func(*kmsg.MetadataResponse) int16 { return 0 })
 	if err != nil {
 		return "no metadata: " + err.Error()
@@ -153,7 +153,7 @@ func (a *actor) unownedPartition(c *kgo.Client) (why string) {
 		}
 	}
 	for _, p := range a.partitions() {
-		if !a.history.Owned(mixedGroup, ids[p.Topic], p) {
+		if !a.history.Owned(group, ids[p.Topic], p) {
 			return fmt.Sprint(p, " has no owner")
 		}
 	}
@@ -224,7 +224,7 @@ func (m *consumerMember) heartbeat() error {
 	if resp.Assignment == nil {
 		m.hold(m.Shares)
 	} else {
-		m.reassign(resp.Assignment)
+		m.reassign(sharesOf(resp.Assignment))
 	}
 	for _, s := range acknowledged {
 		m.commitAsFormerOwner(s, epoch)
@@ -232,14 +232,17 @@ func (m *consumerMember) heartbeat() error {
 	return nil
 }
 
-// reassign starts the new partitions at once, and takes its time to stop those that are revoked.
-func (m *consumerMember) reassign(assignment *kmsg.ConsumerGroupHeartbeatResponseAssignment) {
-	var assigned []model.Share
+func sharesOf(assignment *kmsg.ConsumerGroupHeartbeatResponseAssignment) (assigned []model.Share) {
 	for _, t := range assignment.Topics {
 		for _, id := range t.Partitions {
 			assigned = append(assigned, model.Share{TopicID: t.TopicID, Partition: model.Partition{ID: uint32(id)}})
 		}
 	}
+	return assigned
+}
+
+// reassign starts the new partitions at once, and takes its time to stop those that are revoked.
+func (m *consumerMember) reassign(assigned []model.Share) {
 	m.released = slices.DeleteFunc(slices.Clone(m.Shares), func(s model.Share) bool { return slices.Contains(assigned, s) })
 	if len(m.released) > 0 {
 		m.saw("revocation")

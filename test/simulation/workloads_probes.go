@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -70,10 +71,7 @@ func (a *actor) isConnectedOnlyTo(n *node) bool {
 // probeWithKafka produces to and consumes all partitions of a topic. The stall bound does not cover a client's own timeouts and pauses, so
 // these are short, and it applies once the client has had the time to give up on a node.
 func probeWithKafka(a *actor) {
-	const pause = 250 * time.Millisecond
-	c := a.newKafkaClient(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics(a.topic.kafkaName()), kgo.WithContext(a.ctx),
-		kgo.MetadataMinAge(pause), kgo.MetadataMaxAge(2*time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return pause }),
-		kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(time.Second))
+	c := a.newKafkaClient(append(impatientKafkaOptions(a.ctx), kgo.ConsumeTopics(a.topic.kafkaName()))...)
 	defer c.Close()
 	defer a.helpers.Wait()
 	// franz-go does not follow a topic that has lost its history by itself.
@@ -91,5 +89,14 @@ func probeWithKafka(a *actor) {
 		if c.BufferedProduceRecords() < 100 {
 			a.produceRecord(c, a.newSend(a.topic.partition(a.topic.anyPartition(a.rng)), timed()), func(error) {})
 		}
+	}
+}
+
+func impatientKafkaOptions(ctx context.Context) []kgo.Opt {
+	const pause = 250 * time.Millisecond
+	return []kgo.Opt{
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithContext(ctx),
+		kgo.MetadataMinAge(pause), kgo.MetadataMaxAge(2 * time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return pause }),
+		kgo.ProduceRequestTimeout(time.Second), kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(time.Second),
 	}
 }

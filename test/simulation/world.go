@@ -96,6 +96,7 @@ func newWorld(plan Plan, rec *recorder) *world {
 	if plan.Queue != nil {
 		w.declareQueue()
 	}
+	w.declareExpiry()
 	return w
 }
 

@@ -70,8 +70,8 @@ func (h *History) InUse(name string, since Time) {
 	h.expiry.uses[name] = append(h.expiry.uses[name], Span{since, h.now()})
 }
 
-// Position is [History.Offset] for a consumer whose committed offset keeps the later messages from expiring.
-func (h *History) Position(o Offset) {
+// HoldingOffset is [History.Offset] for a consumer whose committed offset keeps the later messages from expiring.
+func (h *History) HoldingOffset(o Offset) {
 	h.Offset(o)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -179,7 +179,7 @@ func (c *checker) mayBeLateRetry(e *entry) bool {
 	return c.expiry.Producer > 0 && e.Transaction == nil && c.mayHaveIdled([]Span{e.span}, c.expiry.Producer, e.stored.To)
 }
 
-func (c *checker) expiresMessages(topic string) bool { return c.expiry.retention[topic].age > 0 }
+func (h *History) expiresMessages(topic string) bool { return h.expiry.retention[topic].age > 0 }
 
 // mayHaveAged reports whether a message was old enough to expire by a time, and no longer in use.
 func (c *checker) mayHaveAged(e *entry, by Time) bool {

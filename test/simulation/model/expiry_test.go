@@ -31,7 +31,7 @@ func (s *expiryScript) readAfter(seconds Time, records ...Record) {
 func (s *expiryScript) commit(t *Transaction) { s.Commit(t); s.End(t, Acknowledged) }
 
 func (s *expiryScript) position(offset int64) {
-	s.Position(Offset{Partition: expiring, Span: s.instant(), Offset: offset})
+	s.HoldingOffset(Offset{Partition: expiring, Span: s.instant(), Offset: offset})
 }
 
 // groupAfter commits an offset, or finds none if it is negative.

@@ -75,5 +75,5 @@ func (h *History) mayStartAt(r *Relative, offset uint64) bool {
 		}
 	}
 	cleanup := h.topics[r.partition.Topic].cleanup
-	return cleanup != KeepAll && (cleanup != ByAge || h.mayHaveExpired(Span{0, h.now()}, h.now()))
+	return cleanup != KeepAll && (cleanup != ByAge || h.expiresMessages(r.partition.Topic) || h.mayHaveExpired(Span{0, h.now()}, h.now()))
 }
