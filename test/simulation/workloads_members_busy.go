@@ -19,7 +19,7 @@ const (
 	maxPollInterval = 5 * time.Minute
 )
 
-// runBusyGroup restarts its members in turn, each once all partitions have an owner again.
+// runBusyGroup restarts its members in turn, one or two whenever all partitions have an owner again.
 func runBusyGroup(a *actor) {
 	defer a.helpers.Wait()
 	var restart [3]atomic.Bool
@@ -42,8 +42,10 @@ func runBusyGroup(a *actor) {
 	for turn := 0; a.pause(time.Second); {
 		if a.unownedPartition(c, busyGroup) == "" || !a.history.CoordinatorsIntact() {
 			a.succeeded()
-			restart[turn%len(restart)].Store(!a.faultsAreOver())
-			turn++
+			for range 1 + a.rng.IntN(2) {
+				restart[turn%len(restart)].Store(!a.faultsAreOver())
+				turn++
+			}
 		}
 	}
 }
