@@ -22,7 +22,7 @@ import (
 
 // A memberProgram takes the brokers, a pattern of topics and settings of the form KEY=VALUE. It consumes with automatic commits until it
 // gets SIGTERM. It prints "event read TOPIC PARTITION OFFSET", and "event assigned|revoked|lost TOPIC PARTITION MICROSECONDS" from its
-// rebalance callbacks.
+// rebalance callbacks. With the setting pause.ms, those of librdkafka and Java sleep for a random time up to that between polls.
 type memberProgram struct {
 	name    string
 	command func(*testing.T) []string
@@ -104,8 +104,10 @@ type memberEvent struct {
 // groupMember is a running or ended memberProgram.
 type groupMember struct {
 	*localnode.Process
-	name  string
-	ended time.Time
+	name             string
+	signalled, ended time.Time
+	// interpret, if set, returns the events that count for the ownership of partitions.
+	interpret func(*groupMember) []memberEvent
 
 	printed []memberEvent
 	parsed  int // bytes of its log
@@ -143,6 +145,7 @@ func (g *groupRun) startMember(t *testing.T, program memberProgram, settings ...
 func (m *groupMember) end(t *testing.T, how syscall.Signal) {
 	t.Helper()
 	failIfEnded(t, m.Process)
+	m.signalled = time.Now()
 	check(t, m.Signal(how))
 	_ = awaitExit(t, m.Process) // the exit status is the signal's
 	m.ended = time.Now()
@@ -158,6 +161,9 @@ func (m *groupMember) events(t *testing.T) []memberEvent {
 		if _, err := fmt.Sscanf(line, "event %s %s %d %d", &e.kind, &e.topic, &e.partition, &e.value); err == nil {
 			m.printed = append(m.printed, e)
 		}
+	}
+	if m.interpret != nil {
+		return m.interpret(m)
 	}
 	return m.printed
 }
@@ -249,14 +255,21 @@ func (g *groupRun) sendAndAwaitReads(t *testing.T) {
 	var records []*kgo.Record
 	for p := range g.ends {
 		records = append(records, &kgo.Record{Topic: p.topic, Partition: p.partition})
-		g.ends[p]++
 	}
 	check(t, writer.ProduceSync(deadline(t), records...).FirstErr())
+	for _, r := range records {
+		p := topicPartition{r.Topic, r.Partition}
+		g.ends[p] = max(g.ends[p], r.Offset) + 1 // there may be another writer
+	}
 	eventually(t, "all records to be read", func(context.Context) error {
 		reads, _ := g.events(t)
+		read := map[memberEvent]bool{}
+		for _, e := range reads {
+			read[memberEvent{topicPartition: e.topicPartition, value: e.value}] = true
+		}
 		for p, end := range g.ends {
 			for offset := range end {
-				if !slices.ContainsFunc(reads, func(e memberEvent) bool { return e.topicPartition == p && e.value == offset }) {
+				if !read[memberEvent{topicPartition: p, value: offset}] {
 					return fmt.Errorf("offset %d of %v is unread", offset, p)
 				}
 			}

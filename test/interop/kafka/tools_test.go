@@ -101,10 +101,7 @@ func (c *cluster) tool(t *testing.T, input, command string) string {
 }
 
 func testTransactionsTool(t *testing.T, c *cluster) {
-	tool := func(command string) string { // this tool takes the brokers before its subcommand
-		args := append([]string{"--bootstrap-server", c.brokers}, strings.Fields(command)...)
-		return run(t, "", java(t, "kafka", "org.apache.kafka.tools.TransactionsCommand", args...)...)
-	}
+	tool := func(command string) string { return c.subcommand(t, "TransactionsCommand", command) }
 	c.createTopic(t, "orders", 1)
 	check(t, c.beginTransaction(t, "done", "orders", "committed").EndTransaction(deadline(t), kgo.TryCommit))
 	open := c.beginTransaction(t, "open", "orders", "aborted")

@@ -15,12 +15,14 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 public class Member implements ConsumerRebalanceListener {
     static volatile boolean stopping;
 
-    public static void main(String[] args) {
+    public static void main(String[] args) throws InterruptedException {
         var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", args[0], "auto.offset.reset", "earliest"));
         for (int i = 2; i < args.length; i++) {
             String[] setting = args[i].split("=");
             settings.put(setting[0], setting[1]);
         }
+        long pause = Long.parseLong((String) settings.getOrDefault("pause.ms", "0"));
+        settings.remove("pause.ms");
         Thread main = Thread.currentThread();
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             stopping = true;
@@ -38,6 +40,7 @@ public class Member implements ConsumerRebalanceListener {
             }
             while (!stopping) {
                 consumer.poll(Duration.ofMillis(200)).forEach(r -> report("read", r.topic(), r.partition(), r.offset()));
+                Thread.sleep((long) (Math.random() * pause));
             }
         }
     }

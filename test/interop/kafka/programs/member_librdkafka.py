@@ -1,6 +1,7 @@
 """The group member of librdkafka; see members_test.go."""
 
 import os
+import random
 import signal
 import sys
 import threading
@@ -26,10 +27,13 @@ def reporter(event: str) -> Callable[[Consumer, list[TopicPartition]], None]:
 def main(brokers: str, pattern: str, *settings: str) -> None:
     stopping = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-    consumer = Consumer({"bootstrap.servers": brokers, "auto.offset.reset": "earliest"} | dict(s.split("=") for s in settings))
+    config = dict(s.split("=") for s in settings)
+    pause = int(config.pop("pause.ms", "0")) / 1000
+    consumer = Consumer({"bootstrap.servers": brokers, "auto.offset.reset": "earliest"} | config)
     consumer.subscribe(["^" + pattern], on_assign=reporter("assigned"), on_revoke=reporter("revoked"), on_lost=reporter("lost"))
     while not stopping.is_set():
         if (m := consumer.poll(0.2)) is None:
+            time.sleep(random.uniform(0, pause))
             continue
         if m.error():
             raise KafkaException(m.error())
