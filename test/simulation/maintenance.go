@@ -34,6 +34,7 @@ var maintenanceRows = []row{
 	{name: "replace when in sync", needs: threeNodes, run: maintain(replaceWhenInSync), sometimes: []string{byHealth, byInSyncList}},
 	{name: "destroy when moved", needs: threeNodes, moves: true, run: maintain(destroyWhenMoved)},
 	{name: "destroy when removed", needs: severalNodes, moves: true, run: maintain(destroyWhenRemoved)},
+	{name: "destroy when replicated", needs: severalNodes, moves: true, run: maintain(destroyWhenReplicated)},
 }
 
 func threeNodes(c Cluster) bool { return c.Nodes >= 3 }
@@ -68,12 +69,12 @@ func (w *world) hasCorruptCopy(p model.Partition) bool {
 	return slices.ContainsFunc(w.members(), func(n *node) bool { return w.history.Damaged(n.name, p) == model.Corrupt })
 }
 
-// takeDown stops a node with halt, and returns after its downtime. While stalls are measured, that mostly exceeds the stall bound.
+// takeDown stops a node with halt, and returns after its downtime. While stalls are measured, that often exceeds the stall bound.
 func (m *maintenance) takeDown(halt func() (release func()), downtime time.Duration) (release func()) {
 	m.endWindow()
 	if release = halt(); len(m.redundant) > 0 {
 		const long = model.StallBound + 1500*time.Millisecond
-		m.downSince, downtime = m.now(), pick(m.rng, downtime, long, long)
+		m.downSince, downtime = m.now(), pick(m.rng, downtime, long)
 		m.measuring.Store(true)
 	}
 	sleep(m.ctx, downtime)
@@ -251,11 +252,66 @@ func destroyWhenMoved(m *maintenance) bool {
 			from.superseded.Store(dir, true)
 		}
 	}
-	release := m.destroy(victim)
+	return m.replace(victim)
+}
+
+// replace destroys a node, and starts it with its empty disk.
+func (m *maintenance) replace(n *node) bool {
+	release := m.destroy(n)
 	if release != nil {
 		release()
 	}
 	return release != nil
+}
+
+// destroyWhenReplicated gives a topic with one replica a second one on a distant node, and then destroys the first. The model raises a
+// factor only in a cluster without other faults, so it must be the only step.
+func destroyWhenReplicated(m *maintenance) bool {
+	changes, alone := m.runsAlone()
+	if !alone || !m.view.Load().recovered {
+		return false
+	}
+	c := m.newClient(m.reachable()...)
+	defer m.closeClient(c)
+	m.redundant = slices.DeleteFunc(m.redundant, func(p model.Partition) bool { return p.Topic == m.topic.name })
+	var first *node
+	if !m.reachFactor(c, 1, func(p wire.PartitionPlacement) { first = m.member(p.Replicas[0]) }) || first == nil {
+		return false
+	}
+	replicated := m.reachFactor(c, 2, func(p wire.PartitionPlacement) {
+		for _, name := range p.Adding {
+			if n := m.member(name); n != nil {
+				m.net.SlowDown(first.host, n.host, 300*time.Millisecond)
+			}
+		}
+	})
+	for _, n := range m.members() {
+		m.net.SlowDown(first.host, n.host, 0)
+	}
+	if now, _ := m.runsAlone(); !replicated || now != changes {
+		return false
+	}
+	m.history.Recovered(map[string]int{m.topic.name: 2})
+	return m.replace(first)
+}
+
+// reachFactor sets the topic's replication factor, and waits for the moves. seen gets each reported placement of the step's partition.
+func (m *maintenance) reachFactor(c *client.Client, factor int, seen func(wire.PartitionPlacement)) bool {
+	return m.setFactor(factor) && m.awaitReport("after the moves", connected(c, func(ctx context.Context, c *client.Client) error {
+		placed, err := c.TopicPlacement(ctx, m.topic.stream, m.topic.name)
+		if err != nil {
+			return err
+		}
+		for _, p := range placed.Partitions {
+			if p.ID == m.partition {
+				seen(p)
+			}
+			if len(p.Replicas) != factor || len(p.Adding)+len(p.Removing) > 0 {
+				err = fmt.Errorf("a partition has the placement %+v", p)
+			}
+		}
+		return err
+	}))
 }
 
 // destroyWhenRemoved waits as "whippet cluster remove-node" does. The loss of the node then counts as no damage.

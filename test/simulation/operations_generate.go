@@ -31,7 +31,7 @@ func addOperations(p *Plan) {
 		add(pick(rng, rowsBesideBadDisks...), func(s *Step) { s.follow(bad, Millis(rng.IntN(5000)), nil) })
 	}
 	if oneIn(rng, 4) {
-		add(pick(rng, maintenanceRows...).name, func(s *Step) { s.At, s.Target = s.At/4, pick(rng, Primary, Follower) })
+		add(pickMaintenance(rng, p.Cluster), func(s *Step) { s.At, s.Target = s.At/4, pick(rng, Primary, Follower) })
 	}
 	if p.Tiering != nil && oneIn(rng, 3) {
 		add("rebuild", func(*Step) {})
@@ -50,8 +50,18 @@ func addOperations(p *Plan) {
 	case outage.Row == "hung disk" && oneIn(rng, 2):
 		outage.Row = "frozen disk"
 	case findRow(outage.Row).isFault() && oneIn(rng, 3):
-		outage.Row = pick(rng, "overflowing topic", "restart when in sync", "replace when in sync", pick(rng, maintenanceRows[2:]...).name)
+		outage.Row = pickMaintenance(rng, p.Cluster)
+		if oneIn(rng, 3) {
+			outage.Row = pick(rng, "overflowing topic", "overflowing topic", "destroy when replicated")
+		}
 	}
+}
+
+func pickMaintenance(rng *rand.Rand, c Cluster) string {
+	if c.Nodes > 3 && oneIn(rng, 3) { // a move needs a spare node
+		return "destroy when moved"
+	}
+	return pick(rng, "restart when in sync", "replace when in sync", "destroy when removed")
 }
 
 // follow aims a step at the partition of another one, and lets it begin later.
