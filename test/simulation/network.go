@@ -57,7 +57,9 @@ func addNetwork(p *Plan) {
 	if oneIn(rng, 5) {
 		p.Workloads = append(p.Workloads, Workload{Row: httpWorkload, Topic: mostlyFirst(rng, len(p.Topics)), Seed: rng.Uint32()})
 	}
-	if oneIn(rng, 8) {
+	// A group can move twice only if it first moved in the newest version.
+	returns := slices.ContainsFunc(p.Workloads, func(w Workload) bool { return w.Row == returningGroup })
+	if oneIn(rng, 6) && p.Cluster.Nodes > 1 && !returns {
 		p.Cluster.Version = metadata.Newest - 1
 	}
 	if p.Cluster.Nodes == 1 {

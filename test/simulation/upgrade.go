@@ -22,7 +22,7 @@ func (w *world) runUpgrade() { w.newStep(Step{Row: upgradeRow}).execute(nil) }
 // upgrade restarts the nodes in turn, each with the newest cluster version. The cluster must keep its version until the last one.
 func upgrade(s *step) bool {
 	old, nodes := s.currentSettings().version, s.members()
-	if old == 0 {
+	if old == 0 || len(nodes) == 1 { // a standalone node raises its version when it starts
 		return false
 	}
 	restart := func(n *node, version uint16) {
@@ -33,7 +33,7 @@ func upgrade(s *step) bool {
 		}
 	}
 	s.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	if len(nodes) > 1 && oneIn(s.rng, 3) {
+	if oneIn(s.rng, 3) {
 		s.saw("rolled back")
 		restart(nodes[len(nodes)-1], 0)
 		restart(nodes[len(nodes)-1], old)
