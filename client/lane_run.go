@@ -462,12 +462,13 @@ func (ln *lane) check(until time.Time, l *link) {
 	ctx, cancel := context.WithDeadline(ln.c.ctx, until)
 	defer cancel()
 	same, err := ln.c.topics.same(ctx, ln.stream, ln.topic, &ln.key, l.session)
-	if err != nil {
-		return // the deadline of the write: it ends as unknown
-	}
 	var fx effects
 	ln.mu.Lock()
-	ln.core.checked(same, &fx)
+	if err == nil {
+		ln.core.checked(same, &fx)
+	} else { // it is repeated until the write's deadline, and fails at once if the session's login was rejected
+		ln.core.later(time.Now().Add(replayPause))
+	}
 	ln.mu.Unlock()
 	ln.apply(&fx)
 }

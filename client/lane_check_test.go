@@ -1,0 +1,23 @@
+package client
+
+import (
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/simnet"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Once the session's login has been rejected, every check fails at once.
+func TestLanePausesAfterAFailedCheck(t *testing.T) {
+	c, err := New(Options{Dialer: simnet.New(1).Dialer("127.0.0.1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = c.Close() // it has the same effect
+	now := time.Now()
+	ln := &lane{c: c, stream: wire.Name("s"), topic: wire.Name("t")}
+	if ln.check(now.Add(time.Minute), &link{}); !ln.core.pauseUntil.After(now) {
+		t.Error("the lane would repeat the check without a pause")
+	}
+}
