@@ -24,16 +24,21 @@ const (
 
 // suspect has the node of the session's link checked in the background, after it was silent, behind, or refused a request. l may be nil.
 func (s *session) suspect(l *link) {
-	if l == nil || !l.caps.whippet || l.session == 0 || s.o.Reconnect.Disabled || s.o.Transport == HTTP {
+	if l == nil || l.session == 0 || s.o.Reconnect.Disabled {
 		return
 	}
-	if standalone := !s.o.NoRouting && !s.router.on.Load() && (l.roster == nil || len(l.roster.Nodes) < 2); standalone {
+	standalone := !s.o.NoRouting && !s.router.on.Load() && (l.roster == nil || len(l.roster.Nodes) < 2)
+	check, useful := s.check, l.caps.whippet && !standalone
+	if s.o.Transport == HTTP {
+		check, useful = s.checkOverHTTP, len(s.o.Addresses) > 1
+	}
+	if !useful {
 		return
 	}
 	if s.checking.CompareAndSwap(false, true) {
 		s.router.c.run(func() {
 			defer s.checking.Store(false)
-			s.check(s.router.c.ctx, l)
+			check(s.router.c.ctx, l)
 		})
 	}
 }
@@ -49,6 +54,21 @@ func (s *session) check(ctx context.Context, l *link) {
 		if sleep(ctx, hedgeAfter) != nil || evidence == 0 {
 			return
 		}
+	}
+}
+
+// checkOverHTTP moves the session to the next address if its node is down or knows no metadata leader. Such a link outlives its
+// connections, so nothing else would end it. It has no group memberships to lose, and needs no evidence from other nodes.
+func (s *session) checkOverHTTP(ctx context.Context, l *link) {
+	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
+	defer cancel()
+	if sleep(ctx, hedgeAfter) != nil {
+		return
+	}
+	roster, err := askRoster(ctx, l)
+	if errors.Is(err, wire.ErrTransientNotAccepted) || err == nil && len(roster.Nodes) > 1 && roster.Leader() == nil {
+		s.redirectFrom(l, s.o.Addresses[(slices.Index(s.o.Addresses, l.address)+1)%len(s.o.Addresses)])
+		l.retire(s.o.RequestTimeout, errCutOff) // a write in flight keeps its outcome
 	}
 }
 
