@@ -17,8 +17,11 @@ import (
 var actions = []row{
 	{name: "add node", weight: 4, moves: true, run: addNode},
 	{name: "drain node", weight: 3, moves: true, needs: severalNodes, run: drainNode, sometimes: []string{"undone", "refused"}},
-	{name: "remove dead node", weight: 6, needs: severalNodes, run: removeDeadNode, sometimes: []string{"discarding", "refused"}},
-	{name: "replace node", weight: 3, needs: severalNodes, run: replaceNode, sometimes: []string{"while it hangs"}},
+	{
+		name: "remove dead node", weight: 6, damages: true, needs: severalNodes, run: removeDeadNode,
+		sometimes: []string{"discarding", "refused"},
+	},
+	{name: "replace node", weight: 3, damages: true, needs: severalNodes, run: replaceNode, sometimes: []string{"while it hangs"}},
 	{name: "rolling restart", weight: 1, run: restartInTurn},
 	{name: "full restart", weight: 1, run: restartAll},
 	{name: "rotate key", weight: 3, needs: encryption, run: rotateKey, sometimes: []string{"old key removed", "old key still needed"}},
@@ -26,8 +29,8 @@ var actions = []row{
 	{name: "move replica", weight: 6, moves: true, run: moveReplica, sometimes: []string{"cancelled"}},
 	{name: "change factor", weight: 3, moves: true, run: changeFactor},
 	{name: "transfer leader", weight: 2, run: transferLeader, sometimes: []string{"of the metadata"}},
-	{name: "discard partition", weight: 1, run: discardPartition},
-	{name: "recover partition", weight: 2, moves: true, needs: severalNodes, run: recoverPartition},
+	{name: "discard partition", weight: 1, exceeds: true, run: discardPartition},
+	{name: "recover partition", weight: 2, exceeds: true, moves: true, needs: severalNodes, run: recoverPartition},
 	{name: "purge topic", weight: 1, run: purgeTopic},
 	{name: "recreate topic", weight: 2, run: recreateTopic},
 	{name: "delete with a stale pin", weight: 1, run: deleteWithStalePin},
@@ -73,7 +76,9 @@ func moveReplica(s *step) bool {
 func changeFactor(s *step) bool { return s.setFactor(1 + s.rng.IntN(min(5, len(s.members())))) }
 
 func (s *step) setFactor(factor int) bool {
-	s.history.LimitFactor(s.topic.name, factor)
+	if !s.limitFactor(factor, s.topic.name) {
+		return false
+	}
 	return nil == s.operate(fmt.Sprint("set the replication factor to ", factor), func(ctx context.Context, c *client.Client) error {
 		options := wire.Options{}.Set("replication_factor", wire.Uint32Value(uint32(factor)))
 		return c.UpdateTopic(ctx, stream, s.topic.name, s.topic.name, options)
@@ -112,27 +117,36 @@ func discardPartition(s *step) bool {
 
 // expectNew tells the model that a partition is about to be created. A node that is still resynchronizing its metadata cannot rule out
 // that its former directory had the partition, so its replica counts as lost.
-func (w *world) expectNew(p model.Partition) {
-	w.history.Reset(p)
+func (w *world) expectNew(p model.Partition) model.Command {
+	command := w.history.Reset(p)
 	for _, n := range w.members() {
 		if w.history.Damaged(n.name, model.Metadata) != 0 && !n.readyIn(w.view.Load()) {
 			w.history.Damage(n.name, model.Lost, p)
 		}
 	}
+	return command
 }
 
 func (w *world) discard(p model.Partition) error {
-	w.expectNew(p)
-	return w.operate(fmt.Sprint("discard ", p), func(ctx context.Context, c *client.Client) error {
+	command := w.expectNew(p)
+	err := w.operate(fmt.Sprint("discard ", p), func(ctx context.Context, c *client.Client) error {
 		return c.ForceDiscardPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID)
 	})
+	if errors.Is(err, client.ErrRefused) {
+		command.Refused()
+	}
+	return err
 }
 
 func purgeTopic(s *step) bool { return s.purge(s.topic) }
 
 func (w *world) purge(t *topic) bool {
-	w.history.Reset(t.partition(model.AllPartitions))
-	return nil == w.operate("purge", func(ctx context.Context, c *client.Client) error { return c.PurgeTopic(ctx, stream, t.name) })
+	command := w.history.Purge(t.name)
+	err := w.operate("purge", func(ctx context.Context, c *client.Client) error { return c.PurgeTopic(ctx, stream, t.name) })
+	if err == nil {
+		command.Done()
+	}
+	return err == nil
 }
 
 func recreateTopic(s *step) bool {
@@ -141,7 +155,7 @@ func recreateTopic(s *step) bool {
 		return false
 	}
 	defer s.recreating.Store(false)
-	return s.recreate(s.topic)
+	return s.history.TryLimitFactor(1, s.topic.name) && s.recreate(s.topic)
 }
 
 // recreate deletes a topic and creates it again. It insists on both, so that the outcome is known. A mirror creates its own.
@@ -193,7 +207,7 @@ func growTopic(s *step) bool {
 		return false
 	}
 	defer s.recreating.Store(false)
-	s.expectNew(t.partition(t.partitions.Load())) // it starts empty, on nodes that are not known yet
+	s.expectNew(t.partition(t.partitions.Load())).Done() // it starts empty, on nodes that are not known yet
 	err := s.operate("add a partition", func(ctx context.Context, c *client.Client) error {
 		return c.CreatePartitions(ctx, stream, t.name, 1)
 	})

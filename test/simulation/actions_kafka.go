@@ -71,7 +71,7 @@ func growWithAssignment(s *step) bool {
 		}
 		s.rng.Shuffle(len(brokers), func(i, j int) { brokers[i], brokers[j] = brokers[j], brokers[i] })
 		assigned = brokers[:factor]
-		s.expectNew(t.partition(id))
+		s.expectNew(t.partition(id)).Done()
 		c := s.newKafkaClient()
 		defer c.Close()
 		resp, err := (&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{

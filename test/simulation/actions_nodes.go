@@ -36,12 +36,15 @@ func (s *step) beginRemoval() bool {
 	if len(remaining) == 0 || len(remaining) < 3 && damaged || s.node.leaving.Swap(true) {
 		return false
 	}
-	s.changeSettings(func(c *clusterSettings) { c.reshaped = true })
-	s.history.LimitFactor(model.Metadata.Topic, len(remaining))
-	s.history.LimitFactor(model.Coordinators.Topic, len(remaining))
+	topics := []string{model.Metadata.Topic, model.Coordinators.Topic}
 	for _, t := range s.allTopics() {
-		s.history.LimitFactor(t.name, len(remaining))
+		topics = append(topics, t.name)
 	}
+	if !s.limitFactor(len(remaining), topics...) {
+		s.node.leaving.Store(false)
+		return false
+	}
+	s.changeSettings(func(c *clusterSettings) { c.reshaped = true })
 	return true
 }
 
@@ -87,7 +90,7 @@ func removeDeadNode(s *step) bool {
 	switch {
 	case err == nil:
 		n.damageAll(model.Lost)
-		n.gone.Store(true)
+		s.inflict(func() { n.gone.Store(true) })
 	case mayHaveApplied(err):
 		n.wipe() // it returns as a replacement or as a new node, whichever applies
 	default:
@@ -124,6 +127,7 @@ func replaceNode(s *step) bool {
 		old.kill()
 	}
 	old.damageAll(model.Lost)
+	s.inflict(func() {}) // the old node is no member any more
 	successor.start()
 	s.last()
 	return true

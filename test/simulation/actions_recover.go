@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -48,11 +49,19 @@ func (w *world) recoverFromLog(p model.Partition) (held map[uint64]bool, recover
 		!slices.ContainsFunc(plan.Copies, hasMessages) {
 		return nil, false
 	}
-	held = w.member(plan.Source).intactOffsets(p)
-	w.history.Recover(p, held)
+	source := w.member(plan.Source)
+	held = source.intactOffsets(p)
+	command := w.history.Recover(p, held)
 	w.history.LimitFactor(p.Topic, 1)
+	source.inflict(func() {})
 	o.From, o.DryRun = plan.Source, false
-	return held, w.operate(fmt.Sprintf("recover %v from %s, which has %d messages", p, plan.Source, len(held)), run) == nil
+	err := w.operate(fmt.Sprintf("recover %v from %s, which has %d messages", p, plan.Source, len(held)), run)
+	if err == nil {
+		command.Done()
+	} else if errors.Is(err, client.ErrRefused) {
+		command.Refused()
+	}
+	return held, err == nil
 }
 
 // intactOffsets returns those of the plain messages in the node's log of a partition that has the latest term.

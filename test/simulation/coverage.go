@@ -22,6 +22,7 @@ const (
 	triggerFired        = "step: a file operation triggered it"
 	moveTriggerFired    = "step: a step of a move triggered it"
 	startedAlone        = "step: a node restarted while its peers were down"
+	repairAwaited       = "step: it waited for the repair of another node"
 	restoredPipeline    = "backup: it had the committed offset of a pipeline"
 	readsCompacted      = "read: compaction had left a gap"
 	readsTrimmed        = "read: retention had deleted the start"
@@ -61,7 +62,7 @@ func conditions() []string {
 	all := slices.AppendSeq([]string{
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
 		deliveryLimitReached, checkpointsCompared, disksFreed,
-		obstacleConfirmed, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
+		obstacleConfirmed, repairAwaited, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		replyLost, replyLate, peerReplyLost,
 		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt,
 	}, maps.Keys(loggedConditions))

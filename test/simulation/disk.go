@@ -201,5 +201,5 @@ func (n *node) damageAll(d model.Damage) {
 func (n *node) wipe() {
 	n.w.log(n.name, "gets an empty disk")
 	n.damageAll(model.Lost)
-	n.reboot(func(*vfs.Mem) *vfs.Mem { return n.w.newDisk() })
+	n.inflict(func() { n.reboot(func(*vfs.Mem) *vfs.Mem { return n.w.newDisk() }) })
 }

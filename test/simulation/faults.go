@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// faults is the table of what goes wrong. Faults are not limited to what the cluster survives: the model decides what each one permits.
-// Only the metadata is never destroyed, because that ends the cluster.
+// faults is the table of what goes wrong. Unless the plan stays within the guarantees, faults are not limited to what the cluster
+// survives: the model decides what each one permits. Only the metadata is never destroyed, because that ends the cluster.
 var faults = []row{
 	{name: "kill", weight: 4, outage: true, run: kill},
 	{name: "shutdown", weight: 2, outage: true, run: shutDown},
@@ -21,15 +21,21 @@ var faults = []row{
 	{name: "paused client", weight: 1, run: pauseClient},
 	{name: "killed client", weight: 1, run: killClient},
 
-	{name: "power loss", weight: 3, run: losePower, sometimes: []string{"on all nodes"}},
-	{name: "lost disk", weight: 3, needs: severalNodes, run: loseDisk},
-	{name: "lost disks", weight: 3, needs: func(c Cluster) bool { return c.Nodes > 2 }, run: loseTwoDisks},
-	{name: "old volume", weight: 2, needs: severalNodes, run: restoreOldVolume},
-	{name: "missing directory", weight: 2, run: loseDirectory},
-	{name: "corruption", weight: 4, masks: true, run: corruptFile, sometimes: []string{"metadata", "flipped bit", "bad sector", "truncation"}},
-	{name: "failing disk", weight: 4, masks: true, run: corruptLogs},
-	{name: "bit rot", weight: 3, masks: true, needs: severalNodes, run: rotOldData, sometimes: []string{"then a shrink"}},
-	{name: "damaged coordinator", weight: 2, masks: true, run: damageCoordinator, sometimes: []string{"corrupt record", "missing"}},
+	{name: "power loss", weight: 3, damages: true, run: losePower, sometimes: []string{"on all nodes"}},
+	{name: "lost disk", weight: 3, damages: true, needs: severalNodes, run: loseDisk},
+	{name: "lost disks", weight: 3, damages: true, needs: func(c Cluster) bool { return c.Nodes > 2 }, run: loseTwoDisks},
+	{name: "old volume", weight: 2, damages: true, needs: severalNodes, run: restoreOldVolume},
+	{name: "missing directory", weight: 2, damages: true, run: loseDirectory},
+	{
+		name: "corruption", weight: 4, damages: true, masks: true, run: corruptFile,
+		sometimes: []string{"metadata", "flipped bit", "bad sector", "truncation"},
+	},
+	{name: "failing disk", weight: 4, damages: true, masks: true, run: corruptLogs},
+	{name: "bit rot", weight: 3, damages: true, masks: true, needs: severalNodes, run: rotOldData, sometimes: []string{"then a shrink"}},
+	{
+		name: "damaged coordinator", weight: 2, exceeds: true, masks: true, run: damageCoordinator,
+		sometimes: []string{"corrupt record", "missing"},
+	},
 	{name: "I/O errors", weight: 4, run: failOperations, sometimes: []string{"read", "flush"}},
 	{name: "unreadable files", weight: 3, run: failReads},
 	{name: "full disk", weight: 2, run: fillDisk},
@@ -145,8 +151,8 @@ func wrongClock(rng *rand.Rand) (skew time.Duration) {
 // stepClock sets the node's wall clock wrong, and corrects it later.
 func stepClock(s *step) bool {
 	n := s.node
-	skew := wrongClock(s.rng)
-	if !n.skew.CompareAndSwap(0, int64(skew)) {
+	skew := s.permitSkew(wrongClock(s.rng))
+	if skew == 0 || !n.skew.CompareAndSwap(0, int64(skew)) {
 		return false
 	}
 	s.log(n.name, "has its clock stepped by %v", skew)
@@ -163,7 +169,10 @@ func stepClock(s *step) bool {
 
 // stepAllClocks sets the wall clocks of all nodes wrong by the same number of days, and corrects them later.
 func stepAllClocks(s *step) (stepped bool) {
-	skew := pick[time.Duration](s.rng, -8, 8, 400) * 24 * time.Hour
+	skew := s.permitSkew(pick[time.Duration](s.rng, -8, 8, 400) * 24 * time.Hour)
+	if skew == 0 {
+		return false
+	}
 	s.log("step", "all clocks are stepped by %v", skew)
 	defer s.history.ClockWrong(skew)()
 	defer sleep(s.ctx, time.Second) // for the nodes to notice the correction

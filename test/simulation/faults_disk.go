@@ -17,14 +17,19 @@ import (
 func losePower(s *step) bool {
 	nodes := []*node{s.node}
 	if oneIn(s.rng, 4) {
-		s.saw("on all nodes")
 		nodes = s.members()
+	}
+	nodes = slices.DeleteFunc(nodes, func(n *node) bool { return !s.history.PermitNodeDamage(n.name, model.Unflushed) })
+	if len(nodes) == 0 {
+		return false
+	} else if len(nodes) == len(s.members()) {
+		s.saw("on all nodes")
 	}
 	defer s.killPeers(nodes...)()
 	for _, n := range nodes {
 		defer n.kill()()
 		n.damageAll(model.Unflushed)
-		n.reboot(func(disk *vfs.Mem) *vfs.Mem { return disk.CrashClone(s.rng.Uint64()) })
+		s.inflict(func() { n.reboot(func(disk *vfs.Mem) *vfs.Mem { return disk.CrashClone(s.rng.Uint64()) }) })
 	}
 	s.last()
 	return true
@@ -73,7 +78,7 @@ func restoreOldVolume(s *step) bool {
 	defer n.kill()()
 	s.log(n.name, "gets its old volume back")
 	n.damageAll(model.Lost)
-	n.reboot(func(*vfs.Mem) *vfs.Mem { return old })
+	s.inflict(func() { n.reboot(func(*vfs.Mem) *vfs.Mem { return old }) })
 	return true
 }
 
@@ -82,14 +87,15 @@ func loseDirectory(s *step) bool {
 	defer s.killPeers(s.node)()
 	defer s.node.kill()()
 	dir, p, found := s.chooseReplica()
-	if !found {
+	if !found || !s.history.TryDamage(s.node.name, model.Lost, p) {
 		return false
 	}
 	s.log(s.node.name, "loses %s", dir)
-	s.history.Damage(s.node.name, model.Lost, p)
-	s.node.withDisk(func(disk *vfs.Mem) {
-		_ = disk.RemoveAll(dir) // it does not fail in memory
-		_ = disk.SyncDir(path.Dir(dir))
+	s.inflict(func() {
+		s.node.withDisk(func(disk *vfs.Mem) {
+			_ = disk.RemoveAll(dir) // it does not fail in memory
+			_ = disk.SyncDir(path.Dir(dir))
+		})
 	})
 	s.last()
 	return true
@@ -125,7 +131,7 @@ func corruptFile(s *step) bool {
 		return false
 	}
 	s.saw(how)
-	s.corrupt(file, how)
+	s.inflict(func() { s.corrupt(file, how) })
 	return true
 }
 
@@ -141,9 +147,9 @@ func corruptLogs(s *step) (corrupted bool) {
 		var logs []string
 		n.withDisk(func(disk *vfs.Mem) { logs = listFiles(disk, dir) })
 		logs = slices.DeleteFunc(logs, func(file string) bool { return path.Ext(file) != ".log" })
-		if len(logs) > 0 && (dirs[dir] == s.topic.partition(s.partition) || oneIn(s.rng, 2)) {
-			s.history.Damage(n.name, model.Corrupt, dirs[dir])
-			s.corrupt(pick(s.rng, logs...), how)
+		chosen := len(logs) > 0 && (dirs[dir] == s.topic.partition(s.partition) || oneIn(s.rng, 2))
+		if chosen && s.history.TryDamage(n.name, model.Corrupt, dirs[dir]) {
+			s.inflict(func() { s.corrupt(pick(s.rng, logs...), how) })
 			corrupted = true
 		}
 	}
@@ -206,7 +212,9 @@ func (s *step) chooseVictim() string {
 	}
 	switch {
 	case inReplica:
-		s.history.Damage(n.name, model.Corrupt, p)
+		if !s.history.TryDamage(n.name, model.Corrupt, p) {
+			return ""
+		}
 	case !s.history.DamageMetadata(n.name, model.Corrupt, true):
 		return ""
 	case MetadataFiles.includes(file):
@@ -222,6 +230,9 @@ func failOperations(s *step) bool {
 	n, files := s.node, pick(s.rng, PartitionFiles, PartitionFiles, MetadataFiles, AllFiles)
 	kind := pick(s.rng, vfs.OpRead, vfs.OpRead, vfs.OpRead, vfs.OpSync, vfs.OpSync, vfs.OpWrite, vfs.OpOpen, vfs.OpCreate, vfs.OpList,
 		vfs.OpStat, vfs.OpRename, vfs.OpRemove, vfs.OpMkdir, vfs.OpSyncDir, vfs.OpTruncate)
+	if kind == vfs.OpSync && !s.history.PermitNodeDamage(n.name, model.Unflushed) {
+		kind = vfs.OpWrite
+	}
 	limit, failed := pick(s.rng, 1, 3, math.MaxInt, math.MaxInt), 0
 	s.log(n.name, "fails %q on %s files (repeatedly: %t)", kind, files, limit > 1)
 	if kind == vfs.OpSync {

@@ -70,6 +70,7 @@ func Generate(seed uint64) Plan {
 	addThrottled(&p)
 	addFullDisks(&p)
 	addProportions(&p)
+	keepWithinGuarantees(&p) // last, because it edits the other parts
 	return p
 }
 

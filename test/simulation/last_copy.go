@@ -28,15 +28,10 @@ func (n *node) watchDisposal(op vfs.Op) {
 	_, unreadable := n.unreadable.Load(op.Name)
 	cutsUnreadable := unreadable && op.Kind == vfs.OpTruncate
 	for dir, p := range n.replicaDirs() {
-		retention := n.w.topic(p.Topic).Cleanup == model.BySize && op.Kind != vfs.OpRename
+		// The other replicas may have deleted the same segment, so they are not examined.
+		retention := n.w.topic(p.Topic).Cleanup == model.BySize && op.Kind == vfs.OpRemove && op.Name != dir
 		installs := op.Kind == vfs.OpRename && path.Dir(path.Dir(op.Name)) == dir+committedSnapshot // the segment stays in the replica
-		if !isBelow(op.Name, dir) || installs || n.w.history.Resetting(p) {
-			continue
-		}
-		if retention { // the other replicas may have deleted these messages, so they are not examined
-			if cutsUnreadable {
-				n.w.history.Damage(n.name, model.Lost, p)
-			}
+		if !isBelow(op.Name, dir) || installs || retention || n.w.history.Resetting(p) {
 			continue
 		}
 		taken, kept := map[uint64]bool{}, map[uint64]bool{}
@@ -51,9 +46,8 @@ func (n *node) watchDisposal(op vfs.Op) {
 		setsAside := op.Kind == vfs.OpRename && len(taken) > 0
 		n.w.dropUploaded(taken, p)
 		if n.w.dropCopied(taken, p, n, dir); len(taken) == 0 {
-			// The node has acted rightly, but that leaves one copy less, even if the cause was a transient error.
 			if setsAside || cutsUnreadable {
-				n.w.history.Damage(n.name, model.Lost, p)
+				n.w.history.SetAside(n.name, p)
 			}
 			continue
 		}
@@ -69,15 +63,14 @@ func (n *node) watchDisposal(op vfs.Op) {
 	}
 }
 
-// watchQuarantine tells the model when the log of the metadata or of a coordinator is set aside. That leaves one copy less, even if the
-// cause was a transient error.
+// watchQuarantine tells the model when the log of the metadata or of a coordinator is set aside.
 func (n *node) watchQuarantine(op vfs.Op) {
 	switch {
 	case op.Kind != vfs.OpMkdir || path.Base(op.Name) != snapshot.QuarantineName || n.gone.Load():
 	case MetadataFiles.includes(op.Name):
-		n.w.history.Damage(n.name, model.Lost, model.Metadata)
+		n.w.history.SetAside(n.name, model.Metadata)
 	case CoordinatorFiles.includes(op.Name):
-		n.w.history.Damage(n.name, model.Lost, model.Coordinators)
+		n.w.history.SetAside(n.name, model.Coordinators)
 	}
 }
 

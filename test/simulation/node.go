@@ -91,7 +91,7 @@ func (w *world) addNode(skew time.Duration) *node {
 
 // start starts a process unless one runs, or the node is held down.
 func (n *node) start() {
-	settings := n.w.currentSettings()
+	settings, mayStartAhead := n.w.currentSettings(), n.mayStartAhead()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process != nil || n.holds > 0 || n.gone.Load() || n.w.ctx.Err() != nil {
@@ -103,7 +103,9 @@ func (n *node) start() {
 	cfg := n.config(settings)
 	m := n.machine(p, cfg.Cluster.Enabled)
 	m.Version = settings.version
-	if n.skew.Load() > 0 {
+	if n.w.plan.WithinGuarantees && !mayStartAhead {
+		n.skew.Store(0) // the service waits for the time server
+	} else if n.skew.Load() > 0 {
 		n.w.history.StartedAhead()
 	}
 	n.process = p
@@ -122,7 +124,7 @@ func (n *node) readyIn(v *view) bool {
 func (n *node) machine(p *process, clustered bool) machine.Machine {
 	network := n.w.net
 	m := machine.Machine{
-		FS: p.Mount(n.disk, p.interceptDisk), Dial: p.Dial, BootID: fmt.Sprint(n.boots), Workers: 1 + n.rng.IntN(8), Memory: 4 << 30,
+		FS: p.Mount(n.disk, p.interceptDisk), Dial: p.Dial, BootID: fmt.Sprint(n.boots), Workers: 1 + n.rng.IntN(8), Memory: n.w.memory(),
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
 		Skew: func() time.Duration { return time.Duration(n.skew.Load()) }, Audit: p.audit,
 	}
@@ -132,10 +134,15 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 	if clustered {
 		m.Peers = network.Listen(address(n.host, peerPort))
 	}
-	if n.w.plan.Cluster.SmallMemory {
-		m.Memory = 64 << 20
-	}
 	return m
+}
+
+// memory returns the bytes that each node may use.
+func (w *world) memory() int64 {
+	if w.plan.Cluster.SmallMemory {
+		return 64 << 20
+	}
+	return 4 << 30
 }
 
 // supervise runs the process, and starts the next one if it fails.

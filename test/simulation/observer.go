@@ -43,6 +43,7 @@ func (w *world) observe(ctx context.Context) {
 	}
 	defer disconnect()
 	quietSince := -1 // world.changes at the previous view, if nothing was wrong then
+	settledAt := 0   // world.changes when the messages were last settled
 	var deficits map[follower]deficit
 	for turn := 0; sleep(ctx, observeEvery); turn++ {
 		if members := len(w.members()); members > 1 && 2*len(w.reachable()) <= members {
@@ -67,7 +68,11 @@ func (w *world) observe(ctx context.Context) {
 		if now, _ := w.activity(); quiet && quietSince == now {
 			v.recovered = true
 			w.history.Recovered(v.factors)
+			if settledAt != now && !w.realClock && w.settle(w.view.Load(), v) {
+				settledAt = now
+			}
 		}
+		w.confirmRepairs(v)
 		if quietSince = -1; quiet {
 			quietSince = changes
 		}

@@ -66,6 +66,7 @@ func (w *world) run() {
 		w.history.DeadLettersRead()
 	}
 	w.rec.violated(w.history.Check())
+	w.rec.setExcused(w.history.Tally())
 	if w.mirror != nil {
 		w.phase("4: mirror", w.checkMirror)
 		w.mirror.source.Close()
@@ -131,10 +132,9 @@ func (w *world) setUp(clients context.Context) {
 	w.startWorkloads(clients)
 	sleep(w.ctx, warmUpTime)
 	for _, n := range w.members() {
-		n.withDisk(flush)
 		n.skew.Store(0)
 	}
-	w.history.Settle(w.now() - time.Second/2)
+	w.settleBefore(w.now() - time.Second/2)
 	sleep(w.ctx, time.Second/2) // the nodes notice that their clocks were corrected
 }
 

@@ -27,6 +27,8 @@ type Plan struct {
 	Steps     []Step
 	// Outage begins when the cluster has calmed down after the steps, unless one of their faults stays.
 	Outage *Step `json:",omitzero"`
+	// WithinGuarantees makes steps leave out damage that the cluster need not survive. No fault then excuses a loss or a stall.
+	WithinGuarantees bool `json:",omitzero"`
 	// DiskRemedy, if set, must free the disks that fill up after the final reads: delete, purge, trim or retention.
 	DiskRemedy string `json:",omitzero"`
 	// Scale reduces the limits of all nodes: 1 = small tables, 2 = also short expiry of producers, transactional ids and offsets.

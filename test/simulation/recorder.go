@@ -23,6 +23,8 @@ type recorder struct {
 	trace     []string
 	violation *model.Violation
 	coverage  Coverage
+	excused   model.Tally
+	effects   counts[string]
 }
 
 func (r *recorder) log(at time.Duration, who, text string) {
@@ -55,10 +57,22 @@ func (r *recorder) saw(condition string) {
 	r.coverage[condition] = 1
 }
 
+func (r *recorder) countEffect(row string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.effects.add(map[string]int{row: 1})
+}
+
+func (r *recorder) setExcused(t model.Tally) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.excused = t
+}
+
 func (r *recorder) result(stuck bool) Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return Result{r.violation, slices.Clone(r.trace), maps.Clone(r.coverage), stuck}
+	return Result{r.violation, slices.Clone(r.trace), maps.Clone(r.coverage), r.excused, maps.Clone(r.effects), stuck}
 }
 
 // nodeLog is the slog.Handler that copies a process's log to the trace.
@@ -78,7 +92,8 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	r.AddAttrs(l.attrs...)
 	r.Attrs(func(a slog.Attr) bool {
 		text, panicked = text+" "+a.String(), panicked || a.Key == "stack"
-		if a.Key == "dir" && strings.Contains(r.Message, "from before a recovery") {
+		if a.Key == "dir" && strings.Contains(r.Message, "from before a recovery") &&
+			n.w.history.HasRecovery(n.replicaDirs()[a.Value.String()]) {
 			n.superseded.Store(a.Value.String(), true)
 		}
 		if a.Key == "step" {
@@ -90,10 +105,6 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	n.checkDiskVerdict(text)
 	if advice := copyMetadataAdvice.FindStringSubmatch(text); advice != nil {
 		n.w.advice.Store(&advice)
-	}
-	if strings.HasPrefix(text, "warn: memory budget exhausted account=polls") && n.w.hasClientThatNeverReads() {
-		const interval = 10 * time.Second // of this log line, which counts the waits that have ended
-		n.w.history.PollsExhausted(model.Span{From: n.w.now() - interval - model.StallBound, To: n.w.now()})
 	}
 	if strings.Contains(r.Message, lostMarkerMessage) || strings.Contains(r.Message, "transaction whose marker is corrupt") {
 		n.w.history.MarkerLost(n.name + " logs " + text)

@@ -21,7 +21,9 @@ type Result struct {
 	Violation *model.Violation // the earliest; nil = the run passed
 	Trace     []string
 	Coverage  Coverage
-	Stuck     bool // the run's goroutines remain, and may keep computing
+	Excused   model.Tally
+	Effects   map[string]int // the steps that took effect, by row
+	Stuck     bool           // the run's goroutines remain, and may keep computing
 }
 
 // Run executes a plan. With verbose, the trace includes the nodes' informational logs and the clients' errors.

@@ -40,10 +40,9 @@ func rotOldData(s *step) bool {
 				}
 			})
 		}
-		if oldest != "" {
-			s.history.Damage(n.name, model.Corrupt, dirs[dir])
+		if oldest != "" && s.history.TryDamage(n.name, model.Corrupt, dirs[dir]) {
 			s.log(n.name, "has a flipped bit at byte %d of %s", at, oldest)
-			n.withDisk(func(disk *vfs.Mem) { disk.Corrupt(oldest, at, 1) })
+			s.inflict(func() { n.withDisk(func(disk *vfs.Mem) { disk.Corrupt(oldest, at, 1) }) })
 			rotten = append(rotten, dirs[dir])
 		}
 	}

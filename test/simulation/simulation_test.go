@@ -63,6 +63,7 @@ func TestSimulatedSeeds(t *testing.T) {
 		return *mirrorsFlag && plan.Mirror == nil || *tieredFlag && plan.Tiering == nil || *queuesFlag && plan.Queue == nil
 	})
 	var mu sync.Mutex
+	var statistics Statistics
 	coverage, passed := Coverage{}, 0
 	forEach(seeds, func(seed uint64) {
 		var result Result
@@ -72,6 +73,7 @@ func TestSimulatedSeeds(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		statistics.Add(Generate(seed), result)
 		if coverage.Add(result.Coverage); ok {
 			passed++
 		}
@@ -83,7 +85,7 @@ func TestSimulatedSeeds(t *testing.T) {
 		}
 	}
 	if *seedsFlag > 0 {
-		fmt.Printf("%d of %d seeds from %d on passed\n", passed, len(seeds), *firstFlag)
+		fmt.Printf("%v%d of %d seeds from %d on passed\n", &statistics, passed, len(seeds), *firstFlag)
 	}
 }
 
@@ -137,6 +139,9 @@ func check(t *testing.T, name string, plan Plan) Result {
 		})
 	}
 	report(t, name, plan, result)
+	var statistics Statistics
+	statistics.Add(plan, result.Result)
+	fmt.Printf("%s: %s\n", name, statistics.Summary())
 	return result.Result
 }
 

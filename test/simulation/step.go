@@ -22,6 +22,8 @@ type row struct {
 	masks  bool // the model may excuse any later loss, so fewer plans enable it
 	// replayOnly is set if the row makes the holder of a mutex wait. That stops the time of the ordinary runtime, which leaves the step out.
 	replayOnly bool
+	// damages is set if it destroys copies, and exceeds if it never stays within the guarantees.
+	damages, exceeds bool
 	// needs reports whether the row can take effect in a cluster that starts like this; nil = always.
 	needs func(Cluster) bool
 	// run returns when the action or fault is over, and reports whether it took effect. It must leave nothing behind that needs healing,
@@ -96,7 +98,7 @@ func (w *world) sleepUntil(end <-chan struct{}, d time.Duration) bool {
 }
 
 func (s *step) execute(triggering *node) {
-	if s.node = s.target(triggering); s.node == nil || s.row.replayOnly && !replayable {
+	if s.node = s.target(triggering); s.node == nil || s.row.replayOnly && !replayable || !s.awaitPermission() {
 		return
 	}
 	s.log("step", "%s begins: %s, %v", s.Row, s.node.name, s.topic.partition(s.partition))
@@ -110,10 +112,14 @@ func (s *step) execute(triggering *node) {
 
 	if s.row.run(s) {
 		s.saw(tookEffect)
+		if slices.Contains(s.plan.Steps, s.Step) {
+			s.rec.countEffect(s.Row)
+		}
 		s.log("step", "%s ends: %s", s.Row, s.node.name)
 	} else {
 		s.log("step", "%s ends without effect", s.Row)
 	}
+	s.history.Blame(s.Row)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,6 +152,7 @@ func (s *step) target(triggering *node) *node {
 
 // last waits for as long as the plan says that the step lasts.
 func (s *step) last() {
+	s.history.Blame(s.Row)
 	if s.Stays {
 		s.sleepUntil(s.livenessOver, time.Hour)
 	} else {

@@ -112,8 +112,12 @@ var endings = []string{"timed out", "zombie", "second client", "old checkpoint"}
 // probes run in every plan. They write to and read from every partition, and measure the stalls.
 var probes = workload{name: "probe", run: probe}
 
-func (w *world) hasClientThatNeverReads() bool {
-	return slices.ContainsFunc(w.plan.Workloads, func(plan Workload) bool { return findWorkload(plan.Row).neverReads })
+// leaveUnread tells the model of a poll for up to limit bytes whose response nobody reads. Call closed when its connection ends.
+func (a *actor) leaveUnread(n *node, limit int) (closed func()) {
+	began, budget := a.now(), int(a.memory()*8/100) // the share of polls on a node with an object store
+	return func() {
+		a.history.LeftUnread(model.UnreadPoll{Node: n.name, Topic: a.topic.name, Span: a.since(began), Limit: limit, Budget: budget})
+	}
 }
 
 func findWorkload(name string) *workload {

@@ -131,7 +131,8 @@ func (a *actor) poll012(l *link012, p model.Partition, from uint64) uint64 {
 func misbehave(a *actor) {
 	for a.pause(3 * time.Second) {
 		session := &session012{client: wire.NewID(), secret: [32]byte{2}}
-		l, err := session.login(a.ctx, pick(a.rng, a.members()...))
+		n := pick(a.rng, a.members()...)
+		l, err := session.login(a.ctx, n)
 		if err != nil {
 			continue
 		}
@@ -144,10 +145,13 @@ func misbehave(a *actor) {
 			incarnation = binary.LittleEndian.Uint64(route.body)
 			a.succeeded()
 		}
+		var polls []func()
 		for range 1 + a.rng.IntN(20) {
 			frame := l.frame(l.newRequest(wire.CodePollMessages), incarnation, pollBody(a.topic.name, 0, 0, 1000))
 			if oneIn(a.rng, 2) {
 				frame = l.frame(l.newRequest(wire.CodeSendMessages), incarnation, make([]byte, a.rng.IntN(200<<10)))
+			} else {
+				polls = append(polls, a.leaveUnread(n, 16<<20))
 			}
 			if oneIn(a.rng, 10) { // announces more than follows, or than is allowed
 				binary.LittleEndian.PutUint32(frame[offsetSize:], pick[uint32](a.rng, 1<<20, 1<<31))
@@ -156,5 +160,8 @@ func misbehave(a *actor) {
 		}
 		sleep(a.ctx, upTo(a.rng, 10*time.Second))
 		_ = l.conn.Close()
+		for _, closed := range polls {
+			closed()
+		}
 	}
 }

@@ -175,6 +175,8 @@ func (a *actor) pipelineUnread(n *node, p model.Partition, stay time.Duration) {
 		}
 		if i > 0 && !oneIn(a.rng, 4) {
 			request = produceRequest(pick(a.rng, "missing", a.topic.kafkaName()), int32(p.ID), make([]byte, a.rng.IntN(500<<10)))
+		} else {
+			defer a.leaveUnread(n, 1<<20)()
 		}
 		_, _ = conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, request, i)) // the node may have disconnected it
 	}

@@ -79,6 +79,9 @@ func newWorld(plan Plan, rec *recorder) *world {
 	}
 	w.history = model.New(w.now)
 	w.resetLinks()
+	if plan.WithinGuarantees {
+		w.history.StayWithinGuarantees()
+	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i, t := range plan.Topics {
 		w.topics = append(w.topics, newTopic(i, t))

@@ -45,6 +45,13 @@ func (h *History) ClocksIncomparable() {
 	}
 }
 
+// ClockInDoubt reports whether a clock is wrong, or a node may not have noticed its correction.
+func (h *History) ClockInDoubt() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.clockInDoubt(Span{h.now(), forever})
+}
+
 // Stamp records the timestamp with which the message of a send was read. It ignores an ID that no send has.
 func (h *History) Stamp(id int, timestamp Time) {
 	h.mu.Lock()
@@ -68,8 +75,8 @@ func (c *checker) checkTimestamps() {
 }
 
 // clockInDoubt reports whether a wrong clock may have affected a time that was taken within a span.
-func (c *checker) clockInDoubt(within Span) bool {
-	return slices.ContainsFunc(c.wrongClocks, func(w wrongClock) bool { return w.mayAffect(within) })
+func (h *History) clockInDoubt(within Span) bool {
+	return slices.ContainsFunc(h.wrongClocks, func(w wrongClock) bool { return w.mayAffect(within) })
 }
 
 // mayAffect includes the time after the correction in which a node still follows what it last knew of its peers' clocks.

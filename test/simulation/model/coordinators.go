@@ -18,7 +18,7 @@ func (h *History) AcceptCoordinatorLoss() {
 }
 
 func (h *History) excuseCoordinators() {
-	h.excuses = append(h.excuses, excuse{partition: Coordinators, span: Span{h.now(), forever}, total: true})
+	h.excuses = append(h.excuses, excuse{partition: Coordinators, span: Span{h.now(), forever}, cause: TornTransaction})
 }
 
 // mayBeRevived reports whether a lost decision may have committed a transaction by a time. That takes a commit request of its own

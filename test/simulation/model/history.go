@@ -138,7 +138,7 @@ type History struct {
 	queue  queueHistory
 	expiry expiryHistory
 
-	pollsExhausted []Span
+	unreadPolls []UnreadPoll
 }
 
 type topic struct {

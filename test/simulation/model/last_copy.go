@@ -31,13 +31,25 @@ func (h *History) Discard(node string, how Disposal, p Partition, offsets []uint
 		// Corruption may be unnoticed. A replica that was replaced need not know what became of its successor, and one with a corrupt tail
 		// leaves it to the recovery election to find the longest log.
 		if other != node && !verified && (d == Corrupt || how == Deleted || how == Truncated && corrupt) {
+			h.forfeit(p, offsets)
 			return
 		}
 	}
 	if how == Truncated && corrupt && h.tornWrites[node] { // it cannot tell corruption from a torn write
+		h.forfeit(p, offsets)
 		return
 	}
 	h.discards = append(h.discards, discard{node, how, p, offsets, h.now()})
+}
+
+// forfeit adds offsets to what the damage to a partition has destroyed.
+func (h *History) forfeit(p Partition, offsets []uint64) {
+	if h.forfeited[p] == nil {
+		h.forfeited[p] = map[uint64]bool{}
+	}
+	for _, offset := range offsets {
+		h.forfeited[p][offset] = true
+	}
 }
 
 // checkDiscard checks that no committed message was among the offsets. Corruption does not excuse giving up the intact messages beside it.
@@ -46,17 +58,17 @@ func (c *checker) checkDiscard(d discard) {
 		if e.stored.To >= d.at || !slices.Contains(d.offsets, e.at) || c.mayBeCleanedUp(e, Read{Span: Span{d.at, d.at}}) {
 			continue
 		}
-		if !c.mayDiscard(d, e.stored) {
+		if !c.mayDiscard(d, e) {
 			c.report(LastCopy, d.at, "%v: %s %s the last copy of %v, committed at offset %d by %v", d.partition, d.node, d.how, e, e.at, e.stored.To)
 			return
 		}
 	}
 }
 
-// mayDiscard reports whether a message that was stored within a span may have been lost or deleted before its last copy was given up.
-func (h *History) mayDiscard(d discard, stored Span) bool {
+// mayDiscard reports whether a message may have been lost or deleted before its last copy was given up.
+func (h *History) mayDiscard(d discard, e *entry) bool {
 	return slices.ContainsFunc(h.excuses, func(x excuse) bool {
-		takesIt := x.deliberate || x.total && x.partition == Metadata || stored.To >= h.settled
-		return takesIt && x.covers(d.partition) && x.span.overlaps(Span{stored.From, d.at})
+		takesIt := x.deliberate || x.permanent && x.partition == Metadata || e.stored.To >= x.settled && !h.survived(e, x)
+		return takesIt && x.applies(d.partition, forever, Span{e.stored.From, d.at})
 	})
 }

@@ -27,12 +27,31 @@ func (h *History) TimeReader(name, topic string) {
 	h.timedReaders = append(h.timedReaders, timedReader{name, topic, h.now()})
 }
 
-// PollsExhausted records that clients which do not read their responses have used up a node's memory for polls at some time in a span.
-// Consumers then wait.
-func (h *History) PollsExhausted(within Span) {
+// UnreadPoll is a poll whose client has not read the response.
+type UnreadPoll struct {
+	Node, Topic string
+	Span        Span // until its connection was closed
+	Limit       int  // of the response, in bytes
+	Budget      int  // the node's memory for responses
+}
+
+// LeftUnread records a poll when its connection is closed. The response had at most twice the topic's payloads, to allow for headers.
+func (h *History) LeftUnread(p UnreadPoll) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.pollsExhausted = append(h.pollsExhausted, within)
+	p.Limit = min(p.Limit, 2*h.topics[p.Topic].sentBytes)
+	h.unreadPolls = append(h.unreadPolls, p)
+}
+
+// pollsMayWait reports whether unread responses may have used up a node's memory for polls within a span.
+func (h *History) pollsMayWait(within Span) bool {
+	held := map[string]int{}
+	return !h.guaranteed && slices.ContainsFunc(h.unreadPolls, func(p UnreadPoll) bool {
+		if p.Span.overlaps(within) {
+			held[p.Node] += p.Limit
+		}
+		return held[p.Node] >= p.Budget
+	})
 }
 
 // Healthy records that the metadata and these partitions have had a quorum of intact replicas since a time.
@@ -55,9 +74,10 @@ func (c *checker) checkStalls(w window) {
 			continue
 		}
 		deadline = min(max(s.span.To, c.releasedAt(s)), w.span.To) + StallBound
-		lostHistory := c.excused(s.Partition, forever, Span{0, deadline}) // the reader may be beyond the end
-		backpressure := slices.ContainsFunc(c.pollsExhausted, Span{s.span.To, deadline}.overlaps)
-		if deadline > w.span.To || s.offset == NoOffset || lostHistory || backpressure {
+		lostHistory := slices.ContainsFunc(c.excuses, func(x excuse) bool { // the reader may be beyond the end, but it detects a purge
+			return x.applies(s.Partition, forever, Span{0, deadline}) && (x.cause != Purged || x.span.To >= s.span.From)
+		})
+		if deadline > w.span.To || s.offset == NoOffset || lostHistory || c.pollsMayWait(Span{s.span.To, deadline}) {
 			continue
 		}
 		for _, r := range c.timedReaders {

@@ -37,7 +37,7 @@ func (h *History) checkMirrorDiscards(c *mirrorChecker) *Violation {
 	}
 	for _, d := range h.discards {
 		for _, s := range evidence {
-			if d.partition != c.partition || s.Span.To >= d.at || h.mayDiscard(d, s.Span) {
+			if d.partition != c.partition || s.Span.To >= d.at || h.mayDiscard(d, unlocatedEntry(&Send{span: s.Span})) {
 				continue
 			}
 			for _, offset := range d.offsets {

@@ -203,7 +203,7 @@ func TestVerdicts(t *testing.T) {
 		{"a reader waits for memory", KeepAll, func(s *script) {
 			s.TimeReader("slow", only.Topic)
 			s.send(Send{Timed: true}, Acknowledged, 0)
-			s.PollsExhausted(Span{s.clock, s.now()})
+			s.leaveUnread(1000)
 			s.clock += StallBound
 			s.Healthy(0, []Partition{only})
 		}, ""},

@@ -32,7 +32,8 @@ const (
 // promise tracks how much of the guarantees is left after the faults so far.
 //
 // A partition is intact while at most half of its copies are damaged, because every acknowledged write is on a majority. Beyond that it
-// may lose messages, but not the settled ones: they were flushed on every replica, so either a copy remains or reads must fail.
+// may lose messages, but not the settled ones: they were flushed on every replica, so either a copy remains or reads must fail. Nor may it
+// lose those of which the fault has left a copy.
 type promise struct {
 	settled       Time                            // messages that were committed before are on the disks of all replicas
 	damage        map[Partition]map[string]Damage // by node
@@ -45,20 +46,19 @@ type promise struct {
 	wrongClocks   []wrongClock
 	aheadSince    Time // when a node first started with its clock ahead
 
-	coordinatorStopped bool // see StopCoordinator
+	onlySetAside map[replica]bool              // its damage is the node's own doing
+	forfeited    map[Partition]map[uint64]bool // offsets whose last copy a node could not know to be the last
+	damagedNodes map[string]Damage             // see PermitNodeDamage
+	damagedAt    map[string]Time               // by node, until it is repaired
+
+	coordinatorStopped   bool // see StopCoordinator
+	guaranteed, exceeded bool // see StayWithinGuarantees and Tally
 }
 
-// excuse is a time in which a partition may have lost messages, and used their offsets again.
-type excuse struct {
-	partition  Partition
-	span       Span
-	deliberate bool // an operator asked for it
-	total      bool // it includes settled messages
-	permanent  bool
-	// onlyUnflushed is set if what was flushed is still on a majority.
-	onlyUnflushed bool
-	// kept are the offsets that a recovery must not lose.
-	kept map[uint64]bool
+// replica is a node's copy of a partition.
+type replica struct {
+	node      string
+	partition Partition
 }
 
 // trim is an operator's deletion of the messages before an offset.
@@ -71,7 +71,8 @@ type trim struct {
 func newPromise() promise {
 	return promise{
 		damage: map[Partition]map[string]Damage{}, mayFail: map[Partition]bool{}, tornWrites: map[string]bool{}, aheadSince: forever,
-		faults: map[Partition]int{}, corruptAtRest: map[Partition]bool{},
+		faults: map[Partition]int{}, corruptAtRest: map[Partition]bool{}, onlySetAside: map[replica]bool{},
+		forfeited: map[Partition]map[uint64]bool{}, damagedNodes: map[string]Damage{}, damagedAt: map[string]Time{},
 	}
 }
 
@@ -94,17 +95,37 @@ func (h *History) Damage(node string, d Damage, partitions ...Partition) {
 func (h *History) addDamage(node string, d Damage, p Partition) {
 	h.tornWrites[node] = h.tornWrites[node] || d == Unflushed
 	if d == Unflushed && h.topics[p.Topic].persisted {
+		if h.damage[p][node] == Corrupt { // that may be the journal
+			h.assess(p, true)
+		}
 		return
 	}
 	if p == Coordinators && h.coordinatorStopped {
 		h.excuseCoordinators()
 	}
+	delete(h.onlySetAside, replica{node, p})
+	h.markCopy(node, d, p)
+	h.assess(p, true)
+}
+
+// SetAside records that a node has given up a log that another replica has too. The partition may fail as if that copy were lost. But
+// no fault has destroyed it, so it excuses no loss.
+func (h *History) SetAside(node string, p Partition) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.damage[p][node] == 0 {
+		h.onlySetAside[replica{node, p}] = true
+	}
+	h.markCopy(node, Lost, p)
+	h.assess(p, false)
+}
+
+func (h *History) markCopy(node string, d Damage, p Partition) {
 	if h.damage[p] == nil {
 		h.damage[p] = map[string]Damage{}
 	}
 	h.faults[p]++
-	h.damage[p][node] = max(h.damage[p][node], d)
-	h.assess(p)
+	h.damage[p][node], h.damagedAt[node] = max(h.damage[p][node], d), h.now()
 }
 
 // CorruptAtRest records that a partition was not moving after a copy was corrupted, so every later move must notice that.
@@ -115,7 +136,8 @@ func (h *History) CorruptAtRest(p Partition) {
 }
 
 // DamageMetadata records damage to a node's metadata and returns true, unless the cluster might not survive it. All copies but one may
-// be lost. With strict, and wherever a copy is corrupt, half of them must stay intact.
+// be lost. With strict, and wherever a copy is corrupt, half of them must stay intact. The remedy may be an empty disk, so it also
+// needs [History.PermitNodeDamage].
 func (h *History) DamageMetadata(node string, d Damage, strict bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -124,7 +146,7 @@ func (h *History) DamageMetadata(node string, d Damage, strict bool) bool {
 		after[other] = max(after[other], d)
 	}
 	voters := h.topics[Metadata.Topic].factor
-	if len(after) >= voters || len(after) > voters/2 && (strict || count(after, Corrupt) > 0) {
+	if len(after) >= voters || len(after) > voters/2 && (strict || count(after, Corrupt) > 0) || !h.permitNodeDamage(node, d) {
 		return false
 	}
 	h.addDamage(node, d, Metadata)
@@ -140,28 +162,49 @@ func count(copies map[string]Damage, d Damage) (n int) {
 	return n
 }
 
-// assess weakens the promise for a partition that is no longer intact.
-func (h *History) assess(p Partition) {
+// assess weakens the promise for a partition that is no longer intact, after an event that may or may not destroy data.
+func (h *History) assess(p Partition, destructive bool) {
 	copies, factor := h.damage[p], h.topics[p.Topic].factor
 	if len(copies) <= factor/2 {
 		return
 	}
-	corrupt := count(copies, Corrupt) > 0
-	h.mayFail[p] = h.mayFail[p] || corrupt || count(copies, Lost) >= factor
-	h.excuses = append(h.excuses, excuse{
-		partition: p, span: Span{h.now(), forever}, total: corrupt, permanent: corrupt,
-		onlyUnflushed: len(copies)-count(copies, Unflushed) <= factor/2,
-	})
+	destroyed := maps.Clone(copies)
+	maps.DeleteFunc(destroyed, func(node string, _ Damage) bool { return h.onlySetAside[replica{node, p}] })
+	e := excuse{
+		partition: p, span: Span{h.now(), forever}, cause: LostMajority, settled: h.settled, survivors: map[Partition]map[uint64]bool{},
+		harmless: !destructive || len(destroyed) <= factor/2, onlyUnflushed: len(destroyed)-count(destroyed, Unflushed) <= factor/2,
+	}
+	if h.guaranteed {
+		h.exceeded = h.exceeded || !e.harmless
+		return
+	}
+	if count(copies, Corrupt) > 0 {
+		e.cause, e.permanent = CorruptMajority, true
+	} else if e.onlyUnflushed {
+		e.cause = UnflushedMajority
+	}
+	if p == Metadata {
+		e.cause = LostMetadata
+	}
+	h.mayFail[p] = h.mayFail[p] || e.permanent || count(copies, Lost) >= factor
+	h.excuses = append(h.excuses, e)
 }
 
 // LimitFactor records that a topic's partitions may have as few as so many replicas from now on.
 func (h *History) LimitFactor(topic string, replicas int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.topics[topic].factor = min(h.topics[topic].factor, replicas)
+	h.limitFactor(topic, replicas)
+}
+
+func (h *History) limitFactor(topic string, replicas int) {
+	if replicas >= h.topics[topic].factor {
+		return
+	}
+	h.topics[topic].factor = replicas
 	for p := range h.damage {
 		if p.Topic == topic {
-			h.assess(p)
+			h.assess(p, true)
 		}
 	}
 }
@@ -171,21 +214,6 @@ func (h *History) Factor(topic string) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.topics[topic].factor
-}
-
-// Reset records that an operator is about to empty a partition. A node that is cut off learns of it late, so the change counts as in
-// progress until [History.Recovered].
-func (h *History) Reset(p Partition) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.excuses = append(h.excuses, excuse{partition: p, span: Span{h.now(), forever}, deliberate: true, total: true})
-}
-
-// Recover is Reset for a recovery from a copy. Readers must still get the messages at the offsets that the copy has.
-func (h *History) Recover(p Partition, kept map[uint64]bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.excuses = append(h.excuses, excuse{partition: p, span: Span{h.now(), forever}, deliberate: true, total: true, kept: kept})
 }
 
 // Trim records that an operator is about to delete the messages of a partition before an offset.
@@ -209,6 +237,8 @@ func (h *History) Recovered(factors map[string]int) {
 			maps.DeleteFunc(copies, func(_ string, d Damage) bool { return d != Corrupt })
 		}
 	}
+	maps.DeleteFunc(h.damagedNodes, func(_ string, d Damage) bool { return d != Corrupt })
+	clear(h.damagedAt)
 	for name, factor := range factors {
 		h.topics[name].factor = factor
 	}
@@ -265,23 +295,8 @@ func (h *History) Resetting(p Partition) bool {
 	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.deliberate && e.covers(p) && e.span.To == forever })
 }
 
-func (e excuse) covers(p Partition) bool {
-	return e.partition == p || e.partition == Partition{p.Topic, AllPartitions} || e.partition == Metadata
-}
-
-// excused reports whether something that was committed by a time may have been lost within a span.
-func (h *History) excused(p Partition, committed Time, within Span) bool {
-	return h.excusedAt(p, math.MaxUint64, committed, within)
-}
-
-// excusedAt is excused for the message at an offset.
-func (h *History) excusedAt(p Partition, offset uint64, committed Time, within Span) bool {
-	return slices.ContainsFunc(h.excuses, func(e excuse) bool {
-		return e.covers(p) && !e.kept[offset] && e.span.overlaps(within) && (e.total || committed >= h.settled)
-	})
-}
-
 // mayHaveExpired reports whether a wrong clock may have expired a message that was stamped within a span, by a time.
 func (h *History) mayHaveExpired(stamped Span, by Time) bool {
-	return h.aheadSince <= by || slices.ContainsFunc(h.wrongClocks, func(c wrongClock) bool { return c.skew < 0 && c.mayAffect(stamped) })
+	behind := func(c wrongClock) bool { return c.skew < 0 && c.mayAffect(stamped) }
+	return !h.guaranteed && (h.aheadSince <= by || slices.ContainsFunc(h.wrongClocks, behind))
 }

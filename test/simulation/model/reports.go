@@ -19,5 +19,8 @@ func (h *History) Resynchronizing(node string) (reported func()) {
 				delete(h.damage[p], node)
 			}
 		}
+		if h.damagedNodes[node] == Lost && h.damage[Metadata][node] == 0 && h.damage[Coordinators][node] == 0 {
+			delete(h.damagedNodes, node)
+		}
 	}
 }

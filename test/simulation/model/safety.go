@@ -8,7 +8,7 @@ import (
 // checkOneHistory checks that an offset has one message and a message one offset, in its producer's order, and that none was refused.
 func (c *checker) checkOneHistory(p Partition, log []*entry) {
 	conflict := func(a, b *entry, what string) {
-		if !c.excused(p, min(a.stored.To, b.stored.To), a.stored.union(b.stored)) {
+		if len(c.excusesForConflict(a, b)) == 0 {
 			c.report(OneHistory, max(a.stored.To, b.stored.To), "%v: %s: %v is at offset %d (seen at %v), %v at offset %d (seen at %v)",
 				p, what, a, a.at, a.stored.To, b, b.at, b.stored.To)
 		}
@@ -47,7 +47,7 @@ func (c *checker) checkRead(r Read) {
 		if m.Offset < next {
 			c.report(OneHistory, r.Span.To, "%v: %s got offset %d when it was at %d", r.Partition, r.Reader, m.Offset, next)
 		}
-		if m.Send >= 0 && m.Send < len(c.sends) { // a consumer may have fetched it long before, from an earlier incarnation
+		if r.Checks != NoLoss && m.Send >= 0 && m.Send < len(c.sends) { // a consumer may have fetched it long before, from an earlier incarnation
 			span.From = min(span.From, c.sends[m.Send].span.From)
 		}
 		returned[m.Offset], next = true, m.Offset+1
@@ -68,8 +68,10 @@ func (c *checker) checkRead(r Read) {
 		if e.at >= next && committed >= r.EndAsOf {
 			continue
 		}
+		_, transactional := c.firstTransactional[r.Partition]
+		needsMarker := !r.Uncommitted && (e.Transaction != nil || transactional && e.at >= next && r.Span.From < c.allEnded)
 		if !c.mayBeCleanedUp(e, r) &&
-			(r.Demanded[e.at] || !c.excusedAt(r.Partition, e.at, committed, span.union(e.stored)) || c.silentlyAborted(e, r)) {
+			(r.Demanded[e.at] || c.lossOf(e, r, committed, span.union(e.stored), needsMarker) == nil || c.silentlyAborted(e, r)) {
 			c.report(r.Checks, r.Span.To, "%v: %s read %d messages from offset %d at %v, but not %v at offset %d, committed by %v",
 				r.Partition, r.Reader, len(r.Records), r.From, r.Span.From, e, e.at, e.stored.To)
 			return
@@ -84,9 +86,10 @@ func (c *checker) checkUnlocated(r Read) {
 		if r.Checks != NoLoss || s.Partition != r.Partition {
 			continue
 		}
-		e := &entry{Send: s, stored: s.span, seen: forever}
+		e := &entry{Send: s, stored: s.span, seen: forever} // any trim may include it
 		committed := c.readableAt(e, Read{})
-		if committed < r.EndAsOf && !c.mayBeCleanedUp(e, Read{Span: r.Span}) && !c.excused(s.Partition, committed, s.span.union(r.Span)) {
+		if committed < r.EndAsOf && !c.mayBeCleanedUp(e, Read{Span: r.Span}) &&
+			c.lossOf(unlocatedEntry(s), r, committed, s.span.union(r.Span), s.Transaction != nil) == nil {
 			c.report(NoLoss, r.Span.To, "%v: %s did not find %v, acknowledged without an offset at %v", s.Partition, r.Reader, s, s.span.To)
 		}
 	}

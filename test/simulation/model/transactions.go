@@ -158,13 +158,23 @@ func (h *History) durable(t *Transaction) bool {
 // coordinatorMayForget reports whether a transaction's coordinator may have lost log entries within a span. A loss of unflushed writes
 // does not affect a durable transaction.
 func (h *History) coordinatorMayForget(t *Transaction, within Span) bool {
-	return slices.ContainsFunc(h.excuses, func(e excuse) bool {
-		return e.covers(Coordinators) && e.span.overlaps(within) && (!e.onlyUnflushed || !h.durable(t))
-	})
+	return h.forgottenBy(t, forever, within) != nil
+}
+
+// forgottenBy returns the first excuse for the loss of what a transaction's coordinator had committed by a time, or nil.
+func (h *History) forgottenBy(t *Transaction, committed Time, within Span) *excuse {
+	for i, e := range h.excuses {
+		if e.applies(Coordinators, committed, within) && (!e.onlyUnflushed || !h.durable(t)) {
+			return &h.excuses[i]
+		}
+	}
+	return nil
 }
 
 // mayBeTorn reports whether the participants of a transaction may have got different outcomes by a time. A producer may not notice a
-// loss until its next transaction, so its whole life counts.
-func (h *History) mayBeTorn(t *Transaction, by Time) bool {
-	return h.coordinatorMayForget(t, Span{t.initialized, by})
+// loss until its next transaction, so its whole life counts. A settled decision is not lost.
+func (h *History) mayBeTorn(t *Transaction, by Time) bool { return h.tornBy(t, by) != nil }
+
+func (h *History) tornBy(t *Transaction, by Time) *excuse {
+	return h.forgottenBy(t, t.ended, Span{t.initialized, by})
 }

@@ -1,0 +1,207 @@
+package model
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+)
+
+// Cause is why the model allows a loss.
+type Cause string
+
+// The causes that are faults, and those that are an operator's commands.
+const (
+	UnflushedMajority Cause = "a majority lost unflushed writes"
+	LostMajority      Cause = "a majority was lost"
+	CorruptMajority   Cause = "a majority was damaged, with corruption"
+	LostMetadata      Cause = "a majority of the metadata was lost"
+	TornTransaction   Cause = "a coordinator lost entries"
+	WrongClock        Cause = "a wrong clock"
+
+	Purged    Cause = "purge"
+	Replaced  Cause = "deletion or discard"
+	Recovered Cause = "recovery from one copy"
+)
+
+// excuse is a time in which a partition may have lost messages, and used their offsets again.
+type excuse struct {
+	partition  Partition
+	span       Span
+	cause      Cause
+	row        string // of the fault, for the tally
+	deliberate bool   // an operator asked for it
+	settled    Time   // it spares what was committed before
+	permanent  bool   // corruption: it may be noticed at any time, and may hit settled messages
+	// onlyUnflushed is set if what was flushed is still on a majority.
+	onlyUnflushed bool
+	// harmless is set if nothing was destroyed. The partition may be unavailable, but loses nothing.
+	harmless bool
+	// kept are the offsets that a recovery must not lose.
+	kept map[uint64]bool
+	// survivors has, for the partitions whose disks were examined right after a fault, the offsets of which a copy was left.
+	survivors map[Partition]map[uint64]bool
+	// done is when an operator was told that the command had taken effect; 0 = never.
+	done Time
+}
+
+func (e excuse) covers(p Partition) bool {
+	return e.partition == p || e.partition == Partition{p.Topic, AllPartitions} || e.partition == Metadata
+}
+
+// applies reports whether the excuse concerns something that was committed by a time, and went missing within a span.
+func (e excuse) applies(p Partition, committed Time, within Span) bool {
+	return e.covers(p) && !e.harmless && e.span.overlaps(within) && (e.permanent || committed >= e.settled)
+}
+
+// excused reports whether something that was committed by a time may have been lost within a span. For messages, lossOf knows more.
+func (h *History) excused(p Partition, committed Time, within Span) bool {
+	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.applies(p, committed, within) })
+}
+
+// Command is an operator's command that deletes messages once.
+type Command struct {
+	h      *History
+	excuse int
+}
+
+func (h *History) beginCommand(e excuse) Command {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	e.span, e.deliberate = Span{h.now(), forever}, true
+	h.excuses = append(h.excuses, e)
+	return Command{h, len(h.excuses) - 1}
+}
+
+// Done records that the command has taken effect. Messages that are sent from now on survive it.
+func (c Command) Done() {
+	c.h.mu.Lock()
+	defer c.h.mu.Unlock()
+	c.h.excuses[c.excuse].done = c.h.now()
+}
+
+// Refused records that the command has had no effect.
+func (c Command) Refused() {
+	c.h.mu.Lock()
+	defer c.h.mu.Unlock()
+	c.h.excuses[c.excuse].harmless = true
+}
+
+// Reset records that an operator is about to replace a partition by an empty one. A node that is cut off learns of it late, so the change
+// counts as in progress until [History.Recovered].
+func (h *History) Reset(p Partition) Command {
+	return h.beginCommand(excuse{partition: p, cause: Replaced})
+}
+
+// Purge is Reset for a purge, which is one entry in each partition's log. It is also done once a client has seen the offsets restart.
+func (h *History) Purge(topic string) Command {
+	return h.beginCommand(excuse{partition: Partition{topic, AllPartitions}, cause: Purged})
+}
+
+// Recover is Reset for a recovery from a copy. Readers must still get the messages at the offsets that the copy has, and no offset is
+// used again.
+func (h *History) Recover(p Partition, kept map[uint64]bool) Command {
+	return h.beginCommand(excuse{partition: p, cause: Recovered, kept: kept})
+}
+
+// HasRecovery reports whether an operator may have recovered a partition.
+func (h *History) HasRecovery(p Partition) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.cause == Recovered && e.partition == p && !e.harmless })
+}
+
+func (e excuse) endangers(p Partition, since Time) bool {
+	return !e.deliberate && !e.harmless && e.covers(p) && e.span.From >= since
+}
+
+// Endangered reports whether damage from a time on has taken a partition beyond the promise.
+func (h *History) Endangered(p Partition, since Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.endangers(p, since) })
+}
+
+// Survived records the offsets of which the damage from a time on has left a copy. It excuses neither them nor any later message.
+func (h *History) Survived(p Partition, since Time, offsets map[uint64]bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, e := range h.excuses {
+		if !e.endangers(p, since) {
+			continue
+		}
+		if earlier, examined := e.survivors[p]; examined {
+			maps.DeleteFunc(earlier, func(offset uint64, _ bool) bool { return !offsets[offset] })
+		} else {
+			e.survivors[p] = maps.Clone(offsets)
+		}
+	}
+}
+
+// purgeOf names the effect of a purge on one partition.
+type purgeOf struct {
+	excuse    int
+	partition Partition
+}
+
+// findPurges finds, for each purge, the first message that has got the offset of an earlier one, and that nothing else explains.
+func (c *checker) findPurges(p Partition, log []*entry) {
+	for i, x := range c.excuses {
+		for j := 1; j < len(log) && x.cause == Purged && x.covers(p); j++ {
+			a, b, first := log[j-1], log[j], c.firstAfter[purgeOf{i, p}]
+			restarted := a.at == b.at && a.stored.To < b.span.From
+			if restarted && (first == nil || b.stored.To < first.stored.To) && slices.Equal(c.excusesForConflict(a, b), []int{i}) {
+				c.firstAfter[purgeOf{i, p}] = b
+			}
+		}
+	}
+}
+
+// follows reports whether a message was certainly sent after the loss that an excuse allows.
+func (c *checker) follows(e *entry, excuse int) bool {
+	x := c.excuses[excuse]
+	if first := c.firstAfter[purgeOf{excuse, e.Partition}]; first != nil && (e == first || e.span.From > first.stored.To) {
+		return true
+	}
+	if x.deliberate {
+		return x.done != 0 && e.span.From > x.done
+	}
+	_, examined := x.survivors[e.Partition]
+	return examined && e.span.From > x.span.From && !c.forfeited[e.Partition][e.at]
+}
+
+// survived reports whether a fault has left a copy of a message.
+func (h *History) survived(e *entry, x excuse) bool {
+	return e.stored.To < x.span.From && x.survivors[e.Partition][e.at] && !h.forfeited[e.Partition][e.at]
+}
+
+// excusesForConflict returns the excuses under which two messages may belong to different histories of their partition.
+func (c *checker) excusesForConflict(a, b *entry) (excuses []int) {
+	for i, x := range c.excuses {
+		spared := func(e *entry) bool { return c.follows(e, i) || c.survived(e, x) }
+		skipsOffsets := x.cause == Recovered && a.at == b.at
+		if x.applies(a.Partition, min(a.stored.To, b.stored.To), a.stored.union(b.stored)) && !skipsOffsets && (!spared(a) || !spared(b)) {
+			excuses = append(excuses, i)
+		}
+	}
+	return excuses
+}
+
+// lossOf returns the first excuse for a read that lacks a message, or nil. within is when it went missing. needsMarker says that the read
+// also depends on the marker of a transaction, which may be lost although the message is not.
+func (c *checker) lossOf(e *entry, r Read, committed Time, within Span, needsMarker bool) *excuse {
+	for i, x := range c.excuses {
+		// A consumer may keep its position from the former history, and a node may not have learned of a command.
+		current := r.Checks == NoLoss && (!x.deliberate || !x.span.overlaps(r.Span))
+		// A transaction may share the fate of an earlier one of its producer, whose marker is lost.
+		marked := !needsMarker || x.cause == Purged || e.Transaction != nil && e.Transaction.initialized > cmp.Or(x.done, x.span.From)
+		spared := x.kept[e.at] || !needsMarker && c.survived(e, x) || current && marked && c.follows(e, i)
+		if !spared && x.applies(e.Partition, committed, within) {
+			return &c.excuses[i]
+		}
+	}
+	return nil
+}
+
+// unlocatedEntry stands for a message whose offset is not known.
+func unlocatedEntry(s *Send) *entry { return &entry{s, math.MaxUint64, s.span, forever} }

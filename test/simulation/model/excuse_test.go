@@ -1,0 +1,140 @@
+package model
+
+import (
+	"reflect"
+	"testing"
+	"time"
+)
+
+// destroy damages two of the three copies, and finds these offsets on the disks afterwards.
+func (s *script) destroy(d Damage, left ...uint64) {
+	since, offsets := s.now(), map[uint64]bool{}
+	for _, offset := range left {
+		offsets[offset] = true
+	}
+	s.damage(d, "a", "b")
+	s.Survived(only, since, offsets)
+}
+
+// leaveUnread has a client poll a topic with so many bytes, on a node with a budget of 1000.
+func (s *script) leaveUnread(bytes int) {
+	s.Grow(only.Topic, bytes)
+	s.LeftUnread(UnreadPoll{Topic: only.Topic, Span: Span{0, forever}, Limit: 1 << 20, Budget: 1000})
+}
+
+func (s *script) stallReader() {
+	s.TimeReader("slow", only.Topic)
+	s.send(Send{Timed: true}, Acknowledged, 0)
+	s.clock += StallBound
+	s.Healthy(0, []Partition{only})
+}
+
+func (s *script) readRecovered(records ...Record) {
+	s.Recovered(nil)
+	s.readAll(records...)
+}
+
+func (s *script) purge() Command { return s.Purge(only.Topic) }
+
+func TestLimitsOfExcuses(t *testing.T) {
+	for name, tt := range map[string]struct {
+		events func(*script)
+		want   Invariant
+	}{
+		"destroyed message":     {func(s *script) { m := s.ack(0); s.ack(1); s.destroy(Corrupt, 0); s.readAll(m) }, ""},
+		"surviving message":     {func(s *script) { m := s.ack(0); s.ack(1); s.destroy(Corrupt, 0, 1); s.readAll(m) }, NoLoss},
+		"destroyed later":       {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.destroy(Lost); s.readAll() }, ""},
+		"sent after corruption": {func(s *script) { s.destroy(Corrupt); s.ack(0); s.readAll() }, NoLoss},
+		"lost offset reused":    {func(s *script) { s.ack(0); s.destroy(Lost); s.ack(0) }, ""},
+		"survivor overwritten":  {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.ack(0) }, OneHistory},
+		"survivor truncated":    {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Truncated) }, LastCopy},
+		"survivor replaced":     {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Deleted); s.readAll() }, ""},
+		"gap after a recovery": {func(s *script) {
+			first := s.ack(0)
+			s.damage(Lost, "a", "b")
+			s.Recovered(nil)
+			s.ack(1)
+			s.readAll(first, s.ack(2))
+		}, NoLoss},
+
+		"settled again":      {func(s *script) { s.Settle(s.now()); s.settled(); s.damage(Lost, "a", "b"); s.readAll() }, NoLoss},
+		"lost, then settled": {func(s *script) { s.ack(0); s.damage(Lost, "a", "b"); s.Settle(s.now()); s.readAll() }, ""},
+		"settled decision":   {committedAndLost(func(s *script) { s.Settle(s.now()); s.damageCoordinators(Lost) }), NoLoss},
+		"corrupt decision":   {committedAndLost(func(s *script) { s.Settle(s.now()); s.damageCoordinators(Corrupt) }), ""},
+		"marker destroyed":   {committedAndLost(func(s *script) { s.destroy(Lost, 0) }), ""},
+
+		"set aside":            {func(s *script) { s.ack(0); s.SetAside("a", only); s.damage(Lost, "b"); s.readAll() }, NoLoss},
+		"set aside, then lost": {func(s *script) { s.ack(0); s.SetAside("a", only); s.damage(Lost, "a", "b"); s.readAll() }, ""},
+
+		"sent during a purge":   {func(s *script) { purge := s.purge(); s.ack(0); purge.Done(); s.readRecovered() }, ""},
+		"sent after a purge":    {func(s *script) { s.purge().Done(); s.ack(0); s.readRecovered() }, NoLoss},
+		"node misses a purge":   {func(s *script) { s.purge().Done(); s.ack(0); s.readAll() }, ""},
+		"sent after its effect": {func(s *script) { s.ack(0); s.purge(); s.ack(0); s.readRecovered() }, NoLoss},
+		"purge repeated":        {func(s *script) { s.ack(0); s.purge(); s.ack(0); s.ack(0) }, OneHistory},
+		"two purges":            {func(s *script) { s.ack(0); s.purge(); s.purge(); s.ack(0); s.readRecovered(s.ack(0)) }, ""},
+		"discard refused":       {func(s *script) { s.ack(0); s.Reset(only).Refused(); s.readAll() }, NoLoss},
+
+		"recovery skips offsets":  {func(s *script) { s.ack(0); s.Recover(only, nil).Done(); s.readRecovered(s.ack(1000)) }, ""},
+		"recovery reuses offsets": {func(s *script) { s.ack(0); s.Recover(only, nil); s.ack(0) }, OneHistory},
+		"sent after a recovery":   {func(s *script) { s.Recover(only, nil).Done(); s.ack(1000); s.readRecovered() }, NoLoss},
+
+		"stall beside small unread polls": {func(s *script) { s.leaveUnread(100); s.stallReader() }, NoStall},
+		"stall during a purge":            {func(s *script) { s.purge(); s.stallReader() }, ""},
+		"stall after a purge":             {func(s *script) { s.purge(); s.Recovered(nil); s.stallReader() }, NoStall},
+
+		"guaranteed delivery": {func(s *script) { s.StayWithinGuarantees(); s.leaveUnread(1000); s.stallReader() }, NoStall},
+		"guaranteed message":  {func(s *script) { s.StayWithinGuarantees(); s.ack(0); s.destroy(Lost); s.readAll() }, NoLoss},
+	} {
+		s := newScript(KeepAll)
+		tt.events(s)
+		if v := s.Check(); v == nil && tt.want != "" || v != nil && v.Invariant != tt.want {
+			t.Errorf("%s: got %v, want %q", name, v, tt.want)
+		}
+	}
+}
+
+func TestDamageStaysWithinGuarantees(t *testing.T) {
+	s := newScript(KeepAll)
+	s.StayWithinGuarantees()
+	expect := func(what string, got, want bool) {
+		t.Helper()
+		if got != want {
+			t.Fatalf("%s: got %t", what, got)
+		}
+	}
+	before := s.now()
+	expect("first node", s.PermitNodeDamage("a", Unflushed), true)
+	expect("same node", s.TryDamage("a", Lost, only), true)
+	expect("second copy", s.TryDamage("b", Lost, only), false)
+	expect("second node", s.DamageMetadata("b", Lost, false), false)
+	expect("shrink", s.TryLimitFactor(1, only.Topic), false)
+	expect("outdated report", s.Repaired("a", before), false)
+	expect("wait", s.AwaitsRepair("b"), true)
+	expect("repair", s.Repaired("a", s.now()), true)
+	expect("after the repair", s.TryDamage("b", Corrupt, only), true)
+	s.Repaired("b", s.now())
+	expect("beside latent corruption", s.PermitNodeDamage("c", Lost), false)
+	expect("exceeded", s.Tally().Exceeded, false)
+}
+
+func TestTally(t *testing.T) {
+	s := newScript(ByAge)
+	s.ack(0)
+	s.purge().Done()
+	s.ack(0)
+	s.ack(1)
+	s.destroy(Unflushed, 0)
+	s.Blame("power loss")
+	s.ack(1)
+	s.send(Send{}, Unknown, 0)
+	s.Recovered(nil)
+	s.ClockWrong(-time.Hour)
+	s.ack(2)
+	want := Tally{
+		Acknowledged: 5, Faults: map[Cause]int{UnflushedMajority: 1, WrongClock: 1},
+		Rows: map[string]int{"power loss": 1, "the clock rows": 1}, Commands: map[Cause]int{Purged: 1},
+	}
+	if got := s.Tally(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,97 @@
+package simulation
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/test/simulation/model"
+)
+
+// storedMessage identifies a message on a disk. A deposed leader may have another one at the same offset.
+type storedMessage struct{ offset, term, timestamp uint64 }
+
+var errTornWrite = errors.New("the log ends at a torn write")
+
+// inflict is node.inflict for the step's target.
+func (s *step) inflict(damage func()) {
+	s.node.inflict(damage)
+	s.history.Blame(s.Row)
+}
+
+// inflict does damage of which the model has just been told, and which takes no time. For each partition that this takes beyond the
+// promise, it tells the model which messages are left.
+func (n *node) inflict(damage func()) {
+	w, now := n.w, n.w.now()
+	before := map[model.Partition]map[storedMessage]bool{}
+	for _, p := range w.partitions() {
+		if w.history.Endangered(p, now) && !w.history.Resetting(p) {
+			before[p] = storedMessages(p, append(without(w.members(), n), n))
+		}
+	}
+	damage()
+	for p, had := range before {
+		placed := w.view.Load().placements[p]
+		voters := slices.DeleteFunc(w.members(), func(n *node) bool {
+			return n.leaving.Load() || !slices.Contains(placed.Replicas, n.name) || slices.Contains(placed.Adding, n.name)
+		})
+		left := survivingOffsets(had, storedMessages(p, voters))
+		w.log("model", "%v is beyond the guarantees: %d messages were on its disks, and %d offsets are demanded", p, len(had), len(left))
+		w.history.Survived(p, now, left)
+	}
+}
+
+// survivingOffsets returns the offsets at which no message was destroyed. That includes those before the local logs, which are offloaded
+// or deleted.
+func survivingOffsets(before, after map[storedMessage]bool) map[uint64]bool {
+	left, first := map[uint64]bool{}, uint64(mostMessages)
+	for m := range before {
+		left[m.offset], first = true, min(first, m.offset)
+	}
+	for offset := uint64(0); offset < first && len(before) > 0; offset++ {
+		left[offset] = true
+	}
+	for m := range before {
+		if !after[m] {
+			delete(left, m.offset)
+		}
+	}
+	return left
+}
+
+// storedMessages returns the intact messages of a partition on some nodes.
+func storedMessages(p model.Partition, nodes []*node) map[storedMessage]bool {
+	all := map[storedMessage]bool{}
+	for _, n := range nodes {
+		for dir, of := range n.replicaDirs() {
+			if of == p {
+				maps.Copy(all, n.messagesIn(dir, n.w.history.Damaged(n.name, p) == model.Corrupt))
+			}
+		}
+	}
+	return all
+}
+
+// messagesIn returns the intact messages of a replica since its last purge. Unless it is corrupt, its first invalid record is its end.
+func (n *node) messagesIn(dir string, corrupt bool) map[storedMessage]bool {
+	var disk *vfs.Mem
+	n.withDisk(func(d *vfs.Mem) { disk = d })
+	messages := map[storedMessage]bool{}
+	_ = segment.Dump(disk, dir, func(item segment.DumpItem) error { // what it cannot read is no copy
+		switch r, isRecord := item.(*segment.DumpRecord); {
+		case item.Corrupt() && !corrupt:
+			return errTornWrite
+		case item.Corrupt() || !isRecord:
+		case r.Generation != nil:
+			clear(messages)
+		case r.DumpData != nil && r.Marker != "gap":
+			for i := range uint64(min(r.Count, mostMessages)) {
+				messages[storedMessage{r.Offset + i, r.Term, r.Timestamp}] = true
+			}
+		}
+		return nil
+	})
+	return messages
+}
