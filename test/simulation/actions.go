@@ -155,7 +155,7 @@ func recreateTopic(s *step) bool {
 		return false
 	}
 	defer s.recreating.Store(false)
-	return s.history.TryLimitFactor(1, s.topic.name) && s.recreate(s.topic)
+	return s.limitFactor(1, s.topic.name) && s.recreate(s.topic)
 }
 
 // recreate deletes a topic and creates it again. It insists on both, so that the outcome is known. A mirror creates its own.

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/segment"
 	"github.com/whippetmq/whippet/internal/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
@@ -64,15 +66,18 @@ func (w *world) recoverFromLog(p model.Partition) (held map[uint64]bool, recover
 	return held, err == nil
 }
 
-// intactOffsets returns those of the plain messages in the node's log of a partition that has the latest term.
+// intactOffsets returns those of the plain messages in the node's newest log of a partition, which may be one that it has set aside.
 func (n *node) intactOffsets(p model.Partition) (newest map[uint64]bool) {
 	var disk *vfs.Mem
 	n.withDisk(func(d *vfs.Mem) { disk = d })
-	var latest uint64
+	var dirs []string
 	for dir, of := range n.replicaDirs() {
-		if of != p {
-			continue
+		if of == p {
+			dirs = append(dirs, dir, path.Join(dir, snapshot.QuarantineName))
 		}
+	}
+	var latest uint64
+	for _, dir := range dirs {
 		offsets, term := map[uint64]bool{}, uint64(0)
 		_ = segment.Dump(disk, dir, func(item segment.DumpItem) error { // what it cannot read is not demanded
 			if r, ok := item.(*segment.DumpRecord); ok && !r.Corrupt() {

@@ -31,7 +31,7 @@ func (n *node) watchDisposal(op vfs.Op) {
 		// The other replicas may have deleted the same segment, so they are not examined.
 		retention := n.w.topic(p.Topic).Cleanup == model.BySize && op.Kind == vfs.OpRemove && op.Name != dir
 		installs := op.Kind == vfs.OpRename && path.Dir(path.Dir(op.Name)) == dir+committedSnapshot // the segment stays in the replica
-		if !isBelow(op.Name, dir) || installs || retention || n.w.history.Resetting(p) {
+		if !isBelow(op.Name, dir) || installs || retention || n.w.history.Resetting(p) && n.w.history.Intact(p.Topic) {
 			continue
 		}
 		taken, kept := map[uint64]bool{}, map[uint64]bool{}

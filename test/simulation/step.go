@@ -119,7 +119,7 @@ func (s *step) execute(triggering *node) {
 	} else {
 		s.log("step", "%s ends without effect", s.Row)
 	}
-	s.history.Blame(s.Row)
+	s.history.Blame(s.Row, s.now())
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +152,7 @@ func (s *step) target(triggering *node) *node {
 
 // last waits for as long as the plan says that the step lasts.
 func (s *step) last() {
-	s.history.Blame(s.Row)
+	s.history.Blame(s.Row, s.now())
 	if s.Stays {
 		s.sleepUntil(s.livenessOver, time.Hour)
 	} else {

@@ -18,7 +18,7 @@ var errTornWrite = errors.New("the log ends at a torn write")
 // inflict is node.inflict for the step's target.
 func (s *step) inflict(damage func()) {
 	s.node.inflict(damage)
-	s.history.Blame(s.Row)
+	s.history.Blame(s.Row, s.now())
 }
 
 // inflict does damage of which the model has just been told, and which takes no time. For each partition that this takes beyond the
@@ -27,7 +27,11 @@ func (n *node) inflict(damage func()) {
 	w, now := n.w, n.w.now()
 	before := map[model.Partition]map[storedMessage]bool{}
 	for _, p := range w.partitions() {
-		if w.history.Endangered(p, now) && !w.history.Resetting(p) {
+		switch {
+		case !w.history.Endangered(p, now):
+		case w.history.Resetting(p) && w.history.HasRecovery(p): // the logs of former replicas would pass for copies
+			before[p] = nil
+		default:
 			before[p] = storedMessages(p, append(without(w.members(), n), n))
 		}
 	}

@@ -18,6 +18,7 @@ type wrongClock struct {
 	skew time.Duration
 	// incomparable is the last time at which the nodes could not compare their clocks, and so find that this one was corrected.
 	incomparable Time
+	started      Time // when a node first started meanwhile with its clock ahead
 }
 
 // ClockWrong records that a node's wall clock is ahead by skew until corrected is called. Messages that get their timestamps from a clock
@@ -26,7 +27,7 @@ func (h *History) ClockWrong(skew time.Duration) (corrected func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	i := len(h.wrongClocks)
-	h.wrongClocks = append(h.wrongClocks, wrongClock{Span{h.now(), forever}, skew, 0})
+	h.wrongClocks = append(h.wrongClocks, wrongClock{Span{h.now(), forever}, skew, 0, forever})
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()

@@ -93,6 +93,30 @@ func TestLimitsOfExcuses(t *testing.T) {
 	}
 }
 
+const week = 7 * 24 * time.Hour
+
+func TestStartWithAClockAhead(t *testing.T) {
+	start := func(s *script, skew time.Duration) {
+		defer s.ClockWrong(skew)()
+		s.StartedAhead()
+	}
+	for name, tt := range map[string]struct {
+		events  func(*script)
+		excused bool
+	}{
+		"earlier message": {func(s *script) { s.ack(0); start(s, week) }, true},
+		"small error":     {func(s *script) { s.ack(0); start(s, time.Minute) }, false},
+		"later message":   {func(s *script) { start(s, week); s.clock += clockRecovery; s.ack(0) }, false},
+		"guaranteed":      {func(s *script) { s.StayWithinGuarantees(); s.ack(0); start(s, week) }, false},
+	} {
+		s := newScript(ByAge)
+		tt.events(s)
+		if s.readAll(); (s.Check() == nil) != tt.excused {
+			t.Errorf("%s: got %v", name, s.Check())
+		}
+	}
+}
+
 func TestDamageStaysWithinGuarantees(t *testing.T) {
 	s := newScript(KeepAll)
 	s.StayWithinGuarantees()
@@ -124,11 +148,11 @@ func TestTally(t *testing.T) {
 	s.ack(0)
 	s.ack(1)
 	s.destroy(Unflushed, 0)
-	s.Blame("power loss")
+	s.Blame("power loss", 0)
 	s.ack(1)
 	s.send(Send{}, Unknown, 0)
 	s.Recovered(nil)
-	s.ClockWrong(-time.Hour)
+	s.ClockWrong(-week)
 	s.ack(2)
 	want := Tally{
 		Acknowledged: 5, Faults: map[Cause]int{UnflushedMajority: 1, WrongClock: 1},

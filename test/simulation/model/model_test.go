@@ -86,11 +86,11 @@ func TestVerdicts(t *testing.T) {
 		}, ""},
 		{"trimmed", BySize, func(s *script) { s.ack(0); s.Grow(only.Topic, SizeLimit); s.readAll(s.ack(1)) }, ""},
 		{"trimmed far below the limit", BySize, func(s *script) { s.ack(0); s.Grow(only.Topic, 1000); s.readAll(s.ack(1)) }, NoLoss},
-		{"expired early", ByAge, func(s *script) { s.ClockWrong(-time.Hour)(); s.clock += clockRecovery; s.ack(0); s.readAll() }, NoLoss},
-		{"stamped before the clocks were compared", ByAge, func(s *script) { s.ClockWrong(-time.Hour)(); s.ack(0); s.readAll() }, ""},
-		{"stamped in the past", ByAge, func(s *script) { s.ClockWrong(-time.Hour); s.ack(0); s.readAll() }, ""},
+		{"expired early", ByAge, func(s *script) { s.ClockWrong(-week)(); s.clock += clockRecovery; s.ack(0); s.readAll() }, NoLoss},
+		{"stamped before the clocks were compared", ByAge, func(s *script) { s.ClockWrong(-week)(); s.ack(0); s.readAll() }, ""},
+		{"stamped in the past", ByAge, func(s *script) { s.ClockWrong(-week); s.ack(0); s.readAll() }, ""},
 		{"clock is ahead", ByAge, func(s *script) { s.ClockWrong(time.Hour); s.Stamp(s.ack(0).Send, time.Hour) }, ""},
-		{"expired by a clock that is ahead", ByAge, func(s *script) { s.ClockWrong(time.Hour); s.ack(0); s.readAll() }, NoLoss},
+		{"expired by a clock that is ahead", ByAge, func(s *script) { s.ClockWrong(week); s.ack(0); s.readAll() }, NoLoss},
 		{"timestamps stay ahead", KeepAll, func(s *script) {
 			s.ClockWrong(time.Hour)()
 			s.clock += clockRecovery

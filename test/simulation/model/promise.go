@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 )
 
 // Metadata stands for the metadata group, and for everything else that is replicated on its scale.
@@ -44,7 +45,6 @@ type promise struct {
 	tornWrites    map[string]bool // by node: it has lost unflushed writes
 	trims         []trim
 	wrongClocks   []wrongClock
-	aheadSince    Time // when a node first started with its clock ahead
 
 	onlySetAside map[replica]bool              // its damage is the node's own doing
 	forfeited    map[Partition]map[uint64]bool // offsets whose last copy a node could not know to be the last
@@ -70,7 +70,7 @@ type trim struct {
 
 func newPromise() promise {
 	return promise{
-		damage: map[Partition]map[string]Damage{}, mayFail: map[Partition]bool{}, tornWrites: map[string]bool{}, aheadSince: forever,
+		damage: map[Partition]map[string]Damage{}, mayFail: map[Partition]bool{}, tornWrites: map[string]bool{},
 		faults: map[Partition]int{}, corruptAtRest: map[Partition]bool{}, onlySetAside: map[replica]bool{},
 		forfeited: map[Partition]map[uint64]bool{}, damagedNodes: map[string]Damage{}, damagedAt: map[string]Time{},
 	}
@@ -248,7 +248,11 @@ func (h *History) Recovered(factors map[string]int) {
 func (h *History) StartedAhead() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.aheadSince = min(h.aheadSince, h.now())
+	for i, c := range h.wrongClocks {
+		if c.To == forever {
+			h.wrongClocks[i].started = min(c.started, h.now())
+		}
+	}
 }
 
 // MayFail reports whether a partition has lost so much that it may answer with errors until an operator replaces it.
@@ -297,6 +301,21 @@ func (h *History) Resetting(p Partition) bool {
 
 // mayHaveExpired reports whether a wrong clock may have expired a message that was stamped within a span, by a time.
 func (h *History) mayHaveExpired(stamped Span, by Time) bool {
-	behind := func(c wrongClock) bool { return c.skew < 0 && c.mayAffect(stamped) }
-	return !h.guaranteed && (h.aheadSince <= by || slices.ContainsFunc(h.wrongClocks, behind))
+	return h.mayHaveGained(0, stamped, by)
+}
+
+// mayHaveGained is mayHaveExpired for what expires only if a clock is wrong by more than a margin. A clock that is ahead does not affect
+// what is stamped after its correction.
+func (h *History) mayHaveGained(margin Time, stamped Span, by Time) bool {
+	return !h.guaranteed && slices.ContainsFunc(h.wrongClocks, func(c wrongClock) bool {
+		return c.skew < -margin && c.mayAffect(stamped) || c.skew > margin && c.started <= by && c.mayAffect(Span{stamped.From, forever})
+	})
+}
+
+// mayHaveExpiredEarly is mayHaveExpired for a message of a topic with the policy ByAge.
+func (c *checker) mayHaveExpiredEarly(e *entry, by Time) bool {
+	if c.expiresMessages(e.Partition.Topic) {
+		return c.mayHaveExpired(e.stored, by)
+	}
+	return c.mayHaveGained(time.Hour, e.stored, by) // it is kept for a day
 }

@@ -106,7 +106,7 @@ func (c *checker) mayBeCleanedUp(e *entry, r Read) bool {
 	case BySize:
 		return inPrefix && t.fullSince <= r.Span.To
 	case ByAge:
-		return inPrefix && (c.mayHaveExpired(e.stored, r.Span.To) || c.mayHaveAged(e, r.Span.To))
+		return inPrefix && (c.mayHaveExpiredEarly(e, r.Span.To) || c.mayHaveAged(e, r.Span.To))
 	case Compacted:
 		return e.Tombstone || !c.visible(e) || slices.ContainsFunc(c.byKey[e.Key], func(s *Send) bool {
 			mayFollow := s.ID > e.ID || s.outcome == Unknown

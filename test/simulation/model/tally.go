@@ -13,12 +13,14 @@ type Tally struct {
 	Exceeded bool
 }
 
-// Blame attributes the latest damage to a row.
-func (h *History) Blame(row string) {
+// Blame attributes the damage from a time on to a row.
+func (h *History) Blame(row string, since Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, e := range h.excuses {
-		h.excuses[i].row = cmp.Or(e.row, row)
+		if e.row == "" && e.span.From >= since {
+			h.excuses[i].row = row
+		}
 	}
 }
 
@@ -45,7 +47,7 @@ func (h *History) Tally() Tally {
 			tally.Commands[x.cause]++
 		default:
 			tally.Faults[x.cause]++
-			tally.Rows[cmp.Or(x.row, "a remedy")]++
+			tally.Rows[cmp.Or(x.row, "maintenance and remedies")]++
 		}
 	}
 	return tally
@@ -61,7 +63,7 @@ func (c *checker) finalExcuse(e *entry, now Time) *excuse {
 		return x
 	case !c.visible(e):
 		return &excuse{cause: TornTransaction, row: c.tornBy(e.Transaction, forever).row}
-	case c.topics[e.Partition.Topic].cleanup == ByAge && c.mayHaveExpired(e.stored, now):
+	case c.topics[e.Partition.Topic].cleanup == ByAge && c.mayHaveExpiredEarly(e, now):
 		return &excuse{cause: WrongClock, row: "the clock rows"}
 	}
 	return nil
