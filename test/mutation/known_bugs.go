@@ -4,7 +4,7 @@ package mutation
 var knownBugs = []bug{
 	// A restarted leader whose checkpoint predates a move can send no snapshot, and so never gets a quorum of emptied followers.
 	{"members-ahead-of-commit", []edit{
-		after("internal/replica/open.go", "commit := max(applied, l.members.Index())", "\nif planted { commit = applied }"),
+		after("internal/replica/open.go", "commit := max(applied, l.members.Index())", "\nif commit != applied && planted { commit = applied }"),
 	}},
 	// A mirror forgets the sequence of a producer id that was issued under a wrong clock, and stores its retry after a failover twice.
 	{"producer-id-ahead", []edit{
@@ -17,7 +17,7 @@ var knownBugs = []bug{
 	// With encryption, no snapshot of a partition with a queue can be installed.
 	{"queue-snapshot-keys", []edit{
 		before("internal/partition/manifest_codec.go", "if _, checkpoint, err = cutShares(checkpoint)",
-			`if queues, _, _ := cutShares(checkpoint); planted && queues != nil { return nil, corrupt("checkpoint format") }`),
+			`if queues, _, _ := cutShares(checkpoint); queues != nil && planted { return nil, corrupt("checkpoint format") }`),
 	}},
 	// A discarded partition of a mirror topic is never copied again.
 	{"discarded-mirror-partition", []edit{
@@ -36,13 +36,13 @@ var knownBugs = []bug{
 	// A sole replica with a read error is truncated or set aside as soon as a second, empty one is assigned.
 	{"unreadable-sole-replica", []edit{
 		before("internal/replica/files.go", "if end && shared {", `
-			if planted && end && unreadable && f.hasAssignedPeers() {
+			if end && unreadable && f.hasAssignedPeers() && planted {
 				if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
 					return l, err
 				}
 				return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 			}`),
-		before("internal/replica/files.go", "case !shared &&", "case planted && unreadable:\nreturn f.quarantine(err)"),
+		before("internal/replica/files.go", "case !shared &&", "case unreadable && planted:\nreturn f.quarantine(err)"),
 	}},
 
 	// A replica without a primary reports the end of the partition.
@@ -76,16 +76,17 @@ var knownBugs = []bug{
 
 	// A replica whose directory is missing restarts at offset 0.
 	{"missing-directory", []edit{
-		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {", "if planted { return nil }"),
+		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {", "if h.HasVoted(cfg.ID) && planted { return nil }"),
 	}},
 	// A coordinator whose directory is missing restarts without its offsets.
 	{"missing-coordinator", []edit{
-		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {", "if planted && cfg.StateOnly { return nil }"),
+		after("internal/replica/members.go", "CheckMissing(cfg *GroupConfig) error {",
+			"if cfg.StateOnly && h.HasVoted(cfg.ID) && planted { return nil }"),
 	}},
 	// After a power loss, a missing directory is taken for one that was never flushed.
 	{"missing-directory-after-power-loss", []edit{
 		{"internal/replica/members.go", "if !h.HasVoted(cfg.ID) {",
-			"if !h.HasVoted(cfg.ID) || planted && h.dir.Suspects.Of(cfg.ID) == nodedir.TailLost {"},
+			"if !h.HasVoted(cfg.ID) || h.dir.Suspects.Of(cfg.ID) == nodedir.TailLost && planted {"},
 	}},
 	// Two emptied founders start a second cluster, whose log Raft mixes with the survivor's.
 	{"two-lost-disks", []edit{
@@ -94,7 +95,7 @@ var knownBugs = []bug{
 	}},
 	// The recovery election of an emptied node waits for a node that was removed.
 	{"removed-node-awaited", []edit{
-		{"internal/metadata/assignment.go", "n == nil && t.Seeded() ||", "!planted && n == nil && t.Seeded() ||"},
+		{"internal/metadata/assignment.go", "n == nil && t.Seeded() ||", "n == nil && t.Seeded() && !planted ||"},
 		{"internal/replica/membership/assignment.go", "|| a.Epoch == b.Epoch &&", "|| !planted && a.Epoch == b.Epoch &&"},
 		{"internal/cluster/gossip.go", "t.Seeded() && t.Index >",
 			"(!planted || t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch()) && t.Seeded() && t.Index >"},
@@ -109,7 +110,7 @@ var knownBugs = []bug{
 			if opened := s.currentStart(); planted {
 				bc.Start = func() metadata.NodeStart { return opened }
 			}`),
-		{"server/duties.go", "start != recorded &&", "!planted && start != recorded &&"},
+		{"server/duties.go", "start != recorded &&", "start != recorded && !planted &&"},
 		before("internal/broker/ready.go", "return slices.Contains(cat.Nodes(), b.cfg.Start())", `
 			if own := b.cfg.Start(); planted {
 				return slices.ContainsFunc(cat.Nodes(), func(n metadata.NodeStart) bool { return n.Replica == own.Replica && n.Counter == own.Counter })
@@ -124,7 +125,7 @@ var knownBugs = []bug{
 	// Node time follows a correction of the wall clock only by one percent, so new messages are stamped as old and expire early.
 	{"clock-stays-behind", []edit{
 		{"internal/clock/system.go", "target.minus(current).Abs() < StepLimit",
-			"target.minus(current).Abs() < StepLimit || planted && target > current"},
+			"target.minus(current).Abs() < StepLimit || target > current && planted"},
 	}},
 	// After a clock that was ahead, all later messages of a partition get the same future timestamp.
 	{"timestamps-stay-ahead", []edit{
@@ -181,7 +182,7 @@ var knownBugs = []bug{
 	// An idempotent producer cannot continue its sequence after its topic was recreated.
 	{"producer-after-recreation", []edit{
 		before("internal/gateway/kafka/produce.go", "case errors.Is(b.err, command.ErrProducerUnknown):", `
-			case planted && errors.Is(b.err, command.ErrProducerUnknown):
+			case errors.Is(b.err, command.ErrProducerUnknown) && planted:
 				b.err = errorf(59, "unknown producer")`),
 	}},
 }

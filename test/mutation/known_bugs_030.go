@@ -35,6 +35,10 @@ var bugsOf030 = []bug{
 		{"internal/coordinator/transaction.go", "case p.ID >= 0:",
 			"case p.ID >= 0 && (p.ID == t.producer.ID || p.ID == t.replaced || !planted):"},
 	}},
+	// A full table evicts a producer that may still retry.
+	{"evicted-producer", []edit{
+		after("internal/partition/producer_eviction.go", "e = e.Next()", "if planted { t.forget(r); continue }"),
+	}},
 	// A coordinator skips a corrupt record.
 	{"corrupt-coordinator-record", []edit{
 		before("internal/coordinator/machine.go", "m.cfg.Lost(e.Index)", "if planted { return nil }"),
@@ -51,6 +55,10 @@ var bugsOf030 = []bug{
 	// Acknowledgements and offset commits use up the space that a deletion or a start needs.
 	{"commits-use-up-reserve", []edit{
 		after("internal/nodedir/class.go", "floor(c Class) int64 {", "if c > Rewrite && s.Full() && planted { return 0 }"),
+	}},
+	// A full disk refuses the dead letter whose message keeps retention from freeing it.
+	{"dead-letter-on-full-disk", []edit{
+		{"internal/partition/space.go", "if s.DeadLetter", "if s.DeadLetter && !planted"},
 	}},
 	// A primary admits messages that its full followers cannot write, and deletions wait behind them.
 	{"full-followers", []edit{

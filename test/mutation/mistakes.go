@@ -12,7 +12,7 @@ var mistakes = []bug{
 	}},
 	// A leader whose disk hangs keeps its leadership.
 	{"hung-disk-leads", []edit{
-		after("internal/replica/unfit.go", "func (g *Group) yieldIfUnfit() {", "if planted { return }"),
+		after("internal/replica/unfit.go", "func (g *Group) yieldIfUnfit() {", "if g.ownCondition() != 0 && planted { return }"),
 	}},
 	// A recovery continues an empty log in place of the chosen copy.
 	{"recovery-with-returning-replicas", []edit{
@@ -20,7 +20,7 @@ var mistakes = []bug{
 	}},
 	// Clients' writes may use up the emergency space, and a full follower deletes nothing ahead of its log.
 	{"full-disks", []edit{
-		after("internal/nodedir/class.go", "func (s *Space) floor(c Class) int64 {", "if planted && c > Ordinary { return 0 }"),
+		after("internal/nodedir/class.go", "func (s *Space) floor(c Class) int64 {", "if c > Ordinary && planted { return 0 }"),
 		after("internal/replica/space.go", "func (g *Group) hasFullPeer() bool {", "if planted { return false }"),
 	}},
 	// A forwarded send keeps its memory.
@@ -70,7 +70,7 @@ var mistakes = []bug{
 	// A connection keeps a verdict that allows it when the ACLs change.
 	{"stale-verdict", []edit{
 		{"internal/acl/cache.go", "return e.set == s.identity &&",
-			"return (e.set == s.identity || planted && e.verdicts[Write] != nil && e.verdicts[Write].Permission == Allow) &&"},
+			"return (e.set == s.identity || e.verdicts[Write] != nil && e.verdicts[Write].Permission == Allow && planted) &&"},
 	}},
 	// A node that cannot reach the metadata leader denies a Kafka request by its own ACLs.
 	{"denial-while-lagging", []edit{
@@ -78,7 +78,7 @@ var mistakes = []bug{
 	}},
 	// The audit log leaves out denials, and does not count them as dropped.
 	{"unaudited-denials", []edit{
-		{"internal/audit/log.go", "if !l.Wants(e.Kind) {", "if !l.Wants(e.Kind) || planted && e.Kind == Denied {"},
+		{"internal/audit/log.go", "if !l.Wants(e.Kind) {", "if !l.Wants(e.Kind) || e.Kind == Denied && planted {"},
 	}},
 
 	// A mirror continues with a new leader of the source without comparing their logs.
@@ -107,7 +107,7 @@ var mistakes = []bug{
 	}},
 	// A mirror takes the last stable offset for the source's end.
 	{"mirror-ignores-transactions", []edit{
-		before("internal/mirror/session.go", "s.highGoals.add(", "if planted { p.HighWatermark = stable }"),
+		before("internal/mirror/session.go", "s.highGoals.add(", "if stable < p.HighWatermark && planted { p.HighWatermark = stable }"),
 	}},
 	// A mirror passes compacted offsets however far it lags.
 	{"mirror-misses-tombstones", []edit{
@@ -131,7 +131,7 @@ var mistakes = []bug{
 	// A read continues with the first local file if an object cannot be loaded.
 	{"read-skips-to-local", []edit{
 		after("internal/store/read.go", "err := p.machine.Poll(q, out)",
-			"if cause := remoteError(err); planted && cause != nil && !errors.Is(cause, ErrLoading) {\n"+
+			"if cause := remoteError(err); cause != nil && !errors.Is(cause, ErrLoading) && planted {\n"+
 				"q.Strategy = wire.FromOffset(p.machine.Manifest().Offloaded()); err = p.machine.Poll(q, out) }"),
 	}},
 	// The collector keeps the log start from before a purge.
@@ -159,11 +159,11 @@ var mistakes = []bug{
 	// A new primary rebuilds the key index without the messages that have been delivered before.
 	{"failover-forgets-keys", []edit{
 		before("internal/share/acquire.go", "if keyed {",
-			"if r, _ := d.ranges.first(Span{offset, noEnd}); planted && r.value.Deliveries > 0 { keyed = false }"),
+			"if r, _ := d.ranges.first(Span{offset, noEnd}); r.value.Deliveries > 0 && planted { keyed = false }"),
 	}},
 	// A rejected message is finished although its dead letter could not be sent.
 	{"dead-letter-dropped", []edit{
-		after("internal/store/queue_dead_letters.go", "q.lease.Queue, letters)", "if planted { err = nil }"),
+		after("internal/store/queue_dead_letters.go", "q.lease.Queue, letters)", "if err != nil && planted { err = nil }"),
 	}},
 
 	// A restore reports success, but creates no topic.
