@@ -41,9 +41,15 @@ type coldTopic struct {
 }
 
 // startColdTopic starts three nodes. With replicated, the client's node follows partition 0; otherwise it has no replica.
-func startColdTopic(machines *fleet, replicated bool) *coldTopic {
+func startColdTopic(machines *fleet, replicated bool, more ...Option) *coldTopic {
 	c := &coldTopic{objects: simstore.New()}
-	machines.option = func(int) Option { return WithObjectStore(c.objects) }
+	machines.option = func(int) Option {
+		return func(o *options) {
+			for _, option := range append([]Option{WithObjectStore(c.objects)}, more...) {
+				option(o)
+			}
+		}
+	}
 	name, config := wire.Option{Key: "kafka_name", Value: wire.StringValue("cold")}, func(c *Config) {
 		withKafka(c)
 		checkingRetentionOften(c)
@@ -420,6 +426,33 @@ func TestColdKafkaFetch(t *testing.T) {
 					t.Errorf("fetched from %d up to %d", offset, next)
 				}
 			})
+		}
+	})
+}
+
+// In a partition with transactions, the search for the last messages examines more of them than the cache of 1 MiB holds.
+func TestLastMessagesAreFoundBeyondTheCache(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, machines *fleet) {
+		c := startColdTopic(machines, true, func(o *options) { o.memory = 32 << 20 })
+		p := c.kafka.producer("p")
+		p.topic = "cold"
+		c.kafka.want("produce", p.produce(12, 0, 0, "aborted"), nil)
+		c.kafka.want("abort", p.abort(5), nil)
+		p.awaitState("CompleteAbort")
+		const messages = 8
+		for i := range messages {
+			c.say(0, fmt.Sprintf("%-*d", 200<<10, i))
+			c.seal()
+		}
+		c.offload(2 + messages)
+		for _, count := range []uint32{1, 5, 2, messages} {
+			q := pollRequest(c.stream, c.topic, 0, 0, count)
+			q.Strategy = wire.FromLast()
+			fitting := min(int(count), 2) // a reply omits what exceeds its share of the cache
+			if got, _ := c.poll(q); len(got) != fitting || strings.TrimSpace(got[0]) != fmt.Sprint(messages-fitting) {
+				t.Errorf("the last %d messages are %.3q", count, got)
+			}
 		}
 	})
 }

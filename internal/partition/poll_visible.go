@@ -22,10 +22,11 @@ type visibleRead struct {
 	abortFilter
 
 	hidden *hiddenRanges
+	counts *visibleCounts
 }
 
 func (p *Replica) newVisibleRead(s readState, t *transactionTable) *visibleRead {
-	return &visibleRead{abortFilter: abortFilter{p: p, s: s}, hidden: &t.hidden}
+	return &visibleRead{abortFilter: abortFilter{p: p, s: s}, hidden: &t.hidden, counts: &t.counts}
 }
 
 // check returns the error of a read. One that overlaps a pass, an offload or a purge may have passed over segments that were replaced,
@@ -103,29 +104,19 @@ func (v *visibleRead) findLast(count, start, end uint64) (found offsetRange, err
 	}
 	low := max(start, v.s.image.Boundary())
 	for to, size := end, max(2*count, minLastWindow); to > low; size *= 2 {
-		window, visible := offsetRange{to - min(size, to-low), to}, uint64(0)
+		window := offsetRange{to - min(size, to-low), to}
 		if local := v.s.manifest.Offloaded(); to > local { // recent messages must not depend on the object store
 			window.from = max(window.from, local)
 		}
-		if err := v.eachVisible(window, func(r offsetRange) bool {
-			visible, found.to = visible+r.to-r.from, max(found.to, r.to)
-			return true
-		}); err != nil {
+		all, err := v.countVisible(window, math.MaxUint64)
+		if err != nil {
 			return found, err
 		}
-		if visible >= count {
-			surplus := visible - count
-			err := v.eachVisible(window, func(r offsetRange) bool {
-				if surplus < r.to-r.from {
-					found.from = r.from + surplus
-					return false
-				}
-				surplus -= r.to - r.from
-				return true
-			})
-			return found, err
+		if found.to = max(found.to, all.next); all.count >= count {
+			first, err := v.countVisible(window, all.count-count+1)
+			return offsetRange{offsetBefore(first.next), found.to}, err
 		}
-		count, to = count-visible, window.from
+		count, to = count-all.count, window.from
 	}
 	if found.to == 0 {
 		found.to = min(low, end)
