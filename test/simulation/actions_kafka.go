@@ -44,7 +44,7 @@ func reassignWithKafka(s *step) bool {
 			return errNothingToDo
 		}
 		replicas[s.rng.IntN(len(replicas))] = pick(s.rng, spare...)
-		moved, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{topic: {id: replicas}})
+		moved, err := admin.AlterPartitionAssignments(kadm.ForbidAlterRf(ctx), kadm.AlterPartitionAssignmentsReq{topic: {id: replicas}})
 		if err = errors.Join(err, moved.Error()); err != nil {
 			return err
 		}

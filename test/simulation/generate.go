@@ -67,6 +67,7 @@ func Generate(seed uint64) Plan {
 	addOperations(&p)
 	addNetwork(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	useReassignments(&p)
 	addThrottled(&p)
 	addFullDisks(&p)
 	addProportions(&p)

@@ -37,7 +37,7 @@ func encryption(c Cluster) bool   { return c.Encrypted }
 
 func allRows() []row {
 	return slices.Concat(actions, faults, idleClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows, maintenanceRows,
-		networkRows)
+		networkRows, []row{reassignmentRow})
 }
 
 func findRow(name string) *row {
