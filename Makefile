@@ -196,6 +196,11 @@ interop-cluster: ## both of them against clusters of three nodes with split prim
 interop-kafka: build ## Kafka's clients and tools, unmodified, against real nodes (downloads them first; minutes; RUN=Clients/java for one)
 	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
 
+.PHONY: kafka-diff
+kafka-diff: build ## random sequences of requests on Whippet and on Apache Kafka, compared (downloads it first; minutes; ARGS='-seeds 50')
+	./test/interop/kafka/install kafka
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 2h -v ./test/kafkadiff -whippet $(CURDIR)/bin/whippet $(ARGS)
+
 S3_SERVERS ?= minio weed garage
 
 .PHONY: test-objstore

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/test/apachekafka"
 )
 
 // cluster is a set of local brokers that speak Kafka's protocol. A broker's id is its index.
@@ -99,40 +101,15 @@ func newKafkaCluster(ctx context.Context, k *kafka, dir string, nodes int) (*clu
 	if err != nil {
 		return nil, err
 	}
-	brokers, controllers := free[0], free[1]
-	var voters []string
-	for i, address := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s", i, address))
+	c := apachekafka.Cluster{
+		Java: k.javaOptions("1g"), Dir: dir, Brokers: free[0], Controllers: free[1],
+		Settings: "log.segment.delete.delay.ms=200\nlog.initial.task.delay.ms=200\n",
 	}
-	file := func(node int) string { return filepath.Join(dir, fmt.Sprintf("%d.properties", node)) }
-	for i := range nodes {
-		config := fmt.Sprintf(`process.roles=broker,controller
-node.id=%[1]d
-listeners=PLAINTEXT://%[2]s,CONTROLLER://%[3]s
-advertised.listeners=PLAINTEXT://%[2]s
-controller.listener.names=CONTROLLER
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
-controller.quorum.voters=%[4]s
-min.insync.replicas=%[5]d
-transaction.state.log.min.isr=%[5]d
-transaction.state.log.replication.factor=%[7]d
-offsets.topic.replication.factor=%[7]d
-share.coordinator.state.topic.min.isr=%[5]d
-share.coordinator.state.topic.replication.factor=%[7]d
-group.initial.rebalance.delay.ms=100
-log.dirs=%[6]s
-log.segment.delete.delay.ms=200
-log.initial.task.delay.ms=200
-`, i, brokers[i], controllers[i], strings.Join(voters, ","), nodes/2+1, filepath.Join(dir, strconv.Itoa(i)), nodes)
-		if err := os.WriteFile(file(i), []byte(config), 0o600); err != nil {
-			return nil, err
-		}
-		if out, err := k.java(ctx, "256m", "kafka.tools.StorageTool", "format", "-t", kafkaCluster, "-c", file(i)).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("format the data directory: %w\n%s", err, out)
-		}
+	if err := c.Format(ctx); err != nil {
+		return nil, err
 	}
-	command := func(node int) *exec.Cmd { return k.java(ctx, "1g", "kafka.Kafka", file(node)) }
-	return &cluster{servers: servers{name: "Kafka", dir: dir, addresses: brokers, command: command}}, nil
+	command := func(node int) *exec.Cmd { return exec.CommandContext(ctx, "java", c.Args(node)...) }
+	return &cluster{servers: servers{name: "Kafka", dir: dir, addresses: c.Brokers, command: command}}, nil
 }
 
 // start launches the nodes that are down, and waits until each lists all of them.

@@ -33,17 +33,18 @@ func fetchJars(ctx context.Context, dir, pom string, flags ...string) (*kafka, e
 	return k, nil
 }
 
-// java runs a class of the jars, with the options that the scripts of the broker give.
+// java runs a class of the jars.
 func (k *kafka) java(ctx context.Context, heap, class string, args ...string) *exec.Cmd {
-	options := []string{
-		"-Xmx" + heap, "-Xms" + heap, "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-		"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-cp", filepath.Join(k.jars, "*"), class,
-	}
-	return exec.CommandContext(ctx, "java", append(options, args...)...)
+	return exec.CommandContext(ctx, "java", append(append(k.javaOptions(heap), class), args...)...)
 }
 
-// kafkaCluster is the id of the cluster, any UUID in base64.
-const kafkaCluster = "MkU3OEVBNTcwNTJENDM2Qg"
+// javaOptions are those that the scripts of the broker give.
+func (k *kafka) javaOptions(heap string) []string {
+	return []string{
+		"-Xmx" + heap, "-Xms" + heap, "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-cp", filepath.Join(k.jars, "*"),
+	}
+}
 
 // kafkaSystem drives Kafka with franz-go.
 type kafkaSystem struct{ *cluster }
