@@ -58,7 +58,7 @@ func (c *consumerGroup) describe() Description {
 		m := c.byID[member.ID]
 		d.Members = append(d.Members, member.inClassicForm(m.target))
 		d.Consumer.Members = append(d.Consumer.Members, DescribedConsumer{member, m.target})
-		if !m.hasReachedTarget() || m.Epoch != c.g.generation && !m.IsClassic() && !m.Away {
+		if !m.hasReachedTarget() || m.Away || m.Epoch != c.g.generation && !m.IsClassic() {
 			d.Phase = Reconciling
 		}
 	}

@@ -46,10 +46,13 @@ func (c *consumerGroup) fenceCommit(from Membership, offsets []Offset, inTransac
 func (l *Leader) CheckOffsetFetch(from Membership) error {
 	c := l.activeConsumers(from.Group)
 	if c == nil {
+		if stored := l.state.groups[from.Group]; stored != nil && stored.consumers != nil && l.active[from.Group] == nil {
+			return ErrUnknownMember // its last member has left
+		}
 		return nil
 	}
 	m, err := c.find(from.MemberID, "")
-	if err == nil && !m.IsClassic() && from.Generation != m.Epoch {
+	if err == nil && !m.IsClassic() && (m.Away || from.Generation != m.Epoch) {
 		return ErrStaleEpoch
 	}
 	return err

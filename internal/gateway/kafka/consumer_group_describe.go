@@ -79,7 +79,7 @@ func describeConsumerGroup(group *kmsg.ConsumerGroupDescribeResponseGroup, d coo
 	for _, m := range d.Consumer.Members {
 		member := kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), RackID: nullIfEmpty(m.Rack), MemberEpoch: m.Epoch,
-			ClientID: m.ClientID, ClientHost: m.Host, SubscribedTopics: m.Topics, SubscribedTopicRegex: nullIfEmpty(m.Pattern),
+			ClientID: m.ClientID, ClientHost: m.Host, SubscribedTopics: m.Topics, SubscribedTopicRegex: new(m.Pattern),
 			Assignment: describeAssignment(m.Owned()), TargetAssignment: describeAssignment(m.Target), MemberType: consumerMemberType,
 		}
 		if m.IsClassic() {

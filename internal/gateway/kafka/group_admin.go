@@ -54,15 +54,15 @@ func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGrou
 	return resp
 }
 
-// describeGroup shows the protocol, subscriptions and assignments only of a stable group, as Kafka does.
+// describeGroup shows the protocol and the subscriptions only of a stable group, as Kafka does.
 func describeGroup(group *kmsg.DescribeGroupsResponseGroup, d coordinator.Description) {
 	group.State, group.ProtocolType = d.Phase.String(), d.ProtocolType
 	for _, m := range d.Members {
 		member := kmsg.DescribeGroupsResponseGroupMember{
-			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), ClientID: m.ClientID, ClientHost: m.Host,
+			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), ClientID: m.ClientID, ClientHost: m.Host, MemberAssignment: m.Assignment,
 		}
 		if d.Phase == coordinator.Stable {
-			group.Protocol, member.MemberAssignment = d.Protocol, m.Assignment
+			group.Protocol = d.Protocol
 			member.ProtocolMetadata, _ = m.Subscription(d.Protocol)
 		}
 		group.Members = append(group.Members, member)

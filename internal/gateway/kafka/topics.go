@@ -80,8 +80,11 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 		if repeated[req.Topics[i].Topic] {
 			return errRepeated
 		}
-		if plan, err = c.planTopic(access, &req.Topics[i], req.ValidateOnly); err != nil || req.ValidateOnly {
-			return err
+		if plan, err = c.planTopic(access, &req.Topics[i], req.ValidateOnly); err != nil {
+			return refuseCreation(access, req.Topics[i].Topic, err)
+		}
+		if req.ValidateOnly {
+			return nil
 		}
 		if err := admitMutation(access, req); err != nil {
 			return err
@@ -109,6 +112,16 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 	// Clients usually produce right after this response, and back off for long if a partition has no leader yet.
 	c.awaitLeaders(access, created)
 	return resp
+}
+
+// refuseCreation reports an existing topic in place of what is wrong with the request. Applications create their topics at each start,
+// perhaps with settings that this cluster refuses, and continue only after that error.
+func refuseCreation(access *broker.KafkaAccess, name string, cause error) error {
+	exists := func() bool { return access.Catalog.KafkaTopic(name) != nil }
+	if !errors.Is(cause, wire.ErrUnauthorized) && exists() && access.SyncCatalog() && exists() && access.AuthorizeCreate(name) == nil {
+		return wire.ErrTopicNameAlreadyExists
+	}
+	return cause
 }
 
 func (c *conn) planTopic(access *broker.KafkaAccess, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*broker.TopicPlan, error) {

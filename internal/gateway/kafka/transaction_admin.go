@@ -47,9 +47,9 @@ func (c *conn) describeTransactions(access *broker.KafkaAccess, req *kmsg.Descri
 	return resp
 }
 
-// startMillis returns when the open or last transaction began, or -1.
+// startMillis returns when the current producer's open or last transaction began, or -1.
 func startMillis(t *coordinator.Transaction) int64 {
-	if t.Start == 0 {
+	if t.Start == 0 || t.Phase == coordinator.TransactionEmpty {
 		return -1
 	}
 	return t.Start.Milliseconds()
