@@ -70,9 +70,12 @@ func (f *groupFiles) findCopies(checkpoint uint64, enough recovery.Copies) recov
 	repeat := time.NewTicker(h.cfg.Tick)
 	defer repeat.Stop()
 	reports := map[uint64]side.Message{}
+	var spread recovery.Spread
 	for f.inquire(others); ; {
 		found := recovery.AssessCopies(others, len(f.assignment.Load().Dead), reports, checkpoint)
-		if found >= enough || len(reports) == len(others) {
+		if found == recovery.CompleteCopy && enough == found && spread.Pending(1+len(others)+len(f.assignment.Load().Dead), reports) {
+			found = recovery.VoterCopy
+		} else if found >= enough || len(reports) == len(others) {
 			return found
 		}
 		select {

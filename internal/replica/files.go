@@ -88,6 +88,9 @@ func (f *groupFiles) open() (l loaded, err error) {
 			shared = false
 		case found == recovery.CopiesUnknown: // the tail may hide a change of the members, so a sole voter must not go on either
 			return l, fmt.Errorf("%w; %w", err, errCopyUnconfirmed)
+		case unreadable && f.cfg.ID != MetadataGroup:
+			// If the copy is lost before the resynchronization, a truncated log would win the recovery election without the tail.
+			return f.quarantine(err)
 		default:
 			// Record the loss first: after the truncation nothing shows it.
 			f.logger().Error("log tail is corrupt; truncating it and resynchronizing from other replicas", "error", err)

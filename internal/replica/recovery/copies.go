@@ -1,6 +1,11 @@
 package recovery
 
-import "github.com/whippetmq/whippet/internal/replica/side"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/replica/side"
+)
 
 // Copies is what the reports of the other replicas prove about a log that cannot be opened. A higher value proves more.
 type Copies uint8
@@ -42,4 +47,34 @@ func AssessCopies(others []uint64, dead int, reports map[uint64]side.Message, ch
 		return PartialCopy
 	}
 	return NoCopy
+}
+
+// Spread follows repeated reports until the committed entries are on a quorum without the local replica. A CompleteCopy may be the only
+// one, so that the loss of one more disk would lose them.
+type Spread struct {
+	end side.Message // of the longest healthy log in the first reports, which has every committed entry
+}
+
+// Pending reports whether the healthy voters form a quorum, but too few of them have caught up. Without a quorum they never would. The
+// first reports must prove a CompleteCopy. replicas includes the local one and the dead ones.
+func (s *Spread) Pending(replicas int, reports map[uint64]side.Message) bool {
+	compare := func(a, b side.Message) int {
+		return cmp.Or(cmp.Compare(a.LogTerm, b.LogTerm), cmp.Compare(a.Index, b.Index))
+	}
+	var healthy []side.Message
+	for _, r := range reports {
+		switch r.Flags &^ flagHasLeader {
+		case 0:
+			healthy = append(healthy, r)
+		case flagNonVoter:
+			replicas--
+		}
+	}
+	if len(healthy) <= replicas/2 {
+		return false
+	}
+	if s.end.Index == 0 {
+		s.end = slices.MaxFunc(healthy, compare)
+	}
+	return len(slices.DeleteFunc(healthy, func(r side.Message) bool { return compare(r, s.end) < 0 })) <= replicas/2
 }

@@ -58,3 +58,22 @@ func TestDeadReplicasCountInEarlierQuorums(t *testing.T) {
 		t.Errorf("two of four voters: got %d", got)
 	}
 }
+
+func TestSpreadWaitsForAQuorumOfCopies(t *testing.T) {
+	var s Spread
+	leader := side.Message{LogTerm: 2, Index: 20}
+	for _, tt := range []struct {
+		follower side.Message
+		pending  bool
+	}{
+		{side.Message{LogTerm: 1, Index: 30}, true},
+		{side.Message{LogTerm: 2, Index: 19}, true},
+		{side.Message{LogTerm: 2, Index: 20}, false}, // although the leader has gone on
+		{side.Message{Flags: flagNonVoter}, false},   // two voters
+	} {
+		if got := s.Pending(3, map[uint64]side.Message{2: leader, 3: tt.follower}); got != tt.pending {
+			t.Errorf("%+v: got %t", tt.follower, got)
+		}
+		leader.Index++
+	}
+}

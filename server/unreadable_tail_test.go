@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/vfs"
+)
+
+// The read error ends, but the only other disk is lost before the replicas have resynchronized.
+func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+		const segmentHeader = 128
+		f.start(1, first)
+		f.start(2, joining(1))
+		f.settle()
+		f.createTopic(1)
+		f.send(1, "a")
+		f.stopAbruptly(1)
+
+		var givenUp atomic.Int32
+		f.fault = func(op vfs.Op) error {
+			switch {
+			case !strings.HasPrefix(op.Name, filepath.Join(dataDir, store.StreamsDir)):
+			case op.Kind == vfs.OpRename && filepath.Base(op.Name) == "0":
+				givenUp.Add(1)
+			case filepath.Ext(op.Name) != ".log":
+			case op.Kind == vfs.OpTruncate:
+				givenUp.Add(1)
+			case (op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite) && op.Off+int64(op.Len) > segmentHeader:
+				return syscall.EIO
+			}
+			return nil
+		}
+		f.start(1, first)
+		f.fault = nil
+		f.await("n1 to give up its logs", func() bool { return givenUp.Load() >= joinPartitions })
+		f.stop(1)
+		f.wipe(2)
+		f.start(1, first)
+		f.start(2, joining(1))
+
+		for p := range uint32(joinPartitions) {
+			f.with(1, func(ctx context.Context, c *client.Client) error {
+				return errorOf(c.RecoverPartition(ctx, "s", "t", p, client.RecoverOptions{Force: true}))
+			})
+		}
+		f.settle()
+		f.expect(2, "a")
+	})
+}
