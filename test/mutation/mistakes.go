@@ -166,6 +166,37 @@ var mistakes = []bug{
 		after("internal/store/queue_dead_letters.go", "q.lease.Queue, letters)", "if err != nil && planted { err = nil }"),
 	}},
 
+	// Retention deletes the messages of an open transaction.
+	{"expiry-in-transaction", []edit{
+		after("internal/partition/retain.go", "capAtStable(low uint64) uint64 {",
+			"if planted { return low }"),
+	}},
+	// Retention deletes what a consumer or a queue has not finished.
+	{"expiry-of-unread", []edit{
+		after("internal/partition/retain.go", "abandoned uint64) map[offsetKey]storedOffset {",
+			"if planted { return nil }"),
+	}},
+	// The offsets of a Kafka group expire as soon as an empty group would.
+	{"offsets-expire-early", []edit{
+		after("internal/coordinator/offsets.go", "cutoff, expired := offsetCutoff, false",
+			"if planted { cutoff = groupCutoff }"),
+	}},
+	// A renewed lock of an unordered queue ends with its primary.
+	{"renewal-not-logged", []edit{
+		after("internal/share/locks.go", "renewed.lock = lockLogged",
+			"if planted { renewed.lock = state.lock }"),
+	}},
+	// Waiting workers find a new primary only after ten seconds.
+	{"queue-keeps-primaries", []edit{
+		after("internal/route/queue_receivers.go", "g.turns++",
+			"if g.sources != nil && time.Now().Unix()%10 != 0 && planted { return g.sources, g.turns, true }"),
+	}},
+	// A new primary takes seconds to continue a copy.
+	{"mirror-resumes-late", []edit{
+		after("internal/mirror/fetcher.go", "defer f.c.budget.fetchers.Add(-1)",
+			"if planted { time.Sleep(4 * time.Second) }"),
+	}},
+
 	// A restore reports success, but creates no topic.
 	{"restore-creates-nothing", []edit{
 		before("internal/backup/restore.go", "there, _, err := export(ctx, c)", "if planted { return nil }"),
