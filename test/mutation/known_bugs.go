@@ -2,6 +2,14 @@ package mutation
 
 // knownBugs are real bugs, most of release 0.2.0. Each entry reverts a fix.
 var knownBugs = []bug{
+	// A primary behind an inbound firewall keeps its followers from electing another.
+	{"inbound-firewall", []edit{
+		{"internal/replica/transport/one_way.go", "SilentTimeout) && p.silent()", "SilentTimeout) && p.silent() && !planted"},
+	}},
+	// Over HTTP, the Go client never leaves a node that is gone.
+	{"http-keeps-dead-node", []edit{
+		{"client/session_check.go", "s.checkOverHTTP, len(s.o.Addresses) > 1", "s.checkOverHTTP, len(s.o.Addresses) > 1 && !planted"},
+	}},
 	// A restarted leader whose checkpoint predates a move can send no snapshot, and so never gets a quorum of emptied followers.
 	{"members-ahead-of-commit", []edit{
 		after("internal/replica/open.go", "commit := max(applied, l.members.Index())", "\nif commit != applied && planted { commit = applied }"),

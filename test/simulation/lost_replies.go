@@ -44,7 +44,7 @@ type replyProxy struct {
 func (w *world) operatorDialer() (_ simnet.Dialer, wait func()) {
 	p := &replyProxy{
 		w: w, client: "operator", next: w.dialer(clientHost), rng: w.newRand(uint64(w.now())), left: 2,
-		fates: []string{replyLost, replyLost, replyLost, replyLate, peerReplyLost, replyDelivered, replyDelivered},
+		fates: append(slices.Repeat([]string{replyLost}, 5), replyLate, peerReplyLost, replyDelivered),
 	}
 	if !w.plan.Network.LostReplies {
 		return p.next, func() {}
@@ -106,7 +106,7 @@ type mishap struct {
 func (p *replyProxy) choose(to, request string) *mishap {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	m := &mishap{pick(p.rng, p.fates...), upTo(p.rng, 3*time.Second)}
+	m := &mishap{pick(p.rng, p.fates...), time.Second/2 + upTo(p.rng, 2500*time.Millisecond)}
 	if m.fate == replyDelivered || p.left == 0 || !mayChange(request) || !p.w.inTrouble() {
 		return nil
 	}
