@@ -36,7 +36,8 @@ type clusterSettings struct {
 }
 
 func newClusterSettings(plan Plan) clusterSettings {
-	s := clusterSettings{clustered: plan.Cluster.Nodes > 1, reshaped: plan.Cluster.Nodes > plan.Cluster.Founders, version: plan.Cluster.Version}
+	s := clusterSettings{clustered: plan.Cluster.Nodes > 1, reshaped: plan.Cluster.Nodes > plan.Cluster.Founders}
+	s.version = plan.Cluster.Version
 	if plan.Cluster.Encrypted {
 		s.keys = []string{encryptionKey(0)}
 	}
