@@ -134,12 +134,14 @@ type Command struct {
 	// Done gets the outcome, exactly once, on the goroutine that runs the group: it must not block. It may be nil.
 	Done func(Result)
 
-	operatorLogin bool // set at admission
+	operatorLogin bool  // set at admission
+	growth        int64 // likewise
 }
 
 var (
 	_ replica.Request = (*Command)(nil)
 	_ replica.Vital   = (*Command)(nil)
+	_ replica.Growing = (*Command)(nil)
 )
 
 // Size is the number of bytes the command holds.

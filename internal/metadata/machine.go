@@ -205,7 +205,11 @@ func (m *Machine) Admit(r replica.Request) []byte {
 	if cmd.Operation == wire.OpLogout {
 		h.request = LogoutAtDisconnect
 	}
-	return appendEntry(&h, body, len(cmd.Body)+len(cmd.Secret.Hash))
+	entry := appendEntry(&h, body, len(cmd.Body)+len(cmd.Secret.Hash))
+	if cmd.growth = 0; m.current.isEnlargedBy(h.op, body) {
+		cmd.growth = int64(len(entry)) + int64(partitionsCreatedBy(body))*directoryBytes
+	}
+	return entry
 }
 
 func (m *Machine) admit(cmd *Command) (res Result, proceed bool) {

@@ -23,6 +23,7 @@ import (
 //   - Entries that were admitted just before the disks filled up, and do not fit, are dropped by an election (space_tail.go).
 //   - A follower that has stopped learns outside the log which segments the others have deleted.
 //   - The metadata and the coordinators replace their logs with checkpoints, so repeated requests take no space for long.
+//   - The state of the metadata grows only as far as all its replicas have space (space_growth.go).
 
 // logStartInterval is how often a leader tells full followers that lag where its log starts.
 const logStartInterval = time.Second
@@ -34,6 +35,9 @@ type spaceState struct {
 	refused  *refusedAppend
 	tail     *blockedTail
 	toldAt   time.Duration // when the log start was last sent
+
+	grown         int64 // see admitGrowth
+	growthRefused bool  // and logged
 }
 
 // SetSpaceLevel records the lowest class of writes that a peer's disk takes. Any goroutine.
@@ -177,7 +181,10 @@ func (g *Group) stateOnly() bool { return g.cfg.StateOnly || g.cfg.ID == Metadat
 // every replica deletes it after the checkpoint that the seal causes.
 func (g *Group) needsRecycling() bool {
 	disk, allowed := g.host.dir.Space, g.host.cfg.RecyclingAllowed
-	if !g.stateOnly() || allowed == nil || !g.SpaceLow() || !allowed() {
+	if !g.stateOnly() || allowed == nil {
+		return false
+	}
+	if _, level := g.fullestReplica(); level == nodedir.Ordinary && !g.SpaceLow() || !allowed() {
 		return false
 	}
 	// All 17 logs together stay within the space between the floors of Progress and Session.
