@@ -83,6 +83,23 @@ func (c *Client) VerifyTier(ctx context.Context, stream, topic string, partition
 	return &reply.TierVerification, nil
 }
 
+// GiveUpOptions are the options of [Client.GiveUpObject].
+type GiveUpOptions struct {
+	// Force proceeds although a replica is unreachable, or has not deleted the offloaded segment yet.
+	Force bool
+}
+
+// GiveUpObject turns the offsets of an object that [Client.VerifyTier] has reported into a gap that consumers skip. It cannot be undone.
+// Unless the server confirms the loss, it fails with a [*wire.Refusal]. It needs Whippet 0.4 or later, and is not offered over HTTP.
+func (c *Client) GiveUpObject(ctx context.Context, stream, topic string, partition uint32, object string, o GiveUpOptions) error {
+	req := &wire.GiveUpObject{Stream: ident(stream), Topic: ident(topic), Partition: partition, Object: object, Force: o.Force}
+	reply, err := get(ctx, c, req, new(wire.GivenUpObject))
+	if err != nil {
+		return err
+	}
+	return reply.Refusal.Err()
+}
+
 // ClaimOptions are the options of [Client.ClaimObjectStore].
 type ClaimOptions struct {
 	// AllowEmpty accepts a location without any object of the cluster, to continue after the store was lost.

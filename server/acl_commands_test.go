@@ -114,8 +114,11 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 			&wire.ChangePassword{User: victim, CurrentPassword: "password", NewPassword: "password"}, &wire.DeleteUser{User: victim},
 			&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("topic read", acl.Allow, "*").Wire()}}, &wire.DeleteACLs{Filters: []wire.ACL{{}}},
 		},
-		"cluster alter_configs":       {&wire.AlterQuotas{}},
-		"cluster alter, topic delete": {&wire.DiscardPartition{Stream: s, Topic: topic}, &wire.RecoverPartition{Stream: s, Topic: topic}},
+		"cluster alter_configs": {&wire.AlterQuotas{}},
+		"cluster alter, topic delete": {
+			&wire.DiscardPartition{Stream: s, Topic: topic}, &wire.RecoverPartition{Stream: s, Topic: topic},
+			&wire.GiveUpObject{Stream: s, Topic: topic},
+		},
 		"topic describe": {
 			&wire.GetStreams{}, &wire.GetStream{Stream: s}, &wire.GetTopics{Stream: s}, &wire.GetTopic{Stream: s, Topic: topic},
 			&wire.IdentifyTopic{Stream: s, Topic: topic}, &wire.GetHolders{Stream: s, Topic: topic}, &wire.GetLags{Stream: s, Topic: topic},

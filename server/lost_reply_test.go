@@ -435,6 +435,7 @@ func restoreLosses() []lossCase {
 				return cmp.Or(err, c.RestoreQueueProgress(r.ctx, wire.RestoreQueueProgress{Queue: "q", Progress: progress}))
 			}},
 		importLoss(),
+		giveUpLoss(),
 		{code: wire.CodeRestoreMessages, effect: effect, call: wire.CodeRestoreMessages, prepare: lossSteps(backUpAndDelete, topic),
 			run: func(r *lossRig, c *client.Client) error {
 				next, err := c.RestoreMessages(r.ctx, wire.RestoreMessages{Records: r.records})

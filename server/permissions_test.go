@@ -112,6 +112,7 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.StartScrub{},
 		&wire.VerifyTier{Stream: stream, Topic: topic},
 		&wire.ClaimObjectStore{},
+		&wire.GiveUpObject{Stream: stream, Topic: topic},
 		&wire.GetMirrors{},
 		&wire.PutMirror{},
 		&wire.ControlMirror{},

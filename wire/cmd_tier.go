@@ -1,7 +1,7 @@
 package wire
 
 // ErrObjectStore means that the object store is not configured, is unreachable, or has refused a request. It occurs only in the [Refusal]
-// of GetObjectStore, VerifyTier and ClaimObjectStore.
+// of GetObjectStore, VerifyTier, ClaimObjectStore and GiveUpObject.
 const ErrObjectStore ErrorCode = 9230
 
 // GetObjectStore requests the status of the object store (9080). It needs the permission read_servers. Reply: ObjectStore.
@@ -212,5 +212,46 @@ func (c *ClaimedObjectStore) Append(dst []byte) []byte {
 func (c *ClaimedObjectStore) Decode(src []byte) error {
 	r := reader{b: src}
 	*c = ClaimedObjectStore{r.refusal(), r.u64()}
+	return r.err()
+}
+
+// GiveUpObject turns the offsets of a missing or corrupt object into a gap that consumers skip (9085). It needs manage_servers and the
+// permission to delete the topic. Reply: GivenUpObject.
+//
+//	stream id, topic id, partition u32, object str32, force u8
+type GiveUpObject struct {
+	Stream, Topic Identifier
+	Partition     uint32
+	// Object is that of an ObjectProblem.
+	Object string
+	// Force proceeds although a replica is unreachable, or has not deleted the offloaded segment yet.
+	Force bool
+}
+
+// Code is CodeGiveUpObject.
+func (*GiveUpObject) Code() Code { return CodeGiveUpObject }
+
+// Append encodes the body.
+func (q *GiveUpObject) Append(dst []byte) []byte {
+	return appendBool(appendStr32(le.AppendUint32(q.Topic.Append(q.Stream.Append(dst)), q.Partition), q.Object), q.Force)
+}
+
+// Decode reads the body.
+func (q *GiveUpObject) Decode(src []byte) error {
+	r := reader{b: src}
+	*q = GiveUpObject{r.ident("stream id"), r.ident("topic id"), r.u32(), r.str32("object name"), r.bool()}
+	return r.err()
+}
+
+// GivenUpObject is the reply to GiveUpObject.
+type GivenUpObject struct{ Refusal Refusal }
+
+// Append encodes the payload.
+func (g *GivenUpObject) Append(dst []byte) []byte { return g.Refusal.append(dst) }
+
+// Decode reads the payload.
+func (g *GivenUpObject) Decode(src []byte) error {
+	r := reader{b: src}
+	g.Refusal = r.refusal()
 	return r.err()
 }

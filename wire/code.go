@@ -127,6 +127,7 @@ const (
 	CodeGetTieredTopic         Code = 9082
 	CodeVerifyTier             Code = 9083
 	CodeClaimObjectStore       Code = 9084
+	CodeGiveUpObject           Code = 9085
 	CodeGetImportTarget        Code = 9088
 	CodeImportObjects          Code = 9089
 	CodeGetPin                 Code = 9090

@@ -23,6 +23,7 @@ func TestTierLayouts(t *testing.T) {
 		{topic, &tiered},
 		{"01000000 a8000000" + topic, &TieredTopics{[]TieredTopic{tiered}}},
 		{names + "02000000 0300000000000000 01", &VerifyTier{Name("s"), Name("t"), 2, 3, true}},
+		{names + "02000000 01000000 6f 01", &GiveUpObject{Name("s"), Name("t"), 2, "o", true}},
 		{
 			refusal + two + "01000000 1a000000 01000000 6f" + two + "01000000 63 01 0900000000000000",
 			&VerifiedTier{r, TierVerification{1, 2, []ObjectProblem{{"o", 1, 2, "c", false}}, true, 9}},

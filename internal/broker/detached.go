@@ -152,7 +152,7 @@ func asksOthers(code wire.Code) bool {
 		wire.CodeGetHolders, wire.CodeGetLags, wire.CodeClusterStatus, wire.CodeGetNodeActivity, wire.CodeGetTopicActivity,
 		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeTransferLeader, wire.CodeGetPin, wire.CodeGetScrub, wire.CodeStartScrub,
 		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
-		wire.CodeDeleteTransactionalID, wire.CodeImportObjects,
+		wire.CodeDeleteTransactionalID, wire.CodeImportObjects, wire.CodeGiveUpObject,
 		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,
 		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeRecoverPartition, wire.CodeExportCatalog,
 		wire.CodeGetObjectStore, wire.CodeGetTieredTopics, wire.CodeGetTieredTopic, wire.CodeVerifyTier, wire.CodeClaimObjectStore,

@@ -147,6 +147,8 @@ func lookup(code wire.Code) read {
 		return row(verifyTier, false)
 	case wire.CodeClaimObjectStore:
 		return row(claimObjectStore, false)
+	case wire.CodeGiveUpObject:
+		return row(giveUpObject, false)
 	case wire.CodeGetMirrors, wire.CodePutMirror, wire.CodeControlMirror, wire.CodeVerifyMirror:
 		return row(mirrorCommand, false)
 	case wire.CodeReceiveMessages:

@@ -15,6 +15,8 @@ const (
 	storeTimeout = 25 * time.Second
 	// deepVerifyTimeout allows the download of the largest object at 4 MB/s.
 	deepVerifyTimeout = 5 * time.Minute
+	// maxLoggedName bounds a client's name of an object. Only its end, without the location, identifies the object.
+	maxLoggedName = 512
 )
 
 // getObjectStore answers 9080.
@@ -97,6 +99,36 @@ func claimObjectStore(c *Conn, bound *binding, q *wire.ClaimObjectStore) (wire.R
 	}
 	c.audit.change(outcome, 0, bound.user, "ClaimObjectStore", metadata.ClusterResource(), "removed_claims", removed)
 	reply := &wire.ClaimedObjectStore{Removed: uint64(removed)}
+	return storeReply(reply, &reply.Refusal, err)
+}
+
+// giveUpObject answers 9085. It catches up with the metadata leader, because the primary does not authorize it again. It needs no pin:
+// an object's name has the incarnation of its partition.
+func giveUpObject(c *Conn, bound *binding, q *wire.GiveUpObject) (wire.Reply, error) {
+	if !c.b.syncCatalogFor(c.ctx, q) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	a := c.caller(bound.user)
+	if err := a.cluster(metadata.ActionManageServers); err != nil {
+		return nil, err
+	}
+	t, err := a.topic(metadata.ActionDeleteTopic, q.Stream, q.Topic)
+	if err != nil {
+		return nil, err
+	}
+	mp, exists := t.Partition(q.Partition)
+	if !exists {
+		return nil, errNoPartition
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, 2*deepVerifyTimeout)
+	defer cancel()
+	object := q.Object[max(0, len(q.Object)-maxLoggedName):]
+	if err = c.b.keeper.GiveUp(ctx, t, mp, object, q.Force); err == nil {
+		c.b.cfg.Logger.Warn("tiered object given up", "topic", t.Kafka.Name, "partition", mp.ID, "object", object,
+			"user", c.b.userName(bound.user))
+	}
+	c.audit.change(err, 0, bound.user, "GiveUpObject", metadata.TopicResource(t), "partition", mp.ID, "object", object)
+	reply := new(wire.GivenUpObject)
 	return storeReply(reply, &reply.Refusal, err)
 }
 

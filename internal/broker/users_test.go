@@ -114,6 +114,7 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{needs{"ManageServers"}, &wire.RemoveNode{}},
 		{needs{}, &wire.DiscardPartition{Stream: s, Topic: tp}}, // ManageServers and the permission to manage the topic
 		{needs{}, &wire.RecoverPartition{Stream: s, Topic: tp}}, // the same
+		{needs{}, &wire.GiveUpObject{Stream: s, Topic: tp}},     // the same
 		{read, &wire.GetTopicPlacement{Stream: s, Topic: tp}},
 		{readUsers, &wire.GetUser{User: wire.ID(0)}},
 		{readUsers, &wire.GetUsers{}},

@@ -96,6 +96,20 @@ func TestTierCommands(t *testing.T) {
 		run("tier claim", 0, "1 foreign claim removed.*up to 1 object")
 		run("message poll shop orders 1 --offset 0 -m 5 --json", 0, `^{[^[]*"count":2`)
 	}
+	tcp("tier verify --force", 2, "needs --give-up")
+	tcp("tier verify shop --give-up all", 2, "needs a topic")
+	tcp("tier verify shop.orders --give-up 1", 2, "PARTITION:START")
+	tcp("tier verify shop.orders --give-up 1:0", 1, "no lost object")
+	tcp("tier verify shop.orders --give-up all", 1, "no offloaded object")
+	objects.Corrupt(object, 5000)
+	commandsOn(t, node, "http")("tier verify shop orders --give-up 1:0", 1, "requires .* TCP")
+	tcp("tier verify shop.orders --give-up 1:0 --force", 0, `partition 1, offsets 0 to 0 .*corrupt.*Gave up 1 object`)
+	objects.Lose(object)
+	object = objects.Names("/data/")[0] // its placeholder
+	objects.Lose(object)
+	tcp("tier verify shop.orders --give-up all --force --json", 0, `^\[{"partition_id":1,"start_offset":0,"end_offset":1,"cause":"missing"`)
+	tcp("message poll shop orders 1 --offset 0 -m 5 --json", 0, `^{[^[]*"count":1`)
+
 	objects.Lose(object)
 	tcp("topic trim-prefix shop.orders --partitions 1 --offset 1", 0, "")
 	tcp("tier verify", 0, "Verified 0 objects")

@@ -16,13 +16,18 @@ import (
 type tierVerifyCmd struct {
 	tierScope `embed:""`
 	Deep      bool `name:"deep" help:"Download every object and verify all its checksums."`
+
+	GiveUp      []string `name:"give-up" placeholder:"PARTITION:START" help:"Make consumers skip these lost objects of one topic, or \"all\"."`
+	Force       bool     `name:"force" help:"With --give-up: proceed although a replica is unreachable, or still has the segment."`
+	confirmFlag `embed:""`
 }
 
 // Help says what is read.
 func (*tierVerifyCmd) Help() string {
 	return "A node reads the footer of each object, which finds missing, archived and truncated objects. " +
 		"Those whose segments are still local are then uploaded again. " +
-		"The exit code is 1 if an object is missing or corrupt, or could not be checked."
+		"The exit code is 1 if an object is missing or corrupt, or could not be checked.\n\n" +
+		"If an object cannot be restored, --give-up turns its offsets into a gap, and keeps all other messages. It cannot be undone."
 }
 
 // verifiedObjects is the result for a whole partition.
@@ -34,6 +39,9 @@ type verifiedObjects struct {
 
 // Run verifies the partitions one after the other, which bounds the load on the store.
 func (c *tierVerifyCmd) Run(inv *invocation) error {
+	if c.Force && len(c.GiveUp) == 0 {
+		return badUsage("--force needs --give-up")
+	}
 	conn, err := inv.connect()
 	if err != nil {
 		return err
@@ -42,10 +50,15 @@ func (c *tierVerifyCmd) Run(inv *invocation) error {
 	switch {
 	case err != nil:
 		return tierFailed(err, "find the tiered topics")
+	case len(c.GiveUp) > 0 && c.Topic.text == "":
+		return badUsage("--give-up needs a topic")
 	case len(topics) == 0:
 		return errors.New("there are no tiered topics to verify")
 	case !topics[0].Enabled:
 		return fmt.Errorf("topic %s is not tiered", tieredTopicName(&topics[0]))
+	}
+	if len(c.GiveUp) > 0 {
+		return c.giveUp(inv, conn, topics[0])
 	}
 	results, err := c.verifyTopics(inv, conn, topics)
 	return printVerifiedObjects(inv, results, err)
@@ -137,8 +150,8 @@ func adviseOnLostObjects(local, offloaded int) string {
 		advice = append(advice, "Segments that are still local have lost no record, and are being uploaded again unless uploads are paused.")
 	}
 	if offloaded > 0 {
-		advice = append(advice, `Restore the objects that are not local. If one is lost for good, move its consumers past it with `+
-			`"whippet group seek GROUP --topic TOPIC:PARTITION --to-offset END", or delete ALL records before its end with `+
+		advice = append(advice, `Restore the objects that are not local. If one is lost for good, give up its records with `+
+			`"whippet tier verify TOPIC --give-up PARTITION:START", or delete ALL records before its end with `+
 			`"whippet topic trim-prefix TOPIC -p PARTITION -o END".`)
 	}
 	return strings.Join(advice, " ")

@@ -127,7 +127,7 @@ const (
 	CodeClaimStore wire.Code = 9178
 	// CodeStoreStatus asks the metadata leader for the state of the store.
 	CodeStoreStatus wire.Code = 9179
-	// CodeProbeStore has a node write and read an object. It and the next five exist from cluster version 12.
+	// CodeProbeStore has a node write and read an object. It and the next seven exist from cluster version 12.
 	CodeProbeStore wire.Code = 9154
 	// CodeRelayGet and CodeRelayPut have a node use the store for one that cannot. CodeRelayBody fetches the content of such a put.
 	CodeRelayGet  wire.Code = 9155
@@ -137,6 +137,9 @@ const (
 	CodeReportObjects wire.Code = 9158
 	// CodeReplaceObjects has a primary upload lost objects again.
 	CodeReplaceObjects wire.Code = 9159
+	// CodeFindSegment asks a node for the file of a lost object, and CodeCommitGiveUp has a primary replace the object with its placeholder.
+	CodeFindSegment  wire.Code = 9152
+	CodeCommitGiveUp wire.Code = 9153
 
 	// The following serve queues, from cluster version 11. Package route has their formats.
 

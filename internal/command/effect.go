@@ -92,7 +92,7 @@ func effectOfCode(code wire.Code) Effect {
 		wire.CodeRestoreUser, wire.CodeRestoreTopic, wire.CodeRestoreQueue, wire.CodeRestoreMessages, wire.CodeRestoreQueueProgress,
 		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction, wire.CodeDeleteTransactionalID,
 		wire.CodeStartScrub, // the pass only starts over
-		wire.CodeSetKafkaOffsets, wire.CodeImportObjects, wire.CodeAcknowledgeMessages:
+		wire.CodeSetKafkaOffsets, wire.CodeImportObjects, wire.CodeGiveUpObject, wire.CodeAcknowledgeMessages:
 		return Idempotent
 
 	case wire.CodeLoginRegister, wire.CodeLoginRegisterWithPat, wire.CodeAttachConsumerSession, wire.CodeCapabilities, wire.CodeTicket,

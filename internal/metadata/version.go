@@ -239,6 +239,9 @@ const (
 	// Nodes use the object store for each other, and report and replace lost objects. An older node does not know the calls.
 	TierRepair Feature = 12
 
+	// A lost object can be given up. An older node knows neither the record nor the calls.
+	PlaceholderObjects Feature = 12
+
 	// The logs of the metadata and the coordinators are sealed early on full disks, and forwarded dead letters are marked. An older node
 	// takes the seal for corruption.
 	EmergencySpace Feature = 12

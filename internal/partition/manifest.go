@@ -113,6 +113,20 @@ func (m *Manifest) with(o tier.Object, keys []record.KeyID, start uint64) *Manif
 	return &next
 }
 
+// giveUp returns the manifest with a placeholder in place of the offloaded object that has its offsets, or nil if there is none.
+func (m *Manifest) giveUp(placeholder tier.Object) *Manifest {
+	at := m.Find(placeholder.Base)
+	if at >= m.Find(m.LocalStart) || m.Objects[at].Base != placeholder.Base || m.Objects[at].Next != placeholder.Next {
+		return nil
+	}
+	next := *m
+	next.count(m.Objects[at], -1)
+	next.count(placeholder, 1)
+	next.Objects = slices.Clone(m.Objects)
+	next.Objects[at] = placeholder
+	return &next
+}
+
 // offload returns the manifest with the local start after the last object that ends at or below an offset, or nil if it would not rise.
 func (m *Manifest) offload(below uint64) *Manifest {
 	from, to := m.Find(m.LocalStart), m.Find(below)

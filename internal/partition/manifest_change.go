@@ -21,6 +21,8 @@ const (
 	TierReset
 	// TierImport puts the objects of a former partition before the log start of a new one, and begins tier.ImportEpoch.
 	TierImport
+	// TierGiveUp replaces an offloaded object with its placeholder.
+	TierGiveUp
 )
 
 // ErrStaleChange is the result of a TierChange that had no effect, because the partition has changed since it was planned.
@@ -31,7 +33,7 @@ type TierChange struct {
 	Op         TierOp
 	Generation uint64 // and Epoch: those of the manifest that it is meant for
 	Epoch      uint32
-	Object     tier.Object    // of TierUpload
+	Object     tier.Object    // of TierUpload and TierGiveUp
 	Keys       []record.KeyID // of TierUpload
 	LocalStart uint64         // of TierOffload
 	Run        tier.Run       // of TierImport
@@ -71,6 +73,9 @@ func (p *Replica) applyTier(e record.Entry, body []byte, rs []replica.Request) e
 		if c.Op == TierReset {
 			p.raiseStart(p.state.manifest.LocalStart)
 		}
+		if c.Op == TierGiveUp {
+			p.transactionTable() // readers skip gaps only if it exists
+		}
 		if c.Op == TierImport {
 			p.applyImport(m, c.Run)
 		} else {
@@ -94,6 +99,8 @@ func (s *state) changedManifest(c *TierChange) *Manifest {
 		return m.with(c.Object, c.Keys, s.keep)
 	case c.Op == TierImport:
 		return s.importedManifest(m, c.Run)
+	case c.Op == TierGiveUp:
+		return m.giveUp(c.Object)
 	case c.Op == TierOffload:
 		return m.offload(c.LocalStart)
 	case c.Op == TierReset && len(m.Objects) > 0:

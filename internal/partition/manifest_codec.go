@@ -14,7 +14,7 @@ import (
 //
 //	object:     [base:8][next:8][first time:8][last time:8][highest timestamp:8][sum:8][size:4][data bytes:4][footer bytes:4][flags:4]
 //	record:     [operation:1][generation:8][epoch:4], then for an upload an object and [key id:8] up to the end, for an offload
-//	            [local start:8], for a reset nothing, for an import a run (see AppendRun)
+//	            [local start:8], for a reset nothing, for an import a run (see AppendRun), for a give-up an object
 //	checkpoint: [format:4 = 10][0:4][epoch:4][local start:8][objects:4] objects [keys:4] then per key [id:8][next:8], and then a
 //	            checkpoint of a lower format
 const (
@@ -55,7 +55,7 @@ func manifestCursor(b []byte) cursor.Cursor {
 func appendTierChange(dst []byte, c *TierChange) []byte {
 	dst = le.AppendUint32(le.AppendUint64(append(dst, byte(c.Op)), c.Generation), c.Epoch)
 	switch c.Op {
-	case TierUpload:
+	case TierUpload, TierGiveUp:
 		dst = appendObject(dst, c.Object)
 		for _, id := range c.Keys {
 			dst = append(dst, id[:]...)
@@ -73,7 +73,7 @@ func decodeTierChange(body []byte) (*TierChange, error) {
 	r := manifestCursor(body)
 	c := &TierChange{Op: TierOp(r.U8()), Generation: r.U64(), Epoch: r.U32()}
 	switch c.Op {
-	case TierUpload:
+	case TierUpload, TierGiveUp:
 		for c.Object = readObject(&r); r.OK() && len(r.Rest()) > 0; {
 			c.Keys = append(c.Keys, readKeyID(&r))
 		}

@@ -13,7 +13,7 @@ func effectOfCall(code wire.Code) command.Effect {
 	case cluster.CodeMirrorPromote, cluster.CodeMirrorCommit, cluster.CodeHandOverGroup,
 		cluster.CodeTransactorInit, cluster.CodeAbortTransaction, cluster.CodeDeleteTransactionalID:
 		return command.Idempotent
-	case cluster.CodeReportObjects, cluster.CodeReplaceObjects:
+	case cluster.CodeReportObjects, cluster.CodeReplaceObjects, cluster.CodeCommitGiveUp:
 		return command.Idempotent
 	case cluster.CodeGrant, cluster.CodeTransactionBegin, cluster.CodeTransactionEnd, cluster.CodePrepareStore:
 		return command.Read // idempotent steps of a larger request, whose outcome the caller determines itself

@@ -288,3 +288,14 @@ func (d Dir) HasSegments() bool {
 	files, err := d.segments()
 	return len(files) > 0 || err != nil
 }
+
+// SegmentAt returns the path of the last file that begins at an offset, or "".
+func (d Dir) SegmentAt(generation, offset uint64) (path string, err error) {
+	files, err := d.segments()
+	for _, f := range files {
+		if f.gen == generation && f.offset == offset {
+			path = f.path + logSuffix
+		}
+	}
+	return path, err
+}

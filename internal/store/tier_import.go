@@ -28,7 +28,8 @@ func (p *Partition) Import(ctx context.Context, encoded []byte) error {
 		return wire.ErrInvalidOffset
 	}
 	if !p.imported() {
-		if err := p.commitImport(ctx, run); err != nil {
+		err := p.commitTierChange(ctx, &partition.TierChange{Op: partition.TierImport, Run: run})
+		if err != nil && !errors.Is(err, partition.ErrStaleChange) {
 			return err
 		}
 	}
@@ -46,17 +47,17 @@ func (p *Partition) imported() bool {
 	return m.Offloaded() > 0 && m.Generation == 0 && m.Epoch == tier.ImportEpoch
 }
 
-// commitImport returns when the record is applied, with or without effect.
-func (p *Partition) commitImport(ctx context.Context, run tier.Run) error {
+// commitTierChange returns when an idempotent change is applied. Its error is a status or partition.ErrStaleChange.
+func (p *Partition) commitTierChange(ctx context.Context, c *partition.TierChange) error {
 	done := make(chan error, 1)
-	c := &partition.TierChange{Op: partition.TierImport, Run: run, Term: p.Leadership().Term, Done: func(err error) { done <- err }}
+	c.Term, c.Done = p.Leadership().Term, func(err error) { done <- err }
 	if code := p.submit(ctx, c, Submit{}); code != 0 {
 		return code
 	}
 	select {
 	case err := <-done:
 		if err == nil || errors.Is(err, partition.ErrStaleChange) {
-			return nil
+			return err
 		}
 	case <-ctx.Done():
 	}

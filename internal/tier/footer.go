@@ -46,6 +46,7 @@ type Footer struct {
 
 	FirstTime uint64
 	DataBytes uint32
+	Flags     uint32
 }
 
 // Block is a run of whole records, and the unit in which an object is read and verified. The first one includes the segment header.
@@ -106,7 +107,7 @@ func (f *Footer) encode() (b []byte) {
 func (f *Footer) appendTrailer(body []byte) []byte {
 	t := append([]byte(footerMagic), footerVersion)
 	t = le.AppendUint32(le.AppendUint32(t, uint32(len(f.Blocks))), uint32(len(body)-len(f.Blocks)*rowSize))
-	t = appendUint64s(t, f.Base(), f.Next(), f.FirstTime, uint64(f.DataBytes), xxh3.Hash(body))
+	t = appendUint64s(t, f.Base(), f.Next(), f.FirstTime, uint64(f.DataBytes)|uint64(f.Flags)<<32, xxh3.Hash(body))
 	return le.AppendUint64(append(body, t...), xxh3.Hash(t))
 }
 
@@ -173,6 +174,7 @@ func ParseFooter(b []byte) (*Footer, error) {
 	}
 	rows, base, next := int(le.Uint32(trailer[8:])), le.Uint64(trailer[16:]), le.Uint64(trailer[24:])
 	f := &Footer{Blocks: make([]Block, 0, rows), FirstTime: le.Uint64(trailer[32:]), DataBytes: le.Uint32(trailer[40:])}
+	f.Flags = le.Uint32(trailer[44:])
 	block := Block{Next: base}
 	for row := range slices.Chunk(body[:rows*rowSize], rowSize) {
 		block = Block{

@@ -117,7 +117,7 @@ func (c *Cache) fail(entries []*entry, cause error) {
 	}
 	if err.Lost() {
 		c.cfg.Lost(name)
-		c.errorLog.Log(c.cfg.Logger.Error, "tiered object is missing or corrupt: restore it, or move its consumers past it", args...)
+		c.errorLog.Log(c.cfg.Logger.Error, "tiered object is missing or corrupt: restore it, or see `whippet tier verify --help`", args...)
 	} else if c.ctx.Err() == nil {
 		c.errorLog.Log(c.cfg.Logger.Warn, "cannot read from the object store", args...)
 	}

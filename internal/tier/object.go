@@ -38,7 +38,7 @@ type Object struct {
 	Size                uint32 // including the footer
 	DataBytes           uint32 // of the data records
 	FooterBytes         uint32
-	Flags               uint32 // none is defined
+	Flags               uint32 // those of the footer
 }
 
 // footerPos returns the position of the footer, which is the length of the segment.

@@ -40,10 +40,15 @@ type Upload struct {
 func Prepare(
 	ctx context.Context, file io.ReaderAt, path string, start, end record.State, keys *record.Keys, aborts []txn.Abort,
 ) (*Upload, error) {
+	b := footerBuilder{Footer: Footer{Aborts: aborts}, keys: keys}
+	return b.build(ctx, file, path, start, end)
+}
+
+func (b *footerBuilder) build(ctx context.Context, file io.ReaderAt, path string, start, end record.State) (*Upload, error) {
 	if end.Offset <= start.Offset {
 		return nil, fmt.Errorf("segment %s has no offsets", path)
 	}
-	b := footerBuilder{Footer: Footer{Aborts: aborts}, keys: keys, md5: md5.New(), blockSum: xxh3.New()}
+	b.md5, b.blockSum = md5.New(), xxh3.New()
 	if err := b.scan(ctx, file, start, end); err != nil {
 		return nil, record.AsCorruption(path, err)
 	}
@@ -54,7 +59,7 @@ func Prepare(
 	}
 	o := Object{
 		Base: start.Offset, Next: end.Offset, FirstTime: b.FirstTime, MaxTimestamp: NoTimestamp, Sum: xxh3.Hash(footer),
-		Size: uint32(size), DataBytes: b.DataBytes, FooterBytes: uint32(len(footer)),
+		Size: uint32(size), DataBytes: b.DataBytes, FooterBytes: uint32(len(footer)), Flags: b.Flags,
 	}
 	for _, block := range b.Blocks {
 		o.LastTime, o.MaxTimestamp = max(o.LastTime, block.LastTime), max(o.MaxTimestamp, block.MaxTimestamp)

@@ -55,6 +55,9 @@ func Survey(ctx context.Context, source Source, id group.ID, floor Floor, upload
 		g.Go(func() error { return found[i].describe(reading, source) })
 	}
 	err := g.Wait()
+	if err == nil {
+		err = verifyReplaced(ctx, source, found)
+	}
 	if err != nil {
 		return Remains{}, err
 	}
@@ -80,7 +83,7 @@ func (s *surveyed) describe(ctx context.Context, source Source) error {
 	}
 	o := Object{
 		Base: f.Base(), Next: f.Next(), FirstTime: f.FirstTime, MaxTimestamp: NoTimestamp, Sum: s.name.Sum,
-		Size: uint32(s.size), DataBytes: f.DataBytes, FooterBytes: uint32(s.size - f.SegmentSize()),
+		Size: uint32(s.size), DataBytes: f.DataBytes, FooterBytes: uint32(s.size - f.SegmentSize()), Flags: f.Flags,
 	}
 	for _, b := range f.Blocks {
 		o.LastTime, o.MaxTimestamp = max(o.LastTime, b.LastTime), max(o.MaxTimestamp, b.MaxTimestamp)
@@ -112,10 +115,10 @@ func fetchFooter(ctx context.Context, source Source, name Name, size int64) (*Fo
 	return f, err
 }
 
-// joinRuns chains objects that end after the log start. Of two with one base, the later primary's wins.
+// joinRuns chains objects that end after the log start. Of two with one base, the later primary's wins, and a placeholder loses.
 func joinRuns(found []surveyed, start, uploadedEnd uint64) (r Remains) {
 	slices.SortStableFunc(found, func(a, b surveyed) int {
-		return cmp.Or(cmp.Compare(a.name.Base, b.name.Base), cmp.Compare(b.lastTerm, a.lastTerm))
+		return cmp.Or(cmp.Compare(a.name.Base, b.name.Base), cmp.Compare(b.lastTerm, a.lastTerm), cmp.Compare(a.object.Flags, b.object.Flags))
 	})
 	next, cause := start, ""
 	if uploadedEnd == 0 && len(found) > 0 {

@@ -8,6 +8,7 @@
 //   - It keeps the list of lost objects (lost.go), and has those replaced whose segments are still local (repair.go).
 //
 // A node that alone cannot use the store (access.go) reads and uploads through another one (relay.go).
+// Any node replaces an object that an operator gives up (give_up.go).
 //
 // A deposed leader may continue for a moment. That is harmless, because a dead object never becomes live again.
 package keeper
@@ -89,6 +90,8 @@ func New(cfg Config) *Keeper {
 	cfg.Router.HandleNodeCall(cluster.CodeProbeStore, route.JSONProcedure(k.serveProbe))
 	cfg.Router.HandleCall(cluster.CodeReportObjects, route.JSONProcedure(k.serveReport))
 	cfg.Router.HandleCall(cluster.CodeReplaceObjects, route.JSONProcedure(k.serveReplace))
+	cfg.Router.HandleNodeCall(cluster.CodeFindSegment, route.JSONProcedure(k.serveFindSegment))
+	cfg.Router.HandleCall(cluster.CodeCommitGiveUp, route.JSONProcedure(k.serveGiveUp))
 	k.relay = newRelay(k)
 	return k
 }
