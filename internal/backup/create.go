@@ -427,7 +427,7 @@ func (r *copying) readable(ctx context.Context, p *Partition, end uint64) (err e
 		for rest := got.Records; len(rest) > 0 && next < end; {
 			var b partition.Exported
 			if b, rest, err = partition.ParseExported(rest); err == nil {
-				err = add(wire.Batch(b))
+				err = add(wire.Batch(b.ClipGap(next, end)))
 			}
 			if err != nil {
 				return err

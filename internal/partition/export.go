@@ -32,6 +32,20 @@ func (e Exported) Sparse() bool { return record.IsSparse(e) }
 // Gap reports whether the record stands for transaction markers or aborted messages.
 func (e Exported) Gap() bool { return record.IsGap(e) }
 
+// ClipGap returns the part of a gap that is in a range of offsets, and any other record unchanged. A gap that has replaced lost batches may
+// overlap those that an earlier backup has saved.
+func (e Exported) ClipGap(first, next uint64) Exported {
+	if !e.Gap() || !record.VerifyMarker(e) {
+		return e
+	}
+	first, next = max(first, record.BaseOffset(e)), min(next, e.End())
+	if first >= next || next-first == uint64(e.Hidden()) {
+		return e
+	}
+	at := record.Position{Partition: uint32(wire.Batch(e).PartitionID()), Offset: first, Timestamp: record.BaseTimestamp(e)}
+	return record.AppendGap(nil, at, uint32(next-first))
+}
+
 // Hidden returns the number of offsets that stand for transaction markers or aborted messages, or are the holes of a sparse record.
 // Only a cluster that supports transactions can restore a record with any.
 func (e Exported) Hidden() uint32 {
