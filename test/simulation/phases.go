@@ -72,6 +72,9 @@ func (w *world) run() {
 		w.mirror.source.Close()
 	}
 	w.phase("4: audit logs", w.checkAuditLogs)
+	if w.bucket != nil && w.bucket.objectLoss.Load() != nil {
+		w.phase("4: lost object", w.bucket.objectLoss.Load().giveUpLostObject)
+	}
 	if w.plan.DiskRemedy != "" {
 		w.phase("4: full disks", w.recoverFromFullDisks)
 	}

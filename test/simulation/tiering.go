@@ -36,6 +36,8 @@ type bucket struct {
 	links     sync.Map     // a *simstore.Link for each *node
 	lastCut   atomic.Pointer[storeCut]
 
+	objectLoss atomic.Pointer[step] // see loseOffloadedObject
+
 	mu        sync.Mutex // not held while waiting
 	prefix    string     // of the cluster
 	uploads   map[string]*upload
@@ -183,6 +185,9 @@ func (n *node) recordUpload(full string, object []byte) bool {
 	footer, err := tier.ReadFooter(bytes.NewReader(object), int64(len(object)))
 	if err != nil {
 		w.fail(model.Objects, "%s uploads %v with an invalid footer: %v", n.name, name, err)
+		return false
+	}
+	if footer.Flags&tier.FlagPlaceholder != 0 && b.objectLoss.Load() != nil {
 		return false
 	}
 	last := footer.Blocks[len(footer.Blocks)-1]

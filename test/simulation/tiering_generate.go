@@ -57,6 +57,7 @@ func addTiering(p *Plan) {
 			add(pick(rng, rowsAfterUploads...), at/2, &Trigger{Files: Objects, Nth: 1 + rng.IntN(3)})
 		}
 	}
+	addLostObject(p, topic)
 	if oneIn(rng, 5) && p.Tiering.LocalAge > 0 { // otherwise even a consumer at the end may need the store
 		p.Outage.Row = "store outage"
 	}

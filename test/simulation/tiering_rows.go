@@ -28,6 +28,7 @@ var tieringRows = []row{
 	{name: "store outage", weight: 3, run: interruptStore},
 	{name: "node without store", weight: 3, run: cutNodeFromStore},
 	{name: "lost local object", weight: 2, run: loseLocalObject, sometimes: []string{"lost an object"}},
+	{name: lostObjectRow, run: loseOffloadedObject, sometimes: []string{objectGivenUp}},
 	{name: "flaky store", weight: 3, run: disturbStore},
 	{name: "unreadable objects", weight: 3, run: withholdObjects},
 	{name: "vanishing uploads", weight: 2, run: loseUploads},
