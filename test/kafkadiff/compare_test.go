@@ -37,12 +37,14 @@ func (m *mismatch) String() string {
 	return fmt.Sprintf("%s\nKafka:   %s\nWhippet: %s\nSteps:   %s", m.field, m.kafka, m.whippet, m.steps)
 }
 
+func (m *mismatch) isErrorCode() bool { return strings.HasSuffix(m.field, ".ErrorCode") }
+
 var listKey = regexp.MustCompile(`\[[^]]*]`)
 
 // kind is equal for mismatches that probably have one cause. Shrinking preserves it.
 func (m *mismatch) kind() string {
 	kind := listKey.ReplaceAllString(m.field, "")
-	if strings.HasSuffix(kind, ".ErrorCode") {
+	if m.isErrorCode() {
 		kind += " " + m.kafka + " " + m.whippet
 	}
 	return kind
@@ -68,7 +70,7 @@ func differingFields(kafka, whippet answer) []string {
 type verdict struct {
 	compared int       // steps
 	allowed  []string  // the subjects of the listed differences that occurred
-	unlisted *mismatch // the first one
+	unlisted *mismatch // of the first step that has any; preferably an error code
 }
 
 // compare stops at an unlisted difference, and after a listed one that leaves the servers in different states.
@@ -79,7 +81,7 @@ func (t table) compare(q sequence, kafka, whippet []answer) (v verdict) {
 			m := &mismatch{q[:i+1], field, kafka[i].value(field), whippet[i].value(field), kafka[i]}
 			subject, r := t.find(m)
 			if r == nil {
-				if v.unlisted == nil {
+				if v.unlisted == nil || m.isErrorCode() && !v.unlisted.isErrorCode() {
 					v.unlisted = m
 				}
 				continue

@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/whippetmq/whippet/test/aclprobe"
 )
 
 // past is what a session remembers only for its notes.
@@ -33,6 +31,10 @@ func (s *session) noteSituation(req kmsg.Request, resp kmsg.Response) {
 		if ok {
 			s.past.superseded[fmt.Sprint(req.Topics[0].Topic, req.Topics[0].Partitions[0].Partition)] = false
 		}
+		s.answer["Transaction.State"] = s.describeTransaction(req.TransactionalID).State
+	case *kmsg.OffsetDeleteRequest:
+		phase, _ := s.describeClassic()
+		s.note("rebalancing", phase == "PreparingRebalance")
 	case *kmsg.OffsetCommitRequest:
 		partition := fmt.Sprint(req.Topics[0].Topic, req.Topics[0].Partitions[0].Partition)
 		if _, pending := s.past.superseded[partition]; pending && ok {
@@ -65,9 +67,24 @@ func (s *session) noteSequence(t kmsg.ProduceRequestTopic, accepted bool) {
 	}
 }
 
+// noteFreePartition precedes a new subscription. If one of a topic's two partitions is free, an assignor may choose either.
+func (s *session) noteFreePartition(st step) {
+	held := 0
+	resp := s.query(kmsg.ConsumerGroupDescribe, 1, fields{"Groups": s.group()}).(*kmsg.ConsumerGroupDescribeResponse)
+	for _, m := range resp.Groups[0].Members {
+		for _, t := range m.Assignment.TopicPartitions {
+			if t.Topic == s.topic(st) {
+				held += len(t.Partitions)
+			}
+		}
+	}
+	s.note("free-partition", held == 1)
+}
+
 // observeGroupExists follows a refused request, so that a side effect shows in the step that has caused it.
 func (s *session) observeGroupExists() {
-	s.answer["Group.Exists"] = fmt.Sprint(slices.Contains(aclprobe.Listed(s.query(kmsg.ListGroups, 5, fields{})), s.group()))
+	resp := s.query(kmsg.OffsetDelete, 0, fields{"Group": s.group()}) // Kafka's read-only requests do not see such an effect yet
+	s.answer["Group.Exists"] = fmt.Sprint(succeeded(resp))
 }
 
 // observeRecreatedTopics compares their configs, which must not include those of their predecessors.

@@ -62,6 +62,7 @@ func (s *session) joinGroup(st step) {
 		"SessionTimeoutMillis": longTimeout, "RebalanceTimeoutMillis": longTimeout, "ProtocolType": "consumer",
 		"Protocols": fields{"Name": "range", "Metadata": subscription.AppendTo(nil)},
 	}).(*kmsg.JoinGroupRequest)
+	s.noteFreePartition(st)
 	s.note("claims-partitions", subscription.OwnedPartitions != nil)
 	if m.instance != nil {
 		s.note("other-topic", req.MemberID == "" && m.topic != "" && m.topic != st.arg("topic"))

@@ -31,6 +31,7 @@ func (s *session) consumerJoin(st step) {
 		id = fmt.Sprint(m.name, s.serial)
 	}
 	s.aliases[id] = id
+	s.noteFreePartition(st)
 	s.note("same-id", id == m.states.at(0).id)
 	s.sendHeartbeat(m, memberState{id: id}, fields{
 		"RebalanceTimeoutMillis": longTimeout, "SubscribedTopicNames": s.topic(st), "Topics": []fields{},
@@ -40,6 +41,9 @@ func (s *session) consumerJoin(st step) {
 
 func (s *session) consumerHeartbeat(st step) {
 	m, state := s.sender(st)
+	if st.arg("topic") != "same" {
+		s.noteFreePartition(st)
+	}
 	s.note("revoking", len(m.states.at(0).partitions) < m.reported)
 	owned := []fields{}
 	if len(state.partitions) > 0 {

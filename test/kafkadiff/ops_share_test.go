@@ -89,7 +89,7 @@ func (s *session) shareRequest(c *shareConsumer, st step, partition fields) fiel
 }
 
 // shareFetch compares the offsets by delivery count, however a server divides them into ranges. A server may answer without records
-// while it loads the partition, so only several empty responses mean that there are none.
+// while it loads the partition, so only several empty responses mean that there are none. No request tells when it has finished.
 func (s *session) shareFetch(st step) {
 	c := s.shareConsumer(st.arg("member"))
 	if !s.joinShareGroup(c) {
@@ -97,13 +97,17 @@ func (s *session) shareFetch(st step) {
 	}
 	s.note("reset", s.past.reset)
 	s.note("unacknowledged", !s.past.acknowledged)
+	waitMillis := 2000
+	if s.shareLoaded {
+		waitMillis = 100
+	}
 	var code int16
 	deliveries := map[int16][]int64{}
 	for attempt := 0; attempt < 3 && code == 0 && len(deliveries) == 0; attempt++ {
 		f := s.shareRequest(c, st, fields{})
 		maps.Copy(f, fields{
-			"MaxWaitMillis": 100, "MinBytes": 1, "MaxBytes": 1 << 20, "MaxRecords": st.number("records"), "BatchSize": st.number("records"),
-			"ShareAcquireMode": when(st.is("strict"), 1),
+			"MaxWaitMillis": waitMillis, "MinBytes": 1, "MaxBytes": 1 << 20, "MaxRecords": st.number("records"),
+			"BatchSize": st.number("records"), "ShareAcquireMode": when(st.is("strict"), 1),
 		})
 		resp := s.send(c.id, request(kmsg.ShareFetch, 2, f)).(*kmsg.ShareFetchResponse)
 		if code = resp.ErrorCode; code == 0 {
@@ -116,6 +120,7 @@ func (s *session) shareFetch(st step) {
 			}
 		}
 	}
+	s.shareLoaded = s.shareLoaded || code == 0
 	s.answer["ShareFetch.ErrorCode"], s.answer["ShareFetch.Deliveries"] = errorName(code), fmt.Sprint(deliveries)
 }
 

@@ -27,12 +27,13 @@ type session struct {
 	step    step
 	serial  int // of the current step; it makes values unique
 
-	topicIDs  map[string]history[[16]byte]
-	producers map[string]history[*producer]
-	members   map[string]*member
-	classic   classicGroup
-	sharers   map[string]*shareConsumer
-	past      past
+	topicIDs    map[string]history[[16]byte]
+	producers   map[string]history[*producer]
+	members     map[string]*member
+	classic     classicGroup
+	sharers     map[string]*shareConsumer
+	shareLoaded bool // the share group has fetched since the server started
+	past        past
 }
 
 func newSession(srv *server, awaitRestart func()) *session {
@@ -201,6 +202,7 @@ func (s *session) restart(step) {
 	s.closeShareSessions()
 	s.disconnect()
 	s.awaitRestart()
+	s.shareLoaded = false
 	s.observeRecreatedTopics()
 }
 
