@@ -243,6 +243,20 @@ func (a *actor) recordSend(s model.Send) *model.Send {
 type deliveries struct {
 	mu   sync.Mutex
 	next map[model.Partition]uint64
+	last map[model.Partition]*model.Record // before next; only of Kafka's consumers
+}
+
+// recordKafka is record for franz-go, which fetches by name and so keeps its position if it is busy during a purge.
+func (d *deliveries) recordKafka(a *actor, p model.Partition, m model.Record) {
+	d.record(a, p, m)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.last == nil {
+		d.last = map[model.Partition]*model.Record{}
+	}
+	if d.next[p] == m.Offset+1 {
+		d.last[p] = &m
+	}
 }
 
 func (d *deliveries) record(a *actor, p model.Partition, m model.Record) {
@@ -256,7 +270,7 @@ func (d *deliveries) record(a *actor, p model.Partition, m model.Record) {
 	}
 	a.history.Read(model.Read{
 		Reader: a.name, Partition: p, Span: a.since(a.now()), From: min(d.next[p], m.Offset), Records: []model.Record{m},
-		Checks: model.NoSilentLoss, Uncommitted: a.row.uncommitted,
+		Checks: model.NoSilentLoss, Uncommitted: a.row.uncommitted, Previous: d.last[p],
 	})
 	d.next[p] = max(d.next[p], m.Offset+1)
 	a.wasServed(p, delivery)

@@ -121,7 +121,7 @@ func (a *actor) fetchWithKafka(ctx context.Context, c *kgo.Client) {
 	a.linger(ctx)
 	fetches := c.PollFetches(ctx)
 	for _, r := range fetches.Records() {
-		a.received.record(a, a.topic.partition(uint32(r.Partition)), a.kafkaRecord(a.topic, r))
+		a.received.recordKafka(a, a.topic.partition(uint32(r.Partition)), a.kafkaRecord(a.topic, r))
 	}
 	if err := fetches.Err(); err != nil {
 		a.debug(a.name, "fetch: %v", err)

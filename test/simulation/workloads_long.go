@@ -133,7 +133,8 @@ func (a *actor) awaitOffsetExpiry(admin *kadm.Client, group string, committed mo
 func workSlowly(a *actor) {
 	c := a.connect()
 	defer a.closeClient(c)
-	for q := c.Queue(stream, a.topic.name, queueName); a.pause(time.Second); {
+	for a.pause(time.Second) {
+		q := c.Queue(stream, a.topic.name, queueName) // its first use subscribes a recreated topic again
 		var jobs []job
 		if a.tryBriefly("receive", func(ctx context.Context) (err error) {
 			jobs, err = a.receiveJobs(ctx, q, a.name, 1, time.Second)

@@ -75,7 +75,7 @@ func (k *kafkaTransactor) process(ctx context.Context, session *kgo.GroupTransac
 	}
 	for _, r := range fetches.Records() {
 		p, m := k.topic.partition(uint32(r.Partition)), k.kafkaRecord(k.topic, r)
-		k.received.record(k.actor, p, m)
+		k.received.recordKafka(k.actor, p, m)
 		k.history.Consume(t, kafkaProcessor, p, m)
 	}
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {

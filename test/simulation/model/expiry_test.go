@@ -70,6 +70,19 @@ func (s *expiryScript) loseLockAfter(seconds Time) {
 	s.LockLost(d)
 }
 
+// skipAfterPurge has a consumer skip offset 1 of the new history. Send 0 has offset 0 of the old one, and send 1 that of the new one.
+func (s *expiryScript) skipAfterPurge(previous int) {
+	s.Purge(expiring.Topic).Done()
+	s.Recovered(nil)
+	s.wait(1)
+	for offset := range uint64(3) {
+		s.send(offset, nil)
+	}
+	s.Read(Read{
+		Partition: expiring, Span: s.instant(), From: 1, Records: []Record{{2, 3}}, Checks: NoSilentLoss, Previous: &Record{0, previous},
+	})
+}
+
 func TestVerdictsOnExpiry(t *testing.T) {
 	type script = *expiryScript
 	const timeout = 10 * time.Second
@@ -87,6 +100,9 @@ func TestVerdictsOnExpiry(t *testing.T) {
 		"unread":            {func(s script) { s.send(1, nil); s.position(0); s.readAfter(10); s.position(0) }, NoLoss},
 		"finished job":      {func(s script) { s.holdForQueue(); s.Decide(s.deliver(), Accepted, 0); s.readAfter(10) }, ""},
 		"unfinished job":    {func(s script) { s.holdForQueue(); s.deliver(); s.readAfter(10) }, NoLoss},
+
+		"busy during a purge": {func(s script) { s.skipAfterPurge(0) }, ""},
+		"busy after a purge":  {func(s script) { s.skipAfterPurge(1) }, NoSilentLoss},
 
 		"late retry":           {func(s script) { s.readAfter(10, Record{}, Record{1, 0}) }, ""},
 		"timely retry":         {func(s script) { s.readAfter(9, Record{}, Record{1, 0}) }, OneHistory},

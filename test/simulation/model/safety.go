@@ -52,6 +52,9 @@ func (c *checker) checkRead(r Read) {
 		}
 		returned[m.Offset], next = true, m.Offset+1
 	}
+	if m := r.Previous; m != nil && m.Send >= 0 && m.Send < len(c.sends) {
+		span.From = min(span.From, c.sends[m.Send].span.From)
+	}
 	log := c.logs[r.Partition]
 	start, _ := slices.BinarySearchFunc(log, r.From, func(e *entry, offset uint64) int { return cmp.Compare(e.at, offset) })
 	for _, e := range log[start:] {
