@@ -219,7 +219,9 @@ func runPipeline(a *actor) {
 			return c.StoreConsumerOffset(ctx, consumer, stream, in.Topic, in.ID, end-1)
 		}
 		if a.try("commit", commit) == nil {
-			a.history.HoldingOffset(model.Offset{Consumer: pipelineConsumer, Partition: in, Span: a.since(began), Offset: int64(end - 1), Stored: true})
+			a.history.HoldingOffset(model.Offset{
+				Consumer: pipelineConsumer, Partition: in, Span: a.since(began), Offset: int64(end - 1), Stored: true,
+			})
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// NoEarlyExpiry is violated when a transaction, a transactional id or a lock ends before its time. Messages and offsets have S1.
+// NoEarlyExpiry is violated when a transaction, a transactional id or a lock ends before its time.
 const NoEarlyExpiry Invariant = "S14 no early expiry"
 
 // slewTolerance is how far a node's time may be off while it gradually follows a clock that is ahead.
