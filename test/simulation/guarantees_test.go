@@ -29,4 +29,7 @@ func TestSurvivingOffsets(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(survivingOffsets(before, after))); !slices.Equal(got, []uint64{0, 1}) {
 		t.Errorf("got %v, want the offloaded offset 0 and the kept offset 1", got)
 	}
+	if got := survivingOffsets(before, nil); len(got) > 0 {
+		t.Errorf("got %v, although no replica lists the objects", got)
+	}
 }

@@ -47,20 +47,20 @@ func (n *node) inflict(damage func()) {
 	}
 }
 
-// survivingOffsets returns the offsets at which no message was destroyed. That includes those before the local logs, which are offloaded
-// or deleted.
+// survivingOffsets returns the offsets at which no message was destroyed. Those before the local logs are offloaded or deleted. They count
+// if a later message is left, because its replica knows the objects.
 func survivingOffsets(before, after map[storedMessage]bool) map[uint64]bool {
 	left, first := map[uint64]bool{}, uint64(mostMessages)
 	for m := range before {
 		left[m.offset], first = true, min(first, m.offset)
 	}
-	for offset := uint64(0); offset < first && len(before) > 0; offset++ {
-		left[offset] = true
-	}
 	for m := range before {
 		if !after[m] {
 			delete(left, m.offset)
 		}
+	}
+	for offset := uint64(0); offset < first && len(left) > 0; offset++ {
+		left[offset] = true
 	}
 	return left
 }
