@@ -167,6 +167,44 @@ func TestDeletionReachesAFullLearnerOfTheMetadata(t *testing.T) {
 	})
 }
 
+// The download stops just above the reserve. A leader that took the node for healthy would admit a message that blocks the trim.
+func TestTrimWorksBesideASnapshotThatDoesNotFit(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.startSmall(3)
+		a.write(1)
+		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 1))
+		a.awaitFiles(1)
+		a.kill(3)
+		a.disks[3] = vfs.NewMem(3)
+		a.disks[3].SetCapacity(3 << 20)
+		a.start(3, founder(3, 3))
+		a.fillDisks(2)
+		a.awaitFull(2)
+		time.Sleep(10 * time.Second)
+		if a.trySend() == nil {
+			t.Fatal("a send succeeds without a quorum")
+		}
+		a.c = a.connect(1)
+		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 3))
+		a.awaitSpace()
+	})
+}
+
+func TestSegmentsAreDeletedWhileTheMetadataLeadersReplicaIsStuck(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.startSmall(3)
+		a.stop(3)
+		a.replaceWithFile(3, a.only(3, "streams/*/topics/*/partitions"))
+		a.start(3, founder(3, 3))
+		a.await("the metadata on n3", func() bool {
+			_, err := a.c.TransferLeader(t.Context(), wire.TransferLeader{Kind: wire.TransferMetadata, Target: "n3"})
+			return err == nil
+		})
+		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 2))
+		a.await("the deletion", func() bool { return len(a.glob(1, segmentPattern)) == 2 })
+	})
+}
+
 // The dead-letter topic has another primary, so the letter is forwarded.
 func TestRejectedJobDoesNotKeepTheDisksFull(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {

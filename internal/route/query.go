@@ -62,7 +62,7 @@ type queryJob struct {
 // needsPrimary reports whether a follower cannot answer.
 func (k queryKind) needsPrimary() bool {
 	return k == queryTierStatus || k == queryTierInventory || k == queryQueueProgress || k == queryQueueReset ||
-		k == queryQueueExport || k == queryQueueImport || k == queryTierImport || k == queryTierPosition
+		k == queryQueueExport || k == queryQueueImport || k == queryTierImport || k == queryTierPosition || k == querySealedEnd
 }
 
 // effect says whether an item is asked again after its reply was lost.
@@ -184,9 +184,11 @@ func (r *Router) queryRound(ctx context.Context, kind queryKind, items []*queryI
 	items = slices.DeleteFunc(items, func(it *queryItem) bool {
 		p := r.Partition(it.key)
 		dest := Destination{Kind: Local}
-		if kind.needsPrimary() {
+		if own := p.Local(); kind == querySealedEnd && own != nil && !own.Running() { // its start may need the space that the deletion frees
+			dest = r.resolveRemote(p, &it.cursor)
+		} else if kind.needsPrimary() {
 			dest = r.Resolve(p, Leader, &it.cursor)
-		} else if p.Local() == nil {
+		} else if own == nil {
 			dest = r.resolveRemote(p, &it.cursor)
 		}
 		switch dest.Kind {

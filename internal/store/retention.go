@@ -197,24 +197,23 @@ func (p *Partition) syncSegments(ctx context.Context) bool {
 	return p.AwaitStart(ctx, SyncWait) && p.Serves() && (p.DiskFull() || p.Sync(ctx))
 }
 
-// prepareTruncation readies the local replica that SealedEnd will consult for a segment deletion, or has the primary resolve it.
+// prepareTruncation has the primary resolve a segment deletion, since a follower may be unable to catch up before it. Otherwise it
+// readies the local replica, which SealedEnd will consult.
 func (s *Store) prepareTruncation(ctx context.Context, cmd *metadata.Command) bool {
 	k, segments, exists := Truncation(s.Catalog(), cmd.Body)
 	if !exists {
 		return true // the metadata reports it
 	}
-	if part := s.Local(k); part != nil {
-		return part.Sole() || part.syncSegments(ctx)
+	part := s.Local(k)
+	if remote := s.remote(); remote != nil && (part == nil || !part.Sole() && (!part.Running() || part.Follows())) {
+		ctx, cancel := context.WithTimeout(ctx, SyncWait)
+		defer cancel()
+		if end, err := remote.SealedEnd(ctx, k, segments); err == nil {
+			cmd.SealedEnd = &end
+			return true
+		}
 	}
-	remote := s.remote()
-	if remote == nil {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, SyncWait)
-	defer cancel()
-	end, err := remote.SealedEnd(ctx, k, segments)
-	cmd.SealedEnd = &end
-	return err == nil
+	return part != nil && (part.Sole() || part.syncSegments(ctx))
 }
 
 // Truncation returns the partition and the number of segments that the body of a segment deletion names.

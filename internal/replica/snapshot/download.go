@@ -291,7 +291,11 @@ func (d *Download) resumeFile(ctx context.Context, p *segment.SnapshotFile, f vf
 // but only if all of it fits: half a download would keep the emergency space.
 func (d *Download) admit(n, remaining int64) bool {
 	space := d.service.cfg.Space
-	return space.Admit(n) || (d.freesSpace() || d.StateOnly) && space.AdmitAs(d.class(), remaining)
+	if space.Admit(n) || (d.freesSpace() || d.StateOnly) && space.AdmitAs(d.class(), remaining) {
+		return true
+	}
+	space.NoteRefused(n, d.service.cfg.Clock.Mono()) // the disk may be just above its reserve, and the leader must not count on this replica
+	return false
 }
 
 // class keeps the state of a coordinator, which clients enlarge, out of the space for remedies.
