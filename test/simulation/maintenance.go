@@ -183,12 +183,12 @@ func (m *maintenance) roll(service func(*node) (release func())) bool {
 		if release == nil {
 			break
 		}
-		resynchronized, opened := m.history.Resynchronizing(n.name), n.openLogsSlowly(pick(m.rng, time.Millisecond, 6*time.Second))
+		started, opened := m.now(), n.openLogsSlowly(pick(m.rng, time.Millisecond, 6*time.Second))
 		release()
-		if inSync = m.awaitInSync(n, source); inSync {
-			resynchronized()
+		inSync = m.awaitInSync(n, source)
+		if opened(); inSync && !n.hasDiskFault() {
+			m.history.Repaired(n.name, started)
 		}
-		opened()
 	}
 	if done > 1 {
 		m.saw(source)

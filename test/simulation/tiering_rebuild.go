@@ -49,7 +49,7 @@ func (w *world) verifyRebuild() {
 // rebuildFromNow copies the store in the middle of the steps, as a disaster would leave it. A cluster is later rebuilt from the copy. Its
 // partitions may begin and end anywhere, but have all messages in between.
 func rebuildFromNow(s *step) bool {
-	if len(s.bucket.objects()) == 0 {
+	if len(s.bucket.objects()) == 0 || s.bucket.hasCorruptObject() {
 		return false
 	}
 	plan, why := s.planRebuild()
@@ -73,6 +73,18 @@ func rebuildFromNow(s *step) bool {
 		})
 	})
 	return true
+}
+
+// hasCorruptObject is true while a fault has damaged an object. Nothing would restore it in a copy of the store.
+func (b *bucket) hasCorruptObject() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name, u := range b.uploads {
+		if u.withheld && b.Content(name) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // rebuild executes a plan in a new standalone node, and reads its partitions. In half of the runs the node is killed in the middle, and
