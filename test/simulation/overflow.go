@@ -163,7 +163,8 @@ func (o *overflow) hasIntactQuorum() bool {
 		}
 	}
 	shrunk := o.dead != nil && o.history.Factor(model.Metadata.Topic) < 3
-	return !shrunk && o.history.Intact(model.Coordinators.Topic) && !slices.ContainsFunc(o.holders, func(n *node) bool { return n.gone.Load() })
+	return !shrunk && o.history.Intact(model.Coordinators.Topic) &&
+		!slices.ContainsFunc(o.holders, func(n *node) bool { return n.gone.Load() })
 }
 
 // describeUnfreed names a node that still has the filler's segments, or that has space and still reports a full disk.

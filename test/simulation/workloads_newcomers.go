@@ -55,5 +55,6 @@ func (a *actor) initProducer(n *node) error {
 
 // newSeedClient returns a client for requests to its seed, which is one node.
 func (w *world) newSeedClient(from simnet.Dialer, n *node, options ...kgo.Opt) *kgo.Client {
-	return w.newKafkaClientWith(func(ctx context.Context, _ string) (net.Conn, error) { return from(ctx, address(n.host, kafkaPort)) }, options)
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return from(ctx, address(n.host, kafkaPort)) }
+	return w.newKafkaClientWith(dial, options)
 }
