@@ -117,6 +117,24 @@ func TestStartWithAClockAhead(t *testing.T) {
 	}
 }
 
+func TestLateRetrySupersedesItsFirstCopy(t *testing.T) {
+	for _, kept := range []bool{true, false} {
+		s := newScript(Compacted)
+		s.SetLifetimes(Lifetimes{Producer: time.Minute})
+		m := s.Send(Send{Partition: only, Key: "k"})
+		s.readAll(Record{0, m.ID})
+		s.clock += time.Minute
+		if s.Finish(m, Acknowledged, 1); kept {
+			s.readAll(Record{1, m.ID})
+		} else {
+			s.readAll()
+		}
+		if v := s.Check(); (v == nil) != kept {
+			t.Errorf("the second copy is kept: %t; got %v", kept, v)
+		}
+	}
+}
+
 func TestDamageStaysWithinGuarantees(t *testing.T) {
 	s := newScript(KeepAll)
 	s.StayWithinGuarantees()

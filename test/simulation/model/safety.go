@@ -114,6 +114,8 @@ func (c *checker) mayBeCleanedUp(e *entry, r Read) bool {
 		return e.Tombstone || !c.visible(e) || slices.ContainsFunc(c.byKey[e.Key], func(s *Send) bool {
 			mayFollow := s.ID > e.ID || s.outcome == Unknown
 			return s != e.Send && mayFollow && c.mayBeVisible(s) && s.span.From <= r.Span.To
+		}) || slices.ContainsFunc(c.logs[e.Partition], func(again *entry) bool {
+			return again.Send == e.Send && again.at > e.at && c.mayBeLateRetry(again)
 		})
 	default:
 		return false
