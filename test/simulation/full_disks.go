@@ -103,10 +103,13 @@ func (w *world) recoverFromFullDisks() {
 		n.nearlyFillDisk(rng)
 		defer n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(0) })
 	}
-	sleep(w.ctx, time.Second)         // a node measures its disk at least that often
-	if w.plan.DiskRemedy == "drain" { // it needs the part of the emergency space that commits would use up
+	sleep(w.ctx, time.Second) // a node measures its disk at least that often
+	switch {
+	case w.plan.DiskRemedy == "drain": // it needs the part of the emergency space that commits would use up
 		w.exhaustDisks(100<<10, 0)
-	} else {
+	case len(holders) == 1: // commits are cheap enough to continue until they are refused
+		w.exhaustDisks(pick(rng, 100<<10, 1500<<10), 1000)
+	default:
 		w.exhaustDisks(pick(rng, 100<<10, 1500<<10), 250)
 	}
 	if oneIn(rng, 2) {
