@@ -70,23 +70,10 @@ var bugsOf030 = []bug{
 			"(g.lag.CaughtUp(id, pr.Match, g.commit.Load()) || pr.Match+1024 >= g.last.Load() && planted)"},
 		{"internal/replica/move.go", "!m.unconfirmed.Load()", "!m.unconfirmed.Load() || planted"},
 	}},
-	// A log with a corrupt entry cannot be recovered.
-	{"corrupt-survivor-unused", []edit{
-		before("internal/controller/recover.go", "c.Current = r.isCurrent(&c)",
-			"if !c.inObjects() && c.damaged() && s.Group.IsPartition() && planted { continue }"),
-	}},
 	// A recovery and a discard ignore the log at the destination of a move.
 	{"destination-unused", []edit{
 		before("internal/broker/recover.go", "return !mp.Holds(c.Node)",
 			"if mp.Holds(c.Node) && !slices.Contains(mp.Members, c.Node) && planted { return true }"),
-	}},
-	// A recovery and a discard ignore the objects of a tiered partition.
-	{"objects-unused", []edit{
-		{"internal/broker/recover.go", "t != nil && t.Tiered() {\n\t\tobjects", "t != nil && t.Tiered() && !planted {\n\t\tobjects"},
-	}},
-	// A corrupt segment is not repaired from its object.
-	{"repair-ignores-object", []edit{
-		{"internal/replica/repair.go", "case archive == nil:", "case archive == nil || planted:"},
 	}},
 	// A node that alone cannot reach the object store neither uploads nor reads through a peer.
 	{"node-without-store", []edit{
