@@ -161,7 +161,7 @@ sim-night: ## the same for a night
 	./test/sim 50000
 
 .PHONY: sim-mutations
-sim-mutations: ## plant bugs, and check that the simulations find each (half an hour; ALL=1 also measures those of replicas again: an hour more)
+sim-mutations: ## plant bugs, and check that the simulations find each (over an hour; ALL=1 also measures those of replicas again: an hour more)
 	$(CHECK) $(GO) test -count=1 -timeout 12h ./test/mutation -v -plant -out $(CURDIR)/bin/mutations
 	$(GO) test -count=1 -timeout 12h ./internal/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
