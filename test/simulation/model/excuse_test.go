@@ -135,6 +135,23 @@ func TestLateRetrySupersedesItsFirstCopy(t *testing.T) {
 	}
 }
 
+func TestPositionAfterAPurgeProvesNoHold(t *testing.T) {
+	for _, purged := range []bool{true, false} {
+		s := newScript(ByAge)
+		s.ExpireMessages(only.Topic, time.Minute, false)
+		s.ack(1)
+		s.HoldingOffset(Offset{Partition: only, Span: Span{s.now(), s.now()}})
+		s.clock += time.Minute
+		if s.readAll(); purged {
+			s.purge()
+		}
+		s.HoldingOffset(Offset{Partition: only, Span: Span{s.now(), s.now()}})
+		if v := s.Check(); (v == nil) != purged {
+			t.Errorf("purged: %t; got %v", purged, v)
+		}
+	}
+}
+
 func TestDamageStaysWithinGuarantees(t *testing.T) {
 	s := newScript(KeepAll)
 	s.StayWithinGuarantees()

@@ -215,7 +215,7 @@ func (c *checker) heldByConsumer(e *entry, throughout Span) bool {
 		case o.Span.To < throughout.From:
 			before[o.Consumer] = true
 		case o.Span.From > throughout.To && before[o.Consumer]:
-			return c.visible(e)
+			return c.visible(e) && !c.excused(e.Partition, forever, throughout.union(o.Span)) // or the offset may have gone back since
 		}
 	}
 	return false
