@@ -44,6 +44,7 @@ func (s *session) consumerHeartbeat(st step) {
 	if st.arg("topic") != "same" {
 		s.noteFreePartition(st)
 	}
+	s.note("rejoined", m.states.at(0).joined && len(m.states) > 1)
 	s.note("revoking", len(m.states.at(0).partitions) < m.reported)
 	owned := []fields{}
 	if len(state.partitions) > 0 {
@@ -60,7 +61,7 @@ func (s *session) sendHeartbeat(m *member, state memberState, f fields) {
 	resp := s.query(kmsg.ConsumerGroupHeartbeat, 1, f).(*kmsg.ConsumerGroupHeartbeatResponse)
 	if resp.ErrorCode == 0 && state.epoch >= 0 {
 		next := m.states.at(0)
-		next.id, next.epoch = state.id, resp.MemberEpoch
+		next.id, next.epoch, next.joined = state.id, resp.MemberEpoch, state.epoch == 0
 		if resp.Assignment != nil {
 			next.topic, next.partitions = "", nil
 			for _, t := range resp.Assignment.Topics {

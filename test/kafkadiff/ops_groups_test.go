@@ -46,6 +46,7 @@ type memberState struct {
 	epoch      int32 // or generation
 	topic      string
 	partitions []int32
+	joined     bool // the response was to a join
 }
 
 func (s *session) member(name string) *member {
