@@ -69,9 +69,12 @@ func (s *session) noteSequence(t kmsg.ProduceRequestTopic, accepted bool) {
 
 // noteFreePartition precedes a new subscription. If one of a topic's two partitions is free, an assignor may choose either.
 func (s *session) noteFreePartition(st step) {
-	held := 0
+	held, own := 0, s.member(st.arg("member")).states.at(0)
 	resp := s.query(kmsg.ConsumerGroupDescribe, 1, fields{"Groups": s.group()}).(*kmsg.ConsumerGroupDescribeResponse)
 	for _, m := range resp.Groups[0].Members {
+		if m.MemberID == own.id && len(own.partitions) == 0 && m.MemberType == 1 {
+			continue // all that this member of the consumer protocol holds is revoked
+		}
 		for _, t := range m.Assignment.TopicPartitions {
 			if t.Topic == s.topic(st) {
 				held += len(t.Partitions)
