@@ -53,8 +53,19 @@ func (c *Client) SeekKafkaGroup(ctx context.Context, seek wire.SeekKafkaGroup) (
 	for _, o := range plan.Offsets {
 		commit.Offsets = append(commit.Offsets, o.KafkaPosition)
 	}
-	if _, err := c.changeKafkaGroup(ctx, commit); err != nil {
+	committed, err := c.changeKafkaGroup(ctx, commit)
+	if err != nil {
 		return nil, err
+	}
+	for _, o := range committed.Offsets {
+		if !o.Clamped {
+			continue
+		}
+		for i := range plan.Offsets { // the log start has passed the target meanwhile
+			if planned := &plan.Offsets[i]; planned.Topic == o.Topic && planned.PartitionID == o.PartitionID {
+				planned.Offset, planned.Clamped = o.Offset, true
+			}
+		}
 	}
 	plan.MembersCount = 0
 	return plan, nil

@@ -162,6 +162,10 @@ var knownBugs = []bug{
 	{"barrier-refused", []edit{
 		{"client/lane_run.go", "if ok = liftDone(err); !ok {", "if ok = liftDone(err); !ok && !planted {"},
 	}},
+	// The Go client reports the target of a seek, although the server has raised it to the log start.
+	{"seek-reports-target", []edit{
+		{"client/kafka_whole_groups.go", "if !o.Clamped {", "if !o.Clamped || planted {"},
+	}},
 	// With forwarding off, the Go client cannot change metadata unless its session is on the leader.
 	{"metadata-without-forwarding", []edit{
 		{"client/session.go", "if l.caps.forwarding || !s.router.on.Load() {", "if planted || l.caps.forwarding || !s.router.on.Load() {"},
