@@ -91,7 +91,7 @@ func transactOnce(a *actor) {
 func runIdleGroup(a *actor) {
 	c := a.newKafkaClient()
 	defer c.Close()
-	admin, name := kadm.NewClient(c), a.topic.kafkaName()
+	name := a.topic.kafkaName()
 	for round := 0; a.pause(time.Second); round++ {
 		m := &consumerMember{groupMember: &groupMember{actor: a, client: c, topics: []*topic{a.topic}}, assignor: "uniform"}
 		m.Group = fmt.Sprint(a.name, " ", round)
@@ -110,13 +110,14 @@ func runIdleGroup(a *actor) {
 		if m.hold(nil); m.Member != "" {
 			m.leave()
 		}
-		a.awaitOffsetExpiry(admin, m.Group, began)
+		a.awaitOffsetExpiry(c, m.Group, began)
 	}
 }
 
-func (a *actor) awaitOffsetExpiry(admin *kadm.Client, group string, committed model.Time) {
+func (a *actor) awaitOffsetExpiry(c *kgo.Client, group string, committed model.Time) {
 	for read := (model.Offset{Consumer: group, Partition: a.topic.partition(0), Kafka: true}); read.Offset == 0 && a.pause(2*time.Second); {
-		a.fetchGroup(admin, group, func(offsets kadm.OffsetResponses, span model.Span) {
+		began := a.now()
+		a.fetchGroup(kadm.NewClient(c), group, func(offsets kadm.OffsetResponses, span model.Span) {
 			if read.Span = span; len(offsets) == 0 {
 				read.Offset = -1
 				a.saw(expired)
@@ -126,6 +127,9 @@ func (a *actor) awaitOffsetExpiry(admin *kadm.Client, group string, committed mo
 			a.history.Offset(read)
 			a.succeeded()
 		})
+		if read.Span.From < began {
+			a.refreshBrokers(c)
+		}
 	}
 }
 
