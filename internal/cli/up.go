@@ -35,7 +35,7 @@ type upCmd struct {
 
 // prepareSettings creates the directories that the nodes share, and returns lines of their configuration.
 func (c *upCmd) prepareSettings() (string, error) {
-	settings := fmt.Sprintf("http.web_ui = true\nkafka.anonymous_user = %q", upUser)
+	settings := fmt.Sprintf("http.web_ui = true\nkafka.anonymous_admin = true\nkafka.anonymous_user = %q", upUser)
 	for _, shared := range []struct{ key, name string }{{"mirror.profiles_dir", "mirrors"}, {"tiered.location", "tiered"}} {
 		dir, err := filepath.Abs(filepath.Join(c.Data, shared.name))
 		if err == nil {

@@ -26,7 +26,9 @@ type Kafka struct {
 	// AnonymousUser is the user of connections without SASL; empty = they are refused.
 	AnonymousUser string
 	// AnonymousRemote allows AnonymousUser although a listener is reachable from other hosts.
-	AnonymousRemote   bool
+	AnonymousRemote bool
+	// AnonymousAdmin lets the CLI run commands that Kafka's protocol lacks as AnonymousUser.
+	AnonymousAdmin    bool
 	Scram             bool // offer SCRAM, and derive its credentials from new passwords
 	AutoCreate        bool
 	DefaultPartitions int64
@@ -72,6 +74,7 @@ func kafkaKeys() []key {
 		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optional),
 		str("kafka.anonymous_user", "a user name", func(c *Config) *string { return &c.Kafka.AnonymousUser }),
 		flag("kafka.anonymous_remote", func(c *Config) *bool { return &c.Kafka.AnonymousRemote }),
+		flag("kafka.anonymous_admin", func(c *Config) *bool { return &c.Kafka.AnonymousAdmin }),
 		flag("kafka.scram", func(c *Config) *bool { return &c.Kafka.Scram }),
 		flag("kafka.auto_create", func(c *Config) *bool { return &c.Kafka.AutoCreate }),
 		num("kafka.default_partitions", func(c *Config) *int64 { return &c.Kafka.DefaultPartitions }, 1, 1000),
