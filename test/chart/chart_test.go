@@ -83,18 +83,23 @@ func (r resource) Get(_ context.Context, name string, _ meta.GetOptions, _ ...st
 	return &unstructured.Unstructured{Object: fields}, err
 }
 
-func renderChart(t *testing.T, chartDir, releaseName string, values map[string]any, installed manifests) (m manifests) {
-	t.Helper()
+// renderFiles validates the values and executes the templates.
+func renderFiles(chartDir, releaseName string, values map[string]any, installed manifests) (map[string]string, error) {
 	c, err := loader.Load(chartDir)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	release := chartutil.ReleaseOptions{Name: releaseName, Namespace: "logs", Revision: 1, IsInstall: true}
 	v, err := chartutil.ToRenderValues(c, values, release, nil)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	files, err := engine.RenderWithClientProvider(c, v, installed)
+	return engine.RenderWithClientProvider(c, v, installed)
+}
+
+func renderChart(t *testing.T, chartDir, releaseName string, values map[string]any, installed manifests) (m manifests) {
+	t.Helper()
+	files, err := renderFiles(chartDir, releaseName, values, installed)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ tiered:
   claimName: "" # an existing ReadWriteMany volume claim, instead of a bucket
 
 storage:
-  size: 50Gi
+  size: 50Gi # to change it later, see "Volume size" in docs/operations/kubernetes.md
   className: "" # default: the cluster's default storage class
 
 # A node derives its memory budgets from the memory limit.
@@ -59,6 +59,7 @@ resources:
 
 # Any key of docs/configuration.md, for example "message_bus.connections_max": 5000, or connections_max: 5000 within message_bus. Lists
 # are YAML lists. Entries of cluster.nodes are merged with those that the chart generates: "cluster.nodes.0.advertised_address": node0.example.com.
+# A setting replaces the chart's own, such as node.zone or http.web_ui.
 settings: {}
 
 # Before "helm upgrade" changes anything, a job waits until all nodes are ready, and fails the upgrade otherwise. It logs in with the secret's
@@ -80,6 +81,14 @@ backup:
   schedule: "0 3 * * *"
   activeDeadlineSeconds: 72000 # a job is terminated after this long; the next one resumes its work
 
+# These apply to every pod, including those of jobs. Of affinity, jobs take only nodeAffinity.
+podLabels: {}
+podAnnotations: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}
+priorityClassName: ""
+
+# For the backup, drain and upgrade-check jobs: resources, or a replacement for any of the six values above. By default a job requests
+# 50m of CPU and 128Mi, and is limited to 1Gi and to the nodes' CPU limit, if they have one.
+jobs: {}

@@ -15,6 +15,7 @@
 {{- define "whippet.config" -}}
 tcp.address = "0.0.0.0:8090"
 http.address = "0.0.0.0:3000"
+http.web_ui = true
 websocket.address = "0.0.0.0:8092"
 quic.address = "0.0.0.0:8080"
 {{- if .Values.tls.secretName }}

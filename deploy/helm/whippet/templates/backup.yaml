@@ -13,9 +13,7 @@ spec:
       # A job that hangs would prevent all later ones. Each attempt keeps its log and continues with what the last one copied.
       activeDeadlineSeconds: {{ $backup.activeDeadlineSeconds | default 72000 | int64 }}
       template:
-        metadata:
-          # Not those of the nodes: clients would be sent here.
-          labels: {app.kubernetes.io/name: whippet-backup}
+        metadata: {{- include "whippet.jobMetadata" (dict "job" "backup" "root" .) | nindent 10 }}
         spec:
           {{- include "whippet.jobPod" . | nindent 10 }}
           {{- with $backup.serviceAccountName }}

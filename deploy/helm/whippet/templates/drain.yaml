@@ -16,17 +16,9 @@ spec:
   backoffLimit: 0 # "remove-node --undo" fails the pod, and a retry would drain the node again
   activeDeadlineSeconds: {{ $seconds }}
   template:
-    metadata:
-      # Not those of the nodes: clients would be sent here.
-      labels: {app.kubernetes.io/name: whippet-drain}
+    metadata: {{- include "whippet.jobMetadata" (dict "job" "drain" "root" .) | nindent 6 }}
     spec:
       {{- include "whippet.jobPod" . | nindent 6 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       containers:
         {{- range $leaving }}
         - name: node-{{ . }}

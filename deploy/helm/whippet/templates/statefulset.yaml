@@ -2,15 +2,21 @@
 {{- $scheme := ternary "HTTPS" "HTTP" (not (empty .Values.tls.secretName)) }}
 {{- $founders := include "whippet.founders" . | int }}
 {{- $advertised := (.Values.kafka).advertised | default list }}
-{{- $peers := printf "%s-nodes.%s.svc:9090" $name .Release.Namespace }}
-{{- /* "helm upgrade --reuse-values" from an older chart has no zoneLabel at all. */}}
-{{- $zoneLabel := ternary .Values.zoneLabel "topology.kubernetes.io/zone" (hasKey .Values "zoneLabel") }}
+{{- $zoneLabel := include "whippet.zoneLabel" . }}
 {{- $tiered := .Values.tiered | default dict }}
 {{- if $tiered.location }}
 {{- if $tiered.claimName }}{{ fail "set either tiered.location or tiered.claimName" }}{{ end }}
 {{- if not (hasPrefix "s3://" $tiered.location) }}{{ fail "tiered.location must be s3://BUCKET/PREFIX; for a directory, set tiered.claimName" }}{{ end }}
 {{- else if or $tiered.secretName $tiered.serviceAccountName $tiered.caSecretName }}
 {{- fail "tiered.secretName, tiered.serviceAccountName and tiered.caSecretName need tiered.location" }}
+{{- end }}
+{{- /* Kubernetes normalizes sizes, so only whole numbers of the same unit are known to differ. */}}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "volumeClaimTemplates" list }}
+{{- $old := toString .spec.resources.requests.storage }}
+{{- $new := toString $.Values.storage.size }}
+{{- if and (ne $old $new) (eq (regexReplaceAll "^[1-9][0-9]*" $old "") (regexReplaceAll "^[1-9][0-9]*" $new "")) }}
+{{- fail (printf "storage.size: a StatefulSet's volume size cannot change from %s to %s. Run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again without changing nodes. See \"Volume size\" in docs/operations/kubernetes.md" $old $new $.Release.Namespace $name) }}
+{{- end }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -31,9 +37,9 @@ spec:
   # Nothing in here may depend on the number of nodes, or scaling would restart every pod.
   template:
     metadata:
-      labels: {{- include "whippet.labels" . | nindent 8 }}
-      annotations:
-        checksum/config: {{ include "whippet.config" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) | sha256sum }}
+      {{- $config := include "whippet.config" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) }}
+      {{- $labels := include "whippet.labels" . | fromYaml }}
+      {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" (dict "checksum/config" (sha256sum $config)) "values" .Values) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       {{- with $tiered.serviceAccountName }}
@@ -51,15 +57,7 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "whippet.scheduling" .Values | indent 6 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -79,31 +77,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           # A pod whose index is not in cluster.nodes joins the cluster.
           args: [server, --config, /etc/whippet/whippet.toml, --data, /data, --replica-id, $(POD_INDEX)]
-          env:
-            - name: POD_INDEX
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- /* These are not in the file, which a pod with the previous image reads if it restarts during an upgrade. */}}
-            - {name: IGGY_NODE_NAME, value: $(POD_NAME)}
-            - {name: IGGY_CLUSTER_ADDRESS, value: "$(POD_NAME).{{ $peers }}"}
-            - {name: IGGY_CLUSTER_JOIN, value: {{ $peers | quote }}}
-            - {name: IGGY_KAFKA_ADDRESS, value: "0.0.0.0:9092"}
-            {{- with $zoneLabel }}
-            - name: IGGY_NODE_ZONE
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ . }}']"}}
-            {{- end }}
-            {{- if or $tiered.location $tiered.claimName }}
-            - {name: IGGY_TIERED_LOCATION, value: {{ $tiered.location | default "/tiered" | quote }}}
-            {{- end }}
-            {{- if $tiered.caSecretName }}
-            - {name: AWS_CA_BUNDLE, value: /etc/whippet/tiered-ca/ca.crt}
-            {{- end }}
-            - name: IGGY_CLUSTER_AUTH_SHARED_SECRET
-              valueFrom: {secretKeyRef: {name: {{ .Values.existingSecret | default $name | quote }}, key: cluster-secret}}
-            {{- /* The root user of the first start, and of commands that are run in the pod. */}}
-            {{- include "whippet.client" (merge (dict "server" "127.0.0.1") .) | nindent 12 }}
-            {{- include "whippet.settings" (dict "name" "IGGY" "value" .Values.settings) | indent 12 }}
+          env: {{- include "whippet.env" (dict "own" (include "whippet.nodeEnv" .) "settings" .Values.settings "all" true) | indent 12 }}
           {{- with $tiered.secretName }}
           envFrom:
             - secretRef: {name: {{ . | quote }}}

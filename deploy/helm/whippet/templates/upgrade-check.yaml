@@ -15,17 +15,9 @@ spec:
   backoffLimit: 0
   activeDeadlineSeconds: {{ add $seconds 120 }} # with time to pull the image
   template:
-    metadata:
-      # Not those of the nodes: clients would be sent here.
-      labels: {app.kubernetes.io/name: whippet-pre-upgrade}
+    metadata: {{- include "whippet.jobMetadata" (dict "job" "pre-upgrade" "root" .) | nindent 6 }}
     spec:
       {{- include "whippet.jobPod" . | nindent 6 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       containers:
         - name: check
           args: [cluster, wait, --limit, {{ $seconds }}s]
