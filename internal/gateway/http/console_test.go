@@ -43,7 +43,7 @@ func TestConsoleIsOffered(t *testing.T) {
 	t.Parallel()
 	without := start(t)
 	for _, path := range []string{"/", "/ui", "/ui/", "/ui/app.js"} {
-		if resp, _ := fetch(t, without.url+path); resp.StatusCode != 404 {
+		if resp, body := fetch(t, without.url+path); resp.StatusCode != 404 || !strings.Contains(body, "http.web_ui = true") {
 			t.Errorf("%s without http.web_ui: %d", path, resp.StatusCode)
 		}
 	}

@@ -95,6 +95,8 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 		g.routeConsole()
 		g.history = &history{source: cfg.Broker}
 		g.served.Go(func() { g.history.run(g.ctx) })
+	} else {
+		g.routeDisabledConsole()
 	}
 	g.server = http.Server{
 		Handler: g, TLSConfig: cfg.TLS, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
