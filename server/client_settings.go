@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/config"
@@ -42,6 +43,7 @@ func clientSettings(c *Config, p *ports) (settings []cluster.Setting) {
 		add("kafka.scram", k.Scram, k.Scram)
 		add("kafka.auto_create", k.AutoCreate, false)
 		add("kafka.default_partitions", k.DefaultPartitions, false)
+		add("kafka.default_topic_configs", strings.TrimPrefix(fmt.Sprint(k.DefaultTopicConfigs), "map"), false)
 		add("kafka.transaction_max_timeout", config.FormatDuration(k.TransactionMaxTimeout), false)
 	}
 	for _, l := range p.kafka {

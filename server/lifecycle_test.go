@@ -352,7 +352,7 @@ func TestWrongConfigurationOpensNothing(t *testing.T) {
 		"open to strangers": {func(c *Config) { clusterOf(c, "192.0.2.1") }, "cluster.auth.enabled"},
 		"short secret": {func(c *Config) { clusterOf(c, "192.0.2.1"); c.Cluster.AuthEnabled = true; c.Cluster.Secret = "short" },
 			"cluster.auth.shared_secret"},
-		"root of a cluster": {func(c *Config) { clusterOf(c, "127.0.0.1"); c.Root.Default = false }, "IGGY_ROOT_USERNAME"},
+		"root of a cluster": {func(c *Config) { clusterOf(c, "127.0.0.1"); c.Root.Default = false }, "WHIPPET_ROOT_USERNAME"},
 		"encryption":        {func(c *Config) { c.Crypt.Enabled = true }, "encryption.enabled"},
 		"no transport":      {func(c *Config) { c.TCP.Enabled = false }, "tcp.enabled"},
 		"port taken":        {func(c *Config) { c.TCP.Address = busy.Addr().String() }, "tcp.address"},
@@ -368,8 +368,8 @@ func TestWrongConfigurationOpensNothing(t *testing.T) {
 			c.Cluster.AuthEnabled, c.Cluster.Secret = true, strings.Repeat("x", 32)
 			c.Cluster.TLS.Enabled = true
 		}, "cluster.tls.ca_file"},
-		"half a root":       {func(c *Config) { c.Root.Default = false; c.Root.Username = "admin" }, "IGGY_ROOT_PASSWORD"},
-		"short root":        {func(c *Config) { c.Root.Username = "ad" }, "IGGY_ROOT_USERNAME"},
+		"half a root":       {func(c *Config) { c.Root.Default = false; c.Root.Username = "admin" }, "WHIPPET_ROOT_PASSWORD"},
+		"short root":        {func(c *Config) { c.Root.Username = "ad" }, "WHIPPET_ROOT_USERNAME"},
 		"directory is file": {func(c *Config) { c.Path = "/dev/null/x" }, "/dev/null"},
 	} {
 		t.Run(name, func(t *testing.T) {

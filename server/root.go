@@ -103,7 +103,7 @@ func (s *Server) watchRoot(ctx context.Context) {
 	}
 	given := s.cfg.Root
 	if given.Username != "" && given.Username != root.Name || given.Password != "" && s.differs(ctx, root, given.Password) {
-		s.log.Warn("IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD do not match the root user: " +
+		s.log.Warn("WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD do not match the root user: " +
 			"they take effect only at its creation, or with --reset-root-password")
 	}
 	if filed == "" {

@@ -78,6 +78,8 @@ type Config struct {
 	Scram bool
 	// KafkaPartitions is the default number of partitions of a topic that is created by its Kafka name; 0 = 1.
 	KafkaPartitions int
+	// KafkaTopicConfigs are the default configs of such a topic.
+	KafkaTopicConfigs map[string]string
 	// Forwarding enables forwarding the writes of clients that cannot route to the leader (cluster.forwarding). Logins and logouts are
 	// always forwarded.
 	Forwarding bool

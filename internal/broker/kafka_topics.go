@@ -75,7 +75,11 @@ func (b *Broker) TopicConfigs(t *metadata.Topic) []topicconfig.Entry {
 
 // DefaultTopicConfigs returns the configs of a new topic that sets none.
 func (b *Broker) DefaultTopicConfigs() []topicconfig.Entry {
-	return b.configCluster(b.cfg.Metadata.Replicas()).Defaults()
+	entries := b.configCluster(b.cfg.Metadata.Replicas()).Defaults()
+	for i, e := range entries {
+		entries[i].Value = cmp.Or(b.cfg.KafkaTopicConfigs[e.Name], e.Value)
+	}
+	return entries
 }
 
 // ConfigAlteration changes the configs of a topic, completely or not at all.
@@ -170,7 +174,8 @@ func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 		t.Factor = 0
 	}
 	plan := &TopicPlan{Partitions: t.Partitions, Factor: cmp.Or(t.Factor, b.cfg.Metadata.Replicas())}
-	options, settings, err := b.configCluster(plan.Factor).Create(t.Configs, t.options...)
+	cluster := b.configCluster(plan.Factor)
+	options, settings, err := cluster.Create(b.withDefaultConfigs(cluster, &t), t.options...)
 	if err != nil {
 		return nil, err
 	}

@@ -88,7 +88,7 @@ func TestOneMistakeIsOneProblem(t *testing.T) {
 		{"variables instead of a file", on + node("a", "0", `"127.0.0.1"`, ""), []string{
 			"IGGY_CLUSTER_NODES_0_NAME=a", "IGGY_CLUSTER_NODES_0_IP=127.0.0.1", "IGGY_CLUSTER_NODES_0_REPLICA_ID=0",
 			"IGGY_CLUSTER_NODES_0_PORTS_TCP=1",
-		}, &zero, `cluster.nodes.0.ports.tcp_replica (IGGY_CLUSTER_NODES_*): got nothing, expected an integer from 1 to 65535`},
+		}, &zero, `cluster.nodes.0.ports.tcp_replica (WHIPPET_CLUSTER_NODES_*): got nothing, expected an integer from 1 to 65535`},
 		{"roster", "[cluster]\nenabled = true\nnodes = 5", nil, &zero,
 			`cluster.nodes (whippet.toml:3): got 5, expected an array of tables, [[cluster.nodes]]`},
 		{"authentication", on + node("a", "0", `"10.0.0.1"`, "[cluster.auth]\nenabled = 2\nshared_secret = \""+good+"\""), nil, &zero,

@@ -59,7 +59,8 @@ type Config struct {
 	// ReplicaID is the entry of cluster.nodes this process is; -1 = not given.
 	ReplicaID int
 
-	origins map[string]Origin
+	origins               map[string]Origin
+	image, kafkaVariables bool // see InImage and UsesKafkaVariables
 }
 
 // TLS of one listener.

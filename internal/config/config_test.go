@@ -228,13 +228,13 @@ func TestRootCredentials(t *testing.T) {
 	}{
 		{"given", Root{Username: "admin", Password: "secret"}, false, "admin", "secret", ""},
 		{"one node, nothing", Root{}, false, "iggy", "", ""},
-		{"cluster, nothing", Root{}, true, "", "", "IGGY_ROOT_USERNAME"},
-		{"only user", Root{Username: "admin"}, false, "", "", "IGGY_ROOT_PASSWORD"},
-		{"only password", Root{Password: "secret"}, false, "", "", "IGGY_ROOT_USERNAME"},
+		{"cluster, nothing", Root{}, true, "", "", "WHIPPET_ROOT_USERNAME"},
+		{"only user", Root{Username: "admin"}, false, "", "", "WHIPPET_ROOT_PASSWORD"},
+		{"only password", Root{Password: "secret"}, false, "", "", "WHIPPET_ROOT_USERNAME"},
 		{"default", Root{Default: true}, true, "iggy", "iggy", ""},
 		{"default fills", Root{Default: true, Password: "secret"}, false, "iggy", "secret", ""},
-		{"short user", Root{Username: "ab", Password: "secret"}, false, "", "", "IGGY_ROOT_USERNAME"},
-		{"long password", Root{Username: "abc", Password: long}, false, "", "", "IGGY_ROOT_PASSWORD"},
+		{"short user", Root{Username: "ab", Password: "secret"}, false, "", "", "WHIPPET_ROOT_USERNAME"},
+		{"long password", Root{Username: "abc", Password: long}, false, "", "", "WHIPPET_ROOT_PASSWORD"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package config builds the configuration of a node: embedded defaults, then a
-// TOML file, then IGGY_* variables, then what the command line set. Later wins.
+// TOML file, then WHIPPET_* and IGGY_* variables, then what the command line set. Later wins.
 //
 // Keys keep the names of the reference's configuration, in its newer layout
 // (`path`, `[logging]`, …); the older `[system.*]` names are accepted. Keys of

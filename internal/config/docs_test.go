@@ -105,7 +105,7 @@ func TestDocumentation(t *testing.T) {
 		}
 	}
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(inert)), notConfiguration) {
-		if !strings.Contains(text, "`"+name+"`") {
+		if !strings.Contains(text, "`"+name+"`") && !strings.Contains(text, "`"+OwnName(name)+"`") {
 			t.Errorf("%s is not mentioned", name)
 		}
 	}

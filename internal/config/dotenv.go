@@ -4,13 +4,15 @@ import (
 	"log/slog"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/textfile"
 )
 
 // readDotenv adds the variables of a .env file that env does not have. Warnings never quote a value, which may be a secret.
-func (l *loader) readDotenv(text string, env map[string]string) {
+func (l *loader) readDotenv(file, text string, env map[string]string) {
+	l.dotenv, l.inDotenv = file, map[string]int{}
 	separator := "\n"
 	if !strings.Contains(text, separator) {
 		separator = "\r"
@@ -29,18 +31,24 @@ func (l *loader) readDotenv(text string, env map[string]string) {
 		if words := strings.Fields(name); len(words) == 2 && words[0] == "export" {
 			name = words[1]
 		}
-		// Such as "set NAME", "$env:NAME", or the name in lower case.
-		if meant := strings.ToUpper(name[strings.LastIndexAny(name, " \t:")+1:]); meant != name && Configures(meant) {
-			l.rep.note(slog.LevelWarn, "line of .env ignored: write "+meant+"=VALUE", "line", n+1)
-		}
-		l.warnOfKafkaVariable(name, true)
 		if _, set := env[name]; set {
+			if l.inDotenv[name] > 0 && Configures(name) {
+				l.rep.note(slog.LevelWarn, "line of .env ignored: an earlier line has set the variable already", "variable", name, "line", n+1)
+			}
 			continue
 		}
 		if v = l.dotenvValue(name, v, n+1); v != "" {
-			env[name] = v
+			env[name], l.inDotenv[name] = v, n+1
 		}
 	}
+}
+
+// dotenvPlace returns the file and line of a variable, or "" if it comes from the environment.
+func (l *loader) dotenvPlace(name string) string {
+	if line, ok := l.inDotenv[name]; ok {
+		return l.dotenv + ":" + strconv.Itoa(line)
+	}
+	return ""
 }
 
 var (

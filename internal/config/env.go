@@ -19,6 +19,9 @@ import (
 // Variables begin with the reference's prefix, or with ours, which wins. From here on all have the reference's.
 const theirs, ours = "IGGY_", "WHIPPET_"
 
+// OwnName returns the name of a variable with the prefix WHIPPET_ in place of IGGY_.
+func OwnName(variable string) string { return ours + strings.TrimPrefix(variable, theirs) }
+
 // Configures reports whether a node would take something from a variable of this name.
 func Configures(variable string) bool {
 	rest, own := strings.CutPrefix(variable, ours)
@@ -35,16 +38,16 @@ func Configures(variable string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(table(), func(k key) bool { return name == envName(k.path) })
+	return slices.ContainsFunc(table(), func(k key) bool {
+		return name == envName(k.path) || slices.ContainsFunc(k.old, func(old string) bool { return name == envName(old) })
+	})
 }
 
 // fold gives the variables by their names with the reference's prefix, and remembers how they were spelled. It sets OpenTelemetry's aside.
 func (l *loader) fold(given map[string]string) map[string]string {
 	l.otel = maps.Clone(given)
 	maps.DeleteFunc(l.otel, func(name, _ string) bool { return !strings.HasPrefix(name, otelPrefix) })
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		l.warnOfKafkaVariable(name, false)
-	}
+	l.environment = given
 	env := map[string]string{}
 	for _, prefix := range []string{theirs, ours} {
 		for name, v := range given {
@@ -84,13 +87,13 @@ func (l *loader) environ() (map[string]string, error) {
 		l.rep.note(slog.LevelWarn, ".env not readable, ignored", "error", err)
 		return l.fold(env), nil
 	default:
-		return nil, fmt.Errorf("IGGY_ENV_PATH: %w", err)
+		return nil, fmt.Errorf("WHIPPET_ENV_PATH: %w", err)
 	}
 	// To ignore a file that was read but is not text would silently drop its settings.
 	if text, err = textfile.Decode(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	l.readDotenv(string(text), env)
+	l.readDotenv(name, string(text), env)
 	return l.fold(env), nil
 }
 
@@ -146,7 +149,7 @@ func (l *loader) variables(env map[string]string) {
 		if equivalent, ok := kafkaEquivalent(bare); ok {
 			args = append(args, "use", equivalent)
 		} else if near := nearest(name, names, 3); len(near) > 0 {
-			args = append(args, "similar", strings.Join(near, ", "))
+			args = append(args, "similar", strings.ReplaceAll(strings.Join(near, ", "), theirs, strings.TrimSuffix(spelled, bare)))
 		}
 		l.rep.note(slog.LevelWarn, "unknown environment variable ignored", args...)
 	}
@@ -168,7 +171,7 @@ func (l *loader) overlayTables(path string, given []any) []any {
 	if len(list) == 0 || slices.ContainsFunc(given, named) {
 		list = nil
 		maps.DeleteFunc(l.origins, func(k string, o Origin) bool { return strings.HasPrefix(k, path+".") && o.Source != "variable" })
-		l.origins[path] = Origin{Source: "variable", Where: envName(path) + "_*"}
+		l.origins[path] = Origin{Source: "variable", Where: OwnName(envName(path)) + "_*"}
 	}
 	for i, e := range given {
 		if i == len(list) {

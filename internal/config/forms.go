@@ -58,6 +58,8 @@ var (
 func addressRemedy(key string, v any) string {
 	prefix := addressPrefix.FindString(fmt.Sprint(v))
 	switch {
+	case key == "node.advertised_address" && !invalidEndpoint(fmt.Sprint(v)):
+		return ". For a mapped Kafka port, set kafka.advertised_address"
 	case prefix == "" || !addressKey.MatchString(key):
 		return ""
 	case strings.HasPrefix(key, "kafka."):

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -21,6 +22,8 @@ type Kafka struct {
 	Enabled bool
 	// Address is that of the main listener; see [Config.KafkaAddress].
 	Address string
+	// AdvertisedAddress is the host:port that the main listener of a standalone node advertises; empty = its own port.
+	AdvertisedAddress string
 	// TLS.Enabled applies to the main listener, and the certificate to all listeners without their own.
 	TLS TLS
 	// AnonymousUser is the user of connections without SASL; empty = they are refused.
@@ -32,6 +35,8 @@ type Kafka struct {
 	Scram             bool // offer SCRAM, and derive its credentials from new passwords
 	AutoCreate        bool
 	DefaultPartitions int64
+	// DefaultTopicConfigs are given to a new topic with a Kafka name that does not set them.
+	DefaultTopicConfigs map[string]string
 	// TransactionMaxTimeout limits the transaction.timeout.ms of producers.
 	TransactionMaxTimeout time.Duration
 	// Mechanisms are those of SASL. An empty list turns SASL off, and nil is PLAIN with those that Scram and trusted issuers add.
@@ -72,14 +77,47 @@ func kafkaKeys() []key {
 	return slices.Concat([]key{
 		flag("kafka.enabled", func(c *Config) *bool { return &c.Kafka.Enabled }),
 		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optional),
+		str("kafka.advertised_address", "", func(c *Config) *string { return &c.Kafka.AdvertisedAddress },
+			rule[string]{"an address such as localhost:29092, or nothing", func(s string) bool { return s == "" || !invalidEndpoint(s) }}),
 		str("kafka.anonymous_user", "a user name", func(c *Config) *string { return &c.Kafka.AnonymousUser }),
 		flag("kafka.anonymous_remote", func(c *Config) *bool { return &c.Kafka.AnonymousRemote }),
 		flag("kafka.anonymous_admin", func(c *Config) *bool { return &c.Kafka.AnonymousAdmin }),
 		flag("kafka.scram", func(c *Config) *bool { return &c.Kafka.Scram }),
 		flag("kafka.auto_create", func(c *Config) *bool { return &c.Kafka.AutoCreate }),
 		num("kafka.default_partitions", func(c *Config) *int64 { return &c.Kafka.DefaultPartitions }, 1, 1000),
+		row("kafka.default_topic_configs", "a list of topic configs such as retention.ms=86400000", toTopicConfigs, showTopicConfigs,
+			func(c *Config) *map[string]string { return &c.Kafka.DefaultTopicConfigs }),
 		dur("kafka.transaction_max_timeout", func(c *Config) *time.Duration { return &c.Kafka.TransactionMaxTimeout }, atLeast(time.Second)),
 	}, tlsKeys("kafka.tls", func(c *Config) *TLS { return &c.Kafka.TLS }, true), kafkaSecurityKeys())
+}
+
+// toTopicConfigs reads NAME=VALUE pairs. An element without a name continues a value, as in cleanup.policy=compact,delete.
+func toTopicConfigs(v any) (map[string]string, error) {
+	pairs, err := toList(v)
+	if len(pairs) == 0 {
+		return nil, err
+	}
+	configs, last := map[string]string{}, ""
+	for _, pair := range pairs {
+		if name, value, ok := strings.Cut(pair, "="); ok {
+			last = strings.TrimSpace(name)
+			configs[last] = strings.TrimSpace(value)
+		} else if last != "" {
+			configs[last] += "," + pair
+		} else {
+			return nil, errors.New("no name")
+		}
+	}
+	return configs, nil
+}
+
+func showTopicConfigs(configs map[string]string) any {
+	pairs := []string{}
+	for name, value := range configs {
+		pairs = append(pairs, name+"="+value)
+	}
+	slices.Sort(pairs)
+	return pairs
 }
 
 func (l *loader) kafkaListeners() []KafkaListener {
@@ -112,6 +150,7 @@ func (l *loader) kafkaListeners() []KafkaListener {
 func invalidEndpoint(s string) bool {
 	host, port, err := net.SplitHostPort(s)
 	n, _ := strconv.ParseUint(port, 10, 17)
+	host = strings.ReplaceAll(host, "_", "x") // the names of containers may have underscores
 	return err != nil || !advertisable(host) || n < 1 || n > 65535
 }
 
@@ -140,10 +179,17 @@ func (c *Config) KafkaAddress() string {
 		return "" // the default is on loopback, where the clients of the other nodes cannot connect
 	case c.Kafka.Address == "" && c.Cluster.Enabled && !strings.HasSuffix(c.TCP.Address, ":"+defaultTCPPort):
 		return net.JoinHostPort(hostOf(c.TCP.Address), "0") // clients learn the port from the first node
+	case c.Kafka.Address == "" && slices.ContainsFunc(c.Kafka.Listeners, takesDefaultAddress):
+		return ""
 	case c.Kafka.Address == "" && strings.HasSuffix(c.TCP.Address, ":"+defaultTCPPort):
 		return DefaultKafkaAddress
 	}
 	return c.Kafka.Address
+}
+
+func takesDefaultAddress(l KafkaListener) bool {
+	host, port, _ := net.SplitHostPort(l.Address)
+	return port == defaultKafkaPort && (isWildcard(l.Address) || l.Address == DefaultKafkaAddress || host == "localhost")
 }
 
 func hostOf(address string) string {
@@ -170,8 +216,14 @@ func (c *Config) unusableKafka() (out []*Problem) {
 		if without >= 0 && (k.Address != "" || slices.ContainsFunc(c.Cluster.Nodes, func(n Node) bool { return n.Ports.Kafka != 0 })) {
 			add(fmt.Sprintf("cluster.nodes.%d.ports.kafka", without), "nothing", "expected a port: Kafka clients connect to every node")
 		}
-	} else if !c.Cluster.Enabled && main != "" && isWildcard(main) && c.AdvertisedAddress == "" {
-		add("kafka.address", strconv.Quote(main), "expected a specific host, or node.advertised_address to tell clients where to connect")
+	} else if !c.Cluster.Enabled && main != "" && isWildcard(main) && c.AdvertisedAddress+k.AdvertisedAddress == "" {
+		out = append(out, &Problem{Key: "kafka.address", Given: strconv.Quote(main), from: []string{"kafka.advertised_address"},
+			Takes: "expected a specific host, or node.advertised_address or kafka.advertised_address to tell clients where to connect"})
+	}
+	if k.AdvertisedAddress != "" && c.Cluster.Enabled {
+		add("kafka.advertised_address", strconv.Quote(k.AdvertisedAddress), "applies only to a standalone node: use kafka.listeners")
+	} else if k.AdvertisedAddress != "" && k.Address == "" {
+		add("kafka.address", "nothing", "expected an address such as 0.0.0.0:9092, because kafka.advertised_address is set")
 	}
 	for i, l := range k.Listeners {
 		if len(l.Advertised) != nodes && (len(l.Advertised) > 0 || c.Cluster.Enabled || isWildcard(l.Address)) {

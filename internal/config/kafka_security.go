@@ -140,7 +140,11 @@ func (s KafkaSecurity) CertificatesLogIn() bool {
 
 // MainKafkaListener returns the main listener, which has no name and overrides nothing.
 func (c *Config) MainKafkaListener() KafkaListener {
-	return KafkaListener{Address: c.KafkaAddress(), TLS: c.Kafka.TLS.Enabled}
+	l := KafkaListener{Address: c.KafkaAddress(), TLS: c.Kafka.TLS.Enabled}
+	if c.Kafka.AdvertisedAddress != "" {
+		l.Advertised = []string{c.Kafka.AdvertisedAddress}
+	}
+	return l
 }
 
 // KafkaSecurityOf returns the effective settings of a listener.

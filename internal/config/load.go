@@ -112,12 +112,18 @@ func Default() *Config {
 }
 
 // Load builds and checks the configuration. The error joins every problem found.
-func Load(o Options) (*Config, *Report, error) {
+func Load(o Options) (*Config, *Report, error) { return newLoader(o).load() }
+
+func newLoader(o Options) *loader {
 	l := &loader{o: o, rep: &Report{}, keys: map[string]key{}, origins: map[string]Origin{}, spelled: map[string]string{}}
 	for _, k := range table() {
 		l.order = append(l.order, k)
 		l.keys[k.path] = k
 	}
+	return l
+}
+
+func (l *loader) load() (*Config, *Report, error) {
 	if err := l.layer(defaultsTOML, "", "default"); err != nil {
 		return nil, nil, err
 	}
@@ -130,17 +136,25 @@ func Load(o Options) (*Config, *Report, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := l.file(env); err != nil {
-		return nil, nil, err
+	if l.up == nil {
+		if err := l.file(env); err != nil {
+			return nil, nil, err
+		}
 	}
 	l.variables(env)
+	l.reportMisnamed()
 	l.flags()
+	if l.up == nil {
+		l.applyKafkaVariables(env)
+	} else {
+		l.applyUp(env)
+	}
 	c := l.build()
 	l.applyOTel(c)
 	l.checkAbandonedData(c, defaultDir)
 	l.values = len(l.problems)
-	c.Root = rootFrom(env, o.DefaultRoot, l.rep)
-	c.Root.Reset = o.ResetRoot
+	c.Root = rootFrom(env, l.o.DefaultRoot, l.rep)
+	c.Root.Reset = l.o.ResetRoot
 	c.check(l)
 	if len(l.problems) > 0 {
 		slices.SortStableFunc(l.problems, func(a, b *Problem) int { return cmp.Compare(a.Key, b.Key) })
@@ -149,6 +163,9 @@ func Load(o Options) (*Config, *Report, error) {
 			errs[i] = p
 		}
 		return nil, l.rep, errors.Join(errs...)
+	}
+	if l.image {
+		l.adviseInImage(c)
 	}
 	return c, l.rep, nil
 }
@@ -166,6 +183,14 @@ type loader struct {
 	spelled  map[string]string // the names of variables as they were given, by those with the reference's prefix
 	otel     map[string]string // OpenTelemetry's standard variables
 	inert    []string          // paths of values that have no effect
+
+	environment    map[string]string // all variables that are set, including those of .env
+	dotenv         string            // the name of that file
+	inDotenv       map[string]int    // the line of each variable that comes from it
+	up             *UpOptions        // nil unless the command is "whippet up"
+	hasFile        bool              // a configuration file was named or found
+	image          bool
+	kafkaVariables bool
 }
 
 func (l *loader) problem(p *Problem) { l.problems = append(l.problems, p) }
@@ -216,12 +241,20 @@ func (l *loader) file(env map[string]string) error {
 		full = filepath.Join(l.o.Dir, full)
 	}
 	text, err := textfile.Read(full)
+	l.hasFile = err == nil || !implicit
 	switch {
 	case err == nil:
 		l.rep.note(slog.LevelInfo, "configuration file loaded", "file", full)
 		return l.layer(text, name, "file")
 	case implicit && (errors.Is(err, fs.ErrNotExist) || l.o.Dir == os.DevNull):
 		return nil
+	case implicit:
+		dir, _ := filepath.Abs(l.o.Dir)
+		remedy := "give the node's user access to it, or name another file with --config"
+		if l.image && errors.Is(err, fs.ErrPermission) {
+			remedy = VolumeRemedy()
+		}
+		return fmt.Errorf("read the working directory %s: %w: %s", dir, err, remedy)
 	case !must && errors.Is(err, fs.ErrNotExist):
 		l.rep.note(slog.LevelWarn, "configuration file of "+l.spelled["IGGY_CONFIG_PATH"]+" not found, using the defaults", "file", full)
 		return nil
@@ -237,6 +270,10 @@ func (l *loader) layer(text []byte, name, source string) error {
 	var raw map[string]any
 	if err := toml.Unmarshal(text, &raw); err != nil {
 		return syntaxError(name, text, err)
+	}
+	if !l.hasFile && raw[imageKey] == true {
+		l.image = true
+		delete(raw, imageKey)
 	}
 	lines, err := lineNumbers(text)
 	if err != nil {
@@ -496,7 +533,7 @@ func (l *loader) flags() {
 
 // build converts the merged values.
 func (l *loader) build() *Config {
-	c := &Config{ReplicaID: -1, Fresh: l.o.Fresh, origins: l.origins}
+	c := &Config{ReplicaID: -1, Fresh: l.o.Fresh, origins: l.origins, image: l.image, kafkaVariables: l.kafkaVariables}
 	if l.o.ReplicaID != nil {
 		c.ReplicaID = *l.o.ReplicaID
 		if c.ReplicaID < 0 || c.ReplicaID > 254 {

@@ -29,11 +29,11 @@ const defaultRoot = "iggy"
 func rootFrom(env map[string]string, def bool, rep *Report) Root {
 	r := Root{Username: env["IGGY_ROOT_USERNAME"], Password: env["IGGY_ROOT_PASSWORD"], Default: def}
 	if def && r.Username != "" && r.Password != "" {
-		rep.note(slog.LevelWarn, "--with-default-root-credentials ignored: IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are set")
+		rep.note(slog.LevelWarn, "--with-default-root-credentials ignored: WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD are set")
 	}
 	for _, name := range []string{"IGGY_ROOT_USERNAME", "IGGY_ROOT_PASSWORD"} {
 		if stray := textfile.Stray(env[name]); stray != "" {
-			rep.note(slog.LevelWarn, name+" "+stray+", which is part of the value")
+			rep.note(slog.LevelWarn, OwnName(name)+" "+stray+", which is part of the value")
 		}
 	}
 	return r
@@ -53,18 +53,18 @@ func (r Root) Credentials(cluster bool) (user, password string, err error) {
 	}
 	switch {
 	case user == "" && password == "" && cluster:
-		return "", "", &Problem{Key: "IGGY_ROOT_USERNAME, IGGY_ROOT_PASSWORD", Takes: "must be set for the first start of a cluster"}
+		return "", "", &Problem{Key: "WHIPPET_ROOT_USERNAME, WHIPPET_ROOT_PASSWORD", Takes: "must be set for the first start of a cluster"}
 	case user == "" && password == "":
 		return defaultRoot, "", nil
 	case user == "":
-		return "", "", &Problem{Key: "IGGY_ROOT_USERNAME", Takes: "must be set together with IGGY_ROOT_PASSWORD"}
+		return "", "", &Problem{Key: "WHIPPET_ROOT_USERNAME", Takes: "must be set together with WHIPPET_ROOT_PASSWORD"}
 	case password == "":
-		return "", "", &Problem{Key: "IGGY_ROOT_PASSWORD", Takes: "must be set together with IGGY_ROOT_USERNAME"}
+		return "", "", &Problem{Key: "WHIPPET_ROOT_PASSWORD", Takes: "must be set together with WHIPPET_ROOT_USERNAME"}
 	case len(user) < minUsername || len(user) > maxUsername:
-		return "", "", &Problem{Key: "IGGY_ROOT_USERNAME", Given: fmt.Sprintf("%d bytes", len(user)),
+		return "", "", &Problem{Key: "WHIPPET_ROOT_USERNAME", Given: fmt.Sprintf("%d bytes", len(user)),
 			Takes: fmt.Sprintf("expected %d to %d bytes", minUsername, maxUsername)}
 	case len(password) < minPassword || len(password) > maxPassword:
-		return "", "", &Problem{Key: "IGGY_ROOT_PASSWORD", Given: fmt.Sprintf("%d bytes", len(password)),
+		return "", "", &Problem{Key: "WHIPPET_ROOT_PASSWORD", Given: fmt.Sprintf("%d bytes", len(password)),
 			Takes: fmt.Sprintf("expected %d to %d bytes", minPassword, maxPassword)}
 	}
 	return user, password, nil

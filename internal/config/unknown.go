@@ -114,21 +114,23 @@ func (l *loader) unknownKey(path, where string, nearest []string) {
 	l.rep.note(slog.LevelWarn, "unknown configuration key ignored", args...)
 }
 
-// warnOfKafkaVariable reports a variable that sets a broker property in Kafka's container images. Other names with the prefix KAFKA_
+// warnOfKafkaVariables reports the variables that set broker properties in Kafka's container images. Other names with the prefix KAFKA_
 // usually belong to clients or to Kubernetes, and are reported only if they are in the node's .env file.
-func (l *loader) warnOfKafkaVariable(name string, inDotenv bool) {
-	if !strings.HasPrefix(name, "KAFKA_") {
-		return
-	}
+func (l *loader) warnOfKafkaVariables() {
 	const text = "environment variable of Apache Kafka ignored"
-	equivalent, known := kafkaEquivalent(name)
-	switch {
-	case known && !inDotenv: // all variables pass here once more, also those of .env
-		l.rep.note(slog.LevelWarn, text, "variable", name, "use", equivalent)
-	case !known && inDotenv && Configures(ours+name):
-		l.rep.note(slog.LevelWarn, text, "variable", name, "use", ours+name)
-	case !known && inDotenv:
-		l.rep.note(slog.LevelWarn, text, "variable", name)
+	for _, name := range slices.Sorted(maps.Keys(l.environment)) {
+		if !strings.HasPrefix(name, kafkaPrefix) {
+			continue
+		}
+		switch equivalent, known := kafkaEquivalent(name); {
+		case known:
+			l.rep.note(slog.LevelWarn, text, "variable", name, "use", equivalent)
+		case l.inDotenv[name] == 0:
+		case Configures(ours + name):
+			l.rep.note(slog.LevelWarn, text, "variable", name, "use", ours+name)
+		default:
+			l.rep.note(slog.LevelWarn, text, "variable", name)
+		}
 	}
 }
 
@@ -140,15 +142,16 @@ var kafkaProperties = []struct{ prefixes, equivalent string }{
 	{"transaction_state_log", "nothing: transactions are replicated by the coordinators"},
 	{"default_replication_factor", "cluster.default_replication_factor"},
 	{"listeners", "kafka.address or kafka.listeners"},
-	{"advertised_listeners", "node.advertised_address or kafka.listeners"},
+	{"advertised_listeners", "node.advertised_address, kafka.advertised_address or kafka.listeners"},
 	{"log_dir log_dirs", "path"},
 	{"process_roles", "nothing: every node serves clients, and the cluster chooses the metadata voters"},
 	{"message_max_bytes socket_request_max_bytes", "message_bus.max_message_size"},
 	{"broker_rack", "node.zone"},
 	{"broker_id node_id", "--replica-id"},
 	{"controller_quorum zookeeper_connect", "cluster.nodes or cluster.join"},
-	{"log_retention log_segment_bytes log_cleanup_policy", "the options of each topic"},
-	{"ssl_keystore listener_security_protocol_map security_protocol", "kafka.tls.enabled, kafka.tls.cert_file and kafka.tls.key_file"},
+	{"log_retention log_segment_bytes log_cleanup_policy", "the options of each topic, or kafka.default_topic_configs"},
+	{"listener_security_protocol_map", "kafka.anonymous_user for PLAINTEXT, kafka.tls.enabled for SSL; SASL is the default"},
+	{"ssl_keystore security_protocol", "kafka.tls.enabled, kafka.tls.cert_file and kafka.tls.key_file"},
 	{"sasl_enabled_mechanisms", "kafka.scram or kafka.mechanisms; SASL is required unless kafka.anonymous_user is set"},
 	{"ssl_client_auth", "kafka.tls.client_auth"},
 	{"ssl_truststore", "kafka.tls.client_ca_file"},
