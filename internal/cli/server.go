@@ -30,16 +30,18 @@ const (
 
 // serverCmd runs a node in this process.
 type serverCmd struct {
-	Config      string   `name:"config" placeholder:"FILE" help:"Configuration file; overrides IGGY_CONFIG_PATH. Default: whippet.toml in the working directory, if it exists."`
+	Config      string   `name:"config" placeholder:"FILE" help:"Configuration file; overrides WHIPPET_CONFIG_PATH. Default: whippet.toml in the working directory, if it exists."`
 	Data        *string  `name:"data" placeholder:"DIR" help:"Data directory; overrides the configuration key path (local_data)."`
 	ReplicaID   *int     `name:"replica-id" placeholder:"N" help:"Replica ID of this node in cluster.nodes."`
-	Join        []string `name:"join" placeholder:"ADDRESS" help:"Join the cluster of the node at ADDRESS (HOST or HOST:PORT) if the data directory is empty; overrides cluster.join. Repeatable. Set the cluster's secret in IGGY_CLUSTER_AUTH_SHARED_SECRET."`
+	Join        []string `name:"join" placeholder:"ADDRESS" help:"Join the cluster of the node at ADDRESS (HOST or HOST:PORT) if the data directory is empty; overrides cluster.join. Repeatable. Set the cluster's secret in WHIPPET_CLUSTER_AUTH_SHARED_SECRET."`
 	Name        string   `name:"name" placeholder:"NAME" help:"Name of this node in its cluster; overrides node.name. Default: the host name."`
 	Zone        string   `name:"zone" placeholder:"ZONE" help:"Failure domain of this node; overrides node.zone."`
 	Fresh       bool     `name:"fresh" short:"f" help:"Delete the node's data before starting. Fails if the directory is not a node's data directory."`
-	DefaultRoot bool     `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless IGGY_ROOT_USERNAME and IGGY_ROOT_PASSWORD are set."`
-	ResetRoot   bool     `name:"reset-root-password" help:"Reset the root password at startup to IGGY_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
+	DefaultRoot bool     `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD are set."`
+	ResetRoot   bool     `name:"reset-root-password" help:"Reset the root password at startup to WHIPPET_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
 	ListVars    bool     `name:"list-config-env-vars" help:"Print the environment variables that configure a node, and exit."`
+	HealthCheck bool     `name:"health-check" help:"In the container image: check that the container's node has started and is alive, and exit."`
+	EnvFile     string   `name:"env-file" hidden:"" placeholder:"FILE" help:"Read FILE instead of .env."`
 	ReadyFile   string   `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE when it is ready."`
 	Profile     string   `name:"cpu-profile" hidden:"" placeholder:"FILE" help:"Write a CPU profile to FILE on exit."`
 }
@@ -57,8 +59,17 @@ type nodeInfo struct {
 // Run runs the node until the process is told to stop.
 func (c *serverCmd) Run(inv *invocation) (err error) {
 	if c.ListVars {
-		_, err := fmt.Fprintln(inv.Stdout, strings.Join(config.Variables(), "\n"))
+		names := config.Variables()
+		if interactive(inv.Stdout) && inv.Name != referenceName { // scripts get the prefix that they know
+			for i, name := range names {
+				names[i] = config.OwnName(name)
+			}
+		}
+		_, err := fmt.Fprintln(inv.Stdout, strings.Join(names, "\n"))
 		return err
+	}
+	if c.HealthCheck {
+		return checkContainerHealth(inv)
 	}
 	if c.Data != nil && *c.Data == "" {
 		// A variable of a script that is not set; the default directory is not what was meant, least of all with --fresh.
@@ -78,27 +89,50 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 	if c.Data != nil {
 		options.Data = *c.Data
 	}
+	if c.EnvFile != "" {
+		options.Environ = append(os.Environ(), "WHIPPET_ENV_PATH="+c.EnvFile)
+	}
 	cfg, report, err := server.LoadConfig(options)
 	if err != nil {
 		return fmt.Errorf("configuration: %w", err)
 	}
-	if localnode.IsNodesDir(cfg.Path) {
-		return fmt.Errorf("%s was created by \"whippet up\": start it with \"whippet up --data %s\", or choose another directory with --data",
-			cfg.Path, localnode.Quote(cfg.Path))
+	if err := checkDataDir(cfg); err != nil {
+		return err
 	}
 	report.Log(slog.New(server.LogHandler(cfg, inv.Stdout)))
 	if display, _ := units.ParseBool(inv.Getenv("IGGY_DISPLAY_CONFIG")); display { // any other value is false
 		_, _ = fmt.Fprintln(inv.Stdout, cfg.Show())
 	}
-	if err = c.serve(inv, cfg); errors.Is(err, cluster.ErrSuperseded) {
+	if err = serve(inv, cfg, c.writeReadyFile); errors.Is(err, cluster.ErrSuperseded) {
 		cfg.Fresh = false // it would delete the record that makes the node a replacement
-		err = c.serve(inv, cfg)
+		err = serve(inv, cfg, c.writeReadyFile)
 	}
 	return err
 }
 
-// serve runs the node until it is told to stop, or fails.
-func (c *serverCmd) serve(inv *invocation, cfg *server.Config) error {
+func checkDataDir(cfg *server.Config) error {
+	if localnode.IsNodesDir(cfg.Path) {
+		return fmt.Errorf("%s was created by \"whippet up\": start it with \"whippet up --data %s\", or choose another directory with --data",
+			cfg.Path, localnode.Quote(cfg.Path))
+	}
+	if config.InImage(cfg) {
+		return checkVolume(cfg.Path)
+	}
+	return nil
+}
+
+func (c *serverCmd) writeReadyFile(info nodeInfo) error {
+	if c.ReadyFile == "" {
+		return nil
+	}
+	if err := writeJSONFile(c.ReadyFile, info); err != nil {
+		return fmt.Errorf("write the ready file: %w", err)
+	}
+	return nil
+}
+
+// serve runs a node until it is told to stop, or fails.
+func serve(inv *invocation, cfg *server.Config, started func(nodeInfo) error) error {
 	startCtx, cancel := context.WithTimeout(inv.ctx, startLimit)
 	defer cancel()
 	srv, err := startServer(startCtx, cfg, inv.Version)
@@ -108,14 +142,13 @@ func (c *serverCmd) serve(inv *invocation, cfg *server.Config) error {
 		}
 		return fmt.Errorf("start the node: %w", err)
 	}
-	if c.ReadyFile != "" {
-		data, err := filepath.Abs(cfg.Path)
-		if err == nil {
-			err = writeJSONFile(c.ReadyFile, nodeInfo{PID: os.Getpid(), Addresses: localnode.Addresses(srv.Bound()), Data: data})
-		}
-		if err != nil {
-			return errors.Join(fmt.Errorf("write the ready file: %w", err), stop(srv))
-		}
+	info := nodeInfo{PID: os.Getpid(), Addresses: localnode.Addresses(srv.Bound())}
+	if info.Data, err = filepath.Abs(cfg.Path); err == nil {
+		defer describeToContainer(inv, cfg, info)()
+		err = started(info)
+	}
+	if err != nil && inv.ctx.Err() == nil {
+		return errors.Join(err, stop(srv))
 	}
 	select {
 	case <-inv.ctx.Done():

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,9 +24,14 @@ import (
 // does not depend on this one living: when it dies, its nodes go on.
 type upCmd struct {
 	Asked     *int   `name:"nodes" placeholder:"N" help:"Number of nodes, each in its own process; a larger number than last time adds nodes. Default: the number in the data directory, or 1."`
-	Data      string `name:"data" default:"local_data" placeholder:"DIR" help:"Data directory (${default})."`
+	Data      string `name:"data" default:"local_data" placeholder:"DIR" help:"Data directory (${default}, or /data in the container image)."`
 	BasePort  uint16 `name:"base-port" default:"8090" placeholder:"P" help:"TCP port P of the first node (${default}); 0 picks a free one. Of N founding nodes, node i uses P+i for clients and P+N+i for replication; nodes added later use free ports. A single node keeps the default HTTP, QUIC and WebSocket ports if they are free."`
 	ReadyFile string `name:"ready-file" placeholder:"F" help:"Write the nodes' addresses to F as JSON when all are ready."`
+
+	Host          string   `name:"host" placeholder:"IP" help:"Interface of a single node's Kafka, HTTP and TCP listeners. Anyone who can reach it has full access. Default: 127.0.0.1, or 0.0.0.0 in the container image."`
+	Listen        []string `name:"listen" placeholder:"[NAME://]HOST:PORT" help:"Kafka listeners of a single node; several need names. Default: port 9092 of --host."`
+	Advertise     []string `name:"advertise" xor:"advertise" placeholder:"[NAME://]HOST:PORT" help:"Address that each Kafka listener tells its clients, such as localhost:29092 for a mapped port."`
+	AdvertiseFile string   `name:"advertise-file" xor:"advertise" placeholder:"F" help:"Wait until F contains the value of --advertise, for a port that is known only after the container has started."`
 
 	Nodes int `kong:"-"` // how many there will be
 
@@ -37,10 +43,7 @@ type upCmd struct {
 func (c *upCmd) prepareSettings() (string, error) {
 	settings := fmt.Sprintf("http.web_ui = true\nkafka.anonymous_admin = true\nkafka.anonymous_user = %q", upUser)
 	for _, shared := range []struct{ key, name string }{{"mirror.profiles_dir", "mirrors"}, {"tiered.location", "tiered"}} {
-		dir, err := filepath.Abs(filepath.Join(c.Data, shared.name))
-		if err == nil {
-			err = os.MkdirAll(dir, 0o755)
-		}
+		dir, err := makeSubdirectory(c.Data, shared.name)
 		if err != nil {
 			return "", err
 		}
@@ -50,14 +53,29 @@ func (c *upCmd) prepareSettings() (string, error) {
 }
 
 // httpAddress is the usual one, which many programs want: when it is taken, the console comes on another.
-func httpAddress() string {
-	usual := config.Default().HTTP.Address
+func httpAddress(usual string) string {
 	ln, err := net.Listen("tcp", usual)
 	if err != nil {
-		return "127.0.0.1:0"
+		host, _, _ := net.SplitHostPort(usual)
+		return net.JoinHostPort(host, "0")
 	}
 	_ = ln.Close() // it was only a look
-	return ""
+	if usual == config.Default().HTTP.Address {
+		return ""
+	}
+	return usual
+}
+
+// entrances tells where a single node can be reached, and by whom.
+func entrances(up *config.Up, info nodeInfo) string {
+	text := console(&info) + "\n" + kafkaBootstrap(info)
+	for _, l := range up.Config.Kafka.Listeners {
+		text += fmt.Sprintf("\nKafka listener %s: %s", l.Name, cmp.Or(strings.Join(l.Advertised, ","), l.Address))
+	}
+	if up.Exposed() {
+		text += "\n\nThis development broker is open to anyone who can reach its ports."
+	}
+	return text
 }
 
 // console says where it is.
@@ -82,7 +100,7 @@ type readyDocument struct {
 	Nodes []nodeInfo `json:"nodes"`
 }
 
-// The root user of nodes that up makes; they listen on loopback only.
+// The root user of nodes that up creates.
 const (
 	upUser     = localnode.Username
 	upPassword = localnode.Password
@@ -90,18 +108,16 @@ const (
 
 // Run starts the nodes and waits for Ctrl-C.
 func (c *upCmd) Run(inv *invocation) error {
-	if err := c.check(); err != nil {
+	if err := c.checkFlags(); err != nil {
 		return err
 	}
-	if c.ReadyFile != "" {
-		// A file from an earlier run would give a waiting script the wrong addresses. The file of a run that is still active stays, because
-		// check has rejected this run.
-		if err := os.Remove(c.ReadyFile); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("remove the old ready file: %w", err)
-		}
+	if config.RunsInImage() {
+		return c.runInImage(inv)
 	}
-	exe, err := c.executable()
-	if err != nil {
+	if err := c.checkNodes(inv); err != nil {
+		return err
+	}
+	if err := c.removeReadyFile(); err != nil { // that of a run that is still active stays, because checkNodes has rejected this run
 		return err
 	}
 	kafkaPorts, release, err := localnode.KafkaPorts(c.BasePort, c.nextNumber())
@@ -109,36 +125,61 @@ func (c *upCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer release()
-	if c.BasePort == localnode.DefaultBasePort && kafkaPorts[0] != localnode.DefaultKafkaPort {
+	up, err := c.load(inv, kafkaPorts[0])
+	if err != nil {
+		return err
+	}
+	printReport(inv.Stderr, up.Report)
+	exe, err := c.executable()
+	if err != nil {
+		return err
+	}
+	if c.Listen == nil && c.BasePort == localnode.DefaultBasePort && kafkaPorts[0] != localnode.DefaultKafkaPort {
 		_, _ = fmt.Fprintf(inv.Stderr, "Warning: Kafka's default port is in use; using port %d instead.\n", kafkaPorts[0])
 	}
 	settings, err := c.prepareSettings()
 	if err != nil {
 		return err
 	}
+	flags, err := c.shareVariables(up)
+	if err != nil {
+		return err
+	}
 	if c.clustered() {
-		return c.cluster(inv, exe, settings, kafkaPorts)
+		return c.cluster(inv, localnode.ClusterConfig{
+			Executable: exe, KafkaPorts: kafkaPorts, Settings: settings, Flags: func(int) []string { return flags },
+		})
 	}
 	node, err := localnode.Start(inv.ctx, localnode.Config{
-		Executable: exe, Dir: c.Data, Name: localnode.NodeName(0), Address: fmt.Sprintf("127.0.0.1:%d", c.BasePort), HTTP: httpAddress(),
-		Settings: fmt.Sprintf("%s\nkafka.address = \"127.0.0.1:%d\"", settings, kafkaPorts[0]),
+		Executable: exe, Dir: c.Data, Name: localnode.NodeName(0), Address: up.Config.TCP.Address, HTTP: httpAddress(up.Config.HTTP.Address),
+		Settings: settings + "\n" + up.KafkaListeners(), Flags: flags,
 	})
 	if err != nil {
 		return err
 	}
-	info, err := c.describe(inv, node)
-	if err == nil && c.ReadyFile != "" {
-		err = writeJSONFile(c.ReadyFile, readyDocument{Nodes: []nodeInfo{info}})
-	}
-	if err != nil {
+	info := nodeInfo{PID: node.PID(), Addresses: node.Addresses(), Data: node.Data(), Restart: node.Restart()}
+	if err := c.announce(inv, up, &info); err != nil {
 		return errors.Join(err, node.Stop())
 	}
-	c.tell(inv, info, node.Log())
+	c.tell(inv, up, info, node.Log())
 	return c.wait(inv, []*localnode.Node{node})
 }
 
-// check validates what it can before anything is started.
-func (c *upCmd) check() error {
+// announce completes the description of a single node with its name and the addresses for clients, and writes the ready file.
+func (c *upCmd) announce(inv *invocation, up *config.Up, info *nodeInfo) (err error) {
+	info.Addresses = dialable(info.Addresses)
+	info.Kafka = cmp.Or(up.Config.Kafka.AdvertisedAddress, info.Kafka)
+	if *info, err = c.describe(inv, *info); err != nil || c.ReadyFile == "" {
+		return err
+	}
+	return writeJSONFile(c.ReadyFile, readyDocument{Nodes: []nodeInfo{*info}})
+}
+
+// checkFlags validates what it can before anything is started.
+func (c *upCmd) checkFlags() error {
+	if c.Host != "" && c.Host != "localhost" && net.ParseIP(c.Host) == nil {
+		return badUsage("--host %q is not an IP address such as 0.0.0.0: set the address that clients use with --advertise", c.Host)
+	}
 	if c.Asked != nil && (*c.Asked < 1 || *c.Asked > localnode.MaxNodes) {
 		return badUsage("--nodes is %d, but must be 1 to %d", *c.Asked, localnode.MaxNodes)
 	}
@@ -148,30 +189,21 @@ func (c *upCmd) check() error {
 	if fi, err := os.Stat(c.Data); err == nil && !fi.IsDir() {
 		return fmt.Errorf("--data: %s is not a directory", c.Data)
 	}
+	return c.checkReadyFile()
+}
+
+// checkNodes plans the local nodes, and checks that they can start.
+func (c *upCmd) checkNodes(inv *invocation) error {
 	if err := c.planNodes(); err != nil {
 		return err
+	}
+	if flag := inv.given.first([]string{"host", "listen", "advertise", "advertise-file"}); flag != "" && c.clustered() {
+		return badUsage("--%s applies only to a single node: use whippet server for a cluster that other hosts can reach", flag)
 	}
 	if last := localnode.LastPort(c.BasePort, max(c.founders, 1)); last > maxPort {
 		return badUsage("--base-port %d is too high: %d nodes need ports up to %d, and the maximum is %d", c.BasePort, c.founders, last, maxPort)
 	}
-	if v := serverVariable(os.Environ()); v != "" {
-		return fmt.Errorf("%s is set, but whippet up manages the configuration of its nodes itself: unset it, or use whippet server", v)
-	}
-	if err := c.checkReadyFile(); err != nil {
-		return err
-	}
 	return localnode.Running(c.Data)
-}
-
-// serverVariable is the name of a variable that would configure a node, empty when there is none.
-func serverVariable(environ []string) string {
-	for _, v := range environ {
-		name, value, _ := strings.Cut(v, "=")
-		if value != "" && config.Configures(name) {
-			return name
-		}
-	}
-	return ""
 }
 
 const maxPort = 1<<16 - 1
@@ -245,10 +277,8 @@ func copyProgram(from, to string) error {
 }
 
 // describe logs in to the node, which proves that it accepts requests, and learns its name.
-func (c *upCmd) describe(inv *invocation, node *localnode.Node) (nodeInfo, error) {
-	info := nodeInfo{
-		Name: "iggy-node", PID: node.PID(), Addresses: node.Addresses(), Data: node.Data(), Restart: node.Restart(),
-	}
+func (c *upCmd) describe(inv *invocation, info nodeInfo) (nodeInfo, error) {
+	info.Name = "iggy-node"
 	ctx, cancel := context.WithTimeout(inv.ctx, 30*time.Second)
 	defer cancel()
 	conn, err := client.New(client.Options{Addresses: []string{info.TCP}, Username: upUser, Password: upPassword})
@@ -257,8 +287,8 @@ func (c *upCmd) describe(inv *invocation, node *localnode.Node) (nodeInfo, error
 		err = conn.Connect(ctx)
 	}
 	if errors.Is(err, wire.ErrInvalidCredentials) {
-		_, _ = fmt.Fprintf(inv.Stderr, "Note: the root password of %s is not %s; log in with the password that it was created with.\n",
-			info.Data, upPassword)
+		_, _ = fmt.Fprintf(inv.Stderr, "Note: the root password of %s is not %s; log in with the password that it was created with. "+
+			"Kafka clients need a login too unless the user %s exists.\n", info.Data, upPassword, upUser)
 		return info, nil
 	}
 	if err != nil {
@@ -275,7 +305,7 @@ func (c *upCmd) describe(inv *invocation, node *localnode.Node) (nodeInfo, error
 }
 
 // tell prints how to use the server.
-func (c *upCmd) tell(inv *invocation, info nodeInfo, logFile string) {
+func (c *upCmd) tell(inv *invocation, up *config.Up, info nodeInfo, logFile string) {
 	if inv.out.JSON {
 		inv.out.Document(readyDocument{Nodes: []nodeInfo{info}})
 		return
@@ -295,7 +325,7 @@ Send a first message, and read it back:
     echo 'hello, world' | %s topic produce greetings
     %s topic consume greetings -n 1
 
-Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, console(&info)+"\n"+kafkaBootstrap(info),
+Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, entrances(up, info),
 		connect, w, w, w, info.Data, logFile)
 }
 
@@ -366,4 +396,12 @@ func (c *upCmd) nodeTitle(n *localnode.Node) string {
 		return "The node"
 	}
 	return n.Name()
+}
+
+// removeReadyFile deletes the file of an earlier run, which would give a waiting script the wrong addresses.
+func (c *upCmd) removeReadyFile() error {
+	if err := os.Remove(c.ReadyFile); c.ReadyFile != "" && err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("remove the old ready file: %w", err)
+	}
+	return nil
 }

@@ -12,14 +12,12 @@ import (
 var upHeartbeatTimeout string
 
 // cluster starts several nodes and waits for Ctrl-C.
-func (c *upCmd) cluster(inv *invocation, exe, settings string, kafkaPorts []int) error {
+func (c *upCmd) cluster(inv *invocation, cfg localnode.ClusterConfig) error {
 	if upHeartbeatTimeout != "" {
-		settings += fmt.Sprintf("\ncluster.heartbeat_timeout = %q", upHeartbeatTimeout)
+		cfg.Settings += fmt.Sprintf("\ncluster.heartbeat_timeout = %q", upHeartbeatTimeout)
 	}
-	started, err := localnode.StartCluster(inv.ctx, localnode.ClusterConfig{
-		Executable: exe, Dir: c.Data, Nodes: c.founders, Growth: c.growth,
-		BasePort: c.BasePort, KafkaPorts: kafkaPorts, Settings: settings,
-	})
+	cfg.Dir, cfg.Nodes, cfg.Growth, cfg.BasePort = c.Data, c.founders, c.growth, c.BasePort
+	started, err := localnode.StartCluster(inv.ctx, cfg)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ const (
 // MaxNodes is how many nodes StartCluster starts at most.
 const MaxNodes = 32
 
-// Root user of nodes that are started here; they listen on loopback only.
+// Root user of nodes that are started here.
 const (
 	Username = "iggy"
 	Password = "iggy"

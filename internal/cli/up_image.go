@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"log/slog"
+
+	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/server"
+)
+
+// runInImage runs one node in this process, so that the container has its log and ends with it.
+func (c *upCmd) runInImage(inv *invocation) error {
+	if c.Asked != nil && *c.Asked != 1 {
+		return badUsage("--nodes is %d, but a container runs one node: use Whippet's compose.yaml for a cluster", *c.Asked)
+	}
+	if err := c.removeReadyFile(); err != nil {
+		return err
+	}
+	up, err := c.load(inv, localnode.DefaultKafkaPort)
+	if err != nil {
+		return err
+	}
+	cfg := up.Config
+	if err := checkDataDir(cfg); err != nil {
+		return err
+	}
+	for name, dir := range map[string]*string{"mirrors": &cfg.Mirror.ProfilesDir, "tiered": &cfg.Tiered.Location} {
+		if *dir == "" {
+			if *dir, err = makeSubdirectory(cfg.Path, name); err != nil {
+				return err
+			}
+		}
+	}
+	server.TuneRuntime()
+	up.Report.Log(slog.New(server.LogHandler(cfg, inv.Stdout)))
+	return serve(inv, cfg, func(info nodeInfo) error {
+		if err := c.announce(inv, up, &info); err != nil {
+			return err
+		}
+		inv.out.Done(readyDocument{Nodes: []nodeInfo{info}}, "Whippet is running.\n\n%s\n\nData is in %s.", entrances(up, info), info.Data)
+		return nil
+	})
+}
