@@ -28,7 +28,8 @@ type build struct {
 type file struct {
 	name  string
 	mode  int64
-	owner int
+	owner int    // the group is always 0
+	link  string // the target of a symbolic link
 	data  []byte
 }
 
@@ -106,9 +107,11 @@ func tarred(files []file, at time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
 	for _, f := range files {
-		h := &tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, ModTime: at, Size: int64(len(f.data)), Typeflag: tar.TypeReg}
+		h := &tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, ModTime: at, Size: int64(len(f.data)), Typeflag: tar.TypeReg}
 		if strings.HasSuffix(f.name, "/") {
 			h.Typeflag = tar.TypeDir
+		} else if f.link != "" {
+			h.Typeflag, h.Linkname = tar.TypeSymlink, f.link
 		}
 		if err := w.WriteHeader(h); err != nil {
 			return nil, err

@@ -18,9 +18,11 @@ const user = 65532
 // users mount over. The operator publishes the ports that must be reachable.
 const (
 	defaultsFile = "etc/whippet-defaults.toml"
-	defaults     = `path = "/data"
+	defaults     = `container_image = true
+path = "/data"
 tcp.address = "0.0.0.0:8090"
 http.address = "0.0.0.0:3000"
+http.web_ui = true
 quic.address = "0.0.0.0:8080"
 websocket.address = "0.0.0.0:8092"
 `
@@ -50,6 +52,11 @@ type (
 		MediaType     string       `json:"mediaType"`
 		Manifests     []descriptor `json:"manifests"`
 	}
+	healthcheck struct { // Docker's extension
+		Test                                          []string
+		Interval, Timeout, StartPeriod, StartInterval time.Duration
+		Retries                                       int
+	}
 	config struct {
 		platform
 		Created time.Time `json:"created"`
@@ -62,6 +69,7 @@ type (
 			ExposedPorts map[string]struct{}
 			Volumes      map[string]struct{}
 			Labels       map[string]string
+			Healthcheck  healthcheck
 		} `json:"config"`
 		RootFS struct {
 			Type    string   `json:"type"`
@@ -112,7 +120,7 @@ func (b *build) manifest(dir, target string, authorities []byte) (descriptor, er
 		return descriptor{}, err
 	}
 	plain, err := tarred([]file{
-		{name: "data/", mode: 0o750, owner: user},
+		{name: "data/", mode: 0o770, owner: user}, // OpenShift runs a container as any user in group 0
 		{name: "etc/", mode: 0o755},
 		{name: "etc/passwd", mode: 0o644, data: fmt.Appendf(nil, "whippet:x:%d:%d::/data:/sbin/nologin\n", user, user)},
 		{name: "etc/ssl/", mode: 0o755},
@@ -120,6 +128,9 @@ func (b *build) manifest(dir, target string, authorities []byte) (descriptor, er
 		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities},
 		{name: defaultsFile, mode: 0o644, data: []byte(defaults)},
 		{name: "tmp/", mode: 0o1777},
+		{name: "usr/", mode: 0o755},
+		{name: "usr/bin/", mode: 0o755},
+		{name: "usr/bin/whippet", mode: 0o777, link: "/whippet"},
 		{name: "whippet", mode: 0o755, data: program},
 	}, b.time)
 	if err != nil {
@@ -136,7 +147,12 @@ func (b *build) manifest(dir, target string, authorities []byte) (descriptor, er
 	system, architecture, _ := strings.Cut(target, "/")
 	c := config{platform: platform{Architecture: architecture, OS: system}, Created: b.time}
 	c.Config.User = fmt.Sprintf("%d:%d", user, user)
-	c.Config.Env = []string{"IGGY_DEFAULTS_PATH=/" + defaultsFile}
+	// A user's variable with either prefix overrides one with IGGY_.
+	c.Config.Env = []string{"IGGY_DEFAULTS_PATH=/" + defaultsFile, "WHIPPET_RUN_DIR=/dev/shm"}
+	c.Config.Healthcheck = healthcheck{
+		Test: []string{"CMD", "/whippet", "server", "--health-check"}, Interval: 5 * time.Second, Timeout: 5 * time.Second,
+		StartPeriod: 5 * time.Minute, StartInterval: 500 * time.Millisecond, Retries: 6,
+	}
 	c.Config.Entrypoint, c.Config.Cmd, c.Config.WorkingDir = []string{"/whippet"}, []string{"server"}, "/data"
 	c.Config.ExposedPorts = map[string]struct{}{"3000/tcp": {}, "8080/udp": {}, "8090/tcp": {}, "8092/tcp": {}, "9092/tcp": {}}
 	c.Config.Volumes = map[string]struct{}{"/data": {}}

@@ -143,7 +143,7 @@ func TestImage(t *testing.T) {
 	}
 	node.Dir, node.Env = c.Config.WorkingDir, append(c.Config.Env,
 		"IGGY_CONFIG_PATH=/etc/mounted.toml", "IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false")
-	node.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: user, Gid: user}}
+	node.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: user + 1, Gid: 0}}
 	said, err := node.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +182,9 @@ func unpack(t *testing.T, root string, layer []byte) {
 		}
 		name := filepath.Join(root, h.Name)
 		if h.Typeflag == tar.TypeDir {
-			err = os.Mkdir(name, fs.FileMode(h.Mode&0o777))
+			err = errors.Join(os.Mkdir(name, 0o700), os.Chmod(name, fs.FileMode(h.Mode&0o777))) // whatever the umask
+		} else if h.Typeflag == tar.TypeSymlink {
+			err = os.Symlink(h.Linkname, name)
 		} else {
 			var data []byte
 			if data, err = io.ReadAll(r); err == nil {
@@ -190,7 +192,7 @@ func unpack(t *testing.T, root string, layer []byte) {
 			}
 		}
 		if err == nil && os.Geteuid() == 0 {
-			err = os.Chown(name, h.Uid, h.Gid)
+			err = os.Lchown(name, h.Uid, h.Gid)
 		}
 		if err != nil {
 			t.Fatal(err)
