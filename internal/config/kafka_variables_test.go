@@ -46,7 +46,8 @@ func TestTranslateKafka(t *testing.T) {
 		},
 		"unlimited hours": {"LOG_RETENTION_HOURS=-1 LOG_ROLL_HOURS=1", usual + " default_topic_configs=[retention.ms=-1 segment.ms=3600000]", ""},
 		"an open authorizer": {
-			"AUTHORIZER_CLASS_NAME=A ALLOW_EVERYONE_IF_NO_ACL_FOUND=true", usual, "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND, KAFKA_AUTHORIZER_CLASS_NAME",
+			"AUTHORIZER_CLASS_NAME=A ALLOW_EVERYONE_IF_NO_ACL_FOUND=true", usual,
+			"KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND, KAFKA_AUTHORIZER_CLASS_NAME",
 		},
 	} {
 		result := translated(c.variables)

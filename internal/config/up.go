@@ -147,7 +147,8 @@ func (l *loader) refuseUpConflicts(env map[string]string, effective map[string]a
 			refuse(o.Where)
 		}
 	}
-	for name, accepted := range map[string]string{"IGGY_ROOT_USERNAME": defaultRoot, "IGGY_ROOT_PASSWORD": defaultRoot, "IGGY_CONFIG_PATH": ""} {
+	fixed := map[string]string{"IGGY_ROOT_USERNAME": defaultRoot, "IGGY_ROOT_PASSWORD": defaultRoot, "IGGY_CONFIG_PATH": ""}
+	for name, accepted := range fixed {
 		if env[name] != "" && env[name] != accepted {
 			refuse(l.spelled[name])
 		}
