@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -47,7 +48,7 @@ func (c Compression) MarshalText() ([]byte, error) {
 
 // UnmarshalText parses "none", "zstd" or "lz4", for flags and configuration files.
 func (c *Compression) UnmarshalText(text []byte) error {
-	i := slices.Index(compressionNames, string(text))
+	i := slices.Index(compressionNames, units.Keyword(string(text)))
 	if i < 0 {
 		return fmt.Errorf("unknown compression %q: expected none, zstd or lz4", text)
 	}

@@ -30,6 +30,8 @@ var schemes = map[string]struct {
 // "iggy+quic" is QUIC, "iggy+http" and "iggy+https" are the HTTP API. A malformed string returns [wire.ErrInvalidConnectionString], and a
 // malformed retry count [wire.ErrInvalidNumberValue].
 //
+// Each scheme may have "whippet" in place of "iggy", as in "whippet+tls://". Iggy's clients accept only "iggy".
+//
 // The credentials end at the last @ before the options, and the user name at the first colon. Both
 // are literal: percent-encoding is not decoded. The default port is 8090 for TCP, 8080 for QUIC, 8092
 // for WebSocket and 3000 for HTTP. White space around the string, and a comma or a / after the address, are ignored.
@@ -52,9 +54,9 @@ func ParseConnectionString(s string) (Options, error) {
 	if !ok || strings.Contains(rest, "://") {
 		return o, badConnString("expected exactly one ://")
 	}
-	by, ok := schemes[scheme]
+	by, ok := schemes[strings.Replace(strings.ToLower(scheme), "whippet", "iggy", 1)]
 	if !ok {
-		return o, badConnString("scheme must be iggy://, or iggy+tcp, tls, ws, wss, quic, http or https")
+		return o, badConnString("scheme must be whippet:// or iggy://, optionally with +tcp, +tls, +ws, +wss, +quic, +http or +https")
 	}
 	o.Transport = by.transport
 	login, rest, ok := cutLogin(rest)

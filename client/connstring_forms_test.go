@@ -16,6 +16,8 @@ func TestConnectionStringForms(t *testing.T) {
 		"iggy://u:p@@host:1":                              "u p@ host:1",
 		"iggy://u:p%40?x=1@host:1":                        "u p%40?x=1 host:1",
 		"iggy://u:p@host:1?tls=true&tls_ca_file=me@other": "u p host:1",
+		"whippet://u:p@host":                              "u p host:8090",
+		"Whippet+ws://u:p@host":                           "u p host:8092",
 		"\uFEFFiggy://u:p@host/\r\n":                      "u p host:8090",
 		"iggy://u:p@one:1, two/?heartbeat_interval=1.5s":  "u p one:1,two:8090",
 		"iggy+http://u:p@[::1]":                           "u p [::1]:3000",

@@ -163,7 +163,7 @@ var errWithdrawn = errors.New("withdrawn")
 var errNoRoom = errors.New("too many requests in flight")
 
 // errHTTP says that what answers is not a server of frames. Trying again changes nothing.
-var errHTTP = errors.New("this is an HTTP port: use the TCP port, usually 8090, or start the connection string with iggy+http://")
+var errHTTP = errors.New("this is an HTTP port: use the TCP port, usually 8090, or start the connection string with whippet+http://")
 
 // errLinkClosed says that a call was not taken because the link is gone.
 var errLinkClosed = errors.New("connection closed")
