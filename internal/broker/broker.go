@@ -264,6 +264,9 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c.audit.c, c.auth.audit = c, &c.audit
 	c.inline = store.Submit{Inline: true, Cork: p.Cork}
 	c.budget = b.cfg.Store.NewBudget(c.countDelivered)
+	if p.Switched != nil {
+		c.takeOver(p.Switched.from)
+	}
 	c.BeginRequest()
 	b.mu.Lock()
 	b.conns[c.id] = c

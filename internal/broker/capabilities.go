@@ -28,7 +28,10 @@ func (c *Conn) capabilities(bound *binding, m *wire.Capabilities) (wire.Reply, e
 	}
 	c.pipelined = c.pipelined || m.Flags&wire.WantFence != 0
 	flags := wire.CanFence | wire.CanRouteBySendRight | wire.CanTicket | wire.CanAwait | wire.CanIdentify
-	if c.b.cfg.Forwarding {
+	if c.peer.Switched != nil {
+		flags &^= wire.CanTicket
+	}
+	if c.forwarding() {
 		flags |= wire.CanForward
 	}
 	if c.b.cfg.Metadata.Catalog().Supports(metadata.CompressedBatches) {

@@ -19,6 +19,9 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 		return err
 	}
 	c.quiet.reset()
+	if c.restricted() {
+		return c.changeAnonymously(bound, q, to)
+	}
 	if q, ok := q.(store.OffsetRequest); ok {
 		return c.writeOffset(bound.withPins(c.pins), q, number, to)
 	}
@@ -102,7 +105,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 		return c.commitThrottled(mutation, cmd, answer, to)
 	}
 	cmd.Done = answer
-	if c.b.cfg.Forwarding {
+	if c.forwarding() {
 		cmd.Done = func(res metadata.Result) {
 			if !store.NotAdmitted(res.Err) || !c.commitLater(cmd, answer) {
 				answer(res)

@@ -25,6 +25,9 @@ func getClusterInfo(c *Conn, bound *binding, q *wire.GetClusterInfo) (wire.Reply
 // ProbeHealth answers 9036 for a client that has sent its credentials in place of a login, which needs a quorum. It authenticates as a
 // sessionless client does, and leaves the connection logged out.
 func (c *Conn) ProbeHealth(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (wire.Reply, error) {
+	if c.peer.Switched != nil {
+		return c.probeHealthSwitched()
+	}
 	who, err := c.AfterFirstSync(func() (Identity, error) { return c.Authenticate(pw, token) })
 	if err == nil {
 		err = c.AdmitUser(who)
@@ -47,13 +50,9 @@ func (a caller) clusterInfo(q *wire.GetClusterInfo) (wire.Reply, error) {
 			return nil, err
 		}
 	}
-	client := c.peer.Address.Addr()
-	roster, view := b.cfg.Roster(client), placementView{cat, b.cfg.Peers}
+	roster, view := c.roster(), placementView{cat, b.cfg.Peers}
 	out := &wire.ClusterInfo{Name: roster.Name, ID: kafkaUUID(cat.KafkaClusterID())}
-	var listeners map[uint8][]wire.KafkaListener
-	if b.cfg.KafkaListeners != nil {
-		listeners = b.cfg.KafkaListeners(client)
-	}
+	listeners := c.kafkaListeners()
 	leader := b.meta.Leadership().Leader
 	for _, n := range view.members() {
 		info := wire.NodeInfo{Name: n.Name, BrokerID: uint32(n.ID), Rack: n.Zone, Reachable: b.ReplicaAlive(n.ID), Listeners: listeners[n.ID]}
@@ -61,7 +60,8 @@ func (a caller) clusterInfo(q *wire.GetClusterInfo) (wire.Reply, error) {
 			info.Rack = cmp.Or(info.Rack, b.cfg.Zone)
 		}
 		info.Controller = info.Reachable && cluster.NodeID(n.ID) == leader
-		if i := slices.IndexFunc(roster.Nodes, func(r wire.Node) bool { return r.Name == n.Name }); i >= 0 && roster.Nodes[i].TCP != 0 {
+		i := slices.IndexFunc(roster.Nodes, func(r wire.Node) bool { return r.Name == n.Name })
+		if i >= 0 && roster.Nodes[i].TCP != 0 && c.peer.Switched == nil {
 			info.Address = net.JoinHostPort(roster.Nodes[i].IP, strconv.Itoa(int(roster.Nodes[i].TCP)))
 		}
 		out.Nodes = append(out.Nodes, info)

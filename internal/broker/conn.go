@@ -19,6 +19,8 @@ type Peer struct {
 	Address   netip.AddrPort
 	// MaxFrame is the transport's own frame limit, which is at most the node's; 0 = it has none.
 	MaxFrame int
+	// Switched is set if a Kafka listener has authenticated the client.
+	Switched *Switched
 
 	// Cork(true) says that the call under way will return without waiting for anything: until then answers may be
 	// buffered, so that the goroutine that called writes them, which saves waking another one. Cork(false) takes it back. It is

@@ -15,6 +15,7 @@ import (
 type KafkaConn struct {
 	c      *Conn
 	synced bool // when the login began: see [Conn.AfterFirstSync]
+	proven bool // the login has checked a credential
 }
 
 // ConnectKafka registers a connection, which its gateway has to close.

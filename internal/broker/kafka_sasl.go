@@ -50,6 +50,7 @@ func (k *KafkaConn) completeLogin(mechanism string, who Identity) error {
 		return err
 	}
 	k.c.ActAs(who)
+	k.proven = mechanism != mechanismAnonymous
 	k.c.auth.recordSuccess(mechanism, who)
 	return nil
 }

@@ -101,6 +101,9 @@ func (a *KafkaAccess) describePartitions(t *metadata.Topic) (all []wire.KafkaPar
 		if st, err := part.Stats(); err == nil && showOffsets && p.Leader != wire.NoNode {
 			p.Known, p.Start, p.End, p.Bytes = true, st.FirstOffset, st.NextOffset, st.Bytes
 		}
+		if a.c.restricted() && !a.May(metadata.ActionReadServers, metadata.ClusterResource()) { // as for DescribeLogDirs
+			p.Bytes = 0
+		}
 		all = append(all, p)
 	}
 	return all

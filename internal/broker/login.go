@@ -15,6 +15,12 @@ func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.Login
 	if !cat.Bootstrapped() || c.b.meta.Frozen() || c.b.CutOff() { // it would never learn of the session
 		return nil, wire.ErrTransientNotAccepted
 	}
+	if c.peer.Switched != nil {
+		if pw != nil {
+			c.info.setSoftware(pw.Version.SDKName, pw.Version.SDKVersion)
+		}
+		return c.loginSwitched(client)
+	}
 	if bound := c.bound.Load(); bound != nil && bound.login.revoked(cat) && c.unbind(bound) { // also in its grace period
 		c.b.logoutLater(bound)
 	}
@@ -68,6 +74,11 @@ func (c *Conn) Logout(number uint64, stamp wire.U128) (session, position uint64,
 	bound, err := c.session()
 	if err != nil {
 		return 0, 0, err
+	}
+	if c.restricted() { // it has no session
+		c.Release()
+		c.unbind(bound)
+		return 0, 0, nil
 	}
 	res, err := c.commit(&metadata.Command{
 		Client: bound.client, Session: bound.session, Request: number, Stamp: stamp, User: bound.user, Operation: wire.OpLogout,

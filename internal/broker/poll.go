@@ -187,7 +187,7 @@ func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, ma
 		return false, ErrDetached
 	}
 	p.out.Context = command.Context{Incarnation: q.Key.Created, OwnerGeneration: q.Generation(), MetadataPosition: c.b.position()}
-	forward := !p.onPrimary && !c.routing.Load() && (c.b.cfg.Forwarding || q.ReadOnly()) // reads are forwarded in any case
+	forward := !p.onPrimary && !c.routing.Load() && (c.forwarding() || q.ReadOnly()) // reads are forwarded in any case
 	return c.b.cfg.Router.Poll(ctx, &q, forward, p.out)
 }
 

@@ -72,6 +72,9 @@ func (c *Conn) tenantOf(user uint32, clientID []byte) *tenant {
 	if cat.Quotas() == nil || user == metadata.RootUser {
 		return nil
 	}
+	if c.peer.Switched != nil {
+		clientID = c.peer.Switched.clientID
+	}
 	u, t := cat.UserByID(user), c.quotas.tenant.Load()
 	switch {
 	case u == nil:
@@ -236,7 +239,7 @@ func (a *KafkaAccess) MutationsInDebt() bool {
 func (m mutation) await(ctx context.Context, c *Conn) error {
 	const key = quota.ControllerMutationRate
 	switch debt, bound := m.buckets.Debt(key), c.bound.Load(); {
-	case debt == 0, c.peer.Transport == wire.TransportKafka:
+	case debt == 0, c.peer.Transport == wire.TransportKafka && c.peer.Switched == nil:
 		return nil
 	case c.Extended() && bound != nil && !bound.leased:
 		m.buckets.RecordThrottle(key, min(debt, time.Second))
@@ -250,7 +253,7 @@ func (c *Conn) commitThrottled(m mutation, cmd *metadata.Command, answer func(me
 	if !c.b.spawn(func() {
 		if err := m.await(c.ctx, c); err != nil {
 			to.Done(Outcome{Err: err, MayBlock: true})
-		} else if !c.b.cfg.Forwarding && c.b.meta.Follows() || !c.commitLater(cmd, answer) {
+		} else if !c.forwarding() && c.b.meta.Follows() || !c.commitLater(cmd, answer) {
 			to.Done(Outcome{Err: wire.ErrTransientNotAccepted, MayBlock: true})
 		}
 	}) {

@@ -127,6 +127,14 @@ func (n *connectionCounts) addUser(c *countedConnection, user metadata.Actor, li
 	return true
 }
 
+// move passes the counts of a connection to one that has none.
+func (n *connectionCounts) move(from, to *countedConnection) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	to.address, from.address = from.address, netip.Addr{}
+	to.user.Store(from.user.Swap(nil))
+}
+
 // remove may be called more than once.
 func (n *connectionCounts) remove(c *countedConnection) {
 	n.mu.Lock()

@@ -194,7 +194,7 @@ func lookup(code wire.Code) read {
 }
 
 func (c *Conn) getRoster(_ *binding, _ *wire.GetClusterMetadata) (wire.Reply, error) {
-	roster := c.b.cfg.Roster(c.peer.Address.Addr())
+	roster := c.roster()
 	return &roster, nil
 }
 

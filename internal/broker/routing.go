@@ -81,7 +81,7 @@ func (c *Conn) describeRoute(bound *binding, part *route.Partition, wait time.Du
 	if server == 0 {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	leader, nodes := c.b.cfg.Peers.Name(server), c.b.cfg.Roster(c.peer.Address.Addr()).Nodes
+	leader, nodes := c.b.cfg.Peers.Name(server), c.roster().Nodes
 	at := slices.IndexFunc(nodes, func(n wire.Node) bool { return n.Name == leader })
 	if at < 0 {
 		return nil, wire.ErrTransientNotAccepted
@@ -104,4 +104,4 @@ func (b *Broker) checkAttachment(a *wire.Attachment, user uint32) error {
 }
 
 // forwards reports whether the connection's writes are forwarded to other nodes, because its client cannot route them.
-func (c *Conn) forwards() bool { return c.b.cfg.Forwarding && !c.routing.Load() }
+func (c *Conn) forwards() bool { return c.forwarding() && !c.routing.Load() }

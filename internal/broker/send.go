@@ -44,6 +44,9 @@ func (c *Conn) Send(m *wire.SendMessages, memory record.Memory, number uint64, t
 	if code == 0 {
 		code = c.b.checkMessages(c.ctx, m.Batch, cat.Compacts(topic))
 	}
+	if code == 0 && c.peer.Switched != nil {
+		code = c.b.checkKafkaLimits(c.ctx, topic, m.Batch)
+	}
 	if code == 0 {
 		op.Batch, code = compressSend(c, m.Batch, cat.Compression(topic))
 	}

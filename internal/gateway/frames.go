@@ -71,6 +71,8 @@ type conn struct {
 	sink   Sink
 	// version is that of the last login or bind. Until then, the few requests that are served are the same in all versions.
 	version wire.Version
+	// switched is set if a Kafka listener has authenticated the client. It can only use protocol 0.11.
+	switched bool
 
 	// Reused for decoding, to avoid allocations.
 	send  wire.SendMessages
@@ -80,7 +82,7 @@ type conn struct {
 
 // Connect implements Handler.
 func (f *Frames) Connect(p broker.Peer, s Sink) Conn {
-	c := &conn{f: f, sink: s, version: wire.CurrentVersion}
+	c := &conn{f: f, sink: s, version: wire.CurrentVersion, switched: p.Switched != nil}
 	p.Cork, p.Evicted = s.Cork, c.evicted
 	c.client = f.Broker.Connect(p)
 	return c
@@ -157,6 +159,11 @@ func (c *conn) serve(h *Header, body *Buffer, r *Reply) (later bool, err error) 
 	}
 	if err := c.awaitRequestQuota(h, r.code, len(body.Bytes())); err != nil {
 		return false, err
+	}
+	if c.switched {
+		if err := c.admitSwitched(h, body.Bytes()); err != nil {
+			return false, err
+		}
 	}
 	if h.PinsSize != 0 {
 		return c.servePinned(h, body, r)

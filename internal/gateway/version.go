@@ -60,6 +60,8 @@ func (c *conn) openSession(h *Header, body []byte, r *Reply) error {
 	switch {
 	case h.Operation != wire.OpRegister && c.client.Bound() && !is012(c.version):
 		return c.refuseBind()
+	case c.switched && is012(client.Protocol): // its login and bind take credentials of their own
+		return evict(wire.EvictIncompatibleProtocol)
 	case !malformed && !supported(client.Protocol): // before the stamp, which only protocol 0.11 derives from the body
 		c.f.refused.log(c.f.Logger, client)
 		r.version = client.Protocol

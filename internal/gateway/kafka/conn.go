@@ -88,6 +88,7 @@ type conn struct {
 	in           *bufio.Reader
 	auth         authState
 	authDeadline time.Time
+	switching    *broker.SwitchOptions
 	saslStep     saslStep
 	sessionEnd   time.Time // of a login with a bearer token, which must be repeated before then; zero for other logins
 	clientID     []byte    // of the request that is being started
@@ -238,6 +239,9 @@ func (c *conn) readRequests() error {
 		if err := c.readRequest(); err != nil {
 			return err
 		}
+		if c.switching != nil {
+			return c.serveSwitched()
+		}
 	}
 	return nil
 }
@@ -324,6 +328,9 @@ func (c *conn) start(a *api, h header, payload []byte, arrived time.Time) finish
 	}
 	c.clientID = h.clientID
 	defer func() { c.clientID = nil }()
+	if c.g.cfg.ServeSwitched != nil && asksToSwitch(req) {
+		return c.startSwitch(req)
+	}
 	return c.startInTime(a, req, arrived)
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/whippetmq/whippet/internal/principal"
 )
 
-// Config configures a Gateway. The fields from Scram to AutoCreate are optional.
+// Config configures a Gateway. The fields from Scram on are optional.
 type Config struct {
 	Broker *broker.Broker
 	Logger *slog.Logger
@@ -36,6 +36,10 @@ type Config struct {
 	Scram      bool             // SCRAM credentials can be set
 	Issuers    *issuer.Verifier // for SASL/OAUTHBEARER
 	AutoCreate bool             // Metadata requests create missing topics
+
+	// ServeSwitched serves a connection in Iggy's protocol until it ends: see SwitchTag.
+	ServeSwitched  func(net.Conn, *broker.Switched)
+	AnonymousAdmin bool // see broker.SwitchOptions
 }
 
 // Node is the address of a node as the clients of one listener are told it.

@@ -48,6 +48,8 @@ type conn struct {
 	h  gateway.Conn
 	// streams is nc if that has a stream per request, else nil.
 	streams carrier.Streams
+	// switched is set if a Kafka listener has admitted the connection.
+	switched bool
 
 	out outbox
 
@@ -255,7 +257,7 @@ func (c *conn) recovered() (err error) {
 			err = errPanic
 		}
 	}()
-	if h, ok := c.h.(interface{ AdmitAddress() error }); ok {
+	if h, ok := c.h.(interface{ AdmitAddress() error }); ok && !c.switched {
 		if err := h.AdmitAddress(); err != nil {
 			return err
 		}
@@ -296,7 +298,7 @@ func (c *conn) handshake() error {
 
 // answerForeign writes what Config.Foreign has to say to a header that is not a frame's.
 func (c *conn) answerForeign(header []byte) {
-	if c.g.cfg.Foreign == nil {
+	if c.g.cfg.Foreign == nil || c.switched {
 		return
 	}
 	if answer := c.g.cfg.Foreign(header); answer != nil && c.nc.SetWriteDeadline(time.Now().Add(lastWords)) == nil {

@@ -133,23 +133,32 @@ func (g *Gateway) accept(ln Listener) {
 			continue
 		}
 		backoff = 5 * time.Millisecond
-		g.admit(nc, ln.Transport)
+		if c := g.admit(nc, ln.Transport, nil); c != nil {
+			go c.serve()
+		}
 	}
 }
 
-// admit starts a connection, or closes it when there are too many.
-func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
+// ServeSwitched serves a connection of a Kafka listener until it ends. That listener has counted it in the limits.
+func (g *Gateway) ServeSwitched(nc net.Conn, switched *broker.Switched) {
+	if c := g.admit(nc, wire.TransportKafka, switched); c != nil {
+		c.serve()
+	}
+}
+
+// admit returns a connection that the caller must serve. When there are too many, it closes the socket and returns nil.
+func (g *Gateway) admit(nc net.Conn, transport wire.Transport, switched *broker.Switched) *conn {
 	g.mu.Lock()
-	if g.closing || !g.cfg.Limits.AddConnection() {
+	if g.closing || switched == nil && !g.cfg.Limits.AddConnection() {
 		closing := g.closing
 		g.mu.Unlock()
 		if !closing && g.stats.Refused.Add(1) == 1 {
 			g.cfg.Logger.Warn("connection refused: message_bus.connections_max reached", "limit", g.cfg.Limits.MaxConnections)
 		}
 		_ = nc.Close() // last: who sees it finds it counted
-		return
+		return nil
 	}
-	c := &conn{g: g, nc: nc, room: make(chan struct{}, 1), gone: make(chan struct{})}
+	c := &conn{g: g, nc: nc, switched: switched != nil, room: make(chan struct{}, 1), gone: make(chan struct{})}
 	c.in.init(nc)
 	c.out.c, c.out.socket = c, socket.NewWriter(nc)
 	for under := nc; c.out.gather == nil; {
@@ -173,7 +182,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 		_ = t.SetNoDelay(true) // the default of the library; said here because latency depends on it
 	}
 	c.awaitFirstFrame()
-	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked, Left: c.clientLeft}
+	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked, Left: c.clientLeft, Switched: switched}
 	if limited, ok := nc.(interface{ MaxFrame() int }); ok {
 		peer.MaxFrame = limited.MaxFrame()
 	}
@@ -188,19 +197,24 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport) {
 		g.mu.Unlock()
 		c.h.Close()
 		c.abort()
-		g.cfg.Limits.RemoveConnection()
-		g.stats.Active.Add(-1)
+		g.uncount(c)
 		g.wg.Done()
-		return
+		return nil
 	}
 	g.conns[c] = struct{}{}
 	g.mu.Unlock()
-	go c.serve()
+	return c
+}
+
+func (g *Gateway) uncount(c *conn) {
+	if !c.switched {
+		g.cfg.Limits.RemoveConnection()
+	}
+	g.stats.Active.Add(-1)
 }
 
 func (g *Gateway) forget(c *conn) {
-	g.cfg.Limits.RemoveConnection()
-	g.stats.Active.Add(-1)
+	g.uncount(c)
 	g.mu.Lock()
 	delete(g.conns, c)
 	if g.closing && len(g.conns) == 0 {
