@@ -25,7 +25,7 @@ func (c *benchClusterCmd) Run(inv *invocation) error {
 		return err
 	}
 	f := &bench.ClusterSuite{
-		Dir: c.Data, Rounds: c.Rounds, Rate: c.Rate, InFlight: c.InFlight, Only: c.Only, Progress: inv.progress(),
+		Dir: c.Data, Rounds: c.Rounds, Rate: c.Rate, InFlight: c.InFlight, Only: lowerCase(c.Only), Progress: inv.progress(),
 		Length: plan.length, WarmUp: plan.warmUp, Executable: plan.executable,
 	}
 	if err := f.Check(); err != nil {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/bench"
 )
@@ -27,7 +28,7 @@ func (c *benchRatioCmd) Run(inv *invocation) error {
 		return badUsage("--rounds must be 1 or more, and --in-flight 1 to 16")
 	}
 	r := &bench.Ratio{
-		Dir: c.Data, Rounds: c.Rounds, InFlight: c.InFlight, Only: c.Only, Progress: inv.progress(),
+		Dir: c.Data, Rounds: c.Rounds, InFlight: c.InFlight, Only: lowerCase(c.Only), Progress: inv.progress(),
 		Length: plan.length, WarmUp: plan.warmUp, Executable: plan.executable,
 	}
 	if err := r.Check(); err != nil {
@@ -53,4 +54,11 @@ func (c *benchRatioCmd) Run(inv *invocation) error {
 		return runErr
 	}
 	return errors.Join(runErr, file.figures(inv, "bench ratio", "Server compared with the floor", bench.Ratios(rows), rows))
+}
+
+func lowerCase(names []string) (lower []string) {
+	for _, name := range names {
+		lower = append(lower, strings.ToLower(name))
+	}
+	return lower
 }

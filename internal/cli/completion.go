@@ -38,7 +38,7 @@ func (shellsFlag) IgnoreDefault() {}
 
 // BeforeReset prints the script and ends parsing.
 func (shellsFlag) BeforeReset(ctx *kong.Context, trace *kong.Path, p *Process) error {
-	shell := fmt.Sprint(ctx.FlagValue(trace.Flag))
+	shell := strings.ToLower(fmt.Sprint(ctx.FlagValue(trace.Flag)))
 	script := p.completionScript(shell)
 	if script == "" {
 		return fmt.Errorf("unsupported shell %q: choose bash, elvish, fish, powershell or zsh", shell)

@@ -28,7 +28,7 @@ func splitHeader(spec string) (key, kind, value string, ok bool) {
 func parseHeaders(specs []string) (wire.Headers, error) {
 	var out wire.Headers
 	for _, spec := range specs {
-		for _, one := range splitEscaped(spec, ',') {
+		for _, one := range splitHeaders(spec) {
 			key, kind, value, ok := splitHeader(one)
 			if !ok {
 				return nil, badUsage(`header %q is neither NAME=VALUE nor KEY:KIND:VALUE; write a comma in a value as \,`, one)
@@ -65,7 +65,7 @@ func parseValue(kindName, s string) (wire.Value, error) {
 	case wire.KindString:
 		return wire.StringValue(s), nil
 	case wire.KindBool:
-		b, err := strconv.ParseBool(s)
+		b, err := strconv.ParseBool(strings.ToLower(s))
 		if err != nil {
 			err = fmt.Errorf("%q is neither true nor false", s)
 		}
@@ -116,16 +116,22 @@ func cause(err error) error {
 	return err
 }
 
-// splitEscaped splits at sep, where a backslash takes the next character as it is.
-func splitEscaped(s string, sep byte) []string {
+// hasLiteralBackslash reports whether a list of headers has a backslash that escapes neither a comma nor another one, as in a Windows path.
+func hasLiteralBackslash(s string) bool {
+	return strings.Contains(strings.NewReplacer(`\\`, "", `\,`, "").Replace(s), `\`)
+}
+
+// splitHeaders splits at the commas that no backslash escapes. Two backslashes stand for one, unless the list has a literal one.
+func splitHeaders(s string) []string {
+	literal := hasLiteralBackslash(s)
 	var out []string
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
 		switch {
-		case s[i] == '\\' && i+1 < len(s):
+		case s[i] == '\\' && i+1 < len(s) && (s[i+1] == ',' || !literal):
 			i++
 			b.WriteByte(s[i])
-		case s[i] == sep:
+		case s[i] == ',':
 			out = append(out, b.String())
 			b.Reset()
 		default:
@@ -133,6 +139,18 @@ func splitEscaped(s string, sep byte) []string {
 		}
 	}
 	return append(out, b.String())
+}
+
+// warnOfBackslashes checks lists of headers for escapes that may have been meant literally.
+func (inv *invocation) warnOfBackslashes(specs []string) {
+	for _, s := range specs {
+		switch literal := hasLiteralBackslash(s); {
+		case literal && strings.Contains(s, `\,`):
+			inv.warn(`in the header %s, \, is read as a comma; if a value ends with a backslash, give the next header its own -H`, s)
+		case !literal && strings.Contains(s, `\\`):
+			inv.warn(`in the header %s, \\ is read as one backslash`, s)
+		}
+	}
 }
 
 // headerView is one header as JSON.

@@ -32,6 +32,7 @@ type messageSendCmd struct {
 	Input       string   `name:"input-file" xor:"source" placeholder:"FILE" help:"Send the messages in a dump written by \"message poll --output-file\"."`
 	Lines       string   `name:"lines" xor:"source" placeholder:"FILE" help:"Send each line of FILE as a message (- is standard input)."`
 
+	csvFlag         `embed:""`
 	compressionFlag `embed:""`
 }
 
@@ -70,6 +71,7 @@ type sendView struct {
 
 // Run sends the messages and waits until all are acknowledged.
 func (c *messageSendCmd) Run(inv *invocation) error {
+	inv.warnOfBackslashes(c.Headers)
 	headers, err := parseHeaders(c.Headers)
 	if err != nil {
 		return err
@@ -284,12 +286,12 @@ func (c *messageSendCmd) source(inv *invocation) (*source, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.lines(inv, textfile.NewReader(f))
+		s.lines(inv, c.newLineScanner(inv, textfile.NewReader(f)))
 	default:
 		if interactive(inv.Stdin) && !inv.globals.Quiet {
 			_, _ = fmt.Fprintln(inv.Stderr, "Each line is a message; end with Ctrl-D.")
 		}
-		s.lines(inv, inv.stdin)
+		s.lines(inv, c.newLineScanner(inv, inv.stdin))
 	}
 	return s, nil
 }
@@ -326,10 +328,8 @@ func (s *source) messageFile(name string, f io.Reader) {
 }
 
 // lines makes each line a message, without its line feed. Empty lines are no messages.
-func (s *source) lines(inv *invocation, r io.Reader) {
+func (s *source) lines(inv *invocation, sc *lineScanner) {
 	first := true
-	sc := bufio.NewScanner(r)
-	sc.Buffer(make([]byte, 64<<10), longestLine+2)
 	s.next = func() (client.Message, error) {
 		for sc.Scan() {
 			if line := sc.Bytes(); len(line) > 0 {

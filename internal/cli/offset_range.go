@@ -88,7 +88,7 @@ func parseTimeRange(text string, now time.Time) (offsetRange, error) {
 		to := strings.TrimPrefix(text[i+1:], "@")
 		length, notDuration := units.ParseInterval(to)
 		switch {
-		case to == "end":
+		case sameKeyword(to, "end"):
 			r.to = bound{kind: beforeEnd}
 		case i > 0 && notDuration == nil && !isDigits(to) && to[0] != '-':
 			r.to = bound{atTime, r.from.n + uint64(length.Milliseconds())}

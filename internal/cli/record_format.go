@@ -66,7 +66,7 @@ func parseFormat(text string, verbs formatVerbs) (f recordFormat, err error) {
 }
 
 func parseVerb(verb byte, modifier string, verbs formatVerbs) (part formatPart, err error) {
-	part = formatPart{verb: verb, text: modifier}
+	part = formatPart{verb: verb, text: strings.ToLower(modifier)}
 	switch modifiers, known := verbs[verb]; {
 	case !known:
 		err = fmt.Errorf("%%%c is not supported here", verb)
@@ -74,7 +74,7 @@ func parseVerb(verb byte, modifier string, verbs formatVerbs) (part formatPart, 
 		err = fmt.Errorf("%%h needs the format of a header, such as %%h{%%k=%%v }")
 	case verb == 'h':
 		part.nested, err = parseFormat(modifier, headerVerbs)
-	case modifier != "" && !slices.Contains(modifiers, modifier):
+	case modifier != "" && !slices.Contains(modifiers, part.text):
 		err = fmt.Errorf("%%%c has no modifier {%s}; it has %v", verb, modifier, modifiers)
 	}
 	return part, err

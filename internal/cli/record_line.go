@@ -156,7 +156,8 @@ func parseLineFormat(text string) (recordFormat, error) {
 }
 
 // parseLine reads a line. A field ends at the first occurrence of the literal after it; the last field takes the rest.
-func (f recordFormat) parseLine(line []byte) (r client.Record, partition *uint32, err error) {
+// With csv, a field that is a quoted cell may contain the separator, and loses its quotes.
+func (f recordFormat) parseLine(line []byte, csv bool) (r client.Record, partition *uint32, err error) {
 	r.Value = []byte{}
 	for i, part := range f {
 		literal, field, found := []byte(part.text), line, true
@@ -169,14 +170,23 @@ func (f recordFormat) parseLine(line []byte) (r client.Record, partition *uint32
 			field, found = bytes.CutSuffix(line, literal)
 		default:
 			literal = []byte(f[i+1].text)
-			field, _, found = bytes.Cut(line, literal)
+			quoted := 0
+			if csv {
+				quoted = quotedCellLength(line)
+			}
+			field, _, found = bytes.Cut(line[quoted:], literal)
+			field = line[:quoted+len(field)]
 		}
 		if !found {
 			return r, nil, fmt.Errorf("the separator %q is missing", literal)
 		}
-		switch part.verb {
-		case 0:
+		if part.verb == 0 {
 			continue
+		}
+		if line = line[len(field):]; csv {
+			field = unquoteCell(field)
+		}
+		switch part.verb {
 		case 'k':
 			r.Key, err = decodeInput(field, part.text)
 		case 'v':
@@ -186,7 +196,7 @@ func (f recordFormat) parseLine(line []byte) (r client.Record, partition *uint32
 			n, err = strconv.ParseUint(string(field), 10, 32)
 			partition = new(uint32(n))
 		}
-		if line = line[len(field):]; err != nil {
+		if err != nil {
 			return r, nil, fmt.Errorf("%%%c: %w", part.verb, cause(err))
 		}
 	}

@@ -29,6 +29,7 @@ type topicProduceCmd struct {
 	Partitioner   string   `name:"partitioner" xor:"where" placeholder:"HASH" help:"How a key selects its partition: murmur2 (Kafka's Java client), crc32 (librdkafka), fnv1a (sarama) or iggy. Default: auto, which detects it from the topic's newest keys."`
 	Tombstone     bool     `name:"tombstone" short:"Z" help:"Send an empty value as null, which deletes its key from a compacted topic."`
 
+	csvFlag         `embed:""`
 	compressionFlag `embed:""`
 }
 
@@ -92,7 +93,7 @@ func (c *topicProduceCmd) Run(inv *invocation) error {
 type recordInput struct {
 	*topicProduceCmd
 	inv     *invocation
-	scanner *bufio.Scanner
+	scanner *lineScanner
 	format  recordFormat // nil = JSON
 	headers []client.RecordHeader
 	line    int
@@ -102,8 +103,7 @@ func (c *topicProduceCmd) newInput(inv *invocation) (in *recordInput, err error)
 	if err := checkPartitioner(&c.Partitioner); err != nil {
 		return nil, err
 	}
-	in = &recordInput{topicProduceCmd: c, inv: inv, scanner: bufio.NewScanner(inv.stdin), format: recordFormat{{verb: 'v'}}}
-	in.scanner.Buffer(make([]byte, 64<<10), longestLine+2)
+	in = &recordInput{topicProduceCmd: c, inv: inv, scanner: c.newLineScanner(inv, inv.stdin), format: recordFormat{{verb: 'v'}}}
 	switch {
 	case c.KeySeparator != nil:
 		in.format, err = parseLineFormat("%k" + strings.NewReplacer("%", "%%", "{", "%{").Replace(*c.KeySeparator) + "%v")
@@ -115,6 +115,8 @@ func (c *topicProduceCmd) newInput(inv *invocation) (in *recordInput, err error)
 	switch {
 	case err != nil:
 		return nil, badUsage("format: %v", err)
+	case c.CSV && in.format == nil:
+		return nil, badUsage("--csv cannot be combined with --format json")
 	case c.Key != nil && in.format.has('k'), c.Partition != nil && in.format.has('p'):
 		return nil, badUsage("the key or the partition is both in a flag and in the format")
 	case c.Tombstone && c.Key == nil && in.format != nil && !in.format.has('k'):
@@ -138,7 +140,7 @@ func (c *topicProduceCmd) newInput(inv *invocation) (in *recordInput, err error)
 func (in *recordInput) next(src *source) (r client.Record, partition *uint32, err error) {
 	for in.scanner.Scan() {
 		line := in.scanner.Bytes()
-		if in.line++; in.line == 1 {
+		if in.line = in.scanner.line; in.line == 1 {
 			warnOfIndentedJSON(in.inv, line)
 		}
 		if deletesKey := in.Tombstone && in.Key != nil && in.format != nil; len(line) == 0 && !deletesKey {
@@ -148,7 +150,7 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 		if in.format == nil {
 			r, err = parseJSONLine(line)
 		} else {
-			r, partition, err = in.format.parseLine(line)
+			r, partition, err = in.format.parseLine(line, in.CSV && len(in.format) > 1)
 		}
 		if err != nil && len(bytes.TrimSpace(line)) == 0 { // white space is data only if it fits the format
 			src.empty++
@@ -170,7 +172,7 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 		return r, partition, nil
 	}
 	if err := in.scanner.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return r, nil, fmt.Errorf("line %d exceeds the maximum size of %d bytes", in.line+1, longestLine)
+		return r, nil, fmt.Errorf("line %d exceeds the maximum size of %d bytes", in.scanner.next, longestLine)
 	} else if err != nil {
 		return r, nil, fmt.Errorf("read lines: %w", err)
 	}

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+)
+
+// csvFlag is embedded in the commands that send lines. It is not the default, because a stray quote in other text would join its lines.
+type csvFlag struct {
+	CSV bool `name:"csv" help:"The input is CSV: a line break or separator in a quoted cell is part of the cell."`
+}
+
+// lineScanner reads one record per line, or per CSV row.
+type lineScanner struct {
+	*bufio.Scanner
+	line int // where the current record begins
+
+	inv    *invocation
+	next   int  // the number of the next line
+	warned bool // of a quoted line break
+
+	// The unfinished row, so that a long one is scanned only once.
+	quotes  csvQuotes
+	scanned int
+}
+
+func (f csvFlag) newLineScanner(inv *invocation, r io.Reader) *lineScanner {
+	s := &lineScanner{Scanner: bufio.NewScanner(r), inv: inv, next: 1}
+	s.Buffer(make([]byte, 64<<10), longestLine+2)
+	if s.Split(s.splitLine); f.CSV {
+		s.Split(s.splitRow)
+	}
+	return s
+}
+
+func (s *lineScanner) splitLine(data []byte, atEOF bool) (int, []byte, error) {
+	advance, line, err := bufio.ScanLines(data, atEOF)
+	if advance == 0 {
+		return 0, nil, err
+	}
+	if s.line, s.next = s.next, s.next+1; !s.warned && endsInQuotedCell(line) {
+		s.warned = true
+		s.inv.warn("line %d ends inside a quoted cell, but each line is sent on its own; if the input is CSV, add --csv", s.line)
+	}
+	return advance, line, err
+}
+
+func (s *lineScanner) splitRow(data []byte, atEOF bool) (int, []byte, error) {
+	for ; s.scanned < len(data) && (data[s.scanned] != '\n' || s.quotes == inQuotes); s.scanned++ {
+		s.quotes = s.quotes.after(data[s.scanned])
+	}
+	row := data[:s.scanned]
+	switch {
+	case len(row) == len(data) && (!atEOF || len(data) == 0):
+		return 0, nil, nil
+	case s.quotes == inQuotes:
+		return 0, nil, fmt.Errorf("the row at line %d has a quote that is never closed", s.next)
+	}
+	s.line, s.next, s.quotes, s.scanned = s.next, s.next+1+bytes.Count(row, []byte("\n")), cellStart, 0
+	return min(len(row)+1, len(data)), bytes.TrimSuffix(row, []byte("\r")), nil
+}
+
+// csvQuotes is a position in a row whose cells are separated by commas, semicolons, tabs or bars.
+type csvQuotes uint8
+
+const (
+	cellStart csvQuotes = iota
+	inBareCell
+	inQuotes
+	afterQuote // which has ended the cell, unless another follows
+)
+
+func (q csvQuotes) after(c byte) csvQuotes {
+	switch {
+	case q == inQuotes && c == '"':
+		return afterQuote
+	case q == inQuotes, c == '"' && q != inBareCell:
+		return inQuotes
+	case c == ',', c == ';', c == '\t', c == '|', c == ' ' && q == cellStart:
+		return cellStart
+	}
+	return inBareCell
+}
+
+// endsInQuotedCell reports whether a line is the first part of a well-formed CSV row.
+func endsInQuotedCell(line []byte) bool {
+	if bytes.Count(line, []byte(`"`))%2 == 0 {
+		return false
+	}
+	q := cellStart
+	for _, c := range line {
+		if q = q.after(c); c == '"' && q == inBareCell {
+			return false
+		}
+	}
+	return q == inQuotes
+}
+
+// quotedCellLength returns the length of the quoted cell with which text begins, or 0.
+func quotedCellLength(text []byte) int {
+	q := cellStart
+	for i, c := range text {
+		if q = q.after(c); q < inQuotes {
+			return i
+		}
+	}
+	if q == afterQuote {
+		return len(text)
+	}
+	return 0
+}
+
+// unquoteCell removes the quotes from text that is exactly one quoted cell.
+func unquoteCell(text []byte) []byte {
+	if len(text) == 0 || quotedCellLength(text) != len(text) {
+		return text
+	}
+	return append([]byte{}, bytes.ReplaceAll(text[1:len(text)-1], []byte(`""`), []byte(`"`))...) // empty is not null
+}
