@@ -337,7 +337,7 @@ func (inv *invocation) benchTarget(f benchFlags, useFloor bool) (t bench.Target,
 		if err != nil {
 			return t, stop, err
 		}
-		return bench.Target{Name: strings.Join(o.Addresses, ", "), Options: o}, stop, nil
+		return bench.Target{Name: strings.Join(o.Addresses, ", "), Options: inv.adaptToPort(inv.ctx, o)}, stop, nil
 	}
 	exe, err := os.Executable()
 	if err != nil {

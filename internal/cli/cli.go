@@ -103,7 +103,7 @@ func Run(ctx context.Context, p Process) int {
 		err = errInterrupted // whatever it was doing then
 	default:
 		err = inv.explainKafkaName(kctx.Selected(), inv.missing(kctx.Selected(), err))
-		err = inv.explainMirrorTopic(kctx.Selected(), err)
+		err = inv.explainAnonymous(inv.explainMirrorTopic(kctx.Selected(), err))
 	}
 	return finish(p.Stderr, kctx.Selected(), err)
 }

@@ -20,8 +20,19 @@ type clientProperties struct {
 	username, password string
 	tls                *client.TLSOptions // nil unless security.protocol has SSL
 
+	// These apply only on a Kafka listener.
+	clientID, mechanism string
+	issuer              tokenIssuer
+	withoutSASL         bool // security.protocol says so
+	hasCertificate      bool
+
 	registry    config.SchemaRegistry
 	registryErr error // fails only the commands that decode records
+}
+
+// namesUser reports whether the file has a password or an OAuth client.
+func (p *clientProperties) namesUser() bool {
+	return p.username != "" || p.mechanism == bearerMechanism
 }
 
 // readClientProperties reads the file of --command-config. Without a name the result is empty.
@@ -53,22 +64,27 @@ func parseClientProperties(text []byte) (p clientProperties, err error) {
 		if p.tls, err = trustOf(all); err != nil {
 			return p, err
 		}
+		p.addCertificate(all)
 	default:
 		return p, errors.New("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment")
 	}
-	for _, key := range []string{"sasl.mechanism", "sasl.mechanisms"} {
-		if mechanism := strings.ToUpper(all[key].Value); mechanism == "OAUTHBEARER" || mechanism == "GSSAPI" {
-			return p, fmt.Errorf("the CLI cannot log in with %s: use a file with PLAIN or SCRAM, or --username or --token", mechanism)
-		}
+	p.withoutSASL = sameKeyword(all["security.protocol"].Value, "PLAINTEXT") || sameKeyword(all["security.protocol"].Value, "SSL")
+	p.mechanism = strings.ToUpper(cmp.Or(all["sasl.mechanism"].Value, all["sasl.mechanisms"].Value))
+	if p.mechanism == "GSSAPI" && !p.withoutSASL {
+		return p, errors.New("the CLI cannot log in with GSSAPI: use a file with PLAIN, SCRAM or OAUTHBEARER, or --username")
 	}
 	p.username, p.password = all["sasl.username"].Raw, all["sasl.password"].Raw
 	jaas := all["sasl.jaas.config"].Value
-	if jaas != "" {
+	if p.mechanism == bearerMechanism {
+		jaas, p.issuer = "", issuerOf(all)
+	} else if jaas != "" {
 		options := jaasOptions(jaas)
 		p.username, p.password = options["username"], options["password"]
 	}
 	p.registry, p.registryErr = p.registryOf(all)
 	switch {
+	case p.mechanism == bearerMechanism && p.issuer.url == "":
+		return p, errors.New("the CLI cannot log in with OAUTHBEARER without sasl.oauthbearer.token.endpoint.url: set it, or use --token")
 	case jaas != "" && (p.username == "" || p.password == ""):
 		return p, errors.New(`sasl.jaas.config needs username="NAME" and password="PASSWORD"; ` +
 			`to continue it on another line, end this one with \`)
@@ -76,11 +92,12 @@ func parseClientProperties(text []byte) (p clientProperties, err error) {
 		return p, errors.New("sasl.username and sasl.password must both be set")
 	case strings.ContainsAny(p.username, "“”"):
 		return p, errors.New(`the user name has typographic quotes: replace them with "`)
-	case configProvider.MatchString(p.username), configProvider.MatchString(p.password):
+	case configProvider.MatchString(p.username), configProvider.MatchString(p.password), configProvider.MatchString(p.issuer.secret):
 		return p, errors.New("the CLI does not expand ${provider:...} in credentials: write them literally, or use --username")
 	case p == clientProperties{} && all["security.protocol"].Value == "":
 		return p, errors.New("the file sets none of bootstrap.servers, security.protocol, sasl.jaas.config and sasl.username")
 	}
+	p.clientID = all["client.id"].Value
 	return p, nil
 }
 
@@ -123,7 +140,7 @@ func jaasOptions(config string) map[string]string {
 
 // trustOf returns TLS options with the file's CA certificates. Keys that weaken verification have no effect.
 func trustOf(all map[string]textfile.Property) (*client.TLSOptions, error) {
-	pem := all["ssl.truststore.certificates"].Value
+	pem := cmp.Or(all["ssl.truststore.certificates"].Value, all["ssl.ca.pem"].Value)
 	if store := all["ssl.truststore.location"].Value; store != "" {
 		if !strings.EqualFold(all["ssl.truststore.type"].Value, "PEM") {
 			return nil, fmt.Errorf("the CLI reads only PEM truststores: export the CA with \"keytool -list -rfc -keystore %s > ca.crt\", "+
@@ -134,10 +151,8 @@ func trustOf(all map[string]textfile.Property) (*client.TLSOptions, error) {
 	if pem == "" {
 		return &client.TLSOptions{CAFile: all["ssl.ca.location"].Raw}, nil
 	}
-	// Continued lines are joined, but PEM needs its markers on lines of their own.
-	pem = strings.NewReplacer("-----BEGIN CERTIFICATE-----", "\n-----BEGIN CERTIFICATE-----\n", "-----END", "\n-----END").Replace(pem)
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(pem)) {
+	if !roots.AppendCertsFromPEM(inlinePEM(pem)) {
 		return nil, errors.New("ssl.truststore.certificates has no certificate in PEM format")
 	}
 	return &client.TLSOptions{Config: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}, nil

@@ -25,7 +25,7 @@ func (inv *invocation) clusterHealth() (*wire.ClusterInfo, error) {
 	conn, err := inv.connect(func(resolved *client.Options) {
 		o := *resolved
 		probe.Go(func() {
-			if probed = probeHealth(login, o); probed != nil {
+			if probed = inv.probeHealth(login, o); probed != nil {
 				endLogin()
 			}
 		})
@@ -48,11 +48,11 @@ func (inv *invocation) clusterHealth() (*wire.ClusterInfo, error) {
 }
 
 // probeHealth returns nil if it fails. The login's error is reported then.
-func probeHealth(ctx context.Context, o client.Options) *wire.ClusterInfo {
+func (inv *invocation) probeHealth(ctx context.Context, o client.Options) *wire.ClusterInfo {
 	if !clock.Sleep(ctx, min(healthProbeDelay, o.RequestTimeout/4)) {
 		return nil
 	}
-	c, err := client.New(o)
+	c, err := client.New(inv.adaptToPort(ctx, o))
 	if err != nil {
 		return nil
 	}

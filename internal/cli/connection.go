@@ -42,7 +42,7 @@ var (
 	whereOptions = []string{
 		"transport", "tcp-server-address", "quic-server-address", "websocket-server-address", "http-api-url",
 		"tcp-tls-enabled", "tcp-tls-domain", "quic-server-name",
-		"quic-validate-certificate",
+		"quic-validate-certificate", "kafka-listener",
 	}
 	whoOptions = []string{"username", "password", "token", "token-name"}
 )
@@ -94,7 +94,7 @@ func (g given) check(connect string) error {
 	if other == "token" {
 		who = "TOKEN"
 	}
-	return badUsage("--%s cannot be combined with --connect: put it in the connection string, iggy://%s@host:port?tls=true", other, who)
+	return badUsage("--%s cannot be combined with --connect: put it in the connection string, whippet://%s@host:port?tls=true", other, who)
 }
 
 // baseResolver gives the parser the base: what WHIPPET_CONNECT or else the active context says about options that are not
@@ -195,6 +195,9 @@ func usesConnection(ctx *kong.Context) bool {
 // options are the client's options. A login session with the address yields only to credentials on the command line or in a connection
 // string.
 func (inv *invocation) options() (client.Options, error) {
+	if err := inv.defaultToLocalServer(); err != nil {
+		return client.Options{}, err
+	}
 	if !hasLogin(inv.globals.Connect) && !inv.given["command-config"] && !inv.flagsOverrideSession() {
 		address, err := inv.address()
 		if err != nil {
@@ -326,7 +329,7 @@ func (inv *invocation) fileServersWin(addressFlag string) bool {
 
 // fileCredentialsWin reports whether the credentials of --command-config replace those of the base.
 func (inv *invocation) fileCredentialsWin() bool {
-	return inv.given["command-config"] && inv.properties.username != "" && inv.given.first(whoOptions) == ""
+	return inv.given["command-config"] && inv.properties.namesUser() && inv.given.first(whoOptions) == ""
 }
 
 // listenerPrefix matches the security protocol that may precede an address in Kafka's bootstrap servers.
@@ -431,7 +434,7 @@ func parseConnect(connect string) (client.Options, error) {
 		o.Token = ""
 	}
 	if err != nil {
-		return o, badUsage("%v; expected iggy://user:password@host:port", err)
+		return o, badUsage("%v; expected whippet://user:password@host:port", err)
 	}
 	return o, nil
 }
@@ -473,7 +476,7 @@ func (inv *invocation) credentials(o *client.Options) error {
 		return badUsage("--password requires --username")
 	}
 	switch file := inv.properties; {
-	case inv.fileCredentialsWin(), kinds == 0 && file.username != "":
+	case inv.fileCredentialsWin(), kinds == 0 && file.namesUser():
 		o.Username, o.Password = file.username, file.password
 	case g.TokenName != "":
 		address := o.Addresses[0]

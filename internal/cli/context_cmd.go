@@ -109,7 +109,7 @@ type contextCreateCmd struct {
 
 // Help says which options are kept.
 func (c *contextCreateCmd) Help() string {
-	return "Saves every connection option on the command line (--connect, --username, --tcp-server-address, ...). The others keep their " +
+	return "Saves every connection option on the command line (--brokers, --command-config, --connect, ...). The others keep their " +
 		"defaults."
 }
 
@@ -129,6 +129,9 @@ func (c *contextCreateCmd) Run(inv *invocation, kctx *kong.Context) error {
 		if p.Flag != nil && !p.Resolved && isConnectionOption(p.Flag) {
 			o[strings.ReplaceAll(p.Flag.Name, "-", "_")] = kctx.FlagValue(p.Flag)
 		}
+	}
+	if inv.given["tcp-server-address"] && inv.namesBootstrapServer() {
+		o["kafka_listener"] = true
 	}
 	inv.out.Executing("create context %s", c.Name)
 	if err := store.Create(c.Name, o); err != nil {

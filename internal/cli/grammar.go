@@ -73,16 +73,16 @@ type Globals struct {
 	By       string     `name:"by" enum:"auto,id,name" default:"auto" placeholder:"id|name" help:"Interpret numeric arguments as IDs or as names. Default: whichever exists."`
 	Generate shellsFlag `name:"generate" placeholder:"SHELL" help:"Print a completion script for bash, elvish, fish, powershell or zsh."`
 
-	Connect   string `name:"connect" group:"connection" placeholder:"URL" help:"Connection string, iggy://user:password@host:port, or host:port with --username or --token. Default: $$WHIPPET_CONNECT, then the active context. The options below override parts of those two."`
+	Connect   string `name:"connect" group:"connection" placeholder:"URL" help:"Connection string, whippet://user:password@host:port, or host:port with --username or --token. Default: $$WHIPPET_CONNECT, then the active context, then a running \"whippet up\". The options below override parts of the first two."`
 	Username  string `name:"username" group:"connection" placeholder:"NAME" help:"Log in as NAME. Prompts for the password unless --password is set."`
 	Password  string `name:"password" group:"connection" placeholder:"TEXT" help:"Password for --username."`
 	Token     string `name:"token" group:"connection" placeholder:"TOKEN" help:"Log in with a personal access token."`
 	TokenName string `name:"token-name" group:"connection" placeholder:"NAME" help:"Log in with the token stored under NAME."`
 
-	CommandConfig string `name:"command-config" group:"connection" type:"path" placeholder:"FILE" help:"Take the credentials, TLS settings and schema registry from a Kafka client.properties file."`
+	CommandConfig string `name:"command-config" group:"connection" type:"path" placeholder:"FILE" help:"Take the brokers, credentials, TLS settings and schema registry from a Kafka client.properties file."`
 
 	Transport            string `name:"transport" group:"connection" enum:"tcp,quic,http,ws" default:"tcp" help:"tcp, quic, ws or http (${default})."`
-	TCPServerAddress     string `name:"tcp-server-address" aliases:"bootstrap-server,brokers" group:"connection" default:"127.0.0.1:8090" placeholder:"HOST:PORT" help:"Comma-separated addresses of TCP listeners, not of Kafka listeners (${default}). Also --bootstrap-server or --brokers."`
+	TCPServerAddress     string `name:"tcp-server-address" aliases:"bootstrap-server,brokers" group:"connection" default:"127.0.0.1:8090" placeholder:"HOST:PORT" help:"Comma-separated addresses of Kafka or TCP listeners (${default}). Also --bootstrap-server or --brokers."`
 	TCPReconnectRetries  string `name:"tcp-reconnection-max-retries" group:"connection" default:"10" placeholder:"N" help:"Maximum number of reconnection attempts, or unlimited (${default})."`
 	TCPReconnectInterval string `name:"tcp-reconnection-interval" group:"connection" default:"1s" placeholder:"TIME" help:"Delay between reconnection attempts (${default})."`
 	TCPTLSEnabled        bool   `name:"tcp-tls-enabled" group:"connection" help:"Use TLS."`
@@ -99,6 +99,9 @@ type Globals struct {
 type otherTransports struct {
 	CredentialsUsername string `name:"credentials-username" hidden:""`
 	CredentialsPassword string `name:"credentials-password" hidden:""`
+
+	// KafkaListener records in a context that the address was given with --brokers.
+	KafkaListener bool `name:"kafka-listener" hidden:""`
 
 	HTTPAPIURL  string `name:"http-api-url" group:"connection" default:"http://localhost:3000" placeholder:"URL" help:"Server URL for --transport http (${default})."`
 	HTTPRetries string `name:"http-retries" hidden:"" default:"3"`

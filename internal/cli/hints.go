@@ -24,22 +24,24 @@ const aclHint = `If the cluster has ACLs, "whippet acl check" names the deciding
 // advice is what a user can do about an error of the command of node, or nothing.
 func advice(node *kong.Node, err error) string {
 	var le *client.LinkError
-	var kafkaPort *kafkaPortError
+	var wrongPort *wrongPortError
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return "It may have taken effect. Check the current state before you repeat the command.\n" +
 			"Run \"whippet cluster status\" to find nodes that are down and partitions without a primary. " +
 			`If one stays offline, see "whippet partition recover".`
-	case errors.As(err, &kafkaPort):
-		return kafkaPort.advice()
+	case errors.As(err, &wrongPort):
+		return wrongPort.advice()
 	case errors.Is(err, wire.ErrStalePin):
 		return "The name or ID may belong to another object now. Check it before you run the command again."
 	case errors.Is(err, errMissingCredentials):
-		return "Pass a connection string (--connect iggy://user:password@host:port, or WHIPPET_CONNECT), --username and --password, or " +
-			"--token,\n" +
-			"or set IGGY_USERNAME and IGGY_PASSWORD. For a server started by \"whippet up\", use: --connect iggy://iggy:iggy@127.0.0.1:8090"
+		return "Start a local server with \"whippet up\", or name one with --brokers HOST:9092 or --command-config client.properties.\n" +
+			"The TCP listener needs a login: --connect whippet://user:password@host:port (or WHIPPET_CONNECT), --username and --password,\n" +
+			"--token, or WHIPPET_USERNAME and WHIPPET_PASSWORD."
 	case errors.As(err, &le) && le.Op == "dial" && closedByPeer(err), errors.As(err, new(tls.RecordHeaderError)):
 		return "The server ended the handshake. Use TLS only if this listener has it, and the reverse: tcp.tls is separate from kafka.tls."
+	case errors.Is(err, wire.ErrTimestampOutOfRange) && node != nil && node.Name == "produce":
+		return "A record's timestamp, or this machine's clock, is outside what the topic's message.timestamp configs allow."
 	case errors.Is(err, errNoSignIn) && !errors.Is(err, io.EOF):
 		return "Is a server running at that address? If so, the cluster may have lost quorum: logins require a majority of the nodes. " +
 			"\"whippet cluster health\" works without one."
@@ -69,11 +71,11 @@ func advice(node *kong.Node, err error) string {
 		return ""
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return "If the certificate is from a private CA, name the CA file in --command-config or in the connection string:\n" +
-			"iggy://user:password@host:port?tls=true&tls_ca_file=ca.crt"
+			"whippet://user:password@host:port?tls=true&tls_ca_file=ca.crt"
 	case errors.Is(err, io.EOF) && (errors.Is(err, wire.ErrCannotEstablishConnection) || errors.Is(err, errNoSignIn)): // plaintext to TLS
-		return "The server closed the connection immediately. If it requires TLS, use iggy://user:password@host:port?tls=true"
+		return "The server closed the connection immediately. If it requires TLS, use whippet://user:password@host:port?tls=true"
 	case errors.As(err, &le) && le.Op == "dial":
-		return "Is a server running at that address? Start one with \"whippet up\", or set the address with --connect or --tcp-server-address."
+		return "Is a server running at that address? Start one with \"whippet up\", or set the address with --brokers or --connect."
 	case errors.Is(err, client.ErrNotFound) && node != nil:
 		return whatThereIs(node, err)
 	case errors.Is(err, wire.ErrInvalidKeyValueLength) && node != nil && node.Name == "produce":

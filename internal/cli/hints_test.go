@@ -2,41 +2,37 @@ package cli
 
 import (
 	"bytes"
-	"encoding/pem"
+	"crypto/x509/pkix"
 	"fmt"
 	"io"
-	"log"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testca"
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // TestHintsAboutTLS: what does not fit between a client and a port with TLS is told as that, and not as a server that is missing.
 func TestHintsAboutTLS(t *testing.T) {
 	t.Parallel()
-	port := httptest.NewUnstartedServer(nil) // a handshake is all that it comes to
-	port.Config.ErrorLog = log.New(io.Discard, "", 0)
-	port.StartTLS()
-	defer port.Close()
-	authority := filepath.Join(t.TempDir(), "ca.crt")
-	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: port.Certificate().Raw})
-	if err := os.WriteFile(authority, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	ca := testca.New(t, "ca")
+	authority, own := ca.CertFile, ca.Issue(pkix.Name{CommonName: "node"})
+	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) {
+		c.TCP.TLS = config.TLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile}
+	}))
 	for query, want := range map[string]string{
 		"":          "?tls=true",
 		"&tls=true": "tls_ca_file=",
 		"&tls=true&tls_domain=elsewhere&tls_ca_file=" + authority: "tls_domain=NAME",
 	} {
 		var told bytes.Buffer
-		connect := "iggy://user:password@" + port.Listener.Addr().String() + "?reconnection_retries=0" + query
+		connect := "iggy://user:password@" + node.Addr() + "?reconnection_retries=0" + query
 		code := Run(t.Context(), Process{
 			Args: []string{"--connect", connect, "me"}, Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: &told,
 			Getenv: func(string) string { return "" },

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,14 +90,6 @@ func (inv *invocation) connect(opts ...client.Option) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Token == "" && o.Username == "" {
-		if inv.namesBootstrapServer() { // Kafka's tools need no credentials for a local node, so the port is the first thing to correct
-			ctx, cancel := context.WithTimeout(inv.ctx, o.RequestTimeout)
-			defer cancel()
-			return nil, cmp.Or(findKafkaPort(ctx, o.Addresses), errMissingCredentials)
-		}
-		return nil, errMissingCredentials
-	}
 	for _, apply := range opts {
 		apply(&o)
 	}
@@ -116,13 +107,32 @@ func (inv *invocation) connect(opts ...client.Option) (*client.Client, error) {
 
 // namesBootstrapServer reports whether the address was given as to one of Kafka's tools.
 func (inv *invocation) namesBootstrapServer() bool {
-	return inv.fileServersWin("tcp-server-address") || slices.ContainsFunc(inv.Args, func(arg string) bool {
+	return inv.globals.Other.KafkaListener || inv.fileServersWin("tcp-server-address") || slices.ContainsFunc(inv.Args, func(arg string) bool {
 		flag, _, _ := strings.Cut(arg, "=")
 		return flag == "--bootstrap-server" || flag == "--brokers"
 	})
 }
 
-// connectAnonymous connects without logging in, for commands that need no session.
+// expectedPort returns what the addresses probably serve.
+func (inv *invocation) expectedPort(o *client.Options) portKind {
+	switch {
+	case o.Transport == client.HTTP, o.Transport == client.WebSocket:
+		return portHTTP
+	case o.Transport == client.TCP && (inv.namesBootstrapServer() || inv.globals.CommandConfig != ""):
+		return portKafka // also so that a password for SCRAM is not sent as it is
+	}
+	return portTCP
+}
+
+// adaptToPort prepares options for a client that does not connect through dial.
+func (inv *invocation) adaptToPort(ctx context.Context, o client.Options) client.Options {
+	if inv.expectedPort(&o) == portKafka && identifyPorts(ctx, &o, portKafka).kind != portTCP {
+		return inv.forKafkaListener(o)
+	}
+	return o
+}
+
+// connectAnonymous connects without a session, which needs no quorum. Only a Kafka listener gets the credentials.
 func (inv *invocation) connectAnonymous() (*client.Client, error) {
 	if inv.conn != nil {
 		return inv.conn, nil
@@ -131,29 +141,76 @@ func (inv *invocation) connectAnonymous() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Username, o.Password, o.Token = "", "", ""
-	return inv.dial(o)
+	return inv.dialEither(o, inv.expectedPort(&o), func(ctx context.Context, o client.Options) (*client.Client, error) {
+		o.Username, o.Password, o.Token = "", "", ""
+		c, err := openClient(ctx, o)
+		if err == nil {
+			if _, err = c.Ping(ctx); err != nil { // without a login, connecting succeeds on any port
+				_ = c.Close()
+			}
+		}
+		return c, err
+	})
 }
 
+// dial logs in. Only a Kafka listener may need no credentials.
 func (inv *invocation) dial(o client.Options) (*client.Client, error) {
-	inv.dialed = o
-	o.Hooks = append(o.Hooks, &patience{
-		ctx: inv.ctx, w: inv.Stderr, all: len(o.Addresses), quiet: inv.globals.Quiet || inv.globals.JSON || o.Reconnect.Retries < 0,
+	expected := inv.expectedPort(&o)
+	if o.Token == "" && o.Username == "" && expected != portKafka {
+		if o.Transport != client.TCP || o.Addresses[0] == client.DefaultAddress {
+			return nil, errMissingCredentials
+		}
+		switch found := identifyPorts(inv.ctx, &o, portKafka); found.kind {
+		case portKafka:
+			expected = portKafka
+		case portHTTP, portForeign:
+			return nil, &wrongPortError{found}
+		default:
+			return nil, errMissingCredentials
+		}
+	}
+	return inv.dialEither(o, expected, func(ctx context.Context, o client.Options) (*client.Client, error) {
+		if o.Token == "" && o.Username == "" {
+			return nil, errMissingCredentials
+		}
+		return openClient(ctx, o)
 	})
-	ctx, giveUp := context.WithCancel(inv.ctx)
-	defer giveUp()
-	check := newKafkaPortCheck(inv.ctx, &o, giveUp)
-	if o.Transport == client.TCP {
-		o.Hooks = append(o.Hooks, check)
+}
+
+type opener func(context.Context, client.Options) (*client.Client, error)
+
+// dialEither accepts a Kafka listener in place of a TCP listener, and the reverse.
+func (inv *invocation) dialEither(o client.Options, expected portKind, open opener) (*client.Client, error) {
+	if expected == portKafka && identifyPorts(inv.ctx, &o, expected).kind == portTCP { // which would wait for the rest of a frame
+		expected = portTCP
 	}
-	if !inv.given[inv.globals.waysOf(o.Transport).retries.flag] {
-		// The retry limit does not cover a reachable server that completes no login, such as a node that has lost its quorum.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, o.RequestTimeout, fmt.Errorf("%w after %v", errNoSignIn, o.RequestTimeout))
-		defer cancel()
+	c, err := inv.dialPort(o, expected, open)
+	other, wrong := errors.AsType[*wrongPortError](err)
+	if wrong && o.Transport == client.TCP && other.kind >= portKafka && other.tls == (o.TLS != nil) {
+		return inv.dialPort(o, other.kind, open)
 	}
-	c, err := openClient(ctx, o)
-	if err = check.end(err); err != nil {
+	return c, err
+}
+
+func (inv *invocation) dialPort(o client.Options, kind portKind, open opener) (c *client.Client, err error) {
+	if kind == portKafka {
+		o = inv.forKafkaListener(o)
+	}
+	inv.dialed = o
+	err = watchPorts(inv.ctx, &inv.dialed, kind, func(ctx context.Context, closed closedHook) (err error) {
+		o.Hooks = append(slices.Clip(o.Hooks), closed, &patience{
+			ctx: inv.ctx, w: inv.Stderr, all: len(o.Addresses), quiet: inv.globals.Quiet || inv.globals.JSON || o.Reconnect.Retries < 0,
+		})
+		if !inv.given[inv.globals.waysOf(o.Transport).retries.flag] {
+			// The retry limit does not cover a reachable server that completes no login, such as a node that has lost its quorum.
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeoutCause(ctx, o.RequestTimeout, fmt.Errorf("%w after %v", errNoSignIn, o.RequestTimeout))
+			defer cancel()
+		}
+		c, err = open(ctx, o)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	inv.conn = c

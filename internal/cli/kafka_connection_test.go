@@ -95,7 +95,7 @@ func TestKafkaConnectionOptions(t *testing.T) {
 	for line, want := range map[string]string{
 		"--connect iggy://a:b@c:1 --command-config " + file: "cannot be combined", "--connect a:1 --brokers b:1": "cannot be combined",
 		"--bootstrap-server iggy://a:hunter2@c:1": "with --connect", "--bootstrap-server ,": "not HOST:PORT",
-		"--connect a:hunter2": "expected iggy://",
+		"--connect a:hunter2": "expected whippet://",
 	} {
 		_, err := optionsOf(t, "me "+line, "", "")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
@@ -104,7 +104,7 @@ func TestKafkaConnectionOptions(t *testing.T) {
 	}
 }
 
-// A Kafka listener is named instead of being retried, and flags take Kafka's forms of their values.
+// A wrong port is named instead of being retried, and flags take Kafka's forms of their values.
 func TestKafkaHabits(t *testing.T) {
 	t.Parallel()
 	plain := whippettest.Start(t)
@@ -120,11 +120,17 @@ func TestKafkaHabits(t *testing.T) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", line, got, code, want, &out)
 		}
 	}
-	run(1, "is a Kafka listener", "me --bootstrap-server "+plain.KafkaAddr())
-	run(1, "--bootstrap-server 127.0.0.1:8090", "me --connect iggy://a:b@"+plain.KafkaAddr())
+	run(0, "", "topic list --connect "+plain.KafkaAddr())
+	run(0, "", "me --connect whippet://iggy:iggy@"+plain.KafkaAddr())
+	run(0, "", "me -u iggy -p iggy --brokers "+plain.Addr())
+	run(1, "is a Kafka listener with TLS", "topic list --brokers "+secure.KafkaAddr())
+	for _, line := range []string{"me --connect ", "me --connect whippet://a:b@", "me --brokers "} {
+		run(1, "is an HTTP port", line+plain.Bound().HTTP)
+	}
+	run(1, "is an HTTP port", "ping --connect "+plain.Bound().WebSocket)
 	run(1, "is a Kafka listener", "me --connect iggy://a:b@"+secure.KafkaAddr())
 	run(1, "is a Kafka listener", "me --tcp-reconnection-max-retries 0 --connect iggy://a:b@"+plain.KafkaAddr()+"?tls=true")
-	run(1, "is a Kafka listener", "ping --bootstrap-server "+plain.KafkaAddr())
+	run(0, "", "ping --bootstrap-server "+plain.KafkaAddr())
 	run(1, "missing credentials", "me --bootstrap-server "+plain.Addr())
 	run(1, "tcp.tls is separate", "me --tcp-reconnection-max-retries 0 --connect iggy://a:b@"+plain.Addr()+"?tls=true")
 	run(2, "Use --command-config.", "me --consumer.config f")

@@ -171,10 +171,15 @@ func (inv *invocation) kafkaTopicFailed(err error, action, name string) error {
 		return failed(needsKafkaNames(err), "%s topic %s", action, name)
 	}
 	advice := "Run \"whippet topic list\" to see what exists."
-	if _, err := inv.conn.Stream(inv.ctx, name); err == nil {
+	if inv.kafkaListener() == nil && inv.isStream(name) { // the audit log would show the lookup as a denial
 		advice = fmt.Sprintf("%s is a stream. Run \"whippet topic list %[1]s\" to see its topics.", localnode.Quote(name))
 	}
 	return &advisedError{(&notFoundError{"topic " + name, wire.ErrTopicNameNotFound, inv.out.Terse}).Error(), advice}
+}
+
+func (inv *invocation) isStream(name string) bool {
+	_, err := inv.conn.Stream(inv.ctx, name)
+	return err == nil
 }
 
 // needsKafkaNames explains the error of a server that lacks the commands for Kafka's names.

@@ -125,6 +125,9 @@ func (c *loginCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if inv.kafkaListener() != nil {
+		return errors.New(`a Kafka listener has no login sessions: save the options with "whippet context create NAME"`)
+	}
 	token, err := conn.CreateToken(inv.ctx, sessionToken, expiry)
 	if errors.Is(err, wire.ErrPersonalAccessTokenAlreadyExists) {
 		// The token of an earlier session whose secret is lost here.

@@ -62,7 +62,7 @@ func (c *pingCmd) Run(inv *invocation) error {
 	defer tick.Stop()
 	var times []float64
 	for i := uint32(1); i <= c.Count && inv.ctx.Err() == nil; i++ {
-		d, err := inv.ping(conn)
+		d, err := conn.Ping(inv.ctx)
 		if inv.ctx.Err() != nil {
 			break
 		}

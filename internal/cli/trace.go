@@ -63,7 +63,7 @@ type patience struct {
 func (p *patience) OnLinkDial(address, role string, _ time.Duration, err error) {
 	var lost *client.LinkError
 	if role != "coordinator" || p.quiet || p.ctx.Err() != nil || errors.Is(err, context.Canceled) ||
-		!errors.As(err, &lost) || !errors.Is(err, client.ErrUnavailable) {
+		!errors.As(err, &lost) || !errors.Is(err, client.ErrUnavailable) || errors.As(err, new(*refusedError)) {
 		return
 	}
 	p.mu.Lock()

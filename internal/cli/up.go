@@ -35,6 +35,9 @@ type upCmd struct {
 
 	Nodes int `kong:"-"` // how many there will be
 
+	customPassword bool   // root has another one than upPassword
+	cliFlags       string // what a command in the same shell needs to reach the nodes, after a space
+
 	founders int               // of the cluster; 0 = it began as a standalone node, or is one
 	growth   *localnode.Growth // nil = the nodes are the founders, or there is one standalone node
 }
@@ -158,7 +161,8 @@ func (c *upCmd) Run(inv *invocation) error {
 		return err
 	}
 	info := nodeInfo{PID: node.PID(), Addresses: node.Addresses(), Data: node.Data(), Restart: node.Restart()}
-	if err := c.announce(inv, up, &info); err != nil {
+	defer inv.forgetLocalServer(c.Data)
+	if err := c.announce(inv, up, &info, func(listening nodeInfo) { c.offerToCLI(inv, listening) }); err != nil {
 		return errors.Join(err, node.Stop())
 	}
 	c.tell(inv, up, info, node.Log())
@@ -166,11 +170,15 @@ func (c *upCmd) Run(inv *invocation) error {
 }
 
 // announce completes the description of a single node with its name and the addresses for clients, and writes the ready file.
-func (c *upCmd) announce(inv *invocation, up *config.Up, info *nodeInfo) (err error) {
+// serving is called before that, with the addresses on which the node listens.
+func (c *upCmd) announce(inv *invocation, up *config.Up, info *nodeInfo, serving func(nodeInfo)) (err error) {
 	info.Addresses = dialable(info.Addresses)
-	info.Kafka = cmp.Or(up.Config.Kafka.AdvertisedAddress, info.Kafka)
-	if *info, err = c.describe(inv, *info); err != nil || c.ReadyFile == "" {
+	if *info, err = c.describe(inv, *info); err != nil {
 		return err
+	}
+	serving(*info)
+	if info.Kafka = cmp.Or(up.Config.Kafka.AdvertisedAddress, info.Kafka); c.ReadyFile == "" {
+		return nil
 	}
 	return writeJSONFile(c.ReadyFile, readyDocument{Nodes: []nodeInfo{*info}})
 }
@@ -287,6 +295,7 @@ func (c *upCmd) describe(inv *invocation, info nodeInfo) (nodeInfo, error) {
 		err = conn.Connect(ctx)
 	}
 	if errors.Is(err, wire.ErrInvalidCredentials) {
+		c.customPassword = true
 		_, _ = fmt.Fprintf(inv.Stderr, "Note: the root password of %s is not %s; log in with the password that it was created with. "+
 			"Kafka clients need a login too unless the user %s exists.\n", info.Data, upPassword, upUser)
 		return info, nil
@@ -311,22 +320,21 @@ func (c *upCmd) tell(inv *invocation, up *config.Up, info nodeInfo, logFile stri
 		return
 	}
 	connect := fmt.Sprintf("iggy://%s:%s@%s", upUser, upPassword, info.TCP)
-	w := invokedAs()
+	w := invokedAs() + c.cliFlags
 	inv.out.Line(`Whippet is running (process %d). Connection string:
 
     %s
 
 %s
 
-Send a first message, and read it back:
+Send a first record, and read it back:
 
-    export WHIPPET_CONNECT=%s
     %s topic create greetings
     echo 'hello, world' | %s topic produce greetings
     %s topic consume greetings -n 1
 
 Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, entrances(up, info),
-		connect, w, w, w, info.Data, logFile)
+		w, w, w, info.Data, logFile)
 }
 
 // invokedAs is how the user would start this program again from the same shell.

@@ -27,12 +27,15 @@ func (c *upCmd) cluster(inv *invocation, cfg localnode.ClusterConfig) error {
 			Name: n.Name(), PID: n.PID(), Addresses: n.Addresses(), Data: n.Data(), Restart: n.Restart(),
 		})
 	}
+	c.customPassword = started.HasCustomPassword()
+	c.offerToCLI(inv, doc.Nodes...)
+	defer inv.forgetLocalServer(c.Data)
 	if c.ReadyFile != "" {
 		if err := writeJSONFile(c.ReadyFile, doc); err != nil {
 			return errors.Join(fmt.Errorf("write the ready file: %w", err), started.Stop())
 		}
 	}
-	if started.HasCustomPassword() {
+	if c.customPassword {
 		_, _ = fmt.Fprintf(inv.Stderr, "Note: the root password of %s is not %s; log in with the password that it was created with.\n",
 			c.Data, upPassword)
 	}
@@ -55,7 +58,7 @@ func (c *upCmd) tellCluster(inv *invocation, doc readyDocument) {
 		addresses[i] = n.TCP
 	}
 	connect := fmt.Sprintf("iggy://%s:%s@%s", upUser, upPassword, strings.Join(addresses, ","))
-	w := invokedAs()
+	w := invokedAs() + c.cliFlags
 	last := doc.Nodes[len(doc.Nodes)-1]
 	inv.out.Line(`Whippet is running, a cluster of %[1]s:
 
@@ -68,7 +71,6 @@ Connection string (Iggy's clients accept only one address, and discover the othe
 
 Send a first message, read it back, and see where the partitions' primaries are:
 
-    export WHIPPET_CONNECT=%[3]s
     %[4]s topic create greetings -p 6 --if-not-exists
     echo 'hello, world' | %[4]s topic produce greetings
     %[4]s topic consume greetings -o :end

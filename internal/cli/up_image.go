@@ -33,7 +33,7 @@ func (c *upCmd) runInImage(inv *invocation) error {
 	server.TuneRuntime()
 	up.Report.Log(slog.New(server.LogHandler(cfg, inv.Stdout)))
 	return serve(inv, cfg, func(info nodeInfo) error {
-		if err := c.announce(inv, up, &info); err != nil {
+		if err := c.announce(inv, up, &info, func(nodeInfo) {}); err != nil {
 			return err
 		}
 		inv.out.Done(readyDocument{Nodes: []nodeInfo{info}}, "Whippet is running.\n\n%s\n\nData is in %s.", entrances(up, info), info.Data)

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestBackslashesInHeaders(t *testing.T) {
+	t.Parallel()
+	for spec, want := range map[string][]string{
+		`path:string:D:\logs\app`: {`path:string:D:\logs\app`},
+		`a=\\server\share,b=\d+\`: {`a=\\server\share`, `b=\d+\`},
+		`a=x\,y,b=D:\\logs\\,c=1`: {`a=x,y`, `b=D:\logs\`, `c=1`},
+		`a=C:\x\,y`:               {`a=C:\x,y`},
+	} {
+		if got := splitHeaders(spec); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", spec, got, want)
+		}
+	}
+}
+
+func TestCSVRowsAndKeywords(t *testing.T) {
+	t.Parallel()
+	r := newListenerRig(t, nil)
+	const rows = "\"Lee, A\",\"two\r\n\r\n\"\"lines\"\"\"\r\nk,5\" disk\r\n"
+	r.root("", "topic create t")
+	r.stdin = rows
+	r.root("", "topic produce t --csv -K , --compression LZ4")
+	r.root("[Lee, A=two\r\n\r\n\"lines\"][k=5\" disk]", "topic consume t -o :END -f [%k=%v{RAW}]")
+	r.root("", "message send kafka t --csv")
+	r.root("[27][9]", "topic consume t -o 2:end -f [%V]")
+	r.root("line 1 ends inside a quoted cell", "topic produce t")
+	r.root("line 1 ends inside a quoted cell", "message send kafka t")
+	r.stdin = "a,\"b\nc\"\nd,\"e\n"
+	r.run(1, "line 3 has a quote that is never closed", "topic produce t --csv")
+	r.root("read as one backslash", `message send kafka t -H a=\\host x`)
+	for _, line := range []string{`{"a":"x,"}`, `{"a":"\",","b":1}`, `a 5" disk`, `"a","b"`} {
+		if endsInQuotedCell([]byte(line)) {
+			t.Errorf("%s is taken for the start of a row", line)
+		}
+	}
+}
