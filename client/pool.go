@@ -517,6 +517,10 @@ func (s *slot) attach(ctx context.Context, l *link) error {
 				return l.reason()
 			}
 			continue
+		case s.class == classRead && code == wire.ErrStaleClient && l.caps.whippet && l.wanted == parent.wanted && l.user == parent.user:
+			// This node has applied the login, so the session has ended. The session's node may lag, and learn of that much later.
+			parent.retire(drainGrace, err)
+			return err
 		case s.class == classRead && classify(code) == reactReconnect:
 			s.r.checkParent(parent)
 			return err

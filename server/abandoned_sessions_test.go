@@ -2,7 +2,9 @@ package server
 
 import (
 	"testing"
+	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -26,5 +28,37 @@ func TestAbandonedSessionsDoNotEvictLiveOnes(t *testing.T) {
 		}
 		live.must(second, &wire.CreateStream{Name: "a"})
 		old.must(&wire.GetStreams{}, new(wire.Streams))
+	})
+}
+
+func TestPollsContinueWhenALaggingNodeMissesTheEndOfTheSession(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		const limit = 8
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3), withKafka, func(c *Config) { c.Metadata.MaxClients = limit })
+		}
+		f.settle()
+		f.createTopic(1)
+		leader := f.running[1].KnownMetadataLeader()
+		f.await("a transfer", func() bool { return controls{f.running[leader]}.Lead(t.Context(), "s.t", 0) == nil })
+		lagging := leader%3 + 1
+		c := f.connect(lagging)
+		poll := func() time.Duration {
+			began := time.Now()
+			q := client.PollRequest{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: "s", Topic: "t", Strategy: wire.FromFirst(), Count: 1}
+			if _, err := c.Poll(t.Context(), q); err != nil {
+				t.Fatal(err)
+			}
+			return time.Since(began)
+		}
+		poll()
+		defer f.holdBackCatalog(lagging, 3)()
+		for range limit {
+			f.loginFrames011(leader)
+		}
+		if took := poll(); took > 500*time.Millisecond {
+			t.Errorf("the poll took %v", took)
+		}
 	})
 }
