@@ -59,6 +59,7 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 		start(3)
 		f.awaitReady()
 		f.with(3, func(ctx context.Context, c *client.Client) error { return c.UpdatePermissions(ctx, "tenant", nil) })
+		f.createTopic(3)
 		f.stop(3)
 		f.disks[3] = old
 		f.cutLinks(true, 3, 1, 2)
@@ -84,6 +85,8 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 			{"POST", "/users/login", "", tenantLogin, http.StatusServiceUnavailable},
 			{"POST", "/users/refresh-token", "", `{"token": "` + tenant + `"}`, http.StatusServiceUnavailable},
 			{"GET", "/metrics", tenant, "", http.StatusOK},
+			{"GET", "/streams/s/topics/t", root, "", http.StatusServiceUnavailable},
+			{"GET", "/streams/s/topics/t/consumer-offsets?consumer_id=c", root, "", http.StatusServiceUnavailable},
 			{"GET", "/cluster/info", root, "", http.StatusOK},
 		} {
 			if status, _ := call(c.method, c.path, c.token, c.body); status != c.want {

@@ -39,6 +39,9 @@ func (c *Conn) AfterFirstSync(identify func() (Identity, error)) (Identity, erro
 	return who, admitAfterSync(synced, who)
 }
 
+// HasSynced reports whether this node's catalog is no older than before its restart.
+func (c *Conn) HasSynced() bool { return c.b.cfg.Store.AwaitFirstSync(c.ctx, 0) }
+
 func admitAfterSync(synced bool, who Identity) error {
 	if !synced && who.User != metadata.RootUser {
 		return wire.ErrTransientNotAccepted

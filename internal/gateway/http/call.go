@@ -65,7 +65,10 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 		}
 	}
 	defer func() { c.producerQuota.Charge(quota.ProducerByteRate, len(c.received)) }()
-	if err := r.serve(c); err != nil {
+	outdated := !r.public && !c.client.broker.HasSynced()
+	if err := r.serve(c); outdated && reportsAbsence(err) {
+		c.fail(wire.ErrTransientNotAccepted) // it may exist in the part of the metadata that this node has yet to apply
+	} else if err != nil {
 		c.fail(err)
 	}
 }

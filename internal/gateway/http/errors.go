@@ -124,6 +124,13 @@ func signIn(err error) error {
 	return err
 }
 
+// reportsAbsence reports whether an error says that something does not exist.
+func reportsAbsence(err error) bool {
+	code := wire.StatusOf(err)
+	return errors.Is(err, errAbsent) || statusOf(code) == http.StatusNotFound ||
+		code == wire.ErrStreamNameNotFound || code == wire.ErrTopicNameNotFound
+}
+
 func statusOf(code wire.ErrorCode) int {
 	switch code {
 	case wire.ErrUnauthenticated, wire.ErrAccessTokenMissing, wire.ErrInvalidAccessToken, wire.ErrInvalidPersonalAccessToken:
