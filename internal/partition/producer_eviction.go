@@ -14,25 +14,46 @@ const (
 	retryWindow = 15 * 60 * 1_000_000
 )
 
+// onlySurplus follows the cutoff in the record of shrinkProducers.
+const onlySurplus = 1
+
 // recordProducer remembers an applied batch of a producer.
 func (s *state) recordProducer(b sequenced) {
-	t, transactions := s.table(b.protocol), s.transactions
-	if b.protocol != record.Kafka {
-		transactions = nil
-	}
+	t := s.table(b.protocol)
 	before := t.byUse.Len()
 	if t.record(b, s.stamp); t.byUse.Len() > before {
-		t.evict(s.stamp, transactions)
+		t.evict(0, s.transactionsOf(t))
 	}
 }
 
+// transactionsOf returns the transactions of a table's producers, or nil.
+func (s *state) transactionsOf(t *producerTable) *transactionTable {
+	if s.transactions == nil || t != s.table(record.Kafka) {
+		return nil
+	}
+	return s.transactions
+}
+
+// shrinkProducers returns the record that evicts the surplus producers whose retry window has passed, or nil if none is due. The primary
+// measures that window, because entry time follows a step of the clock.
+func (p *Replica) shrinkProducers(t *producerTable) []byte {
+	if !t.retains || t.byUse.Len() <= scale.Producers.Or(MaxProducers) {
+		return nil
+	}
+	cutoff := p.idleCutoff(scale.RetryWindow.OrMicros(retryWindow))
+	if cutoff == 0 || !t.idleSince(cutoff) {
+		return nil
+	}
+	return record.AppendControl(nil, record.KindForgetProducers, append(le.AppendUint64(nil, cutoff), onlySurplus))
+}
+
 // evict shrinks the table towards MaxProducers, longest idle first. A table that retains spares the producers with an open transaction
-// and, unless it is full, those within the retry window. transactions may be nil.
-func (t *producerTable) evict(now uint64, transactions *transactionTable) {
+// and, unless it is full, those that were used after the cutoff. transactions may be nil.
+func (t *producerTable) evict(cutoff uint64, transactions *transactionTable) {
 	for e := t.byUse.Front(); e != nil && t.byUse.Len() > scale.Producers.Or(MaxProducers); {
 		r := e.Value.(*producerRow)
 		e = e.Next()
-		if t.retains && t.byUse.Len() <= maxRetainedProducers && r.used+scale.RetryWindow.OrMicros(retryWindow) > now {
+		if t.retains && t.byUse.Len() <= maxRetainedProducers && (cutoff == 0 || r.used > cutoff) {
 			return
 		}
 		if s, _ := transactions.standingOf(int64(r.id)); !t.retains || s.open == 0 {

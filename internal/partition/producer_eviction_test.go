@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/record"
 )
 
@@ -32,12 +33,13 @@ func TestRetryIsRecognizedAmongManyProducers(t *testing.T) {
 		r.crowd(protocol, 1, MaxProducers+100, true)
 		r.failOver()
 		r.clock.Advance(14 * time.Minute)
+		r.tick()
 		r.crowd(protocol, 10_000, 1, false) // the log decides, not the node's catalog
 		if !r.commit(sequencedSend(protocol, 1, 0, 0, 1)).Duplicate {
 			t.Error("the retry was appended")
 		}
 		r.clock.Advance(2 * time.Minute)
-		r.crowd(protocol, 20_000, 1, true)
+		r.tick()
 		r.wantProducers(protocol, MaxProducers)
 	})
 }
@@ -71,6 +73,23 @@ func TestProducerWithAnOpenTransactionDoesNotExpire(t *testing.T) {
 	r.tick()
 	r.wantProducers(record.Kafka, 1)
 	if !r.commit(sendUnder(g, 0, 1)).Duplicate {
+		t.Error("the retry was appended")
+	}
+}
+
+// steppedClock has been stepped forward by a day, which does not advance its cutoffs.
+type steppedClock struct{ clock.Clock }
+
+func (c steppedClock) Now() uint64 { return c.Clock.Now() + uint64((24 * time.Hour).Microseconds()) }
+
+func TestClockStepEvictsNoProducer(t *testing.T) {
+	r := newRig(t, Config{})
+	r.crowd(record.Kafka, 1, MaxProducers, true)
+	r.clock.Advance(retryGrace)
+	r.p.cfg.Clock = steppedClock{r.clock}
+	r.crowd(record.Kafka, 10_000, 1, true)
+	r.tick()
+	if !r.commit(sequencedSend(record.Kafka, 1, 0, 0, 1)).Duplicate {
 		t.Error("the retry was appended")
 	}
 }

@@ -264,6 +264,12 @@ func (p *Replica) expireProducers(now uint64) []byte {
 			return record.AppendControl(nil, record.KindForgetProducers, le.AppendUint64(nil, cutoff))
 		}
 	}
+	for t := range p.state.producers.all {
+		if shrink := p.shrinkProducers(t); shrink != nil {
+			p.expiredAt = now
+			return shrink
+		}
+	}
 	return nil
 }
 
@@ -271,6 +277,12 @@ func (p *Replica) applyForgetProducers(e record.Entry, body []byte) error {
 	if len(body) == 0 { // the record of retainProducers
 		for protocol := range record.Protocols {
 			p.state.table(protocol).retains = true
+		}
+		return nil
+	}
+	if len(body) == 9 && body[8] == onlySurplus {
+		for t := range p.state.producers.all {
+			t.evict(le.Uint64(body), p.state.transactionsOf(t))
 		}
 		return nil
 	}
