@@ -105,6 +105,12 @@ func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
 				if !f.running[1].broker.Readiness().Ready || f.running[3].broker.Readiness().Ready {
 					t.Errorf("n1: %s; n3: %s", f.running[1].Condition(), f.running[3].Condition())
 				}
+				f.await("a transfer", func() bool { return controls{f.running[2]}.Lead(t.Context(), "s.t", 0) == nil })
+				for range 10 {
+					if time.Sleep(150 * time.Millisecond); !f.listsInSync(0, 1) {
+						t.Fatalf("after a transfer: %+v", f.kafkaMetadataOn(2).Topics)
+					}
+				}
 				heal()
 				f.await("the recovery", func() bool { return f.verdictOn(2).Healthy && f.listsInSync(0, 1, 2) })
 			})

@@ -4,10 +4,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
+	"github.com/whippetmq/whippet/internal/clock"
 	"github.com/whippetmq/whippet/internal/replica/lag"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
@@ -21,10 +23,11 @@ type Location struct {
 	Node  uint64
 }
 
-// OutOfSync is the set of followers that are out of sync, in the groups that a node leads. It is safe for concurrent use.
+// OutOfSync is the set of followers that are out of sync, in the groups that a node leads or has just led. It is safe for concurrent use.
 type OutOfSync struct {
 	mu        sync.RWMutex
-	followers map[Location]struct{}
+	followers map[Location]time.Duration // the monotonic time at which each lapses; 0 while this node leads
+	clock     clock.Clock
 	changed   chan struct{} // capacity 1
 }
 
@@ -35,8 +38,19 @@ func (h *Host) OutOfSync() *OutOfSync { return &h.outOfSync }
 func (o *OutOfSync) Has(l Location) bool {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
-	_, found := o.followers[l]
-	return found
+	until, found := o.followers[l]
+	return found && (until == 0 || o.clock.Mono() < until)
+}
+
+// Expire removes the followers that have lapsed.
+func (o *OutOfSync) Expire() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	before, now := len(o.followers), o.clock.Mono()
+	maps.DeleteFunc(o.followers, func(_ Location, until time.Duration) bool { return until != 0 && until <= now })
+	if len(o.followers) < before {
+		o.noteChange()
+	}
 }
 
 // All returns the followers in no particular order.
@@ -49,15 +63,23 @@ func (o *OutOfSync) All() []Location {
 // Changed is signaled after each change. It has one receiver.
 func (o *OutOfSync) Changed() <-chan struct{} { return o.changed }
 
-func (o *OutOfSync) set(l Location, out bool) {
+func (o *OutOfSync) set(l Location, out bool, until time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.followers == nil {
-		o.followers = map[Location]struct{}{}
+		o.followers = map[Location]time.Duration{}
 	}
 	if out {
-		o.followers[l] = struct{}{}
-	} else if delete(o.followers, l); len(o.followers) == 0 {
+		o.followers[l] = until
+	} else {
+		delete(o.followers, l)
+	}
+	o.noteChange()
+}
+
+// noteChange requires o.mu.
+func (o *OutOfSync) noteChange() {
+	if len(o.followers) == 0 {
 		o.followers = nil // a map never shrinks
 	}
 	select {
@@ -89,16 +111,21 @@ func (g *Group) trackLag() {
 	g.lag.Observe(end, followers, g.reportLag)
 }
 
-// forgetLag must be called when the group falls asleep or stops leading.
+// forgetLag must be called when the group falls asleep or stops leading. The next leader needs half an election timeout to find the
+// followers that are out of sync, so a former leader lists them for a whole one.
 func (g *Group) forgetLag() {
-	if g.lag != nil {
-		g.lag.Observe(lag.Mark{}, nil, g.reportLag)
-		g.lag = nil
+	if g.lag == nil {
+		return
 	}
+	h, deposed := g.host, g.leadTerm == 0
+	g.lag.Observe(lag.Mark{}, nil, func(id uint64, _ bool) {
+		h.outOfSync.set(Location{g.cfg.ID, membership.Node(id)}, deposed, h.cfg.Clock.Mono()+h.cfg.electionTimeout())
+	})
+	g.lag = nil
 }
 
 func (g *Group) reportLag(id uint64, out bool) {
-	g.host.outOfSync.set(Location{g.cfg.ID, membership.Node(id)}, out)
+	g.host.outOfSync.set(Location{g.cfg.ID, membership.Node(id)}, out, 0)
 }
 
 // caughtUp reports whether a follower is close enough to this leader to take over, or to become a voter.

@@ -50,6 +50,7 @@ func (h *Host) openOthers() {
 	h.controls, _ = h.cfg.Transport.(Controls)
 	h.alive.answered, h.alive.runs = map[uint64]time.Duration{}, map[uint64]uint64{}
 	h.alive.departed, h.outOfSync.changed = map[uint64]bool{}, make(chan struct{}, 1)
+	h.outOfSync.clock = h.cfg.Clock
 	if h.alive.returned = map[uint64]time.Duration{}; h.dir.Identity().Starts > 1 {
 		h.noteOwnReturn()
 	}

@@ -30,10 +30,12 @@ func (r *Router) InSync(id group.ID, leader, node uint64) bool {
 	switch {
 	case !s.Serving(node), !s.KeepsUpWith(node, leader):
 		return false
-	case leader == r.cfg.Peers.Self():
-		return !s.OutOfSync().Has(follower)
+	case leader == node:
+		return true
 	}
-	return !r.outOfSync.has(leader, follower)
+	// The list of a former leader covers the time until the new one has measured the lag.
+	return !s.OutOfSync().Has(follower) &&
+		!r.outOfSync.has(follower, func(sender uint64) bool { return sender == leader || s.Serving(sender) })
 }
 
 // outOfSyncLists holds the latest list of each other node.
@@ -47,11 +49,15 @@ type outOfSyncList struct {
 	received  time.Time
 }
 
-func (l *outOfSyncLists) has(leader uint64, follower store.Location) bool {
+func (l *outOfSyncLists) has(follower store.Location, counts func(sender uint64) bool) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	list := l.byLeader[leader]
-	return list.followers[follower] && time.Since(list.received) < outOfSyncExpiry
+	for sender, list := range l.byLeader {
+		if list.followers[follower] && time.Since(list.received) < outOfSyncExpiry && counts(sender) {
+			return true
+		}
+	}
+	return false
 }
 
 // serve answers cluster.CodeOutOfSync.
@@ -68,7 +74,9 @@ func (l *outOfSyncLists) serve(leader uint64, body []byte) *cluster.Reply {
 	if l.byLeader == nil {
 		l.byLeader = map[uint64]outOfSyncList{}
 	}
-	l.byLeader[leader] = outOfSyncList{followers, time.Now()}
+	if l.byLeader[leader] = (outOfSyncList{followers, time.Now()}); len(followers) == 0 {
+		delete(l.byLeader, leader)
+	}
 	return &cluster.Reply{}
 }
 
@@ -79,6 +87,7 @@ func (r *Router) outOfSyncLoop() {
 		sentAt = map[uint64]time.Time{}
 	)
 	for own := r.cfg.Store.OutOfSync(); clock.Sleep(r.ctx, announcePause+time.Duration(len(body))*pausePerGroup); {
+		own.Expire()
 		select {
 		case <-r.ctx.Done():
 			return
