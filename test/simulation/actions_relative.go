@@ -91,7 +91,8 @@ func seekRelatively(s *step) bool {
 			return 0, err
 		}
 		for _, o := range g.Offsets {
-			if o.PartitionID == s.partition && o.Committed >= 0 {
+			if o.PartitionID == s.partition && o.Committed >= 0 && o.Start >= 0 {
+				r.SawLogStart(uint64(o.Start))
 				return uint64(o.Committed), nil
 			}
 		}

@@ -24,6 +24,7 @@ type Relative struct {
 	position  Position
 	partition Partition
 	from, to  uint64 // equal until the effect is observed
+	logStart  uint64 // see SawLogStart
 	trim      int    // index in promise.trims, or -1
 }
 
@@ -38,6 +39,9 @@ func (h *History) Relative(position Position, p Partition, from uint64) *Relativ
 	return r
 }
 
+// SawLogStart precedes [History.Observe], on the same goroutine. A repeated seek raises its target to the log start, which skips nothing.
+func (r *Relative) SawLogStart(offset uint64) { r.logStart = offset }
+
 // Observe records a position, which may be stale. It fails if only a second execution of the command explains it.
 func (h *History) Observe(r *Relative, offset uint64) error {
 	untouched := h.Untouched(r.partition.Topic)
@@ -45,6 +49,8 @@ func (h *History) Observe(r *Relative, offset uint64) error {
 	defer h.mu.Unlock()
 	switch {
 	case offset <= r.from, r.position != GroupOffset && (!untouched || h.mayStartAt(r, offset)):
+		return nil
+	case r.to != r.from && r.to < offset && offset <= r.logStart:
 		return nil
 	case r.to != r.from && r.to != offset:
 		return fmt.Errorf("%v: it has moved to offset %d, and then to %d", r.partition, r.to, offset)
