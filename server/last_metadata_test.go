@@ -102,3 +102,31 @@ func TestLearnerIsNamedWhenNoVoterHasMetadata(t *testing.T) {
 		f.await("the metadata on n1", func() bool { return f.running[1].Catalog().Bootstrapped() })
 	})
 }
+
+func TestUnreadableMetadataTailIsNotTruncated(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		const segmentHeader = 128
+		f.grow(3)
+		f.stopAbruptly(1)
+		before := f.readFile(1, f.only(1, "metadata/*/*.log"))
+		var healed atomic.Bool
+		f.fault = func(op vfs.Op) error {
+			switch {
+			case healed.Load() || !strings.Contains(op.Name, "metadata"):
+			case op.Kind == vfs.OpMkdir && filepath.Base(op.Name) == "damaged", op.Kind == vfs.OpTruncate:
+				healed.Store(true)
+			case op.Kind == vfs.OpRead && filepath.Ext(op.Name) == ".log" && op.Off+int64(op.Len) > segmentHeader:
+				return syscall.EIO
+			}
+			return nil
+		}
+		for i := 2; i <= 3; i++ { // so that n1 cannot resynchronize
+			f.block(i, 1, true)
+		}
+		f.start(1, first)
+		if kept := f.readFile(1, f.only(1, "metadata/damaged/*/*.log")); string(kept) != string(before) {
+			t.Errorf("%d of %d bytes were kept", len(kept), len(before))
+		}
+	})
+}

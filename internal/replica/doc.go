@@ -100,7 +100,7 @@
 //   - A suspect replica gives no vote, except when all voters have answered, none knows a leader, and the longest log is
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only
 //     when its files are in place.
-//   - A partition's log or an unreadable metadata log is set aside only if another replica has confirmed a copy (copies.go). The same
-//     holds for truncating an unreadable tail of the metadata. Other logs keep such a tail, and are set aside whole.
+//   - A partition's log or an unreadable metadata log is set aside only if another replica has confirmed a copy (copies.go). An
+//     unreadable tail is never truncated: its log is set aside whole.
 //   - A corrupt range is repaired only with data that matches the chain on both sides of it.
 package replica

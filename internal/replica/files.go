@@ -88,7 +88,7 @@ func (f *groupFiles) open() (l loaded, err error) {
 			shared = false
 		case found == recovery.CopiesUnknown: // the tail may hide a change of the members, so a sole voter must not go on either
 			return l, fmt.Errorf("%w; %w", err, errCopyUnconfirmed)
-		case unreadable && f.cfg.ID != MetadataGroup:
+		case unreadable:
 			// If the copy is lost before the resynchronization, a truncated log would win the recovery election without the tail.
 			return f.quarantine(err)
 		default:
