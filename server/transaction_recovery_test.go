@@ -53,6 +53,24 @@ func TestTransactionalBatchCannotOvertakeARefusedOne(t *testing.T) {
 	})
 }
 
+// Only in version 1 of KIP-890 can the missing batches belong to earlier transactions.
+func TestTransactionCannotContinueWithoutItsFirstBatch(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+		_, k := startRawKafka(f)
+		p, old := k.producer("a"), k.producer("b")
+		k.want("version 2", p.produce(12, 0, 1, "second"), kerr.OutOfOrderSequenceNumber)
+		k.want("abort", p.abort(5), nil)
+		k.want("the next transaction", p.produce(12, 0, 0, "next"), nil)
+		k.want("commit", p.commit(5), nil)
+
+		k.want("add", old.add(3, 0), nil)
+		k.want("version 1", old.produce(11, 0, 1, "continued"), nil)
+		k.want("commit", old.commit(4), nil)
+		k.wantCommitted("t", 0, "next", "continued")
+	})
+}
+
 func TestProducersThatAwaitAGrantLeaveMemoryToOthers(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {

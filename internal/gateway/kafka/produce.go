@@ -51,6 +51,7 @@ type producedBatch struct {
 	sequence      int32 // of its first record
 	transactional int32 // the number of its records, if they belong to a transaction
 	cachedGrant   bool  // its grant is from the connection's cache
+	oldest        bool  // its producer has no earlier batch to retry
 
 	err     error         // ErrTransientNotCommitted while it is in flight
 	outcome store.Outcome // may be read once the batch has come through call.done
@@ -153,14 +154,18 @@ func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequ
 		return b.call.transaction.refusal
 	}
 	b.producer.id, b.sequence = batch.ProducerID(), batch.BaseSequence()
-	how := store.Submit{Resumes: b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence)} // also if the batch fails below
+	b.oldest = b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence) // also if the batch fails below
 	if b.partition, err = producedPartition(access, req.Version, t, b.producer.partition); err != nil {
 		return err
 	}
 	if err := checkProducerID(access, b.producer.id); err != nil {
 		return err
 	}
+	how := store.Submit{Resumes: b.oldest}
 	if batch.Transactional() {
+		// In version 2 of KIP-890 each transaction begins at sequence number 0. One that began later would commit without its first
+		// records, which is intended only after a purge.
+		how.Resumes = b.oldest && (req.Version < produceAddsSince || b.partition.Topic.Purged != 0)
 		b.transactional = int32(batch.Count())
 		if how.Grant, b.cachedGrant, err = b.call.transaction.find(b.partition, batch); err != nil {
 			return err
@@ -311,6 +316,8 @@ func (c *conn) trackProducer(b *producedBatch) {
 		c.unknown.expect(b.producer, (b.sequence+b.transactional)&math.MaxInt32)
 	case b.err == nil:
 		c.unknown.accept(b.producer)
+	case b.oldest && b.transactional > 0 && errors.Is(b.err, command.ErrProducerUnknown):
+		b.err = errorf(codeOutOfOrderSequenceNumber, "the partition lacks the transaction's earlier batches: abort it")
 	case errors.Is(b.err, command.ErrProducerUnknown):
 		c.unknown.refuse(b.producer, b.sequence)
 		b.err = errUnknownProducer
