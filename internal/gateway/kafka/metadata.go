@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -96,11 +97,24 @@ func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) k
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
+		if req.Version == 0 {
+			omitOfflineReplicas(t.Partitions)
+		}
 		if req.IncludeTopicAuthorizedOperations && t.ErrorCode != codeTopicAuthorizationFailed && t.ErrorCode != codeUnknownTopicID {
 			t.AuthorizedOperations = topicOperations(access, stringOf(t.Topic))
 		}
 	}
 	return resp
+}
+
+// omitOfflineReplicas serves version 0, in which every replica must be among the response's brokers.
+func omitOfflineReplicas(partitions []kmsg.MetadataResponseTopicPartition) {
+	for i := range partitions {
+		if p := &partitions[i]; len(p.OfflineReplicas) > 0 {
+			p.Replicas = slices.DeleteFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.OfflineReplicas, id) })
+			p.ErrorCode = cmp.Or(p.ErrorCode, codeReplicaNotAvailable)
+		}
+	}
 }
 
 // addNativeTopics answers the private field of a mirror. Every topic gets one, since its absence would mean that the source is Kafka.

@@ -50,22 +50,26 @@ func (c *conn) ledPartition(access *broker.KafkaAccess, topic string, id, epoch 
 	return c.ledPartitionOf(access, t, id, epoch)
 }
 
-// ledPartitionOf is ledPartition for a topic that the request has authorized.
+// ledPartitionOf is ledPartition for a topic that the request has authorized. A follower checks the epoch too, which tells the client
+// whose metadata is outdated.
 func (c *conn) ledPartitionOf(access *broker.KafkaAccess, t *metadata.Topic, id, epoch int32) (broker.KafkaPartition, error) {
 	p, err := access.PartitionOf(t, id)
 	if err != nil {
 		return p, err
 	}
-	switch leader := p.Leader(); {
-	case leader.Replica != int32(c.g.cfg.Replica):
-		return p, wire.ErrTransientNotAccepted
+	leader := p.Leader()
+	if leader.Replica != int32(c.g.cfg.Replica) {
+		err = wire.ErrTransientNotAccepted
+	}
+	switch {
+	case err != nil && (leader.Replica < 0 || !t.Partitions[id].Holds(c.g.cfg.Replica)): // only a follower keeps up with the epoch
 	case epoch <= 0: // the client knows none: epochs start at 1, and librdkafka sends 0 after it was told -1
 	case epoch < leader.Epoch:
 		return p, errorf(codeFencedLeaderEpoch, "the leader epoch is %d", leader.Epoch)
 	case epoch > leader.Epoch:
 		return p, errorf(codeUnknownLeaderEpoch, "the leader epoch is %d", leader.Epoch)
 	}
-	return p, nil
+	return p, err
 }
 
 // otherLeader returns the leader of a partition if that is another node that clients can use.
