@@ -64,9 +64,14 @@ func (c *conn) incrementalAlterConfigs(access *broker.KafkaAccess, req *kmsg.Inc
 func configure(
 	ctx context.Context, access *broker.KafkaAccess, r configResource, changes []configChange, alter broker.ConfigAlteration,
 ) error {
+	if r.belongsToCluster() {
+		if err := authorizeCluster(access, metadata.ActionOf(acl.Cluster, acl.AlterConfigs)); err != nil {
+			return err
+		}
+	}
 	switch {
 	case r.kind == kmsg.ConfigResourceTypeBroker:
-		return configureBroker(access, changes)
+		return configureBroker(changes)
 	case r.kind == kmsg.ConfigResourceTypeClientMetrics:
 		return errClientMetrics
 	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
@@ -95,10 +100,7 @@ var throttleRates = []string{
 }
 
 // configureBroker stores nothing. It accepts deletions and throttles, because tools abandon a reassignment if those are refused.
-func configureBroker(access *broker.KafkaAccess, changes []configChange) error {
-	if err := authorizeCluster(access, metadata.ActionOf(acl.Cluster, acl.AlterConfigs)); err != nil {
-		return err
-	}
+func configureBroker(changes []configChange) error {
 	for _, change := range changes {
 		switch rate, err := strconv.ParseInt(strings.TrimSpace(stringOf(change.Value)), 10, 64); {
 		case change.Op == kmsg.IncrementalAlterConfigOpDelete:

@@ -153,6 +153,12 @@ func (a *api) sizeLimit(maxRequest int) int64 {
 }
 
 func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
+	if c.auth == expectToken { // nothing may interrupt a SASL exchange
+		c.auth = failed
+		resp := apiTable{}.versions(req.Version)
+		resp.ErrorCode = codeIllegalSASLState
+		return completed(resp, nil)
+	}
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 		c.java.Store(req.ClientSoftwareName == javaSoftware)

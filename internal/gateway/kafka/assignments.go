@@ -29,7 +29,7 @@ func (g *Gateway) assignmentOfTopic(t *kmsg.CreateTopicsRequestTopic) (metadata.
 
 // assignmentOfGrowth checks the replica assignment of added partitions. It is empty if the request has none.
 func (g *Gateway) assignmentOfGrowth(t *kmsg.CreatePartitionsRequestTopic, added, factor int) (metadata.ReplicaLists, error) {
-	if len(t.Assignment) > 0 && len(t.Assignment) != added {
+	if t.Assignment != nil && len(t.Assignment) != added {
 		return nil, errorf(codeInvalidReplicaAssignment, "the request adds %d partitions, but assigns %d", added, len(t.Assignment))
 	}
 	var brokers [][]int32

@@ -27,6 +27,16 @@ type configResource struct {
 	name string
 }
 
+// belongsToCluster reports whether the cluster's ACLs apply to the resource.
+func (r configResource) belongsToCluster() bool {
+	switch r.kind {
+	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
+		return true
+	default:
+		return false
+	}
+}
+
 func sourceOf(e *topicconfig.Entry) kmsg.ConfigSource {
 	if e.Explicit {
 		return kmsg.ConfigSourceDynamicTopicConfig
@@ -132,7 +142,7 @@ func (l *configListing) ofTopic(t *metadata.Topic) []configEntry {
 
 // entries returns a list that must not be modified.
 func (l *configListing) entries(r configResource) ([]configEntry, error) {
-	if r.kind == kmsg.ConfigResourceTypeBroker && l.access.HasACLs() {
+	if r.belongsToCluster() && l.access.HasACLs() {
 		if err := authorizeCluster(l.access, describeBroker); err != nil {
 			return nil, err
 		}

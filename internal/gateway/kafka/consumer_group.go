@@ -69,15 +69,15 @@ func (c *conn) sendHeartbeat(
 	if err := authorizeGroup(access, acl.Read, req.Group); err != nil {
 		return none, err
 	}
-	if err := checkHeartbeat(req); err != nil {
-		return none, err
-	}
 	h := c.newHeartbeat(req, clientID)
 	h.CatalogSynced = h.Generation == coordinator.JoinEpoch && access.SyncCatalog()
 	if h.Generation >= 0 { // a member that has lost a permission can still leave
 		if err := checkSubscription(access, h.Topics); err != nil {
 			return none, err
 		}
+	}
+	if err := checkHeartbeat(req); err != nil {
+		return none, err
 	}
 	if h.Generation == coordinator.JoinEpoch {
 		reads := func() coordinator.Interest {

@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/coordinator"
@@ -225,5 +226,9 @@ func describeError(err error) (int16, *string) {
 	if err == nil {
 		return 0, nil
 	}
-	return codeOf(err), new(fmt.Sprintf("%.*s", maxMessage, err))
+	message := err.Error()
+	if code, ok := errors.AsType[wire.ErrorCode](err); ok { // its name and number belong to Iggy's protocol
+		message = strings.Replace(message, code.Error(), code.Text(), 1)
+	}
+	return codeOf(err), new(fmt.Sprintf("%.*s", maxMessage, message))
 }

@@ -22,8 +22,8 @@ func (b *producedBatch) checkTimestamps(access *broker.KafkaAccess, batch record
 	if summary.MinTimestamp >= lowest && summary.MaxTimestamp <= highest {
 		return nil
 	}
-	outside := errorf(codeInvalidTimestamp, "timestamps must be from %d to %d: check the producer's clock, or raise the topic's "+
-		"message.timestamp.before.max.ms or message.timestamp.after.max.ms", lowest, highest)
+	outside := errorf(codeInvalidTimestamp, "a timestamp is too far from the server's time, %d: check the producer's clock, or raise "+
+		"the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms", now)
 	call, message := b.call, new(outside.Error())
 	call.c.g.decompressing <- struct{}{} // holders only compute, so the wait is short
 	defer func() { <-call.c.g.decompressing }()

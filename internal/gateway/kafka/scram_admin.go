@@ -32,9 +32,12 @@ func (c *conn) describeScram(access *broker.KafkaAccess, req *kmsg.DescribeUserS
 			names = append(names, u.Name)
 		}
 	}
+	repeated := repeatedKeys(len(names), func(i int) string { return names[i] })
 	for _, name := range distinct(names) {
 		result := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name, CredentialInfos: scramInfos(access.Catalog.UserByName(name))}
-		if len(result.CredentialInfos) == 0 {
+		if repeated[name] {
+			result.CredentialInfos, result.ErrorCode, result.ErrorMessage = nil, codeDuplicateResource, new(errRepeated.Error())
+		} else if len(result.CredentialInfos) == 0 {
 			if len(req.Users) == 0 {
 				continue
 			}

@@ -93,6 +93,9 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 	}, func(i int, code int16, message *string) {
 		out := &resp.Topics[i]
 		out.Default()
+		if code == codeTopicAlreadyExists { // kafka-topics.sh prints only the message, so scripts match it
+			message = new("Topic '" + req.Topics[i].Topic + "' already exists.")
+		}
 		if out.Topic, out.ErrorCode, out.ErrorMessage = req.Topics[i].Topic, code, message; code != 0 {
 			return
 		}
@@ -125,6 +128,11 @@ func refuseCreation(access *broker.KafkaAccess, name string, cause error) error 
 }
 
 func (c *conn) planTopic(access *broker.KafkaAccess, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*broker.TopicPlan, error) {
+	if access.HasACLs() { // first, because the error for an assignment describes the cluster
+		if err := access.AuthorizeCreate(t.Topic); err != nil {
+			return nil, err
+		}
+	}
 	replicas, err := c.g.assignmentOfTopic(t)
 	if err != nil {
 		return nil, err
