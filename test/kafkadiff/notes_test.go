@@ -60,6 +60,7 @@ func (s *session) noteSequence(t kmsg.ProduceRequestTopic, accepted bool) {
 	key := fmt.Sprint(t.Topic, t.Partitions[0].Partition, b.ProducerID, b.ProducerEpoch)
 	earlier, own := s.past.batches[key], [2]int32{b.FirstSequence, b.FirstSequence + b.NumRecords}
 	s.note("in-sequence", b.Attributes&transactionalBatch != 0 && len(earlier) > 0 && own[0] == earlier.at(0)[1])
+	s.note("late-start", len(earlier) == 0 && own[0] > 0 && b.Attributes&transactionalBatch != 0)
 	s.note("duplicate", slices.Contains(earlier, own))
 	if accepted && !slices.Contains(earlier, own) {
 		s.past.batches[key] = append(earlier, own)
