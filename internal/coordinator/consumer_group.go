@@ -32,8 +32,12 @@ type consumerGroup struct {
 	targetState
 }
 
+// initialEpoch is that of a group without a target assignment, as in Kafka. A member that is answered before the first one gets it.
+const initialEpoch = 1
+
 // adoptConsumers makes g a consumer group with the members of a table.
 func (g *activeGroup) adoptConsumers(table *consumerTable) *consumerGroup {
+	g.generation = max(g.generation, initialEpoch)
 	c := &consumerGroup{g: g, table: table, byID: map[string]*activeConsumer{}}
 	for id, member := range table.members {
 		m := &activeConsumer{ConsumerMember: member}

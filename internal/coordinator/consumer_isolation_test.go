@@ -19,7 +19,7 @@ func TestSlowAssignmentsDoNotBlockOtherUsers(t *testing.T) {
 	for a := r.leader.NextAssignment(); a != nil; a = r.leader.NextAssignment() {
 		slow = append(slow, a)
 	}
-	r.consumer("a").want("1: t0 t1 t2 t3")
+	r.consumer("a").want("2: t0 t1 t2 t3")
 
 	for _, a := range slow {
 		a.Compute(context.Background(), r.catalog)
@@ -54,7 +54,7 @@ func TestDistinctPatternsOfGroupAreLimited(t *testing.T) {
 func TestOversizedSubscriptionRemovesOnlyItsMember(t *testing.T) {
 	r := newConsumerRig(t)
 	a, b := r.consumer("a"), r.consumer("b")
-	a.want("1: t0 t1 t2 t3")
+	a.want("2: t0 t1 t2 t3")
 	r.catalog.sizes["u"], b.Topics = maxGroupBytes/partitionOverhead, []string{"u"}
 	joined := b.send()
 	r.pass(maxTargetWait) // the assignment is slow, so the join is answered without it

@@ -147,17 +147,17 @@ func (c *consumer) commit(epoch int32, partition uint32) error {
 	return c.r.commit(from, Offset{Key: Key{Partition: Partition{Stream: 't', ID: partition}}, Offset: 7})
 }
 
-// pair forms a stable group in epoch 2, in which a has t0 and t1, and b has t2 and t3.
+// pair forms a stable group in epoch 3, in which a has t0 and t1, and b has t2 and t3.
 func (r *consumerRig) pair(instanceOfB string) (a, b *consumer) {
 	r.t.Helper()
 	a, b = r.consumer("a"), r.consumer("b")
 	a.Assignor, b.Assignor, b.Instance = "range", "range", instanceOfB
-	a.want("1: t0 t1 t2 t3")
-	b.want("2:")
-	a.want("1: t0 t1")
+	a.want("2: t0 t1 t2 t3")
+	b.want("3:")
 	a.want("2: t0 t1")
-	b.want("2: t2 t3")
-	b.want("2: t2 t3")
+	a.want("3: t0 t1")
+	b.want("3: t2 t3")
+	b.want("3: t2 t3")
 	return a, b
 }
 

@@ -15,20 +15,20 @@ func TestPartitionMovesOnlyAfterItsRelease(t *testing.T) {
 	r := newConsumerRig(t)
 	a, b := r.consumer("a"), r.consumer("b")
 	a.Assignor = "range"
-	a.want("1: t0 t1 t2 t3")
-	b.want("2:")
-	a.want("1: t0 t1")
-	a.wantUnacknowledged("1: t0 t1")
+	a.want("2: t0 t1 t2 t3")
+	b.want("3:")
+	a.want("2: t0 t1")
+	a.wantUnacknowledged("2: t0 t1")
 	a.Owned = nil
-	a.wantUnacknowledged("1: t0 t1")
+	a.wantUnacknowledged("2: t0 t1")
 	waiting := b.send()
 	if len(waiting.value.Assignment) > 0 || waiting.value.Interval != 100*time.Millisecond {
 		t.Errorf("a member that waits is told %+v", waiting.value)
 	}
-	r.wantGroup("Reconciling 2 a b")
-	a.want("2: t0 t1")
-	b.want("2: t2 t3")
-	r.wantGroup("Stable 2 a b")
+	r.wantGroup("Reconciling 3 a b")
+	a.want("3: t0 t1")
+	b.want("3: t2 t3")
+	r.wantGroup("Stable 3 a b")
 
 	b.Topics, b.Owned = nil, nil
 	if idle := b.send(); idle.err != nil || idle.value.HasAssignment || idle.value.Interval != time.Second || len(r.leader.Writes()) > 0 {
@@ -36,7 +36,7 @@ func TestPartitionMovesOnlyAfterItsRelease(t *testing.T) {
 	}
 	b.Generation = LeaveEpoch
 	r.want(b.beat(), nil)
-	a.want("3: t0 t1 t2 t3")
+	a.want("4: t0 t1 t2 t3")
 }
 
 // librdkafka queues an assignment while it is busy, and reports its partitions only when they have changed.
@@ -55,11 +55,11 @@ func TestPartitionsThatWereNeverTakenNeedNoRelease(t *testing.T) {
 			r := newConsumerRig(t)
 			a := r.consumer("a")
 			a.Pattern = new("u")
-			a.want("1: t0 t1 t2 t3")
+			a.want("2: t0 t1 t2 t3")
 			r.changeCatalog(func(c *testCatalog) { c.sizes["u"] = 1 })
-			a.want("2: t0 t1 t2 t3 u0")
+			a.want("3: t0 t1 t2 t3 u0")
 			takeAway(r, a)
-			a.wantUnacknowledged("3: t0 t1 t2 t3")
+			a.wantUnacknowledged("4: t0 t1 t2 t3")
 			a.Owned = nil
 			r.failover()
 			r.keepAlive(2*rebalance, a)
@@ -70,13 +70,13 @@ func TestPartitionsThatWereNeverTakenNeedNoRelease(t *testing.T) {
 func TestMemberEpochs(t *testing.T) {
 	r := newConsumerRig(t)
 	a, _ := r.pair("")
-	a.Generation = 1 // the reply was lost
-	a.want("2: t0 t1")
-	a.Generation, a.Owned[PartitionID{[16]byte{'t'}, 2}] = 1, true
+	a.Generation = 2 // the reply was lost
+	a.want("3: t0 t1")
+	a.Generation, a.Owned[PartitionID{[16]byte{'t'}, 2}] = 2, true
 	r.want(a.beat(), ErrFencedEpoch)
-	a.Generation = 3
+	a.Generation = 4
 	r.want(a.beat(), ErrFencedEpoch)
-	a.Generation, a.MemberID = 2, "unknown"
+	a.Generation, a.MemberID = 3, "unknown"
 	r.want(a.beat(), ErrUnknownMember)
 }
 
@@ -85,20 +85,20 @@ func TestConsumerTimeouts(t *testing.T) {
 		r := newConsumerRig(t)
 		a, b := r.pair("")
 		r.keepAlive(ConsumerSessionTimeout-1, a)
-		r.wantGroup("Stable 2 a b")
+		r.wantGroup("Stable 3 a b")
 		r.pass(1)
-		a.want("3: t0 t1 t2 t3")
+		a.want("4: t0 t1 t2 t3")
 		r.want(b.beat(), ErrUnknownMember)
 	})
 	t.Run("revocation", func(t *testing.T) {
 		r := newConsumerRig(t)
 		a, b := r.consumer("a"), r.consumer("b")
-		a.want("1: t0 t1 t2 t3")
+		a.want("2: t0 t1 t2 t3")
 		a.adopt()
 		r.want(b.beat(), nil)
 		r.keepAlive(rebalance, a, b)
 		r.want(a.beat(), ErrUnknownMember)
-		b.want("3: t0 t1 t2 t3")
+		b.want("4: t0 t1 t2 t3")
 	})
 	t.Run("assignment", func(t *testing.T) {
 		r := newConsumerRig(t)
@@ -118,31 +118,31 @@ func TestStaticConsumerKeepsItsPartitions(t *testing.T) {
 	r.want(successor.beat(), ErrUnreleasedInstance)
 	a.Generation = StaticLeaveEpoch
 	r.want(a.beat(), ErrNotStatic)
-	a.Generation, b.Generation = 2, StaticLeaveEpoch
+	a.Generation, b.Generation = 3, StaticLeaveEpoch
 	r.want(b.beat(), nil)
-	r.want(b.commit(2, 2), ErrStaleEpoch)
+	r.want(b.commit(3, 2), ErrStaleEpoch)
 	r.failover()
 	r.keepAlive(ConsumerSessionTimeout-1, a)
-	successor.want("2: t2 t3")
-	b.Generation = 2
+	successor.want("3: t2 t3")
+	b.Generation = 3
 	r.want(b.beat(), ErrFencedInstance)
-	r.wantGroup("Stable 2 a c")
+	r.wantGroup("Stable 3 a c")
 }
 
 func TestCommitsOfConsumersAreFenced(t *testing.T) {
 	r := newConsumerRig(t)
 	a, b := r.pair("")
+	r.want(a.commit(3, 0), nil)
 	r.want(a.commit(2, 0), nil)
-	r.want(a.commit(1, 0), nil)
-	r.want(a.commit(1, 2), ErrStaleEpoch)
-	r.want(a.commit(3, 0), ErrStaleEpoch)
-	r.want(b.commit(1, 2), ErrStaleEpoch)
+	r.want(a.commit(2, 2), ErrStaleEpoch)
+	r.want(a.commit(4, 0), ErrStaleEpoch)
+	r.want(b.commit(2, 2), ErrStaleEpoch)
 	r.want(r.commit(from("", -1), offset(0, 1)), ErrUnknownMember)
 	pending := func(epoch int32, partition uint32) error {
 		return r.commitPending(from("a", epoch), 16, Offset{Key: Key{Partition: Partition{Stream: 't', ID: partition}}})
 	}
-	r.want(pending(1, 0), nil)
-	r.want(pending(1, 2), ErrIllegalGeneration)
+	r.want(pending(2, 0), nil)
+	r.want(pending(2, 2), ErrIllegalGeneration)
 }
 
 func TestPendingCommitWithOnlyAnInstanceIDIsFenced(t *testing.T) {
@@ -161,27 +161,27 @@ func TestEveryReleaseFencesTheFormerOwner(t *testing.T) {
 	r := newConsumerRig(t)
 	a := r.consumer("a")
 	a.Assignor = "range"
-	a.want("1: t0 t1 t2 t3")
+	a.want("2: t0 t1 t2 t3")
 	r.want(r.consumer("b").beat(), nil)
-	a.want("1: t0 t1")
+	a.want("2: t0 t1")
 	r.want(errors.Join(r.consumer("c").beat(), r.consumer("d").beat()), nil)
-	a.want("2: t0")
-	r.want(a.commit(1, 3), ErrStaleEpoch)
-	r.want(a.commit(1, 1), nil)
+	a.want("3: t0")
+	r.want(a.commit(2, 3), ErrStaleEpoch)
+	r.want(a.commit(2, 1), nil)
 }
 
 func TestOffsetFromBeforeAPurgeIsDropped(t *testing.T) {
 	r := newConsumerRig(t)
 	a := r.consumer("a")
-	a.want("1: t0 t1 t2 t3")
+	a.want("2: t0 t1 t2 t3")
 	r.changeCatalog(func(c *testCatalog) { c.purges["t"]++ })
-	a.want("1:")
-	r.want(a.commit(1, 0), nil)
+	a.want("2:")
+	r.want(a.commit(2, 0), nil)
 	if offsets, _ := r.offsets(alice); len(offsets) > 0 {
 		t.Errorf("the purged topic has the offsets %+v", offsets)
 	}
-	a.want("2: t0 t1 t2 t3")
-	r.want(a.commit(2, 0), nil)
+	a.want("3: t0 t1 t2 t3")
+	r.want(a.commit(3, 0), nil)
 	if offsets, _ := r.offsets(alice); len(offsets) != 1 {
 		t.Errorf("the offsets are %+v", offsets)
 	}
@@ -191,14 +191,14 @@ func TestPartitionHasOneOwnerAcrossTopicIDs(t *testing.T) {
 	r := newConsumerRig(t)
 	a := r.consumer("a")
 	a.Assignor = "range"
-	a.want("1: t0 t1 t2 t3")
+	a.want("2: t0 t1 t2 t3")
 	r.changeCatalog(func(c *testCatalog) { c.discards++ })
 	b := r.consumer("b")
-	b.want("3:")
-	a.want("1:")
-	r.want(errors.Join(a.commit(1, 0), a.commit(1, 2)), nil)
-	a.want("3: t0 t1")
-	b.want("3: t2 t3")
+	b.want("4:")
+	a.want("2:")
+	r.want(errors.Join(a.commit(2, 0), a.commit(2, 2)), nil)
+	a.want("4: t0 t1")
+	b.want("4: t2 t3")
 	if offsets, _ := r.offsets(alice); len(offsets) != 1 || offsets[0].ID != 2 {
 		t.Errorf("the offsets are %+v", offsets)
 	}
@@ -209,24 +209,24 @@ func TestTargetFollowsTopicsAndPermissions(t *testing.T) {
 	r.catalog.sizes = map[string]int32{"t": 1, "u": 1, "tu": 1}
 	a, b := r.consumer("a"), r.consumer("b")
 	a.Topics, a.Pattern, b.Topics = nil, new(`t|v|\Qw`), []string{"u"}
-	a.want("1: t0")
-	r.changeCatalog(func(*testCatalog) {})
-	a.want("1: t0")
-	r.changeCatalog(func(c *testCatalog) { c.sizes["w"] = 2 })
-	a.want("2: t0 w0 w1")
-	r.changeCatalog(func(c *testCatalog) { c.denied["/a w"], c.denied["/a u"] = true, true })
 	a.want("2: t0")
+	r.changeCatalog(func(*testCatalog) {})
+	a.want("2: t0")
+	r.changeCatalog(func(c *testCatalog) { c.sizes["w"] = 2 })
+	a.want("3: t0 w0 w1")
+	r.changeCatalog(func(c *testCatalog) { c.denied["/a w"], c.denied["/a u"] = true, true })
 	a.want("3: t0")
+	a.want("4: t0")
 	a.Pattern = new("u")
-	a.want("3:")
 	a.want("4:")
-	b.want("5: u0")
+	a.want("5:")
+	b.want("6: u0")
 }
 
 func TestFailoverOfConsumersMovesNothing(t *testing.T) {
 	r := newConsumerRig(t)
 	a, b := r.pair("")
-	r.want(a.commit(2, 0), nil)
+	r.want(a.commit(3, 0), nil)
 	r.failover()
 	early := a.send()
 	if r.pass(maxTargetWait); early.err != nil || len(early.value.Assignment) != 2 {
@@ -236,9 +236,9 @@ func TestFailoverOfConsumersMovesNothing(t *testing.T) {
 	if r.do(func(l *Leader) { l.FinishAssignment(first) }); !first.NeedsSync { // not computed, so it is repeated
 		t.Error("the first assignment of a term may use an old catalog")
 	}
-	b.want("2: t2 t3")
-	a.want("2: t0 t1")
-	r.wantGroup("Stable 2 a b")
+	b.want("3: t2 t3")
+	a.want("3: t0 t1")
+	r.wantGroup("Stable 3 a b")
 	if committed := r.follower.Committed(); len(committed) != 1 || committed[0].Members != 2 || len(r.follower.AssignedInTopic("t")) != 1 {
 		t.Errorf("the follower has %+v and %+v", committed, r.follower.Assigned())
 	}
@@ -251,10 +251,10 @@ func TestFailedRecordIsRepairedBeforeTheNextReply(t *testing.T) {
 	left := b.send()
 	r.leader.Writes()[0].Fail(nil)
 	r.want(left.err, ErrUnavailable)
-	a.want("3: t0 t1 t2 t3")
+	a.want("4: t0 t1 t2 t3")
 	r.failover()
 	r.settle()
-	r.wantGroup("Stable 3 a")
+	r.wantGroup("Stable 4 a")
 }
 
 func TestLostRecordLeavesOneOwner(t *testing.T) {
@@ -266,8 +266,8 @@ func TestLostRecordLeavesOneOwner(t *testing.T) {
 	a.send()
 	r.settle()
 	r.failover()
-	b.Generation, b.Topics, b.Owned = 2, nil, nil
-	b.wantUnacknowledged("4:")
+	b.Generation, b.Topics, b.Owned = 3, nil, nil
+	b.wantUnacknowledged("5:")
 }
 
 func TestConsumerGroupLimits(t *testing.T) {
@@ -281,10 +281,10 @@ func TestConsumerGroupLimits(t *testing.T) {
 	t.Run("partitions", func(t *testing.T) {
 		r := newConsumerRig(t)
 		a, b := r.consumer("a"), r.consumer("b")
-		a.want("1: t0 t1 t2 t3")
+		a.want("2: t0 t1 t2 t3")
 		r.catalog.sizes["u"], b.Topics = maxGroupBytes/partitionOverhead, []string{"u"}
 		r.want(b.beat(), ErrGroupFull)
-		a.want("1: t0 t1 t2 t3")
+		a.want("2: t0 t1 t2 t3")
 		a.Generation = LeaveEpoch
 		r.want(a.beat(), nil)
 		if r.do(func(*Leader) {}); r.leader.leader.activeSize.total != 0 || len(r.leader.leader.active) > 0 {
@@ -296,7 +296,7 @@ func TestConsumerGroupLimits(t *testing.T) {
 func TestGroupWithConsumersDoesNotExpire(t *testing.T) {
 	r := newConsumerRig(t)
 	a, _ := r.pair("")
-	r.want(a.commit(2, 0), nil)
+	r.want(a.commit(3, 0), nil)
 	r.follower.state.expire("g", r.now+time.Hour)
 	r.want(r.write(func(l *Leader, done func(error)) { l.Delete(alice, "g", done) }), ErrGroupNotEmpty) // it compares the replicas
 }
@@ -304,14 +304,14 @@ func TestGroupWithConsumersDoesNotExpire(t *testing.T) {
 func TestEmptyGroupTakesTheTypeOfItsNextMember(t *testing.T) {
 	r := newConsumerRig(t)
 	a := r.consumer("a")
-	a.want("1: t0 t1 t2 t3")
-	r.want(errors.Join(a.commit(1, 0), r.leave(Leaver{MemberID: "a"})), nil)
+	a.want("2: t0 t1 t2 t3")
+	r.want(errors.Join(a.commit(2, 0), r.leave(Leaver{MemberID: "a"})), nil)
 	joined := r.join("")
-	if r.pass(InitialDelay); joined.err != nil || joined.value.Leader != "m1" || joined.value.Number != 2 {
+	if r.pass(InitialDelay); joined.err != nil || joined.value.Leader != "m1" || joined.value.Number != 3 {
 		t.Fatalf("joined as %+v", joined)
 	}
 	r.want(r.leave(Leaver{MemberID: "m1"}), nil)
-	r.consumer("b").want("4: t0 t1 t2 t3")
+	r.consumer("b").want("5: t0 t1 t2 t3")
 	if offsets, _ := r.offsets(alice); len(offsets) != 1 {
 		t.Errorf("the offsets are %+v", offsets)
 	}
@@ -446,9 +446,9 @@ func TestNamedTopicGoesToOtherMembersOnlyIfNoneMayReadIt(t *testing.T) {
 	r := newConsumerRig(t)
 	r.catalog.denied["/a t"] = true
 	a, b := r.consumer("a"), r.consumer("b")
-	a.want("1: t0 t1 t2 t3")
-	b.want("2:")
-	a.want("1:")
+	a.want("2: t0 t1 t2 t3")
+	b.want("3:")
 	a.want("2:")
-	b.want("2: t0 t1 t2 t3")
+	a.want("3:")
+	b.want("3: t0 t1 t2 t3")
 }

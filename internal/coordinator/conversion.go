@@ -20,7 +20,6 @@ func (g *activeGroup) convertToConsumers(joiner *ConsumerMember, catalogSynced b
 		if len(members) >= MaxMembers && g.instance(joiner.Instance) == nil || !g.fits(growth) {
 			return ErrGroupFull
 		}
-		g.generation = max(g.generation, 1)
 	}
 	for _, m := range g.members {
 		m.abort(ErrRebalancing)
@@ -36,7 +35,7 @@ func (g *activeGroup) convertToConsumers(joiner *ConsumerMember, catalogSynced b
 // convertMembers gives each member the partitions of its assignment. A cooperative member may also still consume those that it owned at
 // its last join, so it holds them too unless they have been assigned to another.
 func (g *activeGroup) convertMembers() ([]*ConsumerMember, error) {
-	claims := partitionClaims{catalog: g.l.machine.cfg.Catalog(), epoch: max(g.generation, 1), taken: map[partitionKey]bool{}}
+	claims := partitionClaims{catalog: g.l.machine.cfg.Catalog(), epoch: max(g.generation, initialEpoch), taken: map[partitionKey]bool{}}
 	members, owned := make([]*ConsumerMember, len(g.members)), make([][]TopicPartitions, len(g.members))
 	for i, m := range g.members {
 		s, ok := decodeSubscription(m.Protocols[0].Metadata)

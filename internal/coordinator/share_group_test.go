@@ -54,15 +54,15 @@ func withQueue(who Caller, allowed bool) Caller {
 func TestShareMembersOverlapAndSurviveFailover(t *testing.T) {
 	r := newConsumerRig(t)
 	r.wantShareError(alice, "a", 1, ErrUnknownMember)
-	r.wantShareBeat("a", 0, "epoch 1, 4 partitions")
-	r.wantShareBeat("b", 0, "epoch 2, 4 partitions")
-	r.wantShareBeat("a", 1, "epoch 1")
+	r.wantShareBeat("a", 0, "epoch 2, 4 partitions")
+	r.wantShareBeat("b", 0, "epoch 3, 4 partitions")
+	r.wantShareBeat("a", 2, "epoch 2")
 	r.failover()
-	r.wantShareBeat("a", 1, "epoch 1, 4 partitions")
+	r.wantShareBeat("a", 2, "epoch 2, 4 partitions")
 	r.changeCatalog(func(c *testCatalog) { c.sizes["t"] = 6 })
-	r.wantShareBeat("a", 1, "epoch 3, 6 partitions")
-	r.wantShareBeat("a", 1, "epoch 3, 6 partitions") // the reply was lost
-	r.wantShareError(alice, "a", 2, ErrFencedEpoch)
+	r.wantShareBeat("a", 2, "epoch 4, 6 partitions")
+	r.wantShareBeat("a", 2, "epoch 4, 6 partitions") // the reply was lost
+	r.wantShareError(alice, "a", 3, ErrFencedEpoch)
 	r.wantShareGroups(alice, "share Stable 2")
 	if n := r.follower.state.groups["g"].consumers.partitionCount(); n != 6+4 || len(r.follower.Assigned()) > 0 {
 		t.Errorf("%d partitions are charged, and lag is reported for %v", n, r.follower.Assigned())
