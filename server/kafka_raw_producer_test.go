@@ -149,6 +149,9 @@ func (p *rawProducer) fetchOffset(group string, stable bool) (offset int64, code
 		Version: 7, Group: group, RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: p.topic, Partitions: []int32{0}}},
 	}
 	resp := routed(p.rawKafka, p.coordinator(groupKey, group), req, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
+	if resp.ErrorCode != 0 {
+		return -1, resp.ErrorCode
+	}
 	return resp.Topics[0].Partitions[0].Offset, resp.Topics[0].Partitions[0].ErrorCode
 }
 

@@ -34,7 +34,7 @@ func (c *conn) consumerGroupDescribe(access *broker.KafkaAccess, req *kmsg.Consu
 		if err == nil && req.IncludeAuthorizedOperations {
 			group.AuthorizedOperations, err = c.groupOperations(access, id)
 		}
-		group.ErrorCode, group.ErrorMessage = describeError(err)
+		group.ErrorCode, group.ErrorMessage = describeError(nameUnknownGroup(id, err))
 		resp.Groups = append(resp.Groups, group)
 	}
 	return resp

@@ -24,8 +24,7 @@ func FuzzSubscription(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00\x00\x02\x00\x01a\x00\x01b\xff\xff\xff\xff"))
 	f.Add([]byte("\x00\x00\x7f\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, subscription []byte) {
-		members := []coordinator.Member{{Protocols: []coordinator.Protocol{{Metadata: subscription}}}}
-		topics, _ := subscribedTopics(coordinator.Description{Generation: coordinator.Generation{ProtocolType: "consumer", Members: members}})
+		topics, _ := coordinator.SubscribedTopics(subscription)
 		if 2*len(topics) > len(subscription) {
 			t.Errorf("%d topics in %d bytes", len(topics), len(subscription))
 		}

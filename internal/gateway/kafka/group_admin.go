@@ -26,13 +26,29 @@ func distinct(names []string) []string {
 	})
 }
 
+// emptyIDAsUnknown serves the APIs in which Kafka accepts an empty group id, the default of its Java consumer before 2.2. No group has it.
+func emptyIDAsUnknown(id string, err error) error {
+	if id == "" && errors.Is(err, coordinator.ErrInvalidGroupID) {
+		return coordinator.ErrGroupNotFound
+	}
+	return err
+}
+
+// nameUnknownGroup adds the id to the error for an unknown group. Tools print the message alone, also when they describe several groups.
+func nameUnknownGroup(id string, err error) error {
+	if isUnusedGroup(err) && !errors.Is(err, coordinator.ErrShareGroup) {
+		return errorf(codeGroupIDNotFound, "Group %s not found.", id)
+	}
+	return err
+}
+
 func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	for _, id := range distinct(req.Groups) {
 		group := kmsg.NewDescribeGroupsResponseGroup()
 		group.Group = id
 		d, err := askGroup(c, access, id, (*coordinator.Leader).Describe)
-		if d.Consumer != nil {
+		if err = nameUnknownGroup(id, emptyIDAsUnknown(id, err)); d.Consumer != nil {
 			err = errConsumerGroup
 		}
 		switch {
@@ -122,5 +138,5 @@ func (c *conn) deleteGroup(access *broker.KafkaAccess, id string) error {
 	if err == nil {
 		access.Audit("DeleteGroup", metadata.GroupResource(id))
 	}
-	return err
+	return emptyIDAsUnknown(id, err)
 }

@@ -16,6 +16,9 @@ import (
 // memberEpochSince is the first version of OffsetCommit for the members of a consumer group.
 const memberEpochSince = 9
 
+// groupErrorSince is the first version of OffsetFetch with a field for an error of the whole group.
+const groupErrorSince = 2
+
 var errSubscribed = errorf(codeGroupSubscribedToTopic, "a member of the group subscribes to the topic")
 
 // offsetKey resolves a partition whose offsets the user may use. Before it reports one as unknown it catches up with the metadata: a
@@ -94,7 +97,7 @@ func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequ
 		for _, asked := range req.Groups {
 			if !seen[asked.Group] {
 				seen[asked.Group] = true
-				resp.Groups = append(resp.Groups, c.fetchGroupOffsets(access, asked, req.RequireStable))
+				resp.Groups = append(resp.Groups, c.fetchGroupOffsets(access, req, asked))
 			}
 		}
 		return resp
@@ -106,7 +109,7 @@ func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequ
 	for i, t := range req.Topics {
 		asked.Topics[i] = kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions}
 	}
-	group := c.fetchGroupOffsets(access, asked, req.RequireStable)
+	group := c.fetchGroupOffsets(access, req, asked)
 	resp.ErrorCode = group.ErrorCode
 	for _, t := range group.Topics {
 		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
@@ -125,9 +128,11 @@ type groupOffsets struct {
 }
 
 // readGroupOffsets reads both sets from one state of the coordinator, and the pending ones only if they are needed.
-func (c *conn) readGroupOffsets(access *broker.KafkaAccess, from coordinator.Membership, withPending bool) (groupOffsets, error) {
+func (c *conn) readGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup, withPending bool) (groupOffsets, error) {
+	from := membership(asked.Group, stringOf(asked.MemberID), nil, asked.MemberEpoch)
+	asMember := from.MemberID != "" || asked.MemberID != nil && asked.MemberEpoch > 0
 	read := func(l *coordinator.Leader, who coordinator.Caller, id string) (o groupOffsets, err error) {
-		if o.committed, err = l.Offsets(who, id); err == nil && from.MemberID != "" {
+		if o.committed, err = l.Offsets(who, id); err == nil && asMember {
 			if err := l.CheckOffsetFetch(from); err != nil {
 				return groupOffsets{}, err
 			}
@@ -141,6 +146,9 @@ func (c *conn) readGroupOffsets(access *broker.KafkaAccess, from coordinator.Mem
 		return o, err
 	}
 	offsets, err := askGroup(c, access, from.Group, read)
+	if errors.Is(emptyIDAsUnknown(from.Group, err), coordinator.ErrGroupNotFound) {
+		return groupOffsets{}, nil
+	}
 	var newest uint64
 	for _, o := range offsets.committed {
 		newest = max(newest, o.Incarnation)
@@ -155,11 +163,11 @@ func (c *conn) readGroupOffsets(access *broker.KafkaAccess, from coordinator.Mem
 	return offsets, err
 }
 
-// fetchGroupOffsets repeats an error of the group for each partition, because version 1 has no other field for it.
+// fetchGroupOffsets lists no partitions with an error of the group, except in the versions that can only report it for each of them.
 func (c *conn) fetchGroupOffsets(
-	access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup, requireStable bool,
+	access *broker.KafkaAccess, req *kmsg.OffsetFetchRequest, asked kmsg.OffsetFetchRequestGroup,
 ) kmsg.OffsetFetchResponseGroup {
-	offsets, err := c.readGroupOffsets(access, membership(asked.Group, stringOf(asked.MemberID), nil, asked.MemberEpoch), requireStable)
+	offsets, err := c.readGroupOffsets(access, asked, req.RequireStable)
 	group := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: codeOf(err)}
 	// A null list requests all offsets of the group, and an empty list none.
 	if asked.Topics == nil {
@@ -190,6 +198,9 @@ func (c *conn) fetchGroupOffsets(
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		group.Topics = append(group.Topics, topic)
+	}
+	if group.ErrorCode != 0 && req.Version >= groupErrorSince {
+		group.Topics = nil
 	}
 	return group
 }
@@ -223,7 +234,7 @@ func allOffsets(access *broker.KafkaAccess, offsets groupOffsets) (topics []kmsg
 func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	group, err := askGroup(c, access, req.Group, describeForDeletion)
-	var subscribed map[string]bool
+	var subscribed func(string) bool
 	if err == nil {
 		subscribed, err = subscribedTopics(group)
 	}
@@ -236,7 +247,7 @@ func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRe
 		topic := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			key, err := offsetKey(access, metadata.ActionPoll, t.Topic, p.Partition)
-			if err == nil && subscribed[t.Topic] {
+			if err == nil && subscribed(t.Topic) {
 				err = errSubscribed
 			} else if err == nil {
 				keys = append(keys, key)
@@ -260,17 +271,18 @@ func describeForDeletion(l *coordinator.Leader, who coordinator.Caller, id strin
 	return l.Describe(who.For(acl.Delete), id)
 }
 
-// subscribedTopics returns the topics of a group's members. It fails unless all are consumers with readable subscriptions.
-func subscribedTopics(group coordinator.Description) (map[string]bool, error) {
-	topics := map[string]bool{}
+// subscribedTopics matches the topics of a group's members, which must be consumers. An unreadable subscription may include any topic.
+func subscribedTopics(group coordinator.Description) (func(topic string) bool, error) {
+	topics, unreadable := map[string]bool{}, false
 	for _, m := range group.Members {
-		names, ok := coordinator.SubscribedTopics(m.Protocols[0].Metadata)
-		if group.ProtocolType != "consumer" || !ok {
+		if group.ProtocolType != "consumer" {
 			return nil, coordinator.ErrGroupNotEmpty
 		}
+		names, ok := coordinator.SubscribedTopics(m.Protocols[0].Metadata)
+		unreadable = unreadable || !ok
 		for _, name := range names {
 			topics[name] = true
 		}
 	}
-	return topics, nil
+	return func(topic string) bool { return unreadable || topics[topic] }, nil
 }

@@ -121,7 +121,7 @@ func (c *conn) shareGroupDescribe(access *broker.KafkaAccess, req *kmsg.ShareGro
 		if err == nil && req.IncludeAuthorizedOperations {
 			group.AuthorizedOperations, err = c.groupOperations(access, id)
 		}
-		group.ErrorCode, group.ErrorMessage = describeError(err)
+		group.ErrorCode, group.ErrorMessage = describeError(nameUnknownGroup(id, err))
 		resp.Groups = append(resp.Groups, group)
 	}
 	return resp

@@ -171,10 +171,6 @@ func describeOutcome(p aclprobe.Probe, resp kmsg.Response) string {
 		}
 	case *kmsg.ShareFetchResponse: // with an authorizer, Kafka answers an unknown topic id with an internal error
 		codes = slices.DeleteFunc(codes, func(code int16) bool { return !aclprobe.IsDenial(code) })
-	case *kmsg.OffsetFetchResponse:
-		if code := resp.Groups[0].ErrorCode; code != 0 { // clients then ignore the partitions
-			codes = []int16{code}
-		}
 	}
 	return fmt.Sprintf("errors %v, operations %b, names %q", codes, operations, aclprobe.Listed(resp))
 }
