@@ -117,6 +117,7 @@ func TestMisnamedVariables(t *testing.T) {
 		{"whippet.kafka.auto-create=false", remedy, remedy},
 		{"whippet_kafka_auto_create=false", remedy, remedy},
 		{"kafka_auto_create=false", remedy, ""},
+		{"KAFKA_AUTO_CREATE=false", "use=WHIPPET_KAFKA_AUTO_CREATE", "use=WHIPPET_KAFKA_AUTO_CREATE"},
 		{"HTTP_WEB_UI=true", "write WHIPPET_HTTP_WEB_UI", ""},
 		{"kafka.auto_craete=false", "valid names", "valid names"},
 		{"auto.create.topics.enable=false", "use=kafka.auto_create", "use=kafka.auto_create"},

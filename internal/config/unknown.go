@@ -114,8 +114,8 @@ func (l *loader) unknownKey(path, where string, nearest []string) {
 	l.rep.note(slog.LevelWarn, "unknown configuration key ignored", args...)
 }
 
-// warnOfKafkaVariables reports the variables that set broker properties in Kafka's container images. Other names with the prefix KAFKA_
-// usually belong to clients or to Kubernetes, and are reported only if they are in the node's .env file.
+// warnOfKafkaVariables reports the variables that set broker properties in Kafka's container images. It also reports ours without
+// their prefix. Other names with KAFKA_ usually belong to clients or to Kubernetes, and are reported only if they are in .env.
 func (l *loader) warnOfKafkaVariables() {
 	const text = "environment variable of Apache Kafka ignored"
 	for _, name := range slices.Sorted(maps.Keys(l.environment)) {
@@ -125,10 +125,9 @@ func (l *loader) warnOfKafkaVariables() {
 		switch equivalent, known := kafkaEquivalent(name); {
 		case known:
 			l.rep.note(slog.LevelWarn, text, "variable", name, "use", equivalent)
-		case l.inDotenv[name] == 0:
 		case Configures(ours + name):
 			l.rep.note(slog.LevelWarn, text, "variable", name, "use", ours+name)
-		default:
+		case l.inDotenv[name] > 0:
 			l.rep.note(slog.LevelWarn, text, "variable", name)
 		}
 	}
