@@ -103,6 +103,9 @@ func (inv *invocation) hasOwnLogin() bool {
 
 // defaultToLocalServer sets the connection string if nothing names a server or a user.
 func (inv *invocation) defaultToLocalServer() error {
+	if inv.defaultToContainerNode() {
+		return nil
+	}
 	names := slices.Concat(whereOptions, whoOptions, []string{"connect", "command-config"})
 	if inv.given.first(names) != "" || inv.resolved.first(names) != "" {
 		return nil
