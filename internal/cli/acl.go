@@ -111,8 +111,7 @@ type aclAddCmd struct {
 
 // Help gives the defaults and an example.
 func (*aclAddCmd) Help() string {
-	return "Names are literal and all hosts match, unless the flags say otherwise. A deny overrides other ACLs and permissions.\n\n" +
-		"Example: whippet acl add --allow-principal billing --consumer --topic orders --group billing"
+	return "Names are literal and all hosts match, unless the flags say otherwise. A deny overrides other ACLs and permissions."
 }
 
 // Run adds the ACLs.

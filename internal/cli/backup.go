@@ -14,7 +14,7 @@ import (
 
 // backupCmd groups the commands about backups of the whole cluster.
 type backupCmd struct {
-	Create  backupCreateCmd  `cmd:"" name:"create" help:"Back up messages, offsets, streams and users of a running cluster to a directory or S3 bucket."`
+	Create  backupCreateCmd  `cmd:"" name:"create" help:"Back up records, offsets, streams and users of a running cluster to a directory or S3 bucket."`
 	List    backupListCmd    `cmd:"" name:"list" help:"List the backups in a directory or S3 bucket."`
 	Verify  backupVerifyCmd  `cmd:"" name:"verify" help:"Read a backup and verify its checksums."`
 	Restore backupRestoreCmd `cmd:"" name:"restore" help:"Restore a backup into an empty cluster of any size."`
@@ -103,7 +103,7 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 	}
 	doc := viewBackup(m)
 	inv.out.Result(doc,
-		fmt.Sprintf("Created backup %s (%s, %s, %s new)", m.ID, plural(m.Messages, "message"), units.Size(doc.Size), units.Size(doc.Copied)),
+		fmt.Sprintf("Created backup %s (%s, %s, %s new)", m.ID, plural(m.Messages, "record"), units.Size(doc.Size), units.Size(doc.Copied)),
 		"Backup %s is complete: %d messages, %s, of which %s are new",
 		m.ID, m.Messages, units.Size(doc.Size), units.Size(doc.Copied))
 	return nil
@@ -176,7 +176,7 @@ func (c *backupListCmd) Run(inv *invocation) error {
 		})
 	}
 	inv.out.Sheet(output.Sheet{
-		Header: []string{"ID", "Created" + inv.times.utcLabel, "Messages Count", "Size", "New Size", "Encrypted"},
+		Header: []string{"ID", "Created" + inv.times.utcLabel, inv.out.Terms("Messages Count"), "Size", "New Size", "Encrypted"},
 		Rows:   rows, Doc: views, List: c.list(),
 		None: "There are no backups in " + v.Store.String(),
 	})
@@ -199,7 +199,7 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 	if errors.As(err, &damage) {
 		return fmt.Errorf("backup %s is corrupt:\n"+
 			"%w\n"+
-			"If the cluster still has the messages, delete these files in %s and create a backup to copy them again", m.ID, err, v.Store)
+			"If the cluster still has the records, delete these files in %s and create a backup to copy them again", m.ID, err, v.Store)
 	}
 	if errors.As(err, new(*backup.IncompleteError)) {
 		return fmt.Errorf("backup %s is incomplete: %w", m.ID, err)
@@ -208,15 +208,15 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 		return failed(err, "verify backup %s", m.ID)
 	}
 	inv.out.Result(viewBackup(m),
-		fmt.Sprintf("Verified backup %s (%s)", m.ID, plural(m.Messages, "message")),
+		fmt.Sprintf("Verified backup %s (%s)", m.ID, plural(m.Messages, "record")),
 		"Backup %s is sound: %d messages", m.ID, m.Messages)
 	return nil
 }
 
 type backupRestoreCmd struct {
 	chosenBackup `embed:""`
-	BehindDamage bool `name:"behind-damage" help:"For corrupt partitions, restore the messages after the corruption instead of those before it. Reads the backup twice."`
-	NoTiering    bool `name:"no-tiering" help:"Restore tiered topics as ordinary ones, with all their messages on local disks."`
+	BehindDamage bool `name:"behind-damage" help:"For corrupt partitions, restore the records after the corruption instead of those before it. Reads the backup twice."`
+	NoTiering    bool `name:"no-tiering" help:"Restore tiered topics as ordinary ones, with all their records on local disks."`
 }
 
 // explainLoss says why a restore has left out intact messages too, and lists the remedies that fit the causes.
@@ -265,7 +265,7 @@ func (c *backupRestoreCmd) Run(inv *invocation) error {
 	warnOfPartialTransactions(inv, m)
 	err = backup.Restore(inv.ctx, conn, v, m)
 	if errors.Is(err, backup.ErrNoObjectStore) {
-		return &advisedError{failed(err, "restore backup %s", m.ID).Error(), "To keep all messages on local disks instead, add --no-tiering."}
+		return &advisedError{failed(err, "restore backup %s", m.ID).Error(), "To keep all records on local disks instead, add --no-tiering."}
 	}
 	var loss *backup.LossError
 	if errors.As(err, &loss) {
@@ -275,7 +275,7 @@ func (c *backupRestoreCmd) Run(inv *invocation) error {
 		return failed(needsRights(err), "restore backup %s", m.ID)
 	}
 	inv.out.Result(viewBackup(m),
-		fmt.Sprintf("Restored backup %s (%s)", m.ID, plural(m.Messages, "message")),
+		fmt.Sprintf("Restored backup %s (%s)", m.ID, plural(m.Messages, "record")),
 		"Backup %s is restored: %d messages", m.ID, m.Messages)
 	return nil
 }

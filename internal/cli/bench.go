@@ -23,7 +23,7 @@ import (
 // benchCmd groups the benchmarks.
 type benchCmd struct {
 	Produce     benchProduceCmd `cmd:"" name:"produce" help:"Benchmark producers."`
-	Consume     benchConsumeCmd `cmd:"" name:"consume" help:"Benchmark consumers that read existing messages."`
+	Consume     benchConsumeCmd `cmd:"" name:"consume" help:"Benchmark consumers that read existing records."`
 	Mixed       benchMixedCmd   `cmd:"" name:"mixed" help:"Benchmark producers and consumers at the same time."`
 	Floor       benchFloorCmd   `cmd:"" name:"floor" help:"Benchmark the floor: a minimal baseline server that only validates and writes."`
 	Ratio       benchRatioCmd   `cmd:"" name:"ratio" help:"Benchmark the server and the floor alternately, and print the ratios."`
@@ -38,20 +38,20 @@ type benchCmd struct {
 // benchFlags are common to all runs.
 type benchFlags struct {
 	Partitions uint32 `name:"partitions" default:"1" placeholder:"N" help:"Number of partitions (${default})."`
-	Size       string `name:"message-size" default:"1000B" placeholder:"SIZE" help:"Payload size (${default})."`
+	Size       string `name:"record-size" aliases:"message-size" default:"1000B" placeholder:"SIZE" help:"Payload size (${default})."`
 	InFlight   int    `name:"in-flight" default:"1" placeholder:"N" help:"Maximum in-flight requests per connection, up to 16 (${default})."`
 	Duration   string `name:"duration" default:"10s" placeholder:"TIME" help:"How long to measure (${default})."`
-	Messages   uint64 `name:"messages" placeholder:"N" help:"Stop after N messages instead of after --duration."`
+	Messages   uint64 `name:"records" aliases:"messages" placeholder:"N" help:"Stop after N records instead of after --duration."`
 	WarmUp     string `name:"warm-up" default:"1s" placeholder:"TIME" help:"Warm-up time before each measurement (${default})."`
 	Durability string `name:"durability" enum:"replicated,persisted" default:"replicated" help:"Topic durability: replicated or persisted (${default})."`
 	Stream     string `name:"stream" default:"bench" placeholder:"NAME" help:"Stream to use; created if missing (${default})."`
-	Topic      string `name:"topic" placeholder:"NAME" help:"Topic to use; created if missing, and kept afterwards. Default: a temporary topic."`
-	Start      bool   `name:"start-server" help:"Start a temporary server in a separate process. This is the default if no server is specified."`
+	Topic      string `name:"topic" placeholder:"NAME" help:"Use the topic bench.NAME; created if missing, and kept afterwards. Default: a temporary topic."`
+	Start      bool   `name:"start-server" help:"Start a temporary server in a separate process. This is the default without connection flags or a connection string."`
 	Data       string `name:"data" placeholder:"DIR" help:"Data directory of the temporary server; cleaned up afterwards with --program. Default: a temporary directory."`
 	Report     string `name:"report" placeholder:"FILE" help:"Write an HTML report with plots to FILE."`
 	Profile    string `name:"cpu-profile" placeholder:"FILE" help:"Write a CPU profile of the client to FILE, and of the temporary server to FILE.server (go tool pprof)."`
 
-	Payload     string             `name:"payload" enum:",repeated,json" default:"" placeholder:"KIND" help:"Payloads: repeated (the same letters in every message) or json (distinct order events). Default: json with --compression, otherwise repeated."`
+	Payload     string             `name:"payload" enum:",repeated,json" default:"" placeholder:"KIND" help:"Payloads: repeated (the same letters in every record) or json (distinct order events). Default: json with --compression, otherwise repeated."`
 	Compression client.Compression `name:"compression" default:"none" placeholder:"CODEC" help:"Compress batches in the client: none, zstd or lz4 (${default})."`
 
 	turnFlags `embed:""`
@@ -59,8 +59,8 @@ type benchFlags struct {
 
 type produceFlags struct {
 	Producers int     `name:"producers" aliases:"connections" default:"1" placeholder:"N" help:"Number of producers, each with its own connection (${default})."`
-	Batch     int     `name:"batch-messages" aliases:"batch" default:"1000" placeholder:"N" help:"Messages per request (${default})."`
-	Rate      float64 `name:"rate" placeholder:"N" help:"Target rate in messages per second over all producers; latency is measured from each scheduled send time. 0 is unlimited."`
+	Batch     int     `name:"batch" aliases:"batch-messages" default:"1000" placeholder:"N" help:"Records per request (${default})."`
+	Rate      float64 `name:"rate" placeholder:"N" help:"Target rate in records per second over all producers; latency is measured from each scheduled send time. 0 is unlimited."`
 	API       string  `name:"api" enum:"send,producer" default:"producer" help:"Client API to use: producer (the batching producer) or send (one call per request)."`
 }
 
@@ -70,13 +70,13 @@ func (f produceFlags) into(p *bench.Plan) {
 
 type consumeFlags struct {
 	Consumers int    `name:"consumers" default:"1" placeholder:"N" help:"Number of consumers, each with its own connection (${default})."`
-	Poll      uint32 `name:"poll-messages" default:"1000" placeholder:"N" help:"Maximum messages per poll (${default})."`
+	Poll      uint32 `name:"fetch-records" aliases:"poll-messages" default:"1000" placeholder:"N" help:"Maximum records per fetch (${default})."`
 }
 
 // fillFlags say what a consume run reads.
 type fillFlags struct {
-	Fill  uint64 `name:"fill" placeholder:"N" help:"Messages to preload into the topic. Default: 2,000,000, or --messages if set; 0 with an existing --topic."`
-	Batch int    `name:"batch-messages" aliases:"batch" default:"1000" placeholder:"N" help:"Messages per preloaded batch (${default})."`
+	Fill  uint64 `name:"fill" placeholder:"N" help:"Records to preload into the topic. Default: 2,000,000, or --records if set; 0 with an existing --topic."`
+	Batch int    `name:"batch" aliases:"batch-messages" default:"1000" placeholder:"N" help:"Records per preloaded batch (${default})."`
 	Cold  bool   `name:"cold" help:"Restart the server and evict the segments from the page cache before reading."`
 }
 
@@ -90,7 +90,7 @@ func (f benchFlags) plan(kind string) (bench.Plan, error) {
 	}
 	size, err := units.ParseSize(f.Size)
 	if err != nil {
-		return p, badUsage("--message-size: %v", err)
+		return p, badUsage("--record-size: %v", err)
 	}
 	duration, err := units.ParseDuration(f.Duration)
 	if err != nil {
@@ -248,12 +248,15 @@ func (inv *invocation) bench(p bench.Plan, f benchFlags, useFloor bool) (err err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
 	inv.out.Executing("bench %s against %s: %s", p.Kind, target.Name, p.Summary())
+	if inv.out.Terse && !useFloor && !f.Start && !inv.serverIsThere(f) {
+		inv.out.Line("Measuring a temporary server. To measure a running cluster, pass --brokers.")
+	}
 	res, err := bench.Run(inv.ctx, p, target, inv.progress())
 	if err != nil {
 		return failed(err, "run the benchmark")
 	}
 	t := res.Table()
-	inv.out.Sheet(output.Sheet{Header: t.Header, Rows: t.Rows, Doc: res})
+	inv.out.Sheet(output.Sheet{Header: inv.out.Header(t.Header...), Rows: t.Rows, Doc: res})
 	for _, n := range res.Notes() {
 		inv.out.Line("%s", n)
 	}

@@ -63,7 +63,10 @@ func Run(ctx context.Context, p Process) int {
 		complete(ctx, p, parser.Model, p.Args[1:])
 		return exitOK
 	}
-	args, byKafkaName := expandArguments(parser.Model, p)
+	args, byKafkaName, err := expandArguments(parser.Model, p)
+	if err != nil {
+		return usage(p, scanArguments(parser.Model, args).node, err)
+	}
 	kctx, err := parser.Parse(args)
 	var broken *contextError
 	switch {
@@ -76,7 +79,10 @@ func Run(ctx context.Context, p Process) int {
 		if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context != nil && pe.Context.Selected() != nil {
 			node = pe.Context.Selected()
 		}
-		return usage(p.Stderr, node, aboutNumbers(err))
+		if featured(node) && p.Name != referenceName && strings.HasPrefix(err.Error(), "expected one of") {
+			err = fmt.Errorf("expected one of %s", subcommandList(node))
+		}
+		return usage(p, node, aboutNumbers(err))
 	}
 
 	inv := &invocation{
@@ -85,10 +91,10 @@ func Run(ctx context.Context, p Process) int {
 		globals: &g.Globals,
 		out:     &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON, Terse: interactive(p.Stdout) && p.Name != referenceName},
 	}
-	inv.byKafkaName, inv.out.Unannounced = byKafkaName, byKafkaName
+	inv.byKafkaName, inv.out.Unannounced, inv.out.KafkaTerms = byKafkaName, byKafkaName, inv.out.Terse
 	defer inv.close()
 	if err := inv.start(kctx); err != nil {
-		return finish(p.Stderr, kctx.Selected(), err)
+		return finish(p, kctx.Selected(), err)
 	}
 	err = kctx.Run(inv)
 	switch {
@@ -105,16 +111,19 @@ func Run(ctx context.Context, p Process) int {
 		err = inv.explainKafkaName(kctx.Selected(), inv.missing(kctx.Selected(), err))
 		err = inv.explainAnonymous(inv.explainMirrorTopic(kctx.Selected(), err))
 	}
-	return finish(p.Stderr, kctx.Selected(), err)
+	return finish(p, kctx.Selected(), err)
 }
 
 // expandArguments rewrites the short forms that the grammar cannot express, and reports whether a topic is given by its Kafka name.
-func expandArguments(app *kong.Application, p Process) (args []string, byKafkaName bool) {
-	args = expandShorts(app, expandPartitionsShort(app, p.Args))
-	if p.Name == referenceName {
-		return args, false
+func expandArguments(app *kong.Application, p Process) (args []string, byKafkaName bool, err error) {
+	if args = p.Args; p.Name != referenceName {
+		args = expandGroupAlias(app, args)
 	}
-	return withKafkaName(app, args)
+	args = expandShorts(app, expandPartitionsShort(app, args))
+	if err = waiveArguments(app, args); err == nil && p.Name != referenceName {
+		args, byKafkaName = withKafkaName(app, args)
+	}
+	return args, byKafkaName, err
 }
 
 // preferOurs looks for WHIPPET_X before IGGY_X.
@@ -128,17 +137,17 @@ func preferOurs(getenv func(string) string) func(string) string {
 }
 
 // finish reports how the command of node ended.
-func finish(stderr io.Writer, node *kong.Node, err error) int {
+func finish(p Process, node *kong.Node, err error) int {
 	var ue *usageError
 	switch {
 	case err == nil:
 		return exitOK
 	case errors.As(err, &ue):
-		return usage(stderr, node, err)
+		return usage(p, node, err)
 	case errors.Is(err, errNegative):
 		return exitError
 	}
-	return fail(stderr, node, err)
+	return fail(p.Stderr, node, err)
 }
 
 // fail reports what went wrong in the command of node, nil = before it was known.
@@ -155,20 +164,33 @@ func fail(stderr io.Writer, node *kong.Node, err error) int {
 }
 
 // usage reports a mistake in the arguments of the command of node, which may be that of all commands.
-func usage(stderr io.Writer, node *kong.Node, err error) int {
+func usage(p Process, node *kong.Node, err error) int {
+	stderr, arguments := p.Stderr, node.Positional
+	if p.Name != referenceName && lacksAllArguments(node, err) {
+		arguments = shownArguments(node)
+		err = errors.New(strings.NewReplacer("<stream> <topic>", "<topic>", "<stream>", "<topic>").Replace(err.Error()))
+	}
 	_, _ = fmt.Fprintf(stderr, "Error: %s\n", output.Escape(err.Error()))
-	if hint := instead(node, err); hint != "" {
+	if hint := instead(node, arguments, err); hint != "" {
 		_, _ = fmt.Fprintf(stderr, "%s\n", output.Escape(hint))
 	}
-	if len(node.Positional) > 0 {
+	if other := alternativeTo(node); other != "" && p.Name != referenceName {
+		_, _ = fmt.Fprintf(stderr, "See also %q.\n", other)
+	}
+	if len(arguments) > 0 {
 		_, _ = fmt.Fprint(stderr, "Usage: ", pathOf(node))
-		for _, p := range node.Positional {
-			_, _ = fmt.Fprint(stderr, " ", p.Summary())
+		for _, argument := range arguments {
+			_, _ = fmt.Fprint(stderr, " ", argument.Summary())
 		}
 		_, _ = fmt.Fprintln(stderr, " [flags]")
 	}
 	_, _ = fmt.Fprintf(stderr, "Run \"%s --help\" for usage.\n", pathOf(node))
 	return exitUsage
+}
+
+// lacksAllArguments reports whether the user has named no stream, and the command's help shows none.
+func lacksAllArguments(node *kong.Node, err error) bool {
+	return strings.HasPrefix(err.Error(), `expected "<stream>`) && len(shownArguments(node)) < len(node.Positional)
 }
 
 // aboutNumbers explains what the parser says of a number that begins with a minus: it takes it for flags.

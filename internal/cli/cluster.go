@@ -12,7 +12,7 @@ type clusterCmd struct {
 	Info       clusterInfoCmd       `cmd:"" name:"info" help:"Show the cluster ID, and each node's broker ID, addresses and rack."`
 	Health     clusterHealthCmd     `cmd:"" name:"health" help:"Check the cluster's health, and list offline and under-replicated partitions."`
 	Metadata   clusterMetadataCmd   `cmd:"" name:"metadata" aliases:"m" help:"List the nodes advertised to clients."`
-	Status     clusterStatusCmd     `cmd:"" name:"status" aliases:"s" help:"Show node health, and the primary (leader) and replica lag of every partition."`
+	Status     clusterStatusCmd     `cmd:"" name:"status" aliases:"s" help:"Show node health, and the leader and replica lag of every partition."`
 	Wait       clusterWaitCmd       `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
 	Moves      clusterMovesCmd      `cmd:"" name:"moves" help:"List or cancel replica moves."`
 	RemoveNode clusterRemoveNodeCmd `cmd:"" name:"remove-node" help:"Move a node's replicas to the other nodes, and remove it from the cluster."`

@@ -65,7 +65,7 @@ func (c *clusterRemoveNodeCmd) Run(inv *invocation) error {
 		return fmt.Errorf("node %q not found: the cluster has %s", c.Node, strings.Join(names, ", "))
 	}
 	if c.Discard {
-		if err := c.confirm(inv, "Remove %s, and delete all messages of the partitions that only it holds?", c.Node); err != nil {
+		if err := c.confirm(inv, "Remove %s, and delete all records of the partitions that only it holds?", c.Node); err != nil {
 			return err
 		}
 	}

@@ -283,7 +283,7 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		}
 		nodes = append(nodes, row)
 	}
-	header := []string{"Node", "Role", "Reachable", "Replicas", "Starts", "Primaries"}
+	header := []string{"Node", "Role", "Reachable", "Replicas", "Starts", p.Terms("Primaries")}
 	if v.Moves != nil {
 		header = append(header, "Partitions", "State", "Zone")
 	}
@@ -302,17 +302,18 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		return
 	}
 	p.Sheet(output.Sheet{
-		Header: []string{"Partition", "Primary", "Preferred", "Messages", "Term", "Followers behind"}, Rows: groupRows(v), None: "No partitions.",
+		Header: p.Header("Partition", "Primary", "Preferred", "Messages", "Term", "Followers behind"),
+		Rows:   groupRows(v), None: "No partitions.",
 	})
 	if len(v.Groups) > 0 {
-		p.Line("%s", statusLegend)
+		p.Line("%s", p.Terms(statusLegend))
 	}
 	if headless > 0 {
 		them := "them"
 		if headless == 1 {
 			them = "it"
 		}
-		p.Line("%s without a primary: sends to %s wait.", plural(uint32(headless), "partition"), them)
+		p.Line(p.Terms("%s without a primary: sends to %s wait."), plural(uint32(headless), "partition"), them)
 	}
 }
 

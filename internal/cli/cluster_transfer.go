@@ -106,7 +106,7 @@ func (inv *invocation) movePartition(t topicArgs, partition uint32, node string,
 		Node: reply.Node, Term: reply.Term, Preferred: keep,
 	}
 	text := fmt.Sprintf("%s is at %s now (term %d)", what, reply.Node, reply.Term)
-	short := fmt.Sprintf("Moved the primary of %s, partition %d, to %s (term %d)", t.path(), partition, reply.Node, reply.Term)
+	short := fmt.Sprintf(inv.out.Terms("Moved the primary of %s, partition %d, to %s (term %d)"), t.path(), partition, reply.Node, reply.Term)
 	if keep {
 		text += " and belongs there"
 		short += ", which is now its preferred node"

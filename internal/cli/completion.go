@@ -144,9 +144,22 @@ func (c *completion) candidates(pending *kong.Flag, last string) (out []string) 
 		sort.Strings(out)
 		return out
 	}
-	for _, child := range c.node.Children {
-		if !child.Hidden {
-			add(child.Name, child.Help)
+	commands := slices.DeleteFunc(slices.Clone(c.node.Children), func(n *kong.Node) bool {
+		return n.Hidden || !strings.HasPrefix(n.Name, last)
+	})
+	if c.p.Name != referenceName {
+		commands = preferFeatured(commands)
+	}
+	for _, command := range commands {
+		add(command.Name, command.Help)
+	}
+	if shown := shownArguments(c.node); len(c.given) == 0 && len(shown) > 0 && len(shown) < len(c.node.Positional) &&
+		c.p.Name != referenceName && commandOf(c.node) != "topic create" {
+		for _, name := range slices.DeleteFunc(c.existing("topic", last), unsafeName) {
+			add(name, "")
+		}
+		if len(out) > 0 {
+			return out
 		}
 	}
 	if len(c.given) < len(c.node.Positional) {
@@ -190,10 +203,10 @@ func (c *completion) existing(argument, prefix string) (names []string) {
 	case "node", "from", "to":
 		list = []string{"cluster", "metadata"}
 	case "name":
-		if c.node.Parent.Name != "context" || c.node.Name == "create" {
+		if c.node.Parent.Name != "context" && c.node.Parent.Name != "group" || c.node.Name == "create" {
 			return nil
 		}
-		list = []string{"context", "list"}
+		list = []string{c.node.Parent.Name, "list"}
 	default:
 		return nil
 	}

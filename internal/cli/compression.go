@@ -11,7 +11,7 @@ import (
 
 // compressionFlag is embedded in the commands that send messages.
 type compressionFlag struct {
-	Compression client.Compression `name:"compression" default:"none" placeholder:"CODEC" help:"Compress batches: none, zstd or lz4 (${default}). Every client can still read the messages."`
+	Compression client.Compression `name:"compression" default:"none" placeholder:"CODEC" help:"Compress batches: none, zstd or lz4 (${default}). Every client can still read the records."`
 }
 
 // connect is [invocation.connect] for a client that compresses.

@@ -186,7 +186,9 @@ func usesConnection(ctx *kong.Context) bool {
 		return false
 	}
 	switch n.Name {
-	case "context", "completion", "version", "server", "up", "debug":
+	case "context":
+		return slices.Contains([]string{"login", "logout", "status"}, ctx.Selected().Name)
+	case "completion", "version", "server", "up", "debug":
 		return false
 	}
 	return true
@@ -473,7 +475,7 @@ func (inv *invocation) credentials(o *client.Options) error {
 		if _, err := strconv.ParseUint(g.Password, 10, 32); err == nil && inv.Name != referenceName && takesPartition(inv.command) {
 			return badUsage("-p is short for --password, which requires --username; this command takes the partition as an argument")
 		}
-		return badUsage("--password requires --username")
+		return errLonePassword
 	}
 	switch file := inv.properties; {
 	case inv.fileCredentialsWin(), kinds == 0 && file.namesUser():
@@ -485,7 +487,7 @@ func (inv *invocation) credentials(o *client.Options) error {
 			o.Token, err = store.Get(tokenService(address), g.TokenName)
 		}
 		if errors.Is(err, secrets.ErrMissing) {
-			return fmt.Errorf("no token named %q is stored for %s: create one with \"whippet pat create --store-token %s\"",
+			return fmt.Errorf("no token named %q is stored for %s: create one with \"whippet user token create --store-token %s\"",
 				g.TokenName, address, localnode.Quote(g.TokenName))
 		}
 		return err

@@ -48,7 +48,7 @@ func (c *consumerLagCmd) Run(inv *invocation) error {
 		return failed(err, "list topics")
 	}
 	queues, queuesErr := queueLags(inv.ctx, conn, c.Stream, c.Topic)
-	pool := lagPool{inv: inv, idle: make(chan *client.Client, lagConcurrency)}
+	pool := lagPool{inv: inv, idle: make(chan *client.Client, lagConcurrency), list: listedReaders}
 	defer pool.close()
 	pool.idle <- conn
 	views, err := lagOf(pool, topics)
@@ -127,10 +127,14 @@ func named(name string) ident { return ident{Identifier: wire.Name(name), text: 
 type lagPool struct {
 	inv  *invocation
 	idle chan *client.Client
+	list func(context.Context, *client.Client, topicArgs) ([]reader, error)
 }
 
-// readers is listedReaders on an idle or a new connection. A topic that has been deleted has no readers.
-func (p lagPool) readers(t topicArgs) (all []reader, err error) {
+// readers calls list on an idle or a new connection. A topic that has been deleted has no readers.
+func (p lagPool) readers(ctx context.Context, t topicArgs) (all []reader, err error) {
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	var conn *client.Client
 	select {
 	case conn = <-p.idle:
@@ -139,7 +143,7 @@ func (p lagPool) readers(t topicArgs) (all []reader, err error) {
 			return nil, err
 		}
 	}
-	if all, err = listedReaders(p.inv.ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
+	if all, err = p.list(ctx, conn, t); err != nil && !errors.Is(err, client.ErrNotFound) {
 		_ = conn.Close() // the node may still be working on the request
 		return all, err
 	}
@@ -153,26 +157,32 @@ func (p lagPool) close() {
 	}
 }
 
-// lagOf returns the lag on those topics that could be queried, and the errors of the others.
-func lagOf(pool lagPool, topics []topicArgs) ([]topicLagView, error) {
+// readAll returns the readers of each topic that could be queried, and the errors of the others.
+func (p lagPool) readAll(ctx context.Context, topics []topicArgs) ([][]reader, error) {
 	found, errs := make([][]reader, len(topics)), make([]error, len(topics))
 	var g errgroup.Group
 	g.SetLimit(lagConcurrency)
 	for i, t := range topics {
 		g.Go(func() error {
 			var err error
-			if found[i], err = pool.readers(t); err != nil {
+			if found[i], err = p.readers(ctx, t); err != nil {
 				errs[i] = failed(err, "get the lag on topic %s", t.path())
 			}
 			return nil
 		})
 	}
 	_ = g.Wait() // the errors are in errs
+	return found, errors.Join(errs...)
+}
+
+// lagOf is readAll with one row for each reader.
+func lagOf(pool lagPool, topics []topicArgs) ([]topicLagView, error) {
+	found, err := pool.readAll(pool.inv.ctx, topics)
 	views := []topicLagView{}
 	for i, t := range topics {
 		for j := range found[i] {
 			views = append(views, topicLagView{t.Stream.String(), t.Topic.String(), viewReader(&found[i][j]), nil})
 		}
 	}
-	return views, errors.Join(errs...)
+	return views, err
 }

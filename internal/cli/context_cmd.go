@@ -19,6 +19,10 @@ type contextCmd struct {
 	Create contextCreateCmd `cmd:"" name:"create" aliases:"c" help:"Save this command's connection options as a named context."`
 	Show   contextShowCmd   `cmd:"" name:"show" aliases:"s" help:"Show the options of a context."`
 	Delete contextDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a context."`
+
+	Status contextStatusCmd `cmd:"" name:"status" help:"Show where commands connect, and as which user."`
+	Login  loginCmd         `cmd:"" name:"login" help:"Log in, so that later commands need no password."`
+	Logout logoutCmd        `cmd:"" name:"logout" help:"End the saved login."`
 }
 
 // listMode is the flag of every list.
@@ -138,7 +142,7 @@ func (c *contextCreateCmd) Run(inv *invocation, kctx *kong.Context) error {
 		return err
 	}
 	inv.out.Result(contextView{Name: c.Name},
-		"Created context "+c.Name,
+		fmt.Sprintf(`Created context %s; "whippet context use %[1]s" switches to it`, c.Name),
 		"Context %s created", c.Name)
 	return nil
 }

@@ -27,11 +27,11 @@ type grammar struct {
 
 	Stream         streamCmd         `cmd:"" name:"stream" aliases:"s" group:"data" help:"Create, list, update and delete streams."`
 	Topic          topicCmd          `cmd:"" name:"topic" aliases:"t" group:"data" help:"Create, describe, configure and delete topics; produce and consume."`
-	Partition      partitionCmd      `cmd:"" name:"partition" aliases:"p" group:"data" help:"Add and delete partitions, and move their primaries."`
+	Partition      partitionCmd      `cmd:"" name:"partition" aliases:"p" group:"data" help:"Manage partitions, their replicas and their leaders."`
 	Segment        segmentCmd        `cmd:"" name:"segment" aliases:"seg" group:"data" help:"Delete the oldest segments of a partition."`
 	Message        messageCmd        `cmd:"" name:"message" aliases:"m" group:"data" help:"Send, poll and replay messages."`
 	Consumer       consumerCmd       `cmd:"" name:"consumer" group:"data" help:"Show consumer lag and reset offsets."`
-	Group          kafkaGroupCmd     `cmd:"" name:"group" group:"data" help:"List, describe, seek and delete Kafka consumer groups."`
+	Group          kafkaGroupCmd     `cmd:"" name:"group" group:"data" help:"List, describe, seek and delete consumer groups."`
 	ConsumerOffset consumerOffsetCmd `cmd:"" name:"consumer-offset" aliases:"o,offset" group:"data" help:"Get, set and delete committed offsets."`
 	ConsumerGroup  consumerGroupCmd  `cmd:"" name:"consumer-group" aliases:"g" group:"data" help:"Create, list and delete consumer groups."`
 	Queue          queueCmd          `cmd:"" name:"queue" group:"data" help:"Consume a topic as a work queue, and manage queues."`
@@ -42,7 +42,7 @@ type grammar struct {
 	Stats    statsCmd    `cmd:"" name:"stats" group:"system" help:"Show server statistics."`
 	Client   clientCmd   `cmd:"" name:"client" aliases:"c" group:"system" help:"List client connections."`
 	Top      topCmd      `cmd:"" name:"top" group:"system" help:"Show a live view of nodes, topics, throughput and lag."`
-	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show cluster info, health and status; move primaries; remove nodes."`
+	Cluster  clusterCmd  `cmd:"" name:"cluster" aliases:"cl" group:"system" help:"Show the nodes and their health; remove nodes."`
 	Snapshot snapshotCmd `cmd:"" name:"snapshot" group:"system" help:"Download an archive of server diagnostics."`
 	Backup   backupCmd   `cmd:"" name:"backup" group:"system" help:"Back up and restore a cluster."`
 	Mirror   mirrorCmd   `cmd:"" name:"mirror" group:"system" help:"Copy topics with equal offsets from Kafka or another Whippet cluster."`
@@ -56,7 +56,7 @@ type grammar struct {
 	Login   loginCmd   `cmd:"" name:"login" aliases:"li" group:"access" help:"Log in and save the session for later commands."`
 	Logout  logoutCmd  `cmd:"" name:"logout" aliases:"lo" group:"access" help:"End the login session."`
 	Session sessionCmd `cmd:"" name:"session" aliases:"sess" group:"access" help:"Show the status of the login session."`
-	Context contextCmd `cmd:"" name:"context" aliases:"ctx" group:"access" help:"Manage named connection settings."`
+	Context contextCmd `cmd:"" name:"context" aliases:"ctx" group:"access" help:"Manage named connection settings and logins."`
 
 	Completion completionCmd `cmd:"" name:"completion" group:"node" help:"Print a shell completion script."`
 }
@@ -64,7 +64,8 @@ type grammar struct {
 // Globals are the options of every command; the short forms are added by expandShorts, since the reference uses
 // the same letters again in its commands.
 type Globals struct {
-	Help        helpFlag    `name:"help" short:"h" help:"Show help; --help also lists the connection options."`
+	Help        helpFlag    `name:"help" short:"h" help:"Show help."`
+	HelpAll     helpFlag    `name:"help-all" help:"Show help with all commands and flags."`
 	ShowVersion versionFlag `name:"version" short:"V" help:"Print the version."`
 
 	JSON     bool       `name:"json" help:"Print one JSON document per result."`

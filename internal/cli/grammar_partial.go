@@ -14,6 +14,9 @@ func newParserFor(g *grammar, p Process) (*kong.Kong, error) {
 	var unused []string
 	for field := range reflect.TypeFor[grammar]().Fields() {
 		names := append(strings.Split(field.Tag.Get("aliases"), ","), field.Tag.Get("name"))
+		if field.Name == "Group" {
+			names = append(names, "g") // see expandGroupAlias
+		}
 		if !field.Anonymous && !slices.ContainsFunc(p.Args, func(arg string) bool { return slices.Contains(names, arg) }) {
 			unused = append(unused, field.Name)
 		}

@@ -45,8 +45,8 @@ func TestParserHasAllCommandsUnlessOneIsSelected(t *testing.T) {
 func TestHintsNameCommandsOfOtherGroups(t *testing.T) {
 	t.Parallel()
 	var stderr strings.Builder
-	code := Run(t.Context(), Process{Args: []string{"topic", "publish"}, Stderr: &stderr, Getenv: func(string) string { return "" }})
-	if code != exitUsage || !strings.Contains(stderr.String(), `"whippet message send"`) {
+	code := Run(t.Context(), Process{Args: []string{"stream", "publish"}, Stderr: &stderr, Getenv: func(string) string { return "" }})
+	if code != exitUsage || !strings.Contains(stderr.String(), `"whippet topic produce"`) {
 		t.Errorf("exit code %d: %s", code, &stderr)
 	}
 }

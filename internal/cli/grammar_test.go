@@ -48,13 +48,14 @@ func commands(t *testing.T) map[string]*kong.Node {
 
 func TestHelpOfEveryCommand(t *testing.T) {
 	testrace.SkipSequential(t)
-	for name := range commands(t) {
-		for _, flag := range []string{"-h", "--help"} {
+	for name, node := range commands(t) {
+		for _, flag := range []string{"-h", "--help", "--help-all"} {
 			stdout, stderr, code := run(t, append(strings.Fields(name), flag)...)
 			if code != 0 || stderr != "" || !strings.Contains(stdout, "Usage: whippet ") {
 				t.Errorf("%s %s: exit code %d, stderr %q, stdout %q", name, flag, code, stderr, stdout)
 			}
-			if long := strings.Contains(stdout, "--tcp-reconnection-interval"); long != (flag == "--help") {
+			want := flag == "--help-all" || flag == "--help" && !featured(node)
+			if long := strings.Contains(stdout, "--tcp-reconnection-interval"); long != want {
 				t.Errorf("%s %s: connection options shown: %v", name, flag, long)
 			}
 		}
@@ -204,9 +205,8 @@ func TestComplete(t *testing.T) {
 		words string // "_" is the empty word
 		want  string
 	}{
-		{"_", "up server bench debug version stream topic partition segment message consumer group consumer-offset consumer-group " +
-			"queue transaction ping me stats client top cluster snapshot backup mirror tier " +
-			"options user acl quota pat login logout session context completion"},
+		{"_", "up server topic group queue transaction cluster top partition backup mirror tier bench context user acl quota"},
+		{"bench _", "produce consume"},
 		{"str", "stream"},
 		{"s _", "create delete update get list purge"},
 		{"-q -u name topic g", "get"},

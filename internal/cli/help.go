@@ -2,15 +2,16 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"slices"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/internal/cli/output"
 )
 
-// helpFlag prints help where it is met and ends parsing. -h lists the command's own flags, --help also those of the
-// connection.
+// helpFlag prints help where it is met and ends parsing. It is the type of -h, --help and --help-all.
 type helpFlag bool
 
 // IgnoreDefault keeps the hook from running when the flag was not given.
@@ -18,7 +19,7 @@ func (helpFlag) IgnoreDefault() {}
 
 // BeforeReset is called by the parser as soon as it knows the command, before anything is checked.
 func (helpFlag) BeforeReset(ctx *kong.Context, p *Process) error {
-	if err := printHelp(ctx, slices.Contains(p.Args, "--help")); err != nil {
+	if err := printHelp(ctx, p); err != nil {
 		return err
 	}
 	return errShown
@@ -40,7 +41,67 @@ func (versionFlag) BeforeReset(ctx *kong.Context, p *Process) error {
 	return errShown
 }
 
-func printHelp(ctx *kong.Context, long bool) error {
+func printHelp(ctx *kong.Context, p *Process) error {
+	node, all := ctx.Selected(), givenIn(ctx)["help-all"]
+	long := all || slices.Contains(p.Args, "--help")
+	switch {
+	case p.Name == referenceName:
+		flagNamed(ctx.Model.Node, "help-all").Hidden = true
+		return printFullHelp(ctx, long)
+	case node == nil && all:
+		return printFullHelp(ctx, long)
+	case node == nil:
+		_, err := io.WriteString(p.Stdout, overviewText())
+		return err
+	}
+	var footer string
+	if lines := examplesOf(node); len(lines) > 0 {
+		footer = "\nExamples:\n  " + strings.Join(lines, "\n  ") + "\n"
+	}
+	if other := alternativeTo(node); other != "" {
+		node.Help += fmt.Sprintf(" See also %q.", other)
+	}
+	if featured(node) && !all {
+		footer += fmt.Sprintf("\nAll commands and flags: %s --help-all\n", pathOf(node))
+		if node.Leaf() && usesConnection(ctx) {
+			footer += globalFlagsLine
+		}
+		reduceToFeatured(node)
+	}
+	if err := printFullHelp(ctx, long); err != nil {
+		return err
+	}
+	_, err := io.WriteString(p.Stdout, footer)
+	return err
+}
+
+const globalFlagsLine = "Global flags: --brokers HOST:PORT, -u USER, --command-config FILE, --json\n"
+
+func overviewText() string {
+	var b strings.Builder
+	b.WriteString("Usage: whippet <command> [flags]\n\n")
+	for _, row := range overviewRows {
+		fmt.Fprintf(&b, "%-9s%-13s%-27s%s\n", row.task, row.command, row.summary, row.example)
+	}
+	return b.String() + "\n" + globalFlagsLine + "Examples and flags of a command: whippet <command> --help\n" +
+		"All commands, including Iggy's, version and completion: whippet --help-all\n"
+}
+
+// reduceToFeatured removes from the model what only --help-all shows of a command. The model cannot parse afterwards.
+func reduceToFeatured(node *kong.Node) {
+	minor := strings.Fields(minorFlags[commandOf(node)])
+	node.Flags = slices.DeleteFunc(node.Flags, func(f *kong.Flag) bool { return slices.Contains(minor, f.Name) })
+	node.Positional, node.Children, node.Aliases = shownArguments(node), onlyFeatured(node.Children), nil
+	for _, child := range node.Children {
+		child.Aliases, child.Parent = nil, nil // so that it is listed by its name alone
+	}
+	for n := node.Parent; n != nil; n = n.Parent {
+		n.Aliases, n.Flags = nil, nil
+	}
+}
+
+// printFullHelp prints all that the model has of the selected command; long includes the connection options.
+func printFullHelp(ctx *kong.Context, long bool) error {
 	selected := ctx.Selected()
 	if !long && selected != nil {
 		for _, f := range ctx.Model.Flags {
@@ -72,9 +133,11 @@ func plainHelp(v *kong.Value) string {
 
 // overview is what the command prints without arguments.
 func overview(parser *kong.Kong, p Process) {
-	_, _ = fmt.Fprint(p.Stdout, banner, "\n")
+	if p.Name == referenceName {
+		_, _ = fmt.Fprint(p.Stdout, banner, "\n")
+	}
 	if ctx, err := kong.Trace(parser, nil); err == nil {
-		_ = printHelp(ctx, false)
+		_ = printHelp(ctx, &p)
 	}
 }
 

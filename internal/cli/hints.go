@@ -28,7 +28,7 @@ func advice(node *kong.Node, err error) string {
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return "It may have taken effect. Check the current state before you repeat the command.\n" +
-			"Run \"whippet cluster status\" to find nodes that are down and partitions without a primary. " +
+			"Run \"whippet cluster status\" to find nodes that are down and partitions without a leader. " +
 			`If one stays offline, see "whippet partition recover".`
 	case errors.As(err, &wrongPort):
 		return wrongPort.advice()
@@ -50,9 +50,9 @@ func advice(node *kong.Node, err error) string {
 			"If no root password was configured, the generated one is in the file root.password in the data directory.\n" +
 			"To reset it, run \"whippet server --reset-root-password\"."
 	case errors.Is(err, wire.ErrUnauthorized) && node != nil && node.Name == "produce":
-		return "The user needs the permission send_messages on the topic, or an ACL that allows Write.\n" + aclHint
+		return "The user needs an ACL that allows Write on the topic, or the permission send_messages.\n" + aclHint
 	case errors.Is(err, wire.ErrUnauthorized) && node != nil && node.Name == "consume":
-		return "The user needs the permission poll_messages on the topic, or an ACL that allows Read.\n" + aclHint
+		return "The user needs an ACL that allows Read on the topic, or the permission poll_messages.\n" + aclHint
 	case errors.Is(err, wire.ErrUnauthorized):
 		return "The user lacks a required permission. Run \"whippet user get NAME\" to see its permissions.\n" + aclHint
 	case errors.Is(err, wire.ErrInvalidOptionValue), errors.Is(err, wire.ErrUnsupportedOptionKey):
@@ -83,10 +83,10 @@ func advice(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrInvalidKeyValueLength):
 		return "Set the key with --message-key."
 	case errors.Is(err, wire.ErrCannotReadMessage):
-		return `Run "whippet cluster status" to find partitions without a primary, and "whippet tier verify" if the topic is tiered. ` +
+		return `Run "whippet cluster status" to find partitions without a leader, and "whippet tier verify" if the topic is tiered. ` +
 			`"whippet partition recover" saves what is left of a lost or corrupt partition.`
 	case errors.Is(err, client.ErrUnavailable) && node != nil && !strings.HasPrefix(pathOf(node), "whippet cluster"):
-		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a primary."
+		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a leader."
 	}
 	return ""
 }
@@ -155,17 +155,22 @@ func identOf(node *kong.Node, name string) *ident {
 // whatThereIs returns a hint on how to list or create what a command did not find.
 func whatThereIs(node *kong.Node, err error) string {
 	stream, topic := typed(node, "stream"), typed(node, "topic")
-	list, create := "whippet stream list", "whippet stream create "+stream
+	preface, list, create := "", "whippet stream list", "whippet stream create "+stream
 	switch {
 	case errors.Is(err, wire.ErrStreamIdNotFound), errors.Is(err, wire.ErrStreamNameNotFound):
 		if hint := apart("Stream and topic", stream); hint != "" {
 			return hint
+		}
+		if hint := listHint(node); hint != "" {
+			preface = "Two names are a stream and a topic. " + hint + "\n"
 		}
 	case errors.Is(err, wire.ErrConsumerOffsetNotFound):
 		if cmd, ok := node.Target.Addr().Interface().(*offsetDeleteCmd); ok && !cmd.group() {
 			return fmt.Sprintf("If %s is a consumer group, add --kind consumer-group.", typed(node, "consumer"))
 		}
 		return ""
+	case errors.Is(err, wire.ErrPartitionNotFound) && stream == "":
+		return fmt.Sprintf("Partition IDs start at 0. Run \"whippet topic describe %s\" to see the partitions.", topic)
 	case errors.Is(err, wire.ErrPartitionNotFound):
 		return fmt.Sprintf("Partition IDs start at 0. Run \"whippet topic get %s\" to see the partition count.",
 			strings.TrimSpace(stream+" "+topic))
@@ -184,9 +189,9 @@ func whatThereIs(node *kong.Node, err error) string {
 		return ""
 	}
 	if node.Name == "delete" {
-		return fmt.Sprintf("Run \"%s\" to see what exists.", list)
+		return preface + fmt.Sprintf("Run \"%s\" to see what exists.", list)
 	}
-	return fmt.Sprintf("Run \"%s\" to see what exists, or \"%s\" to create it.", list, create)
+	return preface + fmt.Sprintf("Run \"%s\" to see what exists, or \"%s\" to create it.", list, create)
 }
 
 // apart tells how to write two arguments that are written as one, in the way in which "cluster status" shows them.
@@ -211,7 +216,7 @@ func typed(node *kong.Node, name string) string {
 }
 
 // instead is what could be meant by arguments that the parser did not take, or nothing.
-func instead(node *kong.Node, err error) string {
+func instead(node *kong.Node, arguments []*kong.Positional, err error) string {
 	text := err.Error()
 	if word, ok := strings.CutPrefix(text, "unexpected argument "); ok && !node.Leaf() {
 		word, _, _ = strings.Cut(word, ",")
@@ -224,11 +229,14 @@ func instead(node *kong.Node, err error) string {
 		return flagsLike(node, word)
 	}
 	var lines []string
+	if hint := listHint(node); hint != "" && (strings.HasPrefix(text, "unexpected argument ") || strings.Contains(text, "<partitions>")) {
+		lines = append(lines, hint)
+	}
 	if strings.HasPrefix(text, "expected \"<") {
 		if hint := apart("Stream and topic", typed(node, "stream")); hint != "" {
 			return hint
 		}
-		for _, p := range node.Positional {
+		for _, p := range arguments {
 			if name := "<" + p.Name + ">"; strings.Contains(text, name) {
 				lines = append(lines, name+": "+p.Help)
 			}
@@ -239,9 +247,10 @@ func instead(node *kong.Node, err error) string {
 
 // otherWords are what other tools call the commands and flags.
 var otherWords = map[string]string{
-	"produce": "send", "publish": "send", "pub": "send", "consume": "poll", "subscribe": "poll", "sub": "poll", "read": "poll",
-	"tail": "poll", "ls": "list", "rm": "delete", "remove": "delete", "drop": "delete", "show": "get", "describe": "get", "info": "get",
-	"add": "create", "new": "create", "start": "up", "groups": "consumer-group",
+	"publish": "produce", "pub": "produce", "send": "produce", "subscribe": "consume", "sub": "consume", "read": "consume",
+	"tail": "consume", "poll": "consume", "produce": "send", "consume": "poll",
+	"ls": "list", "rm": "delete", "remove": "delete", "drop": "delete", "show": "describe", "describe": "get", "info": "describe",
+	"add": "create", "new": "create", "start": "up", "groups": "group", "profile": "context", "alter": "alter-config", "status": "health",
 	"beginning": "first", "earliest": "first", "latest": "last",
 	"limit": "count", "max": "count", "since": "timestamp",
 }
@@ -251,16 +260,14 @@ const mostFound = 3
 
 // commandsLike finds commands of that name, or what other tools call so, below node or else anywhere.
 func commandsLike(node *kong.Node, word string) string {
-	name := word
-	if ours, ok := otherWords[word]; ok {
-		name = ours
-	}
+	names := []string{word, otherWords[word], otherWords[otherWords[word]]}
 	for n := inFullGrammar(node); n != nil; n = n.Parent {
 		var found []string
-		for _, leaf := range n.Leaves(true) {
-			if leaf.Name == name || leaf.Parent.Name == name {
-				found = append(found, "\""+pathOf(leaf)+"\"")
-			}
+		for _, leaf := range preferFeatured(slices.DeleteFunc(n.Leaves(true), func(leaf *kong.Node) bool {
+			benchmark := n.Parent == nil && strings.HasPrefix(commandOf(leaf), "bench ") // named after what it measures
+			return benchmark || !slices.Contains(names, leaf.Name) && !slices.Contains(names, leaf.Parent.Name)
+		})) {
+			found = append(found, "\""+pathOf(leaf)+"\"")
 		}
 		if len(found) > 0 {
 			return there(found)
@@ -269,13 +276,15 @@ func commandsLike(node *kong.Node, word string) string {
 	if node.Parent == nil {
 		return ""
 	}
-	var all []string
-	for _, c := range node.Children {
-		if !c.Hidden {
-			all = append(all, c.Name)
-		}
+	return fmt.Sprintf("The subcommands of \"%s\" are: %s.", pathOf(node), subcommandList(node))
+}
+
+func subcommandList(node *kong.Node) string {
+	var names []string
+	for _, c := range preferFeatured(node.Children) {
+		names = append(names, c.Name)
 	}
-	return fmt.Sprintf("The subcommands of \"%s\" are: %s.", pathOf(node), strings.Join(all, ", "))
+	return strings.Join(names, ", ")
 }
 
 // there lists what there is, and not more than a few.

@@ -245,7 +245,7 @@ var (
 func (inv *invocation) secret(prompt string) (string, error) {
 	if f, ok := inv.Stdin.(*os.File); ok && term.IsTerminal(f.Fd()) {
 		_, _ = fmt.Fprint(inv.Stderr, prompt)
-		b, err := term.ReadPassword(f.Fd())
+		b, err := inv.readHidden(f)
 		_, _ = fmt.Fprintln(inv.Stderr)
 		return string(b), err
 	}

@@ -9,8 +9,8 @@ import (
 
 // kafkaFlags has advice for flags of Kafka's scripts, kcat and rpk. The first row that has the flag and a prefix of the command applies.
 var kafkaFlags = []struct{ command, flags, advice string }{
-	{"topic consume", "-g --group -G", `"topic consume" joins no group and commits no offset. To see where a group is, run ` +
-		`"whippet group describe GROUP", and read from there with -p and -o. To move the group, use "whippet group seek".`},
+	{"topic consume", "-G", "Use --group."},
+	{"topic consume", "--include --whitelist", "Use --regex."},
 	{"topic consume", "-e --timeout-ms", "To stop at the current end, use --offset :end."},
 	{"topic consume", "--property --formatter-property --formatter", `Use --format, such as -f '%p %o %k %v\n'.`},
 	{"topic consume", "--pretty-print", "Each record is one line of JSON; to indent it, pipe it through jq."},
@@ -23,20 +23,27 @@ var kafkaFlags = []struct{ command, flags, advice string }{
 	{"group seek", "--all-topics", "Omit it: without --topic, all of the group's topics are moved."},
 	{"group seek", "--allow-new-topics", "Omit it: --topic may name a topic on which the group has no offsets."},
 	{"group seek", "--export", "Use --dry-run --json, whose output --to-file reads."},
-	{"group describe", "--all-groups", `Use "whippet group list".`},
+	{"group describe", "--all-groups", "Use --regex '.*'."},
 	{"group describe", "--members --offsets --state --verbose", "Omit it: the state, members and offsets are always shown."},
+	{"group seek", "-p --partition --partitions", "Select partitions with --topic TOPIC:0,1."},
+	{"group offset-delete", "-p --partition --partitions", "Select partitions with --topic TOPIC:0,1."},
+	{"topic create", "-p", "After two names, a stream and a topic, -p is --password. For several topics, use --topics A,B -p N."},
+	{"user create", "-p --password-stdin", newPasswordHint},
+	{"user password", "-p --new-password", newPasswordHint},
+	{"bench", "-p", "-p is short for --password. Use --partitions."},
 	{"group", "--group -g", "The group's name is an argument, without a flag."},
 	{"topic", "--topic --entity-name", "The topic's name is an argument, without a flag."},
 	{"", "--bootstrap-servers --broker-list --zookeeper -b", "Use --bootstrap-server."},
 	{"", "--consumer.config --producer.config -F", "Use --command-config."},
 	{"", "-X", "Use --command-config FILE, or --username and --password."},
 	{"", "--user", "Use --username."},
+	{"", "-p", "In this command, -p is short for --password."},
 }
 
 // kafkaFlagHint returns the advice for the flag that a parser's error names, or "".
 func kafkaFlagHint(node *kong.Node, problem string) string {
 	flag, unknown := strings.CutPrefix(problem, "unknown flag ")
-	if strings.HasPrefix(problem, "--password: expected string value") { // -p without a value
+	if strings.HasPrefix(problem, "--password: expected string value") || problem == errLonePassword.Error() {
 		flag, unknown = "-p", true
 	}
 	flag, _, _ = strings.Cut(flag, ",")
@@ -46,4 +53,16 @@ func kafkaFlagHint(node *kong.Node, problem string) string {
 		}
 	}
 	return ""
+}
+
+const newPasswordHint = "Omit the flag: the new password is read from a prompt or standard input. -p is for your own login."
+
+var errLonePassword = badUsage("--password requires --username")
+
+// listHint tells how a command takes several topics, or is empty.
+func listHint(node *kong.Node) string {
+	if f := flagNamed(node, "topics"); f == nil || !f.Tag.Has("selects") {
+		return ""
+	}
+	return "For several topics, use --topics A,B."
 }

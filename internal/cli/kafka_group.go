@@ -14,9 +14,9 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// kafkaGroupCmd groups the commands that address a Kafka consumer group by its name, on all of its topics.
+// kafkaGroupCmd groups the commands that address a consumer group by its name, on all of its topics.
 type kafkaGroupCmd struct {
-	List         kafkaGroupListCmd     `cmd:"" name:"list" aliases:"l,ls" help:"List the Kafka consumer groups with their state and lag."`
+	List         kafkaGroupListCmd     `cmd:"" name:"list" aliases:"l,ls" help:"List the groups with their kind, state and lag."`
 	Describe     kafkaGroupDescribeCmd `cmd:"" name:"describe" aliases:"g,get" help:"Show a group's members, and its offsets and lag on all topics."`
 	Seek         kafkaGroupSeekCmd     `cmd:"" name:"seek" aliases:"reset" help:"Move the offsets of a group without members, or create a group."`
 	Delete       kafkaGroupDeleteCmd   `cmd:"" name:"delete" aliases:"d" help:"Delete groups without members, with all of their offsets."`
@@ -30,7 +30,7 @@ type kafkaGroupArg struct {
 
 // kafkaGroupFailed explains why an action on a whole group failed.
 func kafkaGroupFailed(err error, action, group string) error {
-	const listAdvice = `Run "whippet group list" to see the Kafka groups, and "whippet consumer lag" for Iggy's groups and for queues.`
+	const listAdvice = `Run "whippet group list" to see the groups, and "whippet queue list" for queues and share groups.`
 	refusal, refused := errors.AsType[*wire.Refusal](err)
 	switch {
 	case !refused && errors.Is(err, wire.ErrConsumerGroupNameNotFound):
@@ -57,9 +57,10 @@ func offsetText(offset int64, absent string) string {
 const mostTopicsShown = 5
 
 type kafkaGroupListCmd struct {
-	States   []string `name:"states" short:"s" aliases:"state" placeholder:"STATE" enum:"empty,preparingrebalance,completingrebalance,assigning,reconciling,stable" help:"List only groups in these states: empty, preparingrebalance, completingrebalance, assigning, reconciling or stable."`
-	Type     []string `name:"type" placeholder:"TYPE" enum:"classic,consumer" help:"List only groups of this type: classic or consumer (KIP-848)."`
-	listMode `embed:""`
+	States      []string `name:"states" short:"s" aliases:"state" placeholder:"STATE" enum:"empty,preparingrebalance,completingrebalance,assigning,reconciling,stable" help:"List only groups in these states: empty, preparingrebalance, completingrebalance, assigning, reconciling or stable."`
+	Type        []string `name:"type" placeholder:"TYPE" enum:"classic,consumer" help:"List only groups of this type: classic or consumer (KIP-848)."`
+	groupFilter `embed:""`
+	listMode    `embed:""`
 }
 
 // Run lists the groups. If a coordinator is unavailable, it prints the other groups and fails.
@@ -68,44 +69,127 @@ func (c *kafkaGroupListCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	groups, err := conn.KafkaGroups(inv.ctx)
-	if err != nil {
-		if err = failed(needsKafkaNames(err), "list all groups"); len(groups) == 0 {
-			return err
+	var groups []wire.KafkaGroupDetails
+	if c.includesKafka() {
+		if groups, err = conn.KafkaGroups(inv.ctx); err != nil {
+			if err = failed(needsKafkaNames(err), "list all groups"); len(groups) == 0 {
+				return err
+			}
 		}
 	}
-	views := []schema.KafkaGroup{}
-	var rows [][]string
+	views, withKind := []any{}, c.Kind != "" || c.kind(inv) == kindAll
+	rows := [][]string{{"Group", "Kind", "Type", "State", "Protocol", "Members", "Lag", "Topics"}}
 	for _, g := range groups {
-		if len(c.States) > 0 && !slices.Contains(c.States, strings.ToLower(g.State)) || len(c.Type) > 0 && !slices.Contains(c.Type, g.Type) {
+		if len(c.States) > 0 && !slices.Contains(c.States, strings.ToLower(g.State)) || len(c.Type) > 0 && !slices.Contains(c.Type, g.Type) ||
+			!c.Regex.matches(g.Name) {
 			continue
 		}
-		views = append(views, schema.KafkaGroupOf(&g))
-		topics := strings.Join(g.Topics, ", ")
-		if more := len(g.Topics) - mostTopicsShown; more > 0 && inv.out.Terse {
-			topics = fmt.Sprintf("%s and %d more", strings.Join(g.Topics[:mostTopicsShown], ", "), more)
+		v := listedKafkaGroup{KafkaGroup: schema.KafkaGroupOf(&g)}
+		if withKind {
+			v.Kind = kindKafka
 		}
-		rows = append(rows, []string{g.Name, g.Type, g.State, g.ProtocolType, fmt.Sprint(g.MembersCount), offsetText(g.Lag, "unknown"), topics})
+		views, rows = append(views, v), append(rows, []string{
+			g.Name, kindKafka, g.Type, g.State, g.ProtocolType, fmt.Sprint(g.MembersCount), offsetText(g.Lag, "unknown"), inv.topicsCell(g.Topics),
+		})
 	}
-	header := []string{"Group", "Type", "State", "Protocol", "Members", "Lag", "Topics"}
-	inv.out.Sheet(output.Sheet{Header: header, Rows: rows, Doc: views, List: c.list()})
+	if len(c.States)+len(c.Type) == 0 { // only Kafka's groups have either
+		others, othersErr := c.iggyGroups(inv, c.Regex.matches)
+		err = errors.Join(err, othersErr)
+		for _, g := range others {
+			v := g.summary()
+			views = append(views, v)
+			rows = append(rows, []string{v.Name, v.Kind, "-", "-", "-", fmt.Sprint(v.Members), fmt.Sprint(v.Lag), inv.topicsCell(v.Topics)})
+		}
+	}
+	if !withKind {
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], 1, 2)
+		}
+	}
+	inv.out.Sheet(output.Sheet{Header: rows[0], Rows: rows[1:], Doc: views, List: c.list()})
 	return err
 }
 
-type kafkaGroupDescribeCmd struct {
-	kafkaGroupArg `embed:""`
+type listedKafkaGroup struct {
+	schema.KafkaGroup
+
+	Kind string `json:"kind,omitempty"`
 }
 
-// Run shows the group.
+func (inv *invocation) topicsCell(topics []string) string {
+	if more := len(topics) - mostTopicsShown; more > 0 && inv.out.Terse {
+		return fmt.Sprintf("%s and %d more", strings.Join(topics[:mostTopicsShown], ", "), more)
+	}
+	return strings.Join(topics, ", ")
+}
+
+// selectKafkaGroups returns the names that match a pattern, or without one the given names.
+func (inv *invocation) selectKafkaGroups(names []string, p pattern) ([]string, error) {
+	if !p.given() {
+		return distinct(slices.Clone(names)), nil
+	}
+	groups, err := inv.conn.KafkaGroups(inv.ctx)
+	if err != nil {
+		return nil, failed(needsKafkaNames(err), "list all groups")
+	}
+	for _, g := range groups {
+		if p.matches(g.Name) {
+			names = append(names, g.Name)
+		}
+	}
+	return names, nil
+}
+
+type kafkaGroupDescribeCmd struct {
+	Names       []string `arg:"" name:"name" sep:"none" help:"The group.id of each group."`
+	groupFilter `embed:""`
+}
+
+// Run shows each group that it can, and fails if there is another.
 func (c *kafkaGroupDescribeCmd) Run(inv *invocation) error {
-	conn, err := inv.connect()
+	_, err := inv.connect()
+	var names []string
+	if err == nil && c.includesKafka() {
+		names, err = inv.selectKafkaGroups(c.Names, c.Regex)
+	}
 	if err != nil {
 		return err
 	}
-	g, err := conn.DescribeKafkaGroup(inv.ctx, c.Name)
-	if err != nil {
-		return kafkaGroupFailed(err, "describe", c.Name)
+	found := map[string]bool{}
+	err = forEach(inv.ctx, names, func(name string) error {
+		g, err := inv.conn.DescribeKafkaGroup(inv.ctx, name)
+		if errors.Is(err, wire.ErrConsumerGroupNameNotFound) && c.kind(inv) == kindAll {
+			return nil
+		}
+		if found[name] = true; err != nil {
+			return inv.groupFailed(err, "describe", name)
+		}
+		inv.showWholeGroup(g)
+		return nil
+	})
+	wanted := oneOf(c.Names...)
+	if c.Regex.given() {
+		wanted = c.Regex.matches
+	} else if c.Kind == "" && len(found) == len(names) { // the search for other kinds asks every topic
+		return err
 	}
+	others, othersErr := c.iggyGroups(inv, wanted)
+	for _, g := range others {
+		found[g.name] = true
+		g.show(inv.out)
+	}
+	for _, name := range c.Names {
+		if !found[name] && othersErr == nil {
+			err = errors.Join(err, groupNotFound(name))
+		}
+	}
+	if err = errors.Join(err, othersErr); err == nil && len(found) == 0 {
+		return c.Regex.noMatch("group")
+	}
+	return err
+}
+
+func (inv *invocation) showWholeGroup(g *wire.KafkaGroupDetails) {
 	inv.out.Details("Property", "Value", [][]string{
 		{"Group", g.Name},
 		{"Type", g.Type},
@@ -148,78 +232,4 @@ func (c *kafkaGroupDescribeCmd) Run(inv *invocation) error {
 	if skipped > 0 {
 		inv.warn("%s after the committed offsets have been deleted from the log", plural(uint64(skipped), "record"))
 	}
-	return nil
-}
-
-type kafkaGroupDeleteCmd struct {
-	Names       []string `arg:"" name:"name" sep:"none" help:"The group.id of each group."`
-	confirmFlag `embed:""`
-}
-
-// Run deletes each group that it can, and fails if there is another.
-func (c *kafkaGroupDeleteCmd) Run(inv *invocation) error {
-	conn, err := inv.connect()
-	if err != nil {
-		return err
-	}
-	if err := c.pinKafkaGroups(inv, c.Names...); err != nil {
-		return err
-	}
-	if err := c.confirm(inv, "Delete %s and all committed offsets?", strings.Join(c.Names, ", ")); err != nil {
-		return err
-	}
-	var failures []error
-	for i, name := range c.Names {
-		if slices.Contains(c.Names[:i], name) {
-			continue
-		}
-		if err := conn.RemoveKafkaGroup(inv.ctx, name); err != nil {
-			failures = append(failures, kafkaGroupFailed(err, "delete", name))
-		} else {
-			inv.out.Done(deleted{Deleted: true, Group: name}, "Deleted group %s", name)
-		}
-	}
-	return errors.Join(failures...)
-}
-
-type kafkaOffsetDeleteCmd struct {
-	kafkaGroupArg `embed:""`
-	Topics        []string `name:"topic" short:"t" aliases:"topics" sep:"none" required:"" placeholder:"TOPIC[:0,1]" help:"Kafka topic name, optionally with partitions. Repeat it, or separate topics with commas."`
-	confirmFlag   `embed:""`
-}
-
-// Run deletes the offsets, and prints them.
-func (c *kafkaOffsetDeleteCmd) Run(inv *invocation) error {
-	topics, err := parseTopicPartitions(c.Topics)
-	if err != nil {
-		return err
-	}
-	conn, err := inv.connect()
-	if err != nil {
-		return err
-	}
-	for _, t := range topics {
-		if err := inv.pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(t.Topic)}); err != nil {
-			return err
-		}
-	}
-	if err := c.pinKafkaGroups(inv, c.Name); err != nil {
-		return err
-	}
-	if err := c.confirm(inv, "Delete the offsets of group %s on %s?", c.Name, strings.Join(c.Topics, ", ")); err != nil {
-		return err
-	}
-	change, err := conn.RemoveKafkaOffsets(inv.ctx, c.Name, topics...)
-	if err != nil {
-		return kafkaGroupFailed(err, "delete offsets of", c.Name)
-	}
-	var rows [][]string
-	for _, o := range change.Offsets {
-		rows = append(rows, []string{o.Topic, fmt.Sprint(o.PartitionID), offsetText(o.Previous, "-")})
-	}
-	inv.out.Sheet(output.Sheet{
-		Header: []string{"Topic", "Partition", "Deleted Offset"}, Rows: rows, Doc: schema.KafkaGroupChangeOf(change, false),
-		None: "The group has no offsets in these partitions.",
-	})
-	return nil
 }

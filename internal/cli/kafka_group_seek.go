@@ -52,8 +52,9 @@ type kafkaGroupSeekCmd struct {
 	Shift         *int64   `name:"shift-by" xor:"to" placeholder:"N" help:"Move each committed offset by N; a negative N rewinds."`
 	Group         *string  `name:"to-group" xor:"to" placeholder:"GROUP" help:"Copy the committed offsets of another group."`
 	File          *string  `name:"to-file" aliases:"from-file" xor:"to" placeholder:"FILE" help:"Take the offsets from lines of TOPIC PARTITION OFFSET, separated by spaces or commas, or from the --json output of describe or seek. - is standard input."`
-	Topics        []string `name:"topic" short:"t" aliases:"topics" sep:"none" placeholder:"TOPIC[:0,1]" help:"Move only on this Kafka topic, or on these of its partitions. Repeat it, or separate topics with commas. Default: all of the group's topics."`
+	Topics        []string `name:"topic" short:"t" aliases:"topics" sep:"none" placeholder:"TOPIC[:0,1]" help:"Move only on this topic, or on these of its partitions. Repeat it, or separate topics with commas. Default: all of the group's topics."`
 	DryRun        bool     `name:"dry-run" help:"Show the new offsets without committing them."`
+	groupKindFlag `embed:""`
 }
 
 // Run moves the group, and prints the old and new offsets.
@@ -62,13 +63,9 @@ func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	conn, err := inv.connect()
+	change, err := c.apply(inv, seek)
 	if err != nil {
 		return err
-	}
-	change, err := conn.SeekKafkaGroup(inv.ctx, seek)
-	if err != nil {
-		return kafkaGroupFailed(err, "seek", c.Name)
 	}
 	var rows [][]string
 	var clamped uint64
@@ -91,6 +88,26 @@ func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
 		inv.warn("the group has %s; stop them before you seek", plural(change.MembersCount, "active member"))
 	}
 	return nil
+}
+
+func (c *kafkaGroupSeekCmd) apply(inv *invocation, seek wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
+	conn, err := inv.connect()
+	if err != nil {
+		return nil, err
+	}
+	if c.Kind != kindKafka {
+		return inv.seekIggyGroup(c.Kind, seek)
+	}
+	change, err := conn.SeekKafkaGroup(inv.ctx, seek)
+	if err != nil {
+		return nil, inv.groupFailed(err, "seek", c.Name)
+	}
+	if len(seek.Topics) > 0 { // which creates a missing group
+		if advice := inv.namesakeAdvice(c.Name, seek.Topics); advice != "" {
+			inv.warn("this applies to the Kafka group. %s", advice)
+		}
+	}
+	return change, nil
 }
 
 func (c *kafkaGroupSeekCmd) request(inv *invocation) (q wire.SeekKafkaGroup, err error) {

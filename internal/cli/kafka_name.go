@@ -71,7 +71,7 @@ func withKafkaName(app *kong.Application, args []string) ([]string, bool) {
 // it remains short for --password. It precedes expandShorts.
 func expandPartitionsShort(app *kong.Application, args []string) []string {
 	line := scanArguments(app, expandShorts(app, args))
-	if pathOf(line.node) != "whippet topic create" || len(line.words) != 1 {
+	if pathOf(line.node) != "whippet topic create" || len(line.words) > 1 {
 		return args
 	}
 	args = slices.Clone(args)
@@ -90,6 +90,24 @@ func expandPartitionsShort(app *kong.Application, args []string) []string {
 		if before := scanArguments(app, prefix); before.node == line.node && slices.Contains(before.flags, len(prefix)-1) {
 			args[i] = long
 		}
+	}
+	return args
+}
+
+// expandGroupAlias makes g mean "group", as in rpk, in the command lines that "consumer-group" has never accepted and that cannot be an
+// incomplete change: those with a subcommand that it lacks, and "list" without arguments.
+func expandGroupAlias(app *kong.Application, args []string) []string {
+	scan := func(args []string) argumentList { return scanArguments(app, expandShorts(app, args)) }
+	for i, arg := range args {
+		if arg != "g" || commandOf(scan(args[:i+1]).node) != "consumer-group" {
+			continue
+		}
+		other := slices.Replace(slices.Clone(args), i, i+1, "group")
+		if line := scan(other); commandOf(line.node) == "group list" && len(line.words) == 0 ||
+			line.node.Leaf() && slices.Contains([]string{"describe", "seek", "offset-delete"}, args[i+1]) {
+			return other
+		}
+		break
 	}
 	return args
 }
@@ -137,7 +155,7 @@ func argsOf(t *wire.KafkaTopic) topicArgs {
 
 // kafkaTopicArg is the argument of a command that takes a topic only by its Kafka name.
 type kafkaTopicArg struct {
-	Name string `arg:"" name:"topic" help:"Kafka topic name."`
+	Name string `arg:"" name:"topic" help:"Topic name."`
 }
 
 // resolve connects and finds the topic.
@@ -201,7 +219,8 @@ func (inv *invocation) explainKafkaName(node *kong.Node, err error) error {
 		return err
 	}
 	if len(node.Positional) == 2 { // rpk takes a list of topics
-		return &advisedError{err.Error(), t.Name + " is a Kafka topic name, and this command takes only one. Two names are a stream and a topic."}
+		advice := t.Name + " is a Kafka topic name, and this command takes only one. Two names are a stream and a topic.\n" + listHint(node)
+		return &advisedError{err.Error(), strings.TrimSpace(advice)}
 	}
 	return &advisedError{err.Error(), fmt.Sprintf("%s is a Kafka topic name. With these arguments, write its stream and topic instead: %s %s",
 		t.Name, localnode.Quote(t.Stream), localnode.Quote(t.Topic))}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -17,20 +18,33 @@ func ManPage(w io.Writer, version string) error {
 	}
 	b := bufio.NewWriter(w)
 	_, _ = fmt.Fprintf(b, ".TH WHIPPET 1 \"\" \"whippet %s\"\n.SH NAME\nwhippet \\- %s\n", roff(version), roff(parser.Model.Help))
-	_, _ = fmt.Fprint(b, ".SH SYNOPSIS\n.B whippet\ncommand [arguments] [options]\n.SH OPTIONS\nThese options apply to every command.\n")
+	_, _ = fmt.Fprint(b, ".SH SYNOPSIS\n.B whippet\ncommand [arguments] [options]\n.SH COMMANDS\n")
+	leaves := parser.Model.Leaves(true)
+	for _, leaf := range onlyFeatured(leaves) {
+		manCommand(b, leaf)
+	}
+	_, _ = fmt.Fprint(b, ".SH OPTIONS\nThese options apply to every command.\n")
 	manFlags(b, parser.Model.Flags)
-	_, _ = fmt.Fprint(b, ".SH COMMANDS\n")
-	for _, leaf := range parser.Model.Leaves(true) {
-		_, _ = fmt.Fprintf(b, ".SS %s\n%s\n", roff(leaf.Summary()), roff(leaf.Help))
-		if leaf.Detail != "" {
-			_, _ = fmt.Fprintf(b, ".PP\n%s\n", roff(leaf.Detail))
-		}
-		for _, arg := range leaf.Positional {
-			manEntry(b, arg.Summary(), arg.Help)
-		}
-		manFlags(b, leaf.Flags)
+	_, _ = fmt.Fprint(b, ".SH OTHER COMMANDS\nThese are the commands of Iggy's CLI, and tools for special cases.\n")
+	for _, leaf := range slices.DeleteFunc(leaves, featured) {
+		manCommand(b, leaf)
 	}
 	return b.Flush()
+}
+
+func manCommand(w io.Writer, leaf *kong.Node) {
+	leaf.Positional = shownArguments(leaf)
+	_, _ = fmt.Fprintf(w, ".SS %s\n%s\n", roff(leaf.Summary()), roff(leaf.Help))
+	if leaf.Detail != "" {
+		_, _ = fmt.Fprintf(w, ".PP\n%s\n", roff(leaf.Detail))
+	}
+	if lines := examplesOf(leaf); len(lines) > 0 {
+		_, _ = fmt.Fprintf(w, ".PP\n.nf\n%s\n.fi\n", strings.ReplaceAll(roff(strings.Join(lines, "\n")), "'", `\(aq`))
+	}
+	for _, arg := range leaf.Positional {
+		manEntry(w, arg.Summary(), arg.Help)
+	}
+	manFlags(w, leaf.Flags)
 }
 
 func manFlags(w io.Writer, flags []*kong.Flag) {

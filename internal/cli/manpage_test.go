@@ -12,7 +12,9 @@ func TestManPage(t *testing.T) {
 	if err := ManPage(&page, "1.2.3"); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{".SS topic (t) create (c) <stream> ", `\-\-replica\-id`, "whippet 1.2.3"} {
+	for _, want := range []string{
+		".SS topic (t) create (c) <topic> ", "\nwhippet topic list\n", ".SS message (m) send", `\-\-replica\-id`, "whippet 1.2.3",
+	} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("%q is missing", want)
 		}

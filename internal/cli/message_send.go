@@ -217,12 +217,12 @@ func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, s
 			if res.messages == 1 {
 				were = "was"
 			}
-			err = fmt.Errorf("%w (%s %s already acknowledged)", err, plural(res.messages, "message"), were)
+			err = fmt.Errorf("%w (%s %s already acknowledged)", err, plural(res.messages, inv.out.Terms("message")), were)
 		}
 		return failed(err, "send to %s", c.topicArgs)
 	}
 	if res.messages == 0 {
-		return errors.New("no messages to send")
+		return errors.New(inv.out.Terms("no messages to send"))
 	}
 	if c.Input != "" {
 		inv.out.Line("Read %s and built %s", units.Size(src.read), plural(res.messages, "message"))
@@ -243,7 +243,7 @@ func (c *messageSendCmd) report(inv *invocation, src *source, res *sendResult, s
 		text += fmt.Sprintf(" (empty lines left out: %d)", src.empty)
 	}
 	inv.out.Result(view,
-		fmt.Sprintf("Sent %s to %s%s%s", plural(res.messages, "message"), c.path(), text, stats.summary()),
+		fmt.Sprintf("Sent %s to %s%s%s", plural(res.messages, inv.out.Terms("message")), c.path(), text, stats.summary()),
 		"Sent %s to topic with ID: %s and stream with ID: %s%s", plural(res.messages, "message"), c.Topic, c.Stream, text)
 	return nil
 }

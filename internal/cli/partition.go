@@ -22,7 +22,7 @@ type partitionCmd struct {
 	Move        partitionMoveCmd    `cmd:"" name:"move" help:"Move a partition's replica from one node to another."`
 	Recover     partitionRecoverCmd `cmd:"" name:"recover" help:"Resume an offline partition from the best copy that is left."`
 	Discard     partitionDiscardCmd `cmd:"" name:"discard" help:"Replace a partition whose replicas are lost by an empty one."`
-	MovePrimary movePrimaryCmd      `cmd:"" name:"move-primary" help:"Move a partition's primary to another node, and make that its preferred node."`
+	MovePrimary movePrimaryCmd      `cmd:"" name:"move-primary" help:"Move a partition's leader to another node, and make that its preferred node."`
 }
 
 type partitionCreateCmd struct {
@@ -75,7 +75,7 @@ func (c *partitionDeleteCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.warnOfNewTopicID(c.Stream, c.Topic, "Deleting partitions gives it a new topic id")
-	if err := c.confirm(inv, "Delete the last %s of %s, including the messages?", n, c.path()); err != nil {
+	if err := c.confirm(inv, "Delete the last %s of %s, including the records?", n, c.path()); err != nil {
 		return err
 	}
 	if err := conn.DeletePartitions(inv.ctx, c.Stream.name(), c.Topic.name(), c.Count); err != nil {
@@ -101,7 +101,7 @@ func (c *partitionDiscardCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	if err := c.confirm(inv, "Delete all messages, tiered objects and committed offsets of %s/%d?", c.path(), c.Partition); err != nil {
+	if err := c.confirm(inv, "Delete all records, tiered objects and committed offsets of %s/%d?", c.path(), c.Partition); err != nil {
 		return err
 	}
 	discard := conn.DiscardPartition
@@ -189,7 +189,7 @@ func (c *segmentDeleteCmd) Run(inv *invocation) error {
 		inv.out.Line("These segments are deleted once they are consumed, or after \"whippet consumer-offset delete\" removes the consumer's " +
 			"offset.")
 	case v.Segments < c.Count:
-		inv.out.Line("The active segment cannot be deleted. To delete all messages, run \"whippet topic purge\".")
+		inv.out.Line("The active segment cannot be deleted. %s.", inv.out.Text(trimAdvice, `To delete all messages, run "whippet topic purge"`))
 	}
 	return nil
 }

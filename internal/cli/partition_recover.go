@@ -21,7 +21,7 @@ type partitionRecoverCmd struct {
 	DryRun      bool   `name:"dry-run" help:"Show the copies and what would be lost, and change nothing."`
 	From        string `name:"from" xor:"source" placeholder:"NODE" help:"Use the copy on this node instead of the best one."`
 	FromObjects bool   `name:"from-objects" xor:"source" help:"Use the objects of a tiered partition instead of the best copy."`
-	ResumeAt    uint64 `name:"resume-at" placeholder:"OFFSET" help:"Offset of the first new message. Default: far beyond any lost one."`
+	ResumeAt    uint64 `name:"resume-at" placeholder:"OFFSET" help:"Offset of the first new record. Default: far beyond any lost one."`
 	Force       bool   `name:"force" help:"Recover despite warnings, such as an unreachable node that may have a better copy."`
 	confirmFlag `embed:""`
 	waitFlags   `embed:""`
@@ -141,7 +141,7 @@ func (c *partitionRecoverCmd) show(inv *invocation, plan *wire.PartitionRecovery
 	}
 	inv.out.Line("Lost: %s", c.losses(chosen))
 	if !c.isCoordinator() {
-		inv.out.Line("New messages start at offset %d", plan.ResumeAt)
+		inv.out.Line(inv.out.Terms("New messages start at offset %d"), plan.ResumeAt)
 	}
 	for _, warning := range plan.Warnings {
 		inv.warn("%s", warning)

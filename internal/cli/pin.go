@@ -32,6 +32,8 @@ func argumentObjects(command *kong.Node) (objects []wire.Object) {
 	for _, p := range command.Positional {
 		id, kind := identOf(command, p.Name), kinds[p.Name]
 		switch name, _ := p.Target.Interface().(string); {
+		case id != nil && id.text == "": // omitted
+			continue
 		case id != nil && p.Name == "stream":
 			o.Kind, o.Stream = wire.ObjectStream, id.Identifier
 		case id != nil && p.Name == "topic":
@@ -75,7 +77,7 @@ func (inv *invocation) pin(objects ...wire.Object) error {
 
 // pinKafkaGroups pins groups only before a question, so that a rebalance does not fail a script.
 func (f confirmFlag) pinKafkaGroups(inv *invocation, names ...string) error {
-	if f.Yes || !inv.attended() {
+	if !f.asks(inv) {
 		return nil
 	}
 	var groups []wire.Object

@@ -85,7 +85,7 @@ func TestConfirmationCountsRecordsAfterAnOpenTransaction(t *testing.T) {
 	mustRun(t, connect, "message send kafka orders a b")
 	for _, line := range []string{"topic delete orders", "stream delete kafka"} {
 		question, answer := askOnTerminal(t, connect, line)
-		if answer("n"); !strings.Contains(question, "up to 3 messages") {
+		if answer("n"); !strings.Contains(question, "up to 3 records") {
 			t.Errorf("%s: %s", line, question)
 		}
 	}

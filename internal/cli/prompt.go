@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,10 +19,12 @@ type confirmFlag struct {
 	Yes bool `name:"yes" short:"y" help:"Do not ask for confirmation. Scripts are never asked."`
 }
 
+func (f confirmFlag) asks(inv *invocation) bool { return !f.Yes && inv.attended() }
+
 // confirm asks a yes-or-no question if a person typed the command, and returns errDeclined unless the answer is yes.
 // The answer applies only to the objects that the arguments name before the question.
 func (f confirmFlag) confirm(inv *invocation, format string, args ...any) error {
-	if f.Yes || !inv.attended() {
+	if !f.asks(inv) {
 		return nil
 	}
 	if err := inv.pinArguments(); err != nil {
@@ -44,7 +47,7 @@ func (f confirmFlag) confirm(inv *invocation, format string, args ...any) error 
 
 // confirmStream asks before an action on a stream. The question has the stream's name even if the argument is an ID.
 func (f confirmFlag) confirmStream(inv *invocation, verb string, stream ident) error {
-	if f.Yes || !inv.attended() {
+	if !f.asks(inv) {
 		return nil
 	}
 	if err := inv.pinArguments(); err != nil {
@@ -60,18 +63,24 @@ func (f confirmFlag) confirmStream(inv *invocation, verb string, stream ident) e
 
 // confirmTopic is like confirmStream for a topic.
 func (f confirmFlag) confirmTopic(inv *invocation, verb string, topic topicArgs) error {
-	if f.Yes || !inv.attended() {
+	if !f.asks(inv) {
 		return nil
 	}
 	if err := inv.pinArguments(); err != nil {
 		return err
 	}
+	name, contents := inv.topicContents(topic)
+	return f.confirm(inv, "%s topic %s%s?", verb, name, contents)
+}
+
+// topicContents returns a topic's name, and its record count in parentheses if that is known.
+func (inv *invocation) topicContents(topic topicArgs) (name, contents string) {
 	describe := inv.messageCounter(topic.Stream.name(), topic.Topic.name())
 	t, err := inv.conn.Topic(inv.ctx, topic.Stream.name(), topic.Topic.name())
 	if err != nil {
-		return f.confirm(inv, "%s topic %s?", verb, topic.path())
+		return topic.path(), ""
 	}
-	return f.confirm(inv, "%s topic %s/%s (%s)?", verb, topic.Stream, t.Name, describe(t.MessagesCount))
+	return cmp.Or(topic.Topic.kafkaName, topic.Stream.String()+"/"+t.Name), " (" + describe(t.MessagesCount) + ")"
 }
 
 // messageCounter returns a function that completes a count of readable messages with those after open transactions. The count must be
@@ -81,14 +90,14 @@ func (inv *invocation) messageCounter(stream, topic string) func(readable uint64
 	return func(count uint64) string {
 		switch {
 		case err != nil, blocked.Unavailable > 0, int(blocked.Total) > len(blocked.Partitions):
-			return "at least " + plural(count, "message")
+			return "at least " + plural(count, "record")
 		case blocked.Total == 0:
-			return plural(count, "message")
+			return plural(count, "record")
 		}
 		for _, p := range blocked.Partitions {
 			count += uint64(p.Blocked())
 		}
-		return "up to " + plural(count, "message") // some offsets may be markers
+		return "up to " + plural(count, "record") // some offsets may be markers
 	}
 }
 

@@ -16,11 +16,11 @@ type queueCmd struct {
 	List    queueListCmd    `cmd:"" name:"list" aliases:"l,ls" help:"List queues with their backlog."`
 	Get     queueGetCmd     `cmd:"" name:"get" aliases:"describe,status" help:"Show a queue's settings, and its progress per partition."`
 	Update  queueUpdateCmd  `cmd:"" name:"update" help:"Change the given settings of a queue."`
-	Reset   queueResetCmd   `cmd:"" name:"reset" help:"Restart a queue at another position, to repeat or skip messages."`
-	Delete  queueDeleteCmd  `cmd:"" name:"delete" help:"Delete a queue. The topic keeps its messages."`
-	Work    queueWorkCmd    `cmd:"" name:"work" help:"Run a command for each message."`
-	Receive queueReceiveCmd `cmd:"" name:"receive" help:"Lock messages, and print them with their receipts as JSON lines."`
-	Ack     queueAckCmd     `cmd:"" name:"ack" aliases:"acknowledge" help:"Accept, release or reject received messages, or renew their locks."`
+	Reset   queueResetCmd   `cmd:"" name:"reset" help:"Restart a queue at another position, to repeat or skip records."`
+	Delete  queueDeleteCmd  `cmd:"" name:"delete" help:"Delete a queue. The topic keeps its records."`
+	Work    queueWorkCmd    `cmd:"" name:"work" help:"Run a command for each record."`
+	Receive queueReceiveCmd `cmd:"" name:"receive" help:"Lock records, and print them with their receipts as JSON lines."`
+	Ack     queueAckCmd     `cmd:"" name:"ack" aliases:"acknowledge" help:"Accept, release or reject received records, or renew their locks."`
 }
 
 // queueArgs name a queue on a topic.
@@ -59,8 +59,8 @@ func explainQueueError(err error) error {
 
 type queueResetCmd struct {
 	queueArgs   `embed:""`
-	First       bool    `name:"first" short:"f" xor:"to" required:"" help:"Deliver all messages again."`
-	Last        bool    `name:"last" short:"l" xor:"to" required:"" help:"Skip the backlog, so that only new messages are delivered."`
+	First       bool    `name:"first" short:"f" xor:"to" required:"" help:"Deliver all records again."`
+	Last        bool    `name:"last" short:"l" xor:"to" required:"" help:"Skip the backlog, so that only new records are delivered."`
 	Offset      *string `name:"offset" short:"o" xor:"to" required:"" placeholder:"N" help:"Restart at offset N; also earliest or latest."`
 	Time        *moment `name:"time" xor:"to" required:"" placeholder:"TIME" help:"Restart at TIME, such as 2h for two hours ago."`
 	Partition   *uint32 `name:"partition" placeholder:"ID" help:"Reset only this partition."`
@@ -74,7 +74,7 @@ func (c *queueResetCmd) Run(inv *invocation) error {
 		return err
 	}
 	return c.withClient(inv, "reset", func(conn *client.Client, stream, topic string) error {
-		if err := c.confirm(inv, "Reset %s, and forget which messages are finished?", c.title()); err != nil {
+		if err := c.confirm(inv, "Reset %s, and forget which records are finished?", c.title()); err != nil {
 			return err
 		}
 		if err := conn.ResetQueue(inv.ctx, stream, topic, c.Name, position); err != nil {
@@ -119,7 +119,7 @@ type queueDeleteCmd struct {
 // Run deletes the queue.
 func (c *queueDeleteCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "delete", func(conn *client.Client, stream, topic string) error {
-		if err := c.confirm(inv, "Delete %s, and forget which messages are finished?", c.title()); err != nil {
+		if err := c.confirm(inv, "Delete %s, and forget which records are finished?", c.title()); err != nil {
 			return err
 		}
 		if err := conn.DeleteQueue(inv.ctx, stream, topic, c.Name); err != nil {

@@ -22,15 +22,15 @@ func openQueue(inv *invocation, stream, topic, name string, opts ...client.Queue
 
 type queueReceiveCmd struct {
 	queueArgs `embed:""`
-	Count     int           `name:"count" short:"n" default:"1" placeholder:"N" help:"Receive up to N messages (${default})."`
-	Wait      time.Duration `name:"wait" short:"w" placeholder:"DURATION" help:"Wait up to this long for the first message."`
+	Count     int           `name:"count" short:"n" default:"1" placeholder:"N" help:"Receive up to N records (${default})."`
+	Wait      time.Duration `name:"wait" short:"w" placeholder:"DURATION" help:"Wait up to this long for the first record."`
 	Ack       string        `name:"ack" enum:"none,accept,release,reject,return" default:"none" help:"Action after printing: ${enum}."`
 }
 
 // Help says what happens to the messages.
 func (*queueReceiveCmd) Help() string {
-	return `Without --ack the messages stay locked. Pass each receipt to "whippet queue ack" before its lock expires; otherwise the ` +
-		`delivery counts as failed. To look at messages without consuming them, use --ack return.`
+	return `Without --ack the records stay locked. Pass each receipt to "whippet queue ack" before its lock expires; otherwise the ` +
+		`delivery counts as failed. To look at records without consuming them, use --ack return.`
 }
 
 // deliveryLine is the JSON line of a received message.
@@ -118,11 +118,12 @@ func (c *queueAckCmd) Run(inv *invocation) error {
 	if err := wire.ValidateAcknowledgements(acks); err != nil {
 		return badUsage("%v", err)
 	}
-	err := c.withClient(inv, "acknowledge messages of", func(conn *client.Client, stream, topic string) error {
+	err := c.withClient(inv, "acknowledge records of", func(conn *client.Client, stream, topic string) error {
 		return conn.Queue(stream, topic, c.Name).Acknowledge(inv.ctx, acks...)
 	})
 	if err == nil {
-		inv.out.Done(map[string]any{"action": c.Action, "count": len(acks)}, "Acknowledged %s: %s", plural(uint64(len(acks)), "message"), kind)
+		inv.out.Done(map[string]any{"action": c.Action, "count": len(acks)},
+			"Acknowledged %s: %s", plural(uint64(len(acks)), inv.out.Terms("message")), kind)
 	}
 	return err
 }

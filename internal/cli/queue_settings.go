@@ -14,13 +14,13 @@ import (
 // queueFlags are the settings of a queue. A flag that is not given is nil.
 type queueFlags struct {
 	Lock          *time.Duration `name:"lock-duration" placeholder:"DURATION" help:"Time until an unrenewed lock expires. Default: 30s."`
-	MaxDeliveries *uint32        `name:"max-deliveries" placeholder:"N" help:"Reject a message after N failed deliveries. Default: 5."`
+	MaxDeliveries *uint32        `name:"max-deliveries" placeholder:"N" help:"Reject a record after N failed deliveries. Default: 5."`
 	Backoff       *time.Duration `name:"backoff" placeholder:"DURATION" help:"Redelivery delay, which doubles each time. Default: 1s."`
 	MaxBackoff    *time.Duration `name:"max-backoff" placeholder:"DURATION" help:"Longest delay of --backoff. Default: 1m."`
-	DeadLetter    *string        `name:"dead-letter" placeholder:"TOPIC" help:"For rejected messages: STREAM/TOPIC or a Kafka name."`
-	OrderByKey    *bool          `name:"order-by-key" negatable:"" help:"Deliver the messages of a stored key one at a time, in order."`
-	HoldRetention *bool          `name:"hold-retention" negatable:"" help:"Keep unfinished messages despite retention. Default: on."`
-	MaxLocks      *uint32        `name:"max-locks" placeholder:"N" help:"Lock at most N messages of a partition at a time. Default: 2000."`
+	DeadLetter    *string        `name:"dead-letter" placeholder:"TOPIC" help:"For rejected records: STREAM/TOPIC or a Kafka name."`
+	OrderByKey    *bool          `name:"order-by-key" negatable:"" help:"Deliver the records of a stored key one at a time, in order."`
+	HoldRetention *bool          `name:"hold-retention" negatable:"" help:"Keep unfinished records despite retention. Default: on."`
+	MaxLocks      *uint32        `name:"max-locks" placeholder:"N" help:"Lock at most N records of a partition at a time. Default: 2000."`
 	Set           optionPairs    `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set a config, or reset it if empty. Repeatable."`
 }
 
@@ -70,13 +70,13 @@ type queueChanged struct {
 
 type queueCreateCmd struct {
 	queueArgs  `embed:""`
-	Start      *string `name:"start" placeholder:"earliest|latest" help:"Start at the oldest message (the default), or deliver only new ones."`
+	Start      *string `name:"start" placeholder:"earliest|latest" help:"Start at the oldest record (the default), or deliver only new ones."`
 	queueFlags `embed:""`
 }
 
 // Help explains what the flags leave open.
 func (*queueCreateCmd) Help() string {
-	return "Without --dead-letter, a message that is rejected or reaches --max-deliveries is skipped. " +
+	return "Without --dead-letter, a record that is rejected or reaches --max-deliveries is skipped. " +
 		"Queues of the same name on several topics share their settings. Kafka's clients see them as one share group."
 }
 

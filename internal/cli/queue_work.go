@@ -58,12 +58,12 @@ type queueWorkCmd struct {
 
 // Help describes the interface of the command.
 func (*queueWorkCmd) Help() string {
-	return `The command gets the message on standard input, and the variables MESSAGE_KEY, MESSAGE_PARTITION, MESSAGE_OFFSET and
-MESSAGE_DELIVERIES. Exit status 0 accepts the message, 65 rejects it, and any other has it delivered again after the queue's backoff.
-A message that is rejected or reaches the delivery limit goes to the dead-letter topic. Without one it is skipped.
+	return `The command gets the record on standard input, and the variables MESSAGE_KEY, MESSAGE_PARTITION, MESSAGE_OFFSET and
+MESSAGE_DELIVERIES. Exit status 0 accepts the record, 65 rejects it, and any other has it delivered again after the queue's backoff.
+A record that is rejected or reaches the delivery limit goes to the dead-letter topic. Without one it is skipped.
 
-The lock is renewed while the command runs. After SIGTERM or Ctrl-C the worker takes no new messages, and lets its commands finish.
-After --drain-timeout, a second signal or the loss of its lock, a command gets SIGTERM, and 10 s later SIGKILL. Its message is then not
+The lock is renewed while the command runs. After SIGTERM or Ctrl-C the worker takes no new records, and lets its commands finish.
+After --drain-timeout, a second signal or the loss of its lock, a command gets SIGTERM, and 10 s later SIGKILL. Its record is then not
 accepted, whatever the exit status. A delivery that a stopping worker interrupts does not count as failed.`
 }
 

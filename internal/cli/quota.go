@@ -162,7 +162,7 @@ type quotaSetCmd struct {
 
 // Help gives the scope and an example.
 func (*quotaSetCmd) Help() string {
-	return "A quota applies on each node. The root user is exempt.\n\nExample: whippet quota set --user billing consumer_byte_rate=10MiB"
+	return "A quota applies on each node. The root user is exempt."
 }
 
 // Run sets the quotas.

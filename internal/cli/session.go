@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -43,7 +44,7 @@ func (inv *invocation) cachedSession(address string) string {
 
 // flagsOverrideSession reports whether the command line chooses the user. Iggy's CLI prefers the session, and logout has to end it.
 func (inv *invocation) flagsOverrideSession() bool {
-	return inv.given.first(whoOptions) != "" && inv.Name != referenceName && pathOf(inv.command) != "whippet logout"
+	return inv.given.first(whoOptions) != "" && inv.Name != referenceName && !strings.HasSuffix(pathOf(inv.command), " logout")
 }
 
 // checkSessionUser fails unless the given credentials are valid, and those of the user of the connected session.

@@ -41,7 +41,9 @@ func Parse(args []string) (command string, flags []string, _ error) {
 	if err != nil {
 		return "", nil, err
 	}
-	args, _ = expandArguments(parser.Model, p)
+	if args, _, err = expandArguments(parser.Model, p); err != nil {
+		return "", nil, err
+	}
 	kctx, err := parser.Parse(args)
 	if stopped, ok := errors.AsType[*kong.ParseError](err); ok && errors.Is(err, errShown) {
 		kctx = stopped.Context

@@ -64,7 +64,7 @@ func TestTerminalOutput(t *testing.T) {
 		{"stream create demo", "Created stream demo"},
 		{"topic create demo orders 3 --retention 7d --durability persisted", "Created topic demo/orders (3 partitions)"},
 		{"topic update demo orders --retention 90days", "Updated topic demo/orders: message expiry is 90days now, was 7days"},
-		{"message send demo orders -p 1 a b", "Sent 2 messages to demo/orders: partition 1 at offsets 0 to 1"},
+		{"message send demo orders -p 1 a b", "Sent 2 records to demo/orders: partition 1 at offsets 0 to 1"},
 		{"consumer-group create demo orders billing", "Created consumer group billing on demo/orders"},
 		{"consumer reset demo orders billing --last", "Reset group billing on demo/orders (3 partitions)"},
 		{"message send demo nope a", "Error: topic demo/nope not found\n" +
@@ -74,6 +74,9 @@ func TestTerminalOutput(t *testing.T) {
 		if got := run("whippet", c[0]); got != c[1]+"\n" {
 			t.Errorf("%s:\n%swant\n%s", c[0], got, c[1])
 		}
+	}
+	if got, want := run("whippet", "g list -l list"), "billing|iggy|-|-|-|0|0|demo.orders\n"; got != want {
+		t.Errorf("group list:\n%swant\n%s", got, want)
 	}
 	details := strings.Join(strings.Fields(run("whippet", "topic get demo orders")), " ")
 	for _, want := range []string{"| Message expiry | 90days |", "| Durability | persisted |", "| Offset durability | "} {
@@ -97,11 +100,11 @@ func TestTerminalConfirmation(t *testing.T) {
 	path := searchPath(t) // it may build the binary, which must not count against a terminal's deadline
 	const declined = " [y/N] Error: canceled; nothing was deleted\n"
 	for _, c := range []struct{ command, answer, want string }{
-		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 messages)?" + declined},
-		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 messages)?" + declined},
-		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 messages)? [y/N] \nError: canceled; nothing was deleted\n"},
-		{"exec sh " + goRun + " topic purge s t", "n\n", "Purge topic s/t (2 messages)?" + declined},
-		{"exec whippet topic purge s t", "y\n", "Purge topic s/t (2 messages)? [y/N] Purged topic s/t\n"},
+		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 records)?" + declined},
+		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 records)?" + declined},
+		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 records)? [y/N] \nError: canceled; nothing was deleted\n"},
+		{"exec sh " + goRun + " topic purge s t", "n\n", "Purge topic s/t (2 records)?" + declined},
+		{"exec whippet topic purge s t", "y\n", "Purge topic s/t (2 records)? [y/N] Purged topic s/t\n"},
 		{"exec whippet partition delete s t 1 --yes", "", "Deleted 1 partition from s/t\n"},
 		{"whippet consumer-group delete s t g; exit", "", "Deleted consumer group g on s/t\n"}, // a script that inherits the terminal
 		// A script that gives the command its own process group, in which reading the terminal would suspend it.

@@ -76,7 +76,7 @@ func (c *tierStatusCmd) print(inv *invocation, store *wire.ObjectStoreStatus, to
 		}
 	}
 	if unavailable > 0 {
-		return fmt.Errorf("the status omits %s without a reachable primary", plural(unavailable, "partition"))
+		return fmt.Errorf("the status omits %s without a reachable leader", plural(unavailable, "partition"))
 	}
 	return nil
 }

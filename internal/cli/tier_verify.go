@@ -27,7 +27,7 @@ func (*tierVerifyCmd) Help() string {
 	return "A node reads the footer of each object, which finds missing, archived and truncated objects. " +
 		"Those whose segments are still local are then uploaded again. " +
 		"The exit code is 1 if an object is missing or corrupt, or could not be checked.\n\n" +
-		"If an object cannot be restored, --give-up turns its offsets into a gap, and keeps all other messages. It cannot be undone."
+		"If an object cannot be restored, --give-up turns its offsets into a gap, and keeps all other records. It cannot be undone."
 }
 
 // verifiedObjects is the result for a whole partition.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/internal/units"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -337,7 +338,7 @@ func (s *screen) show(v *topView) {
 		s.history = s.history[max(0, len(s.history)-pastRates):]
 	}
 	if s.file == nil {
-		for _, l := range append(v.lines(s.history, math.MaxInt), "") {
+		for _, l := range append(v.lines(s.inv.out, s.history, math.MaxInt), "") {
 			s.inv.out.Line("%s", l)
 		}
 		return
@@ -348,7 +349,7 @@ func (s *screen) show(v *topView) {
 	}
 	var b strings.Builder
 	b.WriteString("\x1b[H")
-	lines := v.lines(s.history, height-1)
+	lines := v.lines(s.inv.out, s.history, height-1)
 	for _, l := range lines[:min(len(lines), height-1)] {
 		b.WriteString(lipgloss.NewStyle().MaxWidth(width).Render(l) + "\x1b[K\n")
 	}
@@ -357,7 +358,7 @@ func (s *screen) show(v *topView) {
 }
 
 // lines are the picture for people, in a height.
-func (v *topView) lines(history []float64, height int) []string {
+func (v *topView) lines(p *output.Printer, history []float64, height int) []string {
 	stored := fmt.Sprintf("Commit p50 %9s", took(v.Median))
 	if v.Slow != nil {
 		stored += "     p99 " + took(v.Slow)
@@ -371,13 +372,13 @@ func (v *topView) lines(history []float64, height int) []string {
 		fmt.Sprintf("Received   %9s/s   %s", amount(v.Received), blocks(history)),
 		fmt.Sprintf("Delivered  %9s/s", amount(v.Delivered)),
 		stored,
-		lag,
+		p.Terms(lag),
 	)
 	if v.Queues != nil {
-		out = append(out, v.Queues.line())
+		out = append(out, p.Terms(v.Queues.line()))
 	}
 	table := func(header []string, rows [][]string, from, to int) {
-		out = append(append(out, ""), strings.Split(output.Columns(header, rows, from, to), "\n")...)
+		out = append(append(out, ""), strings.Split(output.Columns(p.Header(header...), rows, from, to), "\n")...)
 	}
 	if v.Nodes != nil {
 		var rows [][]string
@@ -408,8 +409,11 @@ func (v *topView) lines(history []float64, height int) []string {
 	var rows [][]string
 	for _, t := range v.Topics[:min(fit, len(v.Topics))] {
 		name := strings.ReplaceAll(output.Escape(t.Stream+"/"+t.Topic), "\n", " ")
+		if p.KafkaTerms && t.Stream == metadata.KafkaStream {
+			name = strings.TrimPrefix(name, t.Stream+"/")
+		}
 		if t.Leaderless > 0 {
-			name += fmt.Sprintf(" (%s without a primary)", plural(uint32(t.Leaderless), "partition"))
+			name += fmt.Sprintf(p.Terms(" (%s without a primary)"), plural(uint32(t.Leaderless), "partition"))
 		}
 		rows = append(rows, []string{amount(t.Appended), whole(t.Messages), size(t.Bytes), whole(t.Lag), name})
 	}

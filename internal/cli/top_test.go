@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,7 +37,7 @@ func TestTop(t *testing.T) {
 			Groups: []wire.GroupActivity{{Name: "g", Behind: 7}, {Name: "h", Behind: 1}}},
 		{ID: 4, Name: "headless", Readable: true, Primaries: []uint32{0, wire.NoNode}},
 	}}}
-	got := strings.Join(compare(&looks[0], &looks[1]).lines([]float64{0, 525, 1050}, 17), "\n")
+	got := strings.Join(compare(&looks[0], &looks[1]).lines(&output.Printer{}, []float64{0, 525, 1050}, 17), "\n")
 	want := `Whippet: c is unreachable (reported by a)
 
 Received        1050/s   ▁▅█

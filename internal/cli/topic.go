@@ -22,19 +22,19 @@ import (
 // topicCmd groups the commands about topics.
 type topicCmd struct {
 	Create topicCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a topic."`
-	Delete topicDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a topic and all its messages."`
+	Delete topicDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete topics with all their records."`
 	Update topicUpdateCmd `cmd:"" name:"update" aliases:"u" help:"Change a topic's name, retention, size limit, replication factor or other options."`
 	Get    topicGetCmd    `cmd:"" name:"get" aliases:"g" help:"Show a topic."`
-	List   topicListCmd   `cmd:"" name:"list" aliases:"l,ls" help:"List all topics by their Kafka names, or the topics of a stream."`
+	List   topicListCmd   `cmd:"" name:"list" aliases:"l,ls" help:"List the topics."`
 	Purge  topicPurgeCmd  `cmd:"" name:"purge" aliases:"p" help:"Delete all messages and committed offsets of a topic."`
 
-	Describe      topicDescribeCmd      `cmd:"" name:"describe" help:"Show a topic's Kafka configs, and each partition's leader, replicas and offsets."`
-	AlterConfig   topicAlterConfigCmd   `cmd:"" name:"alter-config" help:"Set or delete a topic's Kafka configs."`
+	Describe      topicDescribeCmd      `cmd:"" name:"describe" help:"Show configs, leaders, replicas and offsets."`
+	AlterConfig   topicAlterConfigCmd   `cmd:"" name:"alter-config" help:"Change a topic's configs or replication factor."`
 	AddPartitions topicAddPartitionsCmd `cmd:"" name:"add-partitions" help:"Add partitions to a topic."`
 	TrimPrefix    topicTrimCmd          `cmd:"" name:"trim-prefix" aliases:"trim" help:"Delete a topic's records before an offset."`
 
-	Produce topicProduceCmd `cmd:"" name:"produce" help:"Send the lines of standard input as records, with keys and headers."`
-	Consume topicConsumeCmd `cmd:"" name:"consume" help:"Print records as JSON lines or in a format, and wait for new ones."`
+	Produce topicProduceCmd `cmd:"" name:"produce" help:"Send the lines of standard input as records."`
+	Consume topicConsumeCmd `cmd:"" name:"consume" help:"Print records, alone or as a member of a group."`
 }
 
 // topicLimits are what create and update both take.
@@ -101,21 +101,16 @@ type topicCreateCmd struct {
 	topicLimits      `embed:""`
 	factorFlag       `embed:""`
 	tieringFlags     `embed:""`
-	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a send is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
+	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
 	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
 	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\") or Kafka config. Repeatable."`
 
-	PartitionsFlag *int32      `name:"partitions" placeholder:"N" help:"Number of partitions; -p N with a Kafka name. Default: the server's kafka.default_partitions."`
-	Replicas       *int32      `name:"replicas" short:"r" placeholder:"N" help:"Same as --replication-factor."`
-	Configs        optionPairs `name:"topic-config" short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"Same as --set."`
-	IfNotExists    bool        `name:"if-not-exists" help:"Succeed if a topic with the Kafka name exists."`
-	DryRun         bool        `name:"dry-run" aliases:"dry" help:"Check a topic with a Kafka name without creating it."`
-}
-
-// Help is the long description of the command.
-func (*topicCreateCmd) Help() string {
-	return "Name the topic as Kafka's clients do, or by a stream and a name:\n\n" +
-		"  whippet topic create orders -p 6 -c retention.ms=7d\n  whippet topic create shop orders 6 --retention 7d"
+	PartitionsFlag *int32      `name:"partitions" placeholder:"N" help:"Number of partitions; also -p N. Default: the server's kafka.default_partitions."`
+	Replicas       *int32      `name:"replicas" short:"r" placeholder:"N" help:"Replication factor. Default: three, or all nodes if there are fewer."`
+	Configs        optionPairs `name:"topic-config" short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"Set a config, such as retention.ms=7d or cleanup.policy=compact. Repeatable."`
+	IfNotExists    bool        `name:"if-not-exists" help:"Succeed if the topic exists."`
+	DryRun         bool        `name:"dry-run" aliases:"dry" help:"Check the topic without creating it."`
+	topicsFlag     `embed:""`
 }
 
 // Run creates the topic.
@@ -143,7 +138,10 @@ func (c *topicCreateCmd) Run(inv *invocation) error {
 	}
 	options = c.options(inv.alignSegmentSize(options), compression, expiry, size)
 	if byKafkaName {
-		return c.createByKafkaName(inv, options)
+		if len(c.Topics) == 0 {
+			c.Topics = nameList{c.Stream.text}
+		}
+		return c.createByKafkaNames(inv, options)
 	}
 	return c.createInStream(inv, options, compression, expiry, size)
 }
@@ -232,30 +230,6 @@ func limitOptions(o wire.Options, compression wire.CompressionAlgorithm, expiry,
 		o = o.Set(wire.OptMaxTopicSize, wire.Uint64Value(size))
 	}
 	return o
-}
-
-type topicDeleteCmd struct {
-	topicArgs   `embed:""`
-	confirmFlag `embed:""`
-}
-
-// Run deletes the topic.
-func (c *topicDeleteCmd) Run(inv *invocation) error {
-	inv.out.Executing("delete topic with ID: %s in stream with ID: %s", c.Topic, c.Stream)
-	conn, err := inv.connect()
-	if err != nil {
-		return err
-	}
-	if err := c.confirmTopic(inv, "Delete", c.topicArgs); err != nil {
-		return err
-	}
-	if err := conn.DeleteTopic(inv.ctx, c.Stream.name(), c.Topic.name()); err != nil {
-		return failed(err, "delete %s", c.topicArgs)
-	}
-	inv.out.Result(deleted{Deleted: true, Stream: c.Stream.String(), Topic: c.Topic.String()},
-		"Deleted topic "+c.path(),
-		"Topic with ID: %s in stream with ID: %s deleted", c.Topic, c.Stream)
-	return nil
 }
 
 type topicUpdateCmd struct {
@@ -544,14 +518,15 @@ func (inv *invocation) expiryText(us uint64) string {
 }
 
 type topicListCmd struct {
-	Stream   ident `arg:"" optional:"" name:"stream" help:"Stream ID or name. Default: all topics, by their Kafka names."`
-	listMode `embed:""`
+	Stream    ident `arg:"" optional:"" name:"stream" help:"Stream ID or name. Default: all topics, by their Kafka names."`
+	regexFlag `embed:""`
+	listMode  `embed:""`
 }
 
 // Run lists the topics.
 func (c *topicListCmd) Run(inv *invocation) error {
 	if c.Stream.text == "" {
-		return inv.listKafkaTopics(c.list())
+		return inv.listKafkaTopics(c.Regex, c.list())
 	}
 	inv.out.Executing("list topics from stream with ID: %s in %s mode", c.Stream, c.Mode)
 	conn, err := inv.connect()

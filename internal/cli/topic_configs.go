@@ -22,6 +22,24 @@ type topicAlterConfigCmd struct {
 	Append        optionPairs `name:"append" sep:"none" placeholder:"KEY=VALUE" help:"Add an item to a list, such as cleanup.policy=compact. Repeatable."`
 	Subtract      optionPairs `name:"subtract" sep:"none" placeholder:"KEY=VALUE" help:"Remove an item from a list. Repeatable."`
 	DryRun        bool        `name:"dry-run" aliases:"dry" help:"Check the changes without making them."`
+	Factor        *uint32     `name:"replication-factor" placeholder:"N" help:"Change the number of replicas. It cannot be combined with other flags."`
+}
+
+// changeFactor is a request of its own, so it could not be applied together with configs, all or none.
+func (c *topicAlterConfigCmd) changeFactor(inv *invocation) error {
+	if other := inv.given.first([]string{"set", "delete", "append", "subtract", "dry-run"}); other != "" {
+		return badUsage("--replication-factor and --%s are mutually exclusive", other)
+	}
+	t, err := c.resolve(inv)
+	if err == nil {
+		err = inv.pin(t.object())
+	}
+	if err != nil {
+		return err
+	}
+	inv.out.Unannounced = true
+	unchanged := topicLimits{Compression: "none", MaxSize: "server_default"}
+	return (&topicUpdateCmd{topicArgs: t, topicLimits: unchanged, factorFlag: factorFlag{c.Factor}}).Run(inv)
 }
 
 type alteredView struct {
@@ -32,6 +50,9 @@ type alteredView struct {
 
 // Run changes the configs, all or none.
 func (c *topicAlterConfigCmd) Run(inv *invocation) error {
+	if c.Factor != nil {
+		return c.changeFactor(inv)
+	}
 	changes, err := c.changes()
 	if err != nil {
 		return err
@@ -149,9 +170,9 @@ func (inv *invocation) canConfigure(conn *client.Client, configs []wire.ConfigCh
 	return nil
 }
 
-// createByKafkaName creates the topic that the first argument names. options has those of --set, --replication-factor and the limits.
-func (c *topicCreateCmd) createByKafkaName(inv *invocation, options wire.Options) error {
-	q := wire.ConfigureKafkaTopic{Name: c.Stream.text, Create: true, DryRun: c.DryRun}
+// createByKafkaNames creates each of c.Topics that it can. options has those of --set, --replication-factor and the limits.
+func (c *topicCreateCmd) createByKafkaNames(inv *invocation, options wire.Options) error {
+	q := wire.ConfigureKafkaTopic{Create: true, DryRun: c.DryRun}
 	if c.Partitions != nil {
 		if q.PartitionsCount = *c.Partitions; q.PartitionsCount == 0 {
 			return badUsage("a topic with a Kafka name needs at least 1 partition")
@@ -174,6 +195,13 @@ func (c *topicCreateCmd) createByKafkaName(inv *invocation, options wire.Options
 	if err != nil {
 		return err
 	}
+	return forEach(inv.ctx, c.Topics, func(name string) error {
+		q.Name = name
+		return c.createOne(inv, conn, q)
+	})
+}
+
+func (c *topicCreateCmd) createOne(inv *invocation, conn *client.Client, q wire.ConfigureKafkaTopic) error {
 	t, err := conn.ConfigureKafkaTopic(inv.ctx, q)
 	switch {
 	case errors.Is(err, wire.ErrTopicNameAlreadyExists) && c.IfNotExists:

@@ -8,7 +8,11 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
@@ -17,21 +21,23 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// topicConsumeCmd prints the records of a topic. It commits nothing.
+// topicConsumeCmd prints the records of topics. It commits offsets only with --group.
 type topicConsumeCmd struct {
-	kafkaTopicArg `embed:""`
-	Offset        string       `name:"offset" short:"o" default:"start" placeholder:"RANGE" help:"Where to start in each partition: start (the default), end, N, +N after the start, -N before the end, or @TIME. Add :END to stop before that, as in 10:20, :end or @-1h:end."`
-	Num           uint64       `name:"num" short:"n" aliases:"max-messages" placeholder:"N" help:"Stop after N records."`
-	Partitions    partitionIDs `name:"partitions" short:"p" aliases:"partition" placeholder:"ID" help:"Read only these partitions."`
-	Format        string       `name:"format" short:"f" xor:"format" placeholder:"FORMAT" help:"json (the default), or a format such as '%p %o %k %v\\n'."`
-	ValuesOnly    bool         `name:"values-only" xor:"format" help:"Print each value on a line, like --format '%v\\n'."`
-	Raw           bool         `name:"raw" help:"Do not decode keys and values that have a schema id."`
-	FromBeginning bool         `name:"from-beginning" help:"Accepted for users of Kafka's console consumer; it is the default."`
+	kafkaTopicArg  `embed:""`
+	topicSelection `embed:""`
+	Group          *string      `name:"group" short:"g" placeholder:"GROUP" help:"Join this group: share the partitions with its members, resume at its offsets, and commit what is printed."`
+	Offset         string       `name:"offset" short:"o" default:"start" placeholder:"RANGE" help:"Where to start in each partition: start (the default), end, N, +N after the start, -N before the end, or @TIME. Add :END to stop before that, as in 10:20, :end or @-1h:end."`
+	Num            uint64       `name:"num" short:"n" aliases:"max-messages" placeholder:"N" help:"Stop after N records."`
+	Partitions     partitionIDs `name:"partitions" short:"p" aliases:"partition" placeholder:"ID" help:"Read only these partitions."`
+	Format         string       `name:"format" short:"f" xor:"format" placeholder:"FORMAT" help:"json (the default), or a format such as '%p %o %k %v\\n'."`
+	ValuesOnly     bool         `name:"values-only" xor:"format" help:"Print each value on a line, like --format '%v\\n'."`
+	Raw            bool         `name:"raw" help:"Do not decode keys and values that have a schema id."`
+	FromBeginning  bool         `name:"from-beginning" help:"Accepted for users of Kafka's console consumer; it is the default."`
 }
 
 // Help describes the formats.
 func (c *topicConsumeCmd) Help() string {
-	return `Waits for new records until Ctrl-C, unless --num or the end of --offset is reached. Joins no group and commits no offset.
+	return `Waits for new records until Ctrl-C, unless --num or the end of --offset is reached. Commits offsets only with --group.
 
 A format has %k and %v (key and value; add {hex}, {base64} or {raw} for the bytes as they were sent), %K and %V (their lengths, -1 for null),
 %t (topic), %p (partition), %o (offset), %d (timestamp in milliseconds, or %d{rfc3339}), %H (number of headers), %h{%k=%v } (each header),
@@ -59,40 +65,72 @@ func (c *topicConsumeCmd) Run(inv *invocation) (err error) {
 	if c.FromBeginning && wanted.from != (bound{kind: afterStart}) {
 		return badUsage("--from-beginning contradicts --offset %s", c.Offset)
 	}
+	if err := c.checkGroup(inv, wanted); err != nil {
+		return err
+	}
 	printer, err := c.newPrinter(inv)
 	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, printer.close()) }()
-	conn, err := inv.connect()
+	names, err := c.selectNames(inv, c.Name)
 	if err != nil {
 		return err
 	}
-	t, err := conn.KafkaTopic(inv.ctx, c.Name)
-	if err != nil {
-		return inv.kafkaTopicFailed(err, "find", c.Name)
-	}
-	spans, err := c.findSpans(inv.ctx, conn, t, wanted)
-	if err != nil {
-		return failed(err, "consume %s", c.Name)
-	}
-	filter := newRangeFilter(wanted, spans)
-	if filter.waits() {
-		return c.follow(inv, argsOf(t), filter, printer)
-	}
-	for _, id := range slices.Sorted(maps.Keys(spans)) {
-		if err := c.readPartition(inv, argsOf(t), id, filter, printer); err != nil {
-			return failed(err, "consume partition %d of %s", id, c.Name)
+	topics := make([]*wire.KafkaTopic, len(names))
+	for i, name := range names {
+		if topics[i], err = inv.conn.KafkaTopic(inv.ctx, name); err != nil {
+			return inv.kafkaTopicFailed(err, "find", name)
 		}
 	}
-	return nil
+	if c.Group != nil {
+		return c.consumeInGroup(inv, names, wanted.from, printer)
+	}
+	return c.consumeAlone(inv, topics, wanted, printer)
+}
+
+// consumeAlone prints the topics whose range is complete one after the other, and then follows the others together.
+func (c *topicConsumeCmd) consumeAlone(inv *invocation, topics []*wire.KafkaTopic, wanted offsetRange, printer *recordPrinter) error {
+	filters := make([]*rangeFilter, len(topics))
+	for i, t := range topics {
+		spans, err := c.findSpans(inv.ctx, inv.conn, t, wanted)
+		if err != nil {
+			return failed(err, "consume %s", t.Name)
+		}
+		filters[i] = newRangeFilter(wanted, spans)
+	}
+	for i, t := range topics {
+		if filters[i].waits() {
+			continue
+		}
+		for _, id := range slices.Sorted(maps.Keys(filters[i].open)) {
+			if err := c.readPartition(inv, argsOf(t), id, filters[i], printer); err != nil {
+				return failed(err, "consume partition %d of %s", id, t.Name)
+			}
+		}
+	}
+	ctx, stop := context.WithCancel(inv.ctx)
+	defer stop()
+	followers, ctx := errgroup.WithContext(ctx)
+	for i, t := range topics {
+		if filters[i].waits() && !printer.full() {
+			followers.Go(func() error {
+				err := cmp.Or(printer.flush(), c.follow(ctx, inv, argsOf(t), filters[i], printer), printer.flush())
+				if printer.full() {
+					stop()
+				}
+				return err
+			})
+		}
+	}
+	return followers.Wait()
 }
 
 // readPartition prints a span that has been written completely. It polls directly, because a consumer would wait forever for records
 // that are deleted in the meantime.
 func (c *topicConsumeCmd) readPartition(inv *invocation, t topicArgs, id uint32, filter *rangeFilter, printer *recordPrinter) error {
 	s := filter.open[id]
-	for next := s.next; filter.isOpen(id) && !c.enough(printer); {
+	for next := s.next; filter.isOpen(id) && !printer.full(); {
 		polled, err := inv.conn.Poll(inv.ctx, client.PollRequest{
 			Stream: t.Stream.name(), Topic: t.Topic.name(), Partition: id, Strategy: wire.FromOffset(next),
 			Count: uint32(min(s.end-next, consumeBatch)),
@@ -109,8 +147,8 @@ func (c *topicConsumeCmd) readPartition(inv *invocation, t topicArgs, id uint32,
 			return nil
 		}
 		for m := range polled.Messages() {
-			if next = m.Offset + 1; err == nil && !c.enough(printer) && filter.admit(&m) {
-				err = printer.print(&m)
+			if next = m.Offset + 1; err == nil && !printer.full() && filter.admit(&m) {
+				err = printer.print(t.path(), id, m.Offset, kafkarecord.Decode(&m.MessageView))
 			}
 		}
 		if polled.Release(); err != nil {
@@ -120,12 +158,8 @@ func (c *topicConsumeCmd) readPartition(inv *invocation, t topicArgs, id uint32,
 	return nil
 }
 
-func (c *topicConsumeCmd) enough(printer *recordPrinter) bool {
-	return c.Num > 0 && printer.count >= c.Num
-}
-
 // follow prints the records of all partitions as they arrive.
-func (c *topicConsumeCmd) follow(inv *invocation, topic topicArgs, filter *rangeFilter, printer *recordPrinter) error {
+func (c *topicConsumeCmd) follow(ctx context.Context, inv *invocation, topic topicArgs, filter *rangeFilter, printer *recordPrinter) error {
 	options := []client.ConsumerOption{client.CommitManually()}
 	if len(c.Partitions) > 0 || filter.to.kind != unbounded {
 		options = append(options, client.WithPartitions(slices.Sorted(maps.Keys(filter.open))...))
@@ -140,32 +174,32 @@ func (c *topicConsumeCmd) follow(inv *invocation, topic topicArgs, filter *range
 		consumer.Seek(id, s.next)
 	}
 	var last error
-	for m, err := range consumer.Messages(inv.ctx) {
+	for m, err := range consumer.Messages(ctx) {
 		if last != nil { // the iteration went on, so the error is transient
 			_, _ = fmt.Fprintf(inv.Stderr, "%s; retrying.\n", output.Escape(last.Error()))
 		}
 		if last = err; err != nil {
-			if err := printer.buffer.Flush(); err != nil {
+			if err := printer.flush(); err != nil {
 				return err
 			}
 			continue
 		}
 		if filter.admit(&m) {
-			if err := printer.print(&m); err != nil {
+			if err := printer.print(topic.path(), m.Partition, m.Offset, kafkarecord.Decode(&m.MessageView)); err != nil {
 				return err
 			}
 		}
-		if filter.done() || c.enough(printer) {
+		if filter.done() || printer.full() {
 			return nil
 		}
 		if m.Offset >= m.CurrentOffset { // the partition has nothing more for now
-			if err := printer.buffer.Flush(); err != nil {
+			if err := printer.flush(); err != nil {
 				return err
 			}
 		}
 	}
-	if last != nil && inv.ctx.Err() == nil {
-		return failed(last, "consume %s", c.Name)
+	if last != nil && ctx.Err() == nil {
+		return failed(last, "consume %s", topic.path())
 	}
 	return nil
 }
@@ -263,8 +297,11 @@ func (f *rangeFilter) done() bool { return f.to.kind != unbounded && len(f.open)
 
 // recordPrinter writes records as JSON lines or in a format.
 type recordPrinter struct {
-	inv     *invocation
-	topic   string
+	inv   *invocation
+	limit uint64        // 0 = none
+	count atomic.Uint64 // of the records so far
+
+	mu      sync.Mutex     // each followed topic prints from its own goroutine
 	format  recordFormat   // nil = JSON
 	decoder *recordDecoder // nil with --raw
 	buffer  *bufio.Writer
@@ -272,11 +309,10 @@ type recordPrinter struct {
 	escape  func([]byte) []byte
 	line    []byte
 	warned  bool
-	count   uint64 // of the records so far
 }
 
 func (c *topicConsumeCmd) newPrinter(inv *invocation) (p *recordPrinter, err error) {
-	p = &recordPrinter{inv: inv, topic: c.Name, buffer: bufio.NewWriterSize(inv.out.W, 64<<10), escape: func(b []byte) []byte { return b }}
+	p = &recordPrinter{inv: inv, limit: c.Num, buffer: bufio.NewWriterSize(inv.out.W, 64<<10), escape: func(b []byte) []byte { return b }}
 	p.json = output.Printer{W: p.buffer, JSON: true}
 	if interactive(inv.Stdout) {
 		p.escape = func(b []byte) []byte { return []byte(output.Escape(payloadText(b))) }
@@ -302,15 +338,29 @@ func (c *topicConsumeCmd) newPrinter(inv *invocation) (p *recordPrinter, err err
 	return p, err
 }
 
-func (p *recordPrinter) print(m *client.Received) error {
-	if p.count++; p.inv.out.Quiet && !p.inv.out.JSON {
+// full reports whether --num is reached.
+func (p *recordPrinter) full() bool { return p.limit > 0 && p.count.Load() >= p.limit }
+
+func (p *recordPrinter) flush() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.buffer.Flush()
+}
+
+// print buffers a record, unless the printer is full.
+func (p *recordPrinter) print(topic string, partition uint32, offset uint64, raw kafkarecord.Record) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.full() {
 		return nil
 	}
-	r := consumed{topic: p.topic, partition: m.Partition, offset: m.Offset}
+	if p.count.Add(1); p.inv.out.Quiet && !p.inv.out.JSON {
+		return nil
+	}
+	r := consumed{topic: topic, partition: partition, offset: offset}
 	if p.decoder != nil {
-		r.Record = p.decoder.decode(&m.MessageView)
+		r.Record = p.decoder.Decode(p.inv.ctx, raw)
 	} else {
-		raw := kafkarecord.Decode(&m.MessageView)
 		r.Record = recordview.Record{Record: raw, KeyField: recordview.Plain(raw.Key), ValueField: recordview.Plain(raw.Value)}
 	}
 	if p.format == nil {
@@ -321,7 +371,7 @@ func (p *recordPrinter) print(m *client.Received) error {
 		decodes := func(part formatPart) bool { return part.verb == verb && part.text == "" }
 		if f.Err != nil && !p.warned && slices.ContainsFunc(p.format, decodes) {
 			p.warned = true // once: a JSON line has the reason for each record
-			p.inv.warn("partition %d, offset %d has schema %v and is printed as bytes: %v", m.Partition, m.Offset, f.Schema, f.Err)
+			p.inv.warn("partition %d, offset %d has schema %v and is printed as bytes: %v", partition, offset, f.Schema, f.Err)
 		}
 	}
 	p.line = p.format.append(p.line[:0], &r, p.escape)

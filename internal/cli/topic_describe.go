@@ -16,7 +16,7 @@ import (
 )
 
 // listKafkaTopics lists all topics by their Kafka names. It needs no statistics, so it works while partitions are offline.
-func (inv *invocation) listKafkaTopics(list bool) error {
+func (inv *invocation) listKafkaTopics(names pattern, list bool) error {
 	conn, err := inv.connect()
 	if err != nil {
 		return err
@@ -25,10 +25,13 @@ func (inv *invocation) listKafkaTopics(list bool) error {
 	if err != nil {
 		return failed(needsKafkaNames(err), "list the topics of all streams")
 	}
+	topics = slices.DeleteFunc(topics, func(t wire.KafkaTopic) bool { return !names.matches(t.Name) })
 	sheet := output.Sheet{
 		Header: []string{"Name", "Partitions", "Replicas"}, Doc: schema.KafkaTopicsOf(&wire.KafkaTopics{Topics: topics}), List: list,
 	}
-	if inv.out.Terse {
+	if inv.out.Terse && names.given() {
+		sheet.None = "No topic's whole name matches. Write .* for any text."
+	} else if inv.out.Terse {
 		sheet.None = "No topics. Create one with \"whippet topic create NAME\"."
 	}
 	for _, t := range topics {
@@ -39,19 +42,24 @@ func (inv *invocation) listKafkaTopics(list bool) error {
 }
 
 type topicDescribeCmd struct {
-	kafkaTopicArg `embed:""`
-	All           bool `name:"all" short:"a" help:"Also list the configs that are not set and have no effect, and describe each config."`
+	kafkaTopicArg  `embed:""`
+	topicSelection `embed:""`
+	All            bool `name:"all" short:"a" help:"Also list the configs that are not set and have no effect, and describe each config."`
 }
 
-// Run shows the topic's summary, configs and partitions.
+// Run shows each topic's summary, configs and partitions.
 func (c *topicDescribeCmd) Run(inv *invocation) error {
-	conn, err := inv.connect()
+	names, err := c.selectNames(inv, c.Name)
 	if err != nil {
 		return err
 	}
-	t, err := conn.DescribeKafkaTopic(inv.ctx, c.Name)
+	return forEach(inv.ctx, names, func(name string) error { return c.describe(inv, name) })
+}
+
+func (c *topicDescribeCmd) describe(inv *invocation, name string) error {
+	t, err := inv.conn.DescribeKafkaTopic(inv.ctx, name)
 	if err != nil {
-		return inv.kafkaTopicFailed(err, "describe", c.Name)
+		return inv.kafkaTopicFailed(err, "describe", name)
 	}
 	v := schema.KafkaTopicDetailsOf(t)
 	rows := [][]string{
@@ -63,12 +71,27 @@ func (c *topicDescribeCmd) Run(inv *invocation) error {
 	} else if t.Mirror != "" {
 		rows = append(rows, []string{"Mirror", fmt.Sprintf("%s (%s, read-only)", t.Mirror, t.MirrorState)})
 	}
+	if inv.out.Terse && !inv.out.JSON && !slices.ContainsFunc(v.Partitions, func(p schema.KafkaPartition) bool { return p.Start == nil }) {
+		rows = append(rows, inv.storageRows(argsOf(t))...)
+	}
 	inv.out.Details("Property", "Value", rows, v)
 	if !inv.out.JSON {
 		inv.out.Sheet(configSheet(v.Configs, c.All))
 		inv.out.Sheet(kafkaPartitionSheet(v.Partitions))
 	}
 	return nil
+}
+
+// storageRows returns what Kafka's configs do not tell, as far as the user may see it: the durability, and who delays retention.
+func (inv *invocation) storageRows(topic topicArgs) (rows [][]string) {
+	if t, err := inv.conn.Topic(inv.ctx, topic.Stream.name(), topic.Topic.name()); err == nil {
+		rows = durabilityRows(slices.Concat(t.Options, t.Derived))
+	}
+	held, _ := heldBack(inv.ctx, inv.conn, topic)
+	for _, h := range held {
+		rows = append(rows, []string{"Held back", h.String()})
+	}
+	return rows
 }
 
 func configSheet(configs []schema.KafkaConfig, all bool) output.Sheet {

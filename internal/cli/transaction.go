@@ -192,8 +192,8 @@ type transactionAbortCmd struct {
 
 // Help says what happens to the producer.
 func (*transactionAbortCmd) Help() string {
-	return "The messages and offsets of the transaction are discarded. Its producer gets a fatal error and must be restarted. " +
-		"A Flink job loses the messages of a transaction that belongs to a completed checkpoint."
+	return "The records and offsets of the transaction are discarded. Its producer gets a fatal error and must be restarted. " +
+		"A Flink job loses the records of a transaction that belongs to a completed checkpoint."
 }
 
 // Run aborts the transaction that is open now, even if another has begun by the time that the user confirms.

@@ -30,7 +30,7 @@ func (c *transactionBlockedCmd) Run(inv *invocation) error {
 		return failed(needsKafkaNames(err), "list the blocked partitions")
 	}
 	if blocked.Unavailable > 0 {
-		if err = fmt.Errorf("could not check %s: no primary is reachable", plural(blocked.Unavailable, "partition")); blocked.Total == 0 {
+		if err = fmt.Errorf("could not check %s: no leader is reachable", plural(blocked.Unavailable, "partition")); blocked.Total == 0 {
 			return err
 		}
 	}

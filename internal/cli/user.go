@@ -21,6 +21,7 @@ type userCmd struct {
 	Status      userStatusCmd      `cmd:"" name:"status" aliases:"s" help:"Activate or deactivate a user."`
 	Password    userPasswordCmd    `cmd:"" name:"password" aliases:"pwd" help:"Change a user's password."`
 	Permissions userPermissionsCmd `cmd:"" name:"permissions" aliases:"p" help:"Replace a user's permissions. Without any, remove all."`
+	Token       patCmd             `cmd:"" name:"token" help:"Create, list and delete your access tokens."`
 }
 
 // permissionFlags are the two ways to name permissions.
@@ -58,18 +59,24 @@ func parseStatus(s string) wire.UserStatus {
 }
 
 type userCreateCmd struct {
-	Username        string `arg:"" name:"username" help:"Username, 3 to 50 bytes; 1 to 255 for an inactive user."`
-	Password        string `arg:"" optional:"" name:"password" help:"Password, 3 to 100 bytes. Omit it with --user-status inactive to revoke a certificate or token before its first login."`
-	Status          string `name:"user-status" short:"u" enum:"active,inactive" default:"active" help:"active or inactive."`
+	Username        string  `arg:"" name:"username" help:"Username, 3 to 50 bytes; 1 to 255 for an inactive user."`
+	Password        *string `arg:"" optional:"" name:"password" help:"Password, 3 to 100 bytes. Default: a prompt, or standard input. None is needed with --user-status inactive, which revokes a certificate or token before its first login."`
+	Status          string  `name:"user-status" short:"u" enum:"active,inactive" default:"active" help:"active or inactive."`
 	permissionFlags `embed:""`
 }
 
+// Help says how the user gets access.
+func (*userCreateCmd) Help() string { return `Give the user access with "whippet acl add".` }
+
 // Run creates the user.
 func (c *userCreateCmd) Run(inv *invocation) error {
-	if c.Password == "" && parseStatus(c.Status) == wire.UserActive {
-		return badUsage(`expected "<password>"`)
+	var password string
+	active := parseStatus(c.Status) == wire.UserActive
+	if c.Password != nil {
+		if password = *c.Password; password == "" && active { // as from an unset variable
+			return errNoPassword
+		}
 	}
-	inv.warnOfStray(c.Password)
 	if _, err := c.parse(inv.unasked()); err != nil {
 		return err
 	}
@@ -82,8 +89,14 @@ func (c *userCreateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if password == "" && active {
+		if password, err = inv.newPassword(c.Username); err != nil {
+			return err
+		}
+	}
+	inv.warnOfStray(password)
 	u, err := conn.CreateUser(inv.ctx, wire.CreateUser{
-		Username: c.Username, Password: c.Password, Status: parseStatus(c.Status), Permissions: p,
+		Username: c.Username, Password: password, Status: parseStatus(c.Status), Permissions: p,
 	})
 	if err != nil {
 		return failed(err, "create user %q", c.Username)

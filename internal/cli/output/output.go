@@ -17,6 +17,7 @@ type Printer struct {
 	Terse bool      // a person reads the output: no announcements, and short results
 	// Unannounced omits the announcements and shortens the results like Terse, but keeps the tables of scripts.
 	Unannounced bool
+	KafkaTerms  bool // see Terms
 
 	err     error
 	missing bool

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const kafkaListenerAdvice = "A group is joined through a Kafka listener. Name it with --brokers, or pass an application's settings " +
+	"with --command-config."
+
+// openKafkaClient returns a Kafka client with the user and the TLS settings of the open connection. The caller closes it.
+func (inv *invocation) openKafkaClient(more ...kgo.Opt) (*kgo.Client, error) {
+	info, err := inv.conn.ClusterInfo(inv.ctx, wire.GetClusterInfo{})
+	if err != nil {
+		return nil, failed(needsKafkaNames(err), "find the Kafka listeners")
+	}
+	var seeds []string
+	for _, n := range info.Nodes {
+		if address := n.KafkaAddress(); address != "" {
+			seeds = append(seeds, address)
+		}
+	}
+	if len(seeds) == 0 {
+		return nil, &advisedError{"the cluster's main Kafka listener is off", kafkaListenerAdvice}
+	}
+	options, err := inv.kafkaLogin()
+	if err != nil {
+		return nil, err
+	}
+	options = append(options, kgo.SeedBrokers(seeds...))
+	if err := inv.checkKafkaCluster(options, info.ID); err != nil {
+		problem := failed(err, "use the Kafka listener %s", strings.Join(seeds, ", "))
+		return nil, cmp.Or[error](inv.ctx.Err(), &advisedError{problem.Error(), kafkaListenerAdvice})
+	}
+	return kgo.NewClient(append(options, more...)...)
+}
+
+func (inv *invocation) kafkaLogin() ([]kgo.Opt, error) {
+	o := inv.dialed
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, o.RequestTimeout)
+		defer cancel()
+		return (&client.TCPDialer{TLS: o.TLS}).Dial(ctx, address)
+	}
+	options := []kgo.Opt{kgo.ClientID(o.Name), kgo.Dialer(dial), kgo.DisableClientMetrics()}
+	user, err := inv.userName()
+	if user != "" {
+		auth := scram.Auth{User: user, Pass: cmp.Or(o.Token, o.Password)}
+		first := plain.Auth{User: user, Pass: auth.Pass}.AsMechanism()
+		options = append(options, kgo.SASL(first, auth.AsSha512Mechanism(), auth.AsSha256Mechanism()))
+	}
+	return options, err
+}
+
+// checkKafkaCluster fails unless the options lead to the cluster with this ID. Behind a tunnel or a port mapping, an advertised address
+// may belong to another one.
+func (inv *invocation) checkKafkaCluster(options []kgo.Opt, id string) error {
+	probe, err := kgo.NewClient(append([]kgo.Opt{kgo.RequestRetries(2)}, options...)...)
+	if err != nil {
+		return err
+	}
+	defer probe.Close()
+	ctx, cancel := context.WithTimeout(inv.ctx, inv.dialed.RequestTimeout)
+	defer cancel()
+	reply, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, probe)
+	if err == nil && (reply.ClusterID == nil || *reply.ClusterID != id) {
+		return fmt.Errorf("it does not belong to the cluster %s", id)
+	}
+	return err
+}
