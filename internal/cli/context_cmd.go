@@ -21,7 +21,7 @@ type contextCmd struct {
 	Delete contextDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a context."`
 
 	Status contextStatusCmd `cmd:"" name:"status" help:"Show where commands connect, and as which user."`
-	Login  loginCmd         `cmd:"" name:"login" help:"Log in, so that later commands need no password."`
+	Login  loginCmd         `cmd:"" name:"login" help:"Save a login for later commands. Not on a Kafka listener."`
 	Logout logoutCmd        `cmd:"" name:"logout" help:"End the saved login."`
 }
 

@@ -51,9 +51,9 @@ func (*contextStatusCmd) Run(inv *invocation) error {
 	return err
 }
 
-// userName returns the name with which the connection has logged in, or the owner of its token. It is empty without a login.
+// userName returns the name of the connection's user. It is empty without a login.
 func (inv *invocation) userName() (string, error) {
-	if inv.dialed.Token == "" {
+	if inv.dialed.Token == "" && inv.kafkaListener() == nil {
 		return inv.dialed.Username, nil
 	}
 	session, err := inv.conn.Session(inv.ctx)
@@ -61,8 +61,10 @@ func (inv *invocation) userName() (string, error) {
 		return "", err
 	}
 	u, err := inv.conn.User(inv.ctx, client.ID(session.UserID))
-	if err != nil {
-		return "", failed(err, "look up the token's user")
+	if concealed(err) && inv.kafkaListener() != nil {
+		return "", nil
+	} else if err != nil {
+		return "", failed(err, "look up the current user")
 	}
 	return u.Username, nil
 }

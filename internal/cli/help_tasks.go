@@ -120,8 +120,9 @@ var examples = []string{
 	"bench produce --brokers broker:9092 -u alice --partitions 6",
 	"bench consume --records 100000",
 
-	"context create prod --brokers broker:9092 --username alice",
-	"context create staging --command-config client.properties",
+	"context create prod --connect broker:8090 --username alice",
+	"context create app --command-config client.properties",
+	"context create dev --brokers localhost:9092",
 	"context use prod",
 	"context login 8h",
 	"context status",

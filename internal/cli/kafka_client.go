@@ -9,8 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
@@ -53,14 +51,16 @@ func (inv *invocation) kafkaLogin() ([]kgo.Opt, error) {
 		defer cancel()
 		return (&client.TCPDialer{TLS: o.TLS}).Dial(ctx, address)
 	}
-	options := []kgo.Opt{kgo.ClientID(o.Name), kgo.Dialer(dial), kgo.DisableClientMetrics()}
-	user, err := inv.userName()
-	if user != "" {
-		auth := scram.Auth{User: user, Pass: cmp.Or(o.Token, o.Password)}
-		first := plain.Auth{User: user, Pass: auth.Pass}.AsMechanism()
-		options = append(options, kgo.SASL(first, auth.AsSha512Mechanism(), auth.AsSha256Mechanism()))
+	login := inv.kafkaListener()
+	if login == nil {
+		user, err := inv.userName() // an access token is its user's password
+		if err != nil {
+			return nil, err
+		}
+		credentials := client.Options{Username: user, Password: cmp.Or(o.Token, o.Password)}
+		login = &kafkaDialer{clientID: o.Name, mechanisms: inv.properties.mechanismsFor(&credentials)}
 	}
-	return options, err
+	return []kgo.Opt{kgo.ClientID(login.clientID), kgo.SASL(login.mechanisms...), kgo.Dialer(dial), kgo.DisableClientMetrics()}, nil
 }
 
 // checkKafkaCluster fails unless the options lead to the cluster with this ID. Behind a tunnel or a port mapping, an advertised address

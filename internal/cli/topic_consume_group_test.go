@@ -20,7 +20,7 @@ func TestConsumeInGroupCommitsOnlyWhatItPrints(t *testing.T) {
 	mustRun(t, connect, "topic create orders -p 1", "message send kafka orders -m key -H h=v a b c d")
 	consume := func(ctx context.Context, out io.Writer) int {
 		return Run(ctx, Process{
-			Args:  []string{"--connect", connect, "topic", "consume", "orders", "-g", "app", "--values-only"},
+			Args:  []string{"--brokers", node.KafkaAddr(), "topic", "consume", "orders", "-g", "app", "--values-only"},
 			Stdin: strings.NewReader(""), Stdout: out, Stderr: io.Discard, Getenv: func(string) string { return "" },
 		})
 	}
