@@ -94,16 +94,10 @@ func (l topicLimits) checkRetention() error {
 }
 
 type topicCreateCmd struct {
-	Stream           ident   `arg:"" name:"stream" help:"Kafka topic name; or, if a name follows, stream ID or name."`
-	ID               *uint32 `name:"topic-id" short:"t" hidden:"" help:"Ignored: the server assigns IDs."`
-	Name             newName `arg:"" optional:"" name:"name" help:"Topic name in the stream."`
-	Partitions       *uint32 `arg:"" optional:"" name:"partitions" help:"Number of partitions, 0 to 1000."`
-	topicLimits      `embed:""`
-	factorFlag       `embed:""`
-	tieringFlags     `embed:""`
-	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
-	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
-	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\") or Kafka config. Repeatable."`
+	Stream     ident   `arg:"" name:"stream" help:"Kafka topic name; or, if a name follows, stream ID or name."`
+	ID         *uint32 `name:"topic-id" short:"t" hidden:"" help:"Ignored: the server assigns IDs."`
+	Name       newName `arg:"" optional:"" name:"name" help:"Topic name in the stream."`
+	Partitions *uint32 `arg:"" optional:"" name:"partitions" help:"Number of partitions, 0 to 1000."`
 
 	PartitionsFlag *int32      `name:"partitions" placeholder:"N" help:"Number of partitions; also -p N. Default: the server's kafka.default_partitions."`
 	Replicas       *int32      `name:"replicas" short:"r" placeholder:"N" help:"Replication factor. Default: three, or all nodes if there are fewer."`
@@ -111,6 +105,13 @@ type topicCreateCmd struct {
 	IfNotExists    bool        `name:"if-not-exists" help:"Succeed if the topic exists."`
 	DryRun         bool        `name:"dry-run" aliases:"dry" help:"Check the topic without creating it."`
 	topicsFlag     `embed:""`
+
+	topicLimits      `embed:""`
+	factorFlag       `embed:""`
+	tieringFlags     `embed:""`
+	Durability       string      `name:"durability" enum:"replicated,persisted,server_default" default:"server_default" help:"When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk)."`
+	OffsetDurability string      `name:"consumer-offset-durability" enum:"replicated,persisted,server_default" default:"server_default" help:"Like --durability, for committed offsets."`
+	Set              optionPairs `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set any other topic option (see \"whippet options topic\") or Kafka config. Repeatable."`
 }
 
 // Run creates the topic.
@@ -542,6 +543,10 @@ func (c *topicListCmd) Run(inv *invocation) error {
 		if _, err := conn.Stream(inv.ctx, c.Stream.name()); errors.Is(err, client.ErrNotFound) { // the protocol lists none of such a stream
 			_, _ = fmt.Fprintf(inv.Stderr, "Stream %s not found. Run \"whippet stream list\" to see what exists.\n",
 				output.Escape(c.Stream.String()))
+			if inv.out.Terse {
+				inv.out.Line("To select topics by name, use --regex PATTERN.")
+				return nil
+			}
 		}
 	}
 	views := make([]topicView, 0, len(topics))

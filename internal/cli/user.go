@@ -283,7 +283,11 @@ func (c *userPasswordCmd) Run(inv *invocation) error {
 			return failed(err, "read the current password")
 		}
 	}
-	if c.New == "" {
+	if c.New == "" && interactive(inv.Stdin) && inv.Name != referenceName && c.Reset {
+		if c.New, err = inv.newPassword(c.User.text); err != nil {
+			return err
+		}
+	} else if c.New == "" {
 		if c.New, err = inv.secret("New password: "); err != nil {
 			return failed(err, "read the new password")
 		}
