@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -166,9 +167,9 @@ func fail(stderr io.Writer, node *kong.Node, err error) int {
 // usage reports a mistake in the arguments of the command of node, which may be that of all commands.
 func usage(p Process, node *kong.Node, err error) int {
 	stderr, arguments := p.Stderr, node.Positional
-	if p.Name != referenceName && lacksAllArguments(node, err) {
-		arguments = shownArguments(node)
-		err = errors.New(strings.NewReplacer("<stream> <topic>", "<topic>", "<stream>", "<topic>").Replace(err.Error()))
+	if shown := shownArguments(node); p.Name != referenceName && len(shown) < len(arguments) && missingTopic.MatchString(err.Error()) {
+		// The parser has taken the first argument, if any, for a stream.
+		arguments, err = shown, errors.New(strings.NewReplacer("<stream> ", "", "<stream>", "<topic>").Replace(err.Error()))
 	}
 	_, _ = fmt.Fprintf(stderr, "Error: %s\n", output.Escape(err.Error()))
 	if hint := instead(node, arguments, err); hint != "" {
@@ -188,10 +189,7 @@ func usage(p Process, node *kong.Node, err error) int {
 	return exitUsage
 }
 
-// lacksAllArguments reports whether the user has named no stream, and the command's help shows none.
-func lacksAllArguments(node *kong.Node, err error) bool {
-	return strings.HasPrefix(err.Error(), `expected "<stream>`) && len(shownArguments(node)) < len(node.Positional)
-}
+var missingTopic = regexp.MustCompile(`^expected "<(stream|topic)>`)
 
 // aboutNumbers explains what the parser says of a number that begins with a minus: it takes it for flags.
 func aboutNumbers(err error) error {

@@ -127,7 +127,7 @@ func kafkaGroupError(err error, action, group string, t topicArgs) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned):
-		return fmt.Errorf("the Kafka group %s has active members: stop them first; \"whippet consumer get --kind kafka-group\" shows them", group)
+		return fmt.Errorf("the Kafka group %s has active members: stop them first; \"whippet group describe\" shows them", group)
 	case errors.Is(err, wire.ErrConsumerGroupNameNotFound):
 		return fmt.Errorf("%s has no Kafka group %s", t, group)
 	}

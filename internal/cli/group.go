@@ -62,6 +62,8 @@ func (c *groupDeleteCmd) Run(inv *invocation) error {
 		if err := c.pinKafkaGroups(inv, c.Group.String()); err != nil {
 			return err
 		}
+	} else {
+		inv.warnOfKafkaNamesake(c.topicArgs, c.Group)
 	}
 	if err := c.confirm(inv, "Delete consumer group %s on %s and its offsets?", c.Group, c.path()); err != nil {
 		return err

@@ -77,6 +77,18 @@ func (inv *invocation) refuseKafkaNamesake(t topicArgs, consumer ident) error {
 	return nil
 }
 
+// warnOfKafkaNamesake is for the deletion of an Iggy group, which is also the last step of its move to a Kafka group of the same name.
+func (inv *invocation) warnOfKafkaNamesake(t topicArgs, group ident) {
+	if inv.Name == referenceName || inv.globals.JSON || inv.globals.Quiet {
+		return
+	}
+	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)
+	defer cancel()
+	if groups, _ := kafkaReaders(ctx, inv.conn, t); slices.ContainsFunc(groups, func(r reader) bool { return r.name == group.text }) {
+		inv.warn("this applies to an Iggy group; for the Kafka group, use \"whippet group delete %s\"", localnode.Quote(group.text))
+	}
+}
+
 // checkDefaultKind covers an offset command that means a standalone consumer only because --kind is missing.
 func (a offsetArgs) checkDefaultKind(inv *invocation) error {
 	if inv.given["kind"] || inv.Name == referenceName {
