@@ -143,6 +143,9 @@ func (p *poll) resume(ctx context.Context) (later bool, err error) {
 		return false, err
 	}
 	defer release()
+	if p.c.restricted() && !p.c.b.Active(bound.login) { // it has no session that would end with its user
+		return false, wire.ErrUnauthenticated
+	}
 	current, err := p.c.b.checkSession(bound, new(uint64))
 	if err != nil {
 		p.c.b.logoutIfRevoked(bound)

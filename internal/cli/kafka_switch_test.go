@@ -138,6 +138,32 @@ func TestSwitchedConnectionsInACluster(t *testing.T) {
 	})
 }
 
+// An anonymous change has no session, and still applies only once, and only to the topic that was pinned.
+func TestSwitchedAnonymousChanges(t *testing.T) {
+	withSwitchRig(t, 3, func(*server.Config) {}, func(t *testing.T, r *switchRig) {
+		r.CreateTopic("t", 1)
+		ctx, c := t.Context(), r.connect(0, "", "")
+		pinned, err := c.Pin(ctx, wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name("t")})
+		r.ok(nil, errors.Join(err, r.root.DeleteTopic(ctx, "kafka", "t")))
+		r.CreateTopic("t", 1)
+		if err := c.DeleteTopic(pinned, "kafka", "t"); !errors.Is(err, wire.ErrStalePin) {
+			t.Fatalf("the deletion of a replaced topic: %v", err)
+		}
+		r.Nodes()[1].Pause()
+		r.Nodes()[2].Pause()
+		result := make(chan error)
+		go func() { result <- c.CreatePartitions(ctx, "kafka", "t", 1) }()
+		time.Sleep(12 * time.Second)
+		r.Nodes()[1].Resume()
+		r.Nodes()[2].Resume()
+		outcome := <-result
+		topic, err := r.root.KafkaTopic(ctx, "t")
+		if r.ok(nil, err); topic.PartitionsCount > 2 || !errors.Is(outcome, client.ErrOutcomeUnknown) {
+			t.Errorf("%d partitions after a change without a quorum: %v", topic.PartitionsCount, outcome)
+		}
+	})
+}
+
 func TestSwitchedConnectionKeepsItsIdentity(t *testing.T) {
 	withSwitchRig(t, 1, func(c *server.Config) { c.Kafka.AnonymousUser = "guest" }, func(t *testing.T, r *switchRig) {
 		r.ok(r.root.CreateUser(t.Context(), wire.CreateUser{Username: "guest", Password: "guest", Status: wire.UserActive}))

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/kafkarecord"
 	"github.com/whippetmq/whippet/internal/recordview"
@@ -45,7 +46,7 @@ A format has %k and %v (key and value; add {hex}, {base64} or {raw} for the byte
 }
 
 // consumeName is the consumer of "topic consume". It has no committed offset, so a partition that is added is read from its start.
-const consumeName = "whippet-topic-consume"
+const consumeName = broker.ConsoleConsumer
 
 // span is what remains to be read of a partition.
 type span struct {
