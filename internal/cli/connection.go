@@ -280,6 +280,8 @@ func (inv *invocation) place() (o client.Options, err error) {
 	case o.Transport == client.HTTP:
 		o.Addresses = make([]string, 1)
 		o.Addresses[0], secure, err = fromURL(textfile.Trim(w.address.value))
+	case o.Transport == client.TCP && inv.namesBootstrapServer():
+		o.Addresses, secure, err = hostList(option{"brokers", w.address.value})
 	default:
 		o.Addresses, secure, err = hostList(w.address)
 	}

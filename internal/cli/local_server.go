@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/whippetmq/whippet/internal/cli/contexts"
 	"github.com/whippetmq/whippet/internal/localnode"
@@ -24,6 +26,16 @@ type localServer struct {
 	Data      string `json:"data"`
 	StartedIn string `json:"started_in"`
 	Connect   string `json:"connect"`
+	PID       int    `json:"pid"` // of "whippet up"
+}
+
+// running looks for the nodes, which outlive a killed "whippet up". Only on Linux can they be found.
+func (s *localServer) running() bool {
+	if runtime.GOOS == "linux" {
+		return errors.As(localnode.Running(s.Data), new(*localnode.RunningError))
+	}
+	p, err := os.FindProcess(s.PID)
+	return err == nil && p.Signal(syscall.Signal(0)) == nil
 }
 
 // connectionTo returns a connection string for root. If its password is unknown, that names the Kafka listeners, which need none.
@@ -40,7 +52,7 @@ func (c *upCmd) connectionTo(nodes ...nodeInfo) string {
 
 // offerToCLI records running nodes. If commands will not use the record, it sets cliFlags.
 func (c *upCmd) offerToCLI(inv *invocation, nodes ...nodeInfo) {
-	s := localServer{Connect: c.connectionTo(nodes...)}
+	s := localServer{Connect: c.connectionTo(nodes...), PID: os.Getpid()}
 	s.Data, _ = filepath.Abs(c.Data) // the record is read back below, which covers every failure
 	s.StartedIn, _ = os.Getwd()
 	if file := inv.localServerFile(c.Data); file != "" && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
@@ -78,7 +90,7 @@ func (inv *invocation) findLocalServer() (string, error) {
 	for _, file := range files {
 		var s localServer
 		text, err := os.ReadFile(filepath.Join(home, localServersDir, file.Name()))
-		if err != nil || json.Unmarshal(text, &s) != nil || !errors.As(localnode.Running(s.Data), new(*localnode.RunningError)) {
+		if err != nil || json.Unmarshal(text, &s) != nil || !s.running() {
 			continue
 		}
 		if all, dirs = append(all, s.Connect), append(dirs, s.Data); s.StartedIn == here {
