@@ -48,18 +48,25 @@ func (s *lineScanner) splitLine(data []byte, atEOF bool) (int, []byte, error) {
 }
 
 func (s *lineScanner) splitRow(data []byte, atEOF bool) (int, []byte, error) {
-	for ; s.scanned < len(data) && (data[s.scanned] != '\n' || s.quotes == inQuotes); s.scanned++ {
+	for ; s.scanned < len(data) && (data[s.scanned] != '\n' && data[s.scanned] != '\r' || s.quotes == inQuotes); s.scanned++ {
 		s.quotes = s.quotes.after(data[s.scanned])
 	}
-	row := data[:s.scanned]
+	row, rest := data[:s.scanned], data[s.scanned:]
 	switch {
-	case len(row) == len(data) && (!atEOF || len(data) == 0):
+	case len(data) == 0, !atEOF && (len(rest) == 0 || string(rest) == "\r"): // a line feed may follow
 		return 0, nil, nil
 	case s.quotes == inQuotes:
 		return 0, nil, fmt.Errorf("the row at line %d has a quote that is never closed", s.next)
 	}
 	s.line, s.next, s.quotes, s.scanned = s.next, s.next+1+bytes.Count(row, []byte("\n")), cellStart, 0
-	return min(len(row)+1, len(data)), bytes.TrimSuffix(row, []byte("\r")), nil
+	end := min(1, len(rest))
+	if bytes.HasPrefix(rest, []byte("\r\n")) {
+		end++
+	}
+	if len(bytes.TrimSpace(row)) == 0 {
+		return len(row) + end, row[:0], nil
+	}
+	return len(row) + end, row, nil
 }
 
 // csvQuotes is a position in a row whose cells are separated by commas, semicolons, tabs or bars.

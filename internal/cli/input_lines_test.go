@@ -31,6 +31,12 @@ func TestCSVRowsAndKeywords(t *testing.T) {
 	r.root("[27][9]", "topic consume t -o 2:end -f [%V]")
 	r.root("line 1 ends inside a quoted cell", "topic produce t")
 	r.root("line 1 ends inside a quoted cell", "message send kafka t")
+	r.root("", "topic alter-config t --set message.timestamp.type=logappendtime")
+	r.root("", "queue create t q --start LATEST")
+	r.root("", "quota set --user u PRODUCER_BYTE_RATE=1MB")
+	r.root("", "quota remove --user u PRODUCER_BYTE_RATE")
+	r.stdin = "a,1\rb,2\r \rc,3\r"
+	r.run(0, "Sent 3 ", "topic produce t --csv")
 	r.stdin = "a,\"b\nc\"\nd,\"e\n"
 	r.run(1, "line 3 has a quote that is never closed", "topic produce t --csv")
 	r.root("read as one backslash", `message send kafka t -H a=\\host x`)

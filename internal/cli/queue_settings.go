@@ -27,7 +27,9 @@ type queueFlags struct {
 // configs returns the configs that have a flag. start may be nil.
 func (f *queueFlags) configs(start *string) (map[string]string, error) {
 	configs := map[string]string{}
-	setConfig(configs, wire.QueueStart, start)
+	if start != nil {
+		configs[wire.QueueStart] = units.KafkaConfigValue(wire.QueueStart, *start)
+	}
 	setConfig(configs, wire.QueueLockDuration, f.Lock)
 	setConfig(configs, wire.QueueMaxDeliveries, f.MaxDeliveries)
 	setConfig(configs, wire.QueueBackoff, f.Backoff)

@@ -196,7 +196,7 @@ func (c *quotaSetCmd) Run(inv *invocation) error {
 
 func parseQuotaSetting(e quota.Entity, setting string) (c quota.Change, err error) {
 	name, text, _ := strings.Cut(setting, "=")
-	if c.Key, err = quota.ParseKey(strings.TrimSpace(name)); err != nil {
+	if c.Key, err = quota.ParseKey(units.Keyword(name)); err != nil {
 		return c, err
 	}
 	if c.Value, err = units.ParseQuota(c.Key.String(), text); err != nil {
@@ -218,6 +218,7 @@ func (c *quotaRemoveCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	c.Keys = lowerCase(c.Keys)
 	for _, name := range c.Keys {
 		if _, err := quota.ParseKey(name); err != nil {
 			return badUsage("%v", err)

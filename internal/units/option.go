@@ -41,8 +41,13 @@ func OptionValue(key, text string) wire.Value {
 func KafkaConfigValue(key, text string) string {
 	word := Keyword(text)
 	switch {
-	case key == wire.OptCleanupPolicy, key == wire.OptCompressionType:
+	case key == wire.OptCleanupPolicy, key == wire.OptCompressionType, key == "share.isolation.level",
+		key == wire.QueueStart && (word == "earliest" || word == "latest"):
 		return word
+	case key == "message.timestamp.type" && word == "createtime":
+		return "CreateTime"
+	case key == "message.timestamp.type" && word == "logappendtime":
+		return "LogAppendTime"
 	case (key == wire.OptLocalRetentionMs || key == wire.OptLocalRetentionBytes) && isUnlimited(word),
 		(key == "retention.ms" || key == "retention.bytes") && isUnlimited(word):
 		return "-1"
