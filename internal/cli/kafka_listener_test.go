@@ -183,11 +183,12 @@ func TestKafkaListenerSASL(t *testing.T) {
 
 func TestKafkaListenerCertificates(t *testing.T) {
 	t.Parallel()
-	ca := testca.New(t, "ca")
+	ca, withSASL := testca.New(t, "ca"), testport.Reserve(t)
 	r := newListenerRig(t, func(c *server.Config) {
 		own := ca.Issue(pkix.Name{CommonName: "node"})
 		c.Kafka.TLS = config.TLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile}
 		c.Kafka.AnonymousUser, c.Kafka.ClientAuth, c.Kafka.ClientCAFile, c.Kafka.Mechanisms = "", "required", ca.CertFile, []string{}
+		c.Kafka.Listeners = []config.KafkaListener{{Name: "sasl", Address: withSASL, TLS: true, Mechanisms: []string{"PLAIN"}}}
 	})
 	trust := "security.protocol=SSL\nssl.ca.location=" + ca.CertFile
 	issuedBy := func(ca *testca.Certificate) string {
@@ -201,6 +202,11 @@ func TestKafkaListenerCertificates(t *testing.T) {
 	r.run(1, "valid client certificate", "topic list"+r.with(trust))
 	r.run(1, "only PEM keystores", "topic list"+r.with(trust, "ssl.keystore.location=app.p12"))
 	r.run(1, "private CA", "topic list --tcp-reconnection-max-retries 0"+r.with("security.protocol=SSL"))
+	r.root("", "acl remove --deny-principal CN=app --topic t --yes")
+	r.run(0, "hello", "topic consume t -g t -n 1"+issuedBy(ca))
+	r.brokers = withSASL // where the certificate is only verified
+	r.run(1, "requires a login", "topic list"+issuedBy(ca))
+	r.run(0, "", "user list -u iggy -p iggy"+issuedBy(ca))
 	r.checkAudit(`"admin" "CN=app" certificate "main" CreateTopic`)
 }
 
