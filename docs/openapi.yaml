@@ -728,6 +728,44 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/AccessDecision"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /allowed-actions:
+    post:
+      summary: Report which actions the caller's permissions and ACLs allow. It changes nothing, and audits no denial.
+      description: >-
+        A `create_` action is allowed if it is for some name. No action is allowed on a stream or topic that is missing.
+        The request itself can still be denied for its arguments, or by a coordinator's rules on owners.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [checks]
+              properties:
+                checks:
+                  type: array
+                  maxItems: 100
+                  items:
+                    type: object
+                    required: [action]
+                    properties:
+                      action:
+                        type: string
+                        enum: [read_servers, manage_servers, read_users, manage_users, read_quotas, manage_quotas, manage_mirror,
+                          create_stream, rename_stream, purge_stream, delete_stream, create_topic, describe_topic, describe_configs,
+                          produce, consume, configure_topic, add_partitions, delete_records, delete_topic, create_group, reset_group,
+                          delete_group, reset_consumer, create_kafka_group, reset_kafka_group, delete_kafka_offsets, delete_kafka_group,
+                          list_queues, create_queue, configure_queue, reset_queue, delete_queue, abort_transaction]
+                      stream_id: {type: integer}
+                      topic_id: {type: integer}
+                      name: {type: string, description: "Of the group, consumer, queue, mirror or transactional id"}
+      responses:
+        "200":
+          description: One answer for each check
+          content:
+            application/json:
+              schema: {type: object, required: [allowed], properties: {allowed: {type: array, items: {type: boolean}}}}
+        default: {$ref: "#/components/responses/Error"}
   /quotas:
     get:
       summary: List the quotas of the entities that have all given names. Requires `read_users` or the cluster's DescribeConfigs.

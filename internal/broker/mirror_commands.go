@@ -74,15 +74,20 @@ func (a mirrorAdmin) authorizeCluster(actions ...metadata.Action) error {
 	return nil
 }
 
-// authorizeChange also requires the permission to manage ACLs if the mirror copies them before or after the change.
 func (a mirrorAdmin) authorizeChange(name string, willCopyACLs bool) error {
-	if err := a.authorizeCluster(metadata.ActionManageServers, metadata.ActionCreateStream); err != nil {
-		return err
+	if !a.SyncCatalog() { // the actions depend on the current mirror
+		return wire.ErrTransientNotAccepted
 	}
-	if m := a.Catalog.Mirror(name); willCopyACLs || m != nil && m.ACLs {
-		return a.authorizeCluster(metadata.ActionManageUsers)
+	return a.authorizeCluster(mirrorChangeActions(a.Catalog, name, willCopyACLs)...)
+}
+
+// mirrorChangeActions includes the permission to manage ACLs if the mirror copies them before or after the change.
+func mirrorChangeActions(cat *metadata.Catalog, name string, willCopyACLs bool) []metadata.Action {
+	actions := []metadata.Action{metadata.ActionManageServers, metadata.ActionCreateStream}
+	if m := cat.Mirror(name); willCopyACLs || m != nil && m.ACLs {
+		return append(actions, metadata.ActionManageUsers)
 	}
-	return nil
+	return actions
 }
 
 func (a mirrorAdmin) getMirrors(ctx context.Context, name string) ([]wire.MirrorStatus, error) {

@@ -135,7 +135,7 @@ var routesWithoutAction = []string{
 	"POST /personal-access-tokens/login", "GET /personal-access-tokens", "POST /personal-access-tokens",
 	"DELETE /personal-access-tokens/{name}", "GET /options/{scope}", "GET /cluster/metadata", "GET /cluster/info", "GET /metadata/changes",
 	"GET /metrics", "GET /kafka/topics", "GET /activity/streams", "GET /activity/history", "GET /consumer-groups", "GET /kafka/groups",
-	"GET /transactions", "GET /blocked-partitions", "GET /queues", "GET /tier/topics", "GET /pin",
+	"GET /transactions", "GET /blocked-partitions", "GET /queues", "GET /tier/topics", "GET /pin", "POST /allowed-actions",
 }
 
 // TestEveryRouteUnderACLs runs every route with its operations allowed, denied, and neither. A new route needs a row.
@@ -154,7 +154,7 @@ func TestEveryRouteUnderACLs(t *testing.T) {
 		for _, route := range aclRoutes[needs] {
 			parts := append(strings.SplitN(route, " ", 3), "")
 			pattern, _, _ := strings.Cut(parts[0]+" "+parts[1], "?")
-			covered = append(covered, pattern)
+			covered = append(covered, pattern, fill.Replace(parts[0]+" "+parts[1]))
 			if changed {
 				root.resetTenantTopic()
 			}
@@ -162,7 +162,7 @@ func TestEveryRouteUnderACLs(t *testing.T) {
 			changed = parts[0] == "DELETE" || needs == "topic create s.new" || needs == "topic alter"
 		}
 	}
-	for _, pattern := range gateway.Patterns() {
+	for _, pattern := range slices.AppendSeq(gateway.Patterns(), maps.Keys(actionOfRequest)) {
 		if !slices.Contains(covered, pattern) {
 			t.Errorf("%s has no row: add the operations that it needs", pattern)
 		}
@@ -189,6 +189,9 @@ func (c *caller) resetTenantTopic() {
 
 func (c *caller) checkRoute(bare, mighty *caller, request, body string, needs []string) {
 	expect := func(user *caller, denied bool, situation string) {
+		if check, ok := actionOfRequest[request]; ok && user.mayPerform(check[0], check[1]) == denied {
+			c.t.Errorf("%s, %s: %s is offered: %v", request, situation, check[0], denied)
+		}
 		if a := user.do(request, body); (a.status == 403) != denied || a.status == 422 {
 			c.t.Errorf("%s, %s: %d %.200s", request, situation, a.status, a.body)
 		}

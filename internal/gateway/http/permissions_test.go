@@ -98,6 +98,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /cluster/scrub", "", "", 403},
 		{"POST /cluster/scrub", "", "", 403},
 		{"POST /tier/claim", "", "", 403},
+		{"POST /allowed-actions", "", `{"checks":[{"action":"consume","stream_id":0,"topic_id":0}]}`, 200},
 		{"GET /pin", "?kind=user&id=0", "", 404},
 		{"GET /tier/topics", "", "", 200},
 		{"GET" + topic + "/tier", "", "", 403},

@@ -89,6 +89,7 @@ var routes = []route{
 	{"POST /acls", createACLs, false},
 	{"DELETE /acls", deleteACLs, false},
 	{"GET /acls/check", checkAccess, false},
+	{"POST /allowed-actions", allowedActions, false},
 	{"GET /quotas", listQuotas, false},
 	{"PUT /quotas", alterQuotas, false},
 
