@@ -24,6 +24,7 @@ const patience = time.Minute
 // browser is a Chromium without a window. It takes commands of the DevTools protocol through a pipe, each ended by a zero byte.
 type browser struct {
 	process *exec.Cmd
+	profile string
 	to      *os.File
 	read    sync.WaitGroup
 
@@ -45,7 +46,25 @@ type message struct {
 	} `json:"error,omitempty"`
 }
 
-// launch starts a browser that ends with the test. CHROMIUM names one that is not on the path.
+// shared is the browser of all tests. Their nodes have different origins, so they share no login.
+var shared struct {
+	once    sync.Once
+	browser *browser
+	err     error
+}
+
+// withBrowser runs the tests, and then ends the browser if one of them has started it.
+type withBrowser struct{ m *testing.M }
+
+func (w withBrowser) Run() int {
+	code := w.m.Run()
+	if shared.browser != nil {
+		shared.browser.stop()
+	}
+	return code
+}
+
+// launch returns the shared browser. CHROMIUM names one that is not on the path.
 func launch(t *testing.T) *browser {
 	t.Helper()
 	program := os.Getenv("CHROMIUM")
@@ -57,36 +76,55 @@ func launch(t *testing.T) *browser {
 	if program == "" || runtime.GOOS == "windows" {
 		t.Skip("there is no Chromium on the path: install it, or name one in CHROMIUM")
 	}
+	shared.once.Do(func() { shared.browser, shared.err = startBrowser(program) })
+	if shared.err != nil {
+		t.Fatalf("start %s: %v", program, shared.err)
+	}
+	return shared.browser
+}
+
+func startBrowser(program string) (*browser, error) {
+	profile, err := os.MkdirTemp("", "chromium")
+	if err != nil {
+		return nil, err
+	}
 	flags := []string{
-		"--headless", "--remote-debugging-pipe", "--user-data-dir=" + t.TempDir(), "--disable-gpu", "--disable-quic", "--no-first-run",
+		"--headless", "--remote-debugging-pipe", "--user-data-dir=" + profile, "--disable-gpu", "--disable-quic", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--hide-scrollbars", "--disable-dev-shm-usage",
+		// Animations, extensions and the browser's own pages only take CPU time.
+		"--force-prefers-reduced-motion", "--no-startup-window", "--disable-extensions", "--disable-component-extensions-with-background-pages",
+		"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess,Translate,OptimizationHints",
+		"--enable-automation", // no offer to save a password
 	}
 	if os.Geteuid() == 0 {
 		flags = append(flags, "--no-sandbox") // it does not start as root otherwise
 	}
 	commands, to, err := os.Pipe()
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	from, answers, err := os.Pipe()
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	b := &browser{process: exec.Command(program, flags...), to: to, waiting: map[int]chan message{}, pages: map[string]*page{}}
+	b := &browser{process: exec.Command(program, flags...), profile: profile, to: to,
+		waiting: map[int]chan message{}, pages: map[string]*page{}}
 	b.process.ExtraFiles = []*os.File{commands, answers} // it wants them as 3 and 4
 	if err := b.process.Start(); err != nil {
-		t.Fatalf("start %s: %v", program, err)
+		return nil, err
 	}
 	_, _ = commands.Close(), answers.Close() // the browser has them
 	b.read.Go(func() { b.listen(from) })
-	t.Cleanup(func() {
-		_ = to.Close() // it ends without somebody who commands it
-		ended := time.AfterFunc(patience, func() { _ = b.process.Process.Kill() })
-		_ = b.process.Wait()
-		ended.Stop()
-		b.read.Wait()
-	})
-	return b
+	return b, nil
+}
+
+func (b *browser) stop() {
+	_ = b.to.Close() // it ends without somebody who commands it
+	ended := time.AfterFunc(patience, func() { _ = b.process.Process.Kill() })
+	_ = b.process.Wait()
+	ended.Stop()
+	b.read.Wait()
+	_ = os.RemoveAll(b.profile) // a temporary directory
 }
 
 // listen hands out what the browser says, until it ends.
@@ -161,6 +199,7 @@ type page struct {
 	t       *testing.T
 	b       *browser
 	session string
+	target  string
 
 	// What the browser told; guarded by its mutex.
 	wrong    []string // errors of scripts, and what the policy refused
@@ -178,24 +217,30 @@ const says = (words) => document.body.innerText.includes(words);
 const row = (words) => [...document.querySelectorAll('tbody tr')].find((e) => seen(e) && e.innerText.includes(words));
 `
 
-// open shows an address in a tab of its own.
+// open shows an address in a window of its own, since the console does not poll in a hidden tab.
 func (b *browser) open(t *testing.T, url string, width, height int) *page {
 	t.Helper()
 	p := &page{t: t, b: b}
 	var target struct{ TargetID string }
 	var attached struct{ SessionID string }
-	p.check(b.call("", "Target.createTarget", map[string]any{"url": "about:blank"}, &target))
+	p.check(b.call("", "Target.createTarget", map[string]any{"url": "about:blank", "newWindow": true}, &target))
 	p.check(b.call("", "Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &attached))
-	p.session = attached.SessionID
+	p.session, p.target = attached.SessionID, target.TargetID
+	t.Cleanup(p.close)
 	b.mu.Lock()
 	b.pages[p.session] = p
 	b.mu.Unlock()
-	for _, domain := range []string{"Page", "Runtime", "Log", "Network"} {
+	for _, domain := range []string{"Page", "Runtime", "Log"} {
 		p.do(domain+".enable", nil)
 	}
+	p.do("Emulation.setFocusEmulationEnabled", map[string]any{"enabled": true})
 	p.size(width, height)
 	p.do("Page.navigate", map[string]any{"url": url})
 	return p
+}
+
+func (p *page) close() {
+	_ = p.b.call("", "Target.closeTarget", map[string]any{"targetId": p.target}, nil) // it may be closed already
 }
 
 func (p *page) check(err error) {
@@ -277,7 +322,7 @@ func (p *page) eval(expression string, into any) error {
 	return json.Unmarshal(r.Result.Value, into)
 }
 
-// wait returns when an expression is true, and gives how long that took. The page itself looks again with every picture.
+// wait returns when an expression is true, and gives how long that took. The page itself checks, at growing intervals.
 func (p *page) wait(expression string) time.Duration {
 	p.t.Helper()
 	begin := time.Now()
@@ -285,7 +330,9 @@ func (p *page) wait(expression string) time.Duration {
 		var there bool
 		err := p.eval(fmt.Sprintf(`new Promise((resolve) => {
 			const end = performance.now() + %d;
-			const look = () => { let is = false; try { is = Boolean(%s); } catch {} is || performance.now() > end ? resolve(is) : setTimeout(look, 20); };
+			let pause = 10;
+			const look = () => { let is = false; try { is = Boolean(%s); } catch {}
+				is || performance.now() > end ? resolve(is) : setTimeout(look, pause = Math.min(200, pause * 1.3)); };
 			look();
 		})`, max(0, (patience-time.Since(begin)).Milliseconds()), expression), &there)
 		if there {
@@ -403,10 +450,15 @@ func (p *page) nameless() (roles []string) {
 	return roles
 }
 
+func keepsShots() bool {
+	f := flag.Lookup("test.artifacts")
+	return f != nil && f.Value.String() == "true"
+}
+
 // shot keeps a picture of the page where go test -artifacts is told to.
 func (p *page) shot(name string) {
 	p.t.Helper()
-	if f := flag.Lookup("test.artifacts"); f == nil || f.Value.String() != "true" {
+	if !keepsShots() {
 		return
 	}
 	var r struct{ Data string }

@@ -15,7 +15,7 @@ import (
 	"github.com/whippetmq/whippet/test/speed"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) { harness.Main(withBrowser{m}) }
 
 // cluster starts three nodes that offer the console.
 func cluster(t *testing.T, settings string) *localnode.Cluster {
@@ -44,6 +44,50 @@ func (p *page) logIn(user, password string) {
 	p.click("Log in")
 }
 
+func (p *page) logOut() {
+	p.t.Helper()
+	p.clickOn(`document.querySelector('.me summary')`)
+	p.click("Log out")
+}
+
+func (p *page) visit(hash string) {
+	p.t.Helper()
+	p.check(p.eval("location.hash = "+quote(hash), nil))
+}
+
+// refresh spares the wait for the next poll.
+func (p *page) refresh() {
+	p.t.Helper()
+	p.check(p.eval("import('./live.js').then((live) => live.poll())", nil))
+}
+
+func (p *page) heading(want string) {
+	p.t.Helper()
+	p.wait("document.querySelector('h1 bdi').textContent === " + quote(want))
+}
+
+func (p *page) openDialog(button string) {
+	p.t.Helper()
+	p.click(button)
+	p.wait(`document.querySelector('dialog[open]')`)
+}
+
+func (p *page) expectRefusal(button, reason string) {
+	p.t.Helper()
+	p.click(button)
+	p.says(reason)
+	p.shot("refused " + button)
+	p.click("Cancel")
+}
+
+// setConfig enters a value on the Configuration tab, and saves it.
+func (p *page) setConfig(name, value string) {
+	p.t.Helper()
+	p.click("Edit " + name)
+	p.fill("Value", value)
+	p.click("Save")
+}
+
 // connect gives a client that is closed with the test.
 func connect(t *testing.T, o client.Options) *client.Client {
 	t.Helper()
@@ -61,6 +105,7 @@ func connect(t *testing.T, o client.Options) *client.Client {
 // narrow looks at the page as a phone would, where nothing may be beside the screen, and as a screen reader does.
 func (p *page) narrow(name string) {
 	p.t.Helper()
+	p.wait(`!document.querySelector('[data-allowed="unknown"]')`)
 	for _, role := range p.nameless() {
 		p.t.Errorf("%s: a %s has no name for a screen reader", name, role)
 	}
@@ -84,7 +129,7 @@ func load(t *testing.T, o client.Options, stream, topic string) {
 	go func() {
 		defer close(done)
 		p := conn.Producer(stream, topic)
-		tick := time.NewTicker(25 * time.Millisecond)
+		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()
 		for i := 0; ctx.Err() == nil; i++ {
 			// some may fail while a node is away
@@ -164,10 +209,12 @@ func (p *page) cells(want ...string) {
 // shots takes screenshots in the light and the dark theme, and checks the narrow layout.
 func (p *page) shots(name string) {
 	p.t.Helper()
-	p.shot(name)
-	p.colours("dark")
-	p.shot(name + " dark")
-	p.colours("light")
+	if keepsShots() {
+		p.shot(name)
+		p.colours("dark")
+		p.shot(name + " dark")
+		p.colours("light")
+	}
 	p.narrow(name)
 }
 
@@ -180,6 +227,8 @@ func slowAndLostConnection(p *page) {
 	p.shot("loading")
 	p.do("Fetch.disable", nil)
 	p.cells("iggy", "Active")
+	p.do("Network.enable", nil)
+	defer p.do("Network.disable", nil)
 	p.do("Network.setBlockedURLs", map[string]any{"urls": []string{"*"}})
 	p.says("No node is reachable. The values below are out of date.")
 	p.click("Consumer groups")
@@ -199,30 +248,30 @@ func createTopic(p *page) {
 	p.fill("Name", `<img src=x onerror=alert(1)>`)
 	p.click("Create topic")
 	p.wait(`document.querySelector('h1').textContent === '<img src=x onerror=alert(1)>'`)
-	p.says("No messages")
-	p.click("Settings")
+	p.says("No records")
+	p.click("Configuration")
+	p.click("Rename")
 	p.fill("Name", "orders")
-	p.fill("Retention time", "soon")
+	p.press("Enter")
+	p.heading("orders")
+	p.setConfig("retention.ms", "soon")
+	p.says(`Invalid value "soon" for retention.ms`)
+	p.fill("Value", "1 week")
 	p.click("Save")
-	p.says("(message_expiry)")
-	p.fill("Retention time", "1 week")
-	p.fill("Retention size of the topic", "10GB")
-	p.click("Save")
-	p.wait(`document.querySelector('h1').textContent === 'orders'`)
-	p.cells("*", "7d", "Set")
-	p.wait(`field('Retention size of the topic').value === '10 GB'`)
-	p.shots("settings")
+	p.cells("*", "6048000007d", "Topic")
+	p.setConfig("max_topic_size", "10GB")
+	p.cells("*", "10 GB", "Topic")
 }
 
 func browseMessages(t *testing.T, c *localnode.Cluster, p *page) {
 	const payload = `{"id":12345678901234567890,"text":"<b>naïve</b>","gift":true}`
-	p.click("Send message")
+	p.click("Produce record")
 	p.fill("Value", payload)
 	p.fill("Key", "k")
 	p.fill("Headers", "kind: test")
-	p.click("Send")
+	p.click("Produce")
 	p.says("at offset 0.")
-	p.click("Messages")
+	p.click("Records")
 	p.cells("0", "*", "*", "62 B", "k", payload)
 	shownTime := func(zone string) string {
 		return `Date.parse(document.querySelector('.message .time').textContent.replace(' ', 'T') + '` + zone + `')`
@@ -241,7 +290,7 @@ func browseMessages(t *testing.T, c *localnode.Cluster, p *page) {
 	p.says("00000000  7b 22 69 64")
 	p.fill("Contains", "nowhere")
 	p.press("Enter")
-	p.says("No matching messages")
+	p.says("No matching records")
 	p.fill("Contains", "hex:6e 61 c3 af")
 	p.click("Search")
 	p.says("naïve")
@@ -258,7 +307,7 @@ func browseMessages(t *testing.T, c *localnode.Cluster, p *page) {
 
 func consumerGroups(t *testing.T, c *localnode.Cluster, p *page) {
 	p.click("Consumers")
-	p.click("New group")
+	p.click("New Iggy group")
 	p.fill("Name", "billing")
 	p.click("Create group")
 	p.click("billing")
@@ -303,14 +352,14 @@ func consume(t *testing.T, o client.Options, stream, topic, group string) {
 
 func movePrimary(p *page) {
 	p.click("orders")
-	p.says("Send message")
+	p.says("Produce record")
 	p.click("Partitions")
 	var target string
-	p.click("Move the primary of partition 0")
+	p.click("Move the leader of partition 0")
 	p.wait(`field('Node')`)
 	p.check(p.eval(`field('Node').value`, &target))
 	p.click("Move")
-	p.says("Moved the primary of partition 0 to " + target)
+	p.says("Moved the leader of partition 0 to " + target)
 	p.cells("0", "0", "*", "*", "*", "1", target)
 	p.wait(`document.querySelector('td.badges').children.length === 3 && !says('unknown')`)
 	p.shots("partitions")
@@ -323,7 +372,7 @@ func createUser(p *page) {
 	p.fill("Password", "secret-1")
 	p.click("Create user")
 	p.choose("Add permissions for", "shop")
-	p.clickOn(`[...document.querySelectorAll('dialog [data-key="0"] label')].find((e) => e.innerText.includes('Send messages'))`)
+	p.clickOn(`[...document.querySelectorAll('dialog [data-key="0"] label')].find((e) => e.innerText.includes('Produce'))`)
 	p.shots("permissions")
 	p.click("Save")
 	p.says("Permissions saved.")
@@ -356,12 +405,12 @@ func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	}
 	p.shots("overview")
 	c.Nodes()[0].Kill()
-	p.says("node-0 is unreachable. Every partition has a primary.")
+	p.says("node-0 is unreachable. Every partition has a leader.")
 	p.says("Failed over to node-")
 	p.cells("0 node-0", "Unreachable", "6", "unknown", "unknown")
 	p.shots("a node down")
 	p.click("orders")
-	p.says("Send message")
+	p.says("Produce record")
 	p.click("Partitions")
 	p.says("node-0 down")
 	p.shot("a replica down")
@@ -426,31 +475,36 @@ func oddNames(t *testing.T, c *localnode.Cluster, p *page) {
 // limitedUser may only send. Everything else is shown as denied or unknown, and never as empty.
 func limitedUser(p *page) {
 	p.click("Overview")
-	p.click("iggy")
-	p.click("Log out")
+	p.logOut()
 	p.logIn("sender", "secret-1")
 	p.says("You do not have permission to view nodes")
 	p.wait(`[...document.querySelectorAll('.chart .line')].every((line) => line.getAttribute('d') === '')`)
 	p.cells("shop.orders", "shop/orders", "6", "unknown", "unknown", "unknown", "unknown")
 	p.wait(`[...document.querySelectorAll('.chart dd')].every((e) => e.textContent === 'unknown')`)
+	p.offers()
+	p.wait(`control('Topics') && !['Users', 'ACLs', 'Quotas', 'Connections', 'Mirrors'].some(control)`)
 	p.shots("denied")
 	p.click("orders")
-	for _, tab := range []string{"Consumers", "Partitions", "Settings", "Messages"} {
-		p.click(tab)
-		p.says("You do not have permission to view " + strings.ToLower(tab))
-	}
+	p.says("You do not have permission to view records")
+	p.offers("Produce record")
+	p.wait(`control('Configuration') && !control('Partitions')`)
 	p.shot("denied topic")
+	for _, tab := range []string{"consumers", "partitions"} {
+		p.visit("#/topics/shop.orders/" + tab)
+		p.says("You do not have permission to view " + tab)
+	}
+	p.click("Configuration")
+	p.wait(`row('retention.ms') && !row('replication_factor')`)
+	p.offers("Produce record")
 	p.click("shop")
-	p.click("Purge stream")
-	p.says("This deletes all messages")
-	p.click("Purge stream")
-	p.says("Permission denied.")
-	p.shot("refused")
-	p.click("Cancel")
-	p.click("Users")
+	p.heading("shop")
+	p.offers()
+	p.check(p.eval(`document.querySelector('[data-check*="purge_stream"]').click()`, nil)) // as if the permission had just been revoked
+	p.says("This deletes all records")
+	p.expectRefusal("Purge stream", "Permission denied.")
+	p.visit("#/users")
 	p.says("You do not have permission to view users")
-	p.click("sender")
-	p.click("Log out")
+	p.logOut()
 }
 
 // TestThousandTopics measures what a page about a thousand topics takes from the browser, the wire and the nodes.
@@ -486,6 +540,7 @@ func TestThousandTopics(t *testing.T) {
 	b.mu.Lock()
 	p.received = 0
 	b.mu.Unlock()
+	p.do("Network.enable", nil)
 	p.do("Network.setCacheDisabled", map[string]any{"cacheDisabled": true})
 	begin := time.Now()
 	p.do("Page.reload", nil)

@@ -52,6 +52,9 @@ func TestKafkaPages(t *testing.T) {
 	u.manageACLs()
 	u.manageQuotas()
 	u.viewExternalUser()
+	u.viewAsAuditor()
+	u.deleteMirror()
+	u.tellLongNamesApart()
 	u.enableTiering()
 	u.viewIncompleteData()
 	u.sound()
@@ -63,22 +66,6 @@ func (u *kafkaUser) kafkaClient(options ...kgo.Opt) *kgo.Client {
 	u.check(err)
 	u.t.Cleanup(c.Close)
 	return c
-}
-
-func (u *kafkaUser) visit(hash string) {
-	u.t.Helper()
-	u.check(u.eval("location.hash = "+quote(hash), nil))
-}
-
-// refresh spares the wait for the next poll.
-func (u *kafkaUser) refresh() {
-	u.t.Helper()
-	u.check(u.eval("import('./live.js').then((live) => live.poll())", nil))
-}
-
-func (u *kafkaUser) heading(want string) {
-	u.t.Helper()
-	u.wait("document.querySelector('h1 bdi').textContent === " + quote(want))
 }
 
 // expectConfig checks a config of the topic orders through Kafka's API.
@@ -141,14 +128,14 @@ func (u *kafkaUser) createTopics() {
 
 func (u *kafkaUser) editConfigs() {
 	u.visit("#/topics/orders/settings")
-	u.wait(`field('Retention size per partition').value === '777 MB'`)
-	u.fill("Retention size per partition", "2 GiB")
+	u.click("Edit retention.bytes")
+	u.wait(`field('Value').value === '777 MB'`)
+	u.shot("edit config")
+	u.fill("Value", "2 GiB")
 	u.click("Save")
-	u.cells("*", "2 GiB", "Set")
-	u.expectConfig("retention.bytes", "2147483648")
-
-	u.click("Configuration")
 	u.cells("*", "21474836482 GiB", "Topic")
+	u.expectConfig("retention.bytes", "2147483648")
+	u.wait(`!control('Settings') && !control('Edit message_expiry') && control('Edit replication_factor') && row('durability')`)
 	u.wait(`row('segment.jitter.ms').querySelector('.badge').textContent === 'No effect' && !row('segment.ms').querySelector('.badge')`)
 	u.shots("configuration")
 	u.click("Edit segment.ms")
@@ -218,21 +205,20 @@ func (u *kafkaUser) viewAsReaderOfOneTopic() {
 	u.visit("#/kafka-group?name=both")
 	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'reader', password: 'secret-1', status: 'active',
 		permissions: {global: {}, streams: {0: {topics: {0: {read_topic: true}}}}}}))`, nil))
-	switchUser := func(from, to, password string) {
-		u.click(from)
-		u.click("Log out")
+	switchUser := func(to, password string) {
+		u.logOut()
 		u.logIn(to, password)
 	}
-	switchUser(whippettest.Username, "reader", "secret-1")
+	switchUser("reader", "secret-1")
 	u.says("You do not have permission to view this group")
-	u.click("Connections")
+	u.visit("#/connections")
 	u.says("You do not have permission to view connections")
 	u.click("Consumer groups")
 	u.cells("both", "orders", "Empty", "0", "8", "Kafka")
 	u.click("both")
 	u.says("Only users who may consume in this group can see its members.")
 	u.cells("0", "2", "9", "8")
-	switchUser("reader", whippettest.Username, whippettest.Password)
+	switchUser(whippettest.Username, whippettest.Password)
 	u.says("Coordinator")
 	u.visit("#/kafka-group?name=" + url.QueryEscape(oddGroup))
 	u.heading(oddGroup)
@@ -251,7 +237,7 @@ func (u *kafkaUser) resetGroup(member *kgo.Client) {
 
 	u.check(member.LeaveGroupContext(u.t.Context()))
 	u.choose("Reset to", "Shift by") // discards the preview
-	u.fill("Number of messages", "-3")
+	u.fill("Number of records", "-3")
 	u.click("Preview")
 	u.cells("orders", "0", "4", "1", "replays 3")
 	u.expectOffsets(oddGroup, 4, -1)

@@ -34,7 +34,7 @@ type recordFixture struct {
 	vectors map[string][]byte // output of Confluent's serializers
 }
 
-// TestMessageBrowser shares one browser among its steps, because starting it takes longer than they do.
+// TestMessageBrowser shares one node and one page among its steps, because starting them takes longer than they do.
 func TestMessageBrowser(t *testing.T) {
 	t.Parallel()
 	b := launch(t)
@@ -45,7 +45,7 @@ func TestMessageBrowser(t *testing.T) {
 		c.SchemaRegistry.URL, c.SchemaRegistry.Timeout = registry, patience
 	}))
 	f.kafka = f.newKafkaClient(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	for _, topic := range []string{"shown", "keyed", "custom", "tailed"} { // before the login, so that the page's first poll has them
+	for _, topic := range []string{"shown", "keyed", "custom", "tailed", "counts"} { // before the login, so that the first poll has them
 		f.produce(t, &kgo.Record{Topic: topic, Value: []byte("first")})
 	}
 	f.createIggyTopic(t)
@@ -58,6 +58,9 @@ func TestMessageBrowser(t *testing.T) {
 	f.listSubjects()
 	f.sendRecords(t)
 	f.useIggyTopic()
+	f.useCompactedTopic()
+	f.showNumbers(t)
+	f.useSecondTab(t)
 	f.followTopic(t)
 	f.sound()
 }
@@ -189,7 +192,7 @@ func (f *recordFixture) filterAndDownload(t *testing.T) {
 	search("Contains", "12 67", "Schema #471100 00 00 12 67 02")
 	search("Contains", `"ratio":0.5`, `Protobuf #8{"ratio":0.5}`)
 	search("JSON field", "total = 12", `JSON Schema #6{"total":12}`)
-	f.says("1 other message could not be decoded")
+	f.says("1 other record could not be decoded")
 	f.fill("JSON field", "a[")
 	f.press("Enter")
 	f.says("expected PATH or PATH=VALUE")
@@ -264,28 +267,28 @@ func (f *recordFixture) sendRecords(t *testing.T) {
 	}
 
 	f.openTopic("keyed")
-	f.click("Send message")
+	f.click("Produce record")
 	f.fill("Key", "key-7")
 	f.fill("Value", "00 f")
 	f.choose("Value format", "Hex")
 	f.fill("Headers", "via: a=1\nvia=b:2")
-	f.click("Send")
+	f.click("Produce")
 	f.says("The value must be pairs of hexadecimal digits")
 	f.shots("send")
 	f.fill("Value", "00 ff")
-	f.click("Send")
+	f.click("Produce")
 	receive(kgo.Record{Topic: "keyed", Partition: keyed[7].Partition, Key: keyed[7].Key, Value: []byte{0, 0xff},
 		Headers: []kgo.RecordHeader{{Key: "via", Value: []byte("a=1")}, {Key: "via", Value: []byte("b:2")}}})
 
 	f.openTopic("custom")
-	f.click("Send message")
+	f.click("Produce record")
 	f.fill("Key", "key-8")
-	f.clickOn(`field('Tombstone: send a null value')`)
-	f.click("Send")
+	f.clickOn(`field('Tombstone: produce a null value')`)
+	f.click("Produce")
 	f.says("Cannot tell which partition the topic's producers use for this key")
 	f.wait(`document.activeElement === field('Partitioner')`)
 	f.choose("Partitioner", "fnv1a (sarama)")
-	f.click("Send")
+	f.click("Produce")
 	receive(kgo.Record{Topic: "custom", Partition: keyed[8].Partition, Key: keyed[8].Key})
 }
 
@@ -309,15 +312,42 @@ func (f *recordFixture) useIggyTopic() {
 	f.openTopic("plain")
 	f.click("Offset 0 of partition 0")
 	f.says("count\n18446744073709551615uint64")
-	f.click("Send message")
+	f.click("Produce record")
 	f.fill("Key", "k")
 	f.fill("Value", "second")
 	f.clickOn(`field('Store the key')`)
 	f.shots("send to Iggy")
-	f.click("Send")
+	f.click("Produce")
 	f.says("at offset 1.")
 	f.click("Search")
 	f.cells("1", "0", "*", "6 B", "–", "second")
+}
+
+func (f *recordFixture) useCompactedTopic() {
+	f.click("shop")
+	f.click("New topic")
+	f.fill("Name", "prices")
+	f.choose("Cleanup policy", "Compaction")
+	f.choose("Server compression", "zstd")
+	f.click("Create topic")
+	f.says("No records")
+
+	f.click("Produce record")
+	f.fill("Key", "tea")
+	f.clickOn(`field('Tombstone: delete this key')`)
+	f.click("Produce")
+	f.says("at offset 0.")
+	f.click("Records")
+	f.cells("0", "0", "*", "–", "tea", "tombstone")
+
+	f.click("Configuration")
+	f.cells("*", "zstd", "Topic")
+	for config, value := range map[string]string{"cleanup.policy": "compact,delete", "compression.type": "lz4"} {
+		f.click("Edit " + config)
+		f.choose("Value", value)
+		f.click("Save")
+		f.cells("*", value, "Topic")
+	}
 }
 
 func fnv1a(key []byte) uint32 {
@@ -363,7 +393,7 @@ func (f *recordFixture) followTopic(t *testing.T) {
 	_, err := f.kafka.Request(t.Context(), &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{trim}, TimeoutMillis: 60000})
 	f.check(err)
 	f.click("Resume")
-	f.says("Missed 1 message that")
+	f.says("Missed 1 record that")
 
 	f.node.Stop()
 	f.says("The tail is interrupted.")

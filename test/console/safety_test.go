@@ -53,24 +53,10 @@ func (u safetyUser) replace(old, successor string) {
 	u.refresh()
 }
 
-func (u safetyUser) openDialog(button string) {
-	u.t.Helper()
-	u.click(button)
-	u.wait(`document.querySelector('dialog[open]')`)
-}
-
-func (u safetyUser) expectRefusal(button, reason string) {
-	u.t.Helper()
-	u.click(button)
-	u.says(reason)
-	u.shot("refused " + button)
-	u.click("Cancel")
-}
-
 func (u safetyUser) replaceTopicsUnderDialogs() {
 	u.must(u.admin.CreateTopic(u.t.Context(), 1, 1, nil, "scratch"))
 	for _, d := range []struct{ tab, open, submit string }{
-		{"messages", "Send message", "Send"}, {"partitions", "Add partitions", "Add"}, {"configuration", "Edit segment.ms", "Save"},
+		{"messages", "Produce record", "Produce"}, {"partitions", "Add partitions", "Add"}, {"configuration", "Edit segment.ms", "Save"},
 	} {
 		u.visit("#/topics/scratch/" + d.tab)
 		u.openDialog(d.open)
@@ -117,23 +103,22 @@ func (u safetyUser) lowerRetention() {
 	u.check(u.kafkaClient().ProduceSync(u.t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr())
 	u.visit("#/topics/orders/configuration")
 	u.click("Edit retention.ms")
-	u.fill("Value", "1")
-	u.expectRefusal("Save", "This deletes up to 2 messages older than 1 ms.")
+	u.fill("Value", "1 ms")
+	u.expectRefusal("Save", "This deletes up to 2 records older than 1 ms.")
 	u.expectConfig("retention.ms", "-1")
 
-	u.click("Settings")
-	u.fill("Retention size per partition", "10")
-	u.click("Save")
+	u.setConfig("retention.ms", "1 week") // which deletes nothing
+	u.says("retention.ms saved.")
+	u.setConfig("retention.bytes", "10")
 	u.says("needs a unit")
-	u.fill("Retention size per partition", "10 B")
-	u.fill("Retention time", "1 week")
+	u.fill("Value", "10 B")
 	u.click("Save")
-	u.says("Not saved yet. A limit of 10 B deletes the oldest messages")
+	u.says("Not saved yet. A limit of 10 B deletes the oldest records")
 	u.expectConfig("retention.bytes", "-1")
 	u.shot("lower limit")
-	u.clickOn(`field('Delete these messages')`)
+	u.clickOn(`field('Delete these records')`)
 	u.click("Save")
-	u.says("Settings saved.")
+	u.says("retention.bytes saved.")
 	u.expectConfig("retention.bytes", "10")
 }
 
@@ -156,7 +141,7 @@ func (u safetyUser) emptyTopics() {
 		u.visit(c.page)
 		u.wait(`!says('orders')`)
 		u.openDialog(c.open)
-		u.says("This deletes up to 2 messages")
+		u.says("This deletes up to 2 records")
 		u.shot(c.submit)
 		send(plain)
 		u.click(c.submit)

@@ -9,7 +9,8 @@ import (
 	"github.com/whippetmq/whippet/internal/testrace"
 )
 
-// The console's JSON view shows all of a payload and stays linear in it, however deep its nesting or long its strings.
+// The console's JSON view shows all of a payload and stays linear in it, however deep its nesting or long its strings. Its views
+// as numbers are exact.
 func TestConsoleFormatsJSON(t *testing.T) {
 	testrace.SkipSequential(t)
 	t.Parallel()
@@ -27,7 +28,14 @@ func TestConsoleFormatsJSON(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), node, "--input-type=module", "-e", `
 		import assert from 'node:assert/strict';
 		import { spans } from './highlight.js';
+		import { numberFormats } from './numbers.js';
 		import { asJSON } from './payload.js';
+		for (const [format, hex, text] of [['long', '8000000000000000', '-9223372036854775808'], ['integer', 'fffffffe', '-2'],
+			['short', '0100', '256'], ['float', '3dcccccd', '0.1'], ['double', '8000000000000000', '-0'], ['float', '7f800000', 'Infinity']]) {
+			assert.equal(numberFormats.get(format).read(Buffer.from(hex, 'hex')), text);
+			assert.equal(Buffer.from(numberFormats.get(format).write(text)).toString('hex'), hex);
+		}
+		for (const text of ['', '32768', '1.5', 'hex: 00']) assert.equal(numberFormats.get('short').write(text), null);
 		const kinds = (json) => [...spans(json)].filter(([kind]) => kind).map((span) => span.join(' '));
 		assert.deepEqual(kinds('{"a" : 18446744073709551615, "<b>": ["1: true", -1.50e+400, null]}'),
 			['key "a"', 'number 18446744073709551615', 'key "<b>"', 'string "1: true"', 'number -1.50e+400', 'literal null']);

@@ -1,3 +1,4 @@
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { badge, h, muted, name, unseen } from './dom.js';
 import { dialog, field, sentence } from './form.js';
@@ -101,7 +102,7 @@ function remove(acl, reload) {
 }
 
 // aclsPage lists, adds, removes and checks access control lists.
-export function aclsPage({ query }) {
+export function aclsPage() {
   const reload = () => page.reload();
   const fixed = (column) => ({ ...column, signature: () => 0 }); // an ACL never changes
   const list = table({
@@ -113,13 +114,13 @@ export function aclsPage({ query }) {
       { title: 'Host', class: 'nowrap', render: (acl) => name(acl.host) },
       {
         title: unseen('Actions'), class: 'does',
-        render: (acl) => button('Remove', () => remove(acl, reload), { 'aria-label': `Remove ${label(acl.operation)} on ${acl.name} for ${acl.principal}` }),
+        render: (acl) => ifAllowed('manage_users', button('Remove', () => remove(acl, reload), { 'aria-label': `Remove ${label(acl.operation)} on ${acl.name} for ${acl.principal}` })),
       },
     ].map(fixed),
   });
   const page = searchedList({
-    title: 'ACLs', what: 'ACLs', path: 'acls', query, list, empty: 'No ACLs. Only the permissions of users apply.',
-    controls: [button('Check access', check), button('New ACL', () => add(reload), { class: 'main' })],
+    title: 'ACLs', what: 'ACLs', path: 'acls', list, empty: 'No ACLs. Only the permissions of users apply.',
+    controls: [ifAllowed('read_users', button('Check access', check)), ifAllowed('manage_users', button('New ACL', () => add(reload), { class: 'main' }))],
   });
   return page;
 }

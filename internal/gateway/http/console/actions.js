@@ -1,7 +1,7 @@
 // Dialogs that create and rename streams and topics.
 
 import * as api from './api.js';
-import { dialog, field } from './form.js';
+import { dialog, field, sentence } from './form.js';
 import { live, poll } from './live.js';
 import { kafkaTopicLink, namedTopicLink, streamLink } from './page.js';
 import { requireUnit } from './retention.js';
@@ -18,25 +18,25 @@ export function newStream() {
   });
 }
 
-export const retentionField = (value) => field({
-  name: 'message_expiry', title: 'Retention time', value, required: true, help: 'Older messages are deleted. For example 12h, 7d or never.',
+const retentionField = () => field({
+  name: 'message_expiry', title: 'Retention time', value: 'never', required: true, help: 'Older records are deleted. For example 12h, 7d or never.',
 });
 
-export const factorField = (value = '') => field({
-  name: 'replication_factor', title: 'Replication factor', type: 'number', min: 1, value, required: value !== '', placeholder: 'Default',
+const factorField = () => field({
+  name: 'replication_factor', title: 'Replication factor', type: 'number', min: 1, placeholder: 'Default',
   help: 'Number of nodes that hold each partition. The default is three, or all nodes if there are fewer.',
 });
 
-export function cleanupField(value) {
+function cleanupField() {
   return field({
-    name: 'cleanup.policy', title: 'Cleanup policy', value, help: 'Compaction keeps only the newest message of each key.',
+    name: 'cleanup.policy', title: 'Cleanup policy', help: 'Compaction keeps only the newest record of each key.',
     options: [['delete', 'Retention'], ['compact', 'Compaction'], ['compact,delete', 'Compaction and retention']],
   });
 }
 
-export function compressionField(value) {
+function compressionField() {
   return field({
-    name: 'compression.type', title: 'Server compression', value, help: 'The server compresses new batches that arrive uncompressed.',
+    name: 'compression.type', title: 'Server compression', help: 'The server compresses new batches that arrive uncompressed.',
     options: [['none', 'None'], ['zstd', 'zstd'], ['lz4', 'lz4']],
   });
 }
@@ -51,7 +51,7 @@ export function newTopic(stream) {
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
       factorField(),
-      retentionField('never'), cleanupField('delete'), compressionField('none'),
+      retentionField(), cleanupField(), compressionField(),
     ],
     async act(values) {
       const topic = await api.change('POST', `streams/${stream.id}/topics`, {
@@ -88,7 +88,7 @@ export function newKafkaTopic() {
         name: 'partitions', title: 'Partitions', type: 'number', min: 1, placeholder: 'Default',
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
-      factorField(), retentionField('never'), cleanupField('delete'),
+      factorField(), retentionField(), cleanupField(),
       field({ name: 'configs', title: 'Other configs', type: 'textarea', rows: 2, placeholder: 'retention.bytes=10GiB', help: 'One name=value per line.' }),
     ],
     async act(values) {
@@ -109,14 +109,16 @@ export function newKafkaTopic() {
   });
 }
 
-export function renameStream(path, stream) {
+// rename takes the live data of a stream or topic.
+export function rename(noun, path, target) {
   dialog({
-    title: 'Rename stream', action: 'Rename', words: 'Clients that use the old name will no longer find the stream.',
-    fields: [field({ name: 'name', title: 'Name', value: stream.name, required: true })],
+    title: `Rename ${noun}`, action: 'Rename', words: `Clients that use the old name will no longer find the ${noun}.`,
+    fields: [field({ name: 'name', title: 'Name', value: target.name, required: true })],
     async act(values) {
-      await api.change('PUT', path, { name: values.name }, [stream.pin]);
+      if (values.name === target.name.replace(/[\r\n]/g, '')) return 'The name is unchanged.'; // an input drops line breaks
+      await api.change('PUT', path, { name: values.name }, [target.pin]);
       await poll();
-      return 'Stream renamed.';
+      return sentence(`${noun} renamed`);
     },
   });
 }

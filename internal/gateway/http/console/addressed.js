@@ -3,6 +3,7 @@
 import { h } from './dom.js';
 import { live, poll, topics } from './live.js';
 import { addressOf, placeholder, showPresence, streamLink } from './page.js';
+import { pagePath, pageQuery } from './query.js';
 
 // The beginnings of addresses. One with ids is replaced as soon as the names are known.
 export const streamPattern = '#/(?:streams/(?<stream>[0-9]+)|stream/(?<streamName>[^/]+))';
@@ -27,7 +28,7 @@ function addressed(make, { noun, all, matches, link }) {
     const element = h('div', null, absent);
     let shown = null; // {object, page}
     let named = null; // the object's link, once it has been found
-    let hash = location.hash;
+    let path = pagePath();
     let current = all().some((one) => matches(one, address)); // whether the live data can tell that the object does not exist
 
     const sameIDs = (one) => one.id === shown?.object.id && one.stream?.id === shown.object.stream?.id;
@@ -42,14 +43,14 @@ function addressed(make, { noun, all, matches, link }) {
     }
 
     function update() {
-      if (hash !== location.hash) return; // the user has left
+      if (path !== pagePath()) return; // the user has left
       const found = all().find(renamed) ?? all().find((one) => (named ? link(one) === named : matches(one, address)));
       if (found && sameIDs(found) && (found.pin === shown.object.pin || shown.page.followsSuccessor)) shown.object = found;
       else if (found || shown) replacePage(found);
       if (found && named !== link(found)) {
         named = link(found);
-        history.replaceState(null, '', named + (address.rest ?? ''));
-        hash = location.hash;
+        history.replaceState(null, '', named + (address.rest ?? '') + pageQuery());
+        path = pagePath();
       }
       if (found) shown.page.update();
       else if (current) showPresence(state, noun, false);
@@ -65,7 +66,7 @@ function addressed(make, { noun, all, matches, link }) {
     return {
       title: noun, element, update,
       close() {
-        hash = null;
+        path = null;
         shown?.page.close?.();
       },
     };

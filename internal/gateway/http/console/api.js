@@ -1,7 +1,10 @@
 // Requests to the node that this page came from, or to another one of the cluster while that one does not answer.
 
+import * as session from './session.js';
+
+export { user } from './session.js';
+
 const home = new URL('..', import.meta.url);
-const store = sessionStorage;
 
 // Refusal is an answer that says no; its message says why, in words.
 export class Refusal extends Error {
@@ -16,45 +19,32 @@ export class Refusal extends Error {
 // Silence means that no node answered.
 export class Silence extends Error {}
 
-let session = JSON.parse(store.getItem('whippet') ?? 'null'); // {token, renew, user}; renew is when the token has lived half its life
 let places = [home];
 let current = 0;
 let allowed = null; // the hosts of the nodes when the page was loaded
-export const events = new EventTarget(); // "ended": the session has ended
 
-export const user = () => session?.user;
-
-function keep(identity, name) {
-  session = identity && {
-    token: identity.access_token.token, renew: (Date.now() + identity.access_token.expiry * 1000) / 2, user: { id: identity.user_id, name },
-  };
-  if (session) store.setItem('whippet', JSON.stringify(session));
-  else store.removeItem('whippet');
-}
-
-async function ask(place, method, path, body, limit) {
+async function ask(place, method, path, body, limit, as = session.current()) {
   const headers = {};
-  if (session) headers.Authorization = `Bearer ${session.token}`;
+  if (as) headers.Authorization = `Bearer ${as.token}`;
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   const answer = await fetch(new URL(path, place), { method, headers, body: body && JSON.stringify(body), signal: AbortSignal.timeout(limit) });
   const text = await answer.text();
   const json = answer.headers.get('Content-Type')?.startsWith('application/json');
   if (answer.ok) return json ? JSON.parse(text) : text;
   const told = json ? JSON.parse(text) : { reason: text };
-  if (answer.status === 401 && session && told.code !== 'invalid_credentials') {
-    keep(null);
-    events.dispatchEvent(new Event('ended'));
-  }
+  if (answer.status === 401 && as && told.code !== 'invalid_credentials') session.expire(as);
   throw new Refusal(answer.status, told.code, told.reason, told.field);
 }
 
-// get asks for something; another node may answer as well.
-export async function get(path) {
+export const get = (path) => read('GET', path);
+
+// read makes a request that changes nothing, so another node may answer as well.
+export async function read(method, path, body) {
   let busy = null;
   for (let i = 0; i < places.length; i++) {
     const at = (current + i) % places.length;
     try {
-      const answer = await ask(places[at], 'GET', path, undefined, 5000);
+      const answer = await ask(places[at], method, path, body, 5000);
       if (i > 0) current = at; // else somebody may have come home meanwhile
       return answer;
     } catch (error) {
@@ -69,10 +59,11 @@ const stale = 'This form is out of date: something that it refers to has been de
 
 // change asks once: when the answer is lost, it may have been done. pins are those of the objects as the user saw them: the server
 // refuses the change if a name or id has passed to another object since. A cluster that is being upgraded issues none.
-export async function change(method, path, body, pins = []) {
+export async function change(method, path, body, pins = [], limit = 15000) {
+  const as = session.current();
   for (const pin of new Set(await Promise.all(pins))) if (pin) path += `${path.includes('?') ? '&' : '?'}pin=${pin}`;
   try {
-    return await ask(places[current], method, path, body, 15000);
+    return await ask(places[current], method, path, body, limit, as);
   } catch (error) {
     if (error.code === 'stale_pin') error.message = stale;
     if (error instanceof Refusal) throw error;
@@ -113,14 +104,9 @@ async function learn() {
 }
 
 async function enter(path, body, known) {
-  keep(null);
   const identity = await change('POST', path, body);
-  keep(identity, known ?? '');
-  await resume();
-  if (!known) {
-    const me = await get('users/me').catch(() => null); // it may lack the permission to read users
-    keep(identity, me?.username ?? `user ${identity.user_id}`);
-  }
+  const me = known ? { username: known } : await ask(places[current], 'GET', 'users/me', undefined, 5000, identity.access_token).catch(() => null);
+  session.begin(identity, me?.username ?? `user ${identity.user_id}`); // it may lack the permission to read users
 }
 
 export const logIn = (username, password) => enter('users/login', { username, password }, username);
@@ -133,13 +119,14 @@ export async function resume() {
   });
 }
 
-export async function logOut() {
-  await change('DELETE', 'users/logout').catch(() => {}); // the token is forgotten here in any case
-  keep(null);
+// logOut does not wait for the node, which may be unreachable.
+export function logOut() {
+  change('DELETE', 'users/logout').catch(() => {});
+  session.end();
 }
 
-// refresh renews the token while the page is open.
+// refresh renews the token for all tabs. Two tabs may do so at once, since a renewal leaves the old token valid.
 export async function refresh() {
-  if (!session || Date.now() < session.renew) return;
-  keep(await change('POST', 'users/refresh-token', { token: session.token }), session.user.name);
+  const used = session.current();
+  if (used && Date.now() >= used.renew) session.renew(used, await change('POST', 'users/refresh-token', { token: used.token }));
 }

@@ -2,6 +2,7 @@
 
 import { aclsPage } from './acls.js';
 import { ofStream, ofTopic, streamPattern, topicPattern } from './addressed.js';
+import { forgetAllowed, ifAllowed, refreshAllowed } from './allowed.js';
 import * as api from './api.js';
 import { connectionsPage } from './connections.js';
 import { h, name, text } from './dom.js';
@@ -13,9 +14,11 @@ import { live, start, stop, watch } from './live.js';
 import { mirrorPage, mirrorsPage } from './mirrors.js';
 import { nodePage } from './node.js';
 import { overview } from './overview.js';
+import { pagePath, pageQuery } from './query.js';
 import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
 import { schemas, schemasLink } from './schemas.js';
+import * as session from './session.js';
 import { stream } from './stream.js';
 import { topic } from './topic.js';
 import { topicsPage } from './topics.js';
@@ -27,24 +30,24 @@ const belowTopic = (rest) => new RegExp(`^${topicPattern}(?<rest>${rest.source})
 // Each page has a pattern, a constructor and a link in the navigation bar. Addresses use encoded names, so any name is safe.
 const pages = [
   [new RegExp(`^${streamPattern}$`), ofStream(stream), '#/topics'],
-  [belowTopic(/(?:\/(?<tab>[a-z]+))?/), ofTopic(topic), '#/topics'],
   [belowTopic(/\/(?<kind>groups|consumers)\/(?<id>\d+)/), ofTopic(consumerPage), '#/groups'],
-  [belowTopic(/\/(?<kind>groups|kafka-group)(?<query>\?name=.+)/), ofTopic(consumerPage), '#/groups'],
-  [belowTopic(/\/queue(?<query>\?name=.+)/), ofTopic(queuePage), '#/queues'],
+  [belowTopic(/\/(?<kind>groups|kafka-group)/), ofTopic(consumerPage), '#/groups'],
+  [belowTopic(/\/queue/), ofTopic(queuePage), '#/queues'],
+  [belowTopic(/(?:\/(?<tab>[a-z]+))?/), ofTopic(topic), '#/topics'],
   [/^#\/topics$/, topicsPage, '#/topics'],
-  [/^#\/kafka-group(?<query>\?name=.+)$/, kafkaGroupPage, '#/groups'],
+  [/^#\/kafka-group$/, kafkaGroupPage, '#/groups'],
   [/^#\/nodes\/(?<node>[^/]+)$/, nodePage, '#/'],
-  [/^#\/connections(?<query>\?.*)?$/, connectionsPage, '#/connections'],
+  [/^#\/connections$/, connectionsPage, '#/connections'],
   [/^#\/groups$/, groups, '#/groups'],
   [/^#\/queues$/, queuesPage, '#/queues'],
   [/^#\/transactions$/, transactionsPage, '#/transactions'],
-  [/^#\/transaction(?<query>\?id=.+)$/, transactionPage, '#/transactions'],
+  [/^#\/transaction$/, transactionPage, '#/transactions'],
   [/^#\/mirrors$/, mirrorsPage, '#/mirrors'],
   [/^#\/mirrors\/(?<name>[\w-]+)$/, mirrorPage, '#/mirrors'],
-  [/^#\/schemas(?<query>\?.*)?$/, schemas, '#/schemas'],
+  [/^#\/schemas$/, schemas, '#/schemas'],
   [/^#\/users$/, users, '#/users'],
-  [/^#\/acls(?<query>\?.*)?$/, aclsPage, '#/acls'],
-  [/^#\/quotas(?<query>\?.*)?$/, quotasPage, '#/quotas'],
+  [/^#\/acls$/, aclsPage, '#/acls'],
+  [/^#\/quotas$/, quotasPage, '#/quotas'],
   [/^/, overview, '#/'],
 ];
 
@@ -68,11 +71,11 @@ function route() {
     location.reload(); // between two pages, nothing that the user has typed is lost
     return;
   }
-  const [pattern, make, section] = pages.find(([candidate]) => candidate.test(location.hash));
-  const parameters = Object.fromEntries(Object.entries(pattern.exec(location.hash).groups ?? {}).map(([key, value]) => [key, parameter(key, value)]));
+  const [pattern, make, section] = pages.find(([candidate]) => candidate.test(pagePath()));
+  const parameters = Object.fromEntries(Object.entries(pattern.exec(pagePath()).groups ?? {}).map(([key, value]) => [key, parameter(key, value)]));
   const first = page === null;
   page?.close?.();
-  page = make(parameters);
+  page = make({ ...parameters, query: pageQuery() });
   window.scrollTo(0, 0);
   main.replaceChildren(page.element);
   show();
@@ -85,6 +88,7 @@ function route() {
 
 function show() {
   page.update();
+  refreshAllowed();
   const called = main.querySelector('h1 bdi')?.textContent ?? page.title;
   document.title = `${called} · Whippet`;
   const other = api.elsewhere();
@@ -112,6 +116,7 @@ function theme() {
 }
 
 const themes = theme();
+const navLink = (path, title) => h('a', { href: `#/${path}` }, title);
 const brand = () => h('a', { class: 'brand', href: '#/' }, 'Whippet');
 let unwatch = () => {};
 
@@ -131,33 +136,34 @@ function enter() {
     h('a', { class: 'skip', href: '#main', onclick: (event) => { event.preventDefault(); main.querySelector('h1').focus(); } }, 'Skip to content'),
     h('header', { class: 'bar' }, brand(),
       h('nav', { class: 'pages', 'aria-label': 'Pages' },
-        h('a', { href: '#/' }, 'Overview'), h('a', { href: '#/topics' }, 'Topics'), h('a', { href: '#/groups' }, 'Consumer groups'),
-        h('a', { href: '#/queues' }, 'Queues'), h('a', { href: '#/transactions' }, 'Transactions'), h('a', { href: '#/mirrors' }, 'Mirrors'),
-        h('a', { href: '#/connections' }, 'Connections'), schemasLink(), h('a', { href: '#/users' }, 'Users'),
-        h('a', { href: '#/acls' }, 'ACLs'), h('a', { href: '#/quotas' }, 'Quotas')),
-      from, themes,
-      h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null,
+        navLink('', 'Overview'), navLink('topics', 'Topics'), navLink('groups', 'Consumer groups'), navLink('queues', 'Queues'),
+        navLink('transactions', 'Transactions'), ifAllowed('read_servers', navLink('mirrors', 'Mirrors')),
+        ifAllowed('read_servers', navLink('connections', 'Connections')), schemasLink(), ifAllowed('read_users', navLink('users', 'Users')),
+        ifAllowed('read_users', navLink('acls', 'ACLs')), ifAllowed('read_quotas', navLink('quotas', 'Quotas'))),
+      from,
+      h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null, themes,
         h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),
-        h('button', { type: 'button', onclick: leave }, 'Log out')))),
+        h('button', { type: 'button', onclick: api.logOut }, 'Log out')))),
     offline, main);
   unwatch = watch(show);
   window.addEventListener('hashchange', route);
   route();
   start();
+  api.resume().catch(() => {}); // an ended session reports itself
 }
 
-async function leave() {
-  await api.logOut();
-  greet();
-}
-
-// greet shows the login form.
-function greet(words) {
+// leave discards all that the previous user has loaded.
+function leave() {
   unwatch();
   window.removeEventListener('hashchange', route);
   page?.close?.();
   page = null;
   stop();
+  forgetAllowed();
+}
+
+// greet shows the login form.
+function greet(words) {
   document.title = 'Log in · Whippet';
   const byToken = h('button', { type: 'button', class: 'quiet', onclick: () => ask(true) }, 'Use an access token');
   const byName = h('button', { type: 'button', class: 'quiet', onclick: () => ask(false) }, 'Use a username and password');
@@ -172,10 +178,7 @@ function greet(words) {
       ];
     place.replaceChildren(form({
       fields, action: 'Log in',
-      async act(values) {
-        await (token ? api.logInWithToken(values.token) : api.logIn(values.username, values.password));
-        enter();
-      },
+      act: (values) => (token ? api.logInWithToken(values.token) : api.logIn(values.username, values.password)),
     }), token ? byName : byToken);
     place.querySelector('input').focus();
   }
@@ -184,11 +187,11 @@ function greet(words) {
   ask(false);
 }
 
-api.events.addEventListener('ended', () => greet('Your session has ended. Log in again to continue.'));
+session.events.addEventListener('change', ({ detail: here }) => {
+  leave();
+  if (api.user()) enter();
+  else greet(!here && 'Your session has ended. Log in again to continue.');
+});
 
-if (api.user()) {
-  enter();
-  api.resume().catch(() => {}); // when it has ended, it was said already
-} else {
-  greet();
-}
+if (api.user()) enter();
+else greet();

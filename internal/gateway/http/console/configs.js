@@ -1,126 +1,116 @@
-// The tab with a topic's configs, by Kafka's names.
+// The Configuration tab, which is the only place that changes a topic's settings.
 
+import { rename } from './actions.js';
+import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
+import { clear, clearTitle, remove } from './deletion.js';
 import { badge, h, muted, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
-import { exactDuration, exactSize } from './format.js';
-import { kafkaTopicPath } from './names.js';
-import { button, filterInput } from './page.js';
+import { inKafkaStream, kafkaTopicPath } from './names.js';
+import { button, filterInput, streamLink } from './page.js';
 import { resource } from './resource.js';
-import { lossReview } from './retention.js';
+import { lossReview, requireUnit } from './retention.js';
+import { choicesOf, isLimit, keywordsOf, limitsOf, listSettings, readable } from './settings.js';
 import { table } from './table.js';
 
-const isRetention = (config) => config.name === 'retention.ms' || config.name === 'retention.bytes';
-const maxLong = '9223372036854775807';
+// withUnit is readable, unless that adds nothing to the number.
+const withUnit = (setting, value) => (readable(setting, value).startsWith(value) ? '' : readable(setting, value));
 
-// readable gives a duration or a size with its unit, or "" if that would add nothing to the number.
-function readable(config, value) {
-  if (value === maxLong || (value === '-1' && isRetention(config))) return 'unlimited';
-  if (config.name.startsWith('local.retention.') && Number(value) < 0) return value === '-1' ? 'unlimited' : `same as ${config.name.replace('local.', '')}`;
-  const n = Number(value);
-  let shown = '';
-  if (config.name.endsWith('.ms') && n > 0 && Number.isSafeInteger(n * 1000)) shown = exactDuration(n * 1000);
-  else if (config.name.endsWith('.bytes') && n > 0 && Number.isSafeInteger(n)) shown = exactSize(n);
-  return shown.startsWith(value) ? '' : shown;
-}
-
-function describeValue(config, value) {
-  const unit = readable(config, value);
+function describeValue(setting, value) {
+  const unit = withUnit(setting, value);
   return value === '' ? 'empty' : `${value}${unit && ` (${unit})`}`;
 }
 
-// arrange marks the retention limits that the cleanup policy turns off, and sorts: set on the topic, then effective, then the rest.
-function arrange(all) {
-  const deletes = all.find((config) => config.name === 'cleanup.policy').value.includes('delete');
-  const rank = (config) => (config.source === 'topic' ? 0 : config.effective ? 1 : 2);
-  return all.toSorted((a, b) => rank(a) - rank(b)).map((config) => (deletes || !isRetention(config) ? config
-    : { ...config, effective: false, description: `No effect while cleanup.policy lacks delete. ${config.description}` }));
+function helpOf(setting) {
+  const [bare, example] = /\.ms$|expiry$/.test(setting.name) ? ['Milliseconds', '12h or 7d']
+    : /\.bytes$|size$/.test(setting.name) ? ['Bytes', '500 MB or 1 GiB'] : [];
+  const units = isLimit(setting) ? `For example ${example}, or unlimited. ` : bare ? `${bare}, or for example ${example}. ` : '';
+  return setting.option ? units : `${units}Default: ${describeValue(setting, setting.default)}.`;
 }
 
-// configs is the tab that shows, edits and resets them.
-export function configs(topicPath, find) {
-  let all = [];
-  const path = () => `${kafkaTopicPath(find().kafka_name)}/configs`;
-  const list = table({
-    caption: 'Configs', key: (config) => config.name, empty: 'No configs match the filter.',
+function settingTable(actions) {
+  return table({
+    caption: 'Configs', key: (setting) => setting.name, empty: 'No configs match the filter.',
     columns: [
       {
-        title: 'Config', signature: (config) => [config.description, config.effective],
-        render: (config) => [h('code', null, config.name), !config.effective && ' ', !config.effective && badge('warn', 'No effect'),
-          h('small', { class: 'description' }, config.description)],
+        title: 'Config', signature: (setting) => [setting.description, setting.effective],
+        render: (setting) => [h('code', null, setting.name), !setting.effective && ' ', !setting.effective && badge('warn', 'No effect'),
+          h('small', { class: 'description' }, setting.description)],
       },
       {
-        title: 'Value', class: 'config-value', signature: (config) => config.value,
-        render: (config) => [config.value === '' ? muted('empty') : h('code', null, config.value), h('small', { class: 'description' }, readable(config, config.value))],
-      },
-      { title: 'Source', minor: true, signature: (config) => config.source, render: (config) => (config.source === 'topic' ? badge('plain', 'Topic') : muted('Default')) },
-      {
-        title: unseen('Actions'), class: 'does', signature: (config) => config,
-        render: (config) => [
-          config.source === 'topic' && button('Reset', () => reset(config), { 'aria-label': `Reset ${config.name}` }),
-          button('Edit', () => edit(config), { 'aria-label': `Edit ${config.name}` }),
+        title: 'Value', class: 'config-value', signature: (setting) => setting.value,
+        render: (setting) => [
+          setting.value === '' ? muted('empty') : h('code', null, setting.value), h('small', { class: 'description' }, withUnit(setting, setting.value)),
         ],
       },
+      { title: 'Source', minor: true, signature: ({ source }) => source, render: ({ source }) => (source === 'topic' ? badge('plain', 'Topic') : muted('Default')) },
+      { title: unseen('Actions'), class: 'does', signature: (setting) => setting, render: (setting) => !setting.readOnly && actions(setting) },
     ],
   });
+}
+
+// configs shows, edits and resets the settings, and renames, empties or deletes the topic.
+export function configs(topicPath, find) {
+  let all = [];
+  let catalog = null;
+  const path = () => `${kafkaTopicPath(find().kafka_name)}/configs`;
+  const parent = () => (inKafkaStream(find()) ? '#/topics' : streamLink(find().stream));
+  const offer = (action, ...control) => ifAllowed(action, button(...control), onTopic(find()));
+  const list = settingTable((setting) => [
+    setting.source === 'topic' && !setting.option && offer('configure_topic', 'Reset', () => reset(setting), { 'aria-label': `Reset ${setting.name}` }),
+    offer('configure_topic', 'Edit', () => edit(setting), { 'aria-label': `Edit ${setting.name}` }),
+  ]);
   const filter = filterInput('Filter configs', show);
   const source = resource({
-    what: 'the configuration', permission: 'Read topic', interval: 5000,
-    async fetch() {
-      if (!find()?.kafka_name) throw new Error('the topic has no Kafka name');
-      return api.get(path());
-    },
-    content: h('section', null, h('header', null, h('small', null, 'Configs that are set on this topic come first.'), filter), list.element),
+    what: 'the configuration', permission: 'Read topic', interval: 5000, content: list.element,
+    // The live data has figures if the user may describe the topic.
+    fetch: () => Promise.all([find().kafka_name ? api.get(path()) : [], find().figures ? api.get(topicPath) : null, catalog ?? api.get('options/topic')]),
     show(fetched) {
-      all = arrange(fetched);
+      [, , catalog] = fetched;
+      all = listSettings(...fetched);
       show();
     },
   });
 
   function show() {
-    list.update(filter.apply(all, (config) => [config.name]));
+    list.update(filter.apply(all, keywordsOf));
   }
 
-  function limitsWith(changed) {
-    const values = { ...Object.fromEntries(all.map((config) => [config.name, config.value])), ...changed };
-    return { policy: values['cleanup.policy'], time: values['retention.ms'], partitionSize: values['retention.bytes'] };
-  }
-
-  async function alter(change) {
-    await api.change('PUT', path(), change, [find().kafka_pin]);
+  // save restores the default if value is undefined. It returns false while the user has not accepted what the change deletes.
+  async function save(setting, value, review) {
+    const changed = { [setting.name]: value ?? setting.default };
+    if (!await review.accepted(limitsOf(all), limitsOf(all, changed))) return false;
+    if (setting.option) await api.change('PUT', topicPath, { name: find().name, options: changed }, [find().pin]);
+    else await api.change('PUT', path(), value === undefined ? { delete: [setting.name] } : { set: changed }, [find().kafka_pin]);
     await source.reload();
+    return `${setting.name} ${value === undefined ? 'reset' : 'saved'}.`;
   }
 
-  function edit(config) {
+  function edit(setting) {
     const review = lossReview(topicPath);
-    const units = config.name.endsWith('.ms') ? 'Milliseconds, or a duration such as 12h or 7d. '
-      : config.name.endsWith('.bytes') ? 'Bytes, or a size such as 500 MB or 1 GiB. ' : '';
+    const shown = (isLimit(setting) && setting.value !== '-2' && readable(setting, setting.value)) || setting.value;
     dialog({
-      title: `Edit ${config.name}`, action: 'Save', words: config.description,
-      fields: [field({
-        name: 'value', title: 'Value', value: config.value, help: `${units}Default: ${describeValue(config, config.default)}.`,
-        options: config.type.toLowerCase() === 'boolean' ? [['false', 'false'], ['true', 'true']] : undefined,
-      }), review.element],
-      async act({ value }) {
-        if (!await review.accepted(limitsWith(), limitsWith({ [config.name]: value.trim() }))) return false;
-        await alter({ set: { [config.name]: value.trim() } });
-        return `${config.name} saved.`;
-      },
+      title: `Edit ${setting.name}`, action: 'Save', words: setting.description,
+      fields: [field({ name: 'value', title: 'Value', value: shown, help: helpOf(setting), options: choicesOf(setting) }), review.element],
+      act: ({ value }) => save(setting, isLimit(setting) && value !== shown ? requireUnit(setting.name, value) : value.trim(), review),
     });
   }
 
-  function reset(config) {
+  function reset(setting) {
     const review = lossReview(topicPath);
     dialog({
-      title: `Reset ${config.name}?`, action: 'Reset', fields: [review.element],
-      words: ['It changes from ', name(describeValue(config, config.value)), ' to its default, ', name(describeValue(config, config.default)), '.'],
-      async act() {
-        if (!await review.accepted(limitsWith(), limitsWith({ [config.name]: config.default }))) return false;
-        await alter({ delete: [config.name] });
-        return `${config.name} reset.`;
-      },
+      title: `Reset ${setting.name}?`, action: 'Reset', fields: [review.element], act: () => save(setting, undefined, review),
+      words: ['It changes from ', name(describeValue(setting, setting.value)), ' to its default, ', name(describeValue(setting, setting.default)), '.'],
     });
   }
 
-  return source;
+  return {
+    update: source.update,
+    element: h('section', null,
+      h('header', null, h('div', { class: 'actions' }, ifAllowed('describe_configs', filter, onTopic(find()))),
+        offer('configure_topic', 'Rename', () => rename('topic', topicPath, find())),
+        offer('delete_records', clearTitle(find()), () => clear(topicPath, find), { class: 'risky' }),
+        offer('delete_topic', 'Delete topic', () => remove(topicPath, find, parent()), { class: 'risky' })),
+      source.element),
+  };
 }

@@ -3,6 +3,7 @@ import { h, muted, name, redraw, text } from './dom.js';
 import { number } from './format.js';
 import { live } from './live.js';
 import { filterInput, groupLink, nameLink, nodeLink } from './page.js';
+import { recall, remember } from './query.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -40,14 +41,14 @@ function connectionTable() {
 }
 
 // connectionsPage lists the client connections of all nodes, or of the one that the query names.
-export function connectionsPage({ query }) {
-  let selected = new URLSearchParams(query).get('node') ?? '';
+export function connectionsPage() {
+  let selected = recall('node');
   let fetched = null;
   const list = connectionTable();
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
   const filter = filterInput('Filter connections', show);
-  const nodes = h('select', { 'aria-label': 'Node', onchange() { selected = nodes.value; show(); } });
+  const nodes = h('select', { 'aria-label': 'Node', onchange() { selected = nodes.value; remember({ node: selected }); show(); } });
   const source = resource({
     what: 'connections', permission: 'Read servers', interval: 3000, content: [warning, list.element], fetch: () => api.get('connections'),
     show(response) {

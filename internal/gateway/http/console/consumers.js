@@ -1,3 +1,4 @@
+import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
 import { badge, h, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
@@ -18,10 +19,16 @@ export const pageOf = (consumer) => (consumer.kind === 'consumer' ? `consumers/$
 const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group', kafka_group: 'Kafka group' };
 export const groupState = (members) => (members > 0 ? badge('good', 'Active') : badge('plain', 'Empty', 'The group has no members'));
 
+const resetActions = { consumer: 'reset_consumer', consumer_group: 'reset_group', kafka_group: 'reset_kafka_group' };
+
+// resetButton names no standalone consumer in its check, because resetOffsets addresses one by its number.
+export const resetButton = (topic, consumer, ...control) => ifAllowed(resetActions[consumer.kind], button('Reset offsets', ...control),
+  onTopic(topic, consumer.kind === 'consumer' ? undefined : consumer.name));
+
 // lagAge formats the age of the oldest unconsumed message. The server sends 1 if it could not read that message.
 export const lagAge = (us) => (us === 0 ? '–' : us === 1 ? null : duration(us));
 export const lagAgeColumn = {
-  title: 'Time lag', number: true, minor: true, help: 'Age of the oldest message that has not been consumed',
+  title: 'Time lag', number: true, minor: true, help: 'Age of the oldest record that has not been consumed',
   by: (item) => item.waiting, text: (item) => lagAge(item.waiting),
 };
 
@@ -40,14 +47,15 @@ export function consumers(path, find) {
       lagAgeColumn,
       {
         title: unseen('Actions'), class: 'does', signature: (consumer) => [consumer.id, consumer.name],
-        render: (consumer) => button('Reset offsets', () => reset(consumer), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` }),
+        render: (consumer) => resetButton(find(), consumer, () => reset(consumer), { 'aria-label': `Reset offsets of ${consumerName(consumer)}` }),
       },
     ],
   });
   const source = resource({
     what: 'consumers', permission: 'Read topic', fetch: () => api.get(`${path}/consumers?include=kafka_group`), show: list.update,
     interval: 3000, // the server reads one message per partition and consumer
-    content: h('section', null, h('header', null, h('small', null, 'Select a name to see its offsets and lag per partition.'), button('New group', add)), list.element),
+    content: h('section', null, h('header', null, h('small', null, 'Select a name to see its offsets and lag per partition.'),
+      ifAllowed('create_group', button('New Iggy group', add), onTopic(find()))), list.element),
   });
 
   function reset(consumer) {

@@ -20,9 +20,9 @@ async function describeContents(path, find) {
   const blocked = await api.get(topics ? 'blocked-partitions' : `${path}/blocked-partitions`).catch(() => null);
   await poll();
   const readable = sum(topicsOf(find()).map((topic) => topic.stats?.messages ?? null));
-  if (readable === null || !blocked || blocked.unavailable_partitions > 0 || blocked.total > blocked.partitions.length) return 'all messages';
+  if (readable === null || !blocked || blocked.unavailable_partitions > 0 || blocked.total > blocked.partitions.length) return 'all records';
   const hidden = sum(blocked.partitions.filter((row) => !topics || row.stream_id === id).map((row) => row.blocked_offsets));
-  return `${hidden > 0 ? 'up to ' : ''}${plural(readable + hidden, 'message')}`; // some hidden offsets may be markers
+  return `${hidden > 0 ? 'up to ' : ''}${plural(readable + hidden, 'record')}`; // some hidden offsets may be markers
 }
 
 // ask opens the dialog that prepare describes, unless the user has left or opened another meanwhile.
@@ -93,7 +93,7 @@ async function planTrim(topic) {
   if (partitions.some((partition) => partition.end_offset === null)) throw new Error(`a partition of ${topic.name} is unavailable`);
   const filled = partitions.filter((partition) => partition.end_offset > partition.start_offset);
   if (filled.length > 0 && options['cleanup.policy']?.value.includes('delete') === false) {
-    throw new Error(`to empty ${topic.name}, first set its cleanup policy to “Compaction and retention”`);
+    throw new Error(`to empty ${topic.name}, first set its cleanup.policy to compact,delete`);
   }
   return filled.map((partition) => ({ topic, id: partition.id, end: partition.end_offset }));
 }
@@ -104,7 +104,7 @@ async function trimQuestion(target, words) {
   let trimmed = 0;
   return {
     title: `Empty this ${nounOf(target)}?`, action: `Empty ${nounOf(target)}`,
-    words: [words, 'Offsets continue, and messages that arrive from now on are kept.'],
+    words: [words, 'Offsets continue, and records that arrive from now on are kept.'],
     async act() {
       for (const { topic, id, end } of plan.slice(trimmed)) {
         const records = `${kafkaTopicPath(topic.kafka_name)}/partitions/${id}/records?before=${end}`;

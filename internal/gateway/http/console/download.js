@@ -43,5 +43,5 @@ export async function download(path, topic, messages, cancelled) {
   const url = URL.createObjectURL(new Blob(lines, { type: 'application/jsonl' }));
   h('a', { href: url, download: `${topic}.jsonl` }).click();
   setTimeout(() => URL.revokeObjectURL(url), 60000); // the browser reads it asynchronously
-  tell(`Downloaded ${plural(lines.length, 'message')}.${truncated ? ` Marked as "truncated", because too large or deleted: ${truncated}.` : ''}`);
+  tell(`Downloaded ${plural(lines.length, 'record')}.${truncated ? ` Marked as "truncated", because too large or deleted: ${truncated}.` : ''}`);
 }

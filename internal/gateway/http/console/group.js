@@ -1,5 +1,6 @@
+import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
-import { consumerName, groupState, isGroup, lagAge, lagAgeColumn, resetOffsets } from './consumers.js';
+import { consumerName, groupState, isGroup, lagAge, lagAgeColumn, resetButton, resetOffsets } from './consumers.js';
 import { h, muted, name, redraw } from './dom.js';
 import { dialog } from './form.js';
 import { number, ranges, sum } from './format.js';
@@ -32,8 +33,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
   const members = memberTable();
   if (kafka) members.setEmpty('Only users who may consume in this group can see its members.');
   const offsets = offsetTable(kind === 'groups', kafka);
-  const actions = h('div', { class: 'actions', hidden: true },
-    button('Reset offsets', () => resetOffsets(path, find().pin, consumer, source.reload)), group && button('Delete group', remove));
+  const actions = h('div', { class: 'actions', hidden: true });
   const source = resource({
     what: `this ${kafka ? noun : noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
     content: [totals.element, blocked.element, group && section('Members', members.element), section('Offsets', offsets.element)],
@@ -60,6 +60,10 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
     consumer = loaded;
     blocked.update();
     actions.hidden = state.hidden = false;
+    redraw(actions, consumer.name, () => [
+      resetButton(find(), consumer, () => resetOffsets(path, find().pin, consumer, source.reload)),
+      group && ifAllowed(kafka ? 'delete_kafka_offsets' : 'delete_group', button('Delete group', remove, { class: 'risky' }), onTopic(find(), consumer.name)),
+    ]);
     redraw(heading, consumer.name, () => name(consumerName(consumer), { title: null }));
     const count = kafka ? consumer.members_count : consumer.members.length; // the members of a Kafka group may be hidden
     redraw(state, count > 0, () => group && groupState(count));
@@ -80,8 +84,8 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
     dialog({
       title: 'Delete this consumer group?', danger: true, action: 'Delete group',
       words: kafka
-        ? ['This deletes the committed offsets of ', name(consumer.name), ' on this topic, and the group unless it has others. The messages are kept.']
-        : ['This deletes ', name(consumer.name), ' and its committed offsets. The messages are kept.'],
+        ? ['This deletes the committed offsets of ', name(consumer.name), ' on this topic, and the group unless it has others. The records are kept.']
+        : ['This deletes ', name(consumer.name), ' and its committed offsets. The records are kept.'],
       async act() {
         await api.change('DELETE', shown, undefined, [find().pin, pin]);
         location.hash = '#/groups';
@@ -127,11 +131,11 @@ function offsetTable(group, kafka) {
         render: ({ owner }) => (owner === null ? muted('unassigned') : memberName(owner)),
       },
       {
-        title: 'Committed offset', number: true, help: kafka ? 'Offset of the next message to process' : 'Offset of the last processed message',
+        title: 'Committed offset', number: true, help: kafka ? 'Offset of the next record to process' : 'Offset of the last processed record',
         signature: (partition) => partition.stored_offset, render: committed,
       },
       {
-        title: 'Last offset', number: true, help: 'Offset of the newest message',
+        title: 'Last offset', number: true, help: 'Offset of the newest record',
         text: (partition) => (partition.end_offset === 0 ? '–' : number(partition.end_offset - 1)),
       },
       {

@@ -1,3 +1,4 @@
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { groupState } from './consumers.js';
 import { h, muted, name, text } from './dom.js';
@@ -66,13 +67,13 @@ export function groups() {
         render: (group) => (group.state === 'Active' ? groupState(group.members_count) : kafkaGroupState(group.state)),
       },
       counted('Members', 'members_count'),
-      counted('Lag', 'lag', { help: 'Messages that the group has not consumed yet' }),
+      counted('Lag', 'lag', { help: 'Records that the group has not consumed yet' }),
       { title: 'Protocol', minor: true, by: (group) => group.protocol, text: (group) => group.protocol },
     ],
   });
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
-  const filter = filterInput('Filter groups', show, 'Filter by group or topic');
+  const filter = filterInput('Filter groups', show, { hint: 'Filter by group or topic' });
   const source = resource({
     what: 'consumer groups', content: [warning, list.element], fetch: fetchGroups,
     show({ rows, gap }) {
@@ -94,6 +95,7 @@ export function groups() {
   return {
     title: 'Consumer groups', update: source.update,
     element: h('div', { class: 'stack' },
-      h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Consumer groups', count), filter, button('New Kafka group', add)), source.element),
+      h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Consumer groups', count), filter,
+        ifAllowed('create_kafka_group', button('New Kafka group', add))), source.element),
   };
 }

@@ -1,3 +1,4 @@
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { lagAge } from './consumers.js';
 import { badge, h, muted, name, redraw } from './dom.js';
@@ -42,10 +43,11 @@ export function kafkaGroupPage({ query }) {
   const offsets = offsetTable();
   const filter = filterInput('Filter by topic or client', showOffsets);
   const actions = h('div', { class: 'actions', hidden: true },
-    button('Reset offsets', () => seekGroup({ group: groupName, topics: group.topics, done: source.reload })),
-    button('Delete offsets', deleteOffsets), button('Delete group', remove));
+    ifAllowed('reset_kafka_group', button('Reset offsets', () => seekGroup({ group: groupName, topics: group.topics, done: source.reload })), { name: groupName }),
+    ifAllowed('delete_kafka_offsets', button('Delete offsets', deleteOffsets), { name: groupName }),
+    ifAllowed('delete_kafka_group', button('Delete group', remove, { class: 'risky' }), { name: groupName }));
   const source = resource({
-    what: 'this group', permission: 'Poll messages', scope: 'on all of the group’s topics', missing: 'Consumer group not found', interval: 3000, show,
+    what: 'this group', permission: 'Consume', scope: 'on all of the group’s topics', missing: 'Consumer group not found', interval: 3000, show,
     content: [totals.element, blocked.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
     fetch: () => api.get(path).catch((error) => {
       actions.hidden = state.hidden = true;
@@ -100,7 +102,7 @@ export function kafkaGroupPage({ query }) {
     const pin = api.pinOf({ kind: 'kafka_group', name: groupName });
     dialog({
       title: 'Delete this consumer group?', danger: true, action: 'Delete group',
-      words: ['This deletes ', name(groupName), ` and its committed offsets on ${plural(group.topics.length, 'topic')}. The messages are kept.`],
+      words: ['This deletes ', name(groupName), ` and its committed offsets on ${plural(group.topics.length, 'topic')}. The records are kept.`],
       async act() {
         await api.change('DELETE', path, undefined, [pin]);
         location.hash = '#/groups';
@@ -166,18 +168,18 @@ function offsetTable() {
         title: 'Client ID', class: 'topic', minor: true, by: client, signature: (row) => row.member?.id ?? null,
         render: (row) => (row.member ? h('div', { class: 'path' }, name(client(row), { title: row.member.id })) : muted('unassigned')),
       },
-      { title: 'Log start', number: true, minor: true, help: 'Offset of the oldest retained message', text: (row) => known(row.start_offset) },
+      { title: 'Log start', number: true, minor: true, help: 'Offset of the oldest retained record', text: (row) => known(row.start_offset) },
       {
-        title: 'Committed offset', number: true, help: 'Offset of the next message to process',
+        title: 'Committed offset', number: true, help: 'Offset of the next record to process',
         signature: (row) => [row.committed_offset, row.start_offset], render: committed,
       },
-      { title: 'End offset', number: true, minor: true, help: 'Offset that the next message will get', text: (row) => known(row.end_offset) },
+      { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known(row.end_offset) },
       {
         title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest],
         render: (row) => (row.lag === null ? muted('unknown') : [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' })]),
       },
       {
-        title: 'Time lag', number: true, minor: true, help: 'Age of the oldest message that has not been consumed',
+        title: 'Time lag', number: true, minor: true, help: 'Age of the oldest record that has not been consumed',
         by: timeLag, text: (row) => lagAge(timeLag(row)),
       },
     ],

@@ -102,7 +102,7 @@ function updateNodes(response, placement, time) {
     if (old.placement?.state === 'active' && node.placement?.state === 'draining') logEvent(`${node.name} is draining.`);
     if (old.reachable && !node.reachable) logEvent(`${node.name} is unreachable.`, true);
     else if (node.reachable && (!old.reachable || old.start_counter < node.start_counter)) logEvent(`${node.name} is back online.`);
-    if (old.role !== 'leader' && node.role === 'leader') logEvent(`${node.name} was elected metadata leader.`);
+    if (old.role !== 'leader' && node.role === 'leader') logEvent(`${node.name} was elected controller.`);
   }
   for (const name of before.keys()) if (!response.nodes.some((node) => node.name === name)) logEvent(`${name} left the cluster.`);
   bounds = response.send_bounds;
@@ -149,7 +149,7 @@ function updateStreams(streams, time, reshaped) {
   live.streams = streams;
   for (const [move, count] of moved) {
     const [from, to] = move.split(' ').map(nodeName);
-    const what = plural(count, 'primary', 'primaries');
+    const what = plural(count, 'leader');
     if (move.endsWith('-1')) logEvent(`${what} lost on ${from}.`, true);
     else if (move.startsWith('-1')) logEvent(`${what} elected on ${to}.`);
     else logEvent(`${what} moved from ${from} to ${to}.`);

@@ -4,6 +4,7 @@ import { h, muted } from './dom.js';
 import { sentence } from './form.js';
 import { bytes, number } from './format.js';
 import { highlight } from './highlight.js';
+import { numberFormats } from './numbers.js';
 import { button, placeholder } from './page.js';
 import { asDigits, asHex, asJSON, decode } from './payload.js';
 import { fetchWhole, isTruncated } from './search.js';
@@ -24,10 +25,11 @@ function recordTime(record) {
   return record.timestamp < 0 || record.timestamp > lastTimestamp ? record.timestamp_text ?? String(record.timestamp) : timestamp(record.timestamp * 1000);
 }
 
-// fieldLine shows the beginning of a key or value. missing is what to show for null.
-function fieldLine(field, missing) {
+// fieldLine shows the beginning of a key or value. missing is what to show for null. A number format applies if its size fits.
+function fieldLine(field, missing, numeric) {
   if (field === null) return h('bdi', null, missing);
   if (field.size === 0) return h('bdi', null, marker('empty'));
+  if (field.size === numeric?.size) return h('bdi', { class: 'json-number', dir: 'ltr' }, numeric.read(decode(field.bytes)));
   const binary = field.format === 'bytes';
   return h('bdi', { dir: (binary || isJSON(field)) && 'ltr' },
     schemaID(field) !== undefined && h('span', { class: field.error ? 'badge warn' : 'badge', title: field.error }, schemaLabel(field)),
@@ -35,7 +37,7 @@ function fieldLine(field, missing) {
 }
 
 // messageRows returns a message's row in the table, and the row with its details that a click expands.
-export function messageRows(path, message) {
+export function messageRows(path, message, formats) {
   const { record } = message;
   const body = h('td', { colspan: 6, class: 'payload' });
   const details = h('tr', { class: 'details', hidden: true }, body);
@@ -52,47 +54,49 @@ export function messageRows(path, message) {
     if (details.hidden || loaded) return;
     const state = placeholder();
     body.replaceChildren(state.element);
-    state.loading('the message');
+    state.loading('the record');
     try {
       const whole = isTruncated(record) ? await fetchWhole(path, message) : message;
-      if (whole) body.replaceChildren(...messageDetails(whole));
-      else state.empty('This message has been deleted');
+      if (whole) body.replaceChildren(...messageDetails(whole, formats));
+      else state.empty('This record has been deleted');
       loaded = true;
     } catch (error) {
-      state.fail('the message', error, 'Poll messages');
+      state.fail('the record', error, 'Consume');
     }
   }
 
   const row = h('tr', { class: 'message', onclick: expand },
     h('th', { scope: 'row', class: 'offset' }, toggle), h('td', { class: 'partition' }, String(message.partition)),
     h('td', { class: 'time' }, recordTime(record)), h('td', { class: 'size number' }, record.value ? bytes(record.value.size) : '–'),
-    h('td', { class: record.key || record.kafka ? 'key' : 'key absent' }, fieldLine(record.key, record.kafka ? marker('null') : muted('–'))),
-    h('td', { class: 'preview' }, fieldLine(record.value, marker(record.key ? 'tombstone' : 'null'))));
+    h('td', { class: record.key || record.kafka ? 'key' : 'key absent' }, fieldLine(record.key, record.kafka ? marker('null') : muted('–'), formats.key)),
+    h('td', { class: 'preview' }, fieldLine(record.value, marker(record.key ? 'tombstone' : 'null'), formats.value)));
   return [row, details];
 }
 
 // fieldDetails shows a whole key or value, in each format that applies to it. missing describes null.
-function fieldDetails(title, field, missing) {
+function fieldDetails(title, field, missing, numeric) {
   const heading = h('h3', null, title);
   if (field === null) return h('div', { class: 'formats' }, heading, missing);
   if (field.size === 0) return h('div', { class: 'formats' }, heading, marker('empty'));
   const json = isJSON(field) ? asJSON(field.text) : null;
   const formats = [
     json !== null && ['JSON', () => highlight(json)], field.format !== 'bytes' && ['Text', () => field.text], ['Hex', () => asHex(decode(field.bytes))],
+    ...[...numberFormats.values()].map((format) => format.size === field.size && [format.title, () => format.read(decode(field.bytes))]),
   ].filter(Boolean);
   const pre = h('pre', { tabindex: 0, role: 'region', 'aria-label': title });
   const buttons = formats.map(([label], i) => button(label, () => select(i), { 'aria-label': title === 'Key' && `Key as ${label}` }));
   function select(chosen) {
     pre.replaceChildren(formats[chosen][1]());
-    pre.classList.toggle('hex', chosen === formats.length - 1);
+    pre.classList.toggle('hex', formats[chosen][0] === 'Hex');
     buttons.forEach((one, i) => one.setAttribute('aria-pressed', String(i === chosen)));
   }
-  select(0);
-  const facts = [bytes(field.size), schemaFormats[field.format], schemaID(field) !== undefined && `Schema ID ${schemaID(field)}`];
+  select(Math.max(0, formats.findIndex(([label]) => label === numeric?.title)));
+  const framed = field.size !== numeric?.size; // a small number begins with a zero byte, as data with a schema id does
+  const facts = [bytes(field.size), framed && schemaFormats[field.format], framed && schemaID(field) !== undefined && `Schema ID ${schemaID(field)}`];
   return h('div', null,
     h('div', { class: 'formats' },
       heading, h('div', { role: 'group', 'aria-label': `${title} format` }, buttons), h('small', null, facts.filter(Boolean).join(' · '))),
-    field.error && h('p', { class: 'undecoded' }, sentence(`Not decoded: ${field.error}`)),
+    framed && field.error && h('p', { class: 'undecoded' }, sentence(`Not decoded: ${field.error}`)),
     pre, field.truncated && h('p', null, muted(`The ${title.toLowerCase()} is too large to show in full. This is its beginning.`)));
 }
 
@@ -112,13 +116,13 @@ function headerDetails({ headers, header_count: count }) {
     headers.length < count && h('p', null, muted(`Showing the first ${number(headers.length)} of ${number(count)} headers.`)));
 }
 
-function messageDetails(message) {
+function messageDetails(message, formats) {
   const { record } = message;
   const tombstone = [marker('tombstone'), muted('A null value. In a compacted topic it deletes its key.')];
   const facts = [`Appended ${timestamp(message.timestamp)} ${zone()}`, `ID ${message.id}`];
   return [
-    (record.key || record.kafka) && fieldDetails('Key', record.key, marker('null')),
-    fieldDetails('Value', record.value, record.key ? tombstone : marker('null')),
+    (record.key || record.kafka) && fieldDetails('Key', record.key, marker('null'), formats.key),
+    fieldDetails('Value', record.value, record.key ? tombstone : marker('null'), formats.value),
     headerDetails(record), h('small', null, facts.join(' · ')),
   ].filter(Boolean);
 }

@@ -9,14 +9,15 @@ export function messageList(path, changed) {
   const header = (title, kind) => h('th', { scope: 'col', class: kind }, title);
   const timeHeader = header('', 'time');
   const body = h('tbody');
-  const table = h('table', { class: 'messages' }, h('caption', { class: 'unseen' }, 'Messages'),
+  const table = h('table', { class: 'messages' }, h('caption', { class: 'unseen' }, 'Records'),
     h('thead', null, h('tr', null,
       header('Offset', 'offset'), header('Partition', 'partition'), timeHeader, header('Size', 'size number'), header('Key', 'key'), header('Value', 'preview'))),
     body);
   const element = h('div', { class: 'table', hidden: true }, table);
   let entries = []; // {message, rows}, from top to bottom
+  let formats = {};
 
-  const entryOf = (message) => ({ message, rows: messageRows(path, message) });
+  const entryOf = (message) => ({ message, rows: messageRows(path, message, formats) });
 
   function update(next) {
     entries = next;
@@ -29,7 +30,9 @@ export function messageList(path, changed) {
     element,
     messages: () => entries.map(({ message }) => message),
     count: () => entries.length,
-    clear() {
+    // clear also sets the number formats of the next rows: {key, value}.
+    clear(chosen) {
+      formats = chosen;
       body.replaceChildren();
       text(timeHeader, `Timestamp (${zone()})`);
       update([]);

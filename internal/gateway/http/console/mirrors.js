@@ -1,9 +1,10 @@
-// The list of mirrors, and the status of one. Changes are made with the CLI.
+// The list of mirrors, and the status of one.
 
 import * as api from './api.js';
 import { badge, h, muted, name, redraw } from './dom.js';
 import { sentence } from './form.js';
 import { bytes, duration, known, number, plural, sum } from './format.js';
+import { mirrorActions, unpromoted } from './mirror_actions.js';
 import { breadcrumbs, facts, filterInput, groupLink, nameLink, section, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
@@ -18,7 +19,6 @@ const states = {
 const mirrorLink = (mirror) => `#/mirrors/${encodeURIComponent(mirror)}`;
 const millis = (ms) => known(ms, (n) => (n === 0 ? '0 ms' : duration(n * 1000)));
 const promoted = (topic) => topic.state === 'promoted';
-const unpromoted = (mirror) => mirror.topics.filter((topic) => !promoted(topic));
 const firstFew = (items) => (items.length > listed ? [...items.slice(0, listed), `and ${number(items.length - listed)} more`] : items);
 const lines = (items) => firstFew(items).map((item) => h('div', null, name(item, { title: null })));
 const selection = (include, exclude) => (include && exclude ? `${include} except ${exclude}` : include || 'none');
@@ -145,6 +145,7 @@ const settingsOf = ({ settings, source_cluster: cluster }) => [
 // mirrorPage shows the topics and groups of a mirror.
 export function mirrorPage({ name: wanted }) {
   let shown = null;
+  const actions = mirrorActions(wanted, () => source.reload());
   const crumbs = breadcrumbs();
   const state = h('span');
   const warning = h('div', { class: 'warning', role: 'status' });
@@ -153,11 +154,18 @@ export function mirrorPage({ name: wanted }) {
   const source = resource({
     what: 'this mirror', permission, interval, missing: 'Mirror not found', show,
     content: [warning, totals.element, section('Topics', topics.element), section('Consumer groups', groups.element), section('Settings', settings.element)],
-    fetch: () => api.get(`mirrors/${encodeURIComponent(wanted)}`),
+    async fetch() {
+      const pin = await api.pinOf({ kind: 'mirror', name: wanted }); // no newer than what is shown
+      return api.get(`mirrors/${encodeURIComponent(wanted)}`).then((mirror) => ({ ...mirror, pin }), (error) => {
+        if (error.status === 404) actions.update(null);
+        throw error;
+      });
+    },
   });
 
   function show(mirror) {
     shown = mirror;
+    actions.update(mirror);
     const pending = unpromoted(mirror);
     redraw(state, mirrorState(mirror), () => badge(...mirrorState(mirror)));
     redraw(warning, problems(mirror), () => lines(problems(mirror)));
@@ -175,6 +183,7 @@ export function mirrorPage({ name: wanted }) {
   return {
     title: 'Mirror', update: source.update,
     element: h('div', { class: 'stack' },
-      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null }), state), filter), source.element),
+      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null }), state), filter, actions.element),
+      source.element),
   };
 }

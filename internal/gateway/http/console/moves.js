@@ -1,5 +1,6 @@
 // The replica moves that are running in the cluster.
 
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { badge, h, muted, name, unseen } from './dom.js';
 import { dialog } from './form.js';
@@ -44,7 +45,7 @@ export function moves() {
       { title: 'Left to copy', number: true, text: (move) => bytes(move.bytes_left) },
       {
         title: unseen('Actions'), class: 'does', signature: key,
-        render: (move) => move.kind === 'partition' && button('Cancel', () => cancel(move)),
+        render: (move) => move.kind === 'partition' && ifAllowed('manage_servers', button('Cancel', () => cancel(move))),
       },
     ],
   });

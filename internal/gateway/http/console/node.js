@@ -21,7 +21,7 @@ export function nodePage({ node: nodeName }) {
   const settings = settingTable();
   const used = h('small');
   const topicFilter = filterInput('Filter topics', showDetails);
-  const keyFilter = filterInput('Filter keys', showDetails);
+  const keyFilter = filterInput('Filter keys', showDetails, { key: 'config' });
   const reported = h('div', { class: 'halves' },
     section(['Disk use', used], usage.element, topicFilter), section('Configuration', settings.element, keyFilter));
   const source = resource({
@@ -35,7 +35,7 @@ export function nodePage({ node: nodeName }) {
     details = node.details;
     redraw(status, [node.reachable, node.controller], () => [
       node.reachable ? badge('good', 'Up') : badge('bad', 'Unreachable'),
-      node.controller && badge('plain', 'Leader', 'Leader of the cluster metadata, which Kafka calls the controller'),
+      node.controller && badge('plain', 'Controller', 'Leader of the cluster metadata'),
     ]);
     addresses.update([
       ['Kafka address', node.kafka_address || (node.reachable ? 'none' : null)],
@@ -54,7 +54,7 @@ export function nodePage({ node: nodeName }) {
     const activity = findNode(nodeName);
     totals.update([
       ['Broker ID', String(node.broker_id)], ['Rack', node.rack || '–'], ['Version', details?.version || null],
-      ['Replicas', known(activity?.placement?.replicas)], ['Primaries', known(activity?.figures?.primaries)],
+      ['Replicas', known(activity?.placement?.replicas)], ['Leaders', known(activity?.figures?.primaries)],
       ['Disk free', details?.disk_size ? `${bytes(details.disk_free)} of ${bytes(details.disk_size)}` : null],
     ]);
   }

@@ -13,15 +13,15 @@ import { timeOfDay, zone } from './zone.js';
 function createCharts() {
   return [
     chart({
-      title: 'Throughput', unit: 'messages/s', format: rate,
+      title: 'Throughput', unit: 'records/s', format: rate,
       lines: [{ title: 'In', kind: 'one', key: 'received' }, { title: 'Out', kind: 'two', key: 'delivered' }],
     }),
     chart({
-      title: 'Send latency', unit: 'until acknowledged', format: duration, absent: (point) => point.measured && 'no sends',
+      title: 'Produce latency', unit: 'until acknowledged', format: duration, absent: (point) => point.measured && 'no writes',
       lines: [{ title: 'p50', kind: 'one', key: 'p50' }, { title: 'p99', kind: 'two', key: 'p99' }],
     }),
     chart({
-      title: 'Consumer lag', unit: 'messages', format: (n) => (n < 1e6 ? number(n) : rate(n)),
+      title: 'Consumer lag', unit: 'records', format: (n) => (n < 1e6 ? number(n) : rate(n)),
       lines: [{ title: 'All groups', kind: 'one', key: 'lag' }],
     }),
   ];
@@ -95,10 +95,10 @@ function showHealth(health) {
   const offline = topics().reduce((count, topic) => count + topic.primaries.filter((node) => node < 0).length, 0);
   const problems = [];
   if (down.length > 0) problems.push(`${names(down)} ${down.length === 1 ? 'is' : 'are'} unreachable.`);
-  if (offline > 0) problems.push(`${plural(offline, 'partition has', 'partitions have')} no primary and cannot accept sends.`);
-  else if (down.length > 0) problems.push('Every partition has a primary.');
+  if (offline > 0) problems.push(`${plural(offline, 'partition has', 'partitions have')} no leader and cannot accept writes.`);
+  else if (down.length > 0) problems.push('Every partition has a leader.');
   if (live.underReplicated > 0) problems.push(`${plural(live.underReplicated, 'partition is', 'partitions are')} under-replicated.`);
-  if (full.length > 0) problems.push(`Disk full on ${names(full)}: sends are rejected.`);
+  if (full.length > 0) problems.push(`Disk full on ${names(full)}: writes are rejected.`);
   health.classList.toggle('bad', problems.length > 0);
   text(health, problems.join(' ') || (live.nodes.length === 1 ? 'The node is up.' : `All ${number(live.nodes.length)} nodes are up.`));
   health.hidden = live.silent || (problems.length === 0 && live.nodes.length === 0);
@@ -119,13 +119,13 @@ function nodeTable() {
       },
       {
         title: 'Status', class: 'badges', signature: (node) => [status(node), node.role, node.placement?.state, node.placement?.obstacle],
-        render: (node) => [badge(...status(node)), node.role === 'leader' && badge('plain', 'Leader', 'Leader of the cluster metadata'),
+        render: (node) => [badge(...status(node)), node.role === 'leader' && badge('plain', 'Controller', 'Leader of the cluster metadata'),
           node.placement?.state === 'draining' && badge('warn', 'Draining', node.placement.obstacle || 'Its replicas are moving to other nodes')],
       },
       { title: 'Replicas', number: true, help: 'Partitions that the node stores', text: (node) => known(node.placement?.replicas) },
-      { title: 'Primaries', number: true, text: gauge('primaries') },
-      { title: 'In/s', number: true, minor: true, help: 'Messages received per second', text: perSecond('received') },
-      { title: 'Out/s', number: true, minor: true, help: 'Messages delivered per second', text: perSecond('delivered') },
+      { title: 'Leaders', number: true, text: gauge('primaries') },
+      { title: 'In/s', number: true, minor: true, help: 'Records received per second', text: perSecond('received') },
+      { title: 'Out/s', number: true, minor: true, help: 'Records delivered per second', text: perSecond('delivered') },
       { title: 'CPU', number: true, minor: true, text: perSecond('cpu', (cores) => `${Math.round(cores * 100)}%`) },
       { title: 'Memory', number: true, minor: true, text: (node) => (node.figures?.memory ? bytes(node.figures.memory) : null) },
       { title: 'Disk free', number: true, minor: true, text: (node) => (node.figures?.disk_size ? bytes(node.figures.disk_free) : null) },

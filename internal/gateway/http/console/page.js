@@ -4,6 +4,7 @@ import { h, name, redraw, value } from './dom.js';
 import { sentence } from './form.js';
 import { findTopic, live } from './live.js';
 import { groupQuery, inKafkaStream } from './names.js';
+import { recall, remember } from './query.js';
 
 export const button = (title, onclick, properties) => h('button', { type: 'button', onclick, ...properties }, title);
 
@@ -24,14 +25,16 @@ export function topicLink(stream, id) {
 export const groupLink = (group) => `#/kafka-group${groupQuery(group)}`;
 export const nodeLink = (node) => `#/nodes/${encodeURIComponent(node)}`;
 
-// nameLink is a link that is truncated to its table cell. An optional mark follows it.
+// nameLink is a link that wraps in its table cell. An optional mark follows it.
 export const nameLink = (href, title, mark) => h('div', { class: 'path' }, h('a', { href }, name(title)), mark);
 
 export const section = (title, content, ...controls) => h('section', null, h('header', null, h('h2', null, title), controls), content);
 
 // filterInput is a search field. Its apply(items, texts) keeps the items of which one of texts(item) contains the input, in any case.
-export function filterInput(label, oninput, hint = label) {
-  const input = h('input', { type: 'search', 'aria-label': label, placeholder: hint, oninput });
+// The input is kept in the address under key, unless that is null.
+export function filterInput(label, oninput, { hint = label, key = 'search' } = {}) {
+  const input = h('input', { type: 'search', 'aria-label': label, placeholder: hint, value: key && recall(key), oninput });
+  if (key) input.addEventListener('input', () => remember({ [key]: input.value }));
   input.apply = (items, texts) => {
     const words = input.value.trim().toLowerCase();
     return words === '' ? items : items.filter((item) => texts(item).some((one) => one.toLowerCase().includes(words)));

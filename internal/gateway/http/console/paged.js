@@ -7,11 +7,10 @@ import { resource } from './resource.js';
 const limit = 500;
 
 // searchedList is a page for ACLs or quotas, of which there may be 100,000. The node searches them, and sends the first matches.
-export function searchedList({ title, what, path, query, list, empty, controls }) {
+export function searchedList({ title, what, path, list, empty, controls }) {
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
   const search = filterInput(`Search ${what}`, () => source.reload());
-  search.value = new URLSearchParams(query).get('search') ?? '';
   const source = resource({
     what, permission: 'Read users', interval: 5000, content: [warning, list.element],
     fetch: () => api.get(`${path}?limit=${limit}&search=${encodeURIComponent(search.value.trim())}`),

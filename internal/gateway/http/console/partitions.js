@@ -1,3 +1,4 @@
+import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
 import { badge, h, muted, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
@@ -40,14 +41,14 @@ export function partitions(path, find) {
     caption: 'Partitions', key: (partition) => partition.id, empty: 'This topic has no partitions.',
     columns: [
       { title: 'Partition', by: (partition) => partition.id, text: (partition) => String(partition.id) },
-      { title: 'Log start', number: true, help: 'Offset of the oldest retained message', text: offset('start_offset') },
-      { title: 'End offset', number: true, help: 'Offset that the next message will get', text: offset('end_offset') },
-      { title: 'Messages', number: true, minor: true, by: (partition) => partition.messages ?? -1, text: (partition) => known(partition.messages) },
+      { title: 'Log start', number: true, help: 'Offset of the oldest retained record', text: offset('start_offset') },
+      { title: 'End offset', number: true, help: 'Offset that the next record will get', text: offset('end_offset') },
+      { title: 'Records', number: true, minor: true, by: (partition) => partition.messages ?? -1, text: (partition) => known(partition.messages) },
       { title: 'Size', number: true, minor: true, by: (partition) => partition.bytes ?? -1, text: (partition) => known(partition.bytes, bytes) },
       { title: 'Segments', number: true, minor: true, text: (partition) => known(partition.segments) },
       {
-        title: 'Primary', class: 'nowrap', help: 'The leader of the partition', signature: (partition) => nodeName(primary(partition)),
-        render: (partition) => (primary(partition) < 0 ? badge('bad', 'No primary') : name(nodeName(primary(partition)))),
+        title: 'Leader', class: 'nowrap', signature: (partition) => nodeName(primary(partition)),
+        render: (partition) => (primary(partition) < 0 ? badge('bad', 'No leader') : name(nodeName(primary(partition)))),
       },
       {
         title: 'Replicas', class: 'badges', signature: (partition) => partition.replicas,
@@ -60,8 +61,8 @@ export function partitions(path, find) {
       {
         title: unseen('Actions'), class: 'does', signature: ({ id, replicas }) => [replicas?.length > 1, destinations(id).length > 0],
         render: ({ id, replicas }) => [
-          replicas?.length > 1 && button('Move primary', () => move(id), { 'aria-label': `Move the primary of partition ${id}` }),
-          destinations(id).length > 0 && button('Move replica', () => moveReplica(id), { 'aria-label': `Move a replica of partition ${id}` }),
+          replicas?.length > 1 && ifAllowed('manage_servers', button('Move leader', () => move(id), { 'aria-label': `Move the leader of partition ${id}` })),
+          destinations(id).length > 0 && ifAllowed('manage_servers', button('Move replica', () => moveReplica(id), { 'aria-label': `Move a replica of partition ${id}` })),
         ],
       },
     ],
@@ -73,7 +74,9 @@ export function partitions(path, find) {
   const source = resource({
     what: 'partitions', permission: 'Read topic', interval: 3000,
     fetch: () => Promise.all([api.get(`${path}/partitions`), api.get(`${path}/placement`)]),
-    content: h('section', null, h('header', null, note, button('Delete records', deleteRecords), button('Add partitions', add)), list.element),
+    content: h('section', null, h('header', null, note,
+      ifAllowed('delete_records', button('Delete records', deleteRecords, { class: 'risky' }), onTopic(find())),
+      ifAllowed('add_partitions', button('Add partitions', add), onTopic(find()))), list.element),
     show([states, placement]) {
       all = states.map((partition) => withPlacement(partition, placement.partitions[partition.id]));
       note.textContent = `Replication factor ${placement.replication_factor}. ${all.some((partition) => !partition.replicas)
@@ -87,13 +90,13 @@ export function partitions(path, find) {
   function move(id) {
     const targets = live.nodes.filter((node, i) => node.reachable && i !== primary({ id }) && holds(id, node));
     dialog({
-      title: `Move the primary of partition ${id}`, action: 'Move',
-      words: 'The node becomes the preferred primary of this partition. Sends and polls continue during the move.',
+      title: `Move the leader of partition ${id}`, action: 'Move',
+      words: 'The node becomes the preferred leader of this partition. Producers and consumers continue during the move.',
       fields: [field({ name: 'node', title: 'Node', required: true, options: targets.map((node) => [node.name, node.name]) })],
       async act({ node }) {
         await api.change('PUT', `${path}/partitions/${id}/primary`, { node }, [find().pin]);
         await refresh();
-        return `Moved the primary of partition ${id} to ${node}.`;
+        return `Moved the leader of partition ${id} to ${node}.`;
       },
     });
   }
@@ -102,7 +105,7 @@ export function partitions(path, find) {
     const choices = (nodes) => nodes.map((node) => [node.name, node.placement?.zone ? `${node.name} (${node.placement.zone})` : node.name]);
     dialog({
       title: `Move a replica of partition ${id}`, action: 'Move',
-      words: 'The data is copied before the old replica is deleted. Sends and polls continue during the move.',
+      words: 'The data is copied before the old replica is deleted. Producers and consumers continue during the move.',
       fields: [
         field({ name: 'from', title: 'From', required: true, options: choices(live.nodes.filter((node) => holds(id, node))) }),
         field({ name: 'to', title: 'To', required: true, options: choices(destinations(id)) }),
@@ -137,7 +140,7 @@ export function partitions(path, find) {
 
   function add() {
     dialog({
-      title: 'Add partitions', action: 'Add', words: 'This changes which partition a message key maps to.',
+      title: 'Add partitions', action: 'Add', words: 'This changes which partition a record key maps to.',
       fields: [field({ name: 'count', title: 'Number of partitions to add', type: 'number', min: 1, max: 1000, value: 1, required: true })],
       async act({ count }) {
         await api.change('POST', `${path}/partitions`, { partitions_count: Number(count) }, [find().pin]);

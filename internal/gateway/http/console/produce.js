@@ -58,7 +58,7 @@ export async function sendMessage(path, topic) {
       h('small', null, 'Iggy’s consumers receive a stored key as the header kafka.key, and the other headers with the prefix “kafka.h.”.')),
     pair('encoded', field({ name: 'value', title: 'Value', type: 'textarea', autofocus: true }),
       field({ name: 'value_encoding', title: 'Value format', options: encodings })),
-    field({ name: 'tombstone', title: compacted ? 'Tombstone: delete this key' : 'Tombstone: send a null value', type: 'checkbox' }),
+    field({ name: 'tombstone', title: compacted ? 'Tombstone: delete this key' : 'Tombstone: produce a null value', type: 'checkbox' }),
     field({ name: 'headers', title: 'Headers', type: 'textarea', rows: 2, placeholder: 'name: value', help: 'One per line.' }),
     h('div', null,
       pair('placement', field({ name: 'to', title: 'Partition', options: [['any', 'Automatic'], ...topic.primaries.map((_, i) => [i, String(i)])] }),
@@ -97,11 +97,11 @@ export async function sendMessage(path, topic) {
 
   arrange();
   dialog({
-    title: 'Send message', action: 'Send', fields,
+    title: 'Produce record', action: 'Produce', fields,
     async act(values) {
       const { partition_id: partition, offset, warning } = await send(values);
       await poll();
-      return `Sent to partition ${partition} at offset ${number(offset)}.${warning ? ` ${sentence(warning)}` : ''}`;
+      return `Produced to partition ${partition} at offset ${number(offset)}.${warning ? ` ${sentence(warning)}` : ''}`;
     },
   });
 }

@@ -1,9 +1,12 @@
-// The list of queues, and the status of one. Changes are made with the CLI.
+// The list of queues, and the status of one.
 
+import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
-import { badge, h, name, redraw } from './dom.js';
+import { badge, h, muted, name, redraw, unseen } from './dom.js';
 import { duration, known } from './format.js';
-import { breadcrumbs, facts, filterInput, nameLink, namedTopicLink, section, summary, topicLink, topicPath } from './page.js';
+import { kafkaStream } from './names.js';
+import { addressOf, breadcrumbs, button, filterInput, nameLink, namedTopicLink, section, summary, topicPath } from './page.js';
+import { addressable, configureQueue, deleteQueue, newQueue, resetQueue } from './queue_actions.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -16,11 +19,11 @@ const queueLink = (queue) => `${namedTopicLink({ name: queue.stream }, { name: q
 const millis = (ms) => (ms === 0 ? '–' : duration(ms * 1000));
 
 const counts = [
-  { field: 'backlog', title: 'Backlog', help: 'All unfinished messages' },
-  { field: 'locked', title: 'Locked', minor: true, help: 'Messages that workers are processing' },
-  { field: 'delayed', title: 'Delayed', minor: true, help: 'Messages that wait for their redelivery' },
-  { field: 'dead', title: 'Dead', minor: true, help: 'Rejected messages that wait to be sent to the dead-letter topic' },
-  { field: 'oldest_age_ms', title: 'Oldest', format: millis, help: 'Age of the oldest unfinished message' },
+  { field: 'backlog', title: 'Backlog', help: 'All unfinished records' },
+  { field: 'locked', title: 'Locked', minor: true, help: 'Records that workers are processing' },
+  { field: 'delayed', title: 'Delayed', minor: true, help: 'Records that wait for their redelivery' },
+  { field: 'dead', title: 'Dead', minor: true, help: 'Rejected records that wait to be sent to the dead-letter topic' },
+  { field: 'oldest_age_ms', title: 'Oldest', format: millis, help: 'Age of the oldest unfinished record' },
 ].map(({ field, format, ...column }) => ({
   ...column, number: true, by: (row) => row.counts?.[field] ?? -1, text: (row) => known(row.counts?.[field], format),
 }));
@@ -32,7 +35,7 @@ const problemBadge = (queue) => (problems(queue).length > 0 ? badge('warn', queu
 
 function queueTable(...columns) {
   return table({
-    caption: 'Queues', key: queueLink, empty: 'No queues. “whippet queue create” lets any number of workers share a topic’s messages.',
+    caption: 'Queues', key: queueLink, empty: 'No queues. A queue lets any number of workers share a topic’s records. Each topic has a Queues tab.',
     columns: [
       {
         title: 'Queue', class: 'topic', by: (queue) => queue.name, signature: (queue) => [queueLink(queue), problems(queue)],
@@ -44,9 +47,14 @@ function queueTable(...columns) {
 }
 
 // topicQueues is the tab of a topic.
-export function topicQueues(path) {
+export function topicQueues(path, find) {
   const list = queueTable();
-  return resource({ what: 'queues', permission, interval, content: list.element, fetch: () => api.get(`${path}/queues`), show: list.update });
+  const add = ifAllowed('create_queue', button('New queue', () => newQueue(path, find(), source.reload)), onTopic(find()));
+  const source = resource({
+    what: 'queues', permission, interval, fetch: () => api.get(`${path}/queues`), show: list.update,
+    content: h('section', null, h('header', null, h('small', null, 'Kafka calls a queue a share group.'), add), list.element),
+  });
+  return source;
 }
 
 // queuesPage lists the queues of all topics.
@@ -54,7 +62,8 @@ export function queuesPage() {
   let shown = [];
   const list = queueTable({
     title: 'Topic', class: 'topic', by: (queue) => `${queue.stream}/${queue.topic}`, signature: (queue) => [queue.stream, queue.topic],
-    render: (queue) => topicPath({ id: queue.stream_id, name: queue.stream }, { id: queue.topic_id, name: queue.topic }),
+    render: (queue) => (queue.stream === kafkaStream ? nameLink(namedTopicLink({ name: queue.stream }, { name: queue.topic }), queue.topic)
+      : topicPath({ name: queue.stream }, { name: queue.topic })),
   });
   const filter = filterInput('Filter queues', () => show(shown));
   const source = resource({ what: 'queues', permission, interval, content: list.element, fetch: () => api.get('queues'), show });
@@ -71,9 +80,26 @@ export function queuesPage() {
 }
 
 // queuePage shows the partitions and settings of a queue.
-export function queuePage({ stream, topic, query }) {
-  const wanted = new URLSearchParams(query).get('name');
-  const [crumbs, totals, settings] = [breadcrumbs(), summary(), facts()];
+export function queuePage({ stream, topic, query, find }) {
+  const wanted = new URLSearchParams(query).get('name') ?? '';
+  let shown = null;
+  const [crumbs, totals] = [breadcrumbs(), summary()];
+  const offer = (action, ...control) => addressable(wanted) && ifAllowed(action, button(...control), onTopic(find(), wanted));
+  const actions = h('div', { class: 'actions', hidden: true },
+    offer('reset_queue', 'Reset queue', () => resetQueue(shown, source.reload)),
+    offer('delete_queue', 'Delete queue', () => deleteQueue(shown), { class: 'risky' }),
+    !addressable(wanted) && muted('Use “whippet queue” to change a queue with this name.'));
+  const settings = table({
+    caption: 'Configs', key: ([key]) => key,
+    columns: [
+      { title: 'Config', signature: () => 0, render: ([key]) => h('code', null, key) },
+      { title: 'Value', signature: ([, value]) => value, render: ([, value]) => (value ? h('code', null, value) : muted('none')) },
+      {
+        title: unseen('Actions'), class: 'does', signature: () => 0,
+        render: ([key]) => offer('configure_queue', 'Edit', () => configureQueue(shown, key, source.reload), { 'aria-label': `Edit ${key}` }),
+      },
+    ],
+  });
   const warning = h('div', { class: 'warning', role: 'status' });
   const partitions = table({
     caption: 'Partitions', key: (one) => one.id, empty: 'The topic has no partitions.',
@@ -86,30 +112,33 @@ export function queuePage({ stream, topic, query }) {
   });
   const source = resource({
     what: 'this queue', permission, interval, missing: 'Queue not found', show,
-    content: [warning, totals.element, section('Partitions', partitions.element), section('Settings', settings.element)],
+    content: [warning, totals.element, section('Partitions', partitions.element), section('Configuration', settings.element)],
     async fetch() {
+      const pin = await api.pinOf({ kind: 'queue', stream_id: stream, topic_id: topic, name: wanted }); // no newer than what is shown
       const found = (await api.get(`streams/${stream}/topics/${topic}/queues`)).find((queue) => queue.name === wanted);
+      actions.hidden = !found;
       if (!found) throw Object.assign(new Error('queue not found'), { status: 404 });
-      return found;
+      return { ...found, pins: [find().pin, pin] };
     },
   });
 
   function show(queue) {
-    crumbs.update([['#/queues', 'Queues'], [`${topicLink(stream, topic)}/queues`, `${queue.stream}/${queue.topic}`]]);
+    shown = queue;
+    crumbs.update([['#/queues', 'Queues'], [`${addressOf(find())}/queues`, queue.stream === kafkaStream ? queue.topic : `${queue.stream}/${queue.topic}`]]);
     redraw(warning, problems(queue), () => problems(queue).slice(0, listed).map((problem) => h('div', null, problem)));
     totals.update([
       ...counts.map((column) => [column.title, column.text(queue)]),
       ['Redelivered', known(queue.counts?.redelivered)], ['Dead-lettered', known(queue.counts?.dead_lettered)],
-      ['Skipped', known(queue.counts?.skipped)],
+      ['Skipped', known(queue.counts?.skipped)], ['Owner', queue.owner],
     ]);
     partitions.update(queue.partitions);
-    settings.update([['Owner', queue.owner], ...Object.entries(queue.configs).map(([key, value]) => [key, value || 'none'])]);
+    settings.update(Object.entries(queue.configs));
   }
 
   crumbs.update([['#/queues', 'Queues']]);
   return {
     title: 'Queue', update: source.update,
     element: h('div', { class: 'stack' },
-      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null }))), source.element),
+      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null })), actions), source.element),
   };
 }

@@ -1,3 +1,4 @@
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { h, muted, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
@@ -94,9 +95,9 @@ function remove({ entity, values }, reload) {
 }
 
 // quotasPage lists and edits client quotas.
-export function quotasPage({ query }) {
+export function quotasPage() {
   const reload = () => page.reload();
-  const action = (title, run, quota) => button(title, () => run(quota, reload), { 'aria-label': `${title} ${entityText(quota.entity)}` });
+  const action = (title, run, quota) => ifAllowed('manage_quotas', button(title, () => run(quota, reload), { 'aria-label': `${title} ${entityText(quota.entity)}` }));
   const list = table({
     caption: 'Quotas', key: (quota) => JSON.stringify(quota.entity),
     columns: [
@@ -110,8 +111,8 @@ export function quotasPage({ query }) {
     ].map((column) => ({ ...column, signature: (quota) => quota.values })),
   });
   const page = searchedList({
-    title: 'Quotas', what: 'quotas', path: 'quotas', query, list, empty: 'No quotas. Clients are not throttled.',
-    controls: button('New quota', () => add(reload), { class: 'main' }),
+    title: 'Quotas', what: 'quotas', path: 'quotas', list, empty: 'No quotas. Clients are not throttled.',
+    controls: ifAllowed('manage_quotas', button('New quota', () => add(reload), { class: 'main' })),
   });
   return page;
 }

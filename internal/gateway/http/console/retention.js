@@ -6,11 +6,11 @@ import { field } from './form.js';
 import { bytes, plural, sum } from './format.js';
 import { forEachPartition, searchPartition } from './search.js';
 
-// requireUnit returns the trimmed value of an option. It refuses a limit that is a bare number, which would mean milliseconds or bytes.
+// requireUnit returns the trimmed value of a limit. It refuses a bare number, which would mean milliseconds or bytes.
 export function requireUnit(key, input) {
   const value = input.trim();
-  const units = /expiry$|\.ms$/.test(key) ? ['h', 'd'] : /size$|\.bytes$/.test(key) && [' MB', ' GB'];
-  if (units && /^\+?[\d.,_ ]+$/.test(value)) throw new Error(`“${value}” needs a unit, such as ${units.map((unit) => value + unit).join(' or ')}`);
+  const units = key.endsWith('expiry') ? ['h', 'd'] : key.endsWith('.ms') ? ['ms', 'd'] : [' B', ' GB'];
+  if (/^\+?[\d.,_ ]+$/.test(value)) throw new Error(`“${value}” needs a unit, such as ${units.map((unit) => value + unit).join(' or ')}`);
   return value;
 }
 
@@ -52,18 +52,18 @@ async function describeLosses(path, before, after) {
   const partitions = (await api.get(`${path}/partitions`)).filter((one) => one.end_offset === null || one.end_offset > one.start_offset);
   if (partitions.length === 0) return [];
   const sizes = partitions.map((partition) => partition.bytes ?? NaN);
-  const losses = compacts ? ['Compaction deletes all but the newest message of each key.'] : [];
+  const losses = compacts ? ['Compaction deletes all but the newest record of each key.'] : [];
   if (lowered('time', timeUnits)) {
     const age = amount(after.time, timeUnits);
     const count = Number.isNaN(age + sum(sizes)) ? null : await countOlder(path, partitions, age);
     const limit = /^\d+$/.test(after.time) ? `${after.time} ms` : after.time;
-    if (count !== 0) losses.push(`This deletes ${count === null ? 'all messages' : `up to ${plural(count, 'message')}`} older than ${limit}.`);
+    if (count !== 0) losses.push(`This deletes ${count === null ? 'all records' : `up to ${plural(count, 'record')}`} older than ${limit}.`);
   }
   for (const key of sizeKeys) {
     const limit = amount(after[key], sizeUnits);
     const excess = sum((key === 'topicSize' ? [sum(sizes)] : sizes).map((size) => Math.max(0, size - limit)));
-    if (Number.isNaN(excess)) losses.push(`This deletes the oldest messages beyond ${after[key]}.`);
-    else if (excess > 0) losses.push(`A limit of ${bytes(limit)} deletes the oldest messages: about ${bytes(excess)} of ${bytes(sum(sizes))}, in whole segments.`);
+    if (Number.isNaN(excess)) losses.push(`This deletes the oldest records beyond ${after[key]}.`);
+    else if (excess > 0) losses.push(`A limit of ${bytes(limit)} deletes the oldest records: about ${bytes(excess)} of ${bytes(sum(sizes))}, in whole segments.`);
   }
   return losses;
 }
@@ -81,7 +81,7 @@ export function lossReview(path) {
       reviewed = JSON.stringify(after);
       element.hidden = losses.length === 0;
       element.replaceChildren(h('p', { class: 'warning', role: 'alert' }, `Not saved yet. ${losses.join(' ')}`),
-        field({ title: 'Delete these messages', type: 'checkbox' }));
+        field({ title: 'Delete these records', type: 'checkbox' }));
       element.querySelector('input').focus();
       return element.hidden;
     },

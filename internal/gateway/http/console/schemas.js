@@ -4,7 +4,7 @@ import * as api from './api.js';
 import { h, name, redraw } from './dom.js';
 import { number } from './format.js';
 import { highlight } from './highlight.js';
-import { breadcrumbs, summary } from './page.js';
+import { breadcrumbs, filterInput, summary } from './page.js';
 import { asJSON } from './payload.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
@@ -31,7 +31,7 @@ export function schemas({ query }) {
 
 function subjectList() {
   let registry = { configured: true, subjects: [] };
-  const filter = h('input', { type: 'search', 'aria-label': 'Filter subjects', placeholder: 'Filter subjects', oninput: () => show(registry) });
+  const filter = filterInput('Filter subjects', () => show(registry));
   const list = table({
     caption: 'Subjects', key: (subject) => subject, sort: { column: 0, down: false },
     columns: [{
@@ -41,10 +41,9 @@ function subjectList() {
 
   function show(response) {
     registry = response;
-    const wanted = filter.value.trim().toLowerCase();
     if (!registry.configured) list.setEmpty('This node has no schema registry. Set schema_registry.url in its configuration.');
     else list.setEmpty(registry.subjects.length > 0 ? 'No subject matches the filter.' : 'The schema registry has no subjects.');
-    list.update(registry.subjects.filter((subject) => subject.toLowerCase().includes(wanted)));
+    list.update(filter.apply(registry.subjects, (subject) => [subject]));
   }
 
   const content = resource({ what: 'subjects', permission, interval, content: list.element, fetch: () => api.get(subjectsPath), show });

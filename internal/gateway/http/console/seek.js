@@ -23,7 +23,7 @@ export function seekGroup({ group, topics, topic = '', done }) {
     timestamp: field({ name: 'timestamp', title: `Time (${zone()})`, type: 'datetime-local', step: 1, required: true }),
     offset: field({ name: 'offset', title: 'Next offset to consume', type: 'number', min: 0, max: Number.MAX_SAFE_INTEGER, required: true }),
     shift: field({
-      name: 'shift', title: 'Number of messages', type: 'number', min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER, required: true,
+      name: 'shift', title: 'Number of records', type: 'number', min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER, required: true,
       help: 'A negative number moves back.',
     }),
     group: field({ name: 'source', title: 'Group to copy from', required: true }),

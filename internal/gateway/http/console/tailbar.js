@@ -34,20 +34,20 @@ export function tailBar({ path, list, prepare, trimmed }) {
     },
     skipped(count) {
       lost.skipped += count;
-      events.set('skipped', `Skipped ${plural(lost.skipped, 'message')} to keep up with the producers.`);
+      events.set('skipped', `Skipped ${plural(lost.skipped, 'record')} to keep up with the producers.`);
     },
     deleted(count) {
       lost.deleted += count;
-      events.set('deleted', `Missed ${plural(lost.deleted, 'message')} that retention, compaction or a user had already deleted.`);
+      events.set('deleted', `Missed ${plural(lost.deleted, 'record')} that retention, compaction or a user had already deleted.`);
     },
     purged(partition) {
       waiting = waiting.filter((message) => message.partition !== partition);
       list.markDeleted(partition);
       trimmed();
-      events.set('purged', `The topic was purged (noticed at ${now()}). The tail continues at offset 0, and deleted messages are struck through.`);
+      events.set('purged', `The topic was purged (noticed at ${now()}). The tail continues at offset 0, and deleted records are struck through.`);
     },
     shortened(partition) {
-      events.set('shortened', `Partition ${partition} has lost its newest messages (noticed at ${now()}). Offsets may repeat.`);
+      events.set('shortened', `Partition ${partition} has lost its newest records (noticed at ${now()}). Offsets may repeat.`);
     },
     polled(error) {
       const fatal = error?.status === 400 || error?.status === 403;
@@ -78,7 +78,7 @@ export function tailBar({ path, list, prepare, trimmed }) {
     text(status, running ? (failed ? 'Reconnecting' : 'Live') : follower ? 'Paused' : '');
     release.hidden = waiting.length === 0;
     text(release, `Show ${number(waiting.length)} new`);
-    release.title = 'The list stays still while a message is open or selected, or while you scroll through it.';
+    release.title = 'The list stays still while a record is open or selected, or while you scroll through it.';
     notices.hidden = events.size === 0;
     redraw(lines, [...events.values()], () => [...events.values()].map((words) => h('p', null, words)));
   }

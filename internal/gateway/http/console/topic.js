@@ -1,3 +1,4 @@
+import { ifAllowed, onTopic } from './allowed.js';
 import { configs } from './configs.js';
 import { consumers } from './consumers.js';
 import { h, name, redraw } from './dom.js';
@@ -8,21 +9,24 @@ import { inKafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, streamLink, summary } from './page.js';
 import { partitions } from './partitions.js';
 import { topicQueues } from './queues.js';
-import { settings } from './settings.js';
 import { tiering } from './tier.js';
 import { topicLag } from './topics.js';
 import { blockedNotice } from './transactions.js';
 
-const tabs = { messages, consumers, queues: topicQueues, partitions, tiering, configuration: configs, settings };
+// Each tab has a constructor, and the action that it needs. Configuration has none, since it also deletes the topic.
+const tabs = {
+  records: [messages, 'consume'], consumers: [consumers, 'describe_topic'], queues: [topicQueues, 'list_queues'],
+  partitions: [partitions, 'describe_topic'], tiering: [tiering, 'describe_topic'], configuration: [configs],
+};
 
 // topic is the page of a topic. Each tab is created with the topic's API path and a function that returns its live data.
 export function topic({ stream, topic: id, tab, find }) {
-  if (!Object.hasOwn(tabs, tab)) tab = 'messages';
+  if (!Object.hasOwn(tabs, tab)) tab = tab === 'settings' ? 'configuration' : 'records'; // older links end in /settings or /messages
   const path = `streams/${stream}/topics/${id}`;
-  const content = tabs[tab](path, find);
+  const content = tabs[tab][0](path, find);
   const crumbs = breadcrumbs();
   const title = h('h1', { tabindex: -1 });
-  const send = button('Send message', () => sendMessage(path, find()), { class: 'main' });
+  const send = ifAllowed('produce', button('Produce record', () => sendMessage(path, find()), { class: 'main' }), onTopic(find()));
   const totals = summary();
   const blocked = blockedNotice(`${path}/`);
   const nav = h('nav', { class: 'tabs', 'aria-label': 'Topic' });
@@ -32,13 +36,15 @@ export function topic({ stream, topic: id, tab, find }) {
     send.hidden = readOnly(found);
     const inStream = !inKafkaStream(found);
     redraw(title, [found.name, found.mirror], () => [name(found.name, { title: null }), mirrorBadge(found)]);
-    redraw(nav, addressOf(found), () => Object.keys(tabs).map((one) => (
-      h('a', { href: `${addressOf(found)}/${one}`, 'aria-current': one === tab && 'page' }, one.charAt(0).toUpperCase() + one.slice(1)))));
+    redraw(nav, addressOf(found), () => Object.entries(tabs).map(([one, [, action]]) => {
+      const link = h('a', { href: `${addressOf(found)}/${one}`, 'aria-current': one === tab && 'page' }, one.charAt(0).toUpperCase() + one.slice(1));
+      return action && one !== tab ? ifAllowed(action, link, onTopic(found)) : link;
+    }));
     crumbs.update([['#/topics', 'Topics'], ...(inStream ? [[streamLink(found.stream), found.stream.name]] : [])]);
     totals.update([
       ...(inStream && found.kafka_name ? [['Kafka name', found.kafka_name]] : []),
-      ['Partitions', number(found.primaries.length)], ['Messages', known(found.stats?.messages)], ['Size', known(found.stats?.bytes, bytes)],
-      ['Messages/s', measuredRate(found.rate)], ['Consumer lag', topicLag(found)],
+      ['Partitions', number(found.primaries.length)], ['Records', known(found.stats?.messages)], ['Size', known(found.stats?.bytes, bytes)],
+      ['Records/s', measuredRate(found.rate)], ['Consumer lag', topicLag(found)],
     ]);
     if (found.stats) blocked.update();
     content.update(found);
@@ -46,7 +52,7 @@ export function topic({ stream, topic: id, tab, find }) {
 
   return {
     close: content.close, update,
-    followsSuccessor: tab === 'messages', // the live tail reports a purge, and continues
+    followsSuccessor: tab === 'records', // the live tail reports a purge, and continues
     element: h('div', { class: 'stack' }, h('header', { class: 'title' }, crumbs.element, title, send), totals.element, blocked.element, nav, content.element),
   };
 }

@@ -1,6 +1,7 @@
 // The list of topics.
 
 import { newKafkaTopic, newStream } from './actions.js';
+import { ifAllowed } from './allowed.js';
 import { h, muted, name, redraw, text } from './dom.js';
 import { bytes, known, measuredRate, number, plural } from './format.js';
 import { live, nodeLabel, nodeName, topics } from './live.js';
@@ -50,7 +51,7 @@ export function topicList() {
 
   return {
     count, update, content: [state.element, list.element],
-    controls: [filter, button('New stream', newStream), button('New topic', newKafkaTopic, { class: 'main' })],
+    controls: [filter, ifAllowed('create_stream', button('New stream', newStream)), ifAllowed('create_topic', button('New topic', newKafkaTopic, { class: 'main' }))],
   };
 }
 
@@ -81,11 +82,11 @@ export function topicTable({ withStream, empty }) {
     columns: [
       ...naming,
       { title: 'Partitions', number: true, minor: true, by: (topic) => topic.primaries?.length ?? -1, text: ofTopic((topic) => number(topic.primaries.length)) },
-      { title: 'In/s', number: true, help: 'Messages received per second', by: (topic) => topic.rate ?? -1, text: ofTopic((topic) => measuredRate(topic.rate)) },
-      { title: 'Messages', ...stat('messages') },
+      { title: 'In/s', number: true, help: 'Records received per second', by: (topic) => topic.rate ?? -1, text: ofTopic((topic) => measuredRate(topic.rate)) },
+      { title: 'Records', ...stat('messages') },
       { title: 'Size', minor: true, ...stat('bytes', bytes) },
-      { title: 'Lag', number: true, help: 'Total lag of all consumer groups, in messages', by: (topic) => topic.lag ?? -1, text: ofTopic(topicLag) },
-      { title: 'Primaries', minor: true, help: 'The node that leads each partition', draw: (cell, topic) => drawPrimaries(cell, topic.primaries ?? []) },
+      { title: 'Lag', number: true, help: 'Total lag of all consumer groups, in records', by: (topic) => topic.lag ?? -1, text: ofTopic(topicLag) },
+      { title: 'Leaders', minor: true, help: 'The node that leads each partition', draw: (cell, topic) => drawPrimaries(cell, topic.primaries ?? []) },
     ],
   });
 }
@@ -94,7 +95,7 @@ export function topicTable({ withStream, empty }) {
 function drawPrimaries(cell, primaries) {
   if (cell.marked < Date.now() - 10000) for (const old of cell.querySelectorAll('.moved')) old.classList.remove('moved');
   const chip = (node, what, moved) => h('i', {
-    class: `node${node < 0 ? ' bad' : ''}${moved ? ' moved' : ''}`, title: `${what}: ${node < 0 ? 'no primary' : nodeName(node)}`,
+    class: `node${node < 0 ? ' bad' : ''}${moved ? ' moved' : ''}`, title: `${what}: ${node < 0 ? 'no leader' : nodeName(node)}`,
   }, node < 0 ? '!' : nodeLabel(node));
   const names = primaries.map(nodeName);
   redraw(cell, names, () => {

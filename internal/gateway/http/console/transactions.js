@@ -1,9 +1,11 @@
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { badge, h, muted, name, redraw, text } from './dom.js';
 import { dialog } from './form.js';
 import { duration, known, number, plural } from './format.js';
 import { live } from './live.js';
 import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, section, summary } from './page.js';
+import { recall, remember } from './query.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -50,7 +52,7 @@ export function blockedNotice(path, selects = () => true) {
     const id = row?.transactional_id;
     redraw(element, row ? [id, row.producer_id, rows.length] : [], () => (row ? [
       'Consumers are waiting for a transaction of ', id === null ? withoutID(row) : h('a', { href: transactionLink(id) }, name(id)),
-      '. Their lag excludes the later messages of ', h('a', { href: '#/transactions' }, plural(rows.length, 'blocked partition')), '.',
+      '. Their lag excludes the later records of ', h('a', { href: '#/transactions' }, plural(rows.length, 'blocked partition')), '.',
     ] : []));
   }
 
@@ -77,8 +79,8 @@ export function transactionsPage() {
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
   const prefix = filterInput('ID prefix', () => source.reload());
-  const state = h('select', { 'aria-label': 'State', onchange: () => source.reload() },
-    h('option', { value: 'open' }, 'Open transactions'), h('option', { value: 'all' }, 'All IDs'));
+  const state = h('select', { 'aria-label': 'State', onchange() { remember({ state: state.value }); source.reload(); } },
+    h('option', { value: 'open' }, 'Open transactions'), h('option', { value: 'all', selected: recall('state') === 'all' }, 'All IDs'));
   const source = resource({
     what: 'transactions', interval: 3000, content: [warning, list.element, section('Blocked partitions', blocked.element)],
     fetch: () => Promise.all([api.get(`transactions?state=${state.value}&prefix=${encodeURIComponent(prefix.value)}`), api.get('blocked-partitions')]),
@@ -86,7 +88,7 @@ export function transactionsPage() {
       text(warning, [
         !page.complete && 'A coordinator is unreachable, so some transactions may be missing.',
         page.next && `Only the first ${number(page.transactions.length)} are listed. Enter an ID prefix to find others.`,
-        unavailable > 0 && `Could not check ${plural(unavailable, 'partition')}: no primary is reachable.`,
+        unavailable > 0 && `Could not check ${plural(unavailable, 'partition')}: no leader is reachable.`,
         total > partitions.length && `Only ${number(partitions.length)} of ${number(total)} blocked partitions are listed.`,
       ].filter(Boolean).join(' '));
       text(count, page.total > 0 ? `${number(page.total)}${page.complete ? '' : ' or more'}` : '');
@@ -112,7 +114,7 @@ export function transactionPage({ query }) {
   const totals = summary();
   const partitions = partitionTable('Partitions', '', 'First offset');
   const note = h('small');
-  const actions = h('div', { class: 'actions', hidden: true }, button('Abort', abort));
+  const actions = h('div', { class: 'actions', hidden: true }, ifAllowed('abort_transaction', button('Abort', abort), { name: id }));
   const source = resource({
     what: 'this transaction', permission: 'Manage streams', scope: 'unless you own the ID', missing: 'Transactional ID not found',
     content: [totals.element, section('Partitions', partitions.element, note)],
@@ -140,8 +142,8 @@ export function transactionPage({ query }) {
     const path = `transaction/abort${idQuery(id)}&number=${shown.number}`; // not one that begins while the dialog is open
     dialog({
       title: 'Abort this transaction?', danger: true, action: 'Abort transaction',
-      words: ['Its messages and offsets are discarded. The producer ', name(id), ' gets a fatal error and must be restarted. ',
-        'A Flink job loses the messages if they belong to a completed checkpoint.'],
+      words: ['Its records and offsets are discarded. The producer ', name(id), ' gets a fatal error and must be restarted. ',
+        'A Flink job loses the records if they belong to a completed checkpoint.'],
       async act() {
         await api.change('POST', path);
         await source.reload();

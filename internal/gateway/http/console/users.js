@@ -1,9 +1,10 @@
+import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
-import { badge, h, name, text, unseen } from './dom.js';
+import { badge, h, name, unseen } from './dom.js';
 import { dialog, field, sentence, tell } from './form.js';
 import { live, poll } from './live.js';
 import { inKafkaStream } from './names.js';
-import { filterInput } from './page.js';
+import { button, filterInput } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -11,13 +12,13 @@ import { table } from './table.js';
 const everywhere = [
   ['read_servers', 'Read servers'], ['manage_servers', 'Manage servers'], ['read_users', 'Read users'], ['manage_users', 'Manage users'],
   ['read_streams', 'Read streams'], ['manage_streams', 'Manage streams'], ['read_topics', 'Read topics'], ['manage_topics', 'Manage topics'],
-  ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages'],
+  ['poll_messages', 'Consume'], ['send_messages', 'Produce'],
 ];
 const ofStream = [
   ['read_stream', 'Read stream'], ['manage_stream', 'Manage stream'], ['read_topics', 'Read topics'], ['manage_topics', 'Manage topics'],
-  ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages'],
+  ['poll_messages', 'Consume'], ['send_messages', 'Produce'],
 ];
-const ofTopic = [['read_topic', 'Read topic'], ['manage_topic', 'Manage topic'], ['poll_messages', 'Poll messages'], ['send_messages', 'Send messages']];
+const ofTopic = [['read_topic', 'Read topic'], ['manage_topic', 'Manage topic'], ['poll_messages', 'Consume'], ['send_messages', 'Produce']];
 
 const isExternal = (user) => Boolean(user.options?.external);
 
@@ -34,24 +35,7 @@ export function users() {
         title: 'Status', signature: (user) => user.status,
         render: (user) => (user.status === 'active' ? badge('good', 'Active') : badge('plain', 'Inactive')),
       },
-      {
-        title: unseen('Actions'), class: 'does',
-        draw(cell, user) {
-          cell.user = user;
-          if (!cell.firstChild) {
-            cell.append(
-              h('button', { type: 'button', 'aria-label': `Permissions of ${user.username}`, onclick: () => editPermissions(cell.user).catch(report) }, 'Permissions'), ' ',
-              h('button', { type: 'button', 'aria-label': `ACLs of ${user.username}`, onclick: () => showACLs(cell.user) }, 'ACLs'), ' ',
-              h('button', { type: 'button', 'aria-label': `Password of ${user.username}`, onclick: () => password(cell.user) }, 'Password'), ' ',
-              h('button', { type: 'button', onclick: () => toggle(cell.user) }), ' ',
-              h('button', { type: 'button', 'aria-label': `Delete ${user.username}`, onclick: () => remove(cell.user) }, 'Delete'));
-          }
-          const [may, acls, , switched, gone] = cell.querySelectorAll('button');
-          text(switched, user.status === 'active' ? 'Deactivate' : 'Activate');
-          switched.setAttribute('aria-label', `${switched.textContent} ${user.username}`);
-          may.hidden = acls.hidden = switched.hidden = gone.hidden = user.id === 0; // the root user, who may do everything
-        },
-      },
+      { title: unseen('Actions'), class: 'does', signature: (user) => user, render: actions },
     ],
   });
   const source = resource({
@@ -59,6 +43,18 @@ export function users() {
   });
   const load = source.reload;
   const report = (error) => tell(sentence(error.message));
+
+  function actions(user) {
+    const control = (title, run, label = title) => button(title, () => run(user), { 'aria-label': `${label} ${user.username}` });
+    const managed = (element) => ifAllowed('manage_users', element);
+    const secret = control('Password', password, 'Password of');
+    if (user.id !== api.user()?.id) managed(secret);
+    if (user.id === 0) return secret; // the root user, who may do everything
+    return [
+      control('Permissions', () => editPermissions(user).catch(report), 'Permissions of'), control('ACLs', showACLs, 'ACLs of'), secret,
+      managed(control(user.status === 'active' ? 'Deactivate' : 'Activate', toggle)), managed(control('Delete', remove)),
+    ];
+  }
 
   function add() {
     dialog({
@@ -99,7 +95,7 @@ export function users() {
 
   return {
     title: 'Users', update: source.update,
-    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Users'), h('button', { type: 'button', class: 'main', onclick: add }, 'New user')),
+    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Users'), ifAllowed('manage_users', button('New user', add, { class: 'main' }))),
       source.element),
   };
 }
@@ -141,7 +137,7 @@ async function editPermissions(user) {
     return topic === undefined ? streamName : found ? topicTitle(found) : `${streamName}/topic ${topic}`;
   };
   const group = (key, title, list, has) => groups.append(h('fieldset', { 'data-key': key }, h('legend', null, title),
-    list.map(([permission, words]) => field({ name: `${key}:${permission}`, title: words, type: 'checkbox', value: Boolean(has?.[permission]) }))));
+    list.map(([permission, words]) => field({ name: `${key}:${permission}`, title: h('span', { title: permission }, words), type: 'checkbox', value: Boolean(has?.[permission]) }))));
   const part = (key, has) => group(key, name(titleOf(key)), key.includes('/') ? ofTopic : ofStream, has);
 
   group('', 'Global', everywhere, given.global);
@@ -161,15 +157,16 @@ async function editPermissions(user) {
       event.target.value = '';
     },
   });
-  const filter = filterInput('Filter streams and topics', offer);
+  const filter = filterInput('Filter streams and topics', offer, { key: null });
   function offer() {
     const matches = filter.apply(places, ([, title]) => [title]);
     const prompt = matches.length > offered ? `Select one of the first ${offered} matches…` : 'Select a stream or topic…';
     more.control.replaceChildren(...[['', prompt], ...matches.slice(0, offered)].map(([value, title]) => h('option', { value }, title)));
   }
   offer();
-  dialog({
-    title: 'Permissions', action: 'Save', words: ['Changes take effect immediately, including in open sessions of ', name(user.username), '.'], fields: [groups, places.length > offered && filter, more],
+  const element = dialog({
+    title: 'Permissions', action: 'Save', fields: [groups, places.length > offered && filter, more],
+    words: ['User: ', name(user.username), ifAllowed('manage_users', h('span', null, '. Changes take effect immediately, including in open sessions.'))],
     async act(values) {
       const all = (key, list) => Object.fromEntries(list.map(([permission]) => [permission, `${key}:${permission}` in values]));
       const permissions = { global: all('', everywhere), streams: {} };
@@ -184,4 +181,5 @@ async function editPermissions(user) {
       return 'Permissions saved.';
     },
   });
+  for (const control of [filter, more, element.querySelector('button.main')]) ifAllowed('manage_users', control); // others only read
 }
