@@ -22,7 +22,11 @@ build: ## bin/whippet: one static binary
 # What is released, and where the image runs. All files have the time of the commit, so that the same source gives the same bytes.
 PLATFORMS   = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 IMAGE       = linux/amd64 linux/arm64
-PACK        = $(GO) run ./deploy/pack -version $(VERSION) -time $(shell git log -1 --format=%ct)
+HOST_IMAGE  = linux/$(shell $(GO) env GOHOSTARCH)
+PACK        = CGO_ENABLED=0 $(GO) run -trimpath ./deploy/pack -version $(VERSION) -time $(shell git log -1 --format=%ct) $(CA_BUNDLE:%=-certificates %)
+
+# The image trusts the certificate authorities of this machine. These are the paths on Debian, Fedora and macOS.
+CA_BUNDLE ?= $(firstword $(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem))
 
 .PHONY: release
 release: $(PLATFORMS:%=dist/programs/%) ## dist/: an archive for each platform, with manual page and completions, and checksums
@@ -31,6 +35,11 @@ release: $(PLATFORMS:%=dist/programs/%) ## dist/: an archive for each platform, 
 .PHONY: image
 image: $(IMAGE:%=dist/programs/%) ## dist/image: a container image as an OCI layout, made without a daemon
 	$(PACK) image $(IMAGE)
+
+.PHONY: docker-image
+docker-image: dist/programs/$(HOST_IMAGE) ## load the image for this machine's architecture into Docker, as whippet:VERSION and whippet:latest
+	$(PACK) docker $(HOST_IMAGE)
+	docker load --input dist/docker-image.tar
 
 .PHONY: $(PLATFORMS:%=dist/programs/%)
 $(PLATFORMS:%=dist/programs/%): dist/programs/%:
@@ -120,8 +129,16 @@ test-random: ## the packages with property tests and random faults, under fresh 
 	$(CHECK) $(FRESH) $(GO) test $(GATE) $(SYNCTEST) -count=1 $(RANDOMIZED)
 
 .PHONY: test-chart
-test-chart: ## the Helm chart and compose.yaml, with their nodes as processes (a module of its own; builds for minutes the first time)
+test-chart: ## the Helm chart, with its pods as processes (a module of its own; builds for minutes the first time)
 	cd test/chart && $(GO) vet . && $(GO) test -count=1 -timeout 20m .
+
+.PHONY: test-containers
+test-containers: docker-image test-containers-install ## the image, compose.yaml and the Testcontainers examples on a Docker engine (minutes; RUN=Cluster for one)
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/containers -docker
+
+.PHONY: test-containers-install
+test-containers-install: ## download the libraries of test-containers, which then needs no network
+	./test/containers/install
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck, and go.mod in order

@@ -1,4 +1,4 @@
-# Three nodes on one machine, for development. docs/operations/compose.md explains it.
+# Three nodes on one machine, for development. Run "make docker-image" first. See docs/containers.md.
 #
 #                    From the host             From containers in this network
 #   Iggy clients     127.0.0.1:8090 to 8092    whippet-0:8090, whippet-1:8091, whippet-2:8092
@@ -61,6 +61,7 @@ networks:
 configs:
   whippet:
     content: |
+      http.web_ui = true
       quic.enabled = false
       websocket.enabled = false
       cluster.enabled = true

@@ -1,5 +1,5 @@
 // Command pack makes of built programs what is released: archives with a list of checksums, and a container image. The same programs give
-// the same bytes. The Makefile calls it (make release, make image).
+// the same bytes. The Makefile calls it (make release, make image, make docker-image).
 package main
 
 import (
@@ -34,12 +34,18 @@ func run() error {
 	switch flag.Arg(0) {
 	case "archives":
 		return b.archives(platforms)
-	case "image":
+	case "image", "docker":
 		authorities, err := os.ReadFile(*certificates)
 		if err != nil {
 			return fmt.Errorf("-certificates: %w", err)
 		}
-		return b.image(platforms, authorities)
+		if flag.Arg(0) == "image" {
+			return b.image(platforms, authorities)
+		}
+		if len(platforms) != 1 {
+			return fmt.Errorf("docker: expected one platform, got %d", len(platforms))
+		}
+		return b.dockerArchive(platforms[0], authorities)
 	}
-	return fmt.Errorf("%q: expected archives or image, followed by platforms", flag.Arg(0))
+	return fmt.Errorf("%q: expected archives, image or docker, followed by platforms", flag.Arg(0))
 }

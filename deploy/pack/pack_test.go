@@ -8,20 +8,14 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/fstest"
 	"time"
-
-	"github.com/whippetmq/whippet/test/testbin"
 )
 
 // TestArchives: the same programs give the same archives, and the list of checksums is true.
@@ -77,21 +71,10 @@ func listed(t *testing.T, archive []byte) {
 	}
 }
 
-// TestImage reads the layout as a registry would, and runs the program in what it unpacks to, as the image's user.
+// TestImage reads the layout as a registry would, and checks that the archive for Docker has the same image. test/containers runs it.
 func TestImage(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("images are for Linux")
-	}
-	target := "linux/" + runtime.GOARCH
-	path, err := testbin.Whippet()
-	if err != nil {
-		t.Fatal(err)
-	}
-	binary, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	programs := fstest.MapFS{target + "/whippet": {Data: binary, Mode: 0o755}}
+	const target = "linux/arm64"
+	programs := fstest.MapFS{target + "/whippet": {Data: []byte("program"), Mode: 0o755}}
 	b := build{version: "1.2.3", time: time.Unix(1_700_000_000, 0), programs: programs, out: t.TempDir()}
 	if err := b.image([]string{target}, []byte("authorities")); err != nil {
 		t.Fatal(err)
@@ -131,68 +114,38 @@ func TestImage(t *testing.T) {
 	if err != nil || digest(layer) != c.RootFS.DiffIDs[0] {
 		t.Fatalf("the layer is %s, the configuration says %v (%v)", digest(layer), c.RootFS.DiffIDs, err)
 	}
-	root := t.TempDir()
-	unpack(t, root, layer)
-	if os.Geteuid() != 0 {
-		t.Skip("only root can change the root directory")
+	if got := untar(t, layer)[strings.TrimPrefix(c.Config.Entrypoint[0], "/")]; string(got) != "program" {
+		t.Errorf("the entrypoint contains %q", got)
 	}
-	node := exec.CommandContext(t.Context(), c.Config.Entrypoint[0], append(c.Config.Cmd, "--fresh")...)
-	// A mounted file overrides the image's defaults, which stay for the keys that it does not have.
-	if err := os.WriteFile(filepath.Join(root, "etc/mounted.toml"), []byte(`tcp.address = "127.0.0.1:0"`), 0o644); err != nil {
+
+	if err := b.dockerArchive(target, []byte("authorities")); err != nil {
 		t.Fatal(err)
 	}
-	node.Dir, node.Env = c.Config.WorkingDir, append(c.Config.Env,
-		"IGGY_CONFIG_PATH=/etc/mounted.toml", "IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false")
-	node.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: user + 1, Gid: 0}}
-	said, err := node.StdoutPipe()
+	archive, err := os.ReadFile(filepath.Join(b.out, "docker-image.tar"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := node.Start(); err != nil {
+	files := untar(t, archive)
+	var images []dockerManifest
+	if err := json.Unmarshal(files["manifest.json"], &images); err != nil {
 		t.Fatal(err)
 	}
-	var log strings.Builder
-	for buffer := make([]byte, 4096); !strings.Contains(log.String(), "node started"); {
-		n, err := said.Read(buffer)
-		if log.Write(buffer[:n]); err != nil {
-			t.Fatalf("the node did not start: %v\n%s", node.Wait(), log.String())
-		}
-	}
-	if err := node.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	_, _ = io.Copy(&log, said)
-	if err := node.Wait(); err != nil {
-		t.Errorf("%v\n%s", err, log.String())
-	}
-	if !strings.Contains(log.String(), " tcp=127.0.0.1:") || !strings.Contains(log.String(), " path=/data ") {
-		t.Errorf("want the address of the mounted file and the path of the image:\n%s", log.String())
+	if got := images[0]; digest(files[got.Config]) != m.Config.Digest || digest(files[got.Layers[0]]) != m.Layers[0].Digest ||
+		!slices.Equal(got.RepoTags, []string{"whippet:1.2.3", "whippet:latest"}) {
+		t.Errorf("the archive has %+v, the layout %+v", got, m)
 	}
 }
 
-func unpack(t *testing.T, root string, layer []byte) {
+func untar(t *testing.T, archive []byte) map[string][]byte {
 	t.Helper()
-	for r := tar.NewReader(bytes.NewReader(layer)); ; {
+	files := map[string][]byte{}
+	for r := tar.NewReader(bytes.NewReader(archive)); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return
+			return files
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		name := filepath.Join(root, h.Name)
-		if h.Typeflag == tar.TypeDir {
-			err = errors.Join(os.Mkdir(name, 0o700), os.Chmod(name, fs.FileMode(h.Mode&0o777))) // whatever the umask
-		} else if h.Typeflag == tar.TypeSymlink {
-			err = os.Symlink(h.Linkname, name)
-		} else {
-			var data []byte
-			if data, err = io.ReadAll(r); err == nil {
-				err = os.WriteFile(name, data, fs.FileMode(h.Mode))
-			}
-		}
-		if err == nil && os.Geteuid() == 0 {
-			err = os.Lchown(name, h.Uid, h.Gid)
+		if err == nil {
+			files[h.Name], err = io.ReadAll(r)
 		}
 		if err != nil {
 			t.Fatal(err)

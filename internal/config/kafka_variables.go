@@ -164,7 +164,7 @@ func (t *translation) refuseSecurity() {
 func (t *translation) refuseCluster() {
 	refuse := func(name string) {
 		t.refuse(t.given[name], "which implies several nodes, but Kafka's variables configure only a single one. If this is the only broker, "+
-			"remove the variable. For a cluster, use Whippet's compose.yaml (docs/operations/compose.md)")
+			"remove the variable. For a cluster, use Whippet's compose.yaml (docs/containers.md)")
 	}
 	for _, name := range []string{"CONTROLLER_QUORUM_VOTERS", "CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "INITIAL_CONTROLLERS"} {
 		if len(units.SplitList(t.given[name].value)) > 1 {

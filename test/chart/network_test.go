@@ -40,7 +40,7 @@ func isolate(t *testing.T) bool {
 	return false
 }
 
-// network is a bridge with a network namespace for each pod or container. The test's own namespace is their gateway.
+// network is a bridge with a network namespace for each pod. The test's own namespace is their gateway.
 type network struct {
 	t   *testing.T
 	dir string

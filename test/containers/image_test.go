@@ -1,0 +1,146 @@
+package containers
+
+import (
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/test/speed"
+)
+
+const ports = "-p 127.0.0.1:9092:9092 -p 127.0.0.1:3000:3000"
+
+var host = kcat{broker: "localhost:9092"}
+
+func TestUp(t *testing.T) {
+	c := start(t, ports, "up")
+	took := timestamp(t, c.awaitLine(t, readyLine)).Sub(timestamp(t, c.inspect(t, "{{.State.StartedAt}}")))
+	if t.Logf("ready after %v", took); took > time.Second {
+		speed.Missed(t, "ready after %v, want a second", took)
+	}
+	c.awaitLine(t, "open to anyone")
+	records := exchange(t, host)
+	wantConsole(t, 3000)
+	c.awaitHealthy(t)
+	wantAll(t, docker(t, "exec %s whippet topic list", c), "orders")
+
+	docker(t, "stop -t 60 %s", c)
+	if status := docker(t, "wait %s", c); status != "0" {
+		t.Errorf("exit status %s after docker stop", status)
+	}
+	docker(t, "start %s", c)
+	c.awaitHealthy(t)
+	host.wantRecords(t, records...)
+}
+
+func timestamp(t *testing.T, line string) time.Time {
+	t.Helper()
+	at, err := time.Parse(time.RFC3339Nano, strings.Fields(line)[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return at
+}
+
+func TestUpWithAMappedPort(t *testing.T) {
+	start(t, "-p 127.0.0.1:29092:9092", "up --advertise localhost:29092").awaitLine(t, readyLine)
+	exchange(t, kcat{broker: "localhost:29092"})
+}
+
+func TestUpWithTwoListeners(t *testing.T) {
+	network := docker(t, "network create %s", uniqueName())
+	t.Cleanup(func() { docker(t, "network rm %s", network) })
+	c := start(t, ports+" --network-alias kafka --network "+network,
+		"up --listen in://:19092,out://:9092 --advertise in://kafka:19092,out://localhost:9092")
+	c.awaitLine(t, readyLine)
+	exchange(t, host, kcat{network: network, broker: "kafka:19092"})
+}
+
+// OpenShift runs containers with an arbitrary user id in group 0.
+func TestReadOnlyRootAndAnyUser(t *testing.T) {
+	c := start(t, ports+" --read-only --user 1000680000:0 --cap-drop ALL --security-opt no-new-privileges", "up")
+	c.awaitHealthy(t)
+	records := exchange(t, host)
+	docker(t, "kill %s", c)
+	docker(t, "start %s", c)
+	c.awaitHealthy(t)
+	host.wantRecords(t, records...)
+}
+
+func TestMemoryLimit(t *testing.T) {
+	const limit, recordSize, rounds = 128 << 20, 64 << 10, 3
+	c := start(t, ports+" --memory 128m --memory-swap 128m", "up")
+	c.awaitLine(t, readyLine)
+	metrics, budgets := get(t, 3000, "/metrics"), 0.0
+	for _, match := range regexp.MustCompile(`(?m)^whippet_memory_limit_bytes\S* (\S+)`).FindAllStringSubmatch(metrics, -1) {
+		budget, err := strconv.ParseFloat(match[1], 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		budgets += budget
+	}
+	if budgets == 0 || budgets > limit {
+		t.Errorf("the memory budgets add up to %.0f bytes under a limit of %d", budgets, limit)
+	}
+
+	lines := strings.Repeat(strings.Repeat("x", recordSize)+"\n", limit/recordSize)
+	for range rounds {
+		host.produce(t, 0, lines)
+	}
+	if got, want := len(strings.Fields(host.run(t, `-C -e -t orders -f %o\n`))), rounds*limit/recordSize; got != want {
+		t.Errorf("consumed %d of %d records", got, want)
+	}
+	if state := c.inspect(t, "{{.State.Status}} {{.State.OOMKilled}}"); state != "running false" {
+		t.Errorf("status and OOMKilled: %s", state)
+	}
+}
+
+func TestServerStaysClosed(t *testing.T) {
+	for name, options := range map[string]string{
+		"bare": "",
+		"root credentials": "-e WHIPPET_ROOT_USERNAME=iggy -e WHIPPET_ROOT_PASSWORD=secret123 " +
+			"-e KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092",
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := start(t, ports+" "+options, "")
+			c.awaitHealthy(t)
+			docker(t, "exec %s whippet cluster health", c)
+			if out, err := execute(nil, host.command("-m 3 -L")...); err == nil {
+				t.Errorf("an anonymous client was served:\n%s", out)
+			}
+		})
+	}
+}
+
+// A configuration file overrides the image's defaults, which stay for the keys that it does not have.
+func TestConfigurationFile(t *testing.T) {
+	p := newProject(t, "testdata/configured.yaml")
+	p.up(t, "")
+	wantAll(t, p.container(t, "whippet").log(t), " tcp=127.0.0.1:7000", " path=/data ")
+}
+
+func TestTestcontainersExamples(t *testing.T) {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Otherwise Testcontainers pulls an image to clean up and, if it runs in a container itself, another to find the host.
+	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
+	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "localhost")
+	for language, example := range map[string]struct {
+		command []string
+		passed  string
+	}{
+		"go":     {[]string{"go", "test", "-vet=off", "-count=1", "-v"}, "--- PASS"},
+		"java":   {[]string{"mvn", "--batch-mode", "--offline", "test"}, "Tests run: 1, Failures: 0, Errors: 0, Skipped: 0"},
+		"python": {[]string{filepath.Join(root, "bin/containers/python/bin/pytest"), "-p", "no:cacheprovider"}, "1 passed"},
+	} {
+		t.Run(language, func(t *testing.T) {
+			t.Chdir(filepath.Join(root, "examples/testcontainers", language))
+			wantAll(t, run(t, example.command...), example.passed)
+		})
+	}
+}

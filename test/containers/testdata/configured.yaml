@@ -1,0 +1,10 @@
+services:
+  whippet:
+    image: whippet
+    environment:
+      WHIPPET_CONFIG_PATH: /etc/whippet/whippet.toml
+    configs:
+      - {source: whippet, target: /etc/whippet/whippet.toml}
+configs:
+  whippet:
+    content: tcp.address = "127.0.0.1:7000"
