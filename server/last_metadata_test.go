@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -106,8 +107,14 @@ func TestLearnerIsNamedWhenNoVoterHasMetadata(t *testing.T) {
 func TestUnreadableMetadataTailIsNotTruncated(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		const segmentHeader = 128
 		f.grow(3)
+		readable := int64(len(f.readFile(1, f.only(1, "metadata/*/*.log")))) + 8<<10 // two pages beyond the checkpoint
+		c := f.connect(1)
+		for i := range 64 {
+			if _, err := c.CreateStream(t.Context(), fmt.Sprintf("s%0250d", i)); err != nil {
+				t.Fatal(err)
+			}
+		}
 		f.stopAbruptly(1)
 		before := f.readFile(1, f.only(1, "metadata/*/*.log"))
 		var healed atomic.Bool
@@ -116,7 +123,7 @@ func TestUnreadableMetadataTailIsNotTruncated(t *testing.T) {
 			case healed.Load() || !strings.Contains(op.Name, "metadata"):
 			case op.Kind == vfs.OpMkdir && filepath.Base(op.Name) == "damaged", op.Kind == vfs.OpTruncate:
 				healed.Store(true)
-			case op.Kind == vfs.OpRead && filepath.Ext(op.Name) == ".log" && op.Off+int64(op.Len) > segmentHeader:
+			case op.Kind == vfs.OpRead && filepath.Ext(op.Name) == ".log" && op.Off+int64(op.Len) > readable:
 				return syscall.EIO
 			}
 			return nil
