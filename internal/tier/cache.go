@@ -107,6 +107,8 @@ func NewCache(cfg CacheConfig) *Cache {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.footers.init(cfg.Memory, cfg.Memory.Size/footerShare)
 	c.blocks.init(cfg.Memory, cfg.Memory.Size-c.footers.limit)
+	protection := min(maxProtection, cfg.Timeout/2) // an abandoned entry must not outlast the reads that wait for its memory
+	c.footers.protection, c.blocks.protection = protection, protection
 	c.blocks.interrupted = c.splitEvicted
 	return c
 }

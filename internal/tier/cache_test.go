@@ -197,6 +197,24 @@ func TestUnreadBlockIsProtectedForALimitedTime(t *testing.T) {
 	})
 }
 
+func TestAbandonedBlockDoesNotOutlastAShortTimeout(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r, o := newCacheRig(t, 64<<10, 32), objectOf(t, 0, 1, 40<<10)
+		cfg := r.cfg
+		cfg.Timeout = 3 * time.Second
+		r.Cache = NewCache(cfg)
+		defer r.Close()
+		abandoned := r.log(1, o)
+		for range 2 {
+			<-abandoned.View(new(reader.View), 0, 1, 1).(*Pending).Done()
+		}
+		began := time.Now()
+		if r.readAll(r.log(2, o), 1); time.Since(began) >= cfg.Timeout {
+			t.Errorf("the second reader waited for %v", time.Since(began))
+		}
+	})
+}
+
 func TestPartitionsTakeTurns(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		r, began := newCacheRig(t, 1<<20, 1), time.Now()

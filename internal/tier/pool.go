@@ -93,6 +93,7 @@ func (e *entry) moveTo(l *list.List) {
 type pool struct {
 	account     *memory.Account
 	limit, used int64
+	protection  time.Duration // at most maxProtection
 	entries     map[partKey]*entry
 	queue       fairQueue
 	// Entries whose load has ended, least recently used first. spent has the failures, and the blocks that their reader has passed.
@@ -209,14 +210,14 @@ func (p *pool) fill(e *entry, result content, now time.Time) {
 		return
 	}
 	if e.moveTo(&p.active); !e.demandedAt.IsZero() {
-		e.protectedUntil = now.Add(maxProtection)
+		e.protectedUntil = now.Add(p.protection)
 	}
 }
 
 // touch records a read of a loaded entry.
 func (p *pool) touch(e *entry, now time.Time) {
 	e.moveTo(&p.active)
-	if e.usedAt = now; now.Sub(e.filledAt) < maxProtection {
+	if e.usedAt = now; now.Sub(e.filledAt) < p.protection {
 		e.protectedUntil = now.Add(readGrace)
 	}
 }
