@@ -55,6 +55,9 @@ func addProportions(p *Plan) {
 	for i, t := range p.Topics {
 		if t.Cleanup == model.ByAge && oneIn(rng, 2) {
 			p.Topics[i].Expiry = pick[Millis](rng, 4000, 12_000)
+			if p.Tiering != nil { // the server refuses a local retention above the expiry
+				p.Topics[i].Expiry = max(p.Topics[i].Expiry, p.Tiering.LocalAge)
+			}
 		}
 	}
 	for i, w := range p.Workloads {
