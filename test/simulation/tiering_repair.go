@@ -55,17 +55,30 @@ func loseLocalObject(s *step) bool {
 	if t.tiering == nil {
 		return false
 	}
-	setLocalAge := func(age Millis) bool {
+	var previous string // another step may have changed it
+	readLocalAge := func(ctx context.Context, c *client.Client) error {
+		described, err := c.KafkaTopicOf(ctx, t.stream, t.name)
+		if err != nil {
+			return err
+		}
+		for _, config := range described.Configs {
+			if config.Name == wire.OptLocalRetentionMs {
+				previous = config.Value
+			}
+		}
+		return nil
+	}
+	setLocalAge := func(age string) bool {
 		return s.insist("set the local retention of "+t.name, func(ctx context.Context, c *client.Client) error {
-			return c.UpdateTopic(ctx, t.stream, t.name, t.name, wire.Options{}.Set(wire.OptLocalRetentionMs, wire.StringValue(fmt.Sprint(age))))
+			return c.UpdateTopic(ctx, t.stream, t.name, t.name, wire.Options{}.Set(wire.OptLocalRetentionMs, wire.StringValue(age)))
 		})
 	}
 	s.afterRecovery(func() {
 		p := t.partition(0)
-		if s.ctx.Err() != nil || s.history.MayFail(p) || !setLocalAge(-2) {
+		if s.ctx.Err() != nil || s.history.MayFail(p) || !s.insist("read the local retention of "+t.name, readLocalAge) || !setLocalAge("-2") {
 			return
 		}
-		defer setLocalAge(t.tiering.LocalAge)
+		defer setLocalAge(previous)
 		sleep(s.ctx, 4*tieredSegmentAge)
 		c := s.newClient(s.reachable()...)
 		defer s.closeClient(c)
