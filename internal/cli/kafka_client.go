@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -32,6 +34,10 @@ func (inv *invocation) openKafkaClient(more ...kgo.Opt) (*kgo.Client, error) {
 	if len(seeds) == 0 {
 		return nil, &advisedError{"the cluster's main Kafka listener is off", kafkaListenerAdvice}
 	}
+	if i := slices.IndexFunc(seeds, isLoopbackAddress); i >= 0 && !inv.mayLogInOnLoopback() {
+		problem := fmt.Sprintf("the cluster's Kafka listener is %s, which on this machine may be another server", seeds[i])
+		return nil, &advisedError{problem, kafkaListenerAdvice + "\nWith --connect, put its address in the connection string."}
+	}
 	options, err := inv.kafkaLogin()
 	if err != nil {
 		return nil, err
@@ -42,6 +48,26 @@ func (inv *invocation) openKafkaClient(more ...kgo.Opt) (*kgo.Client, error) {
 		return nil, cmp.Or[error](inv.ctx.Err(), &advisedError{problem.Error(), kafkaListenerAdvice})
 	}
 	return kgo.NewClient(append(options, more...)...)
+}
+
+func isLoopbackAddress(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return config.Node{Host: host}.Loopback()
+}
+
+// mayLogInOnLoopback reports whether the credentials may go to a loopback address that the cluster advertises. A remote node advertises
+// one by default, a tunnel makes it look local, and a listener tells its cluster only after the login.
+func (inv *invocation) mayLogInOnLoopback() bool {
+	o := inv.dialed
+	switch {
+	case inv.kafkaListener() != nil: // the user has chosen a listener, whose clients all follow its addresses
+	case o.TLS != nil && !o.TLS.InsecureSkipVerify:
+	case o.Password == upPassword: // which is public
+	default:
+		node, err := readContainerNode(inv.Getenv)
+		return err == nil && slices.Equal(o.Addresses, []string{node.TCP})
+	}
+	return true
 }
 
 func (inv *invocation) kafkaLogin() ([]kgo.Opt, error) {

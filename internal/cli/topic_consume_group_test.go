@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"io"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -57,4 +59,26 @@ func TestConsumeInGroupCommitsOnlyWhatItPrints(t *testing.T) {
 	if got := mustRun(t, connect, "group list -l list"); !strings.HasSuffix(got, "|0|0|orders\n") {
 		t.Errorf("the group has members or lag: %s", got)
 	}
+}
+
+func TestConsumeInGroupKeepsThePasswordFromAnotherLocalServer(t *testing.T) {
+	t.Parallel()
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var accepting sync.WaitGroup
+	defer accepting.Wait()
+	defer func() { _ = other.Close() }()
+	accepting.Go(func() {
+		for conn, err := other.Accept(); err == nil; conn, err = other.Accept() {
+			t.Error("the CLI connected to the other server")
+			_ = conn.Close()
+		}
+	})
+	r := newListenerRig(t, func(c *server.Config) { c.Kafka.AdvertisedAddress = other.Addr().String() })
+	r.root("", "topic create orders")
+	r.root("", "user create alice secret")
+	r.root("", "acl add --allow-principal alice --consumer --topic orders --group app")
+	r.exec(1, "may be another server", "--connect whippet://alice:secret@"+r.Addr()+" topic consume orders -g app -n 1")
 }
