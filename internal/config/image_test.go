@@ -41,6 +41,7 @@ func TestWhereKafkaVariablesApply(t *testing.T) {
 		{inImage + aBroker, nil, true, `without effect" variables=KAFKA_HEAP_OPTS`},
 		{inImage + "ALLOW_PLAINTEXT_LISTENER=yes WHIPPET_LOGGING_LEVEL=warn", nil, true, "open to anyone"},
 		{inImage + aBroker, files{"metadata": "", KafkaVariablesMark: ""}, true, "open to anyone"},
+		{inImage + aBroker + "KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181 KAFKA_TLS_ENABLED=false", nil, true, "forms no cluster"},
 		{inImage + aBroker + "KAFKA_BROKER_ID=2", files{"metadata": ""}, false, "was not created with them"},
 		{inImage, files{"metadata": "", KafkaVariablesMark: ""}, false, "cannot connect"},
 		{inImage + "KAFKA_NUM_PARTITIONS=3 KAFKA_BROKERS=k:9092", nil, false, "WHIPPET_KAFKA_ADDRESS"},
@@ -122,6 +123,8 @@ func TestMisnamedVariables(t *testing.T) {
 		{"kafka.auto_craete=false", "valid names", "valid names"},
 		{"auto.create.topics.enable=false", "use=kafka.auto_create", "use=kafka.auto_create"},
 		{"kafka.tls.enabled=true", "unprotected", "unprotected"},
+		{"http.cors.enabled=false", "unprotected", "unprotected"},
+		{"kafka.tls.enabled=false", "write WHIPPET_KAFKA_TLS_ENABLED", "write WHIPPET_KAFKA_TLS_ENABLED"},
 		{"WHIPPET_PATH=a\nWHIPPET_PATH=b", "set the variable already", ""},
 		{"PATH=/bin\nspring.profiles.active=dev\nDATABASE_URL=x", "", ""},
 	} {

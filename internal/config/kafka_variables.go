@@ -153,6 +153,15 @@ func (t *translation) refuseSecurity() {
 			t.problems = append(t.problems, &Problem{Key: t.given[name].source, Takes: "asks for SASL or TLS, but " + securityRemedy})
 		}
 	}
+	// Whippet's own variables look like Kafka's if their prefix is forgotten.
+	for _, name := range []string{"TLS_ENABLED", "SCRAM"} {
+		if on, _ := units.ParseBool(t.given[name].value); on {
+			t.refuse(t.given[name], "which asks for SASL or TLS, but "+securityRemedy)
+		}
+	}
+	if p := t.given["ANONYMOUS_USER"]; p.value != "" && p.value != defaultRoot {
+		t.refuse(p, "which restricts anonymous clients, but "+securityRemedy)
+	}
 	// Anonymous clients act as the root user, whom no ACL binds.
 	open, _ := units.ParseBool(t.given["ALLOW_EVERYONE_IF_NO_ACL_FOUND"].value)
 	if p := t.given["AUTHORIZER_CLASS_NAME"]; p.value != "" && !open && !strings.Contains(t.given["SUPER_USERS"].value, "User:ANONYMOUS") {
@@ -174,11 +183,12 @@ func (t *translation) refuseCluster() {
 	counts := []string{
 		"DEFAULT_REPLICATION_FACTOR", "OFFSETS_TOPIC_REPLICATION_FACTOR", "TRANSACTION_STATE_LOG_REPLICATION_FACTOR", "MIN_INSYNC_REPLICAS",
 	}
-	switch len(units.SplitList(t.given["PROCESS_ROLES"].value)) {
-	case 0: // with ZooKeeper, a broker's number may be the only sign of the others
-		counts = append(counts, "BROKER_ID", "NODE_ID")
-	case 1:
+	switch roles := len(units.SplitList(t.given["PROCESS_ROLES"].value)); {
+	case roles == 1:
 		refuse("PROCESS_ROLES")
+	case roles == 0, t.given["CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"].value != "":
+		// With ZooKeeper or a dynamic quorum, a broker's number may be the only sign of the others.
+		counts = append(counts, "BROKER_ID", "NODE_ID")
 	}
 	for _, name := range counts {
 		if n, _ := strconv.Atoi(t.given[name].value); n > 1 {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -28,9 +29,10 @@ func (l *loader) reportMisnamed() {
 		}
 		remedy := "write " + ours + bare + "=VALUE"
 		equivalent, ofKafka := kafkaEquivalent(word)
+		inEffect := strings.EqualFold(fmt.Sprint(l.merged[strings.ToLower(word)]), l.environment[name])
 		switch known := Configures(ours + bare); {
 		case l.environment[ours+bare]+l.environment[theirs+bare] != "":
-		case known && dotted && securityKey.MatchString(flatten(bare)):
+		case known && dotted && !inEffect && securityKey.MatchString(flatten(bare)):
 			l.problem(&Problem{Key: word, Where: l.dotenvPlace(name),
 				Takes: "is not read as a variable, so the node could run unprotected: " + remedy})
 		case known:
