@@ -85,6 +85,9 @@ func (c *topicConsumeCmd) Run(inv *invocation) (err error) {
 		}
 	}
 	if c.Group != nil {
+		if err := inv.checkGroupStart(topics, wanted.from); err != nil {
+			return err
+		}
 		return c.consumeInGroup(inv, names, wanted.from, printer)
 	}
 	return c.consumeAlone(inv, topics, wanted, printer)

@@ -36,6 +36,28 @@ func (c *topicConsumeCmd) checkGroup(inv *invocation, wanted offsetRange) error 
 	return nil
 }
 
+// checkGroupStart refuses an offset past the end of a partition. The member would reset to the start, and commit the earlier records.
+func (inv *invocation) checkGroupStart(topics []*wire.KafkaTopic, from bound) error {
+	if from.kind != atOffset {
+		return nil
+	}
+	for _, t := range topics {
+		for id := range t.PartitionsCount {
+			end, err := endOf(inv.ctx, inv.conn, argsOf(t), id)
+			if err != nil {
+				return failed(err, "find the end of partition %d of %s", id, t.Name)
+			}
+			if from.n > end {
+				return &advisedError{
+					fmt.Sprintf("offset %d is past the end offset %d of partition %d of %s", from.n, end, id, t.Name),
+					`Use --offset end, or set the offsets of single partitions with "whippet group seek".`,
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // consumeInGroup prints records as a member of a Kafka group. A record is marked for a commit only after it has been written, and the
 // member keeps its partitions from a poll until that commit.
 func (c *topicConsumeCmd) consumeInGroup(inv *invocation, topics []string, from bound, printer *recordPrinter) error {
