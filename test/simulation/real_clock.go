@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/scale"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -14,6 +15,48 @@ import (
 // RunOnRealClock executes the steps of a plan in real time, which the race detector supports. The machine may be arbitrarily slow, so
 // there is no liveness phase, nothing is settled, and only the safety invariants are checked. Faults should stay within the promise.
 func RunOnRealClock(plan Plan, verbose bool) Result {
+	return onRealClock(plan, verbose, func(w *world, clients context.Context, stopClients context.CancelFunc) {
+		if w.buildCluster(); w.ctx.Err() == nil {
+			w.startWorkloads(clients)
+		}
+		w.phase("1: steps", func() {
+			for _, s := range plan.Steps {
+				w.schedule(s)
+			}
+			w.steps.Wait()
+		})
+		close(w.troubleOver)
+		close(w.livenessOver)
+		w.phase("3: recovery", w.recoverCluster)
+		w.endClients(stopClients)
+		w.phase("4: open transactions", w.abortTransactions)
+		w.phase("4: final reads", w.readEverythingToMarkers)
+		w.rec.violated(w.history.Check())
+	})
+}
+
+// ExerciseOnRealClock executes any plan in real time, up to the recovery, for the race detector. The history is not checked: what the
+// model demands after arbitrary faults depends on bounds on time that a slow machine does not meet.
+func ExerciseOnRealClock(plan Plan, verbose bool) Result {
+	return onRealClock(plan, verbose, func(w *world, clients context.Context, stopClients context.CancelFunc) {
+		if w.mirror != nil {
+			w.startSource()
+			defer w.mirror.source.Close()
+		}
+		w.setUp(clients)
+		if plan.Cluster.Version != 0 {
+			w.phase("1: upgrade", w.runUpgrade)
+		}
+		w.phase("1: steps", w.runSteps)
+		close(w.livenessOver)
+		w.phase("3: recovery", w.recoverCluster)
+		w.endClients(stopClients)
+	})
+}
+
+func onRealClock(plan Plan, verbose bool, phases func(w *world, clients context.Context, stopClients context.CancelFunc)) Result {
+	scale.Set(plan.Scale)
+	defer scale.Set(scale.Full)
 	runtime.GC() // twice, to empty the free lists, which may hold channels of a synctest bubble
 	runtime.GC()
 	rec := &recorder{verbose: verbose, coverage: Coverage{}}
@@ -24,23 +67,7 @@ func RunOnRealClock(plan Plan, verbose bool) Result {
 	defer stopClients()
 	w.view.Store(&view{})
 	w.clients.Go(func() { w.observe(clients) })
-
-	if w.buildCluster(); w.ctx.Err() == nil {
-		w.startWorkloads(clients)
-	}
-	w.phase("1: steps", func() {
-		for _, s := range plan.Steps {
-			w.schedule(s)
-		}
-		w.steps.Wait()
-	})
-	close(w.troubleOver)
-	close(w.livenessOver)
-	w.phase("3: recovery", w.recoverCluster)
-	w.endClients(stopClients)
-	w.phase("4: open transactions", w.abortTransactions)
-	w.phase("4: final reads", w.readEverythingToMarkers)
-	rec.violated(w.history.Check())
+	phases(w, clients, stopClients)
 	w.stopNodes()
 	return rec.result(false)
 }

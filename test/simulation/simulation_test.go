@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testseed"
 	"github.com/whippetmq/whippet/internal/virtualtime"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
@@ -89,7 +91,7 @@ func TestSimulatedSeeds(t *testing.T) {
 	}
 }
 
-// TestPlanOnTheRealClock is the only run that the race detector sees.
+// TestPlanOnTheRealClock is the only run that the gate's race detector sees.
 func TestPlanOnTheRealClock(t *testing.T) {
 	if seedsChosen() || *planFlag != "" {
 		t.Skip("-seed, -seeds or -plan is set")
@@ -99,6 +101,29 @@ func TestPlanOnTheRealClock(t *testing.T) {
 		t.Fatal(err)
 	}
 	report(t, "real-clock", plan, outcome{Result: RunOnRealClock(plan, *detailFlag)})
+}
+
+// TestSeedsUnderTheRaceDetector fails on data races and panics. Other violations may come from the machine's speed, and only end a run.
+func TestSeedsUnderTheRaceDetector(t *testing.T) {
+	if !testrace.Enabled || testing.Short() {
+		t.Skip("needs -race, and a minute for each seed")
+	}
+	first, effects := testseed.Get(t), 0
+	for i := range uint64(10) {
+		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
+			plan := Generate(first + i)
+			result := ExerciseOnRealClock(plan, *detailFlag)
+			effects += len(result.Effects)
+			if v := result.Violation; v != nil && v.Invariant != model.NoPanic {
+				t.Log("ended early: ", v)
+				return
+			}
+			report(t, fmt.Sprint("real-clock-", first+i), plan, outcome{Result: result})
+		})
+	}
+	if effects == 0 {
+		t.Error("no step took effect")
+	}
 }
 
 // TestSimulatedPlans runs the saved plans, each of which once showed a bug.
