@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	_ "embed" // the defaults
@@ -460,16 +461,15 @@ func lineNumbers(text []byte) (map[string]int, error) {
 	var p unstable.Parser
 	p.Reset(text)
 	prefix := ""
+	line, counted := 1, uint32(0) // the parser would count from the start of the text for each key
 	for p.NextExpression() {
 		e := p.Expression()
 		var parts []string
-		line := 0
 		for it := e.Key(); it.Next(); {
 			n := it.Node()
 			parts = append(parts, string(n.Data))
-			if line == 0 {
-				line = p.Shape(n.Raw).Start.Line
-			}
+			line += bytes.Count(text[counted:n.Raw.Offset], []byte{'\n'})
+			counted = n.Raw.Offset
 		}
 		path := strings.Join(parts, ".")
 		switch e.Kind {
