@@ -188,10 +188,14 @@ func resize(b []byte, size int64) []byte {
 	if size <= int64(len(b)) {
 		return b[:size]
 	}
-	old := len(b)
-	b = slices.Grow(b, int(size)-old)[:size]
-	clear(b[old:])
-	return b
+	if size > int64(cap(b)) {
+		// Unlike append, make leaves fresh pages untouched, and a file that is only extended never uses them.
+		grown := make([]byte, size, max(size, 2*int64(cap(b))))
+		copy(grown, b)
+		return grown
+	}
+	clear(b[len(b):size])
+	return b[:size]
 }
 
 // cloner copies a tree in which a node can have several names.
