@@ -69,6 +69,19 @@ func httpAddress(usual string) string {
 	return usual
 }
 
+// startWithConsole starts a node. If another process takes the default HTTP port first, it restarts the node with a free one.
+func startWithConsole(ctx context.Context, cfg localnode.Config) (*localnode.Node, error) {
+	node, err := localnode.Start(ctx, cfg)
+	if err != nil || node.Addresses().HTTP != "" {
+		return node, err
+	}
+	if err := node.Stop(); err != nil {
+		return nil, err
+	}
+	cfg.HTTP = "127.0.0.1:0"
+	return localnode.Start(ctx, cfg)
+}
+
 // entrances tells where a single node can be reached, and by whom.
 func entrances(up *config.Up, info nodeInfo) string {
 	text := console(&info) + "\n" + kafkaBootstrap(info)
@@ -153,7 +166,7 @@ func (c *upCmd) Run(inv *invocation) error {
 			Executable: exe, KafkaPorts: kafkaPorts, Settings: settings, Flags: func(int) []string { return flags },
 		})
 	}
-	node, err := localnode.Start(inv.ctx, localnode.Config{
+	node, err := startWithConsole(inv.ctx, localnode.Config{
 		Executable: exe, Dir: c.Data, Name: localnode.NodeName(0), Address: up.Config.TCP.Address, HTTP: httpAddress(up.Config.HTTP.Address),
 		Settings: settings + "\n" + up.KafkaListeners(), Flags: flags,
 	})
