@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -228,7 +229,7 @@ func describeError(err error) (int16, *string) {
 	}
 	message := err.Error()
 	if code, ok := errors.AsType[wire.ErrorCode](err); ok { // its name and number belong to Iggy's protocol
-		message = strings.Replace(message, code.Error(), code.Text(), 1)
+		message = strings.Replace(message, code.Error(), cmp.Or(errorTexts[code], code.Text()), 1)
 	}
 	return codeOf(err), new(fmt.Sprintf("%.*s", maxMessage, message))
 }

@@ -65,3 +65,10 @@ func TestUnreadableSubscriptionProtectsAllOffsets(t *testing.T) {
 		t.Errorf("a group of consumers answered %+v", resp)
 	}
 }
+
+func TestNewShareGroupReportsTheDefaultLockDuration(t *testing.T) {
+	req := &kmsg.ShareFetchRequest{Version: 1, GroupID: new("g"), MemberID: new("m")}
+	if resp := call[*kmsg.ShareFetchResponse](start(t).dial(), req); resp.ErrorCode != 0 || resp.AcquisitionLockTimeoutMillis != 30_000 {
+		t.Errorf("fetched %+v", resp)
+	}
+}

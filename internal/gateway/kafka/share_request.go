@@ -3,11 +3,13 @@ package kafka
 import (
 	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/acl"
 	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -129,11 +131,18 @@ func (r *shareRequest) result(p sharePartition) *sharePartitionResult {
 	return result
 }
 
+// lockMillis returns the lock duration of a queue, or the default for nil: a group has no queue before its first successful fetch.
+func lockMillis(q *metadata.Queue) int32 {
+	if q != nil {
+		return int32(q.Settings.LockDuration.Milliseconds())
+	}
+	millis, _ := strconv.Atoi(q.EffectiveConfigs()[wire.QueueLockDuration])
+	return int32(millis)
+}
+
 // completeResponse lists each topic once, because the Java client keys them by id.
 func (r *shareRequest) completeResponse() {
-	if q := r.access.Catalog.Queue(r.session.group); q != nil {
-		r.resp.AcquisitionLockTimeoutMillis = int32(q.Settings.LockDuration.Milliseconds())
-	}
+	r.resp.AcquisitionLockTimeoutMillis = lockMillis(r.access.Catalog.Queue(r.session.group))
 	positions := map[[16]byte]int{}
 	for _, p := range r.order {
 		if _, listed := positions[p.topic]; !listed {
