@@ -218,6 +218,10 @@ kafka-diff: build ## random sequences of requests on Whippet and on Apache Kafka
 	./test/interop/kafka/install kafka
 	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 2h -v ./test/kafkadiff -whippet $(CURDIR)/bin/whippet $(ARGS)
 
+.PHONY: kafka-suite
+kafka-suite: ## Apache Kafka's own integration tests on Whippet (downloads them first; minutes; ARGS=-all for all of them)
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -v ./test/kafkasuite -suite $(ARGS)
+
 S3_SERVERS ?= minio weed garage
 
 .PHONY: test-objstore
