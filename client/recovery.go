@@ -115,12 +115,15 @@ func (c *recovery) next(last *node) (*node, bool) {
 
 func (c *recovery) run() {
 	ctx := c.r.c.ctx
+	var last *node
 	for _, n := range c.r.topology.all() {
 		for _, s := range n.slots {
+			if s.identity() == c.ident {
+				last = n // it has had its turn, and has left the writes unanswered
+			}
 			s.detach(c.ident)
 		}
 	}
-	var last *node
 	failures := 0
 	for ctx.Err() == nil {
 		n, ok := c.next(last)
