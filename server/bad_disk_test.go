@@ -168,3 +168,23 @@ func TestLeadersStayWhenAllDisksAreSlow(t *testing.T) {
 		}
 	})
 }
+
+func TestQueueDoesNotKeepAPrimaryOnASlowDisk(t *testing.T) {
+	t.Parallel()
+	runBadDiskRig(t, func(r *badDiskRig) {
+		if err := r.admin.EnsureQueue(r.ctx, "s", "p", "q", client.QueueConfig{}); err != nil {
+			r.t.Fatal(err)
+		}
+		r.sendPersisted()
+		if locked, err := r.admin.Queue("s", "p", "q").Receive(r.ctx, 1, time.Second); len(locked) != 1 {
+			r.t.Fatalf("no delivery: %v", err)
+		}
+		r.delays[1].Store(&diskDelay{850 * time.Millisecond, []vfs.OpKind{vfs.OpSync}})
+		slow := r.fleet.running[1]
+		r.await("the detection", func() bool { return slow.host.Condition(slow.self).Stalled() })
+		detected := time.Now()
+		if r.await("the transfers", func() bool { return !slow.host.LeadsAny() }); time.Since(detected) > 700*time.Millisecond {
+			r.t.Errorf("the transfers took %v", time.Since(detected))
+		}
+	})
+}

@@ -10,6 +10,9 @@ import (
 // logLocksWait limits how long queues delay a planned end of their term. A primary that cannot commit must still be able to step down.
 const logLocksWait = time.Second
 
+// slowDiskLocksWait replaces logLocksWait on a slow disk, whose detection has already taken half of the stall bound.
+const slowDiskLocksWait = 200 * time.Millisecond
+
 // suspended reports whether the term is about to end. The queue then takes acknowledgements, but starts no delivery.
 func (q *Queue) suspended() bool {
 	return q.Part.queues.steppingDown.Load() || q.Part.store.queues.stopping.Load()
@@ -18,14 +21,18 @@ func (q *Queue) suspended() bool {
 // SuspendQueues ends all deliveries and logs the locks, so that workers keep their messages across a restart of this node.
 func (s *Store) SuspendQueues(ctx context.Context) {
 	s.queues.stopping.Store(true)
-	logLocks(ctx, s.Queues())
+	logLocks(ctx, s.Queues(), logLocksWait)
 }
 
 func (h shareHost) PrepareStepDown(ready func()) (wait bool) {
 	h.p.queues.steppingDown.Store(true)
 	s, open := h.p.store, h.p.queues.all()
 	return len(open) > 0 && s.queues.spawn(func() {
-		logLocks(s.ctx, open)
+		limit := logLocksWait
+		if s.Condition(s.cfg.Peers.Self()).Stalled() {
+			limit = slowDiskLocksWait
+		}
+		logLocks(s.ctx, open, limit)
 		ready()
 	})
 }
@@ -38,8 +45,8 @@ func (h shareHost) EndStepDown() {
 }
 
 // logLocks waits until the locks of suspended queues are committed. Those that are not are lost, as in a failover.
-func logLocks(ctx context.Context, queues []*Queue) {
-	ctx, cancel := context.WithTimeout(ctx, logLocksWait)
+func logLocks(ctx context.Context, queues []*Queue, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, q := range queues {
 		_ = q.update((*share.Dispatcher).LogLocks) // a closed queue has no locks
