@@ -215,6 +215,21 @@ func TestAbandonedBlockDoesNotOutlastAShortTimeout(t *testing.T) {
 	})
 }
 
+func TestProtectionsOfAbandonedLoadsDoNotAddUp(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r, o := newCacheRig(t, 64<<10, 32), objectOf(t, 0, 1, 40<<10)
+		for id := 1; id <= 3; id++ {
+			abandoned := r.log(id, o)
+			<-abandoned.View(new(reader.View), 0, 1, 1).(*Pending).Done()
+			_ = abandoned.View(new(reader.View), 0, 1, 1) // queues the block
+		}
+		began := time.Now()
+		if r.readAll(r.log(4, o), 1); time.Since(began) >= readTimeout {
+			t.Errorf("the last reader waited for %v", time.Since(began))
+		}
+	})
+}
+
 func TestPartitionsTakeTurns(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		r, began := newCacheRig(t, 1<<20, 1), time.Now()

@@ -202,6 +202,7 @@ func firstUnprotected(l *list.List, now time.Time) *entry {
 
 // fill stores the result of a load.
 func (p *pool) fill(e *entry, result content, now time.Time) {
+	unasked := now.Sub(e.usedAt)
 	e.content, e.filledAt, e.usedAt = result, now, now
 	if e.err != nil {
 		p.charge(e, entryOverhead)
@@ -210,7 +211,9 @@ func (p *pool) fill(e *entry, result content, now time.Time) {
 		return
 	}
 	if e.moveTo(&p.active); !e.demandedAt.IsZero() {
-		e.protectedUntil = now.Add(p.protection)
+		// The protection counts from the last request. Otherwise each reader that gave up in the queue would delay the others until they
+		// gave up too. One that still waits is woken now.
+		e.protectedUntil = now.Add(max(p.protection-unasked, p.protection/10))
 	}
 }
 
