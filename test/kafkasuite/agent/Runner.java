@@ -31,6 +31,7 @@ public final class Runner implements TestExecutionListener, ExecutionCondition, 
 
     public static void main(String[] args) {
         Runtime.getRuntime().addShutdownHook(new Thread(() -> ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly)));
+        TIMER.execute(() -> {}); // if its thread started during a test, Kafka would report a leak
         try (Scanner input = new Scanner(System.in)) {
             // Kafka's own filter would leave out the tests that it has marked as flaky.
             Launcher launcher = LauncherFactory.create(LauncherConfig.builder().enablePostDiscoveryFilterAutoRegistration(false).build());
