@@ -19,6 +19,7 @@ type recordTimes struct {
 
 	generation uint64
 	index      timeIndex
+	scanned    scannedRanges
 }
 
 // SearchRecordTime is [Partition.ListOffsets] by the timestamps that Kafka clients see in the records; [NewestRecord] finds the highest.
@@ -42,7 +43,7 @@ func (p *Partition) SearchRecordTime(
 	read := func(from uint64, visit func(ListedOffset)) (uint64, int, error) {
 		return p.readTimestamps(ctx, t, from, budget, visit)
 	}
-	search := tieredSearch{remote: p.machine.Offloaded(), start: stats.FirstOffset}
+	search := tieredSearch{remote: p.machine.Offloaded(), start: stats.FirstOffset, scanned: &p.times.scanned}
 	search.local = p.times.index.search(max(search.start, search.remote.End()), stats.NextOffset, read)
 	var found ListedOffset
 	if timestamp == NewestRecord {

@@ -1,13 +1,18 @@
 package store
 
-import "github.com/whippetmq/whippet/internal/tier"
+import (
+	"math"
+
+	"github.com/whippetmq/whippet/internal/tier"
+)
 
 // tieredSearch is a timeSearch over both tiers. The manifest and the footers are the index of the offloaded offsets, so a search there
 // reads one footer and one block, unless the best record was below the log start.
 type tieredSearch struct {
-	local  timeSearch // from remote.End on
-	remote tier.Log
-	start  uint64 // of the log
+	local   timeSearch // from remote.End on
+	remote  tier.Log
+	start   uint64 // of the log
+	scanned *scannedRanges
 }
 
 // first returns the first record with a timestamp of at least t.
@@ -16,7 +21,7 @@ func (s tieredSearch) first(t int64) (ListedOffset, error) {
 		if o.MaxTimestamp < t {
 			continue
 		}
-		search, err := s.within(o)
+		search, err := s.within(o, t)
 		if err != nil {
 			return noOffset(), err
 		}
@@ -45,7 +50,7 @@ func (s tieredSearch) newest() (ListedOffset, error) {
 		if o.MaxTimestamp < max(found.Timestamp, 0) {
 			continue
 		}
-		search, err := s.within(o)
+		search, err := s.within(o, math.MaxInt64)
 		if err != nil {
 			return noOffset(), err
 		}
@@ -59,8 +64,8 @@ func (s tieredSearch) newest() (ListedOffset, error) {
 	return found, nil
 }
 
-// within returns the search of one object.
-func (s tieredSearch) within(o tier.Object) (timeSearch, error) {
+// within returns the search of one object. See scannedRanges.reader for sought.
+func (s tieredSearch) within(o tier.Object, sought int64) (timeSearch, error) {
 	footer, err := s.remote.Footer(o)
 	if err != nil {
 		return timeSearch{}, remoteError(err)
@@ -69,5 +74,5 @@ func (s tieredSearch) within(o tier.Object) (timeSearch, error) {
 	for _, b := range footer.BlocksFrom(s.start) {
 		index.spans = append(index.spans, timeSpan{first: b.Base, end: b.Next, newest: b.MaxTimestamp})
 	}
-	return index.search(s.start, o.Next, s.local.read), nil
+	return index.search(s.start, o.Next, s.scanned.reader(o.Sum, footer, sought, s.local.read)), nil
 }
