@@ -19,9 +19,12 @@ const (
 	minCachedBytes = 1 << 20
 	// maxHiddenRanges is the number of such ranges per partition.
 	maxHiddenRanges = 16
+	// maxRemoteHiddenRanges is the number of offloaded ranges per partition. Each poll that waits for a load may depend on one: without it,
+	// the poll returns to the block that it has passed, whose load may evict the one that it has waited for.
+	maxRemoteHiddenRanges = 256
 )
 
-// hiddenRanges remembers long ranges of offsets without a visible message. They are below the stable offset, so only a purge changes them.
+// hiddenRanges remembers ranges of offsets without a visible message. They are below the stable offset, so only a purge changes them.
 type hiddenRanges struct {
 	mu         sync.Mutex
 	generation uint64
@@ -43,7 +46,7 @@ func (h *hiddenRanges) skip(generation, offset uint64) uint64 {
 	return r.to
 }
 
-func (h *hiddenRanges) add(generation uint64, added offsetRange) {
+func (h *hiddenRanges) add(generation uint64, added offsetRange, capacity int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.generation != generation {
@@ -56,10 +59,18 @@ func (h *hiddenRanges) add(generation uint64, added offsetRange) {
 		}
 		return touches
 	})
-	if len(h.ranges) == scale.HiddenRanges.Or(maxHiddenRanges) {
+	if len(h.ranges) == capacity {
 		h.ranges = slices.Delete(h.ranges, 0, 1)
 	}
 	h.ranges = append(h.ranges, added)
+}
+
+// skipHidden is skip for both tables.
+func (v *visibleRead) skipHidden(offset uint64) uint64 {
+	if offset < v.s.manifest.Offloaded() {
+		offset = v.hiddenRemote.skip(v.s.generation, offset)
+	}
+	return v.hidden.skip(v.s.generation, offset)
 }
 
 // hiddenRun follows one poll through consecutive reads that find nothing visible.
@@ -77,10 +88,14 @@ func (r *hiddenRun) extend(v *visibleRead, passed offsetRange, bytes int64) erro
 	if r.to == 0 {
 		r.from, r.began = passed.from, now
 	}
-	if r.to, r.bytes = passed.to, r.bytes+bytes; r.bytes < minCachedBytes && !v.s.view.Remote {
+	switch r.to, r.bytes = passed.to, r.bytes+bytes; {
+	case v.s.view.Remote:
+		v.hiddenRemote.add(v.s.generation, r.offsetRange, maxRemoteHiddenRanges)
+	case r.bytes >= minCachedBytes:
+		v.hidden.add(v.s.generation, r.offsetRange, scale.HiddenRanges.Or(maxHiddenRanges))
+	default:
 		return nil
 	}
-	v.hidden.add(v.s.generation, r.offsetRange)
 	if now-r.began >= maxSkipTime {
 		return ErrSkipping
 	}

@@ -21,12 +21,12 @@ const (
 type visibleRead struct {
 	abortFilter
 
-	hidden *hiddenRanges
-	counts *visibleCounts
+	hidden, hiddenRemote *hiddenRanges
+	counts               *visibleCounts
 }
 
 func (p *Replica) newVisibleRead(s readState, t *transactionTable) *visibleRead {
-	return &visibleRead{abortFilter: abortFilter{p: p, s: s}, hidden: &t.hidden, counts: &t.counts}
+	return &visibleRead{abortFilter: abortFilter{p: p, s: s}, hidden: &t.hidden, hiddenRemote: &t.hiddenRemote, counts: &t.counts}
 }
 
 // check returns the error of a read. One that overlaps a pass, an offload or a purge may have passed over segments that were replaced,
@@ -43,7 +43,7 @@ func (v *visibleRead) read(q reader.Query, start, end uint64, untilVisible bool,
 	q.Filter = v.visible
 	for run := (hiddenRun{}); ; q.From = out.Next {
 		from := q.From
-		if q.From = v.hidden.skip(v.s.generation, from); q.From >= end {
+		if q.From = v.skipHidden(from); q.From >= end {
 			out.Release()
 			out.Next = end
 			return nil
@@ -144,7 +144,7 @@ func (v *visibleRead) eachVisible(window offsetRange, visit func(offsetRange) bo
 		return false
 	}
 	for from := window.from; more && from < window.to; from = out.Next {
-		if q.From, anyVisible = v.hidden.skip(v.s.generation, from), false; q.From >= window.to {
+		if q.From, anyVisible = v.skipHidden(from), false; q.From >= window.to {
 			break
 		}
 		if err := v.p.takeView(v.s, q.From, math.MaxUint32, q.MaxBytes, 0, window.to); err != nil {

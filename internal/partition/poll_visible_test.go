@@ -326,8 +326,8 @@ func TestHiddenRangesAreBounded(t *testing.T) {
 	var h hiddenRanges
 	const of = 7 // the generation
 	for i := range uint64(3 * maxHiddenRanges) {
-		h.add(of, offsetRange{10 * i, 10*i + 2})
-		h.add(of, offsetRange{10*i + 2, 10*i + 5})
+		h.add(of, offsetRange{10 * i, 10*i + 2}, maxHiddenRanges)
+		h.add(of, offsetRange{10*i + 2, 10*i + 5}, maxHiddenRanges)
 		if h.skip(of, 0) != 5 || h.skip(of, 10*i+1) != 10*i+5 || h.skip(of, 10*i+5) != 10*i+5 || len(h.ranges) > maxHiddenRanges {
 			t.Fatalf("after %d: %v", i, h.ranges)
 		}

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/internal/txn"
@@ -40,15 +39,14 @@ func (p *Replica) offsetAtTime(s readState, at, end uint64) (uint64, error) {
 			return offset, err
 		}
 	}
-	footer, err := remote.Footer(o)
+	block, err := remote.BlockAtTime(o, at)
 	if err != nil {
 		return 0, err
 	}
-	block := footer.Blocks[max(0, slices.IndexFunc(footer.Blocks, func(b tier.Block) bool { return b.LastTime >= at }))]
 	if start := p.keep.Load(); block.Next <= start {
 		return start, nil
 	}
-	for from := block.Base; ; from = s.view.End { // the cache may have split the block
+	for from := block.Base; ; from = s.view.End { // the cache may have split the block since
 		if err := remote.View(s.view, from, 1, 0); err != nil {
 			return 0, err
 		}

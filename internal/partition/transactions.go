@@ -80,6 +80,7 @@ type transactionRow struct {
 // is its only writer; it reads without the lock, everybody else with it.
 type transactionTable struct {
 	hidden       hiddenRanges     // a cache of readers, with its own lock
+	hiddenRemote hiddenRanges     // likewise, for offloaded offsets
 	counts       visibleCounts    // likewise
 	onMarkerLost func(LostMarker) // may be nil
 

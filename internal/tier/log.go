@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -43,6 +44,16 @@ func (l Log) footerOf(o Object) part {
 func (l Log) Footer(o Object) (*Footer, error) {
 	loaded, err := l.loadFooter(o)
 	return loaded.footer, err
+}
+
+// BlockAtTime returns the first block of an object with a message that was appended at or after a time, or else its first block. Of a
+// split block it returns one piece, since the cache may be unable to hold several at once.
+func (l Log) BlockAtTime(o Object, at uint64) (Block, error) {
+	f, err := l.loadFooter(o)
+	if err != nil {
+		return Block{}, err
+	}
+	return f.layout[max(0, slices.IndexFunc(f.layout, func(b Block) bool { return b.LastTime >= at }))], nil
 }
 
 func (l Log) loadFooter(o Object) (content, error) {

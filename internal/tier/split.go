@@ -31,12 +31,15 @@ func (c *Cache) splitEvicted(e *entry) {
 	}
 }
 
-// split divides the source's block between records, into pieces of at least a size except for the last. They have no timestamps.
+// split divides the source's block between records, into pieces of at least a size except for the last. They lack MaxTimestamp.
 func (s *blockSource) split(b Block, size int64) (pieces []Block) {
 	piece := Block{Pos: b.Pos, Size: int64(len(s.data) - len(s.records)), Base: b.Base}
 	for state, rest := s.start, s.records; len(rest) > 0; {
 		h, _ := record.ParseHeader(rest) // newBlockSource has checked it
 		state, rest = state.After(&h), rest[h.Length:]
+		if h.IsData() {
+			piece.LastTime = max(piece.LastTime, h.Timestamp)
+		}
 		if piece.Size += h.Length; piece.Size >= size || len(rest) == 0 {
 			piece.Next, piece.Sum = state.Offset, xxh3.Hash(s.data[piece.Pos-b.Pos:][:piece.Size])
 			pieces, piece = append(pieces, piece), Block{Pos: piece.Pos + piece.Size, Base: piece.Next}
