@@ -741,6 +741,7 @@ paths:
             schema:
               type: object
               required: [checks]
+              example: {checks: [{action: produce, stream_id: 0, topic_id: 0}]}
               properties:
                 checks:
                   type: array
