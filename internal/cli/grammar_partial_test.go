@@ -42,6 +42,23 @@ func TestParserHasAllCommandsUnlessOneIsSelected(t *testing.T) {
 	}
 }
 
+func TestParserHasAllSubcommandsUnlessOneIsSelected(t *testing.T) {
+	testrace.SkipSequential(t)
+	t.Parallel()
+	for line, selected := range map[string]bool{
+		"topic list": true, "--json t ls create": true, "topic": false, "topic lsit create": false, "topic --help": false,
+		"--password t ls topic": false,
+	} {
+		parser, err := newParserFor(&grammar{}, Process{Args: strings.Fields(line)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := len(childNamed(parser.Model.Node, "topic").Children); (n == 1) != selected {
+			t.Errorf("%q: topic has %d subcommands", line, n)
+		}
+	}
+}
+
 func TestHintsNameCommandsOfOtherGroups(t *testing.T) {
 	t.Parallel()
 	var stderr strings.Builder
