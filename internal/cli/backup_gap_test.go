@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 // A restore that leaves messages out fails, and says which, why, and what can be done about that cause.
 func TestRestoreReportsLoss(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	run := func(node *whippettest.Server, succeeds bool, args ...string) string {
 		t.Helper()

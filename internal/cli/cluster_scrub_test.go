@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestClusterScrub(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	tcp := commandsOn(t, node, "tcp")

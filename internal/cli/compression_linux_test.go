@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestCompressionOnATerminal(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	connect := whippettest.Start(t).ConnectionString()
 	mustRun(t, connect, "stream create s")

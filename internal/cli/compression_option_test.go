@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestServerCompressionOption(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	connect := whippettest.Start(t).ConnectionString()
 	out := mustRun(t, connect, "stream create s", "topic create s t 1 gzip --set compression.type=zstd", "--json topic get s t")
@@ -43,6 +45,7 @@ func TestServerCompressionOption(t *testing.T) {
 }
 
 func TestServerCompressionOfACompactedTopic(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -7,10 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestManageKafkaGroups(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	connect := node.ConnectionString()

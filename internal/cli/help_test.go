@@ -10,6 +10,7 @@ import (
 )
 
 func TestOverviewFitsOneScreen(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	short, _, _ := run(t, "--help")
 	lines := strings.Split(short, "\n") // the last one is for the prompt

@@ -9,6 +9,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -98,6 +99,7 @@ const (
 )
 
 func TestMalformedImportNamesItsLineAndChangesNothing(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	const (
 		acls   = aclHeading + aclEntry

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -60,6 +61,7 @@ func TestClientProperties(t *testing.T) {
 }
 
 func TestKafkaConnectionOptions(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	const env = "iggy://env:env@env:1"
 	file := savedProperties(t, "bootstrap.servers=f:1\nsasl.username=f\nsasl.password=f\nsecurity.protocol=SASL_SSL\nssl.ca.location=ca\n")
@@ -106,6 +108,7 @@ func TestKafkaConnectionOptions(t *testing.T) {
 
 // A wrong port is named instead of being retried, and flags take Kafka's forms of their values.
 func TestKafkaHabits(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	plain := whippettest.Start(t)
 	secure := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.Kafka.TLS.Enabled, c.Kafka.TLS.SelfSigned = true, true }))

@@ -7,12 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/testwait"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 // The group stays in the middle of a rebalance, because its first member does not release the partition that the second is to get.
 func TestGroupWithTheConsumerProtocol(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	connect := node.ConnectionString()

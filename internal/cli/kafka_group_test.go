@@ -12,12 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestWholeKafkaGroups(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	connect := node.ConnectionString()
@@ -139,6 +141,7 @@ func TestKafkaGroupsSeekByRecordTimestamps(t *testing.T) {
 }
 
 func TestStatsReportsAnOfflineCoordinator(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	cluster := whippettest.StartCluster(t, 5, whippettest.WithConfig(func(c *server.Config) { c.Cluster.ReplicationFactor = "3" }))
 	connect := cluster.Nodes()[0].ConnectionString()

@@ -20,6 +20,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/testca"
 	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -96,6 +97,7 @@ func (r *listenerRig) checkAudit(patterns ...string) {
 }
 
 func TestKafkaListenerAnonymousRoot(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	r := newListenerRig(t, nil)
 	for _, step := range [][2]string{
@@ -157,6 +159,7 @@ func TestKafkaListenerBehindAMappedPort(t *testing.T) {
 }
 
 func TestKafkaListenerSASL(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	scramOnly := testport.Reserve(t)
 	r := newListenerRig(t, func(c *server.Config) {
@@ -211,6 +214,7 @@ func TestKafkaListenerCertificates(t *testing.T) {
 }
 
 func TestKafkaListenerOAuth(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestLostPartitionIsListedAsUnknown(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	connect := node.ConnectionString()

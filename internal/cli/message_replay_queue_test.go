@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/keyhash"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -84,6 +85,7 @@ func (r replayRig) reject(count int) {
 }
 
 func TestReplayDoesNotSendAnotherRecordAtTheSameOffset(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newReplayRig(t, 1)
 	r.run("queue update s jobs q --set errors.deadletterqueue.copy.record.enable=false")
 	r.produce(1, 1)
@@ -111,6 +113,7 @@ func TestReplayFollowsKeysAfterAResize(t *testing.T) {
 }
 
 func TestReplayAsksForAHashThatItCannotDetect(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newReplayRig(t, 1)
 	r.produce(1, 1)
 	r.reject(1)
@@ -125,6 +128,7 @@ func TestReplayAsksForAHashThatItCannotDetect(t *testing.T) {
 }
 
 func TestReplayThatMayNotCommitSendsNothing(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newReplayRig(t, 1)
 	r.produce(1, 3)
 	r.reject(3)
@@ -140,6 +144,7 @@ func TestReplayThatMayNotCommitSendsNothing(t *testing.T) {
 }
 
 func TestReplayFindsARenamedTopic(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newReplayRig(t, 1)
 	r.produce(1, 2)
 	r.reject(1)

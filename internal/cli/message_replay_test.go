@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -91,6 +92,7 @@ func TestReplayRestoresDeadLetters(t *testing.T) {
 }
 
 func TestReplayStopsAtWhatItCannotSend(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	connect := whippettest.Start(t).ConnectionString()
 	c := connectClient(t, connect)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -80,6 +81,7 @@ func TestMirrorCommands(t *testing.T) {
 }
 
 func TestMirrorReportsTopicsThatOneSideLacks(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	source, profiles := whippettest.Start(t), t.TempDir()
 	if err := os.WriteFile(filepath.Join(profiles, "old.toml"), []byte(`hosts = ["`+source.KafkaAddr()+`"]`), 0o600); err != nil {

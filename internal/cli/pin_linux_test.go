@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -38,6 +39,7 @@ func askOnTerminal(t *testing.T, connect, line string) (question string, answer 
 }
 
 func TestConfirmationSparesASuccessor(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	connect := node.ConnectionString()

@@ -5,9 +5,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 func TestRecordsOnATerminal(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	n := startRecordsNode(t, "t 1", "a 1", "b 1", "c 1", "d 1", "e 1")
 	n.produce(

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -49,6 +50,7 @@ func readTerminal(user *os.File) string {
 }
 
 func TestTerminalOutput(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	env := map[string]string{"WHIPPET_CONNECT": whippettest.Start(t).ConnectionString(), "WHIPPET_HOME": t.TempDir()}
 	run := func(name, line string) string {

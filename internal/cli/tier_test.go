@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/group"
 	"github.com/whippetmq/whippet/internal/schema"
 	"github.com/whippetmq/whippet/internal/simstore"
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/testwait"
 	"github.com/whippetmq/whippet/internal/tier"
 	"github.com/whippetmq/whippet/server"
@@ -58,6 +59,7 @@ func startWithOffloaded(t *testing.T, objects *simstore.Store) *whippettest.Serv
 }
 
 func TestTierCommands(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	objects := simstore.New()
 	node := startWithOffloaded(t, objects)
@@ -148,6 +150,7 @@ func TestReadsExplainAnOutageOfTheStore(t *testing.T) {
 }
 
 func TestTieringFlags(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	run := commandsOn(t, whippettest.Start(t), "tcp")
 	run("topic create a --local-retention soon", 2, "--local-retention: ")
@@ -178,6 +181,7 @@ func TestTieringFlags(t *testing.T) {
 }
 
 func TestTieredTopicsNeedAStore(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	backups := t.TempDir()
 	commandsOn(t, startWithOffloaded(t, simstore.New()), "tcp")("backup create "+backups, 0, "2 messages")
@@ -229,6 +233,7 @@ func TestUnavailableTieredPartitionIsNotEmpty(t *testing.T) {
 }
 
 func TestVerifyContinuesAfterAPartitionWithoutAPrimary(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	objects := simstore.New()
 	node := startWithOffloaded(t, objects)

@@ -4,10 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestRefusalsNameTheCause(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	connect := whippettest.Start(t).ConnectionString()
 	mustRun(t, connect, "stream create s", "topic create s t 1 --set cleanup.policy=compact")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testrace"
 )
 
 // TestPatience: whoever dials the port of something else, which ends the connection without an answer, is told
@@ -75,6 +76,7 @@ func TestPatienceOfSeveral(t *testing.T) {
 // TestSilentServer: a server that takes connections and answers nothing, as one of a cluster that has lost the others, does not
 // hold a command for ever.
 func TestSilentServer(t *testing.T) {
+	testrace.SkipSequential(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

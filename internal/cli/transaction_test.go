@@ -7,11 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/testrace"
 	"github.com/whippetmq/whippet/internal/testwait"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
 func TestTransactionCommands(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	node := whippettest.Start(t)
 	connect := node.ConnectionString()
