@@ -76,6 +76,8 @@ stage-%:
 	@start=$$(date +%s); $(MAKE) --no-print-directory $*; status=$$?; echo "$*: $$(($$(date +%s) - start)) s"; exit $$status
 
 GATE = -vet=off -timeout 15m
+# Linking is a seventh of the gate's CPU time, and cheaper with less garbage collection. The tests keep the default.
+GOTEST = GOGC=800 $(GO) test -exec 'env -u GOGC'
 IDLE = $(CHECK) $(FIXED) GOGC=400 nice -n 5 $(GO) test $(GATE) $(SYNCTEST) -p 1
 
 # The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
@@ -97,7 +99,7 @@ test-compile:
 # These need -count=1, because Go does not see that a program under test has changed.
 .PHONY: test-processes
 test-processes: ## part of the gate: real processes, conformance, the command line and compatibility
-	@$(CHECK) $(FIXED) $(GO) test $(GATE) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(filter-out $(SKIPPED),$(PROCESSES))
+	@$(CHECK) $(FIXED) $(GOTEST) $(GATE) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(filter-out $(SKIPPED),$(PROCESSES))
 
 .PHONY: test-virtual
 test-virtual: ## part of the gate: unit tests without the race detector, including those in virtual time and allocation counts
@@ -105,7 +107,7 @@ test-virtual: ## part of the gate: unit tests without the race detector, includi
 
 .PHONY: test-race
 test-race: ## part of the gate: the short unit tests of concurrent packages under the race detector
-	@$(RACE) $(FIXED) $(GO) test $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
+	@$(RACE) $(FIXED) $(GOTEST) $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
 
 .PHONY: test-exhaustive
 test-exhaustive: ## part of the gate: the simulations, the architecture rules and other tests that only compute

@@ -95,9 +95,10 @@ func (v Variant) build(dir, name string) (string, error) {
 		link += " -X " + module + "/" + v.Set
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-race="+strconv.FormatBool(v.Race), link, "-o", program)
-	cmd.Dir = filepath.Join(root, dir) // some examples are modules of their own
+	cmd.Dir = filepath.Join(root, dir)          // some examples are modules of their own
+	cmd.Env = append(cmd.Environ(), "GOGC=800") // links faster
 	if !v.Race {
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=0")
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build %s: %w\n%s", dir, err, out)
