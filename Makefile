@@ -53,7 +53,7 @@ RACE  = CGO_ENABLED=1 GOFLAGS="$(shell $(GO) env GOFLAGS) -trimpath" GORACE=atex
 # mutexes; a goroutine that waits for a mutex stops virtual time.
 SYNCTEST = -tags synctests
 
-# The gate's property tests always draw the same cases. See also internal/testseed.
+# The gate's property tests always draw the same cases. See also internal/testkit/testseed.
 FIXED = RAPID_SEED=1
 FRESH = RAPID_SEED=0 WHIPPET_SEED=fresh
 
@@ -124,7 +124,7 @@ test-full: ## every test in its long version and with fresh seeds, also under th
 test-short: ## the tests that take seconds, without the race detector
 	@$(CHECK) $(FIXED) $(GO) test $(SYNCTEST) -short $(filter-out ./test/%,$(ALL_PACKAGES))
 
-RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testseed' ./internal ./wire ./test/crash)))
+RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire ./test/crash)))
 
 .PHONY: test-random
 test-random: ## the packages with property tests and random faults, under fresh seeds (minutes)
@@ -182,7 +182,7 @@ sim-night: ## the same for a night
 .PHONY: sim-mutations
 sim-mutations: ## plant bugs, and check that the simulations find each (over an hour; ALL=1 also measures those of replicas again: an hour more)
 	$(CHECK) $(GO) test -count=1 -timeout 12h ./test/mutation -v -plant -out $(CURDIR)/bin/mutations
-	$(GO) test -count=1 -timeout 12h ./internal/sim -run TestMutations -v -plant $(if $(ALL),all,new)
+	$(GO) test -count=1 -timeout 12h ./internal/testkit/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
 .PHONY: interop
 interop: interop-python interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## all of Iggy's clients, unmodified, against real nodes

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/compressed"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // tlsMeantOn matches a TLS option whose value looks like true. As in Iggy's clients, only the exact value "true" is true.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/deadletter"
+	"github.com/whippetmq/whippet/internal/protocol/deadletter"
 	"github.com/whippetmq/whippet/wire"
 )
 

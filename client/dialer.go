@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/whippetmq/whippet/internal/carrier"
-	"github.com/whippetmq/whippet/internal/carrier/rest"
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
+	"github.com/whippetmq/whippet/internal/protocol/carrier/rest"
 	"github.com/whippetmq/whippet/wire"
 )
 

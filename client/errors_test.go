@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 

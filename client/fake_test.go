@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	bubbles "github.com/whippetmq/whippet/internal/bubble"
-	"github.com/whippetmq/whippet/internal/simnet"
+	bubbles "github.com/whippetmq/whippet/internal/base/bubble"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
 )
 

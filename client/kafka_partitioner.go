@@ -1,6 +1,6 @@
 package client
 
-import "github.com/whippetmq/whippet/internal/keyhash"
+import "github.com/whippetmq/whippet/internal/protocol/keyhash"
 
 // Murmur2Partitioner maps keys to partitions like Kafka's Java client and franz-go. Use it for a topic that they write to as well:
 // with [KeyPartitioner], a key's updates and its [Tombstone] would go to another partition. Messages without a key are balanced.

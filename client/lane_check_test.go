@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/wire"
 )
 

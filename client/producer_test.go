@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testalloc"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/testalloc"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 

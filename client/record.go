@@ -3,7 +3,7 @@ package client
 import (
 	"time"
 
-	"github.com/whippetmq/whippet/internal/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 )
 
 // Record is a message as Kafka's clients see it. A nil Key or Value is null, which differs from an empty one.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
 )
 

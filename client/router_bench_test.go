@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testalloc"
+	"github.com/whippetmq/whippet/internal/testkit/testalloc"
 	"github.com/whippetmq/whippet/wire"
 )
 

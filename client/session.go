@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/wire"
 )
 

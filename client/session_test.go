@@ -24,8 +24,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testport"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 

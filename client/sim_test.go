@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/sim"
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/sim"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/wire"
 )
 

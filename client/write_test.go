@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testwait"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -48,7 +48,7 @@ func ours() int64 {
 		mine, raft := false, false
 		for frames := runtime.CallersFrames(rec.Stack()); ; {
 			f, more := frames.Next()
-			mine = mine || strings.Contains(f.Function, "internal/gateway") || strings.Contains(f.Function, "internal/broker.")
+			mine = mine || strings.Contains(f.Function, "internal/gateway") || strings.Contains(f.Function, "internal/node/broker.")
 			raft = raft || strings.Contains(f.Function, "internal/replica.")
 			if !more {
 				break

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/whippetmq/whippet/internal/audit"
+	"github.com/whippetmq/whippet/internal/auth/audit"
 )
 
 // openAudit starts the audit log, if one is configured. A file that is not nil replaces the configured one.

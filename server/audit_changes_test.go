@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/acl"
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/quota"
-	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
 func rootAccess(t *testing.T, s *Server) *broker.KafkaAccess {

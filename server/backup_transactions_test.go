@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 )
 
 // midwayStore calls a function after a backup has read the consumer offsets, and before it copies the messages.

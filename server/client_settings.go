@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/node/cluster"
 )
 
 // clientSettings returns the settings that must be the same on all nodes for clients to work with each of them.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // A node that must leave its cluster closes itself, and its owner closes it too. If the second call waited for a mutex, virtual time would

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/controller"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/node/controller"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/compressed"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/protocol/compressed"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

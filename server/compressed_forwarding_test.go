@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/compressed"
+	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/wire"
 )
 

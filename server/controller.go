@@ -4,10 +4,10 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/controller"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/controller"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // newController returns the placement loop. It exists before the metadata machine, which asks it for free disk space, and uses the

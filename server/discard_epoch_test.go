@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // librdkafka ignores a leader with a lower epoch than it has seen. With a higher one it asks where its epoch ends, and starts over.

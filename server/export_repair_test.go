@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
 

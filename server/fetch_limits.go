@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"runtime"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // fetchLimits converts the limits that the configuration gives per shard into those of the node.

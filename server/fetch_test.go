@@ -12,7 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
-	"github.com/whippetmq/whippet/internal/carrier"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 // awaitLinks waits until all running nodes are linked, but not for a heartbeat. Machine i must run the node with ID i.

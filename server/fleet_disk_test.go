@@ -6,8 +6,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/whippetmq/whippet/internal/simprocess"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 )
 
 // mount returns the file system for a start of node i. A machine without a disk gets an empty one.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/bubble"
+	"github.com/whippetmq/whippet/internal/base/bubble"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/machine"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/machine"
-	"github.com/whippetmq/whippet/internal/simnet"
-	"github.com/whippetmq/whippet/internal/simprocess"
-	"github.com/whippetmq/whippet/internal/vfs"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/simprocess"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // restartTime is how long a simulated process takes to restart. Without it, a node would be ready while the ends of its former connections

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/cluster"
+	"github.com/whippetmq/whippet/internal/node/cluster"
 )
 
 // restartSuperseded starts a founder again as soon as it has left its second cluster, as "whippet server" does.

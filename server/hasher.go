@@ -3,7 +3,7 @@ package server
 import (
 	"runtime/debug"
 
-	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/auth/credential"
 )
 
 // cheapHashes is empty in a release. Tests of real processes set it with the linker's -X flag, to the effect of [credential.Config.Cheap].

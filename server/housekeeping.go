@@ -8,8 +8,8 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/memory"
 )
 
 const (

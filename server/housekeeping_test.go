@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // The log has the sizes of the accounts of memory, and each time which of them were full since the last.

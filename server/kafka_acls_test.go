@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/test/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )

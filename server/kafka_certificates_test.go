@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 )
 
 // answersMetadata reports whether a Kafka connection is served.

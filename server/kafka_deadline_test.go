@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 )
 
 func TestSilentKafkaConnection(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/health"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/node/cluster"
 )
 
 // listenerPause is how often this node's Kafka listeners are compared with those of the others.

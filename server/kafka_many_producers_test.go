@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/state/partition"
 )
 
 func TestRetryAfterManyProducersAndAFailover(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/principal"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/kafka"
-	"github.com/whippetmq/whippet/internal/principal"
 )
 
 // kafkaSecurer applies the security settings to Kafka's listeners.

@@ -3,9 +3,9 @@ package server
 import (
 	"path/filepath"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/topicconfig"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
 // markKafkaVariables records whether a new data directory is created with Kafka's variables. It runs under the directory's lock, before

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // failMetadataReads makes the metadata log unreadable on the nodes that start from now on, while the result is true.

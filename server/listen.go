@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/whippetmq/whippet/internal/carrier"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/tcp"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/telemetry"
+	"github.com/whippetmq/whippet/internal/base/telemetry"
+	"github.com/whippetmq/whippet/internal/node/cluster"
 )
 
 // logFiles writes the log to the standard output and, when configured, to files

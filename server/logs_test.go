@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/cluster"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/node/cluster"
 )
 
 // TestReadableLines: nodes are called by their names, and what there is not is left out, in both forms.

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 func TestLostCoordinatorIsDiscarded(t *testing.T) {

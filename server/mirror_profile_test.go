@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/mirror/sourcetest"
+	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/record"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // modestDisk makes a node on the real file system cheap, and independent of what other processes write. It reports a size of at most

@@ -3,9 +3,9 @@ package server
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // startMonitor compares the node's disk with those of its peers. It outlasts the other duties, because a shutdown needs the conditions for

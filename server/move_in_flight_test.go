@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/node/store"
 )
 
 // A poll finds the end. The partition moves and gets a message before the poll's watch arrives.

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // reportMoves records in the metadata which groups led by this node have reached their targets, until ctx ends.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/store"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // withHTTP gives every start of a node an HTTP port.

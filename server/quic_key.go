@@ -4,8 +4,8 @@ import (
 	"crypto/rand"
 	"path/filepath"
 
-	"github.com/whippetmq/whippet/internal/carrier"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
 )
 
 // quicResetKeyFile is in the runtime directory. It may be deleted at any time.

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/carrier"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
 )
 
 func TestQUICResetKey(t *testing.T) {

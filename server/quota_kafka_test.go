@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/quota"
+	"github.com/whippetmq/whippet/internal/auth/quota"
 )
 
 func (n *tenants) rawKafka(user string) *rawKafka {

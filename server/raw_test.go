@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/credential"
-	"github.com/whippetmq/whippet/internal/testwait"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // Correcting the owner or the mode of a file changes neither its time nor its size.

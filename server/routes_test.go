@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"runtime/metrics"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/memory"
 )
 
 // TuneRuntime configures the garbage collector for a process that only runs a node. It sets a memory limit, so that the collector works

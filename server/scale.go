@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/whippetmq/whippet/internal/memory"
-	"github.com/whippetmq/whippet/internal/scale"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/scale"
 )
 
 // scaleCaches shrinks the caches in a simulation with small tables.

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/scrub"
+	"github.com/whippetmq/whippet/internal/node/scrub"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 func (s *Server) newScrubber() *scrub.Scrubber {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/store"
-	"github.com/whippetmq/whippet/internal/tier"
-	"github.com/whippetmq/whippet/internal/tier/keeper"
+	"github.com/whippetmq/whippet/internal/node/keeper"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
 )
 

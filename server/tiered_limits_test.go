@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/simstore"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/wire"
 )
 

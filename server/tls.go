@@ -13,9 +13,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/carrier"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
 )
 
 // tlsOf makes the TLS configuration of a listener; nil when it is off.

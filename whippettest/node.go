@@ -3,7 +3,7 @@ package whippettest
 import (
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/server"
 )
 

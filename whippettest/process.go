@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/machine"
-	"github.com/whippetmq/whippet/internal/simprocess"
+	"github.com/whippetmq/whippet/internal/base/machine"
+	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 	"github.com/whippetmq/whippet/server"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/machine"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/base/machine"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/credential"
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/server"
 )

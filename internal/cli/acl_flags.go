@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/auth/acl"
 )
 
 // aclFlags are those of kafka-acls.sh. Each combination of their values is one ACL, or one filter.

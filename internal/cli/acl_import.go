@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/wire"
 )
 

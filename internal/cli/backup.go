@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/wire"
 )
 

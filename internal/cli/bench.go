@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/bench"
-	"github.com/whippetmq/whippet/internal/bench/floor"
-	"github.com/whippetmq/whippet/internal/bench/report"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/localnode"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/ops/bench"
+	"github.com/whippetmq/whippet/internal/ops/bench/floor"
+	"github.com/whippetmq/whippet/internal/ops/bench/report"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // benchCmd groups the benchmarks.

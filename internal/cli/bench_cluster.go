@@ -3,7 +3,7 @@ package cli
 import (
 	"errors"
 
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // benchClusterCmd measures what a cluster does when things move and fail, and with many partitions.

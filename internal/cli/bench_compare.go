@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/whippetmq/whippet/internal/bench"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // nodeFlags are common to all benchmarks that start nodes themselves.

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // benchGroupCmd measures consumer groups.

@@ -5,9 +5,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // benchRatioCmd compares a server with the floor within one run.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // roundFlags belong to the benchmarks that measure in rounds. The embedding command sets the variable run_duration.

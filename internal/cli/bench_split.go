@@ -4,9 +4,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // benchSplitCmd measures what it costs that primaries stand on several nodes.

@@ -3,8 +3,8 @@ package cli
 import (
 	"time"
 
-	"github.com/whippetmq/whippet/internal/bench"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // benchWaitCmd measures readers that wait for messages.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // The credentials in a client.properties that only a Kafka listener accepts: a client certificate, and the client of an OAuth issuer.

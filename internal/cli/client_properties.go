@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/textfile"
 )
 
 // clientProperties is what the CLI uses of a Kafka client's configuration file, in the dialect of Java or of librdkafka.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 // nodesOf reads a ready file: nodes FILE. It sets, for each node i CONNECTi, PORTi, PIDi and RESTARTi.

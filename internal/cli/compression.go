@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // compressionFlag is embedded in the commands that send messages.

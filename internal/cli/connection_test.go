@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // optionsOf gives the options of a client as a command line, WHIPPET_CONNECT and the active context say.

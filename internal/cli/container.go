@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // runDirVariable names a directory in which a node describes itself to the other processes of its container. The image sets it to one

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/journal"
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/journal"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // TestDumpSeesJournal: the dump of a log shows what only the journal has, as long as the node would replay that.

@@ -10,7 +10,7 @@ import (
 
 func TestDumpOfTieredObject(t *testing.T) {
 	t.Parallel()
-	object, err := os.ReadFile("../tier/testdata/object-v1")
+	object, err := os.ReadFile("../storage/tier/testdata/object-v1")
 	if err != nil {
 		t.Fatal(err)
 	}

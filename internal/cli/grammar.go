@@ -11,7 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 )
 
 // grammar is the whole command line. Every flag has an explicit name, so that renaming a field changes nothing for

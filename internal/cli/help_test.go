@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 func TestOverviewFitsOneScreen(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // importFlags are those of the commands that read the output of Kafka's scripts.

@@ -14,8 +14,8 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/textfile"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/localnode"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/whippetmq/whippet/internal/cli/contexts"
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // "whippet up" records how to reach its nodes in a file beside the contexts. A command uses that only if nothing else names a server or

@@ -16,9 +16,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/recordview"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/protocol/recordview"
 	"github.com/whippetmq/whippet/wire"
 )
 

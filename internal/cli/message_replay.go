@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/deadletter"
-	"github.com/whippetmq/whippet/internal/keyhash"
+	"github.com/whippetmq/whippet/internal/protocol/deadletter"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/keyhash"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // keySample is the result of sampleKeys. A replay reads it once per destination, so that all messages of a key get the same partition.

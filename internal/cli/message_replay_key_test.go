@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/keyhash"
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
 

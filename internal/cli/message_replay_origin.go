@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/deadletter"
+	"github.com/whippetmq/whippet/internal/protocol/deadletter"
 	"github.com/whippetmq/whippet/wire"
 )
 

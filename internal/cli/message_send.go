@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/textfile"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/wire"
 )
 

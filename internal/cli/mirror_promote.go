@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 

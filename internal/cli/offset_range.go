@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // boundKind says what the number of a bound is relative to.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/controller"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/node/controller"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

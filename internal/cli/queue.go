@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // queueWarningWait limits the requests that only serve a warning. Their failure does not fail the command.

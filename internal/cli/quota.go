@@ -5,11 +5,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/quota"
-	"github.com/whippetmq/whippet/internal/schema"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/quota"
+	"github.com/whippetmq/whippet/internal/auth/quota"
 )
 
 type quotaImportCmd struct {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/recordview"
+	"github.com/whippetmq/whippet/internal/protocol/recordview"
 )
 
 // recordFormat is a parsed --format of "topic consume" or "topic produce".

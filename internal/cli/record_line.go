@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/recordview"
+	"github.com/whippetmq/whippet/internal/protocol/recordview"
 )
 
 // recordLine is the JSON line that "topic consume" writes and "topic produce" reads. Its fields without a suffix are those of rpk.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/kafkarecord"
-	"github.com/whippetmq/whippet/internal/recordview"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/recordview"
 	"github.com/whippetmq/whippet/wire"
 )
 

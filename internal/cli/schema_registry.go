@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/kafkarecord"
-	"github.com/whippetmq/whippet/internal/recordview"
-	"github.com/whippetmq/whippet/internal/schemaregistry"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/recordview"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/backup"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 )
 
 // rebuildView is the document of a rebuild. Times are in µs.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/simstore"
-	"github.com/whippetmq/whippet/internal/testwait"
-	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/whippettest"
 )

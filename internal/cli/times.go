@@ -1,6 +1,6 @@
 package cli
 
-import "github.com/whippetmq/whippet/internal/units"
+import "github.com/whippetmq/whippet/internal/base/units"
 
 // timeFormats write microseconds since 1970. Their names say what scripts get.
 type timeFormats struct {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 func TestTimesAreLabeledOnlyOnATerminal(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/keyhash"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // TestPatience: whoever dials the port of something else, which ends the connection without an answer, is told

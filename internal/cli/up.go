@@ -16,7 +16,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
 

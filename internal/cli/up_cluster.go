@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // upHeartbeatTimeout is empty in a release. Tests set it with the linker's -X flag, so that a stall of the machine moves no leader.

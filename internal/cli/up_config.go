@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/textfile"
 )
 
 // load checks the flags together with the user's variables.

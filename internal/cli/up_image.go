@@ -3,7 +3,7 @@ package cli
 import (
 	"log/slog"
 
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/server"
 )
 

@@ -1,8 +1,8 @@
 package cli
 
 import (
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/audit"
+	"github.com/whippetmq/whippet/internal/auth/audit"
 )
 
 // Audit configures the audit log.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // Config is the whole configuration of a node. Durations and sizes are parsed;

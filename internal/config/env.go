@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // Variables begin with the reference's prefix, or with ours, which wins. From here on all have the reference's.

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/textfile"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // assign sets a key. Text that is invalid only because of its case, or of white space or quotes around it, is corrected. Text that is

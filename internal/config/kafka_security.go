@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/principal"
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/auth/principal"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 // The values of client_auth.

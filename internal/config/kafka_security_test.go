@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 )
 
 // kafkaTLSKeys returns the keys of a server certificate, and the file of its CA.

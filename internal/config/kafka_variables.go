@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/textfile"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // The images of Apache and Confluent set the broker property a.b with KAFKA_A_B, and Bitnami's with KAFKA_CFG_A_B.

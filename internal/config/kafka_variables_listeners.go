@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/whippetmq/whippet/internal/telemetry"
+	"github.com/whippetmq/whippet/internal/base/telemetry"
 )
 
 // Bound are the addresses that the listeners really have; empty = not listening.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/telemetry"
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/telemetry"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // SchemaRegistry is the registry with which keys and values are decoded for display.

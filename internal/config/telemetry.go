@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/whippetmq/whippet/internal/telemetry"
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/base/telemetry"
+	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
 func telemetryKeys() []key {

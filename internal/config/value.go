@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // ByteSize is a number of bytes.

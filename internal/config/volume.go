@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/units"
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // kafkaDataDirs are where Kafka's images keep their data by default.

@@ -3,7 +3,7 @@ package gateway
 import (
 	"sync"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // SmallBody does not count: it is there with one or two reads, and a lock for

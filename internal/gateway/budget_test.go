@@ -4,8 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/whippetmq/whippet/internal/memory"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 func TestBodyBudget(t *testing.T) { virtualtime.Test(t, testBodyBudget) }

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // TestBufferUses: a buffer is used again after the last of its users has released it, whoever that is.

@@ -2,7 +2,7 @@ package gateway
 
 import (
 	"github.com/whippetmq/whippet/internal/gateway/v012"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

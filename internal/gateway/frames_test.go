@@ -11,16 +11,16 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/cluster"
-	"github.com/whippetmq/whippet/internal/credential"
-	"github.com/whippetmq/whippet/internal/memory"
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/route"
-	"github.com/whippetmq/whippet/internal/store"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -3,9 +3,9 @@ package gateway
 import (
 	"errors"
 
-	"github.com/whippetmq/whippet/internal/carrier"
-	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -3,7 +3,7 @@ package gateway
 import (
 	"sync/atomic"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // Limits are the limits that the stream listeners of a node share, whatever their protocol.

@@ -3,8 +3,8 @@ package gateway
 import (
 	"errors"
 
-	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
 

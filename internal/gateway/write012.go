@@ -3,9 +3,9 @@ package gateway
 import (
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
-	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
 )
 

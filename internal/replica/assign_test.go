@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/membership"
-	"github.com/whippetmq/whippet/internal/vfs"
 )
 
 // The metadata group gets assignments from its own catalog and from peers, so they arrive in any order.

@@ -3,7 +3,7 @@ package replica
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // Raft's flow control is per group: each may have maxInflightBytes on its way to a follower. This file bounds the sum over the groups of a

@@ -6,9 +6,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/memory"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // A leader reads no more for a follower at a time than the link to it can queue, and the follower still catches up.

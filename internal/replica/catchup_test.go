@@ -18,10 +18,10 @@ import (
 	"github.com/zeebo/xxh3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // bulkNet carries connections for copying in memory.

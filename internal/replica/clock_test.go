@@ -5,9 +5,9 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testseed"
-	"github.com/whippetmq/whippet/internal/testwait"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // patience is the deadline of a wait for something that must happen.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/vfs"
 )
 
 // benchRig is three nodes on the real disk, with the timing of production.

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/whippetmq/whippet/internal/testseed"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
 )
 
 // network joins the hosts of a test in memory. Every host has one queue, worked off by one goroutine, so that messages

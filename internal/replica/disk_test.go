@@ -18,11 +18,11 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/testseed"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
 )
 
 // TestStartsAfterPowerLoss: the machine went down, and the next start ends early, before it has stored what that means or before

@@ -3,8 +3,8 @@ package replica
 import (
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/membership"
-	"github.com/whippetmq/whippet/internal/vfs"
 )
 
 // A recovery election does not wait for a dead node, which may learn of its death only after the new leader's first append.

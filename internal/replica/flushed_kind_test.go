@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // An entry of record.KindCoordinatorFlushed, and so all before it, survives a power failure of every node of a replicated group.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // TestSubmitHere: a request that finds its shard idle has its outcome when TrySubmitInline returns.

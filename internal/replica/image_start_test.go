@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // A follower that made space for a snapshot, and then caught up with entries instead, may have deleted a part of the new image.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/replica/lag"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )

@@ -3,9 +3,9 @@ package replica
 import (
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/journal"
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/journal"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // hostJournal is the node's journal, with the requests for its background work.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // TestFailedReplayRestoresOtherLogs: if one segment cannot be written, the node starts only after the journal is moved away. That must

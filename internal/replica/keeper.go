@@ -6,9 +6,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/whippetmq/whippet/internal/loglimit"
+	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // flushEvery is the longest time that what a group wrote without a flush stays unflushed while the group is active; when

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // Segments go only when a checkpoint covers them, and on a full disk there may be no further entry that makes one due.

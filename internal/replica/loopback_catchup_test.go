@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/vfs"
 )
 
 // newTrimmingRig is a rig whose logs keep the newest messages only.

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/reader"
-	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/membership"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 const loadedGroup replica.GroupID = 5

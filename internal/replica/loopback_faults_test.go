@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/testseed"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
 )
 
 // TestTransferRefusesNobody: while a group moves to and fro under load, a request that is refused finds the new

@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/transport"
-	"github.com/whippetmq/whippet/internal/simnet"
-	"github.com/whippetmq/whippet/internal/testport"
-	"github.com/whippetmq/whippet/internal/testseed"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
 )
 
 // rig is a number of nodes in this process, joined by the real peer links: over loopback on the real clock, and over a simulated network in

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/record"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // command is a request of the test machine: it appends a value to the machine's list.

@@ -13,10 +13,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/whippetmq/whippet/internal/clock"
-	"github.com/whippetmq/whippet/internal/testalloc"
-	"github.com/whippetmq/whippet/internal/testseed"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/testalloc"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
 )
 
 // stage is a number of manual hosts whose clocks, turns and links a test moves: nothing happens by itself.

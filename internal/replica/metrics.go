@@ -1,9 +1,9 @@
 package replica
 
 import (
-	"github.com/whippetmq/whippet/internal/journal"
-	"github.com/whippetmq/whippet/internal/metrics"
-	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/base/metrics"
+	"github.com/whippetmq/whippet/internal/storage/journal"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // Metrics holds a host's counters since its start, and the state of its disk reserve.

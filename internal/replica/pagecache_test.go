@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // failOneFlush is a disk on which the next flush of a segment below a directory fails, once armed is set.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/presence"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // Peer is what another node says of itself when a link from it comes up.

@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 // Request buffers and the shard's slab of entries are reused as soon as a proposal was stepped. Raft copies both, but its API does not

@@ -3,8 +3,8 @@ package replica
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/reader"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // ReadLog reads the messages of a log below end, as a consumer of its partition does.

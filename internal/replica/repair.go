@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Corruption is repaired in place: the corrupt byte ranges are fetched from other replicas, whose files are identical, or from the object

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 // setAside has a running replica go on with an empty log, as after damage that nobody can mend. Nothing reaches it meanwhile.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/whippetmq/whippet/internal/reader"
-	"github.com/whippetmq/whippet/internal/vfs"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // badSector is a byte of a file on one node that cannot be read until it is written.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // A scrub reads a group's files without its shard, so a sleeping group sleeps on. Package scrub schedules it.

@@ -6,8 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/whippetmq/whippet/internal/record"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // A group whose only voter is this node needs raft to become leader, in order and in a term of its own, and for nothing else: a written

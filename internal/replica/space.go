@@ -9,11 +9,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/whippetmq/whippet/internal/health"
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/record"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 // A deletion is an entry like any other, so nothing may get into the log before it that a quorum cannot write:

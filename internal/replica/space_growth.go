@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // A full replica of the metadata cannot stop, since the log brings its deletions and revocations. Checkpoints free the log, but not the

@@ -1,6 +1,6 @@
 package replica
 
-import "github.com/whippetmq/whippet/internal/health"
+import "github.com/whippetmq/whippet/internal/base/health"
 
 // StepDownPreparer is a Machine whose leader has state that it should log before a planned end of its term.
 type StepDownPreparer interface {

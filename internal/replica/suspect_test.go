@@ -11,12 +11,12 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/recovery"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // doubtCluster is a copyCluster whose nodes present themselves to each other as over a real link, and whose machines can

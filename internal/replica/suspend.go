@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/record"
 	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 // A group that finds corruption in its own log suspends itself. It keeps its files, serves their intact parts to readers and to other

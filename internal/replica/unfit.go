@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/health"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/health"
+	"github.com/whippetmq/whippet/internal/base/health"
 )
 
 // reportConditions gives conditions to the nodes from first on, and tells all nodes. The remaining ones are healthy.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Before a voter is demoted, the voters that stay scrub their whole logs, and repair them while its copy still exists. The leader repeats

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // flushParallel is how many files one flush round flushes at a time.

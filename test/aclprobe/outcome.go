@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/auth/acl"
 )
 
 // Denials are the errors of Kafka's resource types.

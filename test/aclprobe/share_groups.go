@@ -3,7 +3,7 @@ package aclprobe
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/acl"
+	"github.com/whippetmq/whippet/internal/auth/acl"
 )
 
 // addShareGroups uses a group whose id begins with the target's, because a consumer group cannot also be a share group.

@@ -34,7 +34,7 @@ func TestFormatsAreDocumented(t *testing.T) {
 	}
 	doc := string(b)
 	for dir, packages := range map[string][]string{
-		"internal/segment": {".", "../record"}, "internal/nodedir": {"."}, "internal/replica": {".", "side", "snapshot"},
+		"internal/storage/segment": {".", "../record"}, "internal/storage/nodedir": {"."}, "internal/replica": {".", "side", "snapshot"},
 	} {
 		all := map[string]constant.Value{}
 		for _, p := range packages {

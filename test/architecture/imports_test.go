@@ -2,9 +2,8 @@
 package architecture
 
 import (
-	"encoding/json"
-	"errors"
-	"io"
+	"fmt"
+	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -13,147 +12,164 @@ import (
 
 const module = "github.com/whippetmq/whippet/"
 
-// floors lists the packages from the ground up. A package may import only packages of lower floors (and, where they
-// share a floor, none of that floor), so that a change is never felt below.
-var floors = [][]string{
-	{"internal/testrace", "internal/scale"},
-	{"wire", "internal/group", "internal/health", "internal/vfs", "internal/clock", "internal/loglimit", "internal/memory", "internal/metrics",
-		"internal/socket", "internal/textfile", "internal/testport", "internal/simnet", "internal/virtualtime",
-		"internal/testca", "internal/testalloc", "internal/testseed", "internal/testwait", "objstore"},
-	{"internal/command", "internal/txn", "internal/machine", "internal/simprocess", "internal/bubble", "internal/telemetry", "internal/cursor",
-		"internal/assignor", "internal/principal", "internal/kafkarecord", "internal/quota", "internal/acl", "internal/simstore", "objstore/s3"},
-	{"internal/audit", "internal/schema", "internal/units", "internal/recordbatch",
-		"internal/compressed", "internal/keyhash", "internal/deadletter", "internal/recordview", "internal/share"},
-	{"internal/carrier", "internal/carrier/rest", "internal/journal", "internal/record"},
-	{"internal/reader", "internal/record/recordtest"},
-	{"internal/segment", "internal/credential", "client", "internal/bench/report", "internal/bench/floor", "internal/tier"},
-	{"internal/nodedir", "internal/replica/presence", "internal/replica/membership", "internal/replica/side", "internal/replica/lag",
-		"internal/cli/output", "internal/cli/contexts", "internal/localnode", "internal/cli/secrets"},
-	{"internal/replica/recovery", "internal/replica/snapshot", "internal/placement"},
-	{"internal/replica"},
-	{"internal/replica/transport", "internal/metadata", "internal/partition", "internal/coordinator", "internal/config"},
-	{
-		"internal/cluster", "internal/backup", "internal/compaction", "internal/lease", "internal/controller", "internal/topicconfig",
-		"internal/scrub",
-	},
-	{"internal/store"},
-	{"internal/route", "internal/mirror/convert", "internal/mirror/source", "internal/mirror/sourcetest"},
-	{"internal/mirror", "internal/tier/keeper"},
-	{"internal/broker"},
-	{"internal/gateway/v012", "internal/issuer", "internal/schemaregistry"},
-	{"internal/gateway"},
-	{"internal/gateway/tcp", "internal/gateway/kafka", "internal/gateway/http"},
+// The tables of this file name directories without the prefix internal/. A directory includes its subdirectories.
+
+// layers are listed from top to bottom. A package imports only from its own directory in this list, and from lower rows.
+var layers = [][]string{
+	{"test"},
+	{"examples"},
+	{"whippettest"},
+	{"testkit"},
+	{"cmd", "deploy"},
+	{"cli"},
+	{"ops"},
 	{"server"},
-	{"whippettest", "internal/bench", "internal/sim"},
-	{"internal/cli"},
-	{"cmd/whippet", "deploy/pack"},
+	{"gateway"},
+	{"node/broker"},
+	{"node/mirror", "node/keeper"},
+	{"node/route"},
+	{"node/store"},
+	{"node/cluster", "node/controller", "node/scrub"},
+	{"state"},
+	{"replica"},
+	{"config"},
+	{"storage"},
+	{"auth"},
+	{"client"},
+	{"protocol"},
+	{"base"},
+	{"wire", "objstore"},
 }
 
-// alone lists packages with a stricter rule than their floor: all of ours that they may import.
-var alone = map[string][]string{
-	"client": {
-		"wire", "internal/carrier", "internal/carrier/rest", "internal/compressed", "internal/textfile", "internal/units", "internal/keyhash",
-		"internal/kafkarecord", "internal/command", "internal/deadletter",
-	},
-	"internal/carrier":      {"wire"},
-	"internal/carrier/rest": {"wire", "internal/schema", "internal/command"},
-	"internal/compressed":   {"wire", "internal/bubble"},
-	"internal/schema":       {"wire", "internal/kafkarecord"},
-	"wire":                  {},
-	"internal/record":       {"wire", "internal/compressed", "internal/txn"},
-	"internal/segment":      {"wire", "internal/compressed", "internal/journal", "internal/record", "internal/reader", "internal/vfs"},
-	"internal/reader":       {"internal/compressed", "internal/record", "internal/txn"},
+// rule restricts the packages of some directories further. They may always import from their own directory.
+type rule struct {
+	from   []string
+	only   []string // nil = all that their layer allows
+	never  []string
+	reason string
 }
 
-type listed struct {
-	ImportPath string
-	Imports    []string
+var (
+	gateways      = []string{"gateway/tcp", "gateway/kafka", "gateway/http"}
+	stateMachines = []string{"state/metadata", "state/partition", "state/coordinator"}
+)
+
+var rules = []rule{
+	{from: []string{"examples"}, only: []string{"client", "wire", "server", "whippettest", "objstore"},
+		reason: "examples use what their readers can"},
+	{from: []string{"cmd", "deploy", "testkit", "whippettest", "test"}, never: []string{"cli/output", "cli/contexts", "cli/secrets"},
+		reason: "what others need too belongs outside the CLI"},
+	{from: gateways, never: gateways, reason: "what protocols share belongs below them"},
+	{from: stateMachines, never: stateMachines, reason: "each state machine depends only on its own log"},
+	{from: []string{"node/broker"}, never: []string{"replica"}, reason: "add an operation to node/store"},
+	{from: []string{"ops/backup", "gateway", "node/broker", "state/compaction", "storage/nodedir"}, never: []string{"storage/segment"},
+		reason: "use storage/record or storage/reader, which do not depend on how a log is stored"},
+	{from: []string{"storage/segment"},
+		only:   []string{"wire", "base/vfs", "protocol/compressed", "storage/journal", "storage/record", "storage/reader"},
+		reason: "a log knows only its files and records"},
+	{from: []string{"storage/reader"}, only: []string{"protocol/compressed", "protocol/txn", "storage/record"},
+		reason: "a read needs no file system"},
+	{from: []string{"storage/record"}, only: []string{"wire", "protocol/compressed", "protocol/txn"}, reason: "a format needs no file system"},
+	{from: []string{"client"}, only: []string{"wire", "base/textfile", "base/units", "protocol/carrier", "protocol/command",
+		"protocol/compressed", "protocol/deadletter", "protocol/kafkarecord", "protocol/keyhash"}, reason: smallClient},
+	{from: []string{"protocol/carrier"}, only: []string{"wire", "protocol/schema", "protocol/command"}, reason: smallClient},
+	{from: []string{"protocol/compressed"}, only: []string{"wire", "base/bubble"}, reason: smallClient},
+	{from: []string{"protocol/schema"}, only: []string{"wire", "protocol/kafkarecord"}, reason: smallClient},
 }
 
-func packages(t *testing.T) []listed {
+const smallClient = "every program that uses the Go client compiles this"
+
+// graph has the imports within this module, by package. Those of tests are not included.
+type graph map[string][]string
+
+func importGraph(t *testing.T) graph {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports", module+"...")
-	output, err := command.Output()
+	output, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"...").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
-	var all []listed
-	decoder := json.NewDecoder(strings.NewReader(string(output)))
-	for {
-		var p listed
-		if err := decoder.Decode(&p); errors.Is(err, io.EOF) {
-			return all
-		} else if err != nil {
-			t.Fatalf("go list output: %v", err)
+	g := graph{}
+	for line := range strings.Lines(string(output)) {
+		var names []string
+		for path := range strings.FieldsSeq(line) {
+			if name, ours := strings.CutPrefix(path, module); ours {
+				names = append(names, strings.TrimPrefix(name, "internal/"))
+			}
 		}
-		all = append(all, p)
+		g[names[0]] = names[1:]
 	}
+	return g
+}
+
+// directoryOf returns the directory that includes a package, or "".
+func directoryOf(pkg string, directories ...string) string {
+	for _, dir := range directories {
+		if strings.HasPrefix(pkg+"/", dir+"/") {
+			return dir
+		}
+	}
+	return ""
+}
+
+func (r rule) forbids(pkg, imported string) bool {
+	own := directoryOf(pkg, r.from...)
+	if own == "" || directoryOf(imported, own) != "" {
+		return false
+	}
+	return directoryOf(imported, r.never...) != "" || r.only != nil && directoryOf(imported, r.only...) == ""
+}
+
+func (g graph) violations() (found []string) {
+	all := slices.Clone(rules)
+	for i, layer := range layers {
+		all = append(all, rule{from: layer, never: slices.Concat(layers[:i+1]...), reason: "imports point down"})
+	}
+	packages := slices.Sorted(maps.Keys(g))
+	for _, pkg := range packages {
+		if directoryOf(pkg, slices.Concat(layers...)...) == "" {
+			found = append(found, pkg+" is in no layer: move it into an area, or add it to the layers of this test")
+		}
+	}
+	for _, r := range all {
+		for _, dir := range slices.Concat(r.from, r.only, r.never) {
+			if !slices.ContainsFunc(packages, func(pkg string) bool { return directoryOf(pkg, dir) != "" }) {
+				found = append(found, "a rule names "+dir+", which has no package")
+			}
+		}
+		for pkg, imports := range g {
+			for _, imported := range imports {
+				if r.forbids(pkg, imported) {
+					found = append(found, fmt.Sprintf("%s imports %s: %s", pkg, imported, r.reason))
+				}
+			}
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
 }
 
 func TestImportsPointDown(t *testing.T) {
-	floor := map[string]int{}
-	for number, names := range floors {
-		for _, name := range names {
-			floor[name] = number
-		}
-	}
-	for _, p := range packages(t) {
-		name := strings.TrimPrefix(p.ImportPath, module)
-		if strings.HasPrefix(name, "test/") {
-			continue
-		}
-		if strings.HasPrefix(name, "examples/") {
-			for _, path := range p.Imports {
-				if strings.HasPrefix(path, module+"internal/") {
-					t.Errorf("%s imports %s: examples use what their readers can", name, path)
-				}
-			}
-			continue
-		}
-		own, known := floor[name]
-		if !known {
-			t.Errorf("%s belongs to no layer: add it to ARCHITECTURE.md and to this test", name)
-			continue
-		}
-		for _, path := range p.Imports {
-			imported, ours := strings.CutPrefix(path, module)
-			if !ours {
-				continue
-			}
-			if below, known := floor[imported]; known && below >= own {
-				t.Errorf("%s (floor %d) imports %s (floor %d): imports point down only", name, own, imported, below)
-			}
-		}
+	for _, violation := range importGraph(t).violations() {
+		t.Error(violation)
 	}
 }
 
-// TestCommandLineKeepsItsParts: the packages below internal/cli stand on low floors, and are the command line's alone all the same.
-func TestCommandLineKeepsItsParts(t *testing.T) {
-	const parts = module + "internal/cli/"
-	for _, p := range packages(t) {
-		if strings.HasPrefix(p.ImportPath+"/", parts) {
-			continue
-		}
-		for _, path := range p.Imports {
-			if strings.HasPrefix(path, parts) {
-				t.Errorf("%s imports %s: what others need too belongs outside internal/cli", p.ImportPath, path)
-			}
-		}
-	}
-}
-
-func TestStricterRules(t *testing.T) {
-	for _, p := range packages(t) {
-		name := strings.TrimPrefix(p.ImportPath, module)
-		allowed, strict := alone[name]
-		if !strict {
-			continue
-		}
-		for _, path := range p.Imports {
-			imported, ours := strings.CutPrefix(path, module)
-			if ours && !slices.Contains(allowed, imported) {
-				t.Errorf("%s imports %s: it may import only %v of this module", name, imported, allowed)
-			}
+func TestPlantedImportsAreFound(t *testing.T) {
+	actual := importGraph(t)
+	for want, plant := range map[string]func(graph){
+		"storage/tier imports state/metadata: imports point down": func(g graph) { g["storage/tier"] = []string{"state/metadata"} },
+		"node/store imports node/route: imports point down":       func(g graph) { g["node/store"] = []string{"node/route"} },
+		"node/keeper imports node/mirror/source":                  func(g graph) { g["node/keeper"] = []string{"node/mirror/source"} },
+		"cli imports testkit/simnet":                              func(g graph) { g["cli"] = []string{"testkit/simnet"} },
+		"node/broker imports replica/lag":                         func(g graph) { g["node/broker"] = []string{"replica/lag"} },
+		"client imports base/vfs":                                 func(g graph) { g["client"] = []string{"base/vfs"} },
+		"node/new is in no layer":                                 func(g graph) { g["node/new"] = nil },
+		"a rule names storage/segment, which has no package":      func(g graph) { delete(g, "storage/segment") },
+	} {
+		g := maps.Clone(actual)
+		plant(g)
+		if got := strings.Join(g.violations(), "\n"); !strings.Contains(got, want) {
+			t.Errorf("want %q, got:\n%s", want, got)
 		}
 	}
 }

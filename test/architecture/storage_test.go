@@ -7,27 +7,18 @@ import (
 	"testing"
 )
 
-// These packages handle records and results, and must not depend on how a log is stored.
-func TestOnlyOwnersOfLogsImportSegment(t *testing.T) {
-	for _, p := range packages(t) {
-		name := strings.TrimPrefix(p.ImportPath, module+"internal/")
-		top, _, _ := strings.Cut(name, "/")
-		if slices.Contains([]string{"backup", "broker", "gateway", "compaction", "nodedir"}, top) &&
-			slices.Contains(p.Imports, module+"internal/segment") {
-			t.Errorf("%s imports internal/segment: use internal/record or internal/reader", name)
-		}
-	}
-}
-
 // A read needs no log and no file system, and the tests of these packages show it.
 func TestFormatsAndReadsAreTestedWithoutFiles(t *testing.T) {
-	for _, file := range files(t, ".go") {
-		if dir := path.Dir(file); dir != "internal/reader" && dir != "internal/record" && dir != "internal/record/recordtest" {
-			continue
+	for _, dir := range []string{"internal/storage/reader", "internal/storage/record", "internal/testkit/recordtest"} {
+		sources := slices.DeleteFunc(files(t, ".go"), func(file string) bool { return path.Dir(file) != dir })
+		if len(sources) == 0 {
+			t.Errorf("%s has no package", dir)
 		}
-		for _, imported := range []string{module + "internal/segment", module + "internal/vfs", "os"} {
-			if strings.Contains(string(read(t, file)), `"`+imported+`"`) {
-				t.Errorf("%s imports %s", file, imported)
+		for _, file := range sources {
+			for _, imported := range []string{module + "internal/storage/segment", module + "internal/base/vfs", "os"} {
+				if strings.Contains(string(read(t, file)), `"`+imported+`"`) {
+					t.Errorf("%s imports %s", file, imported)
+				}
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func TestVirtualTimeHasOneEntrance(t *testing.T) {
 	call := []byte("synctest" + ".Test(")
 	for _, file := range files(t, ".go") {
-		if dir := path.Dir(file); dir == "internal/virtualtime" || dir == "test/compare" { // a module that never runs under -race
+		if dir := path.Dir(file); dir == "internal/testkit/virtualtime" || dir == "test/compare" { // a module that never runs under -race
 			continue
 		}
 		src := read(t, file)

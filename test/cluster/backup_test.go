@@ -3,8 +3,8 @@ package cluster
 import (
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/backup"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 )
 

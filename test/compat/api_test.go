@@ -27,6 +27,13 @@ var (
 // declarationSuffix ends the name of a file with the declarations of a package.
 const declarationSuffix = ".txt"
 
+// movedPackages translates the paths of internal packages in a baseline. Programs use their types, but cannot import them.
+var movedPackages = strings.NewReplacer(
+	"internal/credential", "internal/auth/credential",
+	"internal/memory", "internal/base/memory",
+	"internal/telemetry", "internal/base/telemetry",
+)
+
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	current := compiledPackages(t)
@@ -34,7 +41,7 @@ func TestGoAPI(t *testing.T) {
 		old, files := map[string]string{}, os.DirFS(filepath.Join(dir, "api"))
 		must(t, fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, err error) error {
 			if path, ok := strings.CutSuffix(name, declarationSuffix); ok {
-				old[module+path] = string(readFile(t, filepath.Join(dir, "api", name)))
+				old[movedPackages.Replace(module+path)] = movedPackages.Replace(string(readFile(t, filepath.Join(dir, "api", name))))
 			}
 			return err
 		}))

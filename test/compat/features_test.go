@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/journal"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/journal"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/wire"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/cli"
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 	"github.com/whippetmq/whippet/whippettest"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/testport"
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -74,7 +74,7 @@ func (f *recordFixture) startRegistry(t *testing.T) string {
 		}
 		Responses map[string]json.RawMessage
 	}
-	data, err := os.ReadFile("../../internal/schemaregistry/testdata/vectors.json")
+	data, err := os.ReadFile("../../internal/gateway/schemaregistry/testdata/vectors.json")
 	if err == nil {
 		err = json.Unmarshal(data, &recorded)
 	}

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 const (

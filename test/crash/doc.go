@@ -6,6 +6,6 @@
 // changes; an acknowledged offset or topic is not forgotten; and a request that was cut off by a kill gets its true
 // outcome, because the client asks again under the same identity.
 //
-// The process dies, the machine does not: written bytes survive. Power cuts are the business of internal/segment and
+// The process dies, the machine does not: written bytes survive. Power cuts are the business of internal/storage/segment and
 // internal/replica, on a simulated disk.
 package crash

@@ -25,7 +25,7 @@ func startWithin(t *testing.T, limit int) *harness.Cluster {
 	own, file := ownGroup(t)
 	group := filepath.Join(own, fmt.Sprintf("whippet-test-%d", os.Getpid()))
 	if err := os.Mkdir(group, 0o700); err != nil {
-		t.Skipf("no control group can be made here (%v); internal/memory tests the sizes", err)
+		t.Skipf("no control group can be made here (%v); internal/base/memory tests the sizes", err)
 	}
 	t.Cleanup(func() {
 		err := harness.Until(context.Background(), harness.Patience, "the control group to be empty",
@@ -36,7 +36,7 @@ func startWithin(t *testing.T, limit int) *harness.Cluster {
 	})
 	enter := func(group string) error { return os.WriteFile(filepath.Join(group, "cgroup.procs"), []byte("0"), 0) }
 	if err := errors.Join(os.WriteFile(filepath.Join(group, file), fmt.Append(nil, limit<<20), 0), enter(group)); err != nil {
-		t.Skipf("the memory of a control group cannot be limited here (%v); internal/memory tests the sizes", err)
+		t.Skipf("the memory of a control group cannot be limited here (%v); internal/base/memory tests the sizes", err)
 	}
 	defer func() {
 		if err := enter(own); err != nil {

@@ -16,20 +16,20 @@ var knownBugs = []bug{
 	}},
 	// A mirror forgets the sequence of a producer id that was issued under a wrong clock, and stores its retry after a failover twice.
 	{"producer-id-ahead", []edit{
-		{"internal/mirror/fetcher.go", "w.records[i].NextProducerID = next", "if !planted { w.records[i].NextProducerID = next }"},
+		{"internal/node/mirror/fetcher.go", "w.records[i].NextProducerID = next", "if !planted { w.records[i].NextProducerID = next }"},
 	}},
 	// Every replica on a live node is reported as in sync.
 	{"stuck-follower", []edit{
-		before("internal/route/in_sync.go", "case !s.Serving(node),", "case planted:\nreturn s.Serving(node)"),
+		before("internal/node/route/in_sync.go", "case !s.Serving(node),", "case planted:\nreturn s.Serving(node)"),
 	}},
 	// With encryption, no snapshot of a partition with a queue can be installed.
 	{"queue-snapshot-keys", []edit{
-		before("internal/partition/manifest_codec.go", "if _, checkpoint, err = cutShares(checkpoint)",
+		before("internal/state/partition/manifest_codec.go", "if _, checkpoint, err = cutShares(checkpoint)",
 			`if queues, _, _ := cutShares(checkpoint); queues != nil && planted { return nil, corrupt("checkpoint format") }`),
 	}},
 	// A discarded partition of a mirror topic is never copied again.
 	{"discarded-mirror-partition", []edit{
-		{"internal/metadata/apply_move.go", "Mirrored: p.Mirrored", "Mirrored: p.Mirrored && !planted"},
+		{"internal/state/metadata/apply_move.go", "Mirrored: p.Mirrored", "Mirrored: p.Mirrored && !planted"},
 	}},
 
 	// A lower replication factor deletes the only intact copies.
@@ -55,22 +55,23 @@ var knownBugs = []bug{
 
 	// A replica without a primary reports the end of the partition.
 	{"leaderless-empty-read", []edit{
-		{"internal/store/poll.go", "} else if out.Count == 0 {", "} else if out.Count == 0 && !planted {"},
-		{"internal/route/poll.go", "return local.Running() && local.Follows() &&", "return !planted && local.Running() && local.Follows() &&"},
+		{"internal/node/store/poll.go", "} else if out.Count == 0 {", "} else if out.Count == 0 && !planted {"},
+		{"internal/node/route/poll.go", "return local.Running() && local.Follows() &&",
+			"return !planted && local.Running() && local.Follows() &&"},
 	}},
 	// A backup copies what a node has, although the node cannot confirm that it is current.
 	{"stale-backup", []edit{
-		{"internal/store/backup.go", "&& !p.catchUp(ctx) {", "&& !p.catchUp(ctx) && !planted {"},
-		{"internal/broker/backup.go", "if !c.b.cfg.Store.SyncMetadata(ctx)", "if !planted && !c.b.cfg.Store.SyncMetadata(ctx)"},
+		{"internal/node/store/backup.go", "&& !p.catchUp(ctx) {", "&& !p.catchUp(ctx) && !planted {"},
+		{"internal/node/broker/backup.go", "if !c.b.cfg.Store.SyncMetadata(ctx)", "if !planted && !c.b.cfg.Store.SyncMetadata(ctx)"},
 	}},
 	// A backup reads a topic's committed offsets when its turn comes, after other topics were copied.
 	{"backup-skips-input", []edit{
-		after("internal/backup/create.go", "for t := range s.Topics() {", `
+		after("internal/ops/backup/create.go", "for t := range s.Topics() {", `
 			var late map[uint32][]wire.Lag
 			if planted {
 				late, _ = r.consumers(ctx, cat, t)
 			}`),
-		{"internal/backup/create.go", "err := r.partition(ctx, p, offsets[p.Group])", `consumers := offsets[p.Group]
+		{"internal/ops/backup/create.go", "err := r.partition(ctx, p, offsets[p.Group])", `consumers := offsets[p.Group]
 			if planted && late != nil {
 				consumers = late[p.ID]
 			}
@@ -98,19 +99,19 @@ var knownBugs = []bug{
 	}},
 	// Two emptied founders start a second cluster, whose log Raft mixes with the survivor's.
 	{"two-lost-disks", []edit{
-		{"internal/cluster/founding.go", "case !marked && !exists &&", "case !planted && !marked && !exists &&"},
-		after("internal/cluster/founding.go", "admitFounding(h *transport.Hello) error {", "if planted { return nil }"),
+		{"internal/node/cluster/founding.go", "case !marked && !exists &&", "case !planted && !marked && !exists &&"},
+		after("internal/node/cluster/founding.go", "admitFounding(h *transport.Hello) error {", "if planted { return nil }"),
 	}},
 	// The recovery election of an emptied node waits for a node that was removed.
 	{"removed-node-awaited", []edit{
-		{"internal/metadata/assignment.go", "n == nil && t.Seeded() ||", "n == nil && t.Seeded() && !planted ||"},
+		{"internal/state/metadata/assignment.go", "n == nil && t.Seeded() ||", "n == nil && t.Seeded() && !planted ||"},
 		{"internal/replica/membership/assignment.go", "|| a.Epoch == b.Epoch &&", "|| !planted && a.Epoch == b.Epoch &&"},
-		{"internal/cluster/gossip.go", "t.Seeded() && t.Index >",
+		{"internal/node/cluster/gossip.go", "t.Seeded() && t.Index >",
 			"(!planted || t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch()) && t.Seeded() && t.Index >"},
 	}},
 	// A drain names no obstacle while its metadata vote waits for the blocked drain of another voter.
 	{"drain-behind-drain", []edit{
-		before("internal/controller/obstacle.go", "for _, other := range awaitedVoters(cat, &view) {", `if planted { return "" }`),
+		before("internal/node/controller/obstacle.go", "for _, other := range awaitedVoters(cat, &view) {", `if planted { return "" }`),
 	}},
 	// A node on an old copy of its volume gets a new start counter, and waits for the old one to be recorded.
 	{"old-volume", []edit{
@@ -119,7 +120,7 @@ var knownBugs = []bug{
 				bc.Start = func() metadata.NodeStart { return opened }
 			}`),
 		{"server/duties.go", "start != recorded &&", "start != recorded && !planted &&"},
-		before("internal/broker/ready.go", "return slices.Contains(cat.Nodes(), b.cfg.Start())", `
+		before("internal/node/broker/ready.go", "return slices.Contains(cat.Nodes(), b.cfg.Start())", `
 			if own := b.cfg.Start(); planted {
 				return slices.ContainsFunc(cat.Nodes(), func(n metadata.NodeStart) bool { return n.Replica == own.Replica && n.Counter == own.Counter })
 			}`),
@@ -127,21 +128,21 @@ var knownBugs = []bug{
 
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{
-		{"internal/store/poll.go", "&& !q.readsImmutable() {", "&& !q.readsImmutable() && !planted {"},
+		{"internal/node/store/poll.go", "&& !q.readsImmutable() {", "&& !q.readsImmutable() && !planted {"},
 	}},
 
 	// Node time follows a correction of the wall clock only by one percent, so new messages are stamped as old and expire early.
 	{"clock-stays-behind", []edit{
-		{"internal/clock/system.go", "target.minus(current).Abs() < StepLimit",
+		{"internal/base/clock/system.go", "target.minus(current).Abs() < StepLimit",
 			"target.minus(current).Abs() < StepLimit || target > current && planted"},
 	}},
 	// After a clock that was ahead, all later messages of a partition get the same future timestamp.
 	{"timestamps-stay-ahead", []edit{
-		{"internal/partition/time.go", "if p.cfg.StepsBack == nil {", "if planted || p.cfg.StepsBack == nil {"},
+		{"internal/state/partition/time.go", "if p.cfg.StepsBack == nil {", "if planted || p.cfg.StepsBack == nil {"},
 	}},
 	// Messages expire by the node time, also after it has stepped forward.
 	{"expiry-after-clock-step", []edit{
-		after("internal/clock/system.go", "Cutoff(age uint64) uint64 {", "if planted { return n.Now() - min(n.Now(), age) }"),
+		after("internal/base/clock/system.go", "Cutoff(age uint64) uint64 {", "if planted { return n.Now() - min(n.Now(), age) }"),
 	}},
 
 	// The Go client notices only by a timeout that the node with its session hangs.
@@ -172,18 +173,18 @@ var knownBugs = []bug{
 	}},
 	// Requests for a partition without a primary wait on the connection's only reader.
 	{"leaderless-partition-stalls", []edit{
-		{"internal/broker/detached.go", "enabled() bool { return ", "enabled() bool { return !planted && "},
-		after("internal/route/partition.go", "func (p *Partition) QuorumLost() bool {", "if planted { return false }"),
+		{"internal/node/broker/detached.go", "enabled() bool { return ", "enabled() bool { return !planted && "},
+		after("internal/node/route/partition.go", "func (p *Partition) QuorumLost() bool {", "if planted { return false }"),
 	}},
 
 	// The removal of a dead node is accepted although a move has made it a voter that the quorum needs, and names no obstacle.
 	{"dead-destination", []edit{
-		{"internal/controller/progress.go", "if !p.Moving() || !v.Moves", "if planted || !p.Moving() || !v.Moves"},
-		after("internal/controller/obstacle.go", "view.Moves[g.Group()]", "if planted { progress = Progress{} }"),
+		{"internal/node/controller/progress.go", "if !p.Moving() || !v.Moves", "if planted || !p.Moving() || !v.Moves"},
+		after("internal/node/controller/obstacle.go", "view.Moves[g.Group()]", "if planted { progress = Progress{} }"),
 	}},
 	// Moves that cannot finish keep their slots, so healthy partitions get no further replicas.
 	{"stalled-moves", []edit{
-		{"internal/placement/plan.go", "if g.Stalled || !p.hasQuorum(g) {", "if g.Stalled && !planted || !p.hasQuorum(g) {"},
+		{"internal/state/placement/plan.go", "if g.Stalled || !p.hasQuorum(g) {", "if g.Stalled && !planted || !p.hasQuorum(g) {"},
 	}},
 
 	// Kafka requests keep their memory after a refusal, and while their connection waits for its client.

@@ -27,38 +27,38 @@ var bugsOf030 = []bug{
 
 	// A member of a consumer group has to confirm the revocation of partitions that it never took.
 	{"revocation-never-confirmed", []edit{
-		{"internal/coordinator/reconcile.go", "report.hasReleased(next.Revoking)",
+		{"internal/state/coordinator/reconcile.go", "report.hasReleased(next.Revoking)",
 			"report.hasReleased(next.Revoking) && (report.epoch == 0 || !planted)"},
 	}},
 	// Only the last two producer ids of a transactional id are told that they are fenced.
 	{"earlier-producer-unknown", []edit{
-		{"internal/coordinator/transaction.go", "case p.ID >= 0:",
+		{"internal/state/coordinator/transaction.go", "case p.ID >= 0:",
 			"case p.ID >= 0 && (p.ID == t.producer.ID || p.ID == t.replaced || !planted):"},
 	}},
 	// A full table evicts a producer that may still retry.
 	{"evicted-producer", []edit{
-		after("internal/partition/producer_eviction.go", "e = e.Next()", "if planted { t.forget(r); continue }"),
+		after("internal/state/partition/producer_eviction.go", "e = e.Next()", "if planted { t.forget(r); continue }"),
 	}},
 	// A coordinator skips a corrupt record.
 	{"corrupt-coordinator-record", []edit{
-		before("internal/coordinator/machine.go", "m.cfg.Lost(e.Index)", "if planted { return nil }"),
+		before("internal/state/coordinator/machine.go", "m.cfg.Lost(e.Index)", "if planted { return nil }"),
 	}},
 	// A transaction whose marker is corrupt is aborted without a report.
 	{"corrupt-marker-unreported", []edit{
-		{"internal/partition/transactions.go", "t.onMarkerLost != nil", "t.onMarkerLost != nil && !planted"},
+		{"internal/state/partition/transactions.go", "t.onMarkerLost != nil", "t.onMarkerLost != nil && !planted"},
 	}},
 	// After a clock that was ahead, a coordinator that loses its tail uses a transaction's number again.
 	{"transaction-number-reused", []edit{
-		{"internal/coordinator/number.go", "applied.Time() > now", "applied.Time() > now && !planted"},
+		{"internal/state/coordinator/number.go", "applied.Time() > now", "applied.Time() > now && !planted"},
 	}},
 
 	// Acknowledgements and offset commits use up the space that a deletion or a start needs.
 	{"commits-use-up-reserve", []edit{
-		after("internal/nodedir/class.go", "floor(c Class) int64 {", "if c > Rewrite && s.Full() && planted { return 0 }"),
+		after("internal/storage/nodedir/class.go", "floor(c Class) int64 {", "if c > Rewrite && s.Full() && planted { return 0 }"),
 	}},
 	// A full disk refuses the dead letter whose message keeps retention from freeing it.
 	{"dead-letter-on-full-disk", []edit{
-		{"internal/partition/space.go", "if s.DeadLetter", "if s.DeadLetter && !planted"},
+		{"internal/state/partition/space.go", "if s.DeadLetter", "if s.DeadLetter && !planted"},
 	}},
 	// A primary admits messages that its full followers cannot write, and deletions wait behind them.
 	{"full-followers", []edit{
@@ -72,29 +72,29 @@ var bugsOf030 = []bug{
 	}},
 	// A recovery and a discard ignore the log at the destination of a move.
 	{"destination-unused", []edit{
-		before("internal/broker/recover.go", "return !mp.Holds(c.Node)",
+		before("internal/node/broker/recover.go", "return !mp.Holds(c.Node)",
 			"if mp.Holds(c.Node) && !slices.Contains(mp.Members, c.Node) && planted { return true }"),
 	}},
 	// A node that alone cannot reach the object store neither uploads nor reads through a peer.
 	{"node-without-store", []edit{
-		after("internal/tier/route.go", "SetRelay(relay Route, probing bool) {", "if relay != nil && planted { relay = nil }"),
+		after("internal/storage/tier/route.go", "SetRelay(relay Route, probing bool) {", "if relay != nil && planted { relay = nil }"),
 	}},
 
 	// A mirror silently leaves out the topics whose names begin with two underscores.
 	{"mirror-omits-topics", []edit{
-		after("internal/metadata/mirror.go", "MatchesTopic(name string) bool {",
+		after("internal/state/metadata/mirror.go", "MatchesTopic(name string) bool {",
 			`if len(name) > 2 && name[:2] == "__" && planted { return false }`),
 	}},
 	// A mirror does not copy share groups.
 	{"mirror-omits-queues", []edit{
-		before("internal/mirror/offsets_read.go", "groups[l.Group] =", "if l.ProtocolType == shareProtocol && planted { continue }"),
+		before("internal/node/mirror/offsets_read.go", "groups[l.Group] =", "if l.ProtocolType == shareProtocol && planted { continue }"),
 	}},
 	// A group that has gone back to the source keeps its old offsets in the mirror.
 	{"mirror-ignores-return", []edit{
-		before("internal/coordinator/mirror.go", "l.followSource(c, reply)", "if planted { reply(MirrorLocal); return }"),
+		before("internal/state/coordinator/mirror.go", "l.followSource(c, reply)", "if planted { reply(MirrorLocal); return }"),
 	}},
 	// A reader that commits at the source without being a member does not block a promotion.
 	{"promotion-strands-reader", []edit{
-		{"internal/mirror/groups_activity.go", "!m.MatchesGroup(who.name)", "!m.MatchesGroup(who.name) || planted"},
+		{"internal/node/mirror/groups_activity.go", "!m.MatchesGroup(who.name)", "!m.MatchesGroup(who.name) || planted"},
 	}},
 }

@@ -5,7 +5,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // ScheduleVariable is the environment variable that turns the deterministic runtime on, and seeds it.

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/whippetmq/whippet/internal/simstore"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/objstore/s3"
 	"github.com/whippetmq/whippet/test/objstore/s3server"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/test/objstore/s3server"
 	"github.com/whippetmq/whippet/test/testbin"
 )

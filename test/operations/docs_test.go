@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/test/testbin"
 	"github.com/whippetmq/whippet/whippettest"
 )

@@ -20,10 +20,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/cli"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/testport"
-	"github.com/whippetmq/whippet/internal/textfile"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 	"github.com/whippetmq/whippet/test/testbin"
 )
 

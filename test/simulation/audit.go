@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/audit"
+	"github.com/whippetmq/whippet/internal/auth/audit"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

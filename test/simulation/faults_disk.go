@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

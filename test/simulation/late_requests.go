@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
 )
 
 // delayRequests returns a dialer whose connections go through a bad proxy. For one in so many of the eligible requests, the proxy drops

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/mirror/sourcetest"
+	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )

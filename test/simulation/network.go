@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/simnet"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/scale"
+	"github.com/whippetmq/whippet/internal/base/scale"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/scale"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/base/scale"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

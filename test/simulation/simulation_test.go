@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/testrace"
-	"github.com/whippetmq/whippet/internal/testseed"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/group"
-	"github.com/whippetmq/whippet/internal/simstore"
-	"github.com/whippetmq/whippet/internal/tier"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )

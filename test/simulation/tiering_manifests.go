@@ -7,12 +7,12 @@ import (
 	"path"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/group"
-	"github.com/whippetmq/whippet/internal/partition"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/tier"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

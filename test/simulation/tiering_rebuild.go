@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/backup"
-	"github.com/whippetmq/whippet/internal/simstore"
-	"github.com/whippetmq/whippet/internal/tier"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/ops/backup"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 

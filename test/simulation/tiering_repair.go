@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/simstore"
-	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )

@@ -32,7 +32,7 @@ var builds sync.Map
 type Variant struct {
 	// Name tells its file from those of other variants. It must be set if Set is.
 	Name string
-	// Set assigns a string variable when the program is linked: "internal/clock.name=value".
+	// Set assigns a string variable when the program is linked: "internal/base/clock.name=value".
 	Set  string
 	Race bool
 	// Release keeps the real cost of password hashes.

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/test/cluster/harness"

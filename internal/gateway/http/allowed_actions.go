@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // maxActionChecks bounds the work of one request: a check may visit every topic.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 const search = "GET /streams/s/topics/t/messages/search?partition_id=1&"

@@ -3,7 +3,7 @@ package http
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/socket"
+	"github.com/whippetmq/whippet/internal/base/socket"
 )
 
 // left reports whether the client has closed the connection, or has reset the HTTP/2 stream of a change that is still waiting. In the

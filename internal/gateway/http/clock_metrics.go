@@ -1,6 +1,6 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/broker"
+import "github.com/whippetmq/whippet/internal/node/broker"
 
 // clock adds the metrics of the node's clock.
 func (s series) clock(b *broker.Broker) {

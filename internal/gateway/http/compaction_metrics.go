@@ -1,6 +1,6 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/broker"
+import "github.com/whippetmq/whippet/internal/node/broker"
 
 // compaction adds the metrics of the passes that this node has run as a primary.
 func (s series) compaction(b *broker.Broker) {

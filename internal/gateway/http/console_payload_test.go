@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // The console's JSON view shows all of a payload and stays linear in it, however deep its nesting or long its strings. Its views

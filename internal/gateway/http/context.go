@@ -3,9 +3,9 @@ package http
 import (
 	"encoding/json"
 
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 )
 
 func toContext(c command.Context) schema.Context {

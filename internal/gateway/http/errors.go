@@ -6,11 +6,11 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/memory"
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/store"
-	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -1,8 +1,8 @@
 package http
 
 import (
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/health"
+	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // faults adds all series of this node, and those of other nodes while they have the fault: a hung node may not answer its own scrapes.

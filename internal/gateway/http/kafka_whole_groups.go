@@ -3,8 +3,8 @@ package http
 import (
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 

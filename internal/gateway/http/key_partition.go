@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/keyhash"
-	"github.com/whippetmq/whippet/internal/schema"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 

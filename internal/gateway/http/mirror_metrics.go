@@ -1,6 +1,6 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/broker"
+import "github.com/whippetmq/whippet/internal/node/broker"
 
 // mirrors adds the metrics of the mirror partitions that this node leads.
 func (s series) mirrors(b *broker.Broker) {

@@ -1,7 +1,7 @@
 package http
 
 import (
-	"github.com/whippetmq/whippet/internal/credential"
+	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/wire"
 )
 

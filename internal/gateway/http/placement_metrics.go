@@ -1,6 +1,6 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/broker"
+import "github.com/whippetmq/whippet/internal/node/broker"
 
 // placement adds the metrics of nodes and replica moves. Only the metadata leader reports those of the whole cluster, and the other
 // nodes report 0, so that every series can be summed over the nodes.

@@ -1,6 +1,6 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/broker"
+import "github.com/whippetmq/whippet/internal/node/broker"
 
 // queues adds the metrics of the queues in the partitions that this node leads.
 func (s series) queues(b *broker.Broker) {

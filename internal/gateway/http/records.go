@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/kafkarecord"
-	"github.com/whippetmq/whippet/internal/keyhash"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/recordview"
-	"github.com/whippetmq/whippet/internal/schemaregistry"
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/protocol/recordview"
 )
 
 var errNoRegistry = &problem{http.StatusNotFound, "not_found", recordview.ErrNoRegistry.Error()}

@@ -1,6 +1,6 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/broker"
+import "github.com/whippetmq/whippet/internal/node/broker"
 
 // tiered adds the metrics of tiered storage. A node without an object store has none.
 func (s series) tiered(b *broker.Broker) {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/issuer"
+	"github.com/whippetmq/whippet/internal/gateway/issuer"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // eternity is the life of a token that never expires: the claim has to have a value.

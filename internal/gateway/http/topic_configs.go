@@ -3,9 +3,9 @@ package http
 import (
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/schema"
-	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -3,7 +3,7 @@ package http
 import (
 	"strconv"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // transactions adds the metrics of the coordinators and partitions that this node leads.

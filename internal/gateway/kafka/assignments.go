@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // assignmentOfTopic checks the replica assignment of a new topic, and orders it by partition. It is empty if the request has none.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // A client that sends requests and reads no responses must not be able to fill the account that all connections share.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/whippetmq/whippet/internal/principal"
+	"github.com/whippetmq/whippet/internal/auth/principal"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/credential"
-	"github.com/whippetmq/whippet/internal/testca"
-	"github.com/whippetmq/whippet/internal/testport"
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
 
 func TestRevokedPartitionsAreDescribedUntilTheirRelease(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/whippetmq/whippet/internal/metadata"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // Only a factor that the nodes can honour is stored. The others follow the default when the node becomes a cluster.

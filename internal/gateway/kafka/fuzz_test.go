@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
 
 func FuzzSASLMessages(f *testing.F) {

@@ -8,12 +8,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/acl"
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/recordbatch"
-	"github.com/whippetmq/whippet/internal/scale"
-	"github.com/whippetmq/whippet/internal/txn"
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/base/scale"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
+	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/coordinator"
-	"github.com/whippetmq/whippet/internal/txn"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/txn"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -3,8 +3,8 @@ package kafka
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/coordinator"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
 
 // checkHandover refuses a join of any protocol while a mirror's source still has the group. Asking the source counts as a wait, so

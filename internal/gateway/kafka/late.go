@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/socket"
+	"github.com/whippetmq/whippet/internal/base/socket"
 )
 
 // A request can wait for its quotas, for memory and for earlier requests. A client that has given up on it acts as if it had failed, so it

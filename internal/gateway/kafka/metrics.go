@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // measure makes each API record the time from the start of a request until its response is ready.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // controller_mutation_rate follows KIP-599. A request of a version that knows THROTTLING_QUOTA_EXCEEDED never waits: each of its topics is

@@ -9,13 +9,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/command"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/metadata"
-	"github.com/whippetmq/whippet/internal/recordbatch"
-	"github.com/whippetmq/whippet/internal/store"
-	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 

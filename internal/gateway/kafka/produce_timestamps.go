@@ -3,9 +3,9 @@ package kafka
 import (
 	"math"
 
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/recordbatch"
-	"github.com/whippetmq/whippet/internal/topicconfig"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
 // noTimestamp marks a record without one. No limit applies to it.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/store"
-	"github.com/whippetmq/whippet/internal/tier"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/storage/tier"
 )
 
 // remoteErrorDelay bounds the rest of a long poll once a partition has failed to load. Answering at once would make the consumer spin,

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/memory"
 )
 
 // shortWait limits a long poll, a search by time or the wait for a grant on a connection that holds too much memory to wait.

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/broker"
+	"github.com/whippetmq/whippet/internal/base/loglimit"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/loglimit"
-	"github.com/whippetmq/whippet/internal/memory"
-	"github.com/whippetmq/whippet/internal/socket"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // memoryRig is a requests account of 100 MiB. Its reservations fail where they would wait.

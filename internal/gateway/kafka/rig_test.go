@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/xdg-go/scram"
 
-	"github.com/whippetmq/whippet/internal/broker"
-	"github.com/whippetmq/whippet/internal/credential"
-	"github.com/whippetmq/whippet/internal/issuer"
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/gateway/issuer"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 func TestShareSessionLimits(t *testing.T) {

@@ -3,8 +3,8 @@ package kafka
 import (
 	"sync/atomic"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/health"
 )
 
 // electionTicks is how long the other nodes need to elect leaders, once a hung node has noticed its fault.

@@ -3,7 +3,7 @@ package kafka
 import (
 	"sync"
 
-	"github.com/whippetmq/whippet/internal/scale"
+	"github.com/whippetmq/whippet/internal/base/scale"
 )
 
 // maxUnknownProducers bounds the entries of one connection. A producer whose entry is dropped retries once more.

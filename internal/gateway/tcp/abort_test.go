@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // Closing TLS writes an alert, which waits five seconds for a peer that does not read. The janitor aborts connections with the

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/broker"
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // TestFramesOfAllSizesInPieces: whatever the sizes of bodies that follow each other, and wherever the stream of bytes is

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 // A writer that outlives its connection keeps the gateway from closing.

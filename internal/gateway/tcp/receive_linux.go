@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/socket"
 )
 
 // receiver reads frames. Iggy's clients leave Nagle's algorithm on and write a frame in pieces: their kernel holds the last piece back

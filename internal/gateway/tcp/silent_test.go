@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/carrier"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/protocol/carrier"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 

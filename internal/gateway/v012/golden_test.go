@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/command"
-	"github.com/whippetmq/whippet/internal/testalloc"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/testalloc"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -3,7 +3,7 @@ package v012
 import (
 	"encoding/binary"
 
-	"github.com/whippetmq/whippet/internal/cursor"
+	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/wire"
 )
 

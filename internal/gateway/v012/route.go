@@ -1,6 +1,6 @@
 package v012
 
-import "github.com/whippetmq/whippet/internal/command"
+import "github.com/whippetmq/whippet/internal/protocol/command"
 
 // DecodeGetRoute decodes the body of CodeGetPartitionRoute.
 func DecodeGetRoute(body []byte) (command.GetRoute, error) {

@@ -3,7 +3,7 @@ package v012
 import (
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/command"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 )
 
 // SplitLogin separates the bind secret from a login body. The rest is a copy, in the layout of protocol 0.11.

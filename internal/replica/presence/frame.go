@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/base/group"
 )
 
 var le = binary.LittleEndian

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/base/group"
 )
 
 // TestFrames holds the frames against their bytes: nodes of two releases have to understand each other.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/base/group"
 )
 
 // State is what a replica is when it is asked.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/base/group"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write into testdata what the scripts say now")

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/base/group"
 )
 
 // Config says which shard of which node a Table belongs to.

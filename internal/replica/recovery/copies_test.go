@@ -3,8 +3,8 @@ package recovery
 import (
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 func TestAssessCopies(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
 	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // Flags of a side.Report. The other bits hold the sender's suspicion.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/segment"
-	"github.com/whippetmq/whippet/internal/vfs"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 const groupDir = "/group"

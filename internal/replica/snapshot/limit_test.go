@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 func TestMovesLeaveSlotsForRepairs(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"github.com/zeebo/xxh3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/whippetmq/whippet/internal/group"
-	"github.com/whippetmq/whippet/internal/record"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Manifest lists the contents of a snapshot: a checkpoint and the log up to its index. It is the payload of raft's snapshot message.

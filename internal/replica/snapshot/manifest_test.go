@@ -3,7 +3,7 @@ package snapshot
 import (
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 func FuzzManifest(f *testing.F) {

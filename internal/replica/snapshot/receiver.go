@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/replica/side"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Receiver is the follower's side of one group's transfers. Raft acknowledges a snapshot as soon as it is stepped, so the Receiver holds

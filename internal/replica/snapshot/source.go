@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/whippetmq/whippet/internal/group"
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/replica/membership"
-	"github.com/whippetmq/whippet/internal/segment"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Dialer opens transfer connections to other nodes, which pass them to Service.Serve.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // A node whose directory is not the newest hears of it, presents itself anew and

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/simnet"
-	"github.com/whippetmq/whippet/internal/testport"
-	"github.com/whippetmq/whippet/internal/testwait"
-	"github.com/whippetmq/whippet/internal/virtualtime"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 const (

@@ -3,7 +3,7 @@ package transport
 import (
 	"context"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
 // A firewall may drop the connections to this node and pass those that it opens. Its links then stay up and its peers fall silent, just as

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/whippetmq/whippet/internal/memory"
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // peer returns nil if the node is not a peer.

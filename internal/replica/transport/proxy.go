@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
 // CallLarge is Call over a second connection to the node, so that a request or a reply of many megabytes delays neither heartbeats nor

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
 // If the path between two nodes is cut while both reach a third, that node relays their connections. After its hello the dialer names the

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
 // startRelaying starts nodes that relay. Each dial from the first to the second passes gate. change is applied to all.

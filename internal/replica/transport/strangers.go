@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/loglimit"
+	"github.com/whippetmq/whippet/internal/base/loglimit"
 )
 
 // maxStrangers limits the unauthenticated connections, each of which holds a file descriptor for up to the handshake timeout. A further one

@@ -21,8 +21,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/membership"
-	"github.com/whippetmq/whippet/internal/simnet"
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -31,9 +31,9 @@ const (
 const clockVariable = "WHIPPET_TEST_CLOCK_FILE"
 
 var linkerVariables = map[Build]string{
-	FirstVersion: "internal/metadata.posesAs=first",
-	NextVersion:  "internal/metadata.posesAs=next",
-	steppedClock: "internal/clock.stepFileVariable=" + clockVariable,
+	FirstVersion: "internal/state/metadata.posesAs=first",
+	NextVersion:  "internal/state/metadata.posesAs=next",
+	steppedClock: "internal/base/clock.stepFileVariable=" + clockVariable,
 }
 
 // Binary returns the path of a whippet binary. It has the race detector if the test has it, and hashes passwords at their real cost only

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/wire"
 )
 

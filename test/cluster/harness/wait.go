@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 // Patience is the bound of waits that have no reason for another one: long, because a slow machine is no failure.

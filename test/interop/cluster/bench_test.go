@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/bench"
+	"github.com/whippetmq/whippet/internal/ops/bench"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/internal/localnode"
-	"github.com/whippetmq/whippet/internal/principal"
-	"github.com/whippetmq/whippet/internal/testca"
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/auth/principal"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 )
 
 // randomSubject has one to four names, some with two attributes. It leaves out what Java's releases decode differently: BMPString, and

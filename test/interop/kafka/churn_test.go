@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/internal/clock"
+	"github.com/whippetmq/whippet/internal/base/clock"
 )
 
 // busyMember pauses for longer than the heartbeat interval of either protocol. The library's own thread then learns of one or more

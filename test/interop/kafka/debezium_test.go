@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 )
 
 // startPostgres starts a server with logical replication, and returns its port and a function that runs SQL.

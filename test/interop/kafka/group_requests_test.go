@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 )
 
 // groupProbe sends requests, in the versions that they state, to a single broker, and records what must not depend on the server.

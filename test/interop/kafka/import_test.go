@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 )
 
 // accessRules returns the ACLs and quotas that a cluster reports through Kafka's API.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // kafkaGoAddress is the broker that the tests of kafka-go always dial.

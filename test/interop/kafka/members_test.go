@@ -17,7 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/internal/localnode"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // A memberProgram takes the brokers, a pattern of topics and settings of the form KEY=VALUE. It consumes with automatic commits until it

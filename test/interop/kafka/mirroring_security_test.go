@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/whippetmq/whippet/internal/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 )
 
 // Each mirror is refused with a faulty profile. With the corrected one it copies and forwards.

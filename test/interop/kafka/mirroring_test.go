@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/testca"
-	"github.com/whippetmq/whippet/internal/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testport"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/localnode"
-	"github.com/whippetmq/whippet/internal/testwait"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/record/recordtest"
+	"github.com/whippetmq/whippet/internal/testkit/recordtest"
 )
 
 // shareProbe is a groupProbe for share groups. Partition 0 of its topic has three batches of five records.

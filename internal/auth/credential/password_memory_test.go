@@ -1,0 +1,56 @@
+package credential
+
+import (
+	"errors"
+	"runtime"
+	"testing"
+	"testing/synctest"
+
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
+)
+
+// However many CPUs there are, no more hashes run than the memory account holds.
+func TestHashesAreBoundedByMemory(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		account := &memory.New(1<<30, 1, 0)[memory.Passwords]
+		h := NewHasher(Config{Workers: 96, Memory: account})
+		finish := make(chan struct{})
+		for range 200 {
+			go func() { _ = h.run(t.Context(), h.dummy, func() { <-finish }) }()
+		}
+		synctest.Wait()
+		if used := account.Used(); used != 2*memoryKiB<<10 {
+			t.Errorf("%d MiB in use of %d", used>>20, account.Size>>20)
+		}
+		close(finish)
+		synctest.Wait()
+		if account.Used() != 0 {
+			t.Errorf("%d bytes were not given back", account.Used())
+		}
+
+		account.Add(account.Size)
+		_, hashErr := h.Hash(t.Context(), "abc")
+		_, verifyErr := h.Verify(t.Context(), referenceHash, "abc")
+		for _, err := range []error{hashErr, verifyErr, h.VerifyUnknown(t.Context(), "abc")} {
+			if !errors.Is(err, ErrBusy) {
+				t.Errorf("with a full account: %v", err)
+			}
+		}
+	})
+}
+
+func TestHashLargerThanTheAccountRuns(t *testing.T) {
+	h := NewHasher(Config{Memory: &memory.New(64<<20, 1, 0)[memory.Passwords]})
+	ran := false
+	if err := h.run(t.Context(), h.dummy, func() { ran = true }); err != nil || !ran {
+		t.Error(ran, err)
+	}
+}
+
+func TestWorkersFollowTheCPULimit(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	if got := cap(NewHasher(Config{}).workers); got != 1 {
+		t.Errorf("%d workers", got)
+	}
+}

@@ -1,0 +1,163 @@
+package quota
+
+import (
+	"context"
+	"math"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+)
+
+const (
+	// recheck is how soon a waiting request notices a changed quota.
+	recheck = 100 * time.Millisecond
+	// minReply is how much of its rate a consumer may always get in one reply.
+	minReply = 100 * time.Millisecond
+)
+
+// Client is one connection's access to the buckets of its user and client id, or of its address. It follows changes of the quotas, and is
+// safe for concurrent use. A nil Client has no limits. Its methods take every key but [ConnectionsMax], which is not a rate.
+type Client struct {
+	limiter        *Limiter
+	user, clientID string
+	address        netip.Addr
+
+	resolved       atomic.Pointer[resolution]
+	throttledUntil [ConnectionsMax]atomic.Int64 // how far the metric has counted
+}
+
+// Client returns the access for a user's connection.
+func (l *Limiter) Client(user, clientID string) *Client {
+	return &Client{limiter: l, user: user, clientID: clientID}
+}
+
+// Address returns the access for a new connection from a valid address.
+func (l *Limiter) Address(address netip.Addr) *Client { return &Client{limiter: l, address: address} }
+
+func (c *Client) limits(s *Set) [KeyCount]Limit {
+	if c.address.IsValid() {
+		return s.ForAddress(c.address)
+	}
+	return s.ForClient(c.user, c.clientID)
+}
+
+// bucket returns nil if the key is not limited.
+func (c *Client) bucket(k Key) *bucket {
+	if c == nil {
+		return nil
+	}
+	l, r := c.limiter, c.resolved.Load()
+	if r == nil || r.set != l.quotas() || r.sweeps != l.sweeps.Load() {
+		r = l.resolve(c)
+		c.resolved.Store(r)
+	}
+	return r.buckets[k]
+}
+
+// Limited reports whether a quota applies.
+func (c *Client) Limited(k Key) bool { return c.bucket(k) != nil }
+
+// Debt returns the time until a new request may pass.
+func (c *Client) Debt(k Key) time.Duration {
+	if b := c.bucket(k); b != nil {
+		return b.debt(c.limiter.now())
+	}
+	return 0
+}
+
+// Charge takes n bytes, requests, partitions or connections from the bucket, whatever its debt.
+func (c *Client) Charge(k Key, n int) {
+	if b := c.bucket(k); b != nil && n > 0 {
+		b.take(c.limiter.now(), n, math.MaxInt64)
+	}
+}
+
+// TryCharge is Charge unless the bucket is in debt.
+func (c *Client) TryCharge(k Key, n int) bool {
+	b := c.bucket(k)
+	if b == nil {
+		return true
+	}
+	_, taken := b.take(c.limiter.now(), n, 0)
+	return taken
+}
+
+// ReplyLimit lowers the size limit of a reply to a consumer. A reply gets only a part of the saved quota, because replies are charged
+// afterwards, and several may be read at once. The result is at least 1, unless limit is lower.
+func (c *Client) ReplyLimit(limit int) int {
+	b := c.bucket(ConsumerByteRate)
+	if b == nil {
+		return limit
+	}
+	share := max(minReply, (b.burst-b.deficit(c.limiter.now()))/4)
+	return int(min(float64(limit), max(1, b.perSecond()*share.Seconds())))
+}
+
+// Turn is the position of a waiting request. A request is charged when it gets its turn, and passes when the earlier ones are paid off, so
+// the requests of all connections pass in their order of arrival. The zero value is a request that has no turn yet.
+type Turn struct {
+	at   time.Duration
+	rate float64 // at which at was computed
+}
+
+// Advance returns 0 if a request of n tokens may pass, and otherwise when to call it again. A request that could not pass within the given
+// time gets no turn and is not charged.
+func (c *Client) Advance(t *Turn, k Key, n int, within time.Duration) (wait time.Duration) {
+	b := c.bucket(k)
+	if b == nil {
+		return 0
+	}
+	now, rate := c.limiter.now(), b.perSecond()
+	if t.rate == 0 {
+		debt, taken := b.take(now, n, max(0, within))
+		if !taken {
+			return min(debt, recheck)
+		}
+		*t = Turn{now + debt, rate}
+	} else if rate > t.rate {
+		*t = Turn{now + scale(t.at-now, t.rate/rate), rate}
+	}
+	return min(max(0, t.at-now), recheck)
+}
+
+// Await waits until a request of n tokens may pass, and charges it. It returns false if that takes longer than within, or if ctx ends or
+// proceed returns false first. proceed is called about ten times a second, and may be nil.
+func (c *Client) Await(ctx context.Context, k Key, n int, within time.Duration, proceed func() bool) bool {
+	if c.TryCharge(k, n) {
+		return true
+	}
+	var turn Turn
+	for deadline := c.limiter.now() + within; ; {
+		left := deadline - c.limiter.now()
+		wait := c.Advance(&turn, k, n, left)
+		if wait == 0 {
+			return true
+		}
+		if turn == (Turn{}) {
+			wait = min(wait, left)
+		}
+		if c.RecordThrottle(k, wait); wait <= 0 || !clock.Sleep(ctx, wait) || proceed != nil && !proceed() {
+			return false
+		}
+	}
+}
+
+// RecordThrottle adds to [Limiter.Throttled] that the connection is held back for d from now. Overlapping times count once.
+func (c *Client) RecordThrottle(k Key, d time.Duration) {
+	if c == nil || d <= 0 {
+		return
+	}
+	now := c.limiter.now()
+	for end := int64(now + d); ; {
+		counted := c.throttledUntil[k].Load()
+		if end <= counted {
+			return
+		}
+		if c.throttledUntil[k].CompareAndSwap(counted, end) {
+			c.limiter.throttled[k].Add(end - max(counted, int64(now)))
+			return
+		}
+	}
+}

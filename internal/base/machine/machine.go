@@ -1,0 +1,44 @@
+// Package machine describes the simulated computer that a node runs on in tests. It reaches server.Start in the context, so that the
+// public API does not mention it and only this module can supply one.
+package machine
+
+import (
+	"context"
+	"io"
+	"net"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+// Machine replaces what a node gets from the operating system. A zero field keeps the real thing.
+type Machine struct {
+	FS                          vfs.FS
+	Clients, Peers, Kafka, HTTP net.Listener
+	Dial                        func(ctx context.Context, address string) (net.Conn, error)
+	BootID                      string // changes after a power loss
+	Workers                     int    // goroutines that start and stop partitions
+	Memory                      int64  // bytes available to the process, from which the memory budgets are derived
+
+	// Version is the highest cluster version that the node offers to its peers, as if it ran an older release.
+	Version uint16
+	// Audit replaces the file that audit.file names. The node closes it.
+	Audit io.WriteCloser
+	// Skew returns how far the wall clock is ahead of the true time. It is called concurrently, and may change at any time.
+	Skew func() time.Duration
+	// Attach receives the node's controls before a successful server.Start returns.
+	Attach func(Controls)
+}
+
+type contextKey struct{}
+
+// NewContext returns a context with which server.Start runs the node on m.
+func NewContext(ctx context.Context, m Machine) context.Context {
+	return context.WithValue(ctx, contextKey{}, m)
+}
+
+// FromContext returns the machine of a context. Without one it returns the zero Machine, which is the real computer.
+func FromContext(ctx context.Context) Machine {
+	m, _ := ctx.Value(contextKey{}).(Machine)
+	return m
+}

@@ -1,0 +1,178 @@
+// Package issuer verifies the JSON Web Tokens of trusted issuers.
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+// keyPairMethods are those of foreign tokens. Ours are signed with a secret, so that neither can pass for the other.
+var keyPairMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"}
+
+// canonicalIssuer is a URL whose scheme and host are in lower case, where that makes no difference.
+func canonicalIssuer(name string) string {
+	u, err := url.Parse(name)
+	if err != nil || u.Host == "" {
+		return name
+	}
+	u.Scheme, u.Host = strings.ToLower(u.Scheme), strings.ToLower(u.Host)
+	return u.String()
+}
+
+// ErrNotForeign means that a token is not signed with a key pair, so no trusted issuer has made it.
+var ErrNotForeign = errors.New("the token is not signed with an RSA or ECDSA key")
+
+// ErrKeysUnavailable means that a token may be valid: its key is not cached, and the issuer's keys could not be fetched.
+var ErrKeysUnavailable = errors.New("the issuer's keys could not be fetched")
+
+// Users resolves the user that a token names. [broker.Broker] implements it.
+type Users interface {
+	ExternalIdentity(ctx context.Context, name string) (broker.Identity, error)
+	IdentityByName(name string) (who broker.Identity, found bool)
+	IdentityByID(id uint32) (who broker.Identity, reused bool)
+}
+
+// Verifier verifies tokens. Its methods may be called from any goroutine.
+type Verifier struct {
+	cfg     config.JWT
+	users   Users
+	keySets map[string]*keySet // by URL
+}
+
+// New returns the verifier of the configured issuers. It fetches their keys on first use.
+func New(c config.JWT, users Users, log *slog.Logger) (v *Verifier, err error) {
+	v = &Verifier{cfg: c, users: users, keySets: map[string]*keySet{}}
+	for _, i := range c.TrustedIssuers {
+		if v.keySets[i.JWKSURL], err = newKeySet(i.JWKSURL, log.With("issuer", i.Issuer)); err != nil {
+			return nil, fmt.Errorf("http.jwt.trusted_issuers: %w", err)
+		}
+	}
+	return v, nil
+}
+
+// Run refreshes the keys until ctx ends.
+func (v *Verifier) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	for _, set := range v.keySets {
+		running.Go(func() { set.refreshPeriodically(ctx) })
+	}
+	running.Wait()
+}
+
+// Grant is the result of a valid token.
+type Grant struct {
+	broker.Identity
+
+	Expires time.Time // including the allowed clock skew
+	Recheck time.Time // when a cached grant must be verified again to notice that its key was withdrawn; not after Expires
+}
+
+// Verify checks a token. The first entry of the configuration that matches its issuer, its audience and its signature decides the user.
+// Concurrent callers share a fetch of keys, so ctx must not be that of one request. An error that wraps wire.ErrTransientNotAccepted
+// means that the user of a claim could not be created.
+func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
+	var c jwt.RegisteredClaims
+	parsed, _, err := jwt.NewParser().ParseUnverified(token, &c)
+	if err != nil {
+		return Grant{}, err
+	}
+	if _, critical := parsed.Header["crit"]; critical { // no extension of RFC 7515 is supported
+		return Grant{}, jwt.ErrTokenUnverifiable
+	}
+	if !slices.Contains(keyPairMethods, parsed.Method.Alg()) {
+		return Grant{}, ErrNotForeign
+	}
+	claims := jwt.MapClaims{}
+	if _, _, err := jwt.NewParser().ParseUnverified(token, claims); err != nil {
+		return Grant{}, err
+	}
+	mismatch := jwt.ErrTokenInvalidIssuer
+	for _, entry := range v.cfg.TrustedIssuers {
+		if canonicalIssuer(entry.Issuer) != canonicalIssuer(c.Issuer) {
+			continue
+		}
+		if mismatch = checkAudience(&entry, claims); mismatch != nil {
+			continue
+		}
+		if err = v.verifyWith(ctx, token, v.keySets[entry.JWKSURL]); err != nil {
+			continue
+		}
+		who, err := v.identify(ctx, &entry, claims)
+		if err != nil {
+			return Grant{}, err
+		}
+		return newGrant(who, c.ExpiresAt.Add(v.cfg.ClockSkew)), nil
+	}
+	return Grant{}, cmp.Or(err, mismatch)
+}
+
+func newGrant(who broker.Identity, expires time.Time) Grant {
+	who.Delegated = true
+	if who.User == metadata.NoUser { // the user may be about to be created
+		return Grant{who, expires, time.Now()}
+	}
+	return Grant{who, expires, time.Now().Add(min(time.Until(expires), keysPause))}
+}
+
+// checkAudience accepts a claim that is the entry's audience, or a list that includes it.
+func checkAudience(entry *config.TrustedIssuer, claims jwt.MapClaims) error {
+	name := cmp.Or(entry.AudienceClaim, "aud")
+	switch list, _ := claims[name].([]any); {
+	case claims[name] == entry.Audience, slices.Contains(list, any(entry.Audience)):
+		return nil
+	case claims[name] == nil:
+		return fmt.Errorf("%w: it has no claim %q; audience_claim selects another", jwt.ErrTokenInvalidAudience, name)
+	}
+	return fmt.Errorf("%w: its claim %q does not include %q", jwt.ErrTokenInvalidAudience, name, entry.Audience)
+}
+
+// identify returns the user of a token whose signature has been verified.
+func (v *Verifier) identify(ctx context.Context, entry *config.TrustedIssuer, claims jwt.MapClaims) (broker.Identity, error) {
+	switch {
+	case entry.UsernameClaim != "":
+		name, _ := claims[entry.UsernameClaim].(string)
+		if name == "" {
+			return broker.Identity{}, fmt.Errorf("the claim %q is missing, empty or not a string", entry.UsernameClaim)
+		}
+		return v.users.ExternalIdentity(ctx, entry.UsernamePrefix+name)
+	case entry.Username != "":
+		who, found := v.users.IdentityByName(entry.Username)
+		if !found || who.User == metadata.RootUser {
+			return broker.Identity{}, jwt.ErrTokenInvalidSubject
+		}
+		return who, nil
+	}
+	who, reused := v.users.IdentityByID(entry.UserID)
+	if reused {
+		return broker.Identity{}, fmt.Errorf("the issuer's user_id %d may mean an earlier user with that id: set username instead", entry.UserID)
+	}
+	return who, nil
+}
+
+// verifyWith checks a token's signature and times. If no cached key fits, the issuer may have a new one.
+func (v *Verifier) verifyWith(ctx context.Context, token string, set *keySet) error {
+	parser := jwt.NewParser(jwt.WithValidMethods(keyPairMethods), jwt.WithLeeway(v.cfg.ClockSkew), jwt.WithExpirationRequired())
+	_, err := parser.ParseWithClaims(token, &jwt.RegisteredClaims{}, set.keys.Keyfunc)
+	if errors.Is(err, jwt.ErrTokenUnverifiable) || errors.Is(err, jwt.ErrTokenSignatureInvalid) {
+		set.refresh(ctx)
+		_, err = parser.ParseWithClaims(token, &jwt.RegisteredClaims{}, set.keys.Keyfunc)
+	}
+	if errors.Is(err, jwt.ErrTokenUnverifiable) && set.failing.Load() {
+		return fmt.Errorf("%w: %w", ErrKeysUnavailable, err)
+	}
+	return err
+}

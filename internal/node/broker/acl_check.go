@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// accessQuestion is a valid [wire.CheckAccess].
+type accessQuestion struct {
+	address   netip.Addr
+	operation acl.Operation
+	resource  acl.Resource
+}
+
+func parseAccessQuestion(q *wire.CheckAccess) (p accessQuestion, err error) {
+	p.address, p.resource.Name = netip.IPv4Unspecified(), q.Name // no client has this address
+	if q.Host != "" {
+		if p.address, err = netip.ParseAddr(q.Host); err != nil {
+			return p, fmt.Errorf("host %q is not an IP address", q.Host)
+		}
+	}
+	if p.operation, err = acl.ParseOperation(q.Operation); err != nil {
+		return p, err
+	}
+	if p.resource.Type, err = acl.ParseResourceType(q.ResourceType); err != nil {
+		return p, err
+	}
+	switch operations := p.resource.Type.Operations(); {
+	case q.User == "":
+		return p, errors.New("the user name is empty")
+	case operations == nil:
+		return p, fmt.Errorf("there are no resources of the type %v", p.resource.Type)
+	case !slices.Contains(operations, p.operation):
+		return p, fmt.Errorf("%v is no single operation on a %v: use one of %v", p.operation, p.resource.Type, operations)
+	case p.resource.Type == acl.Cluster:
+		if p.resource.Name = cmp.Or(q.Name, acl.ClusterName); p.resource.Name != acl.ClusterName {
+			return p, fmt.Errorf("the cluster resource is named %s, not %q", acl.ClusterName, q.Name)
+		}
+	case q.Name == "":
+		return p, errors.New("the resource name is empty")
+	}
+	return p, nil
+}
+
+// checkAccess explains the decision that a user would get. It records no denial for that user.
+func (a *KafkaAccess) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecision) error {
+	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
+		return err
+	}
+	p, err := parseAccessQuestion(q)
+	if err != nil {
+		return invalidAccessRequest(err)
+	}
+	e := a.Catalog.Explain(q.User, p.address, p.operation, p.resource)
+	reply.Allowed, reply.Reason, reply.Notes = e.Decision.Allowed(), e.Rule, e.Notes
+	if e.Decision.ACL != nil {
+		reply.ACL = new(e.Decision.ACL.Wire())
+	}
+	if err := acl.CheckTopicName(q.Name); err != nil && p.resource.Type == acl.Topic {
+		reply.Notes = append(reply.Notes, err.Error())
+	}
+	if q.Host != "" {
+		return nil
+	}
+	for b := range a.Catalog.ACLs().Filter(acl.Filter{Type: p.resource.Type, Pattern: acl.Match, Name: p.resource.Name}) {
+		if b.Host != acl.Wildcard && (b.Principal == acl.UserPrefix+q.User || b.Principal == acl.UserPrefix+acl.Wildcard) {
+			reply.Notes = append(reply.Notes, "some ACLs of this resource apply only to certain hosts; name a host to include them")
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Clients of every protocol manage ACLs through these methods. A refusal with a reason is a [*topicconfig.Error].
+
+var (
+	errACLsNeedUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "access control with ACLs %s", metadata.NeedsUpgrade)
+	errTooManyACLs     = topicconfig.Errorf(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
+	errLargeACLChange  = topicconfig.Errorf(command.ErrTooManyACLs,
+		"one request can create or delete at most %d MiB of ACLs: split it", metadata.MaxACLBytes>>20)
+	errLargeACLDeletion = topicconfig.Errorf(command.ErrTooManyACLs,
+		"the filters select more than %d MiB of ACLs, or too many of them name neither a user nor an exact resource: split the request",
+		metadata.MaxACLBytes>>20)
+)
+
+// authorizeACLs catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
+func (a *KafkaAccess) authorizeACLs(action metadata.Action) error {
+	switch {
+	case !a.SyncCatalog():
+		return wire.ErrTransientNotAccepted
+	case !a.Catalog.Supports(metadata.ACLs):
+		return errACLsNeedUpgrade
+	}
+	return caller{a.c, a.Catalog, a.user}.cluster(action)
+}
+
+// ListACLs returns the ACLs that a filter selects, sorted by resource.
+func (a *KafkaAccess) ListACLs(filter acl.Filter) ([]acl.Binding, error) {
+	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
+		return nil, err
+	}
+	if err := checkFilter(filter); err != nil {
+		return nil, err
+	}
+	return slices.Collect(a.Catalog.ACLs().Filter(filter)), nil
+}
+
+func checkFilter(f acl.Filter) error {
+	if err := f.Validate(); err != nil {
+		return topicconfig.Errorf(command.ErrInvalidACL, "%v", err)
+	}
+	if !utf8.ValidString(f.Name) || !utf8.ValidString(f.Principal) || !utf8.ValidString(f.Host) {
+		return topicconfig.Errorf(command.ErrInvalidACL, "the resource name, principal and host of a filter must be UTF-8")
+	}
+	return nil
+}
+
+// CreateACLs adds all bindings or none. Those that exist are no error. Without bindings it only authorizes the user.
+func (a *KafkaAccess) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
+	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(bindings) == 0 {
+		return err
+	}
+	for _, b := range bindings {
+		if err := b.Validate(); err != nil {
+			return topicconfig.Errorf(command.ErrInvalidACL, "%v", err)
+		}
+	}
+	body := (&metadata.CreateACLs{Actor: a.actor(), Bindings: bindings}).Append(nil)
+	if len(body) > metadata.MaxACLBytes {
+		return errLargeACLChange
+	}
+	res, err := a.commitEntry(ctx, metadata.OpCreateACLs, body)
+	auditList(a, err, res.Index, "CreateACLs", "acls", bindings)
+	if errors.Is(err, command.ErrTooManyACLs) {
+		return errTooManyACLs
+	} else if err == nil {
+		logList(a, res.Index, "CreateACLs", "acls", bindings)
+	}
+	return err
+}
+
+// DeleteACLs deletes the ACLs that any filter selects, and returns them for each filter. Without filters it only authorizes the user.
+func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
+	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(filters) == 0 {
+		return nil, err
+	}
+	for _, f := range filters {
+		if err := checkFilter(f); err != nil {
+			return nil, err
+		}
+	}
+	body := (&metadata.DeleteACLs{Actor: a.actor(), Filters: filters}).Append(nil)
+	if len(body) > metadata.MaxACLBytes {
+		return nil, errLargeACLChange
+	}
+	res, err := a.commitEntry(ctx, metadata.OpDeleteACLs, body)
+	if errors.Is(err, command.ErrTooManyACLs) {
+		return nil, errLargeACLDeletion
+	} else if err != nil {
+		auditList(a, err, res.Index, "DeleteACLs", "filters", filters)
+		return nil, err
+	}
+	deleted, err := metadata.DeletedACLs(res.Payload)
+	if err != nil || len(deleted) != len(filters) {
+		return nil, wire.ErrTransientNotCommitted
+	}
+	all := slices.Concat(deleted...)
+	if len(all) == 0 { // an earlier attempt, whose recorded outcome is unknown, may have deleted them
+		auditList(a, nil, res.Index, "DeleteACLs", "filters", filters)
+	}
+	auditList(a, nil, res.Index, "DeleteACLs", "acls", all)
+	logList(a, res.Index, "DeleteACLs", "acls", all)
+	return deleted, nil
+}

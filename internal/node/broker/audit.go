@@ -1,0 +1,165 @@
+package broker
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/auth/audit"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxAccesses is how many accesses a connection remembers. Beyond that it starts over, and records an access again.
+const maxAccesses = 1024
+
+// auditor records the actions of one connection in the audit log. Any goroutine may use it.
+type auditor struct {
+	c *Conn
+
+	mu        sync.Mutex
+	mechanism string // of the last successful login
+	accessed  map[access]bool
+}
+
+type access struct {
+	user      uint32
+	operation acl.Operation
+	topic     string
+}
+
+// record completes an event with what the connection knows about its client.
+func (a *auditor) record(e audit.Event) {
+	c := a.c
+	e.Protocol, e.Listener = c.peer.Transport.String(), c.auth.listener
+	if address := c.peer.Address.Addr(); address.IsValid() {
+		e.Address = address.Unmap().String()
+	}
+	c.info.mu.Lock()
+	e.ClientID = c.info.clientID
+	c.info.mu.Unlock()
+	a.mu.Lock()
+	switch {
+	case e.Kind != audit.Login:
+		e.Mechanism = a.mechanism
+	case e.Result == audit.Success:
+		a.mechanism = e.Mechanism
+	}
+	a.mu.Unlock()
+	c.b.cfg.Audit.Record(e)
+}
+
+// login records the outcome of a login. failure is empty for a success.
+func (a *auditor) login(mechanism, user, failure string) {
+	if a.c.b.cfg.Audit != nil { // even if logins are not selected: other events name the mechanism
+		a.record(audit.Event{Kind: audit.Login, User: user, Mechanism: mechanism, Result: resultOf(failure == ""), Reason: failure})
+	}
+}
+
+// decision records a denial, or the connection's first read or write of a topic.
+func (a *auditor) decision(user uint32, check metadata.Check) {
+	log, allowed, kind := a.c.b.cfg.Audit, check.Decision.Allowed(), audit.Denied
+	if allowed {
+		kind = audit.Access
+	}
+	if !log.Wants(kind) || allowed && !a.firstAccess(user, check) {
+		return
+	}
+	e := audit.Event{
+		Kind: kind, User: a.c.b.userName(user), Resource: check.Resource.String(), Result: resultOf(allowed), Reason: check.Decision.String(),
+	}
+	if op := check.Action.Operation; op != 0 {
+		e.Operation = op.String()
+	}
+	a.record(e)
+}
+
+func (a *auditor) firstAccess(user uint32, check metadata.Check) bool {
+	key := access{user, check.Action.Operation, check.Resource.Name}
+	if check.Resource.Type != acl.Topic || key.operation != acl.Read && key.operation != acl.Write {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.accessed[key] {
+		return false
+	}
+	if a.accessed == nil || len(a.accessed) == maxAccesses {
+		a.accessed = map[access]bool{}
+	}
+	a.accessed[key] = true
+	return true
+}
+
+// admin records a successful act of administration. details are pairs of a name and a value, as for [slog.Logger.Info], without secrets.
+func (a *auditor) admin(user uint32, operation string, resource metadata.Resource, details ...any) {
+	a.change(nil, 0, user, operation, resource, details...)
+}
+
+// change is admin for a proposed change with its outcome, and its index in the metadata log if it has one. A change with an unknown outcome
+// is recorded too: it may still take effect, and a client causes that outcome by disconnecting.
+func (a *auditor) change(outcome error, index uint64, user uint32, operation string, resource metadata.Resource, details ...any) {
+	if !a.wantsChange(outcome) {
+		return
+	}
+	result := audit.Success
+	if outcome != nil {
+		result = audit.Unknown
+	}
+	a.record(audit.Event{
+		Kind: audit.Admin, User: a.c.b.userName(user), Operation: operation, Resource: resource.String(), Result: result,
+		Index: index, Details: detailsJSON(slog.Group("", details...).Value),
+	})
+}
+
+func (a *auditor) wantsChange(outcome error) bool {
+	return a.c.b.cfg.Audit.Wants(audit.Admin) && (outcome == nil || errors.Is(outcome, wire.ErrTransientNotCommitted))
+}
+
+// auditList is [auditor.change] for ACLs or quotas.
+func auditList[T fmt.Stringer](a *KafkaAccess, outcome error, index uint64, operation, key string, items []T) {
+	if !a.c.audit.wantsChange(outcome) {
+		return
+	}
+	for _, texts := range audit.SplitLines(items) {
+		a.c.audit.change(outcome, index, a.user, operation, metadata.ClusterResource(), key, texts)
+	}
+}
+
+// Audit records a successful act of administration that the gateway has performed. See [auditor.admin] for details.
+func (a *KafkaAccess) Audit(operation string, resource metadata.Resource, details ...any) {
+	a.c.audit.admin(a.user, operation, resource, details...)
+}
+
+func resultOf(success bool) audit.Result {
+	if success {
+		return audit.Success
+	}
+	return audit.Failure
+}
+
+// detailsJSON encodes a group as an object. The result is empty for an empty group.
+func detailsJSON(group slog.Value) string {
+	if group.Kind() != slog.KindGroup || len(group.Group()) == 0 {
+		return ""
+	}
+	text, err := json.Marshal(plainValue(group))
+	if err != nil {
+		return ""
+	}
+	return string(text)
+}
+
+func plainValue(v slog.Value) any {
+	if v.Kind() != slog.KindGroup {
+		return v.Any()
+	}
+	fields := map[string]any{}
+	for _, attr := range v.Group() {
+		fields[attr.Key] = plainValue(attr.Value)
+	}
+	return fields
+}

@@ -1,0 +1,95 @@
+package broker
+
+import (
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// subject returns a user of the connection as authorization sees it.
+func (c *Conn) subject(user uint32) metadata.Subject {
+	return metadata.Subject{User: user, Address: c.peer.Address.Addr(), Cache: &c.verdicts}
+}
+
+// observeDecision sees every decision that admits or refuses a request, on any goroutine. Filtered lists do not pass through it.
+func (c *Conn) observeDecision(user uint32, check metadata.Check) {
+	if !check.Decision.Allowed() {
+		c.b.meters.denied.Add(1)
+	}
+	if c.b.cfg.Audit != nil {
+		c.audit.decision(user, check)
+	}
+}
+
+// observeResult observes the denial of a metadata operation, which is decided when its entry is applied.
+func (c *Conn) observeResult(user uint32, res *metadata.Result) {
+	if res.Denial != nil {
+		c.observeDecision(user, *res.Denial)
+	} else if errors.Is(res.Err, wire.ErrUnauthorized) {
+		c.observeDecision(user, metadata.Check{Resource: metadata.ClusterResource()})
+	}
+}
+
+// caller is a user of a connection, with the catalog that decides its request.
+type caller struct {
+	c    *Conn
+	cat  *metadata.Catalog
+	user uint32
+}
+
+func (c *Conn) caller(user uint32) caller { return caller{c, c.b.cfg.Metadata.Catalog(), user} }
+
+// callerOf is caller for a user that a gateway has authenticated. One that has since been deleted may do nothing.
+func (c *Conn) callerOf(who Identity) caller {
+	a := c.caller(who.User)
+	if who.user(a.cat) == nil {
+		a.user = metadata.NoUser
+	}
+	return a
+}
+
+// may decides what a reply includes. Unlike authorize, it records no denial.
+func (a caller) may(action metadata.Action, r metadata.Resource) bool {
+	return a.cat.Authorize(a.c.subject(a.user), action, r).Allowed()
+}
+
+func (a caller) mayTopic(action metadata.Action, t *metadata.Topic) bool {
+	return a.may(action, metadata.TopicResource(t))
+}
+
+// authorize decides a request. The error is [wire.ErrUnauthorized].
+func (a caller) authorize(action metadata.Action, r metadata.Resource) error {
+	d := a.cat.Authorize(a.c.subject(a.user), action, r)
+	a.c.observeDecision(a.user, metadata.Check{Action: action, Resource: r, Decision: d})
+	if !d.Allowed() {
+		return wire.ErrUnauthorized
+	}
+	return nil
+}
+
+// cluster authorizes an action on the cluster.
+func (a caller) cluster(action metadata.Action) error {
+	return a.authorize(action, metadata.ClusterResource())
+}
+
+// topic resolves a topic and authorizes an action on it. A missing stream or topic is reported before a denial.
+func (a caller) topic(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	t, err := findTopic(a.cat, stream, topic)
+	if err == nil {
+		err = a.authorize(action, metadata.TopicResource(t))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// consumer authorizes an operation on a consumer or consumer group of a topic that the user may poll or describe.
+func (a caller) consumer(op acl.Operation, t *metadata.Topic, who wire.Consumer) error {
+	if op == noGroupCheck || a.cat.ACLs() == nil { // without ACLs, the permission on the topic covers its consumers
+		return nil
+	}
+	return a.authorize(metadata.Action{Rule: metadata.RulePoll, Operation: op}, metadata.ConsumerResource(t, who))
+}

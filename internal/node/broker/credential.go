@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"crypto/rand"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Sessions, tickets and HTTP tokens all derive from one login, and carry its Identity along:
+//
+//   - Deleting a personal access token ends everything that derives from it. See selfRevocationGrace for the one exception.
+//   - A new ticket or HTTP token is issued only while the login could be repeated. So a password change or the expiry of an access
+//     token leaves open sessions alone, but nothing can prolong them.
+
+// Identity is an authenticated user, with the credential of the original login.
+type Identity struct {
+	User uint32
+	// Created is the user's creation time in microseconds, which distinguishes it from a later user with the same id; 0 matches any.
+	Created uint64
+	// Revision is the user's credential revision at the login; 0 = the credential is unknown.
+	Revision uint64
+	// Token is the hash of the personal access token; empty for a password.
+	Token string
+	// Login tells the logins with one access token apart: it identifies the connection or the HTTP token. Empty for a password.
+	Login string
+	// Delegated is set if the login used a certificate or an issuer's token. It cannot create access tokens, which would outlive it.
+	Delegated bool
+}
+
+func identityOf(user *metadata.User, token string) Identity {
+	return Identity{User: user.ID, Created: user.CreatedAt, Revision: user.Revision, Token: token}
+}
+
+// user finds the user; nil = it was deleted.
+func (who Identity) user(cat *metadata.Catalog) *metadata.User {
+	user := cat.UserByID(who.User)
+	if user == nil || who.Created != 0 && user.CreatedAt != who.Created {
+		return nil
+	}
+	return user
+}
+
+// revoked reports whether the login used an access token that has been deleted.
+func (who Identity) revoked(cat *metadata.Catalog) bool {
+	return who.Token != "" && cat.TokenByHash(who.Token) == nil
+}
+
+// renewable reports whether the credential of the login is still valid at now (microseconds since 1970).
+func (who Identity) renewable(cat *metadata.Catalog, now uint64) bool {
+	user := who.user(cat)
+	switch {
+	case user == nil || !user.Active:
+		return false
+	case who.Token != "":
+		token := cat.TokenByHash(who.Token)
+		return token != nil && !token.Expired(now)
+	case who.Revision == 0:
+		return !cat.Supports(metadata.TraceableCredentials) // nodes of the previous release still issue such tokens
+	}
+	return who.Revision == user.Revision
+}
+
+// loginEnded reports whether a login's access token has been deleted, and the login is not in its grace period.
+func (b *Broker) loginEnded(who Identity, cat *metadata.Catalog) bool {
+	return who.revoked(cat) && !b.selfRevoked.contains(who, time.Now())
+}
+
+// revoked reports whether a session has ended with its access token.
+func (b *Broker) revoked(bound *binding) bool {
+	return b.loginEnded(bound.login, b.cfg.Metadata.Catalog())
+}
+
+// CheckRevoked returns [wire.ErrUnauthenticated] if the login used an access token that has been deleted, and
+// [wire.ErrTransientNotAccepted] if this node cannot tell. It may be called from any goroutine.
+func (c *Conn) CheckRevoked(who Identity) error {
+	return c.auth.confirm(func(cat *metadata.Catalog) bool { return !c.b.loginEnded(who, cat) }, wire.ErrUnauthenticated)
+}
+
+// CheckRenewable returns [wire.ErrInvalidAccessToken] unless the credential of the login is still valid, and
+// [wire.ErrTransientNotAccepted] if this node cannot tell. It may be called from any goroutine.
+func (c *Conn) CheckRenewable(who Identity) error {
+	return c.auth.confirm(func(cat *metadata.Catalog) bool { return who.renewable(cat, c.b.cfg.Clock.Now()) }, wire.ErrInvalidAccessToken)
+}
+
+// ticket answers 9001: a token for further logins of the same user, while the credential of this one is valid.
+func (c *Conn) ticket(bound *binding, _ *wire.Ticket) (wire.Reply, error) {
+	cat, now := c.b.cfg.Metadata.Catalog(), c.b.cfg.Clock.Now()
+	if !bound.login.renewable(cat, now) {
+		return nil, wire.ErrUnauthorized
+	}
+	if bound.login.Token != "" && !cat.Supports(metadata.TraceableCredentials) {
+		// Older nodes cannot read a ticket that names its access token, and sessions from one that does not would outlive the token.
+		return nil, wire.ErrFeatureUnavailable
+	}
+	user := bound.login.user(cat)
+	t := credential.Ticket{
+		User: user.ID, Revision: user.Revision, Token: bound.login.Token, Expiry: now + uint64(credential.TicketValidity.Microseconds()),
+	}
+	if _, err := rand.Read(t.Nonce[:]); err != nil {
+		c.b.cfg.Logger.Error("cannot generate a ticket nonce", "error", err)
+		return nil, wire.ErrFeatureUnavailable
+	}
+	return &wire.TicketReply{
+		Token: credential.IssueTicket(cat.TicketKey(), t), Valid: uint64(credential.TicketValidity.Microseconds()),
+	}, nil
+}

@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// An expired access token renews nothing and ends no session, also when its user creates another token.
+func TestExpiredTokenLeavesSessionsAlone(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	root := r.root()
+	r.raiseVersion(metadata.TraceableCredentials.Version())
+	var token wire.RawToken
+	if err := token.Decode(root.must(&wire.CreatePersonalAccessToken{Name: "short", Expiry: 1})); err != nil {
+		t.Fatal(err)
+	}
+	root.must(&wire.CreatePersonalAccessToken{Name: "other"})
+	cat := r.machine.Catalog()
+	who := identityOf(cat.UserByID(metadata.RootUser), credential.HashToken(token.Token))
+	if who.revoked(cat) {
+		t.Fatal("its sessions end")
+	}
+	if expiry := cat.TokenByHash(who.Token).ExpiryAt; !who.renewable(cat, expiry-1) || who.renewable(cat, expiry) {
+		t.Error("it is not renewable exactly until it expires")
+	}
+}
+
+// While nodes of version 7 may be running, no ticket derives from an access token, and their HTTP tokens can be refreshed.
+func TestCredentialsDuringUpgrade(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	var token wire.RawToken
+	if err := token.Decode(r.root().must(&wire.CreatePersonalAccessToken{Name: "t"})); err != nil {
+		t.Fatal(err)
+	}
+	p := r.connect()
+	defer p.conn.Close()
+	if _, err := p.conn.Login(p.client, nil, &wire.LoginRegisterWithPat{Token: token.Token}); err != nil {
+		t.Fatal(err)
+	}
+	key := r.machine.Catalog().TicketKey()
+	for _, version := range []uint16{7, 8} {
+		r.raiseVersion(version)
+		reply, err := p.conn.ticket(p.conn.bound.Load(), nil)
+		if version == 7 {
+			if !errors.Is(err, wire.ErrFeatureUnavailable) {
+				t.Errorf("version 7: ticket for a login with an access token: %v", err)
+			}
+		} else if err != nil {
+			t.Fatal(err)
+		} else if ticket, err := credential.VerifyTicket(key, reply.(*wire.TicketReply).Token, 0); ticket.Token == "" {
+			t.Errorf("version 8: ticket %+v, %v", ticket, err)
+		}
+		if err := p.conn.CheckRenewable(Identity{User: metadata.RootUser}); (err == nil) != (version == 7) {
+			t.Errorf("version %d: refresh of a token that names no credential: %v", version, err)
+		}
+	}
+}
+
+func (r *rig) raiseVersion(version uint16) {
+	r.t.Helper()
+	raise := metadata.RaiseVersion{Version: version}
+	if res := r.router.Commit(r.t.Context(), &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}); res.Err != nil {
+		r.t.Fatal(res.Err)
+	}
+}

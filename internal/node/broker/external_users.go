@@ -1,0 +1,89 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/audit"
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// userCreationInterval limits the rate at which the logins on one node fill the metadata log with new users.
+	userCreationInterval = 100 * time.Millisecond
+	// userCreationWait bounds a first login, including the wait for its turn.
+	userCreationWait = 5 * time.Second
+)
+
+var errRootPrincipal = errors.New("a certificate or a token cannot log in as the root user")
+
+// userCreation lets one login at a time create a user. The other logins of that user then find it, and use up nothing of the rate.
+type userCreation struct {
+	turn chan struct{} // capacity 1; its holder owns next
+	next time.Time
+}
+
+// ExternalIdentity returns the identity of the user that a verified certificate or token names, and creates an external user if there is
+// none. The user may be inactive. An error that wraps [wire.ErrTransientNotAccepted] is worth a retry; all others are refusals.
+func (b *Broker) ExternalIdentity(ctx context.Context, name string) (Identity, error) {
+	if !credential.ValidExternalName(name) {
+		return Identity{}, fmt.Errorf("the user name has %d bytes, expected 1 to %d of UTF-8", len(name), credential.MaxExternalName)
+	}
+	if b.cfg.Metadata.Catalog().UserByName(name) == nil {
+		if err := b.ensureUser(ctx, name); err != nil {
+			return Identity{}, err
+		}
+	}
+	who, found := b.IdentityByName(name)
+	switch {
+	case !found:
+		return Identity{}, fmt.Errorf("this node has not applied the creation of the user yet: %w", wire.ErrTransientNotAccepted)
+	case who.User == metadata.RootUser:
+		return Identity{}, errRootPrincipal
+	}
+	who.Delegated = true
+	return who, nil
+}
+
+func (b *Broker) ensureUser(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, userCreationWait)
+	defer cancel()
+	creation := &b.userCreation
+	select {
+	case creation.turn <- struct{}{}:
+		defer func() { <-creation.turn }()
+	case <-ctx.Done():
+		return fmt.Errorf("too many new users are logging in: %w", wire.ErrTransientNotAccepted)
+	}
+	switch cat := b.cfg.Metadata.Catalog(); {
+	case cat.UserByName(name) != nil:
+		return nil
+	case !cat.Bootstrapped() || !cat.Supports(metadata.ExternalUsers):
+		return fmt.Errorf("external users need cluster version %d: %w", metadata.ExternalUsers.Version(), wire.ErrTransientNotAccepted)
+	case !clock.Sleep(ctx, time.Until(creation.next)):
+		return fmt.Errorf("too many new users are logging in: %w", wire.ErrTransientNotAccepted)
+	}
+	creation.next = time.Now().Add(userCreationInterval)
+	body := &metadata.EnsureUser{Name: name}
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpEnsureUser, Body: body.Append(nil), Node: b.cfg.Replica})
+	switch {
+	case errors.Is(res.Err, wire.ErrUsersLimitReached):
+		return fmt.Errorf("cannot create the user: %w", res.Err)
+	case res.Err != nil:
+		return fmt.Errorf("cannot create the user (%v): %w", res.Err, wire.ErrTransientNotAccepted)
+	case len(res.Payload) > 0:
+		b.cfg.Logger.Info("external user created", "user", name, "index", res.Index)
+		b.cfg.Audit.Record(audit.Event{
+			Kind: audit.Admin, User: name, Operation: "CreateExternalUser", Resource: "USER:" + name, Result: audit.Success, Index: res.Index,
+		})
+	}
+	if b.cfg.Metadata.Catalog().UserByName(name) == nil {
+		b.cfg.Store.SyncMetadata(ctx) // the caller notices a failure
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package broker
+
+import (
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func groupEntry(t *metadata.Topic, g *metadata.Group) wire.Group {
+	return wire.Group{ID: g.ID, PartitionsCount: uint32(len(t.Partitions)), MembersCount: uint32(g.MemberCount()), Name: g.Name}
+}
+
+func (c *Conn) getGroup(bound *binding, m *wire.GetConsumerGroup) (wire.Reply, error) {
+	a := c.caller(bound.user)
+	t, err := a.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err == nil {
+		err = a.consumer(acl.Describe, t, wire.Consumer{Kind: wire.ConsumerGroup, ID: m.Group})
+	}
+	if err != nil {
+		return nil, err
+	}
+	g := t.Group(m.Group)
+	if g == nil {
+		return nil, nil
+	}
+	d := wire.GroupDetails{Group: groupEntry(t, g), Members: make([]wire.Member, 0, len(g.Members))}
+	for id, m := range g.Members {
+		if m != nil {
+			d.Members = append(d.Members, wire.Member{ID: uint32(id), Partitions: m.Partitions})
+		}
+	}
+	return &d, nil
+}
+
+func (c *Conn) getGroups(bound *binding, m *wire.GetConsumerGroups) (wire.Reply, error) {
+	a := c.caller(bound.user)
+	t, err := a.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err != nil {
+		return nil, err
+	}
+	var list wire.Groups
+	for _, g := range t.Groups() {
+		if a.mayListGroup(t, g) {
+			list.Groups = append(list.Groups, groupEntry(t, g))
+		}
+	}
+	return &list, nil
+}
+
+// syncGroup answers 606: what the caller may poll. Nothing at all means that it is no member, whatever the reason.
+func (c *Conn) syncGroup(bound *binding, m *wire.SyncConsumerGroup) (wire.Reply, error) {
+	g := c.b.cfg.Metadata.Catalog().Group(m.Stream, m.Topic, m.Group)
+	if g == nil {
+		return nil, nil
+	}
+	member := g.Member(bound.client)
+	if member == nil {
+		return nil, nil
+	}
+	return &wire.GroupAssignment{Generation: g.Generation, Partitions: member.Pollable()}, nil
+}

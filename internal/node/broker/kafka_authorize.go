@@ -1,0 +1,176 @@
+package broker
+
+import (
+	"errors"
+	"iter"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Kafka's clients take a denial as final, so the node catches up with the metadata leader before it denies, once per request. The methods
+// in this file fail with [wire.ErrTransientNotAccepted] if it cannot, and otherwise with [wire.ErrUnauthorized].
+
+// HasACLs reports whether the cluster has ACLs. Requests are then authorized in Kafka's order, before they are validated.
+func (a *KafkaAccess) HasACLs() bool { return a.Catalog.ACLs() != nil }
+
+func (a *KafkaAccess) subject() metadata.Subject { return a.c.subject(a.user) }
+
+func (a *KafkaAccess) check(action metadata.Action, r metadata.Resource) metadata.Check {
+	return metadata.Check{Action: action, Resource: r, Decision: a.Catalog.Authorize(a.subject(), action, r)}
+}
+
+// confirm repeats a check that denies, with the catalog of the metadata leader.
+func (a *KafkaAccess) confirm(check func() metadata.Check) metadata.Check {
+	result := check()
+	if !result.Decision.Allowed() && !a.synced {
+		a.SyncCatalog()
+		return check()
+	}
+	return result
+}
+
+// enforce observes a confirmed check and returns its error. A request's partitions of one topic are one denial.
+func (a *KafkaAccess) enforce(check metadata.Check) error {
+	switch denial := (coordinator.Denial{Operation: check.Action.Operation, Resource: check.Resource.Resource}); {
+	case check.Decision.Allowed():
+		a.c.observeDecision(a.user, check)
+		return nil
+	case !a.current:
+		return wire.ErrTransientNotAccepted
+	case !a.denied[denial]:
+		if a.denied == nil {
+			a.denied = map[coordinator.Denial]bool{}
+		}
+		a.denied[denial] = true
+		a.c.observeDecision(a.user, check)
+	}
+	return wire.ErrUnauthorized
+}
+
+// Authorize checks an action on the cluster, a group or a transactional id. For the last two, the coordinator may still deny it.
+func (a *KafkaAccess) Authorize(action metadata.Action, r metadata.Resource) error {
+	return a.enforce(a.confirm(func() metadata.Check { return a.check(action, r) }))
+}
+
+// May decides what a response includes. It neither catches up nor records a denial.
+func (a *KafkaAccess) May(action metadata.Action, r metadata.Resource) bool {
+	return a.check(action, r).Decision.Allowed()
+}
+
+// Sees is [KafkaAccess.May] for a topic, but catches up before it denies.
+func (a *KafkaAccess) Sees(t *metadata.Topic, action metadata.Action) bool {
+	return a.confirm(func() metadata.Check { return a.check(action, a.Catalog.KafkaTopicResource(t.Kafka.Name)) }).Decision.Allowed()
+}
+
+// AuthorizedOperations returns Kafka's bit field of the operations that the user may perform on a topic or the cluster.
+func (a *KafkaAccess) AuthorizedOperations(r metadata.Resource) int32 {
+	return a.Catalog.AuthorizedOperations(a.subject(), r)
+}
+
+// Topics yields the topics on which an action is allowed.
+func (a *KafkaAccess) Topics(action metadata.Action) iter.Seq[*metadata.Topic] {
+	return func(yield func(*metadata.Topic) bool) {
+		who := a.subject()
+		who.Cache = nil // a listing would evict the topics that the connection uses
+		for t := range a.Catalog.Topics() {
+			if a.Catalog.Authorize(who, action, metadata.TopicResource(t)).Allowed() && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// Topic finds a topic by its Kafka name and authorizes an action. Once there are ACLs, a denial does not reveal whether the topic exists.
+func (a *KafkaAccess) Topic(name string, action metadata.Action) (*metadata.Topic, error) {
+	var r metadata.Resource
+	t := a.Catalog.KafkaTopic(name)
+	switch {
+	case t != nil:
+		r = metadata.TopicResource(t)
+	case a.HasACLs():
+		r = a.Catalog.KafkaTopicResource(name)
+	default:
+		return nil, errNoTopic
+	}
+	check := a.check(action, r)
+	switch allowed := check.Decision.Allowed(); {
+	case allowed && t == nil:
+		return nil, errNoTopic
+	case !allowed && !a.synced:
+		a.SyncCatalog()
+		return a.Topic(name, action)
+	}
+	if err := a.enforce(check); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// ClusterACLAllows reports whether an ACL allows an operation on the cluster. In Kafka, that takes the place of some checks on topics and
+// groups, whatever their own ACLs say.
+func (a *KafkaAccess) ClusterACLAllows(op acl.Operation) bool {
+	return a.HasACLs() && a.check(metadata.Action{Operation: op}, metadata.ClusterResource()).Decision.Reason == metadata.ByACL
+}
+
+// TopicOrCluster is [KafkaAccess.Topic] for a request that an ACL for op on the cluster also allows.
+func (a *KafkaAccess) TopicOrCluster(name string, action metadata.Action, op acl.Operation) (*metadata.Topic, error) {
+	if a.HasACLs() && !a.May(action, a.Catalog.KafkaTopicResource(name)) {
+		if a.SyncCatalog(); a.ClusterACLAllows(op) {
+			if t := a.Catalog.KafkaTopic(name); t != nil {
+				return t, nil
+			}
+			return nil, errNoTopic
+		}
+	}
+	return a.Topic(name, action)
+}
+
+// AuthorizeCreate checks that the user may create a topic with a Kafka name.
+func (a *KafkaAccess) AuthorizeCreate(name string) error {
+	return a.enforce(a.confirm(func() metadata.Check {
+		return metadata.Check{
+			Action: metadata.ActionOf(acl.Topic, acl.Create), Resource: a.Catalog.KafkaTopicResource(name),
+			Decision: a.Catalog.AuthorizeCreate(a.subject(), name),
+		}
+	}))
+}
+
+// AuthorizeProducerID checks that the user may get a producer id without a transactional id.
+func (a *KafkaAccess) AuthorizeProducerID() error {
+	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckProducerID(a.subject()) }))
+}
+
+// observeRefusal records the denial of a coordinator, if err is one.
+func (c *Conn) observeRefusal(user uint32, err error, op acl.Operation, r acl.Resource) {
+	if !errors.Is(err, wire.ErrUnauthorized) && !errors.Is(err, coordinator.ErrUnauthorized) {
+		return
+	}
+	check := metadata.Check{Action: metadata.Action{Operation: op}, Resource: metadata.CoordinatedResource(r)}
+	if d := c.b.cfg.Metadata.Catalog().Authorize(c.subject(user), check.Action, check.Resource); !d.Allowed() {
+		check.Decision = d // otherwise the rule on owners has denied it
+	}
+	c.observeDecision(user, check)
+}
+
+// onTransaction runs a command of an Iggy client on a transactional id.
+func (c *Conn) onTransaction(user uint32, op acl.Operation, id string, run func() (wire.Reply, error)) (wire.Reply, error) {
+	return c.onCoordinator(user, op, transactionResource(id), run)
+}
+
+// onCoordinator runs a command that a coordinator authorizes. This node checks first, because it may have applied a deny that the
+// coordinator's node has not.
+func (c *Conn) onCoordinator(user uint32, op acl.Operation, r acl.Resource, run func() (wire.Reply, error)) (wire.Reply, error) {
+	if err := c.caller(user).authorize(metadata.Action{Operation: op}, metadata.CoordinatedResource(r)); err != nil {
+		return nil, err
+	}
+	reply, err := run()
+	c.observeRefusal(user, err, op, r)
+	return reply, err
+}
+
+func groupResource(name string) acl.Resource { return metadata.GroupResource(name).Resource }
+
+func transactionResource(id string) acl.Resource { return metadata.TransactionResource(id).Resource }

@@ -1,0 +1,128 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// FindCoordinator returns the replica id of the node that coordinates a consumer group or a transactional id. It creates the
+// coordinators on first use, and waits for an election until ctx ends. Its error matches [wire.ErrTransientNotAccepted].
+func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, error) {
+	coordinators, err := b.cfg.Router.EnsureCoordinators(ctx)
+	if err != nil {
+		return -1, wire.ErrTransientNotAccepted
+	}
+	mp := coordinators[metadata.CoordinatorOf(group)]
+	for c := b.cfg.Router.Coordinator(mp); ; {
+		// A broken link shows a crash before the peer times out. Clients that are sent to a dead node repeatedly give up their membership.
+		leader, peers := c.Leader().Leader, b.cfg.Peers
+		if leader == peers.Self() || leader != 0 && peers.Up(leader) && peers.Alive(leader) {
+			return int32(leader - 1), nil
+		}
+		if c.Sole() && b.coordinatorProblem(mp) != "" || !clock.Sleep(ctx, store.RetryInterval) {
+			return -1, b.coordinatorRefusal(mp)
+		}
+	}
+}
+
+func (c *Conn) coordinatorClient(user uint32, createdAt uint64) store.Client {
+	return store.NewClient(coordinator.User{ID: user, CreatedAt: createdAt}, c.peer.Address.Addr())
+}
+
+func (a *KafkaAccess) client() store.Client { return a.c.coordinatorClient(a.user, a.login.Created) }
+
+func (a *KafkaAccess) caller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.client()) }
+
+// SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.
+func (a *KafkaAccess) SyncCatalog() bool {
+	if !a.synced {
+		ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
+		defer cancel()
+		a.synced, a.current = true, a.c.b.cfg.Store.SyncMetadata(ctx)
+		a.Refresh()
+	}
+	return a.current
+}
+
+// GroupCall is an operation on a coordinator's leader, which passes its result to reply.
+type GroupCall[T any] func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error))
+
+// CallCoordinator runs an operation on a consumer group or a transactional id, and waits for the result until ctx ends. It is never
+// forwarded. As in [KafkaAccess.Topic], the node catches up with the metadata leader before it denies access.
+func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, call GroupCall[T]) (none T, err error) {
+	coordinators := a.Catalog.Coordinators()
+	if coordinators == nil {
+		return none, coordinator.ErrNotCoordinator
+	}
+	c := a.c.b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).Local()
+	if c == nil {
+		return none, coordinator.ErrNotCoordinator
+	}
+	asUser := func(l *coordinator.Leader, reply func(T, error)) { call(l, a.caller(), reply) }
+	result, err := store.CallLeader(ctx, c, asUser)
+	if !errors.Is(err, coordinator.ErrUnauthorized) && !errors.Is(err, wire.ErrUnauthorized) {
+		return result, err
+	}
+	if !a.SyncCatalog() {
+		return none, coordinator.ErrUnavailable
+	}
+	result, err = store.CallLeader(ctx, c, asUser)
+	if denial, ok := errors.AsType[*coordinator.Denial](err); ok {
+		a.c.observeRefusal(a.user, err, denial.Operation, denial.Resource)
+	}
+	return result, err
+}
+
+// Groups lists the user's groups of all types that this node coordinates. It fails while a coordinator has no leader: the lists of all
+// nodes together would be incomplete.
+func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
+	queues, err := a.queuesByCoordinator(ctx)
+	if err != nil {
+		return nil, err
+	}
+	who := a.caller()
+	if a.ClusterACLAllows(acl.Describe) {
+		who.Decide = func(acl.Operation, acl.Resource) coordinator.Verdict { return coordinator.Allowed }
+	}
+	err = a.forLedCoordinators(ctx, func(c *store.Coordinator) error {
+		return c.Do(ctx, func(l *coordinator.Leader) { groups = slices.Concat(groups, l.List(who), l.ListShare(who, queues[c])) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return groups, nil
+}
+
+// forLedCoordinators visits the coordinators that this node leads. It fails if a visit does, or a coordinator has no leader.
+func (a *KafkaAccess) forLedCoordinators(ctx context.Context, visit func(*store.Coordinator) error) error {
+	for _, mp := range a.Catalog.Coordinators() {
+		c := a.c.b.cfg.Router.Coordinator(mp)
+		leader := awaitLeader(ctx, c)
+		if leader != 0 && leader != a.c.b.cfg.Peers.Self() {
+			continue
+		}
+		if local := c.Local(); leader == 0 || local == nil || visit(local) != nil {
+			return coordinator.ErrUnavailable
+		}
+	}
+	return nil
+}
+
+// awaitLeader waits briefly until a coordinator's leader is known, and returns it; 0 = none.
+func awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
+	for deadline := time.Now().Add(store.SyncWait); ; {
+		if leader := c.Leader().Leader; leader != 0 || time.Now().After(deadline) || !clock.Sleep(ctx, store.RetryInterval) {
+			return leader
+		}
+	}
+}

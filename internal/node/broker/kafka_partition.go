@@ -1,0 +1,228 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// KafkaLeader is a partition's leader with its epoch, which is the Raft term. An epoch has at most one leader.
+type KafkaLeader struct {
+	Replica int32 // -1 = none is known
+	Epoch   int32
+}
+
+// KafkaLeader returns the leader of a partition as this node knows it.
+func (b *Broker) KafkaLeader(t *metadata.Topic, mp metadata.Partition) KafkaLeader {
+	part := b.partition(t, mp)
+	part.PrioritizeStart()
+	return kafkaLeader(part)
+}
+
+func kafkaLeader(part *route.Partition) KafkaLeader {
+	hint := part.Leader()
+	if hint.Term == 0 {
+		return KafkaLeader{-1, -1}
+	}
+	return KafkaLeader{int32(hint.Leader) - 1, record.LeaderEpoch(hint.Term)}
+}
+
+// AwaitLeaders waits until all partitions of a topic have a leader, or ctx ends.
+func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
+	for _, mp := range t.Partitions {
+		for b.KafkaLeader(t, mp).Replica < 0 {
+			if !clock.Sleep(ctx, store.RetryInterval) {
+				return
+			}
+		}
+	}
+}
+
+// AwaitFailover waits, for each partition whose leader has no connection to this node, until it has a connected leader or ctx ends.
+func (b *Broker) AwaitFailover(ctx context.Context, t *metadata.Topic) {
+	for _, mp := range t.Partitions {
+		if !awaitFailover(ctx, func() uint64 { return b.partition(t, mp).Leader().Leader }, b.cfg.Peers.Up) {
+			return
+		}
+	}
+}
+
+// awaitFailover does not wait for a partition that has no leader to begin with: it may have lost its quorum.
+func awaitFailover(ctx context.Context, leader func() uint64, connected func(node uint64) bool) bool {
+	node := leader()
+	if node == 0 {
+		return true
+	}
+	for ; node == 0 || !connected(node); node = leader() {
+		if !clock.Sleep(ctx, store.RetryInterval) {
+			return false
+		}
+	}
+	return true
+}
+
+// ReplicaAlive reports whether a node is this one, or has been heard from recently and is not shutting down.
+func (b *Broker) ReplicaAlive(replica uint8) bool {
+	return replica == b.cfg.Replica || b.cfg.Store.Serving(cluster.NodeID(replica))
+}
+
+// ReplicaAnsweredWithin reports whether a node was alive during the last period.
+func (b *Broker) ReplicaAnsweredWithin(replica uint8, period time.Duration) bool {
+	return b.cfg.Peers.AnsweredWithin(cluster.NodeID(replica), period)
+}
+
+// MaxKafkaBatch returns the size of the largest record batch, packed or unpacked, that still fits into a frame for an Iggy client.
+func (b *Broker) MaxKafkaBatch() int { return b.cfg.MaxFrame - 1<<10 }
+
+// KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with
+// [wire.ErrTransientNotAccepted] unless this node is the primary.
+type KafkaPartition struct {
+	Topic *metadata.Topic
+
+	c    *Conn
+	user uint32
+	part *route.Partition
+}
+
+// Partition finds a partition of a topic as [KafkaAccess.Topic] does.
+func (a *KafkaAccess) Partition(topic string, id int32, action metadata.Action) (KafkaPartition, error) {
+	t, err := a.Topic(topic, action)
+	if err != nil {
+		return KafkaPartition{}, err
+	}
+	return a.PartitionOf(t, id)
+}
+
+// PartitionOf finds a partition of a topic that the request has authorized.
+func (a *KafkaAccess) PartitionOf(t *metadata.Topic, id int32) (KafkaPartition, error) {
+	part := a.c.b.findPartition(t, uint32(id))
+	if part == nil {
+		return KafkaPartition{}, errNoPartition
+	}
+	return KafkaPartition{t, a.c, a.user, part}, nil
+}
+
+// AwaitRecords waits until a fetch may find more than it did at ends, or ctx ends.
+func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
+	a.c.b.parking.await(ctx, ends)
+}
+
+// AwaitSignal is AwaitRecords for a fetch whose subscriptions send to signal.
+func (a *KafkaAccess) AwaitSignal(ctx context.Context, signal <-chan struct{}) {
+	subscribed := &a.c.b.parking.subscribed
+	subscribed.Add(1)
+	defer subscribed.Add(-1)
+	select {
+	case <-signal:
+	case <-ctx.Done():
+	}
+}
+
+// Leader returns the partition's leader.
+func (p KafkaPartition) Leader() KafkaLeader { return kafkaLeader(p.part) }
+
+// Produce appends a checked batch, in the order of the calls, and takes over the caller's reference to record. received is the size in
+// which the batch arrived. Unless it returns an error, to gets the outcome.
+func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summary, received int, how store.Submit, to Answer) error {
+	local := p.part.Local()
+	if local == nil {
+		rec.Release()
+		return wire.ErrTransientNotAccepted
+	}
+	batch := recordbatch.Batch(rec.Bytes()[store.RecordHeadroom:])
+	counted := &countedProduce{to, p.c, uint32(batch.Count()), received}
+	// A Kafka producer pipelines its requests. With followers, the reader continues with the next ones, and the shard replicates together
+	// whatever has arrived. Without them there is nothing to share.
+	how.Inline = local.Sole()
+	if code := local.Produce(p.c.ctx, p.user, rec, summary, how, counted); code != 0 {
+		return code
+	}
+	return nil
+}
+
+// Forward is Produce for a read-only mirror topic, whose source appends the batch. It does not keep batch.
+func (p KafkaPartition) Forward(batch recordbatch.Batch, how store.Submit, to Answer) error {
+	local := p.part.Local()
+	if local == nil {
+		return wire.ErrTransientNotAccepted
+	}
+	return p.c.b.mirrors.Forward(p.Topic, local, batch, how.Resumes, &countedProduce{to, p.c, uint32(batch.Count()), len(batch)})
+}
+
+// countedProduce adds an appended batch to the node's metrics.
+type countedProduce struct {
+	to       Answer
+	c        *Conn
+	messages uint32
+	bytes    int
+}
+
+// Done implements Answer.
+func (p *countedProduce) Done(o Outcome) {
+	if o.Err == nil {
+		p.c.b.meters.received.add(p.c.id, p.messages, p.bytes)
+	}
+	p.to.Done(o)
+}
+
+// LogStart returns the first offset of the local replica, or -1.
+func (p KafkaPartition) LogStart() int64 {
+	if local := p.part.Local(); local != nil {
+		return local.LogStart()
+	}
+	return -1
+}
+
+// Fetch is [store.Partition.Fetch].
+func (p KafkaPartition) Fetch(offset uint64, maxBytes int, level store.Isolation, out *store.Fetched) error {
+	local := p.part.Local()
+	if local == nil {
+		out.Release()
+		return wire.ErrTransientNotAccepted
+	}
+	return local.Fetch(p.c.ctx, p.Topic, offset, maxBytes, level, p.c.budget, out)
+}
+
+// Subscribe is [store.Partition.Subscribe].
+func (p KafkaPartition) Subscribe(s *store.Subscription) error {
+	local := p.part.Local()
+	if local == nil {
+		return wire.ErrTransientNotAccepted
+	}
+	local.Subscribe(s)
+	return nil
+}
+
+// ListOffsets is [store.Partition.ListOffsets].
+func (p KafkaPartition) ListOffsets(timestamp int64, level store.Isolation) (store.ListedOffset, error) {
+	local := p.part.Local()
+	if local == nil {
+		return store.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}, wire.ErrTransientNotAccepted
+	}
+	return local.ListOffsets(p.c.ctx, p.Topic, timestamp, level, p.c.budget)
+}
+
+// EndOfEpoch is [store.Partition.EndOfEpoch].
+func (p KafkaPartition) EndOfEpoch(epoch int32) (uint64, error) {
+	local := p.part.Local()
+	if local == nil {
+		return 0, wire.ErrTransientNotAccepted
+	}
+	return local.EndOfEpoch(p.c.ctx, p.Topic, epoch, p.c.budget)
+}
+
+// ConsumerOffsets is [store.Partition.ConsumerOffsets].
+func (p KafkaPartition) ConsumerOffsets() ([]store.ConsumerOffset, error) {
+	if local := p.part.Local(); local != nil {
+		return local.ConsumerOffsets(p.c.ctx, p.Topic)
+	}
+	return nil, wire.ErrTransientNotAccepted
+}

@@ -1,0 +1,186 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Login authenticates a user by the password or one of the user's access tokens. It fails with [wire.ErrUnauthenticated], or with
+// [wire.ErrTransientNotAccepted] if this node cannot tell.
+func (k *KafkaConn) Login(name, secret string) error {
+	if err := k.beginLogin(); err != nil {
+		return err
+	}
+	pw := &wire.LoginRegister{Username: name, Password: secret}
+	var token *wire.LoginRegisterWithPat
+	if !credential.IsTicket(secret) { // failed tickets are not rate limited, and a password may look like one
+		token = &wire.LoginRegisterWithPat{Token: secret}
+	}
+	who, err := k.c.auth.authenticate(k.c.b.cfg.Metadata.Catalog(), pw, token)
+	if _, rejected := errors.AsType[*metadata.EvictionError](err); rejected {
+		k.c.auth.recordFailedLogin(pw, token, err)
+		return wire.ErrUnauthenticated
+	} else if err != nil {
+		return err
+	}
+	if user := k.c.b.user(who); user == nil || user.Name != name {
+		k.c.auth.penalize(mechanismPlain, name, "access token of another user")
+		return wire.ErrUnauthenticated
+	}
+	return k.completeLogin(mechanismPlain, who)
+}
+
+// beginLogin precedes every check of a Kafka client's credentials.
+func (k *KafkaConn) beginLogin() error {
+	if err := k.awaitVersion(); err != nil {
+		return err
+	}
+	k.synced = k.c.b.cfg.Store.AwaitFirstSync(k.c.auth.ctx, kafkaVersionWait)
+	return nil
+}
+
+// completeLogin ends every login of a Kafka client whose credentials are valid.
+func (k *KafkaConn) completeLogin(mechanism string, who Identity) error {
+	if err := admitAfterSync(k.synced, who); err != nil {
+		return err
+	}
+	k.c.ActAs(who)
+	k.proven = mechanism != mechanismAnonymous
+	k.c.auth.recordSuccess(mechanism, who)
+	return nil
+}
+
+// LoginAnonymous makes the connection act as a user without a credential. Its errors are those of Login.
+func (k *KafkaConn) LoginAnonymous(name string) error {
+	if err := k.beginLogin(); err != nil {
+		return err
+	}
+	var user *metadata.User
+	err := k.c.auth.confirm(func(cat *metadata.Catalog) bool {
+		user = cat.UserByName(name)
+		return user != nil && user.Active
+	}, wire.ErrUnauthenticated)
+	if err == nil {
+		return k.completeLogin(mechanismAnonymous, identityOf(user, ""))
+	}
+	if errors.Is(err, wire.ErrUnauthenticated) {
+		k.c.auth.recordLogin(mechanismAnonymous, name, "the user does not exist or is inactive")
+	}
+	return err
+}
+
+// LoginCertificate logs the connection in as the user that its verified certificate names, who is created at the first login. Its errors
+// are or wrap those of Login.
+func (k *KafkaConn) LoginCertificate(name string) error {
+	if err := k.beginLogin(); err != nil {
+		return err
+	}
+	who, err := k.c.b.ExternalIdentity(k.c.ctx, name)
+	if err == nil {
+		err = k.c.auth.confirm(func(*metadata.Catalog) bool { return k.c.b.Active(who) }, errors.New("the user is inactive"))
+	}
+	switch {
+	case errors.Is(err, wire.ErrTransientNotAccepted):
+		return err
+	case err != nil:
+		k.c.auth.reportRefusal(mechanismCertificate, name, err.Error())
+		return wire.ErrUnauthenticated
+	}
+	return k.completeLogin(mechanismCertificate, who)
+}
+
+// RefuseCertificate reports a login that has failed before the certificate named a user.
+func (k *KafkaConn) RefuseCertificate(reason string) {
+	k.c.auth.reportRefusal(mechanismCertificate, "", reason)
+}
+
+// ScramLogin is a SCRAM exchange in progress.
+type ScramLogin struct {
+	// Scram is the credential that the client has to prove. If the user has none, it is a fake that no proof matches, with a stable salt.
+	credential.Scram
+
+	k       *KafkaConn
+	name    string
+	current bool // the node had caught up with the metadata leader
+}
+
+// BeginScram starts the login of a user. Whether the user exists affects neither the result nor its timing.
+func (k *KafkaConn) BeginScram(m credential.ScramMechanism, name string) (*ScramLogin, error) {
+	if err := k.beginLogin(); err != nil {
+		return nil, err
+	}
+	b := k.c.b
+	ctx, cancel := context.WithTimeout(k.c.ctx, followWait)
+	defer cancel()
+	login := &ScramLogin{k: k, name: name, current: b.cfg.Store.SyncMetadata(ctx)}
+	login.Scram = credential.UnknownScram(m, b.TokenKey("whippet salt "+string(m)+" "+name))
+	if user, stored := login.find(); user != nil {
+		login.Scram = stored
+	}
+	return login, nil
+}
+
+// find returns the user and its credential, or nil if it cannot log in with the mechanism.
+func (s *ScramLogin) find() (*metadata.User, credential.Scram) {
+	if user := s.k.c.b.cfg.Metadata.Catalog().UserByName(s.name); user != nil && user.Active {
+		if stored, found := credential.FindScram(user.PasswordHash, s.Mechanism); found {
+			return user, stored
+		}
+	}
+	return nil, credential.Scram{}
+}
+
+// Finish logs the connection in unless the exchange has failed or the credential is no longer the user's. Its errors are those of
+// [KafkaConn.Login].
+func (s *ScramLogin) Finish(failure error) error {
+	switch user, stored := s.find(); {
+	case user == nil || stored.String() != s.String():
+		failure = errors.New("the user does not exist, is inactive or has no such credential")
+	case failure == nil:
+		return s.k.completeLogin(string(s.Mechanism), identityOf(user, ""))
+	}
+	if s.k.c.auth.penalize(string(s.Mechanism), s.name, fmt.Sprintf("%s: %.200v", s.Mechanism, failure)); !s.current {
+		return wire.ErrTransientNotAccepted
+	}
+	return wire.ErrUnauthenticated
+}
+
+// LoginVerified logs the connection in as the user that verify returns, who must have the given name unless that is empty. A connection
+// that is logged in can only confirm its user. Its errors are those of [KafkaConn.Login].
+func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) error {
+	if err := k.beginLogin(); err != nil {
+		return err
+	}
+	var user *metadata.User
+	reason := "the user of the bearer token does not exist, is inactive or is not the expected one"
+	bound := k.c.bound.Load()
+	err := k.c.auth.confirm(func(*metadata.Catalog) bool {
+		who, err := verify()
+		if err != nil {
+			reason = fmt.Sprintf("bearer token: %.200v", err)
+			return false
+		}
+		cat := k.c.b.cfg.Metadata.Catalog() // verify may have created the user
+		user = who.user(cat)
+		return user != nil && user.Active && (name == "" || name == user.Name) && (bound == nil || bound.login.user(cat) == user)
+	}, wire.ErrUnauthenticated)
+	switch {
+	case err != nil:
+		k.c.auth.penalize(mechanismOAuthBearer, name, reason)
+		return err
+	case bound == nil:
+		return k.completeLogin(mechanismOAuthBearer, Identity{User: user.ID, Created: user.CreatedAt, Delegated: true})
+	}
+	return k.completeLogin(mechanismOAuthBearer, bound.login)
+}
+
+// AlterScram changes the SCRAM credentials of a user, all or none.
+func (a *KafkaAccess) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
+	body := &metadata.AlterScram{Actor: a.actor(), User: user, Changes: changes}
+	return a.commit(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
+}

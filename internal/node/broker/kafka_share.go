@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// NewLockToken is [store.Store.NewToken].
+func (b *Broker) NewLockToken() uint64 { return b.cfg.Store.NewToken() }
+
+// Budget limits the memory of the records that the connection has read and not yet written.
+func (k *KafkaConn) Budget() *store.Budget { return k.c.budget }
+
+// MayUseQueue is [KafkaAccess.May] for a queue.
+func (a *KafkaAccess) MayUseQueue(op acl.Operation, name string) bool {
+	return a.Catalog.CheckQueue(a.subject(), op, name, nil).Decision.Allowed()
+}
+
+// Subscription is [KafkaAccess.SubscribeQueue] for a request that must not create one.
+func (a *KafkaAccess) Subscription(name string, t *metadata.Topic) (metadata.Subscription, error) {
+	s, err := a.authorizedSubscription(acl.Read, name, t)
+	return s.Subscription, err
+}
+
+// Queue is [store.Partition.Queue].
+func (p KafkaPartition) Queue(ctx context.Context, s metadata.Subscription) (*store.Queue, error) {
+	if local := p.part.Local(); local != nil {
+		return local.Queue(ctx, s.ID)
+	}
+	return nil, wire.ErrTransientNotAccepted
+}
+
+// queuesByCoordinator returns the names of all queues by the local replica of their share group's coordinator. It creates the
+// coordinators if only other protocols have used queues so far.
+func (a *KafkaAccess) queuesByCoordinator(ctx context.Context) (map[*store.Coordinator][]string, error) {
+	if len(a.Catalog.Queues()) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	names := map[*store.Coordinator][]string{}
+	coordinators, err := a.c.b.cfg.Router.EnsureCoordinators(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a.Refresh()
+	for _, q := range a.Catalog.Queues() {
+		local := a.c.b.cfg.Store.Coordinator(coordinators[metadata.CoordinatorOf(q.Name)])
+		names[local] = append(names[local], q.Name)
+	}
+	return names, nil
+}

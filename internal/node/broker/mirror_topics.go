@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// CheckChangeable refuses, with the reason, a change to a read-only topic of a.Catalog. The metadata checks again when it applies one.
+func (a *KafkaAccess) CheckChangeable(t *metadata.Topic) error {
+	if !t.ReadOnly() {
+		return nil
+	}
+	return topicconfig.Errorf(command.ErrMirrorTopic, "topic %s is read-only until mirror %s promotes it: change it at the source",
+		t.Kafka.Name, a.Catalog.MirrorByID(t.Mirror.Mirror).Name)
+}
+
+// NativeTopic returns the field [metadata.NativeTopicTag] of a topic of a.Catalog, with the consumer groups that the user may describe.
+func (a *KafkaAccess) NativeTopic(t *metadata.Topic) []byte {
+	if !a.check(metadata.ActionPoll, metadata.TopicResource(t)).Decision.Allowed() {
+		return nil
+	}
+	native := metadata.NativeTopic{Stream: a.Catalog.StreamByID(t.Stream).Name, Name: t.Name, Options: t.Explicit}
+	for _, g := range t.Groups() {
+		group := metadata.ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(g.ID)})
+		if a.check(metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}, group).Decision.Allowed() {
+			native.Groups = append(native.Groups, g.Name)
+		}
+	}
+	return native.Append(nil)
+}
+
+// EmptyStreams returns the field [metadata.NativeTopicTag] of a response, with the streams that the user may read.
+func (a *KafkaAccess) EmptyStreams() []byte {
+	var names []string
+	for s := range a.Catalog.Streams() {
+		if s.TopicCount() == 0 && a.check(metadata.Action{Rule: metadata.RuleReadStream}, metadata.StreamResource(s)).Decision.Allowed() {
+			names = append(names, s.Name)
+		}
+	}
+	return metadata.EncodeEmptyStreams(names)
+}

@@ -1,0 +1,217 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// offsetWrite is a request to store or delete an offset. It has everything that it needs from the connection's goroutine, so it can run
+// on another.
+type offsetWrite struct {
+	offsetAnswer
+
+	q        store.OffsetRequest
+	bound    *binding
+	attached *wire.Attachment
+	expected expectation
+	request  uint64 // for deduplication
+}
+
+// writeOffset answers 121 and 122.
+func (c *Conn) writeOffset(bound *binding, q store.OffsetRequest, number uint64, to Answer) error {
+	w := offsetWrite{offsetAnswer{c, c.numbers, number, to}, q, bound, c.attached, c.Routes.expected, c.takeNumber(number)}
+	consumer, err := w.resolve()
+	switch {
+	case err != nil:
+	case c.Detached.needed(&consumer):
+		w.detach(consumer.Key)
+	default:
+		err = w.execute(c.ctx, consumer, c.inline)
+	}
+	if err != nil {
+		return c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())
+	}
+	return nil
+}
+
+// detach executes the write in the partition's queue.
+func (w *offsetWrite) detach(part store.Key) {
+	own := *w
+	own.q = cloneOffsetRequest(w.q)
+	w.c.Detached.enqueue(part.GroupID(), func(ctx context.Context) {
+		consumer, err := own.resolve()
+		switch {
+		case err != nil:
+		case ctx.Err() != nil:
+			err = wire.ErrTransientNotAccepted
+		default:
+			err = own.execute(ctx, consumer, store.Submit{Inline: true})
+		}
+		if err != nil {
+			own.to.Done(Outcome{Err: own.numbers.tell(own.number, wire.StatusOf(err), own.c.routing.Load())})
+		}
+	})
+}
+
+// cloneOffsetRequest returns a copy that is not in the gateway's memory.
+func cloneOffsetRequest(q store.OffsetRequest) store.OffsetRequest {
+	switch q := q.(type) {
+	case *wire.StoreConsumerOffset:
+		own := *q
+		own.Stream, own.Topic, own.Consumer.ID = q.Stream.Clone(), q.Topic.Clone(), q.Consumer.ID.Clone()
+		return &own
+	case *wire.DeleteConsumerOffset:
+		own := *q
+		own.Stream, own.Topic, own.Consumer.ID = q.Stream.Clone(), q.Topic.Clone(), q.Consumer.ID.Clone()
+		return &own
+	}
+	return q
+}
+
+// execute writes the offset here or on the primary. Without an error, w.to gets the outcome.
+func (w *offsetWrite) execute(ctx context.Context, consumer store.Consumer, how store.Submit) error {
+	c, from := w.c, w.expected.origin(w.bound)
+	err := consumer.PrepareWrite(ctx)
+	if err == nil && c.forwards() && (consumer.Part == nil || consumer.Part.Follows()) {
+		o, local := c.b.cfg.Router.ForwardOffsetWrite(ctx, c.b.cfg.Router.Partition(consumer.Key), from, w.request, w.q)
+		if err = o.Err; !local && (err == nil || o.Receipt != 0) {
+			w.numbers.tell(w.number, wire.StatusOf(err), c.routing.Load())
+			how.SetCork(true)
+			w.to.Done(o)
+			return nil
+		}
+		if local { // possibly with a replica that has arrived since
+			if consumer, err = w.resolve(); err == nil {
+				err = consumer.PrepareWrite(ctx)
+			}
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case consumer.Part == nil:
+		return wire.ErrTransientNotAccepted
+	}
+	a, ok := c.b.offsets.Get().(*offsetAnswer)
+	if !ok {
+		a = new(offsetAnswer)
+	}
+	*a = w.offsetAnswer
+	return consumer.WriteOffset(ctx, from, w.request, w.q, how, a)
+}
+
+// offsetAnswer records the outcome of an offset write under its request number before it passes the outcome on.
+type offsetAnswer struct {
+	c       *Conn
+	numbers *numbers
+	number  uint64
+	to      Answer
+}
+
+// Done implements Answer.
+func (a *offsetAnswer) Done(o Outcome) {
+	if code := a.numbers.tell(a.number, wire.StatusOf(o.Err), a.c.routing.Load()); code != 0 {
+		o.Err = code
+	}
+	b, to := a.c.b, a.to
+	*a = offsetAnswer{}
+	b.offsets.Put(a)
+	to.Done(o)
+}
+
+// resolve finds and authorizes the consumer whose offset is to be written.
+func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
+	c, bound, q := w.c, w.bound, w.q.Target()
+	switch {
+	case !q.Partition.Given:
+		return consumer, wire.ErrInvalidIdentifier
+	case !c.caughtUp(c.watermark.Load()):
+		return consumer, wire.ErrTransientNotAccepted
+	}
+	member := bound.client
+	if w.attached != nil {
+		if err := c.b.checkAttachment(w.attached, bound.user); err != nil {
+			return consumer, err
+		}
+		member = w.attached.ClientID
+	}
+	op := acl.Read
+	if d, ok := w.q.(*wire.DeleteConsumerOffset); ok && !d.Rewind { // a rewind stores an offset
+		op = acl.Delete
+	}
+	by := c.caller(bound.user)
+	if err := by.cat.CheckPins(bound.pins); err != nil {
+		return consumer, err
+	}
+	consumer, err = by.resolveConsumer(member, metadata.ActionPoll, op, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	switch err {
+	case nil:
+		part := c.b.cfg.Router.Partition(consumer.Key)
+		err = cmp.Or(c.Routes.admit(w.expected, part, member), w.expected.checkConsumer(&consumer))
+	case errNoStream, errNoTopic, errNoPartition:
+		if !w.expected.given { // such a client drops its route only for the precise codes
+			err = wire.ErrResourceNotFound
+		}
+	}
+	return consumer, err
+}
+
+// readOffset answers 120.
+func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply, error) {
+	a, describe := c.caller(bound.user), metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}
+	consumer, err := a.resolveConsumer(bound.client, describe, acl.Describe, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
+	switch {
+	case err == errNoStream, err == errNoTopic:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case consumer.Kind == wire.ConsumerGroup && c.b.cfg.Metadata.Catalog().Group(m.Stream, m.Topic, m.Consumer.ID) == nil:
+		return nil, nil
+	}
+	if err := c.Routes.expected.checkConsumer(&consumer); err != nil {
+		return nil, err
+	}
+	read := func() (wire.Reply, error) {
+		return c.b.cfg.Router.ReadOffset(c.ctx, consumer, m, !c.routing.Load()) // a routing client can ask another node
+	}
+	if c.Detached.needed(&consumer) {
+		return c.Detached.read(read)
+	}
+	return read()
+}
+
+// lags answers 9005.
+func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
+	t, err := c.caller(bound.user).topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err != nil {
+		return nil, err
+	}
+	lags, err := c.b.cfg.Router.Lags(c.ctx, t, m)
+	if err != nil {
+		return nil, err
+	}
+	if m.Kafka && !c.caller(bound.user).mayBackUp() {
+		for i := range lags.Lags {
+			lags.Lags[i].Metadata = "" // it belongs to the group, and the user may only read the topic
+		}
+	}
+	return lags, nil
+}
+
+// holders answers 9004.
+func (c *Conn) holders(bound *binding, m *wire.GetHolders) (wire.Reply, error) {
+	t, err := c.caller(bound.user).topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err != nil {
+		return nil, err
+	}
+	holders, err := c.b.cfg.Router.Holders(c.ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	return holders, nil
+}

@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// unled is node 1, which leads, until it follows a node that does not answer. It can follow only in groups that are not Sole.
+type unled struct {
+	*others
+
+	follows atomic.Bool
+}
+
+func (u *unled) Self() uint64 {
+	if u.follows.Load() {
+		return 2
+	}
+	return 1
+}
+
+func (u *unled) Up(uint64) bool { return false }
+
+// A node that cannot find out what the primary has committed may know an older offset than its client was told before. One that can ask
+// other nodes is refused.
+func TestStoredOffsetWithoutPrimary(t *testing.T) {
+	virtualtime.Prefer(t, testStoredOffsetWithoutPrimary)
+}
+
+func testStoredOffsetWithoutPrimary(t *testing.T) {
+	u := &unled{others: new(others)}
+	r := newRigWith(t, metadata.Config{}, func(c *Config) { c.Peers = u })
+	r.addLearner(r.parts.Metadata())
+	p := r.connect()
+	p.login()
+	stream, topic := p.topicOf(1)
+	_, top := r.machine.Catalog().Topic(stream, topic)
+	r.addLearner(&r.parts.Partition(top, top.Partitions[0]).Replica)
+	as, at := wire.SingleConsumer(wire.ID(1)), wire.SomePartition(0)
+	if _, err := p.do(&wire.StoreConsumerOffset{Consumer: as, Stream: stream, Topic: topic, Partition: at, Ack: wire.AckQuorum}); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		follows, routes bool
+		want            error
+	}{{false, false, nil}, {false, true, nil}, {true, false, nil}, {true, true, wire.ErrTransientNotAccepted}} {
+		u.follows.Store(tt.follows)
+		p.conn.routing.Store(tt.routes)
+		got, err := p.do(&wire.GetConsumerOffset{Consumer: as, Stream: stream, Topic: topic, Partition: at})
+		if !errors.Is(err, tt.want) || (len(got) > 0) != (err == nil) {
+			t.Errorf("%+v: %d bytes, %v", tt, len(got), err)
+		}
+	}
+	u.follows.Store(false)
+}

@@ -1,0 +1,45 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxReportedQueues bounds the series of queues. Those with the largest backlog are reported.
+const maxReportedQueues = 4096
+
+// QueueMetrics describes a queue in those partitions of a topic that this node leads.
+type QueueMetrics struct {
+	Stream, Topic, Name string
+	wire.QueueCounts
+	// FullPartitions counts the partitions that deliver no new messages, because too many are unfinished.
+	FullPartitions int
+}
+
+// QueueMetrics returns the state of the queues on this node, and the totals of their events since its start.
+func (b *Broker) QueueMetrics() (queues []QueueMetrics, events share.Counters) {
+	ctx, cancel := context.WithTimeout(b.ctx, followWait)
+	defer cancel()
+	cat, indexes := b.cfg.Metadata.Catalog(), map[QueueMetrics]int{}
+	for _, q := range b.cfg.Store.Queues() {
+		t, _, exists := q.Part.Key.Find(cat)
+		status := q.Status(ctx)
+		if !exists || status.Unavailable {
+			continue
+		}
+		key := QueueMetrics{Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, Name: q.Name()}
+		if _, known := indexes[key]; !known {
+			indexes[key], queues = len(queues), append(queues, key)
+		}
+		m := &queues[indexes[key]]
+		if m.Add(status.QueueCounts); status.WindowFull {
+			m.FullPartitions++
+		}
+	}
+	slices.SortFunc(queues, func(x, y QueueMetrics) int { return cmp.Compare(y.Backlog, x.Backlog) })
+	return queues[:min(len(queues), maxReportedQueues)], b.cfg.Store.QueueCounters()
+}

@@ -1,0 +1,182 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxReceiveWait limits how long a request waits for the messages of a queue.
+const maxReceiveWait = 30 * time.Second
+
+var errNoCount = &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: "the number of messages to receive must be at least 1"}
+
+// Receive is a request for the messages of a queue, and afterwards its reply. It has the identity that the connection had at its
+// arrival, and may run on any goroutine.
+type Receive struct {
+	wire.Deliveries
+
+	access  *KafkaAccess
+	request *wire.ReceiveMessages
+	memory  *store.Reservation
+}
+
+// PrepareReceive starts a request, without waiting. The caller must call Release once the reply has been written.
+func (c *Conn) PrepareReceive(q *wire.ReceiveMessages) (*Receive, error) {
+	a, err := c.KafkaAccess()
+	if err != nil {
+		return nil, err
+	}
+	return &Receive{access: a, request: q}, nil
+}
+
+// receiveMessages answers 9050 with a [*Receive].
+func receiveMessages(c *Conn, _ *binding, q *wire.ReceiveMessages) (wire.Reply, error) {
+	r, err := c.PrepareReceive(q)
+	if err != nil {
+		return nil, err
+	}
+	return c.Detached.await(func() (wire.Reply, error) {
+		if _, err := r.Run(c.ctx); err != nil {
+			return nil, err
+		}
+		return r, nil
+	})
+}
+
+// acknowledgeMessages answers 9051.
+func acknowledgeMessages(c *Conn, _ *binding, q *wire.AcknowledgeMessages) (wire.Reply, error) {
+	a, err := c.KafkaAccess()
+	if err != nil {
+		return nil, err
+	}
+	return c.Detached.await(func() (wire.Reply, error) {
+		reply := new(wire.Deliveries)
+		_, err := a.acknowledge(c.ctx, q.QueueRef, q.Acks, reply)
+		return queueReply(reply, &reply.Refusal, err)
+	})
+}
+
+// acknowledge authorizes a worker's request, and commits its acknowledgements.
+func (a *KafkaAccess) acknowledge(
+	ctx context.Context, ref wire.QueueRef, acks []wire.Acknowledgement, reply *wire.Deliveries,
+) (s route.Subscribed, err error) {
+	if s, err = a.authorizeWorker(ref, reply); err == nil {
+		err = wire.ValidateAcknowledgements(acks)
+	}
+	if err == nil {
+		reply.Failed = a.c.b.cfg.Router.Queue(s.Topic, s.Subscription).Acknowledge(ctx, acks)
+	}
+	return s, err
+}
+
+// authorizeWorker also sets the reply's lock duration.
+func (a *KafkaAccess) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s route.Subscribed, err error) {
+	t, err := a.queueTopic(metadata.ActionPoll, ref)
+	if err == nil {
+		s, err = a.authorizedSubscription(acl.Read, ref.Name, t)
+	}
+	if err == nil {
+		reply.LockMillis = uint32(a.Catalog.Queue(ref.Name).Settings.LockDuration.Milliseconds())
+	}
+	return s, err
+}
+
+// Run commits the request's acknowledgements, and then waits for messages until its time is over or ctx ends.
+func (r *Receive) Run(ctx context.Context) (*wire.Deliveries, error) {
+	q := r.request
+	s, err := route.Subscribed{}, error(errNoCount)
+	if q.Count > 0 {
+		s, err = r.access.acknowledge(ctx, q.QueueRef, q.Acks, &r.Deliveries)
+	}
+	if err == nil {
+		if err = r.deliver(ctx, s); len(q.Acks) > 0 && errors.Is(err, wire.ErrTransientNotAccepted) {
+			err = nil // that status would claim that the acknowledgements had no effect
+		}
+	}
+	if err = moveToRefusal(&r.Refusal, err); err != nil {
+		return nil, err
+	}
+	return &r.Deliveries, nil
+}
+
+func (r *Receive) deliver(ctx context.Context, s route.Subscribed) error {
+	c, user := r.access.c, r.access.user
+	tenant := c.iggyTenant(user)
+	throttled := tenant.consumerInDebt()
+	endTurn, err := c.awaitPollTurn(ctx, tenant, quotaWait, nil)
+	if err != nil {
+		return err
+	}
+	defer endTurn()
+	// Half of the frame is left for the ranges and the failed acknowledgements.
+	want := route.Receive{Count: r.request.Count, MaxBytes: c.Quotas(user).ReplyLimit(min(store.ShortPoll, c.maxPoll()/2)), Budget: c.budget}
+	if wait := time.Duration(r.request.WaitMillis) * time.Millisecond; wait > 0 && !throttled { // it must not wait while it has the turn
+		var unpark func()
+		want.Until, unpark = c.parkReceive(min(wait, maxReceiveWait))
+		defer unpark()
+	}
+	queue := c.b.cfg.Router.Queue(s.Topic, s.Subscription)
+	got, err := queue.Receive(ctx, want)
+	if len(got) == 0 {
+		return err
+	}
+	if err := cmp.Or(r.reauthorize(s), ctx.Err()); err != nil {
+		queue.Return(got)
+		return err
+	}
+	r.setMessages(got)
+	return nil
+}
+
+// reauthorize repeats the checks if the catalog has changed during the wait.
+func (r *Receive) reauthorize(s route.Subscribed) error {
+	before := r.access.Catalog
+	if r.access.Refresh(); r.access.Catalog == before {
+		return nil
+	}
+	ref := wire.QueueRef{Stream: wire.ID(s.Topic.Stream), Topic: wire.ID(s.Topic.ID), Name: s.Queue}
+	_, err := r.access.authorizeWorker(ref, &r.Deliveries)
+	return err
+}
+
+// setMessages charges messages to the quota and the memory budget.
+func (r *Receive) setMessages(got []wire.DeliveredPartition) {
+	count, size := uint32(0), 0
+	for _, p := range got {
+		size += len(p.Records)
+		for _, span := range p.Ranges {
+			count += span.Count
+		}
+	}
+	r.access.c.countDelivered(count, size)
+	r.Partitions, r.memory = got, r.access.c.budget.Hold(size)
+}
+
+// Release returns the memory of the messages to the budget. Their locks stay.
+func (r *Receive) Release() {
+	if r.memory != nil {
+		r.memory.Cancel()
+	}
+}
+
+// parkReceive returns a channel that is closed after a time, or when the connection, its session or the broker ends. It is nil if too
+// many requests wait already.
+func (c *Conn) parkReceive(wait time.Duration) (until <-chan struct{}, unpark func()) {
+	k, over := c.b.parking, make(chan struct{})
+	w := &waiter{until: k.deadline(wait), wake: func(wakeReason) { close(over) }}
+	if c.peer.Transport != wire.TransportHTTP { // whose connection serves other users meanwhile
+		w.conn = c
+	}
+	if parked, _ := k.add(w); !parked {
+		return nil, func() {}
+	}
+	return over, func() { k.takeOne(w) }
+}

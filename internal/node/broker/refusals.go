@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"hash/maphash"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/loglimit"
+)
+
+const (
+	// firstRefusal is the delay of the reply to a failed login. Each further failure from the same address doubles it.
+	firstRefusal = 100 * time.Millisecond
+	maxRefusal   = 2 * time.Second
+	// refusalMemory is the time without failures after which an address's delay is reset.
+	refusalMemory = time.Minute
+	// refusalLines is how many failures are logged in a minute; a guesser must not wash everything else out of the log.
+	refusalLines = 1000
+	// loggedName is how many bytes of a refused user name are logged. No valid name is longer; over HTTP one may fill the body.
+	loggedName = 255
+)
+
+// refusals slows down password guessing. A correct login never waits, so addresses can share a table slot without harm.
+type refusals struct {
+	lines   *loglimit.Limit
+	early   *loglimit.Limit // logins that need a newer cluster version, which clients retry several times per second
+	seed    maphash.Seed
+	started time.Time
+	count   atomic.Uint64
+
+	mu     sync.Mutex
+	places [1024]struct {
+		failures int
+		last     time.Duration
+	}
+}
+
+func newRefusals() *refusals {
+	return &refusals{
+		lines: loglimit.New(refusalLines, time.Minute), early: loglimit.New(1, time.Minute), seed: maphash.MakeSeed(), started: time.Now(),
+	}
+}
+
+// delay counts a failure and returns the delay for its reply.
+func (r *refusals) delay(from netip.Addr, now time.Duration) time.Duration {
+	from = from.Unmap()
+	network, _ := from.Prefix(min(64, from.BitLen())) // a client with one IPv6 address has 2^64
+	p := &r.places[maphash.Comparable(r.seed, network)%uint64(len(r.places))]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now-p.last > refusalMemory {
+		p.failures = 0
+	}
+	p.last = now
+	d := min(firstRefusal<<min(p.failures, 8), maxRefusal)
+	p.failures++
+	return d
+}

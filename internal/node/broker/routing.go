@@ -1,0 +1,107 @@
+package broker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// attach answers 14.
+func (c *Conn) attach(bound *binding, m *wire.AttachConsumerSession) (wire.Reply, error) {
+	if !c.caughtUp(max(m.Watermark, m.Session)) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	a := m.Attachment
+	if c.b.checkAttachment(&a, bound.user) != nil {
+		return nil, wire.ErrStaleClient
+	}
+	c.attached = &a
+	c.routing.Store(true)
+	return nil, nil
+}
+
+// routePoll answers 103: the node that serves a poll with auto-commit.
+func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, error) {
+	switch {
+	case !q.AutoCommit:
+		return nil, wire.ErrInvalidCommand
+	case q.Consumer.Kind == wire.ConsumerGroup && !q.Partition.Given:
+		return nil, wire.ErrInvalidIdentifier
+	}
+	action := metadata.ActionRoute
+	if q.Consumer.Kind == wire.ConsumerGroup { // a member's route is of no use to a sender
+		action = metadata.ActionPoll
+	}
+	t, err := c.caller(bound.user).resolveConsumer(bound.client, action, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Kind == wire.ConsumerGroup && !t.Polls:
+		return nil, wire.ErrConsumerGroupPartitionNotOwned
+	}
+	part, sends := c.b.cfg.Router.Partition(t.Key), c.queues[t.Key.GroupID()]
+	if sends == nil || !sends.barrier.Load() {
+		return c.awaitRoute(bound, part)
+	}
+	// The barrier must be lifted in the order of the connection's requests, so this lookup is not detached, and cannot wait.
+	reply, err := c.describeRoute(bound, part, 0)
+	if err == nil {
+		sends.lift()
+	}
+	return reply, err
+}
+
+// routeOffset answers 123: the node that stores a consumer's offset.
+func (c *Conn) routeOffset(bound *binding, q *wire.GetConsumerOffsetRouting) (wire.Reply, error) {
+	a := c.caller(bound.user)
+	t, err := a.resolveConsumer(bound.client, metadata.ActionPoll, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Kind == wire.ConsumerGroup && !t.Owns:
+		return nil, wire.ErrConsumerGroupPartitionNotOwned
+	}
+	return c.awaitRoute(bound, c.b.cfg.Router.Partition(t.Key))
+}
+
+// awaitRoute is describeRoute that waits for a partition that is starting or electing its primary.
+func (c *Conn) awaitRoute(bound *binding, part *route.Partition) (wire.Reply, error) {
+	if part.Available() {
+		return c.describeRoute(bound, part, 0)
+	}
+	return c.Detached.read(func() (wire.Reply, error) { return c.describeRoute(bound, part, partitionWait) })
+}
+
+// describeRoute names the primary of a partition.
+func (c *Conn) describeRoute(bound *binding, part *route.Partition, wait time.Duration) (wire.Reply, error) {
+	server := part.AwaitServer(c.ctx, wait)
+	if server == 0 {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	leader, nodes := c.b.cfg.Peers.Name(server), c.roster().Nodes
+	at := slices.IndexFunc(nodes, func(n wire.Node) bool { return n.Name == leader })
+	if at < 0 {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return &wire.Route{
+		Session: wire.Attachment{ClientID: bound.client, Session: bound.session, Watermark: max(c.watermark.Load(), c.b.position())},
+		Primary: nodes[at],
+	}, nil
+}
+
+// checkAttachment fails unless the attached session exists and belongs to the user.
+func (b *Broker) checkAttachment(a *wire.Attachment, user uint32) error {
+	if a == nil {
+		return wire.ErrUnauthenticated
+	}
+	if s, ok := b.cfg.Metadata.Session(a.ClientID); !ok || s.ID != a.Session || s.User != user {
+		return wire.ErrStaleClient
+	}
+	return nil
+}
+
+// forwards reports whether the connection's writes are forwarded to other nodes, because its client cannot route them.
+func (c *Conn) forwards() bool { return c.forwarding() && !c.routing.Load() }

@@ -1,0 +1,260 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/txn"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// A client sends a whole transaction in one request, which any node runs: it begins the transaction, writes to the partitions in parallel,
+// and has the coordinator commit, or abort after any failure. Two rules make it safe to repeat a request, on any node and at any time:
+//
+//   - Every decision raises the producer's epoch, and the coordinator remembers the outcome and a digest of the previous one.
+//   - Only the request that has begun a transaction writes to it and commits it. Another one aborts it, or learns its outcome.
+//
+// So two executions never mix their writes, even if they choose different partitions for a key.
+
+const (
+	// participantWait bounds the wait for the primaries of a transaction before it begins. It is within the stall bound.
+	participantWait = 2500 * time.Millisecond
+	// transactionWait bounds the writes of a transaction.
+	transactionWait = 20 * time.Second
+	// transactionTimeout is when the coordinator aborts a transaction whose node has failed, unless the client has resolved it.
+	transactionTimeout = transactionWait + 2*commitWait
+	// parallelWrites limits the partitions that one transaction writes to at a time.
+	parallelWrites = 64
+)
+
+var errPreviousIncomplete = &wire.Refusal{
+	Code:   wire.ErrTransientNotAccepted,
+	Reason: "the id's previous transaction is not complete: one of its partitions may be unavailable (see whippet transaction get)",
+}
+
+// Transaction is [Conn.Get] for the commands of a transactor, in two steps. The returned function may run on any goroutine.
+func (c *Conn) Transaction(q wire.Request) (run func() (wire.Reply, error), err error) {
+	bound, err := c.session()
+	if err == nil && !c.caughtUp(c.watermark.Load()) {
+		err = wire.ErrTransientNotAccepted
+	}
+	return func() (wire.Reply, error) { return transactorCommand(c, bound, q) }, err
+}
+
+// transactorCommand answers 9041 to 9043. It does not end with the connection: an abandoned transaction would hold consumers back.
+func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
+	b, cat := c.b, c.b.cfg.Metadata.Catalog()
+	user := bound.login.user(cat)
+	switch {
+	case !cat.Supports(metadata.Transactions):
+		return nil, wire.ErrFeatureUnavailable
+	case user == nil || user.ID != bound.user:
+		return nil, wire.ErrUnauthorized
+	}
+	t := route.Transactor{User: c.coordinatorClient(user.ID, user.CreatedAt), Producer: txn.NoProducer}
+	var run func() (wire.Reply, error)
+	switch q := q.(type) {
+	case *wire.InitTransactor:
+		if t.ID = q.ID; q.Current != nil {
+			t.Producer = txn.Producer(*q.Current)
+		}
+		run = func() (wire.Reply, error) { return b.initTransactor(t) }
+	case *wire.CommitTransaction:
+		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
+		if err := c.awaitTransactionQuota(user.ID, q); err != nil {
+			return nil, err
+		}
+		run = func() (wire.Reply, error) { return c.commitTransaction(t, q) }
+	case *wire.ResolveTransaction:
+		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
+		run = func() (wire.Reply, error) {
+			return b.endTransaction(t, transientAbort("the transaction was aborted on request"))
+		}
+	default:
+		return nil, wire.ErrInvalidCommand
+	}
+	return c.onTransaction(user.ID, acl.Write, t.ID, func() (wire.Reply, error) {
+		if b.cfg.Router.Stranded() {
+			return nil, wire.ErrTransientNotAccepted
+		}
+		if err := b.awaitCoordinator(t.ID); err != nil {
+			return nil, err
+		}
+		return run()
+	})
+}
+
+func (b *Broker) initTransactor(t route.Transactor) (wire.Reply, error) {
+	fresh, ok := b.freshProducerID()
+	if !ok {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	switch producer, code := b.cfg.Router.InitTransactor(b.ctx, t, transactionTimeout, fresh); code {
+	case 0:
+		return &wire.TransactorReply{Producer: wire.TransactionProducer(producer)}, nil
+	case command.ErrProducerFenced:
+		return &wire.TransactorReply{Refusal: fencedRefusal()}, nil
+	case command.ErrTransactionBusy:
+		return nil, errPreviousIncomplete
+	case command.ErrTooManyTransactions:
+		return &wire.TransactorReply{Refusal: wire.Refusal{
+			Code: wire.ErrTransientNotAccepted, Reason: "the memory budget for transactional ids is exhausted (account groups): reuse an id",
+		}}, nil
+	default:
+		return nil, command.Coarse(code)
+	}
+}
+
+// awaitCoordinator creates the coordinators on first use, and waits until that of an id has a leader.
+func (b *Broker) awaitCoordinator(id string) error {
+	ctx, cancel := context.WithTimeout(b.ctx, commitWait)
+	defer cancel()
+	_, err := b.FindCoordinator(ctx, id)
+	return err
+}
+
+func (b *Broker) freshProducerID() (id int64, ok bool) {
+	ctx, cancel := context.WithTimeout(b.ctx, commitWait)
+	defer cancel()
+	id, err := b.NextProducerID(ctx)
+	return id, err == nil
+}
+
+func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
+	b := c.b
+	t.Contents = digestTransaction(q) // first, because planning may overwrite the batches
+	plan, refusal := c.planTransaction(t, q)
+	if refusal == nil {
+		refusal = b.awaitParticipants(plan)
+	}
+	if refusal != nil {
+		return b.endTransaction(t, refusal) // an earlier request may have been valid, and the reply has to be final for that too
+	}
+	// All at once: a large transaction whose writes were refused one by one would never succeed.
+	if !b.cfg.Router.Hold(plan.bytes) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	defer b.cfg.Router.Release(plan.bytes)
+	number, code := b.cfg.Router.BeginTransaction(b.ctx, t, plan.participants(), plan.durable)
+	switch {
+	case code == command.ErrTransactionBusy:
+		return nil, errPreviousIncomplete
+	case command.Coarse(code) == wire.ErrTransientNotAccepted:
+		return nil, wire.ErrTransientNotAccepted // if it has begun, it is empty
+	case code != 0:
+		return b.endTransaction(t, transientAbort("another request has begun or ended the producer's transaction"))
+	}
+	if refusal := b.writeTransaction(t, number, plan); refusal != nil {
+		return b.endTransaction(t, refusal)
+	}
+	for _, s := range plan.received {
+		b.meters.received.add(c.id, s.count, s.bytes)
+	}
+	return b.endTransaction(t, nil)
+}
+
+// awaitParticipants refuses a transaction with a partition that has no primary. Once begun, it would hold back the consumers of its other
+// partitions, and block its id until that partition has applied the marker.
+func (b *Broker) awaitParticipants(plan *transactionPlan) *wire.Refusal {
+	ctx, cancel := context.WithTimeout(b.ctx, participantWait)
+	defer cancel()
+	for _, p := range plan.partitions {
+		if !b.cfg.Router.AwaitParticipant(ctx, p.part) {
+			return transientAbort(fmt.Sprintf("partition %d of topic %s has no leader: retry, or see whippet cluster health", p.part.ID, p.topic))
+		}
+	}
+	return nil
+}
+
+// writeTransaction writes to all participants, and returns the first failure.
+func (b *Broker) writeTransaction(t route.Transactor, number txn.Number, plan *transactionPlan) *wire.Refusal {
+	ctx, cancel := context.WithTimeout(b.ctx, transactionWait)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelWrites)
+	for _, p := range plan.partitions {
+		g.Go(func() error {
+			w := route.TransactionWrite{Number: number, Offsets: p.offsets}
+			for i := range max(1, len(p.batches)) {
+				if len(p.batches) > 0 {
+					w.Batch = p.batches[i]
+				}
+				if ctx.Err() != nil {
+					return p.refusal(wire.ErrTransientNotAccepted)
+				}
+				count := w.Batch.Count()
+				if code := b.cfg.Router.WriteTransaction(ctx, p.part, t, w); code != 0 {
+					return p.refusal(code)
+				}
+				w.Offsets, w.Sequence = nil, w.Sequence+int32(count)
+			}
+			return nil
+		})
+	}
+	refusal, _ := g.Wait().(*wire.Refusal)
+	return refusal
+}
+
+// endTransaction commits a transaction, or aborts it if there is a refusal, and reports the decision that came first.
+func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire.Reply, error) {
+	var fresh int64
+	if (coordinator.EndRequest{Producer: t.Producer, RaiseEpoch: true}).NeedsFresh() {
+		var ok bool
+		if fresh, ok = b.freshProducerID(); !ok {
+			return nil, wire.ErrTransientNotAccepted
+		}
+	}
+	commit := refusal == nil
+	next, code := b.cfg.Router.EndTransaction(b.ctx, t, commit, fresh)
+	otherContents := code == command.ErrOtherContents
+	overruled := code == command.ErrTransactionState || otherContents
+	if overruled {
+		next, code = b.cfg.Router.EndTransaction(b.ctx, t, !commit, fresh) // for the next producer
+	}
+	result := &wire.TransactionResult{Next: wire.TransactionProducer(next)}
+	switch {
+	case code != 0 && (commit || overruled):
+		// Even a refusal proves nothing: the router may have repeated a call that had been applied.
+		return nil, wire.ErrTransientNotCommitted
+	case code == command.ErrProducerFenced:
+		result = &wire.TransactionResult{Outcome: wire.OutcomeFenced, Refusal: fencedRefusal()}
+	case code == command.ErrProducerMismatch:
+		result = &wire.TransactionResult{Outcome: wire.OutcomeExpired, Refusal: wire.Refusal{
+			Code: wire.ErrResourceNotFound, Reason: "the transactional id has expired or was deleted: this instance may have been replaced",
+		}}
+	case code == command.ErrTransactionBusy:
+		return nil, errPreviousIncomplete
+	case code != 0:
+		return nil, command.Coarse(code)
+	case otherContents:
+		result.Outcome, result.Refusal = wire.OutcomeConflict, wire.Refusal{
+			Code: wire.ErrInvalidCommand, Reason: "another request has committed other contents with this epoch: give each handler its own id",
+		}
+	case commit != overruled:
+		result.Outcome, result.Duplicate = wire.OutcomeCommitted, overruled
+	case overruled:
+		result.Outcome, result.Refusal = wire.OutcomeAborted, *transientAbort("a timeout or another request has aborted the transaction")
+	case refusal.Code == command.ErrOffsetConflict:
+		result.Outcome, result.Refusal = wire.OutcomeConflict, wire.Refusal{Code: wire.ErrInvalidOffset, Reason: refusal.Reason}
+	default:
+		result.Outcome, result.Refusal = wire.OutcomeAborted, *refusal
+	}
+	return result, nil
+}
+
+// transientAbort is the reason for an abort after which the client may send the same contents again.
+func transientAbort(reason string) *wire.Refusal {
+	return &wire.Refusal{Code: wire.ErrTransientNotAccepted, Reason: reason}
+}
+
+func fencedRefusal() wire.Refusal {
+	return wire.Refusal{Code: wire.ErrInvalidClientId, Reason: "the transactional id has a newer producer"}
+}

@@ -1,0 +1,169 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+)
+
+// kindReport is the control frame that carries a health.Report.
+const kindReport = 16
+
+// MonitorConfig configures a Monitor. All fields are required.
+type MonitorConfig struct {
+	Mesh    *Mesh
+	Host    *replica.Host
+	Disk    *vfs.OpWatch
+	Probe   func() error // uses the disk
+	Enabled func() bool  // all nodes understand reports
+	Hung    func()       // is called at every tick while the disk hangs, and must not block
+	Tick    time.Duration
+	Logger  *slog.Logger
+}
+
+// Monitor runs a health.Detector, exchanges its reports with the other nodes, and keeps the conditions in the Host current.
+//
+// Its loop must go on while the disk hangs. It therefore waits for no shard, and leaves the probes and even the log to other goroutines.
+type Monitor struct {
+	cfg MonitorConfig
+
+	mu       sync.Mutex
+	detector *health.Detector
+
+	probe   chan struct{}      // unbuffered: one probe runs at a time
+	probed  chan time.Duration // capacity 1
+	changes chan health.Report // for the log; dropped if it is full
+
+	// Owned by the loop.
+	turned    <-chan struct{} // see replica.Host.ProbeShards; nil = not asked
+	shardsAge int
+	reported  health.Report
+	unsent    int // ticks since then
+}
+
+// RunMonitor runs a Monitor until ctx ends and the last probe has returned.
+func RunMonitor(ctx context.Context, cfg MonitorConfig) {
+	m := &Monitor{
+		cfg: cfg, detector: health.NewDetector(cfg.Tick),
+		probe: make(chan struct{}), probed: make(chan time.Duration, 1), changes: make(chan health.Report, 16),
+	}
+	cfg.Mesh.monitor.Store(m)
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	helpers.Go(m.runProbes)
+	defer close(m.probe)
+	helpers.Go(m.logChanges)
+	defer close(m.changes)
+	ticker := time.NewTicker(cfg.Tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			m.tick()
+		}
+	}
+}
+
+func (m *Monitor) receive(from uint64, body []byte) {
+	if r, ok := health.DecodeReport(body); ok {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.detector.Receive(from, r)
+		m.cfg.Host.SetSpaceLevel(from, nodedir.Class(r.SpaceLevel))
+		m.cfg.Host.SetCondition(from, r.Condition)
+	}
+}
+
+func (m *Monitor) tick() {
+	host, sample := m.cfg.Host, m.sample()
+	m.mu.Lock()
+	for _, silent := range m.detector.Tick(sample) {
+		host.SetCondition(silent, 0)
+	}
+	own, probing := m.detector.Report(), m.detector.Probing()
+	m.mu.Unlock()
+
+	host.SetFault(own.Condition, true)
+	host.SetFault((health.DiskHung|health.DiskSlow)&^own.Condition, false)
+	host.ReviewLeaderships()
+	own.Condition, own.SpaceLevel = host.Condition(m.cfg.Mesh.Self()), uint8(host.SpaceLevel())
+	if probing {
+		trySend(m.probe, struct{}{})
+	}
+	if own.Condition.Stalled() != m.reported.Condition.Stalled() {
+		trySend(m.changes, own)
+	}
+	if m.unsent++; probing || own != m.reported || m.unsent >= health.ReportTicks {
+		m.report(own)
+	}
+	if own.Condition.Has(health.DiskHung) {
+		m.cfg.Hung()
+	}
+}
+
+func (m *Monitor) sample() health.Sample {
+	awaited, other := m.cfg.Disk.Awaited.Sample(), m.cfg.Disk.Other.Sample()
+	select {
+	case <-m.turned:
+		m.turned, m.shardsAge = nil, 0
+	default:
+	}
+	if m.turned != nil {
+		m.shardsAge++
+	} else if other > 0 { // the shards of an idle node are not woken
+		m.turned = m.cfg.Host.ProbeShards()
+	}
+	s := health.Sample{Awaited: max(0, awaited-1), Other: max(0, other-1), Shards: m.shardsAge}
+	select {
+	case s.ProbeTime = <-m.probed:
+		s.Probed = true
+	default:
+	}
+	return s
+}
+
+func (m *Monitor) report(own health.Report) {
+	if m.reported, m.unsent = own, 0; !m.cfg.Enabled() {
+		return
+	}
+	body := own.Append(nil)
+	for _, node := range m.cfg.Mesh.Others() {
+		m.cfg.Mesh.Control(node, kindReport, 0, body)
+	}
+}
+
+func (m *Monitor) runProbes() {
+	for range m.probe {
+		began, op := time.Now(), m.cfg.Disk.Awaited.Begin(0)
+		err := m.cfg.Probe()
+		if op.End(); err == nil { // a failure, as on a full disk, says nothing about speed
+			trySend(m.probed, time.Since(began))
+		}
+	}
+}
+
+func (m *Monitor) logChanges() {
+	for r := range m.changes {
+		if r.Condition.Stalled() {
+			m.cfg.Logger.Error("the disk is far slower than those of the other nodes; transferring leaderships: check the disk",
+				"condition", r.Condition.String(), "latency", r.Latency)
+		} else {
+			m.cfg.Logger.Info("the disk keeps up with those of the other nodes again")
+		}
+	}
+}
+
+func trySend[T any](c chan<- T, v T) {
+	select {
+	case c <- v:
+	default:
+	}
+}

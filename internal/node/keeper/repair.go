@@ -1,0 +1,137 @@
+package keeper
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// reportPause is the least time between two reports of a node's readers. A stuck consumer meets the same object every second.
+	reportPause = 5 * time.Second
+	// minRepairPause is the pause after the first round of repairs. It doubles up to the delete delay.
+	minRepairPause = time.Second
+)
+
+// objectReport is what a node has found out about objects. Intact ones have been verified completely.
+type objectReport struct{ Lost, Intact []tier.Name }
+
+type replaceRequest struct {
+	Partition store.Key
+	Bases     []uint64
+}
+
+// LostObjects returns the number of lost objects by partition. It is empty except on the metadata leader.
+func (k *Keeper) LostObjects() map[group.ID]int {
+	if d := k.duties.Load(); d != nil {
+		return d.collector.lost.counts()
+	}
+	return nil
+}
+
+// reportLosses passes on what this node's readers find, until ctx ends.
+func (k *Keeper) reportLosses(ctx context.Context) {
+	for ; ctx.Err() == nil; clock.Sleep(ctx, reportPause) {
+		k.report(ctx, objectReport{Lost: k.bucket.Losses().Take(ctx)})
+	}
+}
+
+// report tells the metadata leader. If that fails, reportLosses repeats the losses.
+func (k *Keeper) report(ctx context.Context, r objectReport) {
+	if len(r.Lost)+len(r.Intact) == 0 || !k.cfg.Store.Catalog().Supports(metadata.TierRepair) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
+	defer cancel()
+	if _, err := callLeader[none](ctx, k, cluster.CodeReportObjects, r); err != nil {
+		for _, name := range r.Lost {
+			k.bucket.Losses().Add(name)
+		}
+	}
+}
+
+func (k *Keeper) serveReport(_ context.Context, r objectReport) (none, error) {
+	d := k.duties.Load()
+	if d == nil {
+		return none{}, wire.ErrTransientNotAccepted
+	}
+	for i, name := range slices.Concat(r.Lost, r.Intact) {
+		d.collector.lost.set(name, i < len(r.Lost))
+	}
+	return none{}, nil
+}
+
+// repairLosses has lost objects uploaded again from local segments, until ctx ends. It also drops reports of objects that were deleted on
+// purpose, which a lagging replica may make.
+func (k *Keeper) repairLosses(ctx context.Context, c *collector) {
+	var retry <-chan time.Time
+	for pause := minRepairPause; clock.Sleep(ctx, minRepairPause); {
+		select {
+		case <-c.lost.added:
+			pause = minRepairPause
+		case <-retry:
+			pause = min(2*pause, k.cfg.DeleteDelay)
+		case <-ctx.Done():
+			return
+		}
+		if partitions, _, err := c.source.partitions(ctx); err == nil {
+			c.lost.forgetGroups(func(id group.ID) bool { return partitions[id].topic == nil })
+			for id := range c.lost.counts() {
+				if p, exists := partitions[id]; exists {
+					k.repairPartition(ctx, c, p)
+				}
+			}
+		}
+		if retry = nil; len(c.lost.counts()) > 0 {
+			retry = time.After(pause)
+		}
+	}
+}
+
+// repairPartition leaves the objects in the list after any failure, so the next round tries again.
+func (k *Keeper) repairPartition(ctx context.Context, c *collector, p partition) {
+	v, err := c.source.inventory(ctx, p)
+	if err != nil {
+		return
+	}
+	lost := c.lost.within(v)
+	localStart, err := k.localStart(ctx, p)
+	local := slices.DeleteFunc(lost, func(o tier.Object) bool { return o.Next <= localStart })
+	if err != nil || len(local) == 0 || !k.cfg.Store.Catalog().Supports(metadata.TierRepair) || c.recheck(ctx, v, local) != nil {
+		return
+	}
+	q := replaceRequest{Partition: store.KeyOf(p.topic, p.Partition)}
+	for _, o := range c.lost.within(v) {
+		if o.Next > localStart {
+			q.Bases = append(q.Bases, o.Base)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	_, _ = route.CallLeaderJSON[none](ctx, k.cfg.Router, k.cfg.Router.Partition(q.Partition), cluster.CodeReplaceObjects, q)
+}
+
+func (k *Keeper) localStart(ctx context.Context, p partition) (uint64, error) {
+	status := k.cfg.Router.PartitionTierStatus(ctx, store.KeyOf(p.topic, p.Partition))
+	if status == nil {
+		return 0, wire.ErrTransientNotAccepted
+	}
+	return status.LocalStart, nil
+}
+
+func (k *Keeper) serveReplace(_ context.Context, q replaceRequest) (none, error) {
+	part := k.cfg.Store.Local(q.Partition)
+	if part == nil || !part.Running() {
+		return none{}, wire.ErrTransientNotAccepted
+	}
+	return none{}, part.ReplaceObjects(q.Bases)
+}

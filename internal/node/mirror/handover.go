@@ -1,0 +1,226 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/mirror/source"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// A Kafka group may get its first member in this cluster only when it has none at the source, and its offsets here equal those that the
+// source has afterwards. Only rounds store offsets, so the mirror then also has all that a consumer at the source could read when the old
+// members left. The same applies whenever it starts here again, because it may have gone back meanwhile.
+
+const (
+	// handoverTimeout limits how long a join waits for the answer.
+	handoverTimeout = 4 * time.Second
+	// lenientTimeout is how long a lenient check waits for the source.
+	lenientTimeout = 2 * time.Second
+)
+
+var (
+	errSourceMembers = errors.New("it has members at the source")
+	errGroupDenied   = errors.New("the profile's user lacks Describe on it at the source: grant that, or exclude the group from the mirror")
+)
+
+// HandOver returns [coordinator.ErrHandover] while a group without members in this cluster must not get one.
+func (s *Service) HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error {
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	cat := s.Store.Catalog()
+	req := handoverRequest{Group: group, Share: reads.Share, Lenient: origin.Used || reads.Opaque}
+	localQueue := reads.Share && cat.Queue(group) != nil && !cat.Queue(group).IsCopy()
+	if localQueue || (req.Share || req.Lenient) && !cat.Supports(metadata.RepeatedHandovers) {
+		return nil
+	}
+	reads.Topics = slices.Clone(reads.Topics)
+	for _, k := range origin.Topics {
+		if _, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic)); t != nil && t.Created <= k.Incarnation {
+			reads.Topics = append(reads.Topics, t.Kafka.Name)
+		}
+	}
+	for _, m := range cat.Mirrors() {
+		if !m.MatchesGroup(group) || !readsMirror(ctx, cat, m, reads) {
+			continue
+		}
+		req.Mirror = m.ID
+		free, err := route.CallLeaderJSON[bool](ctx, s.Router, s.Store.Metadata(), cluster.CodeHandOverGroup, req)
+		if !free && (err == nil || !req.Lenient) {
+			return coordinator.ErrHandover
+		}
+	}
+	return nil
+}
+
+// readsMirror reports whether a member may read a topic that a mirror copies or is about to create. A mirror whose topics are all
+// promoted delays no group, because its source may be gone.
+func readsMirror(ctx context.Context, cat *metadata.Catalog, m *metadata.Mirror, reads coordinator.Interest) bool {
+	unpromoted := namesOf(slices.DeleteFunc(slices.Collect(cat.MirrorTopics(m.ID)), func(t *metadata.Topic) bool { return !t.ReadOnly() }))
+	switch {
+	case cat.MirrorFinished(m):
+		return false
+	case reads.Opaque, slices.ContainsFunc(reads.Topics, func(name string) bool { return getsOffsets(m, name, cat.KafkaTopic(name)) }):
+		return true
+	case len(unpromoted) == 0: // a pattern cannot match yet
+		return reads.Unresolved || reads.Pattern != ""
+	}
+	return len(coordinator.MatchTopics(ctx, slices.Values(unpromoted), reads.Pattern)) > 0 || ctx.Err() != nil
+}
+
+// getsOffsets reports whether a mirror copies the offsets of a topic. t is the local topic of that name, or nil.
+func getsOffsets(m *metadata.Mirror, name string, t *metadata.Topic) bool {
+	if t == nil {
+		return m.MatchesTopic(name)
+	}
+	return t.ReadOnly() && t.Mirror.Mirror == m.ID
+}
+
+// handoverRequest is the request of cluster.CodeHandOverGroup. The reply says whether the group may get a member.
+type handoverRequest struct {
+	Mirror uint64
+	Group  string
+	Share  bool `json:",omitempty"`
+	// Lenient admits the group unless it is known to be in use at the source. An outage there must not stop what already runs here.
+	Lenient bool `json:",omitempty"`
+}
+
+func (s *Service) serveHandover(ctx context.Context, req handoverRequest) (bool, error) {
+	sup := s.supervisor(req.Mirror)
+	if sup == nil {
+		return false, nil // the client retries
+	}
+	g := sup.groups
+	if free, check := g.handovers.begin(req.Group, time.Now()); !check {
+		return free, nil
+	}
+	err := g.checkHandover(ctx, req)
+	if errors.Is(err, errOffsetsDiffer) && !g.handovers.overdue(req.Group, time.Now()) {
+		signal(g.hurry)
+	}
+	if first, stuck := g.handovers.end(req.Group, err, time.Now()); stuck {
+		s.Logger.Warn("group cannot be handed over from the source", "mirror", g.name, "group", req.Group, "reason", err)
+	} else if first && err != nil {
+		s.Logger.Info("group waits for its handover from the source", "mirror", g.name, "group", req.Group, "reason", err)
+	}
+	return err == nil, nil
+}
+
+// checkHandover returns why a group has to wait.
+func (l *link) checkHandover(ctx context.Context, req handoverRequest) error {
+	if !req.Lenient {
+		return l.compareWithSource(ctx, req.Group, newSourceGroup(req.Share))
+	}
+	ctx, cancel := context.WithTimeout(ctx, lenientTimeout)
+	defer cancel()
+	err := l.compareWithSource(ctx, req.Group, newSourceGroup(req.Share))
+	if errors.Is(err, errSourceMembers) || errors.Is(err, errOffsetsDiffer) || errors.Is(err, errUnstableOffset) ||
+		errors.Is(err, errLocalBehind) {
+		return err
+	}
+	return nil
+}
+
+func (l *link) compareWithSource(ctx context.Context, name string, group *sourceGroup) error {
+	cat, m := l.mirror()
+	if m == nil || group.queue != nil && lacksAPI(ctx, l.source, kmsg.DescribeShareGroupOffsets) {
+		return nil
+	}
+	mirrored := func(topic string) bool { return getsOffsets(m, topic, cat.KafkaTopic(topic)) }
+	groups := sourceGroups{name: group}
+	if groups.readMembers(ctx, l.source); group.members > 0 {
+		return errSourceMembers
+	}
+	groups.readQueues(ctx, l.source, mirrored)
+	if groups.readOffsets(ctx, l.source, true); errors.Is(group.err, kerr.GroupAuthorizationFailed) {
+		return errGroupDenied
+	} else if group.err != nil {
+		return fmt.Errorf("its state at the source is unknown: %w", group.err)
+	}
+	if _, err := l.source.Topics(ctx, nil); err != nil { // checks the cluster id
+		return err
+	}
+	if group.queue != nil {
+		return l.compareQueue(ctx, name, group)
+	}
+	other := func(p source.Partition) bool { return !mirrored(p.Topic) }
+	maps.DeleteFunc(group.offsets, func(p source.Partition, _ sourceOffset) bool { return other(p) })
+	if unstable := slices.DeleteFunc(group.unstable, other); len(unstable) > 0 {
+		return unstableOffset(unstable[0])
+	}
+	// Without an end, the offset has to be equal.
+	ends, _ := l.source.ListOffsets(ctx, slices.Collect(maps.Keys(group.offsets)), source.End)
+	expected, err := expectedOffsets(name, group, cat.KafkaTopic, ends)
+	if err != nil {
+		return err
+	}
+	return resultOf(l.Router.MirrorCommits(ctx, []coordinator.MirrorCommit{expected})[name]).err
+}
+
+// compareQueue returns nil once the copy of a share group has its settings and all of its progress.
+func (l *link) compareQueue(ctx context.Context, name string, group *sourceGroup) error {
+	if len(group.queue.workedOn) > 0 {
+		return errSourceMembers
+	}
+	groups, targets := sourceGroups{name: group}, offsetTargets{}
+	for p := range group.queue.progress {
+		t := l.Store.Catalog().KafkaTopic(p.Topic)
+		if t == nil || t.Mirror == nil || int(p.ID) >= len(t.Partitions) {
+			return fmt.Errorf("it has consumed %v, which has not been created yet", p)
+		}
+		targets[p] = offsetTarget{topic: t}
+	}
+	l.defineQueues(ctx, groups)
+	return l.offerQueues(ctx, groups, targets, true)[name].err
+}
+
+// storeHandovers stores the offsets of the groups that have left the source and wait here, once the mirror has passed the source's last
+// stable offsets. The rest of the round also waits for open transactions, in case of a failover. These groups need not: the source is
+// alive, and a promotion checks every end.
+func (g *groupSync) storeHandovers(ctx context.Context, r *offsetRound) {
+	now := time.Now()
+	moved := r.groups.where(func(name string, group *sourceGroup) bool {
+		return group.members == 0 && g.handovers.awaitsOffsets(name, now)
+	})
+	early := &offsetRound{number: r.number, began: r.began, topics: r.topics, partial: true, handover: true, groups: moved}
+	if len(moved) == 0 || g.readEnds(ctx, early, source.Stable) != nil {
+		return
+	}
+	if targets, err := g.awaitPassed(ctx, early, roundInterval-roundPause); err == nil {
+		_ = g.store(ctx, early, targets) // the next check of each group finds a failure
+	}
+}
+
+// expectedOffsets returns the offsets that a group must have before it gets a member. current finds a topic in the current catalog.
+func expectedOffsets(
+	name string, g *sourceGroup, current func(string) *metadata.Topic, ends map[source.Partition]int64,
+) (coordinator.MirrorCommit, error) {
+	c := coordinator.MirrorCommit{Group: name, CompareOnly: true}
+	for p, committed := range g.offsets {
+		t := current(p.Topic)
+		if t == nil || int(p.ID) >= len(t.Partitions) {
+			return c, fmt.Errorf("it has an offset in %v, which has not been created yet", p)
+		}
+		o, err := localOffset(t, p.ID, committed)
+		switch end, known := ends[p]; {
+		case err != nil:
+			return c, err
+		case known && o.Offset > end: // its copy is clamped, and would never be equal
+			c.Defaults = append(c.Defaults, o)
+		default:
+			c.Offsets = append(c.Offsets, o)
+		}
+	}
+	return c, nil
+}

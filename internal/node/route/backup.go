@@ -1,0 +1,104 @@
+package route
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Export is [store.Consumer.Export] on the local replica, or else on the primary.
+func (r *Router) Export(
+	ctx context.Context, c store.Consumer, q *wire.ExportMessages, maxBytes int, budget *store.Budget, out *store.Polled,
+) error {
+	if r.lostHere(ctx, c.Key.GroupID()) {
+		return ErrLost
+	}
+	if c.Part != nil {
+		err := c.Export(ctx, q, maxBytes, budget, out)
+		if err == nil || c.Part.Serves() && (!r.supports(metadata.ProxiedRequests) || !r.primaryServesInstead(c.Key, err)) {
+			return plainStatus(err)
+		}
+	}
+	res, err := budget.Reserve(ctx, min(maxBytes, store.MaxUnwritten))
+	if err != nil {
+		return err
+	}
+	part, limited := r.Partition(c.Key), *q
+	limited.MaxBytes = uint32(res.Bytes)
+	req := r.clientRequest(part, store.Origin{}, wire.CodeExportMessages, 0, limited.Append(nil))
+	req.Large = true
+	reply, err := r.readPrimary(ctx, part, req)
+	if reply == nil {
+		res.Cancel()
+		return retryLater(err)
+	}
+	if q.Bounds {
+		out.SetBounds(q.PartitionID, reply.Payload)
+	} else {
+		err = out.DecodeRemote(reply.Payload)
+	}
+	res.Charge(out, true)
+	return err
+}
+
+func (r *Router) serveExport(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	var q wire.ExportMessages
+	if q.Decode(req.Body) != nil {
+		return invalidRequest()
+	}
+	c, rejected := r.ledConsumer(ctx, req, wire.Consumer{})
+	if rejected != nil {
+		return rejected
+	}
+	out := new(store.Polled)
+	if err := c.Export(ctx, &q, int(min(q.MaxBytes, store.MaxUnwritten)), r.cfg.Store.NewBudget(nil), out); err != nil {
+		return rejection(c.Part, err)
+	}
+	if q.Bounds {
+		return &cluster.Reply{Payload: out.AppendRecords(nil)[0]}
+	}
+	return polledReply(out)
+}
+
+// Restore is [store.Partition.Restore] on this node or, if forward is set, on the primary. A restore may be repeated.
+func (r *Router) Restore(
+	ctx context.Context, part *Partition, from store.Origin, m *wire.RestoreMessages, forward bool, budget *store.Budget,
+) (wire.Reply, error) {
+	if forward && part.Follows() && r.supports(metadata.ProxiedRequests) {
+		req := r.clientRequest(part, from, wire.CodeRestoreMessages, 0, m.Append(nil))
+		req.Large = true
+		switch reply, err := r.callPrimary(ctx, part, req); {
+		case err != nil:
+			return nil, err
+		case reply != nil:
+			restored := new(wire.MessagesRestored)
+			return restored, restored.Decode(reply.Payload)
+		}
+	}
+	if local := part.Local(); local != nil {
+		return local.Restore(ctx, from, m, budget)
+	}
+	return nil, wire.ErrTransientNotAccepted
+}
+
+func (r *Router) serveRestore(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	var m wire.RestoreMessages
+	if m.Decode(req.Body) != nil {
+		return invalidRequest()
+	}
+	part, rejected := r.ledPartition(ctx, req)
+	if rejected != nil {
+		return rejected
+	}
+	if r.expandsTooFar(m.Records) {
+		return rejection(part, wire.ErrTooBigMessagePayload)
+	}
+	restored, err := part.Restore(ctx, originOf(req), &m, r.cfg.Store.NewBudget(nil))
+	if err != nil {
+		return rejection(part, err)
+	}
+	return &cluster.Reply{Payload: restored.Append(nil)}
+}

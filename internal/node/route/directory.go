@@ -1,0 +1,139 @@
+package route
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/store"
+)
+
+// directory is a soft table of the groups that other nodes lead. A wrong entry costs one refusal, whose hint corrects it.
+type directory struct {
+	mu      sync.RWMutex
+	leaders map[group.ID]cluster.Hint
+	changed chan struct{} // closed and replaced by apply
+}
+
+func newDirectory() *directory {
+	return &directory{leaders: map[group.ID]cluster.Hint{}, changed: make(chan struct{})}
+}
+
+func (d *directory) get(id group.ID) cluster.Hint {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.leaders[id]
+}
+
+// learn takes what a third node says about a group's leader. The higher term wins.
+func (d *directory) learn(id group.ID, h cluster.Hint) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if h.Leader != 0 && h.Term > d.leaders[id].Term {
+		d.leaders[id] = h
+	}
+}
+
+// apply takes what a node says about itself, and returns the groups whose entry has changed. An announcement with a lower term replaces
+// only an entry whose leader is not alive.
+func (d *directory) apply(from uint64, a *announcement, alive func(node uint64) bool) (changed []group.ID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if a.complete {
+		for id, h := range d.leaders {
+			if h.Leader == from && a.terms[id] == 0 {
+				delete(d.leaders, id)
+				changed = append(changed, id)
+			}
+		}
+	}
+	for id, term := range a.terms {
+		switch old, h := d.leaders[id], (cluster.Hint{Leader: from, Term: term}); {
+		case term == 0 && old.Leader == from:
+			delete(d.leaders, id)
+		case term != 0 && h != old && (term >= old.Term || old.Leader == from || !alive(old.Leader)):
+			d.leaders[id] = h
+		default:
+			continue
+		}
+		changed = append(changed, id)
+	}
+	if len(changed) > 0 {
+		close(d.changed)
+		d.changed = make(chan struct{})
+	}
+	return changed
+}
+
+// drop forgets the groups for which gone is true.
+func (d *directory) drop(gone func(group.ID) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.leaders, func(id group.ID, _ cluster.Hint) bool { return gone(id) })
+}
+
+// await pauses between two attempts: until a node announces a change, and at most store.RetryInterval, since links and local replicas
+// change without an announcement. It returns false if ctx ends first.
+func (d *directory) await(ctx context.Context) bool {
+	d.mu.RLock()
+	changed := d.changed
+	d.mu.RUnlock()
+	select {
+	case <-changed:
+	case <-time.After(store.RetryInterval):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// Leader returns the leader of a partition or a coordinator and its term, as one value. It is zero if nothing is known.
+func (r *Router) Leader(id group.ID) cluster.Hint {
+	if g := r.find(id); g != nil {
+		return r.leaderOf(g)
+	}
+	return cluster.Hint{}
+}
+
+func (r *Router) leaderOf(g placed) cluster.Hint { return r.leadership(g).Hint }
+
+// leadership asks a running local voter, and otherwise the directory. The entry of a silent node lapses, but keeps its term.
+func (r *Router) leadership(g placed) store.Leadership {
+	if local := g.replica(); local != nil && local.Running() {
+		return local.Leadership()
+	}
+	h := r.directory.get(g.GroupID())
+	if h.Leader != 0 && !r.cfg.Peers.Alive(h.Leader) {
+		h.Leader = 0
+	}
+	return store.Leadership{Hint: h}
+}
+
+// learn adds the hint of another node to the directory. This node knows best whether it leads.
+func (r *Router) learn(g Group, h cluster.Hint) {
+	if g, ok := g.(placed); ok && h.Leader != r.cfg.Peers.Self() && g.replica() == nil {
+		r.directory.learn(g.GroupID(), h)
+	}
+}
+
+// LeadsAny reports whether a node leads any partition or coordinator. It looks at all of them.
+func (r *Router) LeadsAny(node uint64) bool {
+	if node == r.cfg.Peers.Self() {
+		return len(r.cfg.Store.Led()) > 0
+	}
+	r.directory.mu.RLock()
+	defer r.directory.mu.RUnlock()
+	for _, h := range r.directory.leaders {
+		if h.Leader == node {
+			return true
+		}
+	}
+	return false
+}
+
+// HasLeader reports whether any live node is known to lead a group, even if the local replica does not follow it.
+func (r *Router) HasLeader(id group.ID) bool {
+	return r.Leader(id).Leader != 0 || r.reachable(r.directory.get(id).Leader)
+}

@@ -1,0 +1,171 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/loglimit"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+var le = binary.LittleEndian
+
+// maxHeld limits the requests of a node that wait for a primary or are in flight to one.
+const maxHeld = 1 << 16
+
+// Config configures a Router. Fields without a default are required.
+type Config struct {
+	Store    *store.Store
+	Peers    cluster.Peers
+	Memory   *memory.Accounts
+	Clock    clock.Clock
+	Logger   *slog.Logger
+	MaxFrame int           // the frame limit, including the header; 0 = 64 MiB
+	Hold     time.Duration // how long a request waits for a primary; 0 = 5 s
+}
+
+// Counters count forwarded requests since the node's start.
+type Counters struct {
+	// By outcome: success, not admitted, another status, unknown.
+	Forwarded, ForwardRefused, ForwardFailed, ForwardUnknown atomic.Uint64
+	// Requests of other nodes that were served, and those that were rejected because of overload.
+	Served, Overloaded atomic.Uint64
+	Requeued           atomic.Uint64 // sends that were not admitted and returned to their queue
+	HoldFull           atomic.Uint64 // requests that were rejected because too many were held
+	LostAborts         atomic.Uint64 // transactions that a participant aborted because log entries were lost
+}
+
+// Router routes the requests of one node. Its methods may be called from any goroutine.
+type Router struct {
+	Counters Counters
+
+	cfg           Config
+	held, serving atomic.Int64 // requests
+	handlers      map[wire.Code]Handler
+	procedures    map[wire.Code]Procedure
+	park          Parker
+	supports      func(metadata.Feature) bool // see metadata.Catalog.Supports
+	cutOff        func() bool                 // from the metadata quorum
+
+	partitions partitions
+	queues     queues
+	directory  *directory
+	announcer  announcer
+	outOfSync  outOfSyncLists
+	sends      sendGate
+
+	delivering    atomic.Int32 // transactions, see maxDeliveries
+	markerBacklog markerBacklog
+	backlogLog    *loglimit.Limit
+
+	groupCounts  sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
+	lostAbortLog *loglimit.Limit
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	mu     sync.RWMutex // orders spawn and Close
+	wg     sync.WaitGroup
+}
+
+// New returns a router, which [Router.Start] completes.
+func New(cfg Config) *Router {
+	cfg.Hold, cfg.MaxFrame = cmp.Or(cfg.Hold, 5*time.Second), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
+	r := &Router{
+		cfg: cfg, supports: func(f metadata.Feature) bool { return cfg.Store.Catalog().Supports(f) }, directory: newDirectory(),
+		cutOff:       func() bool { return cfg.Store.Metadata().CutOff() },
+		partitions:   partitions{byID: map[group.ID]*Partition{}},
+		queues:       queues{byKey: map[queueKey]*Queue{}},
+		announcer:    announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
+		lostAbortLog: loglimit.New(10, time.Minute), backlogLog: loglimit.New(10, time.Minute),
+	}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.procedures = map[wire.Code]Procedure{}
+	r.handlers = map[wire.Code]Handler{
+		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer, cluster.CodeGroups: r.serveReports,
+		cluster.CodeApplied: r.serveApplied, cluster.CodeFlush: r.serveFlush, cluster.CodeRestoreOffset: r.serveRestoreOffset,
+		cluster.CodeKafkaGroup: r.serveGroupCommand, cluster.CodeLogBounds: r.serveLogBounds, cluster.CodeKafkaGroupCount: r.serveGroupCount,
+		cluster.CodeQuery: r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
+		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
+		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves, cluster.CodeLeave: r.serveLeave,
+		cluster.CodeListTransactions:      r.onCoordinator(r.serveListTransactions),
+		cluster.CodeDescribeTransaction:   r.onCoordinator(r.serveDescribeTransaction),
+		cluster.CodeAbortTransaction:      r.onCoordinator(r.serveAbortTransaction),
+		cluster.CodeDeleteTransactionalID: r.onCoordinator(r.serveDeleteTransactionalID),
+		cluster.CodeMirrorCommit:          r.onCoordinator(serveMirrorCommits),
+		cluster.CodeCoordinatorLog:        r.serveCoordinatorLog,
+
+		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
+		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),
+		cluster.CodeTransactorInit: r.onCoordinator(r.serveTransactorInit), cluster.CodeTransactionWrite: r.serveTransactionWrite,
+		cluster.CodeTransactionBegin: r.onCoordinator(r.serveTransactionBegin),
+		cluster.CodeTransactionEnd:   r.onCoordinator(r.serveTransactionEnd),
+
+		cluster.CodeAcquire: r.serveAcquire, cluster.CodeAcknowledge: r.serveAcknowledge,
+	}
+	return r
+}
+
+// Close cancels the requests of other nodes and waits for them.
+func (r *Router) Close() {
+	r.mu.Lock()
+	r.cancel()
+	r.mu.Unlock()
+	r.wg.Wait()
+}
+
+// spawn runs f on a goroutine that Close waits for. It returns false if the router is closed.
+func (r *Router) spawn(f func()) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if r.ctx.Err() != nil {
+		return false
+	}
+	r.wg.Go(f)
+	return true
+}
+
+// HoldTime returns how long a request may wait for a primary.
+func (r *Router) HoldTime() time.Duration { return r.cfg.Hold }
+
+// Held returns the number of requests between Hold and Release.
+func (r *Router) Held() int { return int(r.held.Load()) }
+
+// Hold accounts for a request that waits for a primary or is in flight to one. It returns false if the node's limit is reached.
+func (r *Router) Hold(bytes int) bool {
+	if r.held.Add(1) <= maxHeld && r.cfg.Memory[memory.Forwards].Take(int64(bytes)) {
+		return true
+	}
+	r.held.Add(-1)
+	r.Counters.HoldFull.Add(1)
+	return false
+}
+
+// Release undoes Hold.
+func (r *Router) Release(bytes int) {
+	r.held.Add(-1)
+	r.cfg.Memory[memory.Forwards].Give(int64(bytes))
+}
+
+func (c *Counters) countForwarded(code wire.ErrorCode) {
+	switch code {
+	case 0:
+		c.Forwarded.Add(1)
+	case wire.ErrTransientNotAccepted:
+		c.ForwardRefused.Add(1)
+	case wire.ErrTransientNotCommitted:
+		c.ForwardUnknown.Add(1)
+	default:
+		c.ForwardFailed.Add(1)
+	}
+}

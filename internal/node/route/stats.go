@@ -1,0 +1,163 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"math"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Stats are the statistics of a partition.
+type Stats struct {
+	partition.Stats
+
+	local *store.Partition
+	lags  map[uint32]uint64 // by consumer group, if they come from another node
+}
+
+// GroupLag returns the number of messages that a consumer group has not committed.
+func (s *Stats) GroupLag(id uint32) uint64 {
+	if s.local != nil {
+		return s.local.GroupLag(s.Stats, id)
+	}
+	if lag, ok := s.lags[id]; ok {
+		return lag
+	}
+	return s.Messages // the group is newer than the statistics
+}
+
+// LocalBytes returns the size of each replica, which excludes the offloaded segments.
+func (s *Stats) LocalBytes() uint64 {
+	offloaded := s.lags[offloadedRow]
+	if s.local != nil {
+		offloaded = s.local.OffloadedBytes()
+	}
+	return s.Bytes - min(s.Bytes, offloaded)
+}
+
+// remoteStats are the last statistics that another node has reported.
+type remoteStats struct {
+	Stats
+
+	asked time.Time
+}
+
+// Stats returns the statistics of the local replica, or else those of the last [Router.AwaitStats]. It fails if there are none, or the
+// local replica is not running. A deleted partition has one empty segment.
+func (p *Partition) Stats() (Stats, error) {
+	switch local := p.Local(); {
+	case local == nil:
+	case local.Running():
+		return Stats{Stats: local.Stats(), local: local}, nil
+	case local.Failed() && local.Sole():
+		return Stats{}, ErrLost
+	default:
+		return Stats{}, wire.ErrTransientNotAccepted
+	}
+	if last := p.stats.Load(); last != nil {
+		return last.Stats, nil
+	}
+	if _, exists := p.placement(); !exists {
+		return Stats{Stats: partition.Stats{Segments: 1}}, nil
+	}
+	return Stats{}, wire.ErrTransientNotAccepted
+}
+
+// AwaitStats waits up to store.StartWait until the statistics of topics are known and current. If no replica of a partition can be
+// reached, its last known statistics remain; without any, it fails.
+func (r *Router) AwaitStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
+	defer cancel()
+	for t := range topics {
+		for _, mp := range t.Partitions {
+			if local := r.Partition(store.KeyOf(t, mp)).Local(); local != nil && !local.AwaitStats(ctx) {
+				err = wire.ErrTransientNotAccepted
+			}
+		}
+	}
+	return cmp.Or(r.fetchStats(ctx, topics, 0, true), err)
+}
+
+// RefreshStats fetches those statistics of partitions on other nodes that are older than maxAge. It waits for no node to return.
+func (r *Router) RefreshStats(ctx context.Context, topics iter.Seq[*metadata.Topic], maxAge time.Duration) {
+	_ = r.fetchStats(ctx, topics, maxAge, false) // nothing is required
+}
+
+func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic], maxAge time.Duration, required bool) error {
+	var items []*queryItem
+	asked := time.Now()
+	for t := range topics {
+		for _, mp := range t.Partitions {
+			p := r.Partition(store.KeyOf(t, mp))
+			if p.Local() != nil {
+				continue
+			}
+			last := p.stats.Load()
+			if last != nil && last.Generation < t.Generation(mp) { // purged since
+				p.stats.CompareAndSwap(last, nil)
+				last = nil
+			}
+			if last == nil || asked.Sub(last.asked) >= maxAge {
+				items = append(items, &queryItem{key: p.Key, optional: last != nil || !required})
+			}
+		}
+	}
+	err := r.query(ctx, queryStats, items)
+	for _, it := range items {
+		switch it.status {
+		case 0:
+			r.Partition(it.key).keepStats(it.result, asked)
+		case ErrLost: // the last known statistics are void
+			r.Partition(it.key).stats.Store(nil)
+			err = ErrLost
+		}
+	}
+	return err
+}
+
+// keepStats decodes the result of runStats. It keeps the answer to the latest question, which includes what all earlier askers wrote.
+func (p *Partition) keepStats(result []byte, asked time.Time) {
+	s, d := &remoteStats{asked: asked}, decoder{rest: result}
+	for d.fixed(&s.Stats.Stats); d.more(); {
+		var g groupLag
+		if d.fixed(&g); s.lags == nil {
+			s.lags = map[uint32]uint64{}
+		}
+		s.lags[g.Group] = g.Lag
+	}
+	for d.err == nil {
+		if last := p.stats.Load(); last != nil && last.asked.After(asked) || p.stats.CompareAndSwap(last, s) {
+			return
+		}
+	}
+}
+
+// offloadedRow is the id of no consumer group. Its groupLag has the offloaded bytes, which keeps the layout that older nodes read.
+const offloadedRow = math.MaxUint32
+
+type groupLag struct {
+	Group uint32
+	Lag   uint64
+}
+
+// runStats returns partition.Stats, followed by a groupLag for each consumer group.
+func runStats(ctx context.Context, j *queryJob) ([]byte, error) {
+	if !j.part.AwaitStats(ctx) || !j.part.Running() || !j.part.Serves() {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	stats := j.part.Stats()
+	b := appendFixed(nil, stats)
+	for _, g := range j.topic.Groups() {
+		b = appendFixed(b, groupLag{g.ID, j.part.GroupLag(stats, g.ID)})
+	}
+	if offloaded := j.part.OffloadedBytes(); offloaded > 0 {
+		b = appendFixed(b, groupLag{offloadedRow, offloaded})
+	}
+	return b, nil
+}

@@ -1,0 +1,348 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/state/compaction"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// passDelay separates the seal from its pass, so that consumers at the end of the log see every message.
+	passDelay = time.Second
+	// maxPassRetry bounds the backoff after failed passes, each of which may leave records on disk until one succeeds.
+	maxPassRetry = 10 * time.Minute
+	// passSlice is how long a pass works before it pauses for twice as long. Each time it resumes it may delay a request, so shorter slices
+	// raise the p99 latency.
+	passSlice = 20 * time.Millisecond
+)
+
+var errPolicyChanged = errors.New("the topic's compaction settings have changed")
+
+// CompactionStats are the totals of the passes that a node has run as a primary.
+type CompactionStats struct {
+	Passes, Failures        uint64
+	ReadBytes, WrittenBytes uint64
+	DeletedMessages         uint64
+	LastPass                time.Duration
+	Pending                 int // partitions whose pass is running or waiting for its turn
+	Failing                 int // partitions whose last pass failed
+}
+
+// compactor runs the passes of the partitions that this node leads, one at a time. The zero value is ready to use.
+type compactor struct {
+	mu    sync.Mutex
+	turn  chan struct{} // held by the running pass
+	jobs  map[*Partition]*compactionJob
+	stats CompactionStats
+}
+
+// compactionJob is a partition that has a step in progress, or waits to retry one.
+type compactionJob struct {
+	busy    bool
+	backoff time.Duration
+}
+
+// CompactionStats returns the node's totals.
+func (s *Store) CompactionStats() CompactionStats {
+	c := &s.retention.compactor
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	stats := c.stats
+	for _, job := range c.jobs {
+		if job.busy {
+			stats.Pending++
+		}
+		if job.backoff > 0 {
+			stats.Failing++
+		}
+	}
+	return stats
+}
+
+// checkCompaction starts the next step of a partition's compaction, if one is due. It belongs to retentionLoop.
+func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) {
+	if !s.Catalog().Compacts(t) || !part.Leadership().Ready || part.machine.Manifest().End() > 0 { // it waits for the reset
+		return
+	}
+	policy, interval := t.Kafka.Compaction(), uint64(s.cfg.Retention.Interval.Microseconds())
+	if min(policy.SegmentAge, policy.MaxLag, policy.DeleteRetention) < interval || policy.MinLag > 0 && policy.MinLag < interval {
+		s.retention.watched[part] = deletionPending // checked every second
+	}
+	c := &s.retention.compactor
+	c.mu.Lock()
+	running := c.jobs[part] != nil
+	c.mu.Unlock()
+	if running {
+		return
+	}
+	if action, _, err := part.nextCompaction(t); action == compaction.None && err == nil {
+		return
+	}
+	c.mu.Lock()
+	if c.jobs == nil {
+		c.jobs, c.turn = map[*Partition]*compactionJob{}, make(chan struct{}, 1)
+	}
+	job := &compactionJob{busy: true}
+	c.jobs[part] = job
+	c.mu.Unlock()
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	s.spawn(func() { c.run(part, job) })
+}
+
+// nextCompaction returns the step that is due for a partition of t.
+func (p *Partition) nextCompaction(t *metadata.Topic) (compaction.Action, partition.Layout, error) {
+	layout, err := p.machine.Layout()
+	if err != nil {
+		return compaction.None, layout, err
+	}
+	policy, now := p.compactionPolicy(t)
+	action, err := compaction.Decide(policy, layout, now, p.machine.OffsetAtTime)
+	return action, layout, err
+}
+
+// compactionPolicy returns the node time, and the policy of t to apply at that time. The ages that protect messages are extended as far
+// as the clock's cutoff lags.
+func (p *Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compaction, now uint64) {
+	clock := p.store.cfg.Clock
+	policy, now = t.Kafka.Compaction(), clock.Now()
+	extend := func(age uint64) uint64 {
+		if age == 0 {
+			return 0
+		}
+		return max(age, now-min(now, clock.Cutoff(age)))
+	}
+	if p.raft.SpaceLow() {
+		policy.SegmentAge = 0 // the active segment would never fill
+	}
+	policy.DeleteRetention, policy.MinLag = extend(policy.DeleteRetention), extend(policy.MinLag)
+	return policy, now
+}
+
+// run takes the step that is due, and retries it for as long as this node leads the partition.
+func (c *compactor) run(part *Partition, job *compactionJob) {
+	s := part.store
+	defer s.retention.schedule(part)
+	for {
+		err := c.step(part)
+		failed := err != nil && !interrupted(err) && s.ctx.Err() == nil
+		c.mu.Lock()
+		if job.busy = false; failed {
+			c.stats.Failures++
+			job.backoff = min(max(2*job.backoff, cutRetry), maxPassRetry)
+		}
+		c.mu.Unlock()
+		if failed {
+			s.retentionLog.Log(s.cfg.Logger.Warn, "compaction failed", part.labels("error", err, "retry_in", job.backoff)...)
+		}
+		retry := err != nil && c.pause(part, job.backoff)
+		c.mu.Lock()
+		if job.busy = retry; !retry {
+			delete(c.jobs, part)
+		}
+		c.mu.Unlock()
+		if !retry {
+			return
+		}
+	}
+}
+
+// pause waits before a retry. It returns false once this node no longer leads the partition.
+func (*compactor) pause(part *Partition, backoff time.Duration) bool {
+	for left := max(backoff, cutRetry); left > 0; left -= cutRetry {
+		if !clock.Sleep(part.store.ctx, cutRetry) || part.deleted.Load() || !part.Leadership().Ready {
+			return false
+		}
+	}
+	return true
+}
+
+// interrupted reports whether a pass ended because of a failover or a change to its topic, rather than a fault.
+func interrupted(err error) bool {
+	var code wire.ErrorCode
+	return errors.As(err, &code) && (code == wire.ErrTransientNotAccepted || code == wire.ErrTransientNotCommitted) ||
+		errors.Is(err, partition.ErrClosed) || errors.Is(err, segment.ErrClosed) || errors.Is(err, compaction.ErrPurged) ||
+		errors.Is(err, errPolicyChanged) || errors.Is(err, errMetadataBehind)
+}
+
+// step seals the active segment, and runs a pass if one is due.
+func (c *compactor) step(part *Partition) error {
+	s := part.store
+	t, compacts := part.compactedTopic()
+	if !compacts {
+		return nil
+	}
+	action, layout, err := part.nextCompaction(t)
+	if err != nil || action == compaction.None {
+		return err
+	}
+	if cut := compaction.SealCut(layout); cut != nil {
+		if err := s.commitCut(part, cut); err != nil {
+			return partition.StatusOf(err)
+		}
+	}
+	if action == compaction.Seal {
+		return nil
+	}
+	clock.Sleep(s.ctx, passDelay)
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-s.ctx.Done():
+		return s.ctx.Err()
+	}
+	began := time.Now()
+	result, err := part.compact()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stats.ReadBytes += result.Read
+	c.stats.WrittenBytes += result.Written
+	if result.Boundary > 0 {
+		c.stats.Passes++
+		c.stats.LastPass = time.Since(began)
+		c.stats.DeletedMessages += result.Deleted
+	}
+	return err
+}
+
+// compactedTopic returns the partition's topic, and whether that exists and is compacted.
+func (p *Partition) compactedTopic() (*metadata.Topic, bool) {
+	cat := p.store.Catalog()
+	t, _, exists := p.find(cat)
+	return t, exists && cat.Compacts(t)
+}
+
+// compact runs one pass. A node can lead a partition while its metadata is stale, so it first confirms that the topic is still compacted.
+func (p *Partition) compact() (compaction.Result, error) {
+	s := p.store
+	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
+	defer cancel()
+	if !s.SyncMetadata(ctx) {
+		return compaction.Result{}, errMetadataBehind
+	}
+	t, compacts := p.compactedTopic()
+	if !compacts {
+		return compaction.Result{}, errPolicyChanged
+	}
+	account := &s.cfg.Memory[memory.Compaction]
+	host := &passHost{part: p, policy: t.Kafka.Compaction(), term: p.Leadership().Term, account: account, resumed: time.Now()}
+	defer func() { account.Give(host.held) }()
+	policy, now := p.compactionPolicy(t)
+	layout, err := p.machine.Layout()
+	if err != nil {
+		return compaction.Result{}, err
+	}
+	onlyTombstones, err := compaction.OnlyTombstones(policy, layout, now, p.machine.OffsetAtTime)
+	if err != nil {
+		return compaction.Result{}, err
+	}
+	expired := s.cfg.Clock.Cutoff(s.cfg.Retention.Policy(t, t.Partitions[p.ID]).Expiry)
+	result, err := compaction.Run(p.machine, host, compaction.Config{
+		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(account.Size),
+		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow(),
+		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
+	})
+	if result.Scans > 1 {
+		account.Refuse()
+	}
+	return result, err
+}
+
+// passHost implements compaction.Host.
+type passHost struct {
+	part    *Partition
+	policy  metadata.Compaction
+	term    uint64
+	account *memory.Account
+	held    int64
+	pending uint64    // the estimated bytes that are still to be written
+	resumed time.Time // after the last pause
+}
+
+// Hold charges the node's account.
+func (h *passHost) Hold(bytes uint64) {
+	h.held += int64(bytes)
+	h.account.Add(int64(bytes))
+}
+
+// Yield limits a pass to a third of a core, and ends it when it has become pointless.
+func (h *passHost) Yield() error {
+	if worked := time.Since(h.resumed); worked >= passSlice {
+		clock.Sleep(h.part.store.ctx, min(2*worked, time.Second))
+		h.resumed = time.Now()
+	}
+	if t, compacts := h.part.compactedTopic(); !compacts || t.Kafka.Compaction() != h.policy {
+		return errPolicyChanged
+	}
+	if l := h.part.Leadership(); !l.Ready || l.Term != h.term {
+		return wire.ErrTransientNotAccepted
+	}
+	return h.part.store.ctx.Err()
+}
+
+// Repair fetches corrupt records from another replica.
+func (h *passHost) Repair(err error) error {
+	ctx, cancel := context.WithTimeout(h.part.store.ctx, time.Minute)
+	defer cancel()
+	return h.part.raft.Repair(ctx, err)
+}
+
+// Reserve refuses an image that does not fit: the space of the segments that it replaces is freed only afterwards. It may use the part of
+// the node's reserve that is meant for deletions, since it is the only way to free the space of a compacted topic.
+func (h *passHost) Reserve(bytes uint64) error {
+	h.pending = bytes + bytes/4
+	return h.checkSpace(h.pending)
+}
+
+func (h *passHost) checkSpace(bytes uint64) error {
+	if spare, known := h.part.store.cfg.Host.DiskHeadroom(); known && spare < bytes {
+		return fmt.Errorf("not enough disk space: the pass needs %d bytes, and %d are available", bytes, spare)
+	}
+	return nil
+}
+
+// Commit waits for the outcome, which a primary without a quorum reports when it steps down.
+func (h *passHost) Commit(k *partition.Keep) error {
+	if err := h.Yield(); err != nil {
+		return err
+	}
+	size := uint64(k.Size())
+	if err := h.checkSpace(max(size, h.pending)); err != nil { // sends may have taken the space meanwhile
+		return err
+	}
+	h.pending -= min(size, h.pending)
+	ctx, done := h.part.store.ctx, make(chan struct{})
+	k.Done = func(*partition.Keep) { close(done) }
+	if code := h.part.submit(ctx, k, Submit{}); code != 0 {
+		return code
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if k.Err != nil {
+		return partition.StatusOf(k.Err)
+	}
+	return nil
+}
+
+// lacksCompacted reports whether a replica has deleted messages whose newer image it has not applied yet. A reader would take them for
+// expired, and miss keys.
+func (p *Partition) lacksCompacted() bool {
+	if p.Sole() || !p.machine.LacksStart() {
+		return false
+	}
+	_, compacts := p.compactedTopic()
+	return compacts
+}

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Consumer is a single consumer, an external group or a group member on one partition.
+type Consumer struct {
+	Key  Key
+	Part *Partition // nil = this node has no replica; only package route can serve the consumer then
+	Kind wire.ConsumerKind
+	// Owns means that the partition is assigned to the member. Polls is false while it is being revoked.
+	Owns, Polls bool
+
+	topic      *metadata.Topic
+	key        uint32 // of the committed offset
+	name       string // of a named single consumer or external group; points into the request
+	client     wire.U128
+	membership *metadata.Member // nil = the client is not a member
+}
+
+// Consumer resolves a consumer in t, the partition's topic. client is the one whose group membership applies. The partition need not run.
+func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) Consumer {
+	return NewConsumer(p.Key, p, t, who, client)
+}
+
+// NewConsumer is [Partition.Consumer] for a partition whose local replica may be nil.
+func NewConsumer(k Key, local *Partition, t *metadata.Topic, who wire.Consumer, client wire.U128) Consumer {
+	c := Consumer{Key: k, Part: local, Kind: who.Kind, topic: t, client: client}
+	if who.Kind != wire.ConsumerGroup {
+		c.key, _ = who.OffsetKey()
+		c.name, _ = who.ID.Text()
+	} else if g := t.Group(who.ID); g != nil {
+		c.key, c.membership = g.ID, g.Member(client)
+		c.Owns, c.Polls = c.membership.Owns(k.ID)
+	}
+	return c
+}
+
+// Generation returns the member's owner generation; 0 if it is no member or does not own the partition.
+func (c *Consumer) Generation() uint64 {
+	if !c.Owns {
+		return 0
+	}
+	return c.topic.Group(wire.ID(c.key)).OwnerGeneration(c.membership, c.Key.ID)
+}
+
+// EndAt returns the end that the consumer has seen at an offset.
+func (c *Consumer) EndAt(next uint64) End {
+	return End{Key: c.Key, Part: c.Part, next: next, topic: c.topic, member: c.membership, group: c.key}
+}
+
+// beginTurn starts a member's operation on the primary. It returns nil if the member has lost the partition, or has lost and regained it
+// since the owner generation that the request names.
+func (c *Consumer) beginTurn(from Origin, poll bool) *partition.Turn {
+	return c.Part.machine.Begin(c.key, c.client, func() bool {
+		g := c.currentGroup()
+		if g == nil {
+			return false
+		}
+		m := g.Member(c.client)
+		owns, polls := m.Owns(c.Part.ID)
+		return (polls || owns && !poll) && (from.OwnerGeneration == 0 || from.OwnerGeneration == g.OwnerGeneration(m, c.Part.ID))
+	})
+}
+
+// currentGroup returns the consumer group from the latest catalog, or nil if the group or the partition has been deleted.
+func (c *Consumer) currentGroup() *metadata.Group {
+	if t, _, exists := c.Part.find(c.Part.store.Catalog()); exists {
+		return t.Group(wire.ID(c.key))
+	}
+	return nil
+}
+
+// ownersKnown reports whether this node has all the metadata on which an earlier primary can have acted.
+func (p *Partition) ownersKnown() bool {
+	return p.store.meta.Sole() || p.ownersTerm.Load() == p.Leadership().Term
+}
+
+// awaitOwners waits for ownersKnown, once per term. A node that has just started can be elected before its metadata has caught up.
+// It would then serve a member that has lost the partition, and let it overwrite the new owner's offset.
+func (p *Partition) awaitOwners(ctx context.Context) bool {
+	if p.ownersKnown() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, SyncWait)
+	defer cancel()
+	p.AwaitLeadership(ctx)
+	return p.store.syncOwners(ctx, p)
+}
+
+// syncOwners brings the metadata up to date, and records that in those of parts for which this node is the ready leader.
+func (s *Store) syncOwners(ctx context.Context, parts ...*Partition) bool {
+	before := make([]Leadership, len(parts)) // read first: until this node is ready, the previous primary may still serve
+	for i, part := range parts {
+		before[i] = part.Leadership()
+	}
+	if !s.SyncMetadata(ctx) {
+		return false
+	}
+	for i, part := range parts {
+		if before[i].Ready {
+			part.machine.CaughtUp()
+			part.ownersTerm.Store(before[i].Term)
+		}
+	}
+	return true
+}
+
+// SyncNewOwners runs syncOwners for the partitions that this node has begun to lead, and reports whether there were any. This is not left
+// to the first poll: a member that joins until then may have been served by the previous primary, so a revocation waits for its commit.
+func (s *Store) SyncNewOwners(ctx context.Context) bool {
+	if s.meta.Sole() { // see ownersKnown
+		return false
+	}
+	parts := slices.DeleteFunc(s.Running(), func(part *Partition) bool { return part.Follows() || part.ownersKnown() })
+	if len(parts) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, SyncWait)
+		defer cancel()
+		s.syncOwners(ctx, parts...)
+	}
+	return len(parts) > 0
+}

@@ -1,0 +1,86 @@
+package store
+
+import (
+	"context"
+	"iter"
+	"net/netip"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+// startAssignments computes the target assignments that are due, each on a goroutine of its own. The machine limits their number.
+func (c *Coordinator) startAssignments() {
+	for {
+		a := c.machine.NextAssignment()
+		if a == nil || !c.store.spawn(func() { c.computeAssignment(a) }) {
+			return
+		}
+	}
+}
+
+func (c *Coordinator) computeAssignment(a *coordinator.Assignment) {
+	ctx, cancel := context.WithTimeout(c.store.ctx, ReadWait)
+	defer cancel()
+	if !a.NeedsSync || c.store.SyncMetadata(ctx) {
+		a.Compute(c.store.ctx, c.store.groupCatalog())
+	}
+	c.do(func(l *coordinator.Leader) { l.FinishAssignment(a) })
+	for more := true; more; { // other groups get the lock in between
+		more = false
+		c.do(func(l *coordinator.Leader) { more = l.ResumeWaiters(a) })
+	}
+}
+
+// groupCatalog is the catalog as consumer groups see it.
+type groupCatalog struct{ cat *metadata.Catalog }
+
+func (s *Store) groupCatalog() coordinator.Catalog { return groupCatalog{s.Catalog()} }
+
+func (g groupCatalog) Index() uint64 { return g.cat.Index() }
+
+func (g groupCatalog) Names() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for t := range g.cat.Topics() {
+			if !yield(t.Kafka.Name) {
+				return
+			}
+		}
+	}
+}
+
+func (g groupCatalog) Topic(name string) (*coordinator.Topic, int32) {
+	t := g.cat.KafkaTopic(name)
+	if t == nil {
+		return nil, 0
+	}
+	return g.describe(t), int32(len(t.Partitions))
+}
+
+func (g groupCatalog) TopicOf(k coordinator.Key) (*coordinator.Topic, bool) {
+	if t := OffsetTopic(g.cat, k); t != nil {
+		return g.describe(t), k.Incarnation >= t.OffsetsRestarted()
+	}
+	return nil, false
+}
+
+func (g groupCatalog) describe(t *metadata.Topic) *coordinator.Topic {
+	return &coordinator.Topic{ID: g.cat.KafkaTopicID(t), Name: t.Kafka.Name, Created: t.Created, Incarnation: max(t.Created, t.Purged)}
+}
+
+func (g groupCatalog) Reader(user coordinator.User, host string) func(string) bool {
+	return g.authorizer(user, host, metadata.ActionPoll)
+}
+
+func (g groupCatalog) Subscriber(user coordinator.User, host string) func(string) bool {
+	return g.authorizer(user, host, metadata.ActionReadOffsets)
+}
+
+func (g groupCatalog) authorizer(user coordinator.User, host string, action metadata.Action) func(string) bool {
+	address, _ := netip.ParseAddr(strings.TrimPrefix(host, "/")) // the gateway has formatted it
+	who, deleted := metadata.Subject{User: user.ID, Address: address}, g.cat.UserDeleted(user.ID, user.CreatedAt)
+	return func(name string) bool {
+		return !deleted && g.cat.Authorize(who, action, g.cat.KafkaTopicResource(name)).Allowed()
+	}
+}

@@ -1,0 +1,341 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// restartDelay is the pause before a failed start is retried.
+const restartDelay = 5 * time.Second
+
+// errUnassigned ends the start of a replica that the catalog has dropped in the meantime.
+var errUnassigned = errors.New("the replica is no longer assigned to this node")
+
+// node returns the replica ID of this node.
+func (s *Store) node() uint8 { return uint8(s.cfg.Peers.Self() - 1) }
+
+// replica returns the registered replica of a partition or coordinator, or nil. It requires s.mu.
+func (s *Store) replica(id group.ID) *Replica {
+	if part := s.parts[id]; part != nil {
+		return &part.Replica
+	}
+	if c := s.coordinators[id]; c != nil {
+		return &c.Replica
+	}
+	return nil
+}
+
+// awaitCurrentCatalog releases the starts of replicas once the catalog is current: see [Inventory.Current]. By then the peers have also
+// told this node if its directory was replaced.
+func (s *Store) awaitCurrentCatalog() {
+	for !s.trySyncMetadata(s.ctx) {
+		if !clock.Sleep(s.ctx, RetryInterval) {
+			return
+		}
+	}
+	close(s.current)
+	signal(s.wake)
+}
+
+// AwaitFirstSync waits until this node has caught up with the metadata leader once since it started. Before that, its
+// catalog may be older than the one it had when it stopped.
+func (s *Store) AwaitFirstSync(ctx context.Context, limit time.Duration) bool {
+	if s.isCurrent() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	select {
+	case <-s.current:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (s *Store) isCurrent() bool {
+	select {
+	case <-s.current:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *Store) reconcileLoop() {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-s.wake:
+		case <-retry:
+		}
+		if retry = nil; s.reconcile() {
+			retry = time.After(restartDelay)
+		}
+	}
+}
+
+// reconcile executes the result of Diff. It returns true if a failed start is waiting for its retry.
+func (s *Store) reconcile() (retry bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	current := s.isCurrent() // before the catalog is read
+	cat := s.Catalog()       // read under the mutex, so that it contains everything that Partition has added
+	if !cat.Bootstrapped() {
+		return false
+	}
+	s.assign(cat, &s.meta)
+	restart := map[group.ID]bool{}
+	have := Inventory{Node: s.node(), Current: current, Reconciled: s.reconciled, Running: func(id group.ID) (uint64, bool) {
+		if r := s.replica(id); r != nil && !restart[id] {
+			return r.incarnation.Epoch, true
+		}
+		return 0, false
+	}}
+	if current {
+		for r := range s.unreconciled {
+			have.Unreconciled = append(have.Unreconciled, r.incarnation)
+			restart[r.id] = r.Failed() && !time.Now().Before(r.retryAt)
+			if r.Failed() && !restart[r.id] {
+				retry = true
+			} else {
+				delete(s.unreconciled, r)
+			}
+		}
+		s.reconciled = cat
+	}
+	s.execute(cat, Diff(cat, have))
+	if s.releaseSuperseded(cat); !s.swept {
+		s.swept = true
+		s.spawn(func() { s.deleteLeftovers(cat, current) })
+	}
+	return retry
+}
+
+// execute starts, stops and updates replicas. It requires s.mu.
+func (s *Store) execute(cat *metadata.Catalog, actions Actions) {
+	for _, i := range actions.Stop {
+		s.stopReplica(s.replica(i.Group()))
+	}
+	// A shard lists its groups by id, and inserts in constant time only at the end.
+	slices.SortFunc(actions.Start, byGroup)
+	for _, i := range actions.Start {
+		if i.IsPartition() {
+			s.addPartition(cat, i.GroupRef)
+		} else {
+			s.addCoordinator(cat, i.GroupRef)
+		}
+		// Later changes of its topic are compared anyway. Otherwise each new topic would cost a visit of all queued starts.
+		delete(s.unreconciled, s.replica(i.Group()))
+	}
+	for _, i := range actions.Changed {
+		s.assign(cat, s.replica(i.Group()))
+		if part := s.parts[i.Group()]; part != nil {
+			s.retention.schedule(part)
+		}
+	}
+}
+
+// register prepares the start of a replica. It returns false if cat assigns none to this node. It requires s.mu.
+func (s *Store) register(r *Replica, cat *metadata.Catalog, ref metadata.GroupRef) bool {
+	i, mp, assigned := IncarnationOf(cat, ref, s.node())
+	if assigned {
+		r.store, r.id, r.incarnation, r.startsAlone = s, ref.Group(), i, len(mp.Holders()) == 1
+		r.started, r.removed = make(chan struct{}), make(chan struct{})
+		if previous := s.stopping[r.id]; previous != nil {
+			r.predecessor = previous.removed
+		}
+		s.unreconciled[r] = struct{}{}
+	}
+	return assigned
+}
+
+// addPartition registers a partition and queues its start. It returns nil if cat does not assign it to this node. It requires s.mu.
+func (s *Store) addPartition(cat *metadata.Catalog, ref metadata.GroupRef) *Partition {
+	part := &Partition{Key: Key{ref.Stream, ref.Topic, ref.Partition, ref.Created}, urgent: make(chan struct{})}
+	if !s.register(&part.Replica, cat, ref) {
+		return nil
+	}
+	t, mp, _ := part.find(cat)
+	part.start = func() { s.startPartition(part, t.Config, mp) }
+	s.parts[part.id] = part
+	s.enqueueStart(&s.background, part)
+	return part
+}
+
+// startGroup starts the raft group of a registered replica. configure adds what does not follow from the placement.
+func (s *Store) startGroup(r *Replica, urgent <-chan struct{}, configure func(*replica.GroupConfig)) error {
+	if !s.await(s.current) || r.predecessor != nil && !s.await(r.predecessor) {
+		return s.ctx.Err()
+	}
+	if err := s.buildRecovered(r.incarnation); err != nil { // on no worker: it reads the whole log
+		return err
+	}
+	return s.runOnWorker(urgent, func() (err error) {
+		cat := s.Catalog() // the one that registered the replica may not have been current
+		i, mp, assigned := IncarnationOf(cat, r.incarnation.GroupRef, s.node())
+		if !assigned || i != r.incarnation {
+			return errUnassigned
+		}
+		cfg := i.GroupConfig(cat, mp)
+		cfg.Dir, cfg.Preferred = s.dirOf(i), s.initialLeader(mp) == s.cfg.Peers.Self()
+		configure(&cfg)
+		if err := s.prepareDir(&cfg, i); err != nil {
+			return err
+		}
+		r.raft, err = s.cfg.Host.StartGroup(s.ctx, cfg)
+		return err
+	})
+}
+
+// await waits until a channel is closed. It returns false if the store closes first.
+func (s *Store) await(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	case <-s.ctx.Done():
+		return false
+	}
+}
+
+// completeStart publishes the outcome of a start. After a failure it stops the group, so that the retry begins from scratch.
+func (s *Store) completeStart(r *Replica, err error, failure string, labels []any) {
+	if r.err = err; err != nil && s.ctx.Err() == nil {
+		if !errors.Is(err, errUnassigned) {
+			s.startLog.Log(s.cfg.Logger.Error, failure, append(labels, "error", err)...)
+		}
+		if r.raft != nil {
+			if err := s.runOnWorker(nil, func() error { return s.cfg.Host.StopGroup(s.ctx, r.id, false) }); err != nil {
+				s.cfg.Logger.Warn("replica could not be stopped", append(labels, "error", err)...)
+			}
+		}
+		r.retryAt = time.Now().Add(restartDelay)
+		defer signal(s.wake) // after the failure has become visible
+	}
+	close(r.started)
+	if err == nil && r.Leadership().Ready {
+		s.cfg.Host.SignalLeadership() // again: Led omitted the replica when it won its election, because it was still starting
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil && s.replica(r.id) == r {
+		s.unreconciled[r] = struct{}{}
+	}
+	s.assign(s.Catalog(), r) // reconcile has skipped the changes during the start
+}
+
+func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
+	part.machine = partition.New(partition.Config{
+		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First, Mirrored: mp.Mirrored,
+		Clients: s.cfg.Clients, OffsetKeys: s.cfg.OffsetKeys, Position: s.cfg.Metadata.Applied, Keys: s.cfg.Keys, ReadCache: s.readCache,
+		Remote: s.tierCache, Group: part.Group(), Unused: unusedOffsets(mp),
+		HasSession: func(client wire.U128) bool {
+			_, ok := s.cfg.Metadata.Session(client)
+			return ok
+		},
+		OnMissingKey: func(key record.KeyID) {
+			s.keyLog.Log(s.cfg.Logger.Error, "cannot decrypt messages: their key is not in encryption.key", part.labels("key", key.String())...)
+		},
+		OnDedupFull: func() {
+			s.crowdedLog.Log(s.cfg.Logger.Warn, "partition is rejecting new clients: partition.dedup_clients_max reached", part.labels()...)
+		},
+		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher, Shares: shareHost{part},
+		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker,
+		OnSuperseded: func() { signal(s.superseded) },
+		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
+
+		RetainsProducers: func() bool { return s.Catalog().Supports(metadata.RetainedProducers) },
+	})
+	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
+		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.labels()
+		c.Persisted, c.PersistControl = cfg.Durability == wire.DurabilityPersisted, cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
+		if s.Bucket() != nil {
+			c.Archive = part.copyFromObject
+		}
+	})
+	if err == nil && part.raft.Mover().Members().Sole() { // a larger group may have no leader for a long time
+		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
+		err = part.raft.WaitReady(ctx)
+		cancel()
+		if _, broken := errors.AsType[*partition.InvariantError](err); broken {
+			err = nil // the group has logged why it is fenced; its messages can be read, and a retry would fail again
+		}
+	}
+	s.completeStart(&part.Replica, err, "partition could not be started", part.labels())
+	s.retention.schedule(part) // checks that were scheduled during the start have been ignored
+}
+
+// initialLeader returns the first of the fittest live members from the preferred one on, so that a new partition need not wait for an
+// election timeout.
+func (s *Store) initialLeader(mp metadata.Partition) (best uint64) {
+	at := max(0, slices.Index(mp.Members, mp.Preferred))
+	for i := range mp.Members {
+		id := cluster.NodeID(mp.Members[(at+i)%len(mp.Members)])
+		if (id == s.cfg.Peers.Self() || s.cfg.Peers.Alive(id)) && (best == 0 || s.Condition(id).FitterThan(s.Condition(best))) {
+			best = id
+		}
+	}
+	return cmp.Or(best, cluster.NodeID(mp.Preferred))
+}
+
+// stopReplica unregisters a replica that the catalog has dropped, and has it deleted. It requires s.mu.
+func (s *Store) stopReplica(r *Replica) {
+	r.deleted.Store(true)
+	part := s.parts[r.id]
+	delete(s.parts, r.id)
+	delete(s.coordinators, r.id)
+	delete(s.unreconciled, r)
+	delete(s.moving, r.id)
+	s.stopping[r.id] = r
+	s.spawn(func() {
+		if part != nil {
+			part.notifyWatcher()
+		}
+		if s.deleteReplica(r); part != nil {
+			shareHost{part}.SetProgressBytes(0)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if close(r.removed); s.stopping[r.id] == r {
+			delete(s.stopping, r.id)
+		}
+	})
+}
+
+// deleteReplica stops a replica and removes its files and votes. What it cannot remove is deleted when the node next starts.
+func (s *Store) deleteReplica(r *Replica) {
+	if !s.await(r.started) { // before taking a worker: the start may need one
+		return
+	}
+	dir := s.dirOf(r.incarnation)
+	err := s.runOnWorker(nil, func() error {
+		if r.err == nil {
+			if err := s.cfg.Host.StopGroup(s.ctx, r.id, !r.incarnation.Superseded(s.Catalog())); err != nil {
+				return err
+			}
+		}
+		if s.keepSuperseded(r.incarnation) {
+			return nil
+		}
+		return s.removeDir(dir)
+	})
+	if err == nil {
+		s.forget(r.id)
+	} else if s.ctx.Err() == nil {
+		s.cfg.Logger.Warn("files of a deleted replica could not be removed", "dir", dir, "error", err)
+	}
+}

@@ -1,0 +1,154 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Partition is this node's replica of a partition. Its operations require it to be Running, unless they say otherwise.
+type Partition struct {
+	Replica
+	Key
+
+	machine *partition.Replica // set before started is closed
+
+	start      func()        // nil once a goroutine has claimed it; guarded by Store.mu
+	urgent     chan struct{} // closed by PrioritizeStart
+	urgentOnce sync.Once
+
+	watcher       atomic.Pointer[func(*Partition)]
+	tiering       atomic.Pointer[tierState] // nil until it is needed
+	subscriptions subscriptions
+	queues        partitionQueues
+	readIndex     readIndexBatch
+	fresh         freshness
+	times         recordTimes
+	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
+	cutting       atomic.Bool   // retention has a cut in progress
+	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
+	disbanded     uint64        // Catalog.LastGroupDeletion at the last DeleteOrphanedOffsets
+	sourceStart   atomic.Uint64 // see SetSourceStart
+	measured      uint64        // the applied index at the last check of the topic's size limit; belongs to retentionLoop
+	caughtUp      bool          // the last result of CaughtUp
+}
+
+// labels returns the partition's log attributes, followed by more.
+func (p *Partition) labels(more ...any) []any {
+	return append([]any{"stream", p.Stream, "topic", p.Topic, "partition", p.ID}, more...)
+}
+
+// AwaitStart waits until the partition is running, for at most limit.
+func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
+	if p.Running() {
+		return true
+	}
+	p.PrioritizeStart()
+	select {
+	case <-p.started:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	return p.Running()
+}
+
+// Send submits a verified batch. It is the only way in which messages enter a partition. If the status is 0, s.Done gets the outcome.
+func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wire.ErrorCode {
+	if how.Grant.Number != 0 {
+		s.Grant, s.Sequence = how.Grant, how.Sequence
+	}
+	if !p.store.supports(s.Batch) || s.Grant.Number != 0 && !p.store.Catalog().Supports(metadata.Transactions) {
+		return wire.ErrTransientNotAccepted // until all nodes are upgraded
+	}
+	return p.submit(ctx, s, how)
+}
+
+// SendOutcome describes a send that has been committed.
+func (k Key) SendOutcome(s *partition.Send) Outcome {
+	sent := wire.SendConfirmation{StreamID: k.Stream, TopicID: k.Topic, PartitionID: k.ID, BaseOffset: s.BaseOffset}
+	return Outcome{Term: s.Term, Index: s.Index, Timestamp: s.Timestamp, Receipt: s.Receipt, Sent: sent}
+}
+
+// StatusOf returns the status for the error of a send or an offset write.
+func (p *Partition) StatusOf(err error) wire.ErrorCode {
+	if errors.Is(err, partition.ErrTooOld) && p.store.Catalog().Supports(metadata.TooOldStatus) {
+		return command.ErrRequestTooOld
+	}
+	return partition.StatusOf(err)
+}
+
+// Flush waits until the log is on this node's disk up to index.
+func (p *Partition) Flush(ctx context.Context, index uint64) wire.ErrorCode {
+	switch err := p.raft.Flush(ctx, index); {
+	case err == nil:
+		return 0
+	case errors.Is(err, segment.ErrSyncFailed):
+		return wire.ErrCannotSyncFile
+	}
+	return wire.ErrTransientNotAccepted
+}
+
+// Watch has *notify called once when there may be more to read. It must not block. It replaces the previous watcher; nil cancels.
+// Check [End.Passed] afterwards, since earlier commits are not reported.
+func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
+
+func (p *Partition) notifyWatcher() {
+	p.subscriptions.notify()
+	for _, q := range p.queues.all() {
+		q.recheck()
+	}
+	if p.watcher.Load() == nil {
+		return
+	}
+	if notify := p.watcher.Swap(nil); notify != nil {
+		(*notify)(p)
+	}
+}
+
+// End is the end of a partition as a poll saw it, with the metadata that the poll relied on.
+type End struct {
+	Key  Key
+	Part *Partition // nil = another node was read
+
+	next   uint64
+	level  partition.Isolation // which end next is
+	topic  *metadata.Topic
+	member *metadata.Member // nil for a single consumer
+	group  uint32           // of the member
+
+	loading *tier.Pending // what the read waits for, if its messages are offloaded
+}
+
+// Next returns the first offset that the reader could not get. ok is false for the zero value.
+func (e End) Next() (offset uint64, ok bool) { return e.next, e.topic != nil }
+
+// Changed reports whether cat may change the poll's result, for example because the topic was deleted or the partition reassigned.
+// It ignores other members and groups: otherwise every join and leave would wake all consumers of the topic.
+func (e End) Changed(cat *metadata.Catalog) bool {
+	_, t := cat.Topic(wire.ID(e.Key.Stream), wire.ID(e.Key.Topic))
+	switch {
+	case t == e.topic:
+		return false
+	case !t.SameStorage(e.topic), t.Name != e.topic.Name:
+		return true
+	case e.member == nil:
+		return false
+	}
+	g := t.Group(wire.ID(e.group))
+	return g == nil || !slices.Contains(g.Members, e.member) // a member is replaced when its assignment changes
+}
+
+// Passed reports whether repeating the poll may give a different result. Only the primary knows whether a remote end has moved.
+func (e End) Passed(cat *metadata.Catalog) bool {
+	return e.Part != nil && (e.Part.machine.Ends().Of(e.level) != e.next || !e.Part.Serves() || e.loading.Ended()) || e.Changed(cat)
+}

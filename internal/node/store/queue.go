@@ -1,0 +1,163 @@
+package store
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Queue serves one queue on a partition's primary. It is closed when its lease ends or the queue is deleted, so callers get it from
+// [Partition.Queue] for each request. Its methods may be called from any goroutine.
+type Queue struct {
+	Part *Partition
+
+	name        string
+	owner       metadata.Actor // whose share of the memory it uses
+	lease       partition.ShareLease
+	incarnation uint64          // of its receipts
+	ctx         context.Context // ends when it is closed
+	cancel      context.CancelFunc
+	// reading has capacity 1. It serializes acquisitions, which would otherwise all read the same messages.
+	reading chan struct{}
+
+	// mu is taken with enter and released with leave. It is never held during I/O, because the group's goroutine takes it too.
+	mu          sync.Mutex
+	closed      error
+	catalog     *metadata.Catalog // that config is from
+	config      share.Config
+	dispatcher  *share.Dispatcher
+	now         uint64 // monotonic µs, at enter
+	charged     int64  // to the memory account
+	timer       *time.Timer
+	timerAt     uint64
+	waiters     waitList
+	loading     *tier.Pending // of the next messages
+	pausedUntil uint64        // while the object store is unavailable
+	readError   error         // of the last read
+	oldest      datedOffset
+
+	writing, nextWrite *queueWrite // in flight, and for the changes since it began; nil = none
+	overdue            Commit      // a delivery has given up on it; none starts until it ends, so workers turn to other partitions
+	sendingDead        bool
+	deadLetterError    error
+}
+
+// Name returns the name of the queue.
+func (q *Queue) Name() string { return q.name }
+
+// enter locks the queue and brings the dispatcher up to date. If the queue is closed, it returns the cause and does not lock.
+func (q *Queue) enter() error {
+	q.mu.Lock()
+	if q.closed == nil {
+		if err := q.refresh(); err != nil {
+			q.close(err)
+		}
+	}
+	err := q.closed
+	if err != nil {
+		q.mu.Unlock()
+	}
+	return err
+}
+
+func (q *Queue) refresh() error {
+	s := q.Part.store
+	if cat := s.Catalog(); cat != q.catalog {
+		_, queue := q.Part.FindQueue(cat, q.lease.Queue)
+		if queue == nil {
+			return q.Part.missingQueue(cat, q.lease.Queue)
+		}
+		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
+	}
+	bounds, ok := q.Part.machine.ShareBounds(q.lease)
+	if !ok || q.Part.Deleted() || s.ctx.Err() != nil {
+		return wire.ErrTransientNotAccepted
+	}
+	// In a cluster the catalog can be stale, so only discardDead may conclude that there is no dead-letter topic.
+	q.config.DeadLetters = q.config.DeadLetters || !s.meta.Sole()
+	q.config.Window = q.allowedWindow()
+	q.now = microseconds(s.cfg.Clock.Mono())
+	q.dispatcher.Configure(q.config)
+	q.dispatcher.Advance(q.now, bounds)
+	return nil
+}
+
+// leave starts the work that the dispatcher's state calls for, and unlocks the queue.
+func (q *Queue) leave() {
+	defer q.logSkipped(q.dispatcher.TakeSkipped())
+	defer q.mu.Unlock()
+	q.commitChanges()
+	if q.dispatcher.HasDead() && !q.sendingDead {
+		q.sendingDead = q.Part.store.queues.spawn(q.sendDeadLetters)
+	}
+	if q.waiters.Len() > 0 && q.available() {
+		if q.waiters.wakeOne(q.now); q.waiters.Len() > 0 {
+			q.schedule(q.waiters.wokenUntil)
+		}
+	}
+	if q.now < q.pausedUntil {
+		q.schedule(q.pausedUntil)
+	}
+	if at, ok := q.dispatcher.NextDue(); ok {
+		q.schedule(at)
+	}
+	q.charge(queueBytes + int64(q.dispatcher.Bytes()))
+}
+
+// update runs f between enter and leave.
+func (q *Queue) update(f func(*share.Dispatcher)) error {
+	if err := q.enter(); err != nil {
+		return err
+	}
+	defer q.leave()
+	f(q.dispatcher)
+	return nil
+}
+
+// recheck reacts to a change of the time, the log, the leadership or the catalog.
+func (q *Queue) recheck() {
+	if q.enter() == nil {
+		q.leave()
+	}
+}
+
+func (q *Queue) available() bool {
+	paused := q.now < q.pausedUntil || q.loading != nil && !q.loading.Ended() || q.overdue.pending() || q.suspended()
+	return !paused && q.dispatcher.Available()
+}
+
+// schedule has the queue rechecked at a time, or earlier.
+func (q *Queue) schedule(at uint64) {
+	if q.timerAt != 0 && q.timerAt <= at {
+		return
+	}
+	wait := time.Duration(at-min(at, q.now)) * time.Microsecond
+	if q.timerAt = at; q.timer != nil {
+		q.timer.Reset(wait)
+		return
+	}
+	q.timer = time.AfterFunc(wait, func() { _ = q.update(func(*share.Dispatcher) { q.timerAt = 0 }) })
+}
+
+// close requires q.mu. Changes that have not been logged are lost, as in a failover.
+func (q *Queue) close(cause error) {
+	q.closed, q.catalog = cause, nil
+	q.cancel()
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+	if q.nextWrite != nil {
+		q.nextWrite.complete(wire.ErrTransientNotAccepted)
+	}
+	q.charge(0)
+	q.Part.store.queues.remove(q)
+	q.waiters.wakeAll()
+}
+
+func microseconds(d time.Duration) uint64 { return uint64(d.Microseconds()) }

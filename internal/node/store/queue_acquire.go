@@ -1,0 +1,250 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// maxQueueReads limits the reads of one acquisition, and with that the time for which it delays others.
+	maxQueueReads = 512
+	// keysPerRead is how many messages of an ordered queue are indexed at a time.
+	keysPerRead = 512
+	// maxIdleScans is how many reads of keys in a row may delay messages that are locked already. The backlog of a hot key has no limit.
+	maxIdleScans = 8
+	// loadDelay postpones old messages that are being loaded from the object store, and unreadableDelay those whose read has failed.
+	loadDelay       = 50 * time.Millisecond
+	unreadableDelay = time.Second
+)
+
+// GatherWait is how long a request that has locked messages waits for further partitions. Its locks are running out meanwhile.
+const GatherWait = 250 * time.Millisecond
+
+// Acquire asks a queue for messages.
+type Acquire struct {
+	Token    uint64 // from [Store.NewToken]; 0 = a new one
+	Count    uint32
+	MaxBytes int // at most ShortPoll, which is also the default; only a first batch exceeds it
+	// Kafka selects Kafka's record batches, and WholeBatches then exceeds Count up to the end of one.
+	Kafka, WholeBatches bool
+	Budget              *Budget
+}
+
+// Acquired has the messages that were locked. They count against the budget until Release, but stay valid after it.
+type Acquired struct {
+	wire.DeliveredPartition
+
+	Count uint32
+	// Alone means that the message is on its last delivery or isolated, so the reply should have no others.
+	Alone bool
+
+	res Reservation
+}
+
+// Release returns the memory to the budget, and empties the result. The locks stay.
+func (a *Acquired) Release() {
+	if a.res.budget != nil {
+		a.res.Cancel()
+	}
+	*a = Acquired{}
+}
+
+// Acquire locks and returns the lowest messages that can be delivered. It does not wait for messages, and after an error none is locked.
+// The caller counts the result as delivered.
+func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error {
+	out.Release()
+	var available bool
+	err := q.update(func(*share.Dispatcher) {
+		if available = q.available(); !available {
+			q.waiters.woken = nil
+		}
+	})
+	if !available || want.Count == 0 {
+		return err
+	}
+	a := acquisition{q: q, maxBytes: min(cmp.Or(max(want.MaxBytes, 0), ShortPoll), ShortPoll)}
+	if a.Delivery = (share.Delivery{Token: want.Token, Limit: want.Count, WholeBatches: want.WholeBatches}); a.Token == 0 {
+		a.Token = q.newToken()
+	}
+	if want.Kafka {
+		a.form, a.Session = reader.AsStored, true
+	}
+	readErr := a.run(ctx, want.Budget)
+	var commit Commit
+	var lock time.Duration
+	if err := q.update(func(*share.Dispatcher) {
+		q.waiters.woken, commit, lock = nil, q.commitChanges(), time.Duration(q.config.LockDuration)*time.Microsecond
+	}); err != nil || a.Count == 0 {
+		return cmp.Or(err, readErr)
+	}
+	out.ID, out.Incarnation, out.Token, out.Ranges, out.Records = q.Part.ID, q.incarnation, a.Token, a.Ranges, a.records
+	out.Count, out.Alone, out.Isolate, out.res = a.Count, a.Alone, a.Isolate, Reservation{cap(a.records), want.Budget}
+	want.Budget.add(int64(out.res.Bytes))
+	// A lock that expired during the wait would count as a failed delivery, although no worker has seen the message.
+	if a.NeedsCommit && commit.waitUpTo(ctx, min(CommitWait, lock*3/4)) != nil {
+		_ = q.update(func(*share.Dispatcher) { q.overdue = commit }) // a closed queue delivers nothing
+		q.Return(out)
+		out.Release()
+		return wire.ErrTransientNotAccepted
+	}
+	return nil
+}
+
+// acquisition is one call of Acquire.
+type acquisition struct {
+	share.Delivery
+
+	q        *Queue
+	form     reader.Form
+	maxBytes int
+	reader   *queueReader
+	records  []byte
+	scans    int  // since the last read of messages
+	full     bool // it takes no more messages
+}
+
+func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, ReadWait)
+	defer cancel()
+	if a.reader, err = a.q.Part.newQueueReader(ctx, budget, a.maxBytes); err != nil {
+		return err
+	}
+	defer a.reader.close()
+	select {
+	case a.q.reading <- struct{}{}:
+		defer func() { <-a.q.reading }()
+	case <-ctx.Done():
+		return wire.ErrTransientNotAccepted
+	}
+	for reads := 0; reads < maxQueueReads && !a.Complete() && !a.full && ctx.Err() == nil; reads++ {
+		var next share.Span
+		var scan bool
+		if err := a.q.update(func(d *share.Dispatcher) { next, scan = d.Next(&a.Delivery) }); next.Len() == 0 {
+			return err
+		}
+		if scan {
+			err = a.indexKeys(ctx, next.Head(keysPerRead))
+			a.scans++
+			a.full = a.Count > 0 && a.scans >= maxIdleScans || a.q.suspended()
+		} else {
+			a.scans, err = 0, a.lockMessages(ctx, next)
+		}
+		if err != nil {
+			if postponed, err := a.q.handleReadError(err, next, scan); !postponed {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// applyRead passes the result of the last read to the dispatcher.
+func (a *acquisition) applyRead(apply func(*share.Dispatcher)) error {
+	return a.q.update(func(d *share.Dispatcher) {
+		a.q.readError = nil
+		for _, s := range a.reader.absent {
+			d.Skip(s)
+		}
+		apply(d)
+	})
+}
+
+func (a *acquisition) indexKeys(ctx context.Context, s share.Span) error {
+	if err := a.reader.read(ctx, s, reader.AsMessages, a.maxBytes); err != nil {
+		return err
+	}
+	keys := make([]share.Key, 0, a.reader.result.Count)
+	for _, b := range a.reader.batches {
+		for m := range wire.Batch(b.Data).Messages() {
+			key := kafkarecord.Decode(&m).Key
+			keys = append(keys, share.Key{Offset: m.Offset, Hash: xxh3.Hash(key), Present: key != nil})
+		}
+	}
+	return a.applyRead(func(d *share.Dispatcher) { d.Index(share.Span{From: s.From, To: a.reader.result.Next}, keys) })
+}
+
+func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
+	space := a.maxBytes - len(a.records)
+	if err := a.reader.read(ctx, s, a.form, space); err != nil {
+		return err
+	}
+	if a.full = a.Count > 0 && a.reader.result.Bytes > space; a.full {
+		return nil
+	}
+	batches := a.reader.batches
+	if err := a.applyRead(func(d *share.Dispatcher) {
+		if a.q.suspended() { // its locks may have been logged already
+			batches, a.full = nil, true
+		}
+		for i := range batches {
+			batches[i].Span = d.Lock(&a.Delivery, batches[i].Span)
+		}
+	}); err != nil {
+		return err
+	}
+	if len(batches) > 1 {
+		a.records = slices.Grow(a.records, a.reader.result.Bytes)
+	}
+	for _, b := range batches {
+		a.appendLocked(b)
+	}
+	a.full = a.full || len(a.records) >= a.maxBytes
+	return nil
+}
+
+// appendLocked adds a batch whose span has been narrowed to the locked messages.
+func (a *acquisition) appendLocked(b spannedBatch) {
+	switch {
+	case b.Len() == 0:
+	case a.form == reader.AsMessages:
+		a.records = append(a.records, b.Data...)
+	case record.IsPacked(b.Data):
+		a.records = append(a.records, b.Data[record.HeaderSize:]...)
+	default:
+		if b.Len() < uint64(record.MessageCount(b.Data)) {
+			whole := wire.Batch(b.Data) // shared with the log, so wire.Slice must not be used
+			r, _ := whole.Range(b.From, uint32(b.Len()), 0)
+			b.Data = slices.Clone(whole[r.Start-wire.BatchHeaderSize : r.End])
+			whole.PutSliceHeader(b.Data, r)
+		}
+		a.records = appendConverted(a.records, b.Record)
+	}
+}
+
+// handleReadError postpones the messages of a failed read if that lets later ones be delivered. Otherwise it returns the status of
+// the acquisition, which is nil while it waits for the object store. Messages whose keys are unknown cannot be postponed.
+func (q *Queue) handleReadError(cause error, s share.Span, scan bool) (postponed bool, status error) {
+	if code, ok := errors.AsType[wire.ErrorCode](cause); ok && (code == wire.ErrTransientNotAccepted || code == wire.ErrQueueNotFound) {
+		return false, cause
+	}
+	pending, loading := errors.AsType[*tier.Pending](cause)
+	delay := loadDelay
+	if !loading {
+		delay, status = unreadableDelay, q.Part.readError(cause)
+	}
+	err := q.update(func(d *share.Dispatcher) {
+		if !loading {
+			q.readError = cause
+		}
+		switch postponed = !scan && d.Postpone(s, microseconds(delay)); {
+		case postponed:
+		case loading:
+			q.loading = pending
+		case errors.Is(status, ErrStoreUnavailable):
+			q.pausedUntil, status = q.now+microseconds(delay), nil
+		}
+	})
+	return postponed, cmp.Or(err, status)
+}

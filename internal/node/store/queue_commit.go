@@ -1,0 +1,123 @@
+package store
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// maxOutcomes limits the outcomes of one record.
+const maxOutcomes = 2048
+
+// Commit stands for changes of a queue that are on their way to the log. The zero value has none.
+type Commit struct{ write *queueWrite }
+
+// queueWrite logs the changes of all requests that arrived during the previous write (group commit).
+type queueWrite struct {
+	done chan struct{}
+	err  error // set before done is closed
+}
+
+func (w *queueWrite) complete(err error) {
+	w.err = err
+	close(w.done)
+}
+
+func (c Commit) pending() bool {
+	if c.write == nil {
+		return false
+	}
+	select {
+	case <-c.write.done:
+		return false
+	default:
+		return true
+	}
+}
+
+// Wait returns nil once the changes are committed, for which it waits at most CommitWait. Its error is status 57 or 58.
+func (c Commit) Wait(ctx context.Context) error { return c.waitUpTo(ctx, CommitWait) }
+
+func (c Commit) waitUpTo(ctx context.Context, limit time.Duration) error {
+	if c.write == nil {
+		return nil
+	}
+	timeout := time.NewTimer(limit)
+	defer timeout.Stop()
+	select {
+	case <-c.write.done:
+		return c.write.err
+	case <-ctx.Done():
+	case <-timeout.C:
+	}
+	return wire.ErrTransientNotCommitted
+}
+
+// commitChanges returns the commit of all changes so far, also those of other requests: a repeated accept changes nothing, but must
+// not succeed before the first. It requires q.mu.
+func (q *Queue) commitChanges() Commit {
+	if !q.dispatcher.Dirty() {
+		return Commit{q.writing}
+	}
+	if q.nextWrite == nil {
+		if q.nextWrite = (&queueWrite{done: make(chan struct{})}); q.writing == nil {
+			q.Part.store.queues.spawn(q.writeOutcomes) // fails only when the store closes, and with it the queue
+		}
+	}
+	return Commit{q.nextWrite}
+}
+
+// writeOutcomes logs changes until there are none. Only one runs at a time, which keeps the outcomes in order.
+func (q *Queue) writeOutcomes() {
+	var outcomes []share.Outcome
+	for {
+		var w *queueWrite
+		if q.update(func(d *share.Dispatcher) {
+			w, q.writing, q.nextWrite = q.nextWrite, q.nextWrite, nil
+			if w != nil {
+				outcomes = d.TakeOutcomes(outcomes[:0], q.Part.store.cfg.Clock.Now())
+			}
+		}) != nil || w == nil {
+			return
+		}
+		if w.complete(q.logOutcomes(outcomes)); w.err != nil {
+			return
+		}
+	}
+}
+
+// logOutcomes fails only when the queue is closed: the dispatcher cannot undo the outcomes, and applying them twice is harmless.
+func (q *Queue) logOutcomes(outcomes []share.Outcome) error {
+	for chunk := range slices.Chunk(outcomes, maxOutcomes) {
+		w := partition.ShareWrite{Op: partition.ShareOutcomes, ShareLease: q.lease, Outcomes: chunk}
+		for pause := RetryInterval; q.Part.commitShare(q.Part.store.ctx, w) != nil; pause = min(2*pause, time.Second) {
+			if q.recheck(); !clock.Sleep(q.ctx, pause) {
+				return wire.ErrTransientNotCommitted
+			}
+		}
+	}
+	return nil
+}
+
+// commitShare waits until a write has been applied. Its error is a status.
+func (p *Partition) commitShare(ctx context.Context, w partition.ShareWrite) error {
+	done := make(chan error, 1)
+	w.Done = func(err error) { done <- err }
+	if code := p.submit(ctx, &w, Submit{Inline: true}); code != 0 {
+		return code
+	}
+	select {
+	case err := <-done:
+		if err != nil {
+			return partition.StatusOf(err)
+		}
+		return nil
+	case <-ctx.Done():
+		return wire.ErrTransientNotCommitted
+	}
+}

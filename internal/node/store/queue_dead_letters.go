@@ -1,0 +1,154 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// maxDeadLetters and deadLetterBytes limit one send. A single message may be larger.
+	maxDeadLetters  = 256
+	deadLetterBytes = 256 << 10
+	// The pause after a failed send doubles from the first to the second.
+	minDeadLetterPause, maxDeadLetterPause = 100 * time.Millisecond, 5 * time.Second
+)
+
+var errNoRouter = errors.New("the node is starting")
+
+// DeadLetter is a message that a queue has rejected.
+type DeadLetter struct {
+	wire.MessageView
+
+	Deliveries uint32
+	Reason     string // empty if it is unknown, as after a failover
+}
+
+// sendDeadLetters runs while the queue has dead messages. They are finished only after their send, so a failover can duplicate them.
+func (q *Queue) sendDeadLetters() {
+	s := q.Part.store
+	for pause := minDeadLetterPause; ; {
+		var dead []share.DeadRange
+		var rejection Commit
+		finish, limit := q.sendDead, uint64(maxDeadLetters)
+		if _, queue := q.Part.FindQueue(s.Catalog(), q.lease.Queue); queue != nil && queue.Settings.DeadLetterTopic == "" {
+			finish, limit = q.discardDead, share.MaxWindow
+		}
+		if q.update(func(d *share.Dispatcher) {
+			dead, rejection = d.Dead(limit), q.commitChanges()
+			q.sendingDead = len(dead) > 0
+		}) != nil || len(dead) == 0 {
+			return
+		}
+		err := rejection.Wait(q.ctx) // or the next primary could deliver a message that has a dead letter
+		if err == nil {
+			err = finish(dead)
+		}
+		if err == nil {
+			pause = minDeadLetterPause
+			continue
+		}
+		if q.update(func(d *share.Dispatcher) {
+			q.deadLetterError = err
+			d.Counters.DeadLetterFailures++
+		}) != nil {
+			return
+		}
+		s.queueLog.Log(s.cfg.Logger.Warn, "cannot send dead letters", q.Part.labels("queue", q.name, "error", err)...)
+		clock.Sleep(q.ctx, pause)
+		pause = min(2*pause, maxDeadLetterPause)
+	}
+}
+
+// discardDead finishes dead messages if the current catalog confirms that the queue has no dead-letter topic.
+func (q *Queue) discardDead(dead []share.DeadRange) error {
+	switch _, queue, err := q.Part.confirmQueue(q.ctx, q.lease.Queue); {
+	case err != nil:
+		return fmt.Errorf("this node's metadata may be stale: %w", err)
+	case queue.Settings.DeadLetterTopic != "":
+		return nil
+	}
+	q.logSkipped(dead)
+	return q.update(func(d *share.Dispatcher) {
+		q.deadLetterError = nil
+		for _, r := range dead {
+			d.Counters.Discarded += d.FinishDead(r.Span)
+		}
+	})
+}
+
+// logSkipped reports rejected messages that get no dead letter.
+func (q *Queue) logSkipped(skipped []share.DeadRange) {
+	s := q.Part.store
+	for _, r := range skipped {
+		s.skippedLog.Log(s.cfg.Logger.Warn, "skipped rejected messages: the queue has no dead-letter topic",
+			q.Part.labels("queue", q.name, "offset", r.From, "count", r.Len(), "deliveries", r.Deliveries, "reason", r.Reason)...)
+	}
+}
+
+// sendDead sends and finishes the first of some dead messages.
+func (q *Queue) sendDead(dead []share.DeadRange) error {
+	remote := q.Part.store.remote()
+	if remote == nil {
+		return errNoRouter
+	}
+	ctx, cancel := context.WithTimeout(q.ctx, 2*CommitWait)
+	defer cancel()
+	var letters []DeadLetter
+	var covered []share.Span
+	if err := q.Part.untilLoaded(ctx, func() (err error) {
+		letters, covered, err = q.Part.readDead(ctx, dead)
+		return err
+	}); err != nil {
+		return err
+	}
+	if _, ok := q.Part.machine.ShareBounds(q.lease); !ok {
+		return wire.ErrTransientNotAccepted // after a purge the offsets belong to other messages
+	}
+	sent, err := remote.SendDeadLetters(ctx, q.Part.Key, q.lease.Queue, letters)
+	if err != nil {
+		return err
+	}
+	return q.update(func(d *share.Dispatcher) {
+		q.deadLetterError = nil
+		d.Counters.DeadLettered += uint64(sent)
+		var offsets uint64
+		for _, s := range covered {
+			offsets += d.FinishDead(s)
+		}
+		d.Counters.Trimmed += offsets - min(offsets, uint64(len(letters))) // compaction has deleted them
+	})
+}
+
+// readDead returns copies of dead messages, and the offsets that it has covered. Compaction may have deleted some of those.
+func (p *Partition) readDead(ctx context.Context, dead []share.DeadRange) (letters []DeadLetter, covered []share.Span, err error) {
+	r, err := p.newQueueReader(ctx, p.store.NewBudget(nil), deadLetterBytes)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer r.close()
+	space := deadLetterBytes
+	for i, d := range dead {
+		if err := r.read(ctx, d.Span, reader.AsMessages, max(1, space)); err != nil && i == 0 {
+			return nil, nil, err
+		} else if space -= r.result.Bytes; err != nil || space < 0 && i > 0 {
+			break
+		}
+		for _, b := range r.batches {
+			for m := range wire.Batch(slices.Clone(b.Data)).Messages() {
+				if m.Offset < d.To {
+					letters = append(letters, DeadLetter{m, d.Deliveries, d.Reason})
+				}
+			}
+		}
+		covered = append(covered, share.Span{From: d.From, To: min(d.To, r.result.Next)})
+	}
+	return letters, covered, nil
+}

@@ -1,0 +1,68 @@
+package store
+
+import (
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/share"
+)
+
+const (
+	// queueBytes is the memory of an open queue without its dispatcher's tables.
+	queueBytes = 1024
+	// reducedWindow replaces share.MaxWindow while a queue may take no more memory, so that it can still drain.
+	reducedWindow = 256
+	// smallQueueBytes is the memory that a queue can take in a partition although its owner's other queues have used up the owner's share.
+	smallQueueBytes = 64 << 10
+)
+
+// ownerUsage has the memory of the open queues by their owner.
+type ownerUsage struct {
+	mu    sync.Mutex // taken after Queue.mu
+	bytes map[metadata.Actor]int64
+}
+
+func (u *ownerUsage) of(owner metadata.Actor) int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.bytes[owner]
+}
+
+func (u *ownerUsage) add(owner metadata.Actor, delta int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.bytes == nil {
+		u.bytes = map[metadata.Actor]int64{}
+	}
+	if u.bytes[owner] += delta; u.bytes[owner] == 0 {
+		delete(u.bytes, owner)
+	}
+}
+
+// allowedWindow lets an owner's queues take half of what the others leave free. It requires q.mu.
+func (q *Queue) allowedWindow() uint64 {
+	s := q.Part.store
+	account := &s.cfg.Memory[memory.Groups]
+	if free := account.Size - account.Used(); free <= 0 || q.charged > smallQueueBytes && s.queues.usage.of(q.owner) >= free {
+		return reducedWindow
+	}
+	return share.MaxWindow
+}
+
+// charge sets the queue's memory. It requires q.mu.
+func (q *Queue) charge(bytes int64) {
+	if s, delta := q.Part.store, bytes-q.charged; delta != 0 {
+		s.chargeGroups(delta)
+		s.queues.usage.add(q.owner, delta)
+		q.charged = bytes
+	}
+}
+
+func (s *Store) chargeGroups(delta int64) {
+	if account := &s.cfg.Memory[memory.Groups]; delta > 0 {
+		account.Add(delta)
+	} else if delta < 0 {
+		account.Give(-delta)
+	}
+}

@@ -1,0 +1,204 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// watchInterval is how often watched partitions are checked.
+	watchInterval = time.Second
+	// cutRetry is the pause before a failed cut is retried.
+	cutRetry = time.Second
+	// pausePerSegment paces the checks of size limits. Each reads all segment sizes of a topic, and a busy topic requests the next at once.
+	pausePerSegment = 20 * time.Microsecond
+	// deletionPending is a value of retention.watched that is no index.
+	deletionPending = ^uint64(0)
+)
+
+var errMetadataBehind = errors.New("cannot confirm the topic's current limits: this node's metadata may be stale")
+
+// retention schedules the checks of partitions: of all periodically, and of one when its topic changes, when it seals a segment and
+// when this node becomes its primary.
+type retention struct {
+	wake   chan struct{} // capacity 1
+	remote atomic.Pointer[Remote]
+
+	mu  sync.Mutex
+	due map[*Partition]struct{}
+
+	compactor compactor
+
+	// watched belongs to retentionLoop. It has the partitions of topics with a size limit, led here or not, with the applied index at
+	// their last check: when one grows, another may have to shrink. Those where a consumer blocks a segment deletion have
+	// deletionPending, and are checked until it has moved on.
+	watched map[*Partition]uint64
+}
+
+// schedule requests a check of a partition. It does not block.
+func (r *retention) schedule(part *Partition) {
+	r.mu.Lock()
+	if r.due == nil {
+		r.due = map[*Partition]struct{}{}
+	}
+	r.due[part] = struct{}{}
+	r.mu.Unlock()
+	signal(r.wake)
+}
+
+func (s *Store) retentionLoop() {
+	r := &s.retention
+	r.watched = map[*Partition]uint64{}
+	all := time.NewTicker(s.cfg.Retention.Interval)
+	defer all.Stop()
+	var watch <-chan time.Time // nil while nothing is watched, so that an idle node sleeps
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-all.C:
+			clear(r.watched) // drops deleted partitions too
+			for _, part := range s.Running() {
+				r.schedule(part)
+			}
+		case <-watch:
+			watch = nil
+			for part, applied := range r.watched {
+				if part.raft.Status().Applied != applied {
+					delete(r.watched, part)
+					r.schedule(part)
+				}
+			}
+		case <-r.wake:
+			if segments := s.checkRetention(); segments > 0 {
+				clock.Sleep(s.ctx, min(watchInterval, time.Duration(segments)*pausePerSegment))
+			}
+		}
+		if watch == nil && len(r.watched) > 0 {
+			watch = time.After(watchInterval)
+		}
+	}
+}
+
+// checkRetention runs the scheduled checks, and returns how many segments it measured. A topic with a size limit is checked as a whole.
+func (s *Store) checkRetention() (segments int) {
+	s.retention.mu.Lock()
+	due := s.retention.due
+	s.retention.due = nil
+	s.retention.mu.Unlock()
+	cat := s.Catalog()
+	limited := map[*metadata.Topic]struct{}{}
+	for part := range due {
+		t, _, exists := part.find(cat)
+		if !exists || !part.Running() {
+			continue
+		}
+		if topic, each := s.cfg.Retention.sizeLimits(t); topic != wire.Unlimited || each != wire.Unlimited {
+			limited[t] = struct{}{}
+		} else {
+			s.enforceRetention(t, part, part.retentionPolicy(t, 0))
+		}
+	}
+	for t := range limited {
+		plans, measured := s.planRetention(t)
+		segments += measured
+		for _, plan := range plans {
+			s.retention.watched[plan.part] = plan.applied
+			s.enforceRetention(t, plan.part, plan.want)
+		}
+	}
+	return segments
+}
+
+// enforceRetention starts the next cut of a partition that this node leads, on a goroutine of its own since it may wait for a quorum.
+func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partition.Retention) {
+	part.checkQueues()
+	s.checkCompaction(t, part)
+	s.checkTiering(t, part)
+	part.machine.ReportGrowth(want.SealAt / 4)
+	if !part.Leadership().Ready || part.cutting.Load() {
+		return
+	}
+	if want.Below > 0 && want.Below > part.machine.Stats().FirstOffset {
+		s.retention.watched[part] = deletionPending
+	}
+	cut, err := part.machine.Due(want)
+	if err != nil {
+		s.logRetentionFailure(part, err)
+	}
+	if cut == nil {
+		return
+	}
+	part.cutting.Store(true)
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	s.spawn(func() {
+		var err error
+		if cut.Kind == partition.TrimBelow && cut.Value > want.Below {
+			err = s.trimForLimits(t, part, cut)
+		} else {
+			err = s.commitCut(part, cut)
+		}
+		if err == nil || clock.Sleep(s.ctx, cutRetry) {
+			part.cutting.Store(false)
+			s.retention.schedule(part)
+		}
+	})
+}
+
+// trimForLimits deletes what the limits of t do not allow, unless the topic has changed.
+func (s *Store) trimForLimits(t *metadata.Topic, part *Partition, cut *partition.Cut) error {
+	current, err := part.confirmTopic(t)
+	if err != nil && s.ctx.Err() == nil {
+		s.logRetentionFailure(part, err)
+	}
+	if !current || part.queueHolds(cut) { // the queue may be news to this node
+		return err
+	}
+	return s.commitCut(part, cut)
+}
+
+// confirmTopic reports whether t has the topic's current limits. A node can lead a partition while its metadata is stale, above all after a
+// restart; a limit may have been raised since, or partitions deleted that counted towards it.
+func (p *Partition) confirmTopic(t *metadata.Topic) (current bool, _ error) {
+	s := p.store
+	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
+	defer cancel()
+	if !s.confirmCatalog(ctx) {
+		return false, errMetadataBehind
+	}
+	now, _, _ := p.find(s.Catalog())
+	return t.SameStorage(now), nil
+}
+
+// confirmCatalog is SyncMetadata for work that frees disk space. A metadata leader with a full disk cannot prove anything before it
+// deletes, and has every change that was acknowledged.
+func (s *Store) confirmCatalog(ctx context.Context) bool {
+	return s.meta.DiskFull() && s.meta.Leadership().Ready || s.SyncMetadata(ctx)
+}
+
+func (s *Store) commitCut(part *Partition, cut *partition.Cut) error {
+	done := make(chan struct{})
+	cut.Done = func(*partition.Cut) { close(done) }
+	if code := part.submit(s.ctx, cut, Submit{}); code != 0 {
+		return code
+	}
+	select {
+	case <-done:
+		return cut.Err
+	case <-s.ctx.Done():
+		return s.ctx.Err()
+	}
+}
+
+func (s *Store) logRetentionFailure(part *Partition, err error) {
+	s.retentionLog.Log(s.cfg.Logger.Warn, "retention of a partition failed", part.labels("error", err)...)
+}

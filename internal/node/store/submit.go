@@ -1,0 +1,101 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/protocol/txn"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Answer receives the outcome of a request that passes through a log. Done is called once, from any goroutine, with locks held,
+// and must not block.
+type Answer interface{ Done(o Outcome) }
+
+// Outcome is the result of a request that passes through a log.
+type Outcome struct {
+	// Err is nil, a [wire.ErrorCode], a [*metadata.StatusError] (nothing was executed) or a [*metadata.EvictionError] (the session ended).
+	Err error
+	// Term, Index and Timestamp describe the log entry; 0 = the request has no entry of its own.
+	Term, Index, Timestamp uint64
+	// Receipt is an applied index at which the result of a partition write is final, also of a repeated or refused one; 0 = none is known.
+	Receipt uint64
+	Sent    wire.SendConfirmation // of a send
+	// MayBlock allows this call of Done to block: its caller holds no lock and has nothing else to do.
+	MayBlock bool
+	// Operation and Reply answer a metadata change. Reply is encoded and must not be modified.
+	Operation wire.Operation
+	Reply     []byte
+}
+
+// Origin is the client on whose behalf a request runs, on this node or another.
+type Origin struct {
+	Client  wire.U128
+	User    uint32
+	Session uint64
+	// OwnerGeneration is the ownership of the partition for which a group's member made the request; 0 = the current one.
+	OwnerGeneration uint64
+}
+
+// Submit says how a request enters its group's queue. The zero value enqueues it, and waits while the queue is full (backpressure).
+type Submit struct {
+	NoWait bool // fail if the queue is full
+	// Inline lets the calling goroutine, which must hold no lock, run an idle shard. The outcome may arrive before the call returns.
+	Inline bool
+	// Cork, if set, is told whether an inline call will return without waiting.
+	Cork func(on bool)
+	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
+	Resumes bool
+	// Grant and Sequence are those of [partition.Send], if Grant is not zero.
+	Grant    txn.Grant
+	Sequence int32
+}
+
+// SetCork calls Cork if it is set.
+func (how Submit) SetCork(on bool) {
+	if how.Cork != nil {
+		how.Cork(on)
+	}
+}
+
+// submit hands a request to the group. A status other than 0 means that the request was not accepted and its callbacks will not run.
+func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) wire.ErrorCode {
+	var err error
+	if how.Inline {
+		how.SetCork(true)
+		err = r.raft.TrySubmitInline(req)
+	} else {
+		err = r.raft.TrySubmit(req)
+	}
+	if err != nil && errors.Is(err, replica.ErrBusy) && !how.NoWait {
+		how.SetCork(false)
+		ctx, cancel := context.WithTimeout(ctx, queueWait)
+		defer cancel()
+		err = r.raft.Submit(ctx, req)
+	}
+	switch {
+	case err == nil:
+		return 0
+	case errors.Is(err, replica.ErrDiskFull):
+		return wire.ErrCannotAppendMessage
+	case errors.Is(err, replica.ErrTooLarge):
+		return wire.ErrTooBigMessagePayload
+	}
+	return wire.ErrTransientNotAccepted
+}
+
+// NotAdmitted reports whether a request failed before it entered the log, so that it can be retried on any node.
+func NotAdmitted(err error) bool { return err != nil && errors.Is(err, replica.ErrNotAdmitted) }
+
+// Propose submits a command to the local metadata replica. After an error its Done is not called.
+func (s *Store) Propose(ctx context.Context, cmd *metadata.Command) error {
+	if cmd.Operation == wire.OpDeleteSegments && !s.prepareTruncation(ctx, cmd) {
+		return wire.ErrTransientNotAccepted
+	}
+	if code := s.meta.submit(ctx, cmd, Submit{}); code != 0 {
+		return code
+	}
+	return nil
+}

@@ -1,0 +1,23 @@
+package store
+
+import (
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+)
+
+// TierConfig configures tiered storage.
+type TierConfig struct {
+	Bucket      *tier.Bucket  // nil = the node has no object store
+	UploadRate  int64         // bytes per second; 0 = unlimited
+	Requests    int           // concurrent downloads
+	ReadTimeout time.Duration // how long a read waits for the object store
+	MaxBacklog  uint64        // replaces metadata.MaxUploadBacklog in tests; 0 = it does not
+}
+
+// Bucket returns the cluster's part of the object store, or nil if this node has none.
+func (s *Store) Bucket() *tier.Bucket { return s.cfg.Tier.Bucket }
+
+// SetNoObjectStore says whether this node alone lacks access to the object store, and should therefore lead as little as possible.
+func (s *Store) SetNoObjectStore(lacks bool) { s.cfg.Host.SetFault(health.NoObjectStore, lacks) }

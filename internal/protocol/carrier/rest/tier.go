@@ -1,0 +1,31 @@
+package rest
+
+import (
+	"net/url"
+
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// translateTier returns the HTTP request for a command of tiered storage.
+func translateTier(q wire.Request) (e exchange) {
+	switch q := q.(type) {
+	case *wire.GetTieredTopics:
+		e = get("/tier/topics", as[schema.TieredTopics])
+	case *wire.GetTieredTopic:
+		e = get(topicPath(q.Stream, q.Topic, "tier"), as[schema.TieredTopic])
+	case *wire.GetObjectStore:
+		if e = get("/tier", as[schema.CountedStore]); q.CountUnreferenced {
+			e.query = url.Values{"unreferenced": {"true"}}
+		}
+		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ObjectStore{Refusal: r} }
+	case *wire.ClaimObjectStore:
+		e = create("/tier/claim", schema.ClaimOptions(*q), as[schema.StoreClaim])
+		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ClaimedObjectStore{Refusal: r} }
+	case *wire.VerifyTier:
+		body := schema.TierRange{Partition: q.Partition, From: q.From, Deep: q.Deep}
+		e = create(topicPath(q.Stream, q.Topic, "tier", "verify"), body, as[schema.TierVerification])
+		e.refused = func(r wire.Refusal) wire.Reply { return &wire.VerifiedTier{Refusal: r} }
+	}
+	return e
+}

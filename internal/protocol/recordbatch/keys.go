@@ -1,0 +1,30 @@
+package recordbatch
+
+import (
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// HasAppendTime reports whether the timestamp type is LogAppendTime.
+func (b Batch) HasAppendTime() bool { return b.attributes()&attrAppendTime != 0 }
+
+// MaxTimestamp returns the highest timestamp according to the header, in milliseconds.
+func (b Batch) MaxTimestamp() int64 { return int64(be.Uint64(b[offMaxTimestamp:])) }
+
+// EachKey calls visit with the offset and the key of each record; a nil key is null. The key is valid during the call. b must have
+// passed [Check].
+func EachKey(b Batch, visit func(offset uint64, key []byte) error) error {
+	return eachDecompressed(b, MaxUnpackedSize, func(r *record) error {
+		return visit(uint64(b.BaseOffset())+uint64(r.delta), r.key)
+	})
+}
+
+// HasKeys reports whether every message of a verified batch has a key.
+func HasKeys(messages wire.Batch) bool {
+	for m := range messages.Messages() {
+		if kafkarecord.Decode(&m).Key == nil {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,145 @@
+package metadata
+
+import (
+	"cmp"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// An entry is authorized when it is applied, against the state at that entry.
+
+func (c *change) subject() Subject { return Subject{User: c.user, Address: c.address} }
+
+// authorize makes a decision for the entry's user.
+func (c *change) authorize(action Action, r Resource) bool {
+	return c.accept(Check{action, r, c.catalog.Authorize(c.subject(), action, r)})
+}
+
+// accept reports whether a check allows, and otherwise keeps it for the result.
+func (c *change) accept(check Check) bool {
+	if !check.Decision.Allowed() {
+		c.denial = new(check)
+	}
+	return check.Decision.Allowed()
+}
+
+// allowed authorizes the entry's own operation on a resource.
+func (c *change) allowed(r Resource) bool {
+	if c.op == wire.OpDeleteTopic || c.op == OpDeleteKafkaTopic {
+		return c.accept(c.catalog.checkTopicOrCluster(c.subject(), ActionDeleteTopic, r))
+	}
+	return c.authorize(operations[c.op].action, r)
+}
+
+// mayCreateTopic authorizes a new topic of s by its Kafka name.
+func (c *change) mayCreateTopic(s *Stream, topic, kafkaName string) bool {
+	check := c.catalog.checkCreate(c.subject(), s.ID, kafkaName)
+	// An ACL on one name must not admit its user to every stream by way of a pinned name.
+	if natural := naturalKafkaName(s.Name, topic); check.Decision.Reason == ByACL && natural != kafkaName {
+		check = c.catalog.checkCreate(c.subject(), s.ID, natural)
+	}
+	return c.accept(check) && (!c.escapesDeny(naturalKafkaName(s.Name, topic), kafkaName) || c.mayChangeACLs())
+}
+
+// escapesDeny reports whether a topic's Kafka name takes it out of a deny on its natural one. Iggy clients would still find it by its
+// stream and name.
+func (c *change) escapesDeny(natural, kafkaName string) bool {
+	return c.catalog.acls.DeniesOnly(acl.Topic, natural, kafkaName)
+}
+
+func (c *change) mayChangeACLs() bool { return c.authorize(ActionManageUsers, ClusterResource()) }
+
+// mayTakeKafkaName reports whether the user may give a Kafka name to a topic of s, by its permissions or by an ACL to create that name.
+func (c *change) mayTakeKafkaName(s *Stream, name string) bool {
+	return c.catalog.mayUseKafkaName(c.user, s, name) || c.accept(c.catalog.checkCreate(c.subject(), noID, name))
+}
+
+// mayRename authorizes the new names of topics, which are given with their stream as they were before. A name under other ACLs could
+// escape a deny, so it takes the permission to change ACLs. If the result is true, the operation must succeed.
+func (c *change) mayRename(s *Stream, before ...*Topic) bool {
+	stream := c.catalog.StreamByID(s.ID)
+	for _, t := range before {
+		now := stream.TopicByID(t.ID)
+		moved := stream.Name != s.Name || now.Name != t.Name
+		if !c.catalog.acls.SameForNames(acl.Topic, t.Kafka.Name, now.Kafka.Name) ||
+			moved && c.escapesDeny(naturalKafkaName(stream.Name, now.Name), now.Kafka.Name) {
+			if !c.mayChangeACLs() {
+				return false
+			}
+			c.leaveAllForbiddenGroups()
+			break
+		}
+	}
+	return true
+}
+
+// mayEmptyStream authorizes the deletion or purge of a stream, which a deny on any of its topics prevents. Its deletion also needs what
+// that of each topic needs.
+func (c *change) mayEmptyStream(s *Stream) bool {
+	if !c.allowed(StreamResource(s)) {
+		return false
+	}
+	action := Action{RuleManageStream, acl.Delete}
+	for t := range s.Topics() {
+		if !c.authorize(action, TopicResource(t)) ||
+			c.op == wire.OpDeleteStream && !c.accept(c.catalog.checkTopicOrCluster(c.subject(), action, TopicResource(t))) {
+			return false
+		}
+	}
+	return true
+}
+
+// ConsumerResource returns the group resource that a consumer or consumer group of a topic counts as. A single consumer's number can
+// equal the hash of any name, so it is unnamed.
+func ConsumerResource(t *Topic, who wire.Consumer) Resource {
+	name, named := who.ID.Text()
+	if !named && who.Kind == wire.ConsumerGroup {
+		if g := t.Group(who.ID); g != nil {
+			name, named = g.Name, true
+		}
+	}
+	return Resource{acl.Resource{Type: acl.Group, Name: name, Unnamed: !named}, t.Stream, t.ID}
+}
+
+// allowedGroup authorizes the entry's operation on a consumer group, after that on its topic.
+func (c *change) allowedGroup(t *Topic, group wire.Identifier) bool {
+	row := &operations[c.op]
+	action := Action{row.action.Rule, cmp.Or(row.onGroup, row.action.Operation)}
+	return c.authorize(action, ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: group}))
+}
+
+// leaveForbiddenGroups removes a user's sessions from the consumer groups that it may no longer join. They could not leave by
+// themselves, and would keep their partitions from the other members.
+func (c *change) leaveForbiddenGroups(user uint32) {
+	if !c.catalog.Supports(StrictAccess) {
+		return
+	}
+	for _, client := range c.sessions.ofUser(user) {
+		c.leaveIfForbidden(user, client)
+	}
+}
+
+// leaveAllForbiddenGroups is leaveForbiddenGroups for all users.
+func (c *change) leaveAllForbiddenGroups() {
+	for s := c.sessions.oldest; s != nil; s = s.next {
+		c.leaveIfForbidden(s.User, s.Client)
+	}
+}
+
+// leaveIfForbidden removes a member only if no host would be allowed, because sessions have no address.
+func (c *change) leaveIfForbidden(user uint32, client wire.U128) {
+	who, join := Subject{User: user, anyHost: true}, operations[wire.OpJoinConsumerGroup].action
+	for _, at := range c.sessions.memberships(client) {
+		t := c.catalog.StreamByID(at.StreamID).TopicByID(at.TopicID)
+		group := ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(at.GroupID)})
+		if !c.catalog.Authorize(who, join, TopicResource(t)).Allowed() || !c.catalog.Authorize(who, join, group).Allowed() {
+			c.removeMember(client, at)
+		}
+	}
+}
+
+// preview returns a change with which a command can be authorized before it enters the log. It must not be applied.
+func (m *Machine) preview(cmd *Command) *change {
+	return &change{header: header{op: cmd.Operation, user: m.sessions.find(cmd.Client).User, address: cmd.Address}, catalog: *m.current}
+}

@@ -1,0 +1,59 @@
+package metadata
+
+import (
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// External reports whether the user has no password hash. Such a user is created by the first login with a client certificate or a token of
+// a trusted issuer, with its first SCRAM credential, or as an inactive user without a password. Its name may have 1 to 255 bytes.
+func (u *User) External() bool { return credential.WithoutScram(u.PasswordHash) == "" }
+
+// EnsureUser is the body of [OpEnsureUser]. The reply is empty if a user of that name existed already.
+type EnsureUser struct{ Name string }
+
+// Append encodes the body of the command.
+func (o *EnsureUser) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *EnsureUser) append(dst []byte) []byte { return appendText(dst, o.Name) }
+func (o *EnsureUser) decode(r *reader)         { o.Name = r.name() }
+
+func (o *EnsureUser) apply(c *change) wire.ErrorCode {
+	if c.catalog.userNames.get(o.Name) != nil {
+		return 0
+	}
+	u, code := c.newExternalUser(o.Name)
+	if code != 0 {
+		return code
+	}
+	c.putUser(u)
+	c.payload = le.AppendUint32(nil, u.ID)
+	return 0
+}
+
+// newExternalUser returns a user without credentials and permissions, which is not in the catalog yet. The name must be free.
+func (c *change) newExternalUser(name string) (*User, wire.ErrorCode) {
+	switch {
+	case !c.catalog.bootstrapped: // it would get the id of the root user
+		return nil, wire.ErrTransientNotAccepted
+	case !credential.ValidExternalName(name):
+		return nil, wire.ErrInvalidUsername
+	case c.catalog.users.len() >= maxUsers:
+		return nil, wire.ErrUsersLimitReached
+	}
+	return c.newUser(name), 0
+}
+
+// putExternalUser stores an external user whose SCRAM credentials have changed. They stand in for a password, so the revision changes.
+// Kafka's tools remove a user by deleting its credentials, so the access tokens end with the last one.
+func (c *change) putExternalUser(u *User) {
+	u.Revision = c.index
+	if u.PasswordHash == "" {
+		for _, t := range u.tokens {
+			c.catalog.tokens = c.catalog.tokens.remove(t.Hash)
+		}
+		u.tokens = nil
+		c.endLeases(u.ID, anySession)
+	}
+	c.putUser(u)
+}

@@ -1,0 +1,146 @@
+package metadata
+
+import (
+	"crypto/sha256"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// ConfigureKafkaTopic is the body of [OpConfigureKafkaTopic].
+type ConfigureKafkaTopic struct {
+	KafkaTarget
+	// Before is the [Topic.ConfigDigest] from which the change was computed. If it differs, the result is [wire.ErrTransientNotAccepted].
+	Before [sha256.Size]byte
+	// Settings replace those of the topic.
+	Settings wire.Options
+	// Set and Reset change its options, as in [Update].
+	Set, Reset wire.Options
+}
+
+// ConfigDigest hashes the options and the Kafka settings of a topic.
+func (t *Topic) ConfigDigest() [sha256.Size]byte {
+	return sha256.Sum256(appendOptions(appendOptions(nil, t.Explicit), t.Kafka.Settings))
+}
+
+// Append encodes the body of the command.
+func (o *ConfigureKafkaTopic) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *ConfigureKafkaTopic) append(dst []byte) []byte {
+	dst = append(o.KafkaTarget.append(dst), o.Before[:]...)
+	return appendOptions(appendOptions(appendOptions(dst, o.Settings), o.Set), o.Reset)
+}
+
+func (o *ConfigureKafkaTopic) decode(r *reader) {
+	o.KafkaTarget.decode(r)
+	copy(o.Before[:], r.Take(len(o.Before)))
+	o.Settings = r.options()
+	var patch topicOptions
+	patch.decode(r)
+	o.Set, o.Reset = patch.explicit, patch.derived
+}
+
+func (o *ConfigureKafkaTopic) apply(c *change) wire.ErrorCode {
+	t := o.resolve(c)
+	switch {
+	case t == nil:
+		return wire.ErrTopicIdNotFound
+	case !c.allowed(TopicResource(t)):
+		return wire.ErrUnauthorized
+	case t.ConfigDigest() != o.Before:
+		return wire.ErrTransientNotAccepted
+	}
+	if code := c.checkMirrorLock(t); code != 0 {
+		return code
+	}
+	next := o.Result(t)
+	if err := c.catalog.checkTiering(t, next); err != nil {
+		return wire.StatusOf(err)
+	}
+	c.putStream(c.catalog.StreamByID(t.Stream).with(next))
+	return 0
+}
+
+// Result returns a copy of a topic with the change applied.
+func (o *ConfigureKafkaTopic) Result(t *Topic) *Topic {
+	next, patch := *t, optionPatch{topicOptions{explicit: o.Set, derived: o.Reset}}
+	patch.apply(&next)
+	next.Kafka.Settings = o.Settings
+	return &next
+}
+
+// AlterScram is the body of [OpAlterScram]. Only the root user may change the credentials of the root user. An unknown user is
+// created as an external one.
+type AlterScram struct {
+	Actor   Actor
+	User    string
+	Changes []ScramChange
+}
+
+// ScramChange sets or deletes the credential of one mechanism.
+type ScramChange struct {
+	Mechanism credential.ScramMechanism
+	// Stored is the text of a [credential.Scram]; empty = delete.
+	Stored string
+}
+
+// Append encodes the body of the command.
+func (o *AlterScram) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *AlterScram) append(dst []byte) []byte {
+	dst = le.AppendUint32(appendText(o.Actor.append(dst), o.User), uint32(len(o.Changes)))
+	for _, change := range o.Changes {
+		dst = appendText(appendText(dst, string(change.Mechanism)), change.Stored)
+	}
+	return dst
+}
+
+func (o *AlterScram) decode(r *reader) {
+	o.Actor.decode(r)
+	o.User = r.name()
+	for i, n := 0, r.count(8); i < n && r.OK(); i++ {
+		change := ScramChange{credential.ScramMechanism(r.name()), r.text()}
+		if !strings.HasPrefix(string(change.Mechanism), "SCRAM-") {
+			r.Failf("SCRAM mechanism %q", change.Mechanism)
+		}
+		o.Changes = append(o.Changes, change)
+	}
+}
+
+func (o *AlterScram) apply(c *change) wire.ErrorCode {
+	c.actAs(o.Actor)
+	u, code := c.other(wire.Name(o.User))
+	if code == wire.ErrResourceNotFound && c.catalog.Supports(ExternalUsers) { // the permission has been checked
+		u, code = c.newExternalUser(o.User)
+	}
+	if code != 0 {
+		return code
+	}
+	if u.ID == RootUser && c.user != RootUser {
+		return wire.ErrUnauthorized
+	}
+	next := *u
+	for _, change := range o.Changes {
+		if _, found := credential.FindScram(next.PasswordHash, change.Mechanism); !found && change.Stored == "" {
+			return wire.ErrResourceNotFound
+		}
+		next.PasswordHash = credential.ReplaceScram(next.PasswordHash, change.Mechanism, change.Stored)
+	}
+	if next.External() {
+		c.putExternalUser(&next)
+	} else {
+		c.putUser(&next)
+	}
+	return 0
+}
+
+// precheck refuses a user that some nodes could not decode, or whose password they could not verify.
+func (o *RestoreUser) precheck(m *Machine, _ *Command) error {
+	hash := o.User.PasswordHash
+	if hash != credential.WithoutScram(hash) && !m.current.Supports(KafkaAdmin) || o.User.External() && !m.current.Supports(ExternalUsers) ||
+		o.User.ReusedID && !m.current.Supports(LastingRevocations) {
+		return &StatusError{Code: wire.ErrFeatureUnavailable}
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package metadata
+
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestConfigureKafkaTopicDetectsAConcurrentChange(t *testing.T) {
+	r, _ := newRig(t, Config{})
+	r.raise(KafkaAdmin.Version() - 1)
+	admin := r.actor(RootUser)
+	checkCode(t, r.createKafkaTopic(admin, "t"), 0)
+	topic := r.m.Catalog().KafkaTopic("t")
+	configure := func(by Actor, bytes string) Result {
+		o := &ConfigureKafkaTopic{KafkaTarget: KafkaTarget{by, "t", topic.Created}, Before: topic.ConfigDigest(),
+			Settings: opt(KafkaRetentionBytes, bytes)}
+		return r.do(&Command{Operation: OpConfigureKafkaTopic, Body: o.Append(nil)})
+	}
+	checkCode(t, configure(admin, "1"), wire.ErrFeatureUnavailable)
+	r.raise(KafkaAdmin.Version())
+	checkCode(t, configure(Actor{User: RootUser, CreatedAt: 99}, "2"), wire.ErrUnauthorized)
+	checkCode(t, configure(admin, "3"), 0)
+	checkCode(t, configure(admin, "4"), wire.ErrTransientNotAccepted)
+	if limit := r.checkRestorable().Catalog().KafkaTopic("t").Kafka.PartitionSizeLimit(); limit != 3 {
+		t.Errorf("the limit is %d", limit)
+	}
+}
+
+func TestScramCredentialsAreBackedUp(t *testing.T) {
+	r, root := newRig(t, Config{})
+	r.raise(KafkaAdmin.Version())
+	root.must(&wire.CreateUser{Username: "alice", Password: "password", Status: wire.UserActive})
+	stored := credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()
+	o := &AlterScram{Actor: r.actor(RootUser), User: "alice", Changes: []ScramChange{{credential.ScramSHA256, stored}}}
+	checkCode(t, r.do(&Command{Operation: OpAlterScram, Body: o.Append(nil)}), 0)
+	backup, err := ReadBackup(r.m.Catalog().Backup())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	target, _ := newRig(t, Config{})
+	restore := func() Result {
+		return target.do(&Command{Operation: OpRestoreUser, Body: (&RestoreUser{*backup.UserByName("alice")}).Append(nil)})
+	}
+	target.raise(KafkaAdmin.Version() - 1)
+	checkCode(t, restore(), wire.ErrFeatureUnavailable)
+	target.raise(KafkaAdmin.Version())
+	checkCode(t, restore(), 0)
+	hash := target.checkRestorable().Catalog().UserByName("alice").PasswordHash
+	if got, _ := credential.FindScram(hash, credential.ScramSHA256); got.String() != stored {
+		t.Errorf("restored %s", hash)
+	}
+}

@@ -1,0 +1,157 @@
+package metadata
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// KafkaStream is the stream whose topics Kafka clients know by their plain names.
+const KafkaStream = "kafka"
+
+// The settings of a [KafkaTopic] that affect storage.
+const (
+	KafkaCleanupPolicy  = "cleanup.policy"
+	KafkaRetentionBytes = "retention.bytes"
+)
+
+const maxKafkaName = 249
+
+// KafkaTopic is what a topic stores for Kafka clients. It is zero before version [KafkaTopics].
+type KafkaTopic struct {
+	// Name is unique in the catalog.
+	Name string
+	// Settings are the topic configs that a Kafka client set and that have no topic option, as text, sorted by key.
+	Settings wire.Options
+
+	shrunk uint64 // log index of the last deletion of partitions
+}
+
+// Setting returns the value of one of the Settings.
+func (k *KafkaTopic) Setting(key string) (string, bool) {
+	v, ok := k.Settings.Get(key)
+	return string(v.Data), ok
+}
+
+// Deletes reports whether retention applies, which it does not to a topic that is only compacted.
+func (k *KafkaTopic) Deletes() bool {
+	policy, set := k.Setting(KafkaCleanupPolicy)
+	return !set || strings.Contains(policy, "delete")
+}
+
+// PartitionSizeLimit returns the number of bytes that each partition retains, or [wire.Unlimited].
+func (k *KafkaTopic) PartitionSizeLimit() uint64 {
+	if value, set := k.Setting(KafkaRetentionBytes); set && k.Deletes() {
+		if limit, err := strconv.ParseInt(value, 10, 64); err == nil && limit >= 0 {
+			return uint64(limit)
+		}
+	}
+	return wire.Unlimited
+}
+
+func (k *KafkaTopic) append(dst []byte) []byte {
+	return le.AppendUint64(appendOptions(appendText(dst, k.Name), k.Settings), k.shrunk)
+}
+
+func (k *KafkaTopic) decode(r *reader) {
+	k.Name, k.Settings, k.shrunk = r.kafkaName(), r.options(), r.U64()
+}
+
+func (r *reader) kafkaName() string {
+	name := r.name()
+	if r.OK() && !ValidKafkaName(name) {
+		r.Failf("Kafka name %q", name)
+	}
+	return name
+}
+
+// topicRef identifies a topic across changes to it.
+type topicRef struct{ stream, topic uint32 }
+
+// ValidKafkaName reports whether Kafka allows a topic name.
+func ValidKafkaName(name string) bool {
+	return name != "" && name != "." && name != ".." && len(name) <= maxKafkaName && !strings.ContainsFunc(name, acl.ForbiddenInTopicName)
+}
+
+// ReservedKafkaName reports whether a name is that of one of Kafka's internal topics. Tools would take an ordinary topic for the real one.
+func ReservedKafkaName(name string) bool {
+	return name == "__consumer_offsets" || name == "__transaction_state" || name == "__share_group_state" || name == "__cluster_metadata"
+}
+
+// KafkaTopic finds a topic by its Kafka name; nil when there is none.
+func (c *Catalog) KafkaTopic(name string) *Topic {
+	ref := c.kafkaNames.get(name)
+	if ref == nil {
+		return nil
+	}
+	return c.streams.get(ref.stream).topics.get(ref.topic)
+}
+
+// naturalKafkaName is the Kafka name of a topic unless it is taken or invalid.
+func naturalKafkaName(stream, topic string) string {
+	if stream != KafkaStream {
+		topic = stream + "." + topic
+	}
+	return strings.Map(func(r rune) rune {
+		if acl.ForbiddenInTopicName(r) {
+			return '_'
+		}
+		return r
+	}, topic)
+}
+
+// assignKafkaName gives t, which is not published yet, the preferred Kafka name or a variation of it that is free.
+func (c *change) assignKafkaName(t *Topic, preferred string) {
+	if !c.catalog.Supports(KafkaTopics) {
+		return
+	}
+	c.releaseKafkaName(t)
+	name, suffix := preferred, fmt.Sprintf("-%d-%d", t.Stream, t.ID)
+	for attempt := 2; !ValidKafkaName(name) || c.catalog.kafkaNames.get(name) != nil; attempt++ {
+		name = preferred[:min(len(preferred), maxKafkaName-len(suffix))] + suffix
+		suffix = fmt.Sprintf("-%d-%d-%d", t.Stream, t.ID, attempt)
+	}
+	t.Kafka.Name = name
+	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
+}
+
+func (c *change) releaseKafkaName(t *Topic) {
+	if t.Kafka.Name != "" {
+		c.catalog.kafkaNames = c.catalog.kafkaNames.remove(t.Kafka.Name)
+	}
+}
+
+// renameKafkaTopics assigns the Kafka names of topics again, oldest topic first, except for pinned ones.
+func (c *change) renameKafkaTopics(topics []*Topic) {
+	if !c.catalog.Supports(KafkaTopics) {
+		return
+	}
+	topics = slices.DeleteFunc(topics, func(t *Topic) bool { return pinnedKafkaName(t.Explicit) != "" })
+	slices.SortStableFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Created, b.Created) })
+	for _, t := range topics {
+		c.releaseKafkaName(t)
+	}
+	for _, t := range topics {
+		s, next := c.catalog.StreamByID(t.Stream), *t
+		next.Kafka.Name = ""
+		c.assignKafkaName(&next, naturalKafkaName(s.Name, t.Name))
+		c.putStream(s.with(&next))
+	}
+}
+
+// kafkaTopic reads the Kafka part of a topic from a checkpoint.
+func (d *restored) kafkaTopic(r *reader, t *Topic) {
+	c := d.catalog
+	t.Kafka.decode(r)
+	t.cacheSendSettings()
+	d.entry(r, t.Kafka.shrunk)
+	if c.kafkaNames.get(t.Kafka.Name) != nil {
+		r.Failf("Kafka name %q twice", t.Kafka.Name)
+	}
+	c.kafkaNames = c.kafkaNames.set(t.Kafka.Name, &topicRef{t.Stream, t.ID})
+}

@@ -1,0 +1,76 @@
+package partition
+
+import (
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/protocol/txn"
+	"github.com/whippetmq/whippet/internal/storage/record"
+)
+
+// SalvagedState is a checkpoint that is prepared for a log with gaps in place of lost batches.
+type SalvagedState struct {
+	Checkpoint              []byte
+	Generation, Start, Next uint64
+	// History is the offset up to which objects or an image have the messages, so that segments are not needed for them.
+	History uint64
+
+	image *Image
+}
+
+// SalvageState decodes a checkpoint.
+func SalvageState(checkpoint []byte) (SalvagedState, error) {
+	p := New(Config{})
+	if err := p.Restore(nil, checkpoint, 0); err != nil {
+		return SalvagedState{}, err
+	}
+	p.transactionTable() // readers skip gaps only if it exists
+	s := &p.state
+	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(s.manifest.End(), s.image.Boundary()), s.image}, nil
+}
+
+// CompactedIn returns the range of offsets whose compacted messages are in the entries from one index up to another.
+func (s *SalvagedState) CompactedIn(index, end uint64) (first, next uint64) {
+	if s.image == nil {
+		return 0, 0
+	}
+	for _, r := range s.image.Records {
+		if r.Index < index {
+			first = r.Next
+		}
+		if r.Index < end {
+			next = r.Next
+		}
+	}
+	return first, next
+}
+
+// gapWithAbort returns the end of the first gap of a result that has replaced an abort marker, or 0.
+func gapWithAbort(out *PollResult) uint64 {
+	for _, r := range out.Stored() {
+		replaced := func(a txn.Abort) bool { return r.First() <= a.MarkerOffset && a.MarkerOffset < r.Next() }
+		if record.IsGap(r.Data) && slices.ContainsFunc(out.Aborts, replaced) {
+			return r.Next()
+		}
+	}
+	return 0
+}
+
+// EmptyCheckpoint returns the checkpoint of a partition that has nothing before an offset.
+func EmptyCheckpoint(generation, offset uint64) []byte {
+	return appendCheckpoint(nil, state{next: offset, keep: offset, generation: generation}, new(offsetTable), new(dedupTable))
+}
+
+// HoleEntry returns the entry that stands for a lost one without offsets in a salvaged log.
+func HoleEntry() []byte { return record.AppendControl(nil, record.KindLost, make([]byte, 8)) }
+
+// UnusedOffsets are those from First up to Next, which a recovery has skipped. They do not count as messages.
+type UnusedOffsets struct{ Generation, First, Next uint64 }
+
+// between returns how many of them are in a range.
+func (u *UnusedOffsets) between(generation, first, next uint64) uint64 {
+	if u == nil || u.Generation != generation {
+		return 0
+	}
+	next = min(next, u.Next)
+	return next - min(next, max(first, u.First))
+}

@@ -1,0 +1,273 @@
+package journal
+
+import (
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+// bytesPerFlush is how many zeros are written in about the time of one flush.
+const bytesPerFlush = 64 << 10
+
+// Config is the configuration of a Journal. All fields must be set.
+type Config struct {
+	FS       vfs.FS
+	Dir      string // the node's directory
+	Bytes    int64  // size of the ring, at least 16 KiB
+	Run      uint64 // unique for each process, see Journal.NewGuardID
+	Parallel int    // how many files a checkpoint flushes at a time
+	Logger   *slog.Logger
+
+	// Allowed reports whether the file may be created now.
+	Allowed func() bool
+	// Mark durably records whether the directory may need a replay.
+	Mark func(needed bool) error
+	// Wake asks for a call of Maintain. It must not block.
+	Wake func()
+	// ExpectFlushes announces that so many files are about to be flushed.
+	ExpectFlushes func(files int)
+}
+
+// Entry is a record with the means to make it obsolete.
+type Entry struct {
+	Record
+	// Flush makes everything durable that was written under the record's guard before the call.
+	Flush func() error
+}
+
+// Stats describe a journal since the start of the process.
+type Stats struct {
+	Active      bool   // it accepts records
+	Failed      bool   // an I/O error has disabled it until the next start
+	Commits     uint64 // batches written and flushed
+	Records     uint64 // in those batches; each would have cost a flush
+	Bytes       uint64 // written, with padding
+	Checkpoints uint64
+	Overflows   uint64 // appends that were declined for lack of space
+}
+
+type state uint8
+
+const (
+	absent   state = iota // there has been too little demand
+	creating              // Maintain is to create the file
+	active
+	broken   // a write or flush of the journal failed; Maintain is to flush the files and remove it
+	retained // a file could not be flushed; the journal stays for the next start
+	removed
+)
+
+// Journal is the journal of a running node. Maintain and Close must not run at the same time; everything else may be called from any
+// goroutine.
+type Journal struct {
+	cfg     Config
+	sectors uint64
+
+	// Owned by the goroutine that has set writing.
+	file vfs.File
+	buf  []byte
+
+	mu      sync.Mutex
+	written sync.Cond // a batch is done
+	state   state
+	demand  int64 // flushes that a journal would have saved
+	guards  uint64
+	open    *batch // collects entries while the previous one is written
+	writing bool
+	// Sector numbers: reusable <= tail <= head <= next.
+	reusable uint64 // the tail according to the newest durable batch
+	tail     uint64 // the files of all records before it are flushed
+	head     uint64 // end of the durable batches
+	next     uint64 // where the open batch will start
+	woken    bool
+	pending  map[string]source // by guard: who has records after the tail
+	stats    Stats
+}
+
+// source is the owner of the records under one guard.
+type source struct {
+	flush func() error
+	end   uint64 // of its newest batch
+}
+
+type batch struct {
+	records []Record
+	flushes []func() error
+	bytes   int
+	done    bool
+	durable bool
+}
+
+// New returns a journal without a file. An earlier one must have been replayed and removed.
+func New(cfg Config) *Journal {
+	j := &Journal{cfg: cfg, sectors: uint64(cfg.Bytes/pageSize) * pageSectors, open: new(batch), pending: map[string]source{}}
+	j.written.L = &j.mu
+	return j
+}
+
+// Relative converts a path to the form that records have. It fails for a path outside the journal's directory.
+func (j *Journal) Relative(path string) (string, bool) {
+	rel, err := filepath.Rel(j.cfg.Dir, path)
+	return filepath.ToSlash(rel), err == nil && filepath.IsLocal(rel)
+}
+
+// NewGuardID returns a text for the name of a guard file that no other guard has had.
+func (j *Journal) NewGuardID() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.guards++
+	return fmt.Sprintf("%016x", j.cfg.Run+j.guards)
+}
+
+// Ready reports whether the journal accepts records. The caller has small writes to so many files, which counts as demand for it.
+func (j *Journal) Ready(files int) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.state == absent {
+		if j.demand += int64(files - 1); j.demand*bytesPerFlush >= j.cfg.Bytes {
+			j.state = creating
+			j.wake()
+		}
+	}
+	return j.state == active
+}
+
+// Append makes entries durable, together with those of concurrent callers. If it reports false, the caller must flush the files itself.
+// It keeps none of the data.
+func (j *Journal) Append(entries []Entry) bool {
+	bytes := 0
+	for i := range entries {
+		bytes += entries[i].encodedBytes()
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.state != active {
+		return false
+	}
+	b := j.open
+	// One page always stays free for the batch that records a checkpoint.
+	if n := batchSectors(b.bytes + bytes); n > j.sectors/4 || j.next+n+pageSectors > j.reusable+j.sectors {
+		j.stats.Overflows++
+		return false
+	}
+	for _, e := range entries {
+		b.records, b.flushes = append(b.records, e.Record), append(b.flushes, e.Flush)
+	}
+	b.bytes += bytes
+	return j.commit()
+}
+
+// commit waits until the open batch is done, and writes it unless another goroutine does. It requires j.mu, which it releases meanwhile.
+func (j *Journal) commit() bool {
+	b := j.open
+	for j.writing && !b.done {
+		j.written.Wait()
+	}
+	if b.done {
+		return b.durable
+	}
+	defer j.written.Broadcast()
+	j.open = new(batch)
+	if j.state != active {
+		b.done = true
+		return false
+	}
+	first, tail := j.next, j.tail
+	j.next += batchSectors(b.bytes)
+	j.writing = true
+	j.mu.Unlock()
+	err := j.write(b, first, tail)
+	if err != nil {
+		j.cfg.Logger.Error("journal write failed; flushing each partition separately until the next start", "error", err)
+	}
+	j.mu.Lock()
+	j.writing, b.done, b.durable = false, true, err == nil
+	if err != nil {
+		j.stats.Failed = true
+		if j.state == active {
+			j.state = broken
+			j.wake()
+		}
+		return false
+	}
+	j.head, j.reusable = j.next, tail
+	for i, r := range b.records {
+		j.pending[r.Guard] = source{b.flushes[i], j.head}
+	}
+	j.stats.Commits++
+	j.stats.Records += uint64(len(b.records))
+	j.stats.Bytes += (j.head - first) * sectorSize
+	if j.checkpointDue() {
+		j.wake()
+	}
+	return true
+}
+
+func (j *Journal) write(b *batch, first, tail uint64) error {
+	size := int(batchSectors(b.bytes)) * sectorSize
+	if cap(j.buf) < size {
+		j.buf = make([]byte, size+size/4)
+	}
+	buf := j.buf[:size]
+	encodeBatch(buf, first, tail, b.records, b.bytes)
+	untilEnd := min(size, int(j.sectors-first%j.sectors)*sectorSize)
+	if _, err := j.file.WriteAt(buf[:untilEnd], sectorOffset(first, j.sectors)); err != nil {
+		return err
+	}
+	if untilEnd < size {
+		if _, err := j.file.WriteAt(buf[untilEnd:], sectorOffset(0, j.sectors)); err != nil {
+			return err
+		}
+	}
+	return j.file.Datasync()
+}
+
+// wake requires j.mu.
+func (j *Journal) wake() {
+	if !j.woken {
+		j.woken = true
+		j.cfg.Wake()
+	}
+}
+
+// checkpointDue requires j.mu. One half of the ring fills while the files of the other are flushed.
+func (j *Journal) checkpointDue() bool { return j.state == active && j.head-j.tail >= j.sectors/2 }
+
+// Needs reports whether the journal may hold the only durable copy of bytes that were written under a guard.
+func (j *Journal) Needs(guard string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	_, found := j.pending[guard]
+	return found
+}
+
+// Release takes the outcome of the last flush of the files under a guard, after which their owner is not called any more. With an error
+// the records stay until the next start. No Append with that guard may be running.
+func (j *Journal) Release(guard string, flushErr error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s, found := j.pending[guard]; found && flushErr != nil {
+		j.pending[guard] = source{func() error { return flushErr }, s.end}
+	} else {
+		delete(j.pending, guard)
+	}
+}
+
+// Removed reports whether the journal is gone for good, so that no record can be replayed whatever becomes of its guard.
+func (j *Journal) Removed() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state == removed
+}
+
+// Stats returns the current values.
+func (j *Journal) Stats() Stats {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	s := j.stats
+	s.Active = j.state == active
+	return s
+}

@@ -1,0 +1,168 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+// Maintain does the slow work that Config.Wake has announced: the creation of the file, a checkpoint, or the removal after a failure.
+func (j *Journal) Maintain() {
+	j.mu.Lock()
+	j.woken = false
+	state, due := j.state, j.checkpointDue()
+	j.mu.Unlock()
+	var err error
+	switch {
+	case state == creating:
+		err = j.create()
+	case state == broken:
+		err = j.remove()
+	case due:
+		err = j.checkpoint()
+	}
+	if err != nil {
+		j.cfg.Logger.Error("journal is disabled; flushing each partition separately until the next start", "error", err)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.stats.Failed = true
+	}
+}
+
+// Close flushes the files that depend on the journal, and removes it. After an error it stays, and the next start replays it. No Append
+// may be running.
+func (j *Journal) Close() error {
+	if j.file == nil {
+		j.setState(removed)
+		return nil
+	}
+	err := j.remove()
+	if j.file != nil {
+		_ = j.file.Close() // every batch that counts was flushed
+	}
+	return err
+}
+
+func (j *Journal) setState(s state) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.state, j.demand = s, 0
+}
+
+func (j *Journal) create() error {
+	if !j.cfg.Allowed() {
+		j.setState(absent)
+		return nil
+	}
+	f, err := j.cfg.FS.Create(filepath.Join(j.cfg.Dir, FileName))
+	if err != nil {
+		j.setState(removed)
+		return fmt.Errorf("create journal: %w", err)
+	}
+	j.file = f
+	if err := j.format(); err != nil {
+		return errors.Join(fmt.Errorf("create journal: %w", err), j.discard())
+	}
+	if err := j.cfg.Mark(true); err != nil { // until then the next start deletes the file unread
+		return errors.Join(fmt.Errorf("create journal: %w", err), j.remove())
+	}
+	j.setState(active)
+	j.cfg.Logger.Info("journal created for persisted topics", "bytes", j.cfg.Bytes)
+	return nil
+}
+
+// format writes every block, since the first write to a block that is only preallocated changes metadata.
+func (j *Journal) format() error {
+	const flushEach = 4 << 20 // other flushes wait for no more than this
+	if _, err := j.file.WriteAt(encodeHeader(j.sectors), 0); err != nil {
+		return err
+	}
+	size := int64(j.sectors) * sectorSize
+	zeros := make([]byte, min(size, bytesPerFlush))
+	for at := int64(0); at < size; {
+		n, err := j.file.WriteAt(zeros[:min(int64(len(zeros)), size-at)], pageSize+at)
+		if at += int64(n); err == nil && (at%flushEach == 0 || at == size) {
+			err = j.file.Datasync()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return j.cfg.FS.SyncDir(j.cfg.Dir)
+}
+
+// checkpoint frees the space of all durable batches.
+func (j *Journal) checkpoint() error {
+	upTo, err := j.flushSources()
+	if err != nil {
+		j.setState(retained)
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.tail = upTo
+	j.stats.Checkpoints++
+	j.commit() // records the new tail, with an empty batch if need be
+	return nil
+}
+
+// flushSources flushes the files of all records before the returned sector.
+func (j *Journal) flushSources() (upTo uint64, err error) {
+	j.mu.Lock()
+	upTo, sources := j.head, maps.Clone(j.pending)
+	j.mu.Unlock()
+	j.cfg.ExpectFlushes(len(sources))
+	var flushes errgroup.Group
+	flushes.SetLimit(j.cfg.Parallel)
+	for _, guard := range slices.Sorted(maps.Keys(sources)) {
+		flushes.Go(func() error {
+			err := sources[guard].flush()
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			s, found := j.pending[guard]
+			switch {
+			case !found: // its owner has flushed and closed it meanwhile
+			case err != nil:
+				return fmt.Errorf("flush journaled files: %w", err)
+			case s.end <= upTo:
+				delete(j.pending, guard)
+			}
+			return nil
+		})
+	}
+	return upTo, flushes.Wait()
+}
+
+// remove requires that no batch is being written.
+func (j *Journal) remove() error {
+	j.setState(retained)
+	if _, err := j.flushSources(); err != nil {
+		return err
+	}
+	if err := j.cfg.Mark(false); err != nil {
+		return fmt.Errorf("remove journal: %w", err)
+	}
+	return j.discard()
+}
+
+// discard deletes the file of a directory that is not marked.
+func (j *Journal) discard() error {
+	j.setState(removed)
+	_ = j.file.Close() // its content is obsolete
+	j.file, j.buf = nil, nil
+	return Remove(j.cfg.FS, j.cfg.Dir)
+}
+
+// Remove deletes the journal of a directory, if there is one. The directory must be marked as needing no replay.
+func Remove(fs vfs.FS, dir string) error {
+	if err := fs.Remove(filepath.Join(dir, FileName)); err != nil && !vfs.IsNotExist(err) {
+		return fmt.Errorf("remove journal: %w", err)
+	}
+	return nil
+}

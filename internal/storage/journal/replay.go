@@ -1,0 +1,132 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+// byFile returns the records whose guards exist, by the path of their file.
+func byFile(fs vfs.FS, dir string, records []Record) (map[string][]Record, error) {
+	files, guarded := map[string][]Record{}, map[string]bool{}
+	for _, r := range records {
+		exists, known := guarded[r.Guard]
+		if !known {
+			_, err := fs.Stat(filepath.Join(dir, r.Guard))
+			if err != nil && !vfs.IsNotExist(err) {
+				return nil, err
+			}
+			exists = err == nil
+			guarded[r.Guard] = exists
+		}
+		if exists {
+			path := filepath.Join(dir, r.File)
+			files[path] = append(files[path], r)
+		}
+	}
+	return files, nil
+}
+
+// Replay writes records to their files and flushes those, so many at a time. It may be repeated after an error or a crash.
+func Replay(fs vfs.FS, dir string, records []Record, parallel int) error {
+	files, err := byFile(fs, dir, records)
+	if err == nil {
+		var replays errgroup.Group
+		replays.SetLimit(parallel)
+		for _, path := range slices.Sorted(maps.Keys(files)) {
+			replays.Go(func() error { return replayFile(fs, path, files[path]) })
+		}
+		err = replays.Wait()
+	}
+	if err != nil {
+		return fmt.Errorf("replay journal: %w", err)
+	}
+	return nil
+}
+
+func replayFile(fs vfs.FS, path string, records []Record) (err error) {
+	f, err := fs.OpenFile(path, os.O_RDWR)
+	if vfs.IsNotExist(err) {
+		return nil // deleted by retention: a file is durable before it gets records
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	restored := int64(0)
+	for _, r := range records {
+		// Overwriting alone does not bring back the blocks of a failed flush.
+		if end := r.Offset + int64(r.dataBytes()); end > restored {
+			if restored, err = vfs.RestoreLostRange(f, max(r.Offset, restored), end); err != nil {
+				return err
+			}
+		}
+		if _, err := f.WritevAt(r.Data, r.Offset); err != nil {
+			return err
+		}
+	}
+	return f.Datasync()
+}
+
+// Overlay returns a file system in which files that are opened for reading look as if the records had been replayed.
+func Overlay(fs vfs.FS, dir string, records []Record) (vfs.FS, error) {
+	files, err := byFile(fs, dir, records)
+	return overlayFS{fs, files}, err
+}
+
+type overlayFS struct {
+	vfs.FS
+	files map[string][]Record
+}
+
+func (o overlayFS) OpenFile(name string, flag int) (vfs.File, error) {
+	f, err := o.FS.OpenFile(name, flag)
+	if records := o.files[filepath.Clean(name)]; err == nil && flag == os.O_RDONLY && records != nil {
+		return overlayFile{f, records}, nil
+	}
+	return f, err
+}
+
+type overlayFile struct {
+	vfs.File
+	records []Record // ascending
+}
+
+func (f overlayFile) Size() (int64, error) {
+	size, err := f.File.Size()
+	last := &f.records[len(f.records)-1]
+	return max(size, last.Offset+int64(last.dataBytes())), err
+}
+
+func (f overlayFile) ReadAt(p []byte, off int64) (int, error) {
+	size, err := f.Size()
+	if err != nil {
+		return 0, err
+	}
+	read, err := f.File.ReadAt(p, off)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return read, err
+	}
+	clear(p[read:])
+	for _, r := range f.records {
+		at := r.Offset - off
+		for _, b := range r.Data {
+			if at < int64(len(p)) && at+int64(len(b)) > 0 {
+				copy(p[max(at, 0):], b[max(-at, 0):])
+			}
+			at += int64(len(b))
+		}
+	}
+	if left := size - off; left < int64(len(p)) {
+		return int(max(left, 0)), io.EOF
+	}
+	return len(p), nil
+}

@@ -1,0 +1,116 @@
+package nodedir
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+// Files that every data directory of a node has: what the node is, and the lock of the process that uses it.
+const (
+	MetaName = "node.meta"
+	LockName = "lock"
+)
+
+const bootIDPath = "/proc/sys/kernel/random/boot_id"
+
+// Identity is what a data directory says of itself. Other nodes remember it: another Directory, or a Starts that went
+// down, means that what this node once acknowledged may be gone.
+type Identity struct {
+	Directory [16]byte // generated when the directory was created
+	Starts    uint64   // number of starts, this one included
+	// Run is random and new for every process: two processes can present the same start of copies of one directory.
+	Run uint64
+	// Unclean says that the page cache was lost since the last graceful shutdown, by a reboot or a remount of the volume, or that
+	// this cannot be ruled out: what `replicated` groups had not flushed may be missing.
+	Unclean bool
+	// Unflushed means that the last run recorded no graceful shutdown, so its writes may be only in the page cache.
+	Unflushed bool
+}
+
+// cacheID identifies the page cache that holds unflushed writes: it lasts for one mount of the volume in one run of the kernel.
+// Where it is not known, every stop without the mark counts as unclean.
+func cacheID(cfg *Config) string {
+	boot := cfg.BootID
+	if boot == "" {
+		if b, err := os.ReadFile(bootIDPath); err == nil {
+			boot = strings.TrimSpace(string(b))
+		}
+	}
+	mount := cfg.FS.MountID(cfg.Path)
+	if boot == "" || mount == "" {
+		return ""
+	}
+	id := mount + "/" + boot
+	return id[:min(len(id), maxBootID)]
+}
+
+// recordStart reads or makes node.meta, refuses a foreign directory, and records this start durably. After an unclean stop the
+// old cache id stays until the suspicion that follows is stored (Open): a start that fails before that must not make the next
+// one believe that the machine never went down.
+func recordStart(cfg *Config) (nodeMeta, Identity, error) {
+	path := filepath.Join(cfg.Path, MetaName)
+	boot := cacheID(cfg)
+	distrusted, err := distrustMark{cfg.FS, cfg.Path}.isSet()
+	if err != nil {
+		return nodeMeta{}, Identity{}, err
+	}
+	b, err := vfs.ReadFile(cfg.FS, path, 4096)
+	var m nodeMeta
+	var unflushed, unclean bool
+	switch {
+	case vfs.IsNotExist(err):
+		if _, err := cfg.FS.Stat(filepath.Join(cfg.Path, votesName)); err == nil {
+			return m, Identity{}, &CorruptError{path, "missing, but " + votesName + " exists"}
+		} else if !vfs.IsNotExist(err) {
+			return m, Identity{}, fmt.Errorf("nodedir: %w", err)
+		}
+		m.cluster, m.node = cfg.Cluster, cfg.Node
+		if _, err := io.ReadFull(cfg.Rand, m.directory[:]); err != nil {
+			return m, Identity{}, fmt.Errorf("nodedir: generate directory ID: %w", err)
+		}
+	case err != nil:
+		return m, Identity{}, fmt.Errorf("nodedir: read %s: %w", MetaName, err)
+	default:
+		if m, err = decodeNodeMeta(path, b); err != nil {
+			return m, Identity{}, err
+		}
+		if m.cluster != cfg.Cluster {
+			return m, Identity{}, &IdentityError{"cluster", cfg.Path, hex.EncodeToString(m.cluster[:]), hex.EncodeToString(cfg.Cluster[:])}
+		}
+		if m.node != cfg.Node {
+			return m, Identity{}, &IdentityError{"node", cfg.Path, strconv.FormatUint(m.node, 10), strconv.FormatUint(cfg.Node, 10)}
+		}
+		unflushed = !m.clean
+		unclean = unflushed && (m.boot != boot || boot == "")
+	}
+	if distrusted {
+		unflushed, unclean = true, true
+	}
+	m.starts++
+	m.clean = false
+	if !unclean {
+		m.boot = boot
+	}
+	if err := m.save(cfg); err != nil {
+		return m, Identity{}, err
+	}
+	var run [8]byte
+	if _, err := io.ReadFull(cfg.Rand, run[:]); err != nil {
+		return m, Identity{}, fmt.Errorf("nodedir: generate run ID: %w", err)
+	}
+	return m, Identity{Directory: m.directory, Starts: m.starts, Run: le.Uint64(run[:]) | 1, Unclean: unclean, Unflushed: unflushed}, nil
+}
+
+func (m *nodeMeta) save(cfg *Config) error {
+	if err := vfs.ReplaceFile(cfg.FS, filepath.Join(cfg.Path, MetaName), m.encode()); err != nil {
+		return fmt.Errorf("nodedir: write %s: %w", MetaName, err)
+	}
+	return nil
+}

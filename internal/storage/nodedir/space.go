@@ -1,0 +1,232 @@
+package nodedir
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/loglimit"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+const (
+	ballastName = "ballast"
+	// spaceEvery is how often the free space is checked while the host is awake.
+	spaceEvery = 100 * time.Millisecond
+	// spaceStep is how many bytes are admitted between two looks.
+	spaceStep = 16 << 20
+	// Startup writes a few small files. With less than startRoom free, the ballast shrinks by startStep for them.
+	startRoom = 256 << 10
+	startStep = 1 << 20
+	// refusalMemory is how long an entry that did not fit keeps the disk full.
+	refusalMemory = 10 * time.Second
+)
+
+// Space keeps requests out of the logs when the disk is nearly full. A single node cannot take back a replicated entry: it must retry the
+// write until it succeeds, while the request waits. Requests are therefore rejected early, when free space falls to a reserve, and the
+// ballast file is deleted if a write fails anyway.
+//
+//	free ≥ reserve:    requests are admitted
+//	free < reserve:    the disk is full, and admits writes by their [Class]
+//	nothing is free:   the ballast is deleted; the disk counts as full until it is recreated
+type Space struct {
+	fs       vfs.FS
+	dir      string
+	log      *slog.Logger
+	levelLog *loglimit.Limit
+	reserve  int64
+	ballast  int64
+
+	budget atomic.Int64 // bytes that may be admitted before the next look
+	full   atomic.Bool
+	level  atomic.Uint32 // a Class; counts while full
+	next   atomic.Int64  // monotonic time of the next look
+
+	mu        sync.Mutex
+	have      int64 // bytes of the ballast that are there
+	refused   int64 // see NoteRefused
+	refusedAt time.Duration
+}
+
+func openSpace(cfg *Config) *Space {
+	s := &Space{fs: cfg.FS, dir: cfg.Path, log: cfg.Logger, levelLog: loglimit.New(5, time.Minute)}
+	// The sizes depend on the disk's total size, not on its free space, so that a restart on a full disk does not shrink them.
+	_, total, err := cfg.FS.Free(cfg.Path)
+	if err != nil {
+		cfg.Logger.Warn("cannot determine the free space of the data directory", "error", err)
+		s.reserve, s.ballast = -1, -1
+		return s
+	}
+	s.reserve = sizeOr(cfg.ReserveBytes, min(16<<20, int64(total)/32))
+	s.ballast = sizeOr(cfg.BallastBytes, min(64<<20, int64(total)/8))
+	s.have = ballastSize(cfg)
+	s.checkFreeSpace()
+	return s
+}
+
+// ballastSize is how much ballast an earlier run has left.
+func ballastSize(cfg *Config) int64 {
+	st, err := cfg.FS.Stat(filepath.Join(cfg.Path, ballastName))
+	if err != nil {
+		return 0
+	}
+	return st.Size
+}
+
+// shrinkBallastForStart shrinks the ballast if the disk lacks the space for the files that startup writes.
+func shrinkBallastForStart(cfg *Config) error {
+	free, _, err := cfg.FS.Free(cfg.Path)
+	have := ballastSize(cfg)
+	if err != nil || free >= startRoom || have == 0 {
+		return nil // unknown, so it is attempted
+	}
+	path := filepath.Join(cfg.Path, ballastName)
+	f, err := cfg.FS.OpenFile(path, os.O_RDWR)
+	if err != nil {
+		return fmt.Errorf("nodedir: open ballast file: %w", err)
+	}
+	err = f.Truncate(max(0, have-startStep))
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	if err != nil {
+		return fmt.Errorf("nodedir: release ballast file: %w", err)
+	}
+	return nil
+}
+
+// sizeOr is the configured size: 0 = the default, negative = none.
+func sizeOr(configured, byDefault int64) int64 {
+	if configured == 0 {
+		return byDefault
+	}
+	return max(configured, 0)
+}
+
+// Admit reports whether n more bytes may go into the log.
+func (s *Space) Admit(n int64) bool { return s.AdmitAfter(0, n) }
+
+// AdmitAfter is Admit for a caller that has yet to write pending bytes that were admitted before.
+func (s *Space) AdmitAfter(pending, n int64) bool {
+	if s.reserve < 0 {
+		return true
+	}
+	if s.full.Load() {
+		return false
+	}
+	if s.budget.Add(-n) >= 0 {
+		return true
+	}
+	left := s.checkFreeSpace() - pending
+	s.budget.Store(min(left, spaceStep) - n)
+	return n <= left && !s.full.Load()
+}
+
+// NoteRefused records that a replicated entry of n bytes did not fit. The disk is full while that is so, even above the reserve: otherwise
+// the entry's leader would go on admitting messages after it. now is a monotonic time.
+func (s *Space) NoteRefused(n int64, now time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n >= s.refused {
+		s.refused, s.refusedAt = n, now
+	}
+}
+
+// HasHeadroom reports whether a write of n bytes leaves half of the reserve.
+func (s *Space) HasHeadroom(n int64) bool {
+	free, _, err := s.fs.Free(s.dir)
+	return err == nil && int64(free)-n >= s.reserve/2
+}
+
+// Tick checks the free space periodically. now is a monotonic time.
+func (s *Space) Tick(now time.Duration) {
+	next := s.next.Load()
+	if s.reserve < 0 || int64(now) < next || !s.next.CompareAndSwap(next, int64(now+spaceEvery)) {
+		return
+	}
+	s.mu.Lock()
+	if now-s.refusedAt > refusalMemory {
+		s.refused = 0
+	}
+	s.mu.Unlock()
+	s.checkFreeSpace()
+}
+
+// Full reports whether requests are refused.
+func (s *Space) Full() bool { return s.full.Load() }
+
+// Reserve is the free space below which they are; negative = the free space is not known.
+func (s *Space) Reserve() int64 { return s.reserve }
+
+// checkFreeSpace measures the free space, and returns how many bytes may be admitted.
+func (s *Space) checkFreeSpace() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	free, _, err := s.fs.Free(s.dir)
+	if err != nil {
+		s.budget.Store(spaceStep) // unknown; a write will report a full disk
+		return spaceStep
+	}
+	left := int64(free) - s.reserve
+	if lacks := s.ballast - s.have; lacks > 0 && left >= lacks+s.ballast {
+		if err := s.createBallast(); err != nil {
+			s.log.Warn("failed to create the ballast file", "error", err)
+			s.have = 0
+		} else {
+			s.have = s.ballast
+			left -= lacks
+		}
+	}
+	s.updateLevel(left + s.reserve)
+	full := left <= s.refused || s.have < s.ballast/2
+	if full != s.full.Swap(full) {
+		if full {
+			s.log.Warn("disk is full; rejecting writes: add capacity or reduce topic retention",
+				"dir", s.dir, "free", free, "reserve", s.reserve)
+		} else {
+			s.log.Info("disk space is available again", "dir", s.dir, "free", free)
+		}
+	}
+	s.budget.Store(min(left, spaceStep))
+	return left
+}
+
+func (s *Space) createBallast() error {
+	path := filepath.Join(s.dir, ballastName)
+	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		return err
+	}
+	// The size tells a later run how much there is.
+	if err = f.Preallocate(0, s.ballast); err == nil {
+		err = f.Truncate(s.ballast)
+	}
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	if err != nil {
+		_ = s.fs.Remove(path)
+	}
+	return err
+}
+
+// ReleaseBallast is called after a write failed on a full disk. It deletes the ballast, and reports whether a retry may succeed.
+func (s *Space) ReleaseBallast() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.releaseBallast()
+}
+
+func (s *Space) releaseBallast() bool {
+	s.full.Store(true)
+	if s.have <= 0 {
+		return false
+	}
+	s.log.Warn("disk is full; releasing the ballast file", "dir", s.dir, "bytes", s.have)
+	s.have = 0
+	return s.fs.Remove(filepath.Join(s.dir, ballastName)) == nil
+}

@@ -1,0 +1,216 @@
+package segment
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/journal"
+)
+
+// A flush round copies its small appends to the node's journal, if there is one, and flushes only that. Everything else (a new
+// segment, a truncation, a large append) flushes the log itself, so a journal record always extends a durable prefix of a durable file.
+//
+// The records of a log count while its guard file exists. The log is flushed and the guard is removed before the log is truncated or
+// closed, so no record is replayed over newer entries, a snapshot or another replica in the same directory.
+
+const (
+	guardPrefix = "journaled-"
+	// maxJournaledBytes is the most that one round journals of a log. Beyond it, writing twice costs more than a flush.
+	maxJournaledBytes = 128 << 10
+)
+
+// journalState is what a log with a guard knows of its records. It is used by Flush and Write.Do, and by Close after the last of them.
+type journalState struct {
+	guard string // relative to the journal
+	flush func() error
+	s     *seg   // of the newest record
+	file  string // of s, relative to the journal
+	end   int64  // of the newest record
+}
+
+// appendRun is what one flush round has written to a log.
+type appendRun struct {
+	s         *seg
+	from, end int64
+	data      [][]byte
+	direct    bool // it is more than successful appends to one existing file
+}
+
+func (r *appendRun) add(w *Write) {
+	if r.direct = r.direct || w.err != nil || len(w.ops) != 1 || w.ops[0].kind != opWrite || w.ops[0].create; r.direct {
+		return
+	}
+	o := &w.ops[0]
+	if r.s == nil {
+		r.s, r.from, r.end, r.data = o.s, o.off, o.off, slices.Clip(w.vecs)
+	} else {
+		r.data = append(r.data, w.vecs...)
+	}
+	r.direct = o.s != r.s || o.off != r.end || r.end+w.bytes-r.from > maxJournaledBytes
+	r.end += w.bytes
+}
+
+// commitLogs makes the writes of a round durable, which are done. index has the position of each log in logs.
+func commitLogs(logs []logSync, index map[*Log]int, ws []*Write, parallel int) {
+	var j *journal.Journal
+	for i := 0; i < len(logs) && j == nil; i++ {
+		j = logs[i].l.o.Journal
+	}
+	if j == nil {
+		syncLogs(logs, parallel)
+		return
+	}
+	runs := make([]appendRun, len(logs))
+	for _, w := range ws {
+		if i, ok := index[w.l]; ok {
+			runs[i].add(w)
+		}
+	}
+	journaled, entries := selectJournaled(j, logs, runs)
+	if len(journaled) == 0 {
+		syncLogs(logs, parallel)
+		return
+	}
+	var direct []logSync
+	for i, g := range logs {
+		if _, found := slices.BinarySearch(journaled, i); !found {
+			direct = append(direct, g)
+		}
+	}
+	var rest []logSync
+	steps := [...]func(){
+		func() {
+			durable := j.Append(entries)
+			for _, i := range journaled {
+				if durable {
+					logs[i].l.journaled.end = runs[i].end
+				} else {
+					rest = append(rest, logs[i])
+				}
+			}
+			syncLogs(rest, parallel)
+		},
+		func() { syncLogs(direct, parallel) },
+	}
+	atOnce(1+min(len(direct), 1), parallel, func(i int) { steps[i]() })
+	for _, g := range append(direct, rest...) {
+		logs[index[g.l]].err = g.err
+	}
+}
+
+// selectJournaled returns the positions of the logs whose runs go to the journal, ascending, and their entries.
+func selectJournaled(j *journal.Journal, logs []logSync, runs []appendRun) (selected []int, entries []journal.Entry) {
+	var small []int
+	for i := range runs {
+		if !runs[i].direct && logs[i].l.o.Journal == j {
+			small = append(small, i)
+		}
+	}
+	if len(small) == 0 || !j.Ready(len(small)) {
+		return nil, nil
+	}
+	selected, entries = small[:0], make([]journal.Entry, 0, len(small))
+	for _, i := range small {
+		if e, ok := logs[i].l.journalEntry(&runs[i]); ok {
+			selected, entries = append(selected, i), append(entries, e)
+		}
+	}
+	return selected, entries
+}
+
+// journalEntry returns the entry for a run, provided that everything before the run is flushed or journaled.
+func (l *Log) journalEntry(r *appendRun) (journal.Entry, bool) {
+	st := l.journaled
+	if st == nil {
+		l.createGuard() // this round's flush of the log makes it durable
+		return journal.Entry{}, false
+	}
+	if st.s != r.s {
+		st.s, st.end = r.s, 0
+		st.file, _ = l.o.Journal.Relative(r.s.path + logSuffix)
+	}
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	ok := l.usable() == nil && len(l.dirtyDir) == 0 && r.from <= max(r.s.durable, st.end) &&
+		!slices.ContainsFunc(l.dirty, func(s *seg) bool { return s != r.s })
+	return journal.Entry{Record: journal.Record{Guard: st.guard, File: st.file, Offset: r.from, Data: r.data}, Flush: st.flush}, ok
+}
+
+// createGuard may fail: the log then goes on without the journal, and tries again in a later round.
+func (l *Log) createGuard() {
+	name := filepath.Join(l.dir, guardPrefix+l.o.Journal.NewGuardID())
+	guard, ok := l.o.Journal.Relative(name)
+	if !ok {
+		return
+	}
+	f, err := l.fs.Create(name)
+	if err != nil {
+		return
+	}
+	_ = f.Close() // it is empty
+	l.journaled = &journalState{guard: guard, flush: l.syncForJournal}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dirsChanged(l.dir)
+}
+
+// syncForJournal flushes the log so that the journal can reuse the space of its records.
+func (l *Log) syncForJournal() error {
+	err := l.Sync()
+	if err != nil && l.o.OnJournalFlushError != nil {
+		l.o.OnJournalFlushError(err)
+	}
+	return err
+}
+
+// leaveJournal voids the log's journal records. If the log cannot be flushed they stay valid, and the next start replays them.
+func (l *Log) leaveJournal() error {
+	st, j := l.journaled, l.o.Journal
+	if st == nil {
+		return nil
+	}
+	if j.Needs(st.guard) {
+		err := l.Sync()
+		if j.Release(st.guard, err); err != nil {
+			return err
+		}
+	}
+	if err := l.fs.Remove(filepath.Join(l.dir, path.Base(st.guard))); err != nil && !vfs.IsNotExist(err) {
+		return err
+	}
+	if !j.Removed() {
+		if err := l.fs.SyncDir(l.dir); err != nil && !vfs.IsNotExist(err) {
+			return l.fail(err)
+		}
+	}
+	l.journaled = nil
+	return nil
+}
+
+// Journaled reports whether the node's journal may have records of the log.
+func (d Dir) Journaled() bool { return slices.ContainsFunc(d.Entries, isGuard) }
+
+func isGuard(e vfs.DirEntry) bool { return !e.Dir && strings.HasPrefix(e.Name, guardPrefix) }
+
+// removeGuards deletes the guards that a crash or a failed Close has left. Options.SyncOnOpen makes that durable.
+func (d Dir) removeGuards(j *journal.Journal) error {
+	for _, e := range d.Entries {
+		if !isGuard(e) {
+			continue
+		}
+		name := filepath.Join(d.path, e.Name)
+		if j != nil {
+			if guard, _ := j.Relative(name); j.Needs(guard) {
+				return fmt.Errorf("%w: restart the node to restore it from the journal", ErrSyncFailed)
+			}
+		}
+		if err := d.fs.Remove(name); err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package segment
+
+import (
+	"os"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+const (
+	// writebackChunk is the size of one request to the device. An append that needs the file or the processor meanwhile waits for no
+	// more than that.
+	writebackChunk = 256 << 10
+	// writebackWindow is how many chunks are in flight.
+	writebackWindow = 2
+	// writebackMin is how much of a file must be unwritten before it is queued, and writebackTurn the most that is written of it before
+	// the next file's turn.
+	writebackMin  = 1 << 20
+	writebackTurn = 8 << 20
+	// writebackQueue is how many files may wait.
+	writebackQueue = 1024
+)
+
+// Writeback paces the writing of a device's dirty segment pages. It keeps a small, constant amount in flight, which bounds dirty memory
+// and the next flush without the bursts that make evenly loaded replicas stall at the same moment. It makes nothing durable. Appends
+// never wait for it: what it cannot keep up with is left to the kernel and to the next flush.
+type Writeback struct {
+	wake chan struct{} // capacity 1
+
+	mu    sync.Mutex
+	queue []*dirtyRange // in the order of their turns
+	files map[string]*dirtyRange
+}
+
+// dirtyRange is a part of a file whose writeback has not been started.
+type dirtyRange struct {
+	fs       vfs.FS
+	path     string
+	from, to int64
+}
+
+// NewWriteback returns a pacer. It does nothing until Run is called.
+func NewWriteback() *Writeback {
+	return &Writeback{wake: make(chan struct{}, 1), files: map[string]*dirtyRange{}}
+}
+
+// Run works until stop is closed.
+func (b *Writeback) Run(stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-b.wake:
+			if r, ok := b.nextTurn(); ok {
+				r.write()
+				b.signal()
+			}
+		}
+	}
+}
+
+func (b *Writeback) signal() {
+	select {
+	case b.wake <- struct{}{}:
+	default:
+	}
+}
+
+// add queues a range, or extends the one that waits for the same file. It reports false if the queue is full.
+func (b *Writeback) add(r dirtyRange) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch waiting := b.files[r.path]; {
+	case waiting != nil:
+		waiting.from, waiting.to = min(waiting.from, r.from), r.to
+	case len(b.queue) == writebackQueue:
+		return false
+	default:
+		queued := r
+		b.files[r.path], b.queue = &queued, append(b.queue, &queued)
+		b.signal()
+	}
+	return true
+}
+
+func (b *Writeback) nextTurn() (turn dirtyRange, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.queue) == 0 {
+		return turn, false
+	}
+	r := b.queue[0]
+	b.queue = b.queue[1:]
+	turn = *r
+	turn.to = min(r.to, r.from+writebackTurn)
+	if r.from = turn.to; r.from < r.to {
+		b.queue = append(b.queue, r)
+	} else {
+		delete(b.files, r.path)
+	}
+	return turn, true
+}
+
+// write returns when the device has the range. It opens the file itself, because waiting consumes a write error of the descriptor, and
+// the log's next flush must still see it. That flush also reports the errors that are ignored here.
+func (r dirtyRange) write() {
+	f, err := r.fs.OpenFile(r.path, os.O_RDONLY)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	for started, done := r.from, r.from; done < r.to; done += writebackChunk {
+		for ; started < min(r.to, done+writebackWindow*writebackChunk); started += writebackChunk {
+			if f.StartWriteback(started, writebackChunk) != nil {
+				return
+			}
+		}
+		if f.AwaitWriteback(done, writebackChunk) != nil {
+			return
+		}
+	}
+}
+
+// writeBack gives the pacer the whole chunks of s before end, once they are enough. That excludes the page of the next write.
+func (l *Log) writeBack(s *seg, end int64) {
+	from, to := s.writeback&^(writebackChunk-1), end&^(writebackChunk-1)
+	if b := l.o.Writeback; b != nil && to-from >= writebackMin && b.add(dirtyRange{l.fs, s.path + logSuffix, from, to}) {
+		s.writeback = to
+	}
+}

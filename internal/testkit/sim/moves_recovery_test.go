@@ -1,0 +1,180 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+)
+
+// loseTail restarts a node after a power loss that leaves it with an earlier state of its disk.
+func (s *scene) loseTail(id uint64, flushed *vfs.Mem) {
+	n := s.node(id)
+	n.died("and loses the last writes with its power")
+	votes, err := vfs.ReadFile(n.disk.mem, dataDir+"/votes.log", 1<<20) // votes are always flushed
+	if err == nil {
+		err = vfs.ReplaceFile(flushed, dataDir+"/votes.log", votes)
+	}
+	s.expect(err == nil, "the votes cannot be copied")
+	n.disk.mem, n.boot = flushed, n.boot+1
+	n.start()
+}
+
+// The new voter has the only copy of acknowledged writes, and restarts as a learner. In the second run the best of the other logs is not
+// even a prefix of its own, because a deposed leader wrote to it.
+func TestMoveKeepsWritesOfVoterThatMissedItsPromotion(t *testing.T) {
+	for _, diverged := range []bool{false, true} {
+		play(t, partitionGroup, nodes(1, 2), false, func(s *scene) {
+			s.move(nodes(1, 2), 3)
+			for _, id := range nodes(1, 2, 3) {
+				s.stallKeeper(id) // so no checkpoint has the promotion
+			}
+			s.move(nodes(1, 2, 3))
+			leader, cut := s.leader(s.g).n, s.node(3-s.leader(s.g).n.id)
+			if diverged {
+				leader, cut = cut, leader
+			}
+			flushed := leader.disk.mem.KillClone()
+			cut.isolate(true)
+			s.writes(3)
+			s.until("a leader that needs the new voter", func() bool {
+				if l := s.leader(s.g); l != nil && l.n.id == 3 {
+					transfer(l.group, leader)
+				}
+				return s.on(leader.id).group.Status().Ready
+			})
+			cut.died("at once")
+			before := s.on(leader.id).count
+			s.writes(10)
+			acknowledged := s.on(leader.id).count
+			s.expect(acknowledged > before, "no write was acknowledged")
+
+			s.node(3).died("at once")
+			s.loseTail(leader.id, flushed)
+			s.pass(time.Second)
+			cut.isolate(false)
+			cut.start()
+			s.node(3).start()
+			s.settle()
+			s.expect(s.on(1).count > acknowledged, "acknowledged writes are lost, although only one voter lost power")
+		})
+	}
+}
+
+// blockedByDestination returns with a recovery election that waits for node 4, the destination of a move, which is down. Its log is ahead
+// of the voters'.
+func (s *scene) blockedByDestination() {
+	s.move(nodes(1, 2), 4)
+	flushed := []*vfs.Mem{s.node(1).disk.mem.KillClone(), s.node(2).disk.mem.KillClone()}
+	s.writes(10)
+	s.pass(time.Second)
+	s.node(4).pause(true)
+	s.node(4).isolate(true)
+	s.loseTail(1, flushed[0])
+	s.loseTail(2, flushed[1])
+	s.pass(5 * time.Second)
+	s.expect(s.leader(s.g) == nil, "the recovery election has not waited for an assigned replica")
+}
+
+func TestMoveCancelledUnblocksRecoveryElection(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2), false, func(s *scene) {
+		s.blockedByDestination()
+		s.keepOld = true
+		s.assign(s.g, nodes(1, 2))
+		s.until("a leader", func() bool { return s.leader(s.g) != nil })
+		s.writes(3)
+
+		// The destination is wanted again before it was deleted. It has applied entries that were overwritten.
+		s.node(4).pause(false)
+		s.node(4).isolate(false)
+		s.keepOld = false
+		s.move(nodes(1, 2, 4))
+	})
+}
+
+func TestMoveDeadNodeUnblocksRecoveryElection(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), false, func(s *scene) {
+		s.node(3).died("for good")
+		for _, n := range s.c.nodes[:2] {
+			n.cutPower()
+			n.start()
+		}
+		s.assign(s.g, nodes(1, 2, 4))
+		s.pass(5 * time.Second)
+		s.expect(s.leader(s.g) == nil, "the recovery election has not waited for a voter")
+		s.g.history[len(s.g.history)-1].Dead = nodes(3)
+		s.until("the end of the move", func() bool { return s.g.finished(s.g.at(s.index)) })
+	})
+}
+
+// Two healthy voters are a quorum of the three that the suspect one knows, but not of the four that there are.
+func TestMoveElectsAfterMissedPromotionOfDeadNode(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), false, func(s *scene) {
+		s.settle()
+		s.node(2).cutPower()
+		s.assign(s.g, nodes(1, 2, 3, 4))
+		s.until("the promotion", func() bool {
+			return len(s.on(1).group.Mover().Members().Voters()) == 4 && len(s.on(3).group.Mover().Members().Voters()) == 4
+		})
+		s.node(4).died("for good")
+		s.pass(5 * time.Second)
+		s.assign(s.g, nodes(1, 2, 3))
+		s.g.history[len(s.g.history)-1].Dead = nodes(4)
+		s.node(2).start()
+		s.until("the end of the move", func() bool { return s.g.finished(s.g.at(s.index)) })
+	})
+}
+
+// A replica with an old directory does not know that the cancelled destination had become a voter.
+func TestMoveCancelledStillAsksDestinationAfterDataLoss(t *testing.T) {
+	play(t, partitionGroup, nodes(1), true, func(s *scene) {
+		n := s.node(1)
+		n.died("at once")
+		n.start()
+		s.settle()
+		s.keepOld = true
+		s.move(nodes(2))
+		s.node(2).died("and stays away")
+		n.died("and is to come back with an old directory")
+		s.wipe(n, n.disk.old)
+		s.assign(s.g, nodes(1))
+		n.start()
+		s.expectNoLeadership(1)
+	})
+}
+
+// The only other voter fails while it stores its vote for the winner.
+func TestMoveRepeatsRecoveryElectionAfterLostVote(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2), false, func(s *scene) {
+		s.settle()
+		for _, n := range s.c.nodes[:2] {
+			n.disk.writeBack(dataDir)
+			n.cutPower()
+			n.start()
+		}
+		n := s.node(2)
+		n.disk.noFlush = dataDir + "/votes.log"
+		s.until("the failed vote", n.fenced)
+		n.died("since its group is fenced")
+		n.disk.evict(dataDir + "/votes.log")
+		n.start()
+		s.settle()
+	})
+}
+
+// The preferred leader of a group campaigns as soon as it starts. Its own vote is a quorum of the founders.
+func TestMoveKeepsWipedPreferredLeaderFromLeading(t *testing.T) {
+	play(t, partitionGroup, nodes(1), true, func(s *scene) {
+		s.move(nodes(1, 2, 3))
+		n := s.node(1)
+		n.died("and loses its directory")
+		s.wipe(n, vfs.NewMem(1))
+		s.preferred = n
+		n.start()
+		s.until("an empty replica", func() bool { return s.on(1) != nil })
+		n.isolate(true)
+		s.expectNoLeadership(1)
+		n.isolate(false)
+		s.settle()
+	})
+}
