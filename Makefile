@@ -172,7 +172,7 @@ chaos: ## grow and shrink a cluster under Iggy and Kafka clients, with random ki
 	$(CHECK) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
 
 .PHONY: sim
-sim: ## simulated clusters under new seeds, on all cores (SEEDS=500; docs/simulation.md)
+sim: ## simulated clusters under new seeds, on all cores (SEEDS=500; docs/internals/simulation.md)
 	./test/sim $(or $(SEEDS),500)
 
 .PHONY: sim-night
@@ -235,7 +235,7 @@ interop-kafka-install: ## download all programs of interop-kafka now, rather tha
 	for set in kafka mirror debezium flink spring iceberg python node; do ./test/interop/kafka/install $$set || exit; done
 
 .PHONY: conformance
-conformance: ## what the protocol promises, row by row with every client; writes docs/conformance.md (minutes)
+conformance: ## what the protocol promises, row by row with every client; writes docs/internals/conformance.md (minutes)
 	./test/conformance/run
 
 .PHONY: conformance-proxy

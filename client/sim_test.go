@@ -12,7 +12,7 @@ import (
 )
 
 // TestSimulatedClusters has lanes and routes write to simulated clusters in which things go wrong: the cores are those that ship, what
-// drives them does what the shells in lane_run.go, route.go and recovery.go do. docs/simulation-replicas.md tells more.
+// drives them does what the shells in lane_run.go, route.go and recovery.go do. docs/internals/simulation-replicas.md tells more.
 func TestSimulatedClusters(t *testing.T) {
 	testrace.SkipSequential(t)
 	defer func() { random = rand.Float64 }()

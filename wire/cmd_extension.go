@@ -2,7 +2,7 @@ package wire
 
 import "slices"
 
-// ExtensionVersion is the version of Whippet's protocol extension; see docs/protocol/extension.md.
+// ExtensionVersion is the version of Whippet's protocol extension; see docs/internals/protocol/extension.md.
 const ExtensionVersion uint32 = 1
 
 // Flags of a Capabilities request.

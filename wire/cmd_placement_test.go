@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The bytes follow the layouts in docs/protocol/extension.md.
+// The bytes follow the layouts in docs/internals/protocol/extension.md.
 func TestPlacementLayouts(t *testing.T) {
 	t.Parallel()
 	const (

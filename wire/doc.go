@@ -1,5 +1,5 @@
 // Package wire is the codec of Iggy's binary protocol 0.11.0 and of the Whippet extension commands: frames, replies, evictions,
-// checksums, primitives, message batches and every command, encoded and decoded. docs/protocol describes their meaning.
+// checksums, primitives, message batches and every command, encoded and decoded. docs/internals/protocol describes their meaning.
 //
 // Applications use package client, and need this one only for its types and error codes. The examples encode a send and decode a reply.
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // docs describes the protocol for people. What its tables say of codes and layouts is compared with the code here.
-const docs = "../docs/protocol"
+const docs = "../docs/internals/protocol"
 
 // rows gives the cells of all rows of the tables below a heading, up to the next one.
 func rows(t *testing.T, file, heading string) [][]string {

@@ -3,7 +3,7 @@ package wire
 // ErrorCode is a protocol error in its wire form, a number. It implements error, and errors.Is compares by number. Zero is not an error.
 type ErrorCode uint32
 
-// Class determines what a client may do after an error; see docs/protocol/errors.md.
+// Class determines what a client may do after an error; see docs/internals/protocol/errors.md.
 type Class uint8
 
 // Classes of errors.

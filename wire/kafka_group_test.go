@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The bytes are written out from docs/protocol/extension.md.
+// The bytes are written out from docs/internals/protocol/extension.md.
 func TestKafkaGroupLayouts(t *testing.T) {
 	type codec interface {
 		Append([]byte) []byte

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The bytes follow docs/protocol/extension.md.
+// The bytes follow docs/internals/protocol/extension.md.
 func TestKafkaTopicLayouts(t *testing.T) {
 	type codec interface {
 		Append([]byte) []byte

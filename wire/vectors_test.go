@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// vectors is where docs/protocol has its bytes; the README there tells what they are.
-const vectors = "../docs/protocol/vectors"
+// vectors is where docs/internals/protocol has its bytes; the README there tells what they are.
+const vectors = "../docs/internals/protocol/vectors"
 
 // vector is an entry of a file there.
 type vector struct {

@@ -216,7 +216,7 @@ func sameFiles(t testing.TB, a, b *member) {
 	t.Logf("%d and %d sealed segments, %d of them the same", len(fa), len(fb), both)
 }
 
-// Names in a group's directory, from docs/storage-format.md.
+// Names in a group's directory, from docs/internals/storage-format.md.
 const (
 	incomingPrefix = "incoming-"
 	completeName   = "incoming-complete"

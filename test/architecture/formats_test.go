@@ -16,7 +16,7 @@ import (
 )
 
 // formatDoc has the byte tables of everything that a node writes.
-const formatDoc = "docs/storage-format.md"
+const formatDoc = "docs/internals/storage-format.md"
 
 // root is the module's directory, seen from this package.
 const root = "../.."

@@ -1,7 +1,7 @@
 // Package mutation compiles tests against source files that contain planted bugs, and against a deterministic runtime. It uses the go
 // command's overlays, so the files on disk stay as they are and the product needs no switches.
 //
-// Its own tests plant known bugs, and check that the simulation of the whole product finds each (docs/simulation.md).
+// Its own tests plant known bugs, and check that the simulation of the whole product finds each (docs/internals/simulation.md).
 package mutation
 
 import (

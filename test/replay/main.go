@@ -1,5 +1,5 @@
-// Replay runs the simulation on a deterministic runtime, where a plan and a schedule always give the same trace (docs/simulation.md).
-// Run it in the module's root, with the flags of the simulation's tests:
+// Replay runs the simulation on a deterministic runtime, where a plan and a schedule always give the same trace
+// (docs/internals/simulation.md). Run it in the module's root, with the flags of the simulation's tests:
 //
 //	go run ./test/replay -seed 4711 -schedule 2 -print
 //

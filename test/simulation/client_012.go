@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// The parts of protocol 0.12.2 that package wire does not have. docs/protocol/protocol-0.12.md specifies them.
+// The parts of protocol 0.12.2 that package wire does not have. docs/internals/protocol/protocol-0.12.md specifies them.
 const (
 	versionBlock012       = "\x02\x30\x00\x00\x03raw\x011" // version, SDK name, SDK version
 	codeGetPartitionRoute = 105

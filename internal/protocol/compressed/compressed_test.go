@@ -42,7 +42,7 @@ func examplePlain() wire.Batch {
 	return slices.Concat(unhex(exampleHeader), make([]byte, 204), unhex(exampleFrames))
 }
 
-// example builds the compressed example as docs/protocol/extension.md specifies it.
+// example builds the compressed example as docs/internals/protocol/extension.md specifies it.
 func example(codec Codec, data string) wire.Batch {
 	b := slices.Concat(examplePlain()[:256], unhex(exampleSums), unhex(data))
 	copy(b[52:], unhex("0400 0100"))

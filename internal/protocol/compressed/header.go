@@ -14,7 +14,7 @@ var le = binary.LittleEndian
 // Kind is the record kind of a compressed batch.
 const Kind = 4
 
-// Layout of the header (docs/storage-format.md).
+// Layout of the header (docs/internals/storage-format.md).
 const (
 	headerSize = wire.BatchHeaderSize
 

@@ -12,7 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// The formats of records and checkpoints are in docs/storage-format.md.
+// The formats of records and checkpoints are in docs/internals/storage-format.md.
 
 type recordKind uint8
 

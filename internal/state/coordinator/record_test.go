@@ -17,7 +17,7 @@ import (
 // prefix follows the kind: group "g", user 1 created at 2, time 3.
 const prefix = "01000000 67 01000000 0200000000000000 0300000000000000"
 
-// documented has a record of each kind, written out from docs/storage-format.md.
+// documented has a record of each kind, written out from docs/internals/storage-format.md.
 var documented = map[string]logRecord{
 	"01" + prefix + "04000000 01000000 63 01000000 72 01000000 6d 01" +
 		"01000000 01000000 6d 01000000 69 00000000 01000000 68 0500000000000000 0600000000000000 01000000 01000000 72 01000000 aa 01000000 bb": {

@@ -1,6 +1,6 @@
 // Package journal makes small writes to many files durable with one flush (group commit). It is a redo log of a node: the caller writes
 // to its files first, without flushing them, and then gives a copy of the bytes to [Journal.Append]. The journal is read only by
-// [Replay] after a crash. docs/storage-format.md has the layout.
+// [Replay] after a crash. docs/internals/storage-format.md has the layout.
 //
 // The file is a ring that is filled with zeros once and then overwritten, so that a flush writes no file system metadata. It is created
 // when it would have saved as many flushes as its creation costs, and removed by [Journal.Close].

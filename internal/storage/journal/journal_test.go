@@ -82,7 +82,7 @@ func offsets(records []Record) (list []int64) {
 	return list
 }
 
-// TestFormat holds a journal against the tables of docs/storage-format.md.
+// TestFormat holds a journal against the tables of docs/internals/storage-format.md.
 func TestFormat(t *testing.T) {
 	fs := vfs.NewMem(1)
 	j := newActive(t, fs)

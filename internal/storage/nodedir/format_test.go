@@ -24,8 +24,8 @@ const (
 		"060000000000000000000000000000000000000000000000000000000000008002010000000000000300000000000000"
 )
 
-// TestFormats holds each file against its bytes, as docs/storage-format.md describes them: what one release writes, every later one
-// reads. A file that was changed or cut anywhere is refused.
+// TestFormats holds each file against its bytes, as docs/internals/storage-format.md describes them: what one release writes, every later
+// one reads. A file that was changed or cut anywhere is refused.
 func TestFormats(t *testing.T) {
 	directory, cluster := [16]byte{0: 0xd1, 15: 0xd2}, [16]byte{0: 0xc1, 15: 0xc2}
 	meta := nodeMeta{directory: directory, cluster: cluster, node: 3, starts: 0x0102, clean: true, boot: "boot-1"}

@@ -21,7 +21,7 @@ func TestMembershipFormat(t *testing.T) {
 	if m, err := ReadMembership(fs, "/d"); m != nil || err != nil {
 		t.Fatalf("an empty directory has %+v, %v", m, err)
 	}
-	// As docs/storage-format.md describes it.
+	// As docs/internals/storage-format.md describes it.
 	const content = "WPCLUS\x00\x01" + "0123456789abcdef" + "\x03\x00\x00\x00\x00\x00\x00\x00" + "\x00\x01\x00\x00\x00\x00\x00\x00" +
 		"\x00\x01\x00\x00\x00\x00\x00\x00" + "\x01\x00\x00\x00c" + "\x02\x00\x00\x00n3" + "\x03\x00\x00\x00tab"
 	sealed := func(content string) []byte { return le.AppendUint64([]byte(content), xxh3.HashString(content)) }

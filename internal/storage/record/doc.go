@@ -1,6 +1,6 @@
 // Package record defines the bytes of a log: records, segment headers and sparse indexes, with their checksums and encryption. It opens
 // no file and knows no query. Package segment keeps these bytes in files, and package reader serves messages from them.
-// docs/storage-format.md has the byte tables.
+// docs/internals/storage-format.md has the byte tables.
 //
 // # Entries and records
 //

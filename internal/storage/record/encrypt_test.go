@@ -11,7 +11,7 @@ import (
 )
 
 // TestEncryptedBatch: the bytes are those that another implementation of AES-GCM, SHA-256 and XXH3 makes of the layout in
-// docs/storage-format.md.
+// docs/internals/storage-format.md.
 func TestEncryptedBatch(t *testing.T) {
 	key, _ := hex.DecodeString("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f")
 	k, err := record.NewKeys(key)

@@ -75,7 +75,7 @@ func TestControlEntries(t *testing.T) {
 	}
 }
 
-// The expected bytes follow docs/storage-format.md.
+// The expected bytes follow docs/internals/storage-format.md.
 func TestPackedLayout(t *testing.T) {
 	batch := recordtest.Batch(5, 1000, []byte("hello"), []byte("world"))
 	got := recordtest.Pack(batch)

@@ -15,7 +15,7 @@ import (
 
 var producer = txn.Producer{ID: 0x0102030405060708, Epoch: 0x090a}
 
-// TestMarkerLayout follows docs/storage-format.md.
+// TestMarkerLayout follows docs/internals/storage-format.md.
 func TestMarkerLayout(t *testing.T) {
 	for flags, got := range map[uint32][]byte{
 		2: recordtest.Marker(40, 1700, producer, 0x31, true),

@@ -1,6 +1,7 @@
 // Package segment keeps the log of one group in files: the segments of a partition or of the metadata group, which are also its Raft
 // log. It appends, flushes, recovers, repairs and deletes them, and has the tail cache. Package record defines the bytes, and package
-// reader serves consumers from the views that [Log.View] returns. docs/storage-format.md has the byte tables and the crash arguments.
+// reader serves consumers from the views that [Log.View] returns. docs/internals/storage-format.md has the byte tables and the crash
+// arguments.
 //
 // # Life of an entry
 //

@@ -25,7 +25,7 @@ const (
 	testGroup = 7<<20 | 3
 )
 
-// Positions of fields that tests corrupt or overwrite, from docs/storage-format.md.
+// Positions of fields that tests corrupt or overwrite, from docs/internals/storage-format.md.
 const (
 	offBaseOffset    = 8
 	offBaseTimestamp = 16

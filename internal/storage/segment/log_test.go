@@ -19,7 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/recordtest"
 )
 
-// TestFormat checks every byte of a small file against docs/storage-format.md.
+// TestFormat checks every byte of a small file against docs/internals/storage-format.md.
 func TestFormat(t *testing.T) {
 	e := newEnv(t, Options{})
 	batch := recordtest.Batch(0, 1000, []byte("hello"), []byte("world!"))

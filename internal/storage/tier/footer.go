@@ -14,7 +14,8 @@ import (
 
 var le = binary.LittleEndian
 
-// An object is a segment followed by a footer: one row per block, sections and a trailer. docs/storage-format.md has the byte tables.
+// An object is a segment followed by a footer: one row per block, sections and a trailer. docs/internals/storage-format.md has the byte
+// tables.
 const (
 	footerMagic   = "WPTIER\x00"
 	footerVersion = 1

@@ -77,7 +77,7 @@ func littleEndian(fields ...any) (b []byte) {
 	return b
 }
 
-// The expected bytes follow the tables of docs/storage-format.md.
+// The expected bytes follow the tables of docs/internals/storage-format.md.
 func TestObjectHasTheDocumentedLayout(t *testing.T) {
 	s := goldenSegment()
 	body := littleEndian(

@@ -1,7 +1,7 @@
 // Package sim runs a whole cluster under a seed: three to five nodes and their clients, in one process and on one
 // goroutine. Time, the network and the disks are simulated; what the nodes run is the production code of segment, replica,
 // partition and metadata. One seed decides everything that happens, so the same seed gives the same run, to the last line of
-// its trace. docs/simulation-replicas.md tells how to read one, and how to add a workload, a fault or a checker.
+// its trace. docs/internals/simulation-replicas.md tells how to read one, and how to add a workload, a fault or a checker.
 //
 //   - world.go: time, chance, and the trace
 //   - disk.go, network.go, node.go: what a node stands on, and the node

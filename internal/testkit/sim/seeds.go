@@ -27,7 +27,7 @@ var (
 const lastLines = 40
 
 // The seeds that run when no flag names others. They are fixed, so that a result depends on the code only, and chosen by the planted
-// mutations that they kill: see docs/simulation-replicas.md.
+// mutations that they kill: see docs/internals/simulation-replicas.md.
 var (
 	// ClusterSeeds are for the simulation's own clients.
 	ClusterSeeds = []uint64{1, 5, 40, 17, 29, 101, 23, 61, 111}

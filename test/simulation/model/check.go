@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Invariant names a property of the product. docs/simulation.md describes them.
+// Invariant names a property of the product. docs/internals/simulation.md describes them.
 type Invariant string
 
 // The invariants. The simulation checks those from ActionsEnd on while it runs.

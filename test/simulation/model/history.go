@@ -1,5 +1,6 @@
-// Package model is the simulation's reference model. It records what clients did and were told, derives from docs/guarantees.md what the
-// injected faults permit, and checks the one against the other. It imports nothing of the product, so it cannot share a mistake with it.
+// Package model is the simulation's reference model. It records what clients did and were told, derives from docs/internals/guarantees.md
+// what the injected faults permit, and checks the one against the other. It imports nothing of the product, so it cannot share a mistake
+// with it.
 package model
 
 import (
