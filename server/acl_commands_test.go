@@ -19,7 +19,7 @@ type aclCluster struct {
 	t                  *testing.T
 	node               *Server
 	root, bare, mighty *raw
-	admin              *broker.KafkaAccess
+	admin              *broker.Access
 }
 
 const clientHost, otherHost = "127.0.1.1", "127.0.1.2"
@@ -39,7 +39,7 @@ func startACLCluster(t *testing.T, f *fleet) *aclCluster {
 	root, _ := c.node.broker.IdentityByName("iggy")
 	conn.ActAs(root)
 	var err error
-	if c.admin, err = conn.KafkaAccess(); err != nil {
+	if c.admin, err = conn.Access(); err != nil {
 		t.Fatal(err)
 	}
 	return c

@@ -14,7 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
-func rootAccess(t *testing.T, s *Server) *broker.KafkaAccess {
+func rootAccess(t *testing.T, s *Server) *broker.Access {
 	t.Helper()
 	conn := s.broker.ConnectKafka(netip.AddrPort{})
 	t.Cleanup(conn.Close)

@@ -92,7 +92,7 @@ func (inv *invocation) explainTiering(err error, stream ident, was *wire.TopicDe
 		return err
 	}
 	before := inv.retentionOf(stream, was)
-	if conflict, ok := errors.AsType[*topicconfig.Error](topicconfig.CheckTiering(before, sent)); ok {
+	if conflict, ok := errors.AsType[*wire.Refusal](topicconfig.CheckTiering(before, sent)); ok {
 		return errors.New(conflict.Reason)
 	}
 	if before.Tiered() || !metadata.EnablesTiering(sent) {

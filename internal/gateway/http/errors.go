@@ -10,7 +10,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -90,8 +89,6 @@ func (c *call) fail(err error) {
 		}
 	}
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
-		body.Reason = refusal.Reason
-	} else if refusal, ok := errors.AsType[*topicconfig.Error](err); ok {
 		body.Reason = refusal.Reason
 	}
 	if errors.As(err, &busy) {

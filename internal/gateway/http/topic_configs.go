@@ -25,7 +25,7 @@ func postTopic(c *call) error {
 		return err
 	}
 	if _, err := c.applyConfigs(q.Stream, wire.Name(q.Name), false); err != nil {
-		return topicconfig.Errorf(wire.StatusOf(err), "the topic was created, but without its Kafka configs: %v", err)
+		return command.Refusef(wire.StatusOf(err), "the topic was created, but without its Kafka configs: %v", err)
 	}
 	reply, err := c.get(&wire.GetTopic{Stream: q.Stream, Topic: wire.Name(q.Name)})
 	if err != nil {

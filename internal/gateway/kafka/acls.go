@@ -44,7 +44,7 @@ func decodeFilter(f kmsg.DeleteACLsRequestFilter) (_ acl.Filter, matchable bool,
 	return filter, !empty(f.ResourceName) && !empty(f.Principal) && !empty(f.Host), nil
 }
 
-func (*conn) describeACLs(access *broker.KafkaAccess, req *kmsg.DescribeACLsRequest) kmsg.Response {
+func (*conn) describeACLs(access *broker.Access, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	filter, matchable, invalid := decodeFilter(kmsg.DeleteACLsRequestFilter{
 		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
@@ -93,7 +93,7 @@ func addRevokedUsers(cat *metadata.Catalog, req *kmsg.DescribeACLsRequest, resp 
 }
 
 // createACLs rejects invalid bindings one by one, and creates the others in one change, whose result they share.
-func (c *conn) createACLs(access *broker.KafkaAccess, req *kmsg.CreateACLsRequest) kmsg.Response {
+func (c *conn) createACLs(access *broker.Access, req *kmsg.CreateACLsRequest) kmsg.Response {
 	var valid []acl.Binding
 	invalid := make([]error, len(req.Creations))
 	for i, asked := range req.Creations {
@@ -126,7 +126,7 @@ func entryError(shared, invalid error) error {
 }
 
 // deleteACLs rejects invalid filters one by one, and applies the others in one change.
-func (c *conn) deleteACLs(access *broker.KafkaAccess, req *kmsg.DeleteACLsRequest) kmsg.Response {
+func (c *conn) deleteACLs(access *broker.Access, req *kmsg.DeleteACLsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
 	var filters []acl.Filter

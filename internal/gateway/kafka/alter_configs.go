@@ -18,7 +18,7 @@ import (
 type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
 // alterConfigs replaces all configs of each resource, so the request must repeat those that are to stay.
-func (c *conn) alterConfigs(access *broker.KafkaAccess, req *kmsg.AlterConfigsRequest) kmsg.Response {
+func (c *conn) alterConfigs(access *broker.Access, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	resource := func(i int) configResource {
 		return configResource{req.Resources[i].ResourceType, req.Resources[i].ResourceName}
@@ -41,7 +41,7 @@ func (c *conn) alterConfigs(access *broker.KafkaAccess, req *kmsg.AlterConfigsRe
 	return resp
 }
 
-func (c *conn) incrementalAlterConfigs(access *broker.KafkaAccess, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+func (c *conn) incrementalAlterConfigs(access *broker.Access, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	resource := func(i int) configResource {
 		return configResource{req.Resources[i].ResourceType, req.Resources[i].ResourceName}
@@ -62,7 +62,7 @@ func (c *conn) incrementalAlterConfigs(access *broker.KafkaAccess, req *kmsg.Inc
 
 // configure completes alter with the changes, and applies it.
 func configure(
-	ctx context.Context, access *broker.KafkaAccess, r configResource, changes []configChange, alter broker.ConfigAlteration,
+	ctx context.Context, access *broker.Access, r configResource, changes []configChange, alter broker.ConfigAlteration,
 ) error {
 	if r.belongsToCluster() {
 		if err := authorizeCluster(access, metadata.ActionOf(acl.Cluster, acl.AlterConfigs)); err != nil {

@@ -108,14 +108,14 @@ func onReader[R kmsg.Request](start func(*conn, R) finisher) func(*conn, kmsg.Re
 }
 
 // onWriter adapts a handler that runs when all earlier requests have been answered. It must not use byte strings of the request.
-func onWriter[R kmsg.Request](handle func(*conn, *broker.KafkaAccess, R) kmsg.Response) func(*conn, kmsg.Request) finisher {
+func onWriter[R kmsg.Request](handle func(*conn, *broker.Access, R) kmsg.Response) func(*conn, kmsg.Request) finisher {
 	return func(c *conn, req kmsg.Request) finisher {
-		return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response { return handle(c, access, req.(R)) })
+		return c.withAccess(func(access *broker.Access) kmsg.Response { return handle(c, access, req.(R)) })
 	}
 }
 
 // withAccess returns a finisher that acts with the user's permissions at the time that it runs.
-func (c *conn) withAccess(handle func(*broker.KafkaAccess) kmsg.Response) finisher {
+func (c *conn) withAccess(handle func(*broker.Access) kmsg.Response) finisher {
 	return func() (kmsg.Response, error) {
 		access, err := c.client.Access()
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 var errClusterDenied = errorf(codeClusterAuthorizationFailed, "the user lacks the global permission or the ACL for this request")
 
 // authorizeCluster checks an action on the cluster.
-func authorizeCluster(access *broker.KafkaAccess, action metadata.Action) error {
+func authorizeCluster(access *broker.Access, action metadata.Action) error {
 	return clusterError(access.Authorize(action, metadata.ClusterResource()))
 }
 
@@ -30,16 +30,16 @@ func clusterError(err error) error {
 
 // authorizeGroup applies the ACLs of a group on any node, for a request that does not reach its coordinator, or that reports this denial
 // before other errors. Only the coordinator knows who owns the group.
-func authorizeGroup(access *broker.KafkaAccess, op acl.Operation, id string) error {
+func authorizeGroup(access *broker.Access, op acl.Operation, id string) error {
 	return applyACLs(access, op, metadata.GroupResource(id), coordinator.ErrUnauthorized)
 }
 
 // authorizeTransaction is authorizeGroup for a transactional id.
-func authorizeTransaction(access *broker.KafkaAccess, op acl.Operation, id string) error {
+func authorizeTransaction(access *broker.Access, op acl.Operation, id string) error {
 	return applyACLs(access, op, metadata.TransactionResource(id), errForeignTransactionalID)
 }
 
-func applyACLs(access *broker.KafkaAccess, op acl.Operation, r metadata.Resource, denial error) error {
+func applyACLs(access *broker.Access, op acl.Operation, r metadata.Resource, denial error) error {
 	if !access.HasACLs() {
 		return nil
 	}
@@ -53,7 +53,7 @@ func applyACLs(access *broker.KafkaAccess, op acl.Operation, r metadata.Resource
 }
 
 // authorizeTransactionalCommit checks a request that adds a group's offsets to a transaction.
-func authorizeTransactionalCommit(access *broker.KafkaAccess, id, group string) error {
+func authorizeTransactionalCommit(access *broker.Access, id, group string) error {
 	if err := authorizeTransaction(access, acl.Write, id); err != nil {
 		return err
 	}
@@ -61,19 +61,19 @@ func authorizeTransactionalCommit(access *broker.KafkaAccess, id, group string) 
 }
 
 // clusterOperations returns the authorized operations of the cluster, which are none for a user who may not describe it.
-func clusterOperations(access *broker.KafkaAccess) int32 {
+func clusterOperations(access *broker.Access) int32 {
 	if !access.May(metadata.ActionReadServers, metadata.ClusterResource()) {
 		return 0
 	}
 	return access.AuthorizedOperations(metadata.ClusterResource())
 }
 
-func topicOperations(access *broker.KafkaAccess, name string) int32 {
+func topicOperations(access *broker.Access, name string) int32 {
 	return access.AuthorizedOperations(access.Catalog.KafkaTopicResource(name))
 }
 
 // groupOperations returns the authorized operations of a group that this node coordinates.
-func (c *conn) groupOperations(access *broker.KafkaAccess, group string) (int32, error) {
+func (c *conn) groupOperations(access *broker.Access, group string) (int32, error) {
 	return askGroup(c, access, group, func(l *coordinator.Leader, who coordinator.Caller, id string) (int32, error) {
 		return l.Operations(who, id), nil
 	})

@@ -27,7 +27,7 @@ type brokerConfig struct {
 }
 
 // brokerConfigs returns the node's configs, sorted by name. Listeners are described as this connection sees them.
-func (c *conn) brokerConfigs(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) []configEntry {
+func (c *conn) brokerConfigs(access *broker.Access, req *kmsg.DescribeConfigsRequest) []configEntry {
 	configs := slices.Concat(c.nodeConfigs(access), fixedConfigs())
 	for _, e := range c.g.cfg.Broker.DefaultTopicConfigs() {
 		if e.BrokerName != "" {
@@ -54,7 +54,7 @@ func (c *conn) brokerConfigs(access *broker.KafkaAccess, req *kmsg.DescribeConfi
 	return entries
 }
 
-func (c *conn) nodeConfigs(access *broker.KafkaAccess) []brokerConfig {
+func (c *conn) nodeConfigs(access *broker.Access) []brokerConfig {
 	const static = kmsg.ConfigSourceStaticBrokerConfig
 	cfg := &c.g.cfg
 	self, _ := findNode(c.nodes(), int32(cfg.Replica))

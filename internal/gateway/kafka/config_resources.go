@@ -17,12 +17,12 @@ var configResourceTypes = []kmsg.ConfigResourceType{
 	kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics,
 }
 
-func configResourcesSize(access *broker.KafkaAccess, _ *kmsg.ListConfigResourcesRequest) int64 {
+func configResourcesSize(access *broker.Access, _ *kmsg.ListConfigResourcesRequest) int64 {
 	return int64(access.Catalog.TopicCount()+len(access.Catalog.Queues())) * listedTopicSize
 }
 
 // listConfigResources lists the topics, brokers and groups that have configs. Version 0 asks only for client metrics.
-func (c *conn) listConfigResources(access *broker.KafkaAccess, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
+func (c *conn) listConfigResources(access *broker.Access, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	if resp.ErrorCode = codeOf(authorizeCluster(access, describeBroker)); resp.ErrorCode != 0 || req.Version == 0 {
 		return resp

@@ -64,7 +64,7 @@ func topicConfigEntry(e *topicconfig.Entry, req *kmsg.DescribeConfigsRequest) co
 // those share one list of entries.
 type configListing struct {
 	c      *conn
-	access *broker.KafkaAccess
+	access *broker.Access
 	req    *kmsg.DescribeConfigsRequest
 	shared map[configsKey][]configEntry
 }
@@ -77,7 +77,7 @@ type configsKey struct {
 }
 
 // configsSize counts the encoded entries of every topic, and the structs of those that share none.
-func configsSize(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) (size int64) {
+func configsSize(access *broker.Access, req *kmsg.DescribeConfigsRequest) (size int64) {
 	encoded := int64(encodedConfigsSize)
 	if req.IncludeSynonyms {
 		encoded += encodedConfigsSize
@@ -100,7 +100,7 @@ func configsSize(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) (
 	return size
 }
 
-func (c *conn) describeConfigs(access *broker.KafkaAccess, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+func (c *conn) describeConfigs(access *broker.Access, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	listing := configListing{c, access, req, map[configsKey][]configEntry{}}
 	described := map[configResource]bool{} // a repeated name must not multiply the response

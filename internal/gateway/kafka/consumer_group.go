@@ -27,7 +27,7 @@ func (c *conn) consumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) f
 	if req.Version == 0 && req.MemberEpoch == coordinator.JoinEpoch && req.MemberID == "" {
 		req.MemberID = rand.Text()
 	}
-	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+	return c.withAccess(func(access *broker.Access) kmsg.Response {
 		result, err := c.sendHeartbeat(access, req, clientID)
 		if result.Epoch > 0 {
 			c.client.SetMember(req.Group, req.MemberID)
@@ -61,7 +61,7 @@ func partitionIndexes(partitions []coordinator.AssignedPartition) []int32 {
 }
 
 func (c *conn) sendHeartbeat(
-	access *broker.KafkaAccess, req *kmsg.ConsumerGroupHeartbeatRequest, clientID string,
+	access *broker.Access, req *kmsg.ConsumerGroupHeartbeatRequest, clientID string,
 ) (none coordinator.ConsumerReply, _ error) {
 	if err := checkFeature(access, metadata.ConsumerProtocol, errConsumerProtocolNeedsUpgrade); err != nil {
 		return none, err
@@ -154,7 +154,7 @@ func subscriptionOf(names []string) []string {
 
 // checkSubscription refuses a topic that the user may not read, for which the member would otherwise wait without an error.
 // Of the ACLs, Describe is enough, as in Kafka.
-func checkSubscription(access *broker.KafkaAccess, topics []string) error {
+func checkSubscription(access *broker.Access, topics []string) error {
 	for _, name := range topics {
 		switch _, err := access.Topic(name, metadata.ActionReadOffsets); {
 		case errors.Is(err, wire.ErrUnauthorized):

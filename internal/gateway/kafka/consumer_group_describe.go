@@ -23,7 +23,7 @@ const (
 	consumerMemberType = 1
 )
 
-func (c *conn) consumerGroupDescribe(access *broker.KafkaAccess, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
+func (c *conn) consumerGroupDescribe(access *broker.Access, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	for _, id := range distinct(req.Groups) {
 		group := kmsg.NewConsumerGroupDescribeResponseGroup()
@@ -40,7 +40,7 @@ func (c *conn) consumerGroupDescribe(access *broker.KafkaAccess, req *kmsg.Consu
 	return resp
 }
 
-func (c *conn) findConsumerGroup(access *broker.KafkaAccess, id string) (d coordinator.Description, err error) {
+func (c *conn) findConsumerGroup(access *broker.Access, id string) (d coordinator.Description, err error) {
 	if err = checkFeature(access, metadata.ConsumerProtocol, errConsumerProtocolNeedsUpgrade); err != nil {
 		return d, err
 	}
@@ -54,7 +54,7 @@ func (c *conn) findConsumerGroup(access *broker.KafkaAccess, id string) (d coord
 }
 
 // checkAssignedTopics keeps the names of topics from a user who may not describe them.
-func checkAssignedTopics(access *broker.KafkaAccess, d *coordinator.ConsumerDescription) error {
+func checkAssignedTopics(access *broker.Access, d *coordinator.ConsumerDescription) error {
 	names := map[string]bool{}
 	for _, m := range d.Members {
 		for _, assignment := range [...][]coordinator.AssignedPartition{m.Assigned, m.Revoking, m.Target} {

@@ -13,7 +13,7 @@ const maxConsumerOffsetBytes = 1 << 20
 // consumerOffsetLister answers store.ConsumerOffsetsTag in one ListOffsets request.
 type consumerOffsetLister struct {
 	c      *conn
-	access *broker.KafkaAccess
+	access *broker.Access
 	bytes  int
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // findCoordinator serves both forms of the request: one key before version 4, and a list from then on. All keys share one electionWait.
-func (c *conn) findCoordinator(access *broker.KafkaAccess, req *kmsg.FindCoordinatorRequest) kmsg.Response {
+func (c *conn) findCoordinator(access *broker.Access, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(c.closing, electionWait)
 	defer cancel()
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
@@ -31,7 +31,7 @@ func (c *conn) findCoordinator(access *broker.KafkaAccess, req *kmsg.FindCoordin
 	return resp
 }
 
-func (c *conn) coordinatorNode(ctx context.Context, access *broker.KafkaAccess, kind int8, key string) (Node, error) {
+func (c *conn) coordinatorNode(ctx context.Context, access *broker.Access, kind int8, key string) (Node, error) {
 	const groupCoordinator, transactionCoordinator = 0, 1
 	none := Node{ID: -1, Port: -1}
 	var err error

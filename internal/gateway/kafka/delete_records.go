@@ -17,7 +17,7 @@ const maxConcurrentPartitions = 32
 
 // deleteRecords checks permissions on the calling goroutine, because access is not safe for concurrent use. The deletions then run
 // concurrently, and each writes only its own element of the response.
-func (c *conn) deleteRecords(access *broker.KafkaAccess, req *kmsg.DeleteRecordsRequest) kmsg.Response {
+func (c *conn) deleteRecords(access *broker.Access, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	ctx, cancel := c.changeContext(req.TimeoutMillis)
 	defer cancel()

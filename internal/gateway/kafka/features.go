@@ -35,7 +35,7 @@ func announceFeatures(resp *kmsg.ApiVersionsResponse, cat *metadata.Catalog) {
 }
 
 // checkFeature returns refusal until all nodes support a feature. That error is final, so the node first catches up with the metadata.
-func checkFeature(access *broker.KafkaAccess, f metadata.Feature, refusal error) error {
+func checkFeature(access *broker.Access, f metadata.Feature, refusal error) error {
 	if access.Catalog.Supports(f) {
 		return nil
 	}

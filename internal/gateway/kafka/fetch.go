@@ -133,7 +133,7 @@ func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 //
 // A long poll runs in rounds. Each round reads the partitions again, with current permissions, and its records are released before the
 // wait, so an idle consumer holds nothing of the polls account. The round after the timeout is returned whatever its size.
-func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Response {
+func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) kmsg.Response {
 	c.carriesData.Store(true)
 	session, code := c.fetchSession.acquire(req)
 	if code != 0 {
@@ -189,7 +189,7 @@ func (c *conn) fetch(access *broker.KafkaAccess, req *kmsg.FetchRequest) kmsg.Re
 
 // readPartitions builds a complete response. Its records stay in c.records, keyed by the address of each partition's entry, so the slices
 // of the response must not be reallocated afterwards.
-func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest) fetchRound {
+func (c *conn) readPartitions(access *broker.Access, req *kmsg.FetchRequest) fetchRound {
 	round := newFetchRound(req)
 	round.resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -206,7 +206,7 @@ func (c *conn) readPartitions(access *broker.KafkaAccess, req *kmsg.FetchRequest
 // answerPartition fills in the entry of one partition. Unless it gets an error, a long poll learns of its next change through the
 // subscription, or without one through round.ends.
 func (c *conn) answerPartition(
-	round *fetchRound, access *broker.KafkaAccess, topic string, asked *kmsg.FetchRequestTopicPartition, subscription *store.Subscription,
+	round *fetchRound, access *broker.Access, topic string, asked *kmsg.FetchRequestTopicPartition, subscription *store.Subscription,
 	out *kmsg.FetchResponseTopicPartition,
 ) {
 	out.Default()
@@ -234,7 +234,7 @@ func (c *conn) answerPartition(
 
 // fetchedPartition is ledPartition for the key of a topic.
 func (c *conn) fetchedPartition(
-	access *broker.KafkaAccess, version int16, key string, asked *kmsg.FetchRequestTopicPartition,
+	access *broker.Access, version int16, key string, asked *kmsg.FetchRequestTopicPartition,
 ) (broker.KafkaPartition, error) {
 	if version < fetchByIDSince {
 		return c.ledPartition(access, key, asked.Partition, asked.CurrentLeaderEpoch)

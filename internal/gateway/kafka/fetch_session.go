@@ -164,7 +164,7 @@ func (s *fetchSession) collectPending(cat *metadata.Catalog, level store.Isolati
 
 // readSession is readPartitions for a session. The response has only the partitions with records, an error or new offsets. A topic appears
 // once for each run of its partitions.
-func (c *conn) readSession(access *broker.KafkaAccess, req *kmsg.FetchRequest, s *fetchSession) fetchRound {
+func (c *conn) readSession(access *broker.Access, req *kmsg.FetchRequest, s *fetchSession) fetchRound {
 	round := newFetchRound(req)
 	round.resp.SessionID = s.id
 	s.collectPending(access.Catalog, round.level)

@@ -83,7 +83,7 @@ func producerOf(batch recordbatch.Batch) txn.Producer {
 
 // obtainGrants takes a request's grants from the cache, and asks the coordinator for the others in one call. It runs on the reader, so a
 // later request cannot overtake this one. It skips the batches that submit refuses before it needs a grant.
-func (c *conn) obtainGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest) *requestGrants {
+func (c *conn) obtainGrants(access *broker.Access, req *kmsg.ProduceRequest) *requestGrants {
 	r := &requestGrants{entries: map[txn.Participant]grantEntry{}}
 	// A cached grant must not outlast the ACL that allowed it.
 	if r.refusal = authorizeTransaction(access, acl.Write, *req.TransactionID); r.refusal != nil {
@@ -129,7 +129,7 @@ func (c *conn) obtainGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest
 }
 
 // askForGrants fills in the entries of r for some partitions.
-func (c *conn) askForGrants(access *broker.KafkaAccess, req *kmsg.ProduceRequest, r *requestGrants, partitions []broker.KafkaPartition) {
+func (c *conn) askForGrants(access *broker.Access, req *kmsg.ProduceRequest, r *requestGrants, partitions []broker.KafkaPartition) {
 	// The coordinator holds the request for as long as a participant of the previous transaction is down, so its memory counts as waiting.
 	wait, share := shortWait, waitShare{c.client.User(), c.retained}
 	if c.g.waits.replace(waitShare{}, share) {

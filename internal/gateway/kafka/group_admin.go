@@ -42,7 +42,7 @@ func nameUnknownGroup(id string, err error) error {
 	return err
 }
 
-func (c *conn) describeGroups(access *broker.KafkaAccess, req *kmsg.DescribeGroupsRequest) kmsg.Response {
+func (c *conn) describeGroups(access *broker.Access, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	for _, id := range distinct(req.Groups) {
 		group := kmsg.NewDescribeGroupsResponseGroup()
@@ -85,7 +85,7 @@ func describeGroup(group *kmsg.DescribeGroupsResponseGroup, d coordinator.Descri
 	}
 }
 
-func (c *conn) listGroups(access *broker.KafkaAccess, req *kmsg.ListGroupsRequest) kmsg.Response {
+func (c *conn) listGroups(access *broker.Access, req *kmsg.ListGroupsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	groups, err := access.Groups(c.ctx)
 	if err != nil {
@@ -111,7 +111,7 @@ func nameFilter(names []string) func(string) bool {
 	return func(name string) bool { return len(set) == 0 || set[strings.ToLower(name)] }
 }
 
-func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRequest) kmsg.Response {
+func (c *conn) deleteGroups(access *broker.Access, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, id := range distinct(req.Groups) {
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: codeOf(c.deleteGroup(access, id))})
@@ -120,7 +120,7 @@ func (c *conn) deleteGroups(access *broker.KafkaAccess, req *kmsg.DeleteGroupsRe
 }
 
 // deleteGroup deletes a share group's queue last, because the permission to delete the group depends on it.
-func (c *conn) deleteGroup(access *broker.KafkaAccess, id string) error {
+func (c *conn) deleteGroup(access *broker.Access, id string) error {
 	var share bool
 	if access.Catalog.Supports(metadata.ShareGroups) {
 		access.SyncCatalog() // if this fails, so does only the deletion of a queue

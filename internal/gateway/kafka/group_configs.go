@@ -17,7 +17,7 @@ import (
 const listedGroupConfigsSize = 6 << 10
 
 // groupConfigs returns the configs of a share group, or the defaults if it does not exist.
-func groupConfigs(access *broker.KafkaAccess, id string, req *kmsg.DescribeConfigsRequest) ([]configEntry, error) {
+func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsRequest) ([]configEntry, error) {
 	if err := checkShareGroup(access, acl.DescribeConfigs, id); err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func groupConfigs(access *broker.KafkaAccess, id string, req *kmsg.DescribeConfi
 }
 
 // configureGroup changes the configs of a share group, and creates it if necessary.
-func configureGroup(ctx context.Context, access *broker.KafkaAccess, id string, changes []configChange, how broker.ConfigAlteration) error {
+func configureGroup(ctx context.Context, access *broker.Access, id string, changes []configChange, how broker.ConfigAlteration) error {
 	if err := checkShareGroup(access, acl.AlterConfigs, id); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ var errSubscribed = errorf(codeGroupSubscribedToTopic, "a member of the group su
 
 // offsetKey resolves a partition whose offsets the user may use. Before it reports one as unknown it catches up with the metadata: a
 // consumer that is told that it has no offset starts over.
-func offsetKey(access *broker.KafkaAccess, action metadata.Action, topic string, partition int32) (coordinator.Key, error) {
+func offsetKey(access *broker.Access, action metadata.Action, topic string, partition int32) (coordinator.Key, error) {
 	find := func() (coordinator.Key, error) {
 		t, err := access.Topic(topic, action)
 		if err != nil {
@@ -44,7 +44,7 @@ func offsetKey(access *broker.KafkaAccess, action metadata.Action, topic string,
 }
 
 // newOffset checks an offset that is to be committed.
-func newOffset(access *broker.KafkaAccess, topic string, id int32, offset int64, epoch int32, text *string) (coordinator.Offset, error) {
+func newOffset(access *broker.Access, topic string, id int32, offset int64, epoch int32, text *string) (coordinator.Offset, error) {
 	key, err := offsetKey(access, metadata.ActionPoll, topic, id)
 	if err == nil {
 		err = coordinator.CheckMetadata(stringOf(text))
@@ -53,7 +53,7 @@ func newOffset(access *broker.KafkaAccess, topic string, id int32, offset int64,
 }
 
 // offsetCommit rejects invalid partitions one by one, and commits the others in one coordinator operation, whose result they share.
-func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRequest) kmsg.Response {
+func (c *conn) offsetCommit(access *broker.Access, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	var offsets []coordinator.Offset
 	var codes []*int16 // of the offsets
@@ -90,7 +90,7 @@ func (c *conn) offsetCommit(access *broker.KafkaAccess, req *kmsg.OffsetCommitRe
 }
 
 // offsetFetch serves all versions in the form of version 8, which asks for several groups.
-func (c *conn) offsetFetch(access *broker.KafkaAccess, req *kmsg.OffsetFetchRequest) kmsg.Response {
+func (c *conn) offsetFetch(access *broker.Access, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if req.Version >= 8 {
 		seen := map[string]bool{} // a repeated group must not multiply the response
@@ -128,7 +128,7 @@ type groupOffsets struct {
 }
 
 // readGroupOffsets reads both sets from one state of the coordinator, and the pending ones only if they are needed.
-func (c *conn) readGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFetchRequestGroup, withPending bool) (groupOffsets, error) {
+func (c *conn) readGroupOffsets(access *broker.Access, asked kmsg.OffsetFetchRequestGroup, withPending bool) (groupOffsets, error) {
 	from := membership(asked.Group, stringOf(asked.MemberID), nil, asked.MemberEpoch)
 	asMember := from.MemberID != "" || asked.MemberID != nil && asked.MemberEpoch > 0
 	read := func(l *coordinator.Leader, who coordinator.Caller, id string) (o groupOffsets, err error) {
@@ -165,7 +165,7 @@ func (c *conn) readGroupOffsets(access *broker.KafkaAccess, asked kmsg.OffsetFet
 
 // fetchGroupOffsets lists no partitions with an error of the group, except in the versions that can only report it for each of them.
 func (c *conn) fetchGroupOffsets(
-	access *broker.KafkaAccess, req *kmsg.OffsetFetchRequest, asked kmsg.OffsetFetchRequestGroup,
+	access *broker.Access, req *kmsg.OffsetFetchRequest, asked kmsg.OffsetFetchRequestGroup,
 ) kmsg.OffsetFetchResponseGroup {
 	offsets, err := c.readGroupOffsets(access, asked, req.RequireStable)
 	group := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: codeOf(err)}
@@ -212,7 +212,7 @@ func fetchedOffset(o *coordinator.Offset) kmsg.OffsetFetchResponseGroupTopicPart
 }
 
 // allOffsets lists the committed offsets of the topics whose offsets the user may read.
-func allOffsets(access *broker.KafkaAccess, offsets groupOffsets) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+func allOffsets(access *broker.Access, offsets groupOffsets) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for i, o := range offsets.committed {
 		t := store.OffsetTopic(access.Catalog, o.Key)
 		if t == nil || !access.Sees(t, metadata.ActionReadOffsets) {
@@ -231,7 +231,7 @@ func allOffsets(access *broker.KafkaAccess, offsets groupOffsets) (topics []kmsg
 	return topics
 }
 
-func (c *conn) offsetDelete(access *broker.KafkaAccess, req *kmsg.OffsetDeleteRequest) kmsg.Response {
+func (c *conn) offsetDelete(access *broker.Access, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	group, err := askGroup(c, access, req.Group, describeForDeletion)
 	var subscribed func(string) bool

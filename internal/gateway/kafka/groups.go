@@ -24,7 +24,7 @@ const (
 )
 
 // callGroup runs an operation on a group whose result is only an error.
-func (c *conn) callGroup(access *broker.KafkaAccess, group string, call func(*coordinator.Leader, coordinator.Caller, func(error))) error {
+func (c *conn) callGroup(access *broker.Access, group string, call func(*coordinator.Leader, coordinator.Caller, func(error))) error {
 	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
 	defer cancel()
 	_, err := broker.CallCoordinator(ctx, access, group, func(l *coordinator.Leader, who coordinator.Caller, reply func(struct{}, error)) {
@@ -34,7 +34,7 @@ func (c *conn) callGroup(access *broker.KafkaAccess, group string, call func(*co
 }
 
 // awaitGroup runs an operation that waits for the other members of a group. Clients retry if the connection may not wait.
-func awaitGroup[T any](c *conn, access *broker.KafkaAccess, group string, call broker.GroupCall[T]) (none T, err error) {
+func awaitGroup[T any](c *conn, access *broker.Access, group string, call broker.GroupCall[T]) (none T, err error) {
 	ctx, cancel := context.WithCancel(c.closing)
 	defer cancel()
 	if !c.requests.beginWait(cancel) {
@@ -48,7 +48,7 @@ func awaitGroup[T any](c *conn, access *broker.KafkaAccess, group string, call b
 
 // askGroup runs an operation on a group that has its result at once.
 func askGroup[T any](
-	c *conn, access *broker.KafkaAccess, group string, ask func(*coordinator.Leader, coordinator.Caller, string) (T, error),
+	c *conn, access *broker.Access, group string, ask func(*coordinator.Leader, coordinator.Caller, string) (T, error),
 ) (T, error) {
 	return broker.CallCoordinator(c.ctx, access, group, func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error)) {
 		reply(ask(l, who, group))
@@ -96,7 +96,7 @@ func (c *conn) joinGroup(req *kmsg.JoinGroupRequest) finisher {
 	}
 	c.retained = int64(size) // the finisher must not refer to req
 	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
-	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+	return c.withAccess(func(access *broker.Access) kmsg.Response {
 		if err := c.checkHandover(access, join.Group, join.Interest); err != nil {
 			return fillJoinResponse(resp, coordinator.Joined{MemberID: join.Member.ID}, err)
 		}
@@ -140,7 +140,7 @@ func (c *conn) syncGroup(req *kmsg.SyncGroupRequest) finisher {
 	}
 	c.retained = int64(size) // the finisher must not refer to req
 	resp := req.ResponseKind().(*kmsg.SyncGroupResponse)
-	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+	return c.withAccess(func(access *broker.Access) kmsg.Response {
 		synced, err := awaitGroup(c, access, sync.Group,
 			func(l *coordinator.Leader, who coordinator.Caller, reply func(coordinator.Synced, error)) {
 				l.Sync(who, sync, reply)
@@ -155,7 +155,7 @@ func membership(group, member string, instance *string, generation int32) coordi
 	return coordinator.Membership{Group: group, MemberID: member, Instance: stringOf(instance), Generation: generation}
 }
 
-func (c *conn) heartbeat(access *broker.KafkaAccess, req *kmsg.HeartbeatRequest) kmsg.Response {
+func (c *conn) heartbeat(access *broker.Access, req *kmsg.HeartbeatRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
 	resp.ErrorCode = codeOf(c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
 		reply(l.Heartbeat(who, membership(req.Group, req.MemberID, req.InstanceID, req.Generation)))
@@ -166,7 +166,7 @@ func (c *conn) heartbeat(access *broker.KafkaAccess, req *kmsg.HeartbeatRequest)
 	return resp
 }
 
-func (c *conn) leaveGroup(access *broker.KafkaAccess, req *kmsg.LeaveGroupRequest) kmsg.Response {
+func (c *conn) leaveGroup(access *broker.Access, req *kmsg.LeaveGroupRequest) kmsg.Response {
 	batched := req.Version >= 3
 	if !batched {
 		req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}

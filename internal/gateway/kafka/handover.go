@@ -9,7 +9,7 @@ import (
 
 // checkHandover refuses a join of any protocol while a mirror's source still has the group. Asking the source counts as a wait, so
 // that a source that hangs holds no memory of other requests. reads is called only for a group that may have to wait.
-func (c *conn) checkHandover(access *broker.KafkaAccess, group string, reads func() coordinator.Interest) error {
+func (c *conn) checkHandover(access *broker.Access, group string, reads func() coordinator.Interest) error {
 	origin, err := access.GroupOrigin(group)
 	if err != nil || origin.Local {
 		return err

@@ -24,7 +24,7 @@ const (
 // onListing is onWriter for a request whose response grows with the cluster rather than with the request. It charges the estimated size
 // to the listings account until the response has been written. A small response never waits.
 func onListing[R kmsg.Request](
-	estimate func(*broker.KafkaAccess, R) int64, handle func(*conn, *broker.KafkaAccess, R) kmsg.Response,
+	estimate func(*broker.Access, R) int64, handle func(*conn, *broker.Access, R) kmsg.Response,
 ) func(*conn, kmsg.Request) finisher {
 	return func(c *conn, req kmsg.Request) finisher {
 		return func() (kmsg.Response, error) {
@@ -75,11 +75,11 @@ func listedSize(t *metadata.Topic) int64 {
 }
 
 // allTopicsSize estimates a response with an entry for every partition of the cluster.
-func allTopicsSize[R kmsg.Request](access *broker.KafkaAccess, _ R) int64 {
+func allTopicsSize[R kmsg.Request](access *broker.Access, _ R) int64 {
 	return int64(access.Catalog.TopicCount())*listedTopicSize + int64(access.Catalog.PartitionCount())*listedPartitionSize
 }
 
-func metadataSize(access *broker.KafkaAccess, req *kmsg.MetadataRequest) (size int64) {
+func metadataSize(access *broker.Access, req *kmsg.MetadataRequest) (size int64) {
 	all := allTopicsSize(access, req)
 	if len(req.Topics) == 0 && (req.Topics == nil || req.Version == 0) {
 		return all
@@ -94,13 +94,13 @@ func metadataSize(access *broker.KafkaAccess, req *kmsg.MetadataRequest) (size i
 }
 
 // transactionsSize assumes ids of a usual length. reserveGroupData corrects a low estimate.
-func transactionsSize(access *broker.KafkaAccess, _ *kmsg.ListTransactionsRequest) int64 {
+func transactionsSize(access *broker.Access, _ *kmsg.ListTransactionsRequest) int64 {
 	const usualName = 64
 	return int64(access.TransactionalIDCount()) * (listedProducerSize + usualName)
 }
 
 // producersSize assumes a usual number of producers, because only a partition's shard can count them.
-func producersSize(access *broker.KafkaAccess, req *kmsg.DescribeProducersRequest) int64 {
+func producersSize(access *broker.Access, req *kmsg.DescribeProducersRequest) int64 {
 	const usualProducers = 64
 	partitions := 0
 	for _, t := range req.Topics {

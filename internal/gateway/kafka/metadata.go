@@ -84,7 +84,7 @@ func clusterID(cat *metadata.Catalog) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-func (c *conn) metadata(access *broker.KafkaAccess, req *kmsg.MetadataRequest) kmsg.Response {
+func (c *conn) metadata(access *broker.Access, req *kmsg.MetadataRequest) kmsg.Response {
 	resp := c.describeTopics(access, req)
 	req.UnknownTags.Each(func(tag uint32, _ []byte) {
 		if tag == metadata.NativeTopicTag {
@@ -118,7 +118,7 @@ func omitOfflineReplicas(partitions []kmsg.MetadataResponseTopicPartition) {
 }
 
 // addNativeTopics answers the private field of a mirror. Every topic gets one, since its absence would mean that the source is Kafka.
-func addNativeTopics(access *broker.KafkaAccess, topics []kmsg.MetadataResponseTopic) {
+func addNativeTopics(access *broker.Access, topics []kmsg.MetadataResponseTopic) {
 	for i := range topics {
 		var field []byte
 		if t := access.Catalog.KafkaTopicByID(topics[i].TopicID); t != nil && topics[i].ErrorCode == 0 {
@@ -128,7 +128,7 @@ func addNativeTopics(access *broker.KafkaAccess, topics []kmsg.MetadataResponseT
 	}
 }
 
-func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (c *conn) describeTopics(access *broker.Access, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	resp.ClusterID = new(clusterID(access.Catalog))
 	var failures map[string]error
@@ -182,7 +182,7 @@ func (c *conn) describeTopics(access *broker.KafkaAccess, req *kmsg.MetadataRequ
 }
 
 // topicName resolves a topic given by name or by id, and prefers the name. It resolves only the ids of topics that the user may see.
-func topicName(access *broker.KafkaAccess, name *string, id [16]byte) (string, error) {
+func topicName(access *broker.Access, name *string, id [16]byte) (string, error) {
 	if name != nil && (*name != "" || id == [16]byte{}) {
 		return *name, nil
 	}
@@ -200,8 +200,8 @@ func topicName(access *broker.KafkaAccess, name *string, id [16]byte) (string, e
 }
 
 // topicByID checks no permission. It catches up with the metadata leader before it reports an id as unknown, like
-// [broker.KafkaAccess.CurrentTopic].
-func topicByID(access *broker.KafkaAccess, id [16]byte) (*metadata.Topic, error) {
+// [broker.Access.CurrentTopic].
+func topicByID(access *broker.Access, id [16]byte) (*metadata.Topic, error) {
 	if access.Catalog.KafkaTopicByID(id) == nil && !access.SyncCatalog() {
 		return nil, wire.ErrTransientNotAccepted
 	}
@@ -212,7 +212,7 @@ func topicByID(access *broker.KafkaAccess, id [16]byte) (*metadata.Topic, error)
 }
 
 // autoCreate creates the missing topics that the user may create, and returns the errors by topic.
-func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequestTopic) map[string]error {
+func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTopic) map[string]error {
 	failures := map[string]error{}
 	var attempted []string
 	mirrors := sync.OnceValue(access.Catalog.UnfinishedMirrors)
@@ -252,7 +252,7 @@ func (c *conn) autoCreate(access *broker.KafkaAccess, topics []kmsg.MetadataRequ
 }
 
 // authorizeAutoCreate requires Describe besides Create, as Kafka does.
-func authorizeAutoCreate(access *broker.KafkaAccess, name string) error {
+func authorizeAutoCreate(access *broker.Access, name string) error {
 	_, err := access.Topic(name, metadata.ActionRoute)
 	if errors.Is(err, wire.ErrUnauthorized) || errors.Is(err, wire.ErrTransientNotAccepted) {
 		return err
@@ -261,7 +261,7 @@ func authorizeAutoCreate(access *broker.KafkaAccess, name string) error {
 }
 
 // awaitLeaders waits up to electionWait until all partitions of the topics have leaders.
-func (c *conn) awaitLeaders(access *broker.KafkaAccess, topics []string) {
+func (c *conn) awaitLeaders(access *broker.Access, topics []string) {
 	ctx, cancel := context.WithTimeout(c.closing, electionWait)
 	defer cancel()
 	for _, name := range topics {
@@ -274,7 +274,7 @@ func (c *conn) awaitLeaders(access *broker.KafkaAccess, topics []string) {
 // awaitFailover delays a Metadata response, by up to electionWait, that would name a leader whose connection has just been lost. A client
 // asks as soon as its own connection breaks, and after a useless answer franz-go does not ask again for 5 s. A connection that carries
 // records is never delayed, since that would stall the partitions that are healthy.
-func (c *conn) awaitFailover(access *broker.KafkaAccess, topics []kmsg.MetadataRequestTopic) {
+func (c *conn) awaitFailover(access *broker.Access, topics []kmsg.MetadataRequestTopic) {
 	if c.carriesData.Load() {
 		return
 	}
@@ -326,7 +326,7 @@ func (c *conn) describePartition(t *metadata.Topic, p metadata.Partition, live [
 }
 
 // describeCluster reports the nodes that are down as fenced.
-func (c *conn) describeCluster(access *broker.KafkaAccess, req *kmsg.DescribeClusterRequest) kmsg.Response {
+func (c *conn) describeCluster(access *broker.Access, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	const brokerEndpoints, controllerEndpoints = 1, 2
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	resp.Default()

@@ -19,7 +19,7 @@ func refusable(key kmsg.Key, version int16) bool {
 }
 
 // admitMutation is called for each valid topic of a request. The broker charges the partitions.
-func admitMutation(access *broker.KafkaAccess, req kmsg.Request) error {
+func admitMutation(access *broker.Access, req kmsg.Request) error {
 	if refusable(kmsg.Key(req.Key()), req.GetVersion()) && access.MutationsInDebt() {
 		return errMutationQuota
 	}

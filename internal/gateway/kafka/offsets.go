@@ -42,7 +42,7 @@ func lowestTimestamp(version int16) int64 {
 }
 
 // ledPartition finds a partition to read from, and checks the client's idea of its leader epoch.
-func (c *conn) ledPartition(access *broker.KafkaAccess, topic string, id, epoch int32) (broker.KafkaPartition, error) {
+func (c *conn) ledPartition(access *broker.Access, topic string, id, epoch int32) (broker.KafkaPartition, error) {
 	t, err := access.Topic(topic, metadata.ActionPoll)
 	if err != nil {
 		return broker.KafkaPartition{}, err
@@ -52,7 +52,7 @@ func (c *conn) ledPartition(access *broker.KafkaAccess, topic string, id, epoch 
 
 // ledPartitionOf is ledPartition for a topic that the request has authorized. A follower checks the epoch too, which tells the client
 // whose metadata is outdated.
-func (c *conn) ledPartitionOf(access *broker.KafkaAccess, t *metadata.Topic, id, epoch int32) (broker.KafkaPartition, error) {
+func (c *conn) ledPartitionOf(access *broker.Access, t *metadata.Topic, id, epoch int32) (broker.KafkaPartition, error) {
 	p, err := access.PartitionOf(t, id)
 	if err != nil {
 		return p, err
@@ -98,7 +98,7 @@ func (c *conn) beginSearches() (_ context.Context, end func()) {
 	}
 }
 
-func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequest) kmsg.Response {
+func (c *conn) listOffsets(access *broker.Access, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	ctx, end := c.beginSearches()
 	defer end()
@@ -136,7 +136,7 @@ func (c *conn) listOffsets(access *broker.KafkaAccess, req *kmsg.ListOffsetsRequ
 }
 
 func (c *conn) listOffset(
-	ctx context.Context, access *broker.KafkaAccess, topic string, level store.Isolation,
+	ctx context.Context, access *broker.Access, topic string, level store.Isolation,
 	asked *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
 	t, err := access.Topic(topic, metadata.ActionReadOffsets)
@@ -171,7 +171,7 @@ func (g *Gateway) findOffset(
 	}
 }
 
-func (c *conn) offsetForLeaderEpoch(access *broker.KafkaAccess, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+func (c *conn) offsetForLeaderEpoch(access *broker.Access, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	named := partitionSet{}
 	var lookups remoteLookups

@@ -121,7 +121,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 }
 
 // producedPartition finds and authorizes a partition of a request.
-func producedPartition(access *broker.KafkaAccess, version int16, t *kmsg.ProduceRequestTopic, id int32) (broker.KafkaPartition, error) {
+func producedPartition(access *broker.Access, version int16, t *kmsg.ProduceRequestTopic, id int32) (broker.KafkaPartition, error) {
 	if version < produceByIDSince {
 		return access.Partition(t.Topic, id, metadata.ActionSend)
 	}
@@ -139,7 +139,7 @@ func producedPartition(access *broker.KafkaAccess, version int16, t *kmsg.Produc
 
 // submit validates a batch and passes it to its partition. After an error the batch was not appended, and Done is not called. Otherwise
 // Done is called once, possibly before submit returns.
-func (b *producedBatch) submit(access *broker.KafkaAccess, req *kmsg.ProduceRequest, t *kmsg.ProduceRequestTopic, records []byte) error {
+func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, t *kmsg.ProduceRequestTopic, records []byte) error {
 	batch, rest, err := recordbatch.Parse(records)
 	switch {
 	case err != nil:

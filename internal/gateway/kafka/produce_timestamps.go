@@ -12,7 +12,7 @@ import (
 const noTimestamp = -1
 
 // checkTimestamps refuses a valid batch that has records outside its topic's limits, and names them.
-func (b *producedBatch) checkTimestamps(access *broker.KafkaAccess, batch recordbatch.Batch, summary recordbatch.Summary) (refusal error) {
+func (b *producedBatch) checkTimestamps(access *broker.Access, batch recordbatch.Batch, summary recordbatch.Summary) (refusal error) {
 	behind, ahead := topicconfig.TimestampLimits(b.partition.Topic)
 	if min(behind, ahead) == math.MaxInt64 || topicconfig.UsesAppendTime(b.partition.Topic) {
 		return nil

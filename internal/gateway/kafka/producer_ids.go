@@ -11,7 +11,7 @@ import (
 
 // checkProducerID refuses an id above those that will be issued soon. Once a partition had forgotten it, every new producer would pass for
 // a forgotten one, which may start at any sequence number. Ids follow the clock in microseconds, so those from before a restore pass.
-func checkProducerID(access *broker.KafkaAccess, id int64) error {
+func checkProducerID(access *broker.Access, id int64) error {
 	if id < int64(store.ProducerIDLimit(access.Catalog.NextProducerID(), uint64(access.Now().UnixMicro()))) {
 		return nil
 	}

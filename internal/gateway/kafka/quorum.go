@@ -12,7 +12,7 @@ import (
 // metadataTopic stands for the metadata group. It has one partition.
 const metadataTopic = "__cluster_metadata"
 
-func (c *conn) describeQuorum(access *broker.KafkaAccess, req *kmsg.DescribeQuorumRequest) kmsg.Response {
+func (c *conn) describeQuorum(access *broker.Access, req *kmsg.DescribeQuorumRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
 	status, err := c.quorumStatus(access, req)
 	if isUnavailable(err) {
@@ -42,7 +42,7 @@ func (c *conn) describeQuorum(access *broker.KafkaAccess, req *kmsg.DescribeQuor
 	return resp
 }
 
-func (c *conn) quorumStatus(access *broker.KafkaAccess, req *kmsg.DescribeQuorumRequest) (none store.QuorumStatus, _ error) {
+func (c *conn) quorumStatus(access *broker.Access, req *kmsg.DescribeQuorumRequest) (none store.QuorumStatus, _ error) {
 	if err := authorizeCluster(access, metadata.ActionReadServers); err != nil {
 		return none, err
 	}

@@ -15,7 +15,7 @@ import (
 // quotaEntrySize estimates the memory of an entry in a DescribeClientQuotas response, decoded and encoded.
 const quotaEntrySize = 512
 
-func quotasSize(access *broker.KafkaAccess, _ *kmsg.DescribeClientQuotasRequest) int64 {
+func quotasSize(access *broker.Access, _ *kmsg.DescribeClientQuotasRequest) int64 {
 	return int64(access.Catalog.Quotas().Len()) * quotaEntrySize
 }
 
@@ -59,7 +59,7 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (quota.Filter, error) {
 }
 
 // describeQuotas omits connections_max, which Kafka's tools would refuse to set again.
-func (*conn) describeQuotas(access *broker.KafkaAccess, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
+func (*conn) describeQuotas(access *broker.Access, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	filter, invalid := quotaFilter(req)
 	entries, err := access.ListQuotas(filter)
@@ -126,7 +126,7 @@ func quotaChanges(entry *kmsg.AlterClientQuotasRequestEntry) (entity quota.Entit
 }
 
 // alterQuotas applies the changes of all valid entities together.
-func (c *conn) alterQuotas(access *broker.KafkaAccess, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
+func (c *conn) alterQuotas(access *broker.Access, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
 	type alteration struct {
 		entity  quota.Entity
 		changes []quota.Change

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func (c *conn) alterReassignments(access *broker.KafkaAccess, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
+func (c *conn) alterReassignments(access *broker.Access, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange // true in version 0
 	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionManageServers)); resp.ErrorCode != 0 {
@@ -43,7 +43,7 @@ func (c *conn) alterReassignments(access *broker.KafkaAccess, req *kmsg.AlterPar
 // reassign starts and cancels the moves of one topic. The last entry of a repeated partition counts. err is the outcome for the
 // partitions that are not refused.
 func reassign(
-	ctx context.Context, access *broker.KafkaAccess, asked *kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool,
+	ctx context.Context, access *broker.Access, asked *kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool,
 ) (refused map[uint32]error, err error) {
 	r := controller.Reassignment{Topic: access.Catalog.KafkaTopic(asked.Topic), Replicas: map[uint32][]uint8{}, KeepFactor: keepFactor}
 	if r.Topic == nil {

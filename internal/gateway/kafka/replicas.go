@@ -52,7 +52,7 @@ func (s selection) existing(cat *metadata.Catalog) iter.Seq2[*metadata.Topic, []
 	}
 }
 
-func (c *conn) describeLogDirs(access *broker.KafkaAccess, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+func (c *conn) describeLogDirs(access *broker.Access, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	if resp.ErrorCode = codeOf(authorizeCluster(access, metadata.ActionReadServers)); resp.ErrorCode != 0 {
 		return resp // before version 3, clients take a response without directories for this error
@@ -82,7 +82,7 @@ const (
 )
 
 // electLeaders reports, for a request without topics, only the partitions that needed an election.
-func (c *conn) electLeaders(access *broker.KafkaAccess, req *kmsg.ElectLeadersRequest) kmsg.Response {
+func (c *conn) electLeaders(access *broker.Access, req *kmsg.ElectLeadersRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	refusal := authorizeCluster(access, metadata.ActionManageServers)
 	if refusal == nil && req.ElectionType != electPreferred && req.ElectionType != electUnclean {
@@ -151,7 +151,7 @@ func (g *Gateway) elect(ctx context.Context, t *metadata.Topic, id int32, kind i
 	return nil
 }
 
-func (*conn) listReassignments(access *broker.KafkaAccess, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
+func (*conn) listReassignments(access *broker.Access, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionReadServers)); resp.ErrorCode != 0 {
 		return resp

@@ -18,7 +18,7 @@ var scramMechanisms = []credential.ScramMechanism{credential.ScramSHA256, creden
 
 var errNoScramCredential = errorf(codeResourceNotFound, "the user or its SCRAM credential does not exist")
 
-func (c *conn) describeScram(access *broker.KafkaAccess, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+func (c *conn) describeScram(access *broker.Access, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionReadUsers)); resp.ErrorCode != 0 {
 		return resp
@@ -121,7 +121,7 @@ func (c *conn) alterScram(req *kmsg.AlterUserSCRAMCredentialsRequest) finisher {
 	for _, u := range req.Upsertions {
 		of(u.Name).add(u.Mechanism, func(m credential.ScramMechanism) (string, error) { return c.g.deriveScram(m, &u) })
 	}
-	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+	return c.withAccess(func(access *broker.Access) kmsg.Response {
 		resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 		c.changeTopics(len(users), 0, func(ctx context.Context, i int) error {
 			return users[i].commit(ctx, access)
@@ -135,7 +135,7 @@ func (c *conn) alterScram(req *kmsg.AlterUserSCRAMCredentialsRequest) finisher {
 }
 
 // commit checks the permission before it reports a validation error, so that an unauthorized user learns nothing from the response.
-func (a *scramAlteration) commit(ctx context.Context, access *broker.KafkaAccess) error {
+func (a *scramAlteration) commit(ctx context.Context, access *broker.Access) error {
 	if err := authorizeCluster(access, metadata.ActionManageUsers); err != nil {
 		return err
 	}

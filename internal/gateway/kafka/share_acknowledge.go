@@ -31,7 +31,7 @@ type pendingCommit struct {
 	result *sharePartitionResult
 }
 
-func (c *conn) shareAcknowledge(access *broker.KafkaAccess, req *kmsg.ShareAcknowledgeRequest) kmsg.Response {
+func (c *conn) shareAcknowledge(access *broker.Access, req *kmsg.ShareAcknowledgeRequest) kmsg.Response {
 	served := c.serveShare(access, asShareFetch(req), nil)
 	resp := req.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
 	resp.ErrorCode, resp.ErrorMessage = served.ErrorCode, served.ErrorMessage

@@ -22,7 +22,7 @@ const (
 
 // progressExporter answers store.QueueProgressTag in one DescribeShareGroupOffsets request.
 type progressExporter struct {
-	access *broker.KafkaAccess
+	access *broker.Access
 	bytes  int
 }
 

@@ -26,7 +26,7 @@ func (c *conn) startShareFetch(req *kmsg.ShareFetchRequest) finisher {
 		req.MaxRecords = 0
 	}
 	maxBytes := min(c.throttle.buckets.ReplyLimit(int(req.MaxBytes)), maxFetchBytes)
-	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+	return c.withAccess(func(access *broker.Access) kmsg.Response {
 		return c.serveShare(access, req, func(r *shareRequest) { r.fetch(maxBytes) })
 	})
 }

@@ -16,7 +16,7 @@ import (
 var errShareGroupsNeedUpgrade = errorf(codeUnsupportedVersion, "a share group %s", metadata.NeedsUpgrade)
 
 // checkShareGroup begins every request on a share group.
-func checkShareGroup(access *broker.KafkaAccess, op acl.Operation, id string) error {
+func checkShareGroup(access *broker.Access, op acl.Operation, id string) error {
 	if err := checkFeature(access, metadata.ShareGroups, errShareGroupsNeedUpgrade); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func asGroupDenial(err error) error {
 // shareGroupHeartbeat runs on the reader only to copy the client id.
 func (c *conn) shareGroupHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) finisher {
 	clientID := c.memberClientID()
-	return c.withAccess(func(access *broker.KafkaAccess) kmsg.Response {
+	return c.withAccess(func(access *broker.Access) kmsg.Response {
 		resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 		result, err := c.sendShareHeartbeat(access, req, clientID)
 		if resp.ErrorCode, resp.ErrorMessage = describeError(err); err != nil {
@@ -59,7 +59,7 @@ func (c *conn) shareGroupHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) finishe
 }
 
 func (c *conn) sendShareHeartbeat(
-	access *broker.KafkaAccess, req *kmsg.ShareGroupHeartbeatRequest, clientID string,
+	access *broker.Access, req *kmsg.ShareGroupHeartbeatRequest, clientID string,
 ) (none coordinator.ConsumerReply, _ error) {
 	switch err := checkShareGroup(access, acl.Read, req.GroupID); {
 	case err != nil:
@@ -95,7 +95,7 @@ func (c *conn) sendShareHeartbeat(
 }
 
 // findShareGroup authorizes an operation at the group's coordinator, with the current catalog.
-func (c *conn) findShareGroup(access *broker.KafkaAccess, op acl.Operation, id string) (none coordinator.Description, _ error) {
+func (c *conn) findShareGroup(access *broker.Access, op acl.Operation, id string) (none coordinator.Description, _ error) {
 	if err := checkShareGroup(access, op, id); err != nil {
 		return none, err
 	}
@@ -107,7 +107,7 @@ func (c *conn) findShareGroup(access *broker.KafkaAccess, op acl.Operation, id s
 	})
 }
 
-func (c *conn) shareGroupDescribe(access *broker.KafkaAccess, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
+func (c *conn) shareGroupDescribe(access *broker.Access, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
 	for _, id := range distinct(req.GroupIDs) {
 		group := kmsg.NewShareGroupDescribeResponseGroup()

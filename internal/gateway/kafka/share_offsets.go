@@ -41,7 +41,7 @@ func shareTopics(cat *metadata.Catalog, group string) []*metadata.Topic {
 	return nil
 }
 
-func shareOffsetsSize(access *broker.KafkaAccess, req *kmsg.DescribeShareGroupOffsetsRequest) (size int64) {
+func shareOffsetsSize(access *broker.Access, req *kmsg.DescribeShareGroupOffsetsRequest) (size int64) {
 	counted := map[string]bool{}
 	for _, g := range req.Groups {
 		if !counted[g.GroupID] {
@@ -54,7 +54,7 @@ func shareOffsetsSize(access *broker.KafkaAccess, req *kmsg.DescribeShareGroupOf
 	return size
 }
 
-func (c *conn) describeShareOffsets(access *broker.KafkaAccess, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
+func (c *conn) describeShareOffsets(access *broker.Access, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(0))
 	defer cancel()
 	resp, seen := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse), map[string]bool{}
@@ -80,7 +80,7 @@ func (c *conn) describeShareOffsets(access *broker.KafkaAccess, req *kmsg.Descri
 
 // readShareOffsets describes the named partitions, or for a null list all that the group subscribes to and the user may see.
 func readShareOffsets(
-	ctx context.Context, access *broker.KafkaAccess, group string, asked []askedShareTopic,
+	ctx context.Context, access *broker.Access, group string, asked []askedShareTopic,
 ) (topics []describedShareTopic, _ error) {
 	if asked == nil {
 		asked = subscribedPartitions(access, group)
@@ -112,7 +112,7 @@ func readShareOffsets(
 	return topics, nil
 }
 
-func subscribedPartitions(access *broker.KafkaAccess, group string) (topics []askedShareTopic) {
+func subscribedPartitions(access *broker.Access, group string) (topics []askedShareTopic) {
 	for _, t := range shareTopics(access.Catalog, group) {
 		if access.Sees(t, metadata.ActionReadOffsets) {
 			named := askedShareTopic{Topic: t.Kafka.Name}
@@ -126,7 +126,7 @@ func subscribedPartitions(access *broker.KafkaAccess, group string) (topics []as
 }
 
 // checkEmptyShareGroup authorizes a change that needs a group without members. Workers of other protocols are no members.
-func (c *conn) checkEmptyShareGroup(access *broker.KafkaAccess, op acl.Operation, id string) error {
+func (c *conn) checkEmptyShareGroup(access *broker.Access, op acl.Operation, id string) error {
 	d, err := c.findShareGroup(access, op, id)
 	if err == nil && d.Phase != coordinator.Empty {
 		return coordinator.ErrGroupNotEmpty
@@ -140,7 +140,7 @@ func failsGroup(err error) bool {
 }
 
 // alterShareOffsets creates the group and its subscriptions if necessary.
-func (c *conn) alterShareOffsets(access *broker.KafkaAccess, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
+func (c *conn) alterShareOffsets(access *broker.Access, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	err := c.checkEmptyShareGroup(access, acl.Read, req.GroupID)
 	if err == nil || isUnusedGroup(err) {
@@ -151,7 +151,7 @@ func (c *conn) alterShareOffsets(access *broker.KafkaAccess, req *kmsg.AlterShar
 }
 
 func (c *conn) resetShareTopics(
-	access *broker.KafkaAccess, req *kmsg.AlterShareGroupOffsetsRequest,
+	access *broker.Access, req *kmsg.AlterShareGroupOffsetsRequest,
 ) (topics []kmsg.AlterShareGroupOffsetsResponseTopic, _ error) {
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(0))
 	defer cancel()
@@ -179,7 +179,7 @@ func (c *conn) resetShareTopics(
 	return topics, nil
 }
 
-func resetSharePartition(ctx context.Context, access *broker.KafkaAccess, group string, t *metadata.Topic, id int32, offset int64) error {
+func resetSharePartition(ctx context.Context, access *broker.Access, group string, t *metadata.Topic, id int32, offset int64) error {
 	if _, exists := t.Partition(uint32(id)); !exists {
 		return wire.ErrPartitionNotFound
 	}
@@ -197,7 +197,7 @@ func resetSharePartition(ctx context.Context, access *broker.KafkaAccess, group 
 	return asGroupDenial(err)
 }
 
-func (c *conn) deleteShareOffsets(access *broker.KafkaAccess, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
+func (c *conn) deleteShareOffsets(access *broker.Access, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	err := c.checkEmptyShareGroup(access, acl.Delete, req.GroupID)
 	if err == nil {
@@ -208,7 +208,7 @@ func (c *conn) deleteShareOffsets(access *broker.KafkaAccess, req *kmsg.DeleteSh
 }
 
 func (c *conn) unsubscribeShareTopics(
-	access *broker.KafkaAccess, req *kmsg.DeleteShareGroupOffsetsRequest,
+	access *broker.Access, req *kmsg.DeleteShareGroupOffsetsRequest,
 ) (topics []kmsg.DeleteShareGroupOffsetsResponseTopic, _ error) {
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(0))
 	defer cancel()

@@ -21,7 +21,7 @@ type sharePartitionResult = kmsg.ShareFetchResponseTopicPartition
 // shareRequest is a ShareFetch request in progress. A ShareAcknowledge request runs as one that acquires nothing.
 type shareRequest struct {
 	c       *conn
-	access  *broker.KafkaAccess
+	access  *broker.Access
 	req     *kmsg.ShareFetchRequest
 	resp    *kmsg.ShareFetchResponse
 	session *shareSession
@@ -32,7 +32,7 @@ type shareRequest struct {
 }
 
 // serveShare runs the steps that both requests have. fetch, which may be nil, overlaps with the replication of the acknowledgements.
-func (c *conn) serveShare(access *broker.KafkaAccess, req *kmsg.ShareFetchRequest, fetch func(*shareRequest)) *kmsg.ShareFetchResponse {
+func (c *conn) serveShare(access *broker.Access, req *kmsg.ShareFetchRequest, fetch func(*shareRequest)) *kmsg.ShareFetchResponse {
 	c.carriesData.Store(true)
 	resp := req.ResponseKind().(*kmsg.ShareFetchResponse)
 	r := &shareRequest{c: c, access: access, req: req, resp: resp, results: map[sharePartition]*sharePartitionResult{}}

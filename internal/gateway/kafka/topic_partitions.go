@@ -15,14 +15,14 @@ import (
 const maxPagePartitions = 2000
 
 // pageSize estimates the names that are sorted, and the page.
-func pageSize(access *broker.KafkaAccess, req *kmsg.DescribeTopicPartitionsRequest) int64 {
+func pageSize(access *broker.Access, req *kmsg.DescribeTopicPartitionsRequest) int64 {
 	const nameSize = 32
 	page := min(allTopicsSize(access, req), maxPagePartitions*(listedTopicSize+listedPartitionSize))
 	return int64(access.Catalog.TopicCount())*nameSize + page
 }
 
 // describeTopicPartitions is Metadata in pages: topics in the order of their names, from a cursor on.
-func (c *conn) describeTopicPartitions(access *broker.KafkaAccess, req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
+func (c *conn) describeTopicPartitions(access *broker.Access, req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	var cursor kmsg.DescribeTopicPartitionsRequestCursor
 	if req.Cursor != nil {
@@ -78,7 +78,7 @@ func (c *conn) describeTopicPartitions(access *broker.KafkaAccess, req *kmsg.Des
 }
 
 // topicNames returns the sorted names of a request, or of all topics that the user may see if it has none.
-func topicNames(access *broker.KafkaAccess, req *kmsg.DescribeTopicPartitionsRequest) (names []string) {
+func topicNames(access *broker.Access, req *kmsg.DescribeTopicPartitionsRequest) (names []string) {
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}

@@ -70,7 +70,7 @@ func (c *conn) changeTopics(n int, millis int32, change func(context.Context, in
 	}
 }
 
-func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRequest) kmsg.Response {
+func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	var created []string
@@ -119,7 +119,7 @@ func (c *conn) createTopics(access *broker.KafkaAccess, req *kmsg.CreateTopicsRe
 
 // refuseCreation reports an existing topic in place of what is wrong with the request. Applications create their topics at each start,
 // perhaps with settings that this cluster refuses, and continue only after that error.
-func refuseCreation(access *broker.KafkaAccess, name string, cause error) error {
+func refuseCreation(access *broker.Access, name string, cause error) error {
 	exists := func() bool { return access.Catalog.KafkaTopic(name) != nil }
 	if !errors.Is(cause, wire.ErrUnauthorized) && exists() && access.SyncCatalog() && exists() && access.AuthorizeCreate(name) == nil {
 		return wire.ErrTopicNameAlreadyExists
@@ -127,7 +127,7 @@ func refuseCreation(access *broker.KafkaAccess, name string, cause error) error 
 	return cause
 }
 
-func (c *conn) planTopic(access *broker.KafkaAccess, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*broker.TopicPlan, error) {
+func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*broker.TopicPlan, error) {
 	if access.HasACLs() { // first, because the error for an assignment describes the cluster
 		if err := access.AuthorizeCreate(t.Topic); err != nil {
 			return nil, err
@@ -152,7 +152,7 @@ func (c *conn) planTopic(access *broker.KafkaAccess, t *kmsg.CreateTopicsRequest
 	return access.PlanTopic(topic)
 }
 
-func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRequest) kmsg.Response {
+func (c *conn) deleteTopics(access *broker.Access, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	resp.Topics = make([]kmsg.DeleteTopicsResponseTopic, 0, len(req.TopicNames)+len(req.Topics))
 	for i := range req.TopicNames {
@@ -194,7 +194,7 @@ func (c *conn) deleteTopics(access *broker.KafkaAccess, req *kmsg.DeleteTopicsRe
 
 // topicToDelete resolves and authorizes a topic. With ACLs it follows Kafka: a name also needs Describe, which is enough to learn that the
 // topic does not exist, and Delete on the cluster covers every topic.
-func topicToDelete(access *broker.KafkaAccess, name *string, id [16]byte) (*metadata.Topic, error) {
+func topicToDelete(access *broker.Access, name *string, id [16]byte) (*metadata.Topic, error) {
 	if !access.HasACLs() {
 		resolved, err := topicName(access, name, id)
 		if err != nil {
@@ -218,7 +218,7 @@ func topicToDelete(access *broker.KafkaAccess, name *string, id [16]byte) (*meta
 	return access.TopicOrCluster(t.Kafka.Name, metadata.ActionDeleteTopic, acl.Delete)
 }
 
-func (c *conn) createPartitions(access *broker.KafkaAccess, req *kmsg.CreatePartitionsRequest) kmsg.Response {
+func (c *conn) createPartitions(access *broker.Access, req *kmsg.CreatePartitionsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	var grown []string

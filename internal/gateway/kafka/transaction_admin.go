@@ -23,7 +23,7 @@ var transactionStates = []string{
 	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
 }
 
-func (c *conn) describeTransactions(access *broker.KafkaAccess, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+func (c *conn) describeTransactions(access *broker.Access, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	newer := func(p txn.Participant) bool { return p.Created > access.Catalog.Index() }
 	for _, id := range distinct(req.TransactionalIDs) {
@@ -58,7 +58,7 @@ func startMillis(t *coordinator.Transaction) int64 {
 type transactionTopic = kmsg.DescribeTransactionsResponseTransactionStateTopic
 
 // participantTopics names the partitions among sorted participants. It omits deleted ones, and topics that the user may not see.
-func participantTopics(access *broker.KafkaAccess, all []txn.Participant) (topics []transactionTopic) {
+func participantTopics(access *broker.Access, all []txn.Participant) (topics []transactionTopic) {
 	for _, p := range all {
 		_, t := access.Catalog.Topic(wire.ID(p.Stream), wire.ID(p.Topic))
 		if t == nil || int(p.Partition) >= len(t.Partitions) || t.Partitions[p.Partition].Created != p.Created {
@@ -77,7 +77,7 @@ func participantTopics(access *broker.KafkaAccess, all []txn.Participant) (topic
 }
 
 // listTransactions lists the ids that this node coordinates, and that pass all filters.
-func (c *conn) listTransactions(access *broker.KafkaAccess, req *kmsg.ListTransactionsRequest) kmsg.Response {
+func (c *conn) listTransactions(access *broker.Access, req *kmsg.ListTransactionsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	pattern, ok := compileIDPattern(stringOf(req.TransactionalIDPattern))
 	if !ok {
@@ -123,7 +123,7 @@ func compileIDPattern(text string) (_ *regexp.Regexp, ok bool) {
 	return pattern, err == nil
 }
 
-func (c *conn) describeProducers(access *broker.KafkaAccess, req *kmsg.DescribeProducersRequest) kmsg.Response {
+func (c *conn) describeProducers(access *broker.Access, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	named := partitionSet{}
 	for _, t := range req.Topics {
@@ -144,7 +144,7 @@ func (c *conn) describeProducers(access *broker.KafkaAccess, req *kmsg.DescribeP
 
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-func (c *conn) activeProducers(access *broker.KafkaAccess, topic string, id int32) ([]activeProducer, error) {
+func (c *conn) activeProducers(access *broker.Access, topic string, id int32) ([]activeProducer, error) {
 	if _, err := access.CurrentTopic(topic, metadata.ActionPoll); err != nil {
 		return nil, err
 	}

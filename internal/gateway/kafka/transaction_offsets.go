@@ -21,7 +21,7 @@ const (
 )
 
 // txnOffsetCommit rejects invalid partitions one by one. The others become pending together, and share the result.
-func (c *conn) txnOffsetCommit(access *broker.KafkaAccess, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+func (c *conn) txnOffsetCommit(access *broker.Access, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	commit := coordinator.PendingCommit{
 		Membership: membership(req.Group, req.MemberID, req.InstanceID, req.Generation),
@@ -54,7 +54,7 @@ func (c *conn) txnOffsetCommit(access *broker.KafkaAccess, req *kmsg.TxnOffsetCo
 }
 
 // commitPending has the group's coordinator store offsets under a grant of the transaction's coordinator.
-func (c *conn) commitPending(access *broker.KafkaAccess, req *kmsg.TxnOffsetCommitRequest, commit coordinator.PendingCommit) error {
+func (c *conn) commitPending(access *broker.Access, req *kmsg.TxnOffsetCommitRequest, commit coordinator.PendingCommit) error {
 	if err := checkTransactions(access); err != nil {
 		return err
 	}

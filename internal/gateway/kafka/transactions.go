@@ -19,12 +19,12 @@ import (
 const endRaisesEpochSince = 5
 
 // checkTransactions fails until all nodes support transactions.
-func checkTransactions(access *broker.KafkaAccess) error {
+func checkTransactions(access *broker.Access) error {
 	return checkFeature(access, metadata.Transactions, errTransactionsNeedUpgrade)
 }
 
 // callTransaction runs an operation on the coordinator of a transactional id, which must be on this node.
-func callTransaction[T any](c *conn, access *broker.KafkaAccess, id string, call broker.GroupCall[T]) (none T, err error) {
+func callTransaction[T any](c *conn, access *broker.Access, id string, call broker.GroupCall[T]) (none T, err error) {
 	if err := checkTransactions(access); err != nil {
 		return none, err
 	}
@@ -39,7 +39,7 @@ func callTransaction[T any](c *conn, access *broker.KafkaAccess, id string, call
 
 // onTransaction is onWriter for a request that is subject to connection fencing. If its producer has since used a newer connection, the
 // request may belong to an earlier transaction: it is not executed, and the connection is closed.
-func onTransaction[R kmsg.Request](handle func(*conn, *broker.KafkaAccess, R) (kmsg.Response, error)) func(*conn, kmsg.Request) finisher {
+func onTransaction[R kmsg.Request](handle func(*conn, *broker.Access, R) (kmsg.Response, error)) func(*conn, kmsg.Request) finisher {
 	return func(c *conn, req kmsg.Request) finisher {
 		return func() (kmsg.Response, error) {
 			access, err := c.client.Access()
@@ -56,7 +56,7 @@ func onTransaction[R kmsg.Request](handle func(*conn, *broker.KafkaAccess, R) (k
 }
 
 // initProducerID gives a producer without a transactional id a new id, also when it asks for a new epoch, as Kafka does.
-func (c *conn) initProducerID(access *broker.KafkaAccess, req *kmsg.InitProducerIDRequest) kmsg.Response {
+func (c *conn) initProducerID(access *broker.Access, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	producer, err := txn.Producer{}, error(nil)
 	if req.TransactionalID == nil {
 		producer.ID, err = c.initIdempotent(access)
@@ -71,7 +71,7 @@ func (c *conn) initProducerID(access *broker.KafkaAccess, req *kmsg.InitProducer
 	return resp
 }
 
-func (c *conn) initIdempotent(access *broker.KafkaAccess) (int64, error) {
+func (c *conn) initIdempotent(access *broker.Access) (int64, error) {
 	switch err := access.AuthorizeProducerID(); {
 	case errors.Is(err, wire.ErrUnauthorized):
 		return -1, errClusterDenied
@@ -89,7 +89,7 @@ func (c *conn) freshProducerID() (int64, error) {
 	return id, nil
 }
 
-func (c *conn) initTransactional(access *broker.KafkaAccess, req *kmsg.InitProducerIDRequest) (_ txn.Producer, err error) {
+func (c *conn) initTransactional(access *broker.Access, req *kmsg.InitProducerIDRequest) (_ txn.Producer, err error) {
 	r := coordinator.InitRequest{
 		ID: *req.TransactionalID, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
 		Current: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
@@ -113,7 +113,7 @@ func (c *conn) initTransactional(access *broker.KafkaAccess, req *kmsg.InitProdu
 }
 
 // addParticipants adds to a producer's transaction, and begins one if none is open.
-func (c *conn) addParticipants(access *broker.KafkaAccess, r txn.GrantRequest) error {
+func (c *conn) addParticipants(access *broker.Access, r txn.GrantRequest) error {
 	r.Add = true
 	_, err := callTransaction(c, access, r.ID, func(l *coordinator.Leader, who coordinator.Caller, reply func(txn.Number, error)) {
 		if err := l.CheckConnection(who, r.ID, r.Producer, c.order, false); err != nil {
@@ -126,7 +126,7 @@ func (c *conn) addParticipants(access *broker.KafkaAccess, r txn.GrantRequest) e
 }
 
 // addPartitionsToTxn adds all partitions or none.
-func (c *conn) addPartitionsToTxn(access *broker.KafkaAccess, req *kmsg.AddPartitionsToTxnRequest) (kmsg.Response, error) {
+func (c *conn) addPartitionsToTxn(access *broker.Access, req *kmsg.AddPartitionsToTxnRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	r := txn.GrantRequest{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}}
 	var codes []*int16 // of the participants
@@ -161,7 +161,7 @@ func (c *conn) addPartitionsToTxn(access *broker.KafkaAccess, req *kmsg.AddParti
 
 // currentPartition finds a partition that the user may send to. The producer may have learned of it from a node with a newer catalog, so
 // this node catches up before it reports it as unknown.
-func currentPartition(access *broker.KafkaAccess, topic string, id int32) (broker.KafkaPartition, error) {
+func currentPartition(access *broker.Access, topic string, id int32) (broker.KafkaPartition, error) {
 	if p, err := access.Partition(topic, id, metadata.ActionSend); err == nil {
 		return p, nil
 	}
@@ -174,7 +174,7 @@ func currentPartition(access *broker.KafkaAccess, topic string, id int32) (broke
 func isPersisted(t *metadata.Topic) bool { return t.Config.Durability == wire.DurabilityPersisted }
 
 // addOffsetsToTxn adds the group's coordinator. Only that one knows who owns the group, which TxnOffsetCommit checks.
-func (c *conn) addOffsetsToTxn(access *broker.KafkaAccess, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {
+func (c *conn) addOffsetsToTxn(access *broker.Access, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {
 	err := authorizeTransactionalCommit(access, req.TransactionalID, req.Group)
 	if err == nil {
 		producer := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
@@ -191,7 +191,7 @@ func groupParticipant(group string) []txn.Participant {
 
 // endTxn is answered once the decision is logged; the markers follow. A request that raises the epoch needs no connection fencing, because
 // a delayed one has an old epoch.
-func (c *conn) endTxn(access *broker.KafkaAccess, req *kmsg.EndTxnRequest) (_ kmsg.Response, err error) {
+func (c *conn) endTxn(access *broker.Access, req *kmsg.EndTxnRequest) (_ kmsg.Response, err error) {
 	r := coordinator.EndRequest{
 		ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Commit: req.Commit,
 		RaiseEpoch: req.Version >= endRaisesEpochSince,

@@ -14,7 +14,7 @@ import (
 
 var errClientMetrics = errorf(codeInvalidRequest, "client metrics (KIP-714) are not supported: collect them from the clients")
 
-func (*conn) refuseDelegationToken(_ *broker.KafkaAccess, req kmsg.Request) kmsg.Response {
+func (*conn) refuseDelegationToken(_ *broker.Access, req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	switch resp := resp.(type) {
 	case *kmsg.CreateDelegationTokenResponse:
@@ -30,7 +30,7 @@ func (*conn) refuseDelegationToken(_ *broker.KafkaAccess, req kmsg.Request) kmsg
 }
 
 // alterLogDirs changes nothing, because a node has one data directory. The plan of a reassignment may name that one.
-func (c *conn) alterLogDirs(access *broker.KafkaAccess, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
+func (c *conn) alterLogDirs(access *broker.Access, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 	denial := codeOf(authorizeCluster(access, metadata.ActionManageServers))
 	own, _, _ := c.g.cfg.Broker.LogDir()

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -66,9 +65,7 @@ func invalidAccessRequest(err error) error {
 
 // replyOrRefusal returns reply, after moving an error that has a reason into its field refusal. Any other error fails the request.
 func replyOrRefusal(reply wire.Reply, refusal *wire.Refusal, err error) (wire.Reply, error) {
-	if refused, ok := errors.AsType[*topicconfig.Error](err); ok {
-		*refusal = wire.Refusal(*refused)
-	} else if refused, ok := errors.AsType[*wire.Refusal](err); ok {
+	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
 		*refusal = *refused
 	} else if err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ func parseAccessQuestion(q *wire.CheckAccess) (p accessQuestion, err error) {
 }
 
 // checkAccess explains the decision that a user would get. It records no denial for that user.
-func (a *KafkaAccess) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecision) error {
+func (a *Access) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecision) error {
 	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
 		return err
 	}

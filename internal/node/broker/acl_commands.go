@@ -12,9 +12,9 @@ import (
 )
 
 // adminAccess is accessWith for the methods that check their feature themselves, and refuse with the reason.
-func (c *Conn) adminAccess() (*KafkaAccess, error) {
+func (c *Conn) adminAccess() (*Access, error) {
 	_ = (&KafkaConn{c: c}).awaitVersion()
-	return c.KafkaAccess()
+	return c.Access()
 }
 
 // aclCommand answers 9060 to 9063.
@@ -56,7 +56,7 @@ var aclList = accessList[acl.Binding]{
 	},
 }
 
-func (a *KafkaAccess) pageACLs(q *wire.ListACLs, reply *wire.ACLs) error {
+func (a *Access) pageACLs(q *wire.ListACLs, reply *wire.ACLs) error {
 	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (a *KafkaAccess) pageACLs(q *wire.ListACLs, reply *wire.ACLs) error {
 }
 
 // createWireACLs returns the number of ACLs that did not exist when the request arrived.
-func (a *KafkaAccess) createWireACLs(q *wire.CreateACLs) (uint32, error) {
+func (a *Access) createWireACLs(q *wire.CreateACLs) (uint32, error) {
 	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil {
 		return 0, err
 	}
@@ -108,7 +108,7 @@ func (a *KafkaAccess) createWireACLs(q *wire.CreateACLs) (uint32, error) {
 	return uint32(len(added)), nil
 }
 
-func (a *KafkaAccess) deleteWireACLs(q *wire.DeleteACLs) (uint32, error) {
+func (a *Access) deleteWireACLs(q *wire.DeleteACLs) (uint32, error) {
 	filters := make([]acl.Filter, len(q.Filters))
 	for i, given := range q.Filters {
 		var err error

@@ -9,24 +9,23 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Clients of every protocol manage ACLs through these methods. A refusal with a reason is a [*topicconfig.Error].
+// Clients of every protocol manage ACLs through these methods. A refusal with a reason is a [*wire.Refusal].
 
 var (
-	errACLsNeedUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "access control with ACLs %s", metadata.NeedsUpgrade)
-	errTooManyACLs     = topicconfig.Errorf(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
-	errLargeACLChange  = topicconfig.Errorf(command.ErrTooManyACLs,
+	errACLsNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "access control with ACLs %s", metadata.NeedsUpgrade)
+	errTooManyACLs     = command.Refusef(command.ErrTooManyACLs, "a cluster can have at most %d ACLs", acl.MaxBindings)
+	errLargeACLChange  = command.Refusef(command.ErrTooManyACLs,
 		"one request can create or delete at most %d MiB of ACLs: split it", metadata.MaxACLBytes>>20)
-	errLargeACLDeletion = topicconfig.Errorf(command.ErrTooManyACLs,
+	errLargeACLDeletion = command.Refusef(command.ErrTooManyACLs,
 		"the filters select more than %d MiB of ACLs, or too many of them name neither a user nor an exact resource: split the request",
 		metadata.MaxACLBytes>>20)
 )
 
 // authorizeACLs catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
-func (a *KafkaAccess) authorizeACLs(action metadata.Action) error {
+func (a *Access) authorizeACLs(action metadata.Action) error {
 	switch {
 	case !a.SyncCatalog():
 		return wire.ErrTransientNotAccepted
@@ -37,7 +36,7 @@ func (a *KafkaAccess) authorizeACLs(action metadata.Action) error {
 }
 
 // ListACLs returns the ACLs that a filter selects, sorted by resource.
-func (a *KafkaAccess) ListACLs(filter acl.Filter) ([]acl.Binding, error) {
+func (a *Access) ListACLs(filter acl.Filter) ([]acl.Binding, error) {
 	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
 		return nil, err
 	}
@@ -49,22 +48,22 @@ func (a *KafkaAccess) ListACLs(filter acl.Filter) ([]acl.Binding, error) {
 
 func checkFilter(f acl.Filter) error {
 	if err := f.Validate(); err != nil {
-		return topicconfig.Errorf(command.ErrInvalidACL, "%v", err)
+		return command.Refusef(command.ErrInvalidACL, "%v", err)
 	}
 	if !utf8.ValidString(f.Name) || !utf8.ValidString(f.Principal) || !utf8.ValidString(f.Host) {
-		return topicconfig.Errorf(command.ErrInvalidACL, "the resource name, principal and host of a filter must be UTF-8")
+		return command.Refusef(command.ErrInvalidACL, "the resource name, principal and host of a filter must be UTF-8")
 	}
 	return nil
 }
 
 // CreateACLs adds all bindings or none. Those that exist are no error. Without bindings it only authorizes the user.
-func (a *KafkaAccess) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
+func (a *Access) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(bindings) == 0 {
 		return err
 	}
 	for _, b := range bindings {
 		if err := b.Validate(); err != nil {
-			return topicconfig.Errorf(command.ErrInvalidACL, "%v", err)
+			return command.Refusef(command.ErrInvalidACL, "%v", err)
 		}
 	}
 	body := (&metadata.CreateACLs{Actor: a.actor(), Bindings: bindings}).Append(nil)
@@ -82,7 +81,7 @@ func (a *KafkaAccess) CreateACLs(ctx context.Context, bindings []acl.Binding) er
 }
 
 // DeleteACLs deletes the ACLs that any filter selects, and returns them for each filter. Without filters it only authorizes the user.
-func (a *KafkaAccess) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
+func (a *Access) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
 	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(filters) == 0 {
 		return nil, err
 	}

@@ -120,7 +120,7 @@ func (a *auditor) wantsChange(outcome error) bool {
 }
 
 // auditList is [auditor.change] for ACLs or quotas.
-func auditList[T fmt.Stringer](a *KafkaAccess, outcome error, index uint64, operation, key string, items []T) {
+func auditList[T fmt.Stringer](a *Access, outcome error, index uint64, operation, key string, items []T) {
 	if !a.c.audit.wantsChange(outcome) {
 		return
 	}
@@ -130,7 +130,7 @@ func auditList[T fmt.Stringer](a *KafkaAccess, outcome error, index uint64, oper
 }
 
 // Audit records a successful act of administration that the gateway has performed. See [auditor.admin] for details.
-func (a *KafkaAccess) Audit(operation string, resource metadata.Resource, details ...any) {
+func (a *Access) Audit(operation string, resource metadata.Resource, details ...any) {
 	a.c.audit.admin(a.user, operation, resource, details...)
 }
 

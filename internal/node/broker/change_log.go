@@ -106,7 +106,7 @@ func (a caller) logRequest(q wire.Request, res *metadata.Result) {
 const loggedItems = 10
 
 // logList logs a change of ACLs or quotas.
-func logList[T fmt.Stringer](a *KafkaAccess, index uint64, name, key string, items []T) {
+func logList[T fmt.Stringer](a *Access, index uint64, name, key string, items []T) {
 	var texts []string
 	for _, item := range items[:min(len(items), loggedItems)] {
 		texts = append(texts, item.String())

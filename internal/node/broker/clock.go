@@ -13,4 +13,4 @@ func (b *Broker) Now() time.Time { return time.UnixMicro(int64(b.cfg.Clock.Now()
 func (b *Broker) ClockStatus() clock.Status { return b.cfg.Clock.Status() }
 
 // Now is [Broker.Now].
-func (a *KafkaAccess) Now() time.Time { return a.c.b.Now() }
+func (a *Access) Now() time.Time { return a.c.b.Now() }

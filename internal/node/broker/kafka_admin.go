@@ -8,18 +8,18 @@ import (
 )
 
 // MayCreate reports whether the user may create a topic with a Kafka name.
-func (a *KafkaAccess) MayCreate(name string) bool {
+func (a *Access) MayCreate(name string) bool {
 	return a.Catalog.AuthorizeCreate(a.c.subject(a.user), name).Allowed()
 }
 
 // DeleteTopic deletes a topic.
-func (a *KafkaAccess) DeleteTopic(ctx context.Context, t *metadata.Topic) error {
+func (a *Access) DeleteTopic(ctx context.Context, t *metadata.Topic) error {
 	body := &metadata.DeleteKafkaTopic{KafkaTarget: a.target(t)}
 	return a.commit(ctx, metadata.OpDeleteKafkaTopic, body.Append(nil), &wire.DeleteTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name)})
 }
 
 // GrowTopic adds partitions to a topic until it has total. Optionally, replicas lists the nodes of each new one.
-func (a *KafkaAccess) GrowTopic(ctx context.Context, t *metadata.Topic, total uint32, replicas ...[]uint8) error {
+func (a *Access) GrowTopic(ctx context.Context, t *metadata.Topic, total uint32, replicas ...[]uint8) error {
 	if len(replicas) > 0 && !a.Catalog.Supports(metadata.AssignedReplicas) {
 		return errAssignmentNeedsUpgrade
 	}
@@ -29,22 +29,22 @@ func (a *KafkaAccess) GrowTopic(ctx context.Context, t *metadata.Topic, total ui
 }
 
 // configureTopic makes a change that was computed from t. It fails with [wire.ErrTransientNotAccepted] if the topic has changed since.
-func (a *KafkaAccess) configureTopic(ctx context.Context, t *metadata.Topic, change metadata.ConfigureKafkaTopic) error {
+func (a *Access) configureTopic(ctx context.Context, t *metadata.Topic, change metadata.ConfigureKafkaTopic) error {
 	change.KafkaTarget, change.Before = a.target(t), t.ConfigDigest()
 	return a.commit(ctx, metadata.OpConfigureKafkaTopic, change.Append(nil),
 		kafkaUpdate{&wire.UpdateTopic{Stream: wire.ID(t.Stream), Topic: wire.Name(t.Name), Name: t.Name, Options: change.Set}, &change})
 }
 
-func (a *KafkaAccess) actor() metadata.Actor {
+func (a *Access) actor() metadata.Actor {
 	return metadata.Actor{User: a.user, CreatedAt: a.login.Created}
 }
 
-func (a *KafkaAccess) target(t *metadata.Topic) metadata.KafkaTarget {
+func (a *Access) target(t *metadata.Topic) metadata.KafkaTarget {
 	return metadata.KafkaTarget{Actor: a.actor(), Name: t.Kafka.Name, Created: t.Created}
 }
 
 // commit makes a change, logs it as the equivalent request of an Iggy client, and returns when all live nodes have applied it.
-func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
+func (a *Access) commit(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
 	m := a.c.mutationOf(a.user, equivalent)
 	if err := m.await(ctx, a.c); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (a *KafkaAccess) commit(ctx context.Context, op wire.Operation, body []byte
 }
 
 // commitEntry makes a change, and returns when all live nodes have applied it.
-func (a *KafkaAccess) commitEntry(ctx context.Context, op wire.Operation, body []byte) (metadata.Result, error) {
+func (a *Access) commitEntry(ctx context.Context, op wire.Operation, body []byte) (metadata.Result, error) {
 	b := a.c.b
 	defer a.Refresh()
 	ctx, cancel := context.WithTimeout(ctx, commitWait)

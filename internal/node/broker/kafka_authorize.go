@@ -14,16 +14,16 @@ import (
 // in this file fail with [wire.ErrTransientNotAccepted] if it cannot, and otherwise with [wire.ErrUnauthorized].
 
 // HasACLs reports whether the cluster has ACLs. Requests are then authorized in Kafka's order, before they are validated.
-func (a *KafkaAccess) HasACLs() bool { return a.Catalog.ACLs() != nil }
+func (a *Access) HasACLs() bool { return a.Catalog.ACLs() != nil }
 
-func (a *KafkaAccess) subject() metadata.Subject { return a.c.subject(a.user) }
+func (a *Access) subject() metadata.Subject { return a.c.subject(a.user) }
 
-func (a *KafkaAccess) check(action metadata.Action, r metadata.Resource) metadata.Check {
+func (a *Access) check(action metadata.Action, r metadata.Resource) metadata.Check {
 	return metadata.Check{Action: action, Resource: r, Decision: a.Catalog.Authorize(a.subject(), action, r)}
 }
 
 // confirm repeats a check that denies, with the catalog of the metadata leader.
-func (a *KafkaAccess) confirm(check func() metadata.Check) metadata.Check {
+func (a *Access) confirm(check func() metadata.Check) metadata.Check {
 	result := check()
 	if !result.Decision.Allowed() && !a.synced {
 		a.SyncCatalog()
@@ -33,7 +33,7 @@ func (a *KafkaAccess) confirm(check func() metadata.Check) metadata.Check {
 }
 
 // enforce observes a confirmed check and returns its error. A request's partitions of one topic are one denial.
-func (a *KafkaAccess) enforce(check metadata.Check) error {
+func (a *Access) enforce(check metadata.Check) error {
 	switch denial := (coordinator.Denial{Operation: check.Action.Operation, Resource: check.Resource.Resource}); {
 	case check.Decision.Allowed():
 		a.c.observeDecision(a.user, check)
@@ -51,27 +51,27 @@ func (a *KafkaAccess) enforce(check metadata.Check) error {
 }
 
 // Authorize checks an action on the cluster, a group or a transactional id. For the last two, the coordinator may still deny it.
-func (a *KafkaAccess) Authorize(action metadata.Action, r metadata.Resource) error {
+func (a *Access) Authorize(action metadata.Action, r metadata.Resource) error {
 	return a.enforce(a.confirm(func() metadata.Check { return a.check(action, r) }))
 }
 
 // May decides what a response includes. It neither catches up nor records a denial.
-func (a *KafkaAccess) May(action metadata.Action, r metadata.Resource) bool {
+func (a *Access) May(action metadata.Action, r metadata.Resource) bool {
 	return a.check(action, r).Decision.Allowed()
 }
 
-// Sees is [KafkaAccess.May] for a topic, but catches up before it denies.
-func (a *KafkaAccess) Sees(t *metadata.Topic, action metadata.Action) bool {
+// Sees is [Access.May] for a topic, but catches up before it denies.
+func (a *Access) Sees(t *metadata.Topic, action metadata.Action) bool {
 	return a.confirm(func() metadata.Check { return a.check(action, a.Catalog.KafkaTopicResource(t.Kafka.Name)) }).Decision.Allowed()
 }
 
 // AuthorizedOperations returns Kafka's bit field of the operations that the user may perform on a topic or the cluster.
-func (a *KafkaAccess) AuthorizedOperations(r metadata.Resource) int32 {
+func (a *Access) AuthorizedOperations(r metadata.Resource) int32 {
 	return a.Catalog.AuthorizedOperations(a.subject(), r)
 }
 
 // Topics yields the topics on which an action is allowed.
-func (a *KafkaAccess) Topics(action metadata.Action) iter.Seq[*metadata.Topic] {
+func (a *Access) Topics(action metadata.Action) iter.Seq[*metadata.Topic] {
 	return func(yield func(*metadata.Topic) bool) {
 		who := a.subject()
 		who.Cache = nil // a listing would evict the topics that the connection uses
@@ -84,7 +84,7 @@ func (a *KafkaAccess) Topics(action metadata.Action) iter.Seq[*metadata.Topic] {
 }
 
 // Topic finds a topic by its Kafka name and authorizes an action. Once there are ACLs, a denial does not reveal whether the topic exists.
-func (a *KafkaAccess) Topic(name string, action metadata.Action) (*metadata.Topic, error) {
+func (a *Access) Topic(name string, action metadata.Action) (*metadata.Topic, error) {
 	var r metadata.Resource
 	t := a.Catalog.KafkaTopic(name)
 	switch {
@@ -111,12 +111,12 @@ func (a *KafkaAccess) Topic(name string, action metadata.Action) (*metadata.Topi
 
 // ClusterACLAllows reports whether an ACL allows an operation on the cluster. In Kafka, that takes the place of some checks on topics and
 // groups, whatever their own ACLs say.
-func (a *KafkaAccess) ClusterACLAllows(op acl.Operation) bool {
+func (a *Access) ClusterACLAllows(op acl.Operation) bool {
 	return a.HasACLs() && a.check(metadata.Action{Operation: op}, metadata.ClusterResource()).Decision.Reason == metadata.ByACL
 }
 
-// TopicOrCluster is [KafkaAccess.Topic] for a request that an ACL for op on the cluster also allows.
-func (a *KafkaAccess) TopicOrCluster(name string, action metadata.Action, op acl.Operation) (*metadata.Topic, error) {
+// TopicOrCluster is [Access.Topic] for a request that an ACL for op on the cluster also allows.
+func (a *Access) TopicOrCluster(name string, action metadata.Action, op acl.Operation) (*metadata.Topic, error) {
 	if a.HasACLs() && !a.May(action, a.Catalog.KafkaTopicResource(name)) {
 		if a.SyncCatalog(); a.ClusterACLAllows(op) {
 			if t := a.Catalog.KafkaTopic(name); t != nil {
@@ -129,7 +129,7 @@ func (a *KafkaAccess) TopicOrCluster(name string, action metadata.Action, op acl
 }
 
 // AuthorizeCreate checks that the user may create a topic with a Kafka name.
-func (a *KafkaAccess) AuthorizeCreate(name string) error {
+func (a *Access) AuthorizeCreate(name string) error {
 	return a.enforce(a.confirm(func() metadata.Check {
 		return metadata.Check{
 			Action: metadata.ActionOf(acl.Topic, acl.Create), Resource: a.Catalog.KafkaTopicResource(name),
@@ -139,7 +139,7 @@ func (a *KafkaAccess) AuthorizeCreate(name string) error {
 }
 
 // AuthorizeProducerID checks that the user may get a producer id without a transactional id.
-func (a *KafkaAccess) AuthorizeProducerID() error {
+func (a *Access) AuthorizeProducerID() error {
 	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckProducerID(a.subject()) }))
 }
 

@@ -47,8 +47,8 @@ func (k *KafkaConn) awaitVersion() error {
 	return nil
 }
 
-// KafkaAccess is the catalog and the user's permissions as one request sees them. It is for one goroutine.
-type KafkaAccess struct {
+// Access is the catalog and the user's permissions as one request sees them. It is for one goroutine.
+type Access struct {
 	// Catalog is replaced by a newer one when the request changes it, or before a permission is denied.
 	Catalog *metadata.Catalog
 
@@ -61,12 +61,12 @@ type KafkaAccess struct {
 }
 
 // Access starts a request. It fails with [wire.ErrUnauthenticated] if the user or the access token of the login no longer exists.
-func (k *KafkaConn) Access() (*KafkaAccess, error) {
+func (k *KafkaConn) Access() (*Access, error) {
 	bound := k.c.bound.Load()
 	if bound == nil {
 		return nil, wire.ErrUnauthenticated
 	}
-	a := &KafkaAccess{c: k.c, login: bound.login}
+	a := &Access{c: k.c, login: bound.login}
 	if a.Refresh(); a.user == metadata.NoUser {
 		return nil, wire.ErrUnauthenticated
 	}
@@ -74,7 +74,7 @@ func (k *KafkaConn) Access() (*KafkaAccess, error) {
 }
 
 // Refresh switches to the current catalog.
-func (a *KafkaAccess) Refresh() {
+func (a *Access) Refresh() {
 	a.Catalog, a.user = a.c.b.cfg.Metadata.Catalog(), metadata.NoUser
 	if user := a.login.user(a.Catalog); user != nil && user.Active && !a.login.revoked(a.Catalog) {
 		a.user = user.ID

@@ -39,12 +39,12 @@ func (c *Conn) coordinatorClient(user uint32, createdAt uint64) store.Client {
 	return store.NewClient(coordinator.User{ID: user, CreatedAt: createdAt}, c.peer.Address.Addr())
 }
 
-func (a *KafkaAccess) client() store.Client { return a.c.coordinatorClient(a.user, a.login.Created) }
+func (a *Access) client() store.Client { return a.c.coordinatorClient(a.user, a.login.Created) }
 
-func (a *KafkaAccess) caller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.client()) }
+func (a *Access) caller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.client()) }
 
 // SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.
-func (a *KafkaAccess) SyncCatalog() bool {
+func (a *Access) SyncCatalog() bool {
 	if !a.synced {
 		ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
 		defer cancel()
@@ -58,8 +58,8 @@ func (a *KafkaAccess) SyncCatalog() bool {
 type GroupCall[T any] func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error))
 
 // CallCoordinator runs an operation on a consumer group or a transactional id, and waits for the result until ctx ends. It is never
-// forwarded. As in [KafkaAccess.Topic], the node catches up with the metadata leader before it denies access.
-func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, call GroupCall[T]) (none T, err error) {
+// forwarded. As in [Access.Topic], the node catches up with the metadata leader before it denies access.
+func CallCoordinator[T any](ctx context.Context, a *Access, group string, call GroupCall[T]) (none T, err error) {
 	coordinators := a.Catalog.Coordinators()
 	if coordinators == nil {
 		return none, coordinator.ErrNotCoordinator
@@ -85,7 +85,7 @@ func CallCoordinator[T any](ctx context.Context, a *KafkaAccess, group string, c
 
 // Groups lists the user's groups of all types that this node coordinates. It fails while a coordinator has no leader: the lists of all
 // nodes together would be incomplete.
-func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
+func (a *Access) Groups(ctx context.Context) (groups []coordinator.Description, err error) {
 	queues, err := a.queuesByCoordinator(ctx)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (a *KafkaAccess) Groups(ctx context.Context) (groups []coordinator.Descript
 }
 
 // forLedCoordinators visits the coordinators that this node leads. It fails if a visit does, or a coordinator has no leader.
-func (a *KafkaAccess) forLedCoordinators(ctx context.Context, visit func(*store.Coordinator) error) error {
+func (a *Access) forLedCoordinators(ctx context.Context, visit func(*store.Coordinator) error) error {
 	for _, mp := range a.Catalog.Coordinators() {
 		c := a.c.b.cfg.Router.Coordinator(mp)
 		leader := awaitLeader(ctx, c)

@@ -8,8 +8,8 @@ import (
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
-// GroupOrigin returns what [KafkaAccess.HandOver] needs to know of a group. A group that no mirror selects is local.
-func (a *KafkaAccess) GroupOrigin(group string) (coordinator.GroupOrigin, error) {
+// GroupOrigin returns what [Access.HandOver] needs to know of a group. A group that no mirror selects is local.
+func (a *Access) GroupOrigin(group string) (coordinator.GroupOrigin, error) {
 	if !slices.ContainsFunc(a.Catalog.Mirrors(), func(m *metadata.Mirror) bool { return m.MatchesGroup(group) }) {
 		return coordinator.GroupOrigin{Local: true}, nil
 	}
@@ -19,6 +19,6 @@ func (a *KafkaAccess) GroupOrigin(group string) (coordinator.GroupOrigin, error)
 }
 
 // HandOver returns [coordinator.ErrHandover] while the source of a mirror still has a group. It may wait for the source for some seconds.
-func (a *KafkaAccess) HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error {
+func (a *Access) HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error {
 	return a.c.b.mirrors.HandOver(ctx, group, reads, origin)
 }

@@ -63,7 +63,7 @@ func (b *Broker) LogSize(t *metadata.Topic, mp metadata.Partition) (size uint64,
 }
 
 // Reassign carries out [controller.Reassign]. err is the outcome for the partitions that are not refused.
-func (a *KafkaAccess) Reassign(ctx context.Context, r controller.Reassignment) (refused map[uint32]error, err error) {
+func (a *Access) Reassign(ctx context.Context, r controller.Reassignment) (refused map[uint32]error, err error) {
 	b, t, view := a.c.b, r.Topic, controller.View{Nodes: map[uint8]controller.NodeStatus{}}
 	for _, n := range a.Catalog.NodeTable().Nodes {
 		view.Nodes[n.ID] = controller.NodeStatus{Alive: b.ReplicaAlive(n.ID)}

@@ -92,8 +92,8 @@ type KafkaPartition struct {
 	part *route.Partition
 }
 
-// Partition finds a partition of a topic as [KafkaAccess.Topic] does.
-func (a *KafkaAccess) Partition(topic string, id int32, action metadata.Action) (KafkaPartition, error) {
+// Partition finds a partition of a topic as [Access.Topic] does.
+func (a *Access) Partition(topic string, id int32, action metadata.Action) (KafkaPartition, error) {
 	t, err := a.Topic(topic, action)
 	if err != nil {
 		return KafkaPartition{}, err
@@ -102,7 +102,7 @@ func (a *KafkaAccess) Partition(topic string, id int32, action metadata.Action) 
 }
 
 // PartitionOf finds a partition of a topic that the request has authorized.
-func (a *KafkaAccess) PartitionOf(t *metadata.Topic, id int32) (KafkaPartition, error) {
+func (a *Access) PartitionOf(t *metadata.Topic, id int32) (KafkaPartition, error) {
 	part := a.c.b.findPartition(t, uint32(id))
 	if part == nil {
 		return KafkaPartition{}, errNoPartition
@@ -111,12 +111,12 @@ func (a *KafkaAccess) PartitionOf(t *metadata.Topic, id int32) (KafkaPartition, 
 }
 
 // AwaitRecords waits until a fetch may find more than it did at ends, or ctx ends.
-func (a *KafkaAccess) AwaitRecords(ctx context.Context, ends []store.End) {
+func (a *Access) AwaitRecords(ctx context.Context, ends []store.End) {
 	a.c.b.parking.await(ctx, ends)
 }
 
 // AwaitSignal is AwaitRecords for a fetch whose subscriptions send to signal.
-func (a *KafkaAccess) AwaitSignal(ctx context.Context, signal <-chan struct{}) {
+func (a *Access) AwaitSignal(ctx context.Context, signal <-chan struct{}) {
 	subscribed := &a.c.b.parking.subscribed
 	subscribed.Add(1)
 	defer subscribed.Add(-1)

@@ -180,7 +180,7 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 }
 
 // AlterScram changes the SCRAM credentials of a user, all or none.
-func (a *KafkaAccess) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
+func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
 	body := &metadata.AlterScram{Actor: a.actor(), User: user, Changes: changes}
 	return a.commit(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
 }

@@ -87,18 +87,18 @@ func (b *Broker) seekKafkaGroup(ctx context.Context, who metadata.Subject, q *wi
 func checkSeek(q *wire.SeekKafkaGroup) error {
 	switch {
 	case q.To < wire.SeekStart || q.To > wire.SeekOffsets:
-		return store.RefuseGroupChange(wire.ErrInvalidCommand, "unknown seek target %d", q.To)
+		return command.Refusef(wire.ErrInvalidCommand, "unknown seek target %d", q.To)
 	case q.Value != 0 && q.To != wire.SeekTime && q.To != wire.SeekOffset && q.To != wire.SeekShift:
-		return store.RefuseGroupChange(wire.ErrInvalidCommand, "this seek target takes no value")
+		return command.Refusef(wire.ErrInvalidCommand, "this seek target takes no value")
 	case q.Source != "" && q.To != wire.SeekGroup:
-		return store.RefuseGroupChange(wire.ErrInvalidCommand, "this seek target takes no group")
+		return command.Refusef(wire.ErrInvalidCommand, "this seek target takes no group")
 	case len(q.Offsets) > 0 && q.To != wire.SeekOffsets:
-		return store.RefuseGroupChange(wire.ErrInvalidCommand, "this seek target takes no offsets")
+		return command.Refusef(wire.ErrInvalidCommand, "this seek target takes no offsets")
 	case q.Value < 0 && q.To != wire.SeekShift, slices.ContainsFunc(q.Offsets, func(p wire.KafkaPosition) bool { return p.Offset < 0 }):
-		return store.RefuseGroupChange(wire.ErrInvalidOffset, "an offset or a time cannot be negative")
+		return command.Refusef(wire.ErrInvalidOffset, "an offset or a time cannot be negative")
 	case q.To == wire.SeekTime:
 		if err := units.CheckMicros(uint64(q.Value)); err != nil {
-			return store.RefuseGroupChange(wire.ErrInvalidCommand, "%v", err)
+			return command.Refusef(wire.ErrInvalidCommand, "%v", err)
 		}
 	}
 	return checkRepeats(q.Topics)
@@ -118,7 +118,7 @@ func indexPositions(positions []wire.KafkaPosition) (map[kafkaPartitionName]int6
 	for _, p := range positions {
 		name := kafkaPartitionName{p.Topic, p.PartitionID}
 		if earlier, repeated := offsets[name]; repeated && earlier != p.Offset {
-			return nil, store.RefuseGroupChange(wire.ErrInvalidCommand, "partition %d of topic %.255q has two offsets: %d and %d",
+			return nil, command.Refusef(wire.ErrInvalidCommand, "partition %d of topic %.255q has two offsets: %d and %d",
 				p.PartitionID, p.Topic, earlier, p.Offset)
 		}
 		offsets[name] = p.Offset
@@ -173,22 +173,22 @@ func planSeek(
 			if s.base, given = base[name]; given || !needsBase {
 				steps = append(steps, s)
 			} else if len(named.Partitions) > 0 {
-				return nil, store.RefuseGroupChange(wire.ErrConsumerOffsetNotFound, "%s has no offset for partition %d of topic %q",
+				return nil, command.Refusef(wire.ErrConsumerOffsetNotFound, "%s has no offset for partition %d of topic %q",
 					baseName(q), mp.ID, named.Topic)
 			}
 		}
 		if needsBase && len(steps) == before {
-			return nil, store.RefuseGroupChange(wire.ErrConsumerOffsetNotFound, "%s has no offsets for topic %q", baseName(q), named.Topic)
+			return nil, command.Refusef(wire.ErrConsumerOffsetNotFound, "%s has no offsets for topic %q", baseName(q), named.Topic)
 		}
 	}
 	switch {
 	case len(steps) > 0:
 	case group.Name == "" && q.To != wire.SeekGroup && q.To != wire.SeekOffsets:
-		return nil, store.RefuseGroupChange(wire.ErrConsumerGroupNameNotFound, "group %q not found; to create it, name its topics", q.Name)
+		return nil, command.Refusef(wire.ErrConsumerGroupNameNotFound, "group %q not found; to create it, name its topics", q.Name)
 	case needsBase:
-		return nil, store.RefuseGroupChange(wire.ErrConsumerOffsetNotFound, "%s has no offsets", baseName(q))
+		return nil, command.Refusef(wire.ErrConsumerOffsetNotFound, "%s has no offsets", baseName(q))
 	default:
-		return nil, store.RefuseGroupChange(wire.ErrConsumerOffsetNotFound, "group %q has no offsets; name the topics to seek in", q.Name)
+		return nil, command.Refusef(wire.ErrConsumerOffsetNotFound, "group %q has no offsets; name the topics to seek in", q.Name)
 	}
 	slices.SortStableFunc(steps, func(a, b seekStep) int { return cmp.Compare(a.Topic, b.Topic) })
 	return steps, nil
@@ -256,7 +256,7 @@ func (s *seekStep) resolve(q *wire.SeekKafkaGroup, b store.LogBounds) error {
 		}
 	}
 	if target > b.End && (q.To == wire.SeekOffset || q.To == wire.SeekOffsets) { // a typing error must not skip all messages
-		return store.RefuseGroupChange(wire.ErrInvalidOffset, "offset %d is past the end offset %d of partition %d of topic %q",
+		return command.Refusef(wire.ErrInvalidOffset, "offset %d is past the end offset %d of partition %d of topic %q",
 			target, b.End, s.PartitionID, s.Topic)
 	}
 	s.Offset = min(max(target, b.Start), b.End)

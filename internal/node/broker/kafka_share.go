@@ -15,13 +15,13 @@ func (b *Broker) NewLockToken() uint64 { return b.cfg.Store.NewToken() }
 // Budget limits the memory of the records that the connection has read and not yet written.
 func (k *KafkaConn) Budget() *store.Budget { return k.c.budget }
 
-// MayUseQueue is [KafkaAccess.May] for a queue.
-func (a *KafkaAccess) MayUseQueue(op acl.Operation, name string) bool {
+// MayUseQueue is [Access.May] for a queue.
+func (a *Access) MayUseQueue(op acl.Operation, name string) bool {
 	return a.Catalog.CheckQueue(a.subject(), op, name, nil).Decision.Allowed()
 }
 
-// Subscription is [KafkaAccess.SubscribeQueue] for a request that must not create one.
-func (a *KafkaAccess) Subscription(name string, t *metadata.Topic) (metadata.Subscription, error) {
+// Subscription is [Access.SubscribeQueue] for a request that must not create one.
+func (a *Access) Subscription(name string, t *metadata.Topic) (metadata.Subscription, error) {
 	s, err := a.authorizedSubscription(acl.Read, name, t)
 	return s.Subscription, err
 }
@@ -36,7 +36,7 @@ func (p KafkaPartition) Queue(ctx context.Context, s metadata.Subscription) (*st
 
 // queuesByCoordinator returns the names of all queues by the local replica of their share group's coordinator. It creates the
 // coordinators if only other protocols have used queues so far.
-func (a *KafkaAccess) queuesByCoordinator(ctx context.Context) (map[*store.Coordinator][]string, error) {
+func (a *Access) queuesByCoordinator(ctx context.Context) (map[*store.Coordinator][]string, error) {
 	if len(a.Catalog.Queues()) == 0 {
 		return nil, nil
 	}

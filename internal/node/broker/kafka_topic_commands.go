@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
@@ -15,9 +16,9 @@ import (
 // Iggy's clients and the HTTP API manage topics by their Kafka names with these commands, under the permissions of Kafka's admin API.
 
 // accessWith starts a request that needs a feature. Like a Kafka login, it waits for a new cluster to raise its version.
-func (c *Conn) accessWith(feature metadata.Feature) (*KafkaAccess, error) {
+func (c *Conn) accessWith(feature metadata.Feature) (*Access, error) {
 	_ = (&KafkaConn{c: c}).awaitVersion() // the feature is checked below
-	a, err := c.KafkaAccess()
+	a, err := c.Access()
 	if err == nil && !a.Catalog.Supports(feature) {
 		return nil, wire.ErrFeatureUnavailable
 	}
@@ -57,7 +58,7 @@ func getKafkaTopics(c *Conn, bound *binding, q *wire.GetKafkaTopics) (wire.Reply
 	return &wire.KafkaTopics{Topics: []wire.KafkaTopic{out}}, nil
 }
 
-func (a *KafkaAccess) summarize(t *metadata.Topic) wire.KafkaTopic {
+func (a *Access) summarize(t *metadata.Topic) wire.KafkaTopic {
 	factor := a.Catalog.ReplicationFactor(t)
 	if len(t.Partitions) > 0 { // as Kafka's tools count it
 		factor = len(t.Partitions[0].Target())
@@ -69,7 +70,7 @@ func (a *KafkaAccess) summarize(t *metadata.Topic) wire.KafkaTopic {
 	}
 }
 
-func (a *KafkaAccess) describe(t *metadata.Topic, configs bool) wire.KafkaTopic {
+func (a *Access) describe(t *metadata.Topic, configs bool) wire.KafkaTopic {
 	out := a.summarize(t)
 	out.ID = kafkaUUID(a.Catalog.KafkaTopicID(t))
 	if configs && a.May(metadata.ActionDescribeConfigs, metadata.TopicResource(t)) {
@@ -86,7 +87,7 @@ func (a *KafkaAccess) describe(t *metadata.Topic, configs bool) wire.KafkaTopic 
 // kafkaUUID formats an ID as Kafka's tools do.
 func kafkaUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-func (a *KafkaAccess) describePartitions(t *metadata.Topic) (all []wire.KafkaPartition) {
+func (a *Access) describePartitions(t *metadata.Topic) (all []wire.KafkaPartition) {
 	b := a.c.b
 	ctx, cancel := context.WithTimeout(a.c.ctx, conditionWait)
 	defer cancel()
@@ -141,8 +142,8 @@ func configureKafkaTopic(c *Conn, bound *binding, q *wire.ConfigureKafkaTopic) (
 	default:
 		err = a.AlterTopicConfigs(c.pinnedContext(bound), q.Name, ConfigAlteration{Changes: changes, ValidateOnly: q.DryRun})
 	}
-	if refused, ok := errors.AsType[*topicconfig.Error](err); ok {
-		return &wire.KafkaTopicChange{Refusal: wire.Refusal(*refused)}, nil
+	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
+		return &wire.KafkaTopicChange{Refusal: *refused}, nil
 	} else if err != nil {
 		return nil, err
 	}
@@ -154,9 +155,9 @@ func configureKafkaTopic(c *Conn, bound *binding, q *wire.ConfigureKafkaTopic) (
 }
 
 // createTopic sets the counts of out.
-func (a *KafkaAccess) createTopic(q *wire.ConfigureKafkaTopic, configs []topicconfig.Change, out *wire.KafkaTopic) error {
+func (a *Access) createTopic(q *wire.ConfigureKafkaTopic, configs []topicconfig.Change, out *wire.KafkaTopic) error {
 	if err := metadata.CheckCreateOptions(wire.ScopeTopic, q.Options); err != nil {
-		return topicconfig.Errorf(wire.StatusOf(err), "%s", metadata.ExplainRefusal(err))
+		return command.Refusef(wire.StatusOf(err), "%s", metadata.ExplainRefusal(err))
 	}
 	plan, err := a.PlanTopic(NewKafkaTopic{
 		Name: q.Name, Partitions: cmp.Or(int(q.PartitionsCount), -1), Factor: cmp.Or(int(q.ReplicationFactor), -1),
@@ -167,10 +168,10 @@ func (a *KafkaAccess) createTopic(q *wire.ConfigureKafkaTopic, configs []topicco
 	}
 	for _, o := range q.Options {
 		if _, twice := plan.body.Options.Get(o.Key); twice {
-			return topicconfig.Errorf(wire.ErrInvalidOptionValue, "the option %s is also set through its Kafka config", o.Key)
+			return command.Refusef(wire.ErrInvalidOptionValue, "the option %s is also set through its Kafka config", o.Key)
 		}
 		if metadata.IsSetting(o.Key) || o.Key == metadata.OptKafkaName || o.Key == metadata.OptReplicationFactor {
-			return topicconfig.Errorf(wire.ErrUnsupportedOptionKey, "%s is not an option of a topic that is created by its Kafka name", o.Key)
+			return command.Refusef(wire.ErrUnsupportedOptionKey, "%s is not an option of a topic that is created by its Kafka name", o.Key)
 		}
 	}
 	plan.body.Options = slices.Concat(plan.body.Options, q.Options)

@@ -6,27 +6,28 @@ import (
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Clients of every protocol manage topics by their Kafka names through these methods. A refusal with a reason is a [*topicconfig.Error].
+// Clients of every protocol manage topics by their Kafka names through these methods. A refusal with a reason is a [*wire.Refusal].
 
 // maxConfigAttempts is how often a change of configs is computed again because the topic was changed concurrently.
 const maxConfigAttempts = 5
 
-var errInvalidKafkaName = topicconfig.Errorf(wire.ErrInvalidTopicName,
+var errInvalidKafkaName = command.Refusef(wire.ErrInvalidTopicName,
 	"a topic name has 1 to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-', and is not \".\" or \"..\"")
 
-var errAssignmentNeedsUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "replica assignment %s", metadata.NeedsUpgrade)
+var errAssignmentNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "replica assignment %s", metadata.NeedsUpgrade)
 
-// KafkaAccess starts a request that names topics by their Kafka names. Its errors are those of [KafkaConn.Access].
-func (c *Conn) KafkaAccess() (*KafkaAccess, error) { return (&KafkaConn{c: c}).Access() }
+// Access starts a request that names topics by their Kafka names. Its errors are those of [KafkaConn.Access].
+func (c *Conn) Access() (*Access, error) { return (&KafkaConn{c: c}).Access() }
 
-// FindTopic is [KafkaAccess.CurrentTopic], but refuses a name that no topic can have.
-func (a *KafkaAccess) FindTopic(name string, action metadata.Action) (*metadata.Topic, error) {
+// FindTopic is [Access.CurrentTopic], but refuses a name that no topic can have.
+func (a *Access) FindTopic(name string, action metadata.Action) (*metadata.Topic, error) {
 	if !metadata.ValidKafkaName(name) {
 		if _, err := a.Topic(name, action); errors.Is(err, wire.ErrUnauthorized) {
 			return nil, err
@@ -36,9 +37,9 @@ func (a *KafkaAccess) FindTopic(name string, action metadata.Action) (*metadata.
 	return a.CurrentTopic(name, action)
 }
 
-// CurrentTopic is [KafkaAccess.Topic], but catches up with the metadata leader before it reports a topic as unknown. librdkafka fails the
+// CurrentTopic is [Access.Topic], but catches up with the metadata leader before it reports a topic as unknown. librdkafka fails the
 // queued records of such a topic, and admin clients take the answer as final.
-func (a *KafkaAccess) CurrentTopic(name string, action metadata.Action) (*metadata.Topic, error) {
+func (a *Access) CurrentTopic(name string, action metadata.Action) (*metadata.Topic, error) {
 	if a.Catalog.KafkaTopic(name) == nil && !a.SyncCatalog() {
 		return nil, wire.ErrTransientNotAccepted
 	}
@@ -91,7 +92,7 @@ type ConfigAlteration struct {
 }
 
 // AlterTopicConfigs changes the configs of a topic.
-func (a *KafkaAccess) AlterTopicConfigs(ctx context.Context, name string, alter ConfigAlteration) error {
+func (a *Access) AlterTopicConfigs(ctx context.Context, name string, alter ConfigAlteration) error {
 	b := a.c.b
 	// The change is a difference from the topic as read here, so it is rejected if the topic changes first, and is then computed again.
 	for range maxConfigAttempts {
@@ -138,7 +139,7 @@ type TopicPlan struct {
 }
 
 // CreateNamedTopic creates a topic, and its stream if that is [metadata.KafkaStream].
-func (a *KafkaAccess) CreateNamedTopic(ctx context.Context, t NewKafkaTopic) error {
+func (a *Access) CreateNamedTopic(ctx context.Context, t NewKafkaTopic) error {
 	plan, err := a.PlanTopic(t)
 	if err != nil || t.ValidateOnly {
 		return err
@@ -148,7 +149,7 @@ func (a *KafkaAccess) CreateNamedTopic(ctx context.Context, t NewKafkaTopic) err
 
 // PlanTopic checks a new topic. Only for ValidateOnly does it look for the name in this node's catalog. Without ACLs, the same goes for
 // the permission.
-func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
+func (a *Access) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 	if a.HasACLs() {
 		if err := a.AuthorizeCreate(t.Name); err != nil {
 			return nil, err
@@ -163,13 +164,13 @@ func (a *KafkaAccess) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 	case !metadata.ValidKafkaName(t.Name):
 		return nil, errInvalidKafkaName
 	case metadata.ReservedKafkaName(t.Name):
-		return nil, topicconfig.Errorf(wire.ErrInvalidTopicName, "%s is the name of an internal topic of Kafka, and is reserved", t.Name)
+		return nil, command.Refusef(wire.ErrInvalidTopicName, "%s is the name of an internal topic of Kafka, and is reserved", t.Name)
 	case len(t.Replicas) > 0 && !a.Catalog.Supports(metadata.AssignedReplicas):
 		return nil, errAssignmentNeedsUpgrade
 	case t.Partitions < 1 || t.Partitions > wire.MaxPartitionsPerRequest:
-		return nil, topicconfig.Errorf(wire.ErrInvalidPartitionsCount, "a new topic has 1 to %d partitions", wire.MaxPartitionsPerRequest)
+		return nil, command.Refusef(wire.ErrInvalidPartitionsCount, "a new topic has 1 to %d partitions", wire.MaxPartitionsPerRequest)
 	case t.Factor == 0 || t.Factor < -1 || t.Factor > nodes && nodes > 1:
-		return nil, topicconfig.Errorf(wire.ErrInvalidReplicationFactor, "replication factor %d is not possible with %d nodes", t.Factor, nodes)
+		return nil, command.Refusef(wire.ErrInvalidReplicationFactor, "replication factor %d is not possible with %d nodes", t.Factor, nodes)
 	case t.Factor == -1 || t.Factor > nodes: // a single node stands in for any cluster, and uses the default, which follows the node count
 		t.Factor = 0
 	}
@@ -215,8 +216,8 @@ func (b *Broker) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
 	return b.configCluster(plan.Factor).Describe(&t)
 }
 
-// CreatePlanned creates a topic that [KafkaAccess.PlanTopic] has checked.
-func (a *KafkaAccess) CreatePlanned(ctx context.Context, plan *TopicPlan) error {
+// CreatePlanned creates a topic that [Access.PlanTopic] has checked.
+func (a *Access) CreatePlanned(ctx context.Context, plan *TopicPlan) error {
 	body := plan.body
 	body.Actor = a.actor()
 	return a.commit(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),

@@ -41,14 +41,14 @@ func (p KafkaPartition) Producers(ctx context.Context) ([]store.ProducerState, e
 }
 
 // Grant is [route.Router.Grant] for the user.
-func (a *KafkaAccess) Grant(ctx context.Context, req txn.GrantRequest) (txn.Number, error) {
+func (a *Access) Grant(ctx context.Context, req txn.GrantRequest) (txn.Number, error) {
 	number, err := a.c.b.cfg.Router.Grant(ctx, a.client(), req)
 	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(req.ID))
 	return number, err
 }
 
 // GrantsFor is [route.Router.GrantFor] for the user. It fails with [wire.ErrTransientNotAccepted] unless all partitions are on this node.
-func (a *KafkaAccess) GrantsFor(
+func (a *Access) GrantsFor(
 	ctx context.Context, id string, producer txn.Producer, add bool, parts []KafkaPartition,
 ) ([]txn.Grant, error) {
 	locals := make([]*store.Partition, len(parts))
@@ -63,7 +63,7 @@ func (a *KafkaAccess) GrantsFor(
 }
 
 // TransactionalIDCount returns how many ids of all users this node coordinates.
-func (a *KafkaAccess) TransactionalIDCount() (count int) {
+func (a *Access) TransactionalIDCount() (count int) {
 	for _, mp := range a.Catalog.Coordinators() {
 		if c := a.c.b.cfg.Router.Coordinator(mp).Local(); c != nil {
 			count += c.TransactionStats().IDs
@@ -72,8 +72,8 @@ func (a *KafkaAccess) TransactionalIDCount() (count int) {
 	return count
 }
 
-// Transactions visits the user's transactional ids that this node coordinates. It fails as [KafkaAccess.Groups] does.
-func (a *KafkaAccess) Transactions(ctx context.Context, visit func(*coordinator.Transaction)) error {
+// Transactions visits the user's transactional ids that this node coordinates. It fails as [Access.Groups] does.
+func (a *Access) Transactions(ctx context.Context, visit func(*coordinator.Transaction)) error {
 	return a.forLedCoordinators(ctx, func(c *store.Coordinator) error {
 		var all []coordinator.Transaction
 		err := c.Do(ctx, func(l *coordinator.Leader) { all = l.ListTransactions(a.caller()) })

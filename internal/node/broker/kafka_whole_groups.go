@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -166,7 +167,7 @@ func changeKafkaGroup(c *Conn, bound *binding, q wire.Request) (wire.Reply, erro
 
 func checkRemoval(q *wire.RemoveKafkaGroup) error {
 	if len(q.Topics) > 0 && !q.OffsetsOnly {
-		return store.RefuseGroupChange(wire.ErrInvalidCommand, "the deletion of a whole group takes no topics")
+		return command.Refusef(wire.ErrInvalidCommand, "the deletion of a whole group takes no topics")
 	}
 	return checkRepeats(q.Topics)
 }
@@ -176,7 +177,7 @@ func checkRepeats(topics []wire.KafkaPartitions) error {
 	seen := map[string]bool{}
 	for _, t := range topics {
 		if seen[t.Topic] {
-			return store.RefuseGroupChange(wire.ErrInvalidCommand, "topic %.255q is named twice", t.Topic)
+			return command.Refusef(wire.ErrInvalidCommand, "topic %.255q is named twice", t.Topic)
 		}
 		seen[t.Topic] = true
 	}

@@ -10,13 +10,12 @@ import (
 	"github.com/whippetmq/whippet/internal/node/mirror"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // mirrorAdmin authorizes and audits one request to the mirror service, which does neither itself.
 type mirrorAdmin struct {
-	*KafkaAccess
+	*Access
 
 	service *mirror.Service
 }
@@ -49,7 +48,7 @@ func mirrorReply(reply wire.Reply, refusal *wire.Refusal, err error) (wire.Reply
 			continue
 		}
 		_, reason := command.Describe(code)
-		if refused, ok := errors.AsType[*topicconfig.Error](err); ok {
+		if refused, ok := errors.AsType[*wire.Refusal](err); ok {
 			reason = refused.Reason
 		}
 		*refusal = wire.Refusal{Code: code, Reason: reason}
@@ -69,7 +68,7 @@ func (a mirrorAdmin) authorizeCluster(actions ...metadata.Action) error {
 		}
 	}
 	if !a.Catalog.Supports(metadata.Mirrors) {
-		return topicconfig.Errorf(wire.ErrFeatureUnavailable, "mirroring %s", metadata.NeedsUpgrade)
+		return command.Refusef(wire.ErrFeatureUnavailable, "mirroring %s", metadata.NeedsUpgrade)
 	}
 	return nil
 }
@@ -179,7 +178,7 @@ func (a mirrorAdmin) controlMirror(ctx context.Context, q *wire.ControlMirror) (
 		result, err = oneMirror(a.service.Failover(ctx, q.Name, q.Topics))
 		a.recordChange(err, "FailOverMirror", "mirror", q.Name, "topics", q.Topics)
 	default:
-		err = topicconfig.Errorf(wire.ErrInvalidCommand, "unknown action %.100q", q.Action)
+		err = command.Refusef(wire.ErrInvalidCommand, "unknown action %.100q", q.Action)
 	}
 	return result, err
 }
@@ -188,13 +187,13 @@ func (a mirrorAdmin) controlMirror(ctx context.Context, q *wire.ControlMirror) (
 func checkMirrorOptions(q *wire.ControlMirror) error {
 	switch {
 	case len(q.Topics) > 0 && (q.Action == wire.MirrorPause || q.Action == wire.MirrorDelete):
-		return topicconfig.Errorf(wire.ErrInvalidCommand, "%s applies to the whole mirror, and takes no topics", q.Action)
+		return command.Refusef(wire.ErrInvalidCommand, "%s applies to the whole mirror, and takes no topics", q.Action)
 	case q.AcceptGaps && q.Action != wire.MirrorResume:
-		return topicconfig.Errorf(wire.ErrInvalidCommand, "only resume can accept gaps")
+		return command.Refusef(wire.ErrInvalidCommand, "only resume can accept gaps")
 	case q.DenyWrites && q.Action != wire.MirrorPromote:
-		return topicconfig.Errorf(wire.ErrInvalidCommand, "only promote can deny writes at the source")
+		return command.Refusef(wire.ErrInvalidCommand, "only promote can deny writes at the source")
 	case q.Force && q.Action != wire.MirrorPromote:
-		return topicconfig.Errorf(wire.ErrInvalidCommand, "only promote can be forced")
+		return command.Refusef(wire.ErrInvalidCommand, "only promote can be forced")
 	}
 	return nil
 }
@@ -217,7 +216,7 @@ func (a mirrorAdmin) verifyMirror(ctx context.Context, q *wire.VerifyMirror, int
 // recordChange writes the audit log and the node's log. Only a refusal proves that nothing has changed, so the outcome after any other
 // error, such as a disconnect, is audited as unknown.
 func (a mirrorAdmin) recordChange(err error, operation string, details ...any) {
-	if _, refused := errors.AsType[*topicconfig.Error](err); err != nil && !refused {
+	if _, refused := errors.AsType[*wire.Refusal](err); err != nil && !refused {
 		err = wire.ErrTransientNotCommitted
 	}
 	a.c.audit.change(err, 0, a.user, operation, metadata.ClusterResource(), details...)

@@ -4,21 +4,20 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // CheckChangeable refuses, with the reason, a change to a read-only topic of a.Catalog. The metadata checks again when it applies one.
-func (a *KafkaAccess) CheckChangeable(t *metadata.Topic) error {
+func (a *Access) CheckChangeable(t *metadata.Topic) error {
 	if !t.ReadOnly() {
 		return nil
 	}
-	return topicconfig.Errorf(command.ErrMirrorTopic, "topic %s is read-only until mirror %s promotes it: change it at the source",
+	return command.Refusef(command.ErrMirrorTopic, "topic %s is read-only until mirror %s promotes it: change it at the source",
 		t.Kafka.Name, a.Catalog.MirrorByID(t.Mirror.Mirror).Name)
 }
 
 // NativeTopic returns the field [metadata.NativeTopicTag] of a topic of a.Catalog, with the consumer groups that the user may describe.
-func (a *KafkaAccess) NativeTopic(t *metadata.Topic) []byte {
+func (a *Access) NativeTopic(t *metadata.Topic) []byte {
 	if !a.check(metadata.ActionPoll, metadata.TopicResource(t)).Decision.Allowed() {
 		return nil
 	}
@@ -33,7 +32,7 @@ func (a *KafkaAccess) NativeTopic(t *metadata.Topic) []byte {
 }
 
 // EmptyStreams returns the field [metadata.NativeTopicTag] of a response, with the streams that the user may read.
-func (a *KafkaAccess) EmptyStreams() []byte {
+func (a *Access) EmptyStreams() []byte {
 	var names []string
 	for s := range a.Catalog.Streams() {
 		if s.TopicCount() == 0 && a.check(metadata.Action{Rule: metadata.RuleReadStream}, metadata.StreamResource(s)).Decision.Allowed() {

@@ -18,7 +18,7 @@ func restoreQueue(c *Conn, bound *binding, m *wire.RestoreQueue) (wire.Reply, er
 
 // restoreQueueOffset restarts a restored queue at its offset in a partition.
 func restoreQueueOffset(c *Conn, part store.Key, o wire.RestoredOffset) error {
-	a, err := c.KafkaAccess()
+	a, err := c.Access()
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func restoreQueueOffset(c *Conn, part store.Key, o wire.RestoredOffset) error {
 }
 
 // ExportQueue returns the state of a queue in some partitions of a topic.
-func (a *KafkaAccess) ExportQueue(ctx context.Context, name string, t *metadata.Topic, partitions ...uint32) ([]store.QueueExport, error) {
+func (a *Access) ExportQueue(ctx context.Context, name string, t *metadata.Topic, partitions ...uint32) ([]store.QueueExport, error) {
 	s, err := a.authorizedSubscription(acl.Describe, name, t)
 	if err != nil {
 		return nil, err
@@ -44,11 +44,11 @@ func (a *KafkaAccess) ExportQueue(ctx context.Context, name string, t *metadata.
 }
 
 // backedUpTopic authorizes a backup command, and an action on its topic.
-func backedUpTopic(c *Conn, bound *binding, action metadata.Action, stream, topic uint32) (*KafkaAccess, *metadata.Topic, error) {
+func backedUpTopic(c *Conn, bound *binding, action metadata.Action, stream, topic uint32) (*Access, *metadata.Topic, error) {
 	if err := c.caller(bound.user).authorizeBackup(); err != nil {
 		return nil, nil, err
 	}
-	a, err := c.KafkaAccess()
+	a, err := c.Access()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -44,7 +44,7 @@ func queueCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
 
 // resetQueueWithinLog is ResetQueue, except that it resets no partition if an offset is past the end of one, which would skip its whole
 // backlog. Kafka's API allows such an offset.
-func (a *KafkaAccess) resetQueueWithinLog(ctx context.Context, name string, t *metadata.Topic, at wire.QueuePosition) error {
+func (a *Access) resetQueueWithinLog(ctx context.Context, name string, t *metadata.Topic, at wire.QueuePosition) error {
 	if at.To != wire.QueueToOffset {
 		return a.ResetQueue(ctx, name, t, at)
 	}
@@ -85,14 +85,14 @@ func moveToRefusal(refusal *wire.Refusal, err error) error {
 }
 
 // queueTopic resolves and authorizes the topic of a command. Workers stop after a failure, so it catches up first.
-func (a *KafkaAccess) queueTopic(action metadata.Action, ref wire.QueueRef) (*metadata.Topic, error) {
+func (a *Access) queueTopic(action metadata.Action, ref wire.QueueRef) (*metadata.Topic, error) {
 	if _, t := a.Catalog.Topic(ref.Stream, ref.Topic); (t == nil || !a.May(action, metadata.TopicResource(t))) && !a.SyncCatalog() {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	return caller{a.c, a.Catalog, a.user}.topic(action, ref.Stream, ref.Topic)
 }
 
-func (a *KafkaAccess) getQueues(ctx context.Context, q *wire.GetQueues) ([]wire.QueueStatus, error) {
+func (a *Access) getQueues(ctx context.Context, q *wire.GetQueues) ([]wire.QueueStatus, error) {
 	selected, err := a.selectQueues(q)
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (a *KafkaAccess) getQueues(ctx context.Context, q *wire.GetQueues) ([]wire.
 }
 
 // selectQueues returns subscriptions of a.Catalog.
-func (a *KafkaAccess) selectQueues(q *wire.GetQueues) ([]route.Subscribed, error) {
+func (a *Access) selectQueues(q *wire.GetQueues) ([]route.Subscribed, error) {
 	if q.AllTopics {
 		return a.visibleQueues(a.Topics(metadata.ActionReadOffsets), q.Name), nil
 	}
@@ -128,7 +128,7 @@ func (a *KafkaAccess) selectQueues(q *wire.GetQueues) ([]route.Subscribed, error
 }
 
 // visibleQueues lists the queues on topics that the user may describe: all, or those with a name.
-func (a *KafkaAccess) visibleQueues(topics iter.Seq[*metadata.Topic], name string) (visible []route.Subscribed) {
+func (a *Access) visibleQueues(topics iter.Seq[*metadata.Topic], name string) (visible []route.Subscribed) {
 	for t := range topics {
 		for _, s := range t.Subscriptions() {
 			if (name == "" || name == s.Queue) && a.Catalog.CheckQueue(a.subject(), acl.Describe, s.Queue, t).Decision.Allowed() {

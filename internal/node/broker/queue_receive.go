@@ -23,14 +23,14 @@ var errNoCount = &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: "the number o
 type Receive struct {
 	wire.Deliveries
 
-	access  *KafkaAccess
+	access  *Access
 	request *wire.ReceiveMessages
 	memory  *store.Reservation
 }
 
 // PrepareReceive starts a request, without waiting. The caller must call Release once the reply has been written.
 func (c *Conn) PrepareReceive(q *wire.ReceiveMessages) (*Receive, error) {
-	a, err := c.KafkaAccess()
+	a, err := c.Access()
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func receiveMessages(c *Conn, _ *binding, q *wire.ReceiveMessages) (wire.Reply, 
 
 // acknowledgeMessages answers 9051.
 func acknowledgeMessages(c *Conn, _ *binding, q *wire.AcknowledgeMessages) (wire.Reply, error) {
-	a, err := c.KafkaAccess()
+	a, err := c.Access()
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func acknowledgeMessages(c *Conn, _ *binding, q *wire.AcknowledgeMessages) (wire
 }
 
 // acknowledge authorizes a worker's request, and commits its acknowledgements.
-func (a *KafkaAccess) acknowledge(
+func (a *Access) acknowledge(
 	ctx context.Context, ref wire.QueueRef, acks []wire.Acknowledgement, reply *wire.Deliveries,
 ) (s route.Subscribed, err error) {
 	if s, err = a.authorizeWorker(ref, reply); err == nil {
@@ -78,7 +78,7 @@ func (a *KafkaAccess) acknowledge(
 }
 
 // authorizeWorker also sets the reply's lock duration.
-func (a *KafkaAccess) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s route.Subscribed, err error) {
+func (a *Access) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s route.Subscribed, err error) {
 	t, err := a.queueTopic(metadata.ActionPoll, ref)
 	if err == nil {
 		s, err = a.authorizedSubscription(acl.Read, ref.Name, t)

@@ -16,12 +16,12 @@ import (
 // concerns the queue. A refusal with a reason is a [*wire.Refusal].
 
 // AuthorizeQueue checks an operation on a queue; see [metadata.Catalog.CheckQueue].
-func (a *KafkaAccess) AuthorizeQueue(op acl.Operation, name string, t *metadata.Topic) error {
+func (a *Access) AuthorizeQueue(op acl.Operation, name string, t *metadata.Topic) error {
 	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckQueue(a.subject(), op, name, t) }))
 }
 
 // findSubscription finds a queue on a topic, which may be from an older catalog. It catches up before it reports that there is none.
-func (a *KafkaAccess) findSubscription(name string, t *metadata.Topic) (none route.Subscribed, _ error) {
+func (a *Access) findSubscription(name string, t *metadata.Topic) (none route.Subscribed, _ error) {
 	_, now := a.Catalog.Topic(wire.ID(t.Stream), wire.ID(t.ID))
 	if now == nil || now.Created != t.Created {
 		return none, errNoTopic
@@ -39,7 +39,7 @@ func (a *KafkaAccess) findSubscription(name string, t *metadata.Topic) (none rou
 }
 
 // authorizedSubscription is AuthorizeQueue and findSubscription on the same catalog.
-func (a *KafkaAccess) authorizedSubscription(op acl.Operation, name string, t *metadata.Topic) (route.Subscribed, error) {
+func (a *Access) authorizedSubscription(op acl.Operation, name string, t *metadata.Topic) (route.Subscribed, error) {
 	before := a.Catalog
 	if err := a.AuthorizeQueue(op, name, t); err != nil {
 		return route.Subscribed{}, err
@@ -53,7 +53,7 @@ func (a *KafkaAccess) authorizedSubscription(op acl.Operation, name string, t *m
 
 // SubscribeQueue authorizes the user to consume a queue on a topic. If needed, it subscribes the queue, and creates it with Kafka's
 // defaults.
-func (a *KafkaAccess) SubscribeQueue(ctx context.Context, name string, t *metadata.Topic) (metadata.Subscription, error) {
+func (a *Access) SubscribeQueue(ctx context.Context, name string, t *metadata.Topic) (metadata.Subscription, error) {
 	s, err := a.authorizedSubscription(acl.Read, name, t)
 	if errors.Is(err, wire.ErrQueueNotFound) {
 		if err = a.putQueue(ctx, t, &metadata.PutQueue{QueueTarget: a.queueTarget(name, t), Create: true, Update: true}); err != nil {
@@ -67,7 +67,7 @@ func (a *KafkaAccess) SubscribeQueue(ctx context.Context, name string, t *metada
 }
 
 // ConfigureQueue sets configs of a queue, which it creates with Kafka's defaults if needed. An empty value restores the default.
-func (a *KafkaAccess) ConfigureQueue(ctx context.Context, name string, configs map[string]string, validateOnly bool) error {
+func (a *Access) ConfigureQueue(ctx context.Context, name string, configs map[string]string, validateOnly bool) error {
 	put := &metadata.PutQueue{QueueTarget: a.queueTarget(name, nil), Configs: configs}
 	if validateOnly {
 		_, err := a.previewQueueChange(put)
@@ -77,7 +77,7 @@ func (a *KafkaAccess) ConfigureQueue(ctx context.Context, name string, configs m
 }
 
 // putQueue commits a change for a topic, which may be nil.
-func (a *KafkaAccess) putQueue(ctx context.Context, t *metadata.Topic, put *metadata.PutQueue) error {
+func (a *Access) putQueue(ctx context.Context, t *metadata.Topic, put *metadata.PutQueue) error {
 	if changes, err := a.previewQueueChange(put); err != nil || !changes {
 		return err
 	}
@@ -97,7 +97,7 @@ func (a *KafkaAccess) putQueue(ctx context.Context, t *metadata.Topic, put *meta
 }
 
 // checkQueueNameFree refuses a new queue that has the name of a Kafka consumer group: Kafka's clients could not address it.
-func (a *KafkaAccess) checkQueueNameFree(ctx context.Context, name string) error {
+func (a *Access) checkQueueNameFree(ctx context.Context, name string) error {
 	if a.Catalog.Queue(name) != nil {
 		return nil
 	}
@@ -111,11 +111,11 @@ func (a *KafkaAccess) checkQueueNameFree(ctx context.Context, name string) error
 }
 
 // DeleteQueue deletes a queue's progress in a topic, and keeps the queue. If t is nil, it deletes the whole queue.
-func (a *KafkaAccess) DeleteQueue(ctx context.Context, name string, t *metadata.Topic) error {
+func (a *Access) DeleteQueue(ctx context.Context, name string, t *metadata.Topic) error {
 	return a.deleteQueue(ctx, t, &metadata.DeleteQueue{QueueTarget: a.queueTarget(name, t), KeepEmpty: t != nil})
 }
 
-func (a *KafkaAccess) deleteQueue(ctx context.Context, t *metadata.Topic, change *metadata.DeleteQueue) error {
+func (a *Access) deleteQueue(ctx context.Context, t *metadata.Topic, change *metadata.DeleteQueue) error {
 	if _, err := a.previewQueueChange(change); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (a *KafkaAccess) deleteQueue(ctx context.Context, t *metadata.Topic, change
 }
 
 // QueueProgress describes a queue in each partition of a topic.
-func (a *KafkaAccess) QueueProgress(ctx context.Context, name string, t *metadata.Topic) ([]wire.QueuePartition, error) {
+func (a *Access) QueueProgress(ctx context.Context, name string, t *metadata.Topic) ([]wire.QueuePartition, error) {
 	s, err := a.authorizedSubscription(acl.Describe, name, t)
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (a *KafkaAccess) QueueProgress(ctx context.Context, name string, t *metadat
 }
 
 // ResetQueue restarts a queue at a position of a topic.
-func (a *KafkaAccess) ResetQueue(ctx context.Context, name string, t *metadata.Topic, at wire.QueuePosition) error {
+func (a *Access) ResetQueue(ctx context.Context, name string, t *metadata.Topic, at wire.QueuePosition) error {
 	if !a.SyncCatalog() { // the primaries do not authorize it again
 		return wire.ErrTransientNotAccepted
 	}
@@ -166,12 +166,12 @@ func validateQueuePosition(at wire.QueuePosition) error {
 	return &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: reason}
 }
 
-func (a *KafkaAccess) queueTarget(name string, t *metadata.Topic) metadata.QueueTarget {
+func (a *Access) queueTarget(name string, t *metadata.Topic) metadata.QueueTarget {
 	return metadata.NewQueueTarget(a.actor(), name, t)
 }
 
 // previewQueueChange authorizes and validates a change against the current catalog, and reports whether it needs a log entry.
-func (a *KafkaAccess) previewQueueChange(change metadata.QueueChange) (bool, error) {
+func (a *Access) previewQueueChange(change metadata.QueueChange) (bool, error) {
 	if !a.SyncCatalog() {
 		return false, wire.ErrTransientNotAccepted
 	}
@@ -182,7 +182,7 @@ func (a *KafkaAccess) previewQueueChange(change metadata.QueueChange) (bool, err
 	return changes, err
 }
 
-func (a *KafkaAccess) commitQueueChange(ctx context.Context, change metadata.QueueChange, event queueEvent) error {
+func (a *Access) commitQueueChange(ctx context.Context, change metadata.QueueChange, event queueEvent) error {
 	res, err := a.commitEntry(ctx, change.Operation(), change.Append(nil))
 	if a.recordQueueEvent(event, res.Index, err); err == nil {
 		a.c.raise(res.Index)
@@ -197,7 +197,7 @@ type queueEvent struct {
 	details        []any
 }
 
-func (a *KafkaAccess) recordQueueEvent(e queueEvent, index uint64, outcome error) {
+func (a *Access) recordQueueEvent(e queueEvent, index uint64, outcome error) {
 	if e.topic != nil {
 		e.details = append(e.details, "topic", e.topic.Kafka.Name)
 	}

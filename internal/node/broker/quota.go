@@ -230,7 +230,7 @@ func (m mutation) inDebt() bool { return m.buckets.Debt(quota.ControllerMutation
 func (m mutation) charge() { m.buckets.Charge(quota.ControllerMutationRate, m.partitions) }
 
 // MutationsInDebt reports whether [quota.ControllerMutationRate] holds the user back.
-func (a *KafkaAccess) MutationsInDebt() bool {
+func (a *Access) MutationsInDebt() bool {
 	return mutation{buckets: a.c.Quotas(a.user)}.inDebt()
 }
 

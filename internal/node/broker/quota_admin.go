@@ -7,21 +7,20 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Clients of every protocol manage quotas through these methods. A refusal with a reason is a [*topicconfig.Error].
+// Clients of every protocol manage quotas through these methods. A refusal with a reason is a [*wire.Refusal].
 
 var (
-	errQuotasNeedUpgrade = topicconfig.Errorf(wire.ErrFeatureUnavailable, "setting quotas %s", metadata.NeedsUpgrade)
-	errTooManyQuotas     = topicconfig.Errorf(command.ErrTooManyQuotas, "at most %d entities can have quotas", quota.MaxEntries)
-	errLargeQuotaChange  = topicconfig.Errorf(command.ErrTooManyQuotas,
+	errQuotasNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "setting quotas %s", metadata.NeedsUpgrade)
+	errTooManyQuotas     = command.Refusef(command.ErrTooManyQuotas, "at most %d entities can have quotas", quota.MaxEntries)
+	errLargeQuotaChange  = command.Refusef(command.ErrTooManyQuotas,
 		"one request can change at most %d MiB of quotas: split it", metadata.MaxQuotaBytes>>20)
 )
 
 // authorizeQuotas catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
-func (a *KafkaAccess) authorizeQuotas(action metadata.Action) error {
+func (a *Access) authorizeQuotas(action metadata.Action) error {
 	if !a.SyncCatalog() {
 		return wire.ErrTransientNotAccepted
 	}
@@ -29,24 +28,24 @@ func (a *KafkaAccess) authorizeQuotas(action metadata.Action) error {
 }
 
 // ListQuotas returns the entries that a filter selects, sorted by entity.
-func (a *KafkaAccess) ListQuotas(filter quota.Filter) ([]quota.Entry, error) {
+func (a *Access) ListQuotas(filter quota.Filter) ([]quota.Entry, error) {
 	if err := a.authorizeQuotas(metadata.ActionReadQuotas); err != nil {
 		return nil, err
 	}
 	if err := filter.Validate(); err != nil {
-		return nil, topicconfig.Errorf(command.ErrInvalidQuota, "%v", err)
+		return nil, command.Refusef(command.ErrInvalidQuota, "%v", err)
 	}
 	return a.Catalog.Quotas().Filter(filter), nil
 }
 
 // AlterQuotas applies all changes or none, and returns when all live nodes enforce them. Without changes it only authorizes the user.
-func (a *KafkaAccess) AlterQuotas(ctx context.Context, changes []quota.Change, validateOnly bool) error {
+func (a *Access) AlterQuotas(ctx context.Context, changes []quota.Change, validateOnly bool) error {
 	if err := a.authorizeQuotas(metadata.ActionManageQuotas); err != nil || len(changes) == 0 {
 		return err
 	}
 	for _, c := range changes {
 		if err := c.Validate(); err != nil {
-			return topicconfig.Errorf(command.ErrInvalidQuota, "%v", err)
+			return command.Refusef(command.ErrInvalidQuota, "%v", err)
 		}
 	}
 	body := (&metadata.AlterQuotas{Actor: a.actor(), Changes: changes}).Append(nil)

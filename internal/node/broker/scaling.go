@@ -92,7 +92,7 @@ func changePlacement(c *Conn, bound *binding, q wire.Request) (wire.Reply, error
 	if err == nil {
 		err = b.checkNothingLeft(ctx, a, q)
 	}
-	if refusal, ok := errors.AsType[*controller.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		return &wire.PlacementChange{Refusal: refusal.Reason}, nil
 	}
 	if err == nil {
@@ -145,7 +145,7 @@ func (b *Broker) addDiskUsage(ctx context.Context, view *controller.View) {
 	}
 }
 
-// planChange validates an operator's request, and returns the command that starts it. The error may be a *controller.Refusal.
+// planChange validates an operator's request, and returns the command that starts it. The error may be a *wire.Refusal.
 func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none controller.Command, err error) {
 	cat := a.cat
 	v := placementView{cat, b.cfg.Peers}
@@ -183,7 +183,7 @@ func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none
 			return none, err
 		}
 		if _, led := b.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
-			return none, &controller.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic; " +
+			return none, &wire.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic; " +
 				`if it takes no sends or has corrupt messages, run "whippet partition recover"`}
 		}
 		view.Lost = func(ref metadata.GroupRef) bool {
@@ -193,7 +193,7 @@ func (b *Broker) planChange(ctx context.Context, a caller, q wire.Request) (none
 	case *wire.RemoveNode:
 		switch {
 		case m.Undo && (m.Dead || m.Discard):
-			return none, &controller.Refusal{Reason: "undo cannot be combined with dead or discard"}
+			return none, &wire.Refusal{Reason: "undo cannot be combined with dead or discard"}
 		case m.Undo:
 			return controller.UndoRemoveNode(cat, m.Name)
 		}
@@ -214,11 +214,11 @@ func (b *Broker) planCoordinatorDiscard(ctx context.Context, a caller, view cont
 	}
 	coordinators := a.cat.Coordinators()
 	if int(id) >= len(coordinators) {
-		return none, &controller.Refusal{Reason: fmt.Sprintf("coordinator %d does not exist: there are %d", id, len(coordinators))}
+		return none, &wire.Refusal{Reason: fmt.Sprintf("coordinator %d does not exist: there are %d", id, len(coordinators))}
 	}
 	c := b.cfg.Router.Coordinator(coordinators[id])
 	if !c.Leaderless(ctx) {
-		return none, &controller.Refusal{Reason: "the coordinator has a leader, or may have one"}
+		return none, &wire.Refusal{Reason: "the coordinator has a leader, or may have one"}
 	}
 	return controller.DiscardCoordinator(a.cat, view, coordinators[id], c.FindLogs(ctx))
 }

@@ -23,7 +23,7 @@ const maxAnonymousRequest = 4 << 20
 func (c *Conn) restricted() bool { return c.peer.Switched != nil && c.peer.Switched.restricted }
 
 // admitAnonymous refuses a request of a restricted client unless Kafka's protocol could make it.
-func (a *KafkaAccess) admitAnonymous(code wire.Code, body []byte) error {
+func (a *Access) admitAnonymous(code wire.Code, body []byte) error {
 	q, known := wire.NewRequest(code)
 	if send, ok := q.(*wire.SendMessages); ok {
 		known = compressed.DecodeSend(send, body) == nil
@@ -115,16 +115,14 @@ func onlyKafkaOptions(options wire.Options) bool {
 
 // kafkaNameOf returns a list with the Kafka name that a topic has, or would have.
 func kafkaNameOf(cat *metadata.Catalog, stream, topic wire.Identifier) []string {
-	switch s, t := cat.Topic(stream, topic); {
-	case t != nil:
+	s, t := cat.Topic(stream, topic)
+	if t != nil {
 		return []string{t.Kafka.Name}
-	case s == nil:
-		return []string{stream.String() + "." + topic.String()}
-	case s.Name == metadata.KafkaStream:
-		return []string{topic.Clone().String()}
-	default:
-		return []string{s.Name + "." + topic.String()}
 	}
+	if s != nil {
+		stream = wire.Name(s.Name)
+	}
+	return []string{metadata.NaturalKafkaName(stream.String(), topic.Clone().String())}
 }
 
 func topicNames(topics []wire.KafkaPartitions) (names []string) {

@@ -46,3 +46,13 @@ func TestAnonymousCommands(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise the ACLs of a missing topic would differ from those of an existing one, and a denial would reveal which it is.
+func TestMissingTopicIsAuthorizedByTheNameThatItWouldGet(t *testing.T) {
+	t.Parallel()
+	for names, want := range map[[2]string]string{{"shop", "new orders"}: "shop.new_orders", {metadata.KafkaStream, "orders"}: "orders"} {
+		if got := kafkaNameOf(new(metadata.Catalog), wire.Name(names[0]), wire.Name(names[1])); !slices.Equal(got, []string{want}) {
+			t.Errorf("%q: got %q, want %q", names, got, want)
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -134,7 +133,7 @@ func giveUpObject(c *Conn, bound *binding, q *wire.GiveUpObject) (wire.Reply, er
 
 // storeReply is replyOrRefusal with one code for all of the keeper's refusals.
 func storeReply(reply wire.Reply, refusal *wire.Refusal, err error) (wire.Reply, error) {
-	if refused, ok := errors.AsType[*topicconfig.Error](err); ok {
+	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
 		*refusal = wire.Refusal{Code: wire.ErrObjectStore, Reason: refused.Reason}
 	} else if err != nil {
 		return nil, err

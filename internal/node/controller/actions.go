@@ -4,30 +4,16 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/placement"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// The actions of operators can be checked on any node. Each returns the command to propose, or a *Refusal.
+// The actions of operators can be checked on any node. Each returns the command to propose, or a *wire.Refusal.
 
-// Refusal is the reason why an action is not taken.
-type Refusal struct {
-	Code   wire.ErrorCode
-	Reason string
-}
-
-// Error returns the reason.
-func (r *Refusal) Error() string { return r.Reason }
-
-// Unwrap returns the code.
-func (r *Refusal) Unwrap() error { return r.Code }
-
-func refuse(code wire.ErrorCode, format string, args ...any) error {
-	return &Refusal{Code: code, Reason: fmt.Sprintf(format, args...)}
-}
-
-var errUnseeded = refuse(wire.ErrFeatureUnavailable, "nodes and replicas can be changed only in a cluster whose nodes are all upgraded")
+var errUnseeded = command.Refusef(wire.ErrFeatureUnavailable,
+	"nodes and replicas can be changed only in a cluster whose nodes are all upgraded")
 
 func findNode(cat *metadata.Catalog, name string) (*metadata.Node, error) {
 	n := cat.NodeTable().ByName(name)
@@ -35,7 +21,7 @@ func findNode(cat *metadata.Catalog, name string) (*metadata.Node, error) {
 	case !cat.NodeTable().Seeded():
 		return nil, errUnseeded
 	case n == nil:
-		return nil, refuse(wire.ErrResourceNotFound, "the cluster has no node named %q", name)
+		return nil, command.Refusef(wire.ErrResourceNotFound, "the cluster has no node named %q", name)
 	}
 	return n, nil
 }
@@ -46,9 +32,9 @@ func findGroup(cat *metadata.Catalog, ref metadata.GroupRef) (metadata.Partition
 	case !cat.NodeTable().Seeded():
 		return p, errUnseeded
 	case ref == metadata.MetadataRef:
-		return p, refuse(wire.ErrInvalidCommand, "the metadata group is placed automatically")
+		return p, command.Refusef(wire.ErrInvalidCommand, "the metadata group is placed automatically")
 	case !ok:
-		return p, refuse(wire.ErrPartitionNotFound, "partition %d not found", ref.Partition)
+		return p, command.Refusef(wire.ErrPartitionNotFound, "partition %d not found", ref.Partition)
 	}
 	return p, nil
 }
@@ -96,11 +82,12 @@ func RemoveNode(cat *metadata.Catalog, view View, name string, o RemoveOptions) 
 	}
 	switch {
 	case o.Discard && !o.Dead:
-		err = refuse(wire.ErrInvalidCommand, "only the partitions of a dead node can be discarded")
+		err = command.Refusef(wire.ErrInvalidCommand, "only the partitions of a dead node can be discarded")
 	case o.Dead && alive:
-		err = refuse(wire.ErrInvalidCommand, "node %s is running: remove it without --dead, or stop it first", name)
+		err = command.Refusef(wire.ErrInvalidCommand, "node %s is running: remove it without --dead, or stop it first", name)
 	case !o.Dead && !alive && n.State == metadata.NodeActive:
-		err = refuse(wire.ErrInvalidCommand, "node %s is unreachable: start it, or use --dead to rebuild its replicas from the others", name)
+		err = command.Refusef(wire.ErrInvalidCommand,
+			"node %s is unreachable: start it, or use --dead to rebuild its replicas from the others", name)
 	case n.State == metadata.NodeActive:
 		err = checkCapacity(cat, &view, n)
 	}
@@ -118,12 +105,13 @@ func RemoveNode(cat *metadata.Catalog, view View, name string, o RemoveOptions) 
 func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 	others := slices.DeleteFunc(cat.NodeTable().Active(), func(id uint8) bool { return id == n.ID })
 	if len(others) == 0 {
-		return refuse(wire.ErrInvalidReplicationFactor, "node %s is the last active node", n.Name)
+		return command.Refusef(wire.ErrInvalidReplicationFactor, "node %s is the last active node", n.Name)
 	}
 	if t := cat.TopicNeedingMoreThan(len(others)); t != nil {
 		factor, _ := t.ExplicitFactor()
-		return refuse(wire.ErrInvalidReplicationFactor, "topic %s has replication factor %d, but only %d nodes would remain: add a node or "+
-			"lower the factor first", topicName(cat, t), factor, len(others))
+		return command.Refusef(wire.ErrInvalidReplicationFactor,
+			"topic %s has replication factor %d, but only %d nodes would remain: add a node or "+
+				"lower the factor first", topicName(cat, t), factor, len(others))
 	}
 	var needed, free uint64
 	for _, id := range others {
@@ -138,7 +126,7 @@ func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 		}
 	}
 	if needed > free {
-		return refuse(wire.ErrInvalidCommand, "the replicas of node %s need %d MiB, but the other nodes have %d MiB of free disk space",
+		return command.Refusef(wire.ErrInvalidCommand, "the replicas of node %s need %d MiB, but the other nodes have %d MiB of free disk space",
 			n.Name, needed>>20, free>>20)
 	}
 	return nil
@@ -150,7 +138,7 @@ func checkSurvivors(cat *metadata.Catalog, view *View, n *metadata.Node, discard
 	const noQuorum = "without node %s there is no quorum for %s: start a node named %[1]s with an empty data directory, and remove it " +
 		"once it has resynchronized"
 	if !isMajority(cat.NodeTable().Metadata.Members, survives) {
-		return refuse(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, groupName(cat, metadata.MetadataRef))
+		return command.Refusef(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, groupName(cat, metadata.MetadataRef))
 	}
 	var lost, uncopied, stuck []metadata.GroupRef
 	for g := range groups(cat) {
@@ -166,15 +154,16 @@ func checkSurvivors(cat *metadata.Catalog, view *View, n *metadata.Node, discard
 	}
 	switch {
 	case len(uncopied) > 0:
-		return refuse(wire.ErrInvalidReplicationFactor, "node %s may have the only complete replica of %s, whose move has not finished: "+
-			`bring the node back, or resume such a partition with "whippet partition recover"`, n.Name, listGroups(cat, uncopied))
+		return command.Refusef(wire.ErrInvalidReplicationFactor,
+			"node %s may have the only complete replica of %s, whose move has not finished: "+
+				`bring the node back, or resume such a partition with "whippet partition recover"`, n.Name, listGroups(cat, uncopied))
 	case slices.ContainsFunc(stuck, func(ref metadata.GroupRef) bool { return !ref.IsPartition() }): // see DiscardCoordinator
-		return refuse(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, listGroups(cat, stuck))
+		return command.Refusef(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, listGroups(cat, stuck))
 	case len(stuck) > 0:
-		return refuse(wire.ErrInvalidReplicationFactor, noQuorum+`; or resume such a partition with "whippet partition recover"`,
+		return command.Refusef(wire.ErrInvalidReplicationFactor, noQuorum+`; or resume such a partition with "whippet partition recover"`,
 			n.Name, listGroups(cat, stuck))
 	case len(lost) > 0 && !discard:
-		return refuse(wire.ErrInvalidReplicationFactor, "node %s has the only replica of %s: bring the node back, or use --discard to "+
+		return command.Refusef(wire.ErrInvalidReplicationFactor, "node %s has the only replica of %s: bring the node back, or use --discard to "+
 			"lose these messages", n.Name, listGroups(cat, lost))
 	}
 	return nil
@@ -199,7 +188,7 @@ func UndoRemoveNode(cat *metadata.Catalog, name string) (Command, error) {
 		return Command{}, err
 	}
 	if n.State != metadata.NodeDraining {
-		return Command{}, refuse(wire.ErrInvalidCommand, "node %s is not being removed", name)
+		return Command{}, command.Refusef(wire.ErrInvalidCommand, "node %s is not being removed", name)
 	}
 	return Command{metadata.OpDrainNode, (&metadata.DrainNode{ID: n.ID, Joined: n.Joined, Undo: true}).Append(nil)}, nil
 }
@@ -237,7 +226,7 @@ func StartMove(cat *metadata.Catalog, view View, ref metadata.GroupRef, from, to
 		reason = name + " has no quorum"
 	}
 	if reason != "" {
-		return Command{}, &Refusal{Code: wire.ErrInvalidCommand, Reason: reason}
+		return Command{}, &wire.Refusal{Code: wire.ErrInvalidCommand, Reason: reason}
 	}
 	t := metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: slices.Clone(p.Members), Preferred: p.Preferred, Manual: true}
 	t.Voters[slices.Index(t.Voters, source.ID)] = destination.ID
@@ -258,7 +247,8 @@ func CancelMove(cat *metadata.Catalog, ref metadata.GroupRef) (Command, error) {
 		return Command{}, err
 	}
 	if factor := cat.ReplicationFactor(topicOf(cat, ref)); len(p.Members) != factor {
-		return Command{}, refuse(wire.ErrInvalidReplicationFactor, "the move gives %s its replication factor of %d: change the factor first",
+		return Command{}, command.Refusef(wire.ErrInvalidReplicationFactor,
+			"the move gives %s its replication factor of %d: change the factor first",
 			groupName(cat, ref), factor)
 	}
 	return setTargets(target), nil
@@ -268,11 +258,11 @@ func CancelMove(cat *metadata.Catalog, ref metadata.GroupRef) (Command, error) {
 func cancellation(cat *metadata.Catalog, ref metadata.GroupRef, p metadata.Partition) (none metadata.Target, _ error) {
 	name := groupName(cat, ref)
 	if !p.Moving() {
-		return none, refuse(wire.ErrInvalidCommand, "%s is not being moved", name)
+		return none, command.Refusef(wire.ErrInvalidCommand, "%s is not being moved", name)
 	}
 	for _, id := range p.Members {
 		if n := cat.NodeTable().Node(id); n.State == metadata.NodeDraining && !slices.Contains(p.Target(), id) {
-			return none, refuse(wire.ErrInvalidCommand, "the move of %s drains node %s: undo the removal of the node first", name, n.Name)
+			return none, command.Refusef(wire.ErrInvalidCommand, "the move of %s drains node %s: undo the removal of the node first", name, n.Name)
 		}
 	}
 	return metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: p.Members, Preferred: p.Preferred, Manual: true}, nil
@@ -282,16 +272,18 @@ func cancellation(cat *metadata.Catalog, ref metadata.GroupRef, p metadata.Parti
 // quorum for good, or whose replicas were all lost.
 func DiscardPartition(cat *metadata.Catalog, view View, ref metadata.GroupRef) (Command, error) {
 	if !cat.NodeTable().Seeded() {
-		return Command{}, refuse(wire.ErrFeatureUnavailable, "a partition can be discarded only in a cluster whose nodes are all upgraded; "+
-			`on a standalone node, use "whippet partition recover"`)
+		return Command{}, command.Refusef(wire.ErrFeatureUnavailable,
+			"a partition can be discarded only in a cluster whose nodes are all upgraded; "+
+				`on a standalone node, use "whippet partition recover"`)
 	}
 	p, err := findGroup(cat, ref)
 	if err != nil {
 		return Command{}, err
 	}
 	if view.keepsQuorum(p, view.alive) && (view.Lost == nil || !view.Lost(ref)) {
-		return Command{}, refuse(wire.ErrInvalidCommand, `%s has a quorum of running nodes, and one of them has a log: if it gets no leader, `+
-			`run "whippet partition recover"`, groupName(cat, ref))
+		return Command{}, command.Refusef(wire.ErrInvalidCommand,
+			`%s has a quorum of running nodes, and one of them has a log: if it gets no leader, `+
+				`run "whippet partition recover"`, groupName(cat, ref))
 	}
 	t := discardTarget(placementNodes(cat.NodeTable(), &view), ref, p, cat.ReplicationFactor(topicOf(cat, ref)))
 	t.Manual = true
@@ -318,7 +310,7 @@ func DiscardCoordinator(cat *metadata.Catalog, view View, p metadata.Partition, 
 			reason = "its replica has data; check the logs of the nodes for a full or failed disk"
 		}
 		if reason != "" {
-			return Command{}, refuse(wire.ErrInvalidCommand, "%s may recover with node %s: %s", groupName(cat, ref), n.Name, reason)
+			return Command{}, command.Refusef(wire.ErrInvalidCommand, "%s may recover with node %s: %s", groupName(cat, ref), n.Name, reason)
 		}
 	}
 	view.Lost = func(metadata.GroupRef) bool { return true }

@@ -149,7 +149,7 @@ func (r *rig) remove(name string, o RemoveOptions) (Command, error) {
 func (r *rig) refused(want string) func(Command, error) {
 	return func(_ Command, err error) {
 		r.t.Helper()
-		if refusal, ok := errors.AsType[*Refusal](err); !ok || !strings.Contains(refusal.Reason, want) {
+		if refusal, ok := errors.AsType[*wire.Refusal](err); !ok || !strings.Contains(refusal.Reason, want) {
 			r.t.Errorf("error %v, want %q", err, want)
 		}
 	}

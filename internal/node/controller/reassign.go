@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -20,7 +21,7 @@ type Reassignment struct {
 // ReassignPlan is the result of [Reassign]. A partition that already has its replicas is in neither collection.
 type ReassignPlan struct {
 	Targets []metadata.Target
-	Refused map[uint32]error // by partition; each is a *Refusal
+	Refused map[uint32]error // by partition; each is a *wire.Refusal
 
 	changesFactor bool
 }
@@ -54,7 +55,7 @@ func Reassign(cat *metadata.Catalog, view View, r Reassignment) ReassignPlan {
 	if plan.changesFactor = obstacle == ""; plan.changesFactor {
 		return plan
 	}
-	refusal := refuse(wire.ErrInvalidReplicationFactor, `topic %s has replication factor %d, and %s; `+
+	refusal := command.Refusef(wire.ErrInvalidReplicationFactor, `topic %s has replication factor %d, and %s; `+
 		`"whippet topic update STREAM TOPIC --replication-factor N" changes it`, topicName(cat, r.Topic), factor, obstacle)
 	for _, t := range plan.Targets {
 		if differs(t) {
@@ -108,7 +109,7 @@ func reassignedTarget(cat *metadata.Catalog, view *View, ref metadata.GroupRef, 
 		target, err = cancellation(cat, ref, p)
 		replicas = p.Replicas()
 	case len(target.Voters) != len(replicas):
-		err = refuse(wire.ErrInvalidCommand, "a node is listed twice")
+		err = command.Refusef(wire.ErrInvalidCommand, "a node is listed twice")
 	case slices.Equal(target.Voters, p.Target()) && replicas[0] == p.TargetPreferred() &&
 		(!ordered || p.Moving() || slices.Equal(replicas, p.Replicas())):
 		return none, nil
@@ -125,17 +126,17 @@ func reassignedTarget(cat *metadata.Catalog, view *View, ref metadata.GroupRef, 
 func checkDestinations(cat *metadata.Catalog, view *View, name string, p metadata.Partition, voters []uint8) error {
 	switch {
 	case p.Moving():
-		return refuse(wire.ErrInvalidCommand, "%s is already being moved", name)
+		return command.Refusef(wire.ErrInvalidCommand, "%s is already being moved", name)
 	case !view.hasQuorum(p.Members):
-		return refuse(wire.ErrInvalidCommand, "%s has no quorum", name)
+		return command.Refusef(wire.ErrInvalidCommand, "%s has no quorum", name)
 	}
 	for _, id := range voters {
 		if n := cat.NodeTable().Node(id); !p.Holds(id) && (n == nil || n.State != metadata.NodeActive || !view.alive(id)) {
-			return refuse(wire.ErrInvalidCommand, "node %d does not exist, is not active or is unreachable", id)
+			return command.Refusef(wire.ErrInvalidCommand, "node %d does not exist, is not active or is unreachable", id)
 		}
 	}
 	if !view.hasQuorum(voters) {
-		return refuse(wire.ErrInvalidCommand, "%s would have no quorum: list a majority of nodes that are up", name)
+		return command.Refusef(wire.ErrInvalidCommand, "%s would have no quorum: list a majority of nodes that are up", name)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/placement"
 	"github.com/whippetmq/whippet/wire"
@@ -234,7 +235,7 @@ func CheckNothingLeft(cat *metadata.Catalog, view View, s Survey) error {
 		default:
 			continue
 		}
-		return refuse(wire.ErrInvalidCommand, `%s %s of %s: save it with "whippet partition recover", or delete it with `+
+		return command.Refusef(wire.ErrInvalidCommand, `%s %s of %s: save it with "whippet partition recover", or delete it with `+
 			`"whippet partition discard --force"`, sourceName(&c), has, groupName(cat, s.Group))
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -63,7 +63,7 @@ func (k *Keeper) establish(ctx context.Context) error {
 	}
 	if k.refusal.set(err); err != nil {
 		k.cfg.Logger.Warn("the object store cannot be used for tiered storage", "error", err)
-		return topicconfig.Errorf(wire.ErrInvalidOptionValue, "tiered storage is not available: %v", err)
+		return command.Refusef(wire.ErrInvalidOptionValue, "tiered storage is not available: %v", err)
 	}
 	if id != current {
 		if (clusterView{k.cfg}).commit(ctx, metadata.OpSetStore, (&metadata.SetStore{ID: id.Store}).Append(nil)) != nil {

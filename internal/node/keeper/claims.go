@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -29,7 +29,7 @@ func (k *Keeper) Claim(ctx context.Context, allowEmpty bool) (removed int, err e
 func (k *Keeper) serveClaim(ctx context.Context, allowEmpty bool) (int, error) {
 	if !allowEmpty && k.bucket != nil && k.cfg.Store.Catalog().UsesObjectStore() {
 		if err := k.checkNotEmpty(ctx); err != nil {
-			return 0, topicconfig.Errorf(wire.ErrInvalidOptionValue, "%v", err)
+			return 0, command.Refusef(wire.ErrInvalidOptionValue, "%v", err)
 		}
 	}
 	if err := k.establish(ctx); err != nil {
@@ -41,7 +41,7 @@ func (k *Keeper) serveClaim(ctx context.Context, allowEmpty bool) (int, error) {
 	}
 	removed, err := c.removeForeign(ctx)
 	if err != nil {
-		return 0, topicconfig.Errorf(wire.ErrInvalidOptionValue, "cannot claim the object store: %v", err)
+		return 0, command.Refusef(wire.ErrInvalidOptionValue, "cannot claim the object store: %v", err)
 	}
 	return removed, nil
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
@@ -28,7 +28,7 @@ type giveUpRequest struct {
 }
 
 func refuseGiveUp(format string, args ...any) error {
-	return topicconfig.Errorf(wire.ErrObjectStore, format, args...)
+	return command.Refusef(wire.ErrObjectStore, format, args...)
 }
 
 var errNotListed = refuseGiveUp("the partition does not list this object: run `whippet tier verify` again")

@@ -27,8 +27,8 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -57,7 +57,7 @@ type Config struct {
 }
 
 // Keeper exists on every node, with or without a store. Its methods are safe for concurrent use. Their contexts must have a deadline,
-// and a refusal with a reason is a *topicconfig.Error.
+// and a refusal with a reason is a *wire.Refusal.
 type Keeper struct {
 	cfg    Config
 	bucket *tier.Bucket // nil = this node has no store
@@ -177,7 +177,7 @@ func (k *Keeper) repeat(
 // callLeader runs a procedure without arguments on the metadata leader.
 func callLeader[Out any](ctx context.Context, k *Keeper, code wire.Code, request any) (out Out, err error) {
 	if !k.cfg.Store.Catalog().Supports(metadata.TieredStorage) {
-		return out, topicconfig.Errorf(wire.ErrFeatureUnavailable, "tiered storage %s", metadata.NeedsUpgrade)
+		return out, command.Refusef(wire.ErrFeatureUnavailable, "tiered storage %s", metadata.NeedsUpgrade)
 	}
 	return route.CallLeaderJSON[Out](ctx, k.cfg.Router, k.cfg.Store.Metadata(), code, request)
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -19,7 +19,7 @@ func (k *Keeper) CountUnreferenced(ctx context.Context) (count wire.Unreferenced
 	}
 	defer k.verifying.Release(1)
 	if count, err = countUnreferenced(ctx, k.bucket.WithoutMarker(), clusterView{k.cfg}); err != nil {
-		return count, topicconfig.Errorf(wire.ErrObjectStore, "%v", err)
+		return count, command.Refusef(wire.ErrObjectStore, "%v", err)
 	}
 	return count, nil
 }

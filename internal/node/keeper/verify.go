@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
@@ -50,7 +50,7 @@ type Verification struct {
 // the metadata leader, which has lost objects replaced.
 func (k *Keeper) Verify(ctx context.Context, t *metadata.Topic, p metadata.Partition, from uint64, deep bool) (Verification, error) {
 	if k.bucket == nil {
-		return Verification{}, topicconfig.Errorf(wire.ErrFeatureUnavailable, "%v", ErrNoLocation)
+		return Verification{}, command.Refusef(wire.ErrFeatureUnavailable, "%v", ErrNoLocation)
 	}
 	if k.verifying.Acquire(ctx, 1) != nil {
 		return Verification{}, wire.ErrTransientNotAccepted
@@ -90,7 +90,7 @@ func verifyPage(ctx context.Context, store objstore.Store, source partitionSourc
 		}
 		problems, err := verifyObjects(ctx, store, v, batch, deep)
 		if err != nil {
-			return page, topicconfig.Errorf(wire.ErrCannotReadMessage, "cannot read the object store: %v", err)
+			return page, command.Refusef(wire.ErrCannotReadMessage, "cannot read the object store: %v", err)
 		}
 		page.Problems = append(page.Problems, problems...)
 		for _, o := range batch {

@@ -15,12 +15,11 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func notFound(name string) error {
-	return topicconfig.Errorf(command.ErrMirrorNotFound, "mirror %.100q not found", name)
+	return command.Refusef(command.ErrMirrorNotFound, "mirror %.100q not found", name)
 }
 
 // currentCatalog returns a catalog with every acknowledged change.
@@ -49,7 +48,7 @@ func selectTopics(cat *metadata.Catalog, m *metadata.Mirror, names []string) (to
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		t := cat.KafkaTopic(name)
 		if t == nil || t.Mirror == nil || t.Mirror.Mirror != m.ID {
-			return nil, topicconfig.Errorf(command.ErrInvalidMirror, "mirror %s has no topic %.300q", m.Name, name)
+			return nil, command.Refusef(command.ErrInvalidMirror, "mirror %s has no topic %.300q", m.Name, name)
 		}
 		topics = append(topics, t)
 	}
@@ -58,7 +57,7 @@ func selectTopics(cat *metadata.Catalog, m *metadata.Mirror, names []string) (to
 
 func validateSettings(settings wire.MirrorSettings) error {
 	if err := cmp.Or(metadata.ValidateMirror(settings), validateOverrides(settings.Configs)); err != nil {
-		return topicconfig.Errorf(command.ErrInvalidMirror, "%v", err)
+		return command.Refusef(command.ErrInvalidMirror, "%v", err)
 	}
 	return nil
 }
@@ -70,18 +69,18 @@ func (s *Service) Create(ctx context.Context, settings wire.MirrorSettings) erro
 	case err != nil:
 		return err
 	case !cat.Supports(metadata.Mirrors):
-		return topicconfig.Errorf(wire.ErrFeatureUnavailable, "mirroring %s", metadata.NeedsUpgrade)
+		return command.Refusef(wire.ErrFeatureUnavailable, "mirroring %s", metadata.NeedsUpgrade)
 	case cat.Mirror(settings.Name) != nil:
-		return topicconfig.Errorf(command.ErrMirrorExists, "mirror %s already exists", settings.Name)
+		return command.Refusef(command.ErrMirrorExists, "mirror %s already exists", settings.Name)
 	case len(cat.Mirrors()) >= metadata.MaxMirrors:
-		return topicconfig.Errorf(command.ErrTooManyMirrors, "a cluster can have at most %d mirrors", metadata.MaxMirrors)
+		return command.Refusef(command.ErrTooManyMirrors, "a cluster can have at most %d mirrors", metadata.MaxMirrors)
 	}
 	m := metadata.Mirror{MirrorSettings: settings}
 	if m.SourceCluster, err = s.checkSource(ctx, &m); err != nil {
 		return err
 	}
 	if own := cat.KafkaClusterID(); m.SourceCluster == base64.RawURLEncoding.EncodeToString(own[:]) {
-		return topicconfig.Errorf(command.ErrInvalidMirror, "the source is this cluster: both have the cluster id %s", m.SourceCluster)
+		return command.Refusef(command.ErrInvalidMirror, "the source is this cluster: both have the cluster id %s", m.SourceCluster)
 	}
 	return s.put(ctx, m)
 }
@@ -171,7 +170,7 @@ func refuseDeletion(cat *metadata.Catalog, m *metadata.Mirror) error {
 	if len(names) > maxFindings {
 		names = append(names[:maxFindings], fmt.Sprintf("and %d more", len(names)-maxFindings))
 	}
-	return topicconfig.Errorf(command.ErrMirrorConflict, `mirror %[1]s has topics that are not promoted: %[2]s. Keep them with `+
+	return command.Refusef(command.ErrMirrorConflict, `mirror %[1]s has topics that are not promoted: %[2]s. Keep them with `+
 		`"whippet mirror promote %[1]s", or without the source "whippet mirror failover %[1]s"; or pause the mirror and delete them`,
 		m.Name, strings.Join(names, ", "))
 }
@@ -214,7 +213,7 @@ func (s *Service) checkSource(ctx context.Context, m *metadata.Mirror) (string, 
 		}
 	}
 	if len(failed) > 0 {
-		return "", topicconfig.Errorf(command.ErrMirrorSource, "%s cannot use the source: %v", strings.Join(failed, ", "), cmp.Or(errs...))
+		return "", command.Refusef(command.ErrMirrorSource, "%s cannot use the source: %v", strings.Join(failed, ", "), cmp.Or(errs...))
 	}
 	return ids[0], nil
 }
@@ -228,7 +227,7 @@ func (s *Service) serveCheck(ctx context.Context, check sourceCheck) (string, er
 	defer client.Close()
 	id, err := client.Check(ctx)
 	if err != nil {
-		return "", topicconfig.Errorf(command.ErrMirrorSource, "%.1000v", err)
+		return "", command.Refusef(command.ErrMirrorSource, "%.1000v", err)
 	}
 	return id, nil
 }

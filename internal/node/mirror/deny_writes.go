@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
 // A promotion can deny Write on its topics to these at the source.
@@ -27,12 +26,12 @@ func topicsToDeny(ctx context.Context, to kmsg.Requestor, topics []string) (miss
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return nil, topicconfig.Errorf(command.ErrMirrorSource, "cannot deny writes: list the source's ACLs: %v", err)
+		return nil, command.Refusef(command.ErrMirrorSource, "cannot deny writes: list the source's ACLs: %v", err)
 	}
 	for _, topic := range topics {
 		protected, denied := inspectACLs(resp.Resources, topic)
 		if !protected {
-			return nil, topicconfig.Errorf(command.ErrMirrorSource,
+			return nil, command.Refusef(command.ErrMirrorSource,
 				"cannot deny writes: topic %s has no ACL at the source, and its first one could also deny reads; allow its readers first", topic)
 		}
 		if !denied {

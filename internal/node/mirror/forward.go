@@ -14,7 +14,6 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -59,7 +58,7 @@ func (f *forward) finish(err error) {
 
 // refusal returns a retriable error for a batch that was not stored.
 func (f *forward) refusal(why any) error {
-	return topicconfig.Errorf(command.ErrMirrorTopic, "the topic belongs to mirror %s: %v", f.c.name, why)
+	return command.Refusef(command.ErrMirrorTopic, "the topic belongs to mirror %s: %v", f.c.name, why)
 }
 
 // Forward sends a checked batch for a read-only topic to the source, in the order of the calls. It does not wait, and does not keep batch.

@@ -16,8 +16,8 @@ import (
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -173,7 +173,7 @@ func (s *Service) serveConsumerOffsets(ctx context.Context, partitions []partiti
 		writes.Go(func() error {
 			behind, err := s.copyConsumerOffsets(ctx, t, p)
 			if err != nil {
-				return topicconfig.Errorf(wire.StatusOf(err), "store the Iggy offsets of %s/%d: %v", t.Kafka.Name, p.Partition.ID, err)
+				return command.Refusef(wire.StatusOf(err), "store the Iggy offsets of %s/%d: %v", t.Kafka.Name, p.Partition.ID, err)
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -16,7 +16,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -91,7 +90,7 @@ func (p *promoter) pending() ([]*metadata.Topic, error) {
 	}
 	topics, err := selectTopics(cat, m, p.Topics)
 	if err == nil && len(topics) == 0 {
-		err = topicconfig.Errorf(command.ErrMirrorConflict, "mirror %s has no topics", p.name)
+		err = command.Refusef(command.ErrMirrorConflict, "mirror %s has no topics", p.name)
 	}
 	p.Topics = namesOf(topics)
 	return slices.DeleteFunc(topics, func(t *metadata.Topic) bool { return !t.ReadOnly() }), err
@@ -189,7 +188,7 @@ func (p *promoter) denyPromoted(ctx context.Context) error {
 		return err
 	}
 	if err := denyWrites(ctx, p.source, deny); err != nil {
-		return topicconfig.Errorf(command.ErrMirrorSource, "cannot %v", err)
+		return command.Refusef(command.ErrMirrorSource, "cannot %v", err)
 	}
 	return nil
 }
@@ -197,9 +196,9 @@ func (p *promoter) denyPromoted(ctx context.Context) error {
 // blocked returns a conflict, which callers may retry, unless the mirror's login lacks a permission.
 func blocked(why error) error {
 	if errors.Is(why, kerr.ClusterAuthorizationFailed) {
-		return topicconfig.Errorf(command.ErrMirrorSource, "cannot promote: the profile's user lacks an ACL on the cluster: %.4000v", why)
+		return command.Refusef(command.ErrMirrorSource, "cannot promote: the profile's user lacks an ACL on the cluster: %.4000v", why)
 	}
-	return topicconfig.Errorf(command.ErrMirrorConflict, "cannot promote: %.4000v", why)
+	return command.Refusef(command.ErrMirrorConflict, "cannot promote: %.4000v", why)
 }
 
 // prepare takes the inventory, which affects no client. It returns the topics to promote, and the names of those that need a deny ACL at

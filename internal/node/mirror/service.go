@@ -26,7 +26,7 @@ const (
 )
 
 // Service runs the mirrors of a node. Its methods may be called from any goroutine, and authorize nothing. A refusal with a reason is a
-// *topicconfig.Error.
+// *wire.Refusal.
 type Service struct {
 	*Config
 

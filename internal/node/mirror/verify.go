@@ -17,7 +17,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -47,7 +46,7 @@ func (q verifyStep) resolve(cat *metadata.Catalog) (m *metadata.Mirror, t *metad
 		return nil, nil, mp, err
 	}
 	if t = topics[0]; uint64(q.Partition) >= uint64(len(t.Partitions)) || !t.Partitions[q.Partition].Mirrored {
-		return nil, nil, mp, topicconfig.Errorf(command.ErrInvalidMirror, "topic %s has no mirrored partition %d", q.Topic, q.Partition)
+		return nil, nil, mp, command.Refusef(command.ErrInvalidMirror, "topic %s has no mirrored partition %d", q.Topic, q.Partition)
 	}
 	return m, t, t.Partitions[q.Partition], nil
 }
@@ -206,5 +205,5 @@ func (l *sourceLog) refusal(err error) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.NotLeaderForPartition) {
 		return wire.ErrTransientNotAccepted
 	}
-	return topicconfig.Errorf(command.ErrMirrorSource, "cannot read %v at the source: %v", l.name, err)
+	return command.Refusef(command.ErrMirrorSource, "cannot read %v at the source: %v", l.name, err)
 }

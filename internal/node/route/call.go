@@ -9,7 +9,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,7 +19,7 @@ const maxCallTime = 30 * time.Second
 const MaxRelayTime = time.Hour
 
 // Procedure is a call between nodes whose format belongs to a higher layer. effectOfCall classifies it. It runs with the caller's
-// deadline, on a catalog that is at least as new as the caller's. A [*topicconfig.Error] reaches the caller with its reason, and any other
+// deadline, on a catalog that is at least as new as the caller's. A [*wire.Refusal] reaches the caller with its reason, and any other
 // error as a status.
 type Procedure func(ctx context.Context, body []byte) ([]byte, error)
 
@@ -52,7 +51,7 @@ func (r *Router) serveProcedure(ctx context.Context, req *cluster.Request) *clus
 	ctx, cancel := context.WithTimeout(r.ctx, min(req.Wait, limit))
 	defer cancel()
 	payload, err := r.procedures[req.Code](metadata.WithPins(ctx, req.Pins), req.Body)
-	if refusal, ok := errors.AsType[*topicconfig.Error](err); ok && refusal.Code != wire.ErrTransientNotAccepted {
+	if refusal, ok := errors.AsType[*wire.Refusal](err); ok && refusal.Code != wire.ErrTransientNotAccepted {
 		return &cluster.Reply{Status: refusal.Code, Payload: []byte(refusal.Reason)}
 	} else if err != nil {
 		return &cluster.Reply{Status: wire.StatusOf(err)}
@@ -101,7 +100,7 @@ func procedureResult(reply *cluster.Reply, status wire.ErrorCode) ([]byte, error
 	case status == 0:
 		return reply.Payload, nil
 	case reply != nil && status != wire.ErrTransientNotAccepted && len(reply.Payload) > 0:
-		return nil, &topicconfig.Error{Code: status, Reason: string(reply.Payload)}
+		return nil, &wire.Refusal{Code: status, Reason: string(reply.Payload)}
 	}
 	return nil, status
 }

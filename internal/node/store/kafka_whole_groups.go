@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -23,14 +23,9 @@ func IsGroupCommand(q wire.Request) bool {
 	return ok
 }
 
-// RefuseGroupChange returns the error of a change to a Kafka group that has not been made.
-func RefuseGroupChange(code wire.ErrorCode, format string, args ...any) error {
-	return &wire.Refusal{Code: code, Reason: fmt.Sprintf(format, args...)}
-}
-
 // RefuseActiveGroup returns the error of a change that needs a group without members.
 func RefuseActiveGroup(group string, members int) error {
-	return RefuseGroupChange(wire.ErrConsumerGroupPartitionNotOwned, "group %q has active members (%d): stop them first", group, members)
+	return command.Refusef(wire.ErrConsumerGroupPartitionNotOwned, "group %q has active members (%d): stop them first", group, members)
 }
 
 // ExplainGroupError adds a reason to the final errors of a command on a group.
@@ -40,13 +35,13 @@ func ExplainGroupError(err error, group string) error {
 	}
 	switch code := groupStatus(err); code {
 	case wire.ErrConsumerGroupNameNotFound:
-		return RefuseGroupChange(code, "group %q not found", group)
+		return command.Refusef(code, "group %q not found", group)
 	case wire.ErrUnauthorized:
-		return RefuseGroupChange(code, "no permission to use group %q: that requires permission to poll its topics, or an ACL", group)
+		return command.Refusef(code, "no permission to use group %q: that requires permission to poll its topics, or an ACL", group)
 	case wire.ErrInvalidConsumerGroupName:
-		return RefuseGroupChange(code, "%v", coordinator.ErrInvalidGroupID)
+		return command.Refusef(code, "%v", coordinator.ErrInvalidGroupID)
 	case wire.ErrTooManyConsumerOffsets:
-		return RefuseGroupChange(code, "%v", coordinator.ErrOffsetsFull)
+		return command.Refusef(code, "%v", coordinator.ErrOffsetsFull)
 	}
 	return err
 }
@@ -58,9 +53,9 @@ func SelectPartitions(
 	t := cat.KafkaTopic(named.Topic)
 	switch {
 	case t == nil:
-		return nil, nil, RefuseGroupChange(wire.ErrTopicIdNotFound, "topic %.255q not found", named.Topic)
+		return nil, nil, command.Refusef(wire.ErrTopicIdNotFound, "topic %.255q not found", named.Topic)
 	case !cat.Authorize(who, metadata.ActionPoll, metadata.TopicResource(t)).Allowed():
-		return nil, nil, RefuseGroupChange(wire.ErrUnauthorized, "no permission to poll topic %q", named.Topic)
+		return nil, nil, command.Refusef(wire.ErrUnauthorized, "no permission to poll topic %q", named.Topic)
 	case len(named.Partitions) == 0:
 		return t, t.Partitions, nil
 	}
@@ -68,7 +63,7 @@ func SelectPartitions(
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(named.Partitions))) {
 		mp, exists := t.Partition(id)
 		if !exists {
-			return nil, nil, RefuseGroupChange(wire.ErrPartitionNotFound, "topic %q has no partition %d", named.Topic, id)
+			return nil, nil, command.Refusef(wire.ErrPartitionNotFound, "topic %q has no partition %d", named.Topic, id)
 		}
 		partitions = append(partitions, mp)
 	}
@@ -297,7 +292,7 @@ func (g wholeGroups) selectOffsets(
 			return nil, nil, err
 		}
 		if subscribed[named.Topic] {
-			return nil, nil, RefuseGroupChange(wire.ErrConsumerGroupPartitionNotOwned,
+			return nil, nil, command.Refusef(wire.ErrConsumerGroupPartitionNotOwned,
 				"a member of group %q subscribes to topic %q: stop it first", d.ID, named.Topic)
 		}
 		for _, mp := range partitions {

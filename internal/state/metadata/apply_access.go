@@ -36,10 +36,10 @@ func (c *change) allowed(r Resource) bool {
 func (c *change) mayCreateTopic(s *Stream, topic, kafkaName string) bool {
 	check := c.catalog.checkCreate(c.subject(), s.ID, kafkaName)
 	// An ACL on one name must not admit its user to every stream by way of a pinned name.
-	if natural := naturalKafkaName(s.Name, topic); check.Decision.Reason == ByACL && natural != kafkaName {
+	if natural := NaturalKafkaName(s.Name, topic); check.Decision.Reason == ByACL && natural != kafkaName {
 		check = c.catalog.checkCreate(c.subject(), s.ID, natural)
 	}
-	return c.accept(check) && (!c.escapesDeny(naturalKafkaName(s.Name, topic), kafkaName) || c.mayChangeACLs())
+	return c.accept(check) && (!c.escapesDeny(NaturalKafkaName(s.Name, topic), kafkaName) || c.mayChangeACLs())
 }
 
 // escapesDeny reports whether a topic's Kafka name takes it out of a deny on its natural one. Iggy clients would still find it by its
@@ -63,7 +63,7 @@ func (c *change) mayRename(s *Stream, before ...*Topic) bool {
 		now := stream.TopicByID(t.ID)
 		moved := stream.Name != s.Name || now.Name != t.Name
 		if !c.catalog.acls.SameForNames(acl.Topic, t.Kafka.Name, now.Kafka.Name) ||
-			moved && c.escapesDeny(naturalKafkaName(stream.Name, now.Name), now.Kafka.Name) {
+			moved && c.escapesDeny(NaturalKafkaName(stream.Name, now.Name), now.Kafka.Name) {
 			if !c.mayChangeACLs() {
 				return false
 			}

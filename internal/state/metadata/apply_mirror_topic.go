@@ -80,7 +80,7 @@ func (o *CreateMirrorTopic) decode(r *reader) {
 }
 
 func (o *CreateMirrorTopic) precheck(m *Machine, cmd *Command) error {
-	if o.Stream != "" && naturalKafkaName(o.Stream, o.Name) != o.Topic.Name {
+	if o.Stream != "" && NaturalKafkaName(o.Stream, o.Name) != o.Topic.Name {
 		o.Options = o.Options.Set(OptKafkaName, wire.StringValue(o.Topic.Name))
 		sortOptions(o.Options)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -24,7 +25,7 @@ type QueueChange interface {
 // has a reason. A change that it refuses must not be proposed. denial explains [wire.ErrUnauthorized].
 func (c *Catalog) PreviewQueueChange(o QueueChange, address netip.Addr) (changes bool, denial *Check, err error) {
 	if !c.Supports(ShareGroups) {
-		return false, nil, refusef(wire.ErrFeatureUnavailable, "a queue %s", NeedsUpgrade)
+		return false, nil, command.Refusef(wire.ErrFeatureUnavailable, "a queue %s", NeedsUpgrade)
 	}
 	preview := change{header: header{op: o.Operation(), address: address}, index: c.index + 1, time: c.time, catalog: *c}
 	err = o.execute(&preview)
@@ -102,11 +103,11 @@ func (o *PutQueue) execute(c *change) error {
 		return err
 	}
 	if subscribes && !o.Update && len(next.topics) > 0 && next.Settings != old.Settings {
-		return refusef(wire.ErrQueueConflict, "queue %q exists on another topic with other settings, which all of its topics share: "+
+		return command.Refusef(wire.ErrQueueConflict, "queue %q exists on another topic with other settings, which all of its topics share: "+
 			"use another name, omit the settings, or update the queue first", o.Name)
 	}
 	if old == nil && !c.catalog.managesQueues(c.user) && hasFairShare(next.Owner, c.catalog.queues, MaxQueues) {
-		return refusef(wire.ErrTooManyQueues, "the user has reached its share of the cluster's %d queues", MaxQueues)
+		return command.Refusef(wire.ErrTooManyQueues, "the user has reached its share of the cluster's %d queues", MaxQueues)
 	}
 	if subscribes {
 		if c.catalog.deadLetterTopic(next.Settings.DeadLetterTopic) == t {
@@ -158,7 +159,7 @@ func hasFairShare(owner Actor, queues []*Queue, limit int) bool {
 // dead-letter topic under the permissions of the user who set that.
 func (c *change) checkNewTopic(q *Queue, t *Topic) error {
 	if q.Settings.DeadLetterTopic != "" && !c.mayFeedDeadLetterTopic(q) {
-		return refusef(wire.ErrUnauthorized, "adding a topic to queue %q needs permission to send to its dead-letter topic, or %s=true "+
+		return command.Refusef(wire.ErrUnauthorized, "adding a topic to queue %q needs permission to send to its dead-letter topic, or %s=true "+
 			"on that topic and no ACL that denies the send", q.Name, KafkaAcceptsDeadLetters)
 	}
 	queues := make([]*Queue, len(t.subscriptions))
@@ -166,7 +167,7 @@ func (c *change) checkNewTopic(q *Queue, t *Topic) error {
 		queues[i] = c.catalog.Queue(s.Queue)
 	}
 	if !c.catalog.Allows(c.user, RuleManageTopic, t.Stream, t.ID) && hasFairShare(q.Owner, queues, MaxQueuesPerTopic) {
-		return refusef(wire.ErrTooManyQueues, "the owner has reached its share of the %d queues of topic %q", MaxQueuesPerTopic, t.Name)
+		return command.Refusef(wire.ErrTooManyQueues, "the owner has reached its share of the %d queues of topic %q", MaxQueuesPerTopic, t.Name)
 	}
 	return nil
 }
@@ -185,12 +186,12 @@ func (o *PutQueue) checkSubscription(c *change, q *Queue, t *Topic) (bool, error
 	case !c.accept(check):
 		return false, wire.ErrUnauthorized
 	case exists && !o.Update:
-		return false, refusef(wire.ErrQueueExists, "queue %q already exists on topic %q", q.Name, t.Name)
+		return false, command.Refusef(wire.ErrQueueExists, "queue %q already exists on topic %q", q.Name, t.Name)
 	case !exists && !o.Create:
 		return false, QueueNotFound(q.Name, t)
 	case !exists && !c.catalog.mayExtendQueue(c.subject(), check.Decision.Reason, q, t):
 		c.denial = &Check{Action: check.Action, Resource: check.Resource}
-		return false, refusef(wire.ErrUnauthorized, "queue %q belongs to another user: queue names are cluster-wide; "+
+		return false, command.Refusef(wire.ErrUnauthorized, "queue %q belongs to another user: queue names are cluster-wide; "+
 			"use another name, or add an ACL that allows Read on this group by its name", q.Name)
 	}
 	return !exists, nil
@@ -226,11 +227,11 @@ func (o *PutQueue) configure(c *change, q *Queue) (changed bool, err error) {
 // checkDeadLetterTopic checks that the entry's user can send a queue's dead letters.
 func (c *change) checkDeadLetterTopic(q *Queue) error {
 	if name := q.Settings.DeadLetterTopic; !c.authorize(ActionSend, c.catalog.deadLetterResource(name)) {
-		return refusef(wire.ErrUnauthorized, "not allowed to send to the dead-letter topic %q", name)
+		return command.Refusef(wire.ErrUnauthorized, "not allowed to send to the dead-letter topic %q", name)
 	}
 	for t := range c.catalog.QueueTopics(q) {
 		if !c.authorize(ActionPoll, TopicResource(t)) {
-			return refusef(wire.ErrUnauthorized, "setting a dead-letter topic needs permission to read all topics of queue %q", q.Name)
+			return command.Refusef(wire.ErrUnauthorized, "setting a dead-letter topic needs permission to read all topics of queue %q", q.Name)
 		}
 	}
 	_, err := c.catalog.usableDeadLetterTopic(q)
@@ -304,7 +305,7 @@ func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 // subscribe adds a topic to a queue that is not published yet.
 func (c *change) subscribe(q *Queue, t *Topic, from uint64) error {
 	if len(t.subscriptions) >= MaxQueuesPerTopic {
-		return refusef(wire.ErrTooManyQueues, "topic %q has reached the limit of %d queues", t.Name, MaxQueuesPerTopic)
+		return command.Refusef(wire.ErrTooManyQueues, "topic %q has reached the limit of %d queues", t.Name, MaxQueuesPerTopic)
 	}
 	at, _ := t.searchSubscription(q.Name)
 	c.putSubscriptions(t, slices.Insert(slices.Clone(t.subscriptions), at, Subscription{c.index, q.Name, from}))
@@ -325,7 +326,7 @@ func (c *change) putQueue(q *Queue) error {
 	case exists:
 		queues[at] = q
 	case len(queues) >= MaxQueues:
-		return refusef(wire.ErrTooManyQueues, "the cluster has reached the limit of %d queues", MaxQueues)
+		return command.Refusef(wire.ErrTooManyQueues, "the cluster has reached the limit of %d queues", MaxQueues)
 	default:
 		queues = slices.Insert(queues, at, q)
 	}

@@ -127,7 +127,7 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 func (o *RestoreTopic) hasKafkaPart() bool {
 	t := o.Topic
 	return t != nil && t.Kafka.Name != "" &&
-		(o.AfterTerm != 0 || len(t.Kafka.Settings) > 0 || t.Kafka.Name != naturalKafkaName(o.Stream.Name, t.Name))
+		(o.AfterTerm != 0 || len(t.Kafka.Settings) > 0 || t.Kafka.Name != NaturalKafkaName(o.Stream.Name, t.Name))
 }
 
 func (o *RestoreTopic) decode(r *reader) {
@@ -200,7 +200,7 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 		next = *o.Topic
 		next.Created, next.Purged, next.defaultFactor = c.index, 0, o.layout.defaultFactor
 		next.Kafka = KafkaTopic{Settings: o.Topic.Kafka.Settings}
-		c.assignKafkaName(&next, cmp.Or(o.Topic.Kafka.Name, naturalKafkaName(s.Name, next.Name)))
+		c.assignKafkaName(&next, cmp.Or(o.Topic.Kafka.Name, NaturalKafkaName(s.Name, next.Name)))
 		next.Partitions = o.layout.place(nil, uint32(len(o.Topic.Partitions)), c.preferred, c.index, 0)
 		c.continueTerms(&next, next.Partitions)
 		for i, p := range o.Topic.Partitions {
@@ -236,7 +236,7 @@ func (c *Catalog) RestoreAction(body []byte) (action Action, topic Resource, nam
 	if _, t := c.Topic(wire.ID(o.Stream.ID), wire.ID(o.Topic.ID)); t != nil {
 		return ActionConfigureTopic, TopicResource(t), true
 	}
-	o.Topic.Kafka.Name = cmp.Or(o.Topic.Kafka.Name, naturalKafkaName(o.Stream.Name, o.Topic.Name))
+	o.Topic.Kafka.Name = cmp.Or(o.Topic.Kafka.Name, NaturalKafkaName(o.Stream.Name, o.Topic.Name))
 	return actionCreateTopic, TopicResource(o.Topic), true
 }
 

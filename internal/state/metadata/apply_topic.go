@@ -124,7 +124,7 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	if s == nil {
 		return wire.ErrStreamIdNotFound
 	}
-	kafkaName := cmp.Or(pinnedKafkaName(o.options.explicit), naturalKafkaName(s.Name, o.name))
+	kafkaName := cmp.Or(pinnedKafkaName(o.options.explicit), NaturalKafkaName(s.Name, o.name))
 	switch {
 	case !c.mayCreateTopic(s, o.name, kafkaName):
 		return wire.ErrUnauthorized

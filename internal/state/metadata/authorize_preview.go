@@ -36,13 +36,13 @@ func (c *Catalog) MayCreateSomeTopic(who Subject, s *Stream) bool {
 	if s != nil {
 		p := c.Preview(who, wire.OpCreateTopicWithAssignments)
 		return c.ForSomeName(who, acl.Topic, func(name string) bool {
-			name = strings.TrimPrefix(name, naturalKafkaName(s.Name, ""))
-			return p.c.mayCreateTopic(s, name, naturalKafkaName(s.Name, name))
+			name = strings.TrimPrefix(name, NaturalKafkaName(s.Name, ""))
+			return p.c.mayCreateTopic(s, name, NaturalKafkaName(s.Name, name))
 		})
 	}
 	allowed := func(name string) bool { return c.AuthorizeCreate(who, name).Allowed() }
 	for s := range c.Streams() {
-		if allowed(naturalKafkaName(s.Name, arbitraryName)) {
+		if allowed(NaturalKafkaName(s.Name, arbitraryName)) {
 			return true
 		}
 	}

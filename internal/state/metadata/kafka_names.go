@@ -92,8 +92,8 @@ func (c *Catalog) KafkaTopic(name string) *Topic {
 	return c.streams.get(ref.stream).topics.get(ref.topic)
 }
 
-// naturalKafkaName is the Kafka name of a topic unless it is taken or invalid.
-func naturalKafkaName(stream, topic string) string {
+// NaturalKafkaName is the Kafka name of a topic unless it is taken or invalid.
+func NaturalKafkaName(stream, topic string) string {
 	if stream != KafkaStream {
 		topic = stream + "." + topic
 	}
@@ -139,7 +139,7 @@ func (c *change) renameKafkaTopics(topics []*Topic) {
 	for _, t := range topics {
 		s, next := c.catalog.StreamByID(t.Stream), *t
 		next.Kafka.Name = ""
-		c.assignKafkaName(&next, naturalKafkaName(s.Name, t.Name))
+		c.assignKafkaName(&next, NaturalKafkaName(s.Name, t.Name))
 		c.putStream(s.with(&next))
 	}
 }

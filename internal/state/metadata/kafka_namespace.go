@@ -4,7 +4,7 @@ import "strings"
 
 // inKafkaNamespace reports whether a Kafka name begins with the prefix of a stream's topics. [KafkaStream] has no prefix.
 func inKafkaNamespace(stream, name string) bool {
-	return stream != KafkaStream && strings.HasPrefix(name, naturalKafkaName(stream, ""))
+	return stream != KafkaStream && strings.HasPrefix(name, NaturalKafkaName(stream, ""))
 }
 
 // mayEnterNamespaces reports whether a user may create topics in all streams but own whose prefix a name has, and whether there are any.
@@ -51,6 +51,6 @@ func (c *Catalog) mayRenameStream(user uint32, old, renamed *Stream) bool {
 			return false
 		}
 	}
-	allowed, _ := c.mayEnterNamespaces(user, old.ID, naturalKafkaName(renamed.Name, ""))
+	allowed, _ := c.mayEnterNamespaces(user, old.ID, NaturalKafkaName(renamed.Name, ""))
 	return allowed
 }

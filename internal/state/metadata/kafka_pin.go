@@ -30,7 +30,7 @@ func (m *Machine) checkKafkaPin(explicit wire.Options) error {
 func (c *change) updateKafkaName(s *Stream, t *Topic, renamed bool) wire.ErrorCode {
 	switch pinned := pinnedKafkaName(t.Explicit); {
 	case pinned == "" && renamed:
-		name := naturalKafkaName(s.Name, t.Name)
+		name := NaturalKafkaName(s.Name, t.Name)
 		if !c.mayTakeKafkaName(s, name) {
 			return wire.ErrUnauthorized
 		}

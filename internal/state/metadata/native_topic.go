@@ -63,7 +63,7 @@ func DecodeEmptyStreams(field []byte) ([]string, error) {
 
 // MatchesStream reports whether the mirror's patterns select a whole stream. [KafkaStream] is created on demand, and never matches.
 func (m *Mirror) MatchesStream(name string) bool {
-	return name != KafkaStream && m.MatchesTopic(naturalKafkaName(name, ""))
+	return name != KafkaStream && m.MatchesTopic(NaturalKafkaName(name, ""))
 }
 
 func onlyNative(options wire.Options) wire.Options {

@@ -43,7 +43,7 @@ func (c *Catalog) MaySetTopicOptions(who Subject, q wire.Request) bool {
 	switch q := q.(type) {
 	case *wire.CreateTopic:
 		s := c.Stream(q.Stream)
-		return s != nil && c.checkCreate(who, s.ID, cmp.Or(pinnedKafkaName(q.Options), naturalKafkaName(s.Name, q.Name))).Decision.Allowed()
+		return s != nil && c.checkCreate(who, s.ID, cmp.Or(pinnedKafkaName(q.Options), NaturalKafkaName(s.Name, q.Name))).Decision.Allowed()
 	case *wire.UpdateTopic:
 		_, t = c.Topic(q.Stream, q.Topic)
 	case *Update:

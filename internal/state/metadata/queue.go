@@ -1,12 +1,12 @@
 package metadata
 
 import (
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -124,7 +124,7 @@ func (c *Catalog) UserOf(a Actor) *User {
 // ValidateQueueName returns a [*wire.Refusal] for an invalid name.
 func ValidateQueueName(name string) error {
 	if name == "" || len(name) > maxQueueName || !utf8.ValidString(name) {
-		return refusef(wire.ErrInvalidQueue, "a queue's name must be 1 to %d bytes of UTF-8", maxQueueName)
+		return command.Refusef(wire.ErrInvalidQueue, "a queue's name must be 1 to %d bytes of UTF-8", maxQueueName)
 	}
 	return nil
 }
@@ -132,15 +132,11 @@ func ValidateQueueName(name string) error {
 // QueueNotFound returns the refusal for a queue that does not exist, or, unless t is nil, does not subscribe to t.
 func QueueNotFound(name string, t *Topic) error {
 	if t == nil {
-		return refusef(wire.ErrQueueNotFound, "queue %.255q not found", name)
+		return command.Refusef(wire.ErrQueueNotFound, "queue %.255q not found", name)
 	}
-	return refusef(wire.ErrQueueNotFound, "queue %.255q not found on topic %q", name, t.Name)
+	return command.Refusef(wire.ErrQueueNotFound, "queue %.255q not found on topic %q", name, t.Name)
 }
 
 func errOwnDeadLetters(q *Queue) error {
-	return refusef(wire.ErrInvalidQueue, "queue %q cannot consume its own dead-letter topic %q", q.Name, q.Settings.DeadLetterTopic)
-}
-
-func refusef(code wire.ErrorCode, format string, args ...any) error {
-	return &wire.Refusal{Code: code, Reason: fmt.Sprintf(format, args...)}
+	return command.Refusef(wire.ErrInvalidQueue, "queue %q cannot consume its own dead-letter topic %q", q.Name, q.Settings.DeadLetterTopic)
 }

@@ -38,10 +38,11 @@ func (c *Catalog) checkNotFollowing(old, next *Queue, t *Topic) error {
 		switch {
 		case !c.followsMirror(old, m.ID) || !m.MatchesGroup(old.Name):
 		case t != nil && !t.isCopiedBy(m.ID):
-			return refusef(wire.ErrQueueConflict, "mirror %s copies queue %q, but not topic %q: use another queue name, or add the topic "+
+			return command.Refusef(wire.ErrQueueConflict, "mirror %s copies queue %q, but not topic %q: use another queue name, or add the topic "+
 				"after the promotion", m.Name, old.Name, t.Name)
 		case old.Settings != next.Settings:
-			return refusef(wire.ErrQueueConflict, "mirror %s copies the settings of queue %q: change them at the source, or after the promotion",
+			return command.Refusef(wire.ErrQueueConflict,
+				"mirror %s copies the settings of queue %q: change them at the source, or after the promotion",
 				m.Name, old.Name)
 		}
 	}
@@ -54,7 +55,7 @@ func (c *Catalog) CheckQueueReset(name string, t *Topic) error {
 		return nil
 	}
 	if m := c.MirrorByID(t.Mirror.Mirror); m != nil && m.MatchesGroup(name) {
-		return refusef(wire.ErrQueueConflict, "mirror %s copies the progress of queue %q: reset it at the source, or after the promotion",
+		return command.Refusef(wire.ErrQueueConflict, "mirror %s copies the progress of queue %q: reset it at the source, or after the promotion",
 			m.Name, name)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -19,13 +20,13 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 	}
 	switch u := c.UserOf(q.DeadLetterSender); {
 	case q.DeadLetterSender == Actor{}:
-		return nil, refusef(wire.ErrUnauthorized, "the dead-letter topic %q was set in another cluster: set it again", name)
+		return nil, command.Refusef(wire.ErrUnauthorized, "the dead-letter topic %q was set in another cluster: set it again", name)
 	case u == nil:
-		return nil, refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
+		return nil, command.Refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
 	case !c.Authorize(AtAnyHost(u.ID), ActionPoll, TopicResource(source)).Allowed():
-		return nil, refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
+		return nil, command.Refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
 	case !c.Authorize(AtAnyHost(u.ID), ActionSend, c.deadLetterResource(name)).Allowed():
-		return nil, refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
+		return nil, command.Refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
 	}
 	if err := c.checkDeadLetterReaders(q, source); err != nil {
 		return nil, err
@@ -37,13 +38,13 @@ func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {
 	name := q.Settings.DeadLetterTopic
 	switch t := c.deadLetterTopic(name); {
 	case t == nil:
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q does not exist", name)
+		return nil, command.Refusef(wire.ErrInvalidQueue, "the dead-letter topic %q does not exist", name)
 	case len(c.topicsAtPath(name)) > 1: // or the manager of one stream could capture the dead letters of another
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is ambiguous: use its Kafka name", name)
+		return nil, command.Refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is ambiguous: use its Kafka name", name)
 	case len(t.Partitions) == 0:
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q has no partitions", name)
+		return nil, command.Refusef(wire.ErrInvalidQueue, "the dead-letter topic %q has no partitions", name)
 	case t.ReadOnly():
-		return nil, refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is a read-only mirror topic", name)
+		return nil, command.Refusef(wire.ErrInvalidQueue, "the dead-letter topic %q is a read-only mirror topic", name)
 	case slices.Contains(q.topics, topicRef{t.Stream, t.ID}):
 		return nil, errOwnDeadLetters(q)
 	default:
@@ -78,7 +79,7 @@ func (c *Catalog) deadLetterResource(name string) Resource {
 		return TopicResource(t)
 	}
 	if stream, topic, ok := strings.Cut(name, "/"); ok {
-		name = naturalKafkaName(stream, topic)
+		name = NaturalKafkaName(stream, topic)
 	}
 	return c.KafkaTopicResource(name)
 }
@@ -106,8 +107,9 @@ func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic) error {
 			continue
 		}
 		if slices.ContainsFunc(q.topics, func(ref topicRef) bool { return !c.Denies(reader, ActionPoll, c.queueTopic(ref)) }) {
-			return refusef(wire.ErrQueueConflict, "all topics of queue %q share its dead-letter topic, and an ACL denies topic %q to a user "+
-				"who may read that: give the topic a queue with another name", q.Name, source.Kafka.Name)
+			return command.Refusef(wire.ErrQueueConflict,
+				"all topics of queue %q share its dead-letter topic, and an ACL denies topic %q to a user "+
+					"who may read that: give the topic a queue with another name", q.Name, source.Kafka.Name)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -115,9 +116,9 @@ func (q *Queue) configure(changes map[string]string) error {
 		at := slices.IndexFunc(QueueConfigs, func(c QueueConfig) bool { return c.Name == name })
 		switch value := changes[name]; {
 		case at < 0:
-			return refusef(wire.ErrInvalidQueue, "unknown queue config %.100q", name)
+			return command.Refusef(wire.ErrInvalidQueue, "unknown queue config %.100q", name)
 		case len(value) > maxQueueConfigBytes || !utf8.ValidString(value):
-			return refusef(wire.ErrInvalidQueue, "the value of %s must be at most %d bytes of UTF-8", name, maxQueueConfigBytes)
+			return command.Refusef(wire.ErrInvalidQueue, "the value of %s must be at most %d bytes of UTF-8", name, maxQueueConfigBytes)
 		case value == "":
 			delete(configs, name)
 		case QueueConfigs[at].Type == QueueConfigBool:
@@ -130,11 +131,11 @@ func (q *Queue) configure(changes map[string]string) error {
 	for _, c := range QueueConfigs {
 		value, _ := c.Value(q)
 		if err := c.parse(&q.Settings, value); err != nil {
-			return refusef(wire.ErrInvalidQueue, "invalid value %q for %s: %v", value, c.Name, err)
+			return command.Refusef(wire.ErrInvalidQueue, "invalid value %q for %s: %v", value, c.Name, err)
 		}
 	}
 	if s := &q.Settings; s.Backoff > s.MaxBackoff {
-		return refusef(wire.ErrInvalidQueue, "%s (%v) exceeds %s (%v)", wire.QueueBackoff, s.Backoff, wire.QueueMaxBackoff, s.MaxBackoff)
+		return command.Refusef(wire.ErrInvalidQueue, "%s (%v) exceeds %s (%v)", wire.QueueBackoff, s.Backoff, wire.QueueMaxBackoff, s.MaxBackoff)
 	}
 	return nil
 }

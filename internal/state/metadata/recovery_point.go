@@ -69,7 +69,7 @@ func (c *Catalog) PlanImport(stream, name string, partitions uint32, createdAt u
 			t.ID = named.ID
 		}
 	}
-	t.Stream, t.Kafka.Name = s.ID, naturalKafkaName(stream, name)
+	t.Stream, t.Kafka.Name = s.ID, NaturalKafkaName(stream, name)
 	t.Kafka.Settings = wire.Options{{Key: KafkaRemoteStorage, Value: wire.StringValue("true")}}
 	for id := range partitions {
 		t.Partitions = append(t.Partitions, Partition{ID: id, CreatedAt: createdAt, Created: 1, Members: []uint8{0}})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -27,7 +28,7 @@ type Change struct {
 	Value string
 }
 
-// Create returns the options and the settings of a new topic with some configs. The error is an [*Error].
+// Create returns the options and the settings of a new topic with some configs. The error is an [*wire.Refusal].
 // others are the options that the caller will add. Their expiry is what a local retention is compared with.
 func (c Cluster) Create(configs []Change, others ...wire.Option) (options, settings wire.Options, err error) {
 	values := map[string]string{}
@@ -42,7 +43,7 @@ func (c Cluster) Create(configs []Change, others ...wire.Option) (options, setti
 }
 
 // Alter returns the operation that applies changes to a topic, without its target. With replace, all configs that the changes do not
-// set are deleted. The error is an [*Error].
+// set are deleted. The error is an [*wire.Refusal].
 func (c Cluster) Alter(t *metadata.Topic, changes []Change, replace bool) (metadata.ConfigureKafkaTopic, error) {
 	before, after := map[string]string{}, map[string]string{}
 	for i := range table {
@@ -56,7 +57,7 @@ func (c Cluster) Alter(t *metadata.Topic, changes []Change, replace bool) (metad
 	seen := map[string]bool{}
 	for _, change := range changes {
 		if seen[change.Name] {
-			return metadata.ConfigureKafkaTopic{}, Errorf(wire.ErrInvalidCommand, "the request changes %.100s more than once", change.Name)
+			return metadata.ConfigureKafkaTopic{}, command.Refusef(wire.ErrInvalidCommand, "the request changes %.100s more than once", change.Name)
 		}
 		seen[change.Name] = true
 		if err := edit(after, change); err != nil {
@@ -83,7 +84,7 @@ func edit(values map[string]string, change Change) error {
 	case change.Op == Set:
 		values[row.name] = value
 	case change.Op != Append && change.Op != Subtract:
-		return Errorf(wire.ErrInvalidCommand, "unknown operation %d on %s", change.Op, row.name)
+		return command.Refusef(wire.ErrInvalidCommand, "unknown operation %d on %s", change.Op, row.name)
 	case row.kind != List:
 		return invalid("%s is not a list", row.name)
 	default:

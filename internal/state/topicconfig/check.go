@@ -7,38 +7,23 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // maxValue is the length of the longest value that a topic can store.
 const maxValue = 255
 
-// Error refuses a topic's definition or a change to it.
-type Error struct {
-	Code   wire.ErrorCode
-	Reason string // for users
-}
-
-func (e *Error) Error() string { return e.Reason }
-
-// Unwrap returns the code.
-func (e *Error) Unwrap() error { return e.Code }
-
-// Errorf returns an [*Error].
-func Errorf(code wire.ErrorCode, format string, args ...any) error {
-	return &Error{code, fmt.Sprintf(format, args...)}
-}
-
 func invalid(format string, args ...any) error {
-	return Errorf(wire.ErrInvalidOptionValue, format, args...)
+	return command.Refusef(wire.ErrInvalidOptionValue, format, args...)
 }
 
 func unknown(name string) error {
 	if strings.Contains(name, "diskless") || strings.Contains(name, "iceberg") { // each vendor has its own names
-		return Errorf(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q: diskless and Iceberg topics are not supported; "+
+		return command.Refusef(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q: diskless and Iceberg topics are not supported; "+
 			"use remote.storage.enable, or the Iceberg sink of Kafka Connect", name)
 	}
-	return Errorf(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q", name)
+	return command.Refusef(wire.ErrUnsupportedOptionKey, "unknown topic config %.100q", name)
 }
 
 // Check validates a config as far as that is possible without its topic. Space around the value is ignored.

@@ -30,7 +30,7 @@ func isOnlyConfig(key string) bool { return Known(key) && !metadata.IsSetting(ke
 // sameAs names the option that a config sets.
 var sameAs = map[string]string{retentionMs: wire.OptMessageExpiry, segmentBytes: wire.OptSegmentSize}
 
-// SplitUpdate takes the configs that are not options out of the options that an update sets and resets. The error is an [*Error].
+// SplitUpdate takes the configs that are not options out of the options that an update sets and resets. The error is an [*wire.Refusal].
 func SplitUpdate(set wire.Options, reset []string) (options wire.Options, resetOptions []string, configs []wire.ConfigChange, err error) {
 	// A local limit must not exceed the total one, so the two change in one step.
 	isConfig := func(key string) bool {
@@ -87,7 +87,7 @@ func SplitCreate(all wire.Options) (options wire.Options, configs []wire.ConfigC
 	return options, configs, nil
 }
 
-// CheckTiering returns an [*Error] if the settings or the expiry among a request's options would conflict with a topic's tiering.
+// CheckTiering returns an [*wire.Refusal] if the settings or the expiry among a request's options would conflict with a topic's tiering.
 func CheckTiering(t *metadata.Topic, sent wire.Options) error {
 	after := *t
 	after.Kafka.Settings = t.Kafka.Settings.Clone()
