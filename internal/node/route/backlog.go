@@ -2,9 +2,11 @@ package route
 
 import (
 	"context"
+	"encoding/binary"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -56,24 +58,27 @@ func (r *Router) askBacklog(
 	defer cancel()
 	part := r.Partition(k)
 	poll.Stream, poll.Topic, poll.Partition = wire.ID(k.Stream), wire.ID(k.Topic), wire.SomePartition(k.ID)
-	reply, err := r.readPrimary(ctx, part, r.clientRequest(part, store.Origin{}, cluster.CodeBacklog, 0, poll.Append(appendFixed(nil, q))))
+	req := r.clientRequest(part, store.Origin{}, cluster.CodeBacklog, 0, poll.Append(appendFixed(nil, q)))
+	reply, err := r.forward(ctx, part, command.Read, req)
 	if err != nil {
 		return got, 0, err
 	} else if reply == nil {
 		return got, 0, wire.ErrTransientNotAccepted // the next round finds the local replica
 	}
-	d := decoder{rest: reply.Payload}
-	if d.fixed(&got); d.more() {
-		d.fixed(&logEnd)
+	d := Coder{buf: reply.Payload, decoding: true}
+	if d.Fixed(&got); d.Optional(true) {
+		d.Fixed(&logEnd)
 	}
-	return got, max(logEnd, got.Next), d.status()
+	if d.failed {
+		err = wire.ErrInvalidCommand
+	}
+	return got, max(logEnd, got.Next), err
 }
 
 func (r *Router) serveBacklog(ctx context.Context, req *cluster.Request) *cluster.Reply {
 	var q backlogQuery
 	var poll wire.PollMessages
-	d := decoder{rest: req.Body}
-	if d.fixed(&q); d.err != nil || poll.Decode(d.rest) != nil {
+	if n, err := binary.Decode(req.Body, le, &q); err != nil || poll.Decode(req.Body[n:]) != nil {
 		return invalidRequest()
 	}
 	c, rejected := r.ledConsumer(ctx, req, poll.Consumer)

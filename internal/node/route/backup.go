@@ -1,10 +1,12 @@
 package route
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -30,10 +32,10 @@ func (r *Router) Export(
 	limited.MaxBytes = uint32(res.Bytes)
 	req := r.clientRequest(part, store.Origin{}, wire.CodeExportMessages, 0, limited.Append(nil))
 	req.Large = true
-	reply, err := r.readPrimary(ctx, part, req)
+	reply, err := r.forward(ctx, part, command.Read, req)
 	if reply == nil {
 		res.Cancel()
-		return retryLater(err)
+		return cmp.Or[error](err, wire.ErrTransientNotAccepted) // without an error, a replica has arrived during the call
 	}
 	if q.Bounds {
 		out.SetBounds(q.PartitionID, reply.Payload)
@@ -63,20 +65,29 @@ func (r *Router) serveExport(ctx context.Context, req *cluster.Request) *cluster
 	return polledReply(out)
 }
 
+type restoreRequest struct {
+	from     store.Origin
+	messages *wire.RestoreMessages
+}
+
+var restoreCall = PrimaryCall[restoreRequest, wire.Reply]{
+	Code: wire.CodeRestoreMessages, Large: true, Forwarded: true,
+	Request: func(c *Coder, q *restoreRequest) {
+		InHeader(c, &c.Header.Client, &q.from.Client)
+		InHeader(c, &c.Header.User, &q.from.User)
+		InHeader(c, &c.Header.Session, &q.from.Session)
+		InHeader(c, &c.Header.OwnerGeneration, &q.from.OwnerGeneration)
+		Message(c, &q.messages)
+	},
+	Reply: optionalReply[wire.MessagesRestored],
+}
+
 // Restore is [store.Partition.Restore] on this node or, if forward is set, on the primary. A restore may be repeated.
 func (r *Router) Restore(
 	ctx context.Context, part *Partition, from store.Origin, m *wire.RestoreMessages, forward bool, budget *store.Budget,
 ) (wire.Reply, error) {
 	if forward && part.Follows() && r.supports(metadata.ProxiedRequests) {
-		req := r.clientRequest(part, from, wire.CodeRestoreMessages, 0, m.Append(nil))
-		req.Large = true
-		switch reply, err := r.callPrimary(ctx, part, req); {
-		case err != nil:
-			return nil, err
-		case reply != nil:
-			restored := new(wire.MessagesRestored)
-			return restored, restored.Decode(reply.Payload)
-		}
+		return restoreCall.Call(ctx, part, restoreRequest{from, m})
 	}
 	if local := part.Local(); local != nil {
 		return local.Restore(ctx, from, m, budget)
@@ -84,21 +95,9 @@ func (r *Router) Restore(
 	return nil, wire.ErrTransientNotAccepted
 }
 
-func (r *Router) serveRestore(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	var m wire.RestoreMessages
-	if m.Decode(req.Body) != nil {
-		return invalidRequest()
+func (r *Router) serveRestore(ctx context.Context, part *store.Partition, q restoreRequest) (wire.Reply, error) {
+	if r.expandsTooFar(q.messages.Records) {
+		return nil, wire.ErrTooBigMessagePayload
 	}
-	part, rejected := r.ledPartition(ctx, req)
-	if rejected != nil {
-		return rejected
-	}
-	if r.expandsTooFar(m.Records) {
-		return rejection(part, wire.ErrTooBigMessagePayload)
-	}
-	restored, err := part.Restore(ctx, originOf(req), &m, r.cfg.Store.NewBudget(nil))
-	if err != nil {
-		return rejection(part, err)
-	}
-	return &cluster.Reply{Payload: restored.Append(nil)}
+	return part.Restore(ctx, q.from, q.messages, r.cfg.Store.NewBudget(nil))
 }

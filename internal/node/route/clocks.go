@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,6 +24,12 @@ const (
 
 func (r *Router) serveClock() *cluster.Reply {
 	return &cluster.Reply{Timestamp: r.cfg.Clock.Status().Wall}
+}
+
+// PingPeers returns when the other live nodes have received what this one has sent them before, except for large calls.
+func (r *Router) PingPeers(ctx context.Context) {
+	ping := NodeCall[None, None]{Code: cluster.CodeClock, Effect: command.Read, Request: Empty, Reply: Empty, Bare: true}
+	ping.Among(ctx, r, r.cfg.Peers.Others(), None{})
 }
 
 // CompareClocks keeps the node's clock informed of those of its peers until ctx ends. While no peer answers, the last result stands.

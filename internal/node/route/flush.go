@@ -3,24 +3,44 @@ package route
 import (
 	"context"
 
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
+// flushQuorumCall runs on the primary, because only that is certain to know the current voters.
+var flushQuorumCall = PrimaryCall[None, None]{
+	Code: cluster.CodeFlushQuorum, Effect: command.Read, Reply: Empty, Bare: true, Forwarded: true,
+	Request: func(c *Coder, _ *None) { c.Header.Position = c.Header.Group.Created() },
+}
+
+type flushRequest struct {
+	group group.ID
+	index uint64
+}
+
+// flushCall has one voter flush its replica.
+var flushCall = NodeCall[flushRequest, None]{
+	Code: cluster.CodeFlush, Effect: command.Read, Reply: Empty, Bare: true,
+	Request: func(c *Coder, q *flushRequest) {
+		InHeader(c, &c.Header.Group, &q.group)
+		c.Fixed(&q.index)
+	},
+}
+
 // Flush returns when everything that was acknowledged in a partition before the call is on the disks of a quorum of its voters.
 func (r *Router) Flush(ctx context.Context, part *Partition) error {
-	req := store.ReadIndexRequest(part.GroupID())
-	primaryFlushes := r.supports(metadata.ProxiedRequests) // only the primary is certain to know the current voters
-	if primaryFlushes {
-		req.Code = cluster.CodeFlushQuorum
-	}
-	reply, err := r.readPrimary(ctx, part, req)
-	if err != nil || reply != nil && primaryFlushes {
+	if r.supports(metadata.ProxiedRequests) {
+		_, err := flushQuorumCall.Call(ctx, part, None{})
 		return err
 	}
+	reply, err := r.forward(ctx, part, command.Read, store.ReadIndexRequest(part.GroupID())) // every node is a voter
 	switch local := part.Local(); {
+	case err != nil:
+		return err
 	case local == nil || !local.Running():
 		return wire.ErrTransientNotAccepted
 	case reply != nil:
@@ -37,29 +57,13 @@ func (r *Router) flushAsPrimary(ctx context.Context, part *store.Partition) erro
 	return r.flushQuorum(ctx, part, part.CommitIndex())
 }
 
-func (r *Router) serveFlushQuorum(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	part, rejected := r.ledPartition(ctx, req)
-	if rejected != nil {
-		return rejected
-	}
-	if err := r.flushAsPrimary(ctx, part); err != nil {
-		return rejection(part, err)
-	}
-	return &cluster.Reply{}
-}
-
 func (r *Router) flushQuorum(ctx context.Context, part *store.Partition, index uint64) error {
 	members := part.Voters()
 	outcomes := make(chan wire.ErrorCode, len(members))
 	for _, node := range members {
 		flush := func() {
-			if node == r.cfg.Peers.Self() {
-				outcomes <- part.Flush(ctx, index)
-				return
-			}
-			outcomes <- statusOf(r.cfg.Peers.Ask(ctx, node, &cluster.Request{
-				Operation: wire.OpNonReplicated, Code: cluster.CodeFlush, Group: part.Group(), Body: le.AppendUint64(nil, index),
-			}))
+			_, err := flushCall.Call(ctx, r, node, flushRequest{part.Group(), index})
+			outcomes <- wire.StatusOf(err)
 		}
 		if !r.spawn(flush) {
 			return wire.ErrTransientNotAccepted
@@ -83,12 +87,12 @@ func (r *Router) flushQuorum(ctx context.Context, part *store.Partition, index u
 	return wire.ErrTransientNotAccepted
 }
 
-func (r *Router) serveFlush(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	part, rejected := r.localPartition(ctx, req)
-	if rejected != nil || len(req.Body) != 8 {
-		return cluster.Refusal(cluster.Hint{})
+func (r *Router) serveFlush(ctx context.Context, q flushRequest) (None, error) {
+	part, rejected := r.localPartition(ctx, &cluster.Request{Group: q.group})
+	if rejected != nil {
+		return None{}, wire.ErrTransientNotAccepted
 	}
-	return &cluster.Reply{Status: part.Flush(ctx, le.Uint64(req.Body))}
+	return None{}, ErrorOf(part.Flush(ctx, q.index))
 }
 
 func (r *Router) serveReadIndex(ctx context.Context, req *cluster.Request) *cluster.Reply {
@@ -100,4 +104,9 @@ func (r *Router) serveReadIndex(ctx context.Context, req *cluster.Request) *clus
 		return rejection(g, wire.ErrTransientNotAccepted)
 	}
 	return &cluster.Reply{Commit: g.CommitIndex()}
+}
+
+// FlushQuorum implements store.Remote.
+func (s remoteStore) FlushQuorum(ctx context.Context, part *store.Partition) error {
+	return s.r.flushAsPrimary(ctx, part)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -41,28 +42,24 @@ func (r *Router) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags) (
 	defer cancel()
 	text := 0
 	for batch := range slices.Chunk(t.Partitions[min(int64(q.First), int64(len(t.Partitions))):], lagBatch) {
-		items := make([]*queryItem, len(batch))
+		items := make([]Item[lagsRequest, wire.Lags], len(batch))
 		for i, mp := range batch {
 			known := wire.Lags{Lags: kafka[mp.ID]}
 			for _, g := range groups {
 				known.Lags = append(known.Lags, wire.Lag{PartitionID: mp.ID, Kind: wire.ConsumerGroup, ID: g.ID})
 			}
-			items[i] = &queryItem{key: store.KeyOf(t, mp), args: known.Append([]byte{byte(kind)})}
+			items[i].Key, items[i].In = store.KeyOf(t, mp), lagsRequest{kind, known}
 		}
-		if err := r.query(ctx, queryLags, items); err != nil {
+		if err := lagsQuery.Run(ctx, r, items); err != nil {
 			return nil, err
 		}
 		for _, it := range items {
 			if len(out.Lags) >= maxLags || text >= maxLagText {
-				out.More = it.key.ID
+				out.More = it.Key.ID
 				return out, nil
 			}
-			var measured wire.Lags
-			if it.status == 0 && measured.Decode(it.result) != nil {
-				return nil, wire.ErrInvalidCommand
-			}
-			out.Lags = append(out.Lags, measured.Lags...)
-			for _, l := range kafka[it.key.ID] {
+			out.Lags = append(out.Lags, it.Out.Lags...)
+			for _, l := range kafka[it.Key.ID] {
 				text += len(l.Name) + len(l.Metadata)
 			}
 		}
@@ -70,17 +67,24 @@ func (r *Router) Lags(ctx context.Context, t *metadata.Topic, q *wire.GetLags) (
 	return out, nil
 }
 
-// runLags takes the kind of consumers to list u8, and a wire.Lags with further ones. It returns a wire.Lags.
-func runLags(ctx context.Context, j *queryJob) (_ []byte, err error) {
-	var m wire.Lags
-	if len(j.args) == 0 || m.Decode(j.args[1:]) != nil {
-		return nil, wire.ErrInvalidCommand
+type lagsRequest struct {
+	kind  wire.ConsumerKind // of the consumers to list
+	known wire.Lags         // further ones
+}
+
+var lagsQuery = Query[lagsRequest, wire.Lags]{
+	Kind: QueryLags, Effect: command.Read,
+	Request: func(c *Coder, q *lagsRequest) {
+		c.Fixed(&q.kind)
+		c.Message(&q.known)
+	},
+	Reply: func(c *Coder, m *wire.Lags) { c.Message(m) },
+}
+
+func runLags(ctx context.Context, j *Job, q lagsRequest) (wire.Lags, error) {
+	if j.Part.Follows() {
+		j.Part.Sync(j.Syncing) // without a primary it reports local values
 	}
-	if j.part.Follows() {
-		j.part.Sync(j.syncing) // without a primary it reports local values
-	}
-	if m.Lags, err = j.part.Lags(ctx, m.Lags, wire.ConsumerKind(j.args[0]), j.r.cfg.Store.NewBudget(nil)); err != nil {
-		return nil, err
-	}
-	return m.Append(nil), nil
+	lags, err := j.Part.Lags(ctx, q.known.Lags, q.kind, j.Store.NewBudget(nil))
+	return wire.Lags{Lags: lags}, err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -44,20 +45,25 @@ func (g *sendGate) leave() { g.inFlight.Add(-1) }
 // be removed. It then holds no request: what cannot be served at once gets status 58.
 func (r *Router) Stranded() bool { return r.sends.closed(r.now) || r.cutOff() }
 
+var leaveCall = NodeCall[None, None]{Code: cluster.CodeLeave, Effect: command.Idempotent, Request: Empty, Reply: Empty, Bare: true}
+
 // PrepareRemoval has another node stop forwarding sends, and waits until those in flight are answered or ctx ends.
 func (r *Router) PrepareRemoval(ctx context.Context, node uint64) {
+	if node == r.cfg.Peers.Self() {
+		return
+	}
 	// A node that does not answer has failed, and its clients are in doubt anyway.
-	_, _ = r.cfg.Peers.Ask(ctx, node, &cluster.Request{Wait: store.CommitWait, Operation: wire.OpNonReplicated, Code: cluster.CodeLeave})
+	_, _ = leaveCall.Call(ctx, r, node, None{})
 }
 
-func (r *Router) serveLeave(ctx context.Context, _ *cluster.Request) *cluster.Reply {
+func (r *Router) serveLeave(ctx context.Context, _ None) (None, error) {
 	r.sends.closedUntil.Store(int64(r.now() + leavePause))
 	for r.sends.inFlight.Load() > 0 {
 		if !clock.Sleep(ctx, store.RetryInterval) {
-			return cluster.Refusal(cluster.Hint{})
+			return None{}, wire.ErrTransientNotAccepted
 		}
 	}
-	return &cluster.Reply{}
+	return None{}, nil
 }
 
 func (r *Router) now() time.Duration { return r.cfg.Clock.Mono() }

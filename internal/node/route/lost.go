@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -77,16 +78,16 @@ func (r *Router) AllReplicasLost(ctx context.Context, k store.Key) bool {
 // confirmLoss reports whether each of the nodes says that its replica is [store.Replica.Lost]. Silence is no confirmation.
 func (r *Router) confirmLoss(ctx context.Context, k store.Key, nodes []uint64) bool {
 	for _, node := range nodes {
-		it := &queryItem{key: k, status: wire.ErrTransientNotAccepted}
-		if node == r.cfg.Peers.Self() {
-			r.queryLocally(ctx, queryLost, []*queryItem{it}, false)
-		} else {
-			r.queryNode(ctx, node, queryLost, []*queryItem{it})
-		}
-		lost, d := false, decoder{rest: it.result}
-		if d.fixed(&lost); it.status != 0 || !lost {
+		if lost, _ := lostQuery.onNode(ctx, r, node, k, None{}); !lost {
 			return false
 		}
 	}
 	return true
+}
+
+// An emptied replica may not know that it is a voter.
+var lostQuery = Query[None, bool]{Kind: QueryLost, Effect: command.Read, Request: Empty, Reply: Fixed[bool], replica: anyOrNone}
+
+func runLost(_ context.Context, j *Job, _ None) (bool, error) {
+	return j.Part != nil && j.Part.Lost(), nil
 }

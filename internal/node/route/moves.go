@@ -6,6 +6,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 )
 
 // MoveReport is the progress of a move, as the group's leader sees it.
@@ -15,38 +16,46 @@ type MoveReport struct {
 	Stalled   bool
 }
 
+type groupMove struct {
+	MoveReport
+
+	group group.ID
+}
+
+var movesCall = NodeCall[None, []groupMove]{
+	Code: cluster.CodeMoves, Effect: command.Read, Request: Empty, Bare: true,
+	Reply: func(c *Coder, moves *[]groupMove) {
+		List(c, moves, func(c *Coder, m *groupMove) {
+			size := uint8(len(m.Step))
+			c.Fixed(&m.group, &m.BytesLeft, &m.Stalled, &size)
+			step := make([]byte, size)
+			copy(step, m.Step)
+			c.Fixed(step)
+			m.Step = string(step)
+		})
+	},
+}
+
 // CollectMoves asks all live nodes about the moves that they lead.
 func (r *Router) CollectMoves(ctx context.Context) map[group.ID]MoveReport {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
 	all := map[group.ID]MoveReport{}
-	decodeMoves(r.serveMoves(ctx, nil).Payload, all)
-	r.Broadcast(ctx, cluster.Request{Code: cluster.CodeMoves}, func(_ uint64, payload []byte) { decodeMoves(payload, all) })()
+	for _, moves := range movesCall.All(ctx, r, None{}) {
+		for _, m := range moves {
+			all[m.group] = m.MoveReport
+		}
+	}
 	return all
 }
 
-func (r *Router) serveMoves(context.Context, *cluster.Request) *cluster.Reply {
-	var b []byte
+func (r *Router) serveMoves(context.Context, None) (moves []groupMove, _ error) {
 	for _, m := range r.cfg.Store.Moves() {
-		step, stalled := m.Step.Action.String(), byte(0)
+		step := m.Step.Action.String()
 		if step == "none" { // the leader has not taken its first step yet, or is about to report the last one
 			step = "pending"
 		}
-		if m.Stalled {
-			stalled = 1
-		}
-		b = le.AppendUint64(le.AppendUint64(b, uint64(m.Group)), uint64(m.BytesLeft))
-		b = append(append(b, stalled, byte(len(step))), step...)
+		moves = append(moves, groupMove{MoveReport{step, uint64(m.BytesLeft), m.Stalled}, m.Group})
 	}
-	return &cluster.Reply{Payload: b}
-}
-
-// decodeMoves ignores an incomplete record at the end.
-func decodeMoves(b []byte, into map[group.ID]MoveReport) {
-	const header = 18
-	for len(b) >= header && len(b) >= header+int(b[header-1]) {
-		end := header + int(b[header-1])
-		into[group.ID(le.Uint64(b))] = MoveReport{Step: string(b[header:end]), BytesLeft: le.Uint64(b[8:]), Stalled: b[16] != 0}
-		b = b[end:]
-	}
+	return moves, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -14,7 +15,7 @@ import (
 func (r *Router) ForwardOffsetWrite(
 	ctx context.Context, part *Partition, from store.Origin, number uint64, q store.OffsetRequest,
 ) (o store.Outcome, local bool) {
-	reply, err := r.callPrimary(ctx, part, r.clientRequest(part, from, q.Code(), number, q.Append(nil)))
+	reply, err := r.forward(ctx, part, command.Once, r.clientRequest(part, from, q.Code(), number, q.Append(nil)))
 	if refusal, ok := errors.AsType[*finalRefusal](err); ok {
 		return store.Outcome{Err: refusal.code, Receipt: refusal.receipt}, false
 	}
@@ -67,37 +68,24 @@ func (r *Router) ReadOffset(ctx context.Context, c store.Consumer, q *wire.GetCo
 			return offset, plainStatus(err)
 		}
 	}
-	part := r.Partition(c.Key)
-	reply, err := r.readPrimary(ctx, part, r.clientRequest(part, store.Origin{}, wire.CodeGetConsumerOffset, 0, q.Append(nil)))
-	switch {
-	case reply == nil:
-		return nil, retryLater(err)
-	case len(reply.Payload) == 0:
-		return nil, nil
-	}
-	offset := new(wire.OffsetReply)
-	return offset, offset.Decode(reply.Payload)
+	offset, err := readOffsetCall.Call(ctx, r.Partition(c.Key), q)
+	return offset, plainStatus(err)
 }
 
-func (r *Router) serveOffsetRead(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	var q wire.GetConsumerOffset
-	if q.Decode(req.Body) != nil {
-		return invalidRequest()
-	}
-	c, rejected := r.ledConsumer(ctx, req, q.Consumer)
-	if rejected != nil {
-		return rejected
+var readOffsetCall = PrimaryCall[*wire.GetConsumerOffset, wire.Reply]{
+	Code: wire.CodeGetConsumerOffset, Effect: command.Read, Forwarded: true, reportsLoss: true,
+	Request: Message[wire.GetConsumerOffset], Reply: optionalReply[wire.OffsetReply],
+}
+
+func (r *Router) serveOffsetRead(ctx context.Context, part *store.Partition, q *wire.GetConsumerOffset) (wire.Reply, error) {
+	c, err := r.findConsumer(part, q.Consumer, wire.U128{})
+	if err != nil {
+		return nil, err
 	}
 	if q.Consumer.Kind == wire.ConsumerGroup && r.cfg.Store.Catalog().Group(q.Stream, q.Topic, q.Consumer.ID) == nil {
-		return &cluster.Reply{} // deleted since the sender looked
+		return nil, nil // deleted since the sender looked
 	}
-	switch offset, err := c.ReadOffset(ctx, false); {
-	case err != nil:
-		return rejection(c.Part, err)
-	case offset != nil:
-		return &cluster.Reply{Payload: offset.Append(nil)}
-	}
-	return &cluster.Reply{}
+	return c.ReadOffset(ctx, false)
 }
 
 // offsetAnswer replies to a forwarded offset write.

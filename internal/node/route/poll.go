@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -114,17 +115,17 @@ func plainStatus(err error) error {
 func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Polled) (local bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
 	defer cancel()
-	part, ask := r.Partition(q.Key), r.callPrimary
+	part, effect := r.Partition(q.Key), command.Once
 	res, err := r.reserveForForwarding(ctx, q, part)
 	if err != nil {
 		return false, err
 	}
 	req := r.clientRequest(part, q.Origin, wire.CodePollMessages, 0, r.appendPollLimits(q.Request.Append(nil), q, res.Bytes))
 	if req.Large = r.supports(metadata.ProxiedRequests); q.ReadOnly() {
-		ask = r.readPrimary
+		effect = command.Read
 	}
 	answered := res.ExemptAfter(callGrace)
-	reply, err := ask(ctx, part, req)
+	reply, err := r.forward(ctx, part, effect, req)
 	answered()
 	if reply == nil {
 		res.Cancel()

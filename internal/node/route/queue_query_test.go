@@ -9,12 +9,13 @@ import (
 // A node of release 0.3.0 takes everything after a flag and nine numbers for the problem.
 func TestQueueProgressKeepsItsEarlierFormat(t *testing.T) {
 	p := wire.QueuePartition{Start: 1, QueueCounts: wire.QueueCounts{DeadLettered: 2, Skipped: 4, Trimmed: 3}, Problem: "stuck"}
-	if got := decodeQueueProgress(&queryItem{result: encodeQueueProgress(p, true)}, true); got != p {
+	if got := decodeQueueProgress(&queryItem{queryAnswer: queryAnswer{result: encodeQueueProgress(p, true)}}, true); got != p {
 		t.Errorf("got %+v", got)
 	}
 	earlier := encodeQueueProgress(p, false)
 	p.Skipped, p.Trimmed = 0, 0
-	if got := decodeQueueProgress(&queryItem{result: earlier}, false); got != p || earlier[65] != 2 || string(earlier[73:]) != "stuck" {
+	got := decodeQueueProgress(&queryItem{queryAnswer: queryAnswer{result: earlier}}, false)
+	if got != p || earlier[65] != 2 || string(earlier[73:]) != "stuck" {
 		t.Errorf("got %+v from %x", got, earlier)
 	}
 }

@@ -141,15 +141,10 @@ func statusOf(reply *cluster.Reply, err error) wire.ErrorCode {
 	return wire.ErrTransientNotCommitted
 }
 
-// callPrimary has a partition's primary serve a request, and waits for one for at most the hold time. With neither a reply nor an
-// error, this node is the primary. The peer link may still read the request's body after an error.
-func (r *Router) callPrimary(ctx context.Context, part *Partition, req *cluster.Request) (*cluster.Reply, error) {
-	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true})
-}
-
-// readPrimary is callPrimary for a request that changes nothing.
-func (r *Router) readPrimary(ctx context.Context, part *Partition, req *cluster.Request) (*cluster.Reply, error) {
-	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, effect: command.Read})
+// forward sends a request of the data path to a partition's primary, and waits for one for at most the hold time. With neither a reply
+// nor an error, this node is the primary. The peer link may still read the request's body after an error.
+func (r *Router) forward(ctx context.Context, part *Partition, effect command.Effect, req *cluster.Request) (*cluster.Reply, error) {
+	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, effect: effect})
 }
 
 // hasDestination reports whether an attempt to reach a partition's primary could succeed.
@@ -165,14 +160,6 @@ func (r *Router) awaitDestination(ctx context.Context, part *Partition) bool {
 		}
 	}
 	return true
-}
-
-// retryLater returns the error of a call that got no reply. Without one, a replica has arrived on this node during the call.
-func retryLater(err error) error {
-	if err == nil {
-		return wire.ErrTransientNotAccepted
-	}
-	return err
 }
 
 func (r *Router) holdFor(ctx context.Context, c call) (*cluster.Reply, error) {

@@ -53,6 +53,8 @@ type Router struct {
 	cfg           Config
 	held, serving atomic.Int64 // requests
 	handlers      map[wire.Code]Handler
+	calls         map[wire.Code]any // the callFunc of each Declaration
+	queries       map[QueryKind]*queryRow
 	procedures    map[wire.Code]Procedure
 	park          Parker
 	supports      func(metadata.Feature) bool // see metadata.Catalog.Supports
@@ -90,14 +92,15 @@ func New(cfg Config) *Router {
 		lostAbortLog: loglimit.New(10, time.Minute), backlogLog: loglimit.New(10, time.Minute),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.calls, r.queries = map[wire.Code]any{}, map[QueryKind]*queryRow{}
 	r.procedures = map[wire.Code]Procedure{}
 	r.handlers = map[wire.Code]Handler{
-		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer, cluster.CodeGroups: r.serveReports,
-		cluster.CodeApplied: r.serveApplied, cluster.CodeFlush: r.serveFlush, cluster.CodeRestoreOffset: r.serveRestoreOffset,
-		cluster.CodeKafkaGroup: r.serveGroupCommand, cluster.CodeLogBounds: r.serveLogBounds, cluster.CodeKafkaGroupCount: r.serveGroupCount,
-		cluster.CodeQuery: r.serveQuery, cluster.CodeKafkaOffsets: r.serveKafkaOffsets, cluster.CodeFlushQuorum: r.serveFlushQuorum,
-		cluster.CodeBacklog: r.serveBacklog, wire.CodeGetConsumerOffset: r.serveOffsetRead, wire.CodeExportMessages: r.serveExport,
-		wire.CodeRestoreMessages: r.serveRestore, cluster.CodeMoves: r.serveMoves, cluster.CodeLeave: r.serveLeave,
+		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer,
+		cluster.CodeRestoreOffset: r.serveRestoreOffset,
+		cluster.CodeKafkaGroup:    r.serveGroupCommand, cluster.CodeKafkaGroupCount: r.serveGroupCount,
+		cluster.CodeKafkaOffsets: r.serveKafkaOffsets,
+		cluster.CodeBacklog:      r.serveBacklog, wire.CodeExportMessages: r.serveExport,
+
 		cluster.CodeListTransactions:      r.onCoordinator(r.serveListTransactions),
 		cluster.CodeDescribeTransaction:   r.onCoordinator(r.serveDescribeTransaction),
 		cluster.CodeAbortTransaction:      r.onCoordinator(r.serveAbortTransaction),
@@ -105,7 +108,7 @@ func New(cfg Config) *Router {
 		cluster.CodeMirrorCommit:          r.onCoordinator(serveMirrorCommits),
 		cluster.CodeCoordinatorLog:        r.serveCoordinatorLog,
 
-		cluster.CodeDeleteRecords: r.serveDeleteRecords, cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
+		cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
 		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),
 		cluster.CodeTransactorInit: r.onCoordinator(r.serveTransactorInit), cluster.CodeTransactionWrite: r.serveTransactionWrite,
 		cluster.CodeTransactionBegin: r.onCoordinator(r.serveTransactionBegin),
@@ -113,7 +116,31 @@ func New(cfg Config) *Router {
 
 		cluster.CodeAcquire: r.serveAcquire, cluster.CodeAcknowledge: r.serveAcknowledge,
 	}
+	r.handleUntypedQueries()
+	r.handleCalls()
 	return r
+}
+
+func (r *Router) handleCalls() {
+	appliedCall.Handle(r, r.serveApplied)
+	reportsCall.Handle(r, r.serveReports)
+	leaveCall.Handle(r, r.serveLeave)
+	readOffsetCall.Handle(r, r.serveOffsetRead)
+	restoreCall.Handle(r, r.serveRestore)
+	flushCall.Handle(r, r.serveFlush)
+	flushQuorumCall.Handle(r, func(ctx context.Context, p *store.Partition, _ None) (None, error) {
+		return None{}, r.flushAsPrimary(ctx, p)
+	})
+	movesCall.Handle(r, r.serveMoves)
+	logBoundsCall.Handle(r, r.serveLogBounds)
+	deleteRecordsCall.Handle(r, r.serveDeleteRecords)
+	kafkaLagQuery.Handle(r, runKafkaLag)
+	lagsQuery.Handle(r, runLags)
+	handleTierQueries(r)
+	queryCall.Handle(r, r.serveQuery)
+	statsQuery.Handle(r, runStats)
+	lostQuery.Handle(r, runLost)
+	handleRetentionQueries(r)
 }
 
 // Close cancels the requests of other nodes and waits for them.

@@ -91,18 +91,29 @@ func (r *Router) dispatch(req *cluster.Request, answer func(*cluster.Reply)) {
 
 func invalidRequest() *cluster.Reply { return &cluster.Reply{Status: wire.ErrInvalidCommand} }
 
-// rejection returns the reply for an error. Status 58 names the leader.
+// rejection returns the reply for an error. Status 58 names the leader of g, which may be nil.
 func rejection(g Group, err error) *cluster.Reply {
 	if code := peerStatus(err); code != wire.ErrTransientNotAccepted {
 		return &cluster.Reply{Status: code}
 	}
+	if g == nil {
+		return cluster.Refusal(cluster.Hint{})
+	}
 	return cluster.Refusal(g.Leadership().Hint)
+}
+
+// rejectIfStale waits for the catalog that the sender had.
+func (r *Router) rejectIfStale(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	if req.Position != 0 && !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
+		return cluster.Refusal(cluster.Hint{})
+	}
+	return nil
 }
 
 // localPartition returns the running voter of a request's partition, and otherwise the rejection.
 func (r *Router) localPartition(ctx context.Context, req *cluster.Request) (*store.Partition, *cluster.Reply) {
-	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
-		return nil, cluster.Refusal(cluster.Hint{})
+	if rejected := r.rejectIfStale(ctx, req); rejected != nil {
+		return nil, rejected
 	}
 	part, ok := r.find(req.Group).(*Partition)
 	if !ok {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -90,7 +91,7 @@ func (r *Router) RefreshStats(ctx context.Context, topics iter.Seq[*metadata.Top
 }
 
 func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic], maxAge time.Duration, required bool) error {
-	var items []*queryItem
+	var items []Item[None, statsReply]
 	asked := time.Now()
 	for t := range topics {
 		for _, mp := range t.Partitions {
@@ -104,34 +105,33 @@ func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic
 				last = nil
 			}
 			if last == nil || asked.Sub(last.asked) >= maxAge {
-				items = append(items, &queryItem{key: p.Key, optional: last != nil || !required})
+				items = append(items, Item[None, statsReply]{Key: p.Key, Optional: last != nil || !required})
 			}
 		}
 	}
-	err := r.query(ctx, queryStats, items)
+	err := statsQuery.Run(ctx, r, items)
 	for _, it := range items {
-		switch it.status {
+		switch it.Status {
 		case 0:
-			r.Partition(it.key).keepStats(it.result, asked)
+			r.Partition(it.Key).keepStats(it.Out, asked)
 		case ErrLost: // the last known statistics are void
-			r.Partition(it.key).stats.Store(nil)
+			r.Partition(it.Key).stats.Store(nil)
 			err = ErrLost
 		}
 	}
 	return err
 }
 
-// keepStats decodes the result of runStats. It keeps the answer to the latest question, which includes what all earlier askers wrote.
-func (p *Partition) keepStats(result []byte, asked time.Time) {
-	s, d := &remoteStats{asked: asked}, decoder{rest: result}
-	for d.fixed(&s.Stats.Stats); d.more(); {
-		var g groupLag
-		if d.fixed(&g); s.lags == nil {
+// keepStats keeps the answer to the latest question, which includes what all earlier askers wrote.
+func (p *Partition) keepStats(reply statsReply, asked time.Time) {
+	s := &remoteStats{Stats{Stats: reply.stats}, asked}
+	for _, g := range reply.lags {
+		if s.lags == nil {
 			s.lags = map[uint32]uint64{}
 		}
 		s.lags[g.Group] = g.Lag
 	}
-	for d.err == nil {
+	for {
 		if last := p.stats.Load(); last != nil && last.asked.After(asked) || p.stats.CompareAndSwap(last, s) {
 			return
 		}
@@ -146,18 +146,29 @@ type groupLag struct {
 	Lag   uint64
 }
 
-// runStats returns partition.Stats, followed by a groupLag for each consumer group.
-func runStats(ctx context.Context, j *queryJob) ([]byte, error) {
-	if !j.part.AwaitStats(ctx) || !j.part.Running() || !j.part.Serves() {
-		return nil, wire.ErrTransientNotAccepted
+type statsReply struct {
+	stats partition.Stats
+	lags  []groupLag
+}
+
+var statsQuery = Query[None, statsReply]{
+	Kind: QueryStats, Effect: command.Read, Request: Empty, replica: mayBeStarting,
+	Reply: func(c *Coder, s *statsReply) {
+		c.Fixed(&s.stats)
+		FixedList(c, &s.lags)
+	},
+}
+
+func runStats(ctx context.Context, j *Job, _ None) (s statsReply, _ error) {
+	if !j.Part.AwaitStats(ctx) || !j.Part.Running() || !j.Part.Serves() {
+		return s, wire.ErrTransientNotAccepted
 	}
-	stats := j.part.Stats()
-	b := appendFixed(nil, stats)
-	for _, g := range j.topic.Groups() {
-		b = appendFixed(b, groupLag{g.ID, j.part.GroupLag(stats, g.ID)})
+	s.stats = j.Part.Stats()
+	for _, g := range j.Topic.Groups() {
+		s.lags = append(s.lags, groupLag{g.ID, j.Part.GroupLag(s.stats, g.ID)})
 	}
-	if offloaded := j.part.OffloadedBytes(); offloaded > 0 {
-		b = appendFixed(b, groupLag{offloadedRow, offloaded})
+	if offloaded := j.Part.OffloadedBytes(); offloaded > 0 {
+		s.lags = append(s.lags, groupLag{offloadedRow, offloaded})
 	}
-	return b, nil
+	return s, nil
 }

@@ -2,82 +2,103 @@ package route
 
 import (
 	"context"
-	"encoding/binary"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
 )
 
+var (
+	statusQuery = Query[None, store.TierStatus]{
+		Kind: QueryTierStatus, Effect: command.Read, Primary: true, Request: Empty,
+		Reply: func(c *Coder, s *store.TierStatus) {
+			c.Fixed(&s.Start, &s.LocalStart, &s.UploadedEnd, &s.Next, &s.Objects, &s.RemoteBytes, &s.LocalBytes, &s.PendingBytes, &s.PendingAge)
+			c.TextBlock(&s.Error)
+		},
+	}
+	inventoryQuery = Query[None, store.TierInventory]{
+		Kind: QueryTierInventory, Effect: command.Read, Primary: true, Request: Empty,
+		Reply: func(c *Coder, v *store.TierInventory) {
+			c.Fixed(&v.Floor)
+			FixedList(c, &v.Objects)
+		},
+	}
+	positionQuery = Query[None, *tier.Position]{Kind: QueryTierPosition, Effect: command.Read, Primary: true, Request: Empty}
+	importQuery   = Query[[]byte, None]{
+		Kind: QueryTierImport, Effect: command.Idempotent, Primary: true, Request: (*Coder).Bytes, Reply: Empty,
+	}
+)
+
+func handleTierQueries(r *Router) {
+	statusQuery.Handle(r, func(_ context.Context, j *Job, _ None) (store.TierStatus, error) {
+		return requirePrimary(j.Part.TierStatus())
+	})
+	inventoryQuery.Handle(r, func(ctx context.Context, j *Job, _ None) (store.TierInventory, error) {
+		return j.Part.TierInventory(ctx)
+	})
+	positionQuery.Handle(r, func(_ context.Context, j *Job, _ None) (*tier.Position, error) {
+		at, leads := j.Part.TierPosition()
+		return requirePrimary(&at, leads)
+	})
+	importQuery.Handle(r, func(ctx context.Context, j *Job, run []byte) (None, error) { return None{}, j.Part.Import(ctx, run) })
+}
+
+func requirePrimary[T any](result T, leads bool) (T, error) {
+	if !leads {
+		return result, wire.ErrTransientNotAccepted
+	}
+	return result, nil
+}
+
 // TierStatus returns the status of each partition of some topics, in order. That of a partition without a reachable primary is nil.
 func (r *Router) TierStatus(ctx context.Context, topics ...*metadata.Topic) []*store.TierStatus {
-	var items []*queryItem
+	var keys []store.Key
 	for _, t := range topics {
-		items = append(items, itemsOf(store.KeysOf(t), false)...)
+		keys = append(keys, store.KeysOf(t)...)
 	}
-	return r.tierStatuses(ctx, items)
+	return r.tierStatuses(ctx, keys...)
 }
 
 // PartitionTierStatus is TierStatus for one partition.
 func (r *Router) PartitionTierStatus(ctx context.Context, k store.Key) *store.TierStatus {
-	return r.tierStatuses(ctx, []*queryItem{{key: k}})[0]
+	return r.tierStatuses(ctx, k)[0]
 }
 
-func (r *Router) tierStatuses(ctx context.Context, items []*queryItem) []*store.TierStatus {
-	r.queryStatus(ctx, queryTierStatus, items)
-	all := make([]*store.TierStatus, len(items))
-	for i, it := range items {
-		status, d := new(store.TierStatus), decoder{rest: it.result}
-		for _, field := range tierStatusFields(status) {
-			d.fixed(field)
-		}
-		if status.Error = string(d.block()); it.status == 0 && d.err == nil {
-			all[i] = status
+func (r *Router) tierStatuses(ctx context.Context, keys ...store.Key) []*store.TierStatus {
+	items, all := statusQuery.Items(keys, None{}), make([]*store.TierStatus, len(keys))
+	statusQuery.Report(ctx, r, items)
+	for i := range items {
+		if items[i].Status == 0 {
+			all[i] = &items[i].Out
 		}
 	}
 	return all
 }
 
-// tierStatusFields lists the numbers of a status in the order of their encoding. The error follows them as a block.
-func tierStatusFields(s *store.TierStatus) []any {
-	return []any{&s.Start, &s.LocalStart, &s.UploadedEnd, &s.Next, &s.Objects, &s.RemoteBytes, &s.LocalBytes, &s.PendingBytes, &s.PendingAge}
-}
-
-func runTierStatus(j *queryJob) (result []byte, _ error) {
-	status, leads := j.part.TierStatus()
-	if !leads {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	for _, field := range tierStatusFields(&status) {
-		result = appendFixed(result, field)
-	}
-	return appendBlock(result, []byte(status.Error)), nil
-}
-
 // TierInventory is [store.Partition.TierInventory] on the primary. It waits for one until ctx ends.
-func (r *Router) TierInventory(ctx context.Context, t *metadata.Topic, mp metadata.Partition) (inventory store.TierInventory, _ error) {
-	it := &queryItem{key: store.KeyOf(t, mp)}
-	if _ = r.query(ctx, queryTierInventory, []*queryItem{it}); it.status != 0 { // which includes a deleted partition
-		return inventory, it.status
-	}
-	d := decoder{rest: it.result}
-	d.fixed(&inventory.Floor)
-	inventory.Objects = make([]tier.Object, len(d.rest)/binary.Size(tier.Object{}))
-	d.fixed(inventory.Objects)
-	return inventory, d.status()
+func (r *Router) TierInventory(ctx context.Context, t *metadata.Topic, mp metadata.Partition) (store.TierInventory, error) {
+	return inventoryQuery.One(ctx, r, store.KeyOf(t, mp), None{})
 }
 
-// runTierInventory returns a tier.Floor, followed by each tier.Object.
-func runTierInventory(ctx context.Context, j *queryJob) ([]byte, error) {
-	inventory, err := j.part.TierInventory(ctx)
-	if err != nil {
-		return nil, err
+// TierPositions returns [store.Partition.TierPosition] of those partitions that have a reachable primary.
+func (r *Router) TierPositions(ctx context.Context, keys []store.Key) tier.Positions {
+	items, positions := positionQuery.Items(keys, None{}), tier.Positions{}
+	positionQuery.Report(ctx, r, items)
+	for _, it := range items {
+		if it.Out != nil {
+			positions[it.Key.GroupID()] = it.Out
+		}
 	}
-	return appendFixed(appendFixed(nil, inventory.Floor), inventory.Objects), nil
+	return positions
 }
 
-// FlushQuorum implements store.Remote.
-func (s remoteStore) FlushQuorum(ctx context.Context, part *store.Partition) error {
-	return s.r.flushAsPrimary(ctx, part)
+// ImportObjects is [store.Partition.Import] on the primary. It retries until ctx ends.
+func (r *Router) ImportObjects(ctx context.Context, t *metadata.Topic, mp metadata.Partition, run []byte) error {
+	if !r.cfg.Store.Catalog().Supports(metadata.ImportedObjects) {
+		return wire.ErrFeatureUnavailable
+	}
+	_, err := importQuery.One(ctx, r, store.KeyOf(t, mp), run)
+	return err
 }

@@ -110,7 +110,7 @@ var moveMutations = []struct {
 		"		if local, err := r.forwardPoll(ctx, q, out); !local {\n",
 		"		if local, err := r.forwardPoll(ctx, q, out); true && !local {\n			return false, nil\n		} else if !local {\n"}},
 	{"TestUnreachablePartitionIsNotEmpty", mutation{"omit a partition that does not answer a query", "node/route/query.go",
-		"if it.status != 0 && it.status != wire.ErrResourceNotFound", "if false && it.status != 0 && it.status != wire.ErrResourceNotFound"}},
+		"if it.Status != 0 && it.Status != wire.ErrResourceNotFound", "if false && it.Status != 0 && it.Status != wire.ErrResourceNotFound"}},
 	{"TestFailedSoleReplicaNeverReadsAsEmpty", mutation{"acknowledge a purge without waiting for it", "node/route/retention.go",
 		"if t.Purged == index {", "if false && t.Purged == index {"}},
 	{"TestEmptiedReplicasNeverReadAsEmpty", mutation{"serve from an emptied replica", "node/store/voter.go",
