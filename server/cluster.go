@@ -157,7 +157,7 @@ func (s *Server) awaitGoodbye(ctx context.Context) {
 	defer cancel()
 	select {
 	case <-s.host.ProbeShards():
-		s.router.Broadcast(ctx, cluster.Request{Code: cluster.CodeClock}, func(uint64, []byte) {})()
+		s.router.PingPeers(ctx)
 	case <-ctx.Done():
 	}
 }

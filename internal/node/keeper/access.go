@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
@@ -164,7 +165,7 @@ func (k *Keeper) findPeerWithAccess(ctx context.Context) (found uint64) {
 	results := make(chan uint64)
 	for _, node := range peers {
 		go func() {
-			if _, err := route.CallNodeJSON[none](ctx, k.cfg.Router, node, cluster.CodeProbeStore, none{}); err != nil {
+			if _, err := probeCall.Call(ctx, k.cfg.Router, node, route.None{}); err != nil {
 				node = 0
 			}
 			results <- node
@@ -179,11 +180,13 @@ func (k *Keeper) findPeerWithAccess(ctx context.Context) (found uint64) {
 	return found
 }
 
-func (k *Keeper) serveProbe(ctx context.Context, _ none) (none, error) {
+var probeCall = route.NodeCall[route.None, route.None]{Code: cluster.CodeProbeStore, Effect: command.Read}
+
+func (k *Keeper) serveProbe(ctx context.Context, _ route.None) (route.None, error) {
 	if k.bucket == nil || k.probe(ctx) != nil {
-		return none{}, wire.ErrObjectStore
+		return route.None{}, wire.ErrObjectStore
 	}
-	return none{}, nil
+	return route.None{}, nil
 }
 
 // probe makes the requests of an upload. The name is fixed, so that failures leave no growing number of objects.

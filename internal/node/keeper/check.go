@@ -35,15 +35,18 @@ func (k *Keeper) Prepare(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	_, err := callLeader[none](ctx, k, cluster.CodePrepareStore, none{})
+	_, err := callLeader(ctx, k, &prepareCall, route.None{})
 	return err
 }
 
-func (k *Keeper) servePrepare(ctx context.Context, _ none) (none, error) {
+// prepareCall counts as a read: it is an idempotent step of a larger request, whose outcome the caller determines itself.
+var prepareCall = route.MetadataCall[route.None, route.None]{Code: cluster.CodePrepareStore, Effect: command.Read}
+
+func (k *Keeper) servePrepare(ctx context.Context, _ route.None) (route.None, error) {
 	if k.cfg.Store.Catalog().UsesObjectStore() {
-		return none{}, nil
+		return route.None{}, nil
 	}
-	return none{}, k.establish(ctx)
+	return route.None{}, k.establish(ctx)
 }
 
 // establish checks that all nodes share the store. If it has no marker, because it is new or has lost it, the cluster adopts a new one.
@@ -102,7 +105,7 @@ func (k *Keeper) checkNodes(ctx context.Context, id tier.Identity, isNew bool) e
 			continue
 		}
 		wg.Go(func() {
-			if problem, err := route.CallNodeJSON[string](ctx, k.cfg.Router, node, cluster.CodeCheckStore, id); err != nil {
+			if problem, err := checkCall.Call(ctx, k.cfg.Router, node, id); err != nil {
 				failures[i] = k.onNode(node, errors.New("no response; every node must be running to check the object store"))
 			} else if problem != "" {
 				failures[i] = k.onNode(node, errors.New(problem))
@@ -119,6 +122,8 @@ func (k *Keeper) onNode(node uint64, err error) error {
 	}
 	return fmt.Errorf("node %q: %w", k.cfg.Peers.Name(node), err)
 }
+
+var checkCall = route.NodeCall[tier.Identity, string]{Code: cluster.CodeCheckStore, Effect: command.Read}
 
 func (k *Keeper) serveCheck(ctx context.Context, id tier.Identity) (problem string, _ error) {
 	if err := CheckNode(ctx, k.bucket, id); err != nil {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
@@ -23,8 +24,10 @@ func claimName(token uint64) string { return fmt.Sprintf(claimsPrefix+"%016x", t
 // Claim deletes the claims of other clusters, and returns their number. It also replaces a marker that has been lost. Without
 // allowEmpty it refuses an empty location: with a marker there, all objects of an unmounted volume would be reported as lost.
 func (k *Keeper) Claim(ctx context.Context, allowEmpty bool) (removed int, err error) {
-	return callLeader[int](ctx, k, cluster.CodeClaimStore, allowEmpty)
+	return callLeader(ctx, k, &claimCall, allowEmpty)
 }
+
+var claimCall = route.MetadataCall[bool, int]{Code: cluster.CodeClaimStore}
 
 func (k *Keeper) serveClaim(ctx context.Context, allowEmpty bool) (int, error) {
 	if !allowEmpty && k.bucket != nil && k.cfg.Store.Catalog().UsesObjectStore() {

@@ -104,7 +104,7 @@ func (k *Keeper) confirmNoSegment(ctx context.Context, p partition, name tier.Na
 	q := findSegmentRequest{p.topic.Ref(p.Partition), name}
 	for _, holder := range p.Holders() {
 		node := cluster.NodeID(holder)
-		switch file, err := route.CallNodeJSON[string](ctx, k.cfg.Router, node, cluster.CodeFindSegment, q); {
+		switch file, err := findSegmentCall.Call(ctx, k.cfg.Router, node, q); {
 		case err != nil:
 			return refuseGiveUp("node %q does not answer, and may still have the segment: check its disk, then use --force", k.cfg.Peers.Name(node))
 		case file != "":
@@ -113,6 +113,8 @@ func (k *Keeper) confirmNoSegment(ctx context.Context, p partition, name tier.Na
 	}
 	return nil
 }
+
+var findSegmentCall = route.NodeCall[findSegmentRequest, string]{Code: cluster.CodeFindSegment, Effect: command.Read}
 
 func (k *Keeper) serveFindSegment(_ context.Context, q findSegmentRequest) (string, error) {
 	return k.cfg.Store.FindSegment(q.Partition, q.Object)
@@ -146,7 +148,7 @@ func (k *Keeper) storePlaceholder(ctx context.Context, v inventory, at int) (_ t
 func (k *Keeper) commitGiveUp(ctx context.Context, q giveUpRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*store.CommitWait)
 	defer cancel()
-	_, err := route.CallLeaderJSON[none](ctx, k.cfg.Router, k.cfg.Router.Partition(q.Partition), cluster.CodeCommitGiveUp, q)
+	_, err := giveUpCall.Call(ctx, k.cfg.Router.Partition(q.Partition), q)
 	switch {
 	case errors.Is(err, wire.ErrInvalidOffset):
 		return errNotListed
@@ -157,10 +159,8 @@ func (k *Keeper) commitGiveUp(ctx context.Context, q giveUpRequest) error {
 	return nil
 }
 
-func (k *Keeper) serveGiveUp(ctx context.Context, q giveUpRequest) (none, error) {
-	part := k.cfg.Store.Local(q.Partition)
-	if part == nil || !part.Running() {
-		return none{}, wire.ErrTransientNotAccepted
-	}
-	return none{}, part.GiveUpObject(ctx, q.Lost, q.Placeholder)
+var giveUpCall = route.PrimaryCall[giveUpRequest, route.None]{Code: cluster.CodeCommitGiveUp, Effect: command.Idempotent}
+
+func (k *Keeper) serveGiveUp(ctx context.Context, part *store.Partition, q giveUpRequest) (route.None, error) {
+	return route.None{}, part.GiveUpObject(ctx, q.Lost, q.Placeholder)
 }

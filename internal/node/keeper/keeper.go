@@ -83,15 +83,15 @@ func New(cfg Config) *Keeper {
 	k := &Keeper{
 		cfg: cfg, bucket: cfg.Store.Bucket(), checking: semaphore.NewWeighted(1), verifying: semaphore.NewWeighted(maxVerifications),
 	}
-	cfg.Router.HandleNodeCall(cluster.CodeCheckStore, route.JSONProcedure(k.serveCheck))
-	cfg.Router.HandleCall(cluster.CodePrepareStore, route.JSONProcedure(k.servePrepare))
-	cfg.Router.HandleCall(cluster.CodeClaimStore, route.JSONProcedure(k.serveClaim))
-	cfg.Router.HandleCall(cluster.CodeStoreStatus, route.JSONProcedure(k.serveStatus))
-	cfg.Router.HandleNodeCall(cluster.CodeProbeStore, route.JSONProcedure(k.serveProbe))
-	cfg.Router.HandleCall(cluster.CodeReportObjects, route.JSONProcedure(k.serveReport))
-	cfg.Router.HandleCall(cluster.CodeReplaceObjects, route.JSONProcedure(k.serveReplace))
-	cfg.Router.HandleNodeCall(cluster.CodeFindSegment, route.JSONProcedure(k.serveFindSegment))
-	cfg.Router.HandleCall(cluster.CodeCommitGiveUp, route.JSONProcedure(k.serveGiveUp))
+	checkCall.Handle(cfg.Router, k.serveCheck)
+	prepareCall.Handle(cfg.Router, k.servePrepare)
+	claimCall.Handle(cfg.Router, k.serveClaim)
+	statusCall.Handle(cfg.Router, k.serveStatus)
+	probeCall.Handle(cfg.Router, k.serveProbe)
+	reportCall.Handle(cfg.Router, k.serveReport)
+	replaceCall.Handle(cfg.Router, k.serveReplace)
+	findSegmentCall.Handle(cfg.Router, k.serveFindSegment)
+	giveUpCall.Handle(cfg.Router, k.serveGiveUp)
 	k.relay = newRelay(k)
 	return k
 }
@@ -174,13 +174,10 @@ func (k *Keeper) repeat(
 	}
 }
 
-// callLeader runs a procedure without arguments on the metadata leader.
-func callLeader[Out any](ctx context.Context, k *Keeper, code wire.Code, request any) (out Out, err error) {
+// callLeader refuses a call that the metadata leader might not know.
+func callLeader[In, Out any](ctx context.Context, k *Keeper, c *route.MetadataCall[In, Out], request In) (out Out, err error) {
 	if !k.cfg.Store.Catalog().Supports(metadata.TieredStorage) {
 		return out, command.Refusef(wire.ErrFeatureUnavailable, "tiered storage %s", metadata.NeedsUpgrade)
 	}
-	return route.CallLeaderJSON[Out](ctx, k.cfg.Router, k.cfg.Store.Metadata(), code, request)
+	return c.Call(ctx, k.cfg.Router, request)
 }
-
-// none is an empty request or reply.
-type none struct{}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
@@ -34,6 +34,8 @@ const (
 	maxRelayedPuts = 16
 	// relayStall ends a relayed upload that makes no progress. The uploader has usually given up by then.
 	relayStall = 5 * time.Minute
+	// maxRelayTime limits one that does.
+	maxRelayTime = time.Hour
 )
 
 var (
@@ -51,6 +53,14 @@ type relayRequest struct {
 	Sum          [md5.Size]byte
 }
 
+type relayCall = route.NodeCall[relayRequest, []byte]
+
+var (
+	relayGetCall  = &relayCall{Code: cluster.CodeRelayGet, Effect: command.Read, Reply: (*route.Coder).Bytes}
+	relayPutCall  = &relayCall{Code: cluster.CodeRelayPut, Reply: (*route.Coder).Bytes, Limit: maxRelayTime}
+	relayBodyCall = &relayCall{Code: cluster.CodeRelayBody, Effect: command.Read, Reply: (*route.Coder).Bytes}
+)
+
 // relay is both ends of the requests that a node without access to the store makes through another.
 type relay struct {
 	k          *Keeper
@@ -60,16 +70,15 @@ type relay struct {
 
 func newRelay(k *Keeper) *relay {
 	r := &relay{k: k, gets: semaphore.NewWeighted(maxRelayedGets), puts: semaphore.NewWeighted(maxRelayedPuts)}
-	r.handle(cluster.CodeRelayGet, r.serveGet)
-	r.handle(cluster.CodeRelayPut, r.servePut)
-	r.handle(cluster.CodeRelayBody, r.serveBody)
+	r.handle(relayGetCall, r.serveGet)
+	r.handle(relayPutCall, r.servePut)
+	r.handle(relayBodyCall, r.serveBody)
 	return r
 }
 
-func (r *relay) handle(code wire.Code, serve func(context.Context, relayRequest) ([]byte, error)) {
-	r.k.cfg.Router.HandleNodeCall(code, func(ctx context.Context, body []byte) ([]byte, error) {
-		var q relayRequest
-		if json.Unmarshal(body, &q) != nil || q.Pos < 0 || q.Size <= 0 || code != cluster.CodeRelayPut && q.Size > downloadChunk {
+func (r *relay) handle(c *relayCall, serve func(context.Context, relayRequest) ([]byte, error)) {
+	c.Handle(r.k.cfg.Router, func(ctx context.Context, q relayRequest) ([]byte, error) {
+		if q.Pos < 0 || q.Size <= 0 || c != relayPutCall && q.Size > downloadChunk {
 			return nil, wire.ErrInvalidCommand
 		}
 		if r.k.bucket == nil {
@@ -83,11 +92,10 @@ func (r *relay) handle(code wire.Code, serve func(context.Context, relayRequest)
 	})
 }
 
-func (r *relay) call(ctx context.Context, node uint64, code wire.Code, q relayRequest, limit time.Duration) ([]byte, error) {
+func (r *relay) call(ctx context.Context, node uint64, c *relayCall, q relayRequest, limit time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	body, _ := json.Marshal(q) // it has only numbers
-	reply, err := r.k.cfg.Router.CallNode(ctx, node, code, body)
+	reply, err := c.Call(ctx, r.k.cfg.Router, node, q)
 	switch last := len(reply) - 1; {
 	case err != nil && ctx.Err() != nil:
 		err = ctx.Err()
@@ -127,7 +135,7 @@ func (r *relay) servePut(ctx context.Context, q relayRequest) ([]byte, error) {
 	defer r.puts.Release(1)
 	content := &chunkReader{end: q.Size, size: uploadChunk, fetch: func(pos, size int64) ([]byte, error) {
 		stalled.Reset(relayStall)
-		return r.call(ctx, q.Node, cluster.CodeRelayBody, relayRequest{Upload: q.Upload, Pos: pos, Size: size}, relayStall)
+		return r.call(ctx, q.Node, relayBodyCall, relayRequest{Upload: q.Upload, Pos: pos, Size: size}, relayStall)
 	}}
 	return nil, r.k.bucket.Direct().Put(ctx, q.Name, content, q.Size, q.Sum)
 }
@@ -157,13 +165,13 @@ func (c relayClient) Put(ctx context.Context, name tier.Name, content io.ReaderA
 	q := relayRequest{Name: name, Size: size, Node: c.k.cfg.Peers.Self(), Upload: randomID(), Sum: sum}
 	c.uploads.Store(q.Upload, content)
 	defer c.uploads.Delete(q.Upload)
-	_, err := c.call(ctx, c.node, cluster.CodeRelayPut, q, route.MaxRelayTime)
+	_, err := c.call(ctx, c.node, relayPutCall, q, maxRelayTime)
 	return err
 }
 
 func (c relayClient) Open(ctx context.Context, name tier.Name, offset, length int64) (io.ReadCloser, error) {
 	content := &chunkReader{end: offset + length, size: downloadChunk, fetch: func(pos, size int64) ([]byte, error) {
-		return c.call(ctx, c.node, cluster.CodeRelayGet, relayRequest{Name: name, Pos: pos, Size: size}, requestTimeout)
+		return c.call(ctx, c.node, relayGetCall, relayRequest{Name: name, Pos: pos, Size: size}, requestTimeout)
 	}}
 	if _, err := content.ReadAt(make([]byte, 1), offset); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
@@ -52,22 +53,24 @@ func (k *Keeper) report(ctx context.Context, r objectReport) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
-	if _, err := callLeader[none](ctx, k, cluster.CodeReportObjects, r); err != nil {
+	if _, err := callLeader(ctx, k, &reportCall, r); err != nil {
 		for _, name := range r.Lost {
 			k.bucket.Losses().Add(name)
 		}
 	}
 }
 
-func (k *Keeper) serveReport(_ context.Context, r objectReport) (none, error) {
+var reportCall = route.MetadataCall[objectReport, route.None]{Code: cluster.CodeReportObjects, Effect: command.Idempotent}
+
+func (k *Keeper) serveReport(_ context.Context, r objectReport) (route.None, error) {
 	d := k.duties.Load()
 	if d == nil {
-		return none{}, wire.ErrTransientNotAccepted
+		return route.None{}, wire.ErrTransientNotAccepted
 	}
 	for i, name := range slices.Concat(r.Lost, r.Intact) {
 		d.collector.lost.set(name, i < len(r.Lost))
 	}
-	return none{}, nil
+	return route.None{}, nil
 }
 
 // repairLosses has lost objects uploaded again from local segments, until ctx ends. It also drops reports of objects that were deleted on
@@ -117,7 +120,7 @@ func (k *Keeper) repairPartition(ctx context.Context, c *collector, p partition)
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	_, _ = route.CallLeaderJSON[none](ctx, k.cfg.Router, k.cfg.Router.Partition(q.Partition), cluster.CodeReplaceObjects, q)
+	_, _ = replaceCall.Call(ctx, k.cfg.Router.Partition(q.Partition), q)
 }
 
 func (k *Keeper) localStart(ctx context.Context, p partition) (uint64, error) {
@@ -128,10 +131,8 @@ func (k *Keeper) localStart(ctx context.Context, p partition) (uint64, error) {
 	return status.LocalStart, nil
 }
 
-func (k *Keeper) serveReplace(_ context.Context, q replaceRequest) (none, error) {
-	part := k.cfg.Store.Local(q.Partition)
-	if part == nil || !part.Running() {
-		return none{}, wire.ErrTransientNotAccepted
-	}
-	return none{}, part.ReplaceObjects(q.Bases)
+var replaceCall = route.PrimaryCall[replaceRequest, route.None]{Code: cluster.CodeReplaceObjects, Effect: command.Idempotent}
+
+func (k *Keeper) serveReplace(_ context.Context, part *store.Partition, q replaceRequest) (route.None, error) {
+	return route.None{}, part.ReplaceObjects(q.Bases)
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 )
 
 // Status is the state of the object store as the metadata leader sees it.
@@ -22,10 +24,12 @@ type Status struct {
 
 // Status asks the metadata leader. It makes no request to the store.
 func (k *Keeper) Status(ctx context.Context) (Status, error) {
-	return callLeader[Status](ctx, k, cluster.CodeStoreStatus, none{})
+	return callLeader(ctx, k, &statusCall, route.None{})
 }
 
-func (k *Keeper) serveStatus(context.Context, none) (Status, error) {
+var statusCall = route.MetadataCall[route.None, Status]{Code: cluster.CodeStoreStatus, Effect: command.Read}
+
+func (k *Keeper) serveStatus(context.Context, route.None) (Status, error) {
 	status := k.LocalStatus()
 	if !k.cfg.Store.Catalog().UsesObjectStore() {
 		status.Error = cmp.Or(k.refusal.String(), status.Error)

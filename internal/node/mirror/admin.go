@@ -199,7 +199,7 @@ func (s *Service) checkSource(ctx context.Context, m *metadata.Mirror) (string, 
 	var calls sync.WaitGroup
 	for i, node := range nodes {
 		calls.Go(func() {
-			ids[i], errs[i] = route.CallNodeJSON[string](ctx, s.Router, node, cluster.CodeCheckSource, check)
+			ids[i], errs[i] = checkSourceCall.Call(ctx, s.Router, node, check)
 		})
 	}
 	calls.Wait()
@@ -217,6 +217,8 @@ func (s *Service) checkSource(ctx context.Context, m *metadata.Mirror) (string, 
 	}
 	return ids[0], nil
 }
+
+var checkSourceCall = route.NodeCall[sourceCheck, string]{Code: cluster.CodeCheckSource, Effect: command.Read}
 
 func (s *Service) serveCheck(ctx context.Context, check sourceCheck) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -56,7 +57,7 @@ func (s *Service) HandOver(ctx context.Context, group string, reads coordinator.
 			continue
 		}
 		req.Mirror = m.ID
-		free, err := route.CallLeaderJSON[bool](ctx, s.Router, s.Store.Metadata(), cluster.CodeHandOverGroup, req)
+		free, err := handoverCall.Call(ctx, s.Router, req)
 		if !free && (err == nil || !req.Lenient) {
 			return coordinator.ErrHandover
 		}
@@ -95,6 +96,8 @@ type handoverRequest struct {
 	// Lenient admits the group unless it is known to be in use at the source. An outage there must not stop what already runs here.
 	Lenient bool `json:",omitempty"`
 }
+
+var handoverCall = route.MetadataCall[handoverRequest, bool]{Code: cluster.CodeHandOverGroup, Effect: command.Idempotent}
 
 func (s *Service) serveHandover(ctx context.Context, req handoverRequest) (bool, error) {
 	sup := s.supervisor(req.Mirror)

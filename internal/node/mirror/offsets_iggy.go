@@ -150,7 +150,7 @@ func (l *link) sendConsumerOffsets(ctx context.Context, node uint64, partitions 
 		if count += len(p.Offsets); count < consumerOffsetsPerCall && i < len(partitions)-1 {
 			continue
 		}
-		reply, err := route.CallNodeJSON[consumerOffsetsReply](ctx, l.Router, node, cluster.CodeMirrorOffsets, partitions[first:i+1])
+		reply, err := consumerOffsetsCall.Call(ctx, l.Router, node, partitions[first:i+1])
 		first, count, failure = i+1, 0, cmp.Or(failure, err)
 		for topic, offsets := range reply.Behind {
 			for _, o := range offsets {
@@ -160,6 +160,8 @@ func (l *link) sendConsumerOffsets(ctx context.Context, node uint64, partitions 
 	}
 	return behind, failure
 }
+
+var consumerOffsetsCall = route.NodeCall[[]partitionOffsets, consumerOffsetsReply]{Code: cluster.CodeMirrorOffsets}
 
 func (s *Service) serveConsumerOffsets(ctx context.Context, partitions []partitionOffsets) (consumerOffsetsReply, error) {
 	var mu sync.Mutex

@@ -5,9 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
-	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 )
 
@@ -67,7 +65,7 @@ func (l *link) collectReports(ctx context.Context) (partitions map[source.Partit
 	for i, node := range nodes {
 		// After an error the node's partitions are missing, which means unknown.
 		calls.Go(func() {
-			reports[i], _ = route.CallNodeJSON[nodeReport](ctx, l.Router, node, cluster.CodeMirrorProgress, l.id)
+			reports[i], _ = progressCall.Call(ctx, l.Router, node, l.id)
 		})
 	}
 	calls.Wait()

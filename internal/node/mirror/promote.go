@@ -54,8 +54,10 @@ func (s *Service) Failover(ctx context.Context, name string, topics []string) (*
 func (s *Service) callPromote(ctx context.Context, p promotion) (*wire.MirrorStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, promoteTimeout)
 	defer cancel()
-	return route.CallLeaderJSON[*wire.MirrorStatus](ctx, s.Router, s.Store.Metadata(), cluster.CodeMirrorPromote, p)
+	return promoteCall.Call(ctx, s.Router, p)
 }
+
+var promoteCall = route.MetadataCall[promotion, *wire.MirrorStatus]{Code: cluster.CodeMirrorPromote, Effect: command.Idempotent}
 
 func (s *Service) servePromote(ctx context.Context, p promotion) (*wire.MirrorStatus, error) {
 	sup, err := s.supervisorOf(p.Mirror)

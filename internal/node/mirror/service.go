@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -56,13 +57,13 @@ func New(cfg Config) *Service {
 	s := &Service{Config: &cfg, budget: budget{accounts: cfg.Memory}, wake: make(chan struct{}, 1), topics: map[uint64]*metadata.Topic{}}
 	s.mirrors.Store(new(map[uint64]*runningMirror))
 	s.enders.SetLimit(maxEnding)
-	cfg.Router.HandleNodeCall(cluster.CodeCheckSource, route.JSONProcedure(s.serveCheck))
-	cfg.Router.HandleNodeCall(cluster.CodeMirrorProgress, route.JSONProcedure(s.serveProgress))
-	cfg.Router.HandleCall(cluster.CodeMirrorStatus, route.JSONProcedure(s.serveStatus))
-	cfg.Router.HandleCall(cluster.CodeMirrorPromote, route.JSONProcedure(s.servePromote))
-	cfg.Router.HandleCall(cluster.CodeMirrorVerify, route.JSONProcedure(s.serveVerify))
-	cfg.Router.HandleCall(cluster.CodeHandOverGroup, route.JSONProcedure(s.serveHandover))
-	cfg.Router.HandleNodeCall(cluster.CodeMirrorOffsets, route.JSONProcedure(s.serveConsumerOffsets))
+	checkSourceCall.Handle(cfg.Router, s.serveCheck)
+	progressCall.Handle(cfg.Router, s.serveProgress)
+	statusCall.Handle(cfg.Router, s.serveStatus)
+	promoteCall.Handle(cfg.Router, s.servePromote)
+	verifyCall.Handle(cfg.Router, s.serveVerify)
+	handoverCall.Handle(cfg.Router, s.serveHandover)
+	consumerOffsetsCall.Handle(cfg.Router, s.serveConsumerOffsets)
 	return s
 }
 
@@ -195,6 +196,8 @@ func (s *Service) supervisor(id uint64) *supervisor {
 	}
 	return nil
 }
+
+var progressCall = route.NodeCall[uint64, nodeReport]{Code: cluster.CodeMirrorProgress, Effect: command.Read}
 
 func (s *Service) serveProgress(_ context.Context, id uint64) (nodeReport, error) {
 	if m := s.running(id); m != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -26,8 +27,10 @@ const (
 func (s *Service) Status(ctx context.Context, name string) (*wire.MirrorStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	return route.CallLeaderJSON[*wire.MirrorStatus](ctx, s.Router, s.Store.Metadata(), cluster.CodeMirrorStatus, name)
+	return statusCall.Call(ctx, s.Router, name)
 }
+
+var statusCall = route.MetadataCall[string, *wire.MirrorStatus]{Code: cluster.CodeMirrorStatus, Effect: command.Read}
 
 func (s *Service) serveStatus(ctx context.Context, name string) (*wire.MirrorStatus, error) {
 	sup, err := s.supervisorOf(name)

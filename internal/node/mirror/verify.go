@@ -67,10 +67,12 @@ func (s *Service) Verify(ctx context.Context, name, topic string, partition uint
 		return nil, err
 	}
 	part := s.Router.Partition(store.KeyOf(t, mp))
-	return route.CallLeaderJSON[*wire.MirrorVerification](ctx, s.Router, part, cluster.CodeMirrorVerify, step)
+	return verifyCall.Call(ctx, part, step)
 }
 
-func (s *Service) serveVerify(ctx context.Context, step verifyStep) (*wire.MirrorVerification, error) {
+var verifyCall = route.PrimaryCall[verifyStep, *wire.MirrorVerification]{Code: cluster.CodeMirrorVerify, Effect: command.Read}
+
+func (s *Service) serveVerify(ctx context.Context, _ *store.Partition, step verifyStep) (*wire.MirrorVerification, error) {
 	cat := s.Store.Catalog()
 	m, t, mp, err := step.resolve(cat)
 	if err != nil {
