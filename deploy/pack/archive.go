@@ -83,7 +83,8 @@ func (b *build) extras() ([]file, error) {
 		files = append(files, file{name: "completion." + shell, mode: 0o644, data: script.Bytes()})
 	}
 	for _, name := range []string{
-		"LICENSE", "README.md", "deploy/systemd/whippet.service", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json",
+		"LICENSE", "deploy/pack/release/README.md", "deploy/systemd/whippet.service",
+		"deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json",
 	} {
 		data, err := os.ReadFile(name)
 		if err != nil {

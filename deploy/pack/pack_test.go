@@ -8,14 +8,18 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/cli"
 )
 
 // TestArchives: the same programs give the same archives, and the list of checksums is true.
@@ -68,6 +72,29 @@ func listed(t *testing.T, archive []byte) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the archive has %v, not %v", got, want)
+	}
+	readme, err := fs.ReadFile(r, r.File[0].Name+"README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkReadme(t, string(readme), got)
+}
+
+// checkReadme checks that the README describes the files of the archive, and needs nothing else.
+func checkReadme(t *testing.T, readme string, files []string) {
+	t.Helper()
+	for _, name := range files {
+		if name != "README.md" && !strings.Contains(readme, "`"+name+"`") {
+			t.Errorf("the README does not describe %s", name)
+		}
+	}
+	if found := regexp.MustCompile(`\]\(|(?m:^(go|make) )`).FindString(readme); found != "" {
+		t.Errorf("the README has %q, but the archive has no pages and no source", found)
+	}
+	for _, m := range regexp.MustCompile(`\./whippet ([^#\n]+)`).FindAllStringSubmatch(readme, -1) {
+		if _, _, err := cli.Parse(strings.Fields(m[1])); err != nil {
+			t.Errorf("%s: %v", m[0], err)
+		}
 	}
 }
 
