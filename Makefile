@@ -163,6 +163,12 @@ vuln: ## govulncheck: known vulnerabilities in called code (needs the internet, 
 fmt: ## format the code
 	gofmt -w $$(git ls-files '*.go')
 
+# The packages run in turn, because several write to the same page.
+.PHONY: docs
+docs: ## regenerate docs/reference, and the differences from Kafka, from the code's tables
+	$(CHECK) WHIPPET_UPDATE=1 $(GO) test $(SYNCTEST) -vet=off -count=1 -p 1 -run '^TestManualIsCurrent$$' \
+		$(sort $(dir $(shell grep -rl --include='*_test.go' '^func TestManualIsCurrent' ./internal ./test)))
+
 .PHONY: fuzz
 fuzz: test-random ## test-random, and each decoder's fuzz target for FUZZ_TIME (10s)
 	./test/fuzz $(or $(FUZZ_TIME),10s)

@@ -7,7 +7,7 @@ import (
 )
 
 // Config is the configuration of a node. Start from [DefaultConfig] or [LoadConfig]. The fields are named after the keys in
-// docs/configuration.md. These are the common ones:
+// docs/reference/settings.md. These are the common ones:
 //
 //	cfg := server.DefaultConfig()
 //	cfg.Path = "/var/lib/whippet"                           // the data directory

@@ -1,122 +1,101 @@
 package config
 
 import (
-	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/pelletier/go-toml/v2"
+	"github.com/whippetmq/whippet/internal/testkit/testdoc"
 )
 
-const docs = "../../docs/configuration.md"
+const settingsPage = "reference/settings.md"
 
-// update has the test write the defaults and bounds of all keys into the document: WHIPPET_UPDATE=1.
-func update() bool { return os.Getenv("WHIPPET_UPDATE") == "1" }
-
-// keyRow is a line of the document about one key: name, default, what it takes, meaning.
-var keyRow = regexp.MustCompile("^\\| `([a-z0-9_.]+)` \\| (.*?) \\| (.*?) \\| (.*) \\|$")
-
-// documented is the line as it must be.
-func documented(t *testing.T, k key, defaults map[string]any, meaning string) string {
-	t.Helper()
-	var v any = defaults
-	for p := range strings.SplitSeq(k.path, ".") {
-		m, ok := v.(map[string]any)
-		if !ok {
-			t.Fatalf("%s is not in defaults.toml", k.path)
-		}
-		v = m[p]
+func TestManualIsCurrent(t *testing.T) {
+	for section, text := range renderSections(t) {
+		testdoc.Check(t, settingsPage, "internal/config/defaults.toml: "+section, text)
 	}
-	text := fmt.Sprint(v)
-	switch v := v.(type) {
-	case string:
-		text = fmt.Sprintf("%q", v)
-	case []any:
-		words := make([]string, len(v))
-		for i, w := range v {
-			words[i] = fmt.Sprintf("%q", w)
-		}
-		text = "[" + strings.Join(words, ", ") + "]"
-	}
-	takes := k.takes
-	if k.secret {
-		takes += " (secret)"
-	}
-	return fmt.Sprintf("| `%s` | `%s` | %s | %s |", k.path, text, takes, meaning)
+	testdoc.Check(t, settingsPage, "internal/config/keys.go and inert.go", renderIggyKeys())
 }
 
-// Every key is described, with the default and the bounds that it really has.
-func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile(docs)
+// renderSections returns a table for each section of defaults.toml, and fails unless each key and field is described there once.
+func renderSections(t *testing.T) map[string]string {
+	pending := map[string]key{}
+	for _, k := range table() {
+		pending[k.path] = k
+	}
+	for array, fields := range tables {
+		for _, field := range fields {
+			pending[array+"[]."+field] = key{path: field}
+		}
+	}
+	sections, section, prefix := map[string]string{}, "", ""
+	add := func(header, path, description string, cells ...string) {
+		if _, ok := pending[path]; !ok || description == "" {
+			t.Errorf("defaults.toml: %s must be a known key, appear once, and have its description in a comment above it", path)
+		}
+		delete(pending, path)
+		if sections[section] == "" {
+			sections[section] = header
+		}
+		sections[section] += testdoc.Row(append(cells, description)...)
+	}
+	for _, line := range testdoc.Lines(t, "defaults.toml", "#", "") {
+		name, value, _ := strings.Cut(line.Text, " = ")
+		switch path := prefix + name; {
+		case strings.HasPrefix(name, "## "):
+			section = strings.TrimPrefix(name, "## ")
+		case strings.HasPrefix(name, "["):
+			prefix = strings.Trim(name, "[]") + "."
+		case strings.HasPrefix(name, "#: "):
+			path = strings.TrimPrefix(name, "#: ")
+			add(testdoc.Header("Field", "Values", "Description"), path, line.Comment, testdoc.Code(pending[path].path), value)
+		case tables[path] == nil:
+			takes := testdoc.Escape(pending[path].takes)
+			if pending[path].secret {
+				takes += " (secret)"
+			}
+			add(testdoc.Header("Key and variable", "Default", "Values", "Description"), path, line.Comment,
+				testdoc.Code(path)+"<br>"+testdoc.Code(OwnName(envName(path))), testdoc.Code(value), takes)
+		}
+	}
+	for path := range pending {
+		t.Errorf("defaults.toml does not describe %s", path)
+	}
+	return sections
+}
+
+func renderIggyKeys() string {
+	text := testdoc.Header("Key", "Treatment")
+	for _, k := range table() {
+		for _, old := range k.old {
+			text += testdoc.Row(testdoc.Code(old), "Alias of "+testdoc.Code(k.path))
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(removed)) {
+		text += testdoc.Row(testdoc.Code(path), "Refused: "+removed[path])
+	}
+	var ignored []string
+	for _, path := range slices.Sorted(maps.Keys(inert)) {
+		if unsupported[path] != "" || slices.Contains(mustBeFalse, path) {
+			text += testdoc.Row(testdoc.Code(path), "Not implemented, so it must be "+testdoc.Code(inert[path][0]))
+		} else {
+			ignored = append(ignored, testdoc.Code(path))
+		}
+	}
+	return text + "\nThese keys have no effect:\n" + strings.Join(ignored, ",\n") + "."
+}
+
+// The variables that are not keys have no table with descriptions.
+func TestManualHasTheOtherVariables(t *testing.T) {
+	page, err := os.ReadFile("../../docs/" + settingsPage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var defaults map[string]any
-	if err := toml.Unmarshal(defaultsTOML, &defaults); err != nil {
-		t.Fatal(err)
-	}
-	known := map[string]key{}
-	for _, k := range table() {
-		known[k.path] = k
-	}
-	lines := strings.Split(string(b), "\n")
-	described := map[string]bool{}
-	for i, line := range lines {
-		m := keyRow.FindStringSubmatch(line)
-		if m == nil {
-			continue
-		}
-		k, ok := known[m[1]]
-		if !ok {
-			t.Errorf("line %d: there is no key %s", i+1, m[1])
-			continue
-		}
-		if described[k.path] {
-			t.Errorf("line %d: %s is described twice", i+1, k.path)
-		}
-		if strings.TrimSpace(m[4]) == "" {
-			t.Errorf("line %d: %s has no meaning", i+1, k.path)
-		}
-		described[k.path] = true
-		if want := documented(t, k, defaults, m[4]); update() {
-			lines[i] = want
-		} else if line != want {
-			t.Errorf("line %d is not up to date (WHIPPET_UPDATE=1 go test ./internal/config -run TestDocumentation):\n%s\nwant\n%s", i+1, line, want)
-		}
-	}
-	text := strings.Join(lines, "\n")
-	for _, k := range table() {
-		if !described[k.path] {
-			t.Errorf("%s is not described", k.path)
-		}
-		for _, o := range k.old {
-			if !strings.Contains(text, "| `"+o+"` | `"+k.path+"` |") {
-				t.Errorf("the older name %s of %s is not described", o, k.path)
-			}
-		}
-	}
-	for _, name := range slices.Concat(tables["cluster.nodes"], tables["http.jwt.trusted_issuers"], tables["kafka.listeners"]) {
-		if !strings.Contains(text, "| `"+name+"` |") {
-			t.Errorf("the field %s of a table is not described", name)
-		}
-	}
-	for _, name := range slices.Concat(slices.Collect(maps.Keys(inert)), notConfiguration) {
-		if !strings.Contains(text, "`"+name+"`") && !strings.Contains(text, "`"+OwnName(name)+"`") {
-			t.Errorf("%s is not mentioned", name)
-		}
-	}
-	for name := range removed {
-		if !strings.Contains(text, "`"+name+"`") {
-			t.Errorf("the removed key %s is not mentioned", name)
-		}
-	}
-	if update() && !t.Failed() {
-		if err := os.WriteFile(docs, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+	for _, name := range notConfiguration {
+		if !strings.Contains(string(page), testdoc.Code(name)) && !strings.Contains(string(page), testdoc.Code(OwnName(name))) {
+			t.Errorf("docs/%s does not mention %s", settingsPage, name)
 		}
 	}
 }

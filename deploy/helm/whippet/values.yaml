@@ -57,7 +57,7 @@ resources:
   limits:
     memory: 1Gi
 
-# Any key of docs/configuration.md, for example "message_bus.connections_max": 5000, or connections_max: 5000 within message_bus. Lists
+# Any key of docs/reference/settings.md, for example "message_bus.connections_max": 5000, or connections_max: 5000 within message_bus. Lists
 # are YAML lists. Entries of cluster.nodes are merged with those that the chart generates: "cluster.nodes.0.advertised_address": node0.example.com.
 # A setting replaces the chart's own, such as node.zone or http.web_ui.
 settings: {}

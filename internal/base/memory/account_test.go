@@ -3,40 +3,19 @@ package memory
 import (
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/whippetmq/whippet/internal/testkit/testdoc"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
-const docs = "../../../docs/configuration.md"
-
-// The document has the table, with the shares and bounds that there really are: WHIPPET_UPDATE=1 writes it there.
-func TestDocumentation(t *testing.T) {
-	const head = "| Account | Share | Maximum | Contents | When full |\n|---|---|---|---|---|\n"
-	want := head
+func TestManualIsCurrent(t *testing.T) {
+	text := testdoc.Header("Account", "Share", "Maximum", "Contents", "When full")
 	for _, r := range table {
-		want += fmt.Sprintf("| %s | %d %% | %d MiB%s | %s | %s |\n", r.name, r.percent, r.most>>20, r.parts, r.holds, r.full)
+		text += testdoc.Row(r.name, fmt.Sprint(r.percent, " %"), fmt.Sprintf("%d MiB%s", r.most>>20, r.parts), r.holds, r.full)
 	}
-	b, err := os.ReadFile(docs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, found := strings.Cut(string(b), head)
-	old, after, _ := strings.Cut(rest, "\n\n")
-	switch {
-	case !found:
-		t.Fatalf("%s has no table that begins with\n%s", docs, head)
-	case head+old+"\n" == want:
-	case os.Getenv("WHIPPET_UPDATE") == "1":
-		if err := os.WriteFile(docs, []byte(before+want+"\n"+after), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	default:
-		t.Errorf("the table is not up to date (WHIPPET_UPDATE=1 go test ./internal/base/memory -run TestDocumentation), want\n%s", want)
-	}
+	testdoc.Check(t, "reference/settings.md", "internal/base/memory/account.go", text)
 }
 
 // What does not lie in two accounts at once leaves room for what nobody counts.

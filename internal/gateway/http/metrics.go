@@ -94,17 +94,17 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("topics", "Number of topics in the cluster.", float64(st.TopicsCount))
 	out.gauge("partitions", "Number of partitions in the cluster.", float64(st.PartitionsCount))
 	out.gauge("segments", "Number of segments on this node.", float64(st.SegmentsCount))
-	out.gauge("messages", "Number of messages on this node.", float64(st.MessagesCount))
+	out.gauge("messages", "Number of records on this node.", float64(st.MessagesCount))
 	out.gauge("users", "Number of users in the cluster.", float64(b.UserCount()))
 	out.gauge("clients", "Number of client connections to this node.", float64(st.ClientsCount))
 
 	f := b.Metrics()
 	out.gauge("whippet_build_info", "Always 1; the label is the running version.", 1, "version", c.g.cfg.Release)
-	out.count("whippet_received_messages_total", "Messages received by this node and stored.", f.Received.Messages)
-	out.count("whippet_received_bytes_total", "Bytes of messages received by this node and stored.",
+	out.count("whippet_received_messages_total", "Records received by this node and stored.", f.Received.Messages)
+	out.count("whippet_received_bytes_total", "Bytes of records received by this node and stored.",
 		f.Received.Bytes)
-	out.count("whippet_delivered_messages_total", "Messages delivered to consumers by this node.", f.Delivered.Messages)
-	out.count("whippet_delivered_bytes_total", "Bytes of messages delivered to consumers by this node.",
+	out.count("whippet_delivered_messages_total", "Records delivered to consumers by this node.", f.Delivered.Messages)
+	out.count("whippet_delivered_bytes_total", "Bytes of records delivered to consumers by this node.",
 		f.Delivered.Bytes)
 	out.count("whippet_compression_input_bytes_total", "Bytes of plain batches that this node tried to compress for compression.type.",
 		f.Compression.InputBytes)
@@ -112,7 +112,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		f.Compression.OutputBytes)
 	for _, x := range f.Commands {
 		out.durations("whippet_request_duration_seconds",
-			"Request latency, excluding HTTP. Polls include the time spent waiting for messages.", x.Latency, "command", x.Name)
+			"Request latency, excluding HTTP. Polls include the time spent waiting for records.", x.Latency, "command", x.Name)
 	}
 	for _, x := range f.KafkaAPIs {
 		out.durations("whippet_kafka_request_duration_seconds",
@@ -125,8 +125,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		out.count("whippet_memory_full_total", "Operations that were delayed or rejected because a memory budget was exhausted.",
 			a.Full(), "account", a.Name())
 	}
-	out.gauge("whippet_held_requests", "Requests waiting for a primary or being forwarded to one.", float64(f.Held))
-	out.gauge("whippet_waiting_polls", "Long polls waiting for messages.", float64(f.Parked))
+	out.gauge("whippet_held_requests", "Requests waiting for a leader or being forwarded to one.", float64(f.Held))
+	out.gauge("whippet_waiting_polls", "Long polls waiting for records.", float64(f.Parked))
 	out.gauge("whippet_kafka_fetch_sessions", "Open fetch sessions of Kafka consumers.", float64(f.FetchSessions))
 	out.gauge("whippet_sessions", "Authenticated connections to this node.", float64(f.Sessions))
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
@@ -140,9 +140,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_journal_records_total", "Appends that were made durable through the journal.", f.Journal.Records)
 	out.count("whippet_journal_written_bytes_total", "Bytes written to the journal.", f.Journal.Bytes)
 	out.count("whippet_journal_checkpoints_total", "Flushes of all journaled segments to free journal space.", f.Journal.Checkpoints)
-	out.count("whippet_journal_overflows_total", "Flush rounds that bypassed the journal for lack of space.", f.Journal.Overflows)
-	out.count("whippet_message_reads_total", "Message reads, by source: memory or disk.", f.Cached, "from", "cache")
-	out.count("whippet_message_reads_total", "Message reads, by source: memory or disk.", f.FromDisk, "from", "disk")
+	out.count("whippet_journal_overflows_total", "Flush rounds that bypassed the full journal. Steady growth means a saturated disk.",
+		f.Journal.Overflows)
+	out.count("whippet_message_reads_total", "Record reads, by source: memory or disk.", f.Cached, "from", "cache")
+	out.count("whippet_message_reads_total", "Record reads, by source: memory or disk.", f.FromDisk, "from", "disk")
 	out.gauge("whippet_disk_free_bytes", "Free space on the data volume in bytes.", float64(st.FreeDiskSpace))
 	out.gauge("whippet_disk_size_bytes", "Size of the data volume in bytes.", float64(st.TotalDiskSpace))
 	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are rejected, in bytes.", float64(max(f.Reserve, 0)))
@@ -165,23 +166,23 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 			float64(r.Conditions[x]), "condition", string(x))
 	}
 	out.count("whippet_elections_total", "Partition and metadata elections won by this node.", f.Elected)
-	out.gauge("whippet_primaries", "Partitions for which this node is the primary.", float64(f.Leads))
+	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
 	out.gauge("whippet_copy_offers", "Logs that this node currently offers to replicas that catch up by copying.", float64(f.Offers))
-	out.gauge("whippet_metadata_leader", "1 if this node is the metadata leader.", number(f.LeadsMetadata))
+	out.gauge("whippet_metadata_leader", "1 if this node is the controller, which leads the metadata.", number(f.LeadsMetadata))
 	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))
 	out.placement(b.PlacementMetrics(), f.LeadsMetadata)
 
 	partitions, groups := b.GroupLags()
 	for _, l := range groups {
 		out.gauge("whippet_group_lag_messages",
-			"Consumer group lag in messages, summed over the partitions for which this node is the primary.", float64(l.Messages),
+			"Consumer group lag in records, summed over the partitions that this node leads.", float64(l.Messages),
 			lagLabels(l)...)
 	}
 	for _, l := range partitions {
 		of := lagLabels(l, "partition", strconv.Itoa(int(l.Partition)))
-		out.gauge("whippet_partition_lag_messages", "Consumer group lag in messages, for the partitions with the largest lag.",
+		out.gauge("whippet_partition_lag_messages", "Consumer group lag in records, for the partitions with the largest lag.",
 			float64(l.Messages), of...)
-		out.gauge("whippet_partition_lag_seconds", "Age of a consumer group's oldest unread message, for the partitions with the largest lag.",
+		out.gauge("whippet_partition_lag_seconds", "Age of a consumer group's oldest unread record, for the partitions with the largest lag.",
 			l.Waiting.Seconds(), of...)
 	}
 }

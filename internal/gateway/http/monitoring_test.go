@@ -16,14 +16,15 @@ import (
 
 const monitoring = "../../../deploy/monitoring/"
 
-// alertRules are those of deploy/monitoring, by their names.
-func alertRules(t *testing.T) map[string]string {
+type alert struct {
+	Alert, Expr, For string
+	Labels           struct{ Severity string }
+	Annotations      struct{ Description string }
+}
+
+func readAlerts(t *testing.T) (alerts []alert) {
 	t.Helper()
-	var file struct {
-		Groups []struct {
-			Rules []struct{ Alert, Expr string }
-		}
-	}
+	var file struct{ Groups []struct{ Rules []alert } }
 	b, err := os.ReadFile(monitoring + "alerts.yaml")
 	if err == nil {
 		err = yaml.Unmarshal(b, &file)
@@ -31,13 +32,10 @@ func alertRules(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := map[string]string{}
 	for _, g := range file.Groups {
-		for _, r := range g.Rules {
-			rules[r.Alert] = r.Expr
-		}
+		alerts = append(alerts, g.Rules...)
 	}
-	return rules
+	return alerts
 }
 
 // panels are the expressions of the dashboard, by the titles of their panels.
@@ -106,7 +104,10 @@ func TestMonitoringNamesWhatThereIs(t *testing.T) {
 		}
 		return false
 	}
-	rules, shown := alertRules(t), panels(t)
+	rules, shown := map[string]string{}, panels(t)
+	for _, a := range readAlerts(t) {
+		rules[a.Alert] = a.Expr
+	}
 	if len(rules) == 0 || len(shown) == 0 {
 		t.Fatalf("%d alerts, %d panels", len(rules), len(shown))
 	}
@@ -124,24 +125,6 @@ func TestMonitoringNamesWhatThereIs(t *testing.T) {
 					}
 				}
 			}
-		}
-	}
-}
-
-func TestAlertsAreExplained(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/operations/monitor.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rules := alertRules(t)
-	for name := range rules {
-		if !strings.Contains(string(b), "\n### "+name+"\n") {
-			t.Errorf("%s is not explained", name)
-		}
-	}
-	for _, heading := range regexp.MustCompile(`(?m)^### (\w+)$`).FindAllStringSubmatch(string(b), -1) {
-		if rules[heading[1]] == "" {
-			t.Errorf("%s is explained, and there is no such alert", heading[1])
 		}
 	}
 }

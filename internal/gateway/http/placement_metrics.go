@@ -10,7 +10,7 @@ func (s series) placement(m broker.PlacementMetrics, leadsMetadata bool) {
 	if !leadsMetadata {
 		m = broker.PlacementMetrics{}
 	}
-	const byLeader = " Reported by the metadata leader; 0 on other nodes."
+	const byLeader = " Reported by the controller; 0 on other nodes."
 	s.gauge("whippet_under_replicated_partitions", "Partitions with fewer in-sync replicas than their replication factor."+byLeader,
 		float64(m.UnderReplicated))
 	s.gauge("whippet_moves_running", "Replica moves in the cluster."+byLeader, float64(m.Moving))
@@ -23,5 +23,5 @@ func (s series) placement(m broker.PlacementMetrics, leadsMetadata bool) {
 	for state, count := range states {
 		s.gauge("whippet_nodes", "Nodes in the cluster, by state."+byLeader, float64(count), "state", state)
 	}
-	s.gauge("whippet_nodes_unreachable", "Nodes that the metadata leader cannot reach; 0 on other nodes.", float64(unreachable))
+	s.gauge("whippet_nodes_unreachable", "Nodes that the controller cannot reach; 0 on other nodes.", float64(unreachable))
 }

@@ -18,18 +18,19 @@ func (s series) tiered(b *broker.Broker) {
 	}
 	for _, r := range m.Requests {
 		of := []string{"operation", r.Operation, "result", r.Result}
-		s.count("whippet_tiered_requests_total", "Requests to the object store.", r.Count, of...)
+		s.count("whippet_tiered_requests_total", "Requests to the object store: put, get, list or delete; ok, missing, canceled or error.",
+			r.Count, of...)
 		s.durations("whippet_tiered_request_duration_seconds", "Latency of the object store; for reads, to the first byte.", r.Durations, of...)
 	}
 	s.count("whippet_tiered_cache_hits_total", "Reads of offloaded data that were served from memory.", m.Cache.Hits)
 	s.count("whippet_tiered_cache_misses_total", "Reads of offloaded data that waited for the object store.", m.Cache.Misses)
-	s.gauge("whippet_tiered_missing_objects", "Objects that are missing, corrupt or archived; 0 except on the metadata leader.",
+	s.gauge("whippet_tiered_missing_objects", "Objects that are missing, corrupt or archived; 0 except on the controller.",
 		float64(m.Store.MissingObjects))
-	s.gauge("whippet_tiered_foreign_claims", "Claims of other clusters on the object store; 0 except on the metadata leader.",
+	s.gauge("whippet_tiered_foreign_claims", "Claims of other clusters on the object store; 0 except on the controller.",
 		float64(m.Store.ForeignClaims))
-	s.gauge("whippet_tiered_collection_failing", "1 if the metadata leader's last claim, recovery point or garbage collection failed.",
+	s.gauge("whippet_tiered_collection_failing", "1 if the controller's last claim, recovery point or garbage collection failed.",
 		number(m.Store.Error != ""))
 	if at := m.Store.LastCollection; at != 0 {
-		s.gauge("whippet_tiered_last_collection_timestamp_seconds", "Time of the metadata leader's last garbage collection.", float64(at)/1e6)
+		s.gauge("whippet_tiered_last_collection_timestamp_seconds", "Time of the controller's last garbage collection.", float64(at)/1e6)
 	}
 }

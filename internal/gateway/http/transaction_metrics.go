@@ -20,7 +20,7 @@ func (s series) transactions(b *broker.Broker) {
 	s.count("whippet_transaction_lost_aborts_total",
 		"Transactions aborted in a participant because the log entries with their outcome were lost.", m.LostAborts)
 	s.gauge("whippet_blocked_offsets",
-		"Offsets after the last stable offset, summed over the partitions for which this node is the primary.", float64(m.BlockedOffsets))
+		"Offsets after the last stable offset, summed over the partitions that this node leads.", float64(m.BlockedOffsets))
 	for _, p := range m.Blocked {
 		of := []string{"stream", p.Stream, "topic", p.Topic, "partition", strconv.Itoa(int(p.Partition))}
 		s.gauge("whippet_partition_blocked_offsets", "Offsets after the last stable offset, for the partitions that have been blocked longest.",

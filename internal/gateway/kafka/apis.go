@@ -33,12 +33,17 @@ type apiTable []api
 
 // newAPITable chooses where each API runs. Use onReader only for a request that must start before earlier ones have finished, or that must
 // copy bytes or change the reader's state; onListing if the response grows with the cluster; and otherwise onWriter.
+// The comment above a row is its note in docs/reference/kafka-apis.md.
 func newAPITable() apiTable {
 	return apiTable{
 		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
+		// Version 13 is offered to the same clients as Fetch 13.
 		{key: kmsg.Produce, min: 0, max: 13, start: onReader((*conn).produce)},
+		// Versions from 13 address topics by id, and are offered only to Java, librdkafka and clients without a software name. Versions below
+		// 10 get zstd batches uncompressed.
 		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch), maxSize: allTopicsLimit},
 		{key: kmsg.ListOffsets, min: 1, max: 11, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
+		// A node's zone is its rack. Every node names itself as the controller.
 		{key: kmsg.Metadata, min: 0, max: 13, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 9, start: onWriter((*conn).offsetCommit)},
 		{key: kmsg.OffsetFetch, min: 1, max: 9, start: onWriter((*conn).offsetFetch), maxSize: allTopicsLimit},
@@ -50,32 +55,46 @@ func newAPITable() apiTable {
 		{key: kmsg.DescribeGroups, min: 0, max: 6, start: onWriter((*conn).describeGroups), maxSize: allTopicsLimit},
 		{key: kmsg.ListGroups, min: 0, max: 5, start: onWriter((*conn).listGroups)},
 		{key: kmsg.SASLHandshake, min: 0, max: 1, start: onReader((*conn).saslHandshake), public: true},
+		// Reports the metadata.version of Kafka 4.0, and transaction.version 2. Tools that guess the version from the list of APIs, such as
+		// kminion, show 3.0.
 		{key: kmsg.ApiVersions, min: 0, max: 4, start: onReader((*conn).apiVersions), public: true},
+		// Accepts a replica assignment, as does CreatePartitions. Broker ids begin at 0.
 		{key: kmsg.CreateTopics, min: 2, max: 7, start: onWriter((*conn).createTopics), maxSize: 4 << 20},
 		{key: kmsg.DeleteTopics, min: 1, max: 6, start: onWriter((*conn).deleteTopics)},
+		// Deletes unread records too, and keeps the offsets and the topic id. Disk space is freed a segment at a time.
 		{key: kmsg.DeleteRecords, min: 0, max: 2, start: onWriter((*conn).deleteRecords)},
 		{key: kmsg.InitProducerID, min: 0, max: 5, start: onWriter((*conn).initProducerID)},
+		// Lets a consumer detect that records which it has read were lost (KIP-320).
 		{key: kmsg.OffsetForLeaderEpoch, min: 2, max: 4, start: onWriter((*conn).offsetForLeaderEpoch), maxSize: allTopicsLimit},
-		{key: kmsg.AddPartitionsToTxn, min: 0, max: 3, start: onTransaction((*conn).addPartitionsToTxn)}, // later versions are for brokers
+		// Later versions are for brokers.
+		{key: kmsg.AddPartitionsToTxn, min: 0, max: 3, start: onTransaction((*conn).addPartitionsToTxn)},
 		{key: kmsg.AddOffsetsToTxn, min: 0, max: 4, start: onTransaction((*conn).addOffsetsToTxn)},
 		{key: kmsg.EndTxn, min: 0, max: 5, start: onTransaction((*conn).endTxn)},
 		{key: kmsg.TxnOffsetCommit, min: 0, max: 5, start: onWriter((*conn).txnOffsetCommit)},
 		{key: kmsg.DescribeACLs, min: 1, max: 3, start: onWriter((*conn).describeACLs)},
 		{key: kmsg.CreateACLs, min: 1, max: 3, start: onWriter((*conn).createACLs)},
 		{key: kmsg.DeleteACLs, min: 1, max: 3, start: onWriter((*conn).deleteACLs)},
+		// Covers topics, share groups and the node that answers.
 		{key: kmsg.DescribeConfigs, min: 1, max: 4, start: onListing(configsSize, (*conn).describeConfigs), maxSize: allTopicsLimit},
 		{key: kmsg.AlterConfigs, min: 0, max: 2, start: onWriter((*conn).alterConfigs)},
+		// A node has one data directory. Any other gets LOG_DIR_NOT_FOUND.
 		{key: kmsg.AlterReplicaLogDirs, min: 1, max: 2, start: onWriter((*conn).alterLogDirs)},
 		{key: kmsg.DescribeLogDirs, min: 1, max: 4, start: onListing(allTopicsSize, (*conn).describeLogDirs), maxSize: allTopicsLimit},
 		{key: kmsg.SASLAuthenticate, min: 0, max: 2, start: onReader((*conn).saslAuthenticate), public: true},
 		{key: kmsg.CreatePartitions, min: 0, max: 3, start: onWriter((*conn).createPartitions)},
+		// Answers DELEGATION_TOKEN_AUTH_DISABLED.
 		{key: kmsg.CreateDelegationToken, min: 1, max: 3, start: onWriter((*conn).refuseDelegationToken)},
+		// Answers DELEGATION_TOKEN_AUTH_DISABLED.
 		{key: kmsg.RenewDelegationToken, min: 1, max: 2, start: onWriter((*conn).refuseDelegationToken)},
+		// Answers DELEGATION_TOKEN_AUTH_DISABLED.
 		{key: kmsg.ExpireDelegationToken, min: 1, max: 2, start: onWriter((*conn).refuseDelegationToken)},
+		// Answers DELEGATION_TOKEN_AUTH_DISABLED.
 		{key: kmsg.DescribeDelegationToken, min: 1, max: 3, start: onWriter((*conn).refuseDelegationToken)},
 		{key: kmsg.DeleteGroups, min: 0, max: 2, start: onWriter((*conn).deleteGroups)},
+		// Moves leadership to the preferred replica. An unclean election is refused.
 		{key: kmsg.ElectLeaders, min: 0, max: 2, start: onWriter((*conn).electLeaders), maxSize: allTopicsLimit},
 		{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1, start: onWriter((*conn).incrementalAlterConfigs)},
+		// All partitions of a topic must end with the same number of replicas. Throttles have no effect: cluster.move_rate limits all moves.
 		{key: kmsg.AlterPartitionAssignments, min: 0, max: 1, start: onWriter((*conn).alterReassignments)},
 		{key: kmsg.ListPartitionReassignments, min: 0, max: 0, start: onWriter((*conn).listReassignments), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetDelete, min: 0, max: 0, start: onWriter((*conn).offsetDelete)},
@@ -83,7 +102,9 @@ func newAPITable() apiTable {
 		{key: kmsg.AlterClientQuotas, min: 0, max: 1, start: onWriter((*conn).alterQuotas)},
 		{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0, start: onWriter((*conn).describeScram)},
 		{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0, start: onReader((*conn).alterScram)},
+		// Learners of the metadata group are observers. A replica's timestamps are the present time, or unknown if it is down or behind.
 		{key: kmsg.DescribeQuorum, min: 0, max: 2, start: onWriter((*conn).describeQuorum)},
+		// Reports a node that is down as fenced.
 		{key: kmsg.DescribeCluster, min: 0, max: 2, start: onAnyNode(onWriter((*conn).describeCluster))},
 		{key: kmsg.DescribeProducers, start: onListing(producersSize, (*conn).describeProducers), maxSize: allTopicsLimit},
 		{key: kmsg.DescribeTransactions, start: onWriter((*conn).describeTransactions), maxSize: allTopicsLimit},

@@ -1,4 +1,4 @@
-// Package kafka serves the Kafka protocol. docs/kafka.md describes what clients can rely on.
+// Package kafka serves the Kafka protocol. docs/internals/kafka.md describes what clients can rely on.
 //
 // A connection has two goroutines. The reader decodes requests and starts them in order; the writer finishes them in the same order and
 // writes the responses. Produce requests overlap, because the reader submits their batches and the writer only awaits the outcome. All

@@ -1,4 +1,4 @@
-// Package kafkarecord reads and writes Kafka records in the form of Iggy messages, as docs/kafka.md specifies it. The Kafka gateway,
+// Package kafkarecord reads and writes Kafka records in the form of Iggy messages (docs/internals/kafka.md). The Kafka gateway,
 // compaction, the HTTP API, the CLI and the Go client all decode with it, so they agree on every message.
 //
 // A nil key or value is null, and differs from an empty one.

@@ -72,28 +72,35 @@ type config struct {
 	refused string // why it must keep its default: another value would be a promise that is not kept
 }
 
-// table is sorted by name. docs/kafka.md lists every row.
+// table is sorted by name. The comment above a row follows its doc in docs/reference/topic-configs.md. It is not part of doc, which
+// DescribeConfigs repeats for every topic.
 var table = []config{
+	// Without delete, retention is off; its limits apply again once delete is back. An empty policy is refused: use retention.ms=-1.
 	{name: metadata.KafkaCleanupPolicy, broker: "log.cleanup.policy", kind: List, fallback: "delete", choices: []string{"compact", "delete"},
 		doc: "delete applies retention, compact keeps the newest record of each key, and compact,delete does both."},
 	{name: "compression.gzip.level", broker: "compression.gzip.level", kind: Int, fallback: "-1", min: -1, ignored: noLevels},
 	{name: "compression.lz4.level", broker: "compression.lz4.level", kind: Int, fallback: "9", ignored: noLevels},
+	// The other values act as producer.
 	{name: wire.OptCompressionType, broker: "compression.type", kind: String, fallback: metadata.KafkaNoCompression,
 		choices: []string{metadata.KafkaNoCompression, "lz4", "zstd", "gzip", "snappy", "uncompressed"},
 		doc:     "With lz4 or zstd the server compresses uncompressed batches. Compressed batches keep the producer's codec."},
 	{name: "compression.zstd.level", broker: "compression.zstd.level", kind: Int, fallback: "3", min: math.MinInt32, ignored: noLevels},
 	{name: metadata.KafkaDeleteRetention, broker: "log.cleaner.delete.retention.ms", kind: Long, fallback: "86400000",
 		doc: "How long compaction keeps a tombstone."},
+	// Unlike in Kafka, users who may write to the topic do not need it.
 	{name: metadata.KafkaAcceptsDeadLetters, kind: Boolean, fallback: "false",
 		doc: "Users who may not write to this topic can add topics to a share group that sends its dead letters here. A deny still holds."},
 	{name: "file.delete.delay.ms", broker: "log.segment.delete.delay.ms", kind: Long, fallback: "60000",
 		ignored: "a segment is deleted as soon as nothing needs it"},
+	// Such a topic has the durability "persisted" for good. Any other topic refuses a limit.
 	{name: flushMessages, broker: "log.flush.interval.messages", kind: Long, fallback: unlimited, min: 1,
 		doc: "With any limit, each write is flushed before it is acknowledged. That is decided when the topic is created."},
 	{name: flushMs, broker: "log.flush.interval.ms", kind: Long, fallback: unlimited,
 		doc: "With any limit, each write is flushed before it is acknowledged. That is decided when the topic is created."},
+	// A list of more than 255 bytes reads back as *.
 	{name: "follower.replication.throttled.replicas", kind: List, ignored: noThrottle},
 	{name: "index.interval.bytes", broker: "log.index.interval.bytes", kind: Int, fallback: "4096", ignored: noIndexes},
+	// A list of more than 255 bytes reads back as *.
 	{name: "leader.replication.throttled.replicas", kind: List, ignored: noThrottle},
 	{name: metadata.KafkaLocalRetentionBytes, broker: "log.local.retention.bytes", kind: Long, fallback: "-2", min: -2,
 		doc: "Each partition deletes uploaded segments from its disks beyond this size; -2 means retention.bytes."},
@@ -105,6 +112,7 @@ var table = []config{
 		refused: "only the node's batch limit applies to decompressed records"},
 	{name: maxMessageBytes, broker: "message.max.bytes", kind: Int,
 		doc: "The largest batch that Kafka producers may send. The node's batch limit, which is the default, applies too."},
+	// A batch beyond the limit gets INVALID_TIMESTAMP. Kafka 4's default is one hour.
 	{name: maxAhead, broker: "log.message.timestamp.after.max.ms", kind: Long, fallback: unlimited,
 		doc: "How far the timestamps of Kafka producers may be ahead of the leader's clock. It does not apply with LogAppendTime."},
 	{name: maxBehind, broker: "log.message.timestamp.before.max.ms", kind: Long, fallback: unlimited,
@@ -115,6 +123,7 @@ var table = []config{
 		doc: "The share of uncompacted bytes at which a partition is compacted."},
 	{name: metadata.KafkaMinCompactionLag, broker: "log.cleaner.min.compaction.lag.ms", kind: Long, fallback: "0",
 		doc: "The age before which a record is not compacted."},
+	// If the replication factor changes so that the value is no longer met, it reads as the majority.
 	{name: minISR, broker: minISR, kind: Int, min: 1,
 		doc: "Every write waits for a majority of the replicas, and a value that needs more is refused. As in Kafka 4, " +
 			"a value above the replication factor means all replicas."},
@@ -127,14 +136,17 @@ var table = []config{
 		doc: "Allows turning remote.storage.enable off, which deletes the offloaded records."},
 	{name: metadata.KafkaRemoteStorage, kind: Boolean, fallback: "false",
 		doc: "Sealed segments are uploaded to the cluster's object store. A compacted topic cannot be tiered."},
+	// Unless segment.bytes is set, segments are sealed at a quarter of it. The topic option max_topic_size applies too.
 	{name: metadata.KafkaRetentionBytes, broker: "log.retention.bytes", kind: Long, fallback: "-1", min: -1,
 		doc: "Each partition deletes its oldest segments beyond this size; -1 means no limit."},
+	// Kafka's default is seven days.
 	{name: retentionMs, broker: "log.retention.ms", kind: Long, fallback: "-1", min: -1,
 		doc: "Segments are deleted when their records are older than this; -1 means never. It is the topic option message_expiry."},
 	{name: segmentBytes, broker: "log.segment.bytes", kind: Int, min: 1,
 		doc: "The size at which a segment is sealed, at least 1 MiB. Segments never exceed 1 GiB or the size that the topic was created with."},
 	{name: "segment.index.bytes", broker: "log.index.size.max.bytes", kind: Int, fallback: "10485760", ignored: noIndexes},
 	{name: "segment.jitter.ms", broker: "log.roll.jitter.ms", kind: Long, fallback: "0", ignored: "segments are sealed without jitter"},
+	// For tiered topics it is one day.
 	{name: metadata.KafkaSegmentAge, broker: "log.roll.ms", kind: Long, fallback: "604800000", min: 1,
 		doc: "The age at which the active segment is sealed. The default applies only to compacted and tiered topics."},
 	{name: "unclean.leader.election.enable", broker: "unclean.leader.election.enable", kind: Boolean, fallback: "false",
