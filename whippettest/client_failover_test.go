@@ -10,7 +10,7 @@ import (
 // seen neither silence nor a refusal, and must still find the new leader.
 func TestSendJustBeforeAnIsolatedLeaderStepsDown(t *testing.T) {
 	t.Parallel()
-	const bound = 3 * time.Second // docs/internals/routing.md
+	const bound = 3 * time.Second // docs/internals/guarantees.md#availability
 	for delay := 300 * time.Millisecond; delay < 2*time.Second; delay += 500 * time.Millisecond {
 		t.Run(delay.String(), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {

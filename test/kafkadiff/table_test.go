@@ -2,7 +2,6 @@ package kafkadiff
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -11,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/pelletier/go-toml/v2"
-)
 
-var update = flag.Bool("update", false, "write the manual's list of differences from differences.toml")
+	"github.com/whippetmq/whippet/internal/testkit/testdoc"
+)
 
 // table is differences.toml, which describes its fields.
 type table []difference
@@ -73,7 +72,6 @@ func loadTable(t *testing.T) table { return parseTable(t, readFile(t, "differenc
 
 func (t table) markdown() string {
 	var b strings.Builder
-	b.WriteString("\n<!-- Generated from test/kafkadiff/differences.toml by: go test ./test/kafkadiff -update -->\n")
 	for i, d := range t {
 		if i == 0 || d.Area != t[i-1].Area {
 			fmt.Fprintf(&b, "\n### Differences in %s\n\n| Subject | Difference | Reason |\n|---|---|---|\n", d.Area)
@@ -83,18 +81,8 @@ func (t table) markdown() string {
 	return b.String()
 }
 
-func TestManualMatchesTheTable(t *testing.T) {
-	const path, heading, next = "../../docs/kafka.md", "\n## Differences from Kafka\n", "\n## "
-	before, rest, _ := strings.Cut(readFile(t, path), heading)
-	section, after, found := strings.Cut(rest, next)
-	switch want := loadTable(t).markdown(); {
-	case !found:
-		t.Fatalf("%s has no section %q", path, heading)
-	case *update:
-		check(t, os.WriteFile(path, []byte(before+heading+want+next+after), 0o600))
-	case section != want:
-		t.Error("the differences in docs/kafka.md are generated: edit differences.toml, and run go test ./test/kafkadiff -update")
-	}
+func TestManualIsCurrent(t *testing.T) {
+	testdoc.Check(t, "internals/kafka.md", "test/kafkadiff/differences.toml", loadTable(t).markdown())
 }
 
 func TestDifferencesHaveReasons(t *testing.T) {

@@ -18,7 +18,7 @@ const kafkaGoAddress = "127.0.0.1:9092"
 // kafkaGoTests selects the tests of kafka-go's admin client and of its connection type.
 const kafkaGoTests = "^(TestClient|TestConn$|TestConnCreateTopics|TestAlterUser|TestDescribeUser|TestOffsetFetchRequest|TestReadPartitions)"
 
-// The tests that fail. docs/kafka.md explains them.
+// The tests that fail. docs/internals/kafka.md explains them.
 const (
 	failWithoutAuthorizer = "TestClientCreateACLs TestClientDeleteACLs TestClientDescribeACLs "
 	failOnWhippet         = `TestAlterUserScramCredentials TestDescribeUserScramCredentials
