@@ -10,7 +10,8 @@ info:
 
     A request that modifies state is never redirected: if its path has an empty, `.` or `..` segment, it is rejected with 400.
     Errors use the `Error` schema, except that a request that cannot be parsed gets a plain-text response.
-    An unknown field of a request body is ignored and named in a `Warning` header.
+    An unknown field of a request body is ignored and named in a `Warning` header, as are the `options` of a new stream or user, except
+    that `encryption_key` is refused. Changes below `/kafka` and `/mirrors` refuse unknown fields.
 
     Ids and names are reused. Administrative requests, offset writes and sends take any number of `pin` query parameters (see `/pin`),
     and fail with 409 and `stale_pin` if a pinned id or name no longer refers to the same object.
@@ -1024,7 +1025,7 @@ paths:
         - name: field
           in: query
           required: false
-          description: A field of the JSON or decoded value as PATH or PATH=VALUE, such as `items[0].sku=tea`
+          description: A field of the JSON or decoded value as PATH or PATH=VALUE, such as `items[0].sku=tea`. Write a name with a dot as `["a.b"]`
           schema: {type: array, items: {type: string}}
         - {name: count, in: query, required: false, schema: {type: integer, minimum: 1, maximum: 500, default: 50}}
         - {name: preview, in: query, required: false, description: Maximum number of payload bytes returned per message, schema: {type: integer, minimum: 0, default: 1024}}
@@ -1866,7 +1867,10 @@ components:
       type: object
       additionalProperties: false
       required: [name, partitions_count]
-      description: Every topic option can be given in `options`, and those listed here also at the top level. Omitted ones have the server's defaults.
+      description: |
+        Every topic option can be given in `options`, and those listed here also at the top level. Omitted ones have the server's defaults.
+        `options` also takes Kafka's configs. Those that `/options/topic` does not list are checked first and applied after the rest of
+        the request; if that fails, the rest stays in effect.
       properties:
         name: {type: string}
         partitions_count: {type: integer, minimum: 0, maximum: 4294967295}
@@ -2951,6 +2955,9 @@ components:
         topic: {type: string, description: Its Kafka name}
         partitions: {type: array, items: {type: integer, minimum: 0}, description: "Default: all"}
     KafkaSeek:
+      description: |
+        A shift that is repeated after an unknown outcome may be applied twice. To avoid that, send it as a dry run, and then send the
+        response's `offsets` with `"to": "offsets"`.
       example: {to: shift, value: -100, topics: [{topic: orders}], dry_run: true}
       type: object
       additionalProperties: false

@@ -39,10 +39,7 @@ func TestDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", filepath.Dir(program)+":"+os.Getenv("PATH"))
-	for _, server := range []string{"WHIPPET_CONNECT", "IGGY"} { // a server of others speaks the same protocol
-		t.Setenv(server, "iggy://iggy:iggy@"+nodes.Addresses()[0])
-	}
-	t.Setenv("WHIPPET", whippettest.Start(t).ConnectionString())
+	t.Setenv("WHIPPET_CONNECT", "iggy://iggy:iggy@"+nodes.Addresses()[0])
 	t.Setenv("BACKUPS", filepath.Join(dir, "backups"))
 	run := func(t *testing.T, line string) string {
 		t.Helper()
@@ -97,11 +94,6 @@ func TestDocumentation(t *testing.T) {
 				}
 			}
 		})
-	}
-	// The group that moved goes on with the third message.
-	got := run(t, "whippet --connect $WHIPPET message poll shop orders --group billing -m 10")
-	if !strings.Contains(got, "Polled 1 message ") || !strings.Contains(got, "| c ") {
-		t.Errorf("billing reads on the new server: %s", got)
 	}
 	if commands < 5 {
 		t.Errorf("%d commands found: this test looks in the wrong place", commands)

@@ -42,10 +42,13 @@ func readKafkaGuide(t *testing.T) string {
 	return string(page)
 }
 
+// guideBlock matches a code block: the name under which the text says to save it, if any, its language and its content.
+var guideBlock = regexp.MustCompile("(?ms)(?:as `([\\w.]+)`:\n\n)?^```(\\w+)\n(.*?)^```$")
+
 func parseGuide(t *testing.T, page string) guide {
 	t.Helper()
 	g := guide{files: map[string]string{}}
-	for _, m := range regexp.MustCompile("(?ms)(?:as `([\\w.]+)`:\n\n)?^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
+	for _, m := range guideBlock.FindAllStringSubmatch(page, -1) {
 		switch name, language, text := m[1], m[2], m[3]; {
 		case language == "sh":
 			g.script += text

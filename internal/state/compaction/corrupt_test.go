@@ -9,7 +9,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// This is the procedure that docs/compaction.md gives.
+// This is the procedure that docs/internals/topics.md gives.
 func TestDeletingRecordsPastACorruptOneUnblocksCompaction(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)

@@ -1,4 +1,4 @@
-"""Runs the worker of docs/groups.md as one, three and one process while messages flow: each has to be delivered.
+"""Runs the worker of docs/iggy.md as one, three and one process while messages flow: each has to be delivered.
 Then kills it in the middle of its handler: the next worker has to get that message.
 
 Usage: workers.py HOST:PORT
@@ -12,13 +12,13 @@ import sys
 
 from apache_iggy import IggyClient, SendMessage
 
-PAGE = pathlib.Path(__file__).parents[3] / "docs" / "groups.md"
+PAGE = pathlib.Path(__file__).parents[3] / "docs" / "iggy.md"
 
 
-def program():
-    """The block of docs/groups.md that a worker is pasted from."""
+def program(call="consumer_group"):
+    """The program of docs/iggy.md that has this call."""
     blocks = [text.split("```")[0] for text in PAGE.read_text().split("```python\n")[1:]]
-    return next(text for text in blocks if "consumer_group" in text)
+    return next(text for text in blocks if call in text)
 
 
 async def kill_in_handler(client, environment):
@@ -45,6 +45,9 @@ async def main(address):
     if await client.get_stream("shop") is None:  # groups.py makes it, too
         await client.create_stream("shop")
     await client.create_topic("shop", "parcels", 6)
+    hello = await asyncio.create_subprocess_exec(sys.executable, "-c", program("send_messages").replace("127.0.0.1:8090", address))
+    if await asyncio.wait_for(hello.wait(), 30) != 0:
+        sys.exit("FAIL  the page's first program")
     delivered, workers, readers, active, sent = [], [], [], set(), 0
 
     async def read(worker):
@@ -80,6 +83,7 @@ async def main(address):
         await until(lambda: len(delivered) >= before + count, f"{count} more deliveries")
 
     await start()
+    await until(lambda: "hello" in delivered, "the message of the page's first program")
     await more(20)
     await start()
     await start()

@@ -13,13 +13,23 @@ import (
 	"github.com/whippetmq/whippet/test/testbin"
 )
 
-// TestStart pastes docs/start.md into a shell, block after block. Only the ports are others, and what is built comes from here.
-func TestStart(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../docs/start.md")
+// failoverTutorial returns docs/go-client.md from its section on failover on.
+func failoverTutorial(t *testing.T) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/go-client.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, tutorial, ok := strings.Cut(string(page), "\n## Try a failover\n")
+	if !ok {
+		t.Fatal("the page lacks the tutorial")
+	}
+	return tutorial
+}
+
+// TestFailoverTutorial pastes the tutorial into a shell, with other ports and with prebuilt binaries.
+func TestFailoverTutorial(t *testing.T) {
+	t.Parallel()
 	whippet, err := testbin.Whippet()
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +40,7 @@ func TestStart(t *testing.T) {
 	}
 	// -m: jobs have numbers, as in a terminal. The nodes would outlive a shell that ends early.
 	script := "set -eum\ntrap 'kill -INT $(jobs -p) 2>/dev/null || true; wait' EXIT\n"
-	for _, block := range regexp.MustCompile("(?ms)^```sh$(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+	for _, block := range regexp.MustCompile("(?ms)^```sh$(.*?)^```$").FindAllStringSubmatch(failoverTutorial(t), -1) {
 		script += block[1]
 	}
 	for _, c := range [][2]string{
@@ -41,7 +51,7 @@ func TestStart(t *testing.T) {
 		{"rm -r first-steps", "test -s one.log\ntest -s two.log\ncat one.log two.log\nrm -r first-steps"},
 	} {
 		if strings.Count(script, c[0]) != 1 {
-			t.Fatalf("docs/start.md has %q %d times", c[0], strings.Count(script, c[0]))
+			t.Fatalf("the tutorial has %q %d times", c[0], strings.Count(script, c[0]))
 		}
 		script = strings.Replace(script, c[0], c[1], 1)
 	}
@@ -71,16 +81,12 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// TestStartEnds: the page waits for a cluster, but not for one that did not start.
-func TestStartEnds(t *testing.T) {
-	page, err := os.ReadFile("../../docs/start.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	wait := regexp.MustCompile("(?m)^until .* ready.json .*$").Find(page)
+// TestFailoverTutorialEnds: the page waits for a cluster, but not for one that did not start.
+func TestFailoverTutorialEnds(t *testing.T) {
+	wait := regexp.MustCompile("(?m)^until .* ready.json .*$").FindString(failoverTutorial(t))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	shell := exec.CommandContext(ctx, "bash", "-c", "false & cluster=$!\n"+string(wait)+"\necho over")
+	shell := exec.CommandContext(ctx, "bash", "-c", "false & cluster=$!\n"+wait+"\necho over")
 	shell.Dir = t.TempDir()
 	if out, err := shell.CombinedOutput(); err != nil || len(wait) == 0 || !strings.Contains(string(out), "over") {
 		t.Errorf("%v\n%s", err, out)

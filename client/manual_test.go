@@ -14,10 +14,11 @@ import (
 	"github.com/whippetmq/whippet/whippettest"
 )
 
-// pageProgram writes the Go program of a page to a file. Its main is an example of the package.
-func pageProgram(t *testing.T, page, example string) (file string) {
+// pageProgram writes the nth Go block of docs/go-client.md to a file. Its main must be the named example of the package.
+func pageProgram(t *testing.T, n int, example string) (file string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", page))
+	const page = "../docs/go-client.md"
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +26,7 @@ func pageProgram(t *testing.T, page, example string) (file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, _, _ := strings.Cut(strings.Split(string(text), "```go\n")[1], "```\n")
+	program, _, _ := strings.Cut(strings.Split(string(text), "```go\n")[n], "```\n")
 	_, body, _ := strings.Cut(program, "func main() {\n")
 	_, want, _ := strings.Cut(string(examples), "func "+example+"() {\n")
 	want, _, _ = strings.Cut(want, "\n}\n")
@@ -40,22 +41,22 @@ func pageProgram(t *testing.T, page, example string) (file string) {
 	return file
 }
 
-// TestReadme: the program in the README runs as it stands there, and is the package's example.
-func TestReadme(t *testing.T) {
+// TestFirstProgramOfThePage: the first program in docs/go-client.md runs as it stands there, and is the package's example.
+func TestFirstProgramOfThePage(t *testing.T) {
 	testrace.SkipSequential(t)
 	t.Parallel()
-	run := exec.CommandContext(t.Context(), "go", "run", pageProgram(t, "README.md", "Example"))
+	run := exec.CommandContext(t.Context(), "go", "run", pageProgram(t, 1, "Example"))
 	run.Env = append(os.Environ(), "WHIPPET_CONNECT="+whippettest.Start(t).ConnectionString())
 	if out, err := run.CombinedOutput(); err != nil || string(out) != "hello\n" {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// TestWorkersOfThePage: of the worker in docs/groups.md one, three and one again run while messages flow. Each is delivered, once.
+// TestWorkersOfThePage: of the worker in docs/go-client.md one, three and one again run while messages flow. Each is delivered, once.
 func TestWorkersOfThePage(t *testing.T) {
 	testrace.SkipSequential(t)
 	t.Parallel()
-	file := pageProgram(t, "docs/groups.md", "ExampleInGroup")
+	file := pageProgram(t, 2, "ExampleInGroup")
 	program := strings.TrimSuffix(file, ".go")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, file).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
