@@ -64,9 +64,9 @@ func (c *aclCluster) reset() {
 // setACLs replaces all ACLs.
 func (c *aclCluster) setACLs(bindings ...acl.Binding) {
 	c.t.Helper()
-	_, err := c.admin.DeleteACLs(c.t.Context(), []acl.Filter{{}})
+	_, err := c.node.admin.DeleteACLs(c.t.Context(), c.admin, []acl.Filter{{}})
 	if err == nil {
-		err = c.admin.CreateACLs(c.t.Context(), bindings)
+		err = c.node.admin.CreateACLs(c.t.Context(), c.admin, bindings)
 	}
 	if err != nil {
 		c.t.Fatal(err)

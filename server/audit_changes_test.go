@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
@@ -44,13 +45,13 @@ func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		return command.WithClient(ctx, func() bool { cancel(); return false })
 	}
-	if err := access.CreateACLs(t.Context(), []acl.Binding{readACL("doomed", "ann")}); err != nil {
+	if err := s.admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("doomed", "ann")}); err != nil {
 		t.Fatal(err)
 	}
-	_ = access.CreateACLs(leaving(), []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
-	_, _ = access.DeleteACLs(leaving(), []acl.Filter{readACL("doomed", "ann").Filter()})
-	_ = access.AlterQuotas(leaving(), []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
-	if err := access.CreateACLs(t.Context(), []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
+	_ = s.admin.CreateACLs(leaving(), access, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
+	_, _ = s.admin.DeleteACLs(leaving(), access, []acl.Filter{readACL("doomed", "ann").Filter()})
+	_ = s.admin.AlterQuotas(leaving(), access, []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
+	if err := s.admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
 		t.Fatalf("the abandoned changes have not been applied: %v", err)
 	}
 	stop(t, s)
@@ -61,7 +62,7 @@ func TestAuditHasADeletionThatFindsNoACL(t *testing.T) {
 	t.Parallel()
 	file := newAuditFile(t)
 	s := start(t, file.configure)
-	if _, err := rootAccess(t, s).DeleteACLs(t.Context(), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
+	if _, err := s.admin.DeleteACLs(t.Context(), rootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, s)
@@ -79,10 +80,10 @@ func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 		bindings = append(bindings, readACL(long, long))
 		changes = append(changes, quota.Change{Entity: quota.Entity{User: quota.Name(long)}, Value: 1})
 	}
-	if err := access.CreateACLs(t.Context(), bindings); err != nil {
+	if err := s.admin.CreateACLs(t.Context(), access, bindings); err != nil {
 		t.Fatal(err)
 	}
-	if err := access.AlterQuotas(t.Context(), changes, false); err != nil {
+	if err := s.admin.AlterQuotas(t.Context(), access, changes, false); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, s)
@@ -95,13 +96,13 @@ func TestAuditNamesChangedAndDeletedTopicConfigs(t *testing.T) {
 	file := newAuditFile(t)
 	s := start(t, file.configure)
 	access := rootAccess(t, s)
-	if err := access.CreateNamedTopic(t.Context(), broker.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
+	if err := s.admin.CreateNamedTopic(t.Context(), access, admin.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
 		t.Fatal(err)
 	}
 	for _, change := range []topicconfig.Change{
 		{Name: "retention.ms", Value: "60000"}, {Name: "retention.ms", Op: topicconfig.Delete}, {Name: "cleanup.policy", Value: "compact"},
 	} {
-		if err := access.AlterTopicConfigs(t.Context(), "k", broker.ConfigAlteration{Changes: []topicconfig.Change{change}}); err != nil {
+		if err := s.admin.AlterTopicConfigs(t.Context(), access, "k", admin.ConfigAlteration{Changes: []topicconfig.Change{change}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,7 +20,8 @@ func (s *Server) serveHTTP(ln net.Listener, release string) error {
 		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will reject its own tokens")
 	}
 	s.http, err = http.Serve(ln, http.Config{
-		HTTP: c.HTTP, Broker: s.broker, Logger: s.log, Memory: s.memory, TLS: tls, NodeName: s.mesh.Name(s.self), Release: release,
+		HTTP: c.HTTP, Broker: s.broker, Admin: s.admin,
+		Logger: s.log, Memory: s.memory, TLS: tls, NodeName: s.mesh.Name(s.self), Release: release,
 		Roster: s.roster, Issuers: s.issuers, SchemaRegistry: c.SchemaRegistry,
 		MaxConnections: maxConnections(c.Bus.MaxConnections), FirstRequestTimeout: c.Bus.HandshakeGrace,
 	})

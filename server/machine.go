@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/base/machine"
-	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -55,7 +55,7 @@ func (c controls) CreateTopic(ctx context.Context, name string, partitions uint3
 	if err != nil {
 		return err
 	}
-	return access.CreateNamedTopic(ctx, broker.NewKafkaTopic{Name: name, Partitions: int(partitions), Factor: -1})
+	return c.s.admin.CreateNamedTopic(ctx, access, admin.NewKafkaTopic{Name: name, Partitions: int(partitions), Factor: -1})
 }
 
 func (c controls) Partition(ctx context.Context, topic string, id int) (machine.Partition, error) {

@@ -83,7 +83,8 @@ func (n *tenants) limit(entity quota.Entity, key quota.Key, value float64) {
 	n.check(conn.LoginAnonymous("iggy"))
 	access, err := conn.Access()
 	n.check(err)
-	n.check(access.AlterQuotas(n.t.Context(), []quota.Change{{Entity: entity, Key: key, Value: value, Remove: value == 0}}, false))
+	changes := []quota.Change{{Entity: entity, Key: key, Value: value, Remove: value == 0}}
+	n.check(n.running[1].admin.AlterQuotas(n.t.Context(), access, changes, false))
 }
 
 func (n *tenants) iggy(user string, opts ...client.Option) *client.Client {

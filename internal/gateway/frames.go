@@ -251,20 +251,19 @@ func (c *conn) read(h *Header, body []byte, r *Reply) (later bool, err error) {
 
 // decodeRead decodes a request for broker.Conn.Get. It may be detached, so it gets a copy of the body.
 func (c *conn) decodeRead(code wire.Code, body []byte) (wire.Request, error) {
-	info, known := code.Info()
-	switch {
+	q := c.f.Broker.NewRequest(code)
+	switch info, known := code.Info(); {
+	case q != nil:
 	case !known:
 		return nil, c.invalid(wire.ErrInvalidCommand)
 	case info.Legacy:
 		return nil, evict(wire.EvictMalformedLogin)
-	case !broker.ServesRead(code):
-		// Or a replicated command that came as a read.
+	default: // such as a replicated command that came as a read
 		return nil, c.invalid(wire.ErrFeatureUnavailable)
 	}
 	if code != wire.CodeRestoreMessages { // which is never detached
 		body = slices.Clone(body)
 	}
-	q := info.New()
 	if q.Decode(body) != nil {
 		return nil, c.invalid(wire.ErrInvalidCommand)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -57,6 +58,7 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 			return wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n", IP: "127.0.0.1", TCP: 1}}}
 		},
 	})
+	admin.New(admin.Config{Broker: b, Metadata: machine, Store: parts, Router: router, Peers: peers, Clock: clk, Logger: log})
 	t.Cleanup(func() {
 		parts.Close()
 		b.Close()
@@ -192,7 +194,8 @@ func TestEveryCommandNeedsItsSession(t *testing.T) {
 // A command of the table that has no row is known, and answered as not offered.
 func TestEveryCommandIsAnswered(t *testing.T) {
 	raise := metadata.RaiseVersion{Version: metadata.Newest} // or each newer command would wait for it
-	p := connect(t, newFrames(t, &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)}))
+	f := newFrames(t, &metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)})
+	p := connect(t, f)
 	defer p.conn.Close()
 	p.login(root())
 	for _, info := range wire.Commands() {
@@ -205,9 +208,8 @@ func TestEveryCommandIsAnswered(t *testing.T) {
 			wire.CodePing, wire.CodePollMessages, wire.CodePollMessagesOnPrimary, wire.CodeAwaitMessages, wire.CodeAwaitMessagesOnPrimary,
 			wire.CodeExportMessages,
 		}, info.Code)
-		if !broker.ServesRead(info.Code) && !polls && info.Operation == wire.OpNonReplicated && !info.Legacy &&
-			err != wire.ErrFeatureUnavailable {
-			t.Errorf("%s: %v", info.Name, err)
+		if f.Broker.NewRequest(info.Code) == nil && !polls && info.Operation == wire.OpNonReplicated && !info.Legacy {
+			t.Errorf("%s is not in the command table: %v", info.Name, err)
 		}
 	}
 }

@@ -25,6 +25,7 @@ var layers = [][]string{
 	{"ops"},
 	{"server"},
 	{"gateway"},
+	{"node/admin"},
 	{"node/broker"},
 	{"node/mirror", "node/keeper"},
 	{"node/route"},

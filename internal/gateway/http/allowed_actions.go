@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/admin"
 )
 
 // maxActionChecks bounds the work of one request: a check may visit every topic.
@@ -13,7 +13,7 @@ const maxActionChecks = 100
 // allowedActions tells the caller which actions it may perform.
 func allowedActions(c *call) error {
 	var b struct {
-		Checks []broker.ActionCheck `json:"checks"`
+		Checks []admin.ActionCheck `json:"checks"`
 	}
 	c.refuseUnknown()
 	if c.body(&b, "checks"); len(b.Checks) > maxActionChecks {
@@ -22,7 +22,7 @@ func allowedActions(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	allowed, err := c.client.broker.AllowedActions(c.r.Context(), c.who, b.Checks)
+	allowed, err := c.g.cfg.Admin.AllowedActions(c.r.Context(), c.client.broker.AccessOf(c.who), b.Checks)
 	if err != nil {
 		return &unreadable{http.StatusUnprocessableEntity, err.Error()}
 	}

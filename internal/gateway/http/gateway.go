@@ -19,6 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -37,6 +38,7 @@ const (
 type Config struct {
 	config.HTTP
 	Broker *broker.Broker
+	Admin  *admin.Service
 	Logger *slog.Logger
 	Memory *memory.Accounts
 	TLS    *tls.Config // nil = plain

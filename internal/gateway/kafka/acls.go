@@ -44,7 +44,7 @@ func decodeFilter(f kmsg.DeleteACLsRequestFilter) (_ acl.Filter, matchable bool,
 	return filter, !empty(f.ResourceName) && !empty(f.Principal) && !empty(f.Host), nil
 }
 
-func (*conn) describeACLs(access *broker.Access, req *kmsg.DescribeACLsRequest) kmsg.Response {
+func (c *conn) describeACLs(access *broker.Access, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	filter, matchable, invalid := decodeFilter(kmsg.DeleteACLsRequestFilter{
 		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
@@ -53,7 +53,7 @@ func (*conn) describeACLs(access *broker.Access, req *kmsg.DescribeACLsRequest) 
 	if !matchable {
 		filter = acl.Filter{Type: acl.Cluster} // the user is authorized all the same, with a short list
 	}
-	bindings, err := access.ListACLs(filter)
+	bindings, err := c.g.cfg.Admin.ListACLs(access, filter)
 	if err = aclError(err); err == nil {
 		err = invalid
 	}
@@ -108,7 +108,7 @@ func (c *conn) createACLs(access *broker.Access, req *kmsg.CreateACLsRequest) km
 			valid = append(valid, b)
 		}
 	}
-	err := aclError(access.CreateACLs(c.ctx, valid))
+	err := aclError(c.g.cfg.Admin.CreateACLs(c.ctx, access, valid))
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	for i := range resp.Results {
@@ -138,7 +138,7 @@ func (c *conn) deleteACLs(access *broker.Access, req *kmsg.DeleteACLsRequest) km
 			filters, results = append(filters, filter), append(results, &resp.Results[i])
 		}
 	}
-	deleted, err := access.DeleteACLs(c.ctx, filters)
+	deleted, err := c.g.cfg.Admin.DeleteACLs(c.ctx, access, filters)
 	err = aclError(err)
 	for i := range resp.Results {
 		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = describeError(entryError(err, invalid[i]))

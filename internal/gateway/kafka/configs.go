@@ -127,10 +127,10 @@ func (c *conn) describeConfigs(access *broker.Access, req *kmsg.DescribeConfigsR
 }
 
 func (l *configListing) ofTopic(t *metadata.Topic) []configEntry {
-	b := l.c.g.cfg.Broker
-	key := configsKey{t.ConfigDigest(), t.Config, b.ReplicationFactor(t)}
+	service := l.c.g.cfg.Admin
+	key := configsKey{t.ConfigDigest(), t.Config, service.ReplicationFactor(t)}
 	if l.shared[key] == nil {
-		configs := b.TopicConfigs(t)
+		configs := service.TopicConfigs(t)
 		entries := make([]configEntry, len(configs))
 		for i := range configs {
 			entries[i] = topicConfigEntry(&configs[i], l.req)

@@ -15,14 +15,13 @@ import (
 // maxConcurrentPartitions is on how many partitions one administrative request works at a time.
 const maxConcurrentPartitions = 32
 
-// deleteRecords checks permissions on the calling goroutine, because access is not safe for concurrent use. The deletions then run
+// deleteRecords checks all permissions first, because a check may modify access. The deletions then run
 // concurrently, and each writes only its own element of the response.
 func (c *conn) deleteRecords(access *broker.Access, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	ctx, cancel := c.changeContext(req.TimeoutMillis)
 	defer cancel()
-	var running errgroup.Group
-	running.SetLimit(maxConcurrentPartitions)
+	var deletions []func() error
 	named := partitionSet{}
 	for _, t := range req.Topics {
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
@@ -38,12 +37,12 @@ func (c *conn) deleteRecords(access *broker.Access, req *kmsg.DeleteRecordsReque
 			if out.Partition, out.LowWatermark, out.ErrorCode = asked.Partition, -1, codeOf(err); err != nil {
 				continue
 			}
-			running.Go(func() error {
+			deletions = append(deletions, func() error {
 				if command.Abandoned(ctx) {
 					out.ErrorCode = codeRequestTimedOut
 					return nil
 				}
-				switch start, err := p.DeleteRecords(ctx, asked.Offset); {
+				switch start, err := c.g.cfg.Admin.DeleteLedRecords(ctx, access, p.Topic, uint32(asked.Partition), asked.Offset); {
 				case errors.Is(err, wire.ErrInvalidOffset):
 					out.ErrorCode = codeOffsetOutOfRange
 				case err != nil:
@@ -55,6 +54,11 @@ func (c *conn) deleteRecords(access *broker.Access, req *kmsg.DeleteRecordsReque
 			})
 		}
 		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	var running errgroup.Group
+	running.SetLimit(maxConcurrentPartitions)
+	for _, deletion := range deletions {
+		running.Go(deletion)
 	}
 	_ = running.Wait() // the errors are in the response
 	return resp

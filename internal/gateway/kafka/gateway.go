@@ -17,12 +17,14 @@ import (
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
 // Config configures a Gateway. The fields from Scram on are optional.
 type Config struct {
 	Broker *broker.Broker
+	Admin  *admin.Service
 	Logger *slog.Logger
 	Memory *memory.Accounts
 	Limits *gateway.Limits

@@ -136,7 +136,7 @@ func (c *conn) deleteGroup(access *broker.Access, id string) error {
 		err = nil // its members never fetched
 	}
 	if err == nil {
-		access.Audit("DeleteGroup", metadata.GroupResource(id))
+		access.Audit(nil, 0, "DeleteGroup", metadata.GroupResource(id))
 	}
 	return emptyIDAsUnknown(id, err)
 }

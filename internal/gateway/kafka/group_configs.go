@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -47,7 +48,7 @@ func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsReq
 }
 
 // configureGroup changes the configs of a share group, and creates it if necessary.
-func configureGroup(ctx context.Context, access *broker.Access, id string, changes []configChange, how broker.ConfigAlteration) error {
+func configureGroup(ctx context.Context, access *broker.Access, id string, changes []configChange, how admin.ConfigAlteration) error {
 	if err := checkShareGroup(access, acl.AlterConfigs, id); err != nil {
 		return err
 	}

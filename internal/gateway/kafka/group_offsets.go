@@ -84,7 +84,7 @@ func (c *conn) offsetCommit(access *broker.Access, req *kmsg.OffsetCommitRequest
 		*code = result
 	}
 	if result == 0 && len(offsets) > 0 && req.MemberID == "" { // a reset. Without the offsets, a consumer's commits are equal events
-		access.Audit("OffsetCommit", metadata.GroupResource(req.Group), "partitions", len(offsets))
+		access.Audit(nil, 0, "OffsetCommit", metadata.GroupResource(req.Group), "partitions", len(offsets))
 	}
 	return resp
 }
@@ -262,7 +262,7 @@ func (c *conn) offsetDelete(access *broker.Access, req *kmsg.OffsetDeleteRequest
 	if err != nil {
 		resp.ErrorCode, resp.Topics = codeOf(err), nil
 	} else if len(keys) > 0 {
-		access.Audit("OffsetDelete", metadata.GroupResource(req.Group), "partitions", len(keys))
+		access.Audit(nil, 0, "OffsetDelete", metadata.GroupResource(req.Group), "partitions", len(keys))
 	}
 	return resp
 }

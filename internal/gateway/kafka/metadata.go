@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -239,7 +240,7 @@ func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTo
 			continue
 		}
 		attempted = append(attempted, *t.Topic)
-		err := access.CreateNamedTopic(c.ctx, broker.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
+		err := c.g.cfg.Admin.CreateNamedTopic(c.ctx, access, admin.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
 		if errors.Is(err, wire.ErrTopicNameAlreadyExists) || errors.Is(err, wire.ErrTransientNotCommitted) {
 			err = wire.ErrTransientNotAccepted // the client will ask again
 		}

@@ -59,10 +59,10 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (quota.Filter, error) {
 }
 
 // describeQuotas omits connections_max, which Kafka's tools would refuse to set again.
-func (*conn) describeQuotas(access *broker.Access, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
+func (c *conn) describeQuotas(access *broker.Access, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	filter, invalid := quotaFilter(req)
-	entries, err := access.ListQuotas(filter)
+	entries, err := c.g.cfg.Admin.ListQuotas(access, filter)
 	if err == nil {
 		err = invalid
 	}
@@ -146,7 +146,7 @@ func (c *conn) alterQuotas(access *broker.Access, req *kmsg.AlterClientQuotasReq
 			valid = append(valid, a.changes...)
 		}
 	}
-	outcome := access.AlterQuotas(c.ctx, valid, req.ValidateOnly)
+	outcome := c.g.cfg.Admin.AlterQuotas(c.ctx, access, valid, req.ValidateOnly)
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	for i, a := range alterations {
 		var out kmsg.AlterClientQuotasResponseEntry

@@ -106,7 +106,7 @@ func (c *conn) electLeaders(access *broker.Access, req *kmsg.ElectLeadersRequest
 					err = c.g.elect(ctx, access.Catalog.KafkaTopic(name), id, req.ElectionType)
 				}
 				if err == nil {
-					access.Audit("ElectLeader", access.Catalog.KafkaTopicResource(name), "partition", id)
+					access.Audit(nil, 0, "ElectLeader", access.Catalog.KafkaTopicResource(name), "partition", id)
 				}
 				results[i].Partition = id
 				results[i].ErrorCode, results[i].ErrorMessage = describeError(err)

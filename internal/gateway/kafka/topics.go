@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -74,7 +75,7 @@ func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	var created []string
-	var plan *broker.TopicPlan // of the current topic
+	var plan *admin.TopicPlan // of the current topic
 	repeated := repeatedKeys(len(req.Topics), func(i int) string { return req.Topics[i].Topic })
 	c.changeTopics(len(req.Topics), req.TimeoutMillis, func(ctx context.Context, i int) (err error) {
 		if repeated[req.Topics[i].Topic] {
@@ -89,7 +90,7 @@ func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest
 		if err := admitMutation(access, req); err != nil {
 			return err
 		}
-		return access.CreatePlanned(ctx, plan)
+		return c.g.cfg.Admin.CreatePlanned(ctx, access, plan)
 	}, func(i int, code int16, message *string) {
 		out := &resp.Topics[i]
 		out.Default()
@@ -107,7 +108,7 @@ func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest
 			return
 		}
 		out.NumPartitions, out.ReplicationFactor = int32(plan.Partitions), int16(plan.Factor)
-		for _, e := range c.g.cfg.Broker.PlannedConfigs(plan) {
+		for _, e := range c.g.cfg.Admin.PlannedConfigs(plan) {
 			out.Configs = append(out.Configs,
 				kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, Value: new(e.Value), Source: int8(sourceOf(&e))})
 		}
@@ -127,7 +128,7 @@ func refuseCreation(access *broker.Access, name string, cause error) error {
 	return cause
 }
 
-func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*broker.TopicPlan, error) {
+func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic, validateOnly bool) (*admin.TopicPlan, error) {
 	if access.HasACLs() { // first, because the error for an assignment describes the cluster
 		if err := access.AuthorizeCreate(t.Topic); err != nil {
 			return nil, err
@@ -137,7 +138,7 @@ func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic
 	if err != nil {
 		return nil, err
 	}
-	topic := broker.NewKafkaTopic{
+	topic := admin.NewKafkaTopic{
 		Name: t.Topic, Partitions: int(t.NumPartitions), Factor: int(t.ReplicationFactor), Replicas: replicas, ValidateOnly: validateOnly,
 	}
 	if len(replicas) > 0 {
@@ -149,7 +150,7 @@ func (c *conn) planTopic(access *broker.Access, t *kmsg.CreateTopicsRequestTopic
 		}
 		topic.Configs = append(topic.Configs, topicconfig.Change{Name: config.Name, Value: *config.Value})
 	}
-	return access.PlanTopic(topic)
+	return c.g.cfg.Admin.PlanTopic(c.ctx, access, topic)
 }
 
 func (c *conn) deleteTopics(access *broker.Access, req *kmsg.DeleteTopicsRequest) kmsg.Response {
@@ -240,7 +241,7 @@ func (c *conn) createPartitions(access *broker.Access, req *kmsg.CreatePartition
 			return errorf(codeInvalidPartitions, "the topic has %d partitions, and a request adds 1 to %d",
 				len(t.Partitions), wire.MaxPartitionsPerRequest)
 		}
-		replicas, err := c.g.assignmentOfGrowth(asked, added, c.g.cfg.Broker.ReplicationFactor(t))
+		replicas, err := c.g.assignmentOfGrowth(asked, added, c.g.cfg.Admin.ReplicationFactor(t))
 		if err != nil || req.ValidateOnly {
 			return err
 		}

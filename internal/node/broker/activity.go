@@ -84,7 +84,7 @@ func (c *Conn) topicActivity(bound *binding, _ *wire.GetTopicActivity) (wire.Rep
 	who, order := c.caller(bound.user), cluster.Positions(c.b.cfg.Peers)
 	cat := who.cat
 	kafka, kafkaErr := c.b.sampleKafkaOffsets(c.ctx)
-	c.b.refreshStats(c.ctx, cat.Topics())
+	c.b.RefreshStats(c.ctx, cat.Topics())
 	for s := range cat.Streams() {
 		a := wire.StreamActivity{ID: s.ID, Name: s.Name}
 		for t := range s.Topics() {

@@ -3,7 +3,6 @@ package broker
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 
@@ -117,21 +116,6 @@ func (a *auditor) change(outcome error, index uint64, user uint32, operation str
 
 func (a *auditor) wantsChange(outcome error) bool {
 	return a.c.b.cfg.Audit.Wants(audit.Admin) && (outcome == nil || errors.Is(outcome, wire.ErrTransientNotCommitted))
-}
-
-// auditList is [auditor.change] for ACLs or quotas.
-func auditList[T fmt.Stringer](a *Access, outcome error, index uint64, operation, key string, items []T) {
-	if !a.c.audit.wantsChange(outcome) {
-		return
-	}
-	for _, texts := range audit.SplitLines(items) {
-		a.c.audit.change(outcome, index, a.user, operation, metadata.ClusterResource(), key, texts)
-	}
-}
-
-// Audit records a successful act of administration that the gateway has performed. See [auditor.admin] for details.
-func (a *Access) Audit(operation string, resource metadata.Resource, details ...any) {
-	a.c.audit.admin(a.user, operation, resource, details...)
 }
 
 func resultOf(success bool) audit.Result {

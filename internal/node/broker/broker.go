@@ -76,10 +76,6 @@ type Config struct {
 	Peers    cluster.Peers
 	// Scram derives SCRAM credentials from each new password (kafka.scram).
 	Scram bool
-	// KafkaPartitions is the default number of partitions of a topic that is created by its Kafka name; 0 = 1.
-	KafkaPartitions int
-	// KafkaTopicConfigs are the default configs of such a topic.
-	KafkaTopicConfigs map[string]string
 	// Forwarding enables forwarding the writes of clients that cannot route to the leader (cluster.forwarding). Logins and logouts are
 	// always forwarded.
 	Forwarding bool
@@ -118,6 +114,8 @@ type Broker struct {
 	cfg     Config
 	started time.Time
 	stats   statistics
+
+	commands map[wire.Code]*Command // immutable once there are connections
 
 	meta     *store.Replica // of the metadata group
 	pacer    pacer
@@ -170,6 +168,9 @@ func New(cfg Config) *Broker {
 		ready: readiness{turn: make(chan struct{}, 1)}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.meta = cfg.Store.Metadata()
+	b.commands = map[wire.Code]*Command{}
+	b.registerCommands()
+	b.registerLegacy()
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)

@@ -18,7 +18,8 @@ const (
 // Extended reports whether the client has asked for the server's capabilities, as only Whippet's client does.
 func (c *Conn) Extended() bool { return c.extended.Load() }
 
-func (c *Conn) capabilities(bound *binding, m *wire.Capabilities) (wire.Reply, error) {
+func capabilities(_ context.Context, a *Access, m *wire.Capabilities) (wire.Reply, error) {
+	c := a.c
 	c.extended.Store(true)
 	if m.Flags&wire.WantRoutingLink != 0 {
 		c.routing.Store(true)
@@ -34,10 +35,10 @@ func (c *Conn) capabilities(bound *binding, m *wire.Capabilities) (wire.Reply, e
 	if c.forwarding() {
 		flags |= wire.CanForward
 	}
-	if c.b.cfg.Metadata.Catalog().Supports(metadata.CompressedBatches) {
+	if a.Catalog.Supports(metadata.CompressedBatches) {
 		flags |= wire.CanCompress
 	}
-	if c.remembersChanges(bound) {
+	if c.remembersChanges(a.bound) {
 		flags |= wire.CanReplay
 	}
 	return &wire.CapabilitiesReply{

@@ -102,19 +102,6 @@ func (a caller) logRequest(q wire.Request, res *metadata.Result) {
 	}
 }
 
-// loggedItems is how many ACLs or quotas of one change the node's log shows. The audit log has all.
-const loggedItems = 10
-
-// logList logs a change of ACLs or quotas.
-func logList[T fmt.Stringer](a *Access, index uint64, name, key string, items []T) {
-	var texts []string
-	for _, item := range items[:min(len(items), loggedItems)] {
-		texts = append(texts, item.String())
-	}
-	a.c.b.cfg.Logger.Info("metadata changed", "user", a.c.b.userName(a.user), "address", a.c.peer.Address.String(), "command", name,
-		"index", index, "count", len(items), key, texts)
-}
-
 // targetOf names the topic, stream or user that a request changes or creates. It returns "" if the catalog has none.
 func targetOf(cat *metadata.Catalog, request any) string {
 	v := reflect.Indirect(reflect.ValueOf(request))

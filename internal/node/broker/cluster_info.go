@@ -51,7 +51,7 @@ func (a caller) clusterInfo(q *wire.GetClusterInfo) (wire.Reply, error) {
 		}
 	}
 	roster, view := c.roster(), placementView{cat, b.cfg.Peers}
-	out := &wire.ClusterInfo{Name: roster.Name, ID: kafkaUUID(cat.KafkaClusterID())}
+	out := &wire.ClusterInfo{Name: roster.Name, ID: KafkaUUID(cat.KafkaClusterID())}
 	listeners := c.kafkaListeners()
 	leader := b.meta.Leadership().Leader
 	for _, n := range view.members() {
@@ -92,7 +92,7 @@ func (b *Broker) health(ctx context.Context, a caller) *wire.ClusterHealth {
 	}
 	h.Findings = b.collectFindings(ctx, a, order)
 	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
-		countHealth(h, topic, b.describeReplicas(mp, int32(leader)-1), factor)
+		countHealth(h, topic, b.DescribeReplicas(mp, int32(leader)-1), factor)
 	}
 	for t, mp := range cat.Partitions() {
 		name := ""
@@ -131,7 +131,7 @@ func (b *Broker) nodeDetails(ctx context.Context, node uint8) *wire.NodeDetails 
 	if !b.ReplicaAlive(node) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, conditionWait)
+	ctx, cancel := context.WithTimeout(ctx, ConditionWait)
 	defer cancel()
 	req := &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeNodeDetails, Large: true}
 	reply, err := b.cfg.Peers.Ask(ctx, cluster.NodeID(node), req)

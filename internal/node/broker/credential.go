@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"crypto/rand"
 	"time"
 
@@ -86,21 +87,21 @@ func (c *Conn) CheckRenewable(who Identity) error {
 }
 
 // ticket answers 9001: a token for further logins of the same user, while the credential of this one is valid.
-func (c *Conn) ticket(bound *binding, _ *wire.Ticket) (wire.Reply, error) {
-	cat, now := c.b.cfg.Metadata.Catalog(), c.b.cfg.Clock.Now()
-	if !bound.login.renewable(cat, now) {
+func ticket(_ context.Context, a *Access, _ *wire.Ticket) (wire.Reply, error) {
+	cat, now := a.Catalog, a.c.b.cfg.Clock.Now()
+	if !a.bound.login.renewable(cat, now) {
 		return nil, wire.ErrUnauthorized
 	}
-	if bound.login.Token != "" && !cat.Supports(metadata.TraceableCredentials) {
+	if a.bound.login.Token != "" && !cat.Supports(metadata.TraceableCredentials) {
 		// Older nodes cannot read a ticket that names its access token, and sessions from one that does not would outlive the token.
 		return nil, wire.ErrFeatureUnavailable
 	}
-	user := bound.login.user(cat)
+	user := a.bound.login.user(cat)
 	t := credential.Ticket{
-		User: user.ID, Revision: user.Revision, Token: bound.login.Token, Expiry: now + uint64(credential.TicketValidity.Microseconds()),
+		User: user.ID, Revision: user.Revision, Token: a.bound.login.Token, Expiry: now + uint64(credential.TicketValidity.Microseconds()),
 	}
 	if _, err := rand.Read(t.Nonce[:]); err != nil {
-		c.b.cfg.Logger.Error("cannot generate a ticket nonce", "error", err)
+		a.c.b.cfg.Logger.Error("cannot generate a ticket nonce", "error", err)
 		return nil, wire.ErrFeatureUnavailable
 	}
 	return &wire.TicketReply{

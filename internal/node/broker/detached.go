@@ -144,25 +144,3 @@ func (d *Detached) await(run func() (wire.Reply, error)) (wire.Reply, error) {
 	}
 	return run()
 }
-
-// asksOthers reports whether the handler of a read may wait for partitions or other nodes, and can run on any goroutine.
-func asksOthers(code wire.Code) bool {
-	switch code {
-	case wire.CodeGetStats, wire.CodeGetStream, wire.CodeGetStreams, wire.CodeGetTopic, wire.CodeGetTopics, wire.CodeFlushUnsavedBuffer,
-		wire.CodeGetHolders, wire.CodeGetLags, wire.CodeClusterStatus, wire.CodeGetNodeActivity, wire.CodeGetTopicActivity,
-		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeTransferLeader, wire.CodeGetPin, wire.CodeGetScrub, wire.CodeStartScrub,
-		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeAbortTransaction, wire.CodeGetBlockedPartitions,
-		wire.CodeDeleteTransactionalID, wire.CodeImportObjects, wire.CodeGiveUpObject,
-		wire.CodeGetKafkaTopics, wire.CodeConfigureKafkaTopic, wire.CodeDeleteRecords, wire.CodeGetClusterInfo,
-		wire.CodeMoveReplica, wire.CodeRemoveNode, wire.CodeDiscardPartition, wire.CodeRecoverPartition, wire.CodeExportCatalog,
-		wire.CodeGetObjectStore, wire.CodeGetTieredTopics, wire.CodeGetTieredTopic, wire.CodeVerifyTier, wire.CodeClaimObjectStore,
-		wire.CodeListACLs, wire.CodeCreateACLs, wire.CodeDeleteACLs, wire.CodeCheckAccess, wire.CodeListQuotas, wire.CodeAlterQuotas,
-		wire.CodeGetMirrors, wire.CodePutMirror, wire.CodeControlMirror, wire.CodeVerifyMirror,
-		wire.CodeInitTransactor, wire.CodeCommitTransaction, wire.CodeResolveTransaction,
-		wire.CodeGetQueues, wire.CodePutQueue, wire.CodeResetQueue, wire.CodeDeleteQueue, wire.CodeExportQueueProgress,
-		wire.CodeGetKafkaGroup, wire.CodeSetKafkaOffsets, wire.CodeDeleteKafkaGroup,
-		wire.CodeDescribeKafkaGroups, wire.CodeSeekKafkaGroup, wire.CodeRemoveKafkaGroup, wire.CodeGetConnections:
-		return true
-	}
-	return false
-}

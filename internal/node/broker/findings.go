@@ -36,7 +36,7 @@ func (b *Broker) ownFindings(ctx context.Context, _ struct{}) (all []finding, _ 
 
 // collectFindings asks the live nodes for their findings.
 func (b *Broker) collectFindings(ctx context.Context, a caller, nodes cluster.Order) (all []wire.HealthFinding) {
-	ctx, cancel := context.WithTimeout(ctx, conditionWait)
+	ctx, cancel := context.WithTimeout(ctx, ConditionWait)
 	defer cancel()
 	byNode := make([][]finding, len(nodes))
 	var wg sync.WaitGroup

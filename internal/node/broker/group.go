@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -10,11 +12,10 @@ func groupEntry(t *metadata.Topic, g *metadata.Group) wire.Group {
 	return wire.Group{ID: g.ID, PartitionsCount: uint32(len(t.Partitions)), MembersCount: uint32(g.MemberCount()), Name: g.Name}
 }
 
-func (c *Conn) getGroup(bound *binding, m *wire.GetConsumerGroup) (wire.Reply, error) {
-	a := c.caller(bound.user)
-	t, err := a.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+func getGroup(_ context.Context, a *Access, m *wire.GetConsumerGroup) (wire.Reply, error) {
+	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if err == nil {
-		err = a.consumer(acl.Describe, t, wire.Consumer{Kind: wire.ConsumerGroup, ID: m.Group})
+		err = a.caller().consumer(acl.Describe, t, wire.Consumer{Kind: wire.ConsumerGroup, ID: m.Group})
 	}
 	if err != nil {
 		return nil, err
@@ -32,15 +33,14 @@ func (c *Conn) getGroup(bound *binding, m *wire.GetConsumerGroup) (wire.Reply, e
 	return &d, nil
 }
 
-func (c *Conn) getGroups(bound *binding, m *wire.GetConsumerGroups) (wire.Reply, error) {
-	a := c.caller(bound.user)
-	t, err := a.topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+func getGroups(_ context.Context, a *Access, m *wire.GetConsumerGroups) (wire.Reply, error) {
+	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if err != nil {
 		return nil, err
 	}
 	var list wire.Groups
 	for _, g := range t.Groups() {
-		if a.mayListGroup(t, g) {
+		if a.caller().mayListGroup(t, g) {
 			list.Groups = append(list.Groups, groupEntry(t, g))
 		}
 	}
@@ -48,12 +48,12 @@ func (c *Conn) getGroups(bound *binding, m *wire.GetConsumerGroups) (wire.Reply,
 }
 
 // syncGroup answers 606: what the caller may poll. Nothing at all means that it is no member, whatever the reason.
-func (c *Conn) syncGroup(bound *binding, m *wire.SyncConsumerGroup) (wire.Reply, error) {
-	g := c.b.cfg.Metadata.Catalog().Group(m.Stream, m.Topic, m.Group)
+func syncGroup(_ context.Context, a *Access, m *wire.SyncConsumerGroup) (wire.Reply, error) {
+	g := a.Catalog.Group(m.Stream, m.Topic, m.Group)
 	if g == nil {
 		return nil, nil
 	}
-	member := g.Member(bound.client)
+	member := g.Member(a.bound.client)
 	if member == nil {
 		return nil, nil
 	}

@@ -28,8 +28,8 @@ func (b *Broker) ServesClients(replica uint8) bool {
 	return b.ReplicaAlive(replica) && (!b.cfg.Store.Condition(node).Stalled() || b.cfg.Router.LeadsAny(node))
 }
 
-// describeReplicas is replicaState by what this node knows.
-func (b *Broker) describeReplicas(mp metadata.Partition, leader int32) wire.KafkaPartition {
+// DescribeReplicas is replicaState by what this node knows.
+func (b *Broker) DescribeReplicas(mp metadata.Partition, leader int32) wire.KafkaPartition {
 	return replicaState(mp, leader, b.ReplicaAlive, func(replica uint8) bool { return b.keepsUp(mp.Group(), leader, replica) })
 }
 
@@ -73,4 +73,21 @@ func (b *Broker) faultFindings(context.Context) (found []finding) {
 		}
 	}
 	return found
+}
+
+// replicaState describes the replicas of a group. leader is the last one known, or negative; it counts only while it has a majority.
+func replicaState(mp metadata.Partition, leader int32, alive, inSync func(uint8) bool) wire.KafkaPartition {
+	p := wire.KafkaPartition{ID: mp.ID, Leader: wire.NoNode}
+	for _, node := range mp.Replicas() {
+		if p.Replicas = append(p.Replicas, uint32(node)); !alive(node) {
+			p.Offline = append(p.Offline, uint32(node))
+		} else if inSync(node) {
+			p.InSync = append(p.InSync, uint32(node))
+		}
+	}
+	// During a move the voters may already differ from the members.
+	if leader >= 0 && alive(uint8(leader)) && (len(p.Replicas) > 2*len(p.Offline) || mp.Moving()) {
+		p.Leader = uint32(leader)
+	}
+	return p
 }

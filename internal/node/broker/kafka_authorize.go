@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -16,10 +17,8 @@ import (
 // HasACLs reports whether the cluster has ACLs. Requests are then authorized in Kafka's order, before they are validated.
 func (a *Access) HasACLs() bool { return a.Catalog.ACLs() != nil }
 
-func (a *Access) subject() metadata.Subject { return a.c.subject(a.user) }
-
 func (a *Access) check(action metadata.Action, r metadata.Resource) metadata.Check {
-	return metadata.Check{Action: action, Resource: r, Decision: a.Catalog.Authorize(a.subject(), action, r)}
+	return metadata.Check{Action: action, Resource: r, Decision: a.Catalog.Authorize(a.Subject(), action, r)}
 }
 
 // confirm repeats a check that denies, with the catalog of the metadata leader.
@@ -67,13 +66,13 @@ func (a *Access) Sees(t *metadata.Topic, action metadata.Action) bool {
 
 // AuthorizedOperations returns Kafka's bit field of the operations that the user may perform on a topic or the cluster.
 func (a *Access) AuthorizedOperations(r metadata.Resource) int32 {
-	return a.Catalog.AuthorizedOperations(a.subject(), r)
+	return a.Catalog.AuthorizedOperations(a.Subject(), r)
 }
 
 // Topics yields the topics on which an action is allowed.
 func (a *Access) Topics(action metadata.Action) iter.Seq[*metadata.Topic] {
 	return func(yield func(*metadata.Topic) bool) {
-		who := a.subject()
+		who := a.Subject()
 		who.Cache = nil // a listing would evict the topics that the connection uses
 		for t := range a.Catalog.Topics() {
 			if a.Catalog.Authorize(who, action, metadata.TopicResource(t)).Allowed() && !yield(t) {
@@ -133,14 +132,14 @@ func (a *Access) AuthorizeCreate(name string) error {
 	return a.enforce(a.confirm(func() metadata.Check {
 		return metadata.Check{
 			Action: metadata.ActionOf(acl.Topic, acl.Create), Resource: a.Catalog.KafkaTopicResource(name),
-			Decision: a.Catalog.AuthorizeCreate(a.subject(), name),
+			Decision: a.Catalog.AuthorizeCreate(a.Subject(), name),
 		}
 	}))
 }
 
 // AuthorizeProducerID checks that the user may get a producer id without a transactional id.
 func (a *Access) AuthorizeProducerID() error {
-	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckProducerID(a.subject()) }))
+	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckProducerID(a.Subject()) }))
 }
 
 // observeRefusal records the denial of a coordinator, if err is one.
@@ -171,6 +170,33 @@ func (c *Conn) onCoordinator(user uint32, op acl.Operation, r acl.Resource, run 
 	return reply, err
 }
 
-func groupResource(name string) acl.Resource { return metadata.GroupResource(name).Resource }
-
 func transactionResource(id string) acl.Resource { return metadata.TransactionResource(id).Resource }
+
+// ErrInvalidKafkaName refuses a name that no topic can have.
+var ErrInvalidKafkaName = command.Refusef(wire.ErrInvalidTopicName,
+	"a topic name has 1 to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-', and is not \".\" or \"..\"")
+
+// FindTopic is [Access.CurrentTopic], but refuses a name that no topic can have.
+func (a *Access) FindTopic(name string, action metadata.Action) (*metadata.Topic, error) {
+	if !metadata.ValidKafkaName(name) {
+		if _, err := a.Topic(name, action); errors.Is(err, wire.ErrUnauthorized) {
+			return nil, err
+		}
+		return nil, ErrInvalidKafkaName
+	}
+	return a.CurrentTopic(name, action)
+}
+
+// CurrentTopic is [Access.Topic], but catches up with the metadata leader before it reports a topic as unknown. librdkafka fails the
+// queued records of such a topic, and admin clients take the answer as final.
+func (a *Access) CurrentTopic(name string, action metadata.Action) (*metadata.Topic, error) {
+	if a.Catalog.KafkaTopic(name) == nil && !a.SyncCatalog() {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return a.Topic(name, action)
+}
+
+// MayCreate reports whether the user may create a topic with a Kafka name.
+func (a *Access) MayCreate(name string) bool {
+	return a.Catalog.AuthorizeCreate(a.c.subject(a.user), name).Allowed()
+}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
-	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -37,49 +36,18 @@ const (
 )
 
 // awaitVersion fails if the cluster does not form in time, or some of its nodes run a release without Kafka support.
-func (k *KafkaConn) awaitVersion() error {
+func (c *Conn) awaitVersion() error {
 	ready := func(cat *metadata.Catalog) bool { return cat.Bootstrapped() && cat.Supports(metadata.KafkaTopics) }
-	for end := time.Now().Add(kafkaVersionWait); !ready(k.c.b.cfg.Metadata.Catalog()); {
-		if time.Now().After(end) || !clock.Sleep(k.c.auth.ctx, kafkaVersionPause) {
+	for end := time.Now().Add(kafkaVersionWait); !ready(c.b.cfg.Metadata.Catalog()); {
+		if time.Now().After(end) || !clock.Sleep(c.auth.ctx, kafkaVersionPause) {
 			return wire.ErrTransientNotAccepted
 		}
 	}
 	return nil
 }
 
-// Access is the catalog and the user's permissions as one request sees them. It is for one goroutine.
-type Access struct {
-	// Catalog is replaced by a newer one when the request changes it, or before a permission is denied.
-	Catalog *metadata.Catalog
-
-	c       *Conn
-	login   Identity
-	user    uint32 // NoUser once the login has ended
-	synced  bool
-	current bool                        // the sync has succeeded
-	denied  map[coordinator.Denial]bool // the denials that the request has recorded
-}
-
-// Access starts a request. It fails with [wire.ErrUnauthenticated] if the user or the access token of the login no longer exists.
-func (k *KafkaConn) Access() (*Access, error) {
-	bound := k.c.bound.Load()
-	if bound == nil {
-		return nil, wire.ErrUnauthenticated
-	}
-	a := &Access{c: k.c, login: bound.login}
-	if a.Refresh(); a.user == metadata.NoUser {
-		return nil, wire.ErrUnauthenticated
-	}
-	return a, nil
-}
-
-// Refresh switches to the current catalog.
-func (a *Access) Refresh() {
-	a.Catalog, a.user = a.c.b.cfg.Metadata.Catalog(), metadata.NoUser
-	if user := a.login.user(a.Catalog); user != nil && user.Active && !a.login.revoked(a.Catalog) {
-		a.user = user.ID
-	}
-}
+// Access is [Conn.Access].
+func (k *KafkaConn) Access() (*Access, error) { return k.c.Access() }
 
 // User returns the id of the user who has logged in, or [metadata.NoUser].
 func (k *KafkaConn) User() uint32 {

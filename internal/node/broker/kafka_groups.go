@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -39,20 +40,7 @@ func (c *Conn) coordinatorClient(user uint32, createdAt uint64) store.Client {
 	return store.NewClient(coordinator.User{ID: user, CreatedAt: createdAt}, c.peer.Address.Addr())
 }
 
-func (a *Access) client() store.Client { return a.c.coordinatorClient(a.user, a.login.Created) }
-
-func (a *Access) caller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.client()) }
-
-// SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.
-func (a *Access) SyncCatalog() bool {
-	if !a.synced {
-		ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
-		defer cancel()
-		a.synced, a.current = true, a.c.b.cfg.Store.SyncMetadata(ctx)
-		a.Refresh()
-	}
-	return a.current
-}
+func (a *Access) groupCaller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.Client()) }
 
 // GroupCall is an operation on a coordinator's leader, which passes its result to reply.
 type GroupCall[T any] func(l *coordinator.Leader, who coordinator.Caller, reply func(T, error))
@@ -68,7 +56,7 @@ func CallCoordinator[T any](ctx context.Context, a *Access, group string, call G
 	if c == nil {
 		return none, coordinator.ErrNotCoordinator
 	}
-	asUser := func(l *coordinator.Leader, reply func(T, error)) { call(l, a.caller(), reply) }
+	asUser := func(l *coordinator.Leader, reply func(T, error)) { call(l, a.groupCaller(), reply) }
 	result, err := store.CallLeader(ctx, c, asUser)
 	if !errors.Is(err, coordinator.ErrUnauthorized) && !errors.Is(err, wire.ErrUnauthorized) {
 		return result, err
@@ -90,7 +78,7 @@ func (a *Access) Groups(ctx context.Context) (groups []coordinator.Description, 
 	if err != nil {
 		return nil, err
 	}
-	who := a.caller()
+	who := a.groupCaller()
 	if a.ClusterACLAllows(acl.Describe) {
 		who.Decide = func(acl.Operation, acl.Resource) coordinator.Verdict { return coordinator.Allowed }
 	}
@@ -125,4 +113,49 @@ func awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
 			return leader
 		}
 	}
+}
+
+// AskCoordinator has a group's coordinator run a command, and decodes its reply.
+func (b *Broker) AskCoordinator(ctx context.Context, who metadata.Subject, group string, q wire.Request, reply wire.Reply) error {
+	cat := b.cfg.Metadata.Catalog()
+	coordinators := cat.Coordinators()
+	switch {
+	case !cat.Authorize(who, metadata.Action{Operation: groupOperation(q)}, metadata.GroupResource(group)).Allowed():
+		return wire.ErrUnauthorized // the coordinator's node may not have applied the deny
+	case coordinators == nil:
+		return wire.ErrConsumerGroupNameNotFound
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	if _, err := b.FindCoordinator(ctx, group); err != nil {
+		return err
+	}
+	payload, code := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, who, q)
+	if code != 0 {
+		return code
+	}
+	return reply.Decode(payload)
+}
+
+// KafkaGroup returns what the coordinator knows of a group.
+func (b *Broker) KafkaGroup(ctx context.Context, who metadata.Subject, name string) (none wire.KafkaGroupDetails, _ error) {
+	if name == "" {
+		return none, wire.ErrInvalidConsumerGroupName
+	}
+	var found wire.KafkaGroups
+	if err := b.AskCoordinator(ctx, who, name, &wire.DescribeKafkaGroups{Name: name}, &found); err != nil || len(found.Groups) != 1 {
+		return none, cmp.Or[error](err, wire.ErrInvalidCommand)
+	}
+	return found.Groups[0], nil
+}
+
+// groupOperation returns what a command does to its Kafka group.
+func groupOperation(q wire.Request) acl.Operation {
+	switch q.(type) {
+	case *wire.SeekKafkaGroup:
+		return acl.Read
+	case *wire.RemoveKafkaGroup:
+		return acl.Delete
+	}
+	return acl.Describe
 }

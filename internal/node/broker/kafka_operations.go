@@ -22,29 +22,6 @@ func (p KafkaPartition) SearchRecordTime(ctx context.Context, timestamp int64, l
 	return local.SearchRecordTime(ctx, p.Topic, timestamp, level, p.c.budget)
 }
 
-// DeleteRecords is [store.Partition.DeleteRecords].
-func (p KafkaPartition) DeleteRecords(ctx context.Context, offset int64) (uint64, error) {
-	local := p.part.Local()
-	if local == nil {
-		return 0, wire.ErrTransientNotAccepted
-	}
-	start, err := local.DeleteRecords(ctx, p.Topic, offset)
-	if err == nil {
-		b := p.c.b
-		b.cfg.Logger.Debug("records deleted", "user", b.userName(p.user), "topic", p.Topic.Kafka.Name, "partition", local.ID, "start", start)
-	}
-	p.c.audit.deletedRecords(err, p.user, p.Topic, local.ID, offset, start)
-	return start, err
-}
-
-// deletedRecords records the new start of a partition, or the requested one if the outcome is unknown.
-func (a *auditor) deletedRecords(outcome error, user uint32, t *metadata.Topic, partition uint32, asked int64, start uint64) {
-	if outcome == nil {
-		asked = int64(start)
-	}
-	a.change(outcome, 0, user, "DeleteRecords", metadata.TopicResource(t), "partition", partition, "start", asked)
-}
-
 // LogDir describes the node's data directory. The sizes of its disk are -1 if they are unknown.
 func (b *Broker) LogDir() (path string, total, free int64) {
 	usable, all, err := vfs.OS().Free(b.cfg.DataDir)

@@ -2,9 +2,11 @@ package broker
 
 import (
 	"context"
+	"encoding/base64"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -226,3 +228,22 @@ func (p KafkaPartition) ConsumerOffsets() ([]store.ConsumerOffset, error) {
 	}
 	return nil, wire.ErrTransientNotAccepted
 }
+
+// KafkaBatchLimit returns the limit for a Kafka producer's batch, both as it is stored and unpacked.
+func (b *Broker) KafkaBatchLimit() int {
+	return int(min(int64(b.MaxKafkaBatch()), recordbatch.MaxUnpackedSize, b.cfg.Memory[memory.Bodies].Size/2))
+}
+
+// ActiveNodes returns the replica ids of the nodes that may get new partitions.
+func (b *Broker) ActiveNodes() []uint8 { return b.cfg.Metadata.ActiveNodes() }
+
+// KafkaName returns the Kafka name of a topic, or "" if it has none.
+func (b *Broker) KafkaName(stream, topic uint32) string {
+	if _, t := b.cfg.Metadata.Catalog().Topic(wire.ID(stream), wire.ID(topic)); t != nil {
+		return t.Kafka.Name
+	}
+	return ""
+}
+
+// KafkaUUID formats an ID as Kafka's tools do.
+func KafkaUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }

@@ -37,7 +37,7 @@ func (k *KafkaConn) Login(name, secret string) error {
 
 // beginLogin precedes every check of a Kafka client's credentials.
 func (k *KafkaConn) beginLogin() error {
-	if err := k.awaitVersion(); err != nil {
+	if err := k.c.awaitVersion(); err != nil {
 		return err
 	}
 	k.synced = k.c.b.cfg.Store.AwaitFirstSync(k.c.auth.ctx, kafkaVersionWait)
@@ -181,6 +181,6 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 
 // AlterScram changes the SCRAM credentials of a user, all or none.
 func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
-	body := &metadata.AlterScram{Actor: a.actor(), User: user, Changes: changes}
-	return a.commit(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
+	body := &metadata.AlterScram{Actor: a.Actor(), User: user, Changes: changes}
+	return a.commitAs(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
 }

@@ -17,7 +17,7 @@ func (k *KafkaConn) Budget() *store.Budget { return k.c.budget }
 
 // MayUseQueue is [Access.May] for a queue.
 func (a *Access) MayUseQueue(op acl.Operation, name string) bool {
-	return a.Catalog.CheckQueue(a.subject(), op, name, nil).Decision.Allowed()
+	return a.Catalog.CheckQueue(a.Subject(), op, name, nil).Decision.Allowed()
 }
 
 // Subscription is [Access.SubscribeQueue] for a request that must not create one.

@@ -42,7 +42,7 @@ func (p KafkaPartition) Producers(ctx context.Context) ([]store.ProducerState, e
 
 // Grant is [route.Router.Grant] for the user.
 func (a *Access) Grant(ctx context.Context, req txn.GrantRequest) (txn.Number, error) {
-	number, err := a.c.b.cfg.Router.Grant(ctx, a.client(), req)
+	number, err := a.c.b.cfg.Router.Grant(ctx, a.Client(), req)
 	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(req.ID))
 	return number, err
 }
@@ -57,7 +57,7 @@ func (a *Access) GrantsFor(
 			return nil, wire.ErrTransientNotAccepted
 		}
 	}
-	grants, err := a.c.b.cfg.Router.GrantFor(ctx, a.client(), id, producer, add, locals)
+	grants, err := a.c.b.cfg.Router.GrantFor(ctx, a.Client(), id, producer, add, locals)
 	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(id))
 	return grants, err
 }
@@ -76,7 +76,7 @@ func (a *Access) TransactionalIDCount() (count int) {
 func (a *Access) Transactions(ctx context.Context, visit func(*coordinator.Transaction)) error {
 	return a.forLedCoordinators(ctx, func(c *store.Coordinator) error {
 		var all []coordinator.Transaction
-		err := c.Do(ctx, func(l *coordinator.Leader) { all = l.ListTransactions(a.caller()) })
+		err := c.Do(ctx, func(l *coordinator.Leader) { all = l.ListTransactions(a.groupCaller()) })
 		for i := range all { // outside Do, which blocks the coordinator
 			visit(&all[i])
 		}

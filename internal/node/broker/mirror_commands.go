@@ -77,11 +77,11 @@ func (a mirrorAdmin) authorizeChange(name string, willCopyACLs bool) error {
 	if !a.SyncCatalog() { // the actions depend on the current mirror
 		return wire.ErrTransientNotAccepted
 	}
-	return a.authorizeCluster(mirrorChangeActions(a.Catalog, name, willCopyACLs)...)
+	return a.authorizeCluster(MirrorChangeActions(a.Catalog, name, willCopyACLs)...)
 }
 
-// mirrorChangeActions includes the permission to manage ACLs if the mirror copies them before or after the change.
-func mirrorChangeActions(cat *metadata.Catalog, name string, willCopyACLs bool) []metadata.Action {
+// MirrorChangeActions includes the permission to manage ACLs if the mirror copies them before or after the change.
+func MirrorChangeActions(cat *metadata.Catalog, name string, willCopyACLs bool) []metadata.Action {
 	actions := []metadata.Action{metadata.ActionManageServers, metadata.ActionCreateStream}
 	if m := cat.Mirror(name); willCopyACLs || m != nil && m.ACLs {
 		return append(actions, metadata.ActionManageUsers)
@@ -144,7 +144,7 @@ func (a mirrorAdmin) putMirror(ctx context.Context, q *wire.PutMirror) error {
 		operation, put = "CreateMirror", a.service.Create
 	}
 	const tiering = metadata.KafkaRemoteStorage
-	err := a.c.b.prepareTiering(ctx, wire.Options{{Key: tiering, Value: wire.StringValue(s.Configs[tiering])}})
+	err := a.c.b.PrepareTiering(ctx, wire.Options{{Key: tiering, Value: wire.StringValue(s.Configs[tiering])}})
 	if err == nil {
 		err = put(ctx, s)
 	}

@@ -18,10 +18,11 @@ func (c *Conn) MayMonitorMirrors(who Identity) bool {
 func (b *Broker) TopicMirror(stream, topic uint32) (string, wire.MirrorState) {
 	cat := b.cfg.Metadata.Catalog()
 	_, t := cat.Topic(wire.ID(stream), wire.ID(topic))
-	return mirrorOfTopic(cat, t)
+	return MirrorOfTopic(cat, t)
 }
 
-func mirrorOfTopic(cat *metadata.Catalog, t *metadata.Topic) (string, wire.MirrorState) {
+// MirrorOfTopic is [Broker.TopicMirror] for a topic of cat.
+func MirrorOfTopic(cat *metadata.Catalog, t *metadata.Topic) (string, wire.MirrorState) {
 	if t == nil || t.Mirror == nil {
 		return "", ""
 	}

@@ -162,22 +162,23 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 }
 
 // readOffset answers 120.
-func (c *Conn) readOffset(bound *binding, m *wire.GetConsumerOffset) (wire.Reply, error) {
-	a, describe := c.caller(bound.user), metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}
-	consumer, err := a.resolveConsumer(bound.client, describe, acl.Describe, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
+func readOffset(ctx context.Context, a *Access, m *wire.GetConsumerOffset) (wire.Reply, error) {
+	c := a.c
+	describe := metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}
+	consumer, err := a.caller().resolveConsumer(a.bound.client, describe, acl.Describe, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
 	switch {
 	case err == errNoStream, err == errNoTopic:
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case consumer.Kind == wire.ConsumerGroup && c.b.cfg.Metadata.Catalog().Group(m.Stream, m.Topic, m.Consumer.ID) == nil:
+	case consumer.Kind == wire.ConsumerGroup && a.Catalog.Group(m.Stream, m.Topic, m.Consumer.ID) == nil:
 		return nil, nil
 	}
 	if err := c.Routes.expected.checkConsumer(&consumer); err != nil {
 		return nil, err
 	}
 	read := func() (wire.Reply, error) {
-		return c.b.cfg.Router.ReadOffset(c.ctx, consumer, m, !c.routing.Load()) // a routing client can ask another node
+		return c.b.cfg.Router.ReadOffset(ctx, consumer, m, !c.routing.Load()) // a routing client can ask another node
 	}
 	if c.Detached.needed(&consumer) {
 		return c.Detached.read(read)

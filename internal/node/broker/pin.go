@@ -46,11 +46,6 @@ func (b *binding) withPins(pins wire.Pins) *binding {
 	return &pinned
 }
 
-// pinnedContext returns the context under which a command of Get makes its changes.
-func (c *Conn) pinnedContext(bound *binding) context.Context {
-	return metadata.WithPins(c.ctx, bound.pins)
-}
-
 // PinIssuer returns a function that pins objects as they are now, without authorization. A gateway calls it before it reads the objects, so
 // that no pin is newer than what the client sees. An object that is created in between gets a pin that never holds.
 func (b *Broker) PinIssuer() func(wire.Object) wire.Pins {
@@ -114,7 +109,7 @@ func (a caller) pin(o wire.Object) (wire.Pins, error) {
 
 func (a caller) pinKafkaGroup(o wire.Object) (pin wire.Pins, err error) {
 	if a.cat.Supports(metadata.PinnedRequests) {
-		err = a.c.b.askCoordinator(a.c.ctx, a.c.subject(a.user), o.Name.String(), &wire.GetPin{Object: o}, &pin)
+		err = a.c.b.AskCoordinator(a.c.ctx, a.c.subject(a.user), o.Name.String(), &wire.GetPin{Object: o}, &pin)
 	}
 	if errors.Is(err, wire.ErrUnauthorized) || errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
 		return "", nil

@@ -131,7 +131,7 @@ func (a *Access) selectQueues(q *wire.GetQueues) ([]route.Subscribed, error) {
 func (a *Access) visibleQueues(topics iter.Seq[*metadata.Topic], name string) (visible []route.Subscribed) {
 	for t := range topics {
 		for _, s := range t.Subscriptions() {
-			if (name == "" || name == s.Queue) && a.Catalog.CheckQueue(a.subject(), acl.Describe, s.Queue, t).Decision.Allowed() {
+			if (name == "" || name == s.Queue) && a.Catalog.CheckQueue(a.Subject(), acl.Describe, s.Queue, t).Decision.Allowed() {
 				visible = append(visible, route.Subscribed{Topic: t, Subscription: s})
 			}
 		}

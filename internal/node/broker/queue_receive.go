@@ -38,30 +38,34 @@ func (c *Conn) PrepareReceive(q *wire.ReceiveMessages) (*Receive, error) {
 }
 
 // receiveMessages answers 9050 with a [*Receive].
-func receiveMessages(c *Conn, _ *binding, q *wire.ReceiveMessages) (wire.Reply, error) {
-	r, err := c.PrepareReceive(q)
-	if err != nil {
+func receiveMessages(ctx context.Context, a *Access, q *wire.ReceiveMessages) (wire.Reply, error) {
+	if err := a.CheckLogin(); err != nil {
 		return nil, err
 	}
-	return c.Detached.await(func() (wire.Reply, error) {
-		if _, err := r.Run(c.ctx); err != nil {
-			return nil, err
-		}
-		return r, nil
-	})
+	r := &Receive{access: a, request: q}
+	_, err := r.Run(ctx)
+	return r, err
 }
 
 // acknowledgeMessages answers 9051.
-func acknowledgeMessages(c *Conn, _ *binding, q *wire.AcknowledgeMessages) (wire.Reply, error) {
-	a, err := c.Access()
-	if err != nil {
+func acknowledgeMessages(ctx context.Context, a *Access, q *wire.AcknowledgeMessages) (wire.Reply, error) {
+	if err := a.CheckLogin(); err != nil {
 		return nil, err
 	}
-	return c.Detached.await(func() (wire.Reply, error) {
-		reply := new(wire.Deliveries)
-		_, err := a.acknowledge(c.ctx, q.QueueRef, q.Acks, reply)
-		return queueReply(reply, &reply.Refusal, err)
-	})
+	reply := new(wire.Deliveries)
+	_, err := a.acknowledge(ctx, q.QueueRef, q.Acks, reply)
+	return reply, err
+}
+
+var refuseDeliveries = RefuseWith(func(r *wire.Deliveries, why wire.Refusal) { r.Refusal = why })
+
+// ExplainQueueError turns the codes that only queue commands have into refusals, because they are not valid as a status.
+func ExplainQueueError(err error) error {
+	_, explained := errors.AsType[*wire.Refusal](err)
+	if code := wire.StatusOf(err); !explained && code >= wire.ErrQueueNotFound && code <= wire.ErrStaleReceipt {
+		return &wire.Refusal{Code: code, Reason: err.Error()}
+	}
+	return err
 }
 
 // acknowledge authorizes a worker's request, and commits its acknowledgements.
@@ -101,7 +105,7 @@ func (r *Receive) Run(ctx context.Context) (*wire.Deliveries, error) {
 			err = nil // that status would claim that the acknowledgements had no effect
 		}
 	}
-	if err = moveToRefusal(&r.Refusal, err); err != nil {
+	if _, err = refuseDeliveries(&r.Deliveries, ExplainQueueError(err)); err != nil {
 		return nil, err
 	}
 	return &r.Deliveries, nil

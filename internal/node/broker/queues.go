@@ -17,7 +17,7 @@ import (
 
 // AuthorizeQueue checks an operation on a queue; see [metadata.Catalog.CheckQueue].
 func (a *Access) AuthorizeQueue(op acl.Operation, name string, t *metadata.Topic) error {
-	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckQueue(a.subject(), op, name, t) }))
+	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckQueue(a.Subject(), op, name, t) }))
 }
 
 // findSubscription finds a queue on a topic, which may be from an older catalog. It catches up before it reports that there is none.
@@ -101,7 +101,7 @@ func (a *Access) checkQueueNameFree(ctx context.Context, name string) error {
 	if a.Catalog.Queue(name) != nil {
 		return nil
 	}
-	switch _, err := a.c.b.kafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, name); {
+	switch _, err := a.c.b.KafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, name); {
 	case err == nil:
 		return &wire.Refusal{Code: wire.ErrQueueConflict, Reason: fmt.Sprintf("%q is the name of a Kafka consumer group", name)}
 	case errors.Is(err, wire.ErrConsumerGroupNameNotFound):
@@ -167,7 +167,7 @@ func validateQueuePosition(at wire.QueuePosition) error {
 }
 
 func (a *Access) queueTarget(name string, t *metadata.Topic) metadata.QueueTarget {
-	return metadata.NewQueueTarget(a.actor(), name, t)
+	return metadata.NewQueueTarget(a.Actor(), name, t)
 }
 
 // previewQueueChange authorizes and validates a change against the current catalog, and reports whether it needs a log entry.
@@ -183,7 +183,7 @@ func (a *Access) previewQueueChange(change metadata.QueueChange) (bool, error) {
 }
 
 func (a *Access) commitQueueChange(ctx context.Context, change metadata.QueueChange, event queueEvent) error {
-	res, err := a.commitEntry(ctx, change.Operation(), change.Append(nil))
+	res, err := a.Commit(ctx, change.Operation(), change.Append(nil))
 	if a.recordQueueEvent(event, res.Index, err); err == nil {
 		a.c.raise(res.Index)
 	}

@@ -108,6 +108,7 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	r.router = route.New(rc)
 	cfg.Store, cfg.Router = r.parts, r.router
 	r.b = New(cfg)
+	RegisterAdmin(r.b, r.b.cfg)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	bootstrap := &metadata.Command{
@@ -332,3 +333,6 @@ func (r *rig) groupOffset(part *store.Partition, id uint32) (offset uint64, ok b
 	}
 	return l.Offset, l.Stored
 }
+
+// RegisterAdmin is set by the external test package, because package admin imports this one.
+var RegisterAdmin func(*Broker, Config)

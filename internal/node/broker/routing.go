@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -10,21 +11,23 @@ import (
 )
 
 // attach answers 14.
-func (c *Conn) attach(bound *binding, m *wire.AttachConsumerSession) (wire.Reply, error) {
+func attach(_ context.Context, a *Access, m *wire.AttachConsumerSession) (wire.Reply, error) {
+	c := a.c
 	if !c.caughtUp(max(m.Watermark, m.Session)) {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	a := m.Attachment
-	if c.b.checkAttachment(&a, bound.user) != nil {
+	attachment := m.Attachment
+	if c.b.checkAttachment(&attachment, a.user) != nil {
 		return nil, wire.ErrStaleClient
 	}
-	c.attached = &a
+	c.attached = &attachment
 	c.routing.Store(true)
 	return nil, nil
 }
 
 // routePoll answers 103: the node that serves a poll with auto-commit.
-func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, error) {
+func routePoll(_ context.Context, a *Access, q *wire.GetPollRouting) (wire.Reply, error) {
+	c := a.c
 	switch {
 	case !q.AutoCommit:
 		return nil, wire.ErrInvalidCommand
@@ -35,7 +38,7 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 	if q.Consumer.Kind == wire.ConsumerGroup { // a member's route is of no use to a sender
 		action = metadata.ActionPoll
 	}
-	t, err := c.caller(bound.user).resolveConsumer(bound.client, action, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+	t, err := a.caller().resolveConsumer(a.bound.client, action, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
 	switch {
 	case err != nil:
 		return nil, err
@@ -44,10 +47,10 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 	}
 	part, sends := c.b.cfg.Router.Partition(t.Key), c.queues[t.Key.GroupID()]
 	if sends == nil || !sends.barrier.Load() {
-		return c.awaitRoute(bound, part)
+		return c.awaitRoute(a.bound, part)
 	}
 	// The barrier must be lifted in the order of the connection's requests, so this lookup is not detached, and cannot wait.
-	reply, err := c.describeRoute(bound, part, 0)
+	reply, err := c.describeRoute(a.bound, part, 0)
 	if err == nil {
 		sends.lift()
 	}
@@ -55,16 +58,15 @@ func (c *Conn) routePoll(bound *binding, q *wire.GetPollRouting) (wire.Reply, er
 }
 
 // routeOffset answers 123: the node that stores a consumer's offset.
-func (c *Conn) routeOffset(bound *binding, q *wire.GetConsumerOffsetRouting) (wire.Reply, error) {
-	a := c.caller(bound.user)
-	t, err := a.resolveConsumer(bound.client, metadata.ActionPoll, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
+func routeOffset(_ context.Context, a *Access, q *wire.GetConsumerOffsetRouting) (wire.Reply, error) {
+	t, err := a.caller().resolveConsumer(a.bound.client, metadata.ActionPoll, noGroupCheck, q.Consumer, q.Stream, q.Topic, q.Partition.ID)
 	switch {
 	case err != nil:
 		return nil, err
 	case t.Kind == wire.ConsumerGroup && !t.Owns:
 		return nil, wire.ErrConsumerGroupPartitionNotOwned
 	}
-	return c.awaitRoute(bound, c.b.cfg.Router.Partition(t.Key))
+	return a.c.awaitRoute(a.bound, a.c.b.cfg.Router.Partition(t.Key))
 }
 
 // awaitRoute is describeRoute that waits for a partition that is starting or electing its primary.

@@ -58,7 +58,7 @@ func (b *Broker) SampleLag() (lags []TopicLag, visited int) {
 			consumed = append(consumed, t)
 		}
 	}
-	b.refreshStats(b.ctx, slices.Values(consumed))
+	b.RefreshStats(b.ctx, slices.Values(consumed))
 	for _, t := range consumed {
 		a := b.activity(t, true, order, kafka.in(t))
 		l := TopicLag{Topic: t.Created, Unknown: !a.Readable || slices.Contains(a.Primaries, wire.NoNode)}

@@ -61,7 +61,7 @@ func (b *Broker) callScrubbers(ctx context.Context, name string, call scrubCall)
 	if len(nodes) == 0 {
 		return refuseScrub(wire.ErrResourceNotFound, fmt.Sprintf("node %.100q not found; `whippet cluster info` lists the nodes", name))
 	}
-	ctx, cancel := context.WithTimeout(ctx, conditionWait)
+	ctx, cancel := context.WithTimeout(ctx, ConditionWait)
 	defer cancel()
 	reply := &wire.ScrubStatus{Nodes: make([]wire.NodeScrub, len(nodes))}
 	var wg sync.WaitGroup

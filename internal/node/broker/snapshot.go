@@ -66,13 +66,11 @@ type section struct {
 }
 
 // getSnapshot answers 11. One archive is made at a time.
-func (c *Conn) getSnapshot(bound *binding, m *wire.GetSnapshot) (wire.Reply, error) {
-	b := c.b
+func getSnapshot(ctx context.Context, a *Access, m *wire.GetSnapshot) (wire.Reply, error) {
+	b := a.c.b
 	all := slices.Contains(m.Types, wire.SnapshotAll)
 	method, packs := map[wire.SnapshotCompression]uint16{wire.SnapshotStored: zip.Store, wire.SnapshotDeflated: zip.Deflate}[m.Compression]
-	switch err := c.caller(bound.user).cluster(actionReadConfiguration); {
-	case err != nil:
-		return nil, err
+	switch {
 	case all && len(m.Types) > 1:
 		return nil, wire.ErrInvalidCommand
 	case !packs:
@@ -81,8 +79,6 @@ func (c *Conn) getSnapshot(bound *binding, m *wire.GetSnapshot) (wire.Reply, err
 		return nil, wire.ErrSnapshotFileCompletionFailed
 	}
 	defer b.archiving.Unlock()
-	ctx, cancel := context.WithTimeout(c.ctx, snapshotWait)
-	defer cancel()
 	var out bytes.Buffer
 	archive := zip.NewWriter(&out)
 	for _, s := range b.sections() {

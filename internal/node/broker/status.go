@@ -28,7 +28,7 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 	if m.Flags&wire.ClusterStatusGroups != 0 {
 		out.Conditions = b.conditions(c.ctx, order)
 		reports := b.cfg.Router.CollectReports(c.ctx)
-		b.refreshStats(c.ctx, cat.Topics())
+		b.RefreshStats(c.ctx, cat.Topics())
 		for t, mp := range cat.Partitions() {
 			out.Groups = append(out.Groups, b.groupState(t, mp, reports, order))
 			if st, err := b.partition(t, mp).Stats(); err == nil {
@@ -45,8 +45,8 @@ func (c *Conn) clusterStatus(bound *binding, m *wire.ClusterStatus) (wire.Reply,
 // statsAge is how old the statistics of partitions on other nodes may be in monitoring views.
 const statsAge = time.Second
 
-// refreshStats is Router.AwaitStats for a view that must work during failures, and reports unknown statistics as such.
-func (b *Broker) refreshStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) {
+// RefreshStats is Router.AwaitStats for a view that must work during failures, and reports unknown statistics as such.
+func (b *Broker) RefreshStats(ctx context.Context, topics iter.Seq[*metadata.Topic]) {
 	ctx, cancel := context.WithTimeout(ctx, followWait)
 	defer cancel()
 	b.cfg.Router.RefreshStats(ctx, topics, statsAge)
@@ -78,7 +78,7 @@ func (b *Broker) groupState(
 
 // conditions are what the nodes say of themselves.
 func (b *Broker) conditions(ctx context.Context, order cluster.Order) []string {
-	ctx, cancel := context.WithTimeout(ctx, conditionWait)
+	ctx, cancel := context.WithTimeout(ctx, ConditionWait)
 	defer cancel()
 	all := make([]string, len(order))
 	wait := b.cfg.Router.Broadcast(ctx, cluster.Request{Code: cluster.CodeCondition}, func(node uint64, payload []byte) {
@@ -92,6 +92,6 @@ func (b *Broker) conditions(ctx context.Context, order cluster.Order) []string {
 	return all
 }
 
-// conditionWait bounds the wait for the conditions of the other nodes, each of which asks the primaries in its turn, and waits for what
+// ConditionWait bounds the wait for the conditions of the other nodes, each of which asks the primaries in its turn, and waits for what
 // its replicas lack.
-const conditionWait = 2*followWait + 500*time.Millisecond
+const ConditionWait = 2*followWait + 500*time.Millisecond

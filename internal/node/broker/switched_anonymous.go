@@ -93,7 +93,11 @@ func kafkaCounterpart(cat *metadata.Catalog, q wire.Request) (topics []string, e
 	case *wire.GetConsumerOffset:
 		return kafkaNameOf(cat, q.Stream, q.Topic), q.Consumer == console
 	case *wire.SeekKafkaGroup:
-		return topicNames(slices.Concat(q.Topics, partitionsOf(q.Offsets))), true
+		topics = topicNames(q.Topics)
+		for _, p := range q.Offsets {
+			topics = append(topics, p.Topic)
+		}
+		return slices.Compact(topics), true
 	case *wire.RemoveKafkaGroup:
 		return topicNames(q.Topics), true
 	}
@@ -134,11 +138,14 @@ func topicNames(topics []wire.KafkaPartitions) (names []string) {
 
 // changeAnonymously makes a restricted client's change with the operations of Kafka's admin API, which need no session.
 func (c *Conn) changeAnonymously(bound *binding, q wire.Request, to Answer) error {
-	a, err := c.accessWith(metadata.KafkaAdmin)
+	a, ctx := c.newAccess(bound), metadata.WithPins(c.ctx, c.pins)
+	err := a.AwaitLogin()
 	if err != nil {
 		return err
 	}
-	ctx := c.pinnedContext(bound.withPins(c.pins))
+	if !a.Catalog.Supports(metadata.KafkaAdmin) {
+		return wire.ErrFeatureUnavailable
+	}
 	var t *metadata.Topic
 	switch q := q.(type) {
 	case *wire.DeleteTopic:
@@ -155,7 +162,7 @@ func (c *Conn) changeAnonymously(bound *binding, q wire.Request, to Answer) erro
 		if q.PartitionsCount < 1 || q.PartitionsCount > wire.MaxPartitionsPerRequest {
 			return wire.ErrTooManyPartitions
 		}
-		if t, err = (caller{c, a.Catalog, a.user}).topic(metadata.ActionGrowTopic, q.Stream, q.Topic); err == nil {
+		if t, err = a.RequireTopic(metadata.ActionGrowTopic, q.Stream, q.Topic); err == nil {
 			err = a.CheckChangeable(t)
 		}
 		if err == nil {

@@ -9,15 +9,15 @@ import (
 
 // Every request that makes a topic tiered first has the object store checked, unless another topic already uses it.
 
-// prepareTiering checks the object store if the settings of an authorized request enable tiering.
-func (b *Broker) prepareTiering(ctx context.Context, settings wire.Options) error {
+// PrepareTiering checks the object store if the settings of an authorized request enable tiering.
+func (b *Broker) PrepareTiering(ctx context.Context, settings wire.Options) error {
 	if !metadata.EnablesTiering(settings) {
 		return nil
 	}
 	return b.keeper.Prepare(ctx)
 }
 
-// prepareTieredChange is prepareTiering for a request that is authorized only when it is applied. One that will be denied causes no check,
+// prepareTieredChange is PrepareTiering for a request that is authorized only when it is applied. One that will be denied causes no check,
 // whose error could reveal the location.
 func (c *Conn) prepareTieredChange(user uint32, q wire.Request) error {
 	if !metadata.EnablesTiering(metadata.TopicOptionsIn(q)) {

@@ -42,53 +42,58 @@ var errPreviousIncomplete = &wire.Refusal{
 
 // Transaction is [Conn.Get] for the commands of a transactor, in two steps. The returned function may run on any goroutine.
 func (c *Conn) Transaction(q wire.Request) (run func() (wire.Reply, error), err error) {
-	bound, err := c.session()
-	if err == nil && !c.caughtUp(c.watermark.Load()) {
-		err = wire.ErrTransientNotAccepted
-	}
-	return func() (wire.Reply, error) { return transactorCommand(c, bound, q) }, err
+	cmd, bound, err := c.admitCommand(q.Code())
+	return func() (wire.Reply, error) { return cmd.serve(c, bound, q) }, err
 }
 
-// transactorCommand answers 9041 to 9043. It does not end with the connection: an abandoned transaction would hold consumers back.
-func transactorCommand(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
-	b, cat := c.b, c.b.cfg.Metadata.Catalog()
-	user := bound.login.user(cat)
-	switch {
-	case !cat.Supports(metadata.Transactions):
-		return nil, wire.ErrFeatureUnavailable
-	case user == nil || user.ID != bound.user:
+// The commands of a transactor do not end with the connection: an abandoned transaction would hold consumers back.
+
+// initTransactor answers 9041.
+func initTransactor(_ context.Context, a *Access, q *wire.InitTransactor) (wire.Reply, error) {
+	producer := txn.NoProducer
+	if q.Current != nil {
+		producer = txn.Producer(*q.Current)
+	}
+	return a.asTransactor(q.ID, producer, a.c.b.initTransactor)
+}
+
+// commitTransaction answers 9042.
+func commitTransaction(_ context.Context, a *Access, q *wire.CommitTransaction) (wire.Reply, error) {
+	if a.userDeleted() {
 		return nil, wire.ErrUnauthorized
 	}
-	t := route.Transactor{User: c.coordinatorClient(user.ID, user.CreatedAt), Producer: txn.NoProducer}
-	var run func() (wire.Reply, error)
-	switch q := q.(type) {
-	case *wire.InitTransactor:
-		if t.ID = q.ID; q.Current != nil {
-			t.Producer = txn.Producer(*q.Current)
-		}
-		run = func() (wire.Reply, error) { return b.initTransactor(t) }
-	case *wire.CommitTransaction:
-		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
-		if err := c.awaitTransactionQuota(user.ID, q); err != nil {
-			return nil, err
-		}
-		run = func() (wire.Reply, error) { return c.commitTransaction(t, q) }
-	case *wire.ResolveTransaction:
-		t.ID, t.Producer = q.ID, txn.Producer(q.Producer)
-		run = func() (wire.Reply, error) {
-			return b.endTransaction(t, transientAbort("the transaction was aborted on request"))
-		}
-	default:
-		return nil, wire.ErrInvalidCommand
+	if err := a.c.awaitTransactionQuota(a.user, q); err != nil {
+		return nil, err
 	}
-	return c.onTransaction(user.ID, acl.Write, t.ID, func() (wire.Reply, error) {
-		if b.cfg.Router.Stranded() {
+	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t route.Transactor) (wire.Reply, error) {
+		return a.c.commitTransaction(t, q)
+	})
+}
+
+// resolveTransaction answers 9043.
+func resolveTransaction(_ context.Context, a *Access, q *wire.ResolveTransaction) (wire.Reply, error) {
+	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t route.Transactor) (wire.Reply, error) {
+		return a.c.b.endTransaction(t, transientAbort("the transaction was aborted on request"))
+	})
+}
+
+func (a *Access) userDeleted() bool {
+	return a.user == metadata.NoUser || a.bound.login.user(a.Catalog) == nil
+}
+
+// asTransactor authorizes a transactional id, and runs a command once the id's coordinator has a leader.
+func (a *Access) asTransactor(id string, producer txn.Producer, run func(route.Transactor) (wire.Reply, error)) (wire.Reply, error) {
+	if a.Refresh(); a.userDeleted() { // the request may have waited for its quota
+		return nil, wire.ErrUnauthorized
+	}
+	return a.OnCoordinator(acl.Write, transactionResource(id), func() (wire.Reply, error) {
+		if a.c.b.cfg.Router.Stranded() {
 			return nil, wire.ErrTransientNotAccepted
 		}
-		if err := b.awaitCoordinator(t.ID); err != nil {
+		if err := a.c.b.awaitCoordinator(id); err != nil {
 			return nil, err
 		}
-		return run()
+		return run(route.Transactor{ID: id, User: a.Client(), Producer: producer})
 	})
 }
 

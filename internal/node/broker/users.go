@@ -1,16 +1,17 @@
 package broker
 
 import (
+	"context"
+
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func (c *Conn) getUser(bound *binding, m *wire.GetUser) (wire.Reply, error) {
-	a := c.caller(bound.user)
-	u := a.cat.User(m.User)
+func getUser(_ context.Context, a *Access, m *wire.GetUser) (wire.Reply, error) {
+	u := a.Catalog.User(m.User)
 	switch {
-	case (u == nil || u.ID != bound.user) && a.cluster(metadata.ActionReadUsers) != nil:
+	case (u == nil || u.ID != a.user) && a.RequireCluster(metadata.ActionReadUsers) != nil:
 		return nil, wire.ErrUnauthorized
 	case u == nil:
 		return nil, nil
@@ -18,27 +19,23 @@ func (c *Conn) getUser(bound *binding, m *wire.GetUser) (wire.Reply, error) {
 	return &wire.UserDetails{User: u.Entry(), Permissions: u.Permissions()}, nil
 }
 
-func (c *Conn) getUsers(bound *binding, _ *wire.GetUsers) (wire.Reply, error) {
-	cat := c.b.cfg.Metadata.Catalog()
-	if err := c.caller(bound.user).cluster(metadata.ActionReadUsers); err != nil {
-		return nil, err
-	}
+func getUsers(_ context.Context, a *Access, _ *wire.GetUsers) (wire.Reply, error) {
 	var list wire.Users
-	for u := range cat.Users() {
+	for u := range a.Catalog.Users() {
 		list.Users = append(list.Users, u.Entry())
 	}
 	return &list, nil
 }
 
 // getTokens lists the caller's own, including those that expired recently.
-func (c *Conn) getTokens(bound *binding, _ *wire.GetPersonalAccessTokens) (wire.Reply, error) {
-	u := c.b.cfg.Metadata.Catalog().UserByID(bound.user)
+func getTokens(_ context.Context, a *Access, _ *wire.GetPersonalAccessTokens) (wire.Reply, error) {
+	u := a.Catalog.UserByID(a.user)
 	if u == nil || !u.Active {
 		return nil, wire.ErrUnauthorized
 	}
 	var list wire.Tokens
-	now := c.b.cfg.Clock.Now()
-	for _, t := range u.Tokens(now - min(now, uint64(c.b.cfg.ListExpiredTokens.Microseconds()))) {
+	now := a.c.b.cfg.Clock.Now()
+	for _, t := range u.Tokens(now - min(now, uint64(a.c.b.cfg.ListExpiredTokens.Microseconds()))) {
 		list.Tokens = append(list.Tokens, wire.Token{Name: t.Name, ExpiryAt: t.ExpiryAt})
 	}
 	return &list, nil

@@ -1,14 +1,15 @@
-package broker
+package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -50,16 +51,13 @@ func parseAccessQuestion(q *wire.CheckAccess) (p accessQuestion, err error) {
 }
 
 // checkAccess explains the decision that a user would get. It records no denial for that user.
-func (a *Access) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecision) error {
-	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
-		return err
-	}
+func checkAccess(_ context.Context, a *broker.Access, q *wire.CheckAccess) (wire.Reply, error) {
 	p, err := parseAccessQuestion(q)
 	if err != nil {
-		return invalidAccessRequest(err)
+		return nil, invalidAccessRequest(err)
 	}
 	e := a.Catalog.Explain(q.User, p.address, p.operation, p.resource)
-	reply.Allowed, reply.Reason, reply.Notes = e.Decision.Allowed(), e.Rule, e.Notes
+	reply := &wire.AccessDecision{Allowed: e.Decision.Allowed(), Reason: e.Rule, Notes: e.Notes}
 	if e.Decision.ACL != nil {
 		reply.ACL = new(e.Decision.ACL.Wire())
 	}
@@ -67,7 +65,7 @@ func (a *Access) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecision) er
 		reply.Notes = append(reply.Notes, err.Error())
 	}
 	if q.Host != "" {
-		return nil
+		return reply, nil
 	}
 	for b := range a.Catalog.ACLs().Filter(acl.Filter{Type: p.resource.Type, Pattern: acl.Match, Name: p.resource.Name}) {
 		if b.Host != acl.Wildcard && (b.Principal == acl.UserPrefix+q.User || b.Principal == acl.UserPrefix+acl.Wildcard) {
@@ -75,5 +73,5 @@ func (a *Access) checkAccess(q *wire.CheckAccess, reply *wire.AccessDecision) er
 			break
 		}
 	}
-	return nil
+	return reply, nil
 }

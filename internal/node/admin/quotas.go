@@ -1,16 +1,15 @@
-package broker
+package admin
 
 import (
 	"context"
 	"errors"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// Clients of every protocol manage quotas through these methods. A refusal with a reason is a [*wire.Refusal].
 
 var (
 	errQuotasNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "setting quotas %s", metadata.NeedsUpgrade)
@@ -20,16 +19,16 @@ var (
 )
 
 // authorizeQuotas catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
-func (a *Access) authorizeQuotas(action metadata.Action) error {
+func authorizeQuotas(a *broker.Access, action metadata.Action) error {
 	if !a.SyncCatalog() {
 		return wire.ErrTransientNotAccepted
 	}
-	return caller{a.c, a.Catalog, a.user}.cluster(action)
+	return a.RequireCluster(action)
 }
 
 // ListQuotas returns the entries that a filter selects, sorted by entity.
-func (a *Access) ListQuotas(filter quota.Filter) ([]quota.Entry, error) {
-	if err := a.authorizeQuotas(metadata.ActionReadQuotas); err != nil {
+func (s *Service) ListQuotas(a *broker.Access, filter quota.Filter) ([]quota.Entry, error) {
+	if err := authorizeQuotas(a, metadata.ActionReadQuotas); err != nil {
 		return nil, err
 	}
 	if err := filter.Validate(); err != nil {
@@ -39,8 +38,8 @@ func (a *Access) ListQuotas(filter quota.Filter) ([]quota.Entry, error) {
 }
 
 // AlterQuotas applies all changes or none, and returns when all live nodes enforce them. Without changes it only authorizes the user.
-func (a *Access) AlterQuotas(ctx context.Context, changes []quota.Change, validateOnly bool) error {
-	if err := a.authorizeQuotas(metadata.ActionManageQuotas); err != nil || len(changes) == 0 {
+func (s *Service) AlterQuotas(ctx context.Context, a *broker.Access, changes []quota.Change, validateOnly bool) error {
+	if err := authorizeQuotas(a, metadata.ActionManageQuotas); err != nil || len(changes) == 0 {
 		return err
 	}
 	for _, c := range changes {
@@ -48,7 +47,7 @@ func (a *Access) AlterQuotas(ctx context.Context, changes []quota.Change, valida
 			return command.Refusef(command.ErrInvalidQuota, "%v", err)
 		}
 	}
-	body := (&metadata.AlterQuotas{Actor: a.actor(), Changes: changes}).Append(nil)
+	body := (&metadata.AlterQuotas{Actor: a.Actor(), Changes: changes}).Append(nil)
 	switch {
 	case !a.Catalog.Supports(metadata.Quotas):
 		return errQuotasNeedUpgrade
@@ -59,7 +58,7 @@ func (a *Access) AlterQuotas(ctx context.Context, changes []quota.Change, valida
 	case validateOnly:
 		return nil
 	}
-	res, err := a.commitEntry(ctx, metadata.OpAlterQuotas, body)
+	res, err := a.Commit(ctx, metadata.OpAlterQuotas, body)
 	auditList(a, err, res.Index, "AlterQuotas", "quotas", changes)
 	if errors.Is(err, command.ErrTooManyQuotas) {
 		return errTooManyQuotas

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"cmp"
@@ -33,12 +33,12 @@ type seekStep struct {
 	base      int64 // the offset that the request names, copies or shifts
 }
 
-// seekKafkaGroup determines the offsets of all partitions, and then commits them in one record.
-func (b *Broker) seekKafkaGroup(ctx context.Context, who metadata.Subject, q *wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
+// seek determines the offsets of all partitions, and then commits them in one record.
+func (s *Service) seek(ctx context.Context, who metadata.Subject, q *wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
 	if err := checkSeek(q); err != nil {
 		return nil, err
 	}
-	group, err := b.kafkaGroup(ctx, who, q.Name)
+	group, err := s.cfg.Broker.KafkaGroup(ctx, who, q.Name)
 	if err != nil && !errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
 		return nil, err
 	}
@@ -50,33 +50,33 @@ func (b *Broker) seekKafkaGroup(ctx context.Context, who metadata.Subject, q *wi
 	case wire.SeekShift:
 		bases = committedPositions(&group)
 	case wire.SeekGroup:
-		source, err := b.kafkaGroup(ctx, who, q.Source)
+		source, err := s.cfg.Broker.KafkaGroup(ctx, who, q.Source)
 		if err != nil {
 			return nil, store.ExplainGroupError(err, q.Source)
 		}
 		bases = committedPositions(&source)
 	}
-	steps, err := planSeek(b.cfg.Metadata.Catalog(), who, q, &group, bases)
+	steps, err := planSeek(s.cfg.Metadata.Catalog(), who, q, &group, bases)
 	if err == nil {
-		err = b.resolveSeek(ctx, q, steps)
+		err = s.resolveSeek(ctx, q, steps)
 	}
 	if err != nil {
 		return nil, err
 	}
 	change, commit := &wire.KafkaGroupChange{MembersCount: group.MembersCount}, &wire.SeekKafkaGroup{Name: q.Name, To: wire.SeekOffsets}
-	for _, s := range steps {
-		change.Offsets, commit.Offsets = append(change.Offsets, s.KafkaOffsetChange), append(commit.Offsets, s.KafkaPosition)
+	for _, step := range steps {
+		change.Offsets, commit.Offsets = append(change.Offsets, step.KafkaOffsetChange), append(commit.Offsets, step.KafkaPosition)
 	}
 	if q.DryRun {
 		return change, nil
 	}
-	creating, cancel := context.WithTimeout(ctx, commitWait)
+	creating, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	if _, err := b.cfg.Router.EnsureCoordinators(creating); err != nil {
+	if _, err := s.cfg.Router.EnsureCoordinators(creating); err != nil {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	var result wire.KafkaGroupChange
-	err = b.askCoordinator(ctx, who, q.Name, commit, &result)
+	err = s.cfg.Broker.AskCoordinator(ctx, who, q.Name, commit, &result)
 	if !command.EffectOf(q).Repeatable() && errors.Is(err, wire.ErrTransientNotAccepted) {
 		// A coordinator of release 0.3 gives this status for a record that may yet commit.
 		return nil, wire.ErrTransientNotCommitted
@@ -206,7 +206,7 @@ func baseName(q *wire.SeekKafkaGroup) string {
 }
 
 // resolveSeek sets the offset of each step from the bounds that the partition's primary reports.
-func (b *Broker) resolveSeek(ctx context.Context, q *wire.SeekKafkaGroup, steps []seekStep) error {
+func (s *Service) resolveSeek(ctx context.Context, q *wire.SeekKafkaGroup, steps []seekStep) error {
 	timestamp := int64(-1)
 	if q.To == wire.SeekTime {
 		timestamp = (q.Value + 999) / 1000
@@ -219,9 +219,9 @@ func (b *Broker) resolveSeek(ctx context.Context, q *wire.SeekKafkaGroup, steps 
 			if ctx.Err() != nil {
 				return wire.ErrTransientNotAccepted
 			}
-			ctx, cancel := context.WithTimeout(ctx, commitWait)
+			ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 			defer cancel()
-			bounds[i], err = b.cfg.Router.LogBounds(ctx, steps[i].topic, steps[i].partition, timestamp)
+			bounds[i], err = s.cfg.Router.LogBounds(ctx, steps[i].topic, steps[i].partition, timestamp)
 			if errors.Is(err, wire.ErrTransientNotCommitted) { // nothing has been written; a retry continues a search by time
 				return wire.ErrTransientNotAccepted
 			}

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -16,16 +16,12 @@ import (
 // id. It is true if the coordinator does not answer.
 type ownerRule func(actionObject, context.Context) bool
 
-func (o actionObject) client() store.Client {
-	return o.c.coordinatorClient(o.user, o.cat.UserByID(o.user).CreatedAt)
-}
-
 func (o actionObject) usesTransaction(ctx context.Context) bool {
-	t, _, err := o.c.b.cfg.Router.DescribeTransaction(ctx, o.client(), o.name)
+	t, _, err := o.service.cfg.Router.DescribeTransaction(ctx, o.Client(), o.name)
 	if err != nil {
 		return !errors.Is(err, wire.ErrUnauthorized)
 	}
-	return t.User == "" || t.User == o.cat.UserByID(o.user).Name
+	return t.User == "" || t.User == o.Catalog.UserByID(o.User()).Name
 }
 
 // usesGroup relies on the coordinator applying the same rule to a description, unless an ACL decides that.
@@ -33,7 +29,7 @@ func (o actionObject) usesGroup(ctx context.Context) bool {
 	if o.decideGroup(acl.Describe).Reason == metadata.ByACL {
 		return o.consumesWholeGroup(ctx)
 	}
-	_, err := o.c.b.kafkaGroup(ctx, o.who, o.name)
+	_, err := o.service.cfg.Broker.KafkaGroup(ctx, o.who, o.name)
 	return !errors.Is(err, wire.ErrUnauthorized)
 }
 
@@ -42,8 +38,8 @@ func (o actionObject) deletesGroup(ctx context.Context) bool {
 }
 
 func (o actionObject) consumesWholeGroup(ctx context.Context) bool {
-	g, err := o.c.b.kafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, o.name) // the user's view omits forbidden topics
-	check := store.GroupCaller(o.cat, o.client()).Check
+	g, err := o.service.cfg.Broker.KafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, o.name) // the user's view omits forbidden topics
+	check := store.GroupCaller(o.Catalog, o.Client()).Check
 	return err != nil || !slices.ContainsFunc(g.Offsets, func(at wire.KafkaGroupOffset) bool {
 		_, allowed := check(coordinator.Key{Partition: coordinator.Partition{Stream: at.StreamID, Topic: at.TopicID}})
 		return !allowed

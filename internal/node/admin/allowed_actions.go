@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// ownershipWait bounds the questions to coordinators of one call of [Conn.AllowedActions].
+// ownershipWait bounds the questions to coordinators of one call of [Service.AllowedActions].
 const ownershipWait = time.Second
 
 // ActionCheck asks whether the caller may perform an action. Name is that of a group, queue, mirror or transactional id.
@@ -26,20 +27,20 @@ type ActionCheck struct {
 }
 
 // AllowedActions reports which actions authorization would admit now, so that a user interface can offer only those. The answer grants
-// nothing, and records no denial. No action is allowed on a stream or topic that does not exist. Any goroutine may call it.
-func (c *Conn) AllowedActions(ctx context.Context, who Identity, checks []ActionCheck) ([]bool, error) {
+// nothing, and records no denial. No action is allowed on a stream or topic that does not exist.
+func (s *Service) AllowedActions(ctx context.Context, a *broker.Access, checks []ActionCheck) ([]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, ownershipWait)
 	defer cancel()
-	a, allowed := c.callerOf(who), make([]bool, len(checks))
+	allowed := make([]bool, len(checks))
 	ask := func(o actionObject, rule ownerRule) bool { return rule(o, ctx) }
 	for i, check := range checks {
 		decide := actionRules[check.Action]
 		if decide == nil {
 			return nil, fmt.Errorf("unknown action %.100q: use one of %s", check.Action, strings.Join(slices.Sorted(maps.Keys(actionRules)), ", "))
 		}
-		o := actionObject{caller: a, who: c.subject(a.user), name: check.Name, ask: ask}
+		o := actionObject{Access: a, service: s, who: a.Subject(), name: check.Name, ask: ask}
 		if check.Stream != nil {
-			o.s = a.cat.StreamByID(*check.Stream)
+			o.s = a.Catalog.StreamByID(*check.Stream)
 		}
 		if check.Topic != nil && o.s != nil {
 			o.t = o.s.TopicByID(*check.Topic)
@@ -51,13 +52,14 @@ func (c *Conn) AllowedActions(ctx context.Context, who Identity, checks []Action
 
 // actionObject is a resolved [ActionCheck]. s and t are nil if it names none.
 type actionObject struct {
-	caller
+	*broker.Access
 
-	who  metadata.Subject
-	s    *metadata.Stream
-	t    *metadata.Topic
-	name string
-	ask  func(actionObject, ownerRule) bool // within the request's deadline
+	service *Service
+	who     metadata.Subject
+	s       *metadata.Stream
+	t       *metadata.Topic
+	name    string
+	ask     func(actionObject, ownerRule) bool // within the request's deadline
 }
 
 type actionRule func(actionObject) bool
@@ -70,14 +72,16 @@ var actionRules = map[string]actionRule{
 	"manage_users":   clusterRule(metadata.ActionManageUsers),
 	"read_quotas":    clusterRule(metadata.ActionReadQuotas),
 	"manage_quotas":  clusterRule(metadata.ActionManageQuotas),
-	"manage_mirror":  func(o actionObject) bool { return clusterRule(mirrorChangeActions(o.cat, o.name, false)...)(o) },
+	"manage_mirror": func(o actionObject) bool {
+		return clusterRule(broker.MirrorChangeActions(o.Catalog, o.name, false)...)(o)
+	},
 
-	"create_stream": func(o actionObject) bool { return o.may(metadata.ActionCreateStream, metadata.AllStreams()) },
+	"create_stream": func(o actionObject) bool { return o.May(metadata.ActionCreateStream, metadata.AllStreams()) },
 	"rename_stream": streamRule(wire.OpUpdateStream),
 	"purge_stream":  streamRule(wire.OpPurgeStream),
 	"delete_stream": streamRule(wire.OpDeleteStream),
 
-	"create_topic":     func(o actionObject) bool { return o.cat.MayCreateSomeTopic(o.who, o.s) },
+	"create_topic":     func(o actionObject) bool { return o.Catalog.MayCreateSomeTopic(o.who, o.s) },
 	"describe_topic":   topicRule(metadata.ActionDescribeTopic),
 	"describe_configs": topicRule(metadata.ActionDescribeConfigs),
 	"list_queues":      topicRule(metadata.ActionReadOffsets),
@@ -87,7 +91,7 @@ var actionRules = map[string]actionRule{
 	"add_partitions":   topicRule(metadata.ActionGrowTopic),
 	"delete_records":   topicRule(metadata.ActionDeleteTopic),
 	"delete_topic": func(o actionObject) bool {
-		return o.t != nil && o.cat.Preview(o.who, wire.OpDeleteTopic).AllowsTopic(o.t)
+		return o.t != nil && o.Catalog.Preview(o.who, wire.OpDeleteTopic).AllowsTopic(o.t)
 	},
 
 	"create_group":   forSomeGroup(groupRule(wire.OpCreateConsumerGroup)),
@@ -104,7 +108,7 @@ var actionRules = map[string]actionRule{
 	"reset_queue":  queueRule(metadata.ResetQueue),
 	"delete_queue": queueRule(acl.Delete),
 	"configure_queue": func(o actionObject) bool { // all topics of a queue share its configs
-		return queueRule(acl.AlterConfigs)(o) && o.cat.CheckQueue(o.who, acl.AlterConfigs, o.name, nil).Decision.Allowed()
+		return queueRule(acl.AlterConfigs)(o) && o.Catalog.CheckQueue(o.who, acl.AlterConfigs, o.name, nil).Decision.Allowed()
 	},
 
 	"abort_transaction": coordinatedRule(acl.TransactionalID, acl.Write, actionObject.usesTransaction),
@@ -112,39 +116,39 @@ var actionRules = map[string]actionRule{
 
 func clusterRule(actions ...metadata.Action) actionRule {
 	return func(o actionObject) bool {
-		return !slices.ContainsFunc(actions, func(action metadata.Action) bool { return !o.may(action, metadata.ClusterResource()) })
+		return !slices.ContainsFunc(actions, func(action metadata.Action) bool { return !o.May(action, metadata.ClusterResource()) })
 	}
 }
 
 func streamRule(op wire.Operation) actionRule {
-	return func(o actionObject) bool { return o.s != nil && o.cat.Preview(o.who, op).AllowsStream(o.s) }
+	return func(o actionObject) bool { return o.s != nil && o.Catalog.Preview(o.who, op).AllowsStream(o.s) }
 }
 
 func topicRule(action metadata.Action) actionRule {
-	return func(o actionObject) bool { return o.t != nil && o.mayTopic(action, o.t) }
+	return func(o actionObject) bool { return o.t != nil && o.MayTopic(action, o.t) }
 }
 
 func groupRule(op wire.Operation) actionRule {
-	return func(o actionObject) bool { return o.t != nil && o.cat.Preview(o.who, op).AllowsGroup(o.t, o.name) }
+	return func(o actionObject) bool { return o.t != nil && o.Catalog.Preview(o.who, op).AllowsGroup(o.t, o.name) }
 }
 
 func queueRule(op acl.Operation) actionRule {
 	return func(o actionObject) bool {
-		return o.mayConsume() && o.cat.CheckQueue(o.who, op, o.name, o.t).Decision.Allowed()
+		return o.mayConsume() && o.Catalog.CheckQueue(o.who, op, o.name, o.t).Decision.Allowed()
 	}
 }
 
 func coordinatedRule(t acl.ResourceType, op acl.Operation, owners ownerRule) actionRule {
 	return func(o actionObject) bool {
-		d := o.cat.Authorize(o.who, metadata.Action{Operation: op}, metadata.CoordinatedResource(acl.Resource{Type: t, Name: o.name}))
-		return d.Allowed() && (d.Reason != metadata.ByOwnership || store.GroupCaller(o.cat, o.client()).Manager || o.ask(o, owners))
+		d := o.Catalog.Authorize(o.who, metadata.Action{Operation: op}, metadata.CoordinatedResource(acl.Resource{Type: t, Name: o.name}))
+		return d.Allowed() && (d.Reason != metadata.ByOwnership || store.GroupCaller(o.Catalog, o.Client()).Manager || o.ask(o, owners))
 	}
 }
 
 // forSomeGroup allows the creation of a group or queue if a rule allows any name.
 func forSomeGroup(rule actionRule) actionRule {
 	return func(o actionObject) bool {
-		return o.cat.ForSomeName(o.who, acl.Group, func(name string) bool {
+		return o.Catalog.ForSomeName(o.who, acl.Group, func(name string) bool {
 			o.name = name
 			return rule(o)
 		})
@@ -157,8 +161,8 @@ func (rule actionRule) onConsumedTopic() actionRule {
 		if o.t != nil {
 			return o.mayConsume() && rule(o)
 		}
-		for t := range o.cat.Topics() {
-			if o.mayTopic(metadata.ActionPoll, t) {
+		for t := range o.Catalog.Topics() {
+			if o.MayTopic(metadata.ActionPoll, t) {
 				return rule(o)
 			}
 		}
@@ -169,7 +173,7 @@ func (rule actionRule) onConsumedTopic() actionRule {
 func (o actionObject) mayConsume() bool { return topicRule(metadata.ActionPoll)(o) }
 
 func (o actionObject) decideGroup(op acl.Operation) metadata.Decision {
-	return o.cat.Authorize(o.who, metadata.Action{Operation: op}, metadata.GroupResource(o.name))
+	return o.Catalog.Authorize(o.who, metadata.Action{Operation: op}, metadata.GroupResource(o.name))
 }
 
 // mayResetConsumer takes a standalone consumer without a name as one that is addressed by its number.
@@ -178,5 +182,5 @@ func (o actionObject) mayResetConsumer() bool {
 	if o.name != "" {
 		id = wire.Name(o.name)
 	}
-	return o.mayConsume() && o.may(metadata.ActionPoll, metadata.ConsumerResource(o.t, wire.SingleConsumer(id)))
+	return o.mayConsume() && o.May(metadata.ActionPoll, metadata.ConsumerResource(o.t, wire.SingleConsumer(id)))
 }

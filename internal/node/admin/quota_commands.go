@@ -1,11 +1,22 @@
-package broker
+package admin
 
 import (
+	"context"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
+
+func (s *Service) registerQuotas() {
+	s.cfg.Broker.Register(broker.Command{
+		Run: broker.Handle(s.listQuotasCommand), ActiveLogin: true, Authorize: broker.ByHandler,
+		Explain: coarse, Refusal: broker.RefuseWith(func(r *wire.Quotas, why wire.Refusal) { r.Refusal = why }),
+	}, broker.Command{
+		Run: broker.Handle(s.alterQuotasCommand), ActiveLogin: true, Authorize: broker.ByHandler, Explain: coarse, Refusal: refuseAccessChange,
+	})
+}
 
 var quotaList = accessList[quota.Entry]{
 	names: func(e quota.Entry) [3]string {
@@ -23,37 +34,30 @@ var quotaList = accessList[quota.Entry]{
 }
 
 // listQuotasCommand answers 9064.
-func listQuotasCommand(c *Conn, _ *binding, q *wire.ListQuotas) (wire.Reply, error) {
-	a, err := c.adminAccess()
-	if err != nil {
-		return nil, err
-	}
+func (s *Service) listQuotasCommand(_ context.Context, a *broker.Access, q *wire.ListQuotas) (wire.Reply, error) {
 	reply := new(wire.Quotas)
 	entity, err := quota.ParseEntity(q.Filter)
 	if err != nil {
-		return replyOrRefusal(reply, &reply.Refusal, invalidAccessRequest(err))
+		return nil, invalidAccessRequest(err)
 	}
-	entries, err := a.ListQuotas(quota.Filter{Entity: entity})
+	entries, err := s.ListQuotas(a, quota.Filter{Entity: entity})
 	if err == nil {
 		entries, reply.Total, reply.Next, err = quotaList.page(slices.Values(entries), q.Page)
 	}
 	for _, e := range entries {
 		reply.Quotas = append(reply.Quotas, e.Wire())
 	}
-	return replyOrRefusal(reply, &reply.Refusal, err)
+	return reply, err
 }
 
 // alterQuotasCommand answers 9065.
-func alterQuotasCommand(c *Conn, _ *binding, q *wire.AlterQuotas) (wire.Reply, error) {
-	a, err := c.adminAccess()
-	if err != nil {
-		return nil, err
-	}
+func (s *Service) alterQuotasCommand(ctx context.Context, a *broker.Access, q *wire.AlterQuotas) (wire.Reply, error) {
 	reply, changes := new(wire.AccessChange), make([]quota.Change, len(q.Changes))
 	for i, given := range q.Changes {
+		var err error
 		if changes[i], err = quota.ParseChange(given); err != nil {
-			return replyOrRefusal(reply, &reply.Refusal, invalidAccessRequest(err))
+			return nil, invalidAccessRequest(err)
 		}
 	}
-	return replyOrRefusal(reply, &reply.Refusal, a.AlterQuotas(c.ctx, changes, q.DryRun))
+	return reply, s.AlterQuotas(ctx, a, changes, q.DryRun)
 }

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -7,12 +7,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// Clients of every protocol manage ACLs through these methods. A refusal with a reason is a [*wire.Refusal].
 
 var (
 	errACLsNeedUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "access control with ACLs %s", metadata.NeedsUpgrade)
@@ -25,19 +24,23 @@ var (
 )
 
 // authorizeACLs catches up with the metadata leader, so that a list includes every acknowledged change, and authorizes an action.
-func (a *Access) authorizeACLs(action metadata.Action) error {
+func authorizeACLs(a *broker.Access, action metadata.Action) error {
 	switch {
 	case !a.SyncCatalog():
 		return wire.ErrTransientNotAccepted
 	case !a.Catalog.Supports(metadata.ACLs):
 		return errACLsNeedUpgrade
 	}
-	return caller{a.c, a.Catalog, a.user}.cluster(action)
+	return a.RequireCluster(action)
 }
 
+func authorizeACLRead(a *broker.Access) error { return authorizeACLs(a, metadata.ActionReadUsers) }
+
+func authorizeACLChange(a *broker.Access) error { return authorizeACLs(a, metadata.ActionManageUsers) }
+
 // ListACLs returns the ACLs that a filter selects, sorted by resource.
-func (a *Access) ListACLs(filter acl.Filter) ([]acl.Binding, error) {
-	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
+func (s *Service) ListACLs(a *broker.Access, filter acl.Filter) ([]acl.Binding, error) {
+	if err := authorizeACLRead(a); err != nil {
 		return nil, err
 	}
 	if err := checkFilter(filter); err != nil {
@@ -57,8 +60,8 @@ func checkFilter(f acl.Filter) error {
 }
 
 // CreateACLs adds all bindings or none. Those that exist are no error. Without bindings it only authorizes the user.
-func (a *Access) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
-	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(bindings) == 0 {
+func (s *Service) CreateACLs(ctx context.Context, a *broker.Access, bindings []acl.Binding) error {
+	if err := authorizeACLChange(a); err != nil || len(bindings) == 0 {
 		return err
 	}
 	for _, b := range bindings {
@@ -66,11 +69,11 @@ func (a *Access) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 			return command.Refusef(command.ErrInvalidACL, "%v", err)
 		}
 	}
-	body := (&metadata.CreateACLs{Actor: a.actor(), Bindings: bindings}).Append(nil)
+	body := (&metadata.CreateACLs{Actor: a.Actor(), Bindings: bindings}).Append(nil)
 	if len(body) > metadata.MaxACLBytes {
 		return errLargeACLChange
 	}
-	res, err := a.commitEntry(ctx, metadata.OpCreateACLs, body)
+	res, err := a.Commit(ctx, metadata.OpCreateACLs, body)
 	auditList(a, err, res.Index, "CreateACLs", "acls", bindings)
 	if errors.Is(err, command.ErrTooManyACLs) {
 		return errTooManyACLs
@@ -81,8 +84,8 @@ func (a *Access) CreateACLs(ctx context.Context, bindings []acl.Binding) error {
 }
 
 // DeleteACLs deletes the ACLs that any filter selects, and returns them for each filter. Without filters it only authorizes the user.
-func (a *Access) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
-	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil || len(filters) == 0 {
+func (s *Service) DeleteACLs(ctx context.Context, a *broker.Access, filters []acl.Filter) ([][]acl.Binding, error) {
+	if err := authorizeACLChange(a); err != nil || len(filters) == 0 {
 		return nil, err
 	}
 	for _, f := range filters {
@@ -90,11 +93,11 @@ func (a *Access) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.
 			return nil, err
 		}
 	}
-	body := (&metadata.DeleteACLs{Actor: a.actor(), Filters: filters}).Append(nil)
+	body := (&metadata.DeleteACLs{Actor: a.Actor(), Filters: filters}).Append(nil)
 	if len(body) > metadata.MaxACLBytes {
 		return nil, errLargeACLChange
 	}
-	res, err := a.commitEntry(ctx, metadata.OpDeleteACLs, body)
+	res, err := a.Commit(ctx, metadata.OpDeleteACLs, body)
 	if errors.Is(err, command.ErrTooManyACLs) {
 		return nil, errLargeACLDeletion
 	} else if err != nil {

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 )
 
 func TestOwnLimitsReplaceDefaultRetention(t *testing.T) {
-	b := &Broker{cfg: Config{KafkaTopicConfigs: map[string]string{"retention.bytes": "1048576", "retention.ms": "1000"}}}
+	s := &Service{cfg: Config{KafkaTopicConfigs: map[string]string{"retention.bytes": "1048576", "retention.ms": "1000"}}}
 	cluster := topicconfig.Cluster{Factor: 1, Supports: func(metadata.Feature) bool { return true }}
 	for option, want := range map[string][]string{
 		wire.OptSegmentSize:   {"retention.bytes", "retention.ms"},
@@ -18,7 +18,7 @@ func TestOwnLimitsReplaceDefaultRetention(t *testing.T) {
 		wire.OptMaxTopicSize:  {"retention.ms"},
 	} {
 		var got []string
-		for _, c := range b.withDefaultConfigs(cluster, &NewKafkaTopic{options: wire.Options{{Key: option, Value: wire.Uint64Value(1 << 30)}}}) {
+		for _, c := range s.withDefaultConfigs(cluster, &NewKafkaTopic{options: wire.Options{{Key: option, Value: wire.Uint64Value(1 << 30)}}}) {
 			got = append(got, c.Name)
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {

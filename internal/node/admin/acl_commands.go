@@ -1,43 +1,32 @@
-package broker
+package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// adminAccess is accessWith for the methods that check their feature themselves, and refuse with the reason.
-func (c *Conn) adminAccess() (*Access, error) {
-	_ = (&KafkaConn{c: c}).awaitVersion()
-	return c.Access()
+func (s *Service) registerACLs() {
+	s.cfg.Broker.Register(broker.Command{
+		Run: broker.Handle(pageACLs), ActiveLogin: true, Authorize: authorizeACLRead,
+		Explain: coarse, Refusal: broker.RefuseWith(func(r *wire.ACLs, why wire.Refusal) { r.Refusal = why }),
+	}, broker.Command{
+		Run: broker.Handle(checkAccess), ActiveLogin: true, Authorize: authorizeACLRead,
+		Explain: coarse, Refusal: broker.RefuseWith(func(r *wire.AccessDecision, why wire.Refusal) { r.Refusal = why }),
+	}, broker.Command{
+		Run: broker.Handle(s.createWireACLs), ActiveLogin: true, Authorize: authorizeACLChange, Explain: coarse, Refusal: refuseAccessChange,
+	}, broker.Command{
+		Run: broker.Handle(s.deleteWireACLs), ActiveLogin: true, Authorize: broker.ByHandler, Explain: coarse, Refusal: refuseAccessChange,
+	})
 }
 
-// aclCommand answers 9060 to 9063.
-func aclCommand(c *Conn, _ *binding, q wire.Request) (wire.Reply, error) {
-	a, err := c.adminAccess()
-	if err != nil {
-		return nil, err
-	}
-	change := new(wire.AccessChange)
-	switch q := q.(type) {
-	case *wire.ListACLs:
-		page := new(wire.ACLs)
-		return replyOrRefusal(page, &page.Refusal, a.pageACLs(q, page))
-	case *wire.CheckAccess:
-		decision := new(wire.AccessDecision)
-		return replyOrRefusal(decision, &decision.Refusal, a.checkAccess(q, decision))
-	case *wire.CreateACLs:
-		change.Count, err = a.createWireACLs(q)
-	case *wire.DeleteACLs:
-		change.Count, err = a.deleteWireACLs(q)
-	}
-	return replyOrRefusal(change, &change.Refusal, err)
-}
+var refuseAccessChange = broker.RefuseWith(func(r *wire.AccessChange, why wire.Refusal) { r.Refusal = why })
 
 var aclList = accessList[acl.Binding]{
 	names: func(b acl.Binding) [3]string { return [3]string{b.Name, b.Principal, b.Host} },
@@ -56,27 +45,21 @@ var aclList = accessList[acl.Binding]{
 	},
 }
 
-func (a *Access) pageACLs(q *wire.ListACLs, reply *wire.ACLs) error {
-	if err := a.authorizeACLs(metadata.ActionReadUsers); err != nil {
-		return err
-	}
+func pageACLs(_ context.Context, a *broker.Access, q *wire.ListACLs) (wire.Reply, error) {
 	filter, err := acl.ParseFilter(q.Filter)
 	if err != nil {
-		return invalidAccessRequest(err)
+		return nil, invalidAccessRequest(err)
 	}
-	var bindings []acl.Binding
-	bindings, reply.Total, reply.Next, err = aclList.page(a.Catalog.ACLs().Filter(filter), q.Page)
+	bindings, total, next, err := aclList.page(a.Catalog.ACLs().Filter(filter), q.Page)
+	reply := &wire.ACLs{Total: total, Next: next}
 	for _, b := range bindings {
 		reply.ACLs = append(reply.ACLs, b.Wire())
 	}
-	return err
+	return reply, err
 }
 
 // createWireACLs returns the number of ACLs that did not exist when the request arrived.
-func (a *Access) createWireACLs(q *wire.CreateACLs) (uint32, error) {
-	if err := a.authorizeACLs(metadata.ActionManageUsers); err != nil {
-		return 0, err
-	}
+func (s *Service) createWireACLs(ctx context.Context, a *broker.Access, q *wire.CreateACLs) (wire.Reply, error) {
 	bindings := make([]acl.Binding, len(q.ACLs))
 	added := map[acl.Binding]bool{}
 	for i, given := range q.ACLs {
@@ -88,38 +71,38 @@ func (a *Access) createWireACLs(q *wire.CreateACLs) (uint32, error) {
 			err = fmt.Errorf("ACL %d: %w", i+1, err)
 		}
 		if err != nil {
-			return 0, invalidAccessRequest(err)
+			return nil, invalidAccessRequest(err)
 		}
 		if bindings[i] = b; !a.Catalog.ACLs().Contains(b) {
 			added[b] = true
 		}
 	}
 	if a.Catalog.ACLs().Len()+len(added) > acl.MaxBindings {
-		return 0, errTooManyACLs
+		return nil, errTooManyACLs
 	}
 	if q.Lenient { // an import leaves a mirror's copies as they are
 		bindings = slices.DeleteFunc(bindings, func(b acl.Binding) bool { return a.Catalog.ACLs().OriginOf(b) != 0 })
 	}
 	if !q.DryRun {
-		if err := a.CreateACLs(a.c.ctx, bindings); err != nil {
-			return 0, err
+		if err := s.CreateACLs(ctx, a, bindings); err != nil {
+			return nil, err
 		}
 	}
-	return uint32(len(added)), nil
+	return &wire.AccessChange{Count: uint32(len(added))}, nil
 }
 
-func (a *Access) deleteWireACLs(q *wire.DeleteACLs) (uint32, error) {
+func (s *Service) deleteWireACLs(ctx context.Context, a *broker.Access, q *wire.DeleteACLs) (wire.Reply, error) {
 	filters := make([]acl.Filter, len(q.Filters))
 	for i, given := range q.Filters {
 		var err error
 		if filters[i], err = acl.ParseFilter(given); err != nil {
-			return 0, invalidAccessRequest(err)
+			return nil, invalidAccessRequest(err)
 		}
 	}
-	selected, err := a.DeleteACLs(a.c.ctx, filters)
+	selected, err := s.DeleteACLs(ctx, a, filters)
 	deleted := map[acl.Binding]bool{} // several filters may select one binding
 	for _, b := range slices.Concat(selected...) {
 		deleted[b] = true
 	}
-	return uint32(len(deleted)), err
+	return &wire.AccessChange{Count: uint32(len(deleted))}, err
 }

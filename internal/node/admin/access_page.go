@@ -1,14 +1,17 @@
-package broker
+package admin
 
 import (
 	"cmp"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/auth/audit"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -63,13 +66,21 @@ func invalidAccessRequest(err error) error {
 	return &wire.Refusal{Code: wire.ErrInvalidCommand, Reason: err.Error()}
 }
 
-// replyOrRefusal returns reply, after moving an error that has a reason into its field refusal. Any other error fails the request.
-func replyOrRefusal(reply wire.Reply, refusal *wire.Refusal, err error) (wire.Reply, error) {
-	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
-		*refusal = *refused
-	} else if err != nil {
-		return nil, err
+// auditList is [broker.Access.Audit] for ACLs or quotas.
+func auditList[T fmt.Stringer](a *broker.Access, outcome error, index uint64, operation, key string, items []T) {
+	for _, texts := range audit.SplitLines(items) {
+		a.Audit(outcome, index, operation, metadata.ClusterResource(), key, texts)
 	}
-	refusal.Code = command.Coarse(refusal.Code)
-	return reply, nil
+}
+
+// loggedItems is how many ACLs or quotas of one change the node's log shows. The audit log has all.
+const loggedItems = 10
+
+// logList logs a change of ACLs or quotas.
+func logList[T fmt.Stringer](a *broker.Access, index uint64, name, key string, items []T) {
+	var texts []string
+	for _, item := range items[:min(len(items), loggedItems)] {
+		texts = append(texts, item.String())
+	}
+	a.LogChange(name, "index", index, "count", len(items), key, texts)
 }

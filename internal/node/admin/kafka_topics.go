@@ -1,84 +1,45 @@
-package broker
+package admin
 
 import (
 	"cmp"
 	"context"
 	"errors"
 
-	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Clients of every protocol manage topics by their Kafka names through these methods. A refusal with a reason is a [*wire.Refusal].
-
 // maxConfigAttempts is how often a change of configs is computed again because the topic was changed concurrently.
 const maxConfigAttempts = 5
 
-var errInvalidKafkaName = command.Refusef(wire.ErrInvalidTopicName,
-	"a topic name has 1 to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-', and is not \".\" or \"..\"")
-
-var errAssignmentNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "replica assignment %s", metadata.NeedsUpgrade)
-
-// Access starts a request that names topics by their Kafka names. Its errors are those of [KafkaConn.Access].
-func (c *Conn) Access() (*Access, error) { return (&KafkaConn{c: c}).Access() }
-
-// FindTopic is [Access.CurrentTopic], but refuses a name that no topic can have.
-func (a *Access) FindTopic(name string, action metadata.Action) (*metadata.Topic, error) {
-	if !metadata.ValidKafkaName(name) {
-		if _, err := a.Topic(name, action); errors.Is(err, wire.ErrUnauthorized) {
-			return nil, err
-		}
-		return nil, errInvalidKafkaName
-	}
-	return a.CurrentTopic(name, action)
-}
-
-// CurrentTopic is [Access.Topic], but catches up with the metadata leader before it reports a topic as unknown. librdkafka fails the
-// queued records of such a topic, and admin clients take the answer as final.
-func (a *Access) CurrentTopic(name string, action metadata.Action) (*metadata.Topic, error) {
-	if a.Catalog.KafkaTopic(name) == nil && !a.SyncCatalog() {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	return a.Topic(name, action)
-}
-
 // KafkaPartitions returns the number of partitions of a new topic that does not state it.
-func (b *Broker) KafkaPartitions() int { return max(1, b.cfg.KafkaPartitions) }
+func (s *Service) KafkaPartitions() int { return max(1, s.cfg.KafkaPartitions) }
 
-// KafkaBatchLimit returns the limit for a Kafka producer's batch, both as it is stored and unpacked.
-func (b *Broker) KafkaBatchLimit() int {
-	return int(min(int64(b.MaxKafkaBatch()), recordbatch.MaxUnpackedSize, b.cfg.Memory[memory.Bodies].Size/2))
+func (s *Service) configCluster(factor int) topicconfig.Cluster {
+	return topicconfig.Cluster{Factor: factor, MaxBatch: s.cfg.Broker.KafkaBatchLimit(), Supports: s.cfg.Metadata.Catalog().Supports}
 }
-
-func (b *Broker) configCluster(factor int) topicconfig.Cluster {
-	return topicconfig.Cluster{Factor: factor, MaxBatch: b.KafkaBatchLimit(), Supports: b.cfg.Metadata.Catalog().Supports}
-}
-
-// ActiveNodes returns the replica ids of the nodes that may get new partitions.
-func (b *Broker) ActiveNodes() []uint8 { return b.cfg.Metadata.ActiveNodes() }
 
 // ReplicationFactor returns how many replicas each partition of a topic is to have.
-func (b *Broker) ReplicationFactor(t *metadata.Topic) int {
+func (s *Service) ReplicationFactor(t *metadata.Topic) int {
 	if factor, explicit := t.ExplicitFactor(); explicit {
 		return factor
 	}
-	return b.Options().Of(wire.ID(t.Stream), t.ID).Replicas
+	return s.cfg.Broker.Options().Of(wire.ID(t.Stream), t.ID).Replicas
 }
 
 // TopicConfigs returns all configs of a topic, sorted by name. It checks no permission.
-func (b *Broker) TopicConfigs(t *metadata.Topic) []topicconfig.Entry {
-	return b.configCluster(b.ReplicationFactor(t)).Describe(t)
+func (s *Service) TopicConfigs(t *metadata.Topic) []topicconfig.Entry {
+	return s.configCluster(s.ReplicationFactor(t)).Describe(t)
 }
 
 // DefaultTopicConfigs returns the configs of a new topic that sets none.
-func (b *Broker) DefaultTopicConfigs() []topicconfig.Entry {
-	entries := b.configCluster(b.cfg.Metadata.Replicas()).Defaults()
+func (s *Service) DefaultTopicConfigs() []topicconfig.Entry {
+	entries := s.configCluster(s.cfg.Metadata.Replicas()).Defaults()
 	for i, e := range entries {
-		entries[i].Value = cmp.Or(b.cfg.KafkaTopicConfigs[e.Name], e.Value)
+		entries[i].Value = cmp.Or(s.cfg.KafkaTopicConfigs[e.Name], e.Value)
 	}
 	return entries
 }
@@ -92,8 +53,7 @@ type ConfigAlteration struct {
 }
 
 // AlterTopicConfigs changes the configs of a topic.
-func (a *Access) AlterTopicConfigs(ctx context.Context, name string, alter ConfigAlteration) error {
-	b := a.c.b
+func (s *Service) AlterTopicConfigs(ctx context.Context, a *broker.Access, name string, alter ConfigAlteration) error {
 	// The change is a difference from the topic as read here, so it is rejected if the topic changes first, and is then computed again.
 	for range maxConfigAttempts {
 		a.SyncCatalog()
@@ -104,14 +64,14 @@ func (a *Access) AlterTopicConfigs(ctx context.Context, name string, alter Confi
 		if err != nil {
 			return err
 		}
-		change, err := b.configCluster(b.ReplicationFactor(t)).Alter(t, alter.Changes, alter.Replace)
+		change, err := s.configCluster(s.ReplicationFactor(t)).Alter(t, alter.Changes, alter.Replace)
 		if err == nil {
-			err = b.prepareTiering(ctx, change.Settings)
+			err = s.cfg.Broker.PrepareTiering(ctx, change.Settings)
 		}
 		if err != nil || alter.ValidateOnly {
 			return err
 		}
-		if err := a.configureTopic(ctx, t, change); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if err := a.ConfigureTopic(ctx, t, change); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			return err
 		}
 	}
@@ -139,34 +99,33 @@ type TopicPlan struct {
 }
 
 // CreateNamedTopic creates a topic, and its stream if that is [metadata.KafkaStream].
-func (a *Access) CreateNamedTopic(ctx context.Context, t NewKafkaTopic) error {
-	plan, err := a.PlanTopic(t)
+func (s *Service) CreateNamedTopic(ctx context.Context, a *broker.Access, t NewKafkaTopic) error {
+	plan, err := s.PlanTopic(ctx, a, t)
 	if err != nil || t.ValidateOnly {
 		return err
 	}
-	return a.CreatePlanned(ctx, plan)
+	return s.CreatePlanned(ctx, a, plan)
 }
 
 // PlanTopic checks a new topic. Only for ValidateOnly does it look for the name in this node's catalog. Without ACLs, the same goes for
 // the permission.
-func (a *Access) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
+func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTopic) (*TopicPlan, error) {
 	if a.HasACLs() {
 		if err := a.AuthorizeCreate(t.Name); err != nil {
 			return nil, err
 		}
 	}
-	b := a.c.b
-	nodes := b.cfg.Metadata.NodeCount()
+	nodes := s.cfg.Metadata.NodeCount()
 	if t.Partitions == -1 {
-		t.Partitions = b.KafkaPartitions()
+		t.Partitions = s.KafkaPartitions()
 	}
 	switch {
 	case !metadata.ValidKafkaName(t.Name):
-		return nil, errInvalidKafkaName
+		return nil, broker.ErrInvalidKafkaName
 	case metadata.ReservedKafkaName(t.Name):
 		return nil, command.Refusef(wire.ErrInvalidTopicName, "%s is the name of an internal topic of Kafka, and is reserved", t.Name)
 	case len(t.Replicas) > 0 && !a.Catalog.Supports(metadata.AssignedReplicas):
-		return nil, errAssignmentNeedsUpgrade
+		return nil, broker.ErrAssignmentNeedsUpgrade
 	case t.Partitions < 1 || t.Partitions > wire.MaxPartitionsPerRequest:
 		return nil, command.Refusef(wire.ErrInvalidPartitionsCount, "a new topic has 1 to %d partitions", wire.MaxPartitionsPerRequest)
 	case t.Factor == 0 || t.Factor < -1 || t.Factor > nodes && nodes > 1:
@@ -174,9 +133,9 @@ func (a *Access) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 	case t.Factor == -1 || t.Factor > nodes: // a single node stands in for any cluster, and uses the default, which follows the node count
 		t.Factor = 0
 	}
-	plan := &TopicPlan{Partitions: t.Partitions, Factor: cmp.Or(t.Factor, b.cfg.Metadata.Replicas())}
-	cluster := b.configCluster(plan.Factor)
-	options, settings, err := cluster.Create(b.withDefaultConfigs(cluster, &t), t.options...)
+	plan := &TopicPlan{Partitions: t.Partitions, Factor: cmp.Or(t.Factor, s.cfg.Metadata.Replicas())}
+	cluster := s.configCluster(plan.Factor)
+	options, settings, err := cluster.Create(s.withDefaultConfigs(cluster, &t), t.options...)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +161,7 @@ func (a *Access) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 		if err := a.AuthorizeCreate(t.Name); err != nil {
 			return nil, err
 		}
-		if err := b.keeper.Prepare(a.c.ctx); err != nil {
+		if err := s.cfg.Broker.PrepareTiering(ctx, settings); err != nil {
 			return nil, err
 		}
 	}
@@ -210,16 +169,13 @@ func (a *Access) PlanTopic(t NewKafkaTopic) (*TopicPlan, error) {
 }
 
 // PlannedConfigs returns the configs that a planned topic would have.
-func (b *Broker) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
+func (s *Service) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
 	options := plan.body.Options
 	t := metadata.Topic{Explicit: options, Config: wire.TopicOptionsOf(options, nil), Kafka: plan.body.Topic}
-	return b.configCluster(plan.Factor).Describe(&t)
+	return s.configCluster(plan.Factor).Describe(&t)
 }
 
-// CreatePlanned creates a topic that [Access.PlanTopic] has checked.
-func (a *Access) CreatePlanned(ctx context.Context, plan *TopicPlan) error {
-	body := plan.body
-	body.Actor = a.actor()
-	return a.commit(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),
-		kafkaCreation{&wire.CreateTopic{Name: body.Topic.Name, PartitionsCount: body.Partitions, Options: body.Options}})
+// CreatePlanned creates a topic that [Service.PlanTopic] has checked.
+func (*Service) CreatePlanned(ctx context.Context, a *broker.Access, plan *TopicPlan) error {
+	return a.CreateTopic(ctx, plan.body)
 }

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"slices"
@@ -10,8 +10,8 @@ import (
 
 // withDefaultConfigs returns the configs of a new topic, with the node's defaults for what neither they nor its options set. The topic
 // stores them, so a later change of the defaults deletes no records.
-func (b *Broker) withDefaultConfigs(cluster topicconfig.Cluster, t *NewKafkaTopic) []topicconfig.Change {
-	defaults := slices.DeleteFunc(topicconfig.Overrides(b.cfg.KafkaTopicConfigs), func(config topicconfig.Change) bool {
+func (s *Service) withDefaultConfigs(cluster topicconfig.Cluster, t *NewKafkaTopic) []topicconfig.Change {
+	defaults := slices.DeleteFunc(topicconfig.Overrides(s.cfg.KafkaTopicConfigs), func(config topicconfig.Change) bool {
 		if config.Name == metadata.KafkaRetentionBytes { // it implies no option, but would undercut the topic's own limit
 			_, limited := t.options.Get(wire.OptMaxTopicSize)
 			return limited

@@ -1,0 +1,214 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Iggy's clients and the HTTP API manage topics by their Kafka names with these commands, under the permissions of Kafka's admin API.
+
+func (s *Service) registerKafkaTopics() {
+	s.cfg.Broker.Register(broker.Command{
+		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,
+	}, broker.Command{
+		Run: broker.Handle(s.configureKafkaTopic), ActiveLogin: true, Feature: metadata.KafkaAdmin, Authorize: broker.ByHandler,
+		Refusal: broker.RefuseWith(func(r *wire.KafkaTopicChange, why wire.Refusal) { r.Refusal = why }),
+	}, broker.Command{
+		Run: broker.Handle(s.deleteRecords), ActiveLogin: true, Feature: metadata.KafkaAdmin, Authorize: broker.ByHandler,
+		Refusal: broker.RefuseWith(func(r *wire.DeletedRecords, why wire.Refusal) { r.Refusal = why }),
+	})
+}
+
+// getKafkaTopics answers 9033.
+func (s *Service) getKafkaTopics(ctx context.Context, a *broker.Access, q *wire.GetKafkaTopics) (wire.Reply, error) {
+	if q.Select == wire.SelectByStream && !a.Catalog.Supports(metadata.KafkaTopics) {
+		return nil, wire.ErrFeatureUnavailable // at once: this form only adds to what the caller shows of a topic
+	}
+	err := a.AwaitLogin()
+	if err != nil {
+		return nil, err
+	}
+	if !a.Catalog.Supports(metadata.KafkaTopics) {
+		return nil, wire.ErrFeatureUnavailable
+	}
+	var t *metadata.Topic
+	switch q.Select {
+	case wire.SelectByKafkaName:
+		t, err = a.CurrentTopic(q.Name, metadata.ActionRoute)
+	case wire.SelectByStream:
+		t, err = a.RequireTopic(metadata.ActionRoute, q.Stream, q.Topic)
+	default:
+		all := new(wire.KafkaTopics)
+		for t := range a.Topics(metadata.ActionRoute) {
+			all.Topics = append(all.Topics, summarizeTopic(a, t))
+		}
+		slices.SortFunc(all.Topics, func(a, b wire.KafkaTopic) int { return cmp.Compare(a.Name, b.Name) })
+		return all, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := s.describeTopic(a, t, q.Configs)
+	if q.Partitions {
+		out.Partitions = s.describePartitions(ctx, a, t)
+	}
+	return &wire.KafkaTopics{Topics: []wire.KafkaTopic{out}}, nil
+}
+
+func summarizeTopic(a *broker.Access, t *metadata.Topic) wire.KafkaTopic {
+	factor := a.Catalog.ReplicationFactor(t)
+	if len(t.Partitions) > 0 { // as Kafka's tools count it
+		factor = len(t.Partitions[0].Target())
+	}
+	mirror, state := broker.MirrorOfTopic(a.Catalog, t)
+	return wire.KafkaTopic{
+		Name: t.Kafka.Name, StreamID: t.Stream, Stream: a.Catalog.StreamByID(t.Stream).Name, TopicID: t.ID, Topic: t.Name,
+		PartitionsCount: uint32(len(t.Partitions)), ReplicationFactor: uint32(factor), Mirror: mirror, MirrorState: state,
+	}
+}
+
+func (s *Service) describeTopic(a *broker.Access, t *metadata.Topic, configs bool) wire.KafkaTopic {
+	out := summarizeTopic(a, t)
+	out.ID = broker.KafkaUUID(a.Catalog.KafkaTopicID(t))
+	if configs && a.May(metadata.ActionDescribeConfigs, metadata.TopicResource(t)) {
+		for _, e := range s.TopicConfigs(t) {
+			out.Configs = append(out.Configs, wire.KafkaConfig{
+				Name: e.Name, Value: e.Value, Default: e.Default, Explicit: e.Explicit, Effective: e.Effective,
+				Type: e.Type.String(), Description: e.Doc,
+			})
+		}
+	}
+	return out
+}
+
+func (s *Service) describePartitions(ctx context.Context, a *broker.Access, t *metadata.Topic) (all []wire.KafkaPartition) {
+	ctx, cancel := context.WithTimeout(ctx, broker.ConditionWait)
+	defer cancel()
+	for _, mp := range t.Partitions {
+		s.partition(t, mp).PrioritizeStart()
+	}
+	_ = s.cfg.Router.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition without statistics is reported as such
+	showOffsets := a.May(metadata.ActionReadOffsets, metadata.TopicResource(t))
+	for _, mp := range t.Partitions {
+		part := s.partition(t, mp)
+		p := s.cfg.Broker.DescribeReplicas(mp, s.cfg.Broker.KafkaLeader(t, mp).Replica)
+		if st, err := part.Stats(); err == nil && showOffsets && p.Leader != wire.NoNode {
+			p.Known, p.Start, p.End, p.Bytes = true, st.FirstOffset, st.NextOffset, st.Bytes
+		}
+		if a.Anonymous() && !a.May(metadata.ActionReadServers, metadata.ClusterResource()) { // as for DescribeLogDirs
+			p.Bytes = 0
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// configureKafkaTopic answers 9034.
+func (s *Service) configureKafkaTopic(ctx context.Context, a *broker.Access, q *wire.ConfigureKafkaTopic) (wire.Reply, error) {
+	reply := &wire.KafkaTopicChange{Topic: wire.KafkaTopic{Name: q.Name}}
+	changes, err := topicconfig.Changes(q.Configs)
+	switch {
+	case err != nil:
+	case q.Create:
+		err = s.createTopic(ctx, a, q, changes, &reply.Topic)
+	default:
+		err = s.AlterTopicConfigs(ctx, a, q.Name, ConfigAlteration{Changes: changes, ValidateOnly: q.DryRun})
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The change is committed even if this node has not applied it in time, or the topic is already gone.
+	if t := a.Catalog.KafkaTopic(q.Name); t != nil && !q.DryRun {
+		reply.Topic = s.describeTopic(a, t, true)
+	}
+	return reply, nil
+}
+
+// createTopic sets the counts of out.
+func (s *Service) createTopic(
+	ctx context.Context, a *broker.Access, q *wire.ConfigureKafkaTopic, configs []topicconfig.Change, out *wire.KafkaTopic,
+) error {
+	if err := metadata.CheckCreateOptions(wire.ScopeTopic, q.Options); err != nil {
+		return command.Refusef(wire.StatusOf(err), "%s", metadata.ExplainRefusal(err))
+	}
+	plan, err := s.PlanTopic(ctx, a, NewKafkaTopic{
+		Name: q.Name, Partitions: cmp.Or(int(q.PartitionsCount), -1), Factor: cmp.Or(int(q.ReplicationFactor), -1),
+		Configs: configs, ValidateOnly: q.DryRun, options: q.Options,
+	})
+	if err != nil {
+		return err
+	}
+	for _, o := range q.Options {
+		if _, twice := plan.body.Options.Get(o.Key); twice {
+			return command.Refusef(wire.ErrInvalidOptionValue, "the option %s is also set through its Kafka config", o.Key)
+		}
+		if metadata.IsSetting(o.Key) || o.Key == metadata.OptKafkaName || o.Key == metadata.OptReplicationFactor {
+			return command.Refusef(wire.ErrUnsupportedOptionKey, "%s is not an option of a topic that is created by its Kafka name", o.Key)
+		}
+	}
+	plan.body.Options = slices.Concat(plan.body.Options, q.Options)
+	out.PartitionsCount, out.ReplicationFactor = uint32(plan.Partitions), uint32(plan.Factor)
+	if q.DryRun {
+		return nil
+	}
+	return s.CreatePlanned(ctx, a, plan)
+}
+
+// deleteRecords answers 9035 through the partition's primary.
+func (s *Service) deleteRecords(ctx context.Context, a *broker.Access, q *wire.DeleteRecords) (wire.Reply, error) {
+	t, err := a.CurrentTopic(q.Name, metadata.ActionDeleteTopic)
+	if err = cmp.Or(a.Catalog.CheckPins(metadata.PinsOf(ctx)), err); err != nil {
+		return nil, err
+	}
+	mp, exists := t.Partition(q.Partition)
+	switch {
+	case !exists:
+		return nil, wire.ErrPartitionNotFound
+	case !t.Kafka.Deletes():
+		return nil, command.Refusef(wire.ErrInvalidOptionValue, "the cleanup.policy of the topic does not include delete")
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	start, err := s.cfg.Router.DeleteRecords(ctx, s.partition(t, mp), int64(q.Before)) // wire.EndOffset becomes store.LatestOffset
+	auditDeletedRecords(a, err, t, q.Partition, int64(q.Before), start)
+	switch {
+	case errors.Is(err, wire.ErrInvalidOffset):
+		return nil, command.Refusef(wire.ErrInvalidOffset, "the offset is beyond the end of the partition")
+	case err != nil:
+		return nil, err
+	}
+	s.cfg.Logger.Info("records deleted", "user", a.UserName(), "topic", q.Name, "partition", q.Partition, "start", start)
+	return &wire.DeletedRecords{Start: start}, nil
+}
+
+// DeleteLedRecords is deleteRecords for a Kafka client, which must ask the partition's leader. The caller has authorized the topic and
+// checked its cleanup policy. Calls may share an Access while nothing else uses it.
+func (s *Service) DeleteLedRecords(ctx context.Context, a *broker.Access, t *metadata.Topic, id uint32, before int64) (uint64, error) {
+	local := s.partition(t, t.Partitions[id]).Local()
+	if local == nil {
+		return 0, wire.ErrTransientNotAccepted
+	}
+	start, err := local.DeleteRecords(ctx, t, before)
+	if err == nil {
+		s.cfg.Logger.Debug("records deleted", "user", a.UserName(), "topic", t.Kafka.Name, "partition", id, "start", start)
+	}
+	auditDeletedRecords(a, err, t, id, before, start)
+	return start, err
+}
+
+// auditDeletedRecords records the new start of a partition, or the requested one if the outcome is unknown.
+func auditDeletedRecords(a *broker.Access, outcome error, t *metadata.Topic, partition uint32, asked int64, start uint64) {
+	if outcome == nil {
+		asked = int64(start)
+	}
+	a.Audit(outcome, 0, "DeleteRecords", metadata.TopicResource(t), "partition", partition, "start", asked)
+}

@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// describeKafkaGroups answers 9037.
+func (s *Service) describeKafkaGroups(ctx context.Context, a *broker.Access, q *wire.DescribeKafkaGroups) (wire.Reply, error) {
+	switch cat := a.Catalog; {
+	case cat.Coordinators() != nil && !cat.Supports(metadata.WholeKafkaGroups):
+		return nil, wire.ErrFeatureUnavailable
+	case q.Name == "":
+		return s.listKafkaGroups(ctx, a.Subject()), nil
+	}
+	g, err := s.cfg.Broker.KafkaGroup(ctx, a.Subject(), q.Name)
+	if err != nil {
+		a.ObserveDenial(err, acl.Describe, metadata.GroupResource(q.Name).Resource)
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
+	defer cancel()
+	s.cfg.Router.MeasureKafkaOffsets(ctx, g.Offsets)
+	g.Lag = totalLag(g.Offsets)
+	return &wire.KafkaGroups{Groups: []wire.KafkaGroupDetails{g}}, nil
+}
+
+func totalLag(offsets []wire.KafkaGroupOffset) (total int64) {
+	for i := range offsets {
+		lag := offsets[i].Lag()
+		if lag == wire.UnknownOffset {
+			return lag
+		}
+		total += lag
+	}
+	return total
+}
+
+// listKafkaGroups summarizes the groups of all coordinators. It reads no log.
+func (s *Service) listKafkaGroups(ctx context.Context, who metadata.Subject) *wire.KafkaGroups {
+	coordinators := s.cfg.Metadata.Catalog().Coordinators()
+	lists := make([]wire.KafkaGroups, len(coordinators))
+	asking, cancel := context.WithTimeout(ctx, store.ReadWait)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, mp := range coordinators {
+		wg.Go(func() {
+			payload, code := s.cfg.Router.Coordinator(mp).RunGroupCommand(asking, who, &wire.DescribeKafkaGroups{})
+			if code != 0 || lists[i].Decode(payload) != nil {
+				lists[i] = wire.KafkaGroups{Incomplete: true}
+			}
+		})
+	}
+	wg.Wait()
+	all := new(wire.KafkaGroups)
+	for _, l := range lists {
+		all.Groups, all.Incomplete = append(all.Groups, l.Groups...), all.Incomplete || l.Incomplete
+	}
+	slices.SortFunc(all.Groups, func(a, b wire.KafkaGroupDetails) int { return cmp.Compare(a.Name, b.Name) })
+	s.sumKafkaLags(ctx, all.Groups)
+	return all
+}
+
+// sumKafkaLags replaces the offsets of each group with their total lag, according to the partitions' statistics.
+func (s *Service) sumKafkaLags(ctx context.Context, groups []wire.KafkaGroupDetails) {
+	cat, topics := s.cfg.Metadata.Catalog(), map[string]*metadata.Topic{}
+	for i := range groups {
+		for _, name := range groups[i].Topics {
+			if t := cat.KafkaTopic(name); t != nil {
+				topics[name] = t
+			}
+		}
+	}
+	s.cfg.Broker.RefreshStats(ctx, maps.Values(topics))
+	for i := range groups {
+		g := &groups[i]
+		for k := range g.Offsets {
+			o := &g.Offsets[k]
+			t := topics[o.Topic]
+			if t == nil || int64(o.PartitionID) >= int64(len(t.Partitions)) {
+				continue
+			}
+			part := s.partition(t, t.Partitions[o.PartitionID])
+			if st, err := part.Stats(); err == nil && part.Leader().Leader != 0 {
+				o.Start, o.End = int64(st.FirstOffset), int64(store.LagEnd(st.Stats, uint64(max(o.Committed, 0))))
+			}
+		}
+		g.Lag, g.Offsets = totalLag(g.Offsets), nil
+	}
+}
+
+// seekKafkaGroup answers 9038.
+func (s *Service) seekKafkaGroup(ctx context.Context, a *broker.Access, q *wire.SeekKafkaGroup) (wire.Reply, error) {
+	change, err := s.seek(ctx, a.Subject(), q)
+	if err != nil {
+		return nil, groupFailure(a, err, acl.Read, q.Name)
+	}
+	if !q.DryRun {
+		s.recordGroupChange(a, q, q.Name, "partitions", len(change.Offsets))
+	}
+	return change, nil
+}
+
+// removeKafkaGroup answers 9039.
+func (s *Service) removeKafkaGroup(ctx context.Context, a *broker.Access, q *wire.RemoveKafkaGroup) (wire.Reply, error) {
+	if err := checkRemoval(q); err != nil {
+		return nil, err
+	}
+	change := new(wire.KafkaGroupChange)
+	if err := cmp.Or(s.cfg.Broker.AskCoordinator(ctx, a.Subject(), q.Name, q, change), change.Err()); err != nil {
+		return nil, groupFailure(a, err, acl.Delete, q.Name)
+	}
+	s.recordGroupChange(a, q, q.Name, "partitions", len(change.Offsets))
+	return change, nil
+}
+
+// groupFailure records a denial, and adds the reason to the error of a change.
+func groupFailure(a *broker.Access, err error, op acl.Operation, group string) error {
+	a.ObserveDenial(wire.StatusOf(err), op, metadata.GroupResource(group).Resource)
+	return store.ExplainGroupError(err, group)
+}
+
+func checkRemoval(q *wire.RemoveKafkaGroup) error {
+	if len(q.Topics) > 0 && !q.OffsetsOnly {
+		return command.Refusef(wire.ErrInvalidCommand, "the deletion of a whole group takes no topics")
+	}
+	return checkRepeats(q.Topics)
+}
+
+// checkRepeats bounds the work of a request by the number of partitions that exist.
+func checkRepeats(topics []wire.KafkaPartitions) error {
+	seen := map[string]bool{}
+	for _, t := range topics {
+		if seen[t.Topic] {
+			return command.Refusef(wire.ErrInvalidCommand, "topic %.255q is named twice", t.Topic)
+		}
+		seen[t.Topic] = true
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package broker
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Access is what one request knows and may do: its user, a catalog, authorization, commits and the audit log. It is for one goroutine.
+//
+// There are two kinds of authorization. The Require methods are Iggy's: Catalog decides, and a missing topic is reported before a denial.
+// [Access.Authorize] and [Access.Topic] are Kafka's: they catch up before they deny, and hide whether a topic exists.
+type Access struct {
+	// Catalog is replaced by a newer one when the request changes it, or catches up.
+	Catalog *metadata.Catalog
+
+	c          *Conn
+	bound      *binding // when the request arrived
+	user       uint32   // NoUser once the login has ended
+	activeOnly bool     // see CheckLogin
+	synced     bool
+	current    bool                        // the sync has succeeded
+	denied     map[coordinator.Denial]bool // the denials that the request has recorded
+}
+
+func (c *Conn) newAccess(bound *binding) *Access {
+	return &Access{Catalog: c.b.cfg.Metadata.Catalog(), c: c, bound: bound, user: bound.user}
+}
+
+// Access starts a request that is not in the command table. It includes [Access.CheckLogin].
+func (c *Conn) Access() (*Access, error) {
+	bound := c.bound.Load()
+	if bound == nil {
+		return nil, wire.ErrUnauthenticated
+	}
+	a := &Access{c: c, bound: bound}
+	if err := a.CheckLogin(); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// AccessOf starts a request of a user that a gateway has authenticated. Any goroutine may call it.
+func (c *Conn) AccessOf(who Identity) *Access {
+	a := c.newAccess(&binding{user: who.User, login: who})
+	a.Refresh()
+	return a
+}
+
+// CheckLogin fails with [wire.ErrUnauthenticated] if the user is deleted or inactive, or the access token of the login is deleted. If a
+// later catalog shows that, the request loses its permissions.
+func (a *Access) CheckLogin() error {
+	a.activeOnly = true
+	if a.Refresh(); a.user == metadata.NoUser {
+		return wire.ErrUnauthenticated
+	}
+	return nil
+}
+
+// AwaitLogin is CheckLogin after the wait of a Kafka login for a new cluster's version. The caller must still check its feature.
+func (a *Access) AwaitLogin() error {
+	_ = a.c.awaitVersion()
+	return a.CheckLogin()
+}
+
+// Refresh switches to this node's current catalog. A user that it no longer has may do nothing, because the id can be reused.
+func (a *Access) Refresh() {
+	a.Catalog, a.user = a.c.b.cfg.Metadata.Catalog(), metadata.NoUser
+	login := &a.bound.login
+	if user := login.user(a.Catalog); user != nil && (!a.activeOnly || user.Active && !login.revoked(a.Catalog)) {
+		a.user = user.ID
+	}
+}
+
+// SyncCatalog catches up with the metadata leader, once per request, and reports whether that has succeeded.
+func (a *Access) SyncCatalog() bool {
+	if !a.synced {
+		ctx, cancel := context.WithTimeout(a.c.ctx, followWait)
+		defer cancel()
+		a.synced, a.current = true, a.c.b.cfg.Store.SyncMetadata(ctx)
+		a.Refresh()
+	}
+	return a.current
+}
+
+// User returns the user's id, or [metadata.NoUser].
+func (a *Access) User() uint32 { return a.user }
+
+// UserName returns the user's name for logs.
+func (a *Access) UserName() string { return a.c.b.userName(a.user) }
+
+// Address returns the client's address.
+func (a *Access) Address() netip.AddrPort { return a.c.peer.Address }
+
+// Anonymous reports whether the client has switched protocols on a Kafka listener without credentials. It must then learn no more than
+// Kafka's protocol would tell it.
+func (a *Access) Anonymous() bool { return a.c.restricted() }
+
+// Subject returns the user as the catalog authorizes it.
+func (a *Access) Subject() metadata.Subject { return a.c.subject(a.user) }
+
+// Actor returns the user as a metadata entry names it, to be authorized again when the entry is applied.
+func (a *Access) Actor() metadata.Actor {
+	return metadata.Actor{User: a.user, CreatedAt: a.bound.login.Created}
+}
+
+// Client returns the user as a coordinator authorizes it.
+func (a *Access) Client() store.Client { return a.c.coordinatorClient(a.user, a.bound.login.Created) }
+
+func (a *Access) caller() caller { return caller{a.c, a.Catalog, a.user} }
+
+// Require authorizes an action, and records a denial. The error is [wire.ErrUnauthorized].
+func (a *Access) Require(action metadata.Action, r metadata.Resource) error {
+	return a.caller().authorize(action, r)
+}
+
+// RequireCluster requires each action on the cluster.
+func (a *Access) RequireCluster(actions ...metadata.Action) error {
+	for _, action := range actions {
+		if err := a.Require(action, metadata.ClusterResource()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RequireTopic finds a topic, and requires an action on it.
+func (a *Access) RequireTopic(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	return a.caller().topic(action, stream, topic)
+}
+
+// MayTopic is [Access.May] for a topic.
+func (a *Access) MayTopic(action metadata.Action, t *metadata.Topic) bool {
+	return a.caller().mayTopic(action, t)
+}
+
+// OnCoordinator is onCoordinator.
+func (a *Access) OnCoordinator(op acl.Operation, r acl.Resource, run func() (wire.Reply, error)) (wire.Reply, error) {
+	return a.c.onCoordinator(a.user, op, r, run)
+}
+
+// ObserveDenial records the denial of a coordinator, if err is one.
+func (a *Access) ObserveDenial(err error, op acl.Operation, r acl.Resource) {
+	a.c.observeRefusal(a.user, err, op, r)
+}
+
+// Commit makes a change, and returns when all live nodes have applied it.
+func (a *Access) Commit(ctx context.Context, op wire.Operation, body []byte) (metadata.Result, error) {
+	b := a.c.b
+	defer a.Refresh()
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: b.cfg.Replica, Address: a.c.peer.Address.Addr()})
+	if a.c.observeResult(a.user, &res); res.Err != nil {
+		return res, res.Code()
+	}
+	b.cfg.Router.AwaitAppliedEverywhere(a.c.ctx, res.Index)
+	return res, nil
+}
+
+// ReportPosition makes the connection's later requests wait until this node has applied a metadata entry.
+func (a *Access) ReportPosition(index uint64) { a.c.raise(index) }
+
+// Audit is auditor.change.
+func (a *Access) Audit(outcome error, index uint64, operation string, resource metadata.Resource, details ...any) {
+	a.c.audit.change(outcome, index, a.user, operation, resource, details...)
+}
+
+// LogRequest is logRequest.
+func (a *Access) LogRequest(q wire.Request, res *metadata.Result) { a.caller().logRequest(q, res) }
+
+// LogChange writes a successful change of the metadata to the node's log.
+func (a *Access) LogChange(name string, details ...any) {
+	who := []any{"user", a.UserName(), "address", a.Address().String(), "command", name}
+	a.c.b.cfg.Logger.Info("metadata changed", append(who, details...)...)
+}
