@@ -24,7 +24,11 @@ func (a caller) logCommand(op wire.Operation, body []byte, res *metadata.Result)
 		_ = q.Decode(body) // it was proposed
 		a.logRequest(q, &metadata.Result{Index: index, Err: err})
 	}
-	if !a.c.b.spawn(write) { // a group's goroutine must not wait for the log, but at the end it may
+	b := a.c.b
+	if !b.spawn(func() {
+		b.cfg.Store.AwaitMetadata(b.ctx, index) // a follower gets the result before its catalog has the object that was created
+		write()
+	}) { // a group's goroutine must not wait for the log, but at the end it may
 		write()
 	}
 }
