@@ -195,6 +195,7 @@ func (s *Service) checkSource(ctx context.Context, m *metadata.Mirror) (string, 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout+time.Second)
 	defer cancel()
 	nodes, check := s.liveNodes(), sourceCheck{m.Profile, m.Bootstrap, m.SourceCluster}
+	slices.Sort(nodes) // so that every node gives the same reason
 	ids, errs := make([]string, len(nodes)), make([]error, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {
