@@ -1,0 +1,297 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// capturedCalls describes its own format.
+const capturedCalls = "testdata/calls.txt"
+
+// Nodes of different releases call each other, so a call keeps its bytes. Each captured line must occur in a tour with spread leaders.
+// Order and further calls do not matter, because they depend on the schedule.
+func TestCapturedCalls(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		r := startTour(f, tourLayout{entry: emptyMachine, primaries: 2, coordinators: 3})
+		r.visitAllCalls()
+		captured, err := os.ReadFile(capturedCalls)
+		r.must(err)
+		wildcards := strings.NewReplacer(`\?`, `.`, `\*`, `.*`, `#`, `[-\w.]+`)
+		for line := range strings.SplitSeq(string(captured), "\n") {
+			if line == "" || line[0] == '#' {
+				continue
+			}
+			got, pattern := r.capture.like(line), regexp.MustCompile("^"+wildcards.Replace(regexp.QuoteMeta(line))+"$")
+			if !slices.ContainsFunc(got, pattern.MatchString) {
+				t.Errorf("nothing matches\n%s\namong\n%.4000s", line, strings.Join(got, "\n"))
+			}
+		}
+		source, err := os.ReadFile("../internal/node/cluster/request.go")
+		r.must(err)
+		codes := regexp.MustCompile(`(Code\w+) +wire\.Code = (\d+)`).FindAllStringSubmatch(string(source), -1)
+		if len(codes) == 0 {
+			t.Error("the codes of the calls have moved")
+		}
+		for _, code := range codes {
+			if subject := "call " + code[2] + " "; !bytes.Contains(captured, []byte("\n"+subject)) {
+				t.Errorf("%s needs a line in %s. The tour has made these calls:\n%.4000s",
+					code[1], capturedCalls, strings.Join(r.capture.like(subject), "\n"))
+			}
+		}
+	})
+}
+
+func (r *tour) visitAllCalls() {
+	r.visitFeatures()
+	r.visitApplications()
+	r.visitStoreFaults()
+	r.visitSizeLimit()
+	r.misdirectCalls()
+	r.visitLostNode()
+	r.startNode(doomedMachine+1, joining(1))
+	r.awaitReady()
+	r.remove(1, doomedMachine+1)
+	r.visitLostCoordinator()
+}
+
+func (r *tour) awaitCall(code wire.Code) {
+	r.t.Helper()
+	r.await(fmt.Sprint("a call of ", code), func() bool { return r.capture.successes()[code].to != 0 })
+}
+
+// visitApplications causes the calls that no operator command makes.
+func (r *tour) visitApplications() {
+	node := r.running[r.entry]
+	reader := &fetcher{newLeasedSession(r.t), r.groupOf("t").Created}
+	link, fetch := reader.login(node, rootCredentials), reader.fetchFrame(2, 0)
+	fetch[wire.HeaderSize+9] = 1 // the stream
+	link.write(fetch)            // s/t has one message, so both readers watch for more
+	r.must(errorOnly(r.admin.Queue("s", "t", "q").Receive(r.ctx, 2, time.Second)))
+	awaitParked(r.t, node, 1)
+	transactor, err := r.admin.Transactor(r.ctx, "id")
+	r.must(err)
+	send := func(tx *client.Tx) error {
+		tx.Send("s", "t", client.Message{Payload: []byte("once")})
+		return nil
+	}
+	r.must(transactor.Do(r.ctx, send))
+	link.read()
+	r.must(errorOnly(r.admin.Transactor(r.ctx, "id")))
+	r.wantError(transactor.Do(r.ctx, send), "fenced")
+
+	pinned, err := r.admin.Pin(r.ctx, wire.Object{Kind: wire.ObjectTopic, Stream: tourStream, Topic: tourTopic})
+	r.must(err)
+	r.must(r.admin.UpdateTopic(pinned, "s", "t", "t", nil))
+	r.must(errorOnly(r.admin.DeleteRecords(pinned, "s.t", 0, 1)))
+	r.must(errorOnly(r.admin.ClaimObjectStore(pinned, client.ClaimOptions{})))
+
+	quorum := kmsg.DescribeQuorumRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}
+	r.kafka().at(kafkaAddressOf(r.entry)).call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
+	node.broker.SampleTraffic(r.ctx)
+	node.router.AllReplicasLost(r.ctx, store.KeysOf(node.Catalog().KafkaTopic("s.t"))[0])
+	for range tourSessions { // in a nearly full table, a leased session ends with its last connection
+		session := newLeasedSession(r.t)
+		link := session.login(node, rootCredentials)
+		session.must(link, &wire.GetStreams{})
+		r.must(link.nc.Close())
+		time.Sleep(100 * time.Millisecond)
+	}
+	r.openTransaction("slow")
+	r.awaitCall(cluster.CodeOutcome)
+	r.awaitCall(cluster.CodeLeases)
+}
+
+func (r *tour) visitStoreFaults() {
+	r.objects.Lose(r.objects.Names("/data/")[0])
+	r.must(errorOnly(r.admin.VerifyTier(r.ctx, "s", "tiered", 0, client.VerifyTierOptions{})))
+	r.awaitCall(cluster.CodeReplaceObjects)
+
+	r.configure("relayed", 1, "remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=0")
+	r.assign(r.groupOf("relayed"), emptyMachine-1)
+	r.arrange()
+	r.links[emptyMachine].SetFaults(simstore.Faults{Down: true})
+	r.write("relayed", 1<<20, 1)
+	r.awaitTier("relayed", 1, 1)
+	r.awaitCall(cluster.CodeProbeStore)
+	r.links[emptyMachine].SetFaults(simstore.Faults{})
+	r.must(r.admin.DeleteTopic(r.ctx, "s", "relayed"))
+}
+
+// visitSizeLimit lets a partition grow until one on another node has to shrink.
+func (r *tour) visitSizeLimit() {
+	limits := wire.Options{}.Set(wire.OptSegmentSize, wire.Uint64Value(1<<20)).Set(wire.OptMaxTopicSize, wire.Uint64Value(4<<20))
+	r.must(errorOnly(r.admin.CreateTopic(r.ctx, "s", "limited", client.TopicConfig{Partitions: 2, ReplicationFactor: 1, Options: limits})))
+	t := r.running[1].Catalog().KafkaTopic("s.limited")
+	for i, p := range t.Partitions {
+		r.assign(t.Ref(p), uint8(i))
+	}
+	r.arrange()
+	for _, p := range []uint32{0, 0, 0, 1, 1} {
+		r.must(errorOnly(r.admin.Send(r.ctx, "s", "limited", wire.PartitionID(p), client.Message{Payload: make([]byte, 1<<20)})))
+	}
+}
+
+// visitLostCoordinator leaves a coordinator without a quorum, and a move without its destination.
+func (r *tour) visitLostCoordinator() {
+	r.assign(metadata.CoordinatorRef(r.running[1].Catalog().Coordinators()[0]), 1, 2, 3)
+	r.awaitReady()
+	r.kill(3)
+	r.kill(4)
+	r.assign(r.groupOf("t"), 0, 1, 3)
+	time.Sleep(5 * time.Second) // the others time them out
+	r.operator = login(r.t, r.running[1])
+	r.operator.must(&wire.GetPlacement{}, nil)
+	r.askInVain(&wire.DiscardPartition{Stream: wire.Name("kafka"), Topic: wire.Name("__consumer_offsets")}, new(wire.PlacementChange))
+}
+
+// misdirectCalls repeats each call with a malformed body and, if it addresses a group, at a node that does not lead it.
+func (r *tour) misdirectCalls() {
+	ask := func(kind string, to uint64, req cluster.Request) {
+		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+		defer cancel()
+		reply, err := r.running[int(to%3+1)].mesh.Ask(ctx, to, &req)
+		r.must(err)
+		r.capture.add(fmt.Sprintf("%s %d -> %s", kind, req.Code, describeReply(reply)))
+	}
+	calls := r.capture.successes()
+	for _, code := range slices.Sorted(maps.Keys(calls)) {
+		c := calls[code]
+		if c.Group != 0 {
+			ask("misdirected", c.to%3+1, c.Request)
+		}
+		if len(c.Body) > 0 && code != cluster.CodeLeaders {
+			c.Body = []byte{0xff}
+			ask("malformed", c.to, c.Request)
+		}
+	}
+}
+
+// capture collects lines in the format of capturedCalls.
+type capture struct {
+	mu     sync.Mutex
+	lines  []string
+	latest map[wire.Code]sentCall // that has succeeded
+}
+
+type sentCall struct {
+	cluster.Request
+
+	to uint64
+}
+
+func (c *capture) add(line string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lines = append(c.lines, line)
+}
+
+// like returns the distinct lines that begin with the same two words.
+func (c *capture) like(line string) (found []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	subject := strings.Join(strings.Fields(line)[:2], " ") + " "
+	for _, l := range c.lines {
+		if strings.HasPrefix(l, subject) {
+			found = append(found, l)
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+func (c *capture) successes() map[wire.Code]sentCall {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.latest)
+}
+
+func (c *capture) tap(peers cluster.Peers) cluster.Peers { return tappedPeers{peers, c} }
+
+// tappedPeers captures the calls of a node that get a reply. Only the caller knows whether a call is Large.
+type tappedPeers struct {
+	cluster.Peers
+	*capture
+}
+
+func (p tappedPeers) Call(to uint64, req *cluster.Request, done func(*cluster.Reply, error)) {
+	sent := *req
+	p.Peers.Call(to, req, func(reply *cluster.Reply, err error) {
+		p.observe(sentCall{sent, to}, reply)
+		done(reply, err)
+	})
+}
+
+func (p tappedPeers) Ask(ctx context.Context, to uint64, req *cluster.Request) (*cluster.Reply, error) {
+	reply, err := p.Peers.Ask(ctx, to, req)
+	p.observe(sentCall{*req, to}, reply)
+	return reply, err
+}
+
+func (c *capture) observe(call sentCall, reply *cluster.Reply) {
+	if reply == nil {
+		return
+	}
+	call.Body, call.Batch = slices.Concat(call.Body, call.Batch), nil
+	c.add(describeRequest(&call.Request) + " -> " + describeReply(reply))
+	if reply.Status == 0 && call.Operation == wire.OpNonReplicated {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.latest[call.Code] = call
+	}
+}
+
+func describeRequest(q *cluster.Request) string {
+	subject := fmt.Sprintf("call %d", q.Code)
+	if q.Operation != wire.OpNonReplicated {
+		subject = fmt.Sprintf("operation %d", q.Operation)
+	}
+	return subject + namesOfSet(map[string]bool{
+		"large": q.Large, "wait=" + q.Wait.Round(100*time.Millisecond).String(): q.Wait > 0, "position": q.Position != 0, "pins": q.Pins != "",
+		"metadata": q.Group == group.Metadata, "group": q.Group != 0 && q.Group != group.Metadata, "client": q.Client != wire.U128{},
+		"user": q.User != 0, "session": q.Session != 0, "number": q.Request != 0, "address": q.Address.IsValid(),
+		"partition": q.Stream|q.Topic|q.Partition != 0,
+	}) + describeBytes(q.Body)
+}
+
+func describeReply(r *cluster.Reply) string {
+	return strconv.Itoa(int(r.Status)) +
+		namesOfSet(map[string]bool{"op": r.Op != 0, "commit": r.Commit != 0, "time": r.Timestamp != 0, "view": r.View != 0}) +
+		describeBytes(r.Payload)
+}
+
+func namesOfSet(fields map[string]bool) (names string) {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if fields[name] {
+			names += " " + name
+		}
+	}
+	return names
+}
+
+func describeBytes(b []byte) string {
+	if len(b) > 0 && !bytes.ContainsFunc(b, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return fmt.Sprintf(" '%s'", b)
+	}
+	return fmt.Sprintf(" [%.600x]", b)
+}
