@@ -42,7 +42,7 @@ func advice(node *kong.Node, err error) string {
 		return "The server ended the handshake. Use TLS only if this listener has it, and the reverse: tcp.tls is separate from kafka.tls."
 	case errors.Is(err, wire.ErrTimestampOutOfRange) && node != nil && node.Name == "produce":
 		return "A record's timestamp, or this machine's clock, is outside what the topic's message.timestamp configs allow."
-	case errors.Is(err, errNoSignIn) && !errors.Is(err, io.EOF):
+	case errors.Is(err, errNoSignIn) && !errors.Is(err, io.EOF) && !errors.As(err, new(*tls.CertificateVerificationError)):
 		return "Is a server running at that address? If so, the cluster may have lost quorum: logins require a majority of the nodes. " +
 			"\"whippet cluster health\" works without one."
 	case errors.Is(err, wire.ErrInvalidCredentials):

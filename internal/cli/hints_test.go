@@ -2,6 +2,8 @@ package cli
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
 	"io"
@@ -47,7 +49,11 @@ func TestHintsAboutTLS(t *testing.T) {
 // A login that times out because a TLS port keeps closing the connection is not a sign of lost quorum.
 func TestHintAfterLoginTimeout(t *testing.T) {
 	t.Parallel()
-	for cause, want := range map[error]string{io.EOF: "?tls=true", wire.ErrTransientNotAccepted: "lost quorum"} {
+	for cause, want := range map[error]string{
+		io.EOF: "?tls=true", wire.ErrTransientNotAccepted: "lost quorum",
+		&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}:                           "tls_ca_file",
+		&tls.CertificateVerificationError{Err: x509.HostnameError{Certificate: new(x509.Certificate)}}: "tls_domain",
+	} {
 		err := fmt.Errorf("%w: last error: %w", errNoSignIn, &client.LinkError{Op: "read", Err: cause})
 		if got := advice(nil, err); !strings.Contains(got, want) {
 			t.Errorf("%v: hint %q, want %q", cause, got, want)
